@@ -54,20 +54,11 @@ enum reply_class client_classify(const redisReply *reply)
 
 enum client_kind client_kind_of(const char *command_name)
 {
-    static const char *const local[] = {"PING", "ECHO",    "INFO",
-                                        "TIME", "COMMAND", "CHANGES"};
-    struct bytes name = bytes_of(command_name);
-    const struct command *command = command_find(name);
-    if (command != NULL && (command->flags & COMMAND_READ) != 0) {
-        return CLIENT_READ;
-    }
-    for (size_t i = 0; command != NULL && i < sizeof(local) / sizeof(local[0]);
-         i++) {
-        if (strcmp(command->name, local[i]) == 0) {
-            return CLIENT_READ;
-        }
-    }
-    return CLIENT_WRITE;
+    const struct command *command = command_find(bytes_of(command_name));
+    return command != NULL &&
+                   (command->flags & (COMMAND_READ | COMMAND_REPORTS)) != 0
+               ? CLIENT_READ
+               : CLIENT_WRITE;
 }
 
 int client_open_node(struct conn *conn, struct endpoint *peer,

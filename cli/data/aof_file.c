@@ -50,8 +50,7 @@ struct aof *aof_new(struct skipped *skipped, uint64_t now_ms)
     buffer_init(&a->reply);
     a->skipped = skipped;
     a->now_ms = now_ms;
-    a->env.store = a->store;
-    a->env.limits = &command_limits_none;
+    a->env = command_env_for(a->store, LEVEL_MAX, 0);
     return a;
 }
 

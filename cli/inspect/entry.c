@@ -136,7 +136,7 @@ static void print_effects(FILE *out, const struct proposal *p)
 static void print_proposal(FILE *out, const struct proposal *p)
 {
     char session[SESSION_TEXT_MAX];
-    if (p->version > PROPOSAL_VERSION_OLD) {
+    if (proposal_version(p)->flags != 0) {
         fprintf(out, "v%u%s ", (unsigned)p->version, p->resp3 ? " resp3" : "");
     }
     if (p->db > 0) {
@@ -272,7 +272,7 @@ static void json_proposal(struct json_writer *w, const struct proposal *p)
     if (p->kind != PROPOSAL_SWEEP && p->kind != PROPOSAL_LEVEL) {
         json_uint(w, "db", p->db);
     }
-    if (p->version > PROPOSAL_VERSION_OLD) {
+    if (proposal_version(p)->flags != 0) {
         json_uint(w, "version", p->version);
         json_bool(w, "resp3", p->resp3);
     }

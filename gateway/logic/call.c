@@ -84,8 +84,17 @@ struct call *call_new_refusal(const char *error, bool drops_reply)
 
 bool call_runs_after_exec(const struct call *call)
 {
-    return call->command != NULL &&
-           (call->command->flags & COMMAND_AFTER_EXEC) != 0;
+    struct bytes rest = {call->args, call->size}, names[2];
+    uint32_t n = 0;
+
+    if (call->command == NULL) {
+        return false;
+    }
+    while (n < 2 && call_next_arg(&rest, &names[n])) {
+        n++;
+    }
+    return (command_called_flags(call->command, n, names) &
+            COMMAND_AFTER_EXEC) != 0;
 }
 
 void call_free(struct call *call)
@@ -113,46 +122,14 @@ bool call_next_arg(struct bytes *rest, struct bytes *arg)
 
 /* ---- classes ---- */
 
-static bool is_setting(const struct command *c, uint32_t argc,
-                       const struct bytes *argv)
+/* A subcommand with the wrong number of arguments changes nothing. */
+static bool subcommand_fits(const struct command *c, uint32_t argc,
+                            const struct bytes *argv)
 {
-    switch (c->code) {
-    case COMMAND_CODE_CLIENT:
-        return (argc == 3 && command_is(argv[1], "SETNAME")) ||
-               (argc == 4 && command_is(argv[1], "SETINFO"));
-    case COMMAND_CODE_AUTH:
-    case COMMAND_CODE_HELLO:
-    case COMMAND_CODE_MONITOR:
-    case COMMAND_CODE_PSUBSCRIBE:
-    case COMMAND_CODE_PUNSUBSCRIBE:
-    case COMMAND_CODE_READONLY:
-    case COMMAND_CODE_READWRITE:
-    case COMMAND_CODE_RESET:
-    case COMMAND_CODE_SELECT:
-    case COMMAND_CODE_SSUBSCRIBE:
-    case COMMAND_CODE_SUBSCRIBE:
-    case COMMAND_CODE_SUNSUBSCRIBE:
-    case COMMAND_CODE_UNSUBSCRIBE:
-        return true;
-    default:
-        return false;
-    }
-}
+    const struct command_subcommand *sub =
+        argc > 1 ? command_subcommand_find(c, argv[1]) : NULL;
 
-/* Whether a command changes users, options, members or other clients. */
-static bool administers(const struct command *c, uint32_t argc,
-                        const struct bytes *argv)
-{
-    static const char *const queries[] = {"GET", "GETUSER", "HISTORY", "LATEST",
-                                          "LEN", "LIST",    "USERS"};
-
-    for (size_t i = 0; argc > 1 && i < sizeof queries / sizeof *queries; i++) {
-        if (command_is(argv[1], queries[i])) {
-            return false;
-        }
-    }
-    return c->code != COMMAND_CODE_LASTSAVE &&
-           (command_called_flags(c, argc, argv) & COMMAND_ADMIN) != 0;
+    return sub == NULL || command_arity_fits(sub->arity, argc);
 }
 
 /* A node refuses invalid arguments without an entry, and so stores no reply. */
@@ -216,11 +193,14 @@ static void classify(struct call_context *x, struct call *call, uint32_t argc,
                      const struct bytes *argv)
 {
     const struct command *c = call->command;
+    uint64_t flags = command_called_flags(c, argc, argv);
     bool was_in_multi = x->is_in_multi;
 
-    call->is_setting = is_setting(c, argc, argv);
+    call->is_setting = (flags & COMMAND_SETS_CONNECTION) != 0 &&
+                       subcommand_fits(c, argc, argv);
     call->administers =
-        (c->flags & COMMAND_LOCAL) != 0 && administers(c, argc, argv);
+        (flags & (COMMAND_LOCAL | COMMAND_ADMIN | COMMAND_REPORTS)) ==
+        (COMMAND_LOCAL | COMMAND_ADMIN);
     switch (c->code) {
     case COMMAND_CODE_MULTI:
         call->role = was_in_multi ? CALL_PLAIN : CALL_MULTI;
@@ -245,10 +225,10 @@ static void classify(struct call_context *x, struct call *call, uint32_t argc,
         if (was_in_multi) {
             call->role = CALL_QUEUED;
             call->holds_writes =
-                !command_may_queue(c) && (c->flags & COMMAND_AFTER_EXEC) == 0;
+                !command_may_queue(c) && (flags & COMMAND_AFTER_EXEC) == 0;
             x->multi_writes |= (c->flags & COMMAND_WRITE) != 0;
             x->multi_holds |=
-                call->is_setting || (c->flags & COMMAND_AFTER_EXEC) != 0;
+                call->is_setting || (flags & COMMAND_AFTER_EXEC) != 0;
         } else if (c->code == COMMAND_CODE_UNWATCH) {
             call->role = CALL_UNWATCH;
         } else {

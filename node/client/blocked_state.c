@@ -46,9 +46,11 @@ bool blocked_may_attempt(const struct blocked *b)
 
 struct command_env blocked_env_for(struct core *s, unsigned db)
 {
-    return (struct command_env){.store = machine_store(s->machine),
-                                .db = db,
-                                .now_ms = machine_clock(s->machine)};
+    struct command_env env = command_env_for(
+        machine_store(s->machine), LEVEL_MAX, machine_clock(s->machine));
+
+    env.db = db;
+    return env;
 }
 
 struct blocking_supply blocked_supply_of(struct core *s,

@@ -1,5 +1,6 @@
 #include "node/client/groups.h"
 
+#include "node/client/blocked_state.h"
 #include "node/client/client.h"
 #include "node/command/stream_read.h"
 
@@ -10,9 +11,7 @@ static struct waiter_index *waiters_of(const struct core *s)
 
 void groups_check(struct core *s, struct waiter_key *k)
 {
-    struct command_env env = {.store = machine_store(s->machine),
-                              .db = k->db,
-                              .now_ms = machine_clock(s->machine)};
+    struct command_env env = blocked_env_for(s, k->db);
     struct blocking_supply now =
         blocking_supply(&env, BLOCKING_READ, k->name, (struct bytes){NULL, 0});
 

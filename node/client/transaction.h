@@ -26,7 +26,7 @@ struct command_queue {
     /* What the commands do with the keys of job workers (enum worker_action);
      * used to decide on -OOM. */
     unsigned actions;
-    /* A queued command was added after release 0.2 (COMMAND_NEW). */
+    /* A queued command was added after release 0.2 (command_is_new). */
     bool is_new;
     uint8_t db; /* the database that is selected after the last command */
     /* The reply of a queued command may contain a value or key. */

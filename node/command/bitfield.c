@@ -335,7 +335,7 @@ static bool offsets_fit(const struct command_env *env, uint32_t argc,
     struct operation op = {.overflow = OVERFLOW_WRAP};
 
     for (uint32_t i = 2; next_operation(argc, argv, &i, &op, reply) > 0;) {
-        if ((op.kind != OPERATION_GET || env->limits == NULL) &&
+        if ((op.kind != OPERATION_GET || !command_since(env, LEVEL_4)) &&
             !command_bit_fits(env, op.offset, reply)) {
             return false;
         }

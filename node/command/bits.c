@@ -19,7 +19,7 @@ static bool is_offset(struct bytes text, int64_t *offset)
 bool command_bit_fits(const struct command_env *env, uint64_t offset,
                       struct buffer *reply)
 {
-    if (offset / 8 >= command_limits(env)->value_max) {
+    if (offset / 8 >= env->limits->value_max) {
         resp_error(reply, "ERR bit offset is not an integer or out of "
                           "range" LIMIT_MARK_VALUE);
         return false;
@@ -93,7 +93,7 @@ void command_getbit(struct command_env *env, uint32_t argc,
 
     (void)argc;
     (void)parse_offset(argv[2], &offset, reply);
-    if ((env->limits != NULL ||
+    if ((command_since(env, LEVEL_4) ||
          command_bit_fits(env, (uint64_t)offset, reply)) &&
         command_lookup_string(env, argv[1], &item, reply)) {
         resp_integer(reply, byte_at(item, offset) >> (7 - offset % 8) & 1);
@@ -394,11 +394,11 @@ static bool find_sources(struct command_env *env, uint32_t n,
         }
     }
     n_bytes += *size;
-    if (n_bytes > command_limits(env)->processed_max) {
+    if (n_bytes > env->limits->processed_max) {
         resp_errorf(reply,
                     "ERR values of BITOP have more than %llu bytes together; "
                     "combine fewer keys at a time" LIMIT_MARK_MEMORY,
-                    (unsigned long long)command_limits(env)->processed_max);
+                    (unsigned long long)env->limits->processed_max);
         return false;
     }
     return command_may_process(env, n_bytes, reply);

@@ -17,7 +17,8 @@ enum {
     META = 0,
     R = COMMAND_ACCESS_READ,
     W = COMMAND_ACCESS_WRITE,
-    RW = R | W
+    RW = R | W,
+    ANY = LEVEL_2
 };
 #define KEYS(...) (__VA_ARGS__) /* stays one argument of COMMAND_ROW */
 #define KEY_FIELDS(first, last, step, access, other)                           \
@@ -30,23 +31,22 @@ enum {
 #define GROWTH_COPY (COMMAND_DENYOOM | COMMAND_COPIES)
 #define GROWTH_ELEMENTS (COMMAND_DENYOOM | COMMAND_ADDS_ELEMENTS)
 #define GROWTH_COLLECTION (COMMAND_DENYOOM | COMMAND_BUILDS | COMMAND_LONG)
-#define NEW_READ (COMMAND_NEW | COMMAND_READ)
-#define NEW_WRITE (COMMAND_NEW | COMMAND_WRITE)
-#define READ_4 (NEW_READ | COMMAND_LEVEL_4)
-#define WRITE_4 (NEW_WRITE | COMMAND_LEVEL_4)
-#define MAY_STORE (WRITE_4 | COMMAND_MAY_STORE | COMMAND_MOVABLE_KEYS)
-#define SCRIPTING (NEW_WRITE | COMMAND_TRIAL | COMMAND_MAY_REPLICATE)
+#define COLL_READ (COMMAND_COLLECTIONS | COMMAND_READ)
+#define COLL_WRITE (COMMAND_COLLECTIONS | COMMAND_WRITE)
+#define MAY_STORE (COLL_WRITE | COMMAND_MAY_STORE | COMMAND_MOVABLE_KEYS)
+#define SCRIPTING (COLL_WRITE | COMMAND_TRIAL | COMMAND_MAY_REPLICATE)
 #define PUBLISHING                                                             \
-    (NEW_WRITE | COMMAND_PUBLISHES | COMMAND_MAY_REPLICATE | COMMAND_LONG)
+    (COLL_WRITE | COMMAND_PUBLISHES | COMMAND_MAY_REPLICATE | COMMAND_LONG)
 #define command_none NULL
 #define command_check_none NULL
 
 static const struct command commands[] = {
-#define COMMAND_ROW(code_, name_, text, arity_, flags_, categories_, keys,     \
-                    reply_, growth, check_, run_, group_, since_, ...)         \
+#define COMMAND_ROW(code_, name_, text, arity_, level_, flags_, categories_,   \
+                    keys, reply_, growth, check_, run_, group_, since_, ...)   \
     {.name = (text),                                                           \
      .code = (code_),                                                          \
      .arity = (arity_),                                                        \
+     .level = (level_),                                                        \
      .flags = (flags_) | GROWTH_##growth,                                      \
      .categories = (categories_),                                              \
      KEY_FIELDS keys,                                                          \
@@ -225,7 +225,7 @@ struct command_effects command_effects(const struct command *c, uint32_t argc,
         .growth = {(c->flags & COMMAND_BUILDS) != 0 ? COMMAND_PROCESSED_MAX : 0,
                    (c->flags & COMMAND_COPIES) != 0,
                    (c->flags & COMMAND_ADDS_ELEMENTS) != 0 ? argc - 2 : 0},
-        .is_new = (c->flags & COMMAND_NEW) != 0,
+        .is_new = c->level >= LEVEL_3,
         .is_long = (c->flags & COMMAND_LONG) != 0};
 
     if (c->effects != NULL) {
@@ -294,16 +294,16 @@ bool command_call_writes(const struct command *c, uint32_t argc,
                : command_writes(c, argc);
 }
 
-bool command_needs_level_4(const struct command *c, uint32_t argc)
+uint8_t command_level(const struct command *c, uint32_t argc)
 {
     switch (c->code) { /* these had another arity */
     case COMMAND_CODE_MEMORY:
-        return argc < 3;
+        return argc < 3 ? LEVEL_4 : c->level;
     case COMMAND_CODE_ZRANK:
     case COMMAND_CODE_ZREVRANK:
-        return argc > 3;
+        return argc > 3 ? LEVEL_4 : c->level;
     default:
-        return (c->flags & COMMAND_LEVEL_4) != 0;
+        return c->level;
     }
 }
 
@@ -315,10 +315,9 @@ bool command_may_stall(const struct command *c)
 bool command_is_new(const struct command *c, uint32_t argc,
                     const struct bytes *argv)
 {
-    return (c->flags & COMMAND_NEW) != 0 ||
-           ((c->flags & (COMMAND_DUMPED | COMMAND_USERS | COMMAND_MAYBE_NEW)) !=
-                0 &&
-            command_effects(c, argc, argv).is_new);
+    return c->level >= LEVEL_3 || ((c->flags & (COMMAND_DUMPED | COMMAND_USERS |
+                                                COMMAND_MAYBE_NEW)) != 0 &&
+                                   command_effects(c, argc, argv).is_new);
 }
 
 bool command_pattern_fits(struct bytes pattern, struct buffer *reply)
@@ -380,10 +379,10 @@ static bool fits_trial(const struct command *c, const struct command_env *env,
                        uint32_t argc, const struct bytes *argv,
                        struct buffer *reply)
 {
-    if ((c->flags & COMMAND_LEVEL_4) != 0 && env->runner != NULL &&
-        env->limits == NULL && command_call_writes(c, argc, argv)) {
-        resp_errorf(reply, "ERR %s needs feature level 4" LIMIT_MARK_LEVEL,
-                    c->name);
+    if (env->runner != NULL && !command_since(env, c->level) &&
+        command_call_writes(c, argc, argv)) {
+        resp_errorf(reply, "ERR %s needs feature level %u" LIMIT_MARK_LEVEL,
+                    c->name, (unsigned)c->level);
         return false;
     }
     return true;
@@ -394,17 +393,18 @@ void command_run(const struct command *c, struct command_env *env,
 {
     size_t start = buffer_size(reply);
 
+    assert(env->version != NULL && env->limits != NULL);
     /* An earlier command of the transaction may have exceeded the limit. */
     if ((c->check == NULL || c->check(argc, argv, reply)) &&
-        ((c->flags & COMMAND_NEW) == 0 ||
-         (fits_trial(c, env, argc, argv, reply) &&
-          command_may_work(env, 0, reply))) &&
+        fits_trial(c, env, argc, argv, reply) &&
+        ((c->flags & COMMAND_COLLECTIONS) == 0 ||
+         command_may_work(env, 0, reply)) &&
         ((c->flags & COMMAND_WRITE) == 0 ||
          source_admit(c, env, argc, argv, reply))) {
         c->run(env, argc, argv, reply);
     }
     /* In an old entry, the size of an error counts for later commands. */
-    if (env->limits == NULL && env->runner == NULL) {
+    if (!command_since(env, LEVEL_4) && env->runner == NULL) {
         command_unmark(reply, start);
     }
     if (env->store != NULL && store_take_failure(env->store)) {
@@ -420,8 +420,9 @@ void command_reply_too_long(const struct command_env *env, struct buffer *reply)
     resp_errorf(
         reply,
         "ERR reply is longer than the limit of %llu bytes" LIMIT_MARK_REPLY,
-        (unsigned long long)(env->limits != NULL ? env->limits->reply_max
-                                                 : env->reply_max));
+        (unsigned long long)(command_since(env, LEVEL_4)
+                                 ? env->limits->reply_max
+                                 : env->reply_max));
 }
 
 void command_reply_value(const struct command_env *env, struct bytes value,
@@ -547,8 +548,7 @@ bool command_may_process(struct command_env *env, uint64_t n_bytes,
                       env->n_processed > 0 &&
                       env->n_processed + n_bytes > COMMAND_PROCESSED_MAX;
 
-    if (must_pause ||
-        n_bytes > command_limits(env)->processed_max - env->n_processed) {
+    if (must_pause || n_bytes > env->limits->processed_max - env->n_processed) {
         env->is_too_long |= must_pause;
         env->hit_new_limit = true;
         resp_error(reply, "ERR transaction processes too many bytes; split "
@@ -556,7 +556,7 @@ bool command_may_process(struct command_env *env, uint64_t n_bytes,
         return false;
     }
     env->n_processed += n_bytes;
-    env->n_work += env->limits != NULL && !env->is_unlogged
+    env->n_work += command_since(env, LEVEL_4) && !env->is_unlogged
                        ? n_bytes / COMMAND_WORK_BYTES
                        : 0;
     env->n_steps += n_bytes / COMMAND_STEP_BYTES;

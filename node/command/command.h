@@ -9,6 +9,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "node/command/version.h"
 #include "node/resp/buffer.h"
 #include "node/resp/limit.h"
 #include "node/store/store.h"
@@ -26,8 +27,9 @@
  * `growth`, as is COMMAND_COPIES. */
 #define COMMAND_DENYOOM COMMAND_FLAG(3)
 #define COMMAND_COPIES COMMAND_FLAG(4)
-/* Added by release 0.3: its entries have version 2 or later. */
-#define COMMAND_NEW COMMAND_FLAG(5)
+/* May work on collections, so it is refused once its request is above work_max.
+ * Logged entries depend on this flag. */
+#define COMMAND_COLLECTIONS COMMAND_FLAG(5)
 /* A write that only reads if it has no optional argument. */
 #define COMMAND_BARE_READ COMMAND_FLAG(6)
 /* Local, but logs changes of users or settings. */
@@ -41,9 +43,11 @@
 #define COMMAND_READS_ALL COMMAND_FLAG(13) /* needs the right to read all */
 /* MULTI, EXEC, DISCARD, WATCH, UNWATCH. */
 #define COMMAND_TRANSACTION COMMAND_FLAG(14)
-#define COMMAND_NO_MULTI COMMAND_FLAG(15)   /* a read that cannot be queued */
-#define COMMAND_MULTI COMMAND_FLAG(16)      /* a local one that can be queued */
-#define COMMAND_AFTER_EXEC COMMAND_FLAG(17) /* likewise, but is not logged */
+#define COMMAND_NO_MULTI COMMAND_FLAG(15) /* a read that cannot be queued */
+#define COMMAND_MULTI COMMAND_FLAG(16)    /* a local one that can be queued */
+/* Its reply differs between nodes. It can be queued, but is not logged: the
+ * node of the client runs it after EXEC. */
+#define COMMAND_AFTER_EXEC COMMAND_FLAG(17)
 /* A write that may work on many more elements than it has arguments. */
 #define COMMAND_LONG COMMAND_FLAG(18)
 /* Set by the column `growth`. */
@@ -65,18 +69,20 @@
 #define COMMAND_DRAINS COMMAND_FLAG(26)
 /* A read that goes through the log until the store has revisions. */
 #define COMMAND_REVISES COMMAND_FLAG(27)
-/* Its arguments decide about COMMAND_NEW. */
+/* Its arguments decide about command_is_new. */
 #define COMMAND_MAYBE_NEW COMMAND_FLAG(28)
 /* Removes elements, or moves one to another key, as a worker does with a job.
  * Above --memory-max its request has a reserve, so that a queue can drain. */
 #define COMMAND_TAKES COMMAND_FLAG(29)
 #define COMMAND_MOVES COMMAND_FLAG(30)
-/* Added by release 0.4: its entries need LEVEL_4. */
-#define COMMAND_LEVEL_4 COMMAND_FLAG(31)
+/* Changes the state of its connection, which a gateway restores elsewhere. */
+#define COMMAND_SETS_CONNECTION COMMAND_FLAG(31)
 /* A write that only reads unless an option names a second key. */
 #define COMMAND_MAY_STORE COMMAND_FLAG(32)
 /* Controls a move from Redis; its transaction is a batch (source.h). */
 #define COMMAND_IMPORTS COMMAND_FLAG(33)
+/* Is no COMMAND_READ, but only reports, so it is safe to repeat. */
+#define COMMAND_REPORTS COMMAND_FLAG(34)
 
 /* What a command does with a key. 0: it reads only facts about the value. */
 enum command_access { COMMAND_ACCESS_READ = 1, COMMAND_ACCESS_WRITE = 2 };
@@ -163,7 +169,9 @@ typedef void command_runner_cb(const struct command *c, struct command_env *env,
 
 struct command_env {
     struct store *store;
-    /* NULL: command_limits_old, and all else as in release 0.3. */
+    /* That of the entry; outside the log, the newest. See command_env_for. */
+    const struct version *version;
+    /* Those of the version, unless a read or a trial has its own. */
     const struct command_limits *limits;
     const struct command_events *events; /* notify.h; NULL: nobody listens */
     /* In a trial, this runs the commands of a request. NULL: command_run. */
@@ -179,7 +187,6 @@ struct command_env {
     uint64_t random;   /* a new number for each call, with COMMAND_RANDOM */
     bool is_unlogged;  /* a read outside the log */
     bool may_pause;    /* such a read has the limits of an entry */
-    bool is_old_entry; /* in an entry of version 1, whose meaning must stay */
     bool is_of_source; /* in a batch of a move (source.h) */
     uint64_t n_work;   /* see work_max. Added to. */
     /* Out: the work done, in steps of matching a byte. Added to. */
@@ -211,10 +218,21 @@ struct command_env {
     bool hit_new_limit;
 };
 
-static inline const struct command_limits *
-command_limits(const struct command_env *env)
+/* An environment with the version and the limits of a level. Neither is ever
+ * NULL while a command runs. */
+static inline struct command_env
+command_env_for(struct store *store, unsigned level, uint64_t now_ms)
 {
-    return env->limits != NULL ? env->limits : &command_limits_old;
+    const struct version *v = version_of_level(level);
+
+    return (struct command_env){
+        .store = store, .version = v, .limits = v->limits, .now_ms = now_ms};
+}
+
+/* Whether commands have the behavior that began with this level. */
+static inline bool command_since(const struct command_env *env, unsigned level)
+{
+    return env->version->level >= level;
 }
 
 /* Validate the arguments. False after writing an error reply. */
@@ -244,7 +262,7 @@ struct command_effects {
     enum command_reply reply;
     uint64_t n_elements; /* default: one for each argument after the first */
     struct command_growth growth;
-    bool is_new, is_long; /* see COMMAND_NEW, COMMAND_LONG */
+    bool is_new, is_long; /* see command_is_new, COMMAND_LONG */
     /* SORT: the values that it finds for each element of its first key, and
      * whether they may be in keys that no argument names. */
     uint32_t n_patterns;
@@ -267,6 +285,7 @@ struct command {
     const char *name;    /* upper case */
     uint16_t code;       /* in log entries */
     int16_t arity;       /* with the name; negative: the minimum */
+    uint8_t level;       /* see command_level */
     uint32_t categories; /* see category_of */
     uint64_t flags;
     /* For COMMAND INFO. Use command_effects to find the keys of a call. */
@@ -295,7 +314,7 @@ const struct command_subcommand *command_subcommands(const struct command *c);
 /* By name in any case; NULL if unknown. */
 const struct command_subcommand *
 command_subcommand_find(const struct command *c, struct bytes name);
-/* Those of the command and of the subcommand in the arguments. */
+/* The flags of the command and of the subcommand in the arguments. */
 uint64_t command_called_flags(const struct command *c, uint32_t argc,
                               const struct bytes *argv);
 /* Write "config|get", or "config" if sub is NULL. Returns out. */
@@ -339,11 +358,11 @@ bool command_parse_db(struct bytes text, unsigned *db, struct buffer *reply);
 bool command_may_queue(const struct command *c);
 /* Whether it is a read that cannot pause and may take tens of milliseconds. */
 bool command_may_stall(const struct command *c);
-/* command_effects(...).is_new, but faster. */
+/* Whether an entry with this call needs at least version 2. */
 bool command_is_new(const struct command *c, uint32_t argc,
                     const struct bytes *argv);
-/* Whether release 0.3 cannot decode an entry with this call. */
-bool command_needs_level_4(const struct command *c, uint32_t argc);
+/* The lowest level whose release can decode an entry with this call. */
+uint8_t command_level(const struct command *c, uint32_t argc);
 /* May it go through the log with this number of arguments? */
 bool command_writes(const struct command *c, uint32_t argc);
 /* Must it, with these arguments? */

@@ -261,7 +261,7 @@ static bool restore_part(void *ctx, const struct rdb_part *part)
     }
     rv = part->kind == RDB_PART_ENTRY &&
                  stream_entry_size(part->n_pairs, part->pairs) >
-                     command_limits(r->env)->value_max
+                     r->env->limits->value_max
              ? ERR_TOOBIG
              : dumped_add(&r->dumped, part);
     if (rv == ERR_TOOBIG) {
@@ -275,7 +275,7 @@ static bool restore_part(void *ctx, const struct rdb_part *part)
 /* Build the collection of a payload. False after writing an error reply. */
 static bool decode_collection(struct restoring *r)
 {
-    uint64_t value_max = command_limits(r->env)->value_max;
+    uint64_t value_max = r->env->limits->value_max;
     struct rdb_reader reader = rdb_reader_of(&r->payload);
     struct rdb_value value = {
         .reader = &reader,
@@ -320,7 +320,7 @@ static void restore_collection(struct command_env *env,
         .reply = reply};
     struct collection *c = &r.dumped.stream.c;
 
-    if (env->is_old_entry) {
+    if (!command_since(env, LEVEL_3)) {
         resp_error(reply, "ERR Bad data format: only strings can be restored");
         return;
     }
@@ -383,7 +383,7 @@ void command_restore(struct command_env *env, uint32_t argc,
     uint64_t at_ms;
 
     (void)restore_options(argc, argv, &r, reply);
-    r.value_max = command_limits(env)->value_max;
+    r.value_max = env->limits->value_max;
     if (!r.replace && command_lookup(env, argv[1]) != NULL) {
         resp_error(reply, "BUSYKEY Target key name already exists.");
         return;

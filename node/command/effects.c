@@ -202,7 +202,7 @@ void effect_run(const struct effect *e, uint64_t seed, uint64_t position,
     env->db = e->db;
     env->resp3 = e->resp3;
     env->random = (seed + position) * COMMAND_SEED_FACTOR;
-    env->reply_max = command_limits(env)->reply_max;
+    env->reply_max = env->limits->reply_max;
     env->n_work = env->n_steps = env->n_processed = 0;
     command_run(e->command, env, e->argc, e->argv, reply);
 }

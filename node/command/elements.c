@@ -100,7 +100,7 @@ void command_remove_names(struct command_env *env, uint8_t type, uint32_t argc,
 
 void command_did_work(struct command_env *env, uint64_t work)
 {
-    uint64_t max = command_limits(env)->work_max;
+    uint64_t max = env->limits->work_max;
 
     work = work <= max ? work : max + 1;
     env->n_work += work;
@@ -110,7 +110,7 @@ void command_did_work(struct command_env *env, uint64_t work)
 static uint64_t work_max(const struct command_env *env)
 {
     return env->is_unlogged && !env->may_pause ? COMMAND_READ_WORK_MAX
-                                               : command_limits(env)->work_max;
+                                               : env->limits->work_max;
 }
 
 /* Count `work` if it is within the limit. Otherwise return false and count
@@ -144,7 +144,7 @@ bool command_may_work(struct command_env *env, uint64_t work,
 bool command_may_add(struct command_env *env, uint64_t n_elements,
                      uint64_t n_bytes, struct buffer *reply)
 {
-    uint64_t left = command_limits(env)->processed_max - env->n_processed;
+    uint64_t left = env->limits->processed_max - env->n_processed;
 
     if (n_bytes > left || n_elements > (left - n_bytes) / ELEMENT_OVERHEAD) {
         resp_error(reply, "ERR command or transaction creates too many "
@@ -158,7 +158,7 @@ bool command_may_add(struct command_env *env, uint64_t n_elements,
 bool command_may_allocate(const struct command_env *env, uint64_t n_bytes,
                           struct buffer *reply)
 {
-    if (env->limits != NULL && n_bytes > env->limits->processed_max) {
+    if (command_since(env, LEVEL_4) && n_bytes > env->limits->processed_max) {
         resp_errorf(
             reply,
             "ERR command needs more than %llu bytes to combine its keys%s",

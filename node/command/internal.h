@@ -9,8 +9,8 @@
 #include "node/resp/resp.h"
 
 /* Declare command_<run> and command_check_<check> for each row of the table. */
-#define COMMAND_ROW(code, name, text, arity, flags, categories, keys, reply,   \
-                    growth, check, run, ...)                                   \
+#define COMMAND_ROW(code, name, text, arity, level, flags, categories, keys,   \
+                    reply, growth, check, run, ...)                            \
     command_check_cb command_check_##check;                                    \
     command_run_cb command_##run;
 #include "node/command/list.h"

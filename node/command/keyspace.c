@@ -205,7 +205,8 @@ static bool move_to(struct command_env *env, unsigned from,
                command_stored(env, store_delete(env->store, from, key), reply);
     }
     /* Entries of version 1 and 2 keep the limit that they had for the copy. */
-    if (env->limits == NULL && store_type_is_tree(store_item_type(item))) {
+    if (!command_since(env, LEVEL_4) &&
+        store_type_is_tree(store_item_type(item))) {
         collection_open(&c, env->store, from, key, store_item_kind(item), item);
         if (!command_may_add(env, c.count, collection_bytes(&c), reply)) {
             return false;

@@ -246,7 +246,7 @@ void command_lcs(struct command_env *env, uint32_t argc,
     if (!command_lookup_string(env, argv[1], &a, reply) ||
         !command_lookup_string(env, argv[2], &b, reply)) {
         /* In an old entry, the size of an error counts for later commands. */
-        if (env->limits != NULL) {
+        if (command_since(env, LEVEL_4)) {
             buffer_truncate(reply, start);
             resp_error(reply,
                        "ERR The specified keys must contain string values");
@@ -262,7 +262,7 @@ void command_lcs(struct command_env *env, uint32_t argc,
         return;
     }
     /* It cannot pause, so its limit does not grow with the memory. */
-    if (env->limits != NULL && cost_bytes(&l) > COMMAND_PROCESSED_MAX) {
+    if (command_since(env, LEVEL_4) && cost_bytes(&l) > COMMAND_PROCESSED_MAX) {
         resp_error(reply, "ERR strings are too long for LCS" LIMIT_MARK_COUNT);
         return;
     }

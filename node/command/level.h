@@ -1,20 +1,13 @@
 /* The feature level of a cluster: the newest release whose log entries all its
- * members can apply. Level n is release 0.n.
+ * members can apply. Level n is release 0.n; version.h lists the levels.
  *
  * The level is part of the replicated state, and only an entry of the kind
  * PROPOSAL_LEVEL raises it. node/session/upgrade.h decides when. */
 #ifndef NODE_COMMAND_LEVEL_H
 #define NODE_COMMAND_LEVEL_H
 
+#include "node/command/version.h"
 #include "node/store/store.h"
-
-enum {
-    LEVEL_MIN = 3, /* the feature level of a store that has not recorded one */
-    /* Allows log entries of format version 3, and collections that move to
-     * another key without a copy. */
-    LEVEL_4 = 4,
-    LEVEL_MAX = LEVEL_4
-};
 
 /* The level of a store. It exceeds LEVEL_MAX if a later release wrote it. */
 unsigned level_get(struct store *store);

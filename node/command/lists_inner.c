@@ -132,7 +132,7 @@ static void count_copied(struct command_env *env, const struct collection *c,
     struct collection_iter it;
     struct element e;
 
-    if (env->limits != NULL) {
+    if (command_since(env, LEVEL_4)) {
         command_did_work(env, n * (COMMAND_WORK_SEARCH + COMMAND_WORK_VISIT));
         return;
     }

@@ -27,7 +27,7 @@ struct part {
  * and 2, it returns all elements or an error instead. */
 static inline bool part_applies(const struct command_env *env)
 {
-    return env->limits != NULL;
+    return command_since(env, LEVEL_4);
 }
 
 /* Count an element of this size against the part, or return false if it does

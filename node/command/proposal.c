@@ -1,6 +1,7 @@
 /* Command entries of the log. */
 #include "node/command/proposal.h"
 
+#include <assert.h>
 #include <stddef.h>
 #include <stdlib.h>
 #include <string.h>
@@ -16,11 +17,6 @@
 
 enum {
     N_INLINE = sizeof((struct proposal *)0)->inline_argv / sizeof(struct bytes),
-    FLAG_RESP3 = 1,
-    FLAG_TRIAL = 2,
-    FLAG_RESTORES = 4,
-    FLAG_STAMP = 8,
-    FLAG_HOLDS_JOB = 16,
     /* What release 0.3 accepted from a peer, and around the value of DUMP. */
     OLD_BODY_MAX = 30 * 1024 * 1024,
     OLD_DUMP_FRAME_BYTES = 64,
@@ -39,11 +35,25 @@ static bool has_new_command(const struct proposal *p)
                : p->kind == PROPOSAL_EFFECTS || p->transaction.is_new;
 }
 
-static uint8_t choose_version(const struct proposal *p)
+static const struct version *choose_version(const struct proposal *p)
 {
-    return p->level > LEVEL_MIN                   ? PROPOSAL_VERSION
-           : p->needs_trial || has_new_command(p) ? PROPOSAL_VERSION_FLAGS
-                                                  : PROPOSAL_VERSION_OLD;
+    return version_of_level(p->level > LEVEL_MIN                   ? p->level
+                            : p->needs_trial || has_new_command(p) ? LEVEL_3
+                                                                   : LEVEL_2);
+}
+
+/* NULL: the payload is empty, or its version is unknown. */
+static const struct version *version_in(const void *payload, size_t size)
+{
+    return size > 0 ? version_find(*(const uint8_t *)payload) : NULL;
+}
+
+const struct version *proposal_version(const struct proposal *p)
+{
+    const struct version *version = version_find(p->version);
+
+    assert(version != NULL);
+    return version;
 }
 
 static uint64_t body_size(const struct proposal *p)
@@ -91,8 +101,8 @@ static bool trial_decode(struct byte_reader *r, struct proposal_trial *t)
 
 void *proposal_encode(const struct proposal *p, uint32_t *size)
 {
-    uint8_t version = choose_version(p);
-    bool has_flags = version >= PROPOSAL_VERSION_FLAGS;
+    const struct version *version = choose_version(p);
+    bool has_flags = version->flags != 0;
     uint64_t n = (has_flags ? 3 : 2) + byte_varint_size(p->origin) + 8 + 8;
     struct byte_writer w;
     void *block;
@@ -108,14 +118,14 @@ void *proposal_encode(const struct proposal *p, uint32_t *size)
         return NULL;
     }
     w = byte_writer(block, (size_t)n);
-    byte_put_u8(&w, version);
+    byte_put_u8(&w, version->number);
     byte_put_u8(&w, (uint8_t)(p->kind | p->db << 4));
     if (has_flags) {
-        byte_put_u8(&w, (p->resp3 ? FLAG_RESP3 : 0) |
-                            (p->needs_trial ? FLAG_TRIAL : 0) |
-                            (p->restores ? FLAG_RESTORES : 0) |
-                            (p->holds_job ? FLAG_HOLDS_JOB : 0) |
-                            (p->stamp.session != 0 ? FLAG_STAMP : 0));
+        byte_put_u8(&w, (p->resp3 ? VERSION_FLAG_RESP3 : 0) |
+                            (p->needs_trial ? VERSION_FLAG_TRIAL : 0) |
+                            (p->restores ? VERSION_FLAG_RESTORES : 0) |
+                            (p->holds_job ? VERSION_FLAG_HOLDS_JOB : 0) |
+                            (p->stamp.session != 0 ? VERSION_FLAG_STAMP : 0));
     }
     byte_put_varint(&w, p->origin);
     byte_put_u64(&w, p->request_id);
@@ -153,7 +163,7 @@ void *proposal_encode_sweep(uint64_t clock_ms, uint64_t sweep_max,
         return NULL;
     }
     w = byte_writer(block, n);
-    byte_put_u8(&w, PROPOSAL_VERSION_OLD);
+    byte_put_u8(&w, version_of_level(LEVEL_2)->number);
     byte_put_u8(&w, PROPOSAL_SWEEP);
     byte_put_varint(&w, 0);
     byte_put_u64(&w, 0);
@@ -224,7 +234,7 @@ static int proposal_decode_transaction(struct byte_reader *r,
 
 static int proposal_decode_effects(struct byte_reader *r, struct proposal *p)
 {
-    int rc = p->needs_trial || p->version == PROPOSAL_VERSION_OLD
+    int rc = p->needs_trial || proposal_version(p)->level < LEVEL_3
                  ? ERR_CORRUPT
                  : effects_decode(r, &p->effects);
 
@@ -234,8 +244,9 @@ static int proposal_decode_effects(struct byte_reader *r, struct proposal *p)
 static int proposal_decode_level(struct byte_reader *r, struct proposal *p)
 {
     p->level = byte_get_u8(r);
-    if (r->failed || byte_left(r) > 0 || p->level <= LEVEL_MIN ||
-        p->version < PROPOSAL_VERSION || p->needs_trial || p->db != 0) {
+    if (r->failed || byte_left(r) > 0 ||
+        p->level < proposal_version(p)->level ||
+        proposal_version(p)->level < LEVEL_4 || p->needs_trial || p->db != 0) {
         return ERR_CORRUPT;
     }
     return p->level > LEVEL_MAX ? ERR_VERSION : 0;
@@ -261,7 +272,8 @@ static bool proposal_decode_stamp(struct byte_reader *r, struct proposal *p)
 int proposal_decode(const void *data, size_t size, struct proposal *out)
 {
     struct byte_reader r = byte_reader(data, size);
-    uint8_t version = byte_get_u8(&r);
+    uint8_t number = byte_get_u8(&r);
+    const struct version *version = version_find(number);
     uint8_t flags;
     int rc;
 
@@ -269,26 +281,26 @@ int proposal_decode(const void *data, size_t size, struct proposal *out)
     out->kind = byte_get_u8(&r);
     out->db = out->kind >> 4;
     out->kind &= 15;
-    if (r.failed || version == 0 || out->kind == 0) {
+    if (r.failed || number == 0 || out->kind == 0) {
         return ERR_CORRUPT;
     }
-    flags = version > PROPOSAL_VERSION_OLD ? byte_get_u8(&r) : 0;
-    if (version > PROPOSAL_VERSION || out->kind > PROPOSAL_SESSION ||
-        flags >
-            (FLAG_RESP3 | FLAG_TRIAL | FLAG_RESTORES |
-             (version == PROPOSAL_VERSION ? FLAG_STAMP | FLAG_HOLDS_JOB : 0))) {
+    if (version == NULL || out->kind > PROPOSAL_SESSION) {
         return ERR_VERSION;
     }
-    out->version = version;
+    flags = version->flags != 0 ? byte_get_u8(&r) : 0;
+    if ((flags & ~version->flags) != 0) {
+        return ERR_VERSION;
+    }
+    out->version = number;
     out->level = (uint8_t)proposal_level(data, size);
-    out->resp3 = (flags & FLAG_RESP3) != 0;
-    out->needs_trial = (flags & FLAG_TRIAL) != 0;
-    out->restores = (flags & FLAG_RESTORES) != 0;
-    out->holds_job = (flags & FLAG_HOLDS_JOB) != 0;
+    out->resp3 = (flags & VERSION_FLAG_RESP3) != 0;
+    out->needs_trial = (flags & VERSION_FLAG_TRIAL) != 0;
+    out->restores = (flags & VERSION_FLAG_RESTORES) != 0;
+    out->holds_job = (flags & VERSION_FLAG_HOLDS_JOB) != 0;
     out->origin = byte_get_varint(&r);
     out->request_id = byte_get_u64(&r);
     out->clock_ms = byte_get_u64(&r);
-    if ((flags & FLAG_STAMP) != 0 && !proposal_decode_stamp(&r, out)) {
+    if ((flags & VERSION_FLAG_STAMP) != 0 && !proposal_decode_stamp(&r, out)) {
         return ERR_CORRUPT;
     }
     if (r.failed || (out->needs_trial && (out->kind == PROPOSAL_SWEEP ||
@@ -395,44 +407,58 @@ static bool has_many_arguments(const struct proposal *p)
                 COMMAND_SHORT_KEYS_MAX);
 }
 
-static bool has_command_of_level_4(const struct proposal *p)
+static uint8_t level_of_commands(const struct proposal *p)
 {
     struct bytes commands = p->transaction.commands;
     struct byte_reader r = byte_reader(commands.data, commands.size);
     const struct command *c;
+    uint8_t level = LEVEL_MIN;
     uint32_t argc;
 
     if (p->kind == PROPOSAL_COMMAND) {
-        return command_needs_level_4(command_by_code(p->code), p->argc);
+        return command_level(command_by_code(p->code), p->argc);
     }
     while (byte_left(&r) > 0 && command_decode(&r, &c, &argc) == 0 &&
            command_decode_args(&r, c, argc, NULL)) {
-        if (command_needs_level_4(c, argc)) {
-            return true;
-        }
+        uint8_t needed = command_level(c, argc);
+
+        level = needed > level ? needed : level;
     }
-    return false;
+    return level;
 }
 
-uint8_t proposal_needs_level(const struct proposal *p)
+/* Whether it is larger than release 0.3 accepted. */
+static bool exceeds_level_3(const struct proposal *p)
 {
     struct bytes commands = p->transaction.commands;
     uint64_t size = body_size(p);
     bool is_large = size > OLD_BODY_MAX;
 
-    if (has_many_arguments(p) || has_command_of_level_4(p)) {
-        return LEVEL_4;
+    if (has_many_arguments(p)) {
+        return true;
     }
     if (size <= COMMAND_OLD_VALUE_MAX) {
-        return LEVEL_MIN;
+        return false;
     }
     for (uint32_t i = 1; i < p->argc; i++) {
         is_large |= is_large_value(command_by_code(p->code), p->argv[i]);
     }
     return is_large ||
-                   has_large_value(byte_reader(commands.data, commands.size))
-               ? LEVEL_4
-               : LEVEL_MIN;
+           has_large_value(byte_reader(commands.data, commands.size));
+}
+
+uint8_t proposal_choose_level(const struct proposal *p, unsigned cluster_level)
+{
+    uint8_t level = p->level > LEVEL_MIN ? p->level : LEVEL_MIN;
+    uint8_t needed;
+
+    if (cluster_level >= LEVEL_MAX) {
+        return LEVEL_MAX;
+    }
+    needed = level_of_commands(p);
+    level = needed > level ? needed : level;
+    level = cluster_level > level ? (uint8_t)cluster_level : level;
+    return level < LEVEL_4 && exceeds_level_3(p) ? LEVEL_4 : level;
 }
 
 static void add_flags(void *ctx, const struct command *c, uint32_t argc,
@@ -453,16 +479,18 @@ bool proposal_calls(const struct proposal *p, uint64_t flag)
 bool proposal_needs_trial(const void *payload, size_t size)
 {
     const uint8_t *head = payload;
+    const struct version *version = version_in(payload, size);
 
-    return size > 2 && head[0] >= PROPOSAL_VERSION_FLAGS &&
-           head[0] <= PROPOSAL_VERSION && (head[2] & FLAG_TRIAL) != 0;
+    return size > 2 && version != NULL &&
+           (head[2] & version->flags & VERSION_FLAG_TRIAL) != 0;
 }
 
 unsigned proposal_level(const void *payload, size_t size)
 {
-    return size > 0 && *(const uint8_t *)payload >= PROPOSAL_VERSION
-               ? LEVEL_4
-               : LEVEL_MIN;
+    const struct version *version = version_in(payload, size);
+
+    return version != NULL && version->level > LEVEL_MIN ? version->level
+                                                         : LEVEL_MIN;
 }
 
 bool proposal_changes_users(const struct proposal *p)
@@ -499,7 +527,7 @@ struct command_growth proposal_growth(const struct proposal *p)
 static bool is_long(const struct command *c, uint32_t argc,
                     const struct bytes *argv)
 {
-    bool may_be_long = (c->flags & (COMMAND_NEW | COMMAND_LONG |
+    bool may_be_long = (c->flags & (COMMAND_COLLECTIONS | COMMAND_LONG |
                                     COMMAND_DUMPED | COMMAND_USERS)) != 0;
 
     return argc > SHORT_ARGS_MAX ||
@@ -543,14 +571,10 @@ static void run_kind(const struct proposal *p, struct command_env *env,
 {
     env->db = p->db;
     env->resp3 = p->resp3;
-    env->is_old_entry = p->version == PROPOSAL_VERSION_OLD;
     env->random = proposal_seed(p);
     store_next_change(env->store);
-    if (p->version == PROPOSAL_VERSION && env->limits == NULL) {
-        env->limits = &command_limits_none;
-    }
-    if (p->kind == PROPOSAL_TRANSACTION || !env->is_old_entry) {
-        env->reply_max = command_limits(env)->reply_max;
+    if (p->kind == PROPOSAL_TRANSACTION || command_since(env, LEVEL_3)) {
+        env->reply_max = env->limits->reply_max;
     }
     if (p->kind == PROPOSAL_TRANSACTION) {
         transaction_run(&p->transaction, env, p->argv, reply);
@@ -641,6 +665,10 @@ static void run_stamped(const struct proposal *p, struct command_env *env,
 void proposal_run(const struct proposal *p, struct command_env *env,
                   struct buffer *reply)
 {
+    env->version = proposal_version(p);
+    if (env->runner == NULL) {
+        env->limits = env->version->limits;
+    }
     if (p->stamp.session == 0 || p->needs_trial ||
         p->kind == PROPOSAL_SESSION) {
         run_kind(p, env, reply);
@@ -653,7 +681,8 @@ void proposal_run(const struct proposal *p, struct command_env *env,
 static bool skip_to_clock(struct byte_reader *r)
 {
     const uint64_t continued = UINT64_C(0x8080808080808080);
-    bool has_flags = byte_get_u8(r) > PROPOSAL_VERSION_OLD;
+    const struct version *version = version_find(byte_get_u8(r));
+    bool has_flags = version == NULL || version->flags != 0;
     uint64_t word;
 
     (void)byte_get(r, has_flags ? 2 : 1); /* kind */

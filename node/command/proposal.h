@@ -13,17 +13,16 @@
  *   LEVEL        u8 feature level (level.h); from version 3
  *   SESSION      u8 kind of change (stamp.h) | argument; needs flag 8
  *
- * An entry has version 3 if it needs LEVEL_4, else version 2 if it has effects
- * or a command of release 0.3 (command_is_new), else version 1. The version is
- * part of its meaning. Flag 1 selects RESP3 for the reply.
+ * The version (version.h) is part of the meaning of an entry. A write has that
+ * of the cluster's level. At LEVEL_MIN it has version 1, unless it has effects
+ * or a command of release 0.3 (command_is_new).
+ *
+ * Flag 1 selects RESP3 for the reply.
  * Flag 2 marks a request with a script or a token. It is forwarded, but never
  * logged: the leader replaces it by its effects. Flag 4 marks a write that puts
  * removed elements back, also above the memory limit. Flag 8, from version 3,
  * marks a write of a gateway. Flag 16, from version 3, marks the write of a
  * client that holds a job (node/session/holder.h).
- *
- * Versions 1 and 2 are applied with command_limits_old, and version 3 with
- * command_limits_none.
  *
  * Origin and request id identify the request of a client: the node that
  * received it sends the reply when the entry is applied, whichever node is the
@@ -45,9 +44,6 @@
 #include "util/byte.h"
 
 enum {
-    PROPOSAL_VERSION = 3,
-    PROPOSAL_VERSION_FLAGS = 2,
-    PROPOSAL_VERSION_OLD = 1,
     PROPOSAL_COMMAND = 1,
     PROPOSAL_SWEEP = 2,
     PROPOSAL_TRANSACTION = 3,
@@ -69,7 +65,7 @@ struct proposal {
     bool restores;   /* flag 4: it does not count as COMMAND_DENYOOM */
     bool holds_job;  /* flag 16 */
     /* The feature level that it needs, or with PROPOSAL_LEVEL sets. 0 stands
-     * for LEVEL_MIN; a higher one selects PROPOSAL_VERSION. */
+     * for LEVEL_MIN; it selects the version. */
     uint8_t level;
     uint8_t kind;
     uint8_t db;                  /* in which it runs */
@@ -111,9 +107,11 @@ void proposal_clear(struct proposal *p);
 typedef void proposal_visit_cb(void *ctx, const struct command *c,
                                uint32_t argc, const struct bytes *argv);
 void proposal_visit(const struct proposal *p, proposal_visit_cb *cb, void *ctx);
-/* The level that a command or transaction needs before it is encoded: LEVEL_4
- * if it is larger than release 0.3 accepted, or has a call that it lacks. */
-uint8_t proposal_needs_level(const struct proposal *p);
+/* The level with which to encode a write: that of the cluster, or a higher one
+ * that its commands, its size or p->level need. */
+uint8_t proposal_choose_level(const struct proposal *p, unsigned cluster_level);
+/* The version of a decoded proposal. */
+const struct version *proposal_version(const struct proposal *p);
 /* Whether a decoded proposal has a command with this flag. Changes argv unless
  * it is a command. */
 bool proposal_calls(const struct proposal *p, uint64_t flag);
@@ -129,7 +127,8 @@ struct command_growth proposal_growth(const struct proposal *p);
 /* For command_env.random: random, but the same on every node. */
 uint64_t proposal_seed(const struct proposal *p);
 /* Run a decoded proposal that is no sweep, as every node does when it applies
- * the entry. The reply is for the client. See env->error. */
+ * the entry. Sets env->version and, unless a trial has set env->runner,
+ * env->limits. The reply is for the client. See env->error. */
 void proposal_run(const struct proposal *p, struct command_env *env,
                   struct buffer *reply);
 /* Whether it may run for long, and calls store_pace to allow pauses. */

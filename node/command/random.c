@@ -99,7 +99,7 @@ static void reply_counted(struct command_env *env, const struct collection *c,
     if (c->count == 0 || n == 0) {
         resp_array(reply, 0);
     } else if (count < 0) {
-        uint64_t max = command_limits(env)->work_max, work = n < max ? n : max;
+        uint64_t max = env->limits->work_max, work = n < max ? n : max;
         if (command_may_work(env, work * COMMAND_WORK_SEARCH, reply)) {
             (void)command_reply_ranks(env, c, NULL, n, form, reply);
         }

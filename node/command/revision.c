@@ -73,7 +73,7 @@ bool revision_compare(struct command_env *env, struct bytes key,
 
     /* In a transaction that an earlier release logged, IFREV was a syntax
      * error. Replaying that entry must give the same error. */
-    if (env->is_old_entry) {
+    if (!command_since(env, LEVEL_3)) {
         resp_error(reply, command_error_syntax);
         return false;
     }

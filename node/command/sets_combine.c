@@ -59,8 +59,8 @@ static uint64_t count_members(const struct combination *k, uint32_t first)
     /* Stop adding once the sum exceeds the work limit. The same set may be
      * named many times, so the sum can be far larger than the data in
      * memory. */
-    for (uint32_t i = first;
-         i < k->n_sets && n <= command_limits(k->env)->work_max; i++) {
+    for (uint32_t i = first; i < k->n_sets && n <= k->env->limits->work_max;
+         i++) {
         n += k->sets[i].count;
     }
     return n;

@@ -116,7 +116,7 @@ static bool reply_consumers(struct info *in, const struct stream_group *g,
     /* Omit "active-time" and "inactive" in log entries of format version 1 and
      * 2. There, a longer reply could make a later command of the transaction
      * exceed the reply limit, and so change the result of a replay. */
-    bool has_activity = in->env->limits != NULL;
+    bool has_activity = command_since(in->env, LEVEL_4);
     struct stream_consumer consumer;
     struct stream_iter it;
     bool ok = true;

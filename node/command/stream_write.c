@@ -219,8 +219,8 @@ void command_xadd(struct command_env *env, uint32_t argc,
     struct stream s;
 
     if (!parse_add(argc, argv, true, &a, reply) ||
-        !entry_fits(argc - a.at - 1, argv + a.at + 1,
-                    command_limits(env)->value_max, reply) ||
+        !entry_fits(argc - a.at - 1, argv + a.at + 1, env->limits->value_max,
+                    reply) ||
         !command_open_stream(env, argv[1], &s, reply)) {
         return;
     }

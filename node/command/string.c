@@ -324,8 +324,8 @@ static bool put_part_within(struct command_env *env, struct bytes key,
     uint8_t *joined;
 
     if (offset + part.size > end_max) {
-        env->hit_new_limit |=
-            env->limits == NULL && offset + part.size <= FIRST_VALUE_MAX;
+        env->hit_new_limit |= !command_since(env, LEVEL_4) &&
+                              offset + part.size <= FIRST_VALUE_MAX;
         resp_errorf(
             reply,
             "ERR string exceeds maximum allowed size (proto-max-bulk-len)%s",
@@ -367,8 +367,8 @@ bool command_put_part(struct command_env *env, struct bytes key,
                       const struct store_item *item, uint64_t offset,
                       struct bytes part, int64_t *size, struct buffer *reply)
 {
-    return put_part_within(env, key, item, offset, part,
-                           command_limits(env)->value_max, size, reply);
+    return put_part_within(env, key, item, offset, part, env->limits->value_max,
+                           size, reply);
 }
 
 /* Write a part, and reply with the new size. In an old entry, a part or a value
@@ -377,7 +377,7 @@ static void put_part(struct command_env *env, struct bytes key,
                      const struct store_item *item, uint64_t offset,
                      struct bytes part, const char *event, struct buffer *reply)
 {
-    uint64_t max = command_limits(env)->value_max;
+    uint64_t max = env->limits->value_max;
     bool is_old = part.size > max || (uint64_t)size_of(item) > max;
     int64_t size;
 

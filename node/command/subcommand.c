@@ -3,19 +3,22 @@
 #include "node/command/internal.h"
 
 #define ADMIN COMMAND_ADMIN
+#define REPORTS COMMAND_REPORTS
 
 /* clang-format off */
 const struct command_subcommand command_subcommands_acl[] = {
-    {"CAT", -2, 0}, {"DELUSER", -3, ADMIN}, {"DRYRUN", -4, ADMIN},
-    {"GETUSER", 3, ADMIN}, {"HELP", 2, 0}, {"LIST", 2, ADMIN},
-    {"LOG", -2, ADMIN},
-    {"SETUSER", -3, ADMIN}, {"USERS", 2, ADMIN}, {"WHOAMI", 2, 0}, {0}};
+    {"CAT", -2, REPORTS}, {"DELUSER", -3, ADMIN},
+    {"DRYRUN", -4, ADMIN | REPORTS}, {"GETUSER", 3, ADMIN | REPORTS},
+    {"HELP", 2, REPORTS}, {"LIST", 2, ADMIN | REPORTS}, {"LOG", -2, ADMIN},
+    {"SETUSER", -3, ADMIN}, {"USERS", 2, ADMIN | REPORTS},
+    {"WHOAMI", 2, REPORTS}, {0}};
 const struct command_subcommand command_subcommands_client[] = {
-    {"GETNAME", 2, 0}, {"HELP", 2, 0}, {"ID", 2, 0}, {"INFO", 2, 0},
-    {"KILL", -3, ADMIN}, {"LIST", -2, ADMIN}, {"NO-EVICT", 3, ADMIN},
-    {"NO-TOUCH", 3, 0}, {"PAUSE", -3, ADMIN}, {"REPLY", 3, 0},
-    {"SETINFO", 4, 0}, {"SETNAME", 3, 0},
-    {"TRACKING", -3, 0}, {"UNBLOCK", -3, ADMIN}, {"UNPAUSE", 2, ADMIN}, {0}};
+    {"GETNAME", 2, REPORTS}, {"HELP", 2, REPORTS}, {"ID", 2, REPORTS},
+    {"INFO", 2, REPORTS}, {"KILL", -3, ADMIN}, {"LIST", -2, ADMIN | REPORTS},
+    {"NO-EVICT", 3, ADMIN}, {"NO-TOUCH", 3, 0}, {"PAUSE", -3, ADMIN},
+    {"REPLY", 3, 0}, {"SETINFO", 4, COMMAND_SETS_CONNECTION},
+    {"SETNAME", 3, COMMAND_SETS_CONNECTION}, {"TRACKING", -3, 0},
+    {"UNBLOCK", -3, ADMIN}, {"UNPAUSE", 2, ADMIN}, {0}};
 const struct command_subcommand command_subcommands_cluster[] = {
     {"COUNTKEYSINSLOT", 3, 0}, {"HELP", 2, 0}, {"INFO", 2, 0},
     {"KEYSLOT", 3, 0}, {"MYID", 2, 0}, {"NODES", 2, 0}, {"SHARDS", 2, 0},
@@ -25,16 +28,17 @@ const struct command_subcommand command_subcommands_command[] = {
     {"INFO", -2, 0}, {"LIST", -2, 0}, {0}};
 /* Their handlers check the arguments. */
 const struct command_subcommand command_subcommands_concordkv[] = {
-    {"BACKUP", -2, COMMAND_READS_ALL}, {"COMPACT", -2, 0}, {"HELP", -2, 0},
-    {"LEADER", -2, 0}, {"LOG", -2, 0}, {"MEMBER", -2, 0}, {0}};
+    {"BACKUP", -2, COMMAND_READS_ALL}, {"COMPACT", -2, 0},
+    {"HELP", -2, REPORTS}, {"LEADER", -2, 0}, {"LOG", -2, 0}, {"MEMBER", -2, 0},
+    {0}};
 const struct command_subcommand command_subcommands_config[] = {
-    {"GET", -3, ADMIN}, {"HELP", 2, 0}, {"RESETSTAT", 2, ADMIN},
+    {"GET", -3, ADMIN | REPORTS}, {"HELP", 2, REPORTS}, {"RESETSTAT", 2, ADMIN},
     {"REWRITE", 2, ADMIN}, {"SET", -4, ADMIN}, {0}};
 const struct command_subcommand command_subcommands_function[] = {
-    {"FLUSH", -2, 0}, {"HELP", 2, 0}, {"LIST", -2, 0}, {0}};
+    {"FLUSH", -2, 0}, {"HELP", 2, REPORTS}, {"LIST", -2, REPORTS}, {0}};
 const struct command_subcommand command_subcommands_latency[] = {
-    {"HELP", 2, 0}, {"HISTORY", 3, ADMIN}, {"LATEST", 2, ADMIN},
-    {"RESET", -2, ADMIN}, {0}};
+    {"HELP", 2, REPORTS}, {"HISTORY", 3, ADMIN | REPORTS},
+    {"LATEST", 2, ADMIN | REPORTS}, {"RESET", -2, ADMIN}, {0}};
 const struct command_subcommand command_subcommands_memory[] = {
     {"HELP", 2, 0}, {"STATS", 2, 0}, {"USAGE", -3, 0}, {0}};
 const struct command_subcommand command_subcommands_object[] = {
@@ -44,20 +48,21 @@ const struct command_subcommand command_subcommands_pubsub[] = {
     {"CHANNELS", -2, 0}, {"HELP", 2, 0}, {"NUMPAT", 2, 0}, {"NUMSUB", -2, 0},
     {"SHARDCHANNELS", -2, 0}, {"SHARDNUMSUB", -2, 0}, {0}};
 const struct command_subcommand command_subcommands_script[] = {
-    {"EXISTS", -3, 0}, {"FLUSH", -2, 0}, {"HELP", 2, 0}, {"KILL", 2, 0},
-    {"LOAD", 3, 0}, {0}};
+    {"EXISTS", -3, REPORTS}, {"FLUSH", -2, 0}, {"HELP", 2, REPORTS},
+    {"KILL", 2, 0}, {"LOAD", 3, 0}, {0}};
 const struct command_subcommand command_subcommands_sentinel[] = {
-    {"CKQUORUM", 3, 0}, {"FAILOVER", 3, ADMIN},
-    {"GET-MASTER-ADDR-BY-NAME", 3, 0}, {"HELP", 2, 0},
-    {"MASTER", 3, 0}, {"MASTERS", 2, 0}, {"MYID", 2, 0}, {"REPLICAS", 3, 0},
-    {"SENTINELS", 3, 0}, {"SLAVES", 3, 0}, {0}};
-const struct command_subcommand command_subcommands_slowlog[] = {
-    {"GET", -2, ADMIN}, {"HELP", 2, 0}, {"LEN", 2, ADMIN}, {"RESET", 2, ADMIN},
+    {"CKQUORUM", 3, REPORTS}, {"FAILOVER", 3, ADMIN},
+    {"GET-MASTER-ADDR-BY-NAME", 3, REPORTS}, {"HELP", 2, REPORTS},
+    {"MASTER", 3, REPORTS}, {"MASTERS", 2, REPORTS}, {"MYID", 2, REPORTS},
+    {"REPLICAS", 3, REPORTS}, {"SENTINELS", 3, REPORTS}, {"SLAVES", 3, REPORTS},
     {0}};
+const struct command_subcommand command_subcommands_slowlog[] = {
+    {"GET", -2, ADMIN | REPORTS}, {"HELP", 2, REPORTS},
+    {"LEN", 2, ADMIN | REPORTS}, {"RESET", 2, ADMIN}, {0}};
 const struct command_subcommand command_subcommands_xgroup[] = {
     {"CREATE", -5, COMMAND_DENYOOM}, {"CREATECONSUMER", 5, COMMAND_DENYOOM},
-    {"DELCONSUMER", 5, 0}, {"DESTROY", 4, 0}, {"HELP", 2, 0}, {"SETID", -5, 0},
-    {0}};
+    {"DELCONSUMER", 5, 0}, {"DESTROY", 4, 0}, {"HELP", 2, REPORTS},
+    {"SETID", -5, 0}, {0}};
 const struct command_subcommand command_subcommands_xinfo[] = {
     {"CONSUMERS", 4, 0}, {"GROUPS", 3, 0}, {"HELP", 2, 0}, {"STREAM", -3, 0},
     {0}};

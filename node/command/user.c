@@ -226,7 +226,7 @@ static void set_user(struct command_env *env, uint32_t argc,
         }
     }
     /* Release 0.2 would misread these rules in a snapshot. */
-    if (env->is_old_entry ||
+    if (!command_since(env, LEVEL_3) ||
         command_stored(env, store_leave_old_format(env->store), reply)) {
         save(env, argv[2], &rules, reply);
     }
@@ -241,7 +241,7 @@ static void delete_users(struct command_env *env, uint32_t argc,
 
     /* Delete the tokens first: that may pause, and users change in one step.
      * Entries of release 0.3 keep the tokens. */
-    for (uint32_t i = 2; i < argc && env->limits != NULL; i++) {
+    for (uint32_t i = 2; i < argc && command_since(env, LEVEL_4); i++) {
         if (command_lookup(env, argv[i]) != NULL &&
             !command_stored(env, once_delete_all(env->store, argv[i]), reply)) {
             return;

@@ -178,7 +178,7 @@ static bool reserve(struct combination *k, uint64_t n, bool with_table)
     if (!command_may_allocate(k->env, n * MEMBER_BYTES, k->reply)) {
         return false;
     }
-    n = n < MEMBERS_MAX || k->env->limits != NULL ? n : MEMBERS_MAX;
+    n = n < MEMBERS_MAX || command_since(k->env, LEVEL_4) ? n : MEMBERS_MAX;
     k->members = malloc((n + 1) * sizeof *k->members);
     if (k->members == NULL || !with_table) {
         return is_allocated(k, k->members);
@@ -191,7 +191,7 @@ static bool reserve(struct combination *k, uint64_t n, bool with_table)
 static bool append(struct combination *k, struct bytes name, double score)
 {
     if (k->output != TO_COUNT) {
-        if (k->n_members == MEMBERS_MAX && k->env->limits == NULL) {
+        if (k->n_members == MEMBERS_MAX && !command_since(k->env, LEVEL_4)) {
             resp_errorf(k->reply,
                         "ERR result has more than %d members; combine smaller "
                         "sets" LIMIT_MARK_MEMORY,

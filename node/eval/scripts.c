@@ -111,7 +111,8 @@ static bool host_pace(void *ctx)
  * the effects. */
 static bool fits_level(struct eval *e, uint32_t argc, const struct bytes *argv)
 {
-    for (uint32_t i = 1; i < argc && e->request.env->limits == NULL; i++) {
+    for (uint32_t i = 1; i < argc && !command_since(e->request.env, LEVEL_4);
+         i++) {
         if (argv[i].size > COMMAND_OLD_VALUE_MAX) {
             record_limit(e, "ERR value is larger than 8388608 bytes; the "
                             "request had no effect" LIMIT_MARK_LEVEL);
@@ -161,7 +162,7 @@ static void run_command(struct eval *e, const struct command *c, bool resp3,
     uint64_t max = allowance_entry_max(e), used = buffer_size(&e->effects);
     struct command_limits wider;
 
-    if (limits != NULL && max > used + limits->reply_max) {
+    if (command_since(env, LEVEL_4) && max > used + limits->reply_max) {
         wider = *limits;
         wider.reply_max = max - used;
         env->limits = &wider;

@@ -76,7 +76,7 @@ static bool may_take_long(const struct proposal *p,
                           const struct command_env *env)
 {
     return proposal_is_long(p) ||
-           (p->version > PROPOSAL_VERSION_OLD &&
+           (proposal_version(p)->level >= LEVEL_3 &&
             store_has_large_elements(env->store)) ||
            (env->events != NULL && env->events->flags != 0);
 }

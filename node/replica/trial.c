@@ -198,7 +198,7 @@ static bool try_and_replace(struct replica *r, size_t i,
     const struct command_limits limits = memory_request_limits(r, &host.memory);
     struct effects effects;
     bool more;
-    env->limits = p->level > LEVEL_MIN ? &limits : NULL;
+    env->limits = p->level > LEVEL_MIN ? &limits : env->version->limits;
     env->events = r->events.listeners != NULL
                       ? r->events.listeners(r->events.ctx, true)
                       : NULL;
@@ -206,7 +206,7 @@ static bool try_and_replace(struct replica *r, size_t i,
                 (t->overtakes ? OVERTAKE_US
                               : (uint64_t)r->options.script_timeout_ms * 1000);
     more = run_killable(r, p, env, &host, &effects);
-    env->limits = NULL;
+    env->limits = env->version->limits;
     if (!p->needs_trial && !eval_has_refused(t->eval)) {
         eval_end(t->eval);
         if (env->error != 0 || t->cancelled) {
@@ -263,7 +263,8 @@ static bool try_poll(struct replica *r, size_t i, const struct proposal *p,
 static bool try_request(struct replica *r, size_t i, const struct proposal *p)
 {
     struct trial *t = &r->trial;
-    struct command_env env = {.store = machine_store(r->machine)};
+    struct command_env env = command_env_for(machine_store(r->machine),
+                                             proposal_version(p)->level, 0);
     bool is_poll =
         !t->overtakes && r->proposals.pending[i].poll != POLL_UNLIKELY;
     bool may_skip = (p->needs_trial || is_poll) && may_skip_log(r, p);

@@ -197,10 +197,7 @@ int forward_add(struct core *s, struct request *request, struct proposal *p)
         p->stamp = request->stamp;
         s->forward.stamped_id = s->forward.end_id;
     }
-    if (p->level <= LEVEL_MIN) {
-        p->level =
-            core_level(s) > LEVEL_MIN ? LEVEL_4 : proposal_needs_level(p);
-    }
+    p->level = proposal_choose_level(p, core_level(s));
     p->holds_job = holder_spend(request->session) && p->level > LEVEL_MIN;
     p->request_id = s->forward.end_id;
     payload = proposal_encode(p, &size);

@@ -143,7 +143,7 @@ static int propose_at_level(struct core *s, uint64_t term, const void *payload,
     if (rv != 0) {
         return rv == ERR_NOMEM ? rv : ERR_INVALID;
     }
-    p.level = LEVEL_4;
+    p.level = (uint8_t)upgrade_logged_level(s);
     block = proposal_encode(&p, &size);
     proposal_clear(&p);
     rv = block != NULL ? replica_propose(s->replica, term, block, size)
@@ -160,7 +160,7 @@ int forward_propose(struct core *s, uint64_t term, void *payload, uint32_t size)
     if (rv != 0) {
         return rv;
     }
-    return level < LEVEL_4 && upgrade_logged_level(s) >= LEVEL_4
+    return level < upgrade_logged_level(s)
                ? propose_at_level(s, term, payload, size)
                : replica_propose(s->replica, term, payload, size);
 }

@@ -109,6 +109,7 @@ bool long_read_begin(struct request *r, const struct command_env *env,
         return false;
     }
     l->env = (struct command_env){.store = env->store,
+                                  .version = env->version,
                                   .limits = env->limits,
                                   .db = r->db,
                                   .now_ms = env->now_ms,

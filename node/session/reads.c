@@ -72,7 +72,7 @@ static bool may_be_long(struct core *s, const struct command *command,
     struct store_size size;
     uint64_t n = argc;
     if ((command->flags & COMMAND_READ) == 0 ||
-        (command->flags & COMMAND_NEW) == 0) {
+        (command->flags & COMMAND_COLLECTIONS) == 0) {
         return false;
     }
     if (follows_write && (command->categories & CATEGORY_FAST) == 0) {

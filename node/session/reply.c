@@ -18,7 +18,7 @@
 static void make_env(struct core *s, bool uses_store, unsigned db,
                      uint64_t clock_ms, struct command_env *env)
 {
-    memset(env, 0, sizeof *env);
+    *env = command_env_for(NULL, LEVEL_MAX, 0);
     env->limits = &s->read_limits;
     env->reply_max = s->options.reply_bytes_max;
     if (uses_store) {

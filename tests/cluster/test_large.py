@@ -20,7 +20,7 @@ class Large(unittest.TestCase):
             '--script-timeout-ms', '1m', '--request-bytes-max', '100m', *options)).start()
         self.leader = self.cluster.leader()
         self.followers = [node for node in self.cluster.nodes if node is not self.leader]
-        until(lambda: self.leader.info()['feature_level'] == '4', 'the level has risen')
+        until(lambda: int(self.leader.info()['feature_level']) >= 4, 'the level has risen')
 
     def test_largest_value_is_forwarded_and_reaches_a_node_that_was_down(self):
         self.start(3, '--trailing-entries', 1, '--log-retention-bytes', '1m')

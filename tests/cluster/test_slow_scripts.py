@@ -36,7 +36,7 @@ class SlowScripts(unittest.TestCase):
     def setUpClass(cls):
         cls.cluster = cls.enterClassContext(Cluster(
             CTL, PROGRAM, 3, '--election-timeout-ms', '2s')).start()
-        until(lambda: all(n.info()['feature_level'] == '4' for n in cls.cluster.nodes))
+        until(lambda: all(int(n.info()['feature_level']) >= 4 for n in cls.cluster.nodes))
 
     def setUp(self):
         self.leader = self.cluster.leader()

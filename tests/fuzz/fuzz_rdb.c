@@ -23,7 +23,7 @@ static void run(struct command_env *env, uint32_t argc,
  * takes the DUMP of their value too. */
 static void restore(const uint8_t *data, size_t size)
 {
-    struct command_env env = {.now_ms = 1000};
+    struct command_env env = command_env_for(NULL, LEVEL_3, 1000);
     struct bytes argv[] = {
         bytes_of("RESTORE"), bytes_of("k"), bytes_of("0"), {NULL, 0}};
     struct bytes dump[] = {bytes_of("DUMP"), bytes_of("k")};

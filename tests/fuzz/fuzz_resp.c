@@ -89,7 +89,10 @@ static void convert(struct buffer *reply)
 /* Parse what parse_all wrote down and run it. */
 static void run_all(struct buffer *requests)
 {
-    struct command_env env = {.reply_max = 4096, .now_ms = 1};
+    struct command_env env = {.version = version_of_level(LEVEL_3),
+                              .limits = &command_limits_old,
+                              .reply_max = 4096,
+                              .now_ms = 1};
     const struct resp_limits wide = {64, 4096, 4096, 1 << 20, false};
     struct resp_parser p;
     struct buffer reply;

@@ -61,7 +61,7 @@ void host_init(struct host *h)
                                      .instructions_max = 1000000000,
                                      .reply_max = 8 << 20},
                        .engine = script_engine_new(),
-                       .env.now_ms = 1700000000000};
+                       .env = command_env_for(NULL, LEVEL_3, 1700000000000)};
     rv = store_new(&h->env.store);
     assert(rv == 0 && h->engine != NULL);
     buffer_init(&h->reply);

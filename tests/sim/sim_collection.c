@@ -21,7 +21,7 @@
 
 #include "node/store/internal.h"
 
-struct version {
+struct key_version {
     uint64_t since; /* timestamp */
     uint64_t digest;
     struct model_key key; /* a copy */
@@ -49,9 +49,9 @@ void sim_collections_close(struct sim *sim)
 
     model_close(&s->model);
     for (unsigned key = 0; key < MODEL_KEYS; key++) {
-        for (size_t i = 0; i < N_ITEMS(struct version, &s->versions[key]);
+        for (size_t i = 0; i < N_ITEMS(struct key_version, &s->versions[key]);
              i++) {
-            free(ITEMS(struct version, &s->versions[key])[i].key.at);
+            free(ITEMS(struct key_version, &s->versions[key])[i].key.at);
         }
         buffer_close(&s->versions[key]);
     }
@@ -137,17 +137,17 @@ static bool is_same(const struct model_key *a, const struct model_key *b)
 }
 
 /* The last version of a key from before a time. */
-static const struct version *version_before(const struct sim *sim, unsigned key,
-                                            uint64_t time)
+static const struct key_version *version_before(const struct sim *sim,
+                                                unsigned key, uint64_t time)
 {
-    static const struct version absent;
+    static const struct key_version absent;
     const struct buffer *b = &sim->collections.versions[key];
-    size_t n = N_ITEMS(struct version, b);
+    size_t n = N_ITEMS(struct key_version, b);
 
-    while (n > 0 && ITEMS(struct version, b)[n - 1].since >= time) {
+    while (n > 0 && ITEMS(struct key_version, b)[n - 1].since >= time) {
         n--;
     }
-    return n > 0 ? &ITEMS(struct version, b)[n - 1] : &absent;
+    return n > 0 ? &ITEMS(struct key_version, b)[n - 1] : &absent;
 }
 
 /* Whether a write gives this reply in the state before *time, and leaves that
@@ -157,7 +157,7 @@ static bool is_idle_before(struct sim *sim, const struct sim_op *op,
 {
     const struct buffer *commands = &write_of(sim, op)->commands;
     const uint8_t *at = reply.data, *end = at + reply.size;
-    const struct version *versions[MODEL_KEYS];
+    const struct key_version *versions[MODEL_KEYS];
     struct bytes argv[SIM_COLLECTION_ARGS_MAX];
     struct sim_reply head;
     struct model model;
@@ -232,7 +232,7 @@ static void note_versions(struct sim *sim)
     for (unsigned key = 0; key < MODEL_KEYS; key++) {
         const struct model_key *k = &s->model.keys[key];
         if (!is_same(k, &version_before(sim, key, now)->key)) {
-            struct version v = {now, model_digest(k), copy_of(k)};
+            struct key_version v = {now, model_digest(k), copy_of(k)};
             buffer_append(&s->versions[key], &v, sizeof v);
         }
     }
@@ -244,8 +244,8 @@ static bool was_current(struct sim *sim, unsigned key, uint64_t digest,
 {
     const struct buffer *b = &sim->collections.versions[key];
 
-    for (size_t i = N_ITEMS(struct version, b); i > 0; i--) {
-        const struct version *v = &ITEMS(struct version, b)[i - 1];
+    for (size_t i = N_ITEMS(struct key_version, b); i > 0; i--) {
+        const struct key_version *v = &ITEMS(struct key_version, b)[i - 1];
         if (v->digest == digest ||
             (digest == 0 && v->key.expire_ms != 0 &&
              v->key.expire_ms <= sim_clock_bound_ms(sim))) {
@@ -410,7 +410,7 @@ void sim_collections_restart(struct sim *sim, struct store *store)
         const struct store_item *item =
             store_get(store, 0, bytes_of(model_key_name(key)));
         struct model_key *k = &sim->collections.model.keys[key];
-        struct command_env env = {.store = store};
+        struct command_env env = command_env_for(store, LEVEL_MAX, 0);
         struct bytes argv[5];
         uint32_t argc = model_read_command(key, argv);
         buffer_truncate(&reply, 0);

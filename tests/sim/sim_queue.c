@@ -405,8 +405,8 @@ void sim_queue_check_node(struct sim_node *n)
 /* Run a read on the store of the leader. The result borrows from reply. */
 static struct bytes ask(struct sim *sim, const char *line, struct buffer *reply)
 {
-    struct command_env env = {
-        .store = machine_store(replica_machine(sim_leader(sim)->replica))};
+    struct command_env env = command_env_for(
+        machine_store(replica_machine(sim_leader(sim)->replica)), LEVEL_MAX, 0);
     struct bytes argv[8];
     uint32_t argc = sim_worker_split(line, argv);
 

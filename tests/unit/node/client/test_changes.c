@@ -90,7 +90,7 @@ static void test_revision_is_the_condition_of_a_write(void **state)
     struct node *n = open_leader(state);
     run(n->a, "SET k 1 IFREV 0", OK);
     assert_int_equal(*(uint8_t *)n->replica.entries[0].block,
-                     PROPOSAL_VERSION_FLAGS);
+                     version_of_level(LEVEL_3)->number);
     run(n->a, "SET k 2 IFREV 0", NONE);
     run(n->a, line_with("SET k 2 IFREV", 1, "GET PX 900"), "$1\r\n1\r\n");
     run(n->a, line_with("DELEX k IFREV", 1, ""), ":0\r\n");

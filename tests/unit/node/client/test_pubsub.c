@@ -275,7 +275,7 @@ static void test_pubsub_notifications_follow_the_setting(void **state)
     expect_prefix(n->b, "-ERR CONFIG SET failed");
     run(n->b, "CONFIG SET notify-keyspace-events KEg", OK);
     assert_int_equal(*(uint8_t *)n->replica.entries[2].block,
-                     PROPOSAL_VERSION_FLAGS);
+                     version_of_level(LEVEL_3)->number);
     run(n->b, "SET k 2", OK);
     expect(n->a, "");
     run(n->b, "DEL k", ":1\r\n");
@@ -299,7 +299,7 @@ static void test_pubsub_rules_limit_channels(void **state)
     struct node *n =
         open_with_user(state, "ACL SETUSER u on nopass +@all &c &news:*");
     assert_int_equal(*(uint8_t *)n->replica.entries[0].block,
-                     PROPOSAL_VERSION_FLAGS);
+                     version_of_level(LEVEL_3)->number);
     assert_true(store_has_collections(n->replica.machine->store));
     run(n->b, "PUBLISH news:1 x", ":0\r\n");
     run(n->b, "SPUBLISH other x", NO_CHANNEL);

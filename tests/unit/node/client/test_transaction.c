@@ -160,8 +160,8 @@ static void test_transaction_that_reads_is_one_read(void **state)
 static void reply_of(const struct node *n, const struct proposal *p,
                      uint64_t random, struct buffer *reply)
 {
-    struct command_env env = {.now_ms = 1};
-    env.store = n->replica.machine->store;
+    struct command_env env =
+        command_env_for(n->replica.machine->store, LEVEL_3, 1);
     env.random = random;
     buffer_init(reply);
     proposal_run(p, &env, reply);

@@ -12,7 +12,7 @@ int setup(void **state)
     if (f == NULL || store_new(&f->env.store) != 0) {
         return -1;
     }
-    f->env.now_ms = NOW_MS;
+    f->env = command_env_for(f->env.store, LEVEL_3, NOW_MS);
     buffer_init(&f->reply);
     *state = f;
     return 0;
@@ -28,6 +28,12 @@ int teardown(void **state)
     return 0;
 }
 
+void use_level(struct fixture *f, unsigned level)
+{
+    f->env.version = version_of_level(level);
+    f->env.limits = f->env.version->limits;
+}
+
 void run_args(struct fixture *f, uint32_t argc, const struct bytes *argv)
 {
     const struct command *c;
@@ -41,8 +47,8 @@ void run_args(struct fixture *f, uint32_t argc, const struct bytes *argv)
         assert_int_equal(buffer_size(&f->reply), 0);
         assert_non_null(c->run);
         /* Entries of version 1 reply in RESP2. */
-        f->env.resp3 = f->resp3 && ((c->flags & COMMAND_WRITE) == 0 ||
-                                    (c->flags & COMMAND_NEW) != 0);
+        f->env.resp3 = f->resp3 &&
+                       ((c->flags & COMMAND_WRITE) == 0 || c->level >= LEVEL_3);
         command_run(c, &f->env, argc, argv, &f->reply);
     }
     assert_int_equal(f->env.error, 0);

@@ -28,6 +28,8 @@ struct fixture {
 int setup(void **state);
 int teardown(void **state);
 
+/* Run commands as in entries of this level. The default is LEVEL_3. */
+void use_level(struct fixture *f, unsigned level);
 /* Check and run a command. Its reply is in f->reply. */
 void run_args(struct fixture *f, uint32_t argc, const struct bytes *argv);
 /* The same for an inline command. */

@@ -52,7 +52,7 @@ static void test_dump_collection_in_an_old_entry_is_rejected(void **state)
 
     check(f, "SET k v", OK);
     before = store_hash(f->env.store);
-    f->env.is_old_entry = true;
+    use_level(f, LEVEL_2);
     restore(f, "0", HASH);
     assert_reply_prefix(f, BAD);
     /* With a time that has passed, a string would delete the key. */

@@ -5,7 +5,7 @@
 static void raise_level(struct fixture *f)
 {
     assert_int_equal(level_raise(f->env.store, LEVEL_4), 0);
-    f->env.limits = &command_limits_none;
+    use_level(f, LEVEL_4);
 }
 
 /* Run a command n times. The number of the run follows `start` once or twice.
@@ -104,7 +104,7 @@ static void test_movable_move_in_an_old_entry_keeps_its_limit(void **state)
 
     raise_level(f);
     fill(f, "RPUSH k", 1, 300);
-    f->env.limits = NULL;
+    use_level(f, LEVEL_3);
     f->env.n_processed = COMMAND_PROCESSED_MAX - 1000;
     buffer_clear(&f->reply);
     command_run(command_find(argv[0]), &f->env, 3, argv, &f->reply);

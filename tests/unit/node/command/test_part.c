@@ -27,7 +27,7 @@ static void fill(struct fixture *f, const char *key, unsigned n, size_t size)
 {
     char line[64];
 
-    f->env.limits = &command_limits_none;
+    use_level(f, LEVEL_4);
     for (unsigned i = 1; i <= n; i++) {
         snprintf(line, sizeof line, "%u", i);
         add(f, (const char *[]){"XADD", key, line, "f", NULL}, i, size);
@@ -66,7 +66,7 @@ static void test_part_is_not_returned_by_old_entries(void **state)
     struct fixture *f = *state;
 
     fill(f, "s", N, MIB);
-    f->env.limits = NULL;
+    use_level(f, LEVEL_3);
     check_refused(f, "XREADGROUP GROUP g c STREAMS s >", TOO_LONG);
     check_start(f, "XREADGROUP GROUP g c COUNT 20 STREAMS s >",
                 "*1\r\n" FROM("s") "*20\r\n");
@@ -121,7 +121,7 @@ static void test_part_of_a_blocking_pop_leaves_the_rest(void **state)
 {
     struct fixture *f = *state;
 
-    f->env.limits = &command_limits_none;
+    use_level(f, LEVEL_4);
     f->env.reply_max = 32 * MIB;
     for (unsigned i = 0; i < N; i++) {
         add(f, (const char *[]){"RPUSH", "l", NULL}, i, i < 20 ? MIB : 1);

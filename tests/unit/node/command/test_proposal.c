@@ -176,8 +176,9 @@ static void test_proposal_invalid_fields_are_rejected(void **state)
 {
     (void)state;
     assert_changed(0, 0, ERR_CORRUPT);
-    assert_changed(0, PROPOSAL_VERSION + 1, ERR_VERSION);
-    assert_changed(0, PROPOSAL_VERSION, ERR_VERSION); /* with unknown flags */
+    assert_changed(0, version_of_level(LEVEL_MAX)->number + 1, ERR_VERSION);
+    assert_changed(0, version_of_level(LEVEL_MAX)->number,
+                   ERR_VERSION); /* with unknown flags */
     assert_changed(1, 0, ERR_CORRUPT);
     assert_changed(1, PROPOSAL_SWEEP, ERR_CORRUPT);
     assert_changed(1, PROPOSAL_EFFECTS, ERR_CORRUPT); /* in version 1 */
@@ -251,7 +252,7 @@ static void check_golden_command(const char *name, uint16_t code, uint32_t argc,
 
     check_golden(name, block, size, &back);
     assert_int_equal(back.request_id, 7);
-    assert_int_equal(back.resp3, back.version > PROPOSAL_VERSION_OLD);
+    assert_int_equal(back.resp3, back.version > 1);
     assert_true(back.clock_ms == golden_clock);
     assert_int_equal(back.argc, argc);
     for (uint32_t i = 1; i < argc; i++) {
@@ -423,8 +424,9 @@ static void test_proposal_golden_level_is_decoded(void **state)
                      ERR_VERSION);
     assert_int_equal(decode_changed(block, size, size - 1, LEVEL_MIN),
                      ERR_CORRUPT);
-    assert_int_equal(decode_changed(block, size, 0, PROPOSAL_VERSION_FLAGS),
-                     ERR_CORRUPT);
+    assert_int_equal(
+        decode_changed(block, size, 0, version_of_level(LEVEL_3)->number),
+        ERR_CORRUPT);
     block_unref(block);
 }
 

@@ -188,7 +188,7 @@ static void reader_read(struct reader *r)
 static void test_state_is_the_same_with_and_without_views(void **state)
 {
     struct fixture *f = *state;
-    struct fixture plain = {.env = {.now_ms = NOW_MS}};
+    struct fixture plain = {.env = command_env_for(NULL, LEVEL_3, NOW_MS)};
     static struct reader r;
     size_t n;
 

@@ -50,7 +50,7 @@ static void test_stream_activity_is_shown_except_in_old_entries(void **state)
     check(f, "XGROUP CREATECONSUMER s g c", ":1\r\n");
     check(f, "XINFO CONSUMERS s g",
           "*1\r\n*6\r\n" CONSUMER ":0\r\n$4\r\nidle\r\n:0\r\n");
-    f->env.limits = &command_limits_none;
+    use_level(f, LEVEL_4);
     check(f, "XINFO CONSUMERS s g",
           "*1\r\n*8\r\n" CONSUMER
           ":0\r\n$4\r\nidle\r\n:0\r\n$8\r\ninactive\r\n:-1\r\n");

@@ -19,7 +19,7 @@ struct fixture {
     struct eval_host host;
     struct command_events events;
     struct buffer reply;
-    const struct command_limits *limits; /* of a trial */
+    const struct command_limits *limits; /* of a trial; NULL: at level 3 */
     const char *user, *token;
     uint64_t now_ms, fingerprint;
     bool resp3, is_cancelled;
@@ -83,7 +83,8 @@ static int teardown(void **state)
 
 static struct command_env env_of(const struct fixture *f)
 {
-    return (struct command_env){.store = f->store, .now_ms = f->now_ms};
+    return command_env_for(f->store, f->limits != NULL ? LEVEL_MAX : LEVEL_3,
+                           f->now_ms);
 }
 
 /* Returns the entry for a request, and the state that it must give. */
@@ -91,12 +92,13 @@ static void *try(struct fixture *f, const struct proposal *request,
                  uint32_t *size, struct checksum128 *hash)
 {
     struct proposal p = {.kind = PROPOSAL_EFFECTS,
+                         .level = request->level,
                          .request_id = request->request_id};
     struct checksum128 before = store_hash(f->store);
     struct command_env env = env_of(f);
     void *block;
 
-    env.limits = f->limits;
+    env.limits = f->limits != NULL ? f->limits : env.limits;
     store_trial_begin(f->store);
     *hash = eval_run(f->eval, request, &env, &f->host, &p.effects)
                 ? store_hash(f->store)
@@ -119,6 +121,7 @@ static void execute(struct fixture *f, struct proposal *p)
     void *block;
 
     p->request_id = ++f->request_id;
+    p->level = f->limits != NULL ? LEVEL_MAX : p->level;
     p->resp3 = f->resp3;
     p->trial = (struct proposal_trial){bytes_of(f->user), bytes_of(f->token),
                                        1000, f->fingerprint};

@@ -163,7 +163,8 @@ static void test_link_write_with_a_lost_refusal_is_repeated(void **state)
 static void fill_slots(struct node *n, uint16_t slot, unsigned n_mib)
 {
     static const uint8_t reply[MIB];
-    struct command_env env = {.store = machine_store(n->replica.machine)};
+    struct command_env env =
+        command_env_for(machine_store(n->replica.machine), LEVEL_4, 0);
 
     n->replica.memory_max = LINK_KEPT_SHARE * LINK_KEPT_BYTES_MIN;
     for (unsigned i = 0; i < n_mib; i++) {

@@ -101,7 +101,7 @@ static void test_upgrade_member_without_the_level_is_named(void **state)
     }
     assert_int_equal(l->replica.n_entries, 0);
     run(l->a, "HSET h f v", ":1\r\n");
-    assert_entry(l, 0, PROPOSAL_COMMAND, PROPOSAL_VERSION_FLAGS);
+    assert_entry(l, 0, PROPOSAL_COMMAND, version_of_level(LEVEL_3)->number);
 }
 
 static void test_upgrade_old_release_is_named_before_others(void **state)
@@ -147,8 +147,8 @@ static void test_upgrade_first_write_follows_the_level(void **state)
     report(l, LEVEL_MAX, LEVEL_MAX);
     assert_int_equal(l->replica.n_entries, 0);
     run(l->a, "SET k v", OK);
-    assert_entry(l, 0, PROPOSAL_LEVEL, PROPOSAL_VERSION);
-    assert_entry(l, 1, PROPOSAL_COMMAND, PROPOSAL_VERSION);
+    assert_entry(l, 0, PROPOSAL_LEVEL, version_of_level(LEVEL_MAX)->number);
+    assert_entry(l, 1, PROPOSAL_COMMAND, version_of_level(LEVEL_MAX)->number);
 }
 
 static void test_upgrade_write_waits_for_a_proposed_level(void **state)
@@ -161,7 +161,7 @@ static void test_upgrade_write_waits_for_a_proposed_level(void **state)
     assert_int_equal(l->replica.n_entries, 1);
     apply(l, 1);
     pass(l, SERVICE_RETRY_MS);
-    assert_entry(l, 1, PROPOSAL_COMMAND, PROPOSAL_VERSION);
+    assert_entry(l, 1, PROPOSAL_COMMAND, version_of_level(LEVEL_MAX)->number);
     apply(l, 1);
     assert_string_equal(reply, OK);
 }
@@ -188,7 +188,7 @@ static void test_upgrade_lost_entry_is_proposed_again(void **state)
     elect(l, 1);
     apply_barrier(l, TERM + 2);
     assert_int_equal(l->replica.n_entries, 2);
-    assert_entry(l, 1, PROPOSAL_LEVEL, PROPOSAL_VERSION);
+    assert_entry(l, 1, PROPOSAL_LEVEL, version_of_level(LEVEL_MAX)->number);
 }
 
 static void test_upgrade_full_disk_delays_the_level(void **state)
@@ -202,7 +202,7 @@ static void test_upgrade_full_disk_delays_the_level(void **state)
     assert_string_equal(reply, "-" REPLICA_ERROR_NOSPACE "\r\n");
     l->replica.n_accepted_max = 1;
     report(l, LEVEL_MAX, LEVEL_MAX);
-    assert_entry(l, 0, PROPOSAL_LEVEL, PROPOSAL_VERSION);
+    assert_entry(l, 0, PROPOSAL_LEVEL, version_of_level(LEVEL_MAX)->number);
 }
 
 static void test_upgrade_waiting_node_proposes_nothing(void **state)

@@ -1,0 +1,50 @@
+/* The versions of log entries (proposal.h), and the feature level that each
+ * needs (level.h).
+ *
+ * An entry keeps its meaning forever, so a released row never changes. A new
+ * row adds a version and a level. Code that differs between versions reads a
+ * column, or compares with the fixed level that began the difference. */
+#ifndef NODE_COMMAND_VERSION_H
+#define NODE_COMMAND_VERSION_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+/* The flags in the head of an entry; see proposal.h. */
+enum version_flag {
+    VERSION_FLAG_RESP3 = 1,
+    VERSION_FLAG_TRIAL = 2,
+    VERSION_FLAG_RESTORES = 4,
+    VERSION_FLAG_STAMP = 8,
+    VERSION_FLAG_HOLDS_JOB = 16
+};
+
+struct version {
+    uint8_t number; /* the first byte of an entry */
+    uint8_t level;  /* n: release 0.n is the first that can apply it */
+    uint8_t flags;  /* those it may have; 0: it has no byte for flags */
+    const struct command_limits *limits; /* with which it is applied */
+    bool hashes_replies; /* the state hash covers the replies that it stores */
+};
+
+/* The columns are the fields of struct version. */
+#define VERSION_TABLE(X)                                                       \
+    X(1, 2, 0x00, &command_limits_old, true)                                   \
+    X(2, 3, 0x07, &command_limits_old, true)                                   \
+    X(3, 4, 0x1f, &command_limits_none, true)
+
+/* LEVEL_2, LEVEL_3 and so on. */
+#define VERSION_LEVEL(number, level, ...) LEVEL_##level = (level),
+enum {
+    VERSION_TABLE(VERSION_LEVEL) LEVEL_UNKNOWN,
+    LEVEL_MAX = LEVEL_UNKNOWN - 1,
+    LEVEL_MIN = LEVEL_3 /* of a cluster that has not recorded a level */
+};
+#undef VERSION_LEVEL
+
+/* NULL if this release does not know the number. */
+const struct version *version_find(unsigned number);
+/* The newest version that a level allows, from LEVEL_2 on. */
+const struct version *version_of_level(unsigned level);
+
+#endif
