@@ -12,6 +12,7 @@
 #include "node/client/connection.h"
 #include "node/client/face.h"
 #include "node/client/pubsub.h"
+#include "node/command/diagnostics.h"
 #include "node/command/notify.h"
 #include "node/resp/resp.h"
 #include "node/session/core.h"
@@ -82,6 +83,10 @@ static void run(const struct request *r)
         slowlog_command(s, r->argc, r->argv, output);
     } else if (r->command->code == COMMAND_CODE_PUBSUB) {
         pubsub_describe(s, r->argc, r->argv, output);
+    } else if (r->command->code == COMMAND_CODE_MEMORY) {
+        struct store_stats stats; /* the store may hold half an entry */
+        machine_get_stats(s->machine, &stats);
+        diagnostics_reply_stats(&stats, r->resp3, output);
     } else if (runs_here(r->command)) {
         (void)session_run_command(s, r->command, r->argc, r->argv, r->db, 0,
                                   r->resp3, output);

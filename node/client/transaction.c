@@ -194,7 +194,8 @@ static const char *queue_add(struct session *session,
 {
     struct core *s = session->core;
     struct command_queue *q = client_of(session)->transaction.queue;
-    bool is_local = (command->flags & COMMAND_AFTER_EXEC) != 0;
+    bool is_local =
+        (command_called_flags(command, argc, argv) & COMMAND_AFTER_EXEC) != 0;
     uint64_t size = is_local ? queued_local_size(argc, argv)
                              : command_encoded_size(argc, argv);
     uint32_t n_keys = command_effects(command, argc, argv).keys.n;

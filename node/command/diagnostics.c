@@ -1,6 +1,9 @@
 /* FUNCTION, LATENCY, MEMORY and OBJECT, as far as tools use them, and the
  * arguments of SLOWLOG and SHUTDOWN. */
+#include "node/command/diagnostics.h"
+
 #include "node/command/elements.h"
+#include "node/command/score.h"
 #include "node/command/level.h"
 #include "node/resp/number.h"
 
@@ -109,34 +112,34 @@ static void reply_usage(struct command_env *env, struct bytes key,
     }
 }
 
-/* The fields of Redis that describe the store. INFO describes the process. */
-static void reply_stats(const struct command_env *env, struct buffer *reply)
+void diagnostics_reply_stats(const struct store_stats *stats, bool resp3,
+                             struct buffer *reply)
 {
-    uint64_t total = store_memory(env->store), n_keys = store_count(env->store);
-    struct store_counts counts;
-
-    store_get_counts(env->store, &counts);
+    uint64_t total = stats->size.memory, n_keys = stats->n_keys;
+    struct store_counts counts = stats->size.counts;
+    char text[SCORE_TEXT_MAX];
     /* Equal values may share their memory. */
     uint64_t data = counts.data_bytes < total ? counts.data_bytes : total;
     const struct {
         const char *name;
         uint64_t value;
     } fields[] = {{"total.allocated", total},
-                  {"lua.caches", store_map_memory(env->store, STORE_SCRIPTS)},
+                  {"lua.caches", stats->maps[STORE_SCRIPTS].memory},
                   {"overhead.total", total - data},
                   {"keys.count", n_keys},
                   {"keys.bytes-per-key", n_keys > 0 ? total / n_keys : 0},
                   {"dataset.bytes", data}};
     size_t n = sizeof fields / sizeof *fields;
 
-    resp_pairs(reply, env->resp3, n + 1);
+    resp_pairs(reply, resp3, n + 1);
     for (size_t i = 0; i < n; i++) {
         resp_text(reply, fields[i].name);
         resp_integer(reply, (int64_t)fields[i].value);
     }
     resp_text(reply, "dataset.percentage");
-    command_reply_score(env, total > 0 ? 100 * (double)data / (double)total : 0,
-                        reply);
+    resp_double(
+        reply, resp3,
+        score_format(total > 0 ? 100 * (double)data / (double)total : 0, text));
 }
 
 /* MEMORY <HELP | STATS | USAGE key [SAMPLES count]> */
@@ -156,7 +159,10 @@ void command_memory(struct command_env *env, uint32_t argc,
     if (argc > 2) {
         reply_usage(env, argv[2], reply);
     } else if (command_is(argv[1], "STATS")) {
-        reply_stats(env, reply);
+        struct store_stats stats;
+
+        store_get_stats(env->store, &stats);
+        diagnostics_reply_stats(&stats, env->resp3, reply);
     } else {
         resp_lines(reply, lines, sizeof lines / sizeof *lines);
     }

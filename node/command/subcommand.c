@@ -40,7 +40,7 @@ const struct command_subcommand command_subcommands_latency[] = {
     {"HELP", 2, REPORTS}, {"HISTORY", 3, ADMIN | REPORTS},
     {"LATEST", 2, ADMIN | REPORTS}, {"RESET", -2, ADMIN}, {0}};
 const struct command_subcommand command_subcommands_memory[] = {
-    {"HELP", 2, 0}, {"STATS", 2, 0}, {"USAGE", -3, 0}, {0}};
+    {"HELP", 2, 0}, {"STATS", 2, COMMAND_AFTER_EXEC}, {"USAGE", -3, 0}, {0}};
 const struct command_subcommand command_subcommands_object[] = {
     {"ENCODING", 3, 0}, {"FREQ", 3, 0}, {"HELP", 2, 0}, {"IDLETIME", 3, 0},
     {"REFCOUNT", 3, 0}, {0}};

@@ -181,7 +181,7 @@ class BelowLevel4(Case):
         for reply in (*self.pipeline(['PFADD', 'h'], ['ONCE', 't', 'GEOADD', 'z', 1, 1, 'm'],
                                      ['SORT', 'z', 'ALPHA', 'STORE', 'd']),
                       *(self.transaction(['INCR', 'n'], read)
-                        for read in (rank, ['PFCOUNT', 'h'], ['MEMORY', 'STATS']))):
+                        for read in (rank, ['PFCOUNT', 'h'], ['MEMORY', 'HELP']))):
             self.assertRegex(str(reply), '^ERR .*feature level')
         for call in "'pfadd', 'h'", "'sort', 'z', 'alpha', 'store', 'd'":
             script = f"redis.call('incr', 'n') redis.pcall({call})"
