@@ -98,7 +98,7 @@ static int envelope_head(const uint8_t *data, enum snapshot_part part,
         return ERR_CORRUPT;
     }
     *length = byte_get_u32(&r);
-    return version > SNAPSHOT_VERSION_ELEMENTS ? ERR_VERSION : 0;
+    return version > SNAPSHOT_VERSION_MAX ? ERR_VERSION : 0;
 }
 
 int snapshot_envelope_open(const void *data, size_t size,
@@ -109,9 +109,11 @@ int snapshot_envelope_open(const void *data, size_t size,
     int rv =
         checksum_open(data, size, magics[part], SNAPSHOT_VERSION, seed, &r);
 
-    if (rv == ERR_VERSION && part == SNAPSHOT_PART_HEADER) {
-        rv = checksum_open(data, size, magics[part], SNAPSHOT_VERSION_ELEMENTS,
-                           seed, &r);
+    for (uint32_t v = SNAPSHOT_VERSION + 1;
+         rv == ERR_VERSION && part == SNAPSHOT_PART_HEADER &&
+         v <= SNAPSHOT_VERSION_MAX;
+         v++) {
+        rv = checksum_open(data, size, magics[part], v, seed, &r);
     }
     if (rv != 0) {
         return rv;
@@ -166,7 +168,9 @@ size_t snapshot_header_encode(const struct snapshot_meta *meta, uint8_t *out,
 
     snapshot_envelope_begin(&w, SNAPSHOT_PART_HEADER);
     if (meta->has_elements) {
-        out[HEADER_VERSION_AT] = SNAPSHOT_VERSION_ELEMENTS;
+        out[HEADER_VERSION_AT] = meta->omits_replies
+                                     ? SNAPSHOT_VERSION_REPLIES
+                                     : SNAPSHOT_VERSION_ELEMENTS;
     }
     byte_put(&w, meta->cluster_id, SNAPSHOT_CLUSTER_ID_SIZE);
     byte_put_u64(&w, meta->from);
@@ -219,7 +223,8 @@ int snapshot_header_decode(const uint8_t *data, size_t size,
         return rv;
     }
     memset(&m, 0, sizeof m);
-    m.has_elements = data[HEADER_VERSION_AT] == SNAPSHOT_VERSION_ELEMENTS;
+    m.has_elements = data[HEADER_VERSION_AT] >= SNAPSHOT_VERSION_ELEMENTS;
+    m.omits_replies = data[HEADER_VERSION_AT] >= SNAPSHOT_VERSION_REPLIES;
     id = byte_get(&r, SNAPSHOT_CLUSTER_ID_SIZE);
     m.from = byte_get_u64(&r);
     m.to = byte_get_u64(&r);

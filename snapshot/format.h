@@ -8,6 +8,8 @@
 enum {
     SNAPSHOT_VERSION = 1,
     SNAPSHOT_VERSION_ELEMENTS = 2, /* only of a header: see has_elements */
+    SNAPSHOT_VERSION_REPLIES = 3,  /* likewise: see omits_replies */
+    SNAPSHOT_VERSION_MAX = SNAPSHOT_VERSION_REPLIES,
     /* A block is closed when it holds this many raw bytes. */
     SNAPSHOT_BLOCK_TARGET = 128 * 1024,
     /* Maximum size of "Kdb type expire key_size value_size\n". */

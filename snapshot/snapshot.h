@@ -55,6 +55,9 @@ struct snapshot_meta {
     size_t configuration_size;
     /* The file has version 2, else 1. All later files of its chain have it. */
     bool has_elements;
+    /* With has_elements: version 3, whose state hash omits stored replies. An
+     * older reader would take that for damage. */
+    bool omits_replies;
 };
 
 /* One record. A KEY has a value, a TOMBSTONE none; both belong to a database.

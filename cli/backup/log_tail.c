@@ -7,6 +7,7 @@
 
 #include "cli/backup/replay.h"
 #include "cli/output/clock.h"
+#include "node/store/replies.h"
 #include "node/snapshots/restore.h"
 
 enum { SLICE_ITEMS = 256 };
@@ -142,6 +143,7 @@ static int write_file(const char *dir, const struct state *s, uint64_t from,
         .clock_ms = s->clock_ms,
         .state_hash = store_hash(s->store),
         .has_elements = store_has_collections(s->store),
+        .omits_replies = store_omits_replies(s->store),
         .configuration_index = chain->configuration_index,
         .configuration = chain->configuration,
         .configuration_size = chain->configuration_size};

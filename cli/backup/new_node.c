@@ -7,6 +7,7 @@
 #include <sys/random.h>
 
 #include "cli/output/clock.h"
+#include "node/store/replies.h"
 #include "node/snapshots/restore.h"
 #include "node/store/source.h"
 #include "raftlog/identity.h"
@@ -67,6 +68,7 @@ static int write_snapshots(const char *dir, const struct new_node *node,
                                  .state_hash = store_hash(s->store),
                                  .has_elements =
                                      store_has_collections(s->store),
+                                 .omits_replies = store_omits_replies(s->store),
                                  .configuration_index = s->index};
     struct snapshot_manifest old, next;
     void *configuration = NULL;

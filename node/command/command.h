@@ -2,7 +2,7 @@
  *
  * The result of a command depends only on its arguments, the store and the
  * clock in struct command_env. Reads run on any node. Writes run on every node
- * when their log entry is applied, and give the same reply everywhere. */
+ * when their log entry is applied, and have the same effect everywhere. */
 #ifndef NODE_COMMAND_COMMAND_H
 #define NODE_COMMAND_COMMAND_H
 
@@ -233,6 +233,12 @@ command_env_for(struct store *store, unsigned level, uint64_t now_ms)
 static inline bool command_since(const struct command_env *env, unsigned level)
 {
     return env->version->level >= level;
+}
+
+/* The type of an item in which this entry stores a reply. */
+static inline uint8_t command_reply_type(const struct command_env *env)
+{
+    return env->version->hashes_replies ? STORE_STRING : STORE_REPLY;
 }
 
 /* Validate the arguments. False after writing an error reply. */

@@ -157,7 +157,7 @@ bool effects_next(struct byte_reader *r, struct bytes *argv, struct effect *out)
 
 /* ---- running ---- */
 
-static int keep_token(struct store *store, const struct effect *e)
+static int keep_token(const struct command_env *env, const struct effect *e)
 {
     struct buffer value = {0};
     int rc;
@@ -166,14 +166,15 @@ static int keep_token(struct store *store, const struct effect *e)
     buffer_append(&value, e->value.data, e->value.size);
     rc = value.failed
              ? ERR_NOMEM
-             : store_set(store, STORE_TOKENS, e->key, buffer_bytes(&value),
-                         STORE_STRING, e->expire_ms);
+             : store_set(env->store, STORE_TOKENS, e->key, buffer_bytes(&value),
+                         command_reply_type(env), e->expire_ms);
     buffer_close(&value);
     return rc;
 }
 
-static int change_item(struct store *store, const struct effect *e)
+static int change_item(const struct command_env *env, const struct effect *e)
 {
+    struct store *store = env->store;
     int rc;
 
     if (e->kind == EFFECT_DROP_SCRIPT) {
@@ -183,7 +184,7 @@ static int change_item(struct store *store, const struct effect *e)
     rc = store_leave_old_format(store);
     return rc != 0 ? rc
            : e->kind == EFFECT_KEEP_TOKEN
-               ? keep_token(store, e)
+               ? keep_token(env, e)
                : store_set(store, STORE_SCRIPTS, e->key, e->value, STORE_STRING,
                            0);
 }
@@ -196,7 +197,7 @@ void effect_run(const struct effect *e, uint64_t seed, uint64_t position,
         return;
     }
     if (e->kind != EFFECT_COMMAND) {
-        env->error = change_item(env->store, e) != 0 ? ERR_NOMEM : env->error;
+        env->error = change_item(env, e) != 0 ? ERR_NOMEM : env->error;
         return;
     }
     env->db = e->db;

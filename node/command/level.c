@@ -1,6 +1,8 @@
 /* The feature level as an item of STORE_SETTINGS: one byte. */
 #include "node/command/level.h"
 
+#include "node/store/replies.h"
+
 static const char key[] = "feature_level";
 
 unsigned level_get(struct store *store)
@@ -22,5 +24,8 @@ int level_raise(struct store *store, uint8_t level)
     }
     rc = store_set(store, STORE_SETTINGS, bytes_of(key),
                    (struct bytes){&level, 1}, STORE_STRING, 0);
+    if (rc == 0 && !version_of_level(level)->hashes_replies) {
+        rc = store_begin_replies(store);
+    }
     return rc == 0 ? store_begin_movable(store) : rc;
 }

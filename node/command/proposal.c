@@ -600,8 +600,8 @@ static uint64_t n_changes(const struct store *store)
     return counts.n_changes;
 }
 
-/* Each node counts its own receivers of PUBLISH, but all must keep the same
- * reply. So it has 0 for each. */
+/* Each node counts its own receivers of PUBLISH, but below level 5 all must
+ * keep the same reply. So it has 0 for each. */
 static void put_without_receivers(const struct proposal *p, struct bytes reply,
                                   struct buffer *out)
 {

@@ -79,8 +79,8 @@ static struct bytes text_in(const struct store_item *item)
     return bytes_after(store_item_value(item), sizeof(uint64_t));
 }
 
-static void put_item(struct command_env *env, struct bytes key, uint64_t number,
-                     struct bytes text, uint64_t expire_ms)
+static void put_item(struct command_env *env, struct bytes key, uint8_t type,
+                     uint64_t number, struct bytes text, uint64_t expire_ms)
 {
     uint8_t small[256];
     size_t size = sizeof number + text.size;
@@ -95,7 +95,7 @@ static void put_item(struct command_env *env, struct bytes key, uint64_t number,
         byte_put_u64(&w, number);
         byte_put(&w, text.data, text.size);
         rc = store_set(env->store, STORE_TOKENS, key,
-                       (struct bytes){value, size}, STORE_STRING, expire_ms);
+                       (struct bytes){value, size}, type, expire_ms);
     }
     buffer_close(&large);
     env->error = rc != 0 ? ERR_NOMEM : env->error;
@@ -210,7 +210,8 @@ void stamp_keep(const struct stamp *stamp, struct command_env *env,
     }
     if (session != NULL) {
         put_item(env, key_of(MARK_SLOT, stamp->session, stamp->slot, space),
-                 stamp->sequence, reply, store_item_expire_ms(session));
+                 command_reply_type(env), stamp->sequence, reply,
+                 store_item_expire_ms(session));
     }
 }
 
@@ -276,7 +277,8 @@ static void renew_slots(const struct stamp *stamp,
         if (change->kind == STAMP_RENEW &&
             (number_in(item) >= stamp->sequence ||
              stamp_bit_is_set(change->argument, slot))) {
-            put_item(env, key, number_in(item), text_in(item), expire_ms);
+            put_item(env, key, store_item_type(item), number_in(item),
+                     text_in(item), expire_ms);
         } else {
             delete_item(env, key);
         }
@@ -299,12 +301,14 @@ void stamp_change(const struct stamp *stamp, const struct stamp_change *change,
             env->error = ERR_NOMEM;
             return;
         }
-        put_item(env, key, stamp->epoch, change->argument, expire_ms);
+        put_item(env, key, STORE_STRING, stamp->epoch, change->argument,
+                 expire_ms);
     } else if (session == NULL || number_in(session) > stamp->epoch) {
         reply_ended(stamp, reply);
         return;
     } else if (change->kind == STAMP_RENEW) {
-        put_item(env, key, stamp->epoch, text_in(session), expire_ms);
+        put_item(env, key, STORE_STRING, stamp->epoch, text_in(session),
+                 expire_ms);
     } else {
         delete_item(env, key);
     }

@@ -11,6 +11,10 @@
  *   0xff | u64 session              u64 epoch | name of the user who opened it
  *   0xfe | u64 session | u16 slot   u64 sequence number | reply
  *
+ * Each node stores the reply that it has computed. From level 5 on, a slot is a
+ * STORE_REPLY: whether it exists, and its number, must not depend on the reply.
+ * A slot keeps its type until a write replaces it.
+ *
  * A stamp in an entry: u64 session | varint epoch | varint sequence number |
  * varint slot | u8 flags. Thread: that of the store. */
 #ifndef NODE_COMMAND_STAMP_H

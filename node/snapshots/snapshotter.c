@@ -18,6 +18,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/store/replies.h"
 #include "util/block.h"
 
 enum {
@@ -258,6 +259,7 @@ static int copy_state(struct snapshotter *t, const struct snapshots *s,
     t->meta.clock_ms = v->clock_ms;
     t->meta.state_hash = store_hash(v->store);
     t->meta.has_elements = store_has_collections(v->store);
+    t->meta.omits_replies = store_omits_replies(v->store);
     t->configuration = block_ref(v->configuration);
     t->meta.configuration = v->configuration;
     t->meta.configuration_size = v->configuration_size;

@@ -328,10 +328,26 @@ static inline struct checksum128 hash_body(const struct store_item *item,
                : checksum128(item->body, size, store_item_revision(item));
 }
 
+/* A record of a damaged file can lack the number, which is then 0. */
+static struct checksum128 hash_without_reply(const struct store_item *item)
+{
+    struct bytes value = store_item_value(item);
+    struct byte_reader r = byte_reader(value.data, value.size);
+    struct checksum128 hash =
+        checksum128(item->body + ITEM_HEAD, item_key_end(item) - ITEM_HEAD,
+                    byte_get_u64(&r));
+
+    hash.high += item_key_word(item);
+    return hash;
+}
+
 struct checksum128 store_item_hash(const struct store_item *item)
 {
     struct checksum128 hash;
 
+    if (store_item_type(item) == STORE_REPLY) {
+        return hash_without_reply(item);
+    }
     if (!store_item_is_large(item)) {
         return hash_body(item, item_value_end(item));
     }

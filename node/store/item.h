@@ -11,7 +11,8 @@
  * The hash of an item is that of its body, with the revision as the seed; if
  * the value is large, the sum of the hashes of the body up to the key and of
  * the value. So the body must be the same on all nodes of a cluster. Elements
- * of movable collections have another hash, see item_hash_element. */
+ * of movable collections have another hash, see item_hash_element. That of a
+ * STORE_REPLY covers only its type, key, expiry and number. */
 #ifndef NODE_STORE_ITEM_H
 #define NODE_STORE_ITEM_H
 

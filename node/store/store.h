@@ -64,6 +64,9 @@ enum store_type {
     STORE_SCORED = 33,
     STORE_OWNED = 34,
     STORE_RUN = 35, /* only in memory: many short elements (run.h) */
+    /* In STORE_TOKENS: a u64, then a reply that may differ between nodes. No
+     * entry's effect may depend on its bytes or size, and no hash has them. */
+    STORE_REPLY = 48,
     /* Added in a snapshot: the value is followed by its u64 revision. */
     STORE_REVISED = 64,
     STORE_DELETED = 255

@@ -187,7 +187,7 @@ static void test_reader_newer_version_is_rejected(void **state)
     struct content c = load(fixture_incoming(fx, file.name));
     const char *path = fixture_path(fx, "newer");
 
-    ((uint8_t *)c.data)[8 + 8] = SNAPSHOT_VERSION_ELEMENTS + 1;
+    ((uint8_t *)c.data)[8 + 8] = SNAPSHOT_VERSION_MAX + 1;
     ((uint8_t *)c.data)[30] ^= 1; /* not only the version differs */
     store(path, c.data, c.size);
     assert_int_equal(fixture_read_through(path, &fx->info), ERR_VERSION);
