@@ -31,7 +31,8 @@ struct version {
 #define VERSION_TABLE(X)                                                       \
     X(1, 2, 0x00, &command_limits_old, true)                                   \
     X(2, 3, 0x07, &command_limits_old, true)                                   \
-    X(3, 4, 0x1f, &command_limits_none, true)
+    X(3, 4, 0x1f, &command_limits_none, true)                                  \
+    X(4, 5, 0x1f, &command_limits_none, false)
 
 /* LEVEL_2, LEVEL_3 and so on. */
 #define VERSION_LEVEL(number, level, ...) LEVEL_##level = (level),
