@@ -4,11 +4,11 @@ down. scripts/upgrade-check has the cases with an older release.
 Arguments: concordctl concordkv."""
 import unittest
 
-from testbed import Cluster, Connection, Ctl, Node, take_programs, until
+from testbed import Cluster, Connection, Ctl, Gateway, Node, take_programs, until
 
 CTL, PROGRAM = take_programs()
 CAP = '--feature-level-max', 3
-RISEN = '4', '0', 'none'
+RISEN = '5', '0', 'none'
 
 
 def level(node):
@@ -36,7 +36,7 @@ class Level(unittest.TestCase):
                 self.assertEqual(first_write(c.nodes[0]), RISEN)
                 c.nodes[0].stop()
                 log = Ctl(CTL)('inspect log', c.nodes[0].dir, '--entries')
-                self.assertLess(log.index('raise the feature level to 4'), log.index('"first"'))
+                self.assertLess(log.index('raise the feature level to 5'), log.index('"first"'))
 
     def test_level_with_a_capped_follower_rises_after_config_set(self):
         with Cluster(CTL, PROGRAM) as c:
@@ -79,6 +79,43 @@ class Level(unittest.TestCase):
                     Ctl(CTL)('restore', c.dir / 'backup', '--data-dir', node.dir, '--cluster-name',
                              'concordkv', '--initial-cluster', f'1={node.peer}')
                     self.assertEqual(first_write(node.start()), expected)
+
+    def test_replies_of_a_gateway_give_one_hash_at_both_levels(self):
+        def transact(n):
+            client.send(['MULTI'], ['INCR', 'n'], ['MEMORY', 'STATS'], ['MEMORY', 'USAGE', 'list'],
+                        ['RANDOMKEY'], ['TIME'], ['PUBLISH', 'news', n], ['EXEC'])
+            count, stats, *_ = [client.receive() for _ in range(8)][-1]
+            self.assertEqual((count, stats[stats.index('keys.count') + 1]), (n, 1502))
+
+        def agree():
+            infos = [node.info() for node in c.nodes]
+            return len({(i['raft_applied_index'], i['state_hash']) for i in infos}) == 1
+
+        def reload_follower():
+            """Return the versions of its snapshots. Its memory then has another layout."""
+            node = next(node for node in c.nodes if node is not c.leader())
+            until(agree, 'all nodes have one hash')
+            c.ctl('compact', at=[node])
+            node.kill()
+            versions = {file.read_bytes()[16] for file in node.dir.glob('snapshots/*.lz4')}
+            c.start()
+            return versions
+
+        with Cluster(CTL, PROGRAM, 3, '--feature-level-max', 4) as c:
+            with Connection(Gateway(c.start()).port) as client:
+                client.call('MSET', *range(6000))
+                client.call('DEL', *range(0, 6000, 4))
+                client.call('RPUSH', 'list', *range(1000))
+                self.assertEqual(reload_follower(), {2})
+                transact(1)
+                until(agree, 'all nodes have one hash')
+                c.ctl('config set feature-level-max 0', at=c.nodes)
+                transact(2)
+                until_level(c.nodes, RISEN)
+                transact(3)
+                self.assertIn(3, reload_follower())
+                transact(4)
+                until(agree, 'all nodes have one hash')
 
     def test_collections_of_both_levels_survive_moves_kills_and_a_restore(self):
         elements = [str(n) for n in range(1000)]

@@ -8,16 +8,19 @@
 
 #include "node/command/proposal.h"
 #include "node/resp/resp.h"
+#include "node/store/internal.h"
 #include "tests/lib/golden.h"
 #include "util/block.h"
 
 static struct store *store;
 static uint64_t now_ms;
+static uint8_t level; /* of the entries */
 
 static int set_up(void **state)
 {
     (void)state;
     now_ms = 1000;
+    level = LEVEL_4;
     return store_new(&store);
 }
 
@@ -37,7 +40,7 @@ static void apply(struct proposal p, const char *expected)
     uint32_t size;
     void *block;
 
-    p.level = LEVEL_4;
+    p.level = level;
     block = proposal_encode(&p, &size);
     assert_int_equal(proposal_decode_entry(block, size, &decoded), 0);
     proposal_run(&decoded, &env, &reply);
@@ -118,6 +121,64 @@ static void test_stamp_sessions_above_the_limit_are_rejected(void **state)
     open_as(UINT64_MAX, "other", "+OK");
 }
 
+/* ---- the state hash ---- */
+
+/* The hash of a node that stores this reply at one level, and renews its
+ * session at another. A new leader can log a lower level after a higher one. */
+static struct checksum128 hash_with(struct stamp stamp, struct bytes reply,
+                                    uint8_t kept_at, uint8_t renewed_at)
+{
+    struct command_env env;
+    struct bytes found;
+    uint64_t sequence;
+
+    store_free(store);
+    assert_int_equal(set_up(NULL), 0);
+    open_as(7, "app", "+OK");
+    increment(1, 0, ":1");
+    env = command_env_for(store, kept_at, now_ms++);
+    stamp_keep(&stamp, &env, reply);
+    level = renewed_at;
+    change(7, 2, (struct stamp_change){.kind = STAMP_RENEW}, "+OK");
+    assert_true(stamp_find(store, 7, stamp.slot, &sequence, &found));
+    assert_true(stamp.flags == STAMP_BRIEF || bytes_compare(found, reply) == 0);
+    store_check(store);
+    return store_hash(store);
+}
+
+static void test_stamp_reply_is_hashed_only_below_level_5(void **state)
+{
+    static const uint8_t text[100000];
+    static const size_t sizes[] = {4, STAMP_BRIEF_BYTES + 1, sizeof text};
+
+    (void)state;
+    for (unsigned i = 0; i < 8 * sizeof sizes / sizeof *sizes; i++) {
+        struct stamp stamp = {7, 100, 1, 0, (i & 1) != 0 ? STAMP_BRIEF : 0};
+        uint8_t kept_at = (i & 2) != 0 ? LEVEL_5 : LEVEL_4;
+        uint8_t renewed_at = (i & 4) != 0 ? LEVEL_5 : LEVEL_4;
+        struct checksum128 one =
+            hash_with(stamp, bytes_of(":2\r\n"), kept_at, renewed_at);
+        struct checksum128 other = hash_with(
+            stamp, (struct bytes){text, sizes[i / 8]}, kept_at, renewed_at);
+
+        assert_int_equal(checksum128_equal(one, other), kept_at == LEVEL_5);
+    }
+}
+
+static void test_stamp_slot_and_sequence_are_hashed_at_level_5(void **state)
+{
+    const struct stamp stamps[] = {
+        {7, 100, 1, 0, 0}, {7, 101, 1, 0, 0}, {7, 100, 1, 1, 0}};
+    const struct bytes reply = bytes_of(":2\r\n");
+    struct checksum128 first = hash_with(stamps[0], reply, LEVEL_5, LEVEL_5);
+
+    (void)state;
+    for (unsigned i = 1; i < sizeof stamps / sizeof *stamps; i++) {
+        assert_false(checksum128_equal(
+            first, hash_with(stamps[i], reply, LEVEL_5, LEVEL_5)));
+    }
+}
+
 /* ---- golden files ---- */
 
 /* Compare the entry with its file, and apply it. */
@@ -127,7 +188,7 @@ static void apply_golden(const char *name, struct proposal p,
     uint32_t size;
     void *block;
 
-    p.level = LEVEL_4;
+    p.level = level;
     p.origin = 3;
     p.request_id = 7;
     p.clock_ms = now_ms;
@@ -197,6 +258,8 @@ int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
     const struct CMUnitTest tests[] = {
+        TEST(test_stamp_reply_is_hashed_only_below_level_5),
+        TEST(test_stamp_slot_and_sequence_are_hashed_at_level_5),
         TEST(test_stamp_of_an_old_epoch_is_rejected),
         TEST(test_stamp_session_of_a_dead_gateway_expires),
         TEST(test_stamp_sessions_above_the_limit_are_rejected),

@@ -151,6 +151,24 @@ static void test_upgrade_first_write_follows_the_level(void **state)
     assert_entry(l, 1, PROPOSAL_COMMAND, version_of_level(LEVEL_MAX)->number);
 }
 
+static void test_upgrade_writes_have_the_version_of_each_level(void **state)
+{
+    struct node *l = open_settled_leader(state);
+    unsigned n = 0;
+
+    for (unsigned level = LEVEL_4; level <= LEVEL_MAX; level++) {
+        uint8_t version = version_of_level(level)->number;
+
+        report(l, LEVEL_MAX, level);
+        run(l->a, "SET before applied", OK);
+        run(l->a, "SET after applied", OK);
+        assert_int_equal(service_level(l->service), level);
+        assert_entry(l, n++, PROPOSAL_LEVEL, version);
+        assert_entry(l, n++, PROPOSAL_COMMAND, version);
+        assert_entry(l, n++, PROPOSAL_COMMAND, version);
+    }
+}
+
 static void test_upgrade_write_waits_for_a_proposed_level(void **state)
 {
     struct node *l = open_settled_leader(state);
@@ -235,6 +253,7 @@ int main(void)
         TEST(test_upgrade_follower_returns_the_leaders_reason),
         TEST(test_upgrade_refusal_of_an_old_leader_is_explained),
         TEST(test_upgrade_first_write_follows_the_level),
+        TEST(test_upgrade_writes_have_the_version_of_each_level),
         TEST(test_upgrade_write_waits_for_a_proposed_level),
         TEST(test_upgrade_new_leader_applies_before_it_refuses),
         TEST(test_upgrade_lost_entry_is_proposed_again),

@@ -7,6 +7,7 @@
 
 #include <cmocka.h>
 
+#include "node/store/replies.h"
 #include "node/snapshots/restore.h"
 #include "node/store/collection.h"
 #include "node/store/internal.h"
@@ -49,12 +50,13 @@ static void fill(struct store *s, const char *key, uint8_t type, unsigned first,
 static void take(struct chain *t)
 {
     struct snapshot_manifest *m = &t->manifest;
-    struct snapshot_meta meta = {.from = m->n_files,
-                                 .to = m->n_files + 1,
-                                 .to_term = 1,
-                                 .state_hash = store_hash(t->store),
-                                 .has_elements =
-                                     store_has_collections(t->store)};
+    struct snapshot_meta meta = {
+        .from = m->n_files,
+        .to = m->n_files + 1,
+        .to_term = 1,
+        .state_hash = store_hash(t->store),
+        .has_elements = store_has_collections(t->store),
+        .omits_replies = store_omits_replies(t->store)};
     struct snapshot_writer *w;
     struct store_view *v;
     bool more = true;
@@ -204,26 +206,53 @@ static void test_elements_in_version_1_are_rejected(void **state)
 }
 
 /* The bytes of LZ4 may differ between its versions, but not the records. */
+static void replace_by_golden(struct chain *t, unsigned i, const char *name)
+{
+    struct snapshot_file *file = &t->manifest.files[i];
+    char path[PATH_MAX];
+    const uint8_t *data;
+    size_t size;
+    FILE *out;
+
+    assert_int_equal(snapshot_file_find(t->dir, file, path), 0);
+    data = golden_read(__FILE__, name, &size);
+    out = fopen(path, "w");
+    assert_non_null(out);
+    assert_int_equal(fwrite(data, 1, size, out), size);
+    assert_int_equal(fclose(out), 0);
+    file->size = size;
+}
+
 static void test_elements_golden_files_have_the_same_state(void **state)
 {
-    static const char *const names[] = {"snapshot-v2-added.lz4",
-                                        "snapshot-v2-changed.lz4"};
-    struct chain *t = *state;
-    char path[PATH_MAX];
+    replace_by_golden(*state, 1, "snapshot-v2-added.lz4");
+    replace_by_golden(*state, 2, "snapshot-v2-changed.lz4");
+    test_elements_chain_of_both_versions_is_loaded(state);
+}
 
-    for (unsigned i = 0; i < 2; i++) {
-        struct snapshot_file *file = &t->manifest.files[1 + i];
-        const uint8_t *data;
-        size_t size;
-        FILE *out;
-        assert_int_equal(snapshot_file_find(t->dir, file, path), 0);
-        data = golden_read(__FILE__, names[i], &size);
-        out = fopen(path, "w");
-        assert_non_null(out);
-        assert_int_equal(fwrite(data, 1, size, out), size);
-        assert_int_equal(fclose(out), 0);
-        file->size = size;
-    }
+static void keep_reply(struct chain *t, const char *value)
+{
+    assert_int_equal(store_set(t->store, STORE_TOKENS, bytes_of("slot"),
+                               bytes_of(value), STORE_REPLY, 1000),
+                     0);
+}
+
+/* The next delta comes from a node that has worded the reply differently. */
+static void test_elements_golden_file_with_another_reply_is_loaded(void **state)
+{
+    struct chain *t = *state;
+    struct snapshot_meta meta;
+
+    assert_int_equal(store_begin_replies(t->store), 0);
+    keep_reply(t, "12345678-ERR one");
+    take(t);
+    replace_by_golden(t, 3, "snapshot-v3-reply.lz4");
+    keep_reply(t, "12345678-ERR another");
+    store_set_saved(t->store);
+    take(t);
+    assert_int_equal(restore_check(t->dir, &t->manifest, &t->info), 0);
+    assert_int_equal(restore_meta(t->dir, &t->manifest, &meta, &t->info), 0);
+    assert_true(meta.omits_replies);
     test_elements_chain_of_both_versions_is_loaded(state);
 }
 
@@ -235,6 +264,7 @@ int main(void)
         TEST(test_elements_chain_of_both_versions_is_loaded),
         TEST(test_elements_merge_omits_a_deleted_collection),
         TEST(test_elements_that_moved_survive_any_part_of_a_chain),
+        TEST(test_elements_golden_file_with_another_reply_is_loaded),
         TEST(test_elements_in_version_1_are_rejected),
         TEST(test_elements_golden_files_have_the_same_state),
     };
