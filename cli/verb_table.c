@@ -302,6 +302,26 @@ static const struct verb verbs[] = {
      .options = {OPTION(ENDPOINTS)},
      .timeout_ms = 5000,
      .run = verb_log_list},
+    {.name = "gateway list",
+     .group = "cluster",
+     .summary = "list the sessions of gateways",
+     .details = "A gateway has a session once it has written or subscribed, "
+                "and logs its ID.\nA session that stays silent or disconnected "
+                "expires after TTL seconds.",
+     .example = "gateway list --output json",
+     .options = {OPTION(ENDPOINTS)},
+     .timeout_ms = 5000,
+     .run = verb_gateway_list},
+    {.name = "gateway end",
+     .group = "cluster",
+     .usage = "ID",
+     .summary = "end a gateway's session and free its stored replies",
+     .details = "A gateway that still runs opens a new session. Its writes "
+                "whose replies were\nlost in a failover then get -UNKNOWN.",
+     .example = "gateway end 5f1c09e27ab4d683",
+     .options = {OPTION(ENDPOINTS)},
+     .timeout_ms = 10000,
+     .run = verb_gateway_end},
 
     {.name = "local up",
      .group = "local cluster",

@@ -133,22 +133,6 @@ int verb_compact(const struct invocation *in)
     return list_results(&f, in, columns);
 }
 
-/* Copy the value after "name=" in a line of CONCORDKV LOG LIST. */
-static void read_field(const char *line, const char *name, char *out,
-                       size_t out_size)
-{
-    size_t size = strlen(name);
-    out[0] = '\0';
-    for (const char *p = line; p != NULL; p = strchr(p, ' ')) {
-        p += *p == ' ';
-        if (strncmp(p, name, size) == 0 && p[size] == '=') {
-            snprintf(out, out_size, "%.*s", (int)strcspn(p + size + 1, " "),
-                     p + size + 1);
-            return;
-        }
-    }
-}
-
 int verb_log_list(const struct invocation *in)
 {
     /* Fields of the reply keep their names. */
@@ -172,15 +156,7 @@ int verb_log_list(const struct invocation *in)
         const redisReply *lines = f.answers[i].reply;
         for (size_t j = 0; lines != NULL && j < lines->elements; j++) {
             listing_text(&l, endpoint_format(text, &f.answers[i].endpoint));
-            for (size_t k = 1; columns[k].name != NULL; k++) {
-                read_field(lines->element[j]->str, columns[k].name, text,
-                           sizeof(text));
-                if (columns[k].unit == COLUMN_TEXT) {
-                    listing_text(&l, text);
-                } else {
-                    listing_number(&l, strtoull(text, NULL, 10));
-                }
-            }
+            listing_fields(&l, lines->element[j]->str);
         }
     }
     listing_close(&l);

@@ -200,3 +200,34 @@ void listing_close(struct listing *l)
     bool terminal = fd >= 0 && ioctl(fd, TIOCGWINSZ, &size) == 0;
     listing_close_width(l, terminal ? size.ws_col : 0);
 }
+
+/* Copy the value after "name=" in a line. */
+static void read_field(const char *line, const char *name, char *out,
+                       size_t out_size)
+{
+    size_t size = strlen(name);
+    out[0] = '\0';
+    for (const char *p = line; p != NULL; p = strchr(p, ' ')) {
+        p += *p == ' ';
+        if (strncmp(p, name, size) == 0 && p[size] == '=') {
+            snprintf(out, out_size, "%.*s", (int)strcspn(p + size + 1, " "),
+                     p + size + 1);
+            return;
+        }
+    }
+}
+
+void listing_fields(struct listing *l, const char *line)
+{
+    char text[256];
+    for (size_t i = l->column; i < l->n_columns; i++) {
+        read_field(line, l->columns[i].name, text, sizeof(text));
+        if (text[0] == '\0') {
+            listing_none(l);
+        } else if (l->columns[i].unit == COLUMN_TEXT) {
+            listing_text(l, text);
+        } else {
+            listing_number(l, strtoull(text, NULL, 10));
+        }
+    }
+}

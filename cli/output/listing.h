@@ -49,6 +49,9 @@ void listing_number(struct listing *l, uint64_t v);
 void listing_real(struct listing *l, double v);
 /* An unknown value: "-" or null. */
 void listing_none(struct listing *l);
+/* Complete the row from a line of "name=value ...", by the names of the
+ * columns. A missing or empty value is unknown. */
+void listing_fields(struct listing *l, const char *line);
 /* End the array, or print the table. Two spaces separate columns. On a terminal
  * that is too narrow it is one, and then the last columns are left out. */
 void listing_close(struct listing *l);

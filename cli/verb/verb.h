@@ -101,6 +101,8 @@ int verb_config_get(const struct invocation *in);
 int verb_config_set(const struct invocation *in);
 int verb_compact(const struct invocation *in);
 int verb_log_list(const struct invocation *in);
+int verb_gateway_list(const struct invocation *in);
+int verb_gateway_end(const struct invocation *in);
 int verb_backup(const struct invocation *in);
 int verb_restore(const struct invocation *in);
 int verb_verify(const struct invocation *in);

@@ -184,6 +184,11 @@ static const struct subcommand {
      "minutes."},
     {"BACKUP", "DONE", 3, 3, backup_done, "BACKUP DONE",
      "Record that a backup was completed now, for INFO and the metrics."},
+    /* Valid calls of these two go to node/service/gateways.c instead. */
+    {"GATEWAY", "LIST", 3, 3, help, "GATEWAY LIST",
+     "The sessions of gateways: id, link, stored replies, expiry, user."},
+    {"GATEWAY", "END", 4, 4, help, "GATEWAY END <id>",
+     "End a session and delete its stored replies. OK when committed."},
     {"HELP", NULL, 2, 2, help, "HELP", "Print this help."},
 };
 

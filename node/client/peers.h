@@ -33,7 +33,9 @@ enum peers_topic {
     PEERS_TURNS_WANTED = 5,
     /* How far the sender has stored and applied the log, for WAIT (wait.c). */
     PEERS_PROGRESS = 6,
-    PEERS_PROGRESS_WANTED = 7
+    PEERS_PROGRESS_WANTED = 7,
+    /* The links of gateways to the sender (node/service/gateways.h). */
+    PEERS_GATEWAYS = 8
 };
 
 /* A set of peers is a uint32_t in which bit i stands for the peer in slot i. */

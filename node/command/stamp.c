@@ -315,3 +315,34 @@ void stamp_change(const struct stamp *stamp, const struct stamp_change *change,
     renew_slots(stamp, change, env, expire_ms);
     resp_simple(reply, "OK");
 }
+
+/* store_visit_cb */
+static bool count_reply(void *ctx, struct store_item *item)
+{
+    struct stamp_session *session = ctx;
+
+    session->n_replies++;
+    return add_memory(&session->bytes, item);
+}
+
+bool stamp_next_session(struct store *store, struct stamp_session *at)
+{
+    uint8_t space[KEY_MAX];
+    struct bytes after = key_of(MARK_SESSION, at->id, 0, space);
+    const struct store_item *item =
+        next_item(store, (struct bytes){space, 1}, after);
+    struct byte_reader r;
+
+    if (item == NULL) {
+        return false;
+    }
+    r = byte_reader(store_item_key(item).data + 1, sizeof at->id);
+    *at = (struct stamp_session){.id = byte_get_u64(&r),
+                                 .expire_ms = store_item_expire_ms(item),
+                                 .epoch = (uint32_t)number_in(item),
+                                 .user = text_in(item)};
+    (void)key_of(MARK_SLOT, at->id, 0, space);
+    store_visit_prefix(store, STORE_TOKENS, (struct bytes){space, PREFIX_SIZE},
+                       none, count_reply, at);
+    return true;
+}

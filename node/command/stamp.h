@@ -93,4 +93,14 @@ uint64_t stamp_memory(struct store *store);
 /* Whether the store has a session. */
 bool stamp_any(struct store *store);
 
+struct stamp_session {
+    uint64_t id, expire_ms;
+    uint64_t n_replies, bytes; /* as in stamp_memory */
+    uint32_t epoch;
+    struct bytes user; /* borrowed until the store changes */
+};
+/* Replace *at by the next session, or by the first if its id is 0. Visits each
+ * slot of that session. False: there is none. */
+bool stamp_next_session(struct store *store, struct stamp_session *at);
+
 #endif

@@ -28,7 +28,7 @@ const struct command_subcommand command_subcommands_command[] = {
     {"INFO", -2, 0}, {"LIST", -2, 0}, {0}};
 /* Their handlers check the arguments. */
 const struct command_subcommand command_subcommands_concordkv[] = {
-    {"BACKUP", -2, COMMAND_READS_ALL}, {"COMPACT", -2, 0},
+    {"BACKUP", -2, COMMAND_READS_ALL}, {"COMPACT", -2, 0}, {"GATEWAY", -2, 0},
     {"HELP", -2, REPORTS}, {"LEADER", -2, 0}, {"LOG", -2, 0}, {"MEMBER", -2, 0},
     {0}};
 const struct command_subcommand command_subcommands_config[] = {

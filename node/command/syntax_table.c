@@ -96,6 +96,8 @@ static const struct syntax table[] = {
      "Read this node's files and entries, for concordctl backup"},
     {"CONCORDKV COMPACT",
      "", "Take a snapshot on this node and release its log"},
+    {"CONCORDKV GATEWAY", "<LIST | END id>",
+     "List the sessions of gateways, or end one"},
     {"CONCORDKV HELP", "", "List the subcommands"},
     {"CONCORDKV LEADER", "TRANSFER [id]", "Transfer leadership to a voter"},
     {"CONCORDKV LOG", "LIST", "List the files of this node's log"},

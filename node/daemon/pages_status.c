@@ -16,6 +16,8 @@
 #include <openssl/evp.h>
 #include <openssl/sha.h>
 
+#include "node/service/gateways.h"
+#include "node/session/core.h"
 #include "util/block.h"
 
 /* The files of page/ as strings; see node/layers.cmake. */
@@ -75,6 +77,8 @@ static void updated(void *ctx, const struct info_facts *f)
 {
     const struct update *u = ctx;
     struct daemon *d = u->d;
+    struct core *core = service_core(d->service);
+    struct buffer gateways = {0};
     char page[ADDRESS_TEXT_MAX + 1], share[SHARE_MAX];
     struct overview_self self = {.cluster_name = d->config->cluster_name,
                                  .page = page,
@@ -91,7 +95,12 @@ static void updated(void *ctx, const struct info_facts *f)
     for (unsigned i = 0; i < f->status->n_servers; i++) {
         self.addresses[i] = f->status->servers[i].address;
     }
+    if (core->machine != NULL && machine_is_committed(core->machine)) {
+        (void)gateways_list(core, overview_put_gateway, &gateways);
+        self.gateways = &gateways;
+    }
     overview_json(&d->overview, &self, f, u->json);
+    buffer_close(&gateways);
 }
 
 static void update(struct daemon *d, struct buffer *json)
@@ -112,6 +121,7 @@ void daemon_summary_send(struct daemon *d)
     struct wire_frame frame;
 
     update(d, NULL);
+    gateways_announce(service_core(d->service));
     d->summary_due_ms = d->overview.sampled_ms + OVERVIEW_SAMPLE_MS;
     wire_encode(&m, &frame);
     frame.body_at = frame.body = block_new(SUMMARY_BYTES_MAX);

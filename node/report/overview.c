@@ -405,6 +405,18 @@ static void put_history(struct buffer *b, const struct overview *o,
     put_end(b, "},");
 }
 
+void overview_put_gateway(struct buffer *b, const struct overview_gateway *g)
+{
+    buffer_printf(b, "{\"id_prefix\":\"%04" PRIx64 "\",", g->session.id >> 48);
+    put_text(b, "state", g->state);
+    put_text(b, "address", g->address);
+    put_id(b, "node", g->node);
+    put_number(b, "replies", g->session.n_replies);
+    put_number(b, "bytes", g->session.bytes);
+    put_number(b, "expires_in_s", g->expires_in_s);
+    put_end(b, "},");
+}
+
 void overview_json(const struct overview *o, const struct overview_self *self,
                    const struct info_facts *f, struct buffer *text)
 {
@@ -425,6 +437,12 @@ void overview_json(const struct overview *o, const struct overview_self *self,
         put_member(text, o, self, f, i);
     }
     put_end(text, "],");
+    if (self->gateways != NULL && !self->gateways->failed) {
+        buffer_printf(text, "\"gateways\":[");
+        buffer_append(text, buffer_data(self->gateways),
+                      buffer_size(self->gateways));
+        put_end(text, "],");
+    }
     put_changes(text, o, self->now_ms);
     put_history(text, o, self->now_ms);
     put_end(text, "}\n");

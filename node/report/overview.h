@@ -10,6 +10,7 @@
 #ifndef NODE_REPORT_OVERVIEW_H
 #define NODE_REPORT_OVERVIEW_H
 
+#include "node/command/stamp.h"
 #include "node/report/info.h"
 #include "node/report/summary.h"
 
@@ -56,6 +57,14 @@ struct overview {
     uint64_t lost_ms;
 };
 
+struct overview_gateway {
+    struct stamp_session session;
+    uint64_t expires_in_s;
+    /* Of its link; without one, address is "" and node is 0. */
+    const char *state, *address;
+    uint64_t node;
+};
+
 /* Facts about this node that struct info_process does not have. */
 struct overview_self {
     const char *cluster_name;
@@ -67,6 +76,8 @@ struct overview_self {
     /* The address of each member, in the order of replica_status.servers. */
     const char *addresses[CLUSTER_MEMBERS_MAX];
     uint64_t now_ms;
+    /* Filled by overview_put_gateway; NULL: unknown at this moment. */
+    const struct buffer *gateways;
 };
 
 /* Update this node's own summary, and take a sample of the traffic if one is
@@ -83,6 +94,9 @@ void overview_set_leader(struct overview *o, uint64_t leader, uint64_t term,
  * there is no memory. */
 void overview_json(const struct overview *o, const struct overview_self *self,
                    const struct info_facts *facts, struct buffer *text);
+/* Append a gateway as JSON. The page is public, so this omits the user, and
+ * most of the id: the complete id gives access to the session. */
+void overview_put_gateway(struct buffer *b, const struct overview_gateway *g);
 /* Whether an address consists only of a host name or an IP address, and a port.
  * Only such an address is safe to put into a URL or an HTTP header. */
 bool overview_is_page(const char *address);

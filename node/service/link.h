@@ -14,6 +14,7 @@
 #define NODE_SERVICE_LINK_H
 
 #include "node/command/user.h"
+#include "node/service/gateways.h"
 #include "node/session/core.h"
 #include "node/session/link_frame.h"
 
@@ -48,6 +49,7 @@ struct link {
 
 /* All links of a node; zeroed at first. */
 struct links {
+    struct gateways gateways;
     struct list all;
     uint64_t cluster;              /* 0: unknown */
     uint64_t kept_bytes, count_ms; /* stored replies; when to count again */

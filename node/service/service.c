@@ -177,6 +177,7 @@ void service_free(struct service *service)
     assert(s->requests.n == 0);
     publish_close(s);
     survey_close(s);
+    gateways_close(s);
     tally_close(s);
     turn_close(s);
     denial_clear(s);
@@ -343,6 +344,9 @@ static void receive_note(struct core *s, const struct wire_message *m)
     case PEERS_QUESTION:
     case PEERS_ANSWER:
         survey_note(s, slot, m);
+        break;
+    case PEERS_GATEWAYS:
+        gateways_receive(s, slot, m->as.note.body);
         break;
     case PEERS_RECEIVERS:
         tally_note(s, slot, m);

@@ -1,5 +1,6 @@
 /* Accepts commands: refuses them, adds them to a MULTI, passes them to their
  * handler, or queues them as plain reads and writes. */
+#include "node/service/gateways.h"
 #include "node/service/service.h"
 
 #include <assert.h>
@@ -35,7 +36,7 @@ static const struct handler *const handlers[COMMAND_CODES] = {
     [COMMAND_CODE_CHANGES] = &changes_handler,
     [COMMAND_CODE_CLIENT] = &roster_handler,
     [COMMAND_CODE_CLUSTER] = &count_handler,
-    [COMMAND_CODE_CONCORDKV] = &operator_handler,
+    [COMMAND_CODE_CONCORDKV] = &gateways_handler,
     [COMMAND_CODE_DISCARD] = &transaction_handler,
     [COMMAND_CODE_EXEC] = &transaction_handler,
     [COMMAND_CODE_HELLO] = &login_handler,
@@ -384,6 +385,7 @@ bool session_submit(struct session *session, uint32_t argc,
     }
     if (session->carried != NULL ||
         (session->relay == NULL && link_is_frame(argv[0]))) {
+        session_used(session, NULL, core_now_ms(s));
         guests_submit(&guest_host, session, argc, argv);
         return session_ready(session);
     }

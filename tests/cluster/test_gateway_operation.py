@@ -2,14 +2,16 @@
 """What an operator does with concordkv-gateway: renew certificates, stop it, and monitor it.
 
 Arguments: concordctl, concordkv. The gateway is in the folder of concordkv."""
+import json
 import re
 import signal
 import subprocess
 import time
 import unittest
 from pathlib import Path
+from typing import Any
 
-from testbed import WAIT_S, Cluster, Connection, Gateway, take_programs, until
+from testbed import WAIT_S, Cluster, Connection, Gateway, Refusal, take_programs, until
 
 CTL, PROGRAM = take_programs()
 ALERTS = Path(__file__).resolve().parents[2] / 'monitoring/alerts.yml'
@@ -101,6 +103,65 @@ class Stop(Case):
 
     def test_gateway_after_second_signal_stops(self) -> None:
         self.signaled('600s')[0].stop()
+
+
+class Sessions(unittest.TestCase):
+    def setUp(self) -> None:
+        self.cluster = self.enterContext(Cluster(CTL, PROGRAM, 3, '--election-timeout-ms', '2s'))
+        self.leader = self.cluster.start().leader()
+        self.follower = next(node for node in self.cluster.nodes if node is not self.leader)
+        self.gateway = Gateway(self.cluster)
+        self.assertEqual(self.listed(), {})
+        self.gateway.call('INCR', 'n')
+
+    def listed(self) -> dict[str, Any]:
+        return {g['state']: g for g in json.loads(self.cluster.ctl('gateway list -o json'))}
+
+    def shown(self) -> dict[str, Any]:
+        page = json.loads(self.follower.page('/status.json')[2])
+        return {g['state']: g for g in page.get('gateways', [])}
+
+    def test_sessions_of_live_frozen_and_dead_gateways_are_reported(self) -> None:
+        other = Gateway(self.cluster)
+        other.call('SET', 'k', 'x' * 1000)
+        other.call('GETDEL', 'k')
+        other.freeze()
+        until(lambda: set(self.shown()) == {'connected', 'silent'})
+        other.kill()
+        until(lambda: set(self.listed()) == set(self.shown()) == {'connected', 'disconnected'})
+        live, dead = self.listed()['connected'], self.listed()['disconnected']
+        self.assertIn(f' addr={live["address"]} ',
+                      self.cluster.nodes[live['node_id'] - 1].call('CLIENT', 'LIST'))
+        self.assertEqual([dead[name] for name in ('address', 'node_id', 'user', 'replies')],
+                         [None, None, 'default', 1])
+        self.assertTrue(live['bytes'] < 1000 < dead['bytes'] and 0 < dead['expires_in_s'] <= 600)
+        self.assertEqual(self.shown()['disconnected']['id_prefix'], dead['id'][:4])
+        self.assertNotRegex(str(self.shown()), f'{dead["id"]}|default')
+        self.cluster.ctl('gateway end', dead['id'])
+        self.assertEqual([g['id'] for g in self.listed().values()], [live['id']])
+        self.assertIn('no such gateway', self.cluster.ctl('gateway end', dead['id'], code=3))
+
+    def test_sessions_list_during_long_scripts_succeeds(self) -> None:
+        with Connection(self.leader.port) as busy, Connection(self.leader.port) as admin:
+            for _ in range(5):
+                admin.send(*[['CONCORDKV', 'GATEWAY', 'LIST']] * 10)
+                busy.send(['EVAL', 'redis.call("INCR", "n") for i = 1, 5e6 do end', 0])
+                self.assertEqual(self.leader.page('/status.json')[0], 200)
+                self.assertEqual([len(admin.receive()) for _ in range(10)], [1] * 10)
+                busy.receive()
+
+    def test_sessions_end_needs_an_admin_and_the_gateway_continues(self) -> None:
+        end = 'CONCORDKV', 'GATEWAY', 'END', until(lambda: self.listed().get('connected'))['id']
+        self.assertIn(end[3], self.gateway.call(*end[:2], 'LIST')[0])
+        self.assertRaisesRegex(Refusal, 'through a gateway', self.gateway.call, *end)
+        self.assertRaisesRegex(Refusal, 'wrong number', self.leader.call, *end[:3])
+        self.leader.call('ACL', 'SETUSER', 'app', 'on', '>word', '+@all', '-@admin')
+        replies = self.leader.inline('AUTH app word', 'CONCORDKV GATEWAY LIST', ' '.join(end))
+        self.assertEqual(replies.count('-NOPERM'), 2)
+        self.assertEqual(self.follower.call(*end), 'OK')
+        self.assertEqual(self.gateway.call('INCR', 'n'), 2)
+        self.assertNotIn(end[3], str(self.listed()))
+        self.cluster.ctl('wait-healthy --same-hash')
 
 
 class Metrics(Case):

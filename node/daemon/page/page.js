@@ -6,7 +6,7 @@ const POLL_MS = 1000;
 const TIMEOUT_MS = 1500;
 const GAP_MS = 3000; // a line is interrupted where samples are further apart
 const SPAN_MS = 3e5; // of the charts
-const CHANGES_MAX = 12;
+const CHANGES_MAX = 12, GATEWAYS_MAX = 100;
 const RECENT_CHANGE_MS = 36e5, RECENT_REFUSAL_S = 60; // the banner mentions them
 const ABSENT = ['unreachable', 'silent'];
 const AGREES = 0, UNDECIDED = 1, DIVERGED = 2;
@@ -130,7 +130,26 @@ function hashCell(m) {
     : ['agrees', element('small', '', `at ${count(m.verified_index)}`)];
 }
 
+// Those that need attention come first.
+function drawGateways(gateways) {
+  const isUp = g => g.state === 'connected';
+  const shown = [...gateways].sort((a, b) => isUp(a) - isUp(b)).slice(0, GATEWAYS_MAX);
+  byId('gateways-card').hidden = !gateways.length;
+  fill(byId('gateways-count'), [`${count(gateways.filter(isUp).length)} of ${count(gateways.length)} connected`]);
+  table('gateways', shown, [
+    ['Session', '', g => `${g.id_prefix}…`],
+    ['State', '', g => badge(isUp(g) ? 'good' : 'warn', g.state)],
+    ['Address', '', g => g.address || '–'],
+    ['Uses', '', g => g.node ? `node ${g.node}` : '–'],
+    ['Stored replies', 'number', g => count(g.replies)],
+    ['Size', 'number', g => bytes(g.bytes)],
+    ['Expires in', 'number', g => isUp(g) ? '–' : duration(g.expires_in_s * 1000)]]);
+}
+
 function drawTables() {
+  if (data.gateways) { // a node omits them during a long command
+    drawGateways(data.gateways);
+  }
   table('members', data.members, [
     ['Node', '', nameCell],
     ['Role', '', m => m.role === 'leader' ? badge('first', m.role) : isAbsent(m) ? '–' : m.role],

@@ -1,0 +1,70 @@
+/* The verbs for the sessions of gateways: gateway list, gateway end. */
+#include "cli/cluster/client.h"
+#include "cli/output/listing.h"
+#include "cli/verb/verb.h"
+
+/* Returns an exit code. After a success, the caller frees the reply. */
+static int call(const struct invocation *in, enum client_kind kind,
+                const char *word, redisReply **reply)
+{
+    const char *args[] = {"CONCORDKV", "GATEWAY", word,
+                          in->n_args > 0 ? in->args[0] : NULL};
+    struct err_info info = {0, ""};
+    struct client client;
+
+    client_init(&client, &in->endpoints, false);
+    int code = client_call(&client, kind,
+                           &(struct request){3 + in->n_args, args, NULL},
+                           verb_deadline_ms(in), reply, &info);
+    client_close(&client);
+    return code == EXIT_CODE_OK ? code : verb_fail_call(in, code, &info);
+}
+
+int verb_gateway_list(const struct invocation *in)
+{
+    static const struct column columns[] = {
+        {"id", "ID", COLUMN_TEXT},
+        {"state", "STATE", COLUMN_TEXT},
+        {"address", "ADDRESS", COLUMN_TEXT},
+        {"node_id", "NODE", COLUMN_NUMBER},
+        {"user", "USER", COLUMN_TEXT},
+        {"replies", "REPLIES", COLUMN_NUMBER},
+        {"bytes", "SIZE", COLUMN_BYTES},
+        {"expires_in_s", "TTL", COLUMN_NUMBER},
+        {0}};
+    struct json_writer w = json_writer(stdout);
+    struct listing l;
+    redisReply *lines;
+    int code = call(in, CLIENT_READ, "LIST", &lines);
+
+    if (code != EXIT_CODE_OK) {
+        return code;
+    }
+    listing_open(&l, &w, NULL, verb_wants_json(in), columns);
+    for (size_t i = 0; i < lines->elements; i++) {
+        listing_fields(&l, lines->element[i]->str);
+    }
+    listing_close(&l);
+    freeReplyObject(lines);
+    return verb_finish(code);
+}
+
+int verb_gateway_end(const struct invocation *in)
+{
+    struct json_writer w = json_writer(stdout);
+    redisReply *reply;
+    int code = call(in, CLIENT_WRITE, "END", &reply);
+
+    if (code != EXIT_CODE_OK) {
+        return code;
+    }
+    freeReplyObject(reply);
+    if (verb_wants_json(in)) {
+        json_open(&w, NULL, '{');
+        json_text(&w, "ended", in->args[0]);
+        json_close(&w, '}');
+    } else {
+        printf("session %s has ended\n", in->args[0]);
+    }
+    return verb_finish(code);
+}
