@@ -202,26 +202,38 @@ def answers(server: Server) -> bool:
     return False
 
 
-@contextlib.contextmanager
-def redis(port: int) -> Iterator[Server]:
-    # The package redis-tools has the same program under another name.
-    program = shutil.which('redis-server') or shutil.which('redis-check-rdb')
-    if program is None:
-        sys.exit('redis-server is missing: run scripts/install-deps bench')
-    server = Server(f'127.0.0.1:{port}')
-    with tempfile.TemporaryDirectory(prefix='concordkv-bench-') as folder:
-        process = subprocess.Popen(
-            ['redis-server', '--bind', server.host, '--port', server.port, '--dir', folder,
+class Redis(Server):
+    """A process of redis-server that syncs each write."""
+
+    def __init__(self, port: int, folder: str) -> None:
+        super().__init__(f'127.0.0.1:{port}')
+        self.folder = folder
+        self.start()
+
+    def start(self) -> None:
+        # The package redis-tools has the same program under another name.
+        program = shutil.which('redis-server') or shutil.which('redis-check-rdb')
+        if program is None:
+            sys.exit('redis-server is missing: run scripts/install-deps bench')
+        self.process = subprocess.Popen(
+            ['redis-server', '--bind', self.host, '--port', self.port, '--dir', self.folder,
              '--appendonly', 'yes', '--appendfsync', 'always', '--save', '',
              '--auto-aof-rewrite-percentage', '0'], executable=program, stdout=subprocess.DEVNULL)
+
+
+@contextlib.contextmanager
+def redis(port: int) -> Iterator[Redis]:
+    with tempfile.TemporaryDirectory(prefix='concordkv-bench-') as folder:
+        server = Redis(port, folder)
+        first = server.process
         try:
-            wait(lambda: process.poll() is not None or answers(server), 'answer of Redis')
-            if process.poll() is not None or number(server, 'process_id') != process.pid:
+            wait(lambda: first.poll() is not None or answers(server), 'answer of Redis')
+            if first.poll() is not None or number(server, 'process_id') != first.pid:
                 sys.exit(f'redis-server did not start; is port {port} in use?')
             yield server
         finally:
-            process.kill()
-            process.wait()
+            server.process.kill()
+            server.process.wait()
 
 
 def a_follower(cluster: Cluster, leader: Node) -> Node:

@@ -2,11 +2,12 @@
 """Measure what concordkv-gateway costs, beside direct connections in the same run.
 
   speed    requests per second of 50 clients, and the latency of one client
+  mixed    requests per second of one connection with half reads and half writes
   memory   resident memory of the gateway with 1,000 clients
   faults   the longest wait of a request, and the requests that fail, at each kind of fault
 
 Direct clients connect to the leader, except in `faults`, where they use all nodes.
-All parts together take under 2 minutes. `faults` needs the right to create namespaces.
+All parts together take about 2 minutes. `faults` needs the right to create namespaces.
 """
 import contextlib
 import json
@@ -16,6 +17,7 @@ import statistics
 import subprocess
 import sys
 import tempfile
+import time
 from pathlib import Path
 from typing import Any, Iterator
 
@@ -29,14 +31,16 @@ N_CLIENTS, N_IDLE, DEPTH = 50, 1000, 16
 LOADS = (('SET', '-t set -n 40000'), ('GET', '-t get -n 60000'),
          (f'SET, pipelines of {DEPTH}', f'-t set -n 200000 -P {DEPTH}'),
          (f'GET, pipelines of {DEPTH}', f'-t get -n 400000 -P {DEPTH}'))
+MIXED_S, MIXED_DEPTHS = 1, (2, 16, 64, 256)
 FAULTS = ('none', 'kill', 'terminate', 'pause', 'partition', 'unplug', 'drop-replies')
 
 
 class Gateway(Server):
-    def __init__(self, cluster: common.Cluster) -> None:
-        super().__init__(f'127.0.0.1:{PORT + 10}')
+    def __init__(self, cluster: common.Cluster, port: int, log_level: str) -> None:
+        super().__init__(f'127.0.0.1:{port}')
         self.process = subprocess.Popen(
-            [BIN / 'concordkv-gateway', '--listen', self.address, '--log-level', 'warn',
+            [cluster.programs / 'concordkv-gateway', '--listen', self.address,
+             '--log-level', log_level,
              '--endpoints', ','.join(node.address for node in cluster.nodes)])
 
     def mib(self, field: str) -> float:
@@ -45,10 +49,11 @@ class Gateway(Server):
 
 
 @contextlib.contextmanager
-def gateway_of(cluster: common.Cluster) -> Iterator[Gateway]:
-    if not (BIN / 'concordkv-gateway').exists():
-        sys.exit(f'{BIN}/concordkv-gateway is missing: run scripts/build')
-    gateway = Gateway(cluster)
+def gateway_of(cluster: common.Cluster, port: int = PORT + 10,
+               log_level: str = 'warn') -> Iterator[Gateway]:
+    if not (cluster.programs / 'concordkv-gateway').exists():
+        sys.exit(f'{cluster.programs}/concordkv-gateway is missing: run scripts/build')
+    gateway = Gateway(cluster, port, log_level)
     try:
         common.wait(lambda: gateway.process.poll() is not None or common.answers(gateway),
                     'answer of the gateway')
@@ -79,6 +84,39 @@ def speed(cluster: common.Cluster, n_rounds: int) -> None:
             direct, through = (1000 / rate for rate in
                                in_turns((leader, gateway), n_rounds, f'-c 1 {options}'))
             table.row(name, f'{direct:.3f}', f'{through:.3f}', f'{through - direct:.3f}')
+
+
+def mixed_rate(server: Server, depth: int) -> float:
+    """Keep `depth` requests in progress, as the tasks of an application do that share one
+    connection. SET and GET alternate, and each reply is checked."""
+    value = b'$100\r\n%b\r\n' % (b'x' * 100)
+    pair = b'*3\r\n$3\r\nSET\r\n$1\r\nk\r\n%b*2\r\n$3\r\nGET\r\n$1\r\nk\r\n' % value
+    replies = b'+OK\r\n' + value
+    n_sent, n_done, rest = 0, 0, b''
+    with socket.create_connection((server.host, int(server.port)), common.TIMEOUT_S) as s:
+        s.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        began = time.monotonic()
+        while (sends := time.monotonic() < began + MIXED_S) or n_done < n_sent:
+            if sends:
+                s.sendall(pair * (n_done + depth // 2 - n_sent))
+                n_sent = n_done + depth // 2
+            rest += (data := s.recv(1 << 16))
+            n = len(rest) // len(replies)
+            if not data or not (replies * (n + 1)).startswith(rest):
+                sys.exit(f'{server.address}: wrong reply {rest[-200:]!r}')
+            n_done, rest = n_done + n, rest[n * len(replies):]
+        return 2 * n_done / (time.monotonic() - began)
+
+
+def mixed(cluster: common.Cluster, n_rounds: int) -> None:
+    with gateway_of(cluster) as gateway, cluster.steady_leader() as leader:
+        table = Table('one connection, SET and GET per second', 'direct', 'gateway', 'ratio')
+        for depth in MIXED_DEPTHS:
+            rounds = [[mixed_rate(server, depth) for server in (leader, gateway)]
+                      for _ in range(n_rounds)]
+            direct, through = (statistics.median(rates) for rates in zip(*rounds))
+            table.row(f'{depth} requests in progress', f'{direct:,.0f}', f'{through:,.0f}',
+                      f'{through / direct:.2f}')
 
 
 def memory(cluster: common.Cluster) -> None:
@@ -121,7 +159,7 @@ def faults(n_times: int) -> None:
 
 
 def main() -> None:
-    parts = ('speed', 'memory', 'faults')
+    parts = ('speed', 'mixed', 'memory', 'faults')
     args = common.parse_parts(common.parts_parser(
         __doc__, 'all', ('rounds', 3, 'runs of each load, whose median counts'),
         ('times', 2, 'faults of each kind')), parts)
@@ -134,6 +172,8 @@ def main() -> None:
             with common.cluster(PORT, ('--bootstrap-wait-ms', 0)) as cluster:
                 if part == 'speed':
                     speed(cluster, args.rounds)
+                elif part == 'mixed':
+                    mixed(cluster, args.rounds)
                 else:
                     memory(cluster)
         print()

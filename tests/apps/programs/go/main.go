@@ -93,5 +93,6 @@ func main() {
 		"asynq": asynqLoad, "asynq-worker": asynqWorker, "asynq-tour": asynqTour,
 		"asynq-fill": asynqFill, "asynq-queue": asynqQueue, "asynq-drain": asynqDrain,
 		"redsync": redsyncLoad, "redis_rate": rateLoad,
+		"plain": plainLoad, "plain-worker": plainWorker,
 	}[os.Args[1]]()
 }
