@@ -147,11 +147,11 @@ class ReleaseWithRecovery(Release):
 
 
 class ReleaseWithTypes(ReleaseWithRecovery):
-    def unpack(self):
-        """Another copy of the files, which no other test has changed."""
-        directory = Path(self.enterContext(tempfile.TemporaryDirectory()))
-        shutil.unpack_archive(self.release / 'data.tar.xz', directory)
-        return directory
+    @classmethod
+    def setUpClass(cls):
+        super().setUpClass()
+        cls.unchanged = Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
+        run('cp', '-a', '--sparse=always', f'{cls.dir}/.', cls.unchanged)
 
     def assert_imported(self, cluster, pattern):
         with cluster.client(1) as client:
@@ -161,7 +161,8 @@ class ReleaseWithTypes(ReleaseWithRecovery):
     @contextlib.contextmanager
     def local_node_at(self, time_s):
         """A client of the local cluster, whose clock begins at this time."""
-        directory = self.unpack()
+        directory = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        shutil.copytree(self.unchanged / 'local', directory / 'local')
         env = clock_at(time_s, directory)
         local = '--dir', directory / 'local'
         with Cluster(PROGRAMS, directory / 'unused', 0):  # as a lock of its ports
@@ -174,7 +175,7 @@ class ReleaseWithTypes(ReleaseWithRecovery):
                 run(CTL, 'local', 'down', *local)
 
     def test_logs_have_every_write_and_give_the_same_state(self):
-        directory = self.unpack()
+        directory = self.unchanged
         self.assertEqual({name: state_hash(CTL, directory / name)
                           for name in self.expected['hashes']}, self.expected['hashes'])
         logged = writes.of_entries(entry for name in ('three/1', 'limits/1') for entry in
