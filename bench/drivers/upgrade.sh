@@ -6,14 +6,24 @@
 #
 # The first round caps the feature level, so that the second can go back. In the
 # third, only the old nodes hold it back. At the end, an old node starts once more.
+#
+# A gateway of each version runs throughout, with a load of its own. No request of
+# these loads may fail, and each must take effect once.
 set -eu
 here=$(dirname -- "$(realpath -- "$0")")
 . "$here/faults.sh"
 export CONCORDKV_SEGMENT_BYTES=1m CONCORDKV_TRAILING_ENTRIES=64
-OLD_LEVEL=3 NEW_LEVEL=4
+OLD_LEVEL=4 NEW_LEVEL=5
+GATEWAYS='old new'
 
 clients() { cat "$BENCH_DIR/clients"; }
-client() { clients | cut -d, -f"$1"; }
+client() { # node or gateway
+    case $1 in
+    old) echo "127.0.0.1:$((${BENCH_PORT:-6376} + 4))" ;;
+    new) echo "127.0.0.1:$((${BENCH_PORT:-6376} + 5))" ;;
+    *) clients | cut -d, -f"$1" ;;
+    esac
+}
 is_old() { [ -e "$BENCH_DIR/old$1" ]; }
 any_is_old() { is_old 1 || is_old 2 || is_old 3; }
 drive() { # node, arguments of local.sh
@@ -54,13 +64,13 @@ await() { # problem, command
 
 # A script must see the write of a collection, and each must count once.
 expect_writes() { # nodes
-    for n in "$@"; do
+    for n in "$@" $GATEWAYS; do
         count=$(($(cat "$BENCH_DIR/count") + 2))
         echo "$count" >"$BENCH_DIR/count"
         reply=$(ask "$n" hincrby hash count 1)
-        [ "$reply" = $((count - 1)) ] || die "node $n answers HINCRBY with $reply"
+        [ "$reply" = $((count - 1)) ] || die "node or gateway $n answers HINCRBY with $reply"
         reply=$(ask "$n" eval 'return redis.call("hincrby", KEYS[1], "count", 1)' 1 hash)
-        [ "$reply" = "$count" ] || die "node $n answers EVAL with $reply"
+        [ "$reply" = "$count" ] || die "node or gateway $n answers EVAL with $reply"
     done
 }
 
@@ -73,13 +83,21 @@ expect_level() { # level, reason
     done
 }
 
-# It must be refused, and change neither the leader nor what the others accept.
+# It must exit on its own data and be refused without them, and change neither the
+# data, nor the leader, nor what the others accept.
 start_old_node() {
+    data=$BENCH_DIR/node3/disk/data
+    ctl compact
     ctl leader transfer 1
     term=$(field 1 raft_term)
     drive 3 begin terminate 3
     await_exit 3
     touch "$BENCH_DIR/old3"
+    drive 3 start 3
+    await_exit 3
+    grep -q 'written by a newer version' "$BENCH_DIR/node3/log" ||
+        die "the old node does not name the version of its snapshot as the cause"
+    mv "$data" "$data.saved"
     drive 3 start 3
     for n in 1 3; do
         await "node $n logs no refusal" \
@@ -90,8 +108,47 @@ start_old_node() {
     drive 3 begin kill 3
     expect_writes 1 2
     [ "$(field 1 raft_term)" = "$term" ] || die "the old node has caused an election"
-    rm "$BENCH_DIR/old3"
+    await_exit 3
+    rm -r "$BENCH_DIR/old3" "$data"
+    mv "$data.saved" "$data"
+    "$BENCH_BIN/concordctl" verify "$data" >/dev/null
     drive 3 end kill 3
+}
+
+# Start a program whose exit code a later call of the driver needs.
+spawn() { # path without an extension, command
+    name=$1
+    shift
+    (
+        "$@" &
+        echo $! >"$name.pid"
+        wait $! && code=0 || code=$?
+        rm "$name.pid"
+        echo "$code" >"$name.code"
+    ) >"$name.log" 2>&1 &
+}
+finish() { # path of spawn
+    [ -e "$1.pid" ] || die "a program has exited early; see $1.log"
+    kill -TERM "$(cat "$1.pid")"
+    await "a program does not exit; see $1.log" test -s "$1.code"
+    [ "$(cat "$1.code")" = 0 ] || die "a program exited with $(cat "$1.code"); see $1.log"
+}
+
+start_gateway() { # gateway, folder of its program
+    dir=$BENCH_DIR/gateway-$1
+    mkdir "$dir"
+    spawn "$dir/gateway" "$2/concordkv-gateway" --listen "$(client "$1")" --endpoints "$(clients)"
+    await "the $1 gateway does not start" grep -qs gateway_started "$dir/gateway.log"
+    spawn "$dir/load" "$BENCH_BIN/concordkv-bench" --endpoints "$(clients)" --no-watch \
+        --gateway "$(client "$1")" --until-stopped --rate 500 --pipeline 4 --timeout 15s \
+        --mix get=40,set=30,cas=15,incr=15 --out "$dir"
+}
+
+clean_up() {
+    for file in "$BENCH_DIR"/gateway-*/*.pid; do
+        [ ! -e "$file" ] || kill -KILL "$(cat "$file")" || :
+    done
+    "$here/local.sh" down
 }
 
 case $1 in
@@ -100,6 +157,8 @@ up)
     echo 0 >"$BENCH_DIR/count"
     : >"$BENCH_DIR/restarts"
     drive 1 up >"$BENCH_DIR/clients"
+    start_gateway old "${BENCH_OLD%/*}"
+    start_gateway new "$BENCH_BIN"
     clients
     ;;
 end)
@@ -116,6 +175,7 @@ end)
         ctl leader transfer "$leader"
         expect_writes 1 2 3
     done
+    ctl wait-healthy --nodes 3 --same-hash --timeout 30
     if any_is_old; then
         expect_level "$OLD_LEVEL" old_release
         drive "$3" begin kill "$3"
@@ -125,11 +185,13 @@ end)
     fi
     ;;
 down)
-    trap '"$here/local.sh" down' EXIT
+    trap clean_up EXIT
     expect_level "$NEW_LEVEL" none
     start_old_node
     expect_writes 1 2 3
+    for gateway in $GATEWAYS; do finish "$BENCH_DIR/gateway-$gateway/load"; done
     ctl wait-healthy --nodes 3 --same-hash --timeout 30
+    for gateway in $GATEWAYS; do finish "$BENCH_DIR/gateway-$gateway/gateway"; done
     ;;
 *) exec "$here/local.sh" "$@" ;;
 esac
