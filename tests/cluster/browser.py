@@ -15,8 +15,8 @@ import time
 import unittest
 from pathlib import Path
 
-from page_cluster import NODES, Cluster
-from testbed import WAIT_S, until
+from page_cluster import NODES, PASSWORD, Cluster
+from testbed import WAIT_S, Gateway, until
 
 PROGRAM = os.path.abspath(sys.argv.pop(1))
 NAME = '<img/src=x/onerror=alert(1)>"\'&amp;</script>'
@@ -124,6 +124,15 @@ class Page(unittest.TestCase):
             until(lambda: self.tab.evaluate(
                 f'document.querySelector("#{chart} .first").getBBox().{size}'))
         self.assertNotIn('hidden', self.tab.evaluate('document.body.innerText'))
+
+    def test_follower_shows_a_gateway_and_its_death(self):
+        self.show(self.follower)
+        gateway = Gateway(self.cluster)
+        gateway.inline(f'AUTH {PASSWORD}', 'INCR n')
+        self.tab.expect('#gateways', 'connected127.0.0.1:')
+        gateway.kill()
+        self.tab.expect('#gateways', 'disconnected')
+        self.assertIn('0 of 1 connected', self.tab.evaluate('document.body.innerText'))
 
     def test_names_stay_text(self):
         self.show(self.leader)
