@@ -3,9 +3,8 @@
 #include <stdlib.h>
 
 #include "node/client/client.h"
-#include "node/resp/number.h"
+#include "node/command/undo.h"
 #include "node/resp/resp.h"
-#include "util/array.h"
 
 /* An attempt is owned by its request while a write is in progress, and
  * otherwise by attempt_list.pending. */
@@ -17,13 +16,9 @@ struct attempt {
     void *ctx;
     uint64_t until_ms; /* when to stop waiting and retrying */
     uint8_t db;
-    uint16_t undo_code;
-    /* The elements to put back. texts[0] is the key; the rest are list
-     * elements, or members and their scores. The last n_sent texts are in the
-     * write that is in progress. */
     struct buffer reply;
-    struct bytes *texts; /* they point into `reply` */
-    size_t n_texts, capacity, n_sent;
+    struct undo undo; /* the elements to put back; it points into `reply` */
+    uint32_t n_sent;  /* the elements in the write that is in progress */
     /* The bytes that this attempt has added to stats.pending_bytes. */
     uint64_t counted;
 };
@@ -55,7 +50,7 @@ static void attempt_free(struct attempt *a)
 {
     a->core->stats.pending_bytes -= a->counted;
     buffer_close(&a->reply);
-    free(a->texts);
+    undo_close(&a->undo);
     free(a);
 }
 
@@ -71,39 +66,10 @@ static bool is_patient(const struct attempt *a)
 
 static void count_unreturned(const struct attempt *a)
 {
-    a->core->stats.n_unreturned += a->undo_code != 0;
+    a->core->stats.n_unreturned += a->undo.code != 0;
 }
 
 /* ---- putting back ---- */
-
-/* Parse the pop's reply into a->texts: the key and the popped strings and
- * scores. Returns false if out of memory. */
-static bool split_reply(struct attempt *a)
-{
-    struct bytes rest = contents(&a->reply);
-
-    while (rest.size > 0) {
-        const uint8_t *end = memchr(rest.data, '\r', rest.size);
-        struct bytes text = {rest.data + 1, (size_t)(end - rest.data) - 1};
-        uint8_t mark = rest.data[0];
-        int64_t size = 0;
-
-        rest = bytes_after(rest, text.size + 3);
-        if (mark == '*') {
-            continue;
-        }
-        if (mark == '$' && number_parse(text, &size)) {
-            text = (struct bytes){rest.data, (size_t)size};
-            rest = bytes_after(rest, text.size + 2);
-        }
-        if (array_reserve(&a->texts, &a->capacity, a->n_texts + 1,
-                          sizeof *a->texts) != 0) {
-            return false;
-        }
-        a->texts[a->n_texts++] = text;
-    }
-    return true;
-}
 
 /* Detach an attempt from its request, if it has one, and queue it so that
  * attempt_flush sends its next write after delay_ms. */
@@ -135,11 +101,10 @@ static void piece_answered(struct request *r)
     if (is_error(&r->reply, "")) {
         count_unreturned(a);
     } else {
-        a->core->stats.n_returned +=
-            a->n_sent / (a->undo_code == COMMAND_CODE_ZADD ? 2 : 1);
+        a->core->stats.n_returned += a->n_sent;
     }
-    a->n_texts -= a->n_sent;
-    if (a->n_texts > 1) {
+    undo_drop(&a->undo, a->n_sent);
+    if (undo_n_elements(&a->undo) > 0) {
         make_pending(a, 0);
     }
 }
@@ -155,37 +120,22 @@ static const struct handler piece_handler = {
     .release = release,
 };
 
-/* Send one write that puts back elements from the end of a->texts, in reverse
- * order. Reversing restores the order of a list, and puts each score before its
- * member, as ZADD needs. */
+/* Send one write that puts back elements. */
 static int send_piece(struct attempt *a)
 {
-    size_t step = a->undo_code == COMMAND_CODE_ZADD ? 2 : 1;
+    struct undo_push push = undo_next(&a->undo);
     struct proposal p = {.kind = PROPOSAL_COMMAND,
                          .db = a->db,
-                         .code = a->undo_code,
+                         .code = a->undo.code,
+                         .argc = push.argc,
+                         .argv = push.argv,
                          .restores = true};
-    size_t bytes = 0;
-    int rv;
+    int rv = push.argv != NULL
+                 ? forward_add_own(a->core, &p, &piece_handler, a, &a->request)
+                 : ERR_NOMEM;
 
-    p.argv = malloc((3 + ATTEMPT_PIECE_ARGS) * sizeof *p.argv);
-    if (p.argv == NULL) {
-        return ERR_NOMEM;
-    }
-    p.argv[p.argc++] = bytes_of(command_by_code(p.code)->name);
-    p.argv[p.argc++] = a->texts[0];
-    if (step == 2) {
-        p.argv[p.argc++] = bytes_of("NX");
-    }
-    for (a->n_sent = 0;
-         a->n_sent + 1 < a->n_texts && a->n_sent < ATTEMPT_PIECE_ARGS &&
-         (bytes < ATTEMPT_PIECE_BYTES || a->n_sent % step != 0);
-         a->n_sent++) {
-        p.argv[p.argc] = a->texts[a->n_texts - 1 - a->n_sent];
-        bytes += p.argv[p.argc++].size;
-    }
-    rv = forward_add_own(a->core, &p, &piece_handler, a, &a->request);
-    free(p.argv);
+    a->n_sent = push.n_elements;
+    free(push.argv);
     return rv;
 }
 
@@ -194,11 +144,12 @@ static int send_piece(struct attempt *a)
 static bool put_back(struct attempt *a, struct buffer *reply)
 {
     buffer_move(&a->reply, reply);
-    if (a->reply.failed || !split_reply(a)) {
+    if (a->reply.failed || !undo_parse(&a->undo, NULL, contents(&a->reply))) {
         count_unreturned(a);
         return false;
     }
-    a->counted = buffer_size(&a->reply) + a->capacity * sizeof *a->texts;
+    a->counted =
+        buffer_size(&a->reply) + a->undo.capacity * sizeof *a->undo.texts;
     a->core->stats.pending_bytes += a->counted;
     a->until_ms = core_now_ms(a->core) + ATTEMPT_PATIENCE_MS;
     make_pending(a, 0);
@@ -251,7 +202,7 @@ static void answered(struct request *r)
     if (a->cb != NULL) {
         a->cb(a->ctx, &r->reply);
     }
-    if (a->undo_code != 0 && attempt_has_elements(contents(&r->reply))) {
+    if (a->undo.code != 0 && attempt_has_elements(contents(&r->reply))) {
         (void)put_back(a, &r->reply);
     }
 }
@@ -265,7 +216,7 @@ static bool overdue(struct request *r)
     struct attempt *a = r->ctx;
     struct buffer reply;
 
-    if (a->undo_code == 0 || !is_patient(a) ||
+    if (a->undo.code == 0 || !is_patient(a) ||
         !forward_may_run(a->core, r->write_id)) {
         return false;
     }
@@ -299,7 +250,7 @@ static struct attempt *attempt_new(const struct request *r, uint16_t undo_code)
                               .until_ms =
                                   core_now_ms(r->core) + ATTEMPT_PATIENCE_MS,
                               .db = r->db,
-                              .undo_code = undo_code};
+                              .undo.code = undo_code};
         buffer_init(&a->reply);
     }
     return a;
@@ -355,7 +306,7 @@ bool attempt_undo(struct request *r, uint16_t undo_code)
 
 void attempt_set_undo(struct attempt *a, uint16_t undo_code)
 {
-    a->undo_code = undo_code;
+    a->undo.code = undo_code;
 }
 
 void attempt_abandon(struct attempt *a)

@@ -20,14 +20,7 @@
 
 #include "node/session/request.h"
 
-enum {
-    ATTEMPT_PATIENCE_MS = 60 * 60 * 1000,
-    ATTEMPT_RETRY_MS = 100,
-    /* Elements are put back in "pieces". One piece is a write with at most this
-     * many arguments, or about this many bytes. */
-    ATTEMPT_PIECE_ARGS = 4096,
-    ATTEMPT_PIECE_BYTES = 1024 * 1024
-};
+enum { ATTEMPT_PATIENCE_MS = 60 * 60 * 1000, ATTEMPT_RETRY_MS = 100 };
 
 struct attempt;
 

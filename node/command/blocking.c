@@ -8,6 +8,7 @@
 #include "node/command/score.h"
 #include "node/command/stream_command.h"
 #include "node/command/stream_read.h"
+#include "node/command/undo.h"
 #include "node/command/zsets.h"
 
 /* The most entries that a stream read without COUNT returns after it has
@@ -260,15 +261,10 @@ static bool describe_pop(const struct command *c, uint32_t argc,
                                   .count = e.n_elements};
     if ((c->categories & CATEGORY_SORTEDSET) != 0) {
         out->kind = BLOCKING_ZSET;
-        out->undo_code = COMMAND_CODE_ZADD;
     } else if (c->run == command_blmove) {
         out->n_keys = 1;
-    } else if (is_counted ? command_is(out->keys[out->n_keys], "LEFT")
-                          : c->code == COMMAND_CODE_BLPOP) {
-        out->undo_code = COMMAND_CODE_LPUSH;
-    } else {
-        out->undo_code = COMMAND_CODE_RPUSH;
     }
+    out->undo_code = undo_code_of(c, argc, argv);
     return parse_timeout(argv[is_counted ? 1 : argc - 1], &out->timeout_ms,
                          error);
 }

@@ -2,6 +2,7 @@
  * are put back once. */
 #include "tests/unit/node/service/service_fixture.h"
 
+#include "node/command/undo.h"
 #include "node/client/attempt.h"
 #include "node/resp/resp.h"
 
@@ -114,8 +115,8 @@ static void test_attempt_moved_element_is_not_put_back(void **state)
 
 static void test_attempt_large_undo_takes_several_writes(void **state)
 {
-    enum { N = ATTEMPT_PIECE_ARGS + 3 };
-    static char numbers[N][8], large[ATTEMPT_PIECE_BYTES];
+    enum { N = UNDO_PUSH_ARGS + 3 };
+    static char numbers[N][8], large[UNDO_PUSH_BYTES];
     static struct bytes argv[2 + N];
     struct node *n = open_leader(state);
     struct buffer want;
