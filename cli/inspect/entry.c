@@ -69,7 +69,11 @@ static void print_transaction(FILE *out, const struct proposal *p)
 {
     const struct transaction *t = &p->transaction;
     struct byte_reader r = byte_reader(t->commands.data, t->commands.size);
-    fprintf(out, "MULTI (%" PRIu32 " watched):", t->n_watches);
+    if (t->is_batch) {
+        fputs("batch:", out);
+    } else {
+        fprintf(out, "MULTI (%" PRIu32 " watched):", t->n_watches);
+    }
     for (uint32_t i = 0; i < t->n_commands; i++) {
         uint32_t argc = transaction_next(&r, p->argv);
         if (i >= SHOW_COMMANDS_MAX) {

@@ -136,6 +136,9 @@ enum {
 #define COMMAND_ERROR_FULL                                                     \
     COMMAND_ERROR_MEMORY " The request had no effect." LIMIT_MARK_MEMORY
 
+#define COMMAND_ERROR_KILLED                                                   \
+    "ERR script was ended by SCRIPT KILL and had no effect"
+
 struct command;
 struct command_env;
 struct command_events;
@@ -188,7 +191,9 @@ struct command_env {
     bool is_unlogged;  /* a read outside the log */
     bool may_pause;    /* such a read has the limits of an entry */
     bool is_of_source; /* in a batch of a move (source.h) */
-    uint64_t n_work;   /* see work_max. Added to. */
+    /* In a batch (transaction.h): the present request has had no effect yet. */
+    bool begins_request;
+    uint64_t n_work; /* see work_max. Added to. */
     /* Out: the work done, in steps of matching a byte. Added to. */
     uint64_t n_steps;
     /* Out: bytes of replies that differ between nodes. Added to. */

@@ -41,8 +41,9 @@ static void put_number(struct buffer *out, uint64_t number)
 
 void effect_put(struct buffer *out, const struct effect *e)
 {
-    uint8_t head = (uint8_t)(e->kind | (e->resp3 ? FLAG_RESP3 : 0) |
-                             (unsigned)e->db << DB_SHIFT);
+    uint8_t head =
+        (uint8_t)((e->begins_request ? EFFECT_NEXT_COMMAND : e->kind) |
+                  (e->resp3 ? FLAG_RESP3 : 0) | (unsigned)e->db << DB_SHIFT);
 
     buffer_append(out, &head, 1);
     if (e->kind == EFFECT_COMMAND) {
@@ -105,6 +106,10 @@ static int get_effect(struct byte_reader *r, struct bytes *argv,
                            .resp3 = (head & FLAG_RESP3) != 0};
     if (r->failed || (head & KIND_MASK) == 0) {
         return ERR_CORRUPT;
+    }
+    if (out->kind == EFFECT_NEXT_COMMAND) {
+        out->kind = EFFECT_COMMAND;
+        out->begins_request = true;
     }
     if (out->kind > EFFECT_KEEP_REPLY) {
         return ERR_VERSION;
@@ -199,6 +204,9 @@ void effect_run(const struct effect *e, uint64_t seed, uint64_t position,
     if (e->kind != EFFECT_COMMAND) {
         env->error = change_item(env, e) != 0 ? ERR_NOMEM : env->error;
         return;
+    }
+    if (e->begins_request) {
+        store_next_change(env->store);
     }
     env->db = e->db;
     env->resp3 = e->resp3;

@@ -11,6 +11,7 @@
  *   KEEP_TOKEN   varint size, key in STORE_TOKENS | u64 expiry, ms |
  *                u64 fingerprint; the value is that, and the reply
  *   KEEP_REPLY   a stamp (stamp.h), whose slot gets the reply; from version 3
+ *   NEXT_COMMAND as COMMAND, but with the next revision; from version 4
  *
  * Each command gets fresh limits, as if it were a log entry of its own, and
  * random numbers that depend only on the entry's seed and its position in the
@@ -26,7 +27,8 @@ enum effect_kind {
     EFFECT_KEEP_SCRIPT = 2,
     EFFECT_DROP_SCRIPT = 3,
     EFFECT_KEEP_TOKEN = 4,
-    EFFECT_KEEP_REPLY = 5
+    EFFECT_KEEP_REPLY = 5,
+    EFFECT_NEXT_COMMAND = 6 /* only in the log; see begins_request */
 };
 
 /* All pointers are borrowed. */
@@ -38,6 +40,7 @@ struct effect {
     bool resp3;
     /* For EFFECT_COMMAND, as are argc and argv. */
     const struct command *command;
+    bool begins_request; /* of a batch (transaction.h) */
     uint32_t argc;
     const struct bytes *argv;
     /* For EFFECT_KEEP_TOKEN and EFFECT_KEEP_REPLY, `value` is the reply to

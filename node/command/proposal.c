@@ -125,6 +125,7 @@ void *proposal_encode(const struct proposal *p, uint32_t *size)
                             (p->needs_trial ? VERSION_FLAG_TRIAL : 0) |
                             (p->restores ? VERSION_FLAG_RESTORES : 0) |
                             (p->holds_job ? VERSION_FLAG_HOLDS_JOB : 0) |
+                            (p->transaction.is_batch ? VERSION_FLAG_BATCH : 0) |
                             (p->stamp.session != 0 ? VERSION_FLAG_STAMP : 0));
     }
     byte_put_varint(&w, p->origin);
@@ -222,7 +223,7 @@ static int proposal_decode_command(struct byte_reader *r, struct proposal *p)
 static int proposal_decode_transaction(struct byte_reader *r,
                                        struct proposal *p)
 {
-    int rc = transaction_decode(r, &p->transaction);
+    int rc = transaction_decode(r, p->transaction.is_batch, &p->transaction);
 
     if (rc != 0) {
         return rc;
@@ -297,6 +298,7 @@ int proposal_decode(const void *data, size_t size, struct proposal *out)
     out->needs_trial = (flags & VERSION_FLAG_TRIAL) != 0;
     out->restores = (flags & VERSION_FLAG_RESTORES) != 0;
     out->holds_job = (flags & VERSION_FLAG_HOLDS_JOB) != 0;
+    out->transaction.is_batch = (flags & VERSION_FLAG_BATCH) != 0;
     out->origin = byte_get_varint(&r);
     out->request_id = byte_get_u64(&r);
     out->clock_ms = byte_get_u64(&r);

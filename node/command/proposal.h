@@ -22,7 +22,8 @@
  * logged: the leader replaces it by its effects. Flag 4 marks a write that puts
  * removed elements back, also above the memory limit. Flag 8, from version 3,
  * marks a write of a gateway. Flag 16, from version 3, marks the write of a
- * client that holds a job (node/session/holder.h).
+ * client that holds a job (node/session/holder.h). Flag 32, from version 4,
+ * marks a transaction as a batch (transaction.h).
  *
  * Origin and request id identify the request of a client: the node that
  * received it sends the reply when the entry is applied, whichever node is the

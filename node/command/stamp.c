@@ -162,6 +162,35 @@ uint64_t stamp_memory(struct store *store)
     return bytes;
 }
 
+uint64_t stamp_session_memory(struct store *store, uint64_t session)
+{
+    uint8_t prefix[KEY_MAX];
+    uint64_t bytes = 0;
+
+    (void)key_of(MARK_SLOT, session, 0, prefix);
+    store_visit_prefix(store, STORE_TOKENS, (struct bytes){prefix, PREFIX_SIZE},
+                       none, add_memory, &bytes);
+    return bytes;
+}
+
+/* store_visit_cb */
+static bool add_one(void *ctx, struct store_item *item)
+{
+    (void)item;
+    ++*(uint64_t *)ctx;
+    return true;
+}
+
+uint64_t stamp_n_sessions(struct store *store)
+{
+    const uint8_t mark = MARK_SESSION;
+    uint64_t n = 0;
+
+    store_visit_prefix(store, STORE_TOKENS, (struct bytes){&mark, 1}, none,
+                       add_one, &n);
+    return n;
+}
+
 bool stamp_find(struct store *store, uint64_t session, unsigned slot,
                 uint64_t *sequence, struct bytes *reply)
 {

@@ -24,7 +24,8 @@
 
 /* The reply to a write that was not run. It names the session, which no client
  * knows, so that a script cannot imitate it. */
-#define STAMP_ERROR_ENDED "CLUSTERDOWN gateway session %016llx has ended"
+#define STAMP_ERROR_PREFIX "CLUSTERDOWN gateway session "
+#define STAMP_ERROR_ENDED STAMP_ERROR_PREFIX "%016llx has ended"
 
 enum {
     STAMP_SLOTS = 16384,
@@ -90,6 +91,9 @@ bool stamp_find(struct store *store, uint64_t session, unsigned slot,
                 uint64_t *sequence, struct bytes *reply);
 /* Estimate the bytes of all sessions and their replies. Visits each slot. */
 uint64_t stamp_memory(struct store *store);
+/* The same for the replies of one session. */
+uint64_t stamp_session_memory(struct store *store, uint64_t session);
+uint64_t stamp_n_sessions(struct store *store);
 /* Whether the store has a session. */
 bool stamp_any(struct store *store);
 

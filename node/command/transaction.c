@@ -9,6 +9,20 @@
 #include "node/command/source.h"
 #include "util/err.h"
 
+bool transaction_may_batch(const struct command *c)
+{
+    return c->code == COMMAND_CODE_PING ||
+           ((c->flags & (COMMAND_READ | COMMAND_WRITE)) != 0 &&
+            command_may_queue(c) && c->subcommands == NULL &&
+            (c->flags & (COMMAND_NO_TRIAL | COMMAND_IMPORTS | COMMAND_REVISES |
+                         COMMAND_AFTER_EXEC)) == 0);
+}
+
+static bool encloses(const struct command *c)
+{
+    return c->code == COMMAND_CODE_MULTI || c->code == COMMAND_CODE_EXEC;
+}
+
 /* ---- encoding ---- */
 
 void transaction_put_watch(struct buffer *out,
@@ -75,7 +89,7 @@ static int get_command(struct byte_reader *r, const struct command **command,
     if (rc != 0) {
         return rc;
     }
-    return command_may_queue(*command) &&
+    return (command_may_queue(*command) || encloses(*command)) &&
                    command_decode_args(r, *command, *argc, argv)
                ? 0
                : ERR_CORRUPT;
@@ -138,6 +152,9 @@ static int decode_commands(struct byte_reader *r, struct transaction *out)
         if (rc != 0) {
             return rc;
         }
+        if (encloses(command) && !out->is_batch) {
+            return ERR_CORRUPT;
+        }
         out->argc_max = argc > out->argc_max ? argc : out->argc_max;
         out->flags |= command->flags;
     }
@@ -145,11 +162,13 @@ static int decode_commands(struct byte_reader *r, struct transaction *out)
     return byte_left(r) > 0 ? ERR_CORRUPT : 0;
 }
 
-int transaction_decode(struct byte_reader *r, struct transaction *out)
+int transaction_decode(struct byte_reader *r, bool is_batch,
+                       struct transaction *out)
 {
     int rc;
 
     memset(out, 0, sizeof *out);
+    out->is_batch = is_batch;
     rc = decode_watches(r, out);
     return rc != 0 ? rc : decode_commands(r, out);
 }
@@ -233,6 +252,7 @@ void transaction_run(const struct transaction *t, struct command_env *env,
     uint64_t reply_max = env->reply_max;
     size_t start = buffer_size(reply);
     const struct command *command;
+    bool is_enclosed = false;
     uint32_t argc;
 
     if (!watches_hold(t, env)) {
@@ -259,7 +279,16 @@ void transaction_run(const struct transaction *t, struct command_env *env,
         if (reply_max > 0) {
             env->reply_max = used < reply_max ? reply_max - used : 1;
         }
-        run(command, env, argc, argv, reply);
+        if (t->is_batch && !is_enclosed && !env->is_unlogged) {
+            store_next_change(env->store);
+            env->begins_request = true;
+        }
+        if (encloses(command)) {
+            is_enclosed = command->code == COMMAND_CODE_MULTI;
+            resp_simple(reply, "OK");
+        } else {
+            run(command, env, argc, argv, reply);
+        }
         if (env->is_unlogged && end_at_limit(reply, start, from)) {
             break;
         }
@@ -268,4 +297,5 @@ void transaction_run(const struct transaction *t, struct command_env *env,
         }
     }
     env->reply_max = reply_max;
+    env->begins_request = false;
 }

@@ -17,6 +17,9 @@
  *    passes; this is correct, as its state at this index is the one that the
  *    client saw.
  *
+ * A "batch" has several requests of one client, each with its own revision.
+ * MULTI and EXEC enclose the commands of one request, and get +OK.
+ *
  * A transaction that only reads is not logged. It runs after one read barrier,
  * unless it has more than COMMAND_SHORT_KEYS_MAX keys: then it runs in steps.
  */
@@ -46,7 +49,8 @@ struct transaction {
     uint32_t argc_max; /* of the commands, with the name; set by decode */
     uint64_t flags;    /* of all commands; set by decode */
     uint32_t n_keys;   /* for proposal_choose_level; see TRANSACTION_KEYS_MAX */
-    bool is_new;       /* for encode: see command_is_new */
+    bool is_batch;
+    bool is_new; /* for encode: see command_is_new */
 };
 
 /* A watched key and its state: absent, or the hash of its item. */
@@ -56,6 +60,10 @@ struct transaction_watch {
     bool present;
     struct checksum128 hash;
 };
+
+/* Whether a command that does not block gives the same result in a batch as
+ * alone. */
+bool transaction_may_batch(const struct command *c);
 
 /* The present state of a key of the selected database. */
 void transaction_look(struct command_env *env, struct bytes key,
@@ -73,7 +81,8 @@ void transaction_encode(const struct transaction *t, struct byte_writer *w);
 /* Decode and validate all bytes up to the end of r, from which *out borrows.
  * Errors: ERR_CORRUPT, also if a command cannot be queued or has the wrong
  * number of arguments; ERR_VERSION unknown command. */
-int transaction_decode(struct byte_reader *r, struct transaction *out);
+int transaction_decode(struct byte_reader *r, bool is_batch,
+                       struct transaction *out);
 
 /* Read the next command of a decoded transaction into argv, which has space for
  * argc_max arguments. r starts as a reader of t->commands. Returns the number

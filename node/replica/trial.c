@@ -25,7 +25,7 @@ enum {
     LOG_TEXT_MAX = 300
 };
 
-#define ERROR_KILLED "ERR script was ended by SCRIPT KILL and had no effect\r\n"
+#define ERROR_KILLED COMMAND_ERROR_KILLED "\r\n"
 
 typedef char stack_fits_lua[(int)MACHINE_STACK_BYTES >= (int)SCRIPT_STACK_BYTES
                                 ? 1

@@ -291,17 +291,12 @@ static void test_proposal_golden_script_is_decoded(void **state)
     struct bytes argv[] = {bytes_of("EVAL"), bytes_of("return 1"),
                            bytes_of("0")};
     struct bytes sha = bytes_of("e0e1f9fabfc9d4800c877a703b823ac0578ff8db");
-    const struct effect list[] = {{EFFECT_COMMAND,
-                                   2,
-                                   true,
-                                   command_by_code(COMMAND_CODE_SET),
-                                   3,
-                                   argv,
-                                   {0},
-                                   {0},
-                                   0,
-                                   0,
-                                   {0}},
+    const struct effect list[] = {{.kind = EFFECT_COMMAND,
+                                   .db = 2,
+                                   .resp3 = true,
+                                   .command = command_by_code(COMMAND_CODE_SET),
+                                   .argc = 3,
+                                   .argv = argv},
                                   {.kind = EFFECT_KEEP_SCRIPT,
                                    .key = sha,
                                    .value = bytes_of("ereturn 1")},
@@ -430,6 +425,53 @@ static void test_proposal_golden_level_is_decoded(void **state)
     block_unref(block);
 }
 
+static void test_proposal_golden_batch_is_decoded(void **state)
+{
+    const struct bytes multi = bytes_of("MULTI"), exec = bytes_of("EXEC"),
+                       incr[] = {bytes_of("INCR"), bytes_of("n")};
+    struct proposal p = {.kind = PROPOSAL_TRANSACTION,
+                         .level = LEVEL_5,
+                         .clock_ms = golden_clock},
+                    back;
+    struct effect e = {.kind = EFFECT_COMMAND,
+                       .begins_request = true,
+                       .command = command_find(incr[0]),
+                       .argc = 2,
+                       .argv = incr};
+    struct buffer list = {0};
+    struct byte_reader r;
+    uint32_t size;
+    void *block;
+
+    (void)state;
+    transaction_put_command(&list, command_find(multi), 1, &multi);
+    transaction_put_command(&list, e.command, 2, incr);
+    transaction_put_command(&list, command_find(exec), 1, &exec);
+    p.transaction = (struct transaction){
+        .n_commands = 3, .commands = buffer_bytes(&list), .is_batch = true};
+    block = proposal_encode(&p, &size);
+    check_golden("proposal-v4-batch", block, size, &back);
+    assert_true(back.version == 4 && back.transaction.is_batch);
+    assert_int_equal(decode_changed(block, size, 0, 3), ERR_VERSION);
+    assert_int_equal(decode_changed(block, size, 2, 0), ERR_CORRUPT);
+    block_unref(block);
+
+    buffer_clear(&list);
+    effect_put(&list, &e);
+    p = (struct proposal){.kind = PROPOSAL_EFFECTS,
+                          .level = LEVEL_5,
+                          .clock_ms = golden_clock,
+                          .effects = {.reply = bytes_of("*1\r\n:1\r\n"),
+                                      .list = buffer_bytes(&list)}};
+    block = proposal_encode(&p, &size);
+    check_golden("proposal-v4-effects", block, size, &back);
+    r = byte_reader(back.effects.list.data, back.effects.list.size);
+    assert_true(effects_next(&r, back.argv, &e));
+    assert_true(e.kind == EFFECT_COMMAND && e.begins_request);
+    block_unref(block);
+    buffer_close(&list);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -445,6 +487,7 @@ int main(void)
         cmocka_unit_test(test_proposal_golden_files_are_decoded),
         cmocka_unit_test(test_proposal_golden_script_is_decoded),
         cmocka_unit_test(test_proposal_level_4_selects_version_3),
+        cmocka_unit_test(test_proposal_golden_batch_is_decoded),
         cmocka_unit_test(test_proposal_golden_level_is_decoded),
         cmocka_unit_test(test_proposal_random_damage_is_handled),
     };
