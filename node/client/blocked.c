@@ -223,6 +223,17 @@ bool blocked_unblock(struct session *session, bool with_error)
     return b != NULL && blocked_interrupt(b, with_error);
 }
 
+bool blocked_end_after_attempt(struct session *session)
+{
+    struct blocked *b = blocked_of(session);
+
+    if (b == NULL || b->attempt == NULL) {
+        return false;
+    }
+    blocked_set_timed_out(b);
+    return true;
+}
+
 void blocked_end_session(struct session *session)
 {
     struct request *r = session_first(session);

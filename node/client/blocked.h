@@ -59,6 +59,9 @@ bool blocked_may_wait(const struct command *command, uint32_t argc,
 bool blocked_is_waiting(const struct session *session);
 /* Execute CLIENT UNBLOCK on a session. Returns false if it is not blocked. */
 bool blocked_unblock(struct session *session, bool with_error);
+/* If an attempt of the session is in progress, let its result end the wait, and
+ * return true. */
+bool blocked_end_after_attempt(struct session *session);
 /* End the session's blocking command, because the client has closed its input
  * or the session is being closed. Popped elements that were not delivered are
  * put back. */

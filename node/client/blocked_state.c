@@ -337,7 +337,11 @@ static void attempted(void *ctx, struct buffer *reply)
     if (!attempt_has_elements(text) && !core_can_serve(s)) {
         session_set_stranded(r->session);
     }
-    session_note_error(r->session, text);
+    /* The gateway needs this error to repeat the command in its next session.
+     */
+    if (!bytes_starts(text, bytes_of("-" STAMP_ERROR_PREFIX))) {
+        session_note_error(r->session, text);
+    }
     reply_space_add(s, text.size);
     buffer_move(&r->reply, reply);
     request_done(r);

@@ -130,6 +130,16 @@ static bool is_overdue(const struct core *s, const struct tally_peer *peer)
     return core_now_ms(s) >= peer->awaited_ms + peers_patience_ms(s);
 }
 
+bool tally_has_peers(const struct core *s)
+{
+    for (unsigned i = 0; i < PEERS_MAX; i++) {
+        if (s->clients->tally.peers[i].until_ms > core_now_ms(s)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static bool awaits(struct core *s, struct tally_peer *peer, uint64_t index)
 {
     if (peer->until_ms == 0 || peer->index >= index) {

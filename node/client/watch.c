@@ -23,7 +23,12 @@
 enum {
     /* Limit for the watches of a session in a log entry. */
     WATCH_ENTRY_BYTES_MAX = 96 * 1024 * 1024,
-    WATCH_ENTRY_OVERHEAD = 32
+    WATCH_ENTRY_OVERHEAD = 32,
+    CHANGES_MAX = 128 * 1024
+};
+
+struct watch_change {
+    uint64_t hash, index;
 };
 
 struct watch {
@@ -80,9 +85,76 @@ static void break_session(struct session *session)
     drop(session, 0);
 }
 
-void watch_break(struct session *session)
+/* ---- watches from another node ---- */
+
+void watch_keep_changes(struct core *s, bool is_on, bool has_gap)
 {
-    break_session(session);
+    struct watch_table *t = &s->clients->watches;
+
+    if (!is_on || has_gap) {
+        free(t->changes);
+        t->changes = NULL;
+    }
+    if (is_on && t->changes == NULL) {
+        t->changes = malloc(CHANGES_MAX * sizeof *t->changes);
+        t->n_changes = 0;
+        t->after = replica_applied(s->replica);
+    }
+}
+
+static void keep_change(struct core *s, unsigned db, const struct bytes *key)
+{
+    struct watch_table *t = &s->clients->watches;
+    struct watch_change *place = &t->changes[t->n_changes % CHANGES_MAX];
+    uint64_t index = replica_applied(s->replica) + 1;
+
+    if (key == NULL) {
+        t->n_changes = 0;
+        t->after = index;
+        return;
+    }
+    t->after = t->n_changes++ >= CHANGES_MAX ? place->index : t->after;
+    *place = (struct watch_change){hash_of(db, *key), index};
+}
+
+static bool has_changed_since(const struct session *session, uint64_t index)
+{
+    struct core *s = session->core;
+    const struct watch_table *t = &s->clients->watches;
+
+    for (uint64_t i = 1; i <= t->n_changes && i <= CHANGES_MAX; i++) {
+        const struct watch_change *c =
+            &t->changes[(t->n_changes - i) % CHANGES_MAX];
+
+        if (c->index <= index) {
+            break;
+        }
+        core_spend(s, COMMAND_VISIT_STEPS);
+        LIST_FOR_EACH (struct watch, w, chain_of(s, c->hash), link.chain) {
+            if (w->session == session && w->link.hash == c->hash) {
+                return true;
+            }
+        }
+    }
+    /* A key that has expired may not be deleted yet. */
+    LIST_FOR_EACH (struct watch, w, &client_of(session)->watches.list,
+                   session_link) {
+        if (!w->was.present && store_get(machine_store(s->machine), w->was.db,
+                                         w->was.key) != NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void watch_backdate(struct session *session, uint64_t index)
+{
+    const struct watch_table *t = &session->core->clients->watches;
+
+    if (index == 0 || t->changes == NULL || index < t->after ||
+        has_changed_since(session, index)) {
+        break_session(session);
+    }
 }
 
 /* ---- changes ---- */
@@ -132,6 +204,9 @@ static void all_touched(struct core *s, unsigned db, bool present)
 void watch_touched(struct core *s, unsigned db, const struct bytes *key,
                    bool present)
 {
+    if (s->clients->watches.changes != NULL && db < STORE_DATABASES) {
+        keep_change(s, db, key);
+    }
     if (s->clients->watches.by_key.n == 0) {
         return;
     }

@@ -17,6 +17,11 @@
 struct watch_table {
     struct table by_key;
     uint64_t n_sessions; /* the sessions that watch a key */
+    /* A ring of the latest changes, for watches that a gateway brings from
+     * another node; NULL: none are kept. It is complete after the log index
+     * `after`. */
+    struct watch_change *changes;
+    uint64_t n_changes, after;
 };
 
 /* The keys that one session watches. */
@@ -35,9 +40,12 @@ void watch_keys(struct session *session, struct command_env *env, uint32_t argc,
                 const struct bytes *argv, struct buffer *reply);
 /* Drop all watches and clear `broken`. */
 void watch_clear(struct session *session);
-/* Make the session's next EXEC fail with null, as if a watched key had
- * changed. */
-void watch_break(struct session *session);
+/* Treat the session's watches as if they had begun at this log index. They
+ * break unless the kept changes show that no key has changed since. 0: they
+ * break. */
+void watch_backdate(struct session *session, uint64_t index);
+/* Begin or stop keeping the latest changes. has_gap: some were not seen. */
+void watch_keep_changes(struct core *s, bool is_on, bool has_gap);
 /* Break the watches on a key that has changed. The arguments are those of
  * store_touch_cb. */
 void watch_touched(struct core *s, unsigned db, const struct bytes *key,

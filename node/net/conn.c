@@ -263,10 +263,13 @@ static void output_added(void *ctx)
 
 /* ---- reading ---- */
 
+/* The replies to some clients of a gateway must not stop the others, or hide
+ * its signs of life. */
 static bool may_read(const struct conn *c)
 {
     return session_ready(c->session) &&
-           conn_waiting_bytes(c) <= SESSION_OUTPUT_BYTES;
+           (conn_waiting_bytes(c) <= SESSION_OUTPUT_BYTES ||
+            session_is_gateway(c->session));
 }
 
 void conn_pause(struct conn *c)
@@ -368,18 +371,11 @@ static void fail(struct conn *c, const char *error)
 /* Free the memory of consumed input, if it is most of a large buffer. */
 static void release_input(struct conn *c)
 {
-    struct buffer rest;
-
     if (buffer_size(&c->in) == 0) {
         buffer_clear(&c->in);
     } else if (c->in.start >= CONN_RELEASE_BYTES &&
                buffer_size(&c->in) <= CONN_SCRATCH_BYTES) {
-        buffer_init(&rest);
-        buffer_append(&rest, buffer_data(&c->in), buffer_size(&c->in));
-        if (!rest.failed) {
-            buffer_close(&c->in);
-            c->in = rest;
-        }
+        buffer_shrink(&c->in);
     }
 }
 
@@ -394,7 +390,8 @@ static void drop_input(struct conn *c)
     c->server->stats.n_query_refused++;
     c->server->stats.query_bytes -= c->in_counted;
     c->in_counted = 0;
-    if (c->anonymous || c->paused || !resp_discard(&c->parser)) {
+    if (c->anonymous || c->paused || session_is_gateway(c->session) ||
+        !resp_discard(&c->parser)) {
         fail(c, error);
         return;
     }
@@ -412,6 +409,7 @@ static void count_in(struct conn *c)
     size_t size = buffer_size(&c->in);
 
     size += size > 0 ? resp_memory(&c->parser) : 0;
+    size += c->state == CONN_OPEN ? session_input_bytes(c->session) : 0;
     s->stats.query_bytes += size - c->in_counted;
     c->in_counted = size;
     while ((c = conn_find_excess_input(s)) != NULL) {
@@ -434,6 +432,9 @@ static void take_from_scratch(struct conn *c, const uint8_t *data, size_t size)
     size_t wanted;
 
     if (done == size) {
+        if (session_is_gateway(c->session)) {
+            count_in(c);
+        }
         return;
     }
     /* Reserve space for the complete request if its size is known. */

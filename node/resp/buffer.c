@@ -193,6 +193,20 @@ void buffer_truncate(struct buffer *b, size_t size)
     }
 }
 
+void buffer_shrink(struct buffer *b)
+{
+    struct buffer rest = {0};
+
+    if (b->failed || (b->start == 0 && b->end > 0)) {
+        return;
+    }
+    buffer_append(&rest, buffer_data(b), buffer_size(b));
+    if (!rest.failed) {
+        buffer_close(b);
+        *b = rest;
+    }
+}
+
 void buffer_clear(struct buffer *b)
 {
     if (b->capacity > BUFFER_KEPT) {

@@ -51,6 +51,8 @@ void buffer_vprintf(struct buffer *b, const char *format, va_list args)
 void buffer_consume(struct buffer *b, size_t size);
 /* Drop all but the first size bytes. */
 void buffer_truncate(struct buffer *b, size_t size);
+/* Free the memory of the consumed bytes, by a copy of the others. */
+void buffer_shrink(struct buffer *b);
 void buffer_clear(struct buffer *b); /* frees the memory if it is large */
 
 #endif

@@ -6,6 +6,14 @@
 #include "node/client/client.h"
 #include "node/session/advance.h"
 #include "node/session/holder.h"
+#include "node/resp/resp.h"
+#include "node/service/batch.h"
+#include "node/session/queue.h"
+#include "util/number.h"
+
+/* A gateway with clients sends a frame at least twice a second. Its silence is
+ * counted in checks, so that a pause of this node does not count. */
+enum { CHECK_MS = 250, BLOCKED_CHECKS_MAX = 8, CHECKS_MAX = 240 };
 
 /* A frame that waits until the session of its client is ready. */
 struct waiting {
@@ -33,6 +41,12 @@ struct guest {
     uint64_t n_counted; /* its bytes in guests.unread_bytes */
     uint64_t index;     /* the log index in its last frame */
     unsigned n_before_login;
+    struct buffer input; /* from LINK_PIECE_UP */
+    struct resp_parser parser;
+    uint64_t n_input; /* their memory */
+    /* Of the first frame in `heads`, in bytes: sent in pieces; not confirmed;
+     * not sent yet, after its first piece. */
+    uint64_t n_pieces, n_unconfirmed, n_remaining;
 };
 
 /* A link with its clients. */
@@ -40,6 +54,8 @@ struct guest_link {
     struct link link; /* first */
     struct table by_id;
     struct list guests;
+    uint64_t input_bytes;
+    unsigned n_silent; /* checks since its last frame */
 };
 
 static struct guest_link *guests_on(const struct link *l)
@@ -150,6 +166,9 @@ static void guest_close(struct guest *g)
     }
     all->unread_bytes -= g->n_counted;
     all->n_clients--;
+    guests_on(g->link)->input_bytes -= g->n_input;
+    buffer_close(&g->input);
+    resp_parser_close(&g->parser);
     table_remove(&guests_on(g->link)->by_id, &g->by_id);
     list_remove(&guests_on(g->link)->guests, &g->guest_link);
     host_of(g->session)->close(g->session);
@@ -158,31 +177,63 @@ static void guest_close(struct guest *g)
     free(g);
 }
 
-static void send_frames(struct guest *g)
+/* Send the next head.small bytes of the output. */
+static void send_output(struct guest *g, struct link_head head)
 {
     struct buffer *output = &g->session->output;
+
+    link_put(g->link, head, (struct bytes){buffer_data(output), head.small});
+    buffer_consume(output, head.small);
+    g->n_framed -= head.small;
+}
+
+/* Send all but the last piece of a frame. False: some must wait. */
+static bool send_pieces(struct guest *g, const struct link_head *head)
+{
+    while (g->link->is_extended &&
+           head->small - g->n_pieces > LINK_PIECE_BYTES) {
+        g->n_remaining = head->small - g->n_pieces;
+        if (g->n_unconfirmed >= LINK_PIECES_BYTES_MAX) {
+            return false;
+        }
+        send_output(g, (struct link_head){.kind = LINK_PIECE_DOWN,
+                                          .small = LINK_PIECE_BYTES,
+                                          .client = head->client,
+                                          .number = g->n_remaining});
+        g->n_pieces += LINK_PIECE_BYTES;
+        g->n_unconfirmed += LINK_PIECE_BYTES;
+    }
+    return true;
+}
+
+static void send_frames(struct guest *g)
+{
     struct link_head head;
 
     while (buffer_size(&g->heads) > 0 && g->n_unread < LINK_WINDOW_BYTES) {
         memcpy(&head, buffer_data(&g->heads), sizeof head);
-        link_put(g->link, head,
-                 (struct bytes){buffer_data(output), head.small});
+        if (!send_pieces(g, &head)) {
+            break;
+        }
         buffer_consume(&g->heads, sizeof head);
-        buffer_consume(output, head.small);
-        g->n_framed -= head.small;
         g->n_unread += head.kind != LINK_REWRITE ? head.small : 0;
+        head.small -= (uint32_t)g->n_pieces;
+        send_output(g, head);
+        g->n_pieces = g->n_unconfirmed = g->n_remaining = 0;
     }
-    if (buffer_size(output) == 0) {
-        buffer_clear(output);
+    if (buffer_size(&g->session->output) == 0) {
+        buffer_clear(&g->session->output);
     }
 }
 
-/* Count the output that waits for a guest. False: it has grown, and the output
- * of all guests exceeds its limit. */
+/* Count the output that waits until a guest reads. False: it has grown, and the
+ * output of all guests exceeds its limit. */
 static bool count_unread(struct guest *g)
 {
     struct core *s = g->session->core;
-    uint64_t size = buffer_size(&g->session->output) + buffer_size(&g->heads);
+    uint64_t size =
+        buffer_size(&g->session->output) + buffer_size(&g->heads) -
+        (g->n_remaining > 0 ? g->n_remaining + sizeof(struct link_head) : 0);
     uint64_t max = s->options.total_output_bytes;
     bool has_grown = size > g->n_counted;
 
@@ -241,6 +292,11 @@ static void submit_request(struct guest *g, const struct link_head *h,
             ->fail(g->session, "NOAUTH too many requests without a login");
         return;
     }
+    if (h->number != 0 && h->number < g->link->first_sequence) {
+        buffer_clear(&g->session->core->scratch);
+        session_reply_scratch(g->session); /* see LINK_REPLY */
+        return;
+    }
     if (h->number != 0 && g->link->stamp.session != 0 &&
         !link_stamp(g->link, h, &relay->stamp)) {
         host_of(g->session)->refuse(g->session, LINK_ERROR_MEMORY);
@@ -248,7 +304,11 @@ static void submit_request(struct guest *g, const struct link_head *h,
     }
     relay->waited_ms = h->small;
     relay->is_queued = (h->flags & LINK_QUEUED) != 0;
-    (void)host_of(g->session)->submit(g->session, argc, argv);
+    if (h->kind == LINK_BATCH) {
+        batch_submit(g->session, argv);
+    } else {
+        (void)host_of(g->session)->submit(g->session, argc, argv);
+    }
     relay->stamp.session = 0;
 }
 
@@ -272,35 +332,48 @@ static void resume(struct guest *g, uint64_t index)
     replied(g->session);
 }
 
+static bool counts_subscribers(struct bytes name)
+{
+    const struct command *c = command_find(name);
+
+    return c != NULL && (c->code == COMMAND_CODE_PUBSUB ||
+                         (c->flags & COMMAND_PUBLISHES) != 0);
+}
+
 /* Whether a frame may run. LINK_RESUME and LINK_LOSE_WATCH bypass the queue of
  * the session, so they wait until it is empty and the store is committed. */
-static bool may_run(const struct guest *g, const struct link_head *h)
+static bool may_run(const struct guest *g, const struct link_head *h,
+                    const struct bytes *argv)
 {
     const struct core *s = g->session->core;
 
-    return h->kind == LINK_REQUEST || h->kind == LINK_REFUSE ||
+    if (h->kind == LINK_REQUEST) {
+        return (h->flags & LINK_QUEUED) != 0 || !links_await_subscribers(s) ||
+               !counts_subscribers(argv[0]);
+    }
+    return h->kind == LINK_BATCH || h->kind == LINK_REFUSE ||
            (session_first(g->session) == NULL && s->replica != NULL &&
-            machine_is_committed(s->machine));
+            machine_is_committed(s->machine) && !core_budget_spent(s));
 }
 
 /* The service must be held. False: the frame must wait. */
 static bool run(struct guest *g, const struct link_head *h, size_t size,
                 uint32_t argc, const struct bytes *argv)
 {
-    if (!may_run(g, h) ||
+    if (!may_run(g, h, argv) ||
         !host_of(g->session)
              ->admit(g->session, size, h->kind == LINK_REQUEST ? argc : 0,
                      argv)) {
         return false;
     }
-    if (h->kind == LINK_REQUEST) {
+    if (h->kind == LINK_REQUEST || h->kind == LINK_BATCH) {
         submit_request(g, h, argc, argv);
     } else if (h->kind == LINK_REFUSE) {
         refuse(g, argv[0]);
     } else if (h->kind == LINK_RESUME) {
         resume(g, h->number);
     } else {
-        watch_break(g->session);
+        watch_backdate(g->session, h->number);
         replied(g->session);
     }
     if (g->session->stranded) {
@@ -350,17 +423,56 @@ bool guests_have_work(const struct core *s)
     }
     LIST_FOR_EACH (struct guest, g, &guests_of(s)->waiting, waiting_link) {
         if (host_of(g->session)->ready(g->session) &&
-            may_run(g, &first_waiting(g)->head)) {
+            may_run(g, &first_waiting(g)->head, first_waiting(g)->argv)) {
             return true;
         }
     }
     return false;
 }
 
+static bool has_blocked_guest(const struct guest_link *l)
+{
+    LIST_FOR_EACH (struct guest, g, &l->guests, guest_link) {
+        if (blocked_is_waiting(g->session)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The waiters of a gateway that has died or is cut off must get no element. A
+ * link that this node does not read cannot be heard. */
+static void check_silence(struct guest_link *l)
+{
+    struct session *carrier = l->link.carrier;
+
+    if (!l->link.is_extended || list_is_empty(&l->guests) ||
+        !host_of(carrier)->ready(carrier)) {
+        return;
+    }
+    if (++l->n_silent > CHECKS_MAX ||
+        (l->n_silent > BLOCKED_CHECKS_MAX && has_blocked_guest(l))) {
+        node_io_event(&carrier->core->io, EVENT_WARN,
+                      "gateway_silent address=%s", carrier->address);
+        link_end(&l->link);
+    }
+}
+
+uint64_t guests_deadline_ms(const struct core *s)
+{
+    return guests_of(s)->n_clients > 0 ? guests_of(s)->check_ms : UINT64_MAX;
+}
+
 void guests_work(struct core *s)
 {
     struct list_link *next = guests_of(s)->waiting.first;
 
+    if (core_now_ms(s) >= guests_deadline_ms(s)) {
+        guests_of(s)->check_ms = core_now_ms(s) + CHECK_MS;
+        LIST_FOR_EACH (struct link, l, &s->links->all, link) {
+            check_silence(guests_on(l));
+        }
+    }
     core_set_held(s, true);
     while (next != NULL) {
         struct guest *g = LIST_ITEM(next, struct guest, waiting_link);
@@ -416,6 +528,7 @@ static void guest_open(struct link *l, const struct link_head *h,
         return;
     }
     g->link = l;
+    resp_parser_init(&g->parser, &resp_client_limits);
     g->relay = (struct relay){.carrier = l->carrier,
                               .is_resuming = (h->flags & LINK_RESUMES) != 0,
                               .replied = replied,
@@ -436,11 +549,11 @@ static void guest_open(struct link *l, const struct link_head *h,
 /* Send the status, and the applied index to each idle subscriber. Without that,
  * the next node might lack the history since the last message of a subscriber.
  */
-static void answer_ping(struct link *l)
+static void answer_ping(struct link *l, const struct link_head *h)
 {
     const struct core *s = l->carrier->core;
 
-    link_put_status(l);
+    link_ping(l, h);
     if (s->replica == NULL || s->clients->channels.n_subscribers == 0) {
         return;
     }
@@ -470,16 +583,22 @@ static bool to_guest(struct guest *g, const struct link_head *h, uint32_t argc,
 {
     switch (h->kind) {
     case LINK_REQUEST:
+    case LINK_BATCH:
     case LINK_REFUSE:
     case LINK_LOSE_WATCH:
     case LINK_RESUME:
-        if (argc == 0) {
+        if (argc == 0 ||
+            (h->kind == LINK_BATCH && !batch_is_valid(argc, argv))) {
             return false;
         }
         run_or_queue(g, h, argc, argv);
         return true;
     case LINK_READ:
         g->n_unread -= h->number < g->n_unread ? h->number : g->n_unread;
+        session_mark_dirty(g->session);
+        return true;
+    case LINK_PIECE_READ:
+        g->n_unconfirmed = number_excess(g->n_unconfirmed, h->number);
         session_mark_dirty(g->session);
         return true;
     case LINK_EOF:
@@ -489,17 +608,70 @@ static bool to_guest(struct guest *g, const struct link_head *h, uint32_t argc,
                 : LINK_INPUT_CLOSED;
         return true;
     case LINK_END:
-        g->relay.has_left = true;
-        host_of(g->session)->end(g->session);
+        g->relay.has_left = !g->link->is_extended;
+        if (g->link->is_extended && blocked_end_after_attempt(g->session)) {
+            session_end_input(g->session);
+        } else {
+            host_of(g->session)->end(g->session);
+        }
         session_mark_dirty(g->session);
         return true;
     case LINK_CLOSE:
-        g->relay.has_left = true;
+        g->relay.has_left = !g->link->is_extended;
         guest_close(g);
         return true;
     default:
         return false;
     }
+}
+
+/* Handle the frames that a piece completes. False: the link must end. */
+static bool take_piece(struct guest *g, struct bytes piece)
+{
+    struct core *s = g->session->core;
+    enum resp_status status = RESP_MORE;
+    const struct bytes *argv;
+    uint32_t argc;
+    size_t used;
+
+    if (s->options.request_bytes_max > 0) {
+        g->parser.limits.request_max = s->options.request_bytes_max;
+    }
+    (void)buffer_reserve(&g->input, number_excess(resp_wanted(&g->parser),
+                                                  buffer_size(&g->input)) +
+                                        piece.size);
+    buffer_append(&g->input, piece.data, piece.size);
+    if (buffer_size(&g->input) >= REPLICA_STALL_BYTES && s->replica != NULL) {
+        replica_expect_bytes(s->replica, buffer_size(&g->input));
+    }
+    while (!g->input.failed && buffer_size(&g->input) > 0 &&
+           (status = resp_parse(&g->parser, buffer_data(&g->input),
+                                buffer_size(&g->input), &used, &argc, &argv)) ==
+               RESP_REQUEST) {
+        struct link_head h;
+
+        if (argc == 0 || !link_is_frame(argv[0])) {
+            return false;
+        }
+        h = link_decode_up(argv[0].data);
+        if (h.kind == LINK_CLOSE || !to_guest(g, &h, argc - 1, argv + 1)) {
+            return false;
+        }
+        buffer_consume(&g->input, used);
+    }
+    resp_release(&g->parser);
+    buffer_shrink(&g->input);
+    used = buffer_size(&g->input) > 0
+               ? buffer_size(&g->input) + resp_memory(&g->parser)
+               : 0;
+    guests_on(g->link)->input_bytes += used - g->n_input;
+    g->n_input = used;
+    return !g->input.failed && (status == RESP_MORE || status == RESP_REQUEST);
+}
+
+uint64_t guests_input_bytes(const struct session *carrier)
+{
+    return guests_on(carrier->carried)->input_bytes;
 }
 
 /* False: the link must end. */
@@ -508,8 +680,9 @@ static bool handle(struct link *l, uint32_t argc, const struct bytes *argv)
     const struct link_head h = link_decode_up(argv[0].data);
     struct guest *g;
 
+    guests_on(l)->n_silent = 0;
     if (h.kind == LINK_PING) {
-        answer_ping(l);
+        answer_ping(l, &h);
         return true;
     }
     if (h.kind == LINK_SESSION) {
@@ -522,6 +695,19 @@ static bool handle(struct link *l, uint32_t argc, const struct bytes *argv)
         }
         guest_open(l, &h, argv[1]);
         return true;
+    }
+    if (h.kind == LINK_PIECE_UP) {
+        if (argc != 2 || !l->is_trusted ||
+            guests_on(l)->input_bytes >
+                2 * (l->carrier->core->options.request_bytes_max +
+                     LINK_SENT_BYTES_MAX)) {
+            return false;
+        }
+        link_put(l,
+                 (struct link_head){.kind = LINK_PIECE_TAKEN,
+                                    .number = argv[1].size},
+                 (struct bytes){NULL, 0});
+        return g == NULL || take_piece(g, argv[1]);
     }
     /* Ignore an unknown client: its LINK_CLOSED may be on the way. */
     return g == NULL || to_guest(g, &h, argc - 1, argv + 1);

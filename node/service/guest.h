@@ -42,6 +42,7 @@ struct guests {
     struct list messaged; /* clients with messages of the present entry */
     uint64_t n_clients;
     uint64_t waiting_bytes, unread_bytes; /* of all clients */
+    uint64_t check_ms;                    /* when to look for silent gateways */
 };
 
 /* Handle a frame. The first frame makes the session a carrier. host is
@@ -55,6 +56,10 @@ void guests_close(struct session *carrier);
 void guests_applied(struct core *s);
 /* Whether guests_work can run a waiting request. */
 bool guests_have_work(const struct core *s);
+/* Also ends the links of silent gateways; call it at guests_deadline_ms. */
 void guests_work(struct core *s);
+uint64_t guests_deadline_ms(const struct core *s);
+/* The memory of the incomplete frames that have arrived in pieces. */
+uint64_t guests_input_bytes(const struct session *carrier);
 
 #endif

@@ -7,6 +7,8 @@
 
 /* Heartbeats are at most 100 ms apart. */
 enum { LEADER_SILENCE_MS = 120 };
+/* A gateway may have died with the leader, so counts wait at most this long. */
+enum { SETTLE_MS = 500 };
 
 void link_put(struct link *l, struct link_head head, struct bytes body)
 {
@@ -36,13 +38,15 @@ static uint8_t status_flags(const struct link *l)
 {
     const struct core *s = l->carrier->core;
     bool is_ready = core_can_serve(s) && !s->drained && !s->stopping &&
-                    s->refusal[0] == '\0' && !replica_is_behind(s->replica);
+                    s->refusal[0] == '\0' && !replica_is_behind(s->replica) &&
+                    !replica_is_cut_off(s->replica);
 
     return (
         uint8_t)((is_ready && core_level(s) >= LEVEL_4 ? LINK_READY : 0) |
                  (is_ready && core_level(s) < LEVEL_4 ? LINK_OLD_LEVEL : 0) |
                  (is_ready && replica_is_leader(s->replica) ? LINK_LEADS : 0) |
-                 (l->is_trusted ? LINK_TRUSTED : 0) |
+                 (l->is_trusted ? LINK_TRUSTED : 0) | LINK_EXTENDED |
+                 (core_level(s) >= LEVEL_5 ? LINK_TAKES_BATCHES : 0) |
                  (access_is_authenticated(l->carrier) ? 0 : LINK_NEEDS_LOGIN));
 }
 
@@ -85,6 +89,10 @@ void link_put_status(struct link *l)
 
     l->term = term_of(s);
     l->flags = status_flags(l);
+    if ((l->flags & LINK_READY) != 0 && l->term != s->links->ready_term) {
+        s->links->ready_term = l->term;
+        s->links->settle_ms = core_now_ms(s) + SETTLE_MS;
+    }
     byte_put_u64(&w, s->links->cluster);
     byte_put_u64(&w, cluster_name_hash(s->options.cluster_name));
     buffer_append(&body, cluster, sizeof cluster);
@@ -104,6 +112,40 @@ void link_put_status(struct link *l)
     buffer_close(&body);
 }
 
+/* A gateway can also move without an election. */
+static void expect_subscribers(struct link *l)
+{
+    struct core *s = l->carrier->core;
+
+    if (l->is_trusted && l->settled == LINK_UNSETTLED &&
+        !l->has_announced_subscribers) {
+        s->links->settle_ms = core_now_ms(s) + SETTLE_MS;
+    }
+    l->has_announced_subscribers =
+        l->is_trusted && l->settled == LINK_UNSETTLED;
+}
+
+bool links_await_subscribers(const struct core *s)
+{
+    if (core_now_ms(s) >= s->links->settle_ms) {
+        return false;
+    }
+    LIST_FOR_EACH (struct link, l, &s->links->all, link) {
+        if (!l->has_ended && l->settled != 0 && l->settled <= term_of(s)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void link_ping(struct link *l, const struct link_head *h)
+{
+    l->is_extended |= (h->flags & LINK_EXTENDED) != 0;
+    l->settled = h->number;
+    expect_subscribers(l);
+    link_put_status(l);
+}
+
 void link_trust(struct link *l, const struct session *session)
 {
     struct bytes name = access_user_name(session);
@@ -111,20 +153,23 @@ void link_trust(struct link *l, const struct session *session)
     if (l->user[0] == '\0' && access_is_authenticated(session)) {
         memcpy(l->user, name.data, name.size);
         l->is_trusted = true;
+        expect_subscribers(l);
         link_put_status(l);
     }
 }
 
 /* ---- the memory of all sessions ---- */
 
-/* The bytes of all stored replies divided by their limit, rounded down. They
- * share a map with the tokens of ONCE, and counting them visits each one. So
- * they are counted only if the whole map exceeds the limit. */
-static uint64_t memory_use(struct core *s)
+/* How many times all stored replies exceed their limit, or those of the link's
+ * session its part, whichever is less. They share a map with the tokens of
+ * ONCE, and counting them visits each one. So they are counted only if the
+ * whole map exceeds the limit. */
+static uint64_t memory_use(struct link *l)
 {
+    struct core *s = l->carrier->core;
     struct links *all = s->links;
     struct store_size size;
-    uint64_t limit;
+    uint64_t limit, weighted;
 
     machine_get_size(s->machine, &size);
     if (size.token_memory < LINK_KEPT_BYTES_MIN) {
@@ -139,15 +184,21 @@ static uint64_t memory_use(struct core *s)
     }
     if (core_now_ms(s) >= all->count_ms && machine_is_committed(s->machine)) {
         all->kept_bytes = stamp_memory(machine_store(s->machine));
+        all->n_sessions = stamp_n_sessions(machine_store(s->machine));
         all->count_ms = core_now_ms(s) + LINK_KEPT_COUNT_MS;
     }
-    return all->kept_bytes / limit;
+    if (l->count_ms != all->count_ms && machine_is_committed(s->machine)) {
+        l->kept_bytes =
+            stamp_session_memory(machine_store(s->machine), l->stamp.session);
+        l->count_ms = all->count_ms;
+    }
+    weighted = l->kept_bytes * all->n_sessions;
+    return (weighted < all->kept_bytes ? weighted : all->kept_bytes) / limit;
 }
 
-bool link_stamp(const struct link *l, const struct link_head *h,
-                struct stamp *out)
+bool link_stamp(struct link *l, const struct link_head *h, struct stamp *out)
 {
-    uint64_t use = memory_use(l->carrier->core);
+    uint64_t use = memory_use(l);
 
     if (use >= LINK_KEPT_EXCESS && h->slot >= LINK_KEPT_SLOTS) {
         return false;
@@ -228,10 +279,8 @@ bool link_change_session(struct link *l, const struct link_head *h,
         slots.size > sizeof l->wanted || !stamp_change_is_valid(&p.change)) {
         return false;
     }
-    if (h->slot == STAMP_OPEN && memory_use(s) > 0) {
-        link_put(l, (struct link_head){.kind = LINK_CHANGED},
-                 bytes_of("-" LINK_ERROR_MEMORY "\r\n"));
-        return true;
+    if (h->slot == STAMP_OPEN && l->is_extended) {
+        l->first_sequence = h->number;
     }
     l->stamp = p.stamp;
     memset(l->wanted, 0, sizeof l->wanted);
@@ -282,9 +331,19 @@ void links_end(struct core *s)
     }
 }
 
+/* While any gateway has a session, its subscribers and watches may move here.
+ */
+static void keep_history(struct core *s, bool has_gap)
+{
+    bool is_on = stamp_any(machine_store(s->machine));
+
+    publish_keep_history(s, is_on, has_gap);
+    watch_keep_changes(s, is_on, has_gap);
+}
+
 void links_store_replaced(struct core *s)
 {
-    publish_keep_history(s, stamp_any(machine_store(s->machine)), true);
+    keep_history(s, true);
 }
 
 void links_applied(struct core *s, const struct proposal *p)
@@ -292,7 +351,7 @@ void links_applied(struct core *s, const struct proposal *p)
     if (p != NULL && p->kind != PROPOSAL_SESSION) {
         return;
     }
-    publish_keep_history(s, stamp_any(machine_store(s->machine)), false);
+    keep_history(s, false);
     /* End the links with an older epoch. Their gateway has left them, and their
      * blocked clients would delay the other waiters. */
     LIST_FOR_EACH (struct link, l, &s->links->all, link) {

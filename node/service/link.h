@@ -23,9 +23,10 @@
     "retry" LIMIT_MARK_CLIENTS
 
 /* The limit of all stored replies is a share of --memory-max. Above the limit,
- * no session opens and writes get STAMP_BRIEF. At LINK_KEPT_EXCESS times the
- * limit, only the first LINK_KEPT_SLOTS slots of a session take writes. Some
- * writes are always accepted, so that queues can drain. */
+ * each session has an equal part of it. The writes of a session above its part
+ * get STAMP_BRIEF. At LINK_KEPT_EXCESS times both bounds, only its first
+ * LINK_KEPT_SLOTS slots take writes. Some writes are always accepted, so that
+ * queues can drain. */
 enum {
     LINK_KEPT_SHARE = 8,
     LINK_KEPT_BYTES_MIN = 16 << 20,
@@ -38,21 +39,27 @@ enum {
 struct link {
     struct list_link link;
     struct session *carrier;
-    bool is_trusted, has_ended;
+    bool is_trusted, is_extended, has_ended;
     char user[USER_NAME_MAX + 1];    /* of the first login */
     struct stamp stamp;              /* the session and the epoch */
     struct request *change;          /* of the session, in progress; or NULL */
     uint8_t wanted[STAMP_SLOTS / 8]; /* slots to send after that change */
     uint64_t term;                   /* of the last status */
     uint8_t flags;
+    uint64_t first_sequence; /* lower ones are of a session that has ended */
+    uint64_t kept_bytes, count_ms; /* as in struct links, for its session */
+    uint64_t settled;              /* see LINK_PING */
+    bool has_announced_subscribers;
 };
 
 /* All links of a node; zeroed at first. */
 struct links {
     struct gateways gateways;
     struct list all;
-    uint64_t cluster;              /* 0: unknown */
-    uint64_t kept_bytes, count_ms; /* stored replies; when to count again */
+    uint64_t cluster;               /* 0: unknown */
+    uint64_t kept_bytes, count_ms;  /* stored replies; when to count again */
+    uint64_t n_sessions;            /* at that count */
+    uint64_t ready_term, settle_ms; /* see links_await_subscribers */
 };
 
 /* Make a session the carrier of a zeroed link. False: the session has run a
@@ -69,13 +76,17 @@ void link_put_status(struct link *l);
 /* Trust the link if this session, one of its clients, has logged in. */
 void link_trust(struct link *l, const struct session *session);
 bool link_is_trusted(const struct session *carrier);
+/* Handle LINK_PING. */
+void link_ping(struct link *l, const struct link_head *h);
 /* Handle LINK_SESSION. False: the link must end. */
 bool link_change_session(struct link *l, const struct link_head *h,
                          struct bytes slots);
 /* Make the stamp of a LINK_REQUEST. False: refuse it with LINK_ERROR_MEMORY. */
-bool link_stamp(const struct link *l, const struct link_head *h,
-                struct stamp *out);
+bool link_stamp(struct link *l, const struct link_head *h, struct stamp *out);
 
+/* Whether a count of subscribers must wait, because a gateway is still moving
+ * its subscribers after a failover. That wait is bounded. */
+bool links_await_subscribers(const struct core *s);
 /* End all links, because this node cannot serve their clients without a gap. */
 void links_end(struct core *s);
 /* Call it after each applied entry; p NULL: the entry has no client. */

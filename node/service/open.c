@@ -136,6 +136,11 @@ bool session_is_gateway(const struct session *session)
     return session->carried != NULL;
 }
 
+uint64_t session_input_bytes(const struct session *session)
+{
+    return session->carried != NULL ? guests_input_bytes(session) : 0;
+}
+
 bool session_has_write_reply(const struct session *session)
 {
     return session->reply_progress.has_write || session_is_gateway(session);

@@ -176,6 +176,7 @@ void service_free(struct service *service)
     slowlog_trim(s, 0);
     assert(s->requests.n == 0);
     publish_close(s);
+    watch_keep_changes(s, false, false);
     survey_close(s);
     gateways_close(s);
     tally_close(s);
@@ -403,6 +404,7 @@ static void on_peer(void *ctx, uint64_t id, bool connected)
         wait_peer(s, slot);
     }
     sentinel_peer(s, id, connected);
+    links_announce(s);
     forward_peer(s, id); /* unanswered writes are sent again in both cases */
     advance_all(s);
 }
@@ -492,6 +494,7 @@ uint64_t service_deadline_ms(const struct service *service)
     if (s->n_listeners > 0 && s->follow_check_ms < deadline) {
         deadline = s->follow_check_ms;
     }
+    deadline = earlier(deadline, guests_deadline_ms(s));
     deadline = earlier(deadline, busy_deadline_ms(s));
     deadline = earlier(deadline, s->operations.due_ms);
     deadline = earlier(deadline, survey_deadline_ms(s));

@@ -135,6 +135,8 @@ bool session_is_subscriber(const struct session *session); /* nor is it idle */
 /* The size of its open transaction. */
 uint64_t session_queued_bytes(const struct session *session);
 bool session_is_gateway(const struct session *session);
+/* The bytes of incomplete requests that a gateway has sent in pieces. */
+uint64_t session_input_bytes(const struct session *session);
 /* Whether its output may contain the reply to a write. */
 bool session_has_write_reply(const struct session *session);
 /* Whether a request has failed because this node has no leader, loads a

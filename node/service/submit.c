@@ -170,7 +170,8 @@ static bool refuse_unstamped(struct session *session,
     if (session->relay == NULL || session->relay->stamp.session != 0 ||
         client_of(session)->transaction.queue != NULL ||
         (!session->relay->is_queued &&
-         !command_call_writes(command, argc, argv))) {
+         (!command_call_writes(command, argc, argv) ||
+          script_kill_is_called(command, argv)))) {
         return false;
     }
     resp_error(&session->core->scratch,

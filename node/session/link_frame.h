@@ -7,7 +7,10 @@
  *   u16 slot | u32 small number
  * A frame to the gateway ("down"):
  *   u8 kind | u8 flags | u32 size | u64 client | u64 number | size bytes
- * A node that refuses the link sends an error of RESP instead of a frame. */
+ * A node that refuses the link sends an error of RESP instead of a frame.
+ *
+ * A link is "extended" if both sides are newer than release 0.4, which they
+ * report by LINK_EXTENDED. Only then do they send the kinds marked so. */
 #ifndef NODE_SESSION_LINK_FRAME_H
 #define NODE_SESSION_LINK_FRAME_H
 
@@ -18,11 +21,22 @@ enum {
     LINK_UP_BYTES = 26,
     LINK_DOWN_BYTES = 22,
     /* The node sends no frame to a client that has this many unread bytes. */
-    LINK_WINDOW_BYTES = 256 * 1024
+    LINK_WINDOW_BYTES = 256 * 1024,
+    /* An extended link carries a larger request or reply in pieces. */
+    LINK_PIECE_BYTES = 32 * 1024,
+    LINK_PIECES_BYTES_MAX = 512 * 1024, /* sent, and not confirmed yet */
+    /* A gateway sends no large request while this much is unanswered. */
+    LINK_SENT_BYTES_MAX = 64 * 1024 * 1024,
+    LINK_BATCH_REQUESTS_MAX = 1024,
+    LINK_BATCH_BYTES_MAX = 256 * 1024,
+    LINK_UNSETTLED = 1
 };
 
 enum link_up_kind {
-    LINK_PING = 1, /* is answered by LINK_STATUS */
+    /* Is answered by LINK_STATUS. Flags: LINK_EXTENDED. Number: 1 plus the term
+     * in which all subscribers of the gateway were last on a node;
+     * LINK_UNSETTLED: they are on none; 0: it has had none. */
+    LINK_PING = 1,
     /* Open a client. Argument: its address. Flags: LINK_RESUMES, LINK_WROTE. */
     LINK_OPEN,
     /* Run the command in the arguments. Number and slot: those of its stamp;
@@ -30,12 +44,14 @@ enum link_up_kind {
      * has waited on earlier links. Flags: LINK_LAST, LINK_QUEUED.
      * This kind and the next three need an argument, and get one LINK_REPLY. */
     LINK_REQUEST,
-    LINK_REFUSE,     /* answer with the argument as an error */
-    LINK_LOSE_WATCH, /* let the next EXEC return null */
-    LINK_RESUME,     /* send the messages after the log index in number */
-    LINK_READ,       /* the client has read this number of bytes */
-    LINK_END,        /* the client sends no more, but reads its replies */
-    LINK_CLOSE,      /* forget the client */
+    LINK_REFUSE, /* answer with the argument as an error */
+    /* Let the next EXEC return null, unless no watched key has changed after
+     * the log index in number; 0: in any case. */
+    LINK_LOSE_WATCH,
+    LINK_RESUME, /* send the messages after the log index in number */
+    LINK_READ,   /* the client has read this number of bytes */
+    LINK_END,    /* the client sends no more, but reads its replies */
+    LINK_CLOSE,  /* forget the client */
     /* Open, renew or close the gateway's session. Slot: the kind of
      * stamp_change. Client: the session. Number: the next sequence number.
      * Small number: the epoch. Argument: one bit for each slot in use. Flags:
@@ -43,7 +59,13 @@ enum link_up_kind {
     LINK_SESSION,
     /* The client has closed its side. Unlike after LINK_END, the gateway still
      * repeats its requests after a failover. Number: an enum link_input. */
-    LINK_EOF
+    LINK_EOF,
+    /* Extended: run several requests as one write (node/service/batch.h). The
+     * head is that of LINK_REQUEST. Arguments: a u16 argc for each request,
+     * then the arguments of all. */
+    LINK_BATCH,
+    LINK_PIECE_UP,  /* extended: the next bytes of the client's frames */
+    LINK_PIECE_READ /* extended: confirms number bytes of LINK_PIECE_DOWN */
 };
 
 enum link_input {
@@ -66,22 +88,29 @@ enum link_down_kind {
      * members' addresses, each ended by NUL. */
     LINK_STATUS = 1,
     /* Bytes for a client: a reply, or published messages. Number: with this
-     * frame, the client has all messages through this log index; 0: unknown. */
+     * frame, the client has all messages through this log index; 0: unknown.
+     * An empty reply to a write: it has not run, as its session has ended. */
     LINK_REPLY,
     LINK_MESSAGES,
     LINK_REWRITE, /* if the client's oldest request is repeated, send this */
     LINK_CLOSED,  /* the node has closed the client */
     LINK_STORED,  /* a stored reply. Client: slot. Number: sequence number */
-    LINK_CHANGED  /* the reply to LINK_SESSION, after all LINK_STORED */
+    LINK_CHANGED, /* the reply to LINK_SESSION, after all LINK_STORED */
+    /* Extended: bytes that precede those of the client's next frame. Number:
+     * the bytes that remain, with these. */
+    LINK_PIECE_DOWN,
+    LINK_PIECE_TAKEN /* extended: confirms number bytes of LINK_PIECE_UP */
 };
 
 enum link_status_flag {
     LINK_READY = 1, /* the node has a leader and serves */
     LINK_LEADS = 2,
-    LINK_TRUSTED = 4,       /* a client has logged in, or none needs to */
-    LINK_NEEDS_LOGIN = 8,   /* a new client must log in */
-    LINK_OLD_LEVEL = 16,    /* the feature level is below 4 */
-    LINK_LEADER_SILENT = 32 /* the node's leader has stalled or is cut off */
+    LINK_TRUSTED = 4,        /* a client has logged in, or none needs to */
+    LINK_NEEDS_LOGIN = 8,    /* a new client must log in */
+    LINK_OLD_LEVEL = 16,     /* the feature level is below 4 */
+    LINK_LEADER_SILENT = 32, /* the node's leader has stalled or is cut off */
+    LINK_EXTENDED = 64,
+    LINK_TAKES_BATCHES = 128 /* the feature level allows LINK_BATCH */
 };
 
 struct link_head {

@@ -23,8 +23,8 @@ struct relay {
     struct stamp stamp;
     uint32_t waited_ms;
     bool is_queued; /* must run only inside MULTI; see LINK_QUEUED */
-    /* The client has disconnected from the gateway, so the gateway will not
-     * repeat its requests or ask for their stored replies. */
+    /* The client has left a gateway of release 0.4, so this node undoes its
+     * pop. Later gateways do that themselves. */
     bool has_left;
     /* The client has moved here from another node, and gets no published
      * messages yet; see publish_replay. */

@@ -284,6 +284,12 @@ bool replica_is_behind(const struct replica *r)
     return r->behind;
 }
 
+bool replica_is_cut_off(struct replica *r)
+{
+    (void)r;
+    return false;
+}
+
 uint64_t replica_grace_ms(const struct replica *r)
 {
     return r->grace_ms;

@@ -208,18 +208,19 @@ static void test_link_above_the_limit_stores_only_short_replies(void **state)
     expect_slot_0(n, ":1");
 }
 
-static void test_link_session_above_the_limit_is_rejected(void **state)
+static void test_link_replies_of_another_session_are_ignored(void **state)
 {
     struct node *n = open_link(open_leader(state));
 
-    fill_slots(n, 0, LINK_KEPT_BYTES_MIN / MIB);
-    put_change(n->b, SESSION + 1, STAMP_OPEN, "\"\"");
-    expect_frame(n->b, LINK_CHANGED, "-OOM ");
-    put_change(n->a, SESSION, STAMP_CLOSE, "\"\"");
+    fill_slots(n, 0, LINK_KEPT_EXCESS * (LINK_KEPT_BYTES_MIN / MIB));
+    put_change(n->a, SESSION + 1, STAMP_OPEN, "\"\"");
     settle(n);
-    put_change(n->b, SESSION + 1, STAMP_OPEN, "\"\"");
+    expect_frame(n->a, LINK_CHANGED, OK);
+    expect_write(n, LINK_KEPT_SLOTS, "SETRANGE k 99 x", ":100");
+    expect_write(n, 0, "GETEX k PERSIST", "$100");
+    put_change(n->a, SESSION + 1, STAMP_RENEW, "\"\\x01\"");
     settle(n);
-    expect_frame(n->b, LINK_CHANGED, OK);
+    expect_frame(n->a, LINK_STORED, "$100");
 }
 
 static void test_link_high_slot_far_above_the_limit_is_rejected(void **state)
@@ -279,6 +280,68 @@ static void test_link_golden_frames_are_answered(void **state)
                  buffer_size(&sent));
 }
 
+/* ---- the extended link ---- */
+
+static void put_ping(struct client *c, uint64_t settled)
+{
+    put(c,
+        (struct link_head){
+            .kind = LINK_PING, .flags = LINK_EXTENDED, .number = settled},
+        "");
+}
+
+static void
+test_link_count_waits_for_the_subscribers_of_another_gateway(void **state)
+{
+    struct node *n = open_link(open_leader(state));
+
+    put_ping(n->b, LINK_UNSETTLED);
+    put_kind(n, LINK_REQUEST, 0, "PUBSUB NUMPAT");
+    put(n->b, (struct link_head){.kind = LINK_OPEN}, "127.0.0.1:5001");
+    put(n->b, (struct link_head){.kind = LINK_REQUEST}, "PSUBSCRIBE *");
+    settle(n);
+    put_ping(n->b, replica_term(&n->replica) + 1);
+    pass(n, 1);
+    expect_frame(n->a, LINK_REPLY, ":1\r\n");
+    /* This time, the other gateway has died. */
+    put_ping(n->b, LINK_UNSETTLED);
+    put_kind(n, LINK_REQUEST, 0, "PUBSUB NUMPAT");
+    pass(n, 500);
+    expect_frame(n->a, LINK_REPLY, ":1\r\n");
+}
+
+static void test_link_late_write_of_an_ended_session_is_not_run(void **state)
+{
+    struct node *n = open_link(open_leader(state));
+
+    put_ping(n->a, 0);
+    last_sequence++;
+    put_change(n->a, SESSION + 1, STAMP_OPEN, "\"\"");
+    put_kind(n, LINK_REQUEST, last_sequence, "INCR n");
+    expect_frame(n->a, LINK_REPLY, "");
+    expect_write(n, 0, "INCR n", ":1");
+}
+
+static void test_link_golden_extended_frames_are_answered(void **state)
+{
+    struct node *n = open_link(open_leader(state));
+
+    upgrade_reached(service_core(n->service), LEVEL_5);
+    put_ping(n->a, 0);
+    put_kind(n, LINK_BATCH, ++last_sequence,
+             "\"\\x02\\x00\\x02\\x00\\x01\\x00\" GET n INCR n SAVE");
+    expect_frame(n->a, LINK_REPLY, "*2\r\n$-1\r\n:1\r\n");
+    put_kind(n, LINK_PIECE_UP, 0,
+             "\"*2\\r\\n$26\\r\\n\\x00\\x01\\x03\\x00-client-\"");
+    expect_frame(n->a, LINK_PIECE_TAKEN, "");
+    put_kind(n, LINK_PIECE_UP, 0, "\"sequence-rest-\\r\\n$4\\r\\nPING\\r\\n\"");
+    expect_frame(n->a, LINK_REPLY, "+PONG");
+    put_kind(n, LINK_PIECE_READ, 1, "");
+    assert_false(session_failed(n->a->session));
+    golden_check(__FILE__, "link_up-v1-extended", buffer_data(&sent),
+                 buffer_size(&sent));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -287,8 +350,11 @@ int main(void)
         TEST(test_link_write_of_a_closed_link_is_not_repeated),
         TEST(test_link_write_with_a_lost_refusal_is_repeated),
         TEST(test_link_above_the_limit_stores_only_short_replies),
-        TEST(test_link_session_above_the_limit_is_rejected),
+        TEST(test_link_replies_of_another_session_are_ignored),
         TEST(test_link_high_slot_far_above_the_limit_is_rejected),
+        TEST(test_link_count_waits_for_the_subscribers_of_another_gateway),
+        TEST(test_link_late_write_of_an_ended_session_is_not_run),
+        TEST(test_link_golden_extended_frames_are_answered),
         TEST(test_link_golden_frames_are_answered),
     };
     int n_failed = cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,0 +1,22 @@
+/* Runs several requests of a gateway's client as one write (LINK_BATCH), so
+ * that the replies to its reads are stored too.
+ *
+ * The batch ends before the first request that would fail a check, has a large
+ * reply, or needs more than its log entry. The reply is one of these:
+ * - An array with one element for each command that has run, possibly none.
+ * MULTI and EXEC have +OK, and the commands between them their results.
+ * - An error or +DECLINED. Nothing has run, and the gateway sends the requests
+ * singly. So each gets its own refusal, as when the memory or a disk is full.
+ *
+ * Thread: the loop. */
+#ifndef NODE_SERVICE_BATCH_H
+#define NODE_SERVICE_BATCH_H
+
+#include "node/session/session.h"
+
+/* Whether the arguments of a LINK_BATCH are well formed. */
+bool batch_is_valid(uint32_t argc, const struct bytes *argv);
+/* The service must be held. argv is borrowed, and valid. */
+void batch_submit(struct session *session, const struct bytes *argv);
+
+#endif
