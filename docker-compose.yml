@@ -84,7 +84,7 @@ services:
     # It stops before the nodes, so that its last requests get their replies.
     depends_on: [node1, node2, node3]
     entrypoint: [concordkv-gateway]
-    # Longer than --stop-delay-ms and --wait-ms (10 s) together.
+    # Longer than --stop-delay-ms and the stop itself (10 s) together.
     stop_grace_period: 50s
     environment:
       # Applications that stop at the same time can finish their work.

@@ -115,7 +115,7 @@ void clients_serve(void *client)
 
     if (c->is_broken || outlet_write(&c->outlet, output) != 0) {
         c->is_broken = true;
-        buffer_clear(output);
+        caller_break(c->caller);
     }
     caller_consumed(c->caller);
     if (set_reading(c, caller_wants_input(c->caller)) != 0 ||

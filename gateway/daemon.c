@@ -8,6 +8,7 @@
 #include "util/value.h"
 
 enum {
+    STOP_WAIT_MS = 10000, /* without --wait-ms */
     STOP_EXTRA_MS = 1000, /* after --wait-ms, for the last replies */
     /* The clients have left if none was connected for this long. Some
        applications connect for each request. */
@@ -49,9 +50,12 @@ static void tick(uv_timer_t *timer)
 /* Begin a clean stop. A second call stops the gateway at once. */
 static void stop(struct daemon *d)
 {
-    d->stop_ms =
-        now_ms(d) + (d->stop_ms == 0 ? d->options->wait_ms + STOP_EXTRA_MS : 0);
+    uint64_t wait_ms =
+        d->options->wait_ms != 0 ? d->options->wait_ms : STOP_WAIT_MS;
+
+    d->stop_ms = now_ms(d) + (d->stop_ms == 0 ? wait_ms + STOP_EXTRA_MS : 0);
     clients_stop_accepting(d);
+    d->n_lost = gateway_get_stats(d->gateway).n_elements_lost;
     gateway_stop(d->gateway);
 }
 
@@ -116,6 +120,21 @@ static int add_endpoints(struct daemon *d, struct err_info *info)
                : 0;
 }
 
+static int check_stop(const struct daemon *d, struct err_info *info)
+{
+    const struct gateway_stats stats = gateway_get_stats(d->gateway);
+
+    if (stats.n_clients > 0) {
+        return err_set(info, ERR_AGAIN,
+                       "stopped before all clients had their replies");
+    }
+    return stats.n_returning > 0 || stats.n_elements_lost > d->n_lost
+               ? err_set(info, ERR_AGAIN,
+                         "stopped before all popped elements were back in "
+                         "their keys")
+               : 0;
+}
+
 static int serve(struct daemon *d, struct err_info *info)
 {
     int rc = uplinks_open(d, info);
@@ -134,10 +153,7 @@ static int serve(struct daemon *d, struct err_info *info)
                      " memory_max_bytes=%llu",
                      (unsigned long long)d->options->memory_max);
     uv_run(&d->loop, UV_RUN_DEFAULT);
-    return gateway_get_stats(d->gateway).n_clients > 0
-               ? err_set(info, ERR_AGAIN,
-                         "stopped before all clients had their replies")
-               : 0;
+    return check_stop(d, info);
 }
 
 static void close_all(struct daemon *d)

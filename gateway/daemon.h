@@ -27,6 +27,7 @@ struct daemon {
     uint64_t used_ms;  /* when a client was last connected */
     uint64_t delay_ms; /* the end of --stop-delay-ms; 0: no signal yet */
     uint64_t stop_ms;  /* the time limit of the stop; 0: running */
+    uint64_t n_lost;   /* n_elements_lost when the stop began */
     struct http *http; /* or NULL */
     /* clients.c */
     struct listener listener;

@@ -35,8 +35,9 @@ static const struct option table[] = {
          "Accept clients on this Unix socket, without TLS."),
     TEXT("http-listen", http_listen, "host:port", "",
          "Serve /metrics, /livez and /readyz on this address."),
-    NUMBER("wait-ms", wait_ms, "ms", "10000", VALUE_MS, 100, 300000,
-           "Fail a request that no node has served for this long."),
+    NUMBER("wait-ms", wait_ms, "ms", "", VALUE_MS, 100, 300000,
+           "Fail a request that no node has served for this long.\n"
+           "        Without this option, close its connection after 30 s."),
     NUMBER(
         "stop-delay-ms", stop_delay_ms, "ms", "0", VALUE_MS, 0, 86400000,
         "After SIGTERM, serve until all clients have left, at most this long."),
@@ -110,7 +111,9 @@ static int read_environment(struct options *o, struct err_info *info)
         if (text == NULL || (text[0] == '\0' && table[i].max != 0)) {
             text = table[i].value;
         }
-        rc = set(o, &table[i], name, text, info);
+        if (text[0] != '\0' || table[i].max == 0) {
+            rc = set(o, &table[i], name, text, info);
+        }
     }
     return rc;
 }

@@ -15,7 +15,7 @@ spec:
       labels: {app.kubernetes.io/name: shop}
     spec:
       enableServiceLinks: false
-      # For both: 30 s for the application, and then --wait-ms for the gateway.
+      # For both: 30 s for the application, and then 10 s for the gateway.
       terminationGracePeriodSeconds: 45
       initContainers:
         - name: gateway

@@ -142,3 +142,8 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The gateway has refused requests or closed clients. Give it more memory, or raise its --memory-max.
+      - alert: ConcordKVGatewayElementsLost
+        expr: increase(concordkv_gateway_elements_lost_total[10m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: Popped jobs may have reached neither a worker nor their queue. The event elements_lost gives the reason (docs/GATEWAY.md).

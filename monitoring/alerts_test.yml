@@ -168,7 +168,12 @@ tests:
       - {series: 'concordkv_gateway_ready{job="gateway-good"}', values: 1+0x79 0}
       - {series: 'concordkv_gateway_memory_refusals_total{job="gateway-bad"}', values: 0+0x70 1+0x9}
       - {series: 'concordkv_gateway_memory_refusals_total{job="gateway-good"}', values: 0 1+0x79}
+      - {series: 'concordkv_gateway_elements_lost_total{job="gateway-bad"}', values: 0+0x70 1+0x9}
+      - {series: 'concordkv_gateway_elements_lost_total{job="gateway-good"}', values: 0 1+0x79}
     promql_expr_test:
+      - expr: sum by (job) (ALERTS{alertname="ConcordKVGatewayElementsLost",alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{job="gateway-bad"}', value: 1}]
       - expr: sum by (job) (ALERTS{alertname="ConcordKVGatewayMemoryFull",alertstate="firing"})
         eval_time: 20m
         exp_samples: [{labels: '{job="gateway-bad"}', value: 1}]

@@ -8,6 +8,7 @@
 #include "node/command/blocking.h"
 #include "node/command/category.h"
 #include "node/command/once.h"
+#include "node/command/undo.h"
 
 static size_t n_digits(size_t n)
 {
@@ -80,6 +81,19 @@ struct call *call_new_refusal(const char *error, bool drops_reply)
         call->drops_reply = drops_reply;
     }
     return call;
+}
+
+struct call *call_copy(const struct call *call)
+{
+    struct call *copy = malloc(call_memory(call));
+
+    if (copy != NULL) {
+        memcpy(copy, call, call_memory(call));
+        copy->state = CALL_WAITING;
+        copy->sequence = 0;
+        buffer_init(&copy->stored);
+    }
+    return copy;
 }
 
 bool call_runs_after_exec(const struct call *call)
@@ -187,6 +201,8 @@ static void classify_plain(struct call *call, uint32_t argc,
                          c->code == COMMAND_CODE_SCRIPT ||
                          !is_valid(c, argc, argv);
     call->is_single_try = call->administers;
+    call->kills_script =
+        c->code == COMMAND_CODE_SCRIPT && command_is(argv[1], "KILL");
 }
 
 static void classify(struct call_context *x, struct call *call, uint32_t argc,
@@ -201,10 +217,12 @@ static void classify(struct call_context *x, struct call *call, uint32_t argc,
     call->administers =
         (flags & (COMMAND_LOCAL | COMMAND_ADMIN | COMMAND_REPORTS)) ==
         (COMMAND_LOCAL | COMMAND_ADMIN);
+    call->undo_code = undo_code_of(c, argc, argv);
     switch (c->code) {
     case COMMAND_CODE_MULTI:
         call->role = was_in_multi ? CALL_PLAIN : CALL_MULTI;
         call->holds_writes = was_in_multi;
+        x->n_multi_pops = was_in_multi ? x->n_multi_pops : 0;
         x->is_in_multi = true;
         return;
     case COMMAND_CODE_WATCH:
@@ -213,6 +231,7 @@ static void classify(struct call_context *x, struct call *call, uint32_t argc,
     case COMMAND_CODE_EXEC:
         call->role = was_in_multi ? CALL_EXEC : CALL_PLAIN;
         call->is_write = x->multi_writes;
+        call->n_elements = x->n_multi_pops;
         call->holds_writes = !x->multi_writes || x->multi_holds;
         break;
     case COMMAND_CODE_DISCARD:
@@ -226,6 +245,7 @@ static void classify(struct call_context *x, struct call *call, uint32_t argc,
             call->role = CALL_QUEUED;
             call->holds_writes =
                 !command_may_queue(c) && (flags & COMMAND_AFTER_EXEC) == 0;
+            x->n_multi_pops += call->undo_code != 0;
             x->multi_writes |= (c->flags & COMMAND_WRITE) != 0;
             x->multi_holds |=
                 call->is_setting || (flags & COMMAND_AFTER_EXEC) != 0;

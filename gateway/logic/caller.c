@@ -1,14 +1,13 @@
 /* A client: its input and its output. */
 #include "gateway/logic/private.h"
 
+#include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 enum {
-    /* Stop reading a client whose calls take this many bytes, except in two
-     * cases. A client with unread replies may first send its whole pipeline. A
-     * blocked client may close, and must then get no element. */
-    AHEAD_BYTES = 1024 * 1024,
+    AHEAD_BYTES = 1024 * 1024, /* see caller_wants_input */
+    PATIENCE_TICKS = 3,        /* see caller_end_input */
     IDLE_BUFFER_BYTES = 2048
 };
 
@@ -31,6 +30,22 @@ struct caller *caller_open(struct gateway *g, const char *address, void *ctx)
     return c;
 }
 
+/* The newest courier runs first, which restores the order of a list. */
+struct caller *caller_new_courier(struct gateway *g)
+{
+    struct caller *c = calloc(1, sizeof *c);
+
+    if (c != NULL) {
+        c->gateway = g;
+        c->is_courier = c->input_ended = g->wakes_all = true;
+        c->change = g->lease.n_changes;
+        resp_parser_init(&c->parser, &resp_client_limits);
+        list_prepend(&g->callers, &c->link);
+        g->stats.n_returning++;
+    }
+    return c;
+}
+
 void caller_wake(struct caller *c)
 {
     if (!c->is_dirty) {
@@ -39,30 +54,79 @@ void caller_wake(struct caller *c)
     }
 }
 
-static struct call *pop_call(struct caller *c)
+void caller_set_state(struct caller *c, struct call *call, enum call_state to)
+{
+    struct gateway *g = c->gateway;
+
+    assert(to != CALL_SENT ||
+           (call->state == CALL_WAITING && call == c->unsent &&
+            c->stage == CALLER_RESTORED));
+    assert(to != CALL_IN_DOUBT || call->sequence != 0 || call->is_single_try);
+    if (call->state == CALL_SENT) {
+        assert(c->n_sent > 0 && c->sent_bytes >= call->size);
+        c->n_sent--;
+        c->n_sent_writes -= call->is_write;
+        c->n_holding -= call->holds_writes;
+        c->sent_bytes -= call->size;
+        g->n_sent--;
+        gateway_release_window(g, call->size);
+    }
+    c->n_in_doubt -= call->state == CALL_IN_DOUBT;
+    c->n_in_doubt += to == CALL_IN_DOUBT;
+    call->state = to;
+    if (to == CALL_SENT) {
+        c->unsent = call_after(call);
+        c->n_sent++;
+        c->n_sent_writes += call->is_write;
+        c->n_holding += call->holds_writes;
+        c->sent_bytes += call->size;
+        g->n_sent++;
+        g->sent_bytes += call->size;
+    } else if (to == CALL_WAITING) {
+        lease_release_slot(g, call);
+    }
+}
+
+void caller_insert(struct caller *c, struct call *after, struct call *call)
+{
+    list_insert(&c->calls, after != NULL ? &after->link : NULL, &call->link);
+    assert(call->state == CALL_WAITING &&
+           (call_after(call) == NULL || call_after(call)->state != CALL_SENT));
+    c->unsent = c->unsent == call_after(call) ? call : c->unsent;
+    c->call_bytes += call_memory(call);
+}
+
+struct call *caller_pop(struct caller *c)
 {
     struct call *call = LIST_ITEM(list_pop(&c->calls), struct call, link);
 
+    caller_set_state(c, call, CALL_WAITING);
     c->unsent = c->unsent == call ? caller_first(c) : c->unsent;
     c->call_bytes -= call_memory(call);
-    c->n_in_doubt -= call->is_in_doubt;
-    lease_release_slot(c->gateway, call);
     return call;
 }
 
 void caller_finish(struct caller *c, const char *reason)
 {
-    if (reason != NULL && !c->is_finished) {
+    if (reason != NULL && !c->is_finished && !c->is_courier) {
         c->gateway->stats.n_closed++;
         node_io_event(&c->gateway->io.base, EVENT_WARN,
                       "client_closed address=%s reason=%s", c->address, reason);
     }
     c->is_finished = c->input_ended = true;
-    dispatch_detach(c);
+    dispatch_detach(c, true);
     while (!list_is_empty(&c->calls)) {
-        call_free(pop_call(c));
+        returns_abandon(c);
+        if (caller_first(c)->role == CALL_BATCH) {
+            (void)batch_dissolve(c);
+        } else {
+            call_free(caller_pop(c));
+        }
     }
-    settings_clear(&c->settings);
+    assert(c->n_sent == 0 && c->n_in_doubt == 0 && c->unsent == NULL);
+    if (list_is_empty(&c->taken)) {
+        settings_clear(&c->settings); /* else a courier may need the login */
+    }
     caller_wake(c);
 }
 
@@ -77,6 +141,7 @@ void caller_close(struct caller *c)
 {
     struct gateway *g = c->gateway;
 
+    caller_break(c);
     caller_finish(c, NULL);
     caller_drop_input(c);
     buffer_close(&c->out);
@@ -84,21 +149,35 @@ void caller_close(struct caller *c)
     list_remove(&g->dirty, &c->dirty_link);
     list_remove(&g->callers, &c->link);
     g->stats.memory -= c->memory.bytes;
-    g->stats.n_clients--;
+    g->stats.n_clients -= !c->is_courier;
+    g->stats.n_returning -= c->is_courier;
     free(c);
 }
 
 void caller_answer(struct caller *c, struct bytes reply)
 {
-    struct call *call = pop_call(c);
+    struct call *call = caller_first(c);
+    uint64_t index = call->state == CALL_SENT ? c->position : 0;
     bool is_final = call->role == CALL_FINAL;
 
-    if (!call->drops_reply) {
+    if (call->role == CALL_BATCH) {
+        batch_answer(c, reply);
+        return;
+    }
+    if (call->role == CALL_RETURN && returns_retry(c, reply)) {
+        return;
+    }
+    call = caller_pop(c);
+    c->n_unbatched -= c->n_unbatched > 0;
+    if (call->drops_reply) {
+        c->heard_tick = c->gateway->n_ticks;
+    } else {
         c->has_write_reply =
             call->is_write || (c->has_write_reply && buffer_size(&c->out) > 0);
-        buffer_append(&c->out, reply.data, reply.size);
+        returns_note(c, call, reply);
+        caller_write(c, reply);
     }
-    if (!settings_note(&c->settings, call, reply)) {
+    if (!settings_note(&c->settings, call, reply, index)) {
         caller_finish(c, "memory");
     } else if (is_final) {
         caller_finish(c, NULL);
@@ -122,10 +201,12 @@ static void add_call(struct caller *c, struct call *call, uint64_t now_ms)
         caller_finish(c, "memory");
         return;
     }
-    call->first_ms = call->waiting_ms = now_ms;
-    list_append(&c->calls, &call->link);
-    c->unsent = c->unsent != NULL ? c->unsent : call;
-    c->call_bytes += call_memory(call);
+    if (list_is_empty(&c->calls)) {
+        list_remove(&c->gateway->callers, &c->link);
+        list_append(&c->gateway->callers, &c->link);
+    }
+    call->waiting_ms = now_ms;
+    caller_insert(c, LIST_ITEM(c->calls.last, struct call, link), call);
     c->input_ended |= call->role == CALL_FINAL;
     c->gateway->stats.n_requests++;
 }
@@ -176,21 +257,16 @@ static size_t take_requests(struct caller *c, struct bytes data)
     return c->input_ended ? data.size : done;
 }
 
-/* Only a new buffer frees the memory of the consumed requests. */
 static void take_buffered(struct caller *c)
 {
-    size_t n = take_requests(c, buffer_bytes(&c->in));
-    struct buffer old = c->in;
-
-    if (n > 0) {
-        buffer_init(&c->in);
-        buffer_append(&c->in, buffer_data(&old) + n, buffer_size(&old) - n);
-        buffer_close(&old);
-    }
+    buffer_consume(&c->in, take_requests(c, buffer_bytes(&c->in)));
+    buffer_shrink(&c->in);
 }
 
 void caller_input(struct caller *c, struct bytes data)
 {
+    c->input_ended = caller_is_ending(c);
+    c->heard_tick = c->gateway->n_ticks;
     if (buffer_size(&c->in) == 0 && !c->in.failed) {
         data = bytes_after(data, take_requests(c, data));
         buffer_append(&c->in, data.data, data.size);
@@ -214,8 +290,13 @@ bool caller_refuse_input(struct caller *c, const char *error)
     return true;
 }
 
+/* TCP does not show whether a client still reads. A pipe ends its input right
+ * after its last request, and a library only after waiting in vain. Each tick
+ * follows a read of the sockets, so a busy gateway does not confuse the two. */
 void caller_end_input(struct caller *c)
 {
+    c->has_given_up |= !c->has_eof && !c->is_paused &&
+                       c->gateway->n_ticks - c->heard_tick >= PATIENCE_TICKS;
     c->input_ended = c->has_eof = true;
     caller_wake(c);
 }
@@ -227,11 +308,21 @@ bool caller_is_ending(const struct caller *c)
             buffer_size(&c->in) == 0);
 }
 
+/* Read beyond AHEAD_BYTES in two cases. A client with unread replies may first
+ * send its whole pipeline. A client that is blocked or has no node may give up,
+ * which only the end of its input shows. */
 bool caller_wants_input(const struct caller *c)
 {
-    return !caller_is_ending(c) &&
-           (c->call_bytes < AHEAD_BYTES || buffer_size(&c->out) > 0 ||
-            caller_first(c)->is_blocking);
+    const struct gateway *g = c->gateway;
+
+    if (caller_is_ending(c)) {
+        /* The input is discarded, but its end shows that the client has left.
+         */
+        return g->is_stopping && !c->has_eof && !c->is_finished;
+    }
+    return c->call_bytes < AHEAD_BYTES || buffer_size(&c->out) > 0 ||
+           (caller_first(c) != NULL && caller_first(c)->is_blocking) ||
+           (c->n_sent == 0 && g->stats.memory < g->options.memory_max / 4);
 }
 
 /* ---- output ---- */
@@ -241,8 +332,28 @@ struct buffer *caller_output(struct caller *c)
     return &c->out;
 }
 
+void caller_write(struct caller *c, struct bytes data)
+{
+    buffer_append(&c->out, data.data, data.size);
+    c->n_output += data.size;
+}
+
+void caller_break(struct caller *c)
+{
+    returns_discard(c, !c->out.failed);
+    buffer_clear(&c->out);
+}
+
 void caller_consumed(struct caller *c)
 {
+    uint64_t n_consumed = c->n_output - buffer_size(&c->out);
+
+    if (c->is_paused || n_consumed != c->n_consumed) {
+        c->heard_tick = c->gateway->n_ticks;
+    }
+    c->n_consumed = n_consumed;
+    returns_delivered(c);
+    c->is_paused = buffer_size(&c->out) > 0 || !caller_wants_input(c);
     if (buffer_size(&c->out) == 0 && c->out.capacity > IDLE_BUFFER_BYTES) {
         buffer_close(&c->out);
     }

@@ -17,7 +17,8 @@ enum {
     GATEWAY_ENDPOINTS_MAX = 16,
     GATEWAY_NODES_MAX = GATEWAY_ENDPOINTS_MAX + CLUSTER_MEMBERS_MAX,
     /* Below STAMP_SLOTS, because each blocked client may hold a slot. */
-    GATEWAY_CLIENTS_MAX = 15000
+    GATEWAY_CLIENTS_MAX = 15000,
+    GATEWAY_WAIT_MS = 30000
 };
 
 struct gateway;
@@ -37,7 +38,9 @@ struct gateway_io {
 };
 
 struct gateway_options {
-    uint64_t wait_ms;    /* a request fails if no node serves it this long */
+    /* A request fails if no node serves it this long. 0: its client is closed
+     * after GATEWAY_WAIT_MS. */
+    uint64_t wait_ms;
     uint64_t memory_max; /* in bytes; see memory.c */
 };
 
@@ -49,6 +52,11 @@ struct gateway_stats {
     uint64_t n_clusterdown, n_unknown;
     uint64_t n_closed; /* clients that the gateway or a node has closed */
     uint64_t n_memory_refusals;
+    uint64_t n_batches;
+    /* Elements that were taken for a client which did not get them. A pop whose
+     * result stays unknown counts as one lost element. */
+    uint64_t n_elements_returned, n_elements_lost;
+    uint64_t n_returning; /* pops that are being undone */
 };
 
 /* Both arguments are copied. NULL: out of memory. */
@@ -82,6 +90,9 @@ void caller_close(struct caller *c);
 /* data is borrowed. */
 void caller_input(struct caller *c, struct bytes data);
 void caller_end_input(struct caller *c);
+/* Discard the output, because the socket has failed. Call it in place of each
+ * later write. The requests that have arrived still run. */
+void caller_break(struct caller *c);
 bool caller_wants_input(const struct caller *c);
 /* The bytes to send to a client. The owner consumes them, and then calls
  * caller_consumed. */

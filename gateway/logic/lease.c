@@ -8,11 +8,13 @@
  * create a session again that has had writes and has ended. */
 #include "gateway/logic/private.h"
 
+#include <assert.h>
 #include <stdio.h>
 
 enum {
     RENEW_MS = STAMP_KEEP_MS / 3,
     RETRY_MS = 100,
+    RESUME_MS = 100, /* see gateway.resume_ms */
     /* A renewal deletes the stored replies that have arrived. Renew early, at
      * most every RELEASE_MS, once those above LARGE_BYTES total RELEASE_BYTES.
      */
@@ -26,13 +28,14 @@ bool lease_is_ready(struct gateway *g)
     struct lease *l = &g->lease;
 
     l->is_wanted = true;
-    return l->is_current;
+    return l->is_current && g->resume_ms == 0;
 }
 
 bool lease_take_slot(struct gateway *g, struct call *call, bool is_pipelined)
 {
     struct lease *l = &g->lease;
 
+    assert(l->is_current && l->session != 0 && call->sequence == 0);
     /* A client that reads no replies keeps its slots. So pipelines may use only
      * half of the slots, and the others serve one write of each client. */
     if (is_pipelined && l->n_used - l->n_free >= STAMP_SLOTS / 2) {
@@ -45,6 +48,7 @@ bool lease_take_slot(struct gateway *g, struct call *call, bool is_pipelined)
     call->slot = l->n_free > 0 ? l->free[--l->n_free] : (uint16_t)l->n_used++;
     call->session = l->session;
     call->sequence = ++l->last_sequence;
+    assert(l->calls[call->slot] == NULL);
     l->calls[call->slot] = call;
     return true;
 }
@@ -56,12 +60,22 @@ void lease_release_slot(struct gateway *g, struct call *call)
     struct lease *l = &g->lease;
 
     if (call->sequence != 0) {
+        assert(l->calls[call->slot] == call && l->n_free < l->n_used);
         call->sequence = 0;
         l->calls[call->slot] = NULL;
         l->free[l->n_free++] = call->slot;
         g->wakes_all |= l->lacks_slots;
         l->lacks_slots = false;
     }
+}
+
+void lease_move_slot(struct gateway *g, struct call *from, struct call *to)
+{
+    assert(from->sequence != 0 && g->lease.calls[to->slot] == from);
+    to->sequence = from->sequence;
+    from->sequence = 0;
+    g->lease.calls[to->slot] = to;
+    g->lease.has_orphans = true;
 }
 
 static bool says_ended(struct bytes reply, uint64_t session)
@@ -76,17 +90,27 @@ static bool says_ended(struct bytes reply, uint64_t session)
     return bytes_starts(reply, bytes_of(text));
 }
 
+/* A renewal follows the writes of all clients that had left the link when it
+ * was sent. A newer courier needs the next one. */
 static void resolve_all(struct gateway *g)
 {
+    struct lease *l = &g->lease;
+
+    l->has_orphans = false;
     LIST_FOR_EACH (struct caller, c, &g->callers, link) {
-        dispatch_resolve(c);
+        if (c->is_courier && c->n_in_doubt > 0 && c->change == l->n_changes) {
+            l->has_orphans = true;
+        } else {
+            recovery_resolve(c);
+        }
     }
     g->wakes_all = true;
 }
 
 static void drop_session(struct gateway *g)
 {
-    node_io_event(&g->io.base, EVENT_WARN, "session_ended");
+    node_io_event(&g->io.base, EVENT_WARN, "session_ended session=%016llx",
+                  (unsigned long long)g->lease.session);
     g->lease.session = 0;
     g->lease.is_current = false;
     resolve_all(g);
@@ -98,7 +122,7 @@ bool lease_note_reply(struct gateway *g, const struct call *call,
     struct lease *l = &g->lease;
 
     l->large_bytes += reply.size > LARGE_BYTES ? reply.size : 0;
-    if (!says_ended(reply, call->session)) {
+    if (reply.size > 0 && !says_ended(reply, call->session)) {
         return false;
     }
     if (call->session == l->session && l->change == 0) {
@@ -131,9 +155,17 @@ static void changed(struct gateway *g, struct bytes reply)
     buffer_clear(&l->refusal);
     if (change == STAMP_CLOSE) {
         l->session = 0;
+        l->is_current = false;
     } else if (bytes_starts(reply, bytes_of("+"))) {
         l->renewed_ms = l->asked_ms;
-        if (!l->is_current) {
+        if (change == STAMP_OPEN) {
+            node_io_event(&g->io.base, EVENT_INFO,
+                          "session_opened session=%016llx",
+                          (unsigned long long)l->session);
+        }
+        if (!l->is_current || l->has_orphans) {
+            g->resume_ms =
+                l->is_current ? g->resume_ms : gateway_now_ms(g) + RESUME_MS;
             l->is_current = true;
             resolve_all(g);
         }
@@ -159,17 +191,17 @@ void lease_frame(struct gateway *g, const struct link_head *head,
     if (head->kind == LINK_CHANGED && g->lease.change != 0) {
         changed(g, body);
     } else if (head->kind == LINK_STORED && call != NULL &&
-               call->sequence == head->number) {
+               call->state == CALL_IN_DOUBT && call->sequence == head->number) {
         buffer_clear(&call->stored);
         buffer_append(&call->stored, body.data, body.size);
     }
 }
 
 /* The change that is due; 0: none. */
-static int next_change(const struct gateway *g, uint64_t now_ms)
+static int next_change(const struct gateway *g)
 {
     const struct lease *l = &g->lease;
-    uint64_t age_ms = now_ms - l->renewed_ms;
+    uint64_t age_ms = gateway_real_ms(g) - l->renewed_ms;
 
     if (g->is_stopping && list_is_empty(&g->callers)) {
         return l->session != 0 ? STAMP_CLOSE : 0;
@@ -177,7 +209,7 @@ static int next_change(const struct gateway *g, uint64_t now_ms)
     if (l->session == 0) {
         return l->is_wanted ? STAMP_OPEN : 0;
     }
-    return !l->is_current || age_ms >= RENEW_MS ||
+    return !l->is_current || l->has_orphans || age_ms >= RENEW_MS ||
                    (l->large_bytes >= RELEASE_BYTES && age_ms >= RELEASE_MS)
                ? STAMP_RENEW
                : 0;
@@ -192,14 +224,15 @@ void lease_flush(struct gateway *g)
     size_t size;
 
     if (node == NULL || (node->flags & LINK_TRUSTED) == 0 || l->change != 0 ||
-        now_ms < l->retry_ms || (l->change = next_change(g, now_ms)) == 0) {
+        now_ms < l->retry_ms || (l->change = next_change(g)) == 0) {
         return;
     }
     if (l->change == STAMP_OPEN) {
         l->session = g->io.base.random(g->io.base.ctx) | 1;
     }
     l->epoch += !l->is_current;
-    l->asked_ms = now_ms;
+    l->n_changes++;
+    l->asked_ms = gateway_real_ms(g);
     l->large_bytes = 0;
     size = l->change == STAMP_RENEW ? (l->n_used + 7) / 8 : 0;
     memset(in_use, 0, sizeof in_use);
@@ -208,7 +241,9 @@ void lease_flush(struct gateway *g)
     }
     node_put_text(node,
                   &(struct link_head){.kind = LINK_SESSION,
-                                      .flags = l->is_current ? 0 : LINK_RESUMES,
+                                      .flags = l->is_current && !l->has_orphans
+                                                   ? 0
+                                                   : LINK_RESUMES,
                                       .slot = (uint16_t)l->change,
                                       .small = l->epoch,
                                       .client = l->session,

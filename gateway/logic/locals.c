@@ -7,7 +7,6 @@
  * in order, which together are the reply of its EXEC. */
 #include "gateway/logic/private.h"
 
-#include <stdlib.h>
 #include <string.h>
 
 /* A call whose reply is these bytes. NULL: out of memory. */
@@ -32,13 +31,11 @@ static struct call *substitute_new(const struct caller *c,
         return piece_new(bytes_of("-UNKNOWN the transaction was applied, but "
                                   "the reply of this command is lost\r\n"));
     }
-    call = malloc(call_memory(queued));
+    call = call_copy(queued);
     if (call != NULL) {
-        *call = (struct call){.command = queued->command,
-                              .holds_writes = true,
-                              .argc = queued->argc,
-                              .size = queued->size};
-        memcpy(call->args, queued->args, queued->size);
+        call->role = CALL_PLAIN;
+        call->holds_writes = true;
+        call->is_setting = call->drops_reply = false;
     }
     return call;
 }
@@ -90,10 +87,8 @@ void locals_answer(struct caller *c, struct bytes reply)
         struct call *call = LIST_ITEM(calls.last, struct call, link);
 
         list_remove(&calls, &call->link);
-        list_prepend(&c->calls, &call->link);
         call->waiting_ms = gateway_now_ms(c->gateway);
-        c->call_bytes += call_memory(call);
-        c->unsent = call;
+        caller_insert(c, NULL, call);
     }
     if (!is_done || c->is_finished) {
         caller_finish(c, "memory");

@@ -18,9 +18,11 @@ void memory_count(struct caller *c)
 {
     struct gateway *g = c->gateway;
     struct caller_memory *m = &c->memory;
-    uint64_t replies = c->has_write_reply ? buffer_size(&c->out) : 0;
+    uint64_t download = buffer_size(&c->download);
+    uint64_t replies = (c->has_write_reply ? buffer_size(&c->out) : 0) +
+                       (c->n_sent_writes > 0 ? download : 0);
     uint64_t size = c->call_bytes + c->settings.memory + buffer_size(&c->in) +
-                    resp_memory(&c->parser) + buffer_size(&c->out);
+                    resp_memory(&c->parser) + buffer_size(&c->out) + download;
 
     g->stats.memory += size - m->bytes;
     g->write_reply_bytes += replies - m->write_reply_bytes;
@@ -53,7 +55,7 @@ static uint64_t weight_of(const struct caller *c)
 
 static bool has_write_in_progress(const struct caller *c)
 {
-    return c->n_sent_writes > 0 || c->n_in_doubt > 0;
+    return c->n_sent_writes > 0 || c->n_in_doubt > 0 || c->is_courier;
 }
 
 static bool may_shed(const struct caller *c)
@@ -109,12 +111,15 @@ static void evict(struct caller *c)
     c->is_evicted = c->is_finished || c->out.failed ||
                     buffer_size(&c->out) > c->memory.bytes / 2;
     count_refusal(c->gateway);
+    if (c->is_evicted) {
+        returns_discard(c, false);
+    }
     caller_finish(c, "memory");
     caller_drop_input(c);
     if (c->is_evicted) {
         buffer_close(&c->out);
     } else if (!has_effect) {
-        buffer_printf(&c->out, "-" REFUSAL "\r\n");
+        caller_write(c, bytes_of("-" REFUSAL "\r\n"));
     }
 }
 
@@ -122,7 +127,7 @@ void memory_enforce(struct caller *c)
 {
     struct gateway *g = c->gateway;
 
-    if (c->in.failed || c->out.failed) {
+    if (c->in.failed || c->out.failed || c->upload.failed) {
         evict(c);
     }
     for (memory_count(c); is_exceeded(g); memory_count(c)) {

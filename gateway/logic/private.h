@@ -19,16 +19,25 @@ enum call_role {
     CALL_DISCARD,
     CALL_WATCH,
     CALL_UNWATCH,
+    CALL_BATCH,   /* stands for the calls in caller.batched */
+    CALL_RETURN,  /* pushes elements back for a courier */
     CALL_REFUSED, /* the node must answer with the argument as an error */
     CALL_LOCAL,   /* the gateway answers with the argument */
     CALL_FINAL    /* likewise, and the connection then ends */
+};
+
+enum call_state {
+    CALL_WAITING, /* it has had no effect, and has no slot */
+    CALL_SENT,    /* on the active link */
+    CALL_IN_DOUBT /* it may have run, and no reply will arrive */
 };
 
 struct call {
     struct list_link link;
     const struct command *command; /* NULL: unknown */
     enum call_role role;
-    bool is_write; /* the call needs a stamp */
+    enum call_state state; /* see caller_set_state */
+    bool is_write;         /* the call needs a stamp */
     /* Later writes wait until this call is answered. The cluster may store no
      * reply for it, and a repetition after a later write would be wrong. */
     bool holds_writes;
@@ -36,14 +45,20 @@ struct call {
     bool is_setting;    /* it changes the state of the connection */
     bool is_single_try; /* it has no stamp, and must not be repeated */
     bool administers;   /* it changes users, options, members or clients */
+    bool kills_script;
     bool drops_reply;
     bool was_sent;
-    bool is_in_doubt; /* it may have run on a lost link */
-    bool has_lost_link;
+    uint8_t db; /* in caller.taken: its database */
     uint16_t slot;
+    uint16_t undo_code; /* of a pop (node/command/undo.h); else 0 */
+    /* What CALL_RETURN pushes, or a call in caller.taken has taken. For an
+     * unanswered EXEC: the number of its pops. */
+    uint32_t n_elements;
     uint64_t session, sequence; /* of its stamp; 0: it has no slot */
-    uint64_t first_ms;    /* when it became the first call of its client */
-    uint64_t waiting_ms;  /* when its time limit of wait_ms began */
+    uint64_t first_ms;          /* real time at which it began to block */
+    uint64_t waiting_ms;        /* when its time limit of wait_ms began */
+    uint64_t reply_begin,
+        reply_end;        /* in caller.taken: offsets in all output */
     struct buffer stored; /* its reply from the slot; empty: none */
     uint32_t argc;
     size_t size;
@@ -54,7 +69,8 @@ struct call {
 struct call_context {
     bool is_in_multi;
     bool multi_writes, multi_holds; /* for is_write and holds_writes of EXEC */
-    bool is_muted, skips_reply;     /* by CLIENT REPLY */
+    uint32_t n_multi_pops;
+    bool is_muted, skips_reply; /* by CLIENT REPLY */
 };
 
 /* A plain call with a copy of argv; the caller frees it. NULL: out of memory.
@@ -67,6 +83,8 @@ struct call *call_classify(struct call_context *context, uint32_t argc,
                            const struct bytes *argv);
 /* The same in place of a request that the gateway refuses. */
 struct call *call_new_refusal(const char *error, bool drops_reply);
+/* A copy with no stamp and no stored reply. NULL: out of memory. */
+struct call *call_copy(const struct call *call);
 /* NULL is allowed. */
 void call_free(struct call *call);
 /* Whether a transaction runs the call from the state of its node, like INFO. */
@@ -80,6 +98,17 @@ bool call_next_arg(struct bytes *rest, struct bytes *arg);
 static inline struct bytes call_args(const struct call *call)
 {
     return (struct bytes){call->args, call->size};
+}
+
+static inline bool reply_is_null(struct bytes reply)
+{
+    return bytes_is(reply, "*-1\r\n") || bytes_is(reply, "$-1\r\n") ||
+           bytes_is(reply, "_\r\n");
+}
+
+static inline bool call_is_local(const struct call *call)
+{
+    return call->role == CALL_LOCAL || call->role == CALL_FINAL;
 }
 
 static inline size_t call_memory(const struct call *call)
@@ -107,7 +136,10 @@ struct settings {
     struct list subscribed;  /* oldest first */
     struct list transaction; /* MULTI, and the calls that it has queued */
     bool is_aborted;         /* on the next link; see also shed.c */
+    struct list watches;     /* the calls of WATCH */
+    uint64_t watch_index;    /* the log index of the first; 0: they are lost */
     bool is_watching, is_monitor, resp3, has_written;
+    uint8_t db;
     uint64_t memory;
 };
 
@@ -115,12 +147,18 @@ struct caller;
 struct node;
 
 /* Record the effect of an answered call on the connection. Takes ownership of
- * the call. False: out of memory. */
-bool settings_note(struct settings *s, struct call *call, struct bytes reply);
+ * the call. index: of the log at its reply; 0: unknown. False: out of memory.
+ */
+bool settings_note(struct settings *s, struct call *call, struct bytes reply,
+                   uint64_t index);
+/* Give new settings the login of `from`, and a database. False: out of memory.
+ */
+bool settings_inherit(struct settings *s, const struct settings *from,
+                      unsigned db);
 /* Send all settings except the login to a node. Returns the number of frames.
  * An error in reply to one of the last *n_optional does not close the client.
  */
-uint64_t settings_restore(const struct caller *c, struct node *node,
+uint64_t settings_restore(struct caller *c, struct node *node,
                           uint64_t *n_optional);
 void settings_clear(struct settings *s);
 
@@ -138,6 +176,8 @@ struct node {
     uint64_t heard_ms, status_ms; /* of its last bytes; of its last status */
     bool is_asked;                /* a ping is unanswered, since asked_ms */
     uint64_t asked_ms;
+    uint64_t ping_ms, settled; /* the time and number of the last ping */
+    uint64_t opened_ms;
     uint64_t excused_ms; /* when a follower last reported this leader silent */
     uint64_t retry_ms, delay_ms;
     uint64_t n_frames, n_bytes; /* sent on this connection */
@@ -147,7 +187,10 @@ struct node {
     uint64_t avoided_term, avoided_ms;
 };
 
-/* Queue a frame for a node. args: argc bulk strings of RESP. */
+/* Append a frame. args: argc bulk strings of RESP. */
+void frame_put(struct buffer *out, const struct link_head *head, uint32_t argc,
+               struct bytes args);
+/* Queue a frame for a node. */
 void node_put(struct node *node, const struct link_head *head, uint32_t argc,
               struct bytes args);
 /* Queue a frame with one argument. */
@@ -158,6 +201,11 @@ void node_put_more(struct node *node, struct bytes args);
 /* Whether more frames may be sent. A node limits a link until one of its
  * clients has logged in. */
 bool node_has_budget(const struct node *node);
+/* Whether the node has not answered for so long that it may have failed. */
+bool node_is_silent(const struct gateway *g, const struct node *node);
+/* Close the active link if its node does not serve, so that the node forgets
+ * the requests that it has not begun. */
+void nodes_leave_unready(struct gateway *g);
 void nodes_timer(struct gateway *g);
 /* Open and close connections, and send the queued frames. */
 void nodes_flush(struct gateway *g);
@@ -168,11 +216,13 @@ struct lease {
     uint64_t session; /* 0: none */
     uint32_t epoch;
     uint64_t last_sequence;
-    bool is_wanted;  /* a client has written or subscribed */
-    bool is_current; /* the active link has this epoch */
-    int change;      /* the kind of stamp_change in progress; 0: none */
-    uint64_t asked_ms, renewed_ms;
-    uint64_t large_bytes; /* of large replies stored since asked_ms */
+    bool is_wanted;     /* a client has written or subscribed */
+    bool is_current;    /* the active link has this epoch */
+    int change;         /* the kind of stamp_change in progress; 0: none */
+    uint64_t n_changes; /* that were sent */
+    bool has_orphans;   /* a courier waits for the stored replies */
+    uint64_t asked_ms, renewed_ms; /* real time */
+    uint64_t large_bytes;          /* of large replies stored since asked_ms */
     /* The error of the last change, which is repeated at retry_ms. */
     struct buffer refusal;
     uint64_t retry_ms;
@@ -190,6 +240,8 @@ bool lease_is_ready(struct gateway *g);
  * False: the call must wait for a slot; its caller is woken later. */
 bool lease_take_slot(struct gateway *g, struct call *call, bool is_pipelined);
 void lease_release_slot(struct gateway *g, struct call *call);
+/* Give the stamp of a call to its copy. */
+void lease_move_slot(struct gateway *g, struct call *from, struct call *to);
 /* Note the reply to a stamped call. True: the call has not run, because its
  * session has ended. */
 bool lease_note_reply(struct gateway *g, const struct call *call,
@@ -216,8 +268,10 @@ void memory_enforce(struct caller *c);
 /* Free the copy of an open transaction, or refuse one large request with this
  * error. False: the client has neither. */
 bool shed_request(struct caller *c, const char *error);
+/* Replace a waiting call by a refusal. False: out of memory. */
+bool shed_call(struct caller *c, struct call *old, const char *error);
 
-/* ---- caller.c: a client; dispatch.c: its calls on the active link ---- */
+/* ---- caller.c: a client ---- */
 
 struct caller {
     struct gateway *gateway;
@@ -225,7 +279,10 @@ struct caller {
     struct list_link link, dirty_link;
     bool is_dirty;
     bool input_ended, is_finished, is_evicted;
-    bool has_eof;         /* the client has closed its side */
+    bool has_eof;      /* the client has closed its side */
+    bool has_given_up; /* it has closed after waiting; see caller_end_input */
+    bool is_paused; /* its input is not read, or it does not read its output */
+    uint64_t heard_tick;  /* gateway.n_ticks when bytes last moved */
     bool has_write_reply; /* `out` may contain the reply to a write */
     char address[64];
     struct resp_parser parser;
@@ -238,11 +295,27 @@ struct caller {
     struct settings settings;
     uint64_t position; /* it has all messages through this log index */
     unsigned n_in_doubt;
+    unsigned n_lost_links; /* since its last reply */
+    uint64_t n_output;     /* all bytes that were appended to `out` */
+    uint64_t n_consumed;
+    /* batch.c */
+    struct list batched;
+    unsigned n_unbatched; /* this many calls must be sent singly */
+    /* returns.c */
+    struct list taken; /* pops whose reply is still in `out` */
+    bool is_courier;
+    uint64_t change;   /* of a courier: lease.n_changes when its doubt began */
+    uint64_t retry_ms; /* of a courier: it sends nothing before this time */
+    /* pieces.c */
+    struct buffer upload, download;
+    struct list_link upload_link; /* while `upload` is not empty */
+    uint64_t n_unconfirmed;       /* bytes for LINK_PIECE_READ */
     /* On the active link. */
     enum { CALLER_DETACHED, CALLER_OPENED, CALLER_RESTORED } stage;
     struct table_link by_id; /* the hash is its id; unless detached */
     struct call *unsent;     /* the first call not on the link; or NULL */
     uint64_t n_sent, n_sent_writes, n_holding, sent_bytes;
+    uint64_t session;                 /* of these writes */
     uint64_t n_restoring, n_optional; /* see settings_restore */
     uint64_t restoring_bytes; /* of its transaction; in gateway.sent_bytes */
     uint64_t n_unreported;    /* bytes for LINK_READ */
@@ -250,6 +323,17 @@ struct caller {
     enum link_input sent_input; /* in the last LINK_EOF */
 };
 
+/* A client without a socket; see returns.c. NULL: out of memory. */
+struct caller *caller_new_courier(struct gateway *g);
+/* Insert a call after another, or else first. No later call may be on the link.
+ * Takes ownership. */
+void caller_insert(struct caller *c, struct call *after, struct call *call);
+/* Remove the first call, which the function's caller then owns. */
+struct call *caller_pop(struct caller *c);
+/* Change the state of a call, with all counts that depend on it. */
+void caller_set_state(struct caller *c, struct call *call, enum call_state to);
+/* Append bytes to the output. */
+void caller_write(struct caller *c, struct bytes data);
 /* Let the next flush send and serve for this client. */
 void caller_wake(struct caller *c);
 /* Drop the calls of a client, and close it once its output is sent. reason: for
@@ -257,7 +341,7 @@ void caller_wake(struct caller *c);
 void caller_finish(struct caller *c, const char *reason);
 /* Whether the gateway reads no further requests of this client. */
 bool caller_is_ending(const struct caller *c);
-/* Answer the first call, which is not on the link. */
+/* Answer the first call. */
 void caller_answer(struct caller *c, struct bytes reply);
 /* Answer the incomplete request with an error, and discard the rest of it.
  * False: that is impossible. */
@@ -265,22 +349,86 @@ bool caller_refuse_input(struct caller *c, const char *error);
 /* Free the input of a finished client. */
 void caller_drop_input(struct caller *c);
 
+/* ---- dispatch.c: the calls on the active link ---- */
+
 /* Send the calls that may be sent, and answer the calls that need no node. */
 void dispatch_run(struct caller *c);
 /* Handle a frame about a client, from the active link. */
 void dispatch_frame(struct gateway *g, const struct link_head *head,
                     struct bytes body);
-/* Remove the client from the active link; its calls count as unsent again. */
-void dispatch_detach(struct caller *c);
-/* The active link is lost. served_ms: when its node was last known to serve. */
-void dispatch_link_lost(struct caller *c, uint64_t served_ms);
-/* Answer the calls in doubt that have run, and let the others be sent again.
- * Call it when the old epoch has ended and the stored replies have arrived. */
-void dispatch_resolve(struct caller *c);
-/* Fail the calls that have waited for wait_ms. */
-void dispatch_expire(struct caller *c);
+/* Remove the client from the active link. Its writes there are then in doubt,
+ * or else wait again. */
+void dispatch_detach(struct caller *c, bool may_have_run);
 /* Tell the node how much the client has read, if that is due. */
 void dispatch_report_read(struct caller *c);
+
+/* ---- recovery.c: the calls that no node answers ---- */
+
+/* The active link is lost. served_ms: when its node was last known to serve. */
+void recovery_link_lost(struct caller *c, uint64_t served_ms);
+/* Answer the calls in doubt that have run, and let the others be sent again.
+ * Call it when none of them can still run, and the stored replies have arrived.
+ */
+void recovery_resolve(struct caller *c);
+/* Answer the first calls that need no node, will never be sent, or have waited
+ * for wait_ms. */
+void recovery_answer(struct caller *c);
+
+/* ---- batch.c: reads and writes that commit together ---- */
+
+/* Replace the first calls by a CALL_BATCH, if one of them would have to wait
+ * for another. No call may be on the link. */
+void batch_form(struct caller *c);
+/* Append to caller.batched. Takes ownership. */
+void batch_add_part(struct caller *c, struct call *part);
+/* Replace the first call, a CALL_BATCH, by its parts. Returns their number. */
+unsigned batch_dissolve(struct caller *c);
+/* The same, and answer the parts that have run. */
+void batch_answer(struct caller *c, struct bytes reply);
+
+/* ---- pieces.c: large frames ---- */
+
+/* Like node_put for the active node, but in the order of the client's frames,
+ * and in pieces if it is large. */
+void pieces_put(struct caller *c, const struct link_head *head, uint32_t argc,
+                struct bytes args);
+void pieces_put_text(struct caller *c, const struct link_head *head,
+                     const char *text);
+/* Send pieces of each client in turn, as far as the link's window allows. */
+void pieces_flush(struct gateway *g);
+/* Handle LINK_PIECE_TAKEN; LINK_PIECE_DOWN. */
+void pieces_taken(struct gateway *g, uint64_t size);
+void pieces_receive(struct caller *c, struct bytes piece, uint64_t rest);
+/* Let the node send further pieces, if the memory allows it. */
+void pieces_confirm(struct caller *c);
+/* Take the pieces that were received; the caller closes the buffer. */
+struct buffer pieces_take(struct caller *c);
+/* Forget the pieces of a client that leaves the link. */
+void pieces_drop(struct caller *c);
+
+/* ---- returns.c: elements that did not reach their client ---- */
+
+/* Note the elements in a reply that is about to be written. */
+void returns_note(struct caller *c, const struct call *call,
+                  struct bytes reply);
+/* Forget the pops whose reply has left. */
+void returns_delivered(struct caller *c);
+/* Push back the elements in the output, which is about to be discarded. Without
+ * memory, only count them. */
+void returns_discard(struct caller *c, bool has_memory);
+/* If the output has elements for which the client no longer waits, push them
+ * back, and finish the client. */
+void returns_intercept(struct caller *c);
+/* The first call is about to end without its reply. If it may have taken
+ * elements, a courier gets its slot. */
+void returns_abandon(struct caller *c);
+/* Count what the first call loses, whose result stays unknown. */
+void returns_count_unknown(const struct caller *c);
+/* Detach a courier that a node has refused or closed, and let it try again
+ * later. False: it has tried long enough. */
+bool returns_postpone(struct caller *c, bool may_have_run);
+/* Handle the reply to a CALL_RETURN. True: the call is sent again later. */
+bool returns_retry(struct caller *c, struct bytes reply);
 
 /* ---- locals.c: INFO and the like in a transaction ---- */
 
@@ -295,15 +443,31 @@ struct gateway {
     struct gateway_io io;
     struct gateway_stats stats;
     bool is_stopping;
+    bool closes_overdue; /* see gateway_options.wait_ms */
     bool wakes_all;
-    uint64_t tick_ms, expiry_ms; /* the last timer; the next dispatch_expire */
-    uint64_t write_reply_bytes;  /* a part of stats.memory */
-    uint64_t refusal_log_ms;     /* no refusal is logged before this time */
-    struct list callers, dirty;
+    uint64_t tick_ms,
+        expiry_ms; /* the last timer; the next check of time limits */
+    uint64_t n_ticks;
+    uint64_t paused_ms, limit_ms;         /* see gateway_now_ms */
+    uint64_t write_reply_bytes;           /* a part of stats.memory */
+    uint64_t refusal_log_ms, loss_log_ms; /* none is logged before this time */
+    struct list callers; /* in the order in which they began to wait */
+    struct list dirty;
     struct table by_id;
     uint64_t last_id;
     uint64_t n_sent, sent_bytes; /* unanswered on the active link */
     bool lacks_window;           /* a call waits until sent_bytes falls */
+    uint64_t n_restoring;        /* the part of n_sent that restores settings */
+    uint64_t moved_ms;           /* when a large frame last made progress */
+    struct list uploads;
+    uint64_t piece_bytes; /* sent, and not confirmed */
+    struct caller
+        *downloader;     /* gets pieces even if memory is short; or NULL */
+    bool lacks_download; /* another client waits for that */
+    /* After a failover, writes wait until all clients are restored, at most
+     * until this time. So the oldest write is sent first. 0: none waits. */
+    uint64_t resume_ms;
+    uint64_t settled; /* the number for LINK_PING */
     struct node nodes[GATEWAY_NODES_MAX];
     struct node *active; /* or NULL */
     uint64_t served_ms;  /* when the active node was last ready */
@@ -313,9 +477,26 @@ struct gateway {
     struct lease lease;
 };
 
-static inline uint64_t gateway_now_ms(const struct gateway *g)
+static inline uint64_t gateway_real_ms(const struct gateway *g)
 {
     return g->io.base.now_ms(g->io.base.ctx);
+}
+
+/* The clock of all time limits. It stops while the timer is overdue, so a pause
+ * of the gateway is not taken for a failure of the nodes. */
+static inline uint64_t gateway_now_ms(const struct gateway *g)
+{
+    uint64_t now_ms = gateway_real_ms(g) - g->paused_ms;
+
+    return now_ms < g->limit_ms ? now_ms : g->limit_ms;
+}
+
+/* Give bytes back to the window of the link. */
+static inline void gateway_release_window(struct gateway *g, uint64_t bytes)
+{
+    g->sent_bytes -= bytes;
+    g->wakes_all |= g->lacks_window;
+    g->lacks_window = false;
 }
 
 /* The active node if it takes requests; else NULL. */

@@ -2,6 +2,7 @@
  * it on another node. */
 #include "gateway/logic/private.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "node/command/channels.h"
@@ -164,16 +165,79 @@ static bool note_hello(struct settings *s, struct bytes rest)
     return is_done;
 }
 
-static void end_transaction(struct settings *s)
+static void keep_call(struct settings *s, struct list *calls, struct call *call)
 {
-    while (!list_is_empty(&s->transaction)) {
-        struct call *call =
-            LIST_ITEM(list_pop(&s->transaction), struct call, link);
+    list_append(calls, &call->link);
+    s->memory += call_memory(call);
+}
+
+static void free_calls(struct settings *s, struct list *calls)
+{
+    while (!list_is_empty(calls)) {
+        struct call *call = LIST_ITEM(list_pop(calls), struct call, link);
 
         s->memory -= call_memory(call);
         call_free(call);
     }
+}
+
+/* Let the EXEC after a failover return null. */
+static void lose_watches(struct settings *s)
+{
+    free_calls(s, &s->watches);
+    s->watch_index = 0;
+}
+
+/* Takes ownership of the call. */
+static void note_watch(struct settings *s, struct call *call, uint64_t index)
+{
+    enum { KEPT_BYTES_MAX = 1024 * 1024 };
+
+    s->watch_index = s->is_watching ? s->watch_index : index;
+    s->is_watching = call->role == CALL_WATCH;
+    keep_call(s, &s->watches, call);
+    if (!s->is_watching || index == 0 || s->memory > KEPT_BYTES_MAX) {
+        lose_watches(s);
+    }
+}
+
+static void end_transaction(struct settings *s)
+{
+    free_calls(s, &s->transaction);
+    lose_watches(s);
     s->is_aborted = s->is_watching = false;
+}
+
+/* Watches are restored in the selected database, so a change loses them. */
+static bool note_select(struct settings *s, const struct bytes *argv)
+{
+    unsigned db = 0;
+
+    (void)command_parse_db(argv[1], &db, NULL);
+    if (db != s->db) {
+        lose_watches(s);
+    }
+    s->db = (uint8_t)db;
+    return set(s, SETTING_DATABASE, 2, argv);
+}
+
+bool settings_inherit(struct settings *s, const struct settings *from,
+                      unsigned db)
+{
+    const struct call *login = from->calls[SETTING_LOGIN];
+    char number[16];
+
+    if (login != NULL) {
+        s->calls[SETTING_LOGIN] = call_copy(login);
+        if (s->calls[SETTING_LOGIN] == NULL) {
+            return false;
+        }
+        s->memory += call_memory(login);
+    }
+    s->has_written = true; /* so that it counts as a worker on a full node */
+    (void)snprintf(number, sizeof number, "%u", db);
+    return db == 0 || note_select(s, (const struct bytes[]){bytes_of("SELECT"),
+                                                            bytes_of(number)});
 }
 
 static void reset(struct settings *s)
@@ -189,6 +253,7 @@ static void reset(struct settings *s)
     (void)set(s, SETTING_NAME, 0, NULL);
     (void)set(s, SETTING_READONLY, 0, NULL);
     s->resp3 = s->is_monitor = false;
+    s->db = 0;
 }
 
 void settings_clear(struct settings *s)
@@ -215,7 +280,7 @@ static bool apply(struct settings *s, const struct call *call)
     case COMMAND_CODE_HELLO:
         return note_hello(s, after_name);
     case COMMAND_CODE_SELECT:
-        return set(s, SETTING_DATABASE, argc, argv);
+        return note_select(s, argv);
     case COMMAND_CODE_CLIENT:
         return set(s,
                    argc == 3                         ? SETTING_NAME
@@ -264,15 +329,15 @@ static bool apply_queued(struct settings *s, struct bytes reply)
     return is_done;
 }
 
-bool settings_note(struct settings *s, struct call *call, struct bytes reply)
+bool settings_note(struct settings *s, struct call *call, struct bytes reply,
+                   uint64_t index)
 {
     bool is_open = !list_is_empty(&s->transaction), is_done = true;
 
     s->has_written |= call->is_write;
     if (!is_error(reply) &&
         (call->role == CALL_MULTI || (call->role == CALL_QUEUED && is_open))) {
-        list_append(&s->transaction, &call->link);
-        s->memory += call_memory(call);
+        keep_call(s, &s->transaction, call);
         return true;
     }
     if (call->role == CALL_QUEUED || call->role == CALL_REFUSED) {
@@ -288,7 +353,8 @@ bool settings_note(struct settings *s, struct call *call, struct bytes reply)
                          !bytes_starts(reply, bytes_of("-ERR MULTI calls")) &&
                          !bytes_starts(reply, bytes_of("-ERR WATCH inside"));
     } else if (call->role == CALL_WATCH || call->role == CALL_UNWATCH) {
-        s->is_watching = call->role == CALL_WATCH;
+        note_watch(s, call, index);
+        return true;
     } else if (call->is_setting) {
         is_done = apply(s, call);
     }
@@ -298,7 +364,7 @@ bool settings_note(struct settings *s, struct call *call, struct bytes reply)
 
 /* ---- on another node ---- */
 
-uint64_t settings_restore(const struct caller *c, struct node *node,
+uint64_t settings_restore(struct caller *c, struct node *node,
                           uint64_t *n_optional)
 {
     const struct settings *s = &c->settings;
@@ -321,22 +387,27 @@ uint64_t settings_restore(const struct caller *c, struct node *node,
                                           .number = c->position},
                       none);
     }
+    LIST_FOR_EACH (struct call, call, &s->watches, link) {
+        pieces_put(c, &head, call->argc, call_args(call));
+    }
     if (s->is_watching) {
-        head.kind = LINK_LOSE_WATCH;
-        node_put_text(node, &head, none);
+        pieces_put_text(c,
+                        &(struct link_head){.kind = LINK_LOSE_WATCH,
+                                            .client = head.client,
+                                            .number = s->watch_index},
+                        "");
     }
     /* If the node refuses a part of the transaction, only its EXEC fails. */
     first_optional = node->n_frames;
-    head.kind = LINK_REQUEST;
     LIST_FOR_EACH (struct call, call, &s->transaction, link) {
         head.flags = call->role == CALL_QUEUED ? LINK_QUEUED : 0;
         if (call->role == CALL_MULTI || !s->is_aborted) {
-            node_put(node, &head, call->argc, call_args(call));
+            pieces_put(c, &head, call->argc, call_args(call));
         }
     }
     if (s->is_aborted) {
         head.kind = LINK_REFUSE;
-        node_put_text(node, &head, bytes_of("ERR the transaction is aborted"));
+        pieces_put_text(c, &head, "ERR the transaction is aborted");
     }
     *n_optional = node->n_frames - first_optional;
     return node->n_frames - first;

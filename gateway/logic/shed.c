@@ -41,18 +41,24 @@ static bool trim_transaction(struct settings *s)
 /* Refuse the newest large call that no node has seen. */
 static bool refuse_unsent(struct caller *c, const char *error)
 {
-    struct call *old = LIST_ITEM(c->calls.last, struct call, link), *call;
+    struct call *old = LIST_ITEM(c->calls.last, struct call, link);
 
     while (old != NULL && !old->was_sent &&
            (old->size < SHED_BYTES_MIN ||
             (old->role != CALL_PLAIN && old->role != CALL_QUEUED))) {
         old = LIST_ITEM(old->link.previous, struct call, link);
     }
-    if (old == NULL || old->was_sent ||
-        (call = call_new_refusal(error, old->drops_reply)) == NULL) {
+    return old != NULL && !old->was_sent && shed_call(c, old, error);
+}
+
+bool shed_call(struct caller *c, struct call *old, const char *error)
+{
+    struct call *call = call_new_refusal(error, old->drops_reply);
+
+    if (call == NULL) {
         return false;
     }
-    call->first_ms = call->waiting_ms = old->waiting_ms;
+    call->waiting_ms = old->waiting_ms;
     c->unsent = c->unsent == old ? call : c->unsent;
     c->call_bytes -= old->size - call->size;
     replace(&c->calls, old, call);

@@ -31,9 +31,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     open_golden_clients(clients);
     send_all(0, (struct bytes){data, size});
     send_all(1, (struct bytes){data, size});
-    now_ms += WAIT_MS;
-    gateway_timer(gateway);
-    gateway_flush(gateway);
+    gateway->options.wait_ms = 100;
+    wait_until(now_ms + 300);
     for (unsigned i = 0; i < 3; i++) {
         assert(caller_first(clients[i]) == NULL);
     }

@@ -81,6 +81,20 @@ static inline bool close_gateway(void)
     return is_clean;
 }
 
+static inline void tick(void)
+{
+    now_ms = gateway_deadline_ms(gateway);
+    gateway_timer(gateway);
+    gateway_flush(gateway);
+}
+
+static inline void wait_until(uint64_t end_ms)
+{
+    while (now_ms < end_ms) {
+        tick();
+    }
+}
+
 /* A new client that has sent these inline commands. */
 static inline struct caller *open_client(const char *requests)
 {

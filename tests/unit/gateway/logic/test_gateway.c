@@ -284,18 +284,11 @@ static void test_gateway_stop_ends_a_stream_after_its_transaction(void **state)
     gateway_stop(gateway);
     assert_true(caller_wants_input(c));
     caller_input(c, bytes_of("EXEC\nMULTI\nINCR"));
-    assert_false(caller_wants_input(c));
+    caller_input(c, bytes_of(" n\nEXEC\n"));
     assert_int_equal(gateway_get_stats(gateway).n_requests, 3);
 }
 
 /* ---- time ---- */
-
-static void tick(void)
-{
-    now_ms = gateway_deadline_ms(gateway);
-    gateway_timer(gateway);
-    gateway_flush(gateway);
-}
 
 static void test_gateway_write_without_a_leader_fails_in_time(void **state)
 {
@@ -312,13 +305,6 @@ static void test_gateway_write_without_a_leader_fails_in_time(void **state)
     assert_in_range(now_ms - begin_ms, WAIT_MS, WAIT_MS + 100);
     assert_true(
         bytes_starts(buffer_bytes(caller_output(c)), bytes_of("-UNKNOWN ")));
-}
-
-static void wait_until(uint64_t end_ms)
-{
-    while (now_ms < end_ms) {
-        tick();
-    }
 }
 
 static void test_gateway_overdue_select_and_watch_succeed(void **state)
@@ -342,6 +328,97 @@ static void test_gateway_write_after_an_overdue_login_fails(void **state)
     caller_input(c, bytes_of("SET k v\n"));
     wait_until(now_ms + WAIT_MS / 2 + 200);
     assert_int_equal(gateway_get_stats(gateway).n_clusterdown, 2);
+}
+
+static void test_gateway_its_own_pause_fails_no_request(void **state)
+{
+    struct caller *c = open_client("GET k\n");
+
+    (void)state;
+    put_status(0, LEADS, 1);
+    now_ms += (uint64_t)10 * WAIT_MS;
+    gateway_timer(gateway);
+    tick();
+    put_to(c, LINK_REPLY, "$-1\r\n");
+    expect(c, "$-1\r\n");
+}
+
+/* The active node answers pings for longer than WAIT_MS, and then fails. */
+static void serve_and_fail_over(uint64_t term)
+{
+    for (uint64_t end_ms = now_ms + WAIT_MS + 100; now_ms < end_ms; tick()) {
+        put_status(active(), LEADS, term);
+    }
+    put_status(1 - active(), LEADS, term + 1);
+}
+
+static void
+test_gateway_slow_reader_survives_any_number_of_failovers(void **state)
+{
+    struct caller *slow = open_client("GET a\nGET b\n"),
+                  *stuck = open_client("GET c\n");
+
+    (void)state;
+    put_status(0, LEADS, 1);
+    put_to(slow, LINK_REPLY, "+a\r\n");
+    for (uint64_t term = 1; term <= 5; term++) {
+        serve_and_fail_over(term);
+        assert_int_equal(caller_first(stuck) == NULL, term >= 3);
+    }
+    expect(slow, "+a\r\n");
+}
+
+static void test_gateway_overdue_client_is_closed_by_default(void **state)
+{
+    struct caller *idle = open_client(""), *c = open_client("BLPOP q 0\n");
+
+    (void)state;
+    gateway->closes_overdue = true;
+    wait_until(now_ms + WAIT_MS + 100);
+    assert_true(caller_is_finished(c));
+    assert_false(caller_is_finished(idle));
+    expect(c, "");
+}
+
+static void test_gateway_silent_node_gets_no_request(void **state)
+{
+    (void)state;
+    (void)open_client("");
+    put_status(0, LEADS, 1);
+    wait_until(now_ms + 500);
+    (void)open_client("GET k\n");
+    assert_int_equal(take_requests("GET"), 0);
+    put_status(0, LEADS, 1);
+    assert_int_equal(take_requests("GET"), 1);
+}
+
+/* ---- elements ---- */
+
+static void
+test_gateway_unsent_elements_are_pushed_back_or_counted(void **state)
+{
+    struct caller *c = open_client("LPOP q\nLPOP q\nRPOP q 2\n"), *courier;
+
+    (void)state;
+    put_status(0, LEADS, 1);
+    put_changed("+OK\r\n");
+    put_to(c, LINK_REPLY, "$1\r\na\r\n");
+    put_to(c, LINK_REPLY, "$1\r\nb\r\n");
+    put_to(c, LINK_REPLY, "*2\r\n$1\r\nc\r\n$1\r\nd\r\n");
+    buffer_consume(caller_output(c), strlen("$1\r\na\r\n$1"));
+    caller_close(c);
+    gateway_flush(gateway);
+    assert_int_equal(gateway->stats.n_elements_lost, 1);
+    assert_int_equal(take_requests("RPUSH"), 1);
+    courier = LIST_ITEM(gateway->callers.first, struct caller, link);
+    put_to(courier, LINK_REPLY, "-NOSPACE \r\n");
+    put_status(0, LEADS, 1);
+    assert_int_equal(take_requests("RPUSH"), 0);
+    wait_until(now_ms + 200);
+    assert_int_equal(take_requests("RPUSH"), 1);
+    put_to(courier, LINK_REPLY, ":2\r\n");
+    assert_int_equal(gateway->stats.n_elements_returned, 2);
+    assert_int_equal(gateway->stats.n_returning, 0);
 }
 
 /* ---- memory ---- */
@@ -458,7 +535,7 @@ static void test_gateway_cluster_with_another_name_is_ignored(void **state)
     (void)state;
     put_status(0, LEADS, 1);
     gateway_node_failed(gateway, 0, "closed");
-    now_ms += WAIT_MS;
+    wait_until(now_ms + WAIT_MS);
     cluster++;
     cluster_name++;
     put_status(1, LEADS, 1);
@@ -466,6 +543,25 @@ static void test_gateway_cluster_with_another_name_is_ignored(void **state)
     cluster_name--;
     put_status(1, LEADS, 1);
     assert_int_equal(active(), 1);
+}
+
+static void
+test_gateway_stays_while_an_endpoint_leads_to_its_cluster(void **state)
+{
+    unsigned n_redials = 0;
+
+    (void)state;
+    put_status(0, LEADS, 1);
+    gateway_node_failed(gateway, 0, "closed");
+    for (uint64_t end_ms = now_ms + WAIT_MS; now_ms < end_ms; tick()) {
+        n_redials += gateway->nodes[1].state == NODE_CONNECTING;
+        put_status(0, LINK_TRUSTED, 1);
+        cluster++;
+        put_status(1, LEADS, 1);
+        cluster--;
+        assert_null(gateway->active);
+    }
+    assert_true(n_redials > 10);
 }
 
 /* Node 0 leads and stays silent. Node 1 answers each ping. Returns the time
@@ -545,6 +641,23 @@ static void test_gateway_golden_frames_are_understood(void **state)
                  buffer_size(&received));
 }
 
+static void test_gateway_golden_extended_frames_are_understood(void **state)
+{
+    struct caller *c[3];
+
+    (void)state;
+    open_golden_clients(c);
+    put_status(0, LEADS | LINK_EXTENDED | LINK_TAKES_BATCHES, 1);
+    put_changed("+OK\r\n");
+    put_to(c[0], LINK_PIECE_DOWN, ":12");
+    put_to(c[0], LINK_PIECE_TAKEN, "");
+    expect(c[0], "");
+    put_to(c[0], LINK_REPLY, "3\r\n");
+    expect(c[0], ":123\r\n");
+    golden_check(__FILE__, "link_down-v1-extended", buffer_data(&received),
+                 buffer_size(&received));
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -570,7 +683,14 @@ int main(void)
         TEST(test_gateway_unreachable_leader_is_left),
         TEST(test_gateway_stall_of_the_leader_is_ignored),
         TEST(test_gateway_leader_with_an_endless_stall_is_left),
+        TEST(test_gateway_its_own_pause_fails_no_request),
+        TEST(test_gateway_slow_reader_survives_any_number_of_failovers),
+        TEST(test_gateway_overdue_client_is_closed_by_default),
+        TEST(test_gateway_silent_node_gets_no_request),
+        TEST(test_gateway_unsent_elements_are_pushed_back_or_counted),
+        TEST(test_gateway_stays_while_an_endpoint_leads_to_its_cluster),
         TEST(test_gateway_golden_frames_are_understood),
+        TEST(test_gateway_golden_extended_frames_are_understood),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,0 +1,200 @@
+/* Sends a pipeline that mixes reads and writes as one write with one stored
+ * reply. Singly, each write would wait for the read before it.
+ *
+ * node/service/batch.h describes the reply. The node may run only the first
+ * parts, or none. So no other call of the client is on the link with a batch.
+ */
+#include "gateway/logic/private.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+#include "node/command/transaction.h"
+
+enum { PART_BYTES_MAX = LINK_BATCH_BYTES_MAX / 4 };
+
+static bool may_join(const struct call *call)
+{
+    return call->command != NULL && call->size <= PART_BYTES_MAX &&
+           !call->is_blocking &&
+           (call->role == CALL_MULTI || call->role == CALL_EXEC ||
+            transaction_may_batch(call->command));
+}
+
+/* The number of calls for a batch, which ends outside a transaction; 0: they
+ * need none. */
+static unsigned count_parts(const struct caller *c)
+{
+    uint64_t bytes = 0, bytes_max = c->gateway->request_max / 2;
+    bool holds = false, waits = false;
+    unsigned n = 0, n_parts = 0;
+
+    LIST_FOR_EACH (struct call, call, &c->calls, link) {
+        bytes += call->size;
+        if (++n > LINK_BATCH_REQUESTS_MAX || bytes > LINK_BATCH_BYTES_MAX ||
+            bytes > bytes_max || !may_join(call)) {
+            break;
+        }
+        waits |= holds && call->is_write;
+        holds |= call->holds_writes && !call->is_write;
+        if (waits && call->role != CALL_MULTI && call->role != CALL_QUEUED) {
+            n_parts = n;
+        }
+    }
+    return n_parts;
+}
+
+/* The call for n parts from `first` on. NULL: out of memory. */
+static struct call *batch_new(const struct call *first, unsigned n)
+{
+    uint8_t counts[sizeof(uint16_t) * LINK_BATCH_REQUESTS_MAX];
+    struct byte_writer w = byte_writer(counts, sizeof counts);
+    const struct call *end = first;
+    struct call *head, *batch;
+    size_t size = 0;
+
+    for (unsigned i = 0; i < n; i++, end = call_after(end)) {
+        byte_put_u16(&w, (uint16_t)end->argc);
+        size += end->size;
+    }
+    head = call_new(1, &(struct bytes){counts, n * sizeof(uint16_t)});
+    batch = head != NULL ? realloc(head, call_memory(head) + size) : NULL;
+    if (batch == NULL) {
+        call_free(head);
+        return NULL;
+    }
+    for (const struct call *part = first; part != end;
+         part = call_after(part)) {
+        memcpy(batch->args + batch->size, part->args, part->size);
+        batch->size += part->size;
+        batch->argc += part->argc;
+        batch->waiting_ms = part->waiting_ms;
+    }
+    batch->role = CALL_BATCH;
+    batch->is_write = true;
+    return batch;
+}
+
+void batch_form(struct caller *c)
+{
+    const struct settings *s = &c->settings;
+    struct call *batch;
+    unsigned n;
+
+    assert(c->n_sent == 0);
+    if (c->calls.first == c->calls.last ||
+        caller_first(c)->role == CALL_QUEUED || c->n_unbatched > 0 ||
+        c->n_in_doubt > 0 || s->is_watching ||
+        !list_is_empty(&s->transaction)) {
+        return;
+    }
+    n = count_parts(c);
+    batch = n > 0 ? batch_new(caller_first(c), n) : NULL;
+    if (batch == NULL) {
+        return;
+    }
+    assert(list_is_empty(&c->batched));
+    for (; n > 0; n--) {
+        batch_add_part(c, caller_pop(c));
+    }
+    caller_insert(c, NULL, batch);
+    c->gateway->stats.n_batches++;
+}
+
+void batch_add_part(struct caller *c, struct call *part)
+{
+    list_append(&c->batched, &part->link);
+    c->call_bytes += call_memory(part);
+}
+
+unsigned batch_dissolve(struct caller *c)
+{
+    struct call *last = NULL;
+    unsigned n = 0;
+
+    assert(caller_first(c)->role == CALL_BATCH);
+    call_free(caller_pop(c));
+    for (; !list_is_empty(&c->batched); n++) {
+        struct call *part = LIST_ITEM(list_pop(&c->batched), struct call, link);
+
+        c->call_bytes -= call_memory(part);
+        caller_insert(c, last, part);
+        last = part;
+    }
+
+    caller_wake(c);
+    return n;
+}
+
+static void answer_exec(struct caller *c, size_t n, struct bytes replies)
+{
+    struct buffer reply = {0};
+
+    resp_array(&reply, n);
+    buffer_append(&reply, replies.data, replies.size);
+    if (reply.failed) {
+        caller_finish(c, "memory");
+    } else {
+        caller_answer(c, buffer_bytes(&reply));
+    }
+    buffer_close(&reply);
+}
+
+static void answer_parts(struct caller *c, unsigned n, struct bytes rest)
+{
+    struct bytes queued = {NULL, 0};
+    size_t n_queued = 0;
+
+    for (; n > 0 && rest.size > 0 && !c->is_finished; n--) {
+        struct bytes reply = {rest.data, resp_skip(rest, 1)};
+
+        rest = bytes_after(rest, reply.size);
+        if (caller_first(c)->role == CALL_QUEUED) {
+            queued.size += reply.size;
+            n_queued++;
+            caller_answer(c, bytes_of("+QUEUED\r\n"));
+        } else if (caller_first(c)->role == CALL_EXEC) {
+            answer_exec(c, n_queued, queued);
+        } else {
+            queued = (struct bytes){rest.data, 0};
+            n_queued = 0;
+            caller_answer(c, reply);
+        }
+    }
+}
+
+/* A script that an operator has ended must not run again. The error does not
+ * name it, so refuse all scripts among the first n calls. */
+static void refuse_scripts(struct caller *c, unsigned n)
+{
+    for (struct call *call = caller_first(c); call != NULL && n > 0; n--) {
+        struct call *next = call_after(call);
+
+        if ((call->command->flags & COMMAND_TRIAL) != 0) {
+            (void)shed_call(c, call, COMMAND_ERROR_KILLED);
+        }
+        call = next;
+    }
+}
+
+void batch_answer(struct caller *c, struct bytes reply)
+{
+    const uint8_t *end = memchr(reply.data, '\n', reply.size);
+    unsigned n = batch_dissolve(c);
+
+    if (bytes_is(reply, "*0\r\n")) {
+        c->n_unbatched = 1;
+    } else if (end != NULL && reply.data[0] == '*') {
+        answer_parts(c, n, bytes_after(reply, (size_t)(end + 1 - reply.data)));
+    } else if (bytes_starts(reply, bytes_of("-UNKNOWN "))) {
+        for (; n > 0 && !c->is_finished; n--) {
+            caller_answer(c, reply);
+        }
+    } else {
+        c->n_unbatched = n;
+        if (memmem(reply.data, reply.size, COMMAND_ERROR_KILLED,
+                   strlen(COMMAND_ERROR_KILLED)) != NULL) {
+            refuse_scripts(c, n);
+        }
+    }
+}

@@ -1,0 +1,245 @@
+/* Answers the calls that no node answers: from their stored replies after a
+ * failover, or with an error when they have waited too long.
+ *
+ * By the invariant of dispatch.c, the calls through the last stored reply must
+ * not be repeated, and all later calls have had no effect. */
+#include "gateway/logic/private.h"
+
+#include <assert.h>
+#include <inttypes.h>
+#include <stdio.h>
+
+/* Time on a link counts as service, unless a client has lost this many links
+ * without a reply. So a call that ends every link does fail. */
+enum { LOST_LINKS_MAX = 3 };
+
+void recovery_link_lost(struct caller *c, uint64_t served_ms)
+{
+    if (c->n_sent + c->n_restoring > 0) {
+        /* A blocked client or a slow reader does not wait for the node. */
+        c->n_lost_links += c->n_sent > 0 ? !caller_first(c)->is_blocking &&
+                                               buffer_size(&c->out) == 0
+                                         : !list_is_empty(&c->calls);
+        if (c->n_lost_links < LOST_LINKS_MAX && served_ms > c->progress_ms) {
+            c->progress_ms = served_ms;
+        }
+    }
+    dispatch_detach(c, true);
+    if (c->settings.is_monitor) {
+        caller_finish(c, "monitor");
+    }
+}
+
+/* Fail the first call, or all parts of a batch. */
+static void fail_first(struct caller *c, const char *cause)
+{
+    struct gateway_stats *stats = &c->gateway->stats;
+    bool is_in_doubt = caller_first(c)->state == CALL_IN_DOUBT;
+    char text[ERR_MESSAGE_MAX];
+
+    assert(c->n_sent == 0);
+    for (unsigned n = caller_first(c)->role == CALL_BATCH ? batch_dissolve(c)
+                                                          : 1;
+         n > 0 && !c->is_finished; n--) {
+        bool may_have_run = is_in_doubt && (caller_first(c)->is_write ||
+                                            caller_first(c)->is_single_try);
+
+        (void)snprintf(
+            text, sizeof text,
+            may_have_run
+                ? "-UNKNOWN the write may or may not have been applied: %s\r\n"
+                : "-CLUSTERDOWN %s; retry\r\n",
+            cause);
+        stats->n_unknown += may_have_run && !c->is_courier;
+        stats->n_clusterdown += !may_have_run && !c->is_courier;
+        caller_answer(c, bytes_of(text));
+    }
+}
+
+/* ---- after a failover ---- */
+
+/* A stored null does not answer a blocking call. XREADGROUP stores one if its
+ * attempt changes the group but finds no entry, and must then wait on. */
+static bool has_stored_reply(const struct call *call)
+{
+    struct bytes reply = buffer_bytes(&call->stored);
+
+    return reply.size > 0 && !(call->is_blocking && reply_is_null(reply));
+}
+
+/* Whether the gateway cannot find out any more if a write has run. */
+static bool is_lost(const struct gateway *g, const struct call *call)
+{
+    return call->sequence != 0 &&
+           (call->session != g->lease.session || call->stored.failed);
+}
+
+/* Answer the first call, which must not be sent again: this call or a later one
+ * has run, or may have. A write without a stored reply was refused by a node.
+ */
+static void answer_past(struct caller *c)
+{
+    struct call *call = caller_first(c);
+    struct buffer reply = call->stored;
+
+    if (has_stored_reply(call) && !reply.failed) {
+        buffer_init(&call->stored);
+        if (c->settings.resp3) {
+            resp3_convert(&reply, 0);
+        }
+        if (bytes_starts(buffer_bytes(&reply), bytes_of("-UNKNOWN "))) {
+            returns_count_unknown(c);
+        }
+        c->gateway->stats.n_recovered++;
+        c->gateway->lease.large_bytes += buffer_size(&reply);
+        c->progress_ms = gateway_now_ms(c->gateway);
+        c->n_lost_links = 0;
+        (call->role == CALL_EXEC ? locals_answer
+                                 : caller_answer)(c, buffer_bytes(&reply));
+        buffer_close(&reply);
+    } else if (call->role == CALL_MULTI || call->role == CALL_QUEUED) {
+        caller_answer(
+            c, bytes_of(call->role == CALL_MULTI ? "+OK\r\n" : "+QUEUED\r\n"));
+    } else if (is_lost(c->gateway, call)) {
+        returns_count_unknown(c);
+        /* A waiter gains nothing from an error, so it waits on. No call after
+         * it was sent. */
+        if (!call->is_blocking) {
+            fail_first(c, "the session of the gateway has ended");
+        }
+    } else {
+        caller_set_state(c, call, CALL_WAITING);
+        fail_first(c, "a node refused the write, and its error was lost");
+    }
+}
+
+void recovery_resolve(struct caller *c)
+{
+    uint64_t n = 0, n_past = 0;
+
+    if (c->n_in_doubt == 0) {
+        return;
+    }
+    assert(c->n_sent == 0);
+    LIST_FOR_EACH (struct call, call, &c->calls, link) {
+        n++;
+        if (call->state == CALL_IN_DOUBT &&
+            (has_stored_reply(call) || is_lost(c->gateway, call))) {
+            n_past = n;
+        }
+    }
+    for (; n_past > 0 && !c->is_finished; n_past--) {
+        answer_past(c);
+    }
+    LIST_FOR_EACH (struct call, call, &c->calls, link) {
+        if (call->state == CALL_IN_DOUBT && !call->is_single_try) {
+            buffer_close(&call->stored);
+            caller_set_state(c, call, CALL_WAITING);
+        }
+    }
+}
+
+/* ---- without a node ---- */
+
+/* Fail the first call. That may abort or end a transaction, so the client is
+ * detached, and the node gets its state again. */
+static void fail_unsent(struct caller *c, const char *cause)
+{
+    dispatch_detach(c, false);
+    returns_abandon(c);
+    fail_first(c, cause);
+}
+
+/* Whether an overdue call succeeds instead of failing, because the requests
+ * after it rely on it. The next node gets it with the client's other settings;
+ * a WATCH then makes EXEC return null. */
+static bool needs_no_node(const struct caller *c, const struct call *call)
+{
+    struct bytes rest = call_args(call), arg;
+    unsigned db;
+
+    if (call->role == CALL_PLAIN && call->is_setting &&
+        call->command->code == COMMAND_CODE_SELECT) {
+        (void)call_next_arg(&rest, &arg);
+        return call_next_arg(&rest, &arg) && command_parse_db(arg, &db, NULL);
+    }
+    return call->role == CALL_MULTI ||
+           (call->role == CALL_WATCH &&
+            list_is_empty(&c->settings.transaction));
+}
+
+/* A call that waits for the large frames of other clients is being served. */
+static bool is_overdue(const struct caller *c, const struct call *call)
+{
+    const struct gateway *g = c->gateway;
+    uint64_t since_ms =
+        call->waiting_ms > c->progress_ms ? call->waiting_ms : c->progress_ms;
+
+    if (c->n_lost_links < LOST_LINKS_MAX && g->moved_ms > since_ms) {
+        since_ms = g->moved_ms;
+    }
+    return !c->is_courier && gateway_now_ms(g) >= since_ms + g->options.wait_ms;
+}
+
+static void fail_overdue(struct caller *c)
+{
+    const char *unready = gateway_unready(c->gateway);
+    char cause[ERR_MESSAGE_MAX / 2];
+
+    (void)snprintf(cause, sizeof cause, "not served for %" PRIu64 " ms (%s)",
+                   c->gateway->options.wait_ms,
+                   unready != NULL ? unready : "no node has answered");
+    fail_unsent(c, cause);
+}
+
+/* Every library survives a Redis that is down, but some exit at an error that
+ * they do not know. */
+static void close_overdue(struct caller *c)
+{
+    c->gateway->stats.n_unknown += c->n_in_doubt;
+    c->gateway->stats.n_clusterdown += c->n_in_doubt == 0;
+    caller_finish(c, "not_served");
+}
+
+static bool lacks_session(const struct caller *c, const struct call *call)
+{
+    const struct lease *l = &c->gateway->lease;
+
+    return call->is_write && c->n_in_doubt == 0 && !l->is_current &&
+           c->stage == CALLER_RESTORED && c->n_restoring == 0 &&
+           buffer_size(&l->refusal) > 0;
+}
+
+void recovery_answer(struct caller *c)
+{
+    const struct call *call;
+    /* The calls after a failed setting, such as a login, must not run. */
+    bool has_failed_setting = false;
+
+    while ((call = caller_first(c)) != NULL && call == c->unsent &&
+           c->retry_ms == 0) {
+        struct bytes rest = call_args(call), reply;
+
+        if (call_is_local(call)) {
+            (void)call_next_arg(&rest, &reply);
+            caller_answer(c, reply);
+        } else if (call->state == CALL_IN_DOUBT && call->is_single_try) {
+            fail_unsent(c, "the node failed before it replied");
+        } else if (c->has_given_up && c->n_in_doubt == 0) {
+            fail_unsent(c, "the client closed its connection while it waited");
+        } else if (lacks_session(c, call)) {
+            dispatch_detach(c, false);
+            caller_answer(c, buffer_bytes(&c->gateway->lease.refusal));
+        } else if (!has_failed_setting && !is_overdue(c, call)) {
+            break;
+        } else if (c->gateway->closes_overdue) {
+            close_overdue(c);
+        } else if (!has_failed_setting && needs_no_node(c, call)) {
+            dispatch_detach(c, false);
+            caller_answer(c, bytes_of("+OK\r\n"));
+        } else {
+            has_failed_setting |= call->is_setting && call->role == CALL_PLAIN;
+            fail_overdue(c);
+        }
+    }
+}
