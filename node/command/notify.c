@@ -58,6 +58,27 @@ unsigned notify_setting(struct store *store)
     return byte_get_u32(&r);
 }
 
+static void probe_notified(void *ctx, unsigned db, const char *event,
+                           struct bytes key)
+{
+    struct notify_probe *probe = ctx;
+
+    (void)db;
+    (void)event;
+    (void)key;
+    probe->has_notified = true;
+}
+
+const struct command_events *notify_probe_init(struct notify_probe *probe,
+                                               struct store *store)
+{
+    unsigned flags = notify_setting(store);
+
+    *probe = (struct notify_probe){{probe, flags, probe_notified, NULL}, false};
+    return (flags & (NOTIFY_KEYSPACE | NOTIFY_KEYEVENT)) != 0 ? &probe->events
+                                                              : NULL;
+}
+
 bool notify_is_set_by(uint32_t argc, const struct bytes *argv)
 {
     return argc == 4 && command_is(argv[1], "SET") &&

@@ -55,6 +55,18 @@ static inline void command_notify(const struct command_env *env,
     }
 }
 
+/* Finds out in a trial whether a write sends a notification. Such a write needs
+ * a log entry even if it changes nothing: any node may have a subscriber. */
+struct notify_probe {
+    struct command_events events;
+    bool has_notified;
+};
+
+/* Return the command_env.events for commands without COMMAND_PUBLISHES; NULL if
+ * notifications are off. The result points into the probe. */
+const struct command_events *notify_probe_init(struct notify_probe *probe,
+                                               struct store *store);
+
 #define NOTIFY_SETTING "notify-keyspace-events"
 
 /* The flags that CONFIG SET has stored for all nodes. */

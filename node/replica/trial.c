@@ -1,5 +1,6 @@
 #include "node/replica/state.h"
 
+#include "node/command/notify.h"
 #include "util/block.h"
 
 enum {
@@ -239,11 +240,17 @@ static bool try_poll(struct replica *r, size_t i, const struct proposal *p,
 {
     struct trial *t = &r->trial;
     uint64_t before = store_n_changes(env->store);
+    struct notify_probe probe;
     bool more = true;
 
+    env->events = notify_probe_init(&probe, env->store);
     proposal_run(p, env, &t->reply);
+    env->events = NULL;
     if (env->error != 0 || t->cancelled) {
         more = false;
+    } else if (probe.has_notified) {
+        polls_note(&r->polls, p, true);
+        pass(r, i);
     } else if (store_n_changes(env->store) != before || env->shows_clock ||
                t->reply.failed || buffer_size(&t->reply) > POLL_REPLY_MAX) {
         pass(r, i);

@@ -336,6 +336,27 @@ static void test_unlogged_poll_of_an_expired_key_is_logged(void **state)
     assert_int_equal(last_index(), last + 1);
 }
 
+static void test_unlogged_write_that_only_notifies_is_logged(void **state)
+{
+    static const char *const lines[] = {
+        "LTRIM q 0 9", "XSETID x 1-1",
+        "EVAL \"return redis.call('ltrim', 'q', 0, 9)\" 0"};
+    (void)state;
+    repeat("RPUSH q a", 1);
+    repeat("XADD x 1-1 a b", 1);
+    for (size_t i = 0; i < sizeof lines / sizeof *lines; i++) {
+        uint64_t last;
+
+        repeat("CONFIG SET notify-keyspace-events Eh", 1);
+        last = last_index();
+        repeat(lines[i], 20);
+        assert_int_equal(last_index(), last + 1);
+        repeat("CONFIG SET notify-keyspace-events Elt", 1);
+        repeat(lines[i], 1);
+        assert_int_equal(last_index(), last + 3);
+    }
+}
+
 static void test_unlogged_polls_wait_for_a_busy_log(void **state)
 {
     uint64_t last;
@@ -600,6 +621,7 @@ int main(void)
         TEST(test_unlogged_poll_needs_one_entry_at_first),
         TEST(test_unlogged_poll_with_an_effect_is_logged_once),
         TEST(test_unlogged_poll_of_an_expired_key_is_logged),
+        TEST(test_unlogged_write_that_only_notifies_is_logged),
         TEST(test_unlogged_polls_wait_for_a_busy_log),
         TEST(test_unlogged_poll_delays_no_other_write),
         TEST(test_unlogged_message_is_no_poll),
