@@ -19,6 +19,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/replica/inspect.h"
 #include "node/store/internal.h"
 
 struct key_version {
@@ -37,6 +38,13 @@ struct result {
     uint64_t timestamp;
     uint64_t sum, reply_sum;
     bool is_answered;
+};
+
+/* A write without an entry is answered once the entry before it is committed.
+ * The model may not have run that entry yet. `size` bytes of reply follow. */
+struct early_reply {
+    struct sim_op op;
+    size_t size;
 };
 
 /* A buffer of which nothing is consumed, as an array. */
@@ -60,6 +68,7 @@ void sim_collections_close(struct sim *sim)
     }
     buffer_close(&s->writes);
     buffer_close(&s->results);
+    buffer_close(&s->early_replies);
     buffer_close(&s->drawn);
 }
 
@@ -202,6 +211,7 @@ static void check_write(struct sim_client *c, const struct sim_op *op,
     uint64_t sum = write_of(c->sim, op)->sum;
     uint64_t reply_sum = checksum(reply.data, reply.size, 0);
     bool is_idle = was_idle(c->sim, op, reply);
+    const struct replica *replica = c->sim->nodes[c->node].replica;
 
     for (size_t i = 0; i < N_ITEMS(struct result, results); i++) {
         struct result *r = &ITEMS(struct result, results)[i];
@@ -216,10 +226,39 @@ static void check_write(struct sim_client *c, const struct sim_op *op,
         sim_collection_failed(c->sim, op); /* it must never be applied */
         return;
     }
+    if (replica != NULL &&
+        replica_applied(replica) < replica_inspect(replica).commit &&
+        !sim_check_entry(&c->sim->check, replica_applied(replica) + 1)
+             ->has_payload) {
+        struct early_reply early = {*op, reply.size};
+
+        buffer_append(&c->sim->collections.early_replies, &early, sizeof early);
+        buffer_append(&c->sim->collections.early_replies, reply.data,
+                      reply.size);
+        return;
+    }
     sim_fail(c->sim,
              "client %u got a reply to a write of a collection that no applied "
              "entry gave",
              c->id);
+}
+
+static void check_early_replies(struct sim *sim)
+{
+    struct buffer *replies = &sim->collections.early_replies;
+    struct early_reply early;
+
+    while (buffer_size(replies) > 0) {
+        memcpy(&early, buffer_data(replies), sizeof early);
+        if (!was_idle(sim, &early.op,
+                      (struct bytes){buffer_data(replies) + sizeof early,
+                                     early.size})) {
+            sim_fail(sim, "a write of a collection got a reply that no "
+                          "committed entry explains");
+        }
+        sim_collection_failed(sim, &early.op); /* it must never be applied */
+        buffer_consume(replies, sizeof early + early.size);
+    }
 }
 
 /* ---- reads ---- */
@@ -391,6 +430,7 @@ void sim_collection_applied(struct sim_node *n, const struct proposal *p,
         check_once(sim, r.sum);
     }
     note_versions(sim);
+    check_early_replies(sim);
     cover_forms(sim, machine_store(replica_machine(n->replica)), p == NULL);
 }
 
@@ -424,5 +464,6 @@ void sim_collections_restart(struct sim *sim, struct store *store)
     }
     buffer_close(&reply);
     sim->collections.was_reset = true;
+    buffer_clear(&sim->collections.early_replies);
     note_versions(sim);
 }

@@ -16,6 +16,7 @@ struct sim_collections {
     struct buffer versions[MODEL_KEYS]; /* of each key, oldest first */
     struct buffer writes;               /* that were sent */
     struct buffer results;              /* of applied writes, in order */
+    struct buffer early_replies;        /* that depend on the next entry */
     /* The commands that were drawn last: a line each, words after spaces. */
     struct buffer drawn;
     bool is_tree[MODEL_KEYS]; /* for coverage */
