@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/command/internal.h"
+#include "node/command/elements.h"
 #include "node/resp/number.h"
 #include "util/memory.h"
 
@@ -400,6 +400,10 @@ static bool find_sources(struct command_env *env, uint32_t n,
                     "combine fewer keys at a time" LIMIT_MARK_MEMORY,
                     (unsigned long long)env->limits->processed_max);
         return false;
+    }
+    /* Without --memory-max, only the limit on work bounds repeated keys. */
+    if (n_bytes / COMMAND_WORK_BYTES > env->limits->work_max) {
+        return command_may_work(env, n_bytes / COMMAND_WORK_BYTES, reply);
     }
     return command_may_process(env, n_bytes, reply);
 }

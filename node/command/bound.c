@@ -1,33 +1,51 @@
 #include "node/command/bound.h"
 
 #include "node/command/category.h"
+#include "node/command/elements.h"
+#include "node/command/part.h"
 #include "node/command/stream.h"
 
 enum {
     SMALL_REPLY_BYTES = 128,
+    /* The longest result of INCRBYFLOAT, or text of a subcommand such as HELP.
+     */
+    TEXT_BYTES = 5 * 1024,
     /* Allowance for the length before each field of a stream entry. */
     LENGTH_BYTES = 4,
     /* The most bytes that a reply adds around one element; the worst case is a
      * stream entry. */
     FRAME_BYTES = 512,
+    /* An empty field of a stream entry takes 1 byte, but 6 in a reply. */
+    STREAM_REPLY_RATIO = 6,
+    /* What any request can add in nodes of the store's trees. */
+    STRUCTURE_BYTES = 16 * 1024,
+    /* What a packed hash, set or sorted set can grow by with one more element.
+     */
+    UNPACKED_BYTES = 24 * 1024,
     /* A collection that RESTORE creates is at most this many times as large as
      * the payload. */
     DUMP_RATIO_MAX = 4096,
     /* Converts visited bytes into units of work. Visiting an element costs one
      * unit, and every element counts as more than 8 bytes. Searching for an
      * element costs 16 units. */
-    BYTES_PER_WORK = 8
+    BYTES_PER_WORK = 8,
+    /* The work for an element that an argument names, and for a HyperLogLog. */
+    ARGUMENT_WORK = 4 * COMMAND_WORK_SEARCH,
+    HLL_WORK = 256
 };
 
-/* Upper bounds in bytes, accumulated over all commands of a request. */
+/* Upper bounds, accumulated over all commands of a request. */
 struct bound {
     /* The size of the largest key and of the largest value. */
     uint64_t key_bytes, value_bytes;
     uint64_t all_bytes;
-    uint64_t reply, created, visited;
-    uint64_t arguments;
-    /* The number of commands whose cost depends on the stored data. */
-    unsigned n_dependent;
+    uint64_t reply, work, arguments;
+    /* The memory for arguments and moved data, and for all other new data. */
+    uint64_t stored, created;
+    uint64_t processed; /* the most bytes of strings that one command reads */
+    bool returns_parts; /* see part.h */
+    bool depends_on_data;
+    bool has_moves; /* they can gather the elements of copies in one key */
     bool extends_value;
     /* The name of a channel, group or consumer may be too long. */
     bool has_long_name;
@@ -36,18 +54,28 @@ struct bound {
     bool needs_to_run;
 };
 
-static uint64_t times(uint64_t a, uint64_t b)
+static uint64_t lower(uint64_t a, uint64_t b)
 {
-    /* Low enough that sums of such products cannot overflow. */
-    const uint64_t max = UINT64_C(1) << 40;
-    uint64_t product;
-
-    return __builtin_mul_overflow(a, b, &product) || product > max ? max
-                                                                   : product;
+    return a < b ? a : b;
 }
 
-static uint64_t reply_bytes(struct bound *b, const struct command *c,
-                            const struct command_effects *e, uint64_t keys)
+static bool is_for_strings(const struct command *c)
+{
+    return (c->categories &
+            (CATEGORY_STRING | CATEGORY_BITMAP | CATEGORY_HYPERLOGLOG)) != 0;
+}
+
+static uint64_t float_bytes(const struct command *c)
+{
+    return c->code == COMMAND_CODE_INCRBYFLOAT ||
+                   c->code == COMMAND_CODE_HINCRBYFLOAT
+               ? TEXT_BYTES
+               : 0;
+}
+
+/* The most bytes of stored data that a command returns. */
+static uint64_t returned_bytes(struct bound *b, const struct command *c,
+                               const struct command_effects *e, uint64_t keys)
 {
     uint64_t elements;
 
@@ -59,18 +87,93 @@ static uint64_t reply_bytes(struct bound *b, const struct command *c,
     case COMMAND_REPLY_VALUES:
         return keys;
     case COMMAND_REPLY_ELEMENTS:
-        elements = times(times(e->n_elements, e->keys.n),
-                         b->value_bytes + FRAME_BYTES);
+        elements = bound_times(bound_times(e->n_elements, e->keys.n),
+                               b->value_bytes + FRAME_BYTES);
         /* A write returns each element at most once, so the size of its keys
-         * bounds its reply. A read can repeat elements, as SRANDMEMBER with a
-         * negative count does. */
-        return (c->flags & COMMAND_WRITE) != 0 && keys < elements ? keys
-                                                                  : elements;
+         * bounds its reply. XCLAIM can repeat elements, and so can a read, such
+         * as SRANDMEMBER with a negative count. */
+        return (c->flags & COMMAND_WRITE) != 0 &&
+                       c->code != COMMAND_CODE_XCLAIM && keys < elements
+                   ? keys
+                   : elements;
     case COMMAND_REPLY_UNBOUNDED:
         b->needs_to_run = true;
         return b->all_bytes;
     }
     return 0;
+}
+
+static uint64_t reply_bytes(const struct bound *b, const struct command *c,
+                            const struct command_effects *e, uint64_t returned)
+{
+    if ((c->categories & CATEGORY_STREAM) != 0) {
+        uint64_t entry =
+            bound_times(b->value_bytes + FRAME_BYTES, STREAM_REPLY_RATIO);
+
+        returned = bound_times(returned, STREAM_REPLY_RATIO);
+        if (b->returns_parts && (c->flags & COMMAND_DRAINS) != 0) {
+            returned =
+                lower(returned, PART_BYTES + bound_times(entry, e->keys.n));
+        }
+    }
+    return returned + (c->subcommands != NULL ? TEXT_BYTES : 0);
+}
+
+/* The most bytes of stored data that a command reads. A key counts as often as
+ * it is named. */
+static uint64_t visited_bytes(const struct command *c,
+                              const struct command_effects *e, uint64_t keys,
+                              uint64_t returned)
+{
+    if (c->code == COMMAND_CODE_COPY) {
+        return keys / 2;
+    }
+    if ((c->flags & COMMAND_READ) != 0
+            ? (c->categories & CATEGORY_FAST) == 0
+            : e->is_long && e->reply != COMMAND_REPLY_ELEMENTS) {
+        return keys > returned ? keys : returned;
+    }
+    return returned;
+}
+
+static uint64_t bytes_per_work(const struct command *c)
+{
+    if (is_for_strings(c) || c->code == COMMAND_CODE_COPY) {
+        return COMMAND_WORK_BYTES;
+    }
+    if (c->code == COMMAND_CODE_DUMP) {
+        return 1; /* a field of a stream entry costs a unit */
+    }
+    /* Sorting elements and formatting scores cost more than a search. */
+    return (c->flags & COMMAND_BUILDS) != 0 ||
+                   ((c->categories & CATEGORY_SORTEDSET) != 0 &&
+                    c->reply != COMMAND_REPLY_SMALL)
+               ? BYTES_PER_WORK / 4
+               : BYTES_PER_WORK;
+}
+
+/* The memory for the arguments of a command. A sorted set stores each member
+ * twice, and the index of expiries repeats a key. */
+static uint64_t stored_bytes(const struct command *c,
+                             const struct command_effects *e,
+                             const struct bytes *argv, uint64_t arguments)
+{
+    uint64_t bytes = arguments;
+
+    if (!command_changes_keys(c)) {
+        return 0;
+    }
+    if ((c->categories & (CATEGORY_SORTEDSET | CATEGORY_GEO)) != 0) {
+        bytes += arguments;
+    }
+    if ((c->flags & (COMMAND_ADDS_ELEMENTS | COMMAND_MOVES)) != 0 &&
+        (c->categories & (CATEGORY_LIST | CATEGORY_STREAM)) == 0) {
+        bytes += UNPACKED_BYTES;
+    }
+    for (uint32_t i = 0; i < e->keys.n; i++) {
+        bytes += argv[command_key_at(&e->keys, i)].size + STORE_ELEMENT_BYTES;
+    }
+    return bytes;
 }
 
 /* The most bytes that a command can add to the data. Pending entries and
@@ -84,15 +187,17 @@ static uint64_t created_bytes(const struct command *c,
         return 0;
     }
     if ((c->flags & COMMAND_DUMPED) != 0 && e->is_long) {
-        return times(arguments, DUMP_RATIO_MAX);
+        return bound_times(arguments, DUMP_RATIO_MAX);
     }
     if ((c->flags & COMMAND_BUILDS) != 0) {
-        return keys;
+        /* A member of a set takes twice the space in a sorted set. */
+        return c->code == COMMAND_CODE_ZUNIONSTORE ? 2 * keys : keys;
     }
     if (e->growth.n_copies > 0 && e->keys.n > 0) {
         return keys / e->keys.n;
     }
-    return e->growth.bytes + times(e->growth.n_elements, STORE_ELEMENT_BYTES);
+    return e->growth.bytes +
+           bound_times(e->growth.n_elements, STORE_ELEMENT_BYTES);
 }
 
 /* Add the worst case of one command to the bounds. A proposal_visit_cb. */
@@ -101,14 +206,11 @@ static void add_command(void *ctx, const struct command *c, uint32_t argc,
 {
     struct bound *b = ctx;
     struct command_effects e = command_effects(c, argc, argv);
-    bool is_string = (c->categories & (CATEGORY_STRING | CATEGORY_BITMAP |
-                                       CATEGORY_HYPERLOGLOG)) != 0;
+    bool is_string = is_for_strings(c);
     bool is_stream = (c->categories & CATEGORY_STREAM) != 0;
-    bool visits = e.is_long || ((c->flags & COMMAND_READ) != 0 &&
-                                (c->categories & CATEGORY_FAST) == 0);
-    uint64_t keys = times(e.keys.n, is_string ? b->value_bytes + FRAME_BYTES
-                                              : b->key_bytes);
-    uint64_t arguments = 0, reply, created;
+    uint64_t keys = bound_times(
+        e.keys.n, is_string ? b->value_bytes + FRAME_BYTES : b->key_bytes);
+    uint64_t arguments = float_bytes(c), returned, visited, created;
 
     for (uint32_t i = 1; i < argc; i++) {
         arguments += argv[i].size;
@@ -126,30 +228,65 @@ static void add_command(void *ctx, const struct command *c, uint32_t argc,
     /* With the patterns of SORT, each element may refer to a key that has the
      * largest value. */
     if (e.n_patterns > 0) {
-        uint64_t found = times(times(e.n_patterns, keys / BYTES_PER_WORK),
-                               b->value_bytes + FRAME_BYTES);
+        uint64_t found =
+            bound_times(bound_times(e.n_patterns, keys / BYTES_PER_WORK),
+                        b->value_bytes + FRAME_BYTES);
         keys += found;
         b->all_bytes += found;
     }
-    reply = reply_bytes(b, c, &e, keys);
+    returned = returned_bytes(b, c, &e, keys);
+    visited = visited_bytes(c, &e, keys, returned);
     created = created_bytes(c, &e, keys, arguments);
-    b->reply += reply + times(argc, SMALL_REPLY_BYTES / 4) + SMALL_REPLY_BYTES;
+    b->reply += reply_bytes(b, c, &e, returned) +
+                bound_times(argc, SMALL_REPLY_BYTES / 4) + SMALL_REPLY_BYTES;
+    b->needs_to_run |= visited >= BOUND_BYTES_MAX;
     b->created += created;
-    b->visited += visits ? keys : 0;
+    b->stored += stored_bytes(c, &e, argv, arguments);
+    /* The original of a moved element may be freed only after the entry. So may
+     * a collection of release 0.3, which MOVE must copy. */
+    if ((c->flags & COMMAND_MOVES) != 0 || c->code == COMMAND_CODE_MOVE) {
+        b->stored += visited;
+    }
+    b->work += (visited > created ? visited : created) / bytes_per_work(c) +
+               arguments / COMMAND_WORK_BYTES +
+               bound_times(argc, ARGUMENT_WORK);
+    if ((c->categories & CATEGORY_HYPERLOGLOG) != 0) {
+        b->work += bound_times(e.keys.n, HLL_WORK);
+    }
+    if ((c->categories & CATEGORY_BITMAP) != 0 && visited > b->processed) {
+        b->processed = visited;
+    }
     b->arguments += arguments + (uint64_t)argc * LENGTH_BYTES;
-    b->n_dependent += reply > 0 || visits || e.growth.n_copies > 0;
+    b->depends_on_data |= visited > 0 || c->code == COMMAND_CODE_APPEND;
     b->extends_value |= e.growth.bytes > 0 || c->code == COMMAND_CODE_APPEND;
     /* Raise the size bounds, because later commands of the same transaction see
      * the data that this command creates. */
-    b->all_bytes += arguments + times(e.growth.n_elements, FRAME_BYTES) +
+    b->all_bytes += arguments + bound_times(e.growth.n_elements, FRAME_BYTES) +
                     (is_string ? e.growth.bytes : 0) +
                     ((c->flags & COMMAND_DUMPED) != 0 ? created : 0);
-    b->key_bytes += created + arguments;
+    b->all_bytes +=
+        (c->flags & (COMMAND_COPIES | COMMAND_BUILDS)) != 0 && b->has_moves
+            ? created
+            : 0;
+    b->key_bytes +=
+        created + arguments +
+        ((c->flags & COMMAND_MOVES) != 0 ? returned + STORE_ELEMENT_BYTES : 0);
     arguments += is_string ? e.growth.bytes : 0;
     b->value_bytes = c->code == COMMAND_CODE_APPEND ? b->value_bytes + arguments
                      : arguments > b->value_bytes   ? arguments
                                                     : b->value_bytes;
-    b->key_bytes = b->key_bytes < b->all_bytes ? b->key_bytes : b->all_bytes;
+    b->key_bytes = lower(b->key_bytes, b->all_bytes);
+}
+
+struct bound_state bound_state_of(struct store_largest largest,
+                                  const struct store_size *size)
+{
+    /* An element takes more bytes in a reply than in the store. */
+    return (struct bound_state){.largest = largest,
+                                .all_bytes =
+                                    largest.key_bytes + 8 * size->memory +
+                                    FRAME_BYTES * size->counts.n_elements,
+                                .free_bytes = UINT64_MAX};
 }
 
 /* Test quickly whether a write is too small to reach any limit. A write that
@@ -162,7 +299,7 @@ bool bound_is_small(const struct proposal *p, uint32_t size,
     struct command_effects e;
 
     if (p->kind != PROPOSAL_COMMAND || p->needs_trial || size > BYTES_MAX ||
-        p->code == COMMAND_CODE_APPEND) {
+        p->code == COMMAND_CODE_APPEND || p->code == COMMAND_CODE_MOVE) {
         return false;
     }
     e = command_effects(command_by_code(p->code), p->argc, p->argv);
@@ -179,9 +316,11 @@ bool bound_may_exceed(const struct proposal *p, const struct bound_state *state,
 {
     struct bound b = {.key_bytes = state->largest.key_bytes,
                       .value_bytes = state->largest.value_bytes,
-                      .all_bytes = state->all_bytes};
+                      .all_bytes = state->all_bytes,
+                      .returns_parts = p->level >= LEVEL_4,
+                      .has_moves = (p->transaction.flags & COMMAND_MOVES) != 0};
     bool is_single = p->kind == PROPOSAL_COMMAND;
-    uint64_t created_max = COMMAND_PROCESSED_MAX;
+    uint64_t created_max = COMMAND_PROCESSED_MAX, memory;
 
     if (p->restores ||
         (is_single ? (command_by_code(p->code)->flags & COMMAND_NO_TRIAL) != 0
@@ -189,21 +328,20 @@ bool bound_may_exceed(const struct proposal *p, const struct bound_state *state,
         return false;
     }
     proposal_visit(p, add_command, &b);
-    if (b.needs_to_run || (state->is_unknown && b.n_dependent > 1)) {
+    if (b.needs_to_run || (state->is_unknown && b.depends_on_data)) {
         return true;
     }
     /* The leader assumes that a write which is not applied yet creates at most
      * COMMAND_PROCESSED_MAX. One COPY at a time may create more. */
-    if (is_single && p->code == COMMAND_CODE_COPY && !state->is_unknown &&
-        !state->has_copies) {
+    if (is_single && p->code == COMMAND_CODE_COPY && !state->has_copies) {
         created_max = limits->processed_max;
     }
-    /* The work limit is checked only for transactions, because a single command
-     * never takes longer than a few passes over the data. */
-    return b.has_long_name || b.reply > limits->reply_max ||
-           b.arguments > limits->reply_max || b.created > created_max ||
-           (b.created + b.arguments > state->free_bytes) ||
+    /* A reply can repeat arguments, and an allocation is rounded up. */
+    memory = b.created + b.stored;
+    return b.has_long_name || b.reply + b.arguments > limits->reply_max ||
+           b.created > created_max ||
+           memory + memory / 4 + STRUCTURE_BYTES > state->free_bytes ||
            ((b.extends_value ? b.value_bytes : b.arguments) >=
             limits->value_max) ||
-           (!is_single && b.visited / BYTES_PER_WORK > limits->work_max);
+           b.processed > limits->processed_max || b.work > limits->work_max;
 }

@@ -8,12 +8,26 @@
  * others first run in a trial: the leader executes them and undoes their
  * changes, to see whether they reach a limit.
  *
- * A bound that is too high only causes a needless trial. The functions keep no
- * state. */
+ * A bound that is too high only causes a needless trial. A bound that is too
+ * low can stop every node, so tests/lib/cost_check.h compares the bounds with
+ * what entries take. The functions keep no state. */
 #ifndef NODE_COMMAND_BOUND_H
 #define NODE_COMMAND_BOUND_H
 
 #include "node/command/proposal.h"
+
+/* Stands for any larger size. Low enough that sums of bounds cannot overflow.
+ */
+#define BOUND_BYTES_MAX (UINT64_C(1) << 40)
+
+static inline uint64_t bound_times(uint64_t a, uint64_t b)
+{
+    uint64_t product;
+
+    return __builtin_mul_overflow(a, b, &product) || product > BOUND_BYTES_MAX
+               ? BOUND_BYTES_MAX
+               : product;
+}
 
 /* The state of the store when the request will run, that is, after all earlier
  * writes have been applied. */
@@ -23,12 +37,15 @@ struct bound_state {
     uint64_t all_bytes;
     uint64_t free_bytes; /* how much the data may still grow */
     /* Earlier writes that are not applied yet may make keys larger than
-     * `largest`. */
+     * `largest`. Then every write whose cost depends on the data is tried. */
     bool is_unknown;
     /* An earlier write that is not applied yet may copy a key. */
     bool has_copies;
 };
 
+/* The state of a store that has no unapplied writes and no memory limit. */
+struct bound_state bound_state_of(struct store_largest largest,
+                                  const struct store_size *size);
 /* Whether a decoded write of `size` bytes is far below all limits, whatever the
  * store holds. If so, *growth is set as by proposal_growth, and the slower
  * bound_may_exceed is not needed. Most writes pass this test. */

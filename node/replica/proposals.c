@@ -96,6 +96,7 @@ int proposals_space_for(struct replica *r, size_t i, uint64_t size)
  * ERR_INVALID. */
 static int admit(struct replica *r, struct pending_proposal *pending)
 {
+    enum memory_verdict verdict = MEMORY_NEEDS_TRIAL;
     struct proposal p;
     int rv = proposal_decode(pending->block, pending->size, &p);
     if (rv != 0) {
@@ -103,8 +104,9 @@ static int admit(struct replica *r, struct pending_proposal *pending)
     }
     pending->origin = p.origin;
     pending->request_id = p.request_id;
-    rv = memory_admit(r, &p, pending->size, &pending->is_untried);
-    pending->is_untried |= p.needs_trial;
+    rv = memory_admit(r, &p, pending->size, &verdict);
+    pending->is_untried = verdict == MEMORY_NEEDS_TRIAL;
+    pending->is_undecided = verdict == MEMORY_UNDECIDED;
     if (!pending->is_untried) {
         pending->poll = polls_predict(&r->polls, &p, pending->size);
     }
@@ -143,8 +145,29 @@ int replica_propose(struct replica *r, uint64_t term, void *payload,
     (void)block_ref(payload);
     p->pending[p->n_pending++] = pending;
     p->n_untried += pending.is_untried;
+    p->n_undecided += pending.is_undecided;
     p->pending_bytes += size;
     return 0;
+}
+
+void proposals_decide(struct replica *r, size_t i)
+{
+    struct proposals *p = &r->proposals;
+    struct pending_proposal *pending = &p->pending[i];
+    struct proposal request;
+
+    assert(pending->is_undecided);
+    pending->is_undecided = false;
+    p->n_undecided--;
+    pending->is_untried = true;
+    if (proposal_decode(pending->block, pending->size, &request) == 0) {
+        pending->is_untried = memory_needs_trial(r, &request);
+        proposal_clear(&request);
+    }
+    if (pending->is_untried) {
+        pending->poll = POLL_UNLIKELY;
+        p->n_untried++;
+    }
 }
 
 void proposals_replace(struct replica *r, size_t i,
@@ -171,6 +194,7 @@ static bool drop_one(struct replica *r, size_t i)
     memory_dropped(r, &request);
     proposal_clear(&request);
     p->n_untried -= pending->is_untried;
+    p->n_undecided -= pending->is_undecided;
     p->pending_bytes -= pending->size;
     block_unref(pending->block);
     p->n_pending--;
@@ -202,7 +226,7 @@ static void drop_pending(struct proposals *p)
     for (size_t i = 0; i < p->n_pending; i++) {
         block_unref(p->pending[i].block);
     }
-    p->n_pending = p->n_untried = 0;
+    p->n_pending = p->n_untried = p->n_undecided = 0;
     p->pending_bytes = 0;
 }
 
@@ -282,6 +306,7 @@ static void submit(struct replica *r, size_t n)
     }
     p->n_pending -= n;
     memmove(p->pending, p->pending + n, p->n_pending * sizeof *p->pending);
+    memory_submitted(r, raftlog_last_index(r->log) + n);
     submit_entries(r, entries, n);
 }
 
@@ -386,11 +411,18 @@ static bool awaits_trial(const struct replica *r)
 }
 
 /* The number of proposals before the first that needs a trial. */
-static size_t n_ready(const struct proposals *p)
+static size_t n_ready(struct replica *r)
 {
-    size_t n = p->n_untried == 0 ? p->n_pending : 0;
-    while (n < p->n_pending && !p->pending[n].is_untried) {
-        n++;
+    const struct proposals *p = &r->proposals;
+    size_t n = p->n_untried + p->n_undecided == 0 ? p->n_pending : 0;
+
+    for (; n < p->n_pending; n++) {
+        if (p->pending[n].is_undecided) {
+            proposals_decide(r, n);
+        }
+        if (p->pending[n].is_untried) {
+            break;
+        }
     }
     return n;
 }
@@ -431,7 +463,7 @@ void proposals_submit(struct replica *r, bool force)
             trial_begin(r, false);
         }
     }
-    n = trial_is_active(r) || r->failed ? 0 : n_ready(p);
+    n = trial_is_active(r) || r->failed ? 0 : n_ready(r);
     if (n == 0) {
         return;
     }

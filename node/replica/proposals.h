@@ -20,6 +20,7 @@ struct pending_proposal {
     void *block;
     uint32_t size;
     bool is_untried;       /* it needs a trial, or a check in one */
+    bool is_undecided;     /* see MEMORY_UNDECIDED */
     bool skips_log;        /* a result for unlogged.h */
     bool was_tried;        /* after all proposals before it */
     enum poll_chance poll; /* POLL_UNLIKELY once it was tried */
@@ -29,7 +30,7 @@ struct pending_proposal {
 struct proposals {
     struct pending_proposal *pending; /* not submitted yet */
     size_t n_pending, capacity;
-    size_t n_untried; /* of them, those with is_untried */
+    size_t n_untried, n_undecided; /* of them, those with these flags */
     uint64_t pending_bytes;
     uint64_t pending_since_ms; /* of the first one */
     struct batch_delay delay;
@@ -43,11 +44,14 @@ void proposals_submit(struct replica *r, bool force);
 /* Whether the disks have space if pending proposal i grows to about this size.
  * Errors: ERR_NOSPACE; ERR_BUSY not now. */
 int proposals_space_for(struct replica *r, size_t i, uint64_t size);
+/* Decide whether pending proposal i, which is_undecided, needs a trial. No
+ * proposal before it may still need one. */
+void proposals_decide(struct replica *r, size_t i);
 /* Replace a request that was tried. Takes ownership of the block. */
 void proposals_replace(struct replica *r, size_t i,
                        struct pending_proposal result);
 uint64_t proposals_deadline_ms(const struct replica *r);
-/* An entry of `size` bytes is committed. */
+/* A proposal of this term with `size` bytes is applied. */
 void proposals_committed(struct replica *r, uint32_t size);
 /* Role or term has changed: drop what is pending. The service learns it from
  * the next leader's first entry, which has a higher term. */

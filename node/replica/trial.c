@@ -2,6 +2,7 @@
 
 #include "node/command/notify.h"
 #include "util/block.h"
+#include "util/number.h"
 
 enum {
     /* A trial begins no further request once it has run for BATCH_US, or the
@@ -282,7 +283,13 @@ static bool try_request(struct replica *r, size_t i, const struct proposal *p)
     }
     env.now_ms = p->clock_ms > t->clock_ms ? p->clock_ms : t->clock_ms;
     if (r->proposals.pending[i].is_untried) {
+        uint64_t before = store_memory(env.store);
+
         more = try_and_replace(r, i, p, &env, may_skip);
+        if (!t->cancelled && r->proposals.pending[i].was_tried &&
+            !r->proposals.pending[i].skips_log) {
+            memory_tried(r, number_excess(store_memory(env.store), before));
+        }
     } else if (may_skip) {
         more = try_poll(r, i, p, &env);
     } else if (r->proposals.n_untried == 0) {
@@ -306,8 +313,19 @@ static bool try_request(struct replica *r, size_t i, const struct proposal *p)
 /* Whether the trial must run request i of the queue. A write that will probably
  * change nothing is not worth a trial if the request before it needs a log
  * entry: logging both takes only one sync. */
-static bool must_try(const struct proposals *queue, size_t i)
+static bool must_try(struct replica *r, size_t i)
 {
+    const struct proposals *queue = &r->proposals;
+
+    /* Decide about request i, and about later ones until one needs the trial.
+     */
+    for (size_t k = i; queue->n_undecided > 0 && k < queue->n_pending &&
+                       (k == i || queue->n_untried == 0);
+         k++) {
+        if (queue->pending[k].is_undecided) {
+            proposals_decide(r, k);
+        }
+    }
     return queue->n_untried > 0 ||
            (i < queue->n_pending && queue->pending[i].poll != POLL_UNLIKELY &&
             (i == 0 || queue->pending[i - 1].skips_log));
@@ -323,7 +341,7 @@ static void try_queue(void *ctx)
     const struct proposals *queue = &r->proposals;
     uint64_t bytes_max = queue->pending_bytes + BATCH_BYTES;
     bool more = true;
-    for (size_t i = 0; more && must_try(queue, i); i++) {
+    for (size_t i = 0; more && must_try(r, i); i++) {
         void *block = block_ref(queue->pending[i].block);
         struct proposal p;
         t->n_begun = i + 1;

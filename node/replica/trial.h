@@ -10,7 +10,9 @@
  * never committed, no client has seen its result.
  *
  * Other writes run in a trial if they may reach a limit (node/command/bound.h).
- * Such a write is logged unchanged, or replaced by its error.
+ * Such a write is logged unchanged, or replaced by its error. A script can
+ * create keys of any size, so the bounds of the writes after it are computed
+ * only when it has run.
  *
  * A request that changes nothing needs no entry (unlogged.h). So writes at the
  * head of the queue run in a trial if they will probably change nothing

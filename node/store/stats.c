@@ -29,7 +29,9 @@ void largest_note_head(struct store *s, uint8_t kind, const struct head *head)
 {
     uint64_t each =
         kind == STORE_STREAM ? STREAM_ENTRY_BYTES : STORE_ELEMENT_BYTES;
-    uint64_t bytes = head->bytes + head->count * each;
+    /* A sorted set stores each member twice. */
+    uint64_t bytes =
+        head->bytes * (kind == STORE_ZSET ? 2 : 1) + head->count * each;
 
     if (bytes > s->largest.key_bytes) {
         s->largest.key_bytes = bytes;
@@ -40,7 +42,7 @@ void store_lower_largest(struct store *s)
 {
     struct store_largest *l = &s->largest;
     uint64_t data = s->counts.data_bytes;
-    uint64_t all = data + s->counts.n_elements * STREAM_ENTRY_BYTES;
+    uint64_t all = 2 * data + s->counts.n_elements * STREAM_ENTRY_BYTES;
 
     l->key_bytes = l->key_bytes < all ? l->key_bytes : all;
     l->value_bytes = l->value_bytes < data ? l->value_bytes : data;

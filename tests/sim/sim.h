@@ -14,6 +14,7 @@
 #include "node/replica/replica.h"
 #include "node/service/service.h"
 #include "bench/check/linear.h"
+#include "tests/lib/cost_check.h"
 #include "tests/sim/sim_clock.h"
 #include "tests/sim/sim_collection.h"
 #include "tests/sim/sim_cover.h"
@@ -103,6 +104,7 @@ struct sim_node {
     struct replica *replica;
     struct service *service;
     struct replica_events service_events;
+    struct cost_check cost;      /* of the entry that is being applied */
     struct sim_daemon *daemon;   /* in a life (sim_daemon.h); else NULL */
     struct transport *transport; /* likewise */
     struct sim_life life;

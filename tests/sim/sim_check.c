@@ -45,6 +45,7 @@ struct sim_ledger_entry *sim_check_entry(struct sim_check *c, uint64_t index)
 
 void sim_check_close(struct sim_check *c)
 {
+    cost_check_reset();
     free(c->ledger);
     free(c->leaders);
     free(c->votes);
@@ -445,6 +446,14 @@ void sim_check_applied(struct sim_node *n, uint64_t index, uint64_t term,
     }
     if (!e->has_payload && n->replica != NULL) {
         sim_collection_applied(n, p, reply);
+    }
+    if (!e->has_payload && p != NULL && n->replica != NULL) {
+        const char *excess =
+            cost_check_end(&n->cost, replica_machine(n->replica), p, reply);
+
+        if (excess != NULL) {
+            sim_fail(n->sim, "entry %" PRIu64 " takes %s", index, excess);
+        }
     }
     e->has_payload = true;
     e->payload = payload;

@@ -241,6 +241,9 @@ static void on_applying(void *ctx, const struct proposal *p)
     if (output_bytes(n) > before) {
         COVER(read_before_write);
     }
+    if (n->replica != NULL) {
+        cost_check_begin(&n->cost, replica_machine(n->replica));
+    }
 }
 
 static void on_applied(void *ctx, uint64_t index, uint64_t term,

@@ -6,6 +6,10 @@ add_library(command_fixture STATIC unit/node/command/command_fixture.c)
 target_link_libraries(command_fixture PUBLIC node_command transcript)
 add_library(harness STATIC lib/harness.c lib/harness_peers.c)
 target_link_libraries(harness PUBLIC node_replica)
+add_library(cost_check STATIC lib/cost_check.c)
+target_link_libraries(cost_check PUBLIC node_replica)
+target_link_options(cost_check PUBLIC
+                    LINKER:--wrap=bound_is_small,--wrap=bound_may_exceed)
 # The replica is a fake.
 add_library(service_fixture STATIC unit/node/service/fake_replica.c
             unit/node/service/service_fixture.c)
@@ -46,6 +50,8 @@ foreach(source ${unit_sources})
   set_tests_properties(${name} PROPERTIES LABELS unit TIMEOUT 300
                        SKIP_RETURN_CODE 77)
 endforeach()
+
+target_link_libraries(unit_node_replica_test_bound PRIVATE cost_check)
 
 # The clock of unit/cli/cluster/fake_cluster.h.
 foreach(name cluster_test_client data_test_import data_test_export)

@@ -115,15 +115,6 @@ static void test_check_next_script_sees_no_refused_write(void **state)
     assert_true(exists("0"));
 }
 
-/* The leader cannot know what the entry before it makes of the key. */
-static void test_check_transaction_after_a_script_needs_a_trial(void **state)
-{
-    (void)state;
-    assert_int_equal(propose_line(s.r, "EVAL return 0", 0), 0);
-    PROPOSE(LEVEL_4, "LRANGE q 0 -1", "LRANGE q 0 -1", "DEL q");
-    assert_int_equal(s.r->proposals.n_untried, 2);
-}
-
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, lead, close_node)
@@ -132,7 +123,6 @@ int main(void)
         TEST(test_check_transaction_within_limits_is_logged_as_it_is),
         TEST(test_check_transaction_at_a_limit_has_no_effect),
         TEST(test_check_next_script_sees_no_refused_write),
-        TEST(test_check_transaction_after_a_script_needs_a_trial),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
