@@ -298,6 +298,9 @@ void caller_end_input(struct caller *c)
     c->has_given_up |= !c->has_eof && !c->is_paused &&
                        c->gateway->n_ticks - c->heard_tick >= PATIENCE_TICKS;
     c->input_ended = c->has_eof = true;
+    if (c->has_given_up) {
+        recovery_note_departure(c);
+    }
     caller_wake(c);
 }
 

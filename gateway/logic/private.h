@@ -370,6 +370,11 @@ void recovery_link_lost(struct caller *c, uint64_t served_ms);
  * Call it when none of them can still run, and the stored replies have arrived.
  */
 void recovery_resolve(struct caller *c);
+/* A client leaves without its replies. If it has a write in doubt during an
+ * outage, its library may repeat that write. So, with closes_overdue, all later
+ * requests of that outage close their connection, as a Redis that is down
+ * would. */
+void recovery_note_departure(const struct caller *c);
 /* Answer the first calls that need no node, will never be sent, or have waited
  * for wait_ms. */
 void recovery_answer(struct caller *c);
@@ -444,6 +449,7 @@ struct gateway {
     struct gateway_stats stats;
     bool is_stopping;
     bool closes_overdue; /* see gateway_options.wait_ms */
+    uint64_t refuses_ms; /* see recovery_note_departure; 0: it refuses none */
     bool wakes_all;
     uint64_t tick_ms,
         expiry_ms; /* the last timer; the next check of time limits */

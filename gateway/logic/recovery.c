@@ -192,12 +192,38 @@ static void fail_overdue(struct caller *c)
     fail_unsent(c, cause);
 }
 
+void recovery_note_departure(const struct caller *c)
+{
+    struct gateway *g = c->gateway;
+
+    if (!g->closes_overdue || g->refuses_ms != 0 ||
+        gateway_serving(g) != NULL) {
+        return;
+    }
+    LIST_FOR_EACH (struct call, call, &c->calls, link) {
+        if (call->sequence != 0 && !call->is_blocking && call->undo_code == 0) {
+            g->refuses_ms = gateway_now_ms(g);
+            node_io_event(&g->io.base, EVENT_WARN,
+                          "requests_refused reason=write_in_doubt");
+            return;
+        }
+    }
+}
+
+static bool may_be_retry(const struct caller *c, const struct call *call)
+{
+    return c->gateway->refuses_ms != 0 &&
+           call->waiting_ms >= c->gateway->refuses_ms && !c->is_courier &&
+           list_is_empty(&c->settings.subscribed);
+}
+
 /* Every library survives a Redis that is down, but some exit at an error that
  * they do not know. */
 static void close_overdue(struct caller *c)
 {
     c->gateway->stats.n_unknown += c->n_in_doubt;
     c->gateway->stats.n_clusterdown += c->n_in_doubt == 0;
+    recovery_note_departure(c);
     caller_finish(c, "not_served");
 }
 
@@ -227,6 +253,9 @@ void recovery_answer(struct caller *c)
             fail_unsent(c, "the node failed before it replied");
         } else if (c->has_given_up && c->n_in_doubt == 0) {
             fail_unsent(c, "the client closed its connection while it waited");
+        } else if (may_be_retry(c, call)) {
+            c->gateway->stats.n_clusterdown++;
+            caller_finish(c, NULL);
         } else if (lacks_session(c, call)) {
             dispatch_detach(c, false);
             caller_answer(c, buffer_bytes(&c->gateway->lease.refusal));

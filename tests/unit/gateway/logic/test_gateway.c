@@ -380,6 +380,28 @@ static void test_gateway_overdue_client_is_closed_by_default(void **state)
     expect(c, "");
 }
 
+static void test_gateway_retry_of_a_write_in_doubt_is_rejected(void **state)
+{
+    struct caller *c = open_client("INCR n\n"),
+                  *worker = open_client("BRPOP q 0\n"), *patient;
+
+    (void)state;
+    gateway->closes_overdue = true;
+    put_status(0, LEADS, 1);
+    put_changed("+OK\r\n");
+    put_status(0, LINK_TRUSTED, 1);
+    wait_until(now_ms + 100);
+    caller_end_input(worker);
+    patient = open_client("GET n\n");
+    wait_until(now_ms + 100);
+    caller_end_input(c);
+    assert_true(caller_is_finished(open_client("INCR n\n")));
+    wait_until(now_ms + 200);
+    assert_false(caller_is_finished(patient));
+    put_status(1, LEADS, 2);
+    assert_false(caller_is_finished(open_client("INCR n\n")));
+}
+
 static void test_gateway_silent_node_gets_no_request(void **state)
 {
     (void)state;
@@ -686,6 +708,7 @@ int main(void)
         TEST(test_gateway_its_own_pause_fails_no_request),
         TEST(test_gateway_slow_reader_survives_any_number_of_failovers),
         TEST(test_gateway_overdue_client_is_closed_by_default),
+        TEST(test_gateway_retry_of_a_write_in_doubt_is_rejected),
         TEST(test_gateway_silent_node_gets_no_request),
         TEST(test_gateway_unsent_elements_are_pushed_back_or_counted),
         TEST(test_gateway_stays_while_an_endpoint_leads_to_its_cluster),
