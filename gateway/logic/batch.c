@@ -26,7 +26,7 @@ static bool may_join(const struct call *call)
 static unsigned count_parts(const struct caller *c)
 {
     uint64_t bytes = 0, bytes_max = c->gateway->request_max / 2;
-    bool holds = false, waits = false;
+    bool reads = false, writes = false;
     unsigned n = 0, n_parts = 0;
 
     LIST_FOR_EACH (struct call, call, &c->calls, link) {
@@ -35,9 +35,10 @@ static unsigned count_parts(const struct caller *c)
             bytes > bytes_max || !may_join(call)) {
             break;
         }
-        waits |= holds && call->is_write;
-        holds |= call->holds_writes && !call->is_write;
-        if (waits && call->role != CALL_MULTI && call->role != CALL_QUEUED) {
+        writes |= call->is_write;
+        reads |= call->holds_writes && !call->is_write;
+        if (reads && writes && call->role != CALL_MULTI &&
+            call->role != CALL_QUEUED) {
             n_parts = n;
         }
     }

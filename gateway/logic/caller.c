@@ -312,20 +312,22 @@ bool caller_is_ending(const struct caller *c)
 }
 
 /* Read beyond AHEAD_BYTES in two cases. A client with unread replies may first
- * send its whole pipeline. A client that is blocked or has no node may give up,
- * which only the end of its input shows. */
+ * send its whole pipeline. And a client may give up, which only the end of its
+ * input shows: after a blocking or large call, without a node, or during a
+ * stop. */
 bool caller_wants_input(const struct caller *c)
 {
     const struct gateway *g = c->gateway;
+    const struct call *first = caller_first(c);
 
     if (caller_is_ending(c)) {
-        /* The input is discarded, but its end shows that the client has left.
-         */
         return g->is_stopping && !c->has_eof && !c->is_finished;
     }
     return c->call_bytes < AHEAD_BYTES || buffer_size(&c->out) > 0 ||
-           (caller_first(c) != NULL && caller_first(c)->is_blocking) ||
-           (c->n_sent == 0 && g->stats.memory < g->options.memory_max / 4);
+           first == NULL || first->is_blocking ||
+           c->call_bytes - first->size + buffer_size(&c->in) < AHEAD_BYTES ||
+           ((c->n_sent == 0 || gateway_serving(g) == NULL) &&
+            g->stats.memory < g->options.memory_max / 4);
 }
 
 /* ---- output ---- */

@@ -326,9 +326,9 @@ static void send_calls(struct caller *c, struct node *node)
     }
 }
 
-/* Finish an ending client that has no call left, or only waits for elements. If
- * its blocking call is on the link, ask the node to end the wait. The node
- * still sends the elements that it has taken. */
+/* Finish an ending client that has no call left, has given up an upload, or
+ * only waits for elements. If its blocking call is on the link, ask the node to
+ * end the wait. The node still sends the elements that it has taken. */
 static void end_if_due(struct caller *c)
 {
     const struct call *call = caller_first(c);
@@ -336,8 +336,9 @@ static void end_if_due(struct caller *c)
     if (!caller_is_ending(c) || c->is_finished) {
         return;
     }
-    if (call == NULL || (call->state == CALL_WAITING &&
-                         (call->is_blocking || c->has_sent_end))) {
+    if (call == NULL || (c->has_given_up && buffer_size(&c->upload) > 0) ||
+        (call->state == CALL_WAITING &&
+         (call->is_blocking || c->has_sent_end))) {
         caller_finish(c, NULL);
     } else if (call->is_blocking && call->state == CALL_SENT &&
                !c->has_sent_end) {
@@ -354,6 +355,10 @@ static void report_eof(struct caller *c)
                                 ? LINK_INPUT_CLOSED
                                 : LINK_INPUT_COMPLETE;
 
+    if (c->has_given_up && c->n_sent_writes > 0 &&
+        (c->gateway->active->flags & LINK_EXTENDED) != 0) {
+        input = LINK_INPUT_ABANDONED;
+    }
     if (c->has_eof && c->n_sent > 0 && input != c->sent_input) {
         c->sent_input = input;
         put_signal(c, LINK_EOF, input);
@@ -481,8 +486,9 @@ static void take_frame(struct caller *c, const struct link_head *head,
     } else if (head->kind == LINK_REWRITE && c->n_sent > 0) {
         rewrite(c, body);
     } else if (!c->is_courier || !returns_postpone(c, true)) {
-        dispatch_detach(c, !c->has_sent_end);
-        caller_finish(c, c->has_sent_end ? NULL : "node");
+        dispatch_detach(c,
+                        !c->has_sent_end || head->flags == LINK_REPLIES_LOST);
+        caller_finish(c, c->has_sent_end || c->has_given_up ? NULL : "node");
     }
     if (body.size > 0 || head->kind != LINK_MESSAGES) {
         caller_wake(c);

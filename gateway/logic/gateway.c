@@ -137,6 +137,9 @@ static void check_caller(struct caller *c)
     if (c->has_given_up && c->n_sent_writes > 0) {
         nodes_leave_unready(c->gateway);
     }
+    if (c->is_paused && caller_wants_input(c) && buffer_size(&c->out) == 0) {
+        caller_wake(c);
+    }
     recovery_answer(c);
 }
 

@@ -381,8 +381,8 @@ void recovery_answer(struct caller *c);
 
 /* ---- batch.c: reads and writes that commit together ---- */
 
-/* Replace the first calls by a CALL_BATCH, if one of them would have to wait
- * for another. No call may be on the link. */
+/* Replace the first calls by a CALL_BATCH, if they both read and write. No call
+ * may be on the link. */
 void batch_form(struct caller *c);
 /* Append to caller.batched. Takes ownership. */
 void batch_add_part(struct caller *c, struct call *part);

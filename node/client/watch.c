@@ -29,6 +29,7 @@ enum {
 
 struct watch_change {
     uint64_t hash, index;
+    unsigned db;
 };
 
 struct watch {
@@ -109,12 +110,11 @@ static void keep_change(struct core *s, unsigned db, const struct bytes *key)
     uint64_t index = replica_applied(s->replica) + 1;
 
     if (key == NULL) {
-        t->n_changes = 0;
-        t->after = index;
+        t->flushed[db] = index;
         return;
     }
     t->after = t->n_changes++ >= CHANGES_MAX ? place->index : t->after;
-    *place = (struct watch_change){hash_of(db, *key), index};
+    *place = (struct watch_change){hash_of(db, *key), index, db};
 }
 
 static bool has_changed_since(const struct session *session, uint64_t index)
@@ -131,7 +131,8 @@ static bool has_changed_since(const struct session *session, uint64_t index)
         }
         core_spend(s, COMMAND_VISIT_STEPS);
         LIST_FOR_EACH (struct watch, w, chain_of(s, c->hash), link.chain) {
-            if (w->session == session && w->link.hash == c->hash) {
+            if (w->session == session && w->link.hash == c->hash &&
+                w->was.db == c->db) {
                 return true;
             }
         }
@@ -139,8 +140,9 @@ static bool has_changed_since(const struct session *session, uint64_t index)
     /* A key that has expired may not be deleted yet. */
     LIST_FOR_EACH (struct watch, w, &client_of(session)->watches.list,
                    session_link) {
-        if (!w->was.present && store_get(machine_store(s->machine), w->was.db,
-                                         w->was.key) != NULL) {
+        if (t->flushed[w->was.db] > index ||
+            (!w->was.present && store_get(machine_store(s->machine), w->was.db,
+                                          w->was.key) != NULL)) {
             return true;
         }
     }

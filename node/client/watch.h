@@ -22,6 +22,7 @@ struct watch_table {
      * `after`. */
     struct watch_change *changes;
     uint64_t n_changes, after;
+    uint64_t flushed[STORE_DATABASES]; /* when all keys last changed */
 };
 
 /* The keys that one session watches. */

@@ -270,9 +270,14 @@ static void guest_output(void *ctx)
     }
     if (session->failed || !count_unread(g) ||
         (host_of(session)->finished(session) && buffer_size(&g->heads) == 0)) {
-        link_put(
-            l, (struct link_head){.kind = LINK_CLOSED, .client = g->by_id.hash},
-            (struct bytes){NULL, 0});
+        link_put(l,
+                 (struct link_head){.kind = LINK_CLOSED,
+                                    .flags = session->failed ||
+                                                     buffer_size(&g->heads) > 0
+                                                 ? LINK_REPLIES_LOST
+                                                 : 0,
+                                    .client = g->by_id.hash},
+                 (struct bytes){NULL, 0});
         guest_close(g);
     } else if (session->stalled && buffer_size(&session->output) < size) {
         session_activate(session); /* see guests_have_work */
@@ -602,8 +607,15 @@ static bool to_guest(struct guest *g, const struct link_head *h, uint32_t argc,
         session_mark_dirty(g->session);
         return true;
     case LINK_EOF:
+        /* A request that begins now could follow the client's next try. */
+        if (h->number == LINK_INPUT_ABANDONED &&
+            !blocked_is_waiting(g->session) &&
+            (!list_is_empty(&g->waiting) ||
+             g->session->requests.unstarted != NULL)) {
+            session_kill(g->session);
+        }
         g->relay.input =
-            h->number == LINK_INPUT_COMPLETE && list_is_empty(&g->waiting)
+            h->number >= LINK_INPUT_COMPLETE && list_is_empty(&g->waiting)
                 ? LINK_INPUT_COMPLETE
                 : LINK_INPUT_CLOSED;
         return true;

@@ -70,8 +70,9 @@ enum link_up_kind {
 
 enum link_input {
     LINK_INPUT_OPEN,
-    LINK_INPUT_CLOSED,  /* requests of the client may still follow */
-    LINK_INPUT_COMPLETE /* no request follows */
+    LINK_INPUT_CLOSED,   /* requests of the client may still follow */
+    LINK_INPUT_COMPLETE, /* no request follows */
+    LINK_INPUT_ABANDONED /* extended: likewise, and none may begin */
 };
 
 enum link_up_flag {
@@ -93,7 +94,7 @@ enum link_down_kind {
     LINK_REPLY,
     LINK_MESSAGES,
     LINK_REWRITE, /* if the client's oldest request is repeated, send this */
-    LINK_CLOSED,  /* the node has closed the client */
+    LINK_CLOSED,  /* the client is closed. Flags: LINK_REPLIES_LOST */
     LINK_STORED,  /* a stored reply. Client: slot. Number: sequence number */
     LINK_CHANGED, /* the reply to LINK_SESSION, after all LINK_STORED */
     /* Extended: bytes that precede those of the client's next frame. Number:
@@ -101,6 +102,8 @@ enum link_down_kind {
     LINK_PIECE_DOWN,
     LINK_PIECE_TAKEN /* extended: confirms number bytes of LINK_PIECE_UP */
 };
+
+enum link_closed_flag { LINK_REPLIES_LOST = 1 };
 
 enum link_status_flag {
     LINK_READY = 1, /* the node has a leader and serves */
