@@ -4,12 +4,12 @@
 #include <string.h>
 
 #include "node/client/client.h"
+#include "node/service/batch.h"
+#include "node/service/inbox.h"
+#include "node/service/outbox.h"
 #include "node/session/advance.h"
 #include "node/session/holder.h"
-#include "node/resp/resp.h"
-#include "node/service/batch.h"
 #include "node/session/queue.h"
-#include "util/number.h"
 
 /* A gateway with clients sends a frame at least twice a second. Its silence is
  * counted in checks, so that a pause of this node does not count. */
@@ -32,21 +32,12 @@ struct guest {
     struct table_link by_id; /* the hash is its id */
     struct list_link guest_link, waiting_link, messaged_link;
     struct list waiting;
-    /* The heads of the frames whose bytes are in the output of the session. */
-    struct buffer heads;
-    size_t n_framed; /* the bytes of the output that have a head */
+    struct inbox inbox;
+    struct outbox outbox;
     struct buffer messages;
     bool is_messaged;
-    uint64_t n_unread;  /* bytes sent, but not confirmed by LINK_READ */
     uint64_t n_counted; /* its bytes in guests.unread_bytes */
-    uint64_t index;     /* the log index in its last frame */
     unsigned n_before_login;
-    struct buffer input; /* from LINK_PIECE_UP */
-    struct resp_parser parser;
-    uint64_t n_input; /* their memory */
-    /* Of the first frame in `heads`, in bytes: sent in pieces; not confirmed;
-     * not sent yet, after its first piece. */
-    uint64_t n_pieces, n_unconfirmed, n_remaining;
 };
 
 /* A link with its clients. */
@@ -80,31 +71,9 @@ static const struct guest_host *host_of(const struct session *session)
 
 /* ---- the output of a client ---- */
 
-/* Make one frame of the output that was added since the last frame. */
-static void frame(struct guest *g, enum link_down_kind kind)
-{
-    const struct core *s = g->session->core;
-    size_t size = buffer_size(&g->session->output);
-    const struct link_head head = {.kind = (uint8_t)kind,
-                                   .small = (uint32_t)(size - g->n_framed),
-                                   .client = g->by_id.hash,
-                                   .number = s->replica != NULL &&
-                                                     !g->relay.is_resuming
-                                                 ? replica_applied(s->replica)
-                                                 : 0};
-
-    buffer_append(&g->heads, &head, sizeof head);
-    if (g->heads.failed || size - g->n_framed > UINT32_MAX) {
-        session_kill(g->session);
-    }
-    g->n_framed = size;
-    g->index = head.number;
-    session_output_added(g->session);
-}
-
 static void replied(struct session *session)
 {
-    frame(guest_of(session), LINK_REPLY);
+    outbox_frame(&guest_of(session)->outbox, LINK_REPLY);
 }
 
 static struct buffer *messages(struct session *session)
@@ -127,7 +96,7 @@ static void frame_messages(struct guests *all)
 
         g->is_messaged = false;
         buffer_move(&g->session->output, &g->messages);
-        frame(g, LINK_MESSAGES);
+        outbox_frame(&g->outbox, LINK_MESSAGES);
     }
 }
 
@@ -135,11 +104,9 @@ static void rewrite(struct session *session, struct bytes request)
 {
     struct guest *g = guest_of(session);
 
-    if (buffer_size(&session->output) > g->n_framed) {
-        frame(g, LINK_MESSAGES);
-    }
+    outbox_frame_rest(&g->outbox);
     buffer_append(&session->output, request.data, request.size);
-    frame(g, LINK_REWRITE);
+    outbox_frame(&g->outbox, LINK_REWRITE);
 }
 
 static void pop_waiting(struct guest *g)
@@ -166,64 +133,14 @@ static void guest_close(struct guest *g)
     }
     all->unread_bytes -= g->n_counted;
     all->n_clients--;
-    guests_on(g->link)->input_bytes -= g->n_input;
-    buffer_close(&g->input);
-    resp_parser_close(&g->parser);
+    guests_on(g->link)->input_bytes -= inbox_memory(&g->inbox);
+    inbox_close(&g->inbox);
     table_remove(&guests_on(g->link)->by_id, &g->by_id);
     list_remove(&guests_on(g->link)->guests, &g->guest_link);
     host_of(g->session)->close(g->session);
-    buffer_close(&g->heads);
+    outbox_close(&g->outbox);
     buffer_close(&g->messages);
     free(g);
-}
-
-/* Send the next head.small bytes of the output. */
-static void send_output(struct guest *g, struct link_head head)
-{
-    struct buffer *output = &g->session->output;
-
-    link_put(g->link, head, (struct bytes){buffer_data(output), head.small});
-    buffer_consume(output, head.small);
-    g->n_framed -= head.small;
-}
-
-/* Send all but the last piece of a frame. False: some must wait. */
-static bool send_pieces(struct guest *g, const struct link_head *head)
-{
-    while (g->link->is_extended &&
-           head->small - g->n_pieces > LINK_PIECE_BYTES) {
-        g->n_remaining = head->small - g->n_pieces;
-        if (g->n_unconfirmed >= LINK_PIECES_BYTES_MAX) {
-            return false;
-        }
-        send_output(g, (struct link_head){.kind = LINK_PIECE_DOWN,
-                                          .small = LINK_PIECE_BYTES,
-                                          .client = head->client,
-                                          .number = g->n_remaining});
-        g->n_pieces += LINK_PIECE_BYTES;
-        g->n_unconfirmed += LINK_PIECE_BYTES;
-    }
-    return true;
-}
-
-static void send_frames(struct guest *g)
-{
-    struct link_head head;
-
-    while (buffer_size(&g->heads) > 0 && g->n_unread < LINK_WINDOW_BYTES) {
-        memcpy(&head, buffer_data(&g->heads), sizeof head);
-        if (!send_pieces(g, &head)) {
-            break;
-        }
-        buffer_consume(&g->heads, sizeof head);
-        g->n_unread += head.kind != LINK_REWRITE ? head.small : 0;
-        head.small -= (uint32_t)g->n_pieces;
-        send_output(g, head);
-        g->n_pieces = g->n_unconfirmed = g->n_remaining = 0;
-    }
-    if (buffer_size(&g->session->output) == 0) {
-        buffer_clear(&g->session->output);
-    }
 }
 
 /* Count the output that waits until a guest reads. False: it has grown, and the
@@ -231,9 +148,7 @@ static void send_frames(struct guest *g)
 static bool count_unread(struct guest *g)
 {
     struct core *s = g->session->core;
-    uint64_t size =
-        buffer_size(&g->session->output) + buffer_size(&g->heads) -
-        (g->n_remaining > 0 ? g->n_remaining + sizeof(struct link_head) : 0);
+    uint64_t size = outbox_waiting_bytes(&g->outbox);
     uint64_t max = s->options.total_output_bytes;
     bool has_grown = size > g->n_counted;
 
@@ -263,19 +178,16 @@ static void guest_output(void *ctx)
     }
     link_trust(l, session);
     if (!session->failed) {
-        if (buffer_size(&session->output) > g->n_framed) {
-            frame(g, LINK_MESSAGES); /* such as the lines of MONITOR */
-        }
-        send_frames(g);
+        outbox_frame_rest(&g->outbox);
+        outbox_send(&g->outbox);
     }
     if (session->failed || !count_unread(g) ||
-        (host_of(session)->finished(session) && buffer_size(&g->heads) == 0)) {
+        (host_of(session)->finished(session) && outbox_is_empty(&g->outbox))) {
+        bool is_clean = !session->failed && outbox_is_empty(&g->outbox);
+
         link_put(l,
                  (struct link_head){.kind = LINK_CLOSED,
-                                    .flags = session->failed ||
-                                                     buffer_size(&g->heads) > 0
-                                                 ? LINK_REPLIES_LOST
-                                                 : 0,
+                                    .flags = is_clean ? 0 : LINK_REPLIES_LOST,
                                     .client = g->by_id.hash},
                  (struct bytes){NULL, 0});
         guest_close(g);
@@ -533,7 +445,8 @@ static void guest_open(struct link *l, const struct link_head *h,
         return;
     }
     g->link = l;
-    resp_parser_init(&g->parser, &resp_client_limits);
+    inbox_init(&g->inbox);
+    outbox_init(&g->outbox, l, g->session, h->client);
     g->relay = (struct relay){.carrier = l->carrier,
                               .is_resuming = (h->flags & LINK_RESUMES) != 0,
                               .replied = replied,
@@ -564,9 +477,9 @@ static void answer_ping(struct link *l, const struct link_head *h)
     }
     LIST_FOR_EACH (struct guest, g, &guests_on(l)->guests, guest_link) {
         if (subscriber_count(&client_of(g->session)->subscriber) > 0 &&
-            buffer_size(&g->heads) == 0 &&
-            g->index != replica_applied(s->replica)) {
-            frame(g, LINK_MESSAGES);
+            outbox_is_empty(&g->outbox) &&
+            g->outbox.index != replica_applied(s->replica)) {
+            outbox_frame(&g->outbox, LINK_MESSAGES);
         }
     }
 }
@@ -599,12 +512,8 @@ static bool to_guest(struct guest *g, const struct link_head *h, uint32_t argc,
         run_or_queue(g, h, argc, argv);
         return true;
     case LINK_READ:
-        g->n_unread -= h->number < g->n_unread ? h->number : g->n_unread;
-        session_mark_dirty(g->session);
-        return true;
     case LINK_PIECE_READ:
-        g->n_unconfirmed = number_excess(g->n_unconfirmed, h->number);
-        session_mark_dirty(g->session);
+        outbox_confirm(&g->outbox, h);
         return true;
     case LINK_EOF:
         /* A request that begins now could follow the client's next try. */
@@ -637,48 +546,30 @@ static bool to_guest(struct guest *g, const struct link_head *h, uint32_t argc,
     }
 }
 
-/* Handle the frames that a piece completes. False: the link must end. */
-static bool take_piece(struct guest *g, struct bytes piece)
+/* inbox_frame_cb; the guest must outlive the call. */
+static bool take_joined(void *guest, const struct link_head *h, uint32_t argc,
+                        const struct bytes *argv)
 {
-    struct core *s = g->session->core;
-    enum resp_status status = RESP_MORE;
-    const struct bytes *argv;
-    uint32_t argc;
-    size_t used;
+    return h->kind != LINK_CLOSE && to_guest(guest, h, argc, argv);
+}
 
-    if (s->options.request_bytes_max > 0) {
-        g->parser.limits.request_max = s->options.request_bytes_max;
-    }
-    (void)buffer_reserve(&g->input, number_excess(resp_wanted(&g->parser),
-                                                  buffer_size(&g->input)) +
-                                        piece.size);
-    buffer_append(&g->input, piece.data, piece.size);
-    if (buffer_size(&g->input) >= REPLICA_STALL_BYTES && s->replica != NULL) {
-        replica_expect_bytes(s->replica, buffer_size(&g->input));
-    }
-    while (!g->input.failed && buffer_size(&g->input) > 0 &&
-           (status = resp_parse(&g->parser, buffer_data(&g->input),
-                                buffer_size(&g->input), &used, &argc, &argv)) ==
-               RESP_REQUEST) {
-        struct link_head h;
+/* g NULL: the client is closed. False: the link must end. */
+static bool take_piece(struct link *l, struct guest *g, struct bytes piece)
+{
+    struct core *s = l->carrier->core;
+    bool is_valid = l->is_trusted && guests_on(l)->input_bytes <=
+                                         2 * (s->options.request_bytes_max +
+                                              LINK_SENT_BYTES_MAX);
 
-        if (argc == 0 || !link_is_frame(argv[0])) {
-            return false;
-        }
-        h = link_decode_up(argv[0].data);
-        if (h.kind == LINK_CLOSE || !to_guest(g, &h, argc - 1, argv + 1)) {
-            return false;
-        }
-        buffer_consume(&g->input, used);
+    link_put(l,
+             (struct link_head){.kind = LINK_PIECE_TAKEN, .number = piece.size},
+             (struct bytes){NULL, 0});
+    if (is_valid && g != NULL) {
+        guests_on(l)->input_bytes -= inbox_memory(&g->inbox);
+        is_valid = inbox_add(&g->inbox, s, piece, take_joined, g);
+        guests_on(l)->input_bytes += inbox_memory(&g->inbox);
     }
-    resp_release(&g->parser);
-    buffer_shrink(&g->input);
-    used = buffer_size(&g->input) > 0
-               ? buffer_size(&g->input) + resp_memory(&g->parser)
-               : 0;
-    guests_on(g->link)->input_bytes += used - g->n_input;
-    g->n_input = used;
-    return !g->input.failed && (status == RESP_MORE || status == RESP_REQUEST);
+    return is_valid;
 }
 
 uint64_t guests_input_bytes(const struct session *carrier)
@@ -709,17 +600,7 @@ static bool handle(struct link *l, uint32_t argc, const struct bytes *argv)
         return true;
     }
     if (h.kind == LINK_PIECE_UP) {
-        if (argc != 2 || !l->is_trusted ||
-            guests_on(l)->input_bytes >
-                2 * (l->carrier->core->options.request_bytes_max +
-                     LINK_SENT_BYTES_MAX)) {
-            return false;
-        }
-        link_put(l,
-                 (struct link_head){.kind = LINK_PIECE_TAKEN,
-                                    .number = argv[1].size},
-                 (struct bytes){NULL, 0});
-        return g == NULL || take_piece(g, argv[1]);
+        return argc == 2 && take_piece(l, g, argv[1]);
     }
     /* Ignore an unknown client: its LINK_CLOSED may be on the way. */
     return g == NULL || to_guest(g, &h, argc - 1, argv + 1);

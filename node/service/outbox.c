@@ -1,0 +1,107 @@
+#include "node/service/outbox.h"
+
+#include <string.h>
+
+#include "util/number.h"
+
+void outbox_init(struct outbox *o, struct link *l, struct session *session,
+                 uint64_t client)
+{
+    *o = (struct outbox){.link = l, .session = session, .client = client};
+}
+
+void outbox_close(struct outbox *o)
+{
+    buffer_close(&o->heads);
+}
+
+void outbox_frame(struct outbox *o, enum link_down_kind kind)
+{
+    const struct core *s = o->session->core;
+    size_t size = buffer_size(&o->session->output);
+    const struct link_head head = {
+        .kind = (uint8_t)kind,
+        .small = (uint32_t)(size - o->n_framed),
+        .client = o->client,
+        .number = s->replica != NULL && !o->session->relay->is_resuming
+                      ? replica_applied(s->replica)
+                      : 0};
+
+    buffer_append(&o->heads, &head, sizeof head);
+    if (o->heads.failed || size - o->n_framed > UINT32_MAX) {
+        session_kill(o->session);
+    }
+    o->n_framed = size;
+    o->index = head.number;
+    session_output_added(o->session);
+}
+
+void outbox_frame_rest(struct outbox *o)
+{
+    if (buffer_size(&o->session->output) > o->n_framed) {
+        outbox_frame(o, LINK_MESSAGES);
+    }
+}
+
+/* Send the next head.small bytes of the output. */
+static void send_output(struct outbox *o, struct link_head head)
+{
+    struct buffer *output = &o->session->output;
+
+    link_put(o->link, head, (struct bytes){buffer_data(output), head.small});
+    buffer_consume(output, head.small);
+    o->n_framed -= head.small;
+}
+
+/* Send all but the last piece of a frame. False: some must wait. */
+static bool send_pieces(struct outbox *o, const struct link_head *head)
+{
+    while (o->link->is_extended &&
+           head->small - o->n_pieces > LINK_PIECE_BYTES) {
+        o->n_remaining = head->small - o->n_pieces;
+        if (o->n_unconfirmed >= LINK_PIECES_BYTES_MAX) {
+            return false;
+        }
+        send_output(o, (struct link_head){.kind = LINK_PIECE_DOWN,
+                                          .small = LINK_PIECE_BYTES,
+                                          .client = head->client,
+                                          .number = o->n_remaining});
+        o->n_pieces += LINK_PIECE_BYTES;
+        o->n_unconfirmed += LINK_PIECE_BYTES;
+    }
+    return true;
+}
+
+void outbox_send(struct outbox *o)
+{
+    struct link_head head;
+
+    while (buffer_size(&o->heads) > 0 && o->n_unread < LINK_WINDOW_BYTES) {
+        memcpy(&head, buffer_data(&o->heads), sizeof head);
+        if (!send_pieces(o, &head)) {
+            break;
+        }
+        buffer_consume(&o->heads, sizeof head);
+        o->n_unread += head.kind != LINK_REWRITE ? head.small : 0;
+        head.small -= (uint32_t)o->n_pieces;
+        send_output(o, head);
+        o->n_pieces = o->n_unconfirmed = o->n_remaining = 0;
+    }
+    if (buffer_size(&o->session->output) == 0) {
+        buffer_clear(&o->session->output);
+    }
+}
+
+void outbox_confirm(struct outbox *o, const struct link_head *h)
+{
+    uint64_t *n = h->kind == LINK_READ ? &o->n_unread : &o->n_unconfirmed;
+
+    *n = number_excess(*n, h->number);
+    session_mark_dirty(o->session);
+}
+
+uint64_t outbox_waiting_bytes(const struct outbox *o)
+{
+    return buffer_size(&o->session->output) + buffer_size(&o->heads) -
+           (o->n_remaining > 0 ? o->n_remaining + sizeof(struct link_head) : 0);
+}
