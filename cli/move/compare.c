@@ -5,13 +5,23 @@
 
 #include "cli/output/clock.h"
 
-enum { SAMPLE_MS = 100, ROUNDS_MIN = 3, ROUNDS_MAX = 200, WORDS_MAX = 20 };
+enum {
+    SAMPLE_MS = 100,
+    ROUNDS_MIN = 3,
+    ROUNDS_MAX = 200,
+    ELEMENTS_MIN = 2,
+    ELEMENTS_MAX = 8,
+    WORDS_MAX = 8
+};
 
 struct compare {
     struct move *move;
     struct conn *master;
     int code; /* after a failure, calls return NULL */
     struct bytes key;
+    int64_t end_ms;
+    char name[COMMAND_NAME_MAX];
+    char words[48]; /* the text of a request that has numbers */
     const char *args[WORDS_MAX];
     size_t sizes[WORDS_MAX];
     struct request request;
@@ -40,6 +50,11 @@ static void set_request(struct compare *c, const char *words)
         }
         words += size + (words[size] == ' ');
     }
+    /* Terminate the command name with NUL, because origin_call and client_call
+     * read it as a string. */
+    (void)snprintf(c->name, sizeof(c->name), "%.*s", (int)c->sizes[0],
+                   c->args[0]);
+    c->args[0] = c->name;
 }
 
 /* Send the request to the source or the cluster. Caller frees. */
@@ -47,22 +62,15 @@ static redisReply *ask(struct compare *c, bool of_source)
 {
     struct transfer *t = &c->move->transfer;
     redisReply *reply = NULL;
-    char name[COMMAND_NAME_MAX];
 
     if (c->code != EXIT_CODE_OK) {
         return NULL;
     }
-    /* Terminate the command name with NUL, because origin_call and client_call
-     * read it as a string. */
-    const char *word = c->args[0];
-    (void)snprintf(name, sizeof(name), "%.*s", (int)c->sizes[0], word);
-    c->args[0] = name;
     c->code = of_source ? move_code_of(origin_call(c->master, &c->request,
                                                    &reply, &t->info))
                         : client_call(&t->client, CLIENT_READ, &c->request,
                                       clock_now_ms() + t->timeout_ms, &reply,
                                       &t->info);
-    c->args[0] = word;
     return reply;
 }
 
@@ -184,30 +192,46 @@ static bool agree_on_groups(struct compare *c)
     return same;
 }
 
+/* Compare sample number i of a collection. A request asks for one element,
+ * because several can exceed the reply limit of a node, or make the source
+ * evict keys. */
+static bool agree_on_element(struct compare *c, const char *type, int i)
+{
+    int rank = i % 2 == 0 ? i / 2 : -1 - i / 2; /* from both ends in turn */
+    bool is_sorted = strcmp(type, "zset") == 0;
+
+    if (strcmp(type, "hash") == 0) {
+        return agree_on_names(c, "HRANDFIELD @ 1", "HMGET @");
+    }
+    if (strcmp(type, "set") == 0) {
+        return agree_on_names(c, "SRANDMEMBER @ 1", "SMISMEMBER @");
+    }
+    (void)snprintf(c->words, sizeof(c->words),
+                   is_sorted ? "ZRANGE @ %d %d WITHSCORES" : "LRANGE @ %d %d",
+                   rank, rank);
+    set_request(c, c->words);
+    return agree(c, is_sorted);
+}
+
 static bool agree_on_value(struct compare *c, const char *type)
 {
     if (strcmp(type, "string") == 0) {
         return agree_on_string(c);
     }
-    if (strcmp(type, "list") == 0) {
-        return agree_on(c, "LLEN @") && agree_on(c, "LRANGE @ 0 7") &&
-               agree_on(c, "LRANGE @ -8 -1");
+    if (strcmp(type, "stream") == 0) {
+        return agree_on(c, "XLEN @") &&
+               agree_on(c, "XREVRANGE @ + - COUNT 1") && agree_on_groups(c);
     }
-    if (strcmp(type, "hash") == 0) {
-        return agree_on(c, "HLEN @") &&
-               agree_on_names(c, "HRANDFIELD @ 16", "HMGET @");
+    bool same = agree_on(c, strcmp(type, "list") == 0   ? "LLEN @"
+                            : strcmp(type, "hash") == 0 ? "HLEN @"
+                            : strcmp(type, "set") == 0  ? "SCARD @"
+                                                        : "ZCARD @");
+    for (int i = 0; same && i < ELEMENTS_MAX &&
+                    (i < ELEMENTS_MIN || clock_now_ms() < c->end_ms);
+         i++) {
+        same = agree_on_element(c, type, i);
     }
-    if (strcmp(type, "set") == 0) {
-        return agree_on(c, "SCARD @") &&
-               agree_on_names(c, "SRANDMEMBER @ 16", "SMISMEMBER @");
-    }
-    if (strcmp(type, "zset") == 0) {
-        set_request(c, "ZRANGE @ 0 15 WITHSCORES");
-        return agree(c, true) && agree_on(c, "ZCARD @");
-    }
-    return strcmp(type, "stream") != 0 ||
-           (agree_on(c, "XLEN @") && agree_on(c, "XREVRANGE @ + - COUNT 8") &&
-            agree_on_groups(c));
+    return same;
 }
 
 static void compare_key(struct compare *c, unsigned db, struct comparison *out)
@@ -289,16 +313,36 @@ static void compare_counts(struct compare *c, const struct key_counts *before,
     }
 }
 
+int compare_check_rights(struct conn *master, struct err_info *info)
+{
+    static const char *const requests[] = {
+        "SELECT 0",      "RANDOMKEY",    "TYPE @",         "EXISTS @",
+        "PEXPIRETIME @", "STRLEN @",     "GETRANGE @ 0 0", "PFCOUNT @ @",
+        "LLEN @",        "LRANGE @ 0 0", "HLEN @",         "HRANDFIELD @",
+        "HMGET @ @",     "SCARD @",      "SRANDMEMBER @",  "SMISMEMBER @ @",
+        "ZCARD @",       "ZRANGE @ 0 0", "XLEN @",         "XREVRANGE @ 0 0",
+        "XINFO GROUPS @"};
+    struct compare c = {.key = bytes_of("concordctl-probe")};
+    int rc = 0;
+
+    for (size_t i = 0; rc == 0 && i < sizeof(requests) / sizeof(*requests);
+         i++) {
+        set_request(&c, requests[i]);
+        rc = origin_probe(master, &c.request, info);
+    }
+    return rc;
+}
+
 int compare_stores(struct move *m, struct conn *master,
                    const struct origin_facts *before, struct comparison *out)
 {
-    struct compare c = {.move = m, .master = master};
-    int64_t end_ms = clock_now_ms() + SAMPLE_MS;
+    struct compare c = {
+        .move = m, .master = master, .end_ms = clock_now_ms() + SAMPLE_MS};
 
     *out = (struct comparison){0, 0, false};
     compare_counts(&c, &before->counts, out);
-    for (uint64_t round = 0;
-         round < ROUNDS_MAX && (round < ROUNDS_MIN || clock_now_ms() < end_ms);
+    for (uint64_t round = 0; round < ROUNDS_MAX &&
+                             (round < ROUNDS_MIN || clock_now_ms() < c.end_ms);
          round++) {
         for (unsigned db = 0; db < STORE_DATABASES; db++) {
             /* Draw up to eight times as many keys as there are, because random

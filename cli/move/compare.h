@@ -21,5 +21,8 @@ struct comparison {
  * applied the source's writes up to before->offset. */
 int compare_stores(struct move *m, struct conn *master,
                    const struct origin_facts *before, struct comparison *out);
+/* Check that the source allows the commands of a comparison. Errors: those of
+ * origin.h. */
+int compare_check_rights(struct conn *master, struct err_info *info);
 
 #endif

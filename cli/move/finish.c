@@ -10,7 +10,7 @@
  *   1. STOP with a new finisher id, so that a delayed OPEN is refused.
  *   2. Restore the settings of the source.
  *   3. STOP again, to delete the stored settings.
- * abort:
+ * abort, which checks before steps 1 and 3 that the source has the data:
  *   1. CANCEL makes the cluster refuse writes.
  *   2. Restore the settings of the source.
  *   3. DROP deletes the copy.
@@ -36,6 +36,7 @@ enum {
      * died. */
     STALL_MS = 5000,
     FENCE_MS = 2000,
+    GONE_MS = 2000, /* how long --discard-copy waits for a server */
     POLL_MS = 2
 };
 
@@ -56,8 +57,10 @@ static int check_state(struct move *m)
     const struct move_state *s = &m->state;
 
     if (s->phase == STORE_SOURCE_ABORTING) {
-        return move_fail(m, EXIT_CODE_REFUSED,
-                         "the move is being given up; run --abort again");
+        return move_fail(
+            m, EXIT_CODE_REFUSED,
+            "the move is being given up; run --abort again, or if the source "
+            "is gone, `concordctl exec IMPORT RELEASE`");
     }
     if (s->failure[0] != '\0') {
         return move_fail(m, EXIT_CODE_REFUSED,
@@ -329,7 +332,23 @@ int move_finish(struct move *m)
 
 /* ---- giving up ---- */
 
-static int give_up(struct move *m)
+static int check_source(struct move *m)
+{
+    struct origin_facts facts;
+    struct conn c;
+
+    if (move_may_delete(m, NULL) == EXIT_CODE_OK) {
+        return EXIT_CODE_OK;
+    }
+    int rc = origin_open_master(&m->origin, m->state.position.id, &c, &facts,
+                                &m->transfer.info);
+    int code = move_may_delete(m, rc == 0 ? &facts : NULL);
+
+    conn_close(&c);
+    return rc == 0 ? code : move_code_of(rc);
+}
+
+static int give_up(struct move *m, bool *is_restored)
 {
     struct err_info *info = &m->transfer.info;
     const uint64_t run = m->state.run;
@@ -344,34 +363,47 @@ static int give_up(struct move *m)
     if (gate_check_note(&m->origin, m->state.undo, info) != 0) {
         return EXIT_CODE_REFUSED;
     }
-    int code = move_call(m, "CANCEL", 1, &run, NULL);
+    int code = check_source(m);
+    code = code == EXIT_CODE_OK ? move_call(m, "CANCEL", 1, &run, NULL) : code;
     if (code != EXIT_CODE_OK) {
         return code;
     }
     int rc = gate_check_note(&m->origin, m->state.undo, &why);
     rc = rc == 0 ? gate_restore(&m->origin, m->state.undo, m->state.was_open,
-                                verb_deadline_ms(m->in), &why)
+                                m->may_discard ? clock_now_ms() + GONE_MS
+                                               : verb_deadline_ms(m->in),
+                                &why)
                  : rc;
-    if (rc != 0) {
-        return move_fail(m, move_code_of(rc),
-                         "the source may still refuse writes: %.280s; run "
-                         "--abort again, or if that server is gone, concordctl "
-                         "exec IMPORT DROP %" PRIu64,
-                         why.message, run);
+    *is_restored = rc == 0;
+    if (m->may_discard && move_code_of(rc) == EXIT_CODE_UNREACHABLE) {
+        progress_note(&m->transfer.progress,
+                      "import: warning: %s; if that server returns, reset its "
+                      "min-replicas-to-write",
+                      why.message);
+    } else if (rc != 0) {
+        return move_fail(
+            m, move_code_of(rc),
+            "the source may still refuse writes: %.280s; run "
+            "--abort again, or see \"If Redis is gone\" in MIGRATION.md",
+            why.message);
     }
-    return move_call(m, "DROP", 1, &run, NULL);
+    code = check_source(m);
+    return code == EXIT_CODE_OK ? move_call(m, "DROP", 1, &run, NULL) : code;
 }
 
 int move_abort(struct move *m)
 {
     bool exists = m->state.phase != STORE_SOURCE_NONE;
-    int code = exists ? give_up(m) : EXIT_CODE_OK;
+    bool is_restored = true;
+    int code = exists ? give_up(m, &is_restored) : EXIT_CODE_OK;
 
     if (code == EXIT_CODE_OK && verb_wants_json(m->in)) {
         struct json_writer w = json_writer(stdout);
         json_open(&w, NULL, '{');
         json_bool(&w, "aborted", exists);
         json_close(&w, '}');
+    } else if (code == EXIT_CODE_OK && !is_restored) {
+        puts("the move is given up: the cluster is empty");
     } else if (code == EXIT_CODE_OK) {
         puts(exists ? "the move is given up: the cluster is empty, and the "
                       "source has its earlier settings"

@@ -3,6 +3,7 @@
 
 #include "cli/move/follower.h"
 #include "cli/move/gate.h"
+#include "cli/move/survey.h"
 #include "cli/output/clock.h"
 #include "cli/output/json_write.h"
 #include "cli/output/text.h"
@@ -22,7 +23,7 @@ enum {
 struct meter {
     uint64_t sample, rate_offset;
     int64_t sample_ms, lag_ms, rate_ms;
-    bool is_near, has_warned;
+    bool is_near, has_warned, lacks_memory;
     char label[64];
 };
 
@@ -31,14 +32,30 @@ static void check_backlog(struct meter *e, const struct follower *f,
 {
     uint64_t wanted = (f->status.end.offset - e->rate_offset) * 1000 *
                       BACKLOG_S / (uint64_t)(now_ms - e->rate_ms);
+    const struct origin_facts *facts = &f->status.facts;
+    struct progress *p = &f->move->transfer.progress;
+    uint64_t wanted_mib = (wanted >> 20) + 1;
+    struct err_info why;
 
-    if (wanted > f->status.backlog_bytes && !e->has_warned) {
+    if (!e->lacks_memory && survey_check_backlog(facts, &why) != 0) {
+        e->lacks_memory = true;
+        progress_note(p, "import: warning: %s", why.message);
+    }
+    if (wanted > facts->backlog_bytes && !e->has_warned) {
+        char advice[80] = "it lacks the memory for a larger backlog";
+
+        /* Leave half of the spare memory to the application. */
+        if (wanted_mib << 20 <= facts->backlog_bytes_max / 2) {
+            (void)snprintf(advice, sizeof(advice),
+                           "run CONFIG SET repl-backlog-size %" PRIu64
+                           "mb there",
+                           wanted_mib);
+        }
         e->has_warned = true;
-        progress_note(&f->move->transfer.progress,
+        progress_note(p,
                       "import: the backlog of the source covers less than a "
-                      "minute, and a longer outage needs a new copy; run "
-                      "CONFIG SET repl-backlog-size %" PRIu64 "mb there",
-                      (wanted >> 20) + 1);
+                      "minute, and a longer outage needs a new copy; %s",
+                      advice);
     }
     e->rate_offset = f->status.end.offset;
     e->rate_ms = now_ms;
@@ -202,6 +219,7 @@ int move_follow(struct move *m)
 
     while (code == EXIT_CODE_OK) {
         code = follower_start(&f, m, true);
+        m->may_discard = false; /* it does not cover a later loss */
         code = code == EXIT_CODE_OK ? follow_stream(&f) : code;
         if (code == EXIT_CODE_OK || !follower_has_gap(&f)) {
             break;

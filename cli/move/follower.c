@@ -4,6 +4,7 @@
 
 #include "cli/data/aof_command.h"
 #include "cli/move/copy.h"
+#include "cli/move/survey.h"
 #include "cli/output/clock.h"
 #include "cli/output/text.h"
 #include "node/resp/number.h"
@@ -79,34 +80,17 @@ static int await_stream(struct follower *f)
     return f->status.is_streaming && !clock_interrupted() ? EXIT_CODE_OK : code;
 }
 
-/* Refuse to replace the copy if the source has another history and less than
- * half of the keys. A Redis without persistence restarts empty, and the cluster
- * then has the only copy. */
-static int check_loss(struct follower *f, uint64_t n_keys)
-{
-    const struct move_state *s = &f->move->state;
-
-    if (s->phase != STORE_SOURCE_FOLLOWING || n_keys >= (s->n_keys + 1) / 2 ||
-        strcmp(s->position.id, f->status.end.id) == 0) {
-        return EXIT_CODE_OK;
-    }
-    return move_fail(f->move, EXIT_CODE_REFUSED,
-                     "the source has another history, and only %" PRIu64
-                     " keys instead of %" PRIu64
-                     "; to keep the copy in the cluster, run `concordctl exec "
-                     "IMPORT RELEASE`; to delete it, run --abort",
-                     n_keys, s->n_keys);
-}
-
 static int copy_all(struct follower *f)
 {
     struct move *m = f->move;
-    const uint64_t runs[] = {m->state.run, f->batch.run};
+    const uint64_t runs[] = {m->state.run, move_copy_run(f->status.end.id)};
     char count[TEXT_NUMBER_MAX];
     uint64_t n_keys = 0;
     int code = copy_check(m, link_rdb(f->link), &n_keys);
 
-    code = code == EXIT_CODE_OK ? check_loss(f, n_keys) : code;
+    /* The source may have restarted since the survey. */
+    code =
+        code == EXIT_CODE_OK ? move_may_delete(m, &f->status.rdb_facts) : code;
     if (code == EXIT_CODE_OK && m->state.phase >= STORE_SOURCE_COPYING &&
         m->state.run != f->batch.run) {
         progress_note(&m->transfer.progress,
@@ -114,6 +98,7 @@ static int copy_all(struct follower *f)
                       "replaced");
     }
     code = code == EXIT_CODE_OK ? move_call(m, "BEGIN", 2, runs, NULL) : code;
+    f->batch.run = runs[1];
     f->has_begun_copy = code == EXIT_CODE_OK;
     code = code == EXIT_CODE_OK
                ? copy_keys(&f->batch, link_rdb(f->link), n_keys)
@@ -155,12 +140,17 @@ static int connect_and_copy(struct follower *f, bool may_copy)
         m->state.phase == STORE_SOURCE_FOLLOWING && m->state.failure[0] == '\0';
     const struct position none = {"", 0, 0};
     struct transfer *t = &m->transfer;
+    const struct position *from = continues ? &m->state.position : &none;
+    int code = may_copy ? survey_source(m, from) : EXIT_CODE_OK;
 
-    if (link_start(&m->origin, continues ? &m->state.position : &none, may_copy,
-                   t->timeout_ms, &f->link, &t->info) != 0) {
+    if (code != EXIT_CODE_OK) {
+        return code;
+    }
+    if (link_start(&m->origin, from, may_copy, t->timeout_ms, &f->link,
+                   &t->info) != 0) {
         return EXIT_CODE_REFUSED;
     }
-    int code = await_stream(f);
+    code = await_stream(f);
     if (code == EXIT_CODE_OK) {
         code = f->status.has_rdb ? copy_all(f) : take_over(f);
     }

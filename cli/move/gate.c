@@ -126,6 +126,42 @@ int gate_check_note(const struct origin *o, const char *undo,
 
 /* ---- all servers ---- */
 
+/* Check that the servers are replicas of the master, and that they include the
+ * n_connected replicas which have a link. Addresses cannot show that, because a
+ * server can have several. */
+static int check_replicas(const struct gate *g, uint64_t n_connected,
+                          struct err_info *info)
+{
+    const struct origin_facts *master = &g->master->facts;
+    uint64_t n_named = 0;
+
+    for (size_t i = 0; i < g->n_servers; i++) {
+        const struct gate_server *s = &g->servers[i];
+
+        if (strcmp(s->facts.id, master->id) != 0 &&
+            (s->facts.is_linked || strcmp(s->facts.id, master->old_id) != 0)) {
+            return conn_fail(
+                &s->conn, ERR_INVALID, "cannot rely on",
+                "its replication id is not that of the master; remove it from "
+                "the URL, or wait until it has synchronized",
+                info);
+        }
+        bool counts = s->facts.is_linked;
+        for (size_t k = 0; k < i; k++) {
+            counts &= strcmp(s->facts.process_id,
+                             g->servers[k].facts.process_id) != 0;
+        }
+        n_named += counts;
+    }
+    if (n_named < n_connected) {
+        return err_set(
+            info, ERR_INVALID,
+            "the URL lacks replicas of the source, which could accept writes "
+            "after a failover; name all of them, as in redis://A,redis://B");
+    }
+    return 0;
+}
+
 static int check_roles(struct gate *g, struct err_info *info)
 {
     uint64_t n_masters = 0, n_replicas = 0;
@@ -143,17 +179,12 @@ static int check_roles(struct gate *g, struct err_info *info)
                        " masters; name one master and its replicas",
                        n_masters);
     }
-    if (n_replicas >= g->n_servers) {
-        return err_set(
-            info, ERR_INVALID,
-            "the URL lacks replicas of the source, which could accept writes "
-            "after a failover; name all of them, as in redis://A,redis://B");
-    }
-    return 0;
+    return check_replicas(g, n_replicas, info);
 }
 
 int gate_connect(struct gate *g, const struct origin *o, struct err_info *info)
 {
+    const char *probe[] = {"CONFIG", "SET", "concordctl-probe", ""};
     int rc = 0;
 
     memset(g, 0, sizeof(*g));
@@ -163,6 +194,9 @@ int gate_connect(struct gate *g, const struct origin *o, struct err_info *info)
         rc = origin_open(o, &o->addresses.items[g->n_servers++], &s->conn,
                          &s->facts, info);
         rc = rc == 0 ? get_settings(&s->conn, &s->settings, info) : rc;
+        rc = rc == 0 ? origin_probe(&s->conn, &(struct request){4, probe, NULL},
+                                    info)
+                     : rc;
     }
     if (rc != 0 && !origin_is_permanent(rc) && o->addresses.n_items > 1) {
         err_add(info, "; start it, or leave it out if it stays down");

@@ -31,8 +31,8 @@ struct gate {
     struct gate_server *master;
 };
 
-/* Connect to all addresses: one master and all of its replicas. Call
- * gate_disconnect also after an error. */
+/* Connect to all addresses: one master and all of its replicas, which
+ * must allow CONFIG. Call gate_disconnect also after an error. */
 int gate_connect(struct gate *g, const struct origin *o, struct err_info *info);
 void gate_disconnect(struct gate *g);
 /* Append a line to `undo` for each server that is not in it yet. */

@@ -23,6 +23,8 @@ enum {
     POLL_MS = 50,
     RETRY_MS = 200,
     ACK_MS = 100,
+    WATCH_MS = 250,
+    WATCH_RETRY_MS = 2000,
     /* The longest silence of the source before the link connects again. A
      * master sends PING every 10 s, and a line break each second while it saves
      * its RDB file. */
@@ -46,9 +48,9 @@ struct link {
     uint64_t released;
     bool has_released_rdb;
     /* Used only by the link's thread. */
-    struct conn conn;
+    struct conn conn, watch;
     struct link_status own;
-    int64_t heard_ms, down_ms;
+    int64_t heard_ms, down_ms, watch_ms;
     uint8_t data[READ_BYTES];
     /* Shared by both threads, under the lock. */
     pthread_mutex_t lock;
@@ -75,13 +77,42 @@ static bool is_stopping(struct link *l)
     return stops;
 }
 
+/* Update the facts every WATCH_MS, and fail if the master is stopping. Its last
+ * writes get one more interval to arrive. */
+static int watch_master(struct link *l)
+{
+    struct link_status *s = &l->own;
+    bool is_due = clock_now_ms() >= l->watch_ms;
+    struct err_info ignored; /* the stream detects an outage itself */
+
+    if (s->facts.is_stopping &&
+        (is_due || !s->is_streaming || s->end.offset >= s->facts.offset)) {
+        return conn_fail(&l->conn, ERR_AGAIN, "cannot follow",
+                         "it is shutting down", &s->info);
+    }
+    if (is_due) {
+        int rc = conn_is_open(&l->watch)
+                     ? origin_ask(&l->watch, &s->facts, &ignored)
+                     : origin_open(l->origin, &s->peer, &l->watch, &s->facts,
+                                   &ignored);
+        if (rc != 0) {
+            conn_close(&l->watch);
+        }
+        l->watch_ms = clock_now_ms() + (rc == 0 ? WATCH_MS : WATCH_RETRY_MS);
+        publish(l);
+    }
+    return 0;
+}
+
 /* Read up to `size` bytes, or wait up to POLL_MS if there are none. *n may be
  * 0. */
 static int receive(struct link *l, void *out, size_t size, size_t *n)
 {
     struct pollfd ready = {l->conn.redis->fd, POLLIN, 0};
-    int rc = conn_read(&l->conn, out, size, n, &l->own.info);
+    int rc = watch_master(l);
 
+    *n = 0;
+    rc = rc == 0 ? conn_read(&l->conn, out, size, n, &l->own.info) : rc;
     if (is_stopping(l)) {
         return ERR_STOPPED;
     }
@@ -255,7 +286,9 @@ static int handshake(struct link *l)
         return rc;
     }
     s->peer = l->conn.peer;
-    s->backlog_bytes = facts.backlog_bytes;
+    s->facts = facts;
+    s->rdb_facts = s->is_streaming ? s->rdb_facts : facts;
+    l->watch_ms = clock_now_ms() + WATCH_MS;
     /* Fail before PSYNC if the source cannot continue. It would otherwise save
      * an RDB file that this link does not use. */
     if ((s->is_streaming || !l->may_copy) &&
@@ -331,6 +364,7 @@ static void *run(void *ctx)
 
         rc = rc == 0 ? receive_stream(l) : rc;
         conn_close(&l->conn);
+        conn_close(&l->watch);
         l->down_ms = l->down_ms != 0 ? l->down_ms : clock_now_ms();
         s->info.code = rc;
         s->is_down = true;

@@ -8,6 +8,10 @@
  *   link_start; link_wait until is_streaming; link_rdb if has_rdb;
  *   link_wait, link_read and link_release in a loop; link_stop
  *
+ * A master delays its shutdown, and the save of its data, until each replica
+ * has acknowledged all writes or has left. The link acknowledges nothing, so it
+ * polls INFO on a second connection, and leaves a master that is stopping.
+ *
  * A link copies the keys at most once. If the source cannot continue the stream
  * after that, the link ends with ERR_GAP. Source: replication.c of Redis. */
 #ifndef CLI_MOVE_LINK_H
@@ -27,7 +31,8 @@ struct link_status {
     uint64_t first; /* the offset where the stream begins */
     /* The position after the last byte received; db is not set. */
     struct position end;
-    uint64_t backlog_bytes; /* the size of the source's replication backlog */
+    struct origin_facts facts;     /* the latest of the master */
+    struct origin_facts rdb_facts; /* of the master that sent the RDB file */
     struct endpoint peer;
     struct err_info info;
 };

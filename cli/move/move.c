@@ -8,6 +8,8 @@
 
 #include "cli/output/clock.h"
 
+enum { RUN_RANDOM_BITS = 35, RUN_ID_DIGITS = 7 };
+
 char *position_format(const struct position *p, char out[POSITION_TEXT_MAX])
 {
     out[0] = '\0';
@@ -116,6 +118,43 @@ int move_diverge(struct move *m, uint64_t run)
                      "%s; remove the cause on the source and run --follow "
                      "again, which copies all keys again, or run --abort",
                      why.message);
+}
+
+static uint64_t history_of(const char *id)
+{
+    char digits[RUN_ID_DIGITS + 1] = "";
+
+    memcpy(digits, id, strnlen(id, RUN_ID_DIGITS));
+    return strtoull(digits, NULL, 16);
+}
+
+uint64_t move_copy_run(const char *id)
+{
+    return history_of(id) << RUN_RANDOM_BITS |
+           (move_random() & ((UINT64_C(1) << RUN_RANDOM_BITS) - 1));
+}
+
+int move_may_delete(struct move *m, const struct origin_facts *master)
+{
+    const struct move_state *s = &m->state;
+    bool is_complete = s->position.id[0] != '\0';
+
+    if (s->n_keys == 0 || m->may_discard ||
+        (master != NULL &&
+         (is_complete ? origin_contains(master, &s->position)
+                      : s->run >> RUN_RANDOM_BITS == history_of(master->id)))) {
+        return EXIT_CODE_OK;
+    }
+    return move_fail(
+        m, EXIT_CODE_REFUSED,
+        "%.280s; the cluster may have the only copy of %" PRIu64
+        " keys; to keep them, %s; to delete them, add --discard-copy",
+        master != NULL ? "the source has lost writes or has another history"
+                       : m->transfer.info.message,
+        s->n_keys,
+        move_is_finished(m) ? "use the cluster"
+        : is_complete       ? "run `concordctl exec IMPORT RELEASE`"
+                            : "run `concordctl export --all-dbs FILE`");
 }
 
 int move_fail(struct move *m, int code, const char *format, ...)

@@ -30,6 +30,7 @@ struct move {
     /* Holds the client of the cluster, the progress and the last error. */
     struct transfer transfer;
     struct move_state state;
+    bool may_discard; /* --discard-copy was given, and is not used up */
 };
 
 /* Run import --follow, --finish or --abort. m->state must be up to date. */
@@ -49,6 +50,11 @@ static inline int move_read(struct move *m)
  * reason in m->transfer.info. Returns EXIT_CODE_REFUSED. */
 int move_diverge(struct move *m, uint64_t run);
 
+/* Refuse to delete the keys of the cluster, unless `master` has all their
+ * writes or the user has allowed it. With NULL, no master answers, for the
+ * reason in m->transfer.info. */
+int move_may_delete(struct move *m, const struct origin_facts *master);
+
 static inline bool move_is_finished(const struct move *m)
 {
     return m->state.phase == STORE_SOURCE_OPEN ||
@@ -62,6 +68,9 @@ int move_fail(struct move *m, int code, const char *format, ...)
 int move_code_of(int error);
 /* Return a random id for a run or a finisher; never 0. */
 uint64_t move_random(void);
+/* Return a random id for a run that copies the history with this replication
+ * id. Its high bits identify that history while the copy has no position. */
+uint64_t move_copy_run(const char *id);
 
 enum { POSITION_TEXT_MAX = ORIGIN_ID_SIZE + 2 * 21 };
 /* Write the position as text, or "" if it has no id. Returns out. */

@@ -116,6 +116,16 @@ int origin_call(struct conn *c, const struct request *command,
     return fail_access(rc, info);
 }
 
+int origin_probe(struct conn *c, const struct request *command,
+                 struct err_info *info)
+{
+    int rc = origin_call(c, command, NULL, info);
+
+    return rc == ERR_INVALID && strstr(info->message, "unknown command") == NULL
+               ? 0
+               : rc;
+}
+
 /* ---- INFO ---- */
 
 /* Return a number of INFO; 0 if it is missing or negative. */
@@ -148,6 +158,27 @@ void key_counts_parse(struct key_counts *out, const char *text)
     }
 }
 
+/* The backlog is allocated as it fills, and counts toward maxmemory; see
+ * freeMemoryGetNotCountedMemory in evict.c of Redis. */
+static void parse_memory(struct origin_facts *f, const char *text)
+{
+    char policy[INFO_TEXT_MAX];
+
+    f->used_bytes = number_of(text, "used_memory");
+    f->rss_bytes = number_of(text, "used_memory_rss");
+    f->maxmemory = number_of(text, "maxmemory");
+    f->ram_bytes = number_of(text, "total_system_memory");
+    info_text(text, "maxmemory_policy", policy, sizeof(policy));
+    f->may_evict = f->maxmemory != 0 && strcmp(policy, "noeviction") != 0;
+    f->has_evicted = f->may_evict && number_of(text, "evicted_keys") != 0;
+
+    uint64_t limit = f->maxmemory != 0   ? f->maxmemory
+                     : f->ram_bytes != 0 ? f->ram_bytes
+                                         : INT64_MAX;
+    f->backlog_bytes_max = number_of(text, "repl_backlog_histlen") +
+                           (limit > f->used_bytes ? limit - f->used_bytes : 0);
+}
+
 static void parse_facts(struct origin_facts *f, const char *text)
 {
     char name[32], value[VALUE_MAX];
@@ -157,6 +188,15 @@ static void parse_facts(struct origin_facts *f, const char *text)
         strcmp(info_text(text, "role", value, sizeof(value)), "master") == 0;
     f->has_config_file =
         *info_text(text, "config_file", value, sizeof(value)) != '\0';
+    f->is_stopping = *info_text(text, "shutdown_in_milliseconds", value,
+                                sizeof(value)) != '\0';
+    f->is_linked =
+        strcmp(info_text(text, "master_link_status", value, sizeof(value)),
+               "up") == 0;
+    f->clock_offset_ms =
+        (int64_t)number_of(text, "server_time_usec") / 1000 - clock_now_ms();
+    parse_memory(f, text);
+    info_text(text, "run_id", f->process_id, sizeof(f->process_id));
     info_text(text, "master_replid", f->id, sizeof(f->id));
     info_text(text, "master_replid2", f->old_id, sizeof(f->old_id));
     f->offset = number_of(text, "master_repl_offset");
@@ -217,14 +257,20 @@ int origin_ask(struct conn *c, struct origin_facts *facts,
     return rc;
 }
 
+bool origin_contains(const struct origin_facts *facts,
+                     const struct position *at)
+{
+    return at->id[0] != '\0' && at->offset <= facts->offset &&
+           (strcmp(at->id, facts->id) == 0 ||
+            (strcmp(at->id, facts->old_id) == 0 &&
+             at->offset < facts->old_end));
+}
+
 bool origin_continues(const struct origin_facts *facts,
                       const struct position *from)
 {
-    return from->id[0] != '\0' && from->offset + 1 >= facts->backlog_first &&
-           from->offset <= facts->offset &&
-           (strcmp(from->id, facts->id) == 0 ||
-            (strcmp(from->id, facts->old_id) == 0 &&
-             from->offset < facts->old_end));
+    return origin_contains(facts, from) &&
+           from->offset + 1 >= facts->backlog_first;
 }
 
 /* ---- connecting ---- */
@@ -256,9 +302,12 @@ int origin_open_master(const struct origin *o, const char *id, struct conn *c,
         struct conn other;
 
         rc = origin_open(o, &o->addresses.items[i], &other, &found, info);
-        if (rc == 0 && !found.is_master) {
+        if (rc == 0 && (!found.is_master || found.is_stopping)) {
             rc = conn_fail(&other, ERR_AGAIN, "cannot follow",
-                           "it is a replica; name its master too", info);
+                           found.is_master
+                               ? "it is shutting down"
+                               : "it is a replica; name its master too",
+                           info);
             conn_close(&other);
         }
         if (rc != 0) {

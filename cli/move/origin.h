@@ -33,11 +33,20 @@ struct key_counts {
 
 struct origin_facts {
     bool is_master, has_config_file;
+    bool is_stopping; /* it waits for its replicas before a shutdown */
+    bool is_linked;   /* a replica that is connected to its master */
+    char process_id[ORIGIN_ID_SIZE];
     char id[ORIGIN_ID_SIZE];
     /* The id before the last failover; valid up to the offset old_end. */
     char old_id[ORIGIN_ID_SIZE];
     uint64_t offset, old_end;
     uint64_t backlog_first, backlog_bytes;
+    /* The largest backlog that fits into maxmemory, or else into the RAM. */
+    uint64_t backlog_bytes_max;
+    uint64_t used_bytes, rss_bytes;
+    uint64_t maxmemory, ram_bytes; /* 0: none, or unknown */
+    bool may_evict, has_evicted;
+    int64_t clock_offset_ms; /* its time of day minus clock_now_ms() */
     /* Connected replicas, not counting concordctl's own links (n_links). */
     uint64_t n_replicas;
     uint64_t n_links;
@@ -69,9 +78,16 @@ int origin_ask(struct conn *c, struct origin_facts *facts,
  * for an error reply. */
 int origin_call(struct conn *c, const struct request *command,
                 redisReply **reply, struct err_info *info);
+/* Send a command that has no effect, to check that it exists and is allowed.
+ * Other error replies count as success. */
+int origin_probe(struct conn *c, const struct request *command,
+                 struct err_info *info);
 /* Return true if an error reply, given without its "-", is temporary. */
 bool origin_is_busy(const char *error);
 
+/* Return true if the server has executed every write before `at`. */
+bool origin_contains(const struct origin_facts *facts,
+                     const struct position *at);
 /* Return true if the server could continue its stream at `from`, without a new
  * copy. */
 bool origin_continues(const struct origin_facts *facts,

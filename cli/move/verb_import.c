@@ -5,14 +5,10 @@
 #include "cli/data/import.h"
 #include "cli/move/move.h"
 
-static const struct option_set move_options = {OPTION(FOLLOW),
-                                               OPTION(FINISH),
-                                               OPTION(ABORT),
-                                               OPTION(SOURCE_USER),
-                                               OPTION(SOURCE_PASSWORD_FILE),
-                                               OPTION(SOURCE_CACERT),
-                                               OPTION(SOURCE_CERT),
-                                               OPTION(SOURCE_KEY)};
+static const struct option_set move_options = {
+    OPTION(FOLLOW),        OPTION(FINISH),      OPTION(ABORT),
+    OPTION(DISCARD_COPY),  OPTION(SOURCE_USER), OPTION(SOURCE_PASSWORD_FILE),
+    OPTION(SOURCE_CACERT), OPTION(SOURCE_CERT), OPTION(SOURCE_KEY)};
 static const struct option_set file_options = {
     OPTION(DB),        OPTION(FORMAT),   OPTION(FROM_LINE), OPTION(HEADER),
     OPTION(DELIMITER), OPTION(ENCODING), OPTION(PARTIAL),   OPTION(LAST_WINS)};
@@ -32,6 +28,10 @@ static int check_options(const struct invocation *in, const char *source)
             EXIT_CODE_USAGE,
             "a move needs redis://HOST:PORT or rediss://HOST:PORT, "
             "and one of --follow, --finish and --abort");
+    }
+    if (o->finish && o->discard_copy) {
+        return verb_fail(EXIT_CODE_USAGE,
+                         "--discard-copy is for --follow and --abort");
     }
     for (int id = 0; id < OPTION_N; id++) {
         if (o->seen.has[id] && file_options.has[id]) {
@@ -58,6 +58,7 @@ int verb_import(const struct invocation *in)
         return code;
     }
     m.in = in;
+    m.may_discard = in->options.discard_copy;
     transfer_init(t, "import", in, 0);
     if (origin_init(&m.origin, source, &in->options, &t->info) != 0) {
         return verb_fail(EXIT_CODE_USAGE, "%s", t->info.message);

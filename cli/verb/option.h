@@ -149,6 +149,9 @@ enum output_format { OUTPUT_TABLE, OUTPUT_JSON };
       "cluster")                                                               \
     X(ABORT, "abort", FLAG, abort, NULL, 0, 0,                                 \
       "give up a move, and leave source and cluster as they were before")      \
+    X(DISCARD_COPY, "discard-copy", FLAG, discard_copy, NULL, 0, 0,            \
+      "let --follow or --abort delete the cluster's keys, even if the "        \
+      "source lacks them or is gone")                                          \
     X(SOURCE_USER, "source-user", TEXT, source_user, "NAME", 0, 0,             \
       "log in to the source as this user")                                     \
     X(SOURCE_PASSWORD_FILE, "source-password-file", TEXT,                      \

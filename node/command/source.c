@@ -20,6 +20,7 @@ struct source {
 struct call {
     uint64_t numbers[2];
     struct bytes text;
+    bool releases_aborting; /* from feature level 5 on */
 };
 
 static const char error_replaced[] =
@@ -227,8 +228,9 @@ static const char *release(struct store *store, struct source *s,
                            const struct call *call)
 {
     (void)store;
-    (void)call;
-    if (s->phase == STORE_SOURCE_FOLLOWING) {
+    if (s->phase == STORE_SOURCE_FOLLOWING ||
+        (s->phase == STORE_SOURCE_ABORTING && s->position.size > 0 &&
+         call->releases_aborting)) {
         s->phase = STORE_SOURCE_OPEN;
         s->was_open = true;
     }
@@ -334,8 +336,14 @@ void command_import(struct command_env *env, uint32_t argc,
     struct call call;
     const struct verb *v = argc > 1 ? parse(argc, argv, &call, reply) : NULL;
     struct source s = load(env->store);
-    const char *error = v != NULL ? v->run(env->store, &s, &call) : NULL;
+    const char *error = NULL;
 
+    if (v != NULL) {
+        /* A late OPEN must not undo CANCEL: the source may accept writes. */
+        call.releases_aborting =
+            v->run == release && command_since(env, LEVEL_5);
+        error = v->run(env->store, &s, &call);
+    }
     if (error != NULL) {
         resp_error(reply, error);
     } else if (v == NULL || save(env, &s, reply)) {

@@ -102,10 +102,11 @@ class Move(Servers):
             self.process.kill()
             self.process.wait()
 
-    def follow(self):
+    def follow(self, *words):
         self.kill_tool()
         with open(self.log, 'a') as log:
-            self.process = self.ctl.start('import --follow', self.url, stdout=log, stderr=log)
+            self.process = self.ctl.start('import --follow', self.url, *words,
+                                          stdout=log, stderr=log)
 
     def state(self):
         assert self.process.poll() is None, self.log.read_text()
@@ -123,10 +124,10 @@ class Move(Servers):
         info = self.source.call(0, 'INFO')
         until(has_caught_up, 'the cluster has caught up', WAIT_S)
 
-    def begin_copy(self):
+    def begin_copy(self, *words):
         """Start the tool again, and wait until it has begun a new copy."""
         before = self.cluster.call(0, 'IMPORT')[3]
-        self.follow()
+        self.follow(*words)
         until(lambda: self.state()['run'] != before, 'a copy begins', WAIT_S)
 
 
@@ -151,7 +152,7 @@ def move(run, servers, n_kills):
     locks = Locks(servers, [servers.source.port, *servers.cluster.ports])
     locks.start()
 
-    servers.begin_copy()
+    servers.begin_copy('--discard-copy')  # Redis has a new history after loading its AOF
     servers.begin_copy()
     servers.process.send_signal(signal.SIGSTOP)
     assert servers.state()['phase'] == 'copying', 'the copy was too short; raise N_BALLAST'

@@ -237,7 +237,7 @@ class OneNode(Case):
         until(lambda: int(self.redis.info()['connected_slaves']) == 0, '--follow has left')
 
         for tap, word, is_late, verb in (
-                (node, b'STOP', False, '--abort'), (source, b'\nSET\r', False, '--abort'),
+                (node, b'STOP', False, '--abort'), (source, b'\n1000\r', False, '--abort'),
                 (node, b'OPEN', True, '--abort'), (node, b'OPEN', False, '--abort'),
                 (source, b'REWRITE', False, '--abort'), (node, b'keyspace', False, '--finish')):
             follow = self.catch_up(self.start('--follow'))
@@ -374,6 +374,125 @@ class OneNode(Case):
         self.redis.call('APPEND', 'k', 'w' * 100000)
         self.move('--finish')
         self.assertEqual(self.node.call('GET', 'k'), 'v' * 100000 + 'w' * 100000)
+
+
+class NoHarm(Case):
+    def notes(self):
+        """Return what --follow prints until it has caught up."""
+        follow = self.catch_up(self.ctl.start('import --follow', *self.source))
+        follow.kill()
+        return follow.communicate()[1]
+
+    def restart(self):
+        self.redis.kill()
+        self.redis.start()
+
+    def test_backlog_above_maxmemory_is_rejected(self):
+        self.begin(1, 'maxmemory 20mb', 'maxmemory-policy allkeys-lru')
+        self.assertIn('lower repl-backlog-size', self.move('--follow', code=3))
+        self.assertEqual(self.redis.info()['repl_backlog_active'], '0')
+        self.assertEqual(self.writable(), (True, True))
+        self.redis.call('CONFIG', 'SET', 'repl-backlog-size', '1mb', 'min-replicas-to-write', 1)
+        self.assertRegex(self.notes(), '(?s)maxmemory.*fork.*evicts.*clocks.*has its rights.*by one')
+
+    def test_missing_rights_are_reported(self):
+        self.begin(1)
+        self.source = [f'redis://mover:secret@{HOST}:{self.redis.port}']
+        for right in 'config|set', 'hmget':
+            self.redis.call('ACL', 'SETUSER', 'mover', 'on', '>secret', '~*', '+@all', f'-{right}')
+            self.assertIn(right, self.notes().split('--finish would fail')[1])
+            self.move('--abort')
+
+    def test_shutdown_is_not_delayed(self):
+        self.begin(1, 'save 3600 1', 'shutdown-timeout 3600', 'repl-ping-replica-period 3600')
+        follow = self.catch_up(self.start('--follow'))
+        self.redis.call('RPUSH', 'jobs', *range(100))
+        self.redis.process.terminate()
+        self.assertEqual(self.redis.process.wait(WAIT_S), 0)
+        self.redis.start()
+        self.assertEqual(self.redis.call('RPUSH', 'jobs', 'new'), 101)
+        self.catch_up(follow)
+        self.assertEqual(self.node.call('LLEN', 'jobs'), 101)
+
+        # Nor while the link waits for the RDB file.
+        self.move('--abort')
+        self.ctl.finish(follow, 3)
+        self.redis.call('CONFIG', 'SET', 'repl-diskless-sync-delay', 3600)
+        self.start('--follow')
+        until(lambda: 'wait_bgsave' in self.redis.info().get('slave0', ''), 'the link waits')
+        self.redis.process.terminate()
+        self.assertEqual(self.redis.process.wait(WAIT_S), 0)
+
+    def test_source_with_older_data_is_rejected(self):
+        self.begin(1)
+        self.redis.call('RPUSH', 'jobs', 'saved')
+        for words in (), ('--discard-copy',):
+            follow = self.catch_up(self.start('--follow', *words))
+            self.redis.call('SAVE')
+            self.redis.call('RPUSH', 'jobs', 'lost')
+            self.catch_up(follow)
+            self.restart()
+            self.redis.call('SET', 'more', 'x' * 1000)
+            self.assertIn('only copy', self.ctl.finish(follow, 3).stderr)
+            for verb in '--follow', '--finish', '--abort':
+                self.move(verb, code=3)
+            self.assertEqual(self.redis.info()['sync_full'], '0')
+            self.assertEqual(self.node.call('LRANGE', 'jobs', 0, -1), ['saved', 'lost'])
+
+    def test_partial_copy_is_replaced_only_from_its_history(self):
+        self.begin(1)
+        self.redis.call('RPUSH', 'jobs', 'a', 'b')
+        self.notes()
+        self.move('--abort')
+        node = self.enterContext(Tap(self.node.port))
+        for _ in range(2):
+            node.hold(self.redis.info()['master_replid'].encode())
+            follow = self.start('--follow', at=[node.address])
+            until(lambda: node.held, '--follow sends the end of the copy')
+            follow.kill()
+        self.restart()
+        self.redis.call('RPUSH', 'jobs', 'new')
+        for verb in '--follow', '--abort':
+            self.assertIn('concordctl export', self.move(verb, code=3))
+        saved = self.ctl('export --all-dbs')
+        self.move('--abort --discard-copy')
+        self.ctl('import', data=saved)
+        self.assertEqual(self.node.call('LRANGE', 'jobs', 0, -1), ['a', 'b'])
+
+    def test_abort_without_source_keeps_the_copy(self):
+        self.begin(1)
+        self.redis.call('SET', 'k', 'v')
+        self.catch_up(self.start('--follow'))
+        self.move('--finish')
+        self.redis.kill()
+        self.assertIn('only copy', self.move('--abort', code=5))
+        self.redis.start()
+        self.assertIn('only copy', self.move('--abort', code=3))
+        self.assertEqual((self.writable(), self.node.call('GET', 'k')), ((False, True), 'v'))
+        self.redis.kill()
+        self.assertIn('if that server returns', self.move('--abort --discard-copy'))
+        self.assertEqual((self.state()['phase'], self.node.call('DBSIZE')), ('none', 0))
+
+    def test_foreign_or_repeated_replica_is_rejected(self):
+        self.begin(1)
+        other = self.enterContext(Redis(self.cluster.dir))
+        first, second, foreign = replicas = [
+            self.enterContext(Redis(self.cluster.dir, f'replicaof {HOST} {master.port}'))
+            for master in (self.redis, self.redis, other)]
+        until(lambda: all(r.info()['master_link_status'] == 'up' for r in replicas))
+        self.assertIn('lacks replicas', self.notes())
+        alias = self.enterContext(Tap(first.port)).address
+        for url, code, text in ((foreign.url, 3, 'replication id'),
+                                (f'redis://{alias}', 3, 'lacks replicas'), (second.url, 0, 'moved')):
+            self.source = [f'{self.redis.url},{first.url},{url}']
+            self.assertIn(text, self.move('--finish', code=code))
+
+    def test_finish_with_large_elements_succeeds(self):
+        self.begin(1, options=('--request-bytes-max', '32m'))
+        for i in range(8):
+            self.redis.call('RPUSH', 'uploads', str(i) * 4300000)
+        self.catch_up(self.start('--follow'))
+        self.move('--finish')
 
 
 unittest.main()

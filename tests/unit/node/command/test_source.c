@@ -140,6 +140,24 @@ static void test_source_late_open_is_rejected(void **state)
     check_refused(*state, "IMPORT OPEN 7 4", "-ERR the cluster has no");
 }
 
+static void test_source_release_after_cancel_succeeds(void **state)
+{
+    use_level(*state, LEVEL_5);
+    change(*state, "IMPORT BEGIN 0 6", STORE_SOURCE_COPYING);
+    change(*state, "IMPORT CANCEL 6", STORE_SOURCE_ABORTING);
+    check_refused(*state, "IMPORT RELEASE", "-ERR the cluster has no");
+    change(*state, "IMPORT DROP 6", STORE_SOURCE_NONE);
+    follow(*state);
+    change(*state, "IMPORT CANCEL 7", STORE_SOURCE_ABORTING);
+    check_refused(*state, "IMPORT OPEN 7 0", "-ERR the cluster has no");
+    use_level(*state, LEVEL_4);
+    check_refused(*state, "IMPORT RELEASE", "-ERR the cluster has no");
+    use_level(*state, LEVEL_5);
+    change(*state, "IMPORT RELEASE", STORE_SOURCE_OPEN);
+    check_refused(*state, "IMPORT DROP 7", REPLACED);
+    check(*state, "INCR n", ":2\r\n");
+}
+
 static void test_source_cancel_after_a_write_is_rejected(void **state)
 {
     struct fixture *f = *state;
@@ -167,6 +185,7 @@ int main(void)
         TEST(test_source_failed_command_is_recorded),
         TEST(test_source_keys_expire_only_after_the_move),
         TEST(test_source_late_open_is_rejected),
+        TEST(test_source_release_after_cancel_succeeds),
         TEST(test_source_cancel_after_a_write_is_rejected),
     };
 
