@@ -4,12 +4,15 @@ Arguments: concordctl concordkv. tests/apps/move.py does the same with real appl
 import contextlib
 import itertools
 import json
+import os
 import signal
 import socket
 import subprocess
 import threading
 import time
 import unittest
+from pathlib import Path
+from unittest import mock
 
 import redis
 
@@ -393,7 +396,30 @@ class NoHarm(Case):
         self.assertEqual(self.redis.info()['repl_backlog_active'], '0')
         self.assertEqual(self.writable(), (True, True))
         self.redis.call('CONFIG', 'SET', 'repl-backlog-size', '1mb', 'min-replicas-to-write', 1)
-        self.assertRegex(self.notes(), '(?s)maxmemory.*fork.*evicts.*clocks.*has its rights.*by one')
+        self.assertRegex(self.notes(), '(?s)maxmemory.*fork.*evicts.*clocks.*its rights.*by one')
+
+    def test_advised_backlog_fits_into_maxmemory(self):
+        self.begin(1, 'maxmemory 4mb', 'repl-backlog-size 16kb')
+        follow = self.catch_up(self.start('--follow'))
+        timer = threading.Timer(WAIT_S, follow.kill)
+        timer.start()
+        self.addCleanup(timer.cancel)
+        next(line for line in follow.stderr if 'caught up' in line)
+        for _ in range(100):
+            self.redis.call('SET', 'k', 'x' * 30000)
+        self.assertIn('lacks the memory', next(line for line in follow.stderr if 'minute' in line))
+
+    def test_wrong_clock_is_reported(self):
+        self.begin(1)
+        library = self.cluster.dir / 'clock.so'
+        subprocess.run(['cc', '-shared', '-fPIC', '-o', library,
+                        Path(__file__).parents[1] / 'releases/clock.c'], check=True)
+        self.node.kill()
+        asan = os.environ.get('ASAN_OPTIONS', '') + ':verify_asan_link_order=0'
+        with mock.patch.dict(os.environ, LD_PRELOAD=str(library), CLOCK_SHIFT_S='100',
+                             ASAN_OPTIONS=asan):
+            self.cluster.start()
+        self.assertIn('too early', self.notes())
 
     def test_missing_rights_are_reported(self):
         self.begin(1)
@@ -428,6 +454,7 @@ class NoHarm(Case):
         self.redis.call('RPUSH', 'jobs', 'saved')
         for words in (), ('--discard-copy',):
             follow = self.catch_up(self.start('--follow', *words))
+            until(lambda: self.redis.info()['rdb_bgsave_in_progress'] == '0', 'the fork exits')
             self.redis.call('SAVE')
             self.redis.call('RPUSH', 'jobs', 'lost')
             self.catch_up(follow)
@@ -483,7 +510,8 @@ class NoHarm(Case):
         self.assertIn('lacks replicas', self.notes())
         alias = self.enterContext(Tap(first.port)).address
         for url, code, text in ((foreign.url, 3, 'replication id'),
-                                (f'redis://{alias}', 3, 'lacks replicas'), (second.url, 0, 'moved')):
+                                (f'redis://{alias}', 3, 'lacks replicas'),
+                                (second.url, 0, 'moved')):
             self.source = [f'{self.redis.url},{first.url},{url}']
             self.assertIn(text, self.move('--finish', code=code))
 
