@@ -11,7 +11,7 @@ import tempfile
 import unittest
 from pathlib import Path
 
-from testbed import free_range, take_programs, until
+from testbed import free_range, inline, take_programs, until
 
 CTL, PROGRAM = take_programs()
 WAIT_S = 120
@@ -27,7 +27,8 @@ STORY = [
     ('lock', r'^\d+$'),
     ('del', '^2$'), ('import', 'imported 1 '), ('export', 'exported 2 '), ('status', 'leader'),
     ('stats', 'WRITES/S'), ('leader', r'^127.0.0.1:\d+$'), ('leader transfer', '^ *2 '),
-    ('compact', 'SNAPSHOT'), ('backup', ''), ('verify', ''), ...,
+    ('compact', 'SNAPSHOT'), ('backup', ''), ('verify', ''),
+    'start_gateway', ('gateway list', 'connected'), ('gateway end', ''), ...,
     'start_fourth', ('member add', ''), ('member promote', ''), ('member demote', ''),
     ('member remove', ''), ('local pause', ''), ('local resume', ''), ('local restart', ''),
     'read_pages',
@@ -46,7 +47,7 @@ class Examples(unittest.TestCase):
         self.env = {'PATH': f'{os.path.dirname(CTL)}:{os.path.dirname(PROGRAM)}:/usr/bin:/bin',
                     'HOME': str(self.dir), 'CONCORDKV_BOOTSTRAP_WAIT_MS': '0',
                     'CONCORDKV_SEGMENT_BYTES': '1m', 'CONCORDKV_ELECTION_TIMEOUT_MS': '2000'}
-        self.added = []
+        self.added, self.session = [], ''
         for folder in '.config/fish/completions', 'var/lib', 'var/backups', 'etc/concordkv':
             (self.dir / folder).mkdir(parents=True)
 
@@ -60,6 +61,7 @@ class Examples(unittest.TestCase):
                 (r'(10.0.0.1|0.0.0.0):6379', f'127.0.0.1:{PORT}'),
                 (r'(10.0.0.1|0.0.0.0|\ba):7379', f'127.0.0.1:{PORT + 10}'),
                 (r'\bb:7379', f'127.0.0.1:{PORT + 11}'), (r'\bc:7379', f'127.0.0.1:{PORT + 12}'),
+                (r'(?<=gateway end )\w+', self.session),
                 (r'kv4:7379', f'127.0.0.1:{PORT + 13}')):
             line = re.sub(old, new, line)
         for address in re.findall(r'[\w.]+:\d{4,}', line):
@@ -93,6 +95,14 @@ class Examples(unittest.TestCase):
         process, log = self.start(f'concordkv {options}')
         self.wait_text(log, 'node_started')
         return process
+
+    def start_gateway(self):
+        port = free_range(1)
+        process, log = self.start(f'concordkv-gateway --listen 127.0.0.1:{port} '
+                                  f'--endpoints 127.0.0.1:{PORT}')
+        until(lambda: inline(port, 'DEL none') == ':0\r\n')
+        process.kill()
+        self.session = re.search(r'session=(\w+)', log.read_text())[1]
 
     def start_empty(self, node):
         self.added.append(self.start_node(

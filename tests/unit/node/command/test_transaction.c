@@ -394,7 +394,7 @@ static void test_transaction_fatal_error_is_reported(void **state)
     buffer_append(&all, "\0\2", 2);
     buffer_append(&all, buffer_data(&f->commands), buffer_size(&f->commands));
     r = byte_reader(buffer_data(&all), buffer_size(&all));
-    assert_int_equal(transaction_decode(&r, &t), 0);
+    assert_int_equal(transaction_decode(&r, false, &t), 0);
     f->env.error = ERR_NOMEM;
     transaction_run(&t, &f->env, argv, &f->reply);
     assert_int_equal(store_count(f->env.store), 0);
