@@ -19,6 +19,10 @@ struct credentials {
  * environment. Call it once. Errors: ERR_INVALID. */
 int credentials_load(const struct options *o, const struct endpoint_login *url,
                      struct err_info *info);
+/* Read the password and the TLS files of credentials_load again if they have
+ * changed, for later connections. Errors: ERR_INVALID, once for each change;
+ * the earlier password or certificate stays. */
+int credentials_reload(struct err_info *info);
 /* Set c->tls from these files, each of which may be NULL. Messages put `prefix`
  * before the names of their options. Errors: ERR_INVALID. */
 int credentials_use_tls(struct credentials *c, const char *prefix,
