@@ -1,17 +1,18 @@
 # Adds a continuous backup to docker-compose.yml; see docs/BACKUP.md. It writes
 # to backups/ in the directory of the cli service.
 #
-#   docker-compose -f docker-compose.yml -f docker-compose.backup.yml up -d
+#   echo COMPOSE_FILE=docker-compose.yml:docker-compose.backup.yml >>.env
+#   docker-compose up -d
 #   docker-compose run --rm cli verify backups
 #
-# With docker-compose.secure.yml, also give this service the volume and the
-# variables that the cli service has there.
+# With docker-compose.secure.yml, also add docker-compose.backup-secure.yml.
 
 services:
   backup:
     image: ${CONCORDKV_IMAGE:-concordkv:0.5.0-dev}
     depends_on: [node1, node2, node3]
     restart: unless-stopped
+    stop_grace_period: 90s  # for the last round
     # It runs concordctl as the owner of /files; see scripts/image-cli.
     entrypoint: [/usr/libexec/concordkv/image-cli]
     command: [backup, backups, --follow, --keep, "${CONCORDKV_KEEP:-7d}"]

@@ -409,7 +409,7 @@ static const struct verb verbs[] = {
          "so that any moment can be restored, and takes a backup each hour.",
      .example = "backup /var/backups/concordkv --endpoints 10.0.0.1:6379",
      .options = {OPTION(ENDPOINTS), OPTION(QUIET), OPTION(KEEP), OPTION(FOLLOW),
-                 OPTION(EVERY), OPTION(EXEC)},
+                 OPTION(EVERY), OPTION(EXEC), OPTION(EXEC_TIMEOUT)},
      .timeout_ms = 30000,
      .run = verb_backup},
     {.name = "restore",
@@ -425,7 +425,7 @@ static const struct verb verbs[] = {
      .example = "restore /var/backups/concordkv --data-dir /var/lib/concordkv "
                 "--cluster-name concordkv --initial-cluster 1=10.0.0.1:7379",
      .options = {OPTION(DATA_DIR), OPTION(CLUSTER_NAME),
-                 OPTION(INITIAL_CLUSTER), OPTION(AT)},
+                 OPTION(INITIAL_CLUSTER), OPTION(AT), OPTION(HISTORY)},
      .run = verb_restore},
     {.name = "verify",
      .group = "backup",
@@ -436,6 +436,7 @@ static const struct verb verbs[] = {
                 "or missing. Never writes. Of a continuous\nbackup, it also "
                 "lists the ranges in which any moment can be restored.",
      .example = "verify /var/backups/concordkv",
+     .options = {OPTION(HISTORY)},
      .run = verb_verify},
 
     {.name = "inspect log",
@@ -450,7 +451,8 @@ static const struct verb verbs[] = {
                 "finds FLUSHALL, FLUSHDB and SWAPDB.",
      .example = "inspect log /var/lib/concordkv --entries --limit 10",
      .options = {OPTION(ENTRIES), OPTION(FROM_INDEX), OPTION(LIMIT),
-                 OPTION(SINCE), OPTION(UNTIL), OPTION(COMMAND), OPTION(MATCH)},
+                 OPTION(SINCE), OPTION(UNTIL), OPTION(COMMAND), OPTION(MATCH),
+                 OPTION(HISTORY)},
      .run = verb_inspect_any_log},
     {.name = "inspect snapshot",
      .group = "files of a node",

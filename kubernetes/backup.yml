@@ -30,6 +30,7 @@ spec:
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
+      terminationGracePeriodSeconds: 90  # for the last round
       securityContext:
         runAsNonRoot: true
         runAsUser: 999

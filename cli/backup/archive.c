@@ -1,6 +1,7 @@
 /* Finds the chains of a backup directory; see archive.h. */
 #include "cli/backup/archive.h"
 
+#include <inttypes.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -90,13 +91,13 @@ bool archive_is_chain(const char *dir)
            file_exists(path, &exists) == 0 && exists;
 }
 
-int archive_read_manifest(const char *dir, struct snapshot_manifest *out,
-                          struct err_info *info)
+static int read_manifest(const char *dir, const char *name,
+                         struct snapshot_manifest *out, struct err_info *info)
 {
     char path[FILE_PATH_MAX];
     void *data = NULL;
     size_t size = 0;
-    int rv = file_path(path, dir, "MANIFEST");
+    int rv = file_path(path, dir, name);
     rv =
         rv == 0 ? file_read_all(path, SNAPSHOT_MANIFEST_MAX, &data, &size) : rv;
     if (rv != 0) {
@@ -106,6 +107,49 @@ int archive_read_manifest(const char *dir, struct snapshot_manifest *out,
     rv = snapshot_manifest_decode(data, size, out, info);
     free(data);
     return rv;
+}
+
+static const char saved_prefix[] = "MANIFEST-";
+
+static uint64_t last_index(const struct snapshot_manifest *m)
+{
+    return m->n_files > 0 ? m->files[m->n_files - 1].to : 0;
+}
+
+enum { SAVED_SIZE = sizeof saved_prefix + 20 + 1 + 16 };
+
+static int take_saved(void *latest, const char *name)
+{
+    if (strncmp(name, saved_prefix, strlen(saved_prefix)) == 0 &&
+        strlen(name) == SAVED_SIZE - 1 && strcmp(name, latest) > 0) {
+        memcpy(latest, name, SAVED_SIZE);
+    }
+    return 0;
+}
+
+static int read_latest(const char *dir, struct snapshot_manifest *out,
+                       bool *is_stale, struct err_info *info)
+{
+    char latest[SAVED_SIZE] = "";
+    int rv = read_manifest(dir, "MANIFEST", out, info);
+    if (rv == 0 && (rv = file_list(dir, take_saved, latest)) != 0) {
+        snapshot_manifest_clear(out);
+        err_set(info, rv, "cannot read %s: %s", dir, err_text(rv));
+    }
+    *is_stale = rv == 0 && strtoull(latest + strlen(saved_prefix), NULL, 10) >
+                               last_index(out);
+    if (*is_stale) {
+        snapshot_manifest_clear(out);
+        rv = read_manifest(dir, latest, out, info);
+    }
+    return rv;
+}
+
+int archive_read_manifest(const char *dir, struct snapshot_manifest *out,
+                          struct err_info *info)
+{
+    bool is_stale;
+    return read_latest(dir, out, &is_stale, info);
 }
 
 bool archive_contradicts(const struct snapshot_file *a,
@@ -193,6 +237,32 @@ int archive_begin_chain(const char *dir, const uint8_t *cluster_id,
     return snapshot_chain_open(path, cluster_id, empty, info);
 }
 
+int archive_save_manifest(const char *chain, struct err_info *info)
+{
+    struct snapshot_manifest m = {.n_files = 0};
+    char name[SAVED_SIZE], path[FILE_PATH_MAX];
+    bool is_stale, exists = false;
+    void *data = NULL;
+    size_t size = 0;
+    int rv = read_latest(chain, &m, &is_stale, info);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = snapshot_manifest_encode(&m, &data, &size);
+    if (rv == 0) {
+        (void)snprintf(name, sizeof name, "%s%020" PRIu64 "-%016" PRIx64,
+                       saved_prefix, last_index(&m), checksum(data, size, 0));
+        rv = file_path(path, chain, is_stale ? "MANIFEST" : name);
+    }
+    rv = rv == 0 && !is_stale ? file_exists(path, &exists) : rv;
+    rv = rv == 0 && !exists ? file_replace(path, data, size) : rv;
+    free(data);
+    snapshot_manifest_clear(&m);
+    return rv == 0 ? 0
+                   : err_set(info, rv, "cannot write to %s: %s", chain,
+                             err_text(rv));
+}
+
 int archive_finish_chain(const char *dir, struct err_info *info)
 {
     char from[FILE_PATH_MAX], to[FILE_PATH_MAX];
@@ -202,7 +272,7 @@ int archive_finish_chain(const char *dir, struct err_info *info)
     rv = rv == 0 ? archive_chain_path(to, dir, number + 1) : rv;
     rv = rv == 0 ? file_rename(from, to) : rv;
     rv = rv == 0 ? file_sync_dir(dir) : rv;
-    return rv == 0 ? 0
+    return rv == 0 ? archive_save_manifest(to, info)
                    : err_set(info, rv, "cannot add a chain to %s: %s", dir,
                              err_text(rv));
 }

@@ -1,10 +1,13 @@
-/* A backup directory. It contains chains, each a directory in the format of a
- * node's snapshots/: chain-0001, chain-0002, ... A backup extends the newest
- * chain if the node still has the deltas for it, else it begins another. Older
- * chains are never changed, so they can be deleted.
+/* One history of a backup (history.h). It contains chains, each a directory in
+ * the format of a node's snapshots/: chain-0001, chain-0002, ... A backup
+ * extends the newest chain if the node still has the deltas for it, else it
+ * begins another. Older chains are never changed, so they can be deleted.
  *
  * A new chain is made in the directory ARCHIVE_UNFINISHED and gets its number
- * when it is complete. So an interrupted backup never resembles damage. */
+ * when it is complete. So an interrupted backup never resembles damage.
+ *
+ * Each version of a MANIFEST is also saved as MANIFEST-<index>-<checksum>, and
+ * readers take the latest. So a copy that only adds files has all states. */
 #ifndef CLI_BACKUP_ARCHIVE_H
 #define CLI_BACKUP_ARCHIVE_H
 
@@ -61,7 +64,10 @@ int archive_check_cluster(const char *dir, const uint8_t *cluster_id,
 int archive_begin_chain(const char *dir, const uint8_t *cluster_id,
                         char path[FILE_PATH_MAX],
                         struct snapshot_manifest *empty, struct err_info *info);
-/* Make it the newest chain, durably. Errors: ERR_NOSPACE; ERR_IO. */
+/* Make MANIFEST and its latest saved version equal. Call it before and after a
+ * chain is changed. Errors: those of archive_read_manifest and file.h. */
+int archive_save_manifest(const char *chain, struct err_info *info);
+/* Make the new chain the newest, durably. Errors: ERR_NOSPACE; ERR_IO. */
 int archive_finish_chain(const char *dir, struct err_info *info);
 
 #endif

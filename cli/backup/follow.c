@@ -5,7 +5,8 @@
  * applied. If the round fails, the next node is used.
  *
  * Failures are reported and retried without end. The backup stops only if it
- * finds another cluster or history, or if its first round fails for --timeout.
+ * finds another cluster or history, if its directory is gone, or if its first
+ * round or its login fails for --timeout.
  *
  * If all nodes have already deleted the next entry from their logs, the stored
  * log gets a gap and continues at their present state. A moment after a gap can
@@ -23,6 +24,8 @@
 #include "cli/backup/follow_job.h"
 #include "cli/backup/follow_nodes.h"
 #include "cli/backup/log_copy.h"
+#include "cli/backup/offsite.h"
+#include "cli/cluster/credentials.h"
 #include "cli/output/clock.h"
 #include "cli/verb/moment.h"
 
@@ -34,13 +37,16 @@ enum {
     LOCK_MS = 2000,
     CATCH_UP_MS = 5000,
     RECONNECT_MS = 10 * 1000,
+    POLL_MS = 10,
+    FREE_EVERY_MS = 60 * 1000,
+    EXEC_MS = 15 * 60 * 1000,
     BACKUP_EVERY_MS = 3600 * 1000
 };
 
 /* Times are those of clock_now_ms(). */
 struct follow {
     const struct invocation *in;
-    verb_run_cb back_up;
+    follow_backup_cb *back_up;
     int64_t every_ms;
     uint64_t reader_id;
     struct log_copy copy;
@@ -58,7 +64,10 @@ struct follow {
     uint64_t gap_index;
     bool has_state;
     struct follow_job backup, exec;
-    int64_t backup_due_ms;
+    struct offsite offsite;
+    int64_t backup_due_ms, free_due_ms;
+    /* The end of an ordinary backup that --exec has yet to copy; 0: none. */
+    int64_t uncopied_ms;
     /* The start time of the last round whose entries can be restored; 0 if
      * there is none. */
     int64_t stored_ms;
@@ -68,8 +77,6 @@ struct follow {
     /* The time up to which the backup was complete when the last successful run
      * of --exec began. */
     int64_t copied_ms;
-    /* A round has succeeded since the last run of --exec began. */
-    bool has_changed;
 };
 
 /* ---- rounds ---- */
@@ -114,6 +121,10 @@ static int try_node(struct follow *f, struct follow_node *node, bool may_skip,
         }
     }
     rv = rv == 0 ? log_copy_round(&f->copy, s, began_ms, info) : rv;
+    if (rv == 0 && !f->has_begun) {
+        rv = log_dir_keep_end(f->copy.dir, &f->copy.end, info);
+        f->copy.cannot_write = rv != 0;
+    }
     node->is_checked = rv == 0;
     return rv;
 }
@@ -167,13 +178,25 @@ static int run_round(struct follow *f, struct err_info *info)
     int64_t now = clock_now_ms();
     int64_t again_ms =
         10 * f->every_ms < RECONNECT_MS ? 10 * f->every_ms : RECONNECT_MS;
+    char lock[FILE_PATH_MAX];
+    bool exists = true;
     int rv = 0;
+    if (file_path(lock, f->copy.dir, "log/LOCK") == 0 &&
+        file_exists(lock, &exists) == 0 && !exists) {
+        return err_set(info, ERR_GAP,
+                       "%.300s was moved or deleted; start again", f->copy.dir);
+    }
+    if (credentials_reload(info) != 0) {
+        verb_fail(0, "warning: %s; the earlier one stays in use",
+                  info->message);
+    }
     if (!f->has_begun || f->shown[0] != '\0' || f->copy.has_new_members ||
         (f->nodes.lacks_member && now - f->connected_ms >= again_ms)) {
         rv = follow_nodes_connect(&f->nodes, &f->copy.end, f->copy.dir, info);
         f->copy.has_new_members = false;
         f->connected_ms = now;
-        follow_nodes_report(&f->nodes, f->reader_id, f->copy.end.index, -1);
+        follow_nodes_report(&f->nodes, f->reader_id, f->copy.end.index, -1,
+                            false);
     }
     return rv == 0 ? try_nodes(f, info) : rv;
 }
@@ -209,7 +232,7 @@ static int take_backup(const void *arg)
     struct invocation in = *f->in;
     in.endpoints = f->nodes.members;
     in.options.quiet = true;
-    return f->back_up(&in);
+    return f->back_up(&in, f->copy.dir);
 }
 
 /* Start an ordinary backup if one is due. A backup that another process has
@@ -217,10 +240,11 @@ static int take_backup(const void *arg)
 static void plan_backup(struct follow *f)
 {
     uint64_t taken_ms, now_ms = moment_now_ms();
-    if (f->backup.pid != 0 || clock_now_ms() < f->backup_due_ms) {
+    f->has_state = find_backup(f->copy.dir, &taken_ms) >= f->gap_index;
+    if (f->backup.pid != 0 ||
+        (f->has_state && clock_now_ms() < f->backup_due_ms)) {
         return;
     }
-    f->has_state = find_backup(f->copy.dir, &taken_ms) >= f->gap_index;
     if (f->has_state && taken_ms <= now_ms &&
         now_ms - taken_ms < BACKUP_EVERY_MS) {
         f->backup_due_ms =
@@ -230,22 +254,37 @@ static void plan_backup(struct follow *f)
     }
 }
 
+/* Run --exec if the backup can restore a later moment than its copy, unless the
+ * copy already has all files. */
+static void plan_exec(struct follow *f)
+{
+    if (f->offsite.command == NULL || f->exec.pid != 0 ||
+        f->copied_ms == f->stored_ms || clock_now_ms() < f->exec.retry_ms) {
+        return;
+    }
+    int rv = offsite_scan(&f->offsite);
+    if (rv < 0) {
+        verb_fail(0, "cannot list %s: %s; retrying", f->copy.dir, err_text(rv));
+        f->exec.retry_ms = clock_now_ms() + EVERY_MS;
+    } else if (rv == 0) {
+        f->copied_ms = f->stored_ms;
+    } else if (follow_job_start(&f->exec, offsite_run, &f->offsite)) {
+        f->exec_covers_ms = f->stored_ms;
+    }
+}
+
 static void poll_jobs(struct follow *f)
 {
     uint64_t taken_ms;
     if (follow_job_poll(&f->backup)) {
         f->has_state = find_backup(f->copy.dir, &taken_ms) >= f->gap_index;
         f->backup_due_ms = f->has_state ? clock_now_ms() + BACKUP_EVERY_MS : 0;
+        f->uncopied_ms = clock_now_ms();
     }
-    if (follow_job_poll(&f->exec)) {
+    if (follow_job_poll(&f->exec) && offsite_confirm(&f->offsite)) {
         f->copied_ms = f->exec_covers_ms;
     }
-    if (f->in->options.exec != NULL &&
-        (f->has_changed || f->exec.pause_ms != 0) &&
-        follow_job_start(&f->exec, follow_job_shell, f->in->options.exec)) {
-        f->exec_covers_ms = f->stored_ms;
-        f->has_changed = false;
-    }
+    plan_exec(f);
 }
 
 /* ---- the loop ---- */
@@ -258,7 +297,7 @@ static void succeed(struct follow *f, int64_t began_ms)
     }
     f->shown[0] = '\0';
     f->released_ms = 0;
-    f->has_begun = f->has_changed = true;
+    f->has_begun = true;
     plan_backup(f);
     f->stored_ms = f->has_state && !f->copy.is_behind ? began_ms : f->stored_ms;
 }
@@ -266,8 +305,10 @@ static void succeed(struct follow *f, int64_t began_ms)
 static void report(struct follow *f)
 {
     int64_t safe_ms = f->in->options.exec != NULL ? f->copied_ms : f->stored_ms;
+    bool is_done = f->uncopied_ms != 0 && f->copied_ms >= f->uncopied_ms;
+    f->uncopied_ms = is_done ? 0 : f->uncopied_ms;
     follow_nodes_report(&f->nodes, f->reader_id, f->copy.end.index,
-                        safe_ms != 0 ? clock_now_ms() - safe_ms : -1);
+                        safe_ms != 0 ? clock_now_ms() - safe_ms : -1, is_done);
 }
 
 /* Run rounds until an error or a signal. Returns that error, or ERR_STOPPED. */
@@ -280,8 +321,12 @@ static int loop(struct follow *f, struct err_info *info)
         if (clock_interrupted()) {
             break;
         }
-        if (is_final(rv) ||
+        if (f->has_begun && rv != ERR_ACCESS) {
+            deadline = verb_deadline_ms(f->in);
+        }
+        if (is_final(rv) || (rv == ERR_ACCESS && clock_now_ms() >= deadline) ||
             (rv != 0 && !f->has_begun && f->released_ms == 0 &&
+             f->backup.pid == 0 &&
              (rv == ERR_ACCESS || clock_now_ms() >= deadline))) {
             return rv;
         }
@@ -297,6 +342,12 @@ static int loop(struct follow *f, struct err_info *info)
                 next_ms = clock_now_ms() + RETRY_MS;
             }
         }
+        /* An ordinary backup applies --keep. */
+        if (rv == ERR_NOSPACE && f->in->options.keep != NULL &&
+            began_ms >= f->free_due_ms &&
+            follow_job_start(&f->backup, take_backup, f)) {
+            f->free_due_ms = began_ms + FREE_EVERY_MS;
+        }
         report(f);
         do {
             poll_jobs(f);
@@ -304,6 +355,55 @@ static int loop(struct follow *f, struct err_info *info)
         } while (clock_now_ms() < next_ms && !clock_interrupted());
     }
     return ERR_STOPPED;
+}
+
+static bool may_wait(int64_t deadline)
+{
+    clock_pause(POLL_MS, deadline);
+    return clock_now_ms() < deadline && !clock_interrupted();
+}
+
+/* After a signal, store and copy the last writes, each within --timeout or
+ * until a second signal. Returns ERR_STOPPED if both have succeeded. */
+static int finish(struct follow *f, struct err_info *info)
+{
+    int64_t deadline = verb_deadline_ms(f->in);
+    int rv;
+    (void)clock_take_interrupt();
+    f->copy.has_new_members = true; /* the signal may have cut a call short */
+    do {
+        rv = run_round(f, info);
+    } while (rv == 0 && f->copy.is_behind && may_wait(deadline));
+    if (rv == 0 && !f->has_state) {
+        plan_backup(f);
+    }
+    while (rv == 0 && !f->has_state && f->backup.pid != 0 &&
+           may_wait(deadline)) {
+        poll_jobs(f);
+    }
+    if (rv == 0 && (f->copy.is_behind || !f->has_state)) {
+        rv = err_set(info, ERR_AGAIN, "the backup has not caught up");
+    }
+    (void)log_dir_keep_end(f->copy.dir, &f->copy.end, NULL);
+    if (rv == 0) {
+        clock_pause(1, INT64_MAX); /* a later time than any earlier round */
+        f->stored_ms = clock_now_ms();
+    }
+    f->exec.retry_ms = f->exec.pause_ms = 0;
+    deadline = verb_deadline_ms(f->in);
+    bool is_copied;
+    do {
+        poll_jobs(f);
+        is_copied = f->offsite.command == NULL || f->copied_ms == f->stored_ms;
+    } while (!is_copied && may_wait(deadline));
+    report(f);
+    if (rv != 0) {
+        err_add(info, "; the last writes may be missing");
+        return rv == ERR_STOPPED ? ERR_AGAIN : rv;
+    }
+    return is_copied ? ERR_STOPPED
+                     : err_set(info, ERR_GAP,
+                               "--exec has not copied the last writes");
 }
 
 /* Check the log files that follow the newest ordinary backup. Treat a damaged
@@ -368,7 +468,8 @@ static int lock_log(const char *dir, struct file **lock, struct err_info *info)
     return rv;
 }
 
-int follow_run(const struct invocation *in, verb_run_cb back_up)
+int follow_run(const struct invocation *in, const char *history,
+               follow_backup_cb *back_up)
 {
     static struct follow f; /* too large for the stack */
     struct err_info info = {0, ""};
@@ -380,7 +481,12 @@ int follow_run(const struct invocation *in, verb_run_cb back_up)
     f.in = in;
     f.back_up = back_up;
     f.every_ms = in->options.every_ms != 0 ? in->options.every_ms : EVERY_MS;
-    f.copy.dir = in->args[0];
+    f.copy.dir = f.offsite.history = history;
+    f.offsite.dir = in->args[0];
+    f.offsite.command = in->options.exec;
+    f.exec.limit_ms = in->options.exec_timeout_ms != 0
+                          ? in->options.exec_timeout_ms
+                          : EXEC_MS;
     f.nodes.given = &in->endpoints;
     f.backup.name = "the backup";
     f.exec.name = "--exec";
@@ -389,6 +495,8 @@ int follow_run(const struct invocation *in, verb_run_cb back_up)
     bool is_local = rv != 0;
     clock_catch_signals();
     rv = rv == 0 ? loop(&f, &info) : rv;
+    rv = rv == ERR_STOPPED && f.has_begun ? finish(&f, &info) : rv;
+    offsite_close(&f.offsite);
     follow_job_stop(&f.backup);
     follow_job_stop(&f.exec);
     follow_nodes_close(&f.nodes);

@@ -4,8 +4,12 @@
 
 #include "cli/verb/verb.h"
 
-/* Run `backup --follow`, and return its exit code. back_up takes one ordinary
- * backup, and is called in a child process. */
-int follow_run(const struct invocation *in, verb_run_cb back_up);
+/* Takes one ordinary backup into a history, and returns an exit code. */
+typedef int follow_backup_cb(const struct invocation *in, const char *history);
+
+/* Store the log in a history (history.h) until a signal or a permanent error.
+ * back_up runs in a child process. Returns an exit code. */
+int follow_run(const struct invocation *in, const char *history,
+               follow_backup_cb *back_up);
 
 #endif

@@ -74,12 +74,20 @@ bool follow_job_start(struct follow_job *job, follow_job_cb *run,
     }
     (void)setpgid(pid, pid);
     job->pid = pid;
+    job->started_ms = clock_now_ms();
     return true;
 }
 
 bool follow_job_poll(struct follow_job *job)
 {
     int status = 0;
+    if (job->pid != 0 && job->limit_ms != 0 &&
+        clock_now_ms() - job->started_ms > job->limit_ms) {
+        verb_fail(0, "%s has exceeded its time limit of %g s", job->name,
+                  (double)job->limit_ms / 1000);
+        (void)kill(-job->pid, SIGKILL);
+        job->started_ms = clock_now_ms();
+    }
     if (job->pid == 0 || waitpid(job->pid, &status, WNOHANG) != job->pid) {
         return false;
     }

@@ -10,11 +10,12 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-/* The caller zeroes this struct and sets name. */
+/* The caller zeroes this struct and sets name and limit_ms. */
 struct follow_job {
     const char *name; /* for messages; retained */
     pid_t pid;        /* 0: the job is not running */
-    int64_t pause_ms, retry_ms;
+    int64_t limit_ms; /* a longer run is killed, and fails; 0: no limit */
+    int64_t started_ms, pause_ms, retry_ms;
 };
 
 /* The work of a job. It runs in the child process, which shares only stdout and

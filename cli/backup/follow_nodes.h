@@ -35,9 +35,9 @@ struct follow_nodes {
  * two clusters answer and end->index is 0. */
 int follow_nodes_connect(struct follow_nodes *f, const struct log_mark *end,
                          const char *dir, struct err_info *info);
-/* Call source_stored on each connection. */
+/* Call source_stored on each connection, and source_done if is_done. */
 void follow_nodes_report(struct follow_nodes *f, uint64_t reader_id,
-                         uint64_t index, int64_t age_ms);
+                         uint64_t index, int64_t age_ms, bool is_done);
 void follow_nodes_close(struct follow_nodes *f);
 
 #endif

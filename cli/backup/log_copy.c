@@ -103,7 +103,7 @@ int log_copy_skip_to(struct log_copy *c, const struct backup_log_head *head,
                            .term = head->term,
                            .state_hash = head->state_hash};
     memcpy(end.cluster_id, head->cluster_id, sizeof end.cluster_id);
-    int rv = c->end.index != 0 ? log_dir_keep_end(c->dir, &c->end, info) : 0;
+    int rv = log_dir_keep_end(c->dir, c->end.index != 0 ? &c->end : &end, info);
     c->cannot_write = rv != 0;
     return rv == 0 ? write_end(c, &end, info) : rv;
 }

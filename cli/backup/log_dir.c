@@ -7,31 +7,45 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "cli/backup/log_pack.h"
 #include "cli/verb/moment.h"
 #include "util/array.h"
 
-enum { NAME_SIZE = 80 };
+enum { NAME_SIZE = 128 };
 
 static const char incoming[] = "log/incoming.tmp";
 static const char kept_end[] = "END-";
 
-static void name_file(char out[NAME_SIZE], uint64_t first, uint64_t last)
+static void name_file(char out[NAME_SIZE], const struct log_name *n)
 {
-    (void)snprintf(out, NAME_SIZE, "%016" PRIu64 "-%016" PRIu64 ".lz4", first,
-                   last);
+    char times[NAME_SIZE / 2] = "";
+    if (n->until_ms != 0) {
+        (void)snprintf(times, sizeof times, "-%" PRIu64 "-%" PRIu64,
+                       n->since_ms, n->until_ms);
+    }
+    (void)snprintf(out, NAME_SIZE, "%016" PRIu64 "-%016" PRIu64 "%s%s.lz4",
+                   n->first, n->last, times, n->is_pack ? ".pack" : "");
 }
 
-static void name_kept_end(char out[NAME_SIZE], uint64_t index)
+bool log_name_parse(const char *text, struct log_name *out)
 {
-    (void)snprintf(out, NAME_SIZE, "%s%016" PRIu64, kept_end, index);
+    char expected[NAME_SIZE], *rest;
+    out->first = strtoull(text, &rest, 10);
+    out->last = *rest == '-' ? strtoull(rest + 1, &rest, 10) : 0;
+    out->since_ms = *rest == '-' ? strtoull(rest + 1, &rest, 10) : 0;
+    out->until_ms = *rest == '-' ? strtoull(rest + 1, &rest, 10) : 0;
+    out->is_pack = strcmp(rest, ".lz4") != 0;
+    name_file(expected, out);
+    return strcmp(text, expected) == 0 && out->first != 0 &&
+           out->first <= out->last && out->last <= INT64_MAX;
 }
 
-static int path_of(char out[FILE_PATH_MAX], const char *log,
-                   const struct log_dir_file *f)
+int log_dir_path(char out[FILE_PATH_MAX], const char *log,
+                 const struct log_dir_file *f)
 {
     char hour[FILE_PATH_MAX], name[NAME_SIZE];
     int rv = file_path(hour, log, f->hour);
-    name_file(name, f->first, f->last);
+    name_file(name, &f->name);
     return rv == 0 ? file_path(out, hour, name) : rv;
 }
 
@@ -42,26 +56,31 @@ struct search {
     struct log_dir_file file;
 };
 
-/* Add a file to the list if its name is <first>-<last>.lz4. Ignore other names,
- * such as the temporary files of a tool that copies the backup. */
-static int take_file(void *ctx, const char *name)
+int log_dir_add(struct log_dir *d, const struct log_dir_file *f)
 {
-    struct search *s = ctx;
-    struct log_dir *d = s->dir;
-    char expected[NAME_SIZE], *rest;
-    s->file.first = strtoull(name, &rest, 10);
-    s->file.last = *rest == '-' ? strtoull(rest + 1, NULL, 10) : 0;
-    name_file(expected, s->file.first, s->file.last);
-    if (strcmp(name, expected) != 0 || s->file.first == 0 ||
-        s->file.first > s->file.last || s->file.last > INT64_MAX) {
-        return 0;
-    }
     if (array_reserve(&d->files, &d->capacity, d->n_files + 1,
                       sizeof *d->files) != 0) {
         return ERR_NOMEM;
     }
-    d->files[d->n_files++] = s->file;
+    d->files[d->n_files++] = *f;
     return 0;
+}
+
+static int take_file(void *ctx, const char *name)
+{
+    struct search *s = ctx;
+    struct log_dir_file *f = &s->file;
+    if (!log_name_parse(name, &f->name)) {
+        return 0;
+    }
+    f->first = f->name.first;
+    f->last = f->name.last;
+    f->since_ms = f->name.since_ms;
+    f->until_ms = f->name.until_ms;
+    /* An unreadable pack is listed as one file, which then fails to open. */
+    return f->name.is_pack && log_pack_list(s->dir, f) == 0
+               ? 0
+               : log_dir_add(s->dir, f);
 }
 
 static int take_hour(void *ctx, const char *name)
@@ -81,16 +100,19 @@ static int take_hour(void *ctx, const char *name)
 static int by_index(const void *x, const void *y)
 {
     const struct log_dir_file *a = x, *b = y;
-    return a->first != b->first ? (a->first > b->first) - (a->first < b->first)
-                                : (a->last > b->last) - (a->last < b->last);
+    if (a->first != b->first) {
+        return a->first > b->first ? 1 : -1;
+    }
+    return a->last != b->last ? (a->last > b->last) - (a->last < b->last)
+                              : a->name.is_pack - b->name.is_pack;
 }
 
-int log_dir_read_end(const char *backup, struct log_mark *out,
+static int read_mark(const char *dir, const char *name, struct log_mark *out,
                      struct err_info *info)
 {
     char path[FILE_PATH_MAX];
     struct log_reader r;
-    if (file_path(path, backup, "log/END") != 0) {
+    if (file_path(path, dir, name) != 0) {
         return err_set(info, ERR_INVALID, "the path is too long");
     }
     int rv = log_reader_open(&r, path, info);
@@ -101,18 +123,47 @@ int log_dir_read_end(const char *backup, struct log_mark *out,
     return rv;
 }
 
+static bool is_later(const struct log_mark *a, const struct log_mark *b)
+{
+    return a->index != b->index ? a->index > b->index
+                                : a->complete_ms > b->complete_ms;
+}
+
+static int take_mark(void *ctx, const char *name)
+{
+    struct log_dir *d = ctx;
+    struct log_mark m = {.index = 0};
+    if (strncmp(name, kept_end, strlen(kept_end)) != 0 ||
+        read_mark(d->path, name, &m, NULL) != 0) {
+        return 0;
+    }
+    if (array_reserve(&d->marks, &d->marks_capacity, d->n_marks + 1,
+                      sizeof m) != 0) {
+        return ERR_NOMEM;
+    }
+    d->marks[d->n_marks++] = m;
+    d->end = is_later(&m, &d->end) ? m : d->end;
+    return 0;
+}
+
+bool log_dir_read_end(const char *backup, struct log_mark *out)
+{
+    struct log_dir d;
+    bool has_log = log_dir_open(&d, backup, NULL) != 0 || !log_dir_is_empty(&d);
+    *out = d.end;
+    log_dir_close(&d);
+    return has_log;
+}
+
 bool log_dir_end_at(const struct log_dir *d, uint64_t index,
                     struct log_mark *out)
 {
-    char name[NAME_SIZE], path[FILE_PATH_MAX];
-    struct log_reader r;
     *out = d->end;
-    name_kept_end(name, index);
-    if (index < d->end.index && file_path(path, d->path, name) == 0) {
-        if (log_reader_open(&r, path, NULL) == 0) {
-            *out = r.meta.end;
+    for (size_t i = 0; i < d->n_marks; i++) {
+        if (d->marks[i].index == index &&
+            (out->index != index || is_later(&d->marks[i], out))) {
+            *out = d->marks[i];
         }
-        log_reader_close(&r);
     }
     return out->index == index;
 }
@@ -122,10 +173,10 @@ int log_dir_open_file(const struct log_dir *d, size_t i,
                       struct err_info *info)
 {
     const struct log_dir_file *f = &d->files[i];
-    if (path_of(path, d->path, f) != 0) {
+    if (log_dir_path(path, d->path, f) != 0) {
         path[0] = '\0';
     }
-    int rv = log_reader_open(r, path, info);
+    int rv = log_reader_open_range(r, path, f->offset, f->size, info);
     if (rv == 0 &&
         (r->meta.first != f->first || r->meta.end.index != f->last)) {
         return err_set(info, ERR_CORRUPT,
@@ -152,17 +203,19 @@ int log_dir_open(struct log_dir *d, const char *backup, struct err_info *info)
     memset(d, 0, sizeof *d);
     /* Read END before listing the files, so that a running writer cannot make
      * END cover a file that the list lacks. */
-    (void)log_dir_read_end(backup, &d->end, &d->end_damage);
+    (void)read_mark(backup, "log/END", &d->end, &d->end_damage);
     int rv = file_path(d->path, backup, "log");
+    rv = rv == 0 ? file_list(d->path, take_mark, d) : rv;
     rv = rv == 0 ? file_list(d->path, take_hour, d) : rv;
     if (rv != 0 && rv != ERR_NOTFOUND) {
         return err_set(info, rv, "cannot read %.300s/log: %s", backup,
                        err_text(rv));
     }
+    if (d->end_damage.code == ERR_NOTFOUND &&
+        (d->n_files == 0 || d->n_marks > 0)) {
+        d->end_damage.code = 0;
+    }
     if (d->n_files == 0) {
-        if (d->end_damage.code == ERR_NOTFOUND) {
-            d->end_damage.code = 0;
-        }
         return 0;
     }
     qsort(d->files, d->n_files, sizeof *d->files, by_index);
@@ -180,6 +233,7 @@ int log_dir_open(struct log_dir *d, const char *backup, struct err_info *info)
 void log_dir_close(struct log_dir *d)
 {
     free(d->files);
+    free(d->marks);
     memset(d, 0, sizeof *d);
 }
 
@@ -259,13 +313,14 @@ int log_dir_commit(const char *backup, struct log_writer *w,
                    const struct log_mark *end, uint64_t now_ms,
                    struct err_info *info)
 {
-    struct log_dir_file f = {w->before.index + 1, end->index, ""};
+    struct log_dir_file f = {.name = {w->before.index + 1, end->index,
+                                      w->before.complete_ms, now_ms, false}};
     char log[FILE_PATH_MAX], hour[FILE_PATH_MAX], path[FILE_PATH_MAX];
     char now[MOMENT_TEXT_MAX] = "";
     memcpy(f.hour, moment_format(now, now_ms), sizeof f.hour - 1);
     int rv = file_path(log, backup, "log");
     rv = rv == 0 ? file_path(hour, log, f.hour) : rv;
-    rv = rv == 0 ? path_of(path, log, &f) : rv;
+    rv = rv == 0 ? log_dir_path(path, log, &f) : rv;
     rv = rv == 0 ? file_make_dir_durable(hour) : rv;
     rv = rv == 0 ? place(backup, w, end, hour, path) : rv;
     return fail_write(backup, rv, info);
@@ -290,17 +345,39 @@ int log_dir_write_end(const char *backup, const struct log_mark *end,
     return write_mark(backup, "END", end, info);
 }
 
+static void name_mark(char out[NAME_SIZE], const struct log_mark *m)
+{
+    (void)snprintf(out, NAME_SIZE, "%s%016" PRIu64 "-%" PRIu64, kept_end,
+                   m->index, m->complete_ms);
+}
+
 int log_dir_keep_end(const char *backup, const struct log_mark *end,
                      struct err_info *info)
 {
     char name[NAME_SIZE];
-    name_kept_end(name, end->index);
+    name_mark(name, end);
     return write_mark(backup, name, end, info);
+}
+
+/* Record that the log begins after m on purpose. incoming.tmp belongs to the
+ * writer of the log, so write in place: readers ignore a partial mark. */
+static void mark_start(const char *log, const struct log_mark *m)
+{
+    char name[NAME_SIZE], path[FILE_PATH_MAX];
+    struct log_writer w;
+    bool exists = true;
+    name_mark(name, m);
+    if (file_path(path, log, name) == 0 && file_exists(path, &exists) == 0 &&
+        !exists) {
+        log_writer_open(&w, path, m);
+        (void)log_writer_finish(&w, m);
+        log_writer_close(&w);
+    }
 }
 
 struct sweep {
     const char *log;
-    char first_kept[NAME_SIZE];
+    uint64_t first_kept;
 };
 
 static int delete_kept_end(void *ctx, const char *name)
@@ -308,8 +385,7 @@ static int delete_kept_end(void *ctx, const char *name)
     const struct sweep *s = ctx;
     char path[FILE_PATH_MAX];
     if (strncmp(name, kept_end, strlen(kept_end)) != 0 ||
-        strlen(name) != strlen(s->first_kept) ||
-        strcmp(name, s->first_kept) >= 0) {
+        strtoull(name + strlen(kept_end), NULL, 10) >= s->first_kept) {
         return 0;
     }
     int rv = file_path(path, s->log, name);
@@ -323,22 +399,31 @@ int log_dir_delete_through(const char *backup, uint64_t index,
     char path[FILE_PATH_MAX];
     struct log_dir d;
     int rv = log_dir_open(&d, backup, info);
+    struct log_mark start = {.index = 0};
     for (size_t i = 0; rv == 0 && i < d.n_files; i++) {
         const struct log_dir_file *f = &d.files[i];
-        if (f->last > index ||
+        if (f->name.last > index ||
             strcmp(f->hour, d.files[d.n_files - 1].hour) == 0) {
             break;
         }
-        rv = path_of(path, d.path, f);
+        if (f->last != f->name.last) {
+            continue; /* a pack is deleted with its last round */
+        }
+        struct log_reader r;
+        if (log_dir_open_file(&d, i, path, &r, NULL) == 0) {
+            start = r.meta.end;
+        }
+        log_reader_close(&r);
+        rv = log_dir_path(path, d.path, f);
         rv = fail_write(backup, rv == 0 ? file_unlink(path) : rv, info);
         if (strcmp(f->hour, f[1].hour) != 0 &&
             file_path(path, d.path, f->hour) == 0) {
             (void)rmdir(path);
         }
     }
-    if (rv == 0 && !log_dir_is_empty(&d)) {
-        struct sweep s = {.log = d.path};
-        name_kept_end(s.first_kept, index);
+    if (rv == 0 && start.index != 0) {
+        mark_start(d.path, &start);
+        struct sweep s = {d.path, start.index};
         rv = fail_write(backup, file_list(d.path, delete_kept_end, &s), info);
     }
     log_dir_close(&d);

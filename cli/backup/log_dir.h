@@ -1,15 +1,15 @@
 /* The folder log/ of a backup directory, which `backup --follow` writes:
  *
- *   LOCK                          excludes a second writer
- *   <hour>/<first>-<last>.lz4     entries (log_file.h); never changed
- *   END                           a file without entries: how far the log goes
- *   END-<index>                   the last END before a gap
- *   incoming.tmp                  the file that is being written
+ *   LOCK                 excludes a second writer
+ *   <hour>/<name>.lz4    a round (log_file.h) or a pack (log_pack.h)
+ *   END                  a file without entries: how far the log goes
+ *   END-<index>-<time>   the END at a start, at a stop or before a gap
+ *   *.tmp                files that are being written
  *
  * END is replaced after the files that it covers are durable. A reader can
  * therefore tell from END whether a copy of the backup lacks its last files.
  * END also records the time of the last round, even if that round stored no
- * entry. Readers need no lock. */
+ * entry. No other file is ever changed, and a copy can do without END. */
 #ifndef CLI_BACKUP_LOG_DIR_H
 #define CLI_BACKUP_LOG_DIR_H
 
@@ -17,9 +17,21 @@
 
 enum { LOG_DIR_HOUR_SIZE = sizeof "2026-12-26T12" };
 
+/* <first>-<last>[-<since>-<until>][.pack].lz4; release 0.4 wrote no times. */
+struct log_name {
+    uint64_t first, last, since_ms, until_ms;
+    bool is_pack;
+};
+
+/* The file of one round, alone or in a pack. */
 struct log_dir_file {
     uint64_t first, last;
+    /* By the clock of the backup, no entry was acknowledged before since_ms,
+     * and all were committed by until_ms; 0: unknown. */
+    uint64_t since_ms, until_ms;
     char hour[LOG_DIR_HOUR_SIZE];
+    struct log_name name;
+    uint64_t offset, size; /* in the pack */
 };
 
 struct log_dir {
@@ -27,22 +39,30 @@ struct log_dir {
     /* Sorted by first index; their ranges may overlap. */
     struct log_dir_file *files;
     size_t n_files, capacity;
+    struct log_mark *marks; /* of the files END-* */
+    size_t n_marks, marks_capacity;
     /* The last position that the stored log reaches; index 0: none. */
     struct log_mark end;
     /* The error from reading END; code 0 if END is valid or there is no log. */
     struct err_info end_damage;
 };
 
+/* Returns false for other names, such as the temporary files of a copy. */
+bool log_name_parse(const char *text, struct log_name *out);
+/* Get the path of f in the folder `log`. Errors: those of file_path. */
+int log_dir_path(char out[FILE_PATH_MAX], const char *log,
+                 const struct log_dir_file *f);
+/* Append to d->files, during log_dir_open. Errors: ERR_NOMEM. */
+int log_dir_add(struct log_dir *d, const struct log_dir_file *f);
+
 /* List the log of a backup directory, which may have none. The caller calls
  * log_dir_close, also after an error. Errors: those of file_list. */
 int log_dir_open(struct log_dir *d, const char *backup, struct err_info *info);
 void log_dir_close(struct log_dir *d);
 bool log_dir_is_empty(const struct log_dir *d);
-/* Read only END. Errors: those of log_reader_open. */
-int log_dir_read_end(const char *backup, struct log_mark *out,
-                     struct err_info *info);
-/* Read the mark that END or END-<index> records for this index. Returns false
- * if the log neither ends there nor has a gap after it. */
+/* Get the end as in struct log_dir. Returns false if there is no log. */
+bool log_dir_read_end(const char *backup, struct log_mark *out);
+/* Get the latest mark of END or END-* for this index. False: there is none. */
 bool log_dir_end_at(const struct log_dir *d, uint64_t index,
                     struct log_mark *out);
 /* Open file i as log_reader_open does, and check that it holds the entries that
@@ -74,7 +94,7 @@ int log_dir_commit(const char *backup, struct log_writer *w,
                    struct err_info *info);
 int log_dir_write_end(const char *backup, const struct log_mark *end,
                       struct err_info *info);
-/* Save the present end as END-<index>. Call it before END moves past a gap. */
+/* Save the present end as END-<index>-<time>. */
 int log_dir_keep_end(const char *backup, const struct log_mark *end,
                      struct err_info *info);
 /* Delete the log files that end at or before the index. The files are in one

@@ -177,24 +177,29 @@ static int decode_trailer(struct log_reader *r, const uint8_t *trailer)
 int log_reader_open(struct log_reader *r, const char *path,
                     struct err_info *info)
 {
+    return log_reader_open_range(r, path, 0, 0, info);
+}
+
+int log_reader_open_range(struct log_reader *r, const char *path,
+                          uint64_t offset, uint64_t size, struct err_info *info)
+{
     uint8_t trailer[TRAILER_SIZE];
-    uint64_t size = 0;
     memset(r, 0, sizeof *r);
     buffer_init(&r->raw);
     buffer_init(&r->stored);
     r->path = path;
     int rv = file_open(path, FILE_READ, &r->file);
-    rv = rv == 0 ? file_size(r->file, &size) : rv;
+    rv = rv == 0 && size == 0 ? file_size(r->file, &size) : rv;
     rv = rv == 0 && size < TRAILER_SIZE ? ERR_CORRUPT : rv;
     if (rv == 0) {
-        r->offset = r->blocks_end = size - TRAILER_SIZE;
+        r->offset = r->blocks_end = offset + size - TRAILER_SIZE;
         rv = read_exactly(r, trailer, sizeof trailer, r->offset);
     }
     rv = rv == 0 ? decode_trailer(r, trailer) : rv;
     if (rv != 0) {
         return fail(r, rv, info);
     }
-    r->offset = 0;
+    r->offset = offset;
     r->index = r->meta.first - 1;
     r->sum = first_seed(r->meta.end.cluster_id, r->meta.first);
     return 0;

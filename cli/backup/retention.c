@@ -65,7 +65,7 @@ static void skip_kept(const struct retention *r, struct archive_walk *w)
     struct log_mark end;
     /* With a log, keep at least an hour: a FLUSHALL begins a new chain, and
      * undoing it needs the chain before. */
-    bool has_log = log_dir_read_end(w->dir, &end, NULL) != ERR_NOTFOUND;
+    bool has_log = log_dir_read_end(w->dir, &end);
     uint64_t age_ms = r->age_ms == 0 && has_log ? AGE_MS_MIN : r->age_ms;
     time_t limit = time(NULL) - (time_t)((age_ms + 999) / 1000);
     time_t begun = 0;
@@ -101,7 +101,6 @@ int retention_apply(const struct retention *r, const char *dir,
     char expired[FILE_PATH_MAX];
     struct archive_walk w;
     int rv = file_path(expired, dir, expired_name);
-    *n_deleted = 0;
     if (r->n_chains == 0 && r->age_ms == 0) {
         return 0;
     }

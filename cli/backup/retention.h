@@ -24,7 +24,7 @@ int retention_parse(const char *text, struct retention *out,
 
 /* Delete the chains that are older than those to keep. A chain that lacks a
  * file or a valid manifest does not count as kept. The caller holds the lock of
- * dir, and has checked its newest chain. *n_deleted is also set on failure.
+ * dir, and has checked its newest chain. Adds to *n_deleted, also on failure.
  * Errors: those of the file system. */
 int retention_apply(const struct retention *r, const char *dir,
                     unsigned *n_deleted, struct err_info *info);

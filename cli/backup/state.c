@@ -7,7 +7,9 @@
 
 #include "cli/backup/archive.h"
 #include "cli/backup/replay.h"
+#include "cli/output/clock.h"
 #include "cli/verb/moment.h"
+#include "cli/verb/verb.h"
 #include "node/snapshots/restore.h"
 #include "raftlog/identity.h"
 
@@ -324,6 +326,13 @@ int state_lock(const char *source, struct file **out, struct err_info *info)
     *out = NULL;
     rv = rv == 0 ? file_exists(path, &exists) : rv;
     rv = rv == 0 && exists ? file_lock(path, out) : rv;
+    if (rv == ERR_LOCKED && !state_is_node(source)) {
+        verb_fail(0, "waiting for another concordctl that uses %s", source);
+        while (rv == ERR_LOCKED && !clock_interrupted()) {
+            clock_pause(CLOCK_WAIT_MAX_MS, INT64_MAX);
+            rv = file_lock(path, out);
+        }
+    }
     /* A directory that cannot be written has no running node. */
     if (rv == 0 || rv == ERR_ACCESS || rv == ERR_READONLY) {
         return 0;

@@ -33,8 +33,8 @@ struct state {
     char protection[STATE_PROTECTION_MAX + 1];
 };
 
-/* Lock a directory until the caller closes *out, which may be NULL. Errors:
- * ERR_LOCKED its node is running. */
+/* Lock a directory until the caller closes *out, which may be NULL. Waits while
+ * another concordctl uses a backup. Errors: ERR_LOCKED its node is running. */
 int state_lock(const char *source, struct file **out, struct err_info *info);
 /* Load the state with the highest index that is at most `at`; UINT64_MAX: that
  * of the last backup. source may also be one chain of a backup. Needs as much

@@ -9,7 +9,6 @@
 #include "cli/backup/archive.h"
 #include "cli/backup/lineage.h"
 #include "cli/backup/replay.h"
-#include "cli/inspect/entry.h"
 #include "cli/output/clock.h"
 #include "cli/verb/moment.h"
 #include "node/snapshots/restore.h"
@@ -148,9 +147,9 @@ static int fail_history(const struct log_reader *file, const struct state *s,
 
 /* Apply the entries of one file, which must contain the entry that follows the
  * state. */
-static int replay_file(struct log_reader *file, struct state *s,
-                       struct timeline_replay *r, struct buffer *reply,
-                       struct err_info *info)
+static int replay_file(const struct timeline *t, struct log_reader *file,
+                       struct state *s, struct timeline_replay *r,
+                       struct buffer *reply, struct err_info *info)
 {
     const struct log_mark *end = &file->meta.end;
     uint64_t term = file->meta.previous_term;
@@ -169,7 +168,8 @@ static int replay_file(struct log_reader *file, struct state *s,
             if (term != s->term) {
                 return fail_history(file, s, info);
             }
-            if (inspect_entry_clock(&e, 0) > r->limit.clock_ms) {
+            if (r->limit.clock_ms != UINT64_MAX &&
+                file->index >= t->time.after) {
                 r->is_at_limit = true;
                 return 0;
             }
@@ -208,7 +208,12 @@ int timeline_replay(const struct timeline *t, struct state *s,
         struct log_reader file;
         if (log->files[i].last > s->index) {
             rv = log_dir_open_file(log, i, path, &file, info);
-            rv = rv == 0 ? replay_file(&file, s, r, &reply, info) : rv;
+            if (rv == 0) {
+                rv = replay_file(t, &file, s, r, &reply, info);
+            } else if (i + 1 < log->n_files &&
+                       log->files[i + 1].first <= s->index + 1) {
+                rv = 0; /* a copy can have a round both alone and in a pack */
+            }
             r->is_at_limit |= s->index >= r->limit.index;
             log_reader_close(&file);
         }
@@ -260,13 +265,22 @@ static bool fits_log(struct timeline *t, size_t i)
     return !s->is_unusable;
 }
 
+/* The clock of a state counts only where the log has no evidence. */
+static bool is_by(const struct timeline *t, const struct timeline_state *s,
+                  uint64_t ms)
+{
+    return ms == UINT64_MAX || s->index <= t->time.before ||
+           (s->index < t->time.after && s->clock_ms <= ms &&
+            !t->time.is_disputed);
+}
+
 static int load_before(struct timeline *t, struct state_limit limit,
                        struct state *out, struct err_info *info)
 {
     for (size_t i = t->n_states; i-- > 0;) {
         const struct timeline_state *s = &t->states[i];
         if (!s->is_unusable && s->index <= limit.index &&
-            s->clock_ms <= limit.clock_ms && fits_log(t, i)) {
+            is_by(t, s, limit.clock_ms) && fits_log(t, i)) {
             int rv = timeline_load(t, i, out, info);
             if (rv != ERR_CORRUPT) {
                 return rv;
@@ -295,11 +309,9 @@ static uint64_t newest_index(const struct timeline *t)
     return last > index ? last : index;
 }
 
-/* Return true if the index is older than the start of the continuous backup,
- * and false if the log's first files were merely lost or deleted. The true
- * start is recognized by two signs: the log records no clock there, and a
- * backup was taken at or after it. */
-static bool is_before_log(const struct timeline *t, uint64_t index)
+/* The true start is recognized by two signs: the log records no clock there,
+ * and a backup was taken at or after it. */
+bool timeline_is_before_log(const struct timeline *t, uint64_t index)
 {
     const struct log_dir *log = &t->log;
     uint64_t start = log->end.index, clock_ms = log->end.clock_ms;
@@ -328,7 +340,8 @@ static bool is_outside_log(const struct timeline *t, struct state_limit limit,
         return log_dir_is_empty(log);
     }
     return limit.index <= newest_index(t) &&
-           (reached >= log->end.index || is_before_log(t, limit.index));
+           (reached >= log->end.index ||
+            timeline_is_before_log(t, limit.index));
 }
 
 static int fail_short(const struct timeline *t, const struct state *s,
@@ -345,8 +358,8 @@ static int fail_short(const struct timeline *t, const struct state *s,
             : code == ERR_GAP          ? "may be incomplete"
                                        : "ends earlier",
             s->index,
-            moment_format(time, r->complete_ms > s->clock_ms ? r->complete_ms
-                                                             : s->clock_ms));
+            moment_format(time,
+                          r->complete_ms != 0 ? r->complete_ms : s->clock_ms));
     add_next(t, s->index, info);
     if (r->limit.index != UINT64_MAX && r->limit.index > newest_index(t)) {
         err_add(info, "; a number is an index, and a Unix time begins with @");
@@ -364,7 +377,10 @@ int timeline_restore(struct timeline *t, struct state_limit limit,
     struct timeline_replay r = {.limit = limit};
     bool has_limit = limit.index != UINT64_MAX || limit.clock_ms != UINT64_MAX;
     char advice[80];
-    int rv = load_before(t, limit, out, info);
+    int rv = limit.clock_ms != UINT64_MAX
+                 ? log_time_find(&t->log, limit.clock_ms, &t->time, info)
+                 : 0;
+    rv = rv == 0 ? load_before(t, limit, out, info) : rv;
     if (rv != 0) {
         return rv;
     }

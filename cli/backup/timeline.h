@@ -9,7 +9,7 @@
 #ifndef CLI_BACKUP_TIMELINE_H
 #define CLI_BACKUP_TIMELINE_H
 
-#include "cli/backup/log_dir.h"
+#include "cli/backup/log_time.h"
 #include "cli/backup/state.h"
 
 struct timeline_state {
@@ -28,6 +28,7 @@ struct timeline {
     /* The error about a state that belongs to another history than the log;
      * code 0: no such state was found. */
     struct err_info history;
+    struct log_time time; /* of the limit of timeline_restore */
 };
 
 /* The caller calls timeline_close, also after an error. Errors: those of
@@ -41,7 +42,7 @@ int timeline_load(struct timeline *t, size_t i, struct state *out,
                   struct err_info *info);
 
 struct timeline_replay {
-    struct state_limit limit;
+    struct state_limit limit; /* a time means the place in timeline.time */
     /* The results of timeline_replay; it also sets them after an error. */
     bool is_at_limit;
     /* The state has all writes up to this time; 0: unknown. */
@@ -57,6 +58,10 @@ struct timeline_replay {
  */
 int timeline_replay(const struct timeline *t, struct state *s,
                     struct timeline_replay *r, struct err_info *info);
+
+/* Return whether the index is older than the start of the continuous backup;
+ * false if the log's first files were lost or deleted. Needs a state. */
+bool timeline_is_before_log(const struct timeline *t, uint64_t index);
 
 /* Load the state at the limit, or the newest state if there is no limit.
  * *is_exact is false if an earlier state was loaded instead. That happens for a

@@ -16,7 +16,9 @@
 
 #include "cli/backup/archive.h"
 #include "cli/backup/follow.h"
+#include "cli/backup/history.h"
 #include "cli/backup/log_copy.h"
+#include "cli/backup/log_pack.h"
 #include "cli/backup/log_tail.h"
 #include "cli/backup/retention.h"
 #include "cli/backup/state.h"
@@ -67,7 +69,7 @@ static int catch_up(struct backup_run *b, struct err_info *info)
     struct log_copy stored = {.dir = b->dir};
     struct backup_log_head head;
     struct err_info ignored;
-    bool has_log = log_dir_read_end(b->dir, &stored.end, NULL) == 0;
+    bool has_log = log_dir_read_end(b->dir, &stored.end);
     int rv = source_catch_up(&b->source, info);
     if (rv == 0 && has_log && !b->lacks_log &&
         log_copy_check(&stored, &b->source, &head, &ignored) == ERR_GAP) {
@@ -223,10 +225,12 @@ static int plan(struct backup_run *b, const char *dir,
                 struct snapshot_manifest *wanted, struct err_info *info)
 {
     /* Without a manifest, opening would delete all files. */
-    int rv =
-        archive_is_chain(dir)
-            ? snapshot_chain_open(dir, b->offered.cluster_id, present, info)
-            : err_set(info, ERR_CORRUPT, "%s/MANIFEST is missing", dir);
+    int rv = archive_is_chain(dir)
+                 ? archive_save_manifest(dir, info)
+                 : err_set(info, ERR_CORRUPT, "%s/MANIFEST is missing", dir);
+    rv = rv == 0
+             ? snapshot_chain_open(dir, b->offered.cluster_id, present, info)
+             : rv;
     if (rv != 0 || present->n_files == 0) {
         return rv == ERR_CORRUPT ? give_up_chain(b, info)
                : rv == 0         ? ERR_GAP
@@ -252,6 +256,7 @@ static int continue_chain(struct backup_run *b, struct err_info *info)
     }
     rv = plan(b, w.path, &present, &wanted, info);
     rv = rv == 0 ? update_chain(b, w.path, &present, &wanted, info) : rv;
+    rv = rv == 0 ? archive_save_manifest(w.path, info) : rv;
     if (rv == ERR_GAP && present.n_files > 0) {
         drop_transfer(w.path, &present);
     }
@@ -283,7 +288,7 @@ static int check_cluster(const struct backup_run *b, struct err_info *info)
 {
     const uint8_t *id = b->offered.cluster_id;
     struct log_mark end;
-    return log_dir_read_end(b->dir, &end, NULL) == 0 &&
+    return log_dir_read_end(b->dir, &end) && end.index != 0 &&
                    memcmp(end.cluster_id, id, sizeof end.cluster_id) != 0
                ? err_set(info, ERR_CLUSTER, ARCHIVE_OTHER_CLUSTER, b->dir)
                : archive_check_cluster(b->dir, id, info);
@@ -413,6 +418,24 @@ static int run(struct backup_run *b, struct err_info *info)
     return rv;
 }
 
+/* Apply --keep on a full volume, if the newest chain can be restored and the
+ * cluster has its writes. Returns whether another attempt may succeed. */
+static bool free_space(struct backup_run *b, const struct retention *keep)
+{
+    struct snapshot_manifest m = {.n_files = 0};
+    struct archive_walk w;
+    struct err_info why;
+    archive_walk_init(&w, b->dir);
+    bool ok = b->in->options.keep != NULL && !b->went_back && !b->lacks_log &&
+              archive_walk_next(&w) &&
+              archive_read_manifest(w.path, &m, &why) == 0 && m.n_files > 0 &&
+              !has_gone_back(b, last_file(&m)) &&
+              restore_check(w.path, &m, &why) == 0 &&
+              retention_apply(keep, b->dir, &b->n_deleted, &why) == 0;
+    snapshot_manifest_clear(&m);
+    return ok;
+}
+
 /* Each node then has the time of the backup as a metric. Errors are ignored:
  * one node suffices, and version 0.2 lacks the command. */
 static void announce(const struct backup_run *b)
@@ -474,11 +497,18 @@ static int conclude(struct backup_run *b, const struct retention *keep)
     struct err_info info = {0, ""};
     int rv = 0;
     if (b->method != LAST_SNAPSHOT) {
-        announce(b);
+        if (b->in->options.exec == NULL) {
+            announce(b); /* else follow.c does, after the copy */
+        }
         /* Earlier chains may have the only copy of the lost writes. */
         rv = b->went_back || b->lacks_log
                  ? 0
                  : retention_apply(keep, b->dir, &b->n_deleted, &info);
+    }
+    int packed = log_pack_all(b->dir);
+    if (packed != 0) {
+        verb_fail(0, "warning: cannot pack the files of %s/log: %s", b->dir,
+                  err_text(packed));
     }
     int code = verb_finish(report(b));
     return rv == 0 ? code
@@ -487,28 +517,29 @@ static int conclude(struct backup_run *b, const struct retention *keep)
                                info.message);
 }
 
+static int refuse_directory(const char *dir, int rv)
+{
+    return verb_fail(EXIT_CODE_REFUSED, "cannot use %s: %s", dir,
+                     rv == ERR_LOCKED ? "another concordctl uses it; retry"
+                                      : err_text(rv));
+}
+
 /* Returns an exit code; the caller closes *lock. With `waits`, a verify or a
  * restore only delays the backup. */
 static int open_directory(const char *dir, bool waits, struct file **lock)
 {
     char path[FILE_PATH_MAX];
-    int rv;
-    rv = file_make_dir_durable(dir);
-    rv = rv == 0 ? file_path(path, dir, "LOCK") : rv;
+    int rv = file_path(path, dir, "LOCK");
     rv = rv == 0 ? file_lock(path, lock) : rv;
     while (rv == ERR_LOCKED && waits && !clock_interrupted()) {
         clock_pause(CLOCK_WAIT_MAX_MS, INT64_MAX);
         rv = file_lock(path, lock);
     }
-    return rv == 0 ? EXIT_CODE_OK
-                   : verb_fail(EXIT_CODE_REFUSED, "cannot use %s: %s", dir,
-                               rv == ERR_LOCKED
-                                   ? "another concordctl uses it; retry"
-                                   : err_text(rv));
+    return rv == 0 ? EXIT_CODE_OK : refuse_directory(dir, rv);
 }
 
 /* verb_backup has checked the options. */
-static int back_up_once(const struct invocation *in)
+static int back_up_once(const struct invocation *in, const char *history)
 {
     static struct backup_run b; /* large */
     struct err_info info = {0, ""};
@@ -518,18 +549,21 @@ static int back_up_once(const struct invocation *in)
     if (in->options.keep != NULL) {
         (void)retention_parse(in->options.keep, &keep, &info);
     }
-    code = open_directory(in->args[0], in->options.follow, &lock);
+    code = open_directory(history, in->options.follow, &lock);
     if (code != EXIT_CODE_OK) {
         return code;
     }
     memset(&b, 0, sizeof b);
     b.in = in;
-    b.dir = in->args[0];
+    b.dir = history;
     b.source.timeout_ms = verb_timeout_ms(in);
     progress_init(&b.progress, stderr, "backup", "bytes", clock_now_ms());
     b.progress.quiet = in->options.quiet;
     clock_catch_signals();
     rv = run(&b, &info);
+    if (rv == ERR_NOSPACE && free_space(&b, &keep)) {
+        rv = run(&b, &info);
+    }
     progress_finish(&b.progress);
     code =
         rv == 0
@@ -556,11 +590,18 @@ int verb_backup(const struct invocation *in)
     if (!o->follow && (o->every_ms != 0 || o->exec != NULL)) {
         return verb_fail(EXIT_CODE_USAGE, "--every and --exec need --follow");
     }
+    if (o->exec == NULL && o->exec_timeout_ms != 0) {
+        return verb_fail(EXIT_CODE_USAGE, "--exec-timeout needs --exec");
+    }
     if (state_is_node(dir) || archive_is_chain(dir)) {
         return verb_fail(EXIT_CODE_REFUSED,
                          "cannot use %s: it is %s; use another directory", dir,
                          state_is_node(dir) ? "the data directory of a node"
                                             : "a chain of snapshots");
     }
-    return o->follow ? follow_run(in, back_up_once) : back_up_once(in);
+    static char history[FILE_PATH_MAX];
+    int rv = history_continue(dir, history);
+    return rv != 0     ? refuse_directory(dir, rv)
+           : o->follow ? follow_run(in, history, back_up_once)
+                       : back_up_once(in, history);
 }

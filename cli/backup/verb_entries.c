@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "cli/backup/history.h"
 #include "cli/backup/state.h"
 #include "cli/backup/verify_log.h"
 #include "cli/inspect/entry.h"
@@ -142,7 +143,12 @@ static bool open_backup(const char *path, struct log_dir *log)
 
 int verb_inspect_any_log(const struct invocation *in)
 {
-    const char *path = in->args[0];
+    char path[FILE_PATH_MAX];
+    struct err_info info;
+    if (history_choose(in->args[0], in->options.history, UINT64_MAX, path,
+                       &info) != 0) {
+        return verb_fail(EXIT_CODE_REFUSED, "%s", info.message);
+    }
     struct log_dir log = {.n_files = 0};
     int code =
         inspect_is_dir(path) && !state_is_node(path) && open_backup(path, &log)

@@ -6,6 +6,7 @@
 #include <time.h>
 
 #include "cli/backup/archive.h"
+#include "cli/backup/history.h"
 #include "cli/backup/new_node.h"
 #include "cli/backup/timeline.h"
 #include "cli/backup/utc.h"
@@ -111,6 +112,12 @@ static int load(const char *source, struct state_limit limit, struct state *s,
                           "one: %s",
                           t.damage.message);
             }
+            if (rv == 0 &&
+                (t.time.is_disputed || s->clock_ms > limit.clock_ms)) {
+                verb_fail(0,
+                          "warning: the clock of the cluster differed from "
+                          "that of the backup's machine, which --at has used");
+            }
             if (t.history.code != 0) {
                 verb_fail(0, "warning: %s", t.history.message);
             }
@@ -131,10 +138,18 @@ static int restore(const struct invocation *in, struct state_limit limit,
                    struct err_info *info)
 {
     const struct options *o = &in->options;
-    struct file *lock;
-    int rv = state_lock(in->args[0], &lock, info);
+    struct file *lock = NULL;
+    char source[FILE_PATH_MAX];
+    if (limit.clock_ms != UINT64_MAX && limit.clock_ms > moment_now_ms()) {
+        return err_set(
+            info, ERR_NOTFOUND,
+            "that time is in the future; leave out --at for the last state");
+    }
+    int rv =
+        history_choose(in->args[0], o->history, limit.clock_ms, source, info);
+    rv = rv == 0 ? state_lock(source, &lock, info) : rv;
     if (rv == 0) {
-        rv = load(in->args[0], limit, s, info);
+        rv = load(source, limit, s, info);
         file_close(lock);
     }
     if (rv != 0) {

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "cli/backup/archive.h"
+#include "cli/backup/history.h"
 #include "cli/backup/state.h"
 #include "cli/backup/utc.h"
 #include "cli/backup/verify_log.h"
@@ -159,13 +160,15 @@ static void verify_node(struct inspect *inspect, struct listing *l,
 
 int verb_verify(const struct invocation *in)
 {
-    const char *source = in->args[0];
+    char source[FILE_PATH_MAX];
     struct inspect inspect;
     struct listing l;
     struct err_info info;
     struct file *lock;
     int rv = 0;
-    if (state_lock(source, &lock, &info) != 0) {
+    if (history_choose(in->args[0], in->options.history, UINT64_MAX, source,
+                       &info) != 0 ||
+        state_lock(source, &lock, &info) != 0) {
         return verb_fail(EXIT_CODE_REFUSED, "%s", info.message);
     }
     inspect_open(&inspect, in);

@@ -109,9 +109,9 @@ static uint64_t list_range(struct inspect_problems *p, struct listing *l,
         report_once(p, t->log.path, &info);
     }
     listing_number(l, r.checked_index);
-    listing_text(l, moment_format(time, r.complete_ms > r.checked_clock_ms
-                                            ? r.complete_ms
-                                            : r.checked_clock_ms));
+    listing_text(l,
+                 moment_format(time, r.complete_ms != 0 ? r.complete_ms
+                                                        : r.checked_clock_ms));
     return r.checked_index;
 }
 
@@ -149,6 +149,24 @@ static void list_ranges(struct inspect *inspect, struct timeline *t)
     }
 }
 
+/* Report missing entries between the oldest state and the first log file. They
+ * are no loss if the earliest mark is at that file: a new chain can begin with
+ * a state whose entries --keep has already deleted. */
+static void check_start(struct inspect_problems *p, const struct timeline *t)
+{
+    const struct log_dir *log = &t->log;
+    uint64_t start =
+        log->n_files > 0 ? log->files[0].first - 1 : log->end.index;
+    uint64_t marked = UINT64_MAX;
+    for (size_t i = 0; i < log->n_marks; i++) {
+        marked = log->marks[i].index < marked ? log->marks[i].index : marked;
+    }
+    if (marked != start && t->n_states > 0 && t->states[0].index < start &&
+        !timeline_is_before_log(t, t->states[0].index)) {
+        add_gap(p, log, t->states[0].index, start);
+    }
+}
+
 void verify_log(struct inspect *inspect, const char *dir)
 {
     struct err_info info;
@@ -157,6 +175,7 @@ void verify_log(struct inspect *inspect, const char *dir)
         inspect_problem_report(&inspect->problems, dir, &info);
     } else if (!log_dir_is_empty(&t.log)) {
         verify_log_names(&inspect->problems, &t.log);
+        check_start(&inspect->problems, &t);
         read_files(&inspect->problems, &t.log);
         list_ranges(inspect, &t);
     }

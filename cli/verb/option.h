@@ -143,7 +143,12 @@ enum output_format { OUTPUT_TABLE, OUTPUT_JSON };
     X(EVERY, "every", TIME, every_ms, "TIME", 0, 0,                            \
       "with --follow: time between two copies of the log; default 5s")         \
     X(EXEC, "exec", TEXT, exec, "COMMAND", 0, 0,                               \
-      "with --follow: run this shell command after each copy of the log")      \
+      "with --follow: run this shell command when the backup has new files, "  \
+      "which the file $BACKUP_NEW lists")                                      \
+    X(EXEC_TIMEOUT, "exec-timeout", TIME, exec_timeout_ms, "TIME", 0, 0,       \
+      "kill and repeat an --exec that takes longer; default 15m")              \
+    X(HISTORY, "history", TEXT, history, "NAME", 0, 0,                         \
+      "use this history of a backup; default: the newest")                     \
     X(FINISH, "finish", FLAG, finish, NULL, 0, 0,                              \
       "end a move: stop writes on the source, wait, compare, and open the "    \
       "cluster")                                                               \

@@ -63,6 +63,7 @@ class Recovery(unittest.TestCase):
                                             '--request-timeout-ms', 60000, *options, kind=Node))
         self.root, self.nodes = cluster.dir, cluster.nodes
         self.backup = self.root / 'backup'
+        (self.backup / 'log').mkdir(parents=True)  # makes it a history, with known paths
         initial = self.nodes[:n_initial]
         for node in self.nodes:
             node.options += ['--initial-cluster', member_list(initial)]
@@ -279,6 +280,33 @@ class Recovery(unittest.TestCase):
             self.back_up(node)
             self.expect_backup_of(node)
 
+    def test_follow_on_a_full_disk_applies_keep(self):
+        node, = self.cluster(1)
+        disk = self.small_disk('4m')
+        self.backup = disk / 'backup'
+        for n_keys in 20, 1:
+            node.inline('FLUSHALL')
+            node.add_data(n_keys)
+            self.back_up(node)
+        for path in self.backup.glob('*/chain-*/base-*'):
+            os.utime(path, (time.time() - 7200,) * 2)
+        fill(disk / 'filler')
+        node.add_data(2)
+        newest = next(self.backup.glob('*/chain-0002/base-*'))
+        whole = newest.read_bytes()
+        flip(newest)
+        self.ctl('backup --keep 1h', self.backup, at=[node], code=3)
+        self.assertEqual(len(list(self.backup.glob('*/chain-*'))), 2)
+        newest.write_bytes(whole)
+        os.utime(newest, (time.time() - 7200,) * 2)
+        with self.ctl.start('backup --follow --every 50ms --keep 1h', self.backup, at=[node]) as p:
+            try:
+                until(lambda: node.info()['last_log_backup_time'] != '0')
+            finally:
+                p.terminate()
+        self.assertEqual(list(self.backup.glob('*/chain-0001')), [])
+        self.assertEqual(self.restored_keys(), 2)
+
     def test_backup_after_damage_begins_a_new_chain(self):
         node, = self.cluster(1)
         self.back_up(node)
@@ -316,7 +344,7 @@ class Recovery(unittest.TestCase):
         self.assertTrue((self.backup / 'chain-0005').exists())
         node.start()
         self.assertEqual(left('1h'), [6])
-        self.assertEqual(sorted(os.listdir(self.backup)), ['LOCK', 'chain-0006', 'notes'])
+        self.assertEqual(sorted(os.listdir(self.backup)), ['LOCK', 'chain-0006', 'log', 'notes'])
         self.expect_backup_of(node)
 
     def test_backup_is_reported_to_each_node(self):

@@ -2,6 +2,7 @@
 """Continuous backups, restores to a moment, and a learner as a standby.
 Arguments: concordctl, concordkv, names of tests."""
 import datetime
+import fcntl
 import itertools
 import json
 import os
@@ -41,6 +42,14 @@ class Follow(unittest.TestCase):
                                            '--request-timeout-ms', 60000, *options)).start()
         self.dir, self.log = self.c.dir / 'backup', self.c.dir / 'follow.log'
         return self.c.nodes
+
+    @property
+    def history(self):
+        return max(self.dir.glob('history-*'))
+
+    def age_log(self):
+        for hour in sorted(self.history.glob('log/2*')):
+            hour.rename(hour.with_name(f'{1000 + next(self.numbers)}-01-01T00'))
 
     def follow(self, *words, at=None):
         with open(self.log, 'a') as log:
@@ -87,10 +96,10 @@ class Follow(unittest.TestCase):
         return json.loads(self.ctl('inspect log -o json', source or self.dir, *words))['entries']
 
     def files(self):
-        return sorted(self.dir.glob('log/*/*.lz4'), key=lambda path: path.name)
+        return sorted(self.history.glob('log/*/*.lz4'), key=lambda path: path.name)
 
     def age_chains(self):
-        for path in self.dir.glob('chain-*/*'):
+        for path in self.history.glob('chain-*/*'):
             os.utime(path, (time.time() - 4000,) * 2)
 
     def write_rounds(self, node, n):
@@ -127,7 +136,7 @@ class Follow(unittest.TestCase):
         self.assertEqual(self.entries('--until', before.isoformat(), '--match', 'later'), [])
         self.assertEqual(self.entries('--command', 'FLUSHALL', source=nodes[1].dir)[0]['index'],
                          mistake['index'])
-        self.assertRegex(self.ctl('inspect log --command flushall', self.dir / 'log'),
+        self.assertRegex(self.ctl('inspect log --command flushall', self.history / 'log'),
                          rf'{mistake["index"]}  {mistake["time"]}  .*FLUSHALL')
         self.assertIn('not a command', self.ctl('inspect log --command flush', self.dir, code=2))
 
@@ -139,7 +148,8 @@ class Follow(unittest.TestCase):
         local = (before + datetime.timedelta(hours=5)).strftime('%Y-%m-%d %H:%M:%S.%f')
         self.assertIn(f'means {before.isoformat()[:23]}Z\nrestored 100 keys',
                       self.restore('--at', local, env={'TZ': 'EAST-5'}).stdout)
-        self.assertIn('ends earlier', self.restore('--at', '2099-01-01', code=1).stderr)
+        self.assertIn('in the future', self.restore('--at', '2099-01-01', code=1).stderr)
+        self.assertIn('ends earlier', self.restore('--at', moment().isoformat(), code=1).stderr)
         self.assertRegex(self.restore('--at', '2001-02-03T04:05:06Z', code=1).stderr,
                          'means 2001-02-03T04:05:06.*\n.*no state that early')
         self.assertIn('begins with @', self.restore('--at', int(time.time()), code=1).stderr)
@@ -202,12 +212,16 @@ class Follow(unittest.TestCase):
                              f'--at {stored},.*--at {following},')
         self.assertEqual(self.restored_hash('--at', after), node.info()['state_hash'])
 
-        self.assertEqual(len(list(self.dir.glob('log/END-*'))), 1)
+        self.age_log()
+        self.follow()
+        self.write_rounds(node, 1)
+        self.stop()
         node.call('FLUSHALL')
         self.c.ctl('backup', self.dir)
         self.age_chains()
         self.c.ctl('backup --keep 1', self.dir)
-        self.assertEqual(list(self.dir.glob('log/END-*')), [])
+        self.assertEqual(list(self.history.glob(f'log/END-{stored:016}*')), [])
+        self.verify()
 
     def test_damaged_and_missing_files_are_named(self):
         node, = self.cluster(1)
@@ -230,12 +244,14 @@ class Follow(unittest.TestCase):
         aside = last.rename(self.c.dir / 'aside')
         self.assertIn(f'--at {int(last.name[:16]) - 1},', self.restore(code=3).stderr)
         aside.rename(last)
-        (self.dir / 'log/END').rename(aside)
+        for mark in self.history.glob('log/END-*'):
+            mark.unlink()
+        (self.history / 'log/END').rename(aside)
         self.assertIn('may be incomplete', self.restore(code=3).stderr)
-        aside.rename(self.dir / 'log/END')
+        aside.rename(self.history / 'log/END')
 
         self.c.ctl('backup', self.dir)
-        delta, = self.dir.glob('chain-0001/delta-*')
+        delta, = self.history.glob('chain-0001/delta-*')
         flip(delta)
         self.assertIn(delta.name, self.restore().stderr)  # the log replaces it
         self.assertEqual(self.restored()['keys'], 4)
@@ -257,13 +273,14 @@ class Follow(unittest.TestCase):
                 path.unlink()
             self.assertIn('lacks entries', self.restore('--at', missing, code=1).stderr)
             self.c.ctl('backup', self.dir)  # a later state does not hide it
+            self.assertIn('a gap', self.verify(code=3)['problems'][0]['problem'])
 
     def test_damage_before_a_restart_causes_a_backup(self):
         node, = self.cluster(1)
         self.follow()
         self.until_stored()
         for damage in (lambda: os.truncate(self.files()[-1], 50), lambda: flip(self.files()[-1]),
-                       lambda: os.truncate(max(self.dir.glob('chain-*/base-*')), 50)):
+                       lambda: os.truncate(max(self.history.glob('chain-*/base-*')), 50)):
             self.write_rounds(node, 1)
             self.stop()
             damage()
@@ -303,9 +320,9 @@ class Follow(unittest.TestCase):
         self.assertEqual(self.restored()['keys'], 22)
         self.assertEqual(self.restored('--at', report['index'])['keys'],
                          21 - (index - report['index']))
-        shutil.rmtree(self.dir / 'chain-0001')
+        shutil.rmtree(self.history / 'chain-0001')
         self.assertIn('chain-0002 as the source', self.restore('--at', index, code=3).stderr)
-        self.assertEqual(self.restored(source=self.dir / 'chain-0002')['keys'], 1)
+        self.assertEqual(self.restored(source=self.history / 'chain-0002')['keys'], 1)
 
     def test_restored_cluster_cannot_give_up_a_finished_move(self):
         node, = self.cluster(1)
@@ -348,15 +365,141 @@ class Follow(unittest.TestCase):
     def test_failing_exec_holds_back_only_the_metric(self):
         node, = self.cluster(1)
         works, copy = self.c.dir / 'works', self.c.dir / 'copy'
-        self.follow('--exec', f'test -e {works} && cp {self.dir}/log/END {copy}')
+        self.follow('--exec', f'test -e {works} && cp $BACKUP_NEW {copy}')
         self.until_stored()
         self.write_rounds(node, 1)
         until(lambda: '--exec failed with exit code 1' in self.log.read_text())
         self.assertEqual(node.info()['last_log_backup_time'], '0')
+        self.assertEqual(node.info()['last_backup_time'], '0')
         works.touch()
-        until(lambda: node.info()['last_log_backup_time'] != '0')
+        until(lambda: node.info()['last_log_backup_time'] != '0' != node.info()['last_backup_time'])
         self.assertTrue(copy.exists())
         self.assertIn('need --follow', self.c.ctl('backup --every 1s', self.dir, code=2))
+
+    def test_hanging_exec_is_killed_and_fails_the_stop(self):
+        self.cluster(1)
+        self.follow('--exec', 'sleep 600', '--exec-timeout', '100ms')
+        until(lambda: '--exec failed with signal 9' in self.log.read_text())
+        self.assertIn('time limit', self.log.read_text())
+        until(lambda: self.tool.terminate() or time.sleep(0.5) or self.tool.poll() is not None)
+        self.assertNotEqual(self.tool.returncode, 130)
+
+    def test_copy_that_only_adds_files_has_each_history(self):
+        node, = self.cluster(1)
+        copy, names, moments = self.c.dir / 'copy', [], []
+        copy.mkdir()
+        add = f'tar -cC {self.dir} -T $BACKUP_NEW | tar -xC {copy} --skip-old-files'
+        (self.dir / 'log').mkdir(parents=True)  # as in release 0.4
+        for n_keys in 3, 2, 1:
+            node.stop()
+            shutil.rmtree(node.dir)
+            self.c.start()
+            node.call('SET', 'key0', random.randbytes(20000))
+            self.follow('--exec', add)
+            until(lambda: node.info()['last_log_backup_time'] != '0')
+            node.call('APPEND', 'key0', 'x')
+            index = json.loads(self.c.ctl('backup --quiet -o json', self.dir))['index']
+            node.inline(*(f'SET key{i} 1' for i in range(n_keys)))
+            moments.append(moment().isoformat())
+            self.stop()
+            names.append(self.history.name if names else 'top')
+            shutil.rmtree(self.dir)
+            self.assertEqual(self.restored(source=copy)['keys'], n_keys)
+            self.assertIn(index, [state['index'] for state in self.verify(copy)['states']])
+        for name, at, n_keys in zip(names, moments, (3, 2, 1)):
+            self.assertIn(name, self.restore('--history', 'none', source=copy, code=1).stderr)
+            self.assertEqual(self.restored('--history', name, source=copy)['keys'], n_keys)
+            self.assertEqual(self.restored('--at', at, source=copy)['keys'], n_keys)
+
+        copy.rename(self.dir)
+        self.c.ctl('backup', self.dir)
+        self.assertIn(index, [state['index'] for state in self.verify()['states']])
+        self.follow()
+        self.write_rounds(node, 1)
+        self.dir.rename(copy)
+        self.assertEqual(self.tool.wait(WAIT_S), 3)
+        self.assertEqual(self.restored(source=copy)['keys'], node.call('DBSIZE'))
+
+    def test_past_hours_are_packed_and_idle_rounds_copy_nothing(self):
+        node, = self.cluster(1)
+        self.follow()
+        self.until_stored()
+        moments = self.write_rounds(node, 3)
+        self.stop()
+        (old := self.history / 'log/2001-01-01T00').mkdir()
+        rounds = [path.rename(old / path.name) for path in self.files()]
+        spare = shutil.copytree(old, self.c.dir / 'spare')
+        new, packed = self.c.dir / 'new', self.c.dir / 'packed'
+        self.follow('--exec', f'cat $BACKUP_PACKED >>{packed}; (cat $BACKUP_NEW; echo) >>{new}')
+        self.write_rounds(node, 1)
+        until(new.exists)
+        self.c.ctl('backup', self.dir)
+        self.until_stored()
+        self.until_stored()
+        self.stop()
+        self.assertEqual([self.dir / name for name in packed.read_text().split()], rounds)
+        self.assertNotIn('\n\n\n', new.read_text())  # a run without a new file
+        self.assertEqual(len(set(new.read_text().split())), len(new.read_text().split()))
+        self.assertEqual([self.restored('--at', at)['keys'] for at in moments], [1, 2, 3])
+        self.verify()
+        pack, = old.iterdir()
+        flip(pack)
+        self.assertIn(pack.name, self.restore('--at', moments[1], code=3).stderr)
+        shutil.copytree(spare, old, dirs_exist_ok=True)
+        self.assertIn(pack.name, self.verify(code=3)['problems'][0]['file'])
+        self.assertEqual(self.restored('--at', moments[1])['keys'], 2)
+
+    def test_time_follows_the_backup_if_the_clocks_differ(self):
+        node, = self.cluster(1)
+        self.follow()
+        self.until_stored()
+        for _ in range(3):
+            self.write_rounds(node, 1)
+            self.until_stored()
+        self.stop()
+        paths = self.files()
+        fields = [path.stem.split('-') for path in paths]
+        now_ms = int(time.time() * 1000)
+
+        def record_rounds(*times):  # as if the backup's clock had shown these times
+            for i, ms in zip((-3, -2, -1), times):
+                paths[i] = paths[i].rename(paths[i].with_stem(
+                    f'{fields[i][0]}-{fields[i][1]}-{ms}-{ms + 5000}'))
+
+        past_ms = now_ms - 8 * 3600 * 1000  # the cluster is ahead
+        record_rounds(past_ms, past_ms + 20000, past_ms + 40000)
+        done = self.restore('--at', f'@{past_ms // 1000 + 30}')
+        self.assertIn('restored 2 keys', done.stdout)
+        self.assertIn('clock of the cluster differed', done.stderr)
+        self.assertIn(f'to {int(fields[-2][1])}',
+                      self.restore('--at', f'@{past_ms // 1000 + 23}', code=1).stderr)
+        record_rounds(past_ms, now_ms + 120000, now_ms + 140000)  # it falls behind
+        self.assertEqual(self.restored('--at', f'@{now_ms / 1000}')['keys'], 1)
+        record_rounds(past_ms, now_ms + 120000, past_ms + 40000)
+        self.assertIn('twice', self.restore('--at', f'@{now_ms / 1000}', code=1).stderr)
+
+    def test_changed_password_is_read_again(self):
+        node, = self.cluster(1)
+        password = self.c.dir / 'password'
+        password.write_text('old' * 10)
+        node.inline(f'ACL SETUSER backup on ~* +@all >{"old" * 10}')
+        self.follow('--user', 'backup', '--password-file', password)
+        self.until_stored()
+        node.inline(f'ACL SETUSER backup resetpass >{"new" * 10}')
+        password.write_text('new' * 10)
+        node.stop()
+        self.c.start()
+        self.write_rounds(node, 1)
+        self.stop()
+
+    def test_reader_waits_for_a_running_backup(self):
+        self.cluster(1)
+        self.c.ctl('backup', self.dir)
+        with open(self.history / 'LOCK', 'w') as lock:
+            fcntl.flock(lock, fcntl.LOCK_EX)
+            reader = self.enterContext(self.ctl.start('verify', self.dir, stderr=subprocess.PIPE))
+            self.assertIn('waiting', str(reader.stderr.readline()))
+        self.assertEqual(reader.wait(WAIT_S), 0)
 
     def test_keep_deletes_the_log_before_the_oldest_state(self):
         node, = self.cluster(1)
@@ -364,8 +507,7 @@ class Follow(unittest.TestCase):
         self.until_stored()
         self.write_rounds(node, 2)
         self.stop()
-        for i, hour in enumerate(sorted(self.dir.glob('log/2*'))):
-            hour.rename(self.dir / f'log/2001-01-01T0{i}')
+        self.age_log()
         node.call('FLUSHALL')  # the next backup begins a chain
         self.c.ctl('backup --keep 2', self.dir)
         self.follow()
@@ -377,7 +519,7 @@ class Follow(unittest.TestCase):
         self.assertEqual(self.restored('--at', flush['index'] - 1)['keys'], 2)
         self.age_chains()
         self.c.ctl('backup --keep 1', self.dir)
-        self.assertEqual(list(self.dir.glob('log/2001*')), [])
+        self.assertEqual(list(self.history.glob('log/1*')), [])
         self.assertEqual(len(self.verify()['ranges']), 1)
         self.assertEqual(self.restored('--at', last)['keys'], 1)
 

@@ -1,6 +1,6 @@
 /* Workload: rounds of concordctl backup --follow. The log must have every round
  * that was reported, and nothing that resembles damage or a gap. */
-#include "cli/backup/log_dir.h"
+#include "cli/backup/log_pack.h"
 #include "tests/crash/enumerate.h"
 
 enum { START = 10, ROUNDS = 3, PER_ROUND = 2, HALF_HOUR_MS = 1800 * 1000 };
@@ -42,6 +42,7 @@ static void play(void *model, struct sim_clock *clock)
         store_round(dir, &at);
     }
     ((struct model *)model)->stored = at.index;
+    crash_check(log_pack_all(dir) == 0, "cannot pack");
     file_close(lock);
 }
 

@@ -126,7 +126,7 @@ echo 'purge: only the data stays, and a new installation reads it'
 apt purge concordkv concordkv-gateway concordctl 'libconcordkv-*'
 ! systemctl -q is-active concordkv-gateway || fail 'the gateway still runs'
 grep 'is kept' /tmp/apt.log
-ls /var/backups/concordkv/chain-0001/MANIFEST >/dev/null
+ls /var/backups/concordkv/history-*/chain-0001/MANIFEST >/dev/null
 left=$(find /etc /usr -name '*concord*')
 [ -z "$left" ] || fail "left after the purge: $left"
 apt install ./concord*.deb

@@ -64,6 +64,7 @@ class Cluster(contextlib.AbstractContextManager):
         self.members = []  # the voters
         self.strays = []  # no members, but with the data of one
         self.backups = []
+        self.copied = []  # what the off-site copy could restore at each check
         self.follower = None  # of the present history; see follower.py
         self.clients = {}
         self.ctl = Operator(self)

@@ -1,4 +1,4 @@
-"""A continuous backup that runs through all steps, and restores from it to random moments."""
+"""A continuous backup that runs through all steps, and restores from its off-site copy."""
 import datetime
 import json
 import random
@@ -13,6 +13,12 @@ from testbed import Connection, Ctl, Failure, expect, member_list
 
 RUN_S_MAX = 4  # between two kills
 CHECK_CHANCE = 0.3
+LOSS_CHANCE = 0.25  # of the volume, after a check
+# Never replaces or deletes a file. As in a bucket, a file appears complete or not at all.
+UPLOAD = """cd {dir} && {{ grep 'lz4$' $BACKUP_NEW; grep -v 'lz4$' $BACKUP_NEW; }} |
+    while read -r f; do
+    [ -e {copy}/$f ] || {{ install -D $f {copy}.$$ && mkdir -p {copy}/${{f%/*}} &&
+    mv {copy}.$$ {copy}/$f; }} || exit; done"""
 
 
 class Follower(threading.Thread):
@@ -21,7 +27,10 @@ class Follower(threading.Thread):
     def __init__(self, cluster, seed):
         super().__init__(daemon=True)
         self.cluster, self.history, self.rng = cluster, cluster.history, random.Random(seed)
-        self.dir = cluster.root / f'follow{len(cluster.histories)}'
+        self.dir = cluster.root / 'follow'
+        self.copy = cluster.root / 'offsite'  # the same for all histories
+        if self.dir.exists():  # each follower begins with an empty volume
+            self.dir.rename(cluster.root / f'lost{time.monotonic_ns()}')
         self.ctl = Ctl(cluster.programs.ctl, stdin=subprocess.DEVNULL)
         self.stopping, self.spared = threading.Event(), threading.Event()
         self.n_kills = self.n_gaps = 0
@@ -32,6 +41,7 @@ class Follower(threading.Thread):
             while not self.stopping.is_set():
                 members = list(self.cluster.members)
                 process = self.ctl.start('backup', self.dir, '--follow', '--every', '150ms',
+                                         '--exec', UPLOAD.format(dir=self.dir, copy=self.copy),
                                          '--timeout', '10s', at=members, stdout=log, stderr=log)
                 self.stopping.wait(self.rng.random() * RUN_S_MAX)
                 while (self.spared.is_set() and members == self.cluster.members
@@ -51,12 +61,8 @@ class Follower(threading.Thread):
         self.join()
 
 
-def when_unlocked(c, *words):
-    """Run a verb for files. An ordinary backup of the follower may hold the lock."""
-    def run():
-        done = c.try_ctl(*words, '-o', 'json', at=[])
-        return 'another concordctl uses it' not in done.stderr and done
-    return c.until(run, 'the backup is not in use')
+def on_files(c, *words):
+    return c.try_ctl(*words, '-o', 'json', at=[])
 
 
 def seconds_of(text):
@@ -70,16 +76,16 @@ def restorable_ranges(c):
     def verified():
         if all(int(m.info().get('last_log_backup_time', 0)) < now for m in c.members):
             return None
-        report = json.loads(when_unlocked(c, 'verify', c.follower.dir).stdout)
+        report = json.loads(on_files(c, 'verify', c.follower.copy).stdout)
         for problem in report['problems']:
             expect(problem['problem'].startswith('a gap'), f'verify reports: {problem}')
         ranges = report['ranges']
         expect(ranges, 'verify lists no range')
-        return seconds_of(ranges[-1]['last_time']) > now and (ranges, len(report['problems']))
+        return ranges, len(report['problems'])
     return c.until(verified, 'the continuous backup is up to date')
 
 
-def restore_moment(c, rng, ranges):
+def restore_moment(c, rng, history, name, ranges):
     """Restore next to the cluster, and compare the data with the history."""
     chosen = rng.choice(ranges)
     if 'unknown' in (chosen['first_time'], chosen['last_time']):
@@ -90,15 +96,17 @@ def restore_moment(c, rng, ranges):
         machine.program = c.programs.server
         machine.options = {'cluster-name': 'restored', 'bootstrap-wait-ms': 0,
                            'initial-cluster': member_list([machine])}
-        done = when_unlocked(c, 'restore', c.follower.dir, '--at', f'@{moment:.3f}', '--data-dir',
-                             machine.dir, '--cluster-name', 'restored', '--initial-cluster',
-                             member_list([machine]))
-        expect(done.returncode == 0 and not done.stderr, f'restore failed: {done.stderr}')
+        done = on_files(c, 'restore', c.follower.copy, '--at', f'@{moment:.3f}', '--history', name,
+                        '--data-dir', machine.dir, '--cluster-name', 'restored',
+                        '--initial-cluster', member_list([machine]))
+        # An earlier history may have ended during an upload, which causes a warning.
+        expect(done.returncode == 0 and (not done.stderr or history is not c.history),
+               f'restore failed: {done.stderr}')
         machine.start()
 
         def audit():
             with Connection(machine.port) as connection:
-                c.history.audit(connection, f'the state of {moment:.3f}', moment)
+                history.audit(connection, f'the state of {moment:.3f}', moment)
             return True
         c.until(audit, 'the restored node serves')
     shutil.rmtree(machine.dir)
@@ -116,8 +124,13 @@ def after_step(c, rng, is_last):
     ranges, n_gaps = restorable_ranges(c)
     follower.spared.clear()
     if not is_new:
-        restore_moment(c, rng, ranges)
+        c.copied.append((c.history, next(follower.dir.glob('history-*')).name, ranges))
+        restore_moment(c, rng, *rng.choice([c.copied[-1], rng.choice(c.copied)]))
     counts = {'kills': follower.n_kills, 'restores': int(not is_new),
               'gaps': n_gaps - follower.n_gaps}
     follower.n_kills, follower.n_gaps = 0, n_gaps
+    if not is_new and not is_last and rng.random() < LOSS_CHANCE:
+        c.stop_follower()
+        counts['losses'] = 1
+        after_step(c, rng, False)
     return counts

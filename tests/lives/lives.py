@@ -181,7 +181,7 @@ def main(arguments):
         return 130
     print(', '.join(f'{name} {n}' for name, n in sorted(run.counts.items())))
     print('continuous backup: ' + ', '.join(f'{name} {run.moments[name]}'
-                                            for name in ('kills', 'restores', 'gaps')))
+                                            for name in ('kills', 'restores', 'gaps', 'losses')))
     problem = f'{run.n_failed} failed' if run.n_failed else run.shortfall()
     print(f'{run.n_lives} lives, {run.counts.total()} steps and {run.n_writes} acknowledged '
           f'writes in {run.elapsed():.0f} s: {problem or "no failure"}')

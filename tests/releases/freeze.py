@@ -275,7 +275,7 @@ def check_files(top, expected):
     for name in filled:
         check_chain(top / name)
         check_log(top / name, set(expected['writes']) - only_in_limits)
-    check_chain(top / 'backup/chain-0001')
+    check_chain(next(top.glob('backup/**/chain-0001')))
     # These commands precede the entries at the limits, so no snapshot covers those either.
     assert only_in_limits <= writes.of_entries(writes.entries_after_snapshot(CTL, top / 'limits/1'))
     return {name: state_hash(CTL, top / name)

@@ -87,6 +87,9 @@ class Release:
                 cluster.start(n, '--election-timeout-ms=1000')
             self.assert_holds(cluster, 3, self.expected['three'])
             self.assertIn('snapshot_installed', cluster.log(3))
+            # Continue the backup of the release, unless its log is ahead of these nodes.
+            if (self.dir / 'backup').exists() and not (self.dir / 'backup/log').exists():
+                shutil.copytree(self.dir / 'backup', self.dir / 'new-backup')
             cluster.ctl('backup', self.dir / 'new-backup')
         self.assert_restores(self.dir / 'new-backup', self.expected['three'])
 

@@ -16,7 +16,8 @@ NOT_NAMES = {'docs/COMMANDS.md', 'docs/EMBEDDING.md'}
 # Options of other programs, and names that they define.
 FOREIGN = {'--prefix', '--component', '--rm', '--build', '--preset', '--test-dir',
            '--alias', '--from-literal', '--system', '--home-dir', '--now', '--cflags', '--libs',
-           '--static', '--print-labels', '--recurse-submodules', '--args'}
+           '--static', '--print-labels', '--recurse-submodules', '--args',
+           '--files-from', '--no-traverse', '--size-only', '--ignore-existing'}
 
 
 def slug(heading):

@@ -1,0 +1,129 @@
+/* Finds and creates the histories of a backup directory; see history.h. */
+#include "cli/backup/history.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/random.h>
+
+#include "cli/backup/archive.h"
+#include "cli/verb/moment.h"
+#include "cli/verb/verb.h"
+
+enum { NAME_SIZE = sizeof "history-2026-12-26T12-41-07.312Z-0123456789abcdef" };
+
+static const char prefix[] = "history-", top[] = "top";
+
+static void make_name(char out[NAME_SIZE], uint64_t ms, uint64_t tag)
+{
+    char time[MOMENT_TEXT_MAX];
+    (void)snprintf(out, NAME_SIZE, "%s%.24s-%016" PRIx64, prefix,
+                   moment_format(time, ms), tag);
+    /* Tools that copy files read a colon as the end of a host name. */
+    for (char *colon; (colon = strchr(out, ':')) != NULL;) {
+        *colon = '-';
+    }
+}
+
+/* Visits the histories from the oldest to the newest. */
+struct walk {
+    char name[NAME_SIZE], next[NAME_SIZE];
+    int status;
+};
+
+static bool is_older(const char *a, const char *b)
+{
+    return strlen(a) != strlen(b) ? strlen(a) < strlen(b) : strcmp(a, b) < 0;
+}
+
+static int take_name(void *ctx, const char *name)
+{
+    struct walk *w = ctx;
+    if (strncmp(name, "chain-", strlen("chain-")) == 0 ||
+        strcmp(name, "log") == 0 || strcmp(name, ARCHIVE_UNFINISHED) == 0) {
+        name = top;
+    } else if (strncmp(name, prefix, strlen(prefix)) != 0 ||
+               strlen(name) != NAME_SIZE - 1) {
+        return 0;
+    }
+    if (is_older(w->name, name) &&
+        (w->next[0] == '\0' || is_older(name, w->next))) {
+        memcpy(w->next, name, strlen(name) + 1);
+    }
+    return 0;
+}
+
+/* Returns false at the end; w->name then stays the newest, or empty. */
+static bool walk_next(struct walk *w, const char *dir)
+{
+    w->next[0] = '\0';
+    w->status = file_list(dir, take_name, w);
+    if (w->status != 0 || w->next[0] == '\0') {
+        return false;
+    }
+    memcpy(w->name, w->next, NAME_SIZE);
+    return true;
+}
+
+static int path_of(char out[FILE_PATH_MAX], const char *dir, const char *name)
+{
+    if (is_older(top, name)) {
+        return file_path(out, dir, name);
+    }
+    return snprintf(out, FILE_PATH_MAX, "%s", dir) < FILE_PATH_MAX
+               ? 0
+               : ERR_INVALID;
+}
+
+int history_choose(const char *source, const char *name, uint64_t at_ms,
+                   char out[FILE_PATH_MAX], struct err_info *info)
+{
+    char chosen[NAME_SIZE] = "", limit[NAME_SIZE];
+    unsigned n = 0;
+    make_name(limit, at_ms == UINT64_MAX ? 0 : at_ms, UINT64_MAX);
+    for (struct walk w = {.status = 0}; walk_next(&w, source); n++) {
+        if (name != NULL
+                ? strcmp(name, w.name) == 0
+                : n == 0 || at_ms == UINT64_MAX || is_older(w.name, limit)) {
+            memcpy(chosen, w.name, NAME_SIZE);
+        }
+    }
+    bool is_missing = name != NULL && chosen[0] == '\0';
+    for (struct walk w = {.status = 0};
+         (is_missing || (name == NULL && n > 1)) && walk_next(&w, source);) {
+        verb_fail(0, "%s --history %s",
+                  strcmp(w.name, chosen) == 0 ? "using" : "there is also",
+                  w.name);
+    }
+    if (is_missing) {
+        return err_set(info, ERR_NOTFOUND, "%.300s has no history '%.80s'",
+                       source, name);
+    }
+    return path_of(out, source, chosen) == 0
+               ? 0
+               : err_set(info, ERR_INVALID, "the path is too long");
+}
+
+int history_continue(const char *dir, char out[FILE_PATH_MAX])
+{
+    struct walk w = {.status = 0};
+    struct file *lock = NULL;
+    int rv = file_make_dir_durable(dir);
+    if (rv == 0 && !walk_next(&w, dir)) {
+        /* Two first runs must not create a history each. */
+        rv = file_path(out, dir, "LOCK");
+        rv = rv == 0 ? file_lock(out, &lock) : rv;
+    }
+    while (rv == 0 && walk_next(&w, dir)) {
+    }
+    rv = rv == 0 ? w.status : rv;
+    if (rv == 0 && w.name[0] == '\0') {
+        uint64_t tag = 0;
+        rv = getentropy(&tag, sizeof tag) == 0 ? 0 : ERR_IO;
+        make_name(w.name, moment_now_ms(), tag);
+    }
+    rv = rv == 0 ? path_of(out, dir, w.name) : rv;
+    rv = rv == 0 ? file_make_dir_durable(out) : rv;
+    file_close(lock);
+    return rv;
+}

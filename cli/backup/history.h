@@ -1,0 +1,22 @@
+/* The histories of a backup directory.
+ *
+ * A history is a folder history-<time>-<random> with the chains (archive.h) and
+ * the log (log_dir.h) of one cluster. An empty directory gets a new history, so
+ * its files never have the names of earlier ones in a copy. Releases up to 0.4
+ * wrote into the directory itself; that history is the oldest, named "top". */
+#ifndef CLI_BACKUP_HISTORY_H
+#define CLI_BACKUP_HISTORY_H
+
+#include "util/err.h"
+#include "util/file.h"
+
+/* Get the path of the history `name`. If name is NULL, choose the newest that
+ * began by at_ms, else the oldest, and list the others on stderr. A source
+ * without histories gives its own path. Errors: ERR_NOTFOUND; ERR_INVALID. */
+int history_choose(const char *source, const char *name, uint64_t at_ms,
+                   char out[FILE_PATH_MAX], struct err_info *info);
+/* Get the path of the newest history; create dir and a history if there is
+ * none. Errors: those of file.h. */
+int history_continue(const char *dir, char out[FILE_PATH_MAX]);
+
+#endif
