@@ -42,13 +42,15 @@ class Follower(threading.Thread):
                 members = list(self.cluster.members)
                 process = self.ctl.start('backup', self.dir, '--follow', '--every', '150ms',
                                          '--exec', UPLOAD.format(dir=self.dir, copy=self.copy),
-                                         '--timeout', '10s', at=members, stdout=log, stderr=log)
+                                         '--timeout', '10s', at=members, stderr=log,
+                                         stdout=subprocess.PIPE)
                 self.stopping.wait(self.rng.random() * RUN_S_MAX)
                 while (self.spared.is_set() and members == self.cluster.members
                        and process.poll() is None and not self.stopping.wait(0.05)):
                     pass
                 process.send_signal(self.rng.choice([signal.SIGKILL] * 3 + [signal.SIGTERM]))
-                code = process.wait()
+                process.communicate()  # also waits for an upload that outlives a kill
+                code = process.returncode
                 self.n_kills += 1
                 # 5: the cluster was down for the whole timeout.
                 if code > 0 and code not in (5, 130) and not self.history.has_ended:
