@@ -11,7 +11,7 @@
 
 #include "node/command/transaction.h"
 
-enum { PART_BYTES_MAX = LINK_BATCH_BYTES_MAX / 4 };
+enum { PART_BYTES_MAX = LINK_BATCH_BYTES_MAX / 4, BACKOFF_MIN = 4 };
 
 static bool may_join(const struct call *call)
 {
@@ -150,6 +150,7 @@ static void answer_parts(struct caller *c, unsigned n, struct bytes rest)
         struct bytes reply = {rest.data, resp_skip(rest, 1)};
 
         rest = bytes_after(rest, reply.size);
+        c->n_backoff -= c->n_backoff > 0;
         if (caller_first(c)->role == CALL_QUEUED) {
             queued.size += reply.size;
             n_queued++;
@@ -184,7 +185,11 @@ void batch_answer(struct caller *c, struct bytes reply)
     unsigned n = batch_dissolve(c);
 
     if (bytes_is(reply, "*0\r\n")) {
-        c->n_unbatched = 1;
+        /* Each try costs a round trip, so try ever less often. */
+        c->n_backoff = 2 * c->n_backoff + BACKOFF_MIN < n
+                           ? 2 * c->n_backoff + BACKOFF_MIN
+                           : n;
+        c->n_unbatched = c->n_backoff;
     } else if (end != NULL && reply.data[0] == '*') {
         answer_parts(c, n, bytes_after(reply, (size_t)(end + 1 - reply.data)));
     } else if (bytes_starts(reply, bytes_of("-UNKNOWN "))) {

@@ -7,7 +7,9 @@
 
 enum {
     AHEAD_BYTES = 1024 * 1024, /* see caller_wants_input */
-    PATIENCE_TICKS = 3,        /* see caller_end_input */
+    AHEAD_MS = 100,
+    OUTAGE_MS = 500, /* see has_given_up */
+    PATIENCE_TICKS = 3,
     IDLE_BUFFER_BYTES = 2048
 };
 
@@ -290,17 +292,38 @@ bool caller_refuse_input(struct caller *c, const char *error)
     return true;
 }
 
+uint64_t caller_waited_ms(const struct caller *c)
+{
+    const struct call *first = caller_first(c);
+
+    return first == NULL
+               ? 0
+               : gateway_now_ms(c->gateway) -
+                     (first->waiting_ms > c->progress_ms ? first->waiting_ms
+                                                         : c->progress_ms);
+}
+
 /* TCP does not show whether a client still reads. A pipe ends its input right
  * after its last request, and a library only after waiting in vain. Each tick
- * follows a read of the sockets, so a busy gateway does not confuse the two. */
+ * follows a read of the sockets, so a busy gateway does not confuse the two. A
+ * connection that many tasks share sends until it closes, so only the outage
+ * shows its wait. */
+static bool has_given_up(const struct caller *c)
+{
+    const struct gateway *g = c->gateway;
+
+    return (!c->is_paused && g->n_ticks - c->heard_tick >= PATIENCE_TICKS) ||
+           (caller_waited_ms(c) >= OUTAGE_MS &&
+            (gateway_serving(g) == NULL || node_is_silent(g, g->active)));
+}
+
 void caller_end_input(struct caller *c)
 {
-    c->has_given_up |= !c->has_eof && !c->is_paused &&
-                       c->gateway->n_ticks - c->heard_tick >= PATIENCE_TICKS;
-    c->input_ended = c->has_eof = true;
-    if (c->has_given_up) {
+    if (!c->has_eof && has_given_up(c)) {
+        c->has_given_up = true;
         recovery_note_departure(c);
     }
+    c->input_ended = c->has_eof = true;
     caller_wake(c);
 }
 
@@ -312,21 +335,20 @@ bool caller_is_ending(const struct caller *c)
 }
 
 /* Read beyond AHEAD_BYTES in two cases. A client with unread replies may first
- * send its whole pipeline. And a client may give up, which only the end of its
- * input shows: after a blocking or large call, without a node, or during a
- * stop. */
+ * send its whole pipeline. And a client that waits may give up, which only the
+ * end of its input shows. */
 bool caller_wants_input(const struct caller *c)
 {
     const struct gateway *g = c->gateway;
     const struct call *first = caller_first(c);
 
     if (caller_is_ending(c)) {
-        return g->is_stopping && !c->has_eof && !c->is_finished;
+        return !c->has_eof && !c->is_finished;
     }
     return c->call_bytes < AHEAD_BYTES || buffer_size(&c->out) > 0 ||
            first == NULL || first->is_blocking ||
            c->call_bytes - first->size + buffer_size(&c->in) < AHEAD_BYTES ||
-           ((c->n_sent == 0 || gateway_serving(g) == NULL) &&
+           (caller_waited_ms(c) >= AHEAD_MS &&
             g->stats.memory < g->options.memory_max / 4);
 }
 

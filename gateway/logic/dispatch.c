@@ -48,6 +48,14 @@ static void end_restoring(struct caller *c)
     }
 }
 
+/* A node of release 0.4 undoes a blocking pop after LINK_END or LINK_CLOSE.
+ * Using its stored reply as well would double the elements. */
+static bool is_left_to_node(const struct caller *c, const struct call *call)
+{
+    return c->node_undoes_pops && call->is_blocking && call->undo_code != 0 &&
+           (c->has_sent_end || c->gateway->active != NULL);
+}
+
 void dispatch_detach(struct caller *c, bool may_have_run)
 {
     struct gateway *g = c->gateway;
@@ -60,11 +68,14 @@ void dispatch_detach(struct caller *c, bool may_have_run)
     }
     for (struct call *call = caller_first(c); call != c->unsent;
          call = call_after(call)) {
-        caller_set_state(c, call,
-                         may_have_run &&
-                                 (call->sequence != 0 || call->is_single_try)
-                             ? CALL_IN_DOUBT
-                             : CALL_WAITING);
+        bool is_in_doubt =
+            may_have_run && (call->sequence != 0 || call->is_single_try);
+
+        if (is_in_doubt && is_left_to_node(c, call)) {
+            returns_count_unknown(c);
+            is_in_doubt = false;
+        }
+        caller_set_state(c, call, is_in_doubt ? CALL_IN_DOUBT : CALL_WAITING);
     }
     assert(c->n_sent == 0 && c->n_holding == 0 && c->sent_bytes == 0);
     pieces_drop(c);
@@ -110,6 +121,7 @@ static void open_on(struct caller *c, struct node *node)
         return;
     }
     c->stage = CALLER_OPENED;
+    c->node_undoes_pops = (node->flags & LINK_EXTENDED) == 0;
     node_put_text(node, &head, bytes_of(c->address));
     if (login != NULL) {
         head = (struct link_head){.kind = LINK_REQUEST, .client = head.client};

@@ -41,6 +41,7 @@ void gateway_free(struct gateway *g)
         buffer_close(&g->nodes[i].in);
         buffer_close(&g->nodes[i].out);
     }
+    returns_log(g);
     buffer_close(&g->lease.refusal);
     free(g);
 }
@@ -152,6 +153,7 @@ void gateway_timer(struct gateway *g)
     nodes_timer(g);
     if (g->tick_ms >= g->expiry_ms) {
         g->expiry_ms = g->tick_ms + EXPIRY_MS;
+        returns_log(g);
         LIST_FOR_EACH (struct caller, c, &g->callers, link) {
             check_caller(c);
         }

@@ -301,6 +301,7 @@ struct caller {
     /* batch.c */
     struct list batched;
     unsigned n_unbatched; /* this many calls must be sent singly */
+    unsigned n_backoff;   /* what the last batch that could not begin has set */
     /* returns.c */
     struct list taken; /* pops whose reply is still in `out` */
     bool is_courier;
@@ -320,6 +321,7 @@ struct caller {
     uint64_t restoring_bytes; /* of its transaction; in gateway.sent_bytes */
     uint64_t n_unreported;    /* bytes for LINK_READ */
     bool has_sent_end;
+    bool node_undoes_pops;      /* the link is not extended */
     enum link_input sent_input; /* in the last LINK_EOF */
 };
 
@@ -339,7 +341,9 @@ void caller_wake(struct caller *c);
 /* Drop the calls of a client, and close it once its output is sent. reason: for
  * the server log; NULL: the client expects the end, so nothing is logged. */
 void caller_finish(struct caller *c, const char *reason);
-/* Whether the gateway reads no further requests of this client. */
+/* For how long the first call has had no service; 0: there is none. */
+uint64_t caller_waited_ms(const struct caller *c);
+/* Whether the gateway takes no further requests of this client. */
 bool caller_is_ending(const struct caller *c);
 /* Answer the first call. */
 void caller_answer(struct caller *c, struct bytes reply);
@@ -427,6 +431,8 @@ void returns_intercept(struct caller *c);
 /* The first call is about to end without its reply. If it may have taken
  * elements, a courier gets its slot. */
 void returns_abandon(struct caller *c);
+/* Log the elements that were lost since the last call. */
+void returns_log(struct gateway *g);
 /* Count what the first call loses, whose result stays unknown. */
 void returns_count_unknown(const struct caller *c);
 /* Detach a courier that a node has refused or closed, and let it try again
@@ -454,10 +460,12 @@ struct gateway {
     uint64_t tick_ms,
         expiry_ms; /* the last timer; the next check of time limits */
     uint64_t n_ticks;
-    uint64_t paused_ms, limit_ms;         /* see gateway_now_ms */
-    uint64_t write_reply_bytes;           /* a part of stats.memory */
-    uint64_t refusal_log_ms, loss_log_ms; /* none is logged before this time */
-    struct list callers; /* in the order in which they began to wait */
+    uint64_t paused_ms, limit_ms; /* see gateway_now_ms */
+    uint64_t write_reply_bytes;   /* a part of stats.memory */
+    uint64_t refusal_log_ms;      /* no refusal is logged before this time */
+    uint64_t n_losses_logged;     /* of stats.n_elements_lost */
+    const char *loss_reason;      /* of the last loss */
+    struct list callers;          /* in the order in which they began to wait */
     struct list dirty;
     struct table by_id;
     uint64_t last_id;

@@ -169,16 +169,13 @@ static bool needs_no_node(const struct caller *c, const struct call *call)
 }
 
 /* A call that waits for the large frames of other clients is being served. */
-static bool is_overdue(const struct caller *c, const struct call *call)
+static bool is_overdue(const struct caller *c)
 {
     const struct gateway *g = c->gateway;
-    uint64_t since_ms =
-        call->waiting_ms > c->progress_ms ? call->waiting_ms : c->progress_ms;
 
-    if (c->n_lost_links < LOST_LINKS_MAX && g->moved_ms > since_ms) {
-        since_ms = g->moved_ms;
-    }
-    return !c->is_courier && gateway_now_ms(g) >= since_ms + g->options.wait_ms;
+    return !c->is_courier && caller_waited_ms(c) >= g->options.wait_ms &&
+           (c->n_lost_links >= LOST_LINKS_MAX ||
+            gateway_now_ms(g) - g->moved_ms >= g->options.wait_ms);
 }
 
 static void fail_overdue(struct caller *c)
@@ -259,7 +256,7 @@ void recovery_answer(struct caller *c)
         } else if (lacks_session(c, call)) {
             dispatch_detach(c, false);
             caller_answer(c, buffer_bytes(&c->gateway->lease.refusal));
-        } else if (!has_failed_setting && !is_overdue(c, call)) {
+        } else if (!has_failed_setting && !is_overdue(c)) {
             break;
         } else if (c->gateway->closes_overdue) {
             close_overdue(c);

@@ -21,15 +21,22 @@
 
 #include "node/command/undo.h"
 
-enum { RETRY_MS = 100, PATIENCE_MS = 60 * 60 * 1000, LOG_MS = 10000 };
+enum { RETRY_MS = 100, PATIENCE_MS = 60 * 60 * 1000 };
 
 static void count_lost(struct gateway *g, uint64_t n, const char *reason)
 {
     g->stats.n_elements_lost += n;
-    if (n > 0 && g->tick_ms >= g->loss_log_ms) {
-        g->loss_log_ms = g->tick_ms + LOG_MS;
+    g->loss_reason = n > 0 ? reason : g->loss_reason;
+}
+
+void returns_log(struct gateway *g)
+{
+    if (g->stats.n_elements_lost > g->n_losses_logged) {
         node_io_event(&g->io.base, EVENT_WARN,
-                      "elements_lost count=%" PRIu64 " reason=%s", n, reason);
+                      "elements_lost count=%" PRIu64 " reason=%s",
+                      g->stats.n_elements_lost - g->n_losses_logged,
+                      g->loss_reason);
+        g->n_losses_logged = g->stats.n_elements_lost;
     }
 }
 
@@ -265,7 +272,9 @@ bool returns_retry(struct caller *c, struct bytes reply)
 
 void returns_count_unknown(const struct caller *c)
 {
-    count_lost(c->gateway, n_pops(c), "unknown");
+    /* BLMOVE and XREADGROUP too may have taken an element for their client. */
+    count_lost(c->gateway, caller_first(c)->is_blocking ? 1 : n_pops(c),
+               "unknown");
 }
 
 /* Give a courier a copy of the first call, with its slot. False: out of memory.

@@ -1,6 +1,7 @@
 #include "node/service/batch.h"
 
 #include "node/client/client.h"
+#include "node/command/category.h"
 #include "node/command/rights.h"
 #include "node/resp/resp.h"
 #include "node/service/link.h"
@@ -86,6 +87,25 @@ static bool may_join(struct session *session, const struct command *c,
             !(tally_has_peers(s) || links_await_subscribers(s)));
 }
 
+/* Every node runs the reads of a batch, so those that scan a large value, like
+ * BITCOUNT, count too. */
+static uint64_t cost_of(const struct session *session, const struct command *c,
+                        const struct part *p)
+{
+    struct core *s = session->core;
+    uint64_t cost =
+        session_command_cost(s, c, p->argc, p->argv, session->db, 0);
+
+    if ((c->flags & COMMAND_READ) != 0 &&
+        (c->categories & CATEGORY_FAST) == 0 && c->first_key == 1) {
+        struct machine_estimate key =
+            machine_estimate(s->machine, session->db, p->argv[1]);
+
+        cost += key.is_collection ? 0 : key.bytes;
+    }
+    return cost;
+}
+
 /* The number of commands that run. They end outside a transaction. */
 static unsigned count_parts(struct session *session, const struct bytes *argv)
 {
@@ -101,7 +121,7 @@ static unsigned count_parts(struct session *session, const struct bytes *argv)
         if (c == NULL || !may_join(session, c, &p, is_in_multi, &cost)) {
             break;
         }
-        cost += session_command_cost(s, c, p.argc, p.argv, session->db, 0);
+        cost += cost_of(session, c, &p);
         if (cost > SESSION_OUTPUT_BYTES) {
             break;
         }

@@ -338,7 +338,9 @@ static void keep_history(struct core *s, bool has_gap)
     bool is_on = stamp_any(machine_store(s->machine));
 
     publish_keep_history(s, is_on, has_gap);
-    watch_keep_changes(s, is_on, has_gap);
+    if (is_on || has_gap) {
+        watch_keep_changes(s, is_on, has_gap); /* a watch outlives a session */
+    }
 }
 
 void links_store_replaced(struct core *s)

@@ -443,6 +443,56 @@ test_gateway_unsent_elements_are_pushed_back_or_counted(void **state)
     assert_int_equal(gateway->stats.n_returning, 0);
 }
 
+static void
+test_gateway_busy_client_that_closes_in_an_outage_is_dropped(void **state)
+{
+    struct caller *c = open_client("");
+
+    (void)state;
+    for (unsigned i = 0; i < 30; i++) {
+        tick();
+        caller_input(c, bytes_of("GET k\n"));
+    }
+    caller_input(c, bytes_of("QUIT\n"));
+    assert_true(caller_wants_input(c));
+    caller_end_input(c);
+    put_status(0, LEADS, 1);
+    assert_int_equal(take_requests("GET"), 0);
+}
+
+static void test_gateway_pop_that_an_old_node_undoes_is_not_pushed(void **state)
+{
+    struct caller *c = open_client("BLPOP q 0\n");
+
+    (void)state;
+    put_status(0, LEADS, 1);
+    put_changed("+OK\r\n");
+    caller_end_input(c);
+    gateway_flush(gateway);
+    put_status(1, LEADS, 2);
+    put_stored(0, 1, "*2\r\n$1\r\nq\r\n$3\r\njob\r\n");
+    put_changed("+OK\r\n");
+    assert_int_equal(take_requests("LPUSH"), 0);
+    assert_true(caller_is_finished(c));
+    assert_int_equal(gateway->stats.n_elements_lost, 1);
+}
+
+static void test_gateway_declined_batches_are_tried_less_often(void **state)
+{
+    struct caller *c = open_client("");
+
+    (void)state;
+    for (unsigned i = 0; i < 300; i++) {
+        caller_input(c, bytes_of("GET k\nINCR n\n"));
+    }
+    put_status(0, LEADS | LINK_EXTENDED | LINK_TAKES_BATCHES, 1);
+    put_changed("+OK\r\n");
+    for (unsigned i = 0; i < 610 && caller_first(c) != NULL; i++) {
+        put_to(c, LINK_REPLY, "*0\r\n");
+    }
+    assert_null(caller_first(c));
+}
+
 /* ---- memory ---- */
 
 /* A client that has sent the request, and has not read its reply of 2 MiB. */
@@ -709,6 +759,9 @@ int main(void)
         TEST(test_gateway_slow_reader_survives_any_number_of_failovers),
         TEST(test_gateway_overdue_client_is_closed_by_default),
         TEST(test_gateway_retry_of_a_write_in_doubt_is_rejected),
+        TEST(test_gateway_busy_client_that_closes_in_an_outage_is_dropped),
+        TEST(test_gateway_pop_that_an_old_node_undoes_is_not_pushed),
+        TEST(test_gateway_declined_batches_are_tried_less_often),
         TEST(test_gateway_silent_node_gets_no_request),
         TEST(test_gateway_unsent_elements_are_pushed_back_or_counted),
         TEST(test_gateway_stays_while_an_endpoint_leads_to_its_cluster),
