@@ -173,6 +173,18 @@
     X(gateway_repeated) \
     X(gateway_recovered) \
     X(gateway_unknown) \
+    X(gateway_batch) \
+    X(gateway_large_reply) \
+    X(gateway_watch_kept) \
+    X(gateway_pipe_served) \
+    X(gateway_given_up) \
+    X(gateway_client_killed) \
+    X(gateway_returned) \
+    X(gateway_frozen) \
+    X(gateway_stopped) \
+    X(gateway_died) \
+    X(gateway_session_lost) \
+    X(gateway_lone_fault) \
     X(gateway_subscriber_closed)
 /* clang-format on */
 

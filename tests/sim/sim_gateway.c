@@ -1,13 +1,24 @@
+/* The process of the gateway, its faults, and the phases of its run. */
 #include "tests/sim/sim_gateway.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "node/command/stamp.h"
+
 enum {
-    LATENCY_US_MAX = 3000,
-    RETRY_US = 10 * 1000,
-    STALL_US_MAX = 4 * 1000 * 1000,
-    FAULT_GAP_US_MAX = 2 * 1000 * 1000,
+    POLL_US = 10 * 1000,
+    FAULT_GAP_US_MAX = 1500 * 1000,
+    FREEZE_US_MAX = 3500 * 1000,
+    RESTART_US_MAX = 500 * 1000,
+    /* A node ends the link of a silent gateway within the first time. The
+     * kernel closes it after the second. */
+    SILENCE_US_MAX = 3 * 1000 * 1000,
+    KEEPALIVE_US = 4 * 1000 * 1000,
+    SLOW_BYTES_PER_S = 100 * 1024,
+    LONE_WAIT_MS = 1000,
+    LONE_FAULTS = 3,
+    LONE_GAP_US_MAX = 600 * 1000,
     FINISH_US_MAX = 60 * 1000 * 1000,
     REPLIES_MIN = 20
 };
@@ -17,12 +28,107 @@ static uint64_t now_us(const struct sim_gateway *g)
     return g->sim->clock.now_us;
 }
 
+/* ---- the process ---- */
+
+static uint64_t io_now_ms(void *ctx)
+{
+    return now_us(ctx) / 1000;
+}
+
+static uint64_t io_random(void *ctx)
+{
+    return sim_random_next(&((struct sim_gateway *)ctx)->random);
+}
+
+static void io_event(void *ctx, enum event_level level, const char *line)
+{
+    struct sim_gateway *g = ctx;
+
+    (void)level;
+    g->n_sessions_lost +=
+        bytes_starts(bytes_of(line), bytes_of("session_ended"));
+    sim_trace(g->sim, "gateway: %s", line);
+}
+
+static void start(struct sim_gateway *g)
+{
+    const struct gateway_io io = {.base = {.ctx = g,
+                                           .now_ms = io_now_ms,
+                                           .random = io_random,
+                                           .event = io_event,
+                                           .event_level_max = EVENT_INFO},
+                                  .connect = sim_wire_connect,
+                                  .disconnect = sim_wire_disconnect,
+                                  .send = sim_wire_send,
+                                  .serve = sim_user_serve};
+    const struct gateway_options options = {.wait_ms = g->wait_ms,
+                                            .memory_max = UINT32_MAX};
+
+    sim_trace(g->sim,
+              "gateway: starts wait_ms=%" PRIu64 " bytes_per_s=%" PRIu64
+              " lone_fault=%d",
+              g->wait_ms, g->bytes_per_s, (int)g->lone_fault);
+    g->gateway = gateway_new(&options, &io);
+    g->lifetime++;
+    for (unsigned id = 1; id <= g->sim->options.n_nodes; id++) {
+        char address[16];
+
+        (void)snprintf(address, sizeof address, "n%u:1", id);
+        (void)gateway_add_endpoint(g->gateway, address);
+    }
+    sim_users_open(g);
+    sim_gateway_flush(g);
+}
+
+static void end_process(struct sim_gateway *g)
+{
+    struct gateway_stats stats = gateway_get_stats(g->gateway);
+
+    sim_trace(g->sim, "gateway: exits lost=%" PRIu64 " returning=%" PRIu64,
+              stats.n_elements_lost, stats.n_returning);
+    sim_cover_counts[SIM_COVER_gateway_failover] += stats.n_failovers;
+    sim_cover_counts[SIM_COVER_gateway_repeated] += stats.n_repeated;
+    sim_cover_counts[SIM_COVER_gateway_recovered] += stats.n_recovered;
+    sim_cover_counts[SIM_COVER_gateway_unknown] += stats.n_unknown;
+    sim_cover_counts[SIM_COVER_gateway_batch] += stats.n_batches;
+    sim_cover_counts[SIM_COVER_gateway_returned] += stats.n_elements_returned;
+    if (stats.n_elements_lost > 0 && !g->may_lose_session &&
+        (g->lone_fault != SIM_LONE_NONE || g->sim->faults.n_refusing == 0)) {
+        sim_fail(g->sim, "gateway: pops count as lost without a cause");
+    }
+    g->users.n_lost_pops += stats.n_elements_lost;
+    sim_users_close(g);
+    gateway_free(g->gateway);
+    g->gateway = NULL;
+    g->is_stopping = false;
+    g->timer_ms = 0;
+}
+
+bool sim_gateway_is_awake(const struct sim_gateway *g)
+{
+    return g->gateway != NULL && now_us(g) >= g->thaw_us;
+}
+
 static void tick(void *ctx, uint64_t due_ms, uint64_t unused)
 {
     struct sim_gateway *g = ctx;
 
     (void)unused;
-    if (due_ms == g->timer_ms && g->gateway != NULL) {
+    if (due_ms != g->timer_ms || g->gateway == NULL) {
+        return;
+    }
+    if (!sim_gateway_is_awake(g)) {
+        /* After a freeze, the timer or any input may come first. */
+        sim_clock_after(&g->sim->clock,
+                        g->thaw_us - now_us(g) +
+                            sim_random_delay(&g->random, 0, POLL_US),
+                        tick, g, due_ms, 0);
+    } else if (gateway_has_stopped(g->gateway)) {
+        if (gateway_get_stats(g->gateway).memory != 0) {
+            sim_fail(g->sim, "gateway: memory is counted without a client");
+        }
+        end_process(g);
+    } else {
         g->timer_ms = 0;
         gateway_timer(g->gateway);
         sim_gateway_flush(g);
@@ -44,244 +150,86 @@ void sim_gateway_flush(struct sim_gateway *g)
     }
 }
 
-/* ---- wires ---- */
+/* ---- faults ---- */
 
-static void carry(void *ctx, uint64_t a, uint64_t b);
-
-static void schedule(struct sim_wire *w, uint64_t delay_us)
+static void stop(struct sim_gateway *g)
 {
-    if (!w->is_scheduled) {
-        w->is_scheduled = true;
-        sim_clock_after(
-            &w->owner->sim->clock,
-            delay_us + sim_random_delay(&w->owner->random, 20, LATENCY_US_MAX),
-            carry, w, 0, 0);
+    sim_trace(g->sim, "gateway: stops");
+    g->is_stopping = true;
+    gateway_stop(g->gateway);
+    sim_gateway_flush(g);
+}
+
+static void die(struct sim_gateway *g)
+{
+    COVER(gateway_died);
+    sim_trace(g->sim, "gateway: dies");
+    g->users.n_lost_pops +=
+        sim_users_count_pops(g) + gateway_get_stats(g->gateway).n_returning;
+    if (sim_random_chance(&g->random, 500)) {
+        sim_wires_silence(g, KEEPALIVE_US);
+    }
+    end_process(g);
+}
+
+static void freeze(struct sim_gateway *g, uint64_t duration_us)
+{
+    COVER(gateway_frozen);
+    sim_trace(g->sim, "gateway: freezes for %" PRIu64 " us", duration_us);
+    g->thaw_us = now_us(g) + duration_us;
+    g->frozen_us += duration_us;
+    g->n_freezes++;
+}
+
+/* Step all wall clocks past the expiry of the session. */
+static void end_session(struct sim_gateway *g)
+{
+    sim_trace(g->sim, "gateway: its session expires");
+    g->may_lose_session = true;
+    for (unsigned id = 1; id <= g->sim->options.n_nodes; id++) {
+        sim_node_set_wall(&g->sim->nodes[id], 2 * STAMP_KEEP_MS);
     }
 }
 
-/* Bytes of a dying process do not leave it. */
-static void on_output(void *ctx)
+static void inject_fault(struct sim_gateway *g)
 {
-    struct sim_wire *w = ctx;
-    struct buffer *output = session_output(w->session);
+    uint64_t percent = sim_random_below(&g->random, 100);
 
-    if (!w->owner->sim->nodes[w->node].dying && !w->is_broken &&
-        !session_failed(w->session)) {
-        buffer_move(&w->down, output);
-    }
-    buffer_clear(output);
-    schedule(w, 0);
-}
-
-/* Each side may still get a part of what was sent. */
-static void break_wire(struct sim_wire *w)
-{
-    struct sim_random *random = &w->owner->random;
-
-    w->is_broken = true;
-    buffer_truncate(&w->down,
-                    sim_random_below(random, buffer_size(&w->down) + 1));
-    schedule(w, 0);
-}
-
-static void close_session(struct sim_wire *w)
-{
-    if (w->session != NULL) {
-        session_close(w->session);
-        w->session = NULL;
-    }
-    buffer_clear(&w->up);
-    break_wire(w);
-}
-
-static void submit_frames(struct sim_wire *w, struct sim_node *n)
-{
-    const struct bytes *argv;
-    uint32_t argc;
-    size_t used;
-
-    service_hold(n->service);
-    while (buffer_size(&w->up) > 0 &&
-           resp_parse(&w->parser, buffer_data(&w->up), buffer_size(&w->up),
-                      &used, &argc, &argv) == RESP_REQUEST &&
-           session_admit(w->session, used, argc, argv)) {
-        (void)session_submit(w->session, argc, argv);
-        buffer_consume(&w->up, used);
-    }
-    service_release(n->service);
-}
-
-static void carry_up(struct sim_wire *w)
-{
-    struct sim_node *n = &w->owner->sim->nodes[w->node];
-
-    if (!n->up && !w->is_broken) {
-        close_session(w);
-    }
-    if ((w->is_broken && w->session == NULL) || now_us(w->owner) < w->up_us ||
-        n->paused || n->busy || !sim_node_enter(n)) {
-        return;
-    }
-    if (w->session == NULL &&
-        session_open(n->service, on_output, w, &w->session) != 0) {
-        abort();
-    }
-    submit_frames(w, n);
-    if (w->is_left || w->is_broken || session_finished(w->session)) {
-        close_session(w);
-    }
-    sim_node_leave(n);
-}
-
-static void carry_down(struct sim_wire *w)
-{
-    struct sim_gateway *g = w->owner;
-    struct bytes data = buffer_bytes(&w->down);
-
-    if (w->is_left) {
-        buffer_clear(&w->down);
-    } else if (now_us(g) >= w->down_us && data.size > 0) {
-        if (sim_random_chance(&g->random, 100)) {
-            data.size = 1 + sim_random_below(&g->random, data.size);
-        }
-        gateway_node_input(g->gateway, w->number, data);
-        buffer_consume(&w->down, data.size);
-        sim_gateway_flush(g);
-    } else if (now_us(g) >= w->down_us && w->is_broken) {
-        gateway_node_failed(g->gateway, w->number, "broken");
-        sim_gateway_flush(g);
-    }
-}
-
-static void free_wire(struct sim_wire *w)
-{
-    resp_parser_close(&w->parser);
-    buffer_close(&w->up);
-    buffer_close(&w->down);
-    w->owner = NULL;
-}
-
-static void carry(void *ctx, uint64_t a, uint64_t b)
-{
-    struct sim_wire *w = ctx;
-    bool has_ended;
-
-    (void)a;
-    (void)b;
-    carry_down(w);
-    carry_up(w);
-    w->is_scheduled = false;
-    has_ended = w->is_left || w->is_broken;
-    if (w->is_left && w->is_broken && w->session == NULL) {
-        free_wire(w);
-    } else if (buffer_size(&w->down) > 0 && now_us(w->owner) >= w->down_us) {
-        schedule(w, 0);
-    } else if (has_ended || buffer_size(&w->up) + buffer_size(&w->down) > 0 ||
-               (w->session != NULL && session_finished(w->session))) {
-        schedule(w, RETRY_US);
+    if (percent < 3) {
+        die(g);
+    } else if (percent < 8) {
+        COVER(gateway_stopped);
+        sim_wires_disturb(g, true);
+        stop(g);
+    } else if (percent < 16) {
+        freeze(g, sim_random_delay(&g->random, POLL_US, FREEZE_US_MAX));
+    } else if (percent < 24 && !g->sim->options.tokens) {
+        end_session(g); /* this would also expire the tokens of ONCE */
+    } else {
+        sim_wires_disturb(g, true);
     }
 }
 
 static void disturb(void *ctx, uint64_t a, uint64_t b)
 {
     struct sim_gateway *g = ctx;
-    const struct sim_node *leader = sim_leader(g->sim);
-    uint64_t number =
-        leader != NULL && sim_random_chance(&g->random, 700)
-            ? leader->id - 1
-            : sim_random_below(&g->random, g->sim->options.n_nodes);
-    struct sim_wire *w = g->by_number[number];
-    uint64_t until_us =
-        now_us(g) + sim_random_delay(&g->random, 10000, STALL_US_MAX);
-    uint64_t kind = sim_random_range(&g->random, 1, 7);
 
     (void)a;
     (void)b;
-    if (g->is_ending) {
+    if (g->is_ending || g->lone_fault != SIM_LONE_NONE) {
         return;
     }
-    if (w != NULL) {
-        sim_trace(g->sim, "gateway: fault %" PRIu64 " to n%u", kind, w->node);
-        w->up_us = (kind & 1) != 0 ? until_us : w->up_us;
-        w->down_us = (kind & 2) != 0 ? until_us : w->down_us;
-        if ((kind & 4) != 0) {
-            break_wire(w);
-        }
+    if (g->gateway == NULL) {
+        start(g);
+    } else if (sim_gateway_is_awake(g)) {
+        inject_fault(g);
     }
-    sim_clock_after(&g->sim->clock,
-                    sim_random_below(&g->random, FAULT_GAP_US_MAX), disturb, g,
-                    0, 0);
-}
-
-void sim_gateway_node_down(struct sim_node *n)
-{
-    struct sim_gateway *g = n->sim->gateway;
-
-    for (unsigned i = 0; g != NULL && i < SIM_WIRES_MAX; i++) {
-        if (g->wires[i].owner != NULL && g->wires[i].node == n->id) {
-            close_session(&g->wires[i]);
-        }
-    }
-}
-
-/* ---- gateway_io ---- */
-
-static uint64_t io_now_ms(void *ctx)
-{
-    return now_us(ctx) / 1000;
-}
-
-static uint64_t io_random(void *ctx)
-{
-    return sim_random_next(&((struct sim_gateway *)ctx)->random);
-}
-
-static void io_event(void *ctx, enum event_level level, const char *line)
-{
-    (void)level;
-    sim_trace(((struct sim_gateway *)ctx)->sim, "gateway: %s", line);
-}
-
-static void io_connect(void *ctx, unsigned number, const char *address)
-{
-    struct sim_gateway *g = ctx;
-    struct sim_wire *w = g->wires;
-
-    (void)address;
-    while (w < g->wires + SIM_WIRES_MAX && w->owner != NULL) {
-        w++;
-    }
-    if (w == g->wires + SIM_WIRES_MAX) {
-        gateway_node_failed(g->gateway, number, "no port is free");
-        return;
-    }
-    *w = (struct sim_wire){.owner = g, .node = number + 1, .number = number};
-    resp_parser_init(&w->parser, &resp_client_limits);
-    g->by_number[number] = w;
-}
-
-static void io_disconnect(void *ctx, unsigned number)
-{
-    struct sim_gateway *g = ctx;
-
-    if (g->by_number[number] != NULL) {
-        g->by_number[number]->is_left = true;
-        schedule(g->by_number[number], 0);
-        g->by_number[number] = NULL;
-    }
-}
-
-static void io_send(void *ctx, unsigned number)
-{
-    struct sim_gateway *g = ctx;
-    struct sim_wire *w = g->by_number[number];
-    struct buffer *output = gateway_node_output(g->gateway, number);
-
-    if (!w->is_broken) {
-        buffer_move(&w->up, output);
-        schedule(w, 0);
-    }
-    buffer_clear(output);
+    sim_clock_after(
+        &g->sim->clock,
+        sim_random_below(&g->random, g->gateway == NULL || g->is_stopping
+                                         ? RESTART_US_MAX
+                                         : FAULT_GAP_US_MAX),
+        disturb, g, 0, 0);
 }
 
 /* ---- the run ---- */
@@ -289,16 +237,6 @@ static void io_send(void *ctx, unsigned number)
 void sim_gateway_open(struct sim *sim)
 {
     struct sim_gateway *g = sim->options.gateway ? calloc(1, sizeof *g) : NULL;
-    const struct gateway_io io = {.base = {.ctx = g,
-                                           .now_ms = io_now_ms,
-                                           .random = io_random,
-                                           .event = io_event,
-                                           .event_level_max = EVENT_INFO},
-                                  .connect = io_connect,
-                                  .disconnect = io_disconnect,
-                                  .send = io_send,
-                                  .serve = sim_user_serve};
-    struct gateway_options options = {UINT32_MAX, UINT32_MAX};
 
     if (g == NULL) {
         return;
@@ -307,53 +245,145 @@ void sim_gateway_open(struct sim *sim)
     g->sim = sim;
     sim_random_fork(&sim->random, "gateway", 0, &g->random);
     g->may_fail = sim_random_chance(&g->random, 250);
-    if (g->may_fail) {
-        options.wait_ms = sim_random_range(&g->random, 100, 2000);
+    g->wait_ms =
+        g->may_fail ? sim_random_range(&g->random, 100, 2000) : UINT32_MAX;
+    g->has_large_values = sim_random_chance(&g->random, 250);
+    if (g->has_large_values && sim_random_chance(&g->random, 700)) {
+        g->bytes_per_s = SLOW_BYTES_PER_S * sim_random_range(&g->random, 1, 30);
     }
-    g->gateway = gateway_new(&options, &io);
-    for (unsigned id = 1; id <= sim->options.n_nodes; id++) {
-        char address[16];
-
-        (void)snprintf(address, sizeof address, "n%u:1", id);
-        (void)gateway_add_endpoint(g->gateway, address);
-    }
-    sim_users_open(g);
     sim_refusals_observe(g);
     disturb(g, 0, 0);
-    sim_gateway_flush(g);
+}
+
+static const char *work_missing(struct sim_gateway *g)
+{
+    g->is_ending = g->users.n_replies >= REPLIES_MIN;
+    if (g->gateway == NULL) {
+        start(g);
+    }
+    if (!g->is_ending) {
+        return "too few replies";
+    }
+    if (g->is_stopping || !sim_gateway_is_awake(g)) {
+        return "a stop or a freeze continues";
+    }
+    return gateway_get_stats(g->gateway).n_returning > 0
+               ? "a pop is not returned"
+               : sim_users_missing(g);
+}
+
+static const char *exit_missing(struct sim_gateway *g)
+{
+    return g->gateway != NULL ? "the process does not stop" : NULL;
+}
+
+static const char *health_missing(struct sim_gateway *g)
+{
+    struct sim *sim = g->sim;
+
+    for (unsigned id = 1; id <= sim->options.n_nodes; id++) {
+        struct sim_node *n = &sim->nodes[id];
+
+        if ((!n->up && !sim_node_start(n)) ||
+            n->drained_lifetime == n->lifetime) {
+            return "a node does not run";
+        }
+    }
+    for (unsigned i = 0; i < sim->n_clients; i++) {
+        if (sim->clients[i].n_pending > 0) {
+            return "a client of a node waits";
+        }
+    }
+    return sim_check_converged(sim) && sim_takes_writes(sim) &&
+                   !sim_wires_linger(g)
+               ? NULL
+               : "the cluster is not idle";
+}
+
+/* Run until `missing` returns NULL. False: the run has failed. */
+static bool await(struct sim_gateway *g,
+                  const char *(*missing)(struct sim_gateway *g))
+{
+    uint64_t limit_us = now_us(g) + FINISH_US_MAX;
+    const char *text;
+
+    while (!g->sim->failed && (text = missing(g)) != NULL) {
+        if (now_us(g) >= limit_us) {
+            sim_fail(g->sim, "gateway: %s at the end", text);
+        }
+        sim_advance(g->sim, POLL_US);
+    }
+    return !g->sim->failed;
+}
+
+static void inject_lone_fault(struct sim_gateway *g, bool is_first)
+{
+    if (g->lone_fault == SIM_LONE_SESSION_END) {
+        end_session(g);
+    } else if (g->lone_fault == SIM_LONE_BROKEN_LINK) {
+        sim_wires_disturb(g, false);
+    } else if (g->lone_fault == SIM_LONE_FREEZE && is_first) {
+        freeze(g, sim_random_range(&g->random, LONE_WAIT_MS * 1000,
+                                   FREEZE_US_MAX));
+        sim_advance(g->sim, g->thaw_us - now_us(g));
+    } else if (g->lone_fault == SIM_LONE_SILENT_DEATH && is_first &&
+               await(g, work_missing)) {
+        /* The consumers are blocked, and no job exists until the next start. */
+        sim_wires_silence(g, KEEPALIVE_US);
+        end_process(g);
+        sim_advance(g->sim, SILENCE_US_MAX);
+        g->is_ending = false;
+        start(g);
+    }
+}
+
+/* Run another gateway on the healthy cluster, with one kind of fault. */
+static void run_lone_fault(struct sim_gateway *g)
+{
+    uint64_t n_elections = g->sim->check.n_elections;
+    bool keeps_link;
+
+    g->lone_fault = (enum sim_lone_fault)sim_random_range(
+        &g->random, SIM_LONE_SLOW_LINK, SIM_LONE_SILENT_DEATH);
+    keeps_link = g->lone_fault <= SIM_LONE_SESSION_END;
+    g->has_large_values = keeps_link;
+    g->bytes_per_s = g->lone_fault == SIM_LONE_SLOW_LINK ? SLOW_BYTES_PER_S : 0;
+    g->wait_ms = LONE_WAIT_MS;
+    g->may_fail = g->may_lose_session = g->is_ending = false;
+    sim_users_write_off_jobs(g);
+    start(g);
+    for (unsigned i = 0; i <= LONE_FAULTS && !g->sim->failed; i++) {
+        sim_advance(g->sim, sim_random_below(&g->random, LONE_GAP_US_MAX));
+        if (i < LONE_FAULTS) {
+            inject_lone_fault(g, i == 0);
+        }
+    }
+    if (await(g, work_missing) && keeps_link &&
+        n_elections == g->sim->check.n_elections &&
+        gateway_get_stats(g->gateway).n_failovers > 0) {
+        sim_fail(g->sim, "gateway: a working link was left");
+    }
+}
+
+/* False: the run has failed. */
+static bool finish_work(struct sim_gateway *g)
+{
+    if (await(g, work_missing)) {
+        stop(g);
+    }
+    return await(g, exit_missing);
 }
 
 void sim_gateway_finish(struct sim *sim)
 {
     struct sim_gateway *g = sim->gateway;
-    uint64_t limit_us = sim->clock.now_us + FINISH_US_MAX;
-    struct gateway_stats stats;
-    const char *missing;
 
-    if (g == NULL) {
-        return;
+    if (g != NULL && finish_work(g) && sim_random_chance(&g->random, 500) &&
+        await(g, health_missing)) {
+        COVER(gateway_lone_fault);
+        run_lone_fault(g);
+        (void)finish_work(g);
     }
-    do {
-        g->is_ending = g->n_replies >= REPLIES_MIN;
-        sim_advance(sim, RETRY_US);
-        missing = g->is_ending ? sim_users_missing(g) : "too few replies";
-    } while (!sim->failed && missing != NULL && sim->clock.now_us < limit_us);
-    if (!sim->failed && missing != NULL) {
-        sim_fail(sim, "gateway: %s at the end", missing);
-    }
-    stats = gateway_get_stats(g->gateway);
-    sim_cover_counts[SIM_COVER_gateway_failover] += stats.n_failovers;
-    sim_cover_counts[SIM_COVER_gateway_repeated] += stats.n_repeated;
-    sim_cover_counts[SIM_COVER_gateway_recovered] += stats.n_recovered;
-    sim_cover_counts[SIM_COVER_gateway_unknown] += stats.n_unknown;
-    sim_cover_counts[SIM_COVER_gateway_subscriber_closed] += stats.n_closed;
-    sim_cover_counts[SIM_COVER_gateway_reply] += g->n_replies;
-    sim_users_close(g);
-    if (gateway_get_stats(g->gateway).memory != 0) {
-        sim_fail(sim, "gateway: memory is counted without a client");
-    }
-    gateway_free(g->gateway);
-    g->gateway = NULL;
 }
 
 void sim_gateway_close(struct sim *sim)
@@ -365,13 +395,8 @@ void sim_gateway_close(struct sim *sim)
     }
     sim_refusals_observe(NULL);
     if (g->gateway != NULL) {
-        sim_users_close(g);
-        gateway_free(g->gateway);
+        end_process(g);
     }
-    for (unsigned i = 0; i < SIM_WIRES_MAX; i++) {
-        if (g->wires[i].owner != NULL) {
-            free_wire(&g->wires[i]);
-        }
-    }
+    sim_wires_close(g);
     free(g);
 }

@@ -1,21 +1,23 @@
 /* The logic of a gateway, between simulated users and the nodes.
  *
- * sim_gateway.c has its connections. They stall in either direction and break,
- * and a node may receive their bytes long after the gateway has left them.
- * sim_user.c has its clients, which know what each reply must be. In most runs
- * the gateway waits without a limit, and then no request may fail. */
+ * sim_gateway.c has its process, which freezes, stops, dies and outlives its
+ * session; sim_wire.c has its connections to the nodes; sim_user.h has its
+ * clients. README.md lists the checks. */
 #ifndef TESTS_SIM_SIM_GATEWAY_H
 #define TESTS_SIM_SIM_GATEWAY_H
 
 #include "gateway/logic/gateway.h"
 #include "node/resp/resp.h"
 #include "tests/sim/sim.h"
+#include "tests/sim/sim_user.h"
 
-enum {
-    SIM_WIRES_MAX = 128,
-    SIM_USERS = 8,
-    SIM_USER_STEPS_MAX = 64,
-    SIM_USER_JOBS_MAX = 1 << 16
+enum { SIM_WIRES_MAX = 128 };
+
+/* One direction of a wire. */
+struct sim_flow {
+    struct buffer bytes; /* in transit */
+    uint64_t stall_us;   /* nothing arrives before this time */
+    uint64_t moved_us;   /* when bytes last arrived */
 };
 
 /* A connection of the gateway to a node. */
@@ -24,49 +26,46 @@ struct sim_wire {
     unsigned node, number;     /* the latter in the gateway */
     struct session *session;
     struct resp_parser parser;
-    struct buffer up, down;
-    uint64_t up_us, down_us; /* stalled until then */
+    struct sim_flow up, down;
+    struct buffer input;     /* received by the node */
     bool is_left, is_broken; /* by the gateway; by the node or the network */
     bool is_scheduled;
 };
 
-/* One command of a user. */
-struct sim_user_step {
-    unsigned kind;
-    int64_t number;
-    uint64_t sent_us;
-    bool was_refused; /* see sim_refusal.c */
-};
-
-struct sim_user {
-    struct sim_gateway *owner;
-    unsigned number;
-    struct caller *caller;
-    struct sim_user_step steps[SIM_USER_STEPS_MAX];
-    unsigned n_steps, n_sent, n_answered;
-    unsigned db;             /* 0 or 1, of the two that it uses */
-    int64_t low[2], high[2]; /* what its counters may hold */
-    int64_t length[2];       /* of its lists; -1: unknown */
-    bool has_error;          /* since its last WATCH */
-    int64_t heard;           /* the last message; 0: none, -1: not subscribed */
-    bool is_scheduled;
+/* The only fault of a gateway on a healthy cluster. It must fail no request and
+ * lose no job. */
+enum sim_lone_fault {
+    SIM_LONE_NONE, /* all faults occur */
+    SIM_LONE_SLOW_LINK,
+    SIM_LONE_SESSION_END,
+    SIM_LONE_BROKEN_LINK,
+    SIM_LONE_FREEZE,
+    SIM_LONE_SILENT_DEATH
 };
 
 struct sim_gateway {
     struct sim *sim;
     struct sim_random random;
-    struct gateway *gateway;
+    enum sim_lone_fault lone_fault;
+    uint64_t wait_ms;
+    uint64_t bytes_per_s; /* of each flow; 0: unlimited */
+    bool has_large_values;
+    bool may_fail;  /* requests, after wait_ms */
+    bool is_ending; /* no new faults and no new work */
+
+    struct gateway *gateway; /* NULL: no process runs */
+    unsigned lifetime;       /* counts the processes */
+    bool is_stopping;
+    bool may_lose_session;
+    uint64_t n_sessions_lost; /* that the gateway has noticed */
     uint64_t timer_ms;
-    bool may_fail; /* requests */
-    bool is_ending;
+    uint64_t thaw_us;              /* the process is frozen until then */
+    uint64_t n_freezes, frozen_us; /* in total, through thaw_us */
+
     struct sim_wire wires[SIM_WIRES_MAX];
     struct sim_wire *by_number[GATEWAY_NODES_MAX];
-    struct sim_user users[SIM_USERS];
-    uint64_t n_replies;
-    int64_t n_jobs, published;
-    bool may_lose_jobs;
+    struct sim_users users;
     uint64_t aborted_us; /* when a node last refused to queue a command */
-    uint8_t jobs[SIM_USER_JOBS_MAX]; /* see sim_user.c */
 };
 
 /* Each of these does nothing unless sim_options.gateway is set. */
@@ -75,17 +74,25 @@ void sim_gateway_open(struct sim *sim);
 void sim_gateway_finish(struct sim *sim);
 void sim_gateway_node_down(struct sim_node *n);
 void sim_gateway_close(struct sim *sim);
+
+/* Whether the process exists and is not frozen. Only then may it get input. */
+bool sim_gateway_is_awake(const struct sim_gateway *g);
 /* Call it after each input. */
 void sim_gateway_flush(struct sim_gateway *g);
 
+/* For gateway_io; ctx is the sim_gateway. */
+void sim_wire_connect(void *ctx, unsigned number, const char *address);
+void sim_wire_disconnect(void *ctx, unsigned number);
+void sim_wire_send(void *ctx, unsigned number);
+/* Break or stall a wire, most often that to the leader. */
+void sim_wires_disturb(struct sim_gateway *g, bool may_stall);
+/* Drop the bytes on their way to the nodes, and hide a close for this long. */
+void sim_wires_silence(struct sim_gateway *g, uint64_t duration_us);
+/* Whether a wire is stalled, or a node has yet to see the close of one. */
+bool sim_wires_linger(const struct sim_gateway *g);
+void sim_wires_close(struct sim_gateway *g);
+
 /* Set was_refused and aborted_us for this gateway; NULL: for none. */
 void sim_refusals_observe(struct sim_gateway *g);
-
-void sim_users_open(struct sim_gateway *g);
-/* For gateway_io.serve. */
-void sim_user_serve(void *user);
-/* What is still missing at the end; NULL: nothing. */
-const char *sim_users_missing(const struct sim_gateway *g);
-void sim_users_close(struct sim_gateway *g);
 
 #endif

@@ -17,6 +17,17 @@ void sim_refusals_observe(struct sim_gateway *g)
     observed = g;
 }
 
+static unsigned count_unread(const struct sim_user *u)
+{
+    struct bytes rest = buffer_bytes(caller_output(u->caller));
+    unsigned n = 0;
+
+    for (; rest.size > 0; n++) {
+        rest = bytes_after(rest, resp_skip(rest, 1));
+    }
+    return n;
+}
+
 /* The unanswered steps of a user are the calls of its client, in order. */
 static void mark_write(const void *payload, uint32_t size)
 {
@@ -25,13 +36,16 @@ static void mark_write(const void *payload, uint32_t size)
     if (proposal_decode(payload, size, &p) != 0) {
         return;
     }
-    for (unsigned i = 0; i < SIM_USERS && p.stamp.session != 0; i++) {
-        struct sim_user *u = &observed->users[i];
+    for (unsigned i = 0; i < SIM_USERS_MAX && p.stamp.session != 0; i++) {
+        struct sim_user *u = &observed->users.all[i];
         struct sim_user_step *step = &u->steps[u->n_answered];
 
-        for (const struct call *call =
-                 u->caller != NULL ? caller_first(u->caller) : NULL;
-             call != NULL; call = call_after(call), step++) {
+        if (u->caller == NULL) {
+            continue;
+        }
+        step += count_unread(u);
+        for (const struct call *call = caller_first(u->caller); call != NULL;
+             call = call_after(call), step++) {
             step->was_refused |= p.kind != PROPOSAL_SESSION &&
                                  call->sequence == p.stamp.sequence;
         }

@@ -1,136 +1,143 @@
-/* The clients of the gateway. Writers send pipelines on keys of their own, in
- * pieces. Consumers wait for the writers' jobs. Listeners get the numbers that
- * a script publishes, which are consecutive. */
+/* The connections of the users. They send pipelines in pieces, read slowly,
+ * close their sending half, time out and break. */
 #include "tests/sim/sim_gateway.h"
 
-#include <inttypes.h>
-#include <stdlib.h>
-#include <string.h>
-
 enum {
-    N_WRITERS = 4,
-    N_CONSUMERS = 2,
     THINK_US_MAX = 400 * 1000,
-    FIRST_DB = 6
-};
-enum { JOB_PUSHED = 1, JOB_REFUSED = 2, JOB_TAKEN = 4 };
-
-enum kind {
-    INCR,
-    SCRIPT,
-    GET,
-    PUSH,
-    POP,
-    SELECT,
-    NOTIFY,
-    MULTI,
-    QUEUE_INCR,
-    QUEUE_PUBLISH,
-    EXEC,         /* of QUEUE_INCR and QUEUE_PUBLISH */
-    EXEC_WATCHED, /* it may return null */
-    EXEC_BROKEN,  /* it must */
-    WATCH,
-    JOB,
-    TAKE,
-    SUBSCRIBE
+    RACE_US_MAX = 5000,
+    /* An end of input after 75 ms without traffic means that the client has
+     * given up. The gateway counts in milliseconds. */
+    PATIENCE_US_MIN = 77 * 1000,
+    PATIENCE_US_MAX = 2 * 1000 * 1000,
+    /* So does one in an outage, if a request has waited for 500 ms. */
+    PIPE_US_MAX = 498 * 1000
 };
 
-/* # is the number of the user, and @ that of the step. */
-static const char *const lines[] = {
-    [INCR] = "INCR gc#",
-    [SCRIPT] = "EVAL \"return redis.call('INCR',KEYS[1])\" 1 gc#",
-    [GET] = "GET gc#",
-    [PUSH] = "RPUSH gl# 1",
-    [POP] = "LPOP gl#",
-    [SELECT] = "SELECT @",
-    [NOTIFY] = "EVAL \"redis.call('SELECT',8) local n=redis.call('INCR','gn') "
-               "redis.call('PUBLISH','gnews',n) return n\" 0",
-    [MULTI] = "MULTI",
-    [QUEUE_INCR] = "INCR gc#",
-    [QUEUE_PUBLISH] = "PUBLISH gnews 0",
-    [EXEC] = "EXEC",
-    [EXEC_WATCHED] = "EXEC",
-    [EXEC_BROKEN] = "EXEC",
-    [WATCH] = "WATCH gc#",
-    [JOB] = "EVAL \"redis.call('SELECT',0) return redis.call('RPUSH','gjobs',"
-            "ARGV[1])\" 0 @",
-    [TAKE] = "BLPOP gjobs @",
-    [SUBSCRIBE] = "SUBSCRIBE gnews",
-};
+enum event { ACT, READ, TIME_OUT };
 
-static void act(void *ctx, uint64_t a, uint64_t b);
+static const enum sim_role roles[] = {
+    ROLE_WRITER,        ROLE_WRITER,        ROLE_WRITER,
+    ROLE_RETRIER,       ROLE_LIST_CONSUMER, ROLE_LIST_CONSUMER,
+    ROLE_ZSET_CONSUMER, ROLE_LISTENER,      ROLE_LISTENER};
 
-static uint64_t draw(struct sim_user *u, uint64_t n)
+static void handle(void *ctx, uint64_t id, uint64_t event);
+
+static bool one_in(struct sim_user *u, uint64_t n)
 {
-    return sim_random_below(&u->owner->random, n);
+    return sim_random_below(&u->owner->random, n) == 0;
 }
 
-static bool is_listener(const struct sim_user *u)
+struct sim_moment sim_user_now(const struct sim_user *u)
 {
-    return u->number >= N_WRITERS + N_CONSUMERS;
+    const struct sim_gateway *g = u->owner;
+    struct sim_moment now = {
+        .us = g->sim->clock.now_us,
+        .awake_us = g->sim->clock.now_us - g->frozen_us,
+        .n_freezes = g->n_freezes,
+        .n_failovers = gateway_get_stats(g->gateway).n_failovers,
+        .n_gaps = g->n_sessions_lost +
+                  sim_cover_counts[SIM_COVER_snapshot_installed]};
+
+    for (unsigned id = 1; id <= g->sim->options.n_nodes; id++) {
+        now.n_gaps += g->sim->nodes[id].lifetime;
+    }
+    return now;
+}
+
+static void schedule(struct sim_user *u, enum event event, uint64_t delay_us)
+{
+    sim_clock_after(&u->owner->sim->clock, delay_us, handle, u, u->id, event);
 }
 
 static void wake(struct sim_user *u, uint64_t delay_us_max)
 {
     if (!u->is_scheduled) {
         u->is_scheduled = true;
-        sim_clock_after(&u->owner->sim->clock,
-                        sim_random_delay(&u->owner->random, 10, delay_us_max),
-                        act, u, 0, 0);
+        schedule(u, ACT, sim_random_delay(&u->owner->random, 10, delay_us_max));
+    }
+}
+
+/* ---- coming and leaving ---- */
+
+/* False: there are too many users. */
+static bool add_user(struct sim_gateway *g, enum sim_role role)
+{
+    for (unsigned i = 0; i < SIM_USERS_MAX; i++) {
+        struct sim_user *u = &g->users.all[i];
+
+        if (u->id == 0) {
+            *u = (struct sim_user){.owner = g,
+                                   .id = ++g->users.last_id,
+                                   .role = role,
+                                   .heard = -1};
+            wake(u, THINK_US_MAX);
+            return true;
+        }
+    }
+    return false;
+}
+
+static void disconnect(struct sim_user *u)
+{
+    if (u->caller != NULL) {
+        sim_trace(u->owner->sim, "u%u is closed", u->id);
+        caller_close(u->caller);
+    }
+    u->caller = NULL;
+    u->id = 0;
+}
+
+static void time_out(struct sim_user *u)
+{
+    struct sim_moment now = sim_user_now(u);
+    /* A freeze delays a tick of the gateway. */
+    bool has_waited =
+        now.awake_us >=
+        u->active.awake_us +
+            PATIENCE_US_MIN * (1 + now.n_freezes - u->active.n_freezes);
+
+    if (u->owner->is_ending || u->state != USER_OPEN ||
+        u->n_answered == u->n_sent || (!has_waited && !sim_user_consumes(u)) ||
+        !add_user(u->owner, u->role)) {
+        return;
+    }
+    u->has_successor = true;
+    if (sim_user_consumes(u) && one_in(u, 4)) {
+        disconnect(u);
+        return;
+    }
+    u->state = !has_waited || one_in(u, 4) ? USER_BROKEN : USER_GAVE_UP;
+    COVER(gateway_given_up);
+    sim_trace(u->owner->sim, "u%u %s", u->id,
+              u->state == USER_BROKEN ? "breaks" : "gives up");
+    sim_user_abandon(u);
+    caller_end_input(u->caller);
+}
+
+void sim_users_open(struct sim_gateway *g)
+{
+    g->users.first_note = g->users.n_notes + 1;
+    for (size_t i = 0; i < sizeof roles / sizeof *roles; i++) {
+        (void)add_user(g, roles[i]);
+    }
+}
+
+void sim_users_close(struct sim_gateway *g)
+{
+    for (unsigned i = 0; i < SIM_USERS_MAX; i++) {
+        disconnect(&g->users.all[i]);
     }
 }
 
 /* ---- requests ---- */
 
-static void add(struct sim_user *u, enum kind kind, int64_t number)
+/* Let a user leave at about the time at which it is killed. */
+static void time_out_soon(struct sim_gateway *g, int64_t id)
 {
-    u->steps[u->n_steps++] = (struct sim_user_step){kind, number, 0, false};
-}
-
-static void add_work(struct sim_user *u)
-{
-    static const enum kind simple[] = {INCR, INCR, SCRIPT, GET,   GET,
-                                       PUSH, POP,  POP,    NOTIFY};
-    uint64_t choice = draw(u, 15);
-
-    if (choice < sizeof simple / sizeof *simple) {
-        add(u, simple[choice], 0);
-    } else if (choice == 9) {
-        add(u, SELECT, FIRST_DB + (int64_t)draw(u, 2));
-    } else if (choice <= 11 && u->owner->n_jobs + 1 < SIM_USER_JOBS_MAX) {
-        add(u, JOB, ++u->owner->n_jobs);
-    } else {
-        if (choice > 12) {
-            add(u, WATCH, 0);
-        }
-        if (choice == 14) {
-            add(u, INCR, 0);
-        }
-        add(u, MULTI, 0);
-        add(u, QUEUE_INCR, 0);
-        add(u, QUEUE_PUBLISH, 0);
-        add(u,
-            choice == 14   ? EXEC_BROKEN
-            : choice == 13 ? EXEC_WATCHED
-                           : EXEC,
-            0);
-    }
-}
-
-static void plan(struct sim_user *u)
-{
-    u->n_steps = u->n_sent = u->n_answered = 0;
-    if (is_listener(u)) {
-        if (u->heard < 0) {
-            add(u, SUBSCRIBE, 0);
-        }
-    } else if (u->number >= N_WRITERS) {
-        add(u, TAKE, (int64_t)draw(u, 3));
-    } else if (!u->owner->is_ending && u->db > 1) {
-        add(u, SELECT, FIRST_DB);
-    } else if (!u->owner->is_ending) {
-        for (uint64_t n = 1 + draw(u, 2) * draw(u, 8); n > 0; n--) {
-            add_work(u);
+    for (unsigned i = 0; i < SIM_USERS_MAX; i++) {
+        if (g->users.all[i].id == id) {
+            schedule(&g->users.all[i], TIME_OUT,
+                     sim_random_below(&g->random, RACE_US_MAX));
         }
     }
 }
@@ -138,281 +145,133 @@ static void plan(struct sim_user *u)
 static void send_step(struct sim_user *u)
 {
     struct sim_user_step *step = &u->steps[u->n_sent++];
-    struct buffer line = {0};
+    struct buffer request = {0};
 
-    for (const char *at = lines[step->kind]; *at != '\0'; at++) {
-        if (*at == '#' || *at == '@') {
-            buffer_printf(&line, "%" PRId64,
-                          *at == '#' ? u->number : step->number);
-        } else {
-            buffer_append(&line, at, 1);
-        }
+    sim_user_encode(u, step, &request);
+    if (step->kind == STEP_KILL && one_in(u, 2)) {
+        time_out_soon(u->owner, step->number);
     }
-    sim_trace(u->owner->sim, "u%u sends %.*s", u->number,
-              (int)buffer_size(&line), (const char *)buffer_data(&line));
-    buffer_append(&line, "\r\n", 2);
-    step->sent_us = u->owner->sim->clock.now_us;
-    caller_input(u->caller, buffer_bytes(&line));
-    buffer_close(&line);
+    step->sent = u->active = sim_user_now(u);
+    caller_input(u->caller, buffer_bytes(&request));
+    buffer_close(&request);
 }
 
-static void act(void *ctx, uint64_t a, uint64_t b)
+/* A stopping gateway takes only the rest of an open transaction. */
+static bool may_send(const struct sim_user *u)
 {
-    struct sim_user *u = ctx;
+    enum sim_step_kind kind = u->steps[u->n_sent].kind;
 
-    (void)a;
-    (void)b;
+    return caller_wants_input(u->caller) &&
+           (!u->owner->is_stopping ||
+            (kind > STEP_MULTI && kind <= STEP_EXEC_BROKEN));
+}
+
+/* Decide how the user waits for the pipeline that it has just sent. */
+static void await_replies(struct sim_user *u)
+{
+    if (u->role == ROLE_LISTENER) {
+        return;
+    }
+    if (one_in(u, 30) &&
+        u->active.us - u->steps[u->n_answered].sent.us < PIPE_US_MAX) {
+        sim_trace(u->owner->sim, "u%u closes its sending half", u->id);
+        u->state = USER_HALF_CLOSED;
+        caller_end_input(u->caller);
+    } else if (u->role == ROLE_RETRIER ||
+               (sim_user_consumes(u) && one_in(u, 4))) {
+        schedule(u, TIME_OUT,
+                 sim_random_delay(&u->owner->random, 0, PATIENCE_US_MAX));
+    }
+}
+
+static void act(struct sim_user *u)
+{
+    struct sim_gateway *g = u->owner;
+
     u->is_scheduled = false;
-    if (u->owner->gateway == NULL) {
+    if (u->state != USER_OPEN || (u->caller == NULL && g->is_stopping)) {
         return;
     }
     if (u->caller == NULL) {
-        u->caller = caller_open(u->owner->gateway, "", u);
+        char address[32];
+
+        (void)snprintf(address, sizeof address, "127.0.0.1:%u", u->id);
+        u->caller = caller_open(g->gateway, address, u);
     }
     if (u->n_answered == u->n_steps) {
-        plan(u);
+        sim_user_plan(u);
+        if (u->reads_us > g->sim->clock.now_us) {
+            schedule(u, READ, u->reads_us - g->sim->clock.now_us);
+        }
     }
-    while (u->n_sent < u->n_steps) {
+    while (u->n_sent < u->n_steps && may_send(u)) {
         send_step(u);
-        if (draw(u, 6) == 0) {
-            wake(u, THINK_US_MAX / 8);
+        if (u->n_sent == u->n_steps) {
+            await_replies(u);
+        } else if (one_in(u, 6)) {
             break;
         }
     }
-    sim_gateway_flush(u->owner);
+    if (u->n_sent < u->n_steps) {
+        wake(u, one_in(u, 4) ? THINK_US_MAX : THINK_US_MAX / 8);
+    }
+}
+
+static void handle(void *ctx, uint64_t id, uint64_t event)
+{
+    struct sim_user *u = ctx;
+    struct sim_gateway *g = u->owner;
+
+    if (u->id != id) {
+        return;
+    }
+    if (!sim_gateway_is_awake(g)) {
+        schedule(u, (enum event)event,
+                 g->thaw_us - g->sim->clock.now_us +
+                     sim_random_below(&g->random, 1000));
+        return;
+    }
+    if (event == ACT) {
+        act(u);
+    } else if (event == READ) {
+        sim_user_serve(u);
+    } else {
+        time_out(u);
+    }
+    sim_gateway_flush(g);
 }
 
 /* ---- replies ---- */
-
-/* The number on this line of a reply; 0: it has none. */
-static int64_t number_at(struct bytes reply, unsigned line)
-{
-    char text[128], *at = text;
-
-    (void)snprintf(text, sizeof text, "%.*s", (int)reply.size, reply.data);
-    for (; line > 0 && at != NULL; line--) {
-        at = strchr(at, '\n');
-        at = at != NULL ? at + 1 : NULL;
-    }
-    return at != NULL ? strtoll(at + (*at == ':'), NULL, 10) : 0;
-}
-
-static bool has_text(struct bytes reply, const char *text)
-{
-    return memmem(reply.data, reply.size, text, strlen(text)) != NULL;
-}
-
-static bool is_exec(const struct sim_user_step *step)
-{
-    return step->kind == EXEC || step->kind == EXEC_WATCHED ||
-           step->kind == EXEC_BROKEN;
-}
-
-/* A full disk, a limit and SCRIPT KILL refuse writes also without a gateway. */
-static bool take_error(struct sim_user *u, const struct sim_user_step *step,
-                       struct bytes reply)
-{
-    struct sim_gateway *g = u->owner;
-    bool may_have_run = bytes_starts(reply, bytes_of("-UNKNOWN "));
-
-    u->has_error = true;
-    if (step->kind == JOB && !may_have_run) {
-        g->jobs[step->number] |= JOB_REFUSED;
-        if ((g->jobs[step->number] & JOB_TAKEN) != 0) {
-            return false;
-        }
-    }
-    if (may_have_run && step->kind == TAKE) {
-        g->may_lose_jobs = true;
-    } else if (may_have_run && (step->kind == PUSH || step->kind == POP)) {
-        u->length[u->db] = -1;
-    } else if (may_have_run && step->kind != JOB && step->kind != NOTIFY) {
-        u->high[u->db]++;
-    }
-    if (has_text(reply, "a node refused the write")) {
-        return step->was_refused ||
-               (is_exec(step) && g->aborted_us >= u->steps[0].sent_us);
-    }
-    return g->may_fail || has_text(reply, "SCRIPT KILL") ||
-           (g->sim->faults.n_refusing > 0 &&
-            (has_text(reply, "NOSPACE") || has_text(reply, "OOM") ||
-             has_text(reply, "(limit ") || has_text(reply, "EXECABORT")));
-}
-
-static bool take_count(struct sim_user *u, int64_t n, bool is_write)
-{
-    bool fits = n - is_write >= u->low[u->db] && n - is_write <= u->high[u->db];
-
-    u->low[u->db] = n;
-    u->high[u->db] = is_write ? n : u->high[u->db];
-    return fits;
-}
-
-static bool take_job(struct sim_user *u, const struct sim_user_step *step,
-                     struct bytes reply)
-{
-    struct sim_gateway *g = u->owner;
-    int64_t job = number_at(reply, 4);
-
-    if (bytes_is(reply, "*-1\r\n")) {
-        /* The gateway counts in milliseconds. */
-        return step->number > 0 && g->sim->clock.now_us - step->sent_us >=
-                                       (uint64_t)step->number * 990 * 1000;
-    }
-    if (job < 1 || job > g->n_jobs || (g->jobs[job] & ~JOB_PUSHED) != 0) {
-        return false;
-    }
-    g->jobs[job] |= JOB_TAKEN;
-    return true;
-}
-
-/* Returns whether the reply is possible. */
-static bool take_reply(struct sim_user *u, const struct sim_user_step *step,
-                       struct bytes reply)
-{
-    struct sim_gateway *g = u->owner;
-    bool is_null = bytes_is(reply, "*-1\r\n") || bytes_is(reply, "$-1\r\n");
-    int64_t n = number_at(reply, 0), *length = &u->length[u->db % 2],
-            was = *length;
-
-    switch ((enum kind)step->kind) {
-    case INCR:
-    case SCRIPT:
-        return take_count(u, n, true);
-    case GET:
-        return take_count(u, number_at(reply, 1), false);
-    case PUSH:
-        *length = n;
-        return was < 0 || n == was + 1;
-    case POP:
-        *length -= was > 0;
-        return was < 0 || is_null == (was == 0);
-    case SELECT:
-        u->db = (unsigned)(step->number - FIRST_DB);
-        return bytes_is(reply, "+OK\r\n");
-    case NOTIFY:
-        g->published = n > g->published ? n : g->published;
-        return n > 0;
-    case WATCH:
-        u->has_error = false;
-        return bytes_is(reply, "+OK\r\n");
-    case MULTI:
-        return bytes_is(reply, "+OK\r\n");
-    case QUEUE_INCR:
-    case QUEUE_PUBLISH:
-        return bytes_is(reply, "+QUEUED\r\n");
-    case EXEC:
-    case EXEC_WATCHED:
-    case EXEC_BROKEN:
-        if (is_null) {
-            return step->kind != EXEC || g->may_fail;
-        }
-        return (step->kind != EXEC_BROKEN || u->has_error) &&
-               bytes_starts(reply, bytes_of("*2\r\n")) &&
-               take_count(u, number_at(reply, 1), true);
-    case JOB:
-        g->jobs[step->number] |= JOB_PUSHED;
-        return n > 0;
-    case TAKE:
-        return take_job(u, step, reply);
-    case SUBSCRIBE:
-        u->heard = 0;
-        return has_text(reply, "subscribe");
-    }
-    return false;
-}
-
-static bool take_message(struct sim_user *u, struct bytes message)
-{
-    int64_t n = number_at(message, 6), was = u->heard;
-
-    u->heard = n != 0 ? n : was;
-    return has_text(message, "message") && was >= 0 &&
-           (n == 0 || was == 0 || n == was + 1);
-}
-
-static bool take(struct sim_user *u, struct bytes reply)
-{
-    const struct sim_user_step *step = &u->steps[u->n_answered];
-
-    if (u->n_answered == u->n_sent) {
-        return take_message(u, reply);
-    }
-    if (++u->n_answered == u->n_steps) {
-        wake(u, THINK_US_MAX);
-    }
-    u->owner->n_replies += reply.data[0] != '-';
-    return reply.data[0] == '-' ? take_error(u, step, reply)
-                                : take_reply(u, step, reply);
-}
 
 void sim_user_serve(void *user)
 {
     struct sim_user *u = user;
     struct buffer *output = caller_output(u->caller);
 
+    if (u->owner->sim->clock.now_us < u->reads_us) {
+        return;
+    }
+    if (u->state == USER_BROKEN) {
+        caller_break(u->caller);
+    }
     while (buffer_size(output) > 0) {
         struct bytes reply = {buffer_data(output),
                               resp_skip(buffer_bytes(output), 1)};
-        char text[ERR_MESSAGE_MAX];
+        bool is_last = u->n_answered + 1 == u->n_steps;
 
-        err_escape(text, sizeof text, reply.data, reply.size);
-        sim_trace(u->owner->sim, "u%u gets %s", u->number, text);
-        if (!take(u, reply)) {
-            sim_fail(u->owner->sim, "gateway: user %u cannot get %s", u->number,
-                     text);
-        }
+        u->active = sim_user_now(u);
+        sim_user_check_reply(u, reply);
         buffer_consume(output, reply.size);
+        if (is_last) {
+            wake(u, sim_user_consumes(u) ? THINK_US_MAX / 2 : THINK_US_MAX);
+        }
     }
     caller_consumed(u->caller);
-    if (!caller_is_finished(u->caller)) {
-        return;
-    }
-    if (!is_listener(u)) {
-        sim_fail(u->owner->sim, "gateway: user %u is closed", u->number);
-    }
-    caller_close(u->caller);
-    u->caller = NULL;
-    u->heard = -1;
-    u->n_steps = u->n_sent = u->n_answered = 0;
-    wake(u, THINK_US_MAX);
-}
-
-/* ---- the run ---- */
-
-void sim_users_open(struct sim_gateway *g)
-{
-    for (unsigned i = 0; i < SIM_USERS; i++) {
-        g->users[i] =
-            (struct sim_user){.owner = g, .number = i, .db = 2, .heard = -1};
-        wake(&g->users[i], THINK_US_MAX);
-    }
-}
-
-const char *sim_users_missing(const struct sim_gateway *g)
-{
-    for (const struct sim_user *u = g->users; u < g->users + SIM_USERS; u++) {
-        if (u->number < N_WRITERS && u->n_answered < u->n_steps) {
-            return "a writer waits";
-        }
-        if (is_listener(u) && u->heard != 0 && u->heard < g->published) {
-            return "a listener lacks messages";
-        }
-    }
-    for (int64_t job = 1; job <= g->n_jobs && !g->may_lose_jobs; job++) {
-        if (g->jobs[job] == JOB_PUSHED) {
-            return "a job is not taken";
-        }
-    }
-    return NULL;
-}
-
-void sim_users_close(struct sim_gateway *g)
-{
-    for (unsigned i = 0; i < SIM_USERS; i++) {
-        if (g->users[i].caller != NULL) {
-            caller_close(g->users[i].caller);
-            g->users[i].caller = NULL;
+    if (caller_is_finished(u->caller)) {
+        sim_user_check_close(u);
+        disconnect(u);
+        if (!u->has_successor) {
+            (void)add_user(u->owner, u->role);
         }
     }
 }
