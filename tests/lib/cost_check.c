@@ -104,6 +104,7 @@ void cost_check_begin(struct cost_check *c, const struct machine *m)
     machine_get_size(m, &size);
     c->state = bound_state_of(machine_estimate_largest(m), &size);
     c->data_bytes = memory_data_bytes(&size);
+    c->token_bytes = size.token_memory;
 }
 
 const char *cost_check_end(const struct cost_check *c, const struct machine *m,
@@ -120,6 +121,14 @@ const char *cost_check_end(const struct cost_check *c, const struct machine *m,
     }
     cost_check_begin(&after, m);
     cost.memory = number_excess(after.data_bytes, c->data_bytes);
+    /* A stored reply that is replaced during a snapshot remains in the view. It
+     * then counts as data, but the entry has not allocated it. */
+    if (p->stamp.session != 0) {
+        uint64_t replaced = number_excess(c->token_bytes + cost.reply / 4 * 5,
+                                          after.token_bytes);
+
+        cost.memory = number_excess(cost.memory, replaced);
+    }
     /* The leader counts pending entries in the reserve of groups instead. */
     if (proposal_calls(p, COMMAND_DRAINS)) {
         struct command_growth growth = proposal_growth(p);

@@ -15,7 +15,7 @@
 
 struct cost_check {
     struct bound_state state; /* before the entry */
-    uint64_t data_bytes;
+    uint64_t data_bytes, token_bytes;
 };
 
 /* Call from replica_events.applying. */
