@@ -44,6 +44,7 @@ struct sim_options {
     FILE *out;
     unsigned election_timeout_ms, election_timeout_min_ms;
     bool raises_level; /* to LEVEL_MAX; in a life, the daemons do that */
+    bool holds_level;  /* at LEVEL_4, until the faults end */
     unsigned old_node; /* must get no pulses and offers; 0: none */
     uint64_t segment_bytes, cache_bytes;
     uint64_t snapshot_log_bytes, snapshot_entries, trailing_entries;

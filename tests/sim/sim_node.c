@@ -522,8 +522,10 @@ static void send_health(struct sim_node *n, uint64_t now)
     }
     n->health_ms = now;
     if (n->sim->options.raises_level) {
-        service_set_level_limit(n->service,
-                                &(struct upgrade_limit){.level = LEVEL_MAX});
+        struct upgrade_limit limit = {
+            .level = n->sim->options.holds_level ? LEVEL_4 : LEVEL_MAX};
+
+        service_set_level_limit(n->service, &limit);
     }
     for (unsigned id = 1; id <= n->sim->options.n_nodes; id++) {
         if (id != n->id) {

@@ -116,6 +116,7 @@ static void draw_life_options(struct sim_options *o)
 static void draw_gateway_options(struct sim_options *o)
 {
     o->gateway = o->raises_level = true;
+    o->holds_level = o->seed % 5 == 0;
     o->majority_cuts = false;
     o->old_node = 0;
     o->queues = SIM_QUEUES_NONE;
@@ -225,6 +226,7 @@ static void settle(struct sim *sim)
         sim->clients[i].session_timeout_us = UINT64_MAX;
     }
     sim_faults_stop(sim);
+    sim->options.holds_level = false;
     sim_advance(sim, 2000 * 1000);
     for (unsigned i = 0; i < sim->n_clients; i++) {
         sim->clients[i].idle = true;
