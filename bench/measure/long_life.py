@@ -94,9 +94,10 @@ def connect(pid: int) -> Client:
 
 
 @contextlib.contextmanager
-def container(image: str, name: str, data: Path, log: Path) -> Iterator[Container]:
+def container(image: str, name: str, data: Path, log: Path,
+              mib: int = CONTAINER_MIB) -> Iterator[Container]:
     common.run('docker', 'create', '--name', name, '--network', 'none', '--volume', f'{data}:/data',
-               '--memory', f'{CONTAINER_MIB}m', '--memory-swap', f'{CONTAINER_MIB}m', image,
+               '--memory', f'{mib}m', '--memory-swap', f'{mib}m', image,
                '/sh', '-c', START, 'sh',
                '--id', 1, '--data-dir', '/data', '--bootstrap-wait-ms', 0,
                '--listen-client', f'127.0.0.1:{PORT}', '--listen-peer', '127.0.0.1:7379')

@@ -205,6 +205,16 @@ static void classify_plain(struct call *call, uint32_t argc,
         c->code == COMMAND_CODE_SCRIPT && command_is(argv[1], "KILL");
 }
 
+/* Includes all that node/session/holder.h counts as a pop. */
+static bool may_take_job(const struct command *c, bool is_in_multi)
+{
+    return (c->flags & (COMMAND_TAKES | COMMAND_MOVES | COMMAND_DRAINS |
+                        COMMAND_TRIAL)) != 0 ||
+           c->code == COMMAND_CODE_ONCE ||
+           (is_in_multi &&
+            (c->code == COMMAND_CODE_LTRIM || c->code == COMMAND_CODE_DEL));
+}
+
 static void classify(struct call_context *x, struct call *call, uint32_t argc,
                      const struct bytes *argv)
 {
@@ -218,6 +228,7 @@ static void classify(struct call_context *x, struct call *call, uint32_t argc,
         (flags & (COMMAND_LOCAL | COMMAND_ADMIN | COMMAND_REPORTS)) ==
         (COMMAND_LOCAL | COMMAND_ADMIN);
     call->undo_code = undo_code_of(c, argc, argv);
+    x->may_hold_job |= may_take_job(c, was_in_multi);
     switch (c->code) {
     case COMMAND_CODE_MULTI:
         call->role = was_in_multi ? CALL_PLAIN : CALL_MULTI;

@@ -113,7 +113,9 @@ static void open_on(struct caller *c, struct node *node)
     struct link_head head = {
         .kind = LINK_OPEN,
         .flags = (list_is_empty(&s->subscribed) ? 0 : LINK_RESUMES) |
-                 (s->has_written || c->n_in_doubt > 0 ? LINK_WROTE : 0),
+                 (s->has_written || c->n_in_doubt > 0 ? LINK_WROTE : 0) |
+                 (c->context.may_hold_job ? 0 : LINK_NO_JOB) |
+                 (c->is_courier ? LINK_RESTORES : 0),
         .client = ++g->last_id};
 
     if (!table_add(&g->by_id, &c->by_id, head.client)) {

@@ -68,6 +68,7 @@ struct call {
 /* The state of a connection after all its requests, also unanswered ones. */
 struct call_context {
     bool is_in_multi;
+    bool may_hold_job; /* the client has sent a command that can take a job */
     bool multi_writes, multi_holds; /* for is_write and holds_writes of EXEC */
     uint32_t n_multi_pops;
     bool is_muted, skips_reply; /* by CLIENT REPLY */

@@ -177,8 +177,8 @@ static uint64_t stored_bytes(const struct command *c,
 }
 
 /* The most bytes that a command can add to the data. Pending entries and
- * consumers of stream groups count as 0, because they have a separate memory
- * reserve (COMMAND_DRAINS). */
+ * consumers of stream groups count as 0, because the leader checks them
+ * separately (COMMAND_DRAINS). */
 static uint64_t created_bytes(const struct command *c,
                               const struct command_effects *e, uint64_t keys,
                               uint64_t arguments)

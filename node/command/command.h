@@ -64,15 +64,15 @@
 #define COMMAND_MAY_REPLICATE COMMAND_FLAG(24)
 /* Sends a message to the channel argv[1]. */
 #define COMMAND_PUBLISHES COMMAND_FLAG(25)
-/* Adds pending entries or a consumer to a group. Above --memory-max it has a
- * reserve, so that a queue can drain. */
+/* Adds pending entries or a consumer to a group. It may exceed
+ * --memory-max, so that a queue can drain. */
 #define COMMAND_DRAINS COMMAND_FLAG(26)
 /* A read that goes through the log until the store has revisions. */
 #define COMMAND_REVISES COMMAND_FLAG(27)
 /* Its arguments decide about command_is_new. */
 #define COMMAND_MAYBE_NEW COMMAND_FLAG(28)
 /* Removes elements, or moves one to another key, as a worker does with a job.
- * Above --memory-max its request has a reserve, so that a queue can drain. */
+ * Its request may exceed --memory-max, so that a queue can drain. */
 #define COMMAND_TAKES COMMAND_FLAG(29)
 #define COMMAND_MOVES COMMAND_FLAG(30)
 /* Changes the state of its connection, which a gateway restores elsewhere. */

@@ -200,11 +200,11 @@ const struct config_option config_options[] = {
     {TEXT(LIVE, "worker-record-keys", worker_record_keys, "patterns",
           WORKER_RECORD_KEYS, 0,
           "List the keys in which workers record the jobs that they have "
-          "popped. Above --memory-max, writes to these keys have a reserve. "
+          "popped. Above --memory-max, writes to them are refused last. "
           "A command name before a pattern restricts it to that command.")},
     {TEXT(LIVE, "worker-queue-keys", worker_queue_keys, "patterns",
           WORKER_QUEUE_KEYS, 0,
-          "List the queues of those workers. While the reserve is used up, "
+          "List the queues of those workers. Before records are refused, "
           "pops from these keys wait or get -OOM, so no job is lost.")},
     {TEXT(LIVE, "worker-schedule-keys", worker_schedule_keys, "patterns",
           WORKER_SCHEDULE_KEYS, 0,

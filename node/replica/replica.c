@@ -511,6 +511,7 @@ void replica_status(struct replica *r, struct replica_status *out)
     out->lagging = lag_is_high(r);
     out->lag_us = &r->lag.acknowledged_us;
     out->memory_max = memory_shared_max(r);
+    out->oom = oom_status(replica_memory(r));
     out->election_timeout_ms = pulse_timeout_ms(r);
     out->n_elections_started = r->driver.n_elections_started;
     out->n_elections_won = r->driver.n_elections_won;

@@ -68,6 +68,14 @@ void info_put_memory(struct report *r, const struct info_facts *f)
         report_field(r, "used_memory_tokens", f->tokens_bytes);
         report_number(r, "used_memory_dataset", f->store_bytes,
                       "memory_data_bytes", "Memory of keys and values.");
+        report_number(r, "maxmemory_excess", f->status->oom.excess_bytes,
+                      "memory_excess_bytes",
+                      "Size of the data above their limit.");
+        report_number(r, "maxmemory_stage", f->status->oom.stage,
+                      "memory_stage",
+                      "What a full memory refuses: 0 nothing, 1 pushes to "
+                      "large queues, 2 ordinary writes, 3 writes after a pop, "
+                      "4 taking jobs, 5 records of jobs.");
     }
     if (f->log != NULL) {
         report_number(r, "log_cache_bytes", f->log->cache_bytes,

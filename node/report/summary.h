@@ -46,7 +46,9 @@
     X(backup_time) /* Unix time of the last backup of any member; 0: none */   \
     X(log_backup_time)                                                         \
     X(limit_refusals)                                                          \
-    X(limit_refusal_age_s) /* of the last refusal */
+    X(limit_refusal_age_s) /* of the last refusal */                           \
+    X(memory_excess_bytes)                                                     \
+    X(memory_stage) /* enum oom_stage */
 
 enum summary_number {
 #define SUMMARY_ENUM(name) SUMMARY_##name,

@@ -56,7 +56,7 @@ static bool takes_batches(const struct session *session)
         return false;
     }
     memory = replica_memory(s->replica);
-    return oom_worker_keys(&memory) == NULL;
+    return !oom_may_fill(&memory);
 }
 
 /* Adds the work of the check to *cost. */

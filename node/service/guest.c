@@ -449,6 +449,7 @@ static void guest_open(struct link *l, const struct link_head *h,
     outbox_init(&g->outbox, l, g->session, h->client);
     g->relay = (struct relay){.carrier = l->carrier,
                               .is_resuming = (h->flags & LINK_RESUMES) != 0,
+                              .restores = (h->flags & LINK_RESTORES) != 0,
                               .replied = replied,
                               .messages = messages,
                               .rewrite = rewrite};
@@ -458,6 +459,8 @@ static void guest_open(struct link *l, const struct link_head *h,
     set_address(g->session, l->carrier, address);
     if ((h->flags & LINK_WROTE) != 0) {
         request_set_wrote(g->session);
+    }
+    if ((h->flags & (LINK_WROTE | LINK_NO_JOB)) == LINK_WROTE) {
         holder_grant(g->session, 0); /* it may have popped on another node */
     }
 }

@@ -195,6 +195,7 @@ int forward_add(struct core *s, struct request *request, struct proposal *p)
     }
     if (request->stamp.session != 0) {
         p->stamp = request->stamp;
+        p->restores |= holder_restores(request->session, p);
         s->forward.stamped_id = s->forward.end_id;
     }
     p->level = proposal_choose_level(p, core_level(s));

@@ -37,7 +37,8 @@ enum link_up_kind {
      * in which all subscribers of the gateway were last on a node;
      * LINK_UNSETTLED: they are on none; 0: it has had none. */
     LINK_PING = 1,
-    /* Open a client. Argument: its address. Flags: LINK_RESUMES, LINK_WROTE. */
+    /* Open a client. Argument: its address. Flags: LINK_RESUMES, LINK_WROTE,
+     * LINK_NO_JOB, LINK_RESTORES. */
     LINK_OPEN,
     /* Run the command in the arguments. Number and slot: those of its stamp;
      * number 0: it has no stamp. Small number: how many ms a blocking command
@@ -76,10 +77,12 @@ enum link_input {
 };
 
 enum link_up_flag {
-    LINK_LAST = 1,    /* see STAMP_LAST */
-    LINK_QUEUED = 2,  /* the command must not run outside a transaction */
-    LINK_RESUMES = 4, /* in LINK_OPEN: send no messages before LINK_RESUME */
-    LINK_WROTE = 8    /* the client has written on an earlier link; for WAIT */
+    LINK_LAST = 1,     /* see STAMP_LAST */
+    LINK_QUEUED = 2,   /* the command must not run outside a transaction */
+    LINK_RESUMES = 4,  /* in LINK_OPEN: send no messages before LINK_RESUME */
+    LINK_WROTE = 8,    /* the client has written on an earlier link; for WAIT */
+    LINK_NO_JOB = 16,  /* none of those writes can have taken a job */
+    LINK_RESTORES = 32 /* the client only pushes back popped elements */
 };
 
 enum link_down_kind {

@@ -29,6 +29,7 @@ struct relay {
     /* The client has moved here from another node, and gets no published
      * messages yet; see publish_replay. */
     bool is_resuming;
+    bool restores; /* see LINK_RESTORES */
     /* Called when a complete reply has been appended to the session's
      * output. */
     void (*replied)(struct session *session);

@@ -271,8 +271,8 @@ struct store_counts {
     uint64_t n_elements;     /* present, with those that await store_reclaim */
     uint64_t data_bytes;     /* of all present keys, values and elements */
     uint64_t item_bytes_max; /* largest key with value that was ever present */
-    uint64_t deleted_bytes;  /* of store_memory, for the next view of changes */
-    bool has_held_list;      /* since the store was created */
+    uint64_t deleted_bytes;  /* of store_memory: only for views or reclaiming */
+    bool has_held_queue;     /* a list or stream, since it was created */
 };
 void store_get_counts(const struct store *s, struct store_counts *out);
 uint64_t store_n_changes(const struct store *s); /* as in store_counts */

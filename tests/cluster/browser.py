@@ -165,6 +165,12 @@ class Page(unittest.TestCase):
         self.tab.expect('#tiles', f'Refused at limits1last: limit "value", node {self.other}')
         self.tab.expect('#banner', 'Requests were refused')
 
+    def test_full_memory_is_shown(self):
+        self.show(self.follower)
+        self.addCleanup(self.cluster.call, self.leader, 'DEL ballast', 'CONFIG SET memory-max 0')
+        self.cluster.call(self.leader, 'SETRANGE ballast 4000000 x', 'CONFIG SET memory-max 1m')
+        self.tab.expect('#storage', 'MiBrefuses ordinary writes')
+
     def test_page_of_killed_leader_continues_from_another_member(self):
         until(lambda: len(self.cluster.status(self.other)['history']['age_ms']) >= 4)
         self.show(self.leader)

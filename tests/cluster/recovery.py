@@ -482,7 +482,7 @@ class Recovery(unittest.TestCase):
         for node in self.cluster(2, '--memory-max', '20m'):
             until(lambda: 'OK' in node.inline('SET k 1'))
             replies = node.inline(*(f'SETRANGE k{i} {8 * MIB - 1} x' for i in range(30)))
-            self.assertEqual(replies.count('-OOM'), 27)
+            self.assertEqual(replies.count('-OOM'), 28)  # a third value would pass the first step
             node.inline(*(f'DEL k{i}' for i in range(30)))
 
     def test_memory_limit_of_a_follower_counts(self):

@@ -217,6 +217,17 @@ class Outages(Case):
         self.node.call('LPUSH', 'q', 'job')
         until(lambda: self.node.call('LLEN', 'q') == 0)
 
+    def test_gateway_element_is_pushed_back_on_a_full_node(self):
+        worker = self.start()
+        self.lose_reply_of_pop(worker)
+        self.node.call('SETRANGE', 'ballast', 4 * MIB, 'x')
+        self.node.call('CONFIG', 'SET', 'memory-max', '1m')
+        self.node.call('SETRANGE', 'celery-task-1', 3 * MIB, 'x')  # beyond the step of holders
+        self.assertRaisesRegex(Refusal, '^OOM', self.node.call, 'RPUSH', 'q', 'new')
+        self.give_up(worker)
+        self.relay.cut()
+        until(lambda: self.node.call('LRANGE', 'q', 0, -1) == ['job'])
+
     def test_gateway_element_of_an_overdue_pop_is_pushed_back_or_counted(self):
         worker = self.start('--wait-ms', 1000)
         for metric in 'returned', 'lost':

@@ -8,6 +8,8 @@ const GAP_MS = 3000; // a line is interrupted where samples are further apart
 const SPAN_MS = 3e5; // of the charts
 const CHANGES_MAX = 12, GATEWAYS_MAX = 100;
 const RECENT_CHANGE_MS = 36e5, RECENT_REFUSAL_S = 60; // the banner mentions them
+// By enum oom_stage.
+const REFUSED = ['', 'pushes to large queues', 'ordinary writes', 'writes after a pop too', 'to hand out jobs', 'all new data'];
 const ABSENT = ['unreachable', 'silent'];
 const AGREES = 0, UNDECIDED = 1, DIVERGED = 2;
 
@@ -168,6 +170,8 @@ function drawTables() {
     ['Deltas', 'number', reported(m => m.deltas ? [bytes(m.delta_bytes), element('small', '', `in ${m.deltas}`)] : '–')],
     ['Data in memory', 'number', reported(m => [bytes(m.data_bytes),
       element('small', '', m.data_bytes_max ? `of ${bytes(m.data_bytes_max)}` : '')])],
+    ['Above limit', 'number', reported(m => !m.memory_stage ? '–' : [bytes(m.memory_excess_bytes),
+      element('small', '', `refuses ${REFUSED[m.memory_stage] ?? 'writes'}`)])],
     ['Resident', 'number', reported(m => bytes(m.resident_bytes))]]);
   table('changes', [...data.changes].reverse(), [
     ['Time', '', c => c.age_ms < 864e5 ? clock(answeredAt - c.age_ms) : `${duration(c.age_ms)} ago`],

@@ -54,8 +54,13 @@ static uint64_t publish(void *ctx, struct bytes channel, struct bytes message,
 static const struct oom_memory full = {.max = 1 << 30, .used = (1 << 30) + 1};
 static const struct worker_keys worker_keys = {
     WORKER_RECORD_KEYS, WORKER_QUEUE_KEYS, WORKER_SCHEDULE_KEYS};
-static const struct oom_memory beyond_reserve = {
-    .max = 1 << 30, .used = 1U << 31, .keys = &worker_keys};
+static const struct oom_memory lowered = {
+    .max = 1 << 30, .base = 1U << 31, .used = 1U << 31, .keys = &worker_keys};
+
+static void use_steps(struct fixture *f, unsigned n)
+{
+    f->host.memory.used = lowered.base + n * oom_step_bytes(&lowered) + 1;
+}
 
 static int setup(void **state)
 {
@@ -417,31 +422,27 @@ static void test_eval_heap_borrows_what_the_data_leave(void **state)
     check_eval(f, hoard, "-ERR script exceeded its memory limit of 10485760 ");
 }
 
-static void test_eval_token_keeps_the_reserve_of_records(void **state)
+static void test_eval_token_records_up_to_the_last_step(void **state)
 {
     struct fixture *f = *state;
 
     check(f, "RPUSH celery a b", ":2");
-    f->host.memory = beyond_reserve;
-    f->host.memory.borrowed.workers = 1 << 30;
+    f->host.memory = lowered;
+    use_steps(f, 2);
     f->token = "1";
     check(f, "ZADD other 1 job", "-OOM");
     check(f, "ZADD unacked_index 1 job", ":1");
     f->token = "2";
-    f->host.memory.borrowed.records = 100 << 20;
+    use_steps(f, 3);
     check(f, "BRPOP celery 0", "-OOM");
     check(f, "ZADD unacked_index 1 next", ":1");
     f->token = "3";
-    f->host.memory.borrowed.records = 1 << 30;
+    use_steps(f, 4);
     check(f, "ZADD unacked_index 1 last", "-OOM");
     check(f, "ZREM unacked_index job", ":1");
-    /* The entry keeps a record that changes nothing, next to the token. */
-    f->token = "4";
-    check(f, "ZADD unacked_index 1 next", ":0");
-    assert_int_equal(f->n_effects, 2);
 }
 
-static void test_eval_script_uses_the_reserve_of_records(void **state)
+static void test_eval_script_records_up_to_the_last_step(void **state)
 {
     static const char record[] = "redis.call('set', 'celery-task-1', 'done') "
                                  "return redis.call('incr', 'count')";
@@ -449,20 +450,18 @@ static void test_eval_script_uses_the_reserve_of_records(void **state)
     struct fixture *f = *state;
 
     check(f, "RPUSH rq:queue:a 1 2", ":2");
-    f->host.memory = beyond_reserve;
-    f->host.memory.borrowed.workers = 1 << 30;
+    f->host.memory = lowered;
+    use_steps(f, 2);
     check_eval(f, pop, "$1");
-    f->host.memory.borrowed.records = 100 << 20;
+    use_steps(f, 3);
     check_eval(f, pop, "-OOM");
     check(f, "LLEN rq:queue:a", ":1");
     check_eval(f, record, ":1");
-    /* Its entry would not be charged to the reserve. */
     check_eval(f,
                "redis.call('del', 'celery-task-2') redis.call('sadd', 's', 1)",
                "-OOM");
     check(f, "DEL celery-task-1 count", ":2");
-    f->host.memory.borrowed.workers = 0;
-    f->host.memory.borrowed.records = 1 << 30;
+    use_steps(f, 4);
     check_eval(f, record, "-OOM");
     check(f, "EXISTS celery-task-1 count s", ":0");
 }
@@ -473,7 +472,7 @@ static void test_eval_full_memory_keeps_jobs_in_their_schedule(void **state)
     struct fixture *f = *state;
 
     check(f, "ZADD schedule 1 a 2 b 3 c", ":3");
-    f->host.memory = beyond_reserve;
+    f->host.memory = lowered;
     check_eval(f, take, "-OOM");
     check_eval(f,
                "redis.call('zrem', 'schedule', 'b') "
@@ -485,7 +484,7 @@ static void test_eval_full_memory_keeps_jobs_in_their_schedule(void **state)
     /* Just below the limit, the push that follows could still fail. */
     f->host.memory.used = f->host.memory.max - (1 << 20);
     check_eval(f, take, "-OOM");
-    f->host.memory.used = f->host.memory.max - (16 << 20);
+    f->host.memory.used = f->host.memory.max - (80 << 20);
     check_eval(f, take, ":1");
 }
 
@@ -495,7 +494,7 @@ test_eval_full_memory_keeps_only_jobs_in_a_prefixed_schedule(void **state)
     struct fixture *f = *state;
 
     check(f, "ZADD app:retry 1 '{\"jid\":1}' 2 other", ":2");
-    f->host.memory = beyond_reserve;
+    f->host.memory = lowered;
     check_eval(f, "return redis.call('zrem', 'app:retry', '{\"jid\":1}')",
                "-OOM");
     check_eval(f, "return redis.call('zrem', 'app:retry', 'other')", ":1");
@@ -537,12 +536,13 @@ static void test_eval_full_memory_lets_a_queue_drain(void **state)
                OK);
     check_eval(f, take, OK);
     check(f, "DEL lease", ":1");
-    f->host.memory = beyond_reserve;
+    f->host.memory = lowered;
     check_eval(f, take, OK);
+    use_steps(f, 1);
     check_eval(f, "redis.call('del', 'l') redis.call('setrange', 'k', 1e5, 1)",
                "-OOM command not");
     check(f, "DEL lease", ":1");
-    f->host.memory.borrowed.workers = beyond_reserve.max / 8;
+    use_steps(f, 3);
     check_eval(f, take, "-OOM command not");
     check(f, "LLEN l", ":1");
     check_eval(f, "return redis.call('del', 'l')", ":1");
@@ -555,7 +555,7 @@ static void test_eval_full_memory_keeps_a_push_only_in_a_move(void **state)
     struct fixture *f = *state;
 
     check(f, "ZADD due 1 job 2 other", ":2");
-    f->host.memory = beyond_reserve;
+    f->host.memory = lowered;
     check_eval(f, move, ":1");
     check_eval(f, move, "-OOM command not");
     check(f, "LLEN l", ":1");
@@ -563,19 +563,19 @@ static void test_eval_full_memory_keeps_a_push_only_in_a_move(void **state)
                ":2");
 }
 
-static void test_eval_moves_have_the_last_reserve(void **state)
+static void test_eval_moves_end_at_the_third_step(void **state)
 {
     struct fixture *f = *state;
 
     check(f, "RPUSH l a b c", ":3");
-    f->host.memory = beyond_reserve;
-    f->host.memory.borrowed.workers = beyond_reserve.max / 8;
+    f->host.memory = lowered;
+    use_steps(f, 2);
     f->token = "t";
     check(f, "RPOPLPUSH l first", "$1");
     f->token = "";
     check_eval(f, "return redis.call('rpoplpush', 'l', 'second')", "$1");
     check(f, "RPUSH l d", ":2");
-    f->host.memory.borrowed.workers = beyond_reserve.max;
+    use_steps(f, 3);
     check_eval(f, "return redis.call('rpoplpush', 'l', 'third')", "-OOM");
 }
 
@@ -586,10 +586,10 @@ static void test_eval_group_reads_far_above_the_limit(void **state)
     check(f, "XADD x 1 f v", "$3");
     check(f, "XADD x 2 f v", "$3");
     check(f, "XGROUP CREATE x g 0", OK);
-    f->host.memory = beyond_reserve;
+    f->host.memory = lowered;
     f->token = "t";
     check(f, "XREADGROUP GROUP g c COUNT 1 STREAMS x >", "*1");
-    f->host.memory.borrowed.groups = beyond_reserve.max / 8;
+    use_steps(f, 3);
     f->token = "u";
     check(f, "XREADGROUP GROUP g d COUNT 1 STREAMS x >", "-OOM");
 }
@@ -715,7 +715,7 @@ static void test_eval_token_stays_free_for_the_next_try(void **state)
     f->host.memory = full;
     check(f, "SET k 1", "-OOM");
     assert_int_equal(store_map_memory(f->store, STORE_TOKENS), 0);
-    f->host.memory = beyond_reserve;
+    f->host.memory = lowered;
     check(f, "DEL large", ":1");
     check(f, "DEL large", ":1");
 }
@@ -797,15 +797,15 @@ int main(void)
         TEST(test_eval_limit_undoes_all_writes),
         TEST(test_eval_large_script_borrows_free_memory),
         TEST(test_eval_heap_borrows_what_the_data_leave),
-        TEST(test_eval_token_keeps_the_reserve_of_records),
-        TEST(test_eval_script_uses_the_reserve_of_records),
+        TEST(test_eval_token_records_up_to_the_last_step),
+        TEST(test_eval_script_records_up_to_the_last_step),
         TEST(test_eval_full_memory_keeps_jobs_in_their_schedule),
         TEST(test_eval_full_memory_keeps_only_jobs_in_a_prefixed_schedule),
         TEST(test_eval_slow_script_is_logged_and_runs_again),
         TEST(test_eval_cancelled_script_is_not_logged),
         TEST(test_eval_full_memory_lets_a_queue_drain),
         TEST(test_eval_full_memory_keeps_a_push_only_in_a_move),
-        TEST(test_eval_moves_have_the_last_reserve),
+        TEST(test_eval_moves_end_at_the_third_step),
         TEST(test_eval_group_reads_far_above_the_limit),
         TEST(test_eval_generated_scripts_are_bounded),
         TEST(test_eval_has_the_rights_of_its_user),

@@ -205,14 +205,14 @@ static void test_proposals_without_free_memory_may_only_delete(void **state)
     (void)state;
     harness_open(&s, 1, 1);
     harness_settle(&s);
-    replica_set_free_memory(s.r, 10);
+    replica_set_free_memory(s.r, 10, 10);
     assert_int_equal(propose(COMMAND_CODE_SET, 3), 0);
     harness_settle(&s);
     assert_int_equal(propose(COMMAND_CODE_SET, 3), ERR_MEMORY);
-    replica_set_free_memory(s.r, 0);
+    replica_set_free_memory(s.r, 0, 0);
     assert_int_equal(propose(COMMAND_CODE_SET, 3), ERR_MEMORY);
     assert_int_equal(propose(COMMAND_CODE_DEL, 2), 0);
-    replica_set_free_memory(s.r, 1000);
+    replica_set_free_memory(s.r, 1000, 1000);
     assert_int_equal(propose(COMMAND_CODE_SET, 3), 0);
     harness_close(&s);
 }

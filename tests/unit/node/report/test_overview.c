@@ -212,9 +212,12 @@ static void test_summary_of_other_release_is_read(void **state)
     uint8_t golden[SUMMARY_BYTES_MAX];
     size_t size = summary_encode(&s, golden);
     (void)state;
-    golden_check(__FILE__, "summary-v2", golden, size);
-    /* Release 0.3 has fewer numbers, and no limit at the end. */
+    golden_check(__FILE__, "summary-v3", golden, size);
     struct bytes old;
+    old.data = golden_read(__FILE__, "summary-v2", &old.size);
+    assert_int_equal(summary_decode(old, &s), 0);
+    assert_string_equal(s.limit, "key");
+    /* Release 0.3 has fewer numbers, and no limit at the end. */
     old.data = golden_read(__FILE__, "summary-v1", &old.size);
     assert_int_equal(summary_decode(old, &s), 0);
     assert_int_equal(s.numbers[SUMMARY_uptime_s], UINT64_MAX);

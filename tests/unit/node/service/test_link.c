@@ -326,6 +326,7 @@ static void test_link_golden_extended_frames_are_answered(void **state)
 {
     struct node *n = open_link(open_leader(state));
 
+    n->replica.memory_max = 0; /* near a limit, batches are declined */
     upgrade_reached(service_core(n->service), LEVEL_5);
     put_ping(n->a, 0);
     put_kind(n, LINK_BATCH, ++last_sequence,
