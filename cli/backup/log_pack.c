@@ -47,7 +47,7 @@ int log_pack_list(struct log_dir *d, const struct log_dir_file *pack)
         f.since_ms = byte_get_u64(&in);
         f.until_ms = byte_get_u64(&in);
         f.size = byte_get_u64(&in);
-        rv = log_dir_add(d, &f);
+        rv = f.size <= INT64_MAX - f.offset ? log_dir_add(d, &f) : ERR_CORRUPT;
     }
     return rv;
 }

@@ -1,7 +1,7 @@
 /* The files of a continuous backup: their format, and damage at each place. */
 #include "tests/lib/golden.h"
 
-#include "cli/backup/log_dir.h"
+#include "cli/backup/log_pack.h"
 #include "tests/lib/temp_dir.h"
 
 enum { BEFORE = 41, N_ENTRIES = 3, HOUR_MS = 3600 * 1000 };
@@ -156,6 +156,29 @@ test_log_dir_deletion_keeps_later_entries_and_last_hour(void **state)
     file_close(lock);
 }
 
+static void test_log_pack_of_version_1_is_written_and_read(void **state)
+{
+    struct log_dir log;
+    void *data;
+    size_t size;
+    assert_int_equal(remove_dir(state) || make_dir(state), 0);
+    assert_int_equal(file_make_dir_durable(temp_dir_path(&dir, "log")), 0);
+    add_file(2, 1);
+    add_file(3, 1);
+    add_file(4, 2);
+    assert_int_equal(log_pack_all(dir.path), 0);
+    expect_log(3, 1);
+    assert_int_equal(log_dir_open(&log, dir.path, NULL), 0);
+    assert_int_equal(log_dir_check_file(&log, 0, path, NULL), 0);
+    assert_int_equal(log_dir_check_file(&log, 1, path, NULL), 0);
+    assert_int_equal(log.files[1].until_ms, HOUR_MS);
+    assert_non_null(strstr(path, "2-0000000000000003-0-3600000.pack.lz4"));
+    assert_int_equal(file_read_all(path, GOLDEN_BYTES_MAX, &data, &size), 0);
+    golden_check(__FILE__, "log_pack-v1", data, size);
+    free(data);
+    log_dir_close(&log);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -164,6 +187,7 @@ int main(void)
         cmocka_unit_test(test_log_file_damage_anywhere_is_reported),
         cmocka_unit_test(
             test_log_dir_deletion_keeps_later_entries_and_last_hour),
+        cmocka_unit_test(test_log_pack_of_version_1_is_written_and_read),
     };
     return cmocka_run_group_tests(tests, make_dir, remove_dir);
 }
