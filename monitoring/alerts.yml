@@ -125,6 +125,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The continuous backup lacks the last 10 minutes. Read the output of 'concordctl backup --follow' (docs/BACKUP.md).
+      - alert: ConcordKVLogBackupMissing
+        expr: max by (job) (concordkv_log_backups) > 0 and max by (job) (concordkv_log_backup_timestamp_seconds) == 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: The continuous backup runs, but has completed no copy. Read its output, and check its --exec (docs/BACKUP.md).
       - alert: ConcordKVGatewayDown
         expr: concordkv:gateway:up == 0
         for: 30s

@@ -158,7 +158,14 @@ tests:
       - {series: 'concordkv_log_backup_timestamp_seconds{job="concordkv-bad"}', values: 0+15x20 0+0x59}
       - {series: 'concordkv_log_backup_timestamp_seconds{job="concordkv-good"}', values: 0+15x75 0+0x4}
       - {series: 'concordkv_log_backup_timestamp_seconds{job="concordkv-never"}', values: 0+0x80}
+      - {series: 'concordkv_log_backup_timestamp_seconds{job="concordkv-failing"}', values: 0+0x80}
+      - {series: 'concordkv_log_backups{job="concordkv-failing"}', values: 1+0x80}
+      - {series: 'concordkv_log_backups{job="concordkv-good"}', values: 1+0x80}
+      - {series: 'concordkv_log_backups{job="concordkv-never"}', values: 0+0x80}
     promql_expr_test:
+      - expr: sum by (job) (ALERTS{alertname="ConcordKVLogBackupMissing",alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{job="concordkv-failing"}', value: 1}]
       - expr: sum by (job) (ALERTS{alertname="ConcordKVLogBackupBehind",alertstate="firing"})
         eval_time: 20m
         exp_samples: [{labels: '{job="concordkv-bad"}', value: 1}]

@@ -58,10 +58,11 @@ struct info_process {
     /* Why the node does not take part, see daemon_standing; NULL: it does. */
     const char *standing, *refusal;
     uint64_t log_backup_ms; /* see snapshots_backup_stored_ms */
-    bool has_diverged;      /* it has halted for this reason */
-    bool has_joined;        /* it was added to an existing cluster */
-    bool is_replacement;    /* its number had another data directory before */
-    unsigned n_waiting;     /* nodes that wait to be added */
+    unsigned n_log_backups;
+    bool has_diverged;   /* it has halted for this reason */
+    bool has_joined;     /* it was added to an existing cluster */
+    bool is_replacement; /* its number had another data directory before */
+    unsigned n_waiting;  /* nodes that wait to be added */
     struct cluster_member waiting[CLUSTER_MEMBERS_MAX];
     bool connected[CLUSTER_MEMBERS_MAX]; /* of replica_status.servers */
     bool ready;                          /* see daemon_unready */

@@ -53,6 +53,15 @@ uint64_t snapshots_backup_stored_ms(const struct snapshots *s)
     return s->retention.stored_ms;
 }
 
+unsigned snapshots_backup_readers(const struct snapshots *s)
+{
+    unsigned n = 0;
+    for (unsigned i = 0; i < RETENTION_READERS_MAX; i++) {
+        n += s->retention.readers[i].until_ms > snapshots_now_ms(s);
+    }
+    return n;
+}
+
 /* keep, raised to what the readers need. One that already lacks a released
  * entry has no use for the others. */
 static uint64_t add_readers(const struct snapshots *s, uint64_t index,

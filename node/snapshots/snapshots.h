@@ -187,6 +187,8 @@ void snapshots_backup_stored(struct snapshots *s, uint64_t reader_id,
                              uint64_t index, uint64_t age_ms);
 /* The latest such moment, by the wall clock; 0: none since the start. */
 uint64_t snapshots_backup_stored_ms(const struct snapshots *s);
+/* Count the continuous backups that have reported in the last 10 minutes. */
+unsigned snapshots_backup_readers(const struct snapshots *s);
 
 struct snapshots_status {
     uint64_t index; /* last entry that is covered; 0: no snapshot */
