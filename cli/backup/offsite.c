@@ -134,7 +134,8 @@ static bool export_list(const struct offsite *o, const char *variable,
 int offsite_run(const void *offsite)
 {
     const struct offsite *o = offsite;
-    if (!export_list(o, "BACKUP_NEW", &o->found, is_new) ||
+    if (setenv("BACKUP_DIR", o->dir, 1) != 0 ||
+        !export_list(o, "BACKUP_NEW", &o->found, is_new) ||
         !export_list(o, "BACKUP_PACKED", &o->copied, is_packed)) {
         return verb_fail(EXIT_CODE_REFUSED, "cannot list the new files: %s",
                          strerror(errno));

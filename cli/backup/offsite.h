@@ -24,7 +24,7 @@ struct offsite {
 /* List the files, and return 1 if any is new, else 0. Errors: those of
  * file_list. */
 int offsite_scan(struct offsite *o);
-/* A follow_job_cb that executes the command, with the lists BACKUP_NEW and
+/* A follow_job_cb that executes the command, with BACKUP_DIR, BACKUP_NEW and
  * BACKUP_PACKED of docs/BACKUP.md. */
 int offsite_run(const void *offsite);
 /* Count the listed files as copied. Returns false if a new one was deleted

@@ -365,12 +365,14 @@ class Follow(unittest.TestCase):
     def test_failing_exec_holds_back_only_the_metric(self):
         node, = self.cluster(1)
         works, copy = self.c.dir / 'works', self.c.dir / 'copy'
+        self.assertIn('concordkv_log_backups 0', node.page('/metrics')[2])
         self.follow('--exec', f'test -e {works} && cp $BACKUP_NEW {copy}')
         self.until_stored()
         self.write_rounds(node, 1)
         until(lambda: '--exec failed with exit code 1' in self.log.read_text())
         self.assertEqual(node.info()['last_log_backup_time'], '0')
         self.assertEqual(node.info()['last_backup_time'], '0')
+        self.assertIn('concordkv_log_backups 1', node.page('/metrics')[2])
         works.touch()
         until(lambda: node.info()['last_log_backup_time'] != '0' != node.info()['last_backup_time'])
         self.assertTrue(copy.exists())
@@ -388,7 +390,7 @@ class Follow(unittest.TestCase):
         node, = self.cluster(1)
         copy, names, moments = self.c.dir / 'copy', [], []
         copy.mkdir()
-        add = f'tar -cC {self.dir} -T $BACKUP_NEW | tar -xC {copy} --skip-old-files'
+        add = f'tar -cC $BACKUP_DIR -T $BACKUP_NEW | tar -xC {copy} --skip-old-files'
         (self.dir / 'log').mkdir(parents=True)  # as in release 0.4
         for n_keys in 3, 2, 1:
             node.stop()
@@ -491,6 +493,26 @@ class Follow(unittest.TestCase):
         self.c.start()
         self.write_rounds(node, 1)
         self.stop()
+
+    def test_changed_certificate_is_read_again(self):
+        node, = self.cluster(1)
+        pem = self.c.dir / 'pem'  # a key, and a certificate that is its own CA
+
+        def renew_and_write(name):
+            node.stop()
+            subprocess.run(['openssl', 'req', '-x509', '-newkey', 'ed25519', '-nodes', '-subj',
+                            f'/CN={name}', '-addext', 'subjectAltName=IP:127.0.0.1',
+                            '-keyout', pem, '-out', pem], check=True, capture_output=True)
+            node.start('--tls-cert-file', pem, '--tls-key-file', pem)
+            self.c.ctl('wait-healthy --cacert', pem)
+            self.c.ctl('put --cacert', pem, name, 1)
+
+        renew_and_write('old')
+        self.follow('--cacert', pem)
+        self.until_stored()
+        renew_and_write('new')
+        self.until_stored()
+        self.assertEqual(self.restored()['keys'], 2)
 
     def test_reader_waits_for_a_running_backup(self):
         self.cluster(1)
