@@ -96,8 +96,7 @@ void pieces_receive(struct caller *c, struct bytes piece, uint64_t rest)
     }
 }
 
-/* Only a complete reply can leave, so many incomplete replies must not fill the
- * memory. */
+/* Only a complete reply can leave, so parts must not fill the memory. */
 void pieces_confirm(struct caller *c)
 {
     struct gateway *g = c->gateway;

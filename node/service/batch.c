@@ -56,7 +56,7 @@ static bool takes_batches(const struct session *session)
         return false;
     }
     memory = replica_memory(s->replica);
-    return !oom_may_fill(&memory);
+    return !oom_is_near(&memory);
 }
 
 /* Adds the work of the check to *cost. */

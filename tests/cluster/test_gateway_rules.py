@@ -147,6 +147,7 @@ class Batches(Case):
 
     def test_gateway_requests_of_a_batch_have_their_own_revisions(self):
         c = self.start()
+        self.node.call('CONFIG', 'SET', 'memory-max', 32 * MIB)  # a small node takes batches too
         for middle in ['INCR', 'b'], ['EVAL', SCRIPT, 1, 'b']:
             first = c.call('REVISION')
             exchange(c, ['GET', 'a'], ['INCR', 'a'], middle, ['MULTI'], ['INCR', 'c'],
