@@ -1,6 +1,7 @@
 /* Draws and encodes the requests of the users. */
 #include "tests/sim/sim_gateway.h"
 
+#include <assert.h>
 #include <inttypes.h>
 #include <string.h>
 
@@ -101,6 +102,7 @@ void sim_user_encode(const struct sim_user *u, const struct sim_user_step *step,
     }
     buffer_append(&line, "", 1);
     at = (const char *)buffer_data(&line);
+    assert(at != NULL);
     sim_trace(u->owner->sim, "u%u sends %s", u->id, at);
     resp_array(out, argc);
     for (; argc > 0; argc--) {
