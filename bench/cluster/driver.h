@@ -1,5 +1,5 @@
 /* The program that controls a cluster: see "Fault drivers" in
- * docs/MEASURING.md.
+ * bench/cluster/README.md.
  */
 #ifndef BENCH_CLUSTER_DRIVER_H
 #define BENCH_CLUSTER_DRIVER_H

@@ -66,7 +66,7 @@ const char *key_get_prefix(void);
 /* Whether the text can be written to JSON and XML as it is. */
 bool name_is_plain(const char *name, size_t size);
 
-/* One line of JSON; see docs/MEASURING.md. */
+/* One line of JSON; see bench/cluster/README.md. */
 void history_print(FILE *out, const struct op *op);
 
 #endif

@@ -1,6 +1,6 @@
 #!/bin/sh
 # Fault driver for the three containers of docker-compose.yml; see "Fault
-# drivers" in docs/MEASURING.md. They are a project of their own, apart from
+# drivers" in bench/cluster/README.md. They are a project of their own, apart from
 # `scripts/cluster up`, which builds the image. Needs root, to reach their processes.
 set -eu
 here=$(dirname -- "$(realpath -- "$0")")

@@ -1,6 +1,6 @@
 #!/bin/sh
 # Fault driver for three nodes on this machine; see "Fault drivers" in
-# docs/MEASURING.md. Each node has a network namespace, so that its packets can be
+# bench/cluster/README.md. Each node has a network namespace, so that its packets can be
 # dropped. All ends with the benchmark. With --port, or without the right to
 # create namespaces, the nodes use the loopback interface and cannot be
 # disconnected.

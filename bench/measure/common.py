@@ -249,8 +249,8 @@ def redis_benchmark(node: Server, *options: object) -> dict[str, float]:
 
 
 def write_page(script: str, text: str) -> None:
-    """Replace the part of docs/BENCHMARKS.md that a script writes."""
-    page = ROOT / 'docs/BENCHMARKS.md'
+    """Replace the part of bench/RESULTS.md that a script writes."""
+    page = ROOT / 'bench/RESULTS.md'
     before, begin, rest = page.read_text().partition(f'<!-- written by {script} -->\n')
     _, end, after = rest.partition('<!-- end -->\n')
     if not end:

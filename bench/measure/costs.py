@@ -152,7 +152,7 @@ def main() -> None:
     parser.add_argument('--before', type=Path, metavar='DIR',
                         help='folder with concordkv and concordctl of an earlier build')
     parser.add_argument('--page', action='store_true',
-                        help='also write the results into docs/BENCHMARKS.md')
+                        help='also write the results into bench/RESULTS.md')
     args = common.parse_parts(parser, parts)
     if args.page and args.parts:
         parser.error('--page needs all parts')

@@ -215,7 +215,7 @@ def main() -> None:
     parser.add_argument('--before', type=Path, metavar='DIR',
                         help='folder with concordkv and concordctl of an earlier build')
     parser.add_argument('--page', action='store_true', help='write all results into '
-                        'docs/BENCHMARKS.md and docs/speed.svg; measure only the parts named')
+                        'bench/RESULTS.md and docs/speed.svg; measure only the parts named')
     args = common.parse_parts(parser, parts)
     args.keys = args.keys or (1000000, 10000000)
     args.builds = {**({'before': args.before.resolve()} if args.before else {}), 'now': common.BIN}

@@ -1,5 +1,5 @@
 # Sourced by the fault drivers of this folder ("Fault drivers" in
-# docs/MEASURING.md). A driver defines
+# bench/cluster/README.md). A driver defines
 #
 #   NODES          numbers of its nodes
 #   start NODE     start its process by `launch`

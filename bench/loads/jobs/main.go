@@ -1,6 +1,6 @@
 // The load of bench/measure/jobs.py: jobs pass through asynq on a new cluster, whose
 // leader fails once in each round. The program runs under `enter` of a fault driver
-// ("Fault drivers" in docs/MEASURING.md), so the nodes exit with it.
+// ("Fault drivers" in bench/cluster/README.md), so the nodes exit with it.
 //
 // Progress goes to stderr. Only a complete run prints its record to stdout, as CSV with
 // a line for each job, and exits with 0. The run is abandoned when stdin is closed.
