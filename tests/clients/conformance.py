@@ -1,9 +1,7 @@
 #!/usr/bin/env python3
 """Compares the replies of a cluster with those of Redis.
 
-  conformance.py list                        print docs/COMMANDS.md; fail if the end of
-                                             docs/DIFFERENCES.md is out of date
-  conformance.py differences                 write the end of docs/DIFFERENCES.md
+  conformance.py list                        print docs/COMMANDS.md
   conformance.py compare REDIS_PORT LEADER_PORT FOLLOWER_PORT [N_RANDOM [SEED]]
 
 compare deletes all keys of both servers, which must run on this machine. It
@@ -26,7 +24,6 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 ROOT = os.path.dirname(os.path.dirname(HERE))
 RECORDED_VERSION = "7.0.15"
 DIFFERENCES = os.path.join(ROOT, "docs", "DIFFERENCES.md")
-GENERATED = "## Single commands\n"
 HEAD = """\
 # Commands
 
@@ -99,7 +96,7 @@ def differences():
             yield fields
 
 
-# ---- docs/COMMANDS.md and docs/DIFFERENCES.md
+# ---- docs/COMMANDS.md
 
 COMMAND = re.compile(r'^COMMAND(?:_ROW)?\(\d+, (?:\w+, ")?([\w-]+)"?,.*?"[\w-]+",\s*'
                      r'"([\d.]+)",\s*((?:"[^"]*"\s*)+)[,)]', re.S | re.M)
@@ -150,15 +147,14 @@ def listing():
     return "\n".join(out) + "\n"
 
 
-def differences_page():
-    """docs/DIFFERENCES.md, with its last section made from differences.txt."""
-    text = read(DIFFERENCES).partition(GENERATED)[0]
+def differing_replies():
+    """The last section of the page, from differences.txt."""
+    text = read(DIFFERENCES)
     for s in differences():
         if s.get("see", "Redis 7.2") != "Redis 7.2" and "# %s\n" % s["see"] not in text:
             raise SystemExit("differences.txt: no heading '%s'" % s["see"])
     shown = [s for s in differences() if "see" not in s]
-    out = [text + GENERATED,
-           "<!-- Generated from tests/clients/differences.txt. -->", "",
+    out = ["", "## Replies that differ", "",
            "The replies are those of the default [face](CLIENTS.md#faces).", "",
            row("example", "Redis " + RECORDED_VERSION, "ConcordKV", "reason"),
            "|---|---|---|---|"]
@@ -449,15 +445,7 @@ class Comparison:
 
 def main():
     if sys.argv[1:] == ["list"]:
-        sys.stdout.write(listing())
-        if differences_page() != read(DIFFERENCES):
-            raise SystemExit("docs/DIFFERENCES.md is out of date: run "
-                             "tests/clients/conformance.py differences")
-        return 0
-    if sys.argv[1:] == ["differences"]:
-        page = differences_page()
-        with open(DIFFERENCES, "w", encoding="latin1") as f:
-            f.write(page)
+        sys.stdout.write(listing() + differing_replies())
         return 0
     if len(sys.argv) < 5 or sys.argv[1] != "compare":
         raise SystemExit(__doc__)
