@@ -1,5 +1,5 @@
 /* Reads a collection from JSON; see gather.h, and "Collections" in
- * docs/CONCORDCTL.md. The members of an object may have any order, so the
+ * cli/data/README.md. The members of an object may have any order, so the
  * object is first parsed into tokens. */
 #include <stdlib.h>
 

@@ -217,39 +217,6 @@ static void test_config_help_lists_each_option_in_80_columns(void **state)
     free(text);
 }
 
-/* Print the path of a file of the source tree. */
-static void root_path(const char *name, char *out, size_t out_size)
-{
-    static const char here[] = "tests/unit/node/config/test_config.c";
-    size_t root = strlen(__FILE__) - (sizeof here - 1);
-
-    assert_string_equal(&__FILE__[root], here);
-    snprintf(out, out_size, "%.*s%s", (int)root, __FILE__, name);
-}
-
-static void test_config_help_is_copied_in_document(void **state)
-{
-    size_t size = config_help(NULL, 0);
-    char *help = malloc(size + 1);
-    char *document = calloc(1, 1 << 16);
-    char path[1024];
-    FILE *f;
-
-    (void)state;
-    root_path("docs/CONFIGURATION.md", path, sizeof path);
-    f = fopen(path, "r");
-    assert_non_null(f);
-    assert_non_null(document);
-    assert_true(fread(document, 1, (1 << 16) - 1, f) > size);
-    fclose(f);
-    config_help(help, size + 1);
-#ifndef CONCORDKV_DEBUG /* which has another default of --log-level */
-    assert_non_null(strstr(document, help));
-#endif
-    free(help);
-    free(document);
-}
-
 static void test_config_complete_takes_own_address_from_members(void **state)
 {
     (void)state;
@@ -571,7 +538,6 @@ int main(void)
         T(test_config_text_over_its_limit_is_rejected),
         T(test_config_help_with_unknown_option_succeeds),
         T(test_config_help_lists_each_option_in_80_columns),
-        T(test_config_help_is_copied_in_document),
         T(test_config_complete_takes_own_address_from_members),
         T(test_config_complete_wildcard_address_is_replaced),
         T(test_config_complete_with_saved_identity_succeeds),
