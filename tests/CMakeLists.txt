@@ -88,7 +88,7 @@ add_test(NAME tidy/format COMMAND scripts/format --check
          WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
 set_tests_properties(tidy/format PROPERTIES LABELS tidy TIMEOUT 120)
 
-# The embeddable library as installed, and the programs of docs/EMBEDDING.md.
+# The embeddable library as installed, and the programs of examples/persist.
 set(embed_flags)
 if(CONCORDKV_SANITIZE STREQUAL "address")
   set(embed_flags -fsanitize=address,undefined)

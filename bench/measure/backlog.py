@@ -7,7 +7,7 @@
   asynq    scheduled jobs that are all due, and are kept after they have run; 64 servers
 
 Each library gets a new cluster of three nodes with the default options, and the settings of
-docs/APPLICATIONS.md. The leader is killed when 50% of the jobs have run, and restarted at 60%.
+examples/DIRECT.md. The leader is killed when 50% of the jobs have run, and restarted at 60%.
 A worker that exits is restarted. A run ends when no job is queued or reserved.
 
   lost       jobs that never ran; in brackets, how many the library may lose

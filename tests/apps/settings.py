@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Each line of code in docs/APPLICATIONS.md is a line of a tested program in its language."""
+"""Each line of code in examples/DIRECT.md is a line of a tested program in its language."""
 import re
 import sys
 from pathlib import Path
@@ -7,7 +7,8 @@ from pathlib import Path
 HERE = Path(__file__).resolve().parent
 SUFFIXES = {'python': 'py', 'ruby': 'rb', 'php': 'php', 'go': 'go'}
 
-page = (HERE.parents[1] / 'docs/APPLICATIONS.md').read_text()
+page = (HERE.parents[1] / 'examples/DIRECT.md').read_text()
+page = page.partition('## Clients of Redis Cluster')[0]  # clients/library.sh checks the rest
 blocks = re.findall(r'^```(\w+)\n(.*?)^```$', page, re.M | re.S)
 untested = []
 for language, code in blocks:

@@ -457,7 +457,7 @@ class Load:
 # ---- frozen leader
 
 def connect_quick(nodes):
-    """With the settings of docs/CLIENTS.md."""
+    """With the settings of examples/DIRECT.md."""
     login = credentials()
     options = dict(login, socket_timeout=0.4, socket_connect_timeout=0.4,
                    retry=Retry(NoBackoff(), 0))
@@ -494,7 +494,7 @@ def frozen(args):
 
 
 def connect_to_any(nodes):
-    """A client of Redis Cluster with the settings of docs/CLIENTS.md."""
+    """A client of Redis Cluster with the settings of examples/DIRECT.md."""
     class AnyNode(redis.Connection):
         def connect(self):
             for other in nodes:

@@ -83,11 +83,11 @@ load_with_kills() {
 
 # The settings in section $1 of the manual must be those of the program.
 check_settings() {
-    sed -n "/^## $1/,/^## /p" "$here/../../docs/CLIENTS.md" |
+    sed -n "/^## $1/,/^## /p" "$here/../../examples/DIRECT.md" |
         sed -n "/^\`\`\`$LIBRARY/,/^\`\`\`\$/p" | grep -v '^`\|^$\|^login' >"$DIR/settings"
     while read -r line; do
         grep -qF -- "$line" "$here/client.py" "$here"/go/*.go ||
-            fail "docs/CLIENTS.md has a line that is not tested: $line"
+            fail "examples/DIRECT.md has a line that is not tested: $line"
     done <"$DIR/settings"
 }
 

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Build the project in project/ with the first program of docs/EMBEDDING.md in each way
+# Build the project in project/ with examples/persist/first.c in each way
 # that the page names, with make and Ninja, gcc and clang, and run it. pkg-config knows
 # only the library's own dependencies.
 set -eu
@@ -20,8 +20,7 @@ export PKG_CONFIG_LIBDIR="$dir/pkgconfig" PKG_CONFIG_PATH=''
 cp -r "$source/tests/embed/project" .
 mkdir project/util
 echo '#error a header of the parent hides that of the library' >project/util/err.h
-awk '/^```/ && on { exit } on { print } /^```c$/ { on = 1 }' \
-    "$source/docs/EMBEDDING.md" >project/program.c
+cp "$source/examples/persist/first.c" project/program.c
 
 use() { # way, generator, compiler, more options
     way=$1 generator=$2 compiler=$3

@@ -1,8 +1,8 @@
 #!/bin/sh
 # Install the library into an empty prefix, then compile the programs of
-# docs/EMBEDDING.md outside the tree with its flags, against the shared and the
-# static library, and run them. Arguments: the build directory, then more
-# compiler flags.
+# examples/persist outside the tree with the flags of docs/EMBEDDING.md, against
+# the shared and the static library, and run them. Arguments: the build
+# directory, then more compiler flags.
 set -eu
 build=$1
 shift
@@ -26,13 +26,7 @@ grep -oE '\b(wal|snapshot|persist)_[a-z_]+\(' "$dir/prefix/include/kv_persist.h"
     tr -d '(' | sort -u | diff "$dir/symbols" -
 readelf -d "$lib/libconcordkv-persist.so" | grep -q 'soname.*persist\.so\.0'
 
-# The programs of the document.
-mkdir "$dir/src"
-awk -v dir="$dir/src" '
-    /^<!-- example: / { file = dir "/" $3; next }
-    /^```c/ { on = file != ""; next }
-    /^```/ { if (on) close(file); on = 0; file = ""; next }
-    on { print > file }' "$source/docs/EMBEDDING.md"
+cp -r "$source/examples/persist" "$dir/src"
 n=0
 cd "$dir/src"
 for program in *.c; do

@@ -8,12 +8,13 @@ import sys
 
 GUIDES = ['README.md', 'ARCHITECTURE.md', 'CONTRIBUTING.md', 'node/README.md',
           'bench/RESULTS.md', 'bench/cluster/README.md', 'cli/data/README.md',
+          'examples/DIRECT.md', 'node/report/README.md',
           *map(str, sorted(pathlib.Path('docs').glob('*.md')))]
 UNIT = pathlib.Path('tests/unit')
 # Examples of CONTRIBUTING.md.
 EXAMPLES = {'thing_verb', 'n_things'}
-# Written from lists of Redis' commands, or checked by compiling its programs.
-NOT_NAMES = {'docs/COMMANDS.md', 'docs/EMBEDDING.md'}
+# Written from lists of Redis' commands.
+NOT_NAMES = {'docs/COMMANDS.md'}
 # Options of other programs, and names that they define.
 FOREIGN = {'--prefix', '--component', '--rm', '--build', '--preset', '--test-dir',
            '--alias', '--from-literal', '--system', '--home-dir', '--now', '--cflags', '--libs',

@@ -15,7 +15,7 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// connectQuick has the settings of docs/CLIENTS.md.
+// connectQuick has the settings of examples/DIRECT.md.
 func connectQuick(nodes []string) *redis.Client {
 	const limit = 400 * time.Millisecond
 	config := tlsConfig()

@@ -13,7 +13,7 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// connectReloading has the settings of docs/CLIENTS.md. Without them, the library keeps
+// connectReloading has the settings of examples/DIRECT.md. Without them, the library keeps
 // the address of a dead master until its map of slots is 10 s old.
 func connectReloading(nodes []string) *redis.ClusterClient {
 	config := tlsConfig()

@@ -1,4 +1,4 @@
-/* What the program around the library may do (docs/EMBEDDING.md). */
+/* What the program around the library may do (persist/README.md). */
 #include "tests/unit/persist/wal_fixture.h"
 
 #include <semaphore.h>
