@@ -1,7 +1,7 @@
 #!/bin/sh
 # Build the project in project/ with examples/persist/first.c in each way
-# that the page names, with make and Ninja, gcc and clang, and run it. pkg-config knows
-# only the library's own dependencies.
+# that docs/EMBEDDING.md names, with make and Ninja, gcc and clang, and run it.
+# pkg-config knows only the library's own dependencies.
 set -eu
 source=$(cd "$(dirname "$0")/../.." && pwd)
 dir=$(mktemp -d)
