@@ -303,6 +303,14 @@ uint64_t caller_waited_ms(const struct caller *c)
                                                          : c->progress_ms);
 }
 
+static bool waits_in_outage(const struct caller *c)
+{
+    const struct gateway *g = c->gateway;
+
+    return caller_waited_ms(c) >= OUTAGE_MS &&
+           (gateway_serving(g) == NULL || node_is_silent(g, g->active));
+}
+
 /* TCP does not show whether a client still reads. A pipe ends its input right
  * after its last request, and a library only after waiting in vain. Each tick
  * follows a read of the sockets, so a busy gateway does not confuse the two. A
@@ -313,8 +321,7 @@ static bool has_given_up(const struct caller *c)
     const struct gateway *g = c->gateway;
 
     return (!c->is_paused && g->n_ticks - c->heard_tick >= PATIENCE_TICKS) ||
-           (caller_waited_ms(c) >= OUTAGE_MS &&
-            (gateway_serving(g) == NULL || node_is_silent(g, g->active)));
+           waits_in_outage(c);
 }
 
 void caller_end_input(struct caller *c)
@@ -322,6 +329,10 @@ void caller_end_input(struct caller *c)
     if (!c->has_eof && has_given_up(c)) {
         c->has_given_up = true;
         recovery_note_departure(c);
+        if (waits_in_outage(c) && !caller_first(c)->is_blocking) {
+            timeouts_note(c->gateway, gateway_now_ms(c->gateway) -
+                                          caller_first(c)->waiting_ms);
+        }
     }
     c->input_ended = c->has_eof = true;
     caller_wake(c);

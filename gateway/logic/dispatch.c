@@ -228,7 +228,14 @@ static const char *refusal_of(const struct caller *c, const struct node *node,
 static bool stamp(struct caller *c, struct call *call, struct link_head *head)
 {
     struct gateway *g = c->gateway;
+    uint64_t delay_ms = c->n_sent_writes == 0 && !c->is_courier
+                            ? timeouts_delay_ms(g, call)
+                            : 0;
 
+    if (delay_ms > 0) {
+        c->retry_ms = g->tick_ms + delay_ms;
+        return false;
+    }
     if (!lease_is_ready(g) ||
         (c->n_sent_writes > 0 && c->session != g->lease.session) ||
         !lease_take_slot(g, call, c->n_sent_writes > 0)) {

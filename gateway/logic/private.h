@@ -293,6 +293,7 @@ struct caller {
     uint64_t call_bytes;
     struct caller_memory memory;
     uint64_t progress_ms; /* when a node last answered one of its calls */
+    uint64_t retry_ms;    /* it sends nothing before this time; 0: no delay */
     struct settings settings;
     uint64_t position; /* it has all messages through this log index */
     unsigned n_in_doubt;
@@ -306,8 +307,7 @@ struct caller {
     /* returns.c */
     struct list taken; /* pops whose reply is still in `out` */
     bool is_courier;
-    uint64_t change;   /* of a courier: lease.n_changes when its doubt began */
-    uint64_t retry_ms; /* of a courier: it sends nothing before this time */
+    uint64_t change; /* of a courier: lease.n_changes when its doubt began */
     /* pieces.c */
     struct buffer upload, download;
     struct list_link upload_link; /* while `upload` is not empty */
@@ -384,6 +384,19 @@ void recovery_note_departure(const struct caller *c);
  * for wait_ms. */
 void recovery_answer(struct caller *c);
 
+/* ---- timeouts.c: writes whose clients are about to give up ---- */
+
+enum { N_TIMEOUTS = 8 };
+
+struct timeout {
+    uint64_t ms, until_ms; /* its length; when it is forgotten */
+};
+
+/* A client has given up after waiting this long in an outage. */
+void timeouts_note(struct gateway *g, uint64_t waited_ms);
+/* For how long after g->tick_ms a write must not be sent; usually 0. */
+uint64_t timeouts_delay_ms(const struct gateway *g, const struct call *call);
+
 /* ---- batch.c: reads and writes that commit together ---- */
 
 /* Replace the first calls by a CALL_BATCH, if they both read and write. No call
@@ -457,6 +470,7 @@ struct gateway {
     bool is_stopping;
     bool closes_overdue; /* see gateway_options.wait_ms */
     uint64_t refuses_ms; /* see recovery_note_departure; 0: it refuses none */
+    struct timeout timeouts[N_TIMEOUTS];
     bool wakes_all;
     uint64_t tick_ms,
         expiry_ms; /* the last timer; the next check of time limits */

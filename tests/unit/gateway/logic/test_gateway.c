@@ -402,6 +402,31 @@ static void test_gateway_retry_of_a_write_in_doubt_is_rejected(void **state)
     assert_false(caller_is_finished(open_client("INCR n\n")));
 }
 
+static void test_gateway_write_just_before_a_timeout_is_delayed(void **state)
+{
+    struct caller *first = open_client("SET k v\n"), *retry;
+
+    (void)state;
+    wait_until(now_ms + 1000);
+    caller_end_input(first);
+    retry = open_client("INCR impatient\n");
+    (void)open_client("INCR patient\n");
+    wait_until(now_ms + 500);
+    (void)open_client("INCR young\n");
+    wait_until(now_ms + 475);
+    put_status(0, LEADS, 1);
+    put_changed("+OK\r\n");
+    assert_int_equal(take_requests("INCR"), 1);
+    tick();
+    caller_end_input(retry);
+    for (unsigned i = 0; i < 30; i++) {
+        tick();
+        put_status(0, LEADS, 1);
+    }
+    assert_int_equal(take_requests("INCR"), 1);
+    assert_true(caller_is_finished(retry));
+}
+
 static void test_gateway_silent_node_gets_no_request(void **state)
 {
     (void)state;
@@ -759,6 +784,7 @@ int main(void)
         TEST(test_gateway_slow_reader_survives_any_number_of_failovers),
         TEST(test_gateway_overdue_client_is_closed_by_default),
         TEST(test_gateway_retry_of_a_write_in_doubt_is_rejected),
+        TEST(test_gateway_write_just_before_a_timeout_is_delayed),
         TEST(test_gateway_busy_client_that_closes_in_an_outage_is_dropped),
         TEST(test_gateway_pop_that_an_old_node_undoes_is_not_pushed),
         TEST(test_gateway_declined_batches_are_tried_less_often),
