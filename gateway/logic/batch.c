@@ -181,7 +181,6 @@ static void refuse_scripts(struct caller *c, unsigned n)
 
 void batch_answer(struct caller *c, struct bytes reply)
 {
-    const uint8_t *end = memchr(reply.data, '\n', reply.size);
     unsigned n = batch_dissolve(c);
 
     if (bytes_is(reply, "*0\r\n")) {
@@ -190,8 +189,8 @@ void batch_answer(struct caller *c, struct bytes reply)
                            ? 2 * c->n_backoff + BACKOFF_MIN
                            : n;
         c->n_unbatched = c->n_backoff;
-    } else if (end != NULL && reply.data[0] == '*') {
-        answer_parts(c, n, bytes_after(reply, (size_t)(end + 1 - reply.data)));
+    } else if (bytes_starts(reply, bytes_of("*"))) {
+        answer_parts(c, n, resp_elements(reply));
     } else if (bytes_starts(reply, bytes_of("-UNKNOWN "))) {
         for (; n > 0 && !c->is_finished; n--) {
             caller_answer(c, reply);

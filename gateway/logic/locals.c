@@ -51,14 +51,13 @@ static bool add(struct list *calls, struct call *call)
 /* Append no call if the reply is complete. False: out of memory. */
 static bool split(const struct caller *c, struct bytes reply, struct list *out)
 {
-    const uint8_t *head_end = memchr(reply.data, '\n', reply.size);
-    size_t size; /* of the next piece */
+    size_t size =
+        reply.size - resp_elements(reply).size; /* of the next piece */
     bool is_done = true;
 
-    if (head_end == NULL || reply.data[0] != '*' || reply.data[1] == '-') {
+    if (size == reply.size) {
         return true;
     }
-    size = (size_t)(head_end + 1 - reply.data);
     LIST_FOR_EACH (struct call, call, &c->settings.transaction, link) {
         size_t n =
             resp_skip(bytes_after(reply, size), call->role != CALL_MULTI);

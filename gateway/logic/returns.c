@@ -123,11 +123,9 @@ static void push_back(const struct caller *c, const struct call *pop,
 /* The number of elements that the pops of a transaction have taken. */
 static uint32_t count_in_exec(const struct settings *s, struct bytes reply)
 {
-    const uint8_t *end = memchr(reply.data, '\n', reply.size);
     uint32_t n = 0;
 
-    reply =
-        bytes_after(reply, end != NULL ? (size_t)(end + 1 - reply.data) : 0);
+    reply = resp_elements(reply);
     LIST_FOR_EACH (struct call, call, &s->transaction, link) {
         struct bytes part = {reply.data,
                              resp_skip(reply, call->role == CALL_QUEUED)};

@@ -310,14 +310,10 @@ static bool is_error(struct bytes reply)
 /* Record the queued settings that have succeeded. reply: that of EXEC. */
 static bool apply_queued(struct settings *s, struct bytes reply)
 {
-    const uint8_t *end = bytes_starts(reply, bytes_of("*"))
-                             ? memchr(reply.data, '\n', reply.size)
-                             : NULL;
     uint64_t n_skipped = 0;
     bool is_done = true;
 
-    reply = bytes_after(reply, end != NULL ? (size_t)(end + 1 - reply.data)
-                                           : reply.size);
+    reply = resp_elements(reply);
     LIST_FOR_EACH (struct call, call, &s->transaction, link) {
         if (call->is_setting) {
             reply = bytes_after(reply, resp_skip(reply, n_skipped));

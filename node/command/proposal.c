@@ -614,9 +614,7 @@ static void put_without_receivers(const struct proposal *p, struct bytes reply,
     uint32_t argc;
 
     if (p->kind == PROPOSAL_TRANSACTION) {
-        const uint8_t *end = memchr(reply.data, '\n', reply.size);
-
-        size = (size_t)(end + 1 - reply.data);
+        size = reply.size - resp_elements(reply).size;
         buffer_append(out, reply.data, size);
     }
     while ((reply = bytes_after(reply, size)).size > 0) {

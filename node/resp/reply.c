@@ -197,6 +197,16 @@ size_t resp_skip(struct bytes replies, uint64_t n)
     return at;
 }
 
+struct bytes resp_elements(struct bytes reply)
+{
+    const uint8_t *end = reply.size > 0 && reply.data[0] == '*'
+                             ? memchr(reply.data, '\n', reply.size)
+                             : NULL;
+
+    return bytes_after(reply, end != NULL ? (size_t)(end + 1 - reply.data)
+                                          : reply.size);
+}
+
 bool resp_next_string(struct bytes *rest, struct bytes *out)
 {
     while (rest->size > 0) {

@@ -109,6 +109,8 @@ void resp_pairs(struct buffer *b, bool resp3, size_t n);
 void resp_double(struct buffer *b, bool resp3, struct bytes text);
 /* The size of the first n replies with their elements, before resp3_convert. */
 size_t resp_skip(struct bytes replies, uint64_t n);
+/* The elements of an array reply, without its head. Empty for other replies. */
+struct bytes resp_elements(struct bytes reply);
 /* Get the next bulk string of encoded replies, at any depth, and remove all up
  * to its end from *rest. Returns false if there is none. */
 bool resp_next_string(struct bytes *rest, struct bytes *out);

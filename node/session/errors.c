@@ -47,17 +47,10 @@ void errors_count(struct service_stats *stats, struct bytes error)
 
 void errors_count_exec(struct service_stats *stats, struct bytes reply)
 {
-    const uint8_t *head_end;
-
-    if (reply.size == 0 || reply.data[0] != '*' ||
-        memchr(reply.data, '-', reply.size) == NULL) {
+    reply = resp_elements(reply);
+    if (reply.size == 0 || memchr(reply.data, '-', reply.size) == NULL) {
         return;
     }
-    head_end = memchr(reply.data, '\n', reply.size);
-    if (head_end == NULL) {
-        return;
-    }
-    reply = bytes_after(reply, (size_t)(head_end + 1 - reply.data));
     for (; reply.size > 0; reply = bytes_after(reply, resp_skip(reply, 1))) {
         if (reply.data[0] == '-') {
             errors_count(stats, reply);
