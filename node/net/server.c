@@ -90,16 +90,26 @@ static int start_listening(struct server *s, struct err_info *info)
     return rc == 0 && o->tls != NULL ? start_acceptor(s, info) : rc;
 }
 
-/* The pending replies of some clients, and the client with the most. */
+/* The pending replies of some clients, and the client to close first. */
 struct replies {
     uint64_t bytes;
     struct conn *most;
 };
 
+static bool has_stalled(const struct conn *c)
+{
+    return c->chunk != NULL &&
+           uv_now(c->server->loop) - c->progress_ms >= CONN_SHORT_STALL_MS;
+}
+
+/* Stalled clients come first, then those with more replies. */
 static void add_replies(struct replies *r, struct conn *c)
 {
     r->bytes += conn_reply_memory(c);
-    if (r->most == NULL || conn_reply_memory(c) > conn_reply_memory(r->most)) {
+    if (r->most == NULL ||
+        (has_stalled(c) != has_stalled(r->most)
+             ? has_stalled(c)
+             : conn_reply_memory(c) > conn_reply_memory(r->most))) {
         r->most = c;
     }
 }

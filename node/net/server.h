@@ -12,7 +12,7 @@
  * - it has the most buffered requests while those of all clients exceed
  *   total_query_bytes;
  * - it has the most pending replies while those of all clients exceed
- *   total_output_bytes.
+ *   total_output_bytes; stalled clients are closed first.
  *
  * Thread: the loop. */
 #ifndef NODE_NET_SERVER_H

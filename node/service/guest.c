@@ -154,6 +154,7 @@ static bool count_unread(struct guest *g)
 
     guests_of(s)->unread_bytes += size - g->n_counted;
     g->n_counted = size;
+    g->relay.unread_bytes = g->outbox.n_unread;
     if (!has_grown || max == 0 ||
         guests_of(s)->unread_bytes <= max + reply_space_spare(s)) {
         return true;

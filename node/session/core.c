@@ -22,6 +22,9 @@ static void set_defaults(struct service_options *o)
     if (o->total_pending_bytes == 0) {
         o->total_pending_bytes = 256 * 1024 * 1024;
     }
+    if (o->stall_timeout_ms == 0) {
+        o->stall_timeout_ms = 60000;
+    }
     if (o->request_bytes_max == 0) {
         o->request_bytes_max = COMMAND_OLD_REPLY_MAX;
     }

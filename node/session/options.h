@@ -53,6 +53,7 @@ struct service_options {
     uint64_t total_pending_bytes;
     /* The most bytes of all unsent replies; 0: no limit. */
     uint64_t total_output_bytes;
+    uint64_t stall_timeout_ms;  /* see reply_space.h; 0 selects 60 s */
     uint64_t data_bytes_max;    /* --memory-max of this node */
     uint64_t request_bytes_max; /* the largest request; 0 selects 32 MiB */
     /* The largest reply of a read; 0 selects request_bytes_max. */

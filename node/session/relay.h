@@ -17,6 +17,7 @@ enum { RELAY_LINK_OUTPUT_BYTES = 16 * 1024 * 1024 };
 struct relay {
     struct session *carrier; /* the connection of the gateway */
     enum link_input input;   /* see LINK_EOF */
+    uint64_t unread_bytes;   /* sent, but not confirmed by LINK_READ */
     /* The next three describe the request that is being submitted. The stamp
      * identifies a write, so that it runs once even if the gateway repeats
      * it. */

@@ -36,16 +36,28 @@ static uint64_t memory_of(const struct buffer *b)
     return b->capacity > SERVICE_SMALL_BYTES ? b->capacity : b->end;
 }
 
+/* A gateway keeps the reply to a write as this node does, so that counts too.
+ */
+static uint64_t bytes_in_gateway(const struct session *session)
+{
+    return session->relay != NULL && session->reply_progress.has_write &&
+                   session->relay->unread_bytes >= LINK_WINDOW_BYTES
+               ? session->relay->unread_bytes
+               : 0;
+}
+
 static bool has_stalled(struct session *session, uint64_t now_ms)
 {
     struct reply_progress *p = &session->reply_progress;
-    uint64_t bytes = buffer_size(&session->output);
+    uint64_t bytes = buffer_size(&session->output) + bytes_in_gateway(session);
+    uint64_t stall_ms = p->has_write ? session->core->options.stall_timeout_ms
+                                     : REPLY_SPACE_STALL_MS;
 
     if (bytes != p->bytes) {
         p->bytes = bytes;
         p->since_ms = now_ms;
     }
-    return bytes > 0 && now_ms - p->since_ms >= REPLY_SPACE_STALL_MS;
+    return bytes > 0 && now_ms - p->since_ms >= stall_ms;
 }
 
 static void count(struct core *s)
@@ -56,16 +68,16 @@ static void count(struct core *s)
         return;
     }
     space->counted_ms = core_now_ms(s);
-    space->counted = space->moving = space->moving_writes = space->added = 0;
+    space->counted = space->added = 0;
     LIST_FOR_EACH (struct session, at, &s->sessions.all, link) {
         const struct request *first = session_first(at);
         uint64_t bytes = memory_of(&at->output) +
                          (first != NULL ? memory_of(&first->reply) : 0);
 
-        space->counted += bytes;
-        if (!has_stalled(at, space->counted_ms) || space->is_short_of_memory) {
-            space->moving += bytes;
-            space->moving_writes += at->reply_progress.has_write ? bytes : 0;
+        if (!has_stalled(at, space->counted_ms)) {
+            space->counted += bytes + bytes_in_gateway(at);
+        } else if (space->is_short_of_memory) {
+            space->counted += bytes;
         }
     }
 }
@@ -79,29 +91,30 @@ static bool fits(const struct core *s, uint64_t bytes)
     uint64_t used = space->counted + space->added + space->reserved;
     uint64_t total = s->options.total_output_bytes;
 
-    return used < total / UNCOUNTED_SHARE || used + bytes <= total / 2;
+    return total == 0 || used < total / UNCOUNTED_SHARE || used + bytes <= total / 2;
 }
 
-/* A small reply is always admitted, because a socket accepts it at once. Other
- * clients that do not read their replies must not delay it. */
-bool reply_space_admits(struct core *s, uint64_t bytes)
+bool reply_space_fits(struct core *s, uint64_t bytes)
 {
-    struct reply_space *space = &s->reply_space;
-    uint64_t total = s->options.total_output_bytes;
-
-    if (total == 0 || bytes <= SERVICE_SMALL_BYTES) {
-        return true;
-    }
-    if (space->retry_ms != 0) {
-        return false; /* clients that were refused earlier come first */
-    }
-    if (space->added + bytes > total / UNCOUNTED_SHARE || !fits(s, bytes)) {
+    if (s->reply_space.added + bytes >
+            s->options.total_output_bytes / UNCOUNTED_SHARE ||
+        !fits(s, bytes)) {
         count(s);
     }
-    if (!fits(s, bytes)) {
-        space->retry_ms = core_now_ms(s) + REPLY_SPACE_RETRY_MS;
+    return fits(s, bytes);
+}
+
+/* A small reply is always admitted, because a socket accepts it at once. Among
+ * the others, clients that were refused earlier come first. */
+bool reply_space_admits(struct core *s, uint64_t bytes)
+{
+    if (bytes <= SERVICE_SMALL_BYTES) {
+        return true;
     }
-    return space->retry_ms == 0;
+    if (reply_space_is_open(s) && !reply_space_fits(s, bytes)) {
+        s->reply_space.retry_ms = core_now_ms(s) + REPLY_SPACE_RETRY_MS;
+    }
+    return reply_space_is_open(s);
 }
 
 void reply_space_reserve(struct core *s, uint64_t bytes)
@@ -156,19 +169,6 @@ void reply_space_timer(struct core *s)
     if (core_now_ms(s) >= s->reply_space.retry_ms) {
         s->reply_space.retry_ms = 0;
     }
-}
-
-bool reply_space_is_tight(struct core *s, bool of_writes)
-{
-    const struct reply_space *space = &s->reply_space;
-    const uint64_t *used = of_writes ? &space->moving_writes : &space->moving;
-    uint64_t half = s->options.total_output_bytes / 2;
-
-    if (half == 0 || *used + space->added < half) {
-        return false;
-    }
-    count(s);
-    return *used + space->added >= half;
 }
 
 uint64_t reply_space_spare(const struct core *s)

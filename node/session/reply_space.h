@@ -5,6 +5,10 @@
  * the network code disconnects clients. So a large reply is built only while
  * unsent replies take less than half of that limit; otherwise the client waits.
  *
+ * Nobody waits for a stalled client, unless the process is short of memory. The
+ * reply to a write may be the only copy of a job, so its client counts as
+ * stalled only after stall_timeout_ms.
+ *
  * Calling sequence, for each woken client:
  *   reply_space_may_wake           before any work
  *   reply_space_admits             false: try again when reply_space_is_open
@@ -24,9 +28,7 @@
 
 enum {
     REPLY_SPACE_RETRY_MS = 5,
-    /* The replies of a client that has read nothing for this long delay only
-     * woken clients, unless the process is short of memory. */
-    REPLY_SPACE_STALL_MS = 2000
+    REPLY_SPACE_STALL_MS = 2000 /* without progress, a client has stalled */
 };
 
 struct core;
@@ -40,11 +42,7 @@ struct reply_progress {
 };
 
 struct reply_space {
-    /* The bytes of all unsent replies, as counted at the time counted_ms. */
-    uint64_t counted;
-    /* The part of `counted` whose clients read, and of that the sessions with
-     * has_write. */
-    uint64_t moving, moving_writes;
+    uint64_t counted;  /* unsent replies that others wait for, at counted_ms */
     uint64_t added;    /* replies that were built since counted_ms */
     uint64_t reserved; /* estimated replies of blocking pops in progress */
     bool is_short_of_memory;
@@ -73,9 +71,8 @@ void reply_space_release(struct core *s, uint64_t bytes);
  * the reply was charged with core_spend. */
 void reply_space_add(struct core *s, uint64_t bytes);
 
-/* Whether the replies that clients are reading take half of the limit: all of
- * them, or only those of writes. */
-bool reply_space_is_tight(struct core *s, bool of_writes);
+/* Whether the unsent replies leave space for this many bytes. */
+bool reply_space_fits(struct core *s, uint64_t bytes);
 /* Count a reply that is still in its request. */
 void reply_space_count(struct core *s, uint64_t bytes);
 /* Count the reply that begins at the offset `from` of the session's output. */

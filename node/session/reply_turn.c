@@ -64,7 +64,7 @@ bool reply_turn_delays_read(struct request *r)
     if (cut_if_gone(r)) {
         return true;
     }
-    if (!s->reply_turns.has_waiting_reads && !reply_space_is_tight(s, false)) {
+    if (!s->reply_turns.has_waiting_reads && reply_space_fits(s, 0)) {
         return false;
     }
     s->reply_turns.has_waiting_reads = true;
@@ -146,9 +146,8 @@ bool reply_turn_delays_write(struct request *r, uint64_t cost)
     if (cut_if_gone(r)) {
         return true;
     }
-    if (kind == NULL ||
-        (kind->n < n_max(kind) &&
-         !(kind->is_large && reply_space_is_tight(r->core, true)))) {
+    if (kind == NULL || (kind->n < n_max(kind) &&
+                         (!kind->is_large || reply_space_fits(r->core, 0)))) {
         return false;
     }
     await_retry(r);

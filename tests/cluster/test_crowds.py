@@ -77,11 +77,35 @@ class Crowds(unittest.TestCase):
         clients = self.send_all('WATCH {}', 'MULTI', 'LRANGE {} 0 -1', 'DEL {}', 'EXEC')
         self.expect_in_turns(clients, [[VALUE], 1])
 
-    def test_stalled_workers_keep_their_jobs_and_stop_no_other(self):
-        clients = self.send_all('LPOP {}')
-        until(lambda: self.node.call('DBSIZE') == 0, 'all jobs are taken')
-        for c in clients:
-            self.assertTrue(c.receive() == VALUE)
+    def pause_workers(self, gateway=None):
+        """Start a worker for each job, and read nothing. Returns the workers."""
+        for _ in range(N_CLIENTS + 1):
+            self.node.call('RPUSH', 'q', VALUE)
+        self.node.call('LPOP', 'q')
+        workers = [self.connect(gateway) for _ in range(N_CLIENTS)]
+        for c in workers:
+            c.send(['LPOP', 'q'])
+        return workers
+
+    def expect_jobs_to_stay_queued(self, workers):
+        time.sleep(2.5)  # after 2 s, nobody waits for the reply to a read
+        self.assertGreaterEqual(self.node.call('LLEN', 'q'), N_CLIENTS - 4)
+        self.node.call('RPUSH', 'small', 'job')
+        self.assertEqual(self.node.call('LPOP', 'small'), 'job')
+        self.expect_in_turns(workers, VALUE)
+
+    def test_paused_workers_leave_jobs_in_the_queue(self):
+        self.expect_jobs_to_stay_queued(self.pause_workers())
+
+    def test_paused_workers_of_a_gateway_leave_jobs_in_the_queue(self):
+        gateway = Gateway(self.cluster, '--memory-max', '16m')
+        self.expect_jobs_to_stay_queued(self.pause_workers(gateway))
+
+    def test_hung_workers_of_a_gateway_delay_others_only_until_the_timeout(self):
+        workers = self.pause_workers(Gateway(self.cluster))
+        self.node.call('CONFIG', 'SET', 'client-stall-timeout-ms', 200)
+        until(lambda: self.node.call('LLEN', 'q') == 0, 'all jobs are taken')
+        self.assertTrue(all(c.receive() == VALUE for c in workers))
 
     def give_up_turn(self, worker):
         self.node.call('EVAL', "redis.call('rpush', 'q', ARGV[1]:rep(4), ARGV[1])", 0, VALUE)
