@@ -2,11 +2,14 @@
 #include "cli/backup/history.h"
 
 #include <inttypes.h>
+#include <libgen.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/random.h>
+#include <unistd.h>
 
 #include "cli/backup/archive.h"
+#include "cli/backup/log_dir.h"
 #include "cli/verb/moment.h"
 #include "cli/verb/verb.h"
 
@@ -36,11 +39,17 @@ static bool is_older(const char *a, const char *b)
     return strlen(a) != strlen(b) ? strlen(a) < strlen(b) : strcmp(a, b) < 0;
 }
 
+/* Whether a history can have a folder of this name. */
+static bool is_part(const char *name)
+{
+    return strncmp(name, "chain-", strlen("chain-")) == 0 ||
+           strcmp(name, "log") == 0 || strcmp(name, ARCHIVE_UNFINISHED) == 0;
+}
+
 static int take_name(void *ctx, const char *name)
 {
     struct walk *w = ctx;
-    if (strncmp(name, "chain-", strlen("chain-")) == 0 ||
-        strcmp(name, "log") == 0 || strcmp(name, ARCHIVE_UNFINISHED) == 0) {
+    if (is_part(name)) {
         name = top;
     } else if (strncmp(name, prefix, strlen(prefix)) != 0 ||
                strlen(name) != NAME_SIZE - 1) {
@@ -75,8 +84,41 @@ static int path_of(char out[FILE_PATH_MAX], const char *dir, const char *name)
                : ERR_INVALID;
 }
 
-int history_choose(const char *source, const char *name, uint64_t at_ms,
-                   char out[FILE_PATH_MAX], struct err_info *info)
+/* The time of the last stored write of a history; 0: unknown. */
+static uint64_t last_write_ms(const char *history)
+{
+    struct snapshot_manifest m;
+    struct snapshot_reader *reader;
+    struct archive_walk w;
+    struct log_mark end;
+    char path[FILE_PATH_MAX];
+    uint64_t ms = 0;
+    archive_walk_init(&w, history);
+    if (archive_walk_next(&w) && archive_read_manifest(w.path, &m, NULL) == 0) {
+        if (m.n_files > 0 &&
+            file_path(path, w.path, m.files[m.n_files - 1].name) == 0 &&
+            snapshot_reader_open(path, &reader, NULL) == 0) {
+            ms = snapshot_reader_meta(reader)->clock_ms;
+            snapshot_reader_close(reader);
+        }
+        snapshot_manifest_clear(&m);
+    }
+    return log_dir_read_end(history, &end) && end.clock_ms > ms ? end.clock_ms
+                                                                : ms;
+}
+
+/* Whether release 0.4 has written to "top" after the history `name` at `path`.
+ */
+static bool is_top_later(const char *dir, const char *name, const char *path)
+{
+    char limit[NAME_SIZE];
+    uint64_t ms = last_write_ms(dir);
+    make_name(limit, ms, 0);
+    return is_older(name, limit) && ms > last_write_ms(path);
+}
+
+static int choose(const char *source, const char *name, uint64_t at_ms,
+                  char out[FILE_PATH_MAX], struct err_info *info)
 {
     char chosen[NAME_SIZE] = "", limit[NAME_SIZE];
     unsigned n = 0;
@@ -87,6 +129,16 @@ int history_choose(const char *source, const char *name, uint64_t at_ms,
                 : n == 0 || at_ms == UINT64_MAX || is_older(w.name, limit)) {
             memcpy(chosen, w.name, NAME_SIZE);
         }
+    }
+    if (path_of(out, source, chosen) != 0) {
+        return err_set(info, ERR_INVALID, "the path is too long");
+    }
+    if (name == NULL && is_older(top, chosen) &&
+        is_top_later(source, chosen, out)) {
+        return err_set(info, ERR_EXISTS,
+                       "%.300s has later writes from an older concordctl: give "
+                       "--history top for those, or --history %s",
+                       source, chosen);
     }
     bool is_missing = name != NULL && chosen[0] == '\0';
     for (struct walk w = {.status = 0};
@@ -99,9 +151,24 @@ int history_choose(const char *source, const char *name, uint64_t at_ms,
         return err_set(info, ERR_NOTFOUND, "%.300s has no history '%.80s'",
                        source, name);
     }
-    return path_of(out, source, chosen) == 0
-               ? 0
-               : err_set(info, ERR_INVALID, "the path is too long");
+    return 0;
+}
+
+int history_choose(const char *source, const char *name, uint64_t at_ms,
+                   char out[FILE_PATH_MAX], struct err_info *info)
+{
+    char dir[FILE_PATH_MAX], part[FILE_PATH_MAX], history[FILE_PATH_MAX];
+    if (access(source, F_OK) == 0 || path_of(dir, source, top) != 0) {
+        return choose(source, name, at_ms, out, info);
+    }
+    const char *last = basename(memcpy(part, dir, strlen(dir) + 1));
+    if (!is_part(last)) {
+        return choose(source, name, at_ms, out, info);
+    }
+    int rv = choose(dirname(dir), name, at_ms, history, info);
+    return rv == 0 && file_path(out, history, last) != 0
+               ? err_set(info, ERR_INVALID, "the path is too long")
+               : rv;
 }
 
 int history_continue(const char *dir, char out[FILE_PATH_MAX])

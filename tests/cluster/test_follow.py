@@ -340,6 +340,23 @@ class Follow(unittest.TestCase):
         self.assertTrue(new.inline('IMPORT CANCEL 7').startswith('-'))
         self.assertEqual(new.call('GET', 'a'), '1')
 
+    def test_later_backup_in_the_old_layout_is_not_passed_over(self):
+        node, = self.cluster(1)
+        other = self.c.dir / 'other'
+        node.call('SET', 'a', 1)
+        self.c.ctl('backup --quiet', self.dir)
+        self.assertEqual(self.restored(source=f'{self.dir}/chain-0001/')['keys'], 1)
+        moment()
+        node.call('SET', 'b', 1)
+        self.c.ctl('backup --quiet', other)
+        next(other.glob('*/chain-0001')).rename(self.dir / 'chain-0001')
+        self.assertIn('give --history top', self.restore(code=3).stderr)
+        self.ctl.run('verify', self.dir, code=3)
+        self.assertEqual(self.restored('--history', 'top')['keys'], 2)
+        node.call('SET', 'c', 1)
+        self.c.ctl('backup --quiet', self.dir)
+        self.assertEqual(self.restored()['keys'], 3)
+
     def test_another_history_or_cluster_is_refused(self):
         node, = self.cluster(1)
         self.follow()
