@@ -8,9 +8,20 @@
 
 #include "snapshot/format.h"
 
+static inline size_t snapshot_piece_size(size_t bytes_left)
+{
+    return bytes_left < SNAPSHOT_PIECE_BYTES ? bytes_left
+                                             : SNAPSHOT_PIECE_BYTES;
+}
+
 /* Compress raw into out, whose content is replaced. Errors: ERR_NOMEM. */
 int snapshot_block_compress(const uint8_t *raw, size_t raw_size,
                             struct snapshot_buffer *out);
+/* Compress the concatenation of n parts into one frame, and pass it to `put` in
+ * pieces, which are borrowed. Errors: ERR_NOMEM, and those of put. */
+typedef int (*snapshot_piece_cb)(void *ctx, const void *data, size_t size);
+int snapshot_block_stream(const struct bytes *parts, size_t n,
+                          snapshot_piece_cb put, void *ctx);
 /* Return the maximum compressed size of raw_size bytes. */
 size_t snapshot_block_bound(size_t raw_size);
 
@@ -23,5 +34,12 @@ void snapshot_decoder_free(struct snapshot_decoder *d); /* NULL is allowed */
 int snapshot_block_decompress(struct snapshot_decoder *d, const uint8_t *stored,
                               size_t stored_size, uint8_t *raw,
                               size_t raw_size);
+/* The same in pieces: begin, then feed the pieces of the frame in order. feed
+ * ignores the bytes that do not fit into raw. Errors: ERR_CORRUPT. */
+void snapshot_decoder_begin(struct snapshot_decoder *d);
+int snapshot_decoder_feed(struct snapshot_decoder *d, struct bytes piece,
+                          struct byte_writer *raw);
+/* Whether the pieces were exactly one frame, all of which is in raw. */
+bool snapshot_decoder_is_done(const struct snapshot_decoder *d);
 
 #endif

@@ -12,6 +12,8 @@ enum {
     SNAPSHOT_VERSION_MAX = SNAPSHOT_VERSION_REPLIES,
     /* A block is closed when it holds this many raw bytes. */
     SNAPSHOT_BLOCK_TARGET = 128 * 1024,
+    /* Larger blocks are read and written in pieces of this size. */
+    SNAPSHOT_PIECE_BYTES = 256 * 1024,
     /* Maximum size of "Kdb type expire key_size value_size\n". */
     SNAPSHOT_LINE_MAX = 64,
     SNAPSHOT_BLOCK_RAW_MAX = SNAPSHOT_BLOCK_TARGET + SNAPSHOT_LINE_MAX +
@@ -130,6 +132,11 @@ void snapshot_record_encode(struct byte_writer *w,
 /* Key and value point into the reader's memory. Errors: ERR_CORRUPT. */
 int snapshot_record_decode(struct byte_reader *r,
                            struct snapshot_record *record);
+/* The same for only the first line of a record. Its key and value have sizes,
+ * but no data. */
+void snapshot_line_encode(struct byte_writer *w,
+                          const struct snapshot_record *record);
+int snapshot_line_decode(struct byte_reader *r, struct snapshot_record *record);
 /* Return the sort rank: 1 for META; 2 + database for KEY and TOMBSTONE, which
  * share one name space. */
 uint8_t snapshot_record_rank(const struct snapshot_record *record);
@@ -137,6 +144,17 @@ uint8_t snapshot_record_rank(const struct snapshot_record *record);
  * one. */
 int snapshot_key_compare(uint8_t rank_a, struct bytes a, uint8_t rank_b,
                          struct bytes b);
+
+/* The last key of a file so far; all zeroes before the first record. */
+struct snapshot_order {
+    uint8_t rank;
+    size_t size;
+    uint8_t key[SNAPSHOT_KEY_MAX + 1];
+};
+/* Return whether a record may follow the last one, and store its key. Elements
+ * whose keys agree in more than SNAPSHOT_KEY_MAX bytes always pass. */
+bool snapshot_order_add(struct snapshot_order *order,
+                        const struct snapshot_record *record);
 
 /* ---- names ----------------------------------------------------------------
  */

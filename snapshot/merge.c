@@ -4,7 +4,10 @@
  * it, and skips it in the others. The files are kept in the order of their
  * next keys. Most keys are in the largest file, which then stays the first. The
  * tombstone of an id sorts before the elements of that id, which are skipped in
- * all files: an id is never used again. */
+ * all files: an id is never used again.
+ *
+ * A large record is loaded only once its file is the first. Until then its key
+ * may be cut, which can only make it sort too early. */
 #include "snapshot/snapshot.h"
 
 #include <assert.h>
@@ -18,6 +21,7 @@
 struct source {
     struct snapshot_reader *reader;
     struct snapshot_record record;
+    bool is_key_cut;
 };
 
 struct snapshot_merge {
@@ -33,9 +37,11 @@ struct snapshot_merge {
 
 static int compare(const struct source *a, const struct source *b)
 {
-    return snapshot_key_compare(snapshot_record_rank(&a->record), a->record.key,
-                                snapshot_record_rank(&b->record),
-                                b->record.key);
+    int order =
+        snapshot_key_compare(snapshot_record_rank(&a->record), a->record.key,
+                             snapshot_record_rank(&b->record), b->record.key);
+
+    return order != 0 ? order : a->is_key_cut - b->is_key_cut;
 }
 
 static bool is_before(const struct source *a, const struct source *b)
@@ -45,21 +51,43 @@ static bool is_before(const struct source *a, const struct source *b)
     return order != 0 ? order < 0 : a > b;
 }
 
-/* Read the next record of unread[i], and move it to its place after i. */
-static int advance(struct snapshot_merge *m, unsigned i, struct err_info *info)
+/* Move unread[i] to its place after i, or remove it. */
+static void place(struct snapshot_merge *m, unsigned i, bool has_ended)
 {
     struct source *s = m->unread[i];
-    int rv = snapshot_reader_next(s->reader, &s->record, info);
 
-    if (rv < 0) {
-        return rv;
-    }
-    for (; i + 1 < m->n_unread && (rv == 0 || is_before(m->unread[i + 1], s));
+    for (; i + 1 < m->n_unread && (has_ended || is_before(m->unread[i + 1], s));
          i++) {
         m->unread[i] = m->unread[i + 1];
     }
     m->unread[i] = s;
-    m->n_unread -= rv == 0;
+    m->n_unread -= has_ended;
+}
+
+/* Read the next record of each of the first n sources. Afterwards the first
+ * source has a complete key. */
+static int advance(struct snapshot_merge *m, unsigned n, struct err_info *info)
+{
+    while (n-- > 0) {
+        struct source *s = m->unread[n];
+        int rv =
+            snapshot_reader_peek(s->reader, &s->record, &s->is_key_cut, info);
+
+        if (rv < 0) {
+            return rv;
+        }
+        place(m, n, rv == 0);
+    }
+    while (m->n_unread > 0 && m->unread[0]->is_key_cut) {
+        struct source *s = m->unread[0];
+        int rv = snapshot_reader_complete(s->reader, &s->record, info);
+
+        if (rv != 0) {
+            return rv;
+        }
+        s->is_key_cut = false;
+        place(m, 0, false);
+    }
     return 0;
 }
 
@@ -94,8 +122,8 @@ int snapshot_merge_open(const char *dir, const struct snapshot_manifest *chain,
         m->unread[i] = &m->sources[i];
         rv = open_source(&m->sources[i], dir, &chain->files[first + i], info);
     }
-    for (unsigned i = n; rv == 0 && i > 0; i--) {
-        rv = advance(m, i - 1, info);
+    if (rv == 0) {
+        rv = advance(m, n, info);
     }
     if (rv != 0) {
         snapshot_merge_close(m);
@@ -110,17 +138,15 @@ const struct snapshot_meta *snapshot_merge_meta(const struct snapshot_merge *m)
     return snapshot_reader_meta(m->sources[m->n - 1].reader);
 }
 
-/* Advance all sources with the first key; the first one last, because it owns
- * the key. */
+/* Advance all sources with the first key. */
 static int pass(struct snapshot_merge *m, struct err_info *info)
 {
-    int rv = 0;
+    unsigned n = 1;
 
-    while (rv == 0 && m->n_unread > 1 &&
-           compare(m->unread[1], m->unread[0]) == 0) {
-        rv = advance(m, 1, info);
+    while (n < m->n_unread && compare(m->unread[n], m->unread[0]) == 0) {
+        n++;
     }
-    return rv == 0 ? advance(m, 0, info) : rv;
+    return advance(m, n, info);
 }
 
 /* Whether the stream omits a record. */
@@ -146,8 +172,10 @@ static bool is_omitted(struct snapshot_merge *m,
 int snapshot_merge_next(struct snapshot_merge *m,
                         struct snapshot_record *record, struct err_info *info)
 {
+    int rv;
+
     do {
-        int rv = m->has_returned ? pass(m, info) : 0;
+        rv = m->has_returned ? pass(m, info) : 0;
         if (rv != 0) {
             return rv;
         }
@@ -155,6 +183,11 @@ int snapshot_merge_next(struct snapshot_merge *m,
     } while (m->has_returned && is_omitted(m, &m->unread[0]->record));
     if (!m->has_returned) {
         return 0;
+    }
+    rv = snapshot_reader_complete(m->unread[0]->reader, &m->unread[0]->record,
+                                  info);
+    if (rv != 0) {
+        return rv;
     }
     *record = m->unread[0]->record;
     return 1;

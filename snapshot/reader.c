@@ -4,9 +4,10 @@
  * each block are known before it is read. Blocks are loaded and checked one by
  * one. The checksums cover every byte.
  *
- * Memory: the index, one stored and one raw block. */
+ * Memory: the index, one raw block, and a piece of the stored one. */
 #include "snapshot/snapshot.h"
 
+#include <assert.h>
 #include <limits.h>
 #include <stdlib.h>
 #include <string.h>
@@ -14,6 +15,9 @@
 #include "util/file.h"
 #include "snapshot/block.h"
 #include "snapshot/format.h"
+
+/* Of a larger block, snapshot_reader_peek loads only the first piece. */
+enum { PEEK_BYTES_MAX = 1024 * 1024 };
 
 struct snapshot_reader {
     char path[PATH_MAX];
@@ -33,8 +37,7 @@ struct snapshot_reader {
     uint64_t next_block;   /* to load after the end of raw */
     uint64_t block;        /* loaded last */
     uint32_t n_left;       /* unread records of the loaded block */
-    struct snapshot_buffer last_key;
-    uint8_t last_rank; /* 0: no record yet */
+    struct snapshot_order order;
 };
 
 static int damaged(const struct snapshot_reader *r, struct err_info *info,
@@ -239,7 +242,6 @@ void snapshot_reader_close(struct snapshot_reader *r)
     snapshot_decoder_free(r->decoder);
     snapshot_buffer_free(&r->stored);
     snapshot_buffer_free(&r->raw);
-    snapshot_buffer_free(&r->last_key);
     free(r->entries);
     free(r->index);
     free(r->header);
@@ -259,37 +261,91 @@ uint64_t snapshot_reader_n_records(const struct snapshot_reader *r)
 
 /* ---- records --------------------------------------------------------------*/
 
-/* Load, check and decompress the next block. */
-static int load_block(struct snapshot_reader *r)
+static bool is_partly_loaded(const struct snapshot_reader *r)
+{
+    return r->raw.size < r->entries[r->block].raw_size;
+}
+
+/* Check all stored bytes of the current block, and decompress until raw is
+ * full. */
+static int read_pieces(struct snapshot_reader *r, struct byte_writer raw)
+{
+    const struct snapshot_entry *e = &r->entries[r->block];
+    struct checksum_stream *sum = checksum_stream_new(r->seed);
+    int rv = sum == NULL ? ERR_NOMEM
+                         : snapshot_buffer_reserve(
+                               &r->stored, snapshot_piece_size(e->stored_size));
+
+    snapshot_decoder_begin(r->decoder);
+    for (size_t at = 0; rv == 0 && at < e->stored_size;
+         at += SNAPSHOT_PIECE_BYTES) {
+        struct bytes piece = {r->stored.data,
+                              snapshot_piece_size(e->stored_size - at)};
+
+        rv = read_exactly(r, r->stored.data, piece.size, e->offset + at);
+        if (rv == 0) {
+            checksum_stream_add(sum, piece.data, piece.size);
+            rv = snapshot_decoder_feed(r->decoder, piece, &raw);
+        }
+    }
+    if (rv == 0 &&
+        (checksum_stream_64(sum) != e->checksum || raw.at != raw.end ||
+         snapshot_decoder_is_done(r->decoder) == is_partly_loaded(r))) {
+        rv = ERR_CORRUPT;
+    }
+    checksum_stream_free(sum);
+    return rv;
+}
+
+/* Load the first `size` raw bytes of the current block. */
+static int load_block(struct snapshot_reader *r, size_t size)
+{
+    int rv;
+
+    snapshot_buffer_reset(&r->raw);
+    rv = snapshot_buffer_reserve(&r->raw, size);
+    if (rv == 0) {
+        r->raw.size = size;
+        rv = read_pieces(r, byte_writer(r->raw.data, size));
+    }
+    r->at = byte_reader(r->raw.data, rv == 0 ? size : 0);
+    return rv;
+}
+
+static int next_block(struct snapshot_reader *r, bool peeks)
 {
     const struct snapshot_entry *e = &r->entries[r->next_block];
     int rv;
 
     r->block = r->next_block;
-    snapshot_buffer_reset(&r->stored);
-    snapshot_buffer_reset(&r->raw);
-    rv = snapshot_buffer_reserve(&r->stored, e->stored_size);
+    rv = load_block(r, peeks && e->raw_size > PEEK_BYTES_MAX
+                           ? SNAPSHOT_PIECE_BYTES
+                           : e->raw_size);
     if (rv == 0) {
-        rv = snapshot_buffer_reserve(&r->raw, e->raw_size);
-    }
-    if (rv == 0) {
-        rv = read_exactly(r, r->stored.data, e->stored_size, e->offset);
-    }
-    if (rv == 0 &&
-        checksum(r->stored.data, e->stored_size, r->seed) != e->checksum) {
-        rv = ERR_CORRUPT;
-    }
-    if (rv == 0) {
-        rv =
-            snapshot_block_decompress(r->decoder, r->stored.data,
-                                      e->stored_size, r->raw.data, e->raw_size);
-    }
-    if (rv == 0) {
-        r->at = byte_reader(r->raw.data, e->raw_size);
         r->n_left = e->n_records;
         r->next_block++;
     }
     return rv;
+}
+
+/* Decode the start of the record that makes a block large. It is the last one,
+ * and begins before the block is full. r->at stays before it. */
+static int decode_start(const struct snapshot_reader *r,
+                        struct snapshot_record *record, bool *is_key_cut)
+{
+    struct byte_reader at = r->at;
+    size_t offset = r->raw.size - byte_left(&at);
+
+    if (offset >= SNAPSHOT_BLOCK_TARGET ||
+        snapshot_line_decode(&at, record) != 0 ||
+        offset + snapshot_record_size(record) !=
+            r->entries[r->block].raw_size) {
+        return ERR_CORRUPT;
+    }
+    *is_key_cut = record->key.size > byte_left(&at);
+    record->key =
+        (struct bytes){at.at, *is_key_cut ? byte_left(&at) : record->key.size};
+    return 0;
 }
 
 /* Check that the index has this record as the first one of the block. */
@@ -305,71 +361,81 @@ static bool is_first_of_block(const struct snapshot_reader *r,
            (n == 0 || memcmp(e->separator, record->key.data, n) == 0);
 }
 
-/* Check that records are in strictly ascending order. */
-static int check_order(struct snapshot_reader *r,
-                       const struct snapshot_record *record)
-{
-    struct bytes last = {r->last_key.data, r->last_key.size};
-    uint8_t rank = snapshot_record_rank(record);
-    int rv;
-
-    if (r->last_rank != 0 &&
-        snapshot_key_compare(r->last_rank, last, rank, record->key) >= 0) {
-        return ERR_CORRUPT;
-    }
-    r->last_key.size = 0;
-    rv = snapshot_buffer_reserve(&r->last_key, record->key.size);
-    if (rv != 0) {
-        return rv;
-    }
-    if (record->key.size > 0) {
-        memcpy(r->last_key.data, record->key.data, record->key.size);
-        r->last_key.size = record->key.size;
-    }
-    r->last_rank = rank;
-    return 0;
-}
-
+/* is_key_cut NULL: load the complete record. */
 static int next_record(struct snapshot_reader *r,
-                       struct snapshot_record *record)
+                       struct snapshot_record *record, bool *is_key_cut)
 {
     bool first = r->n_left == 0;
-    int rv = first ? load_block(r) : 0;
+    int rv = first ? next_block(r, is_key_cut != NULL) : 0;
 
-    if (rv == 0) {
-        rv = snapshot_record_decode(&r->at, record);
-    }
-    if (rv == 0 && snapshot_record_check(record, &r->meta) != 0) {
+    if (rv == 0 && r->n_left == 1 && is_partly_loaded(r)) {
+        assert(is_key_cut != NULL);
+        rv = decode_start(r, record, is_key_cut);
+    } else if (rv == 0 && (snapshot_record_decode(&r->at, record) != 0 ||
+                           (r->n_left == 1 && byte_left(&r->at) > 0))) {
         rv = ERR_CORRUPT;
     }
-    if (rv == 0 && first && !is_first_of_block(r, record)) {
+    if (rv == 0 && (snapshot_record_check(record, &r->meta) != 0 ||
+                    (first && !is_first_of_block(r, record)) ||
+                    !snapshot_order_add(&r->order, record))) {
         rv = ERR_CORRUPT;
     }
-    if (rv == 0) {
-        rv = check_order(r, record);
-    }
-    if (rv == 0) {
-        r->n_left--;
-        if (r->n_left == 0 && byte_left(&r->at) > 0) {
-            rv = ERR_CORRUPT;
-        }
-    }
+    r->n_left -= rv == 0;
     return rv;
 }
 
-int snapshot_reader_next(struct snapshot_reader *r,
-                         struct snapshot_record *record, struct err_info *info)
+static int bad_block(const struct snapshot_reader *r, struct err_info *info,
+                     int rv)
+{
+    return refused(r, info, rv, "bad block", r->entries[r->block].offset);
+}
+
+static int read_next(struct snapshot_reader *r, struct snapshot_record *record,
+                     bool *is_key_cut, struct err_info *info)
 {
     struct snapshot_record out;
     int rv;
 
     if (r->n_left == 0 && r->next_block == r->footer.n_blocks) {
+        snapshot_buffer_reset(&r->raw);
         return 0;
     }
-    rv = next_record(r, &out);
+    rv = next_record(r, &out, is_key_cut);
     if (rv != 0) {
-        return refused(r, info, rv, "bad block", r->entries[r->block].offset);
+        return bad_block(r, info, rv);
     }
     *record = out;
     return 1;
+}
+
+int snapshot_reader_next(struct snapshot_reader *r,
+                         struct snapshot_record *record, struct err_info *info)
+{
+    return read_next(r, record, NULL, info);
+}
+
+int snapshot_reader_peek(struct snapshot_reader *r,
+                         struct snapshot_record *record, bool *is_key_cut,
+                         struct err_info *info)
+{
+    *is_key_cut = false;
+    return read_next(r, record, is_key_cut, info);
+}
+
+int snapshot_reader_complete(struct snapshot_reader *r,
+                             struct snapshot_record *record,
+                             struct err_info *info)
+{
+    size_t offset = r->raw.size - byte_left(&r->at);
+    int rv;
+
+    if (record->value.data != NULL) {
+        return 0;
+    }
+    rv = load_block(r, r->entries[r->block].raw_size);
+    if (rv == 0) {
+        (void)byte_get(&r->at, offset);
+        rv = snapshot_record_decode(&r->at, record);
+    }
+    return rv == 0 ? 0 : bad_block(r, info, rv);
 }

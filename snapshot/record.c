@@ -79,8 +79,8 @@ static void put_number(struct byte_writer *w, uint64_t v)
     }
 }
 
-void snapshot_record_encode(struct byte_writer *w,
-                            const struct snapshot_record *record)
+void snapshot_line_encode(struct byte_writer *w,
+                          const struct snapshot_record *record)
 {
     const uint64_t numbers[] = {record->type, record->expire_ms,
                                 record->key.size, record->value.size};
@@ -94,6 +94,12 @@ void snapshot_record_encode(struct byte_writer *w,
         put_number(w, numbers[i]);
     }
     byte_put_u8(w, '\n');
+}
+
+void snapshot_record_encode(struct byte_writer *w,
+                            const struct snapshot_record *record)
+{
+    snapshot_line_encode(w, record);
     byte_put(w, record->key.data, record->key.size);
     byte_put_u8(w, '\n');
     byte_put(w, record->value.data, record->value.size);
@@ -147,10 +153,9 @@ static void get_byte(struct byte_reader *r, uint8_t expected)
     }
 }
 
-int snapshot_record_decode(struct byte_reader *r,
-                           struct snapshot_record *record)
+int snapshot_line_decode(struct byte_reader *r, struct snapshot_record *record)
 {
-    struct snapshot_record out;
+    struct snapshot_record out = {0};
 
     switch (byte_get_u8(r)) {
     case 'M':
@@ -174,6 +179,21 @@ int snapshot_record_decode(struct byte_reader *r,
                                                      : SNAPSHOT_KEY_MAX,
                    ' ');
     out.value.size = get_number(r, SNAPSHOT_VALUE_MAX, '\n');
+    if (r->failed) {
+        return ERR_CORRUPT;
+    }
+    *record = out;
+    return 0;
+}
+
+int snapshot_record_decode(struct byte_reader *r,
+                           struct snapshot_record *record)
+{
+    struct snapshot_record out;
+
+    if (snapshot_line_decode(r, &out) != 0) {
+        return ERR_CORRUPT;
+    }
     out.key.data = byte_get(r, out.key.size);
     get_byte(r, '\n');
     out.value.data = byte_get(r, out.value.size);
@@ -194,4 +214,22 @@ int snapshot_key_compare(uint8_t rank_a, struct bytes a, uint8_t rank_b,
                          struct bytes b)
 {
     return rank_a != rank_b ? rank_a - rank_b : bytes_compare(a, b);
+}
+
+bool snapshot_order_add(struct snapshot_order *order,
+                        const struct snapshot_record *record)
+{
+    bool is_cut = record->key.size >= sizeof order->key;
+    struct bytes key = {record->key.data,
+                        is_cut ? sizeof order->key : record->key.size};
+    uint8_t rank = snapshot_record_rank(record);
+    int sign = snapshot_key_compare(
+        order->rank, (struct bytes){order->key, order->size}, rank, key);
+
+    order->rank = rank;
+    order->size = key.size;
+    if (key.size > 0) {
+        memcpy(order->key, key.data, key.size);
+    }
+    return sign < 0 || (sign == 0 && is_cut);
 }

@@ -118,6 +118,10 @@ int snapshot_writer_new(const char *dir, const struct snapshot_meta *meta,
  * error, finish fails with the same code. */
 int snapshot_writer_add(struct snapshot_writer *w,
                         const struct snapshot_record *record);
+/* The same for a record whose value continues with suffix. */
+int snapshot_writer_add_suffixed(struct snapshot_writer *w,
+                                 const struct snapshot_record *record,
+                                 struct bytes suffix);
 /* Complete the file and describe it in *file. Frees the writer, also on
  * failure.
  */
@@ -139,6 +143,16 @@ uint64_t snapshot_reader_n_records(const struct snapshot_reader *r);
  * end, when all checksums were correct. Errors: ERR_CORRUPT, ERR_IO. */
 int snapshot_reader_next(struct snapshot_reader *r,
                          struct snapshot_record *record, struct err_info *info);
+/* As snapshot_reader_next, but load only the start of a large record. Its
+ * value.data is then NULL, and *is_key_cut says whether the key lacks its end
+ * too. snapshot_reader_complete loads the rest, if any, and returns 0 or an
+ * error. Use either peek or next for all records of a reader. */
+int snapshot_reader_peek(struct snapshot_reader *r,
+                         struct snapshot_record *record, bool *is_key_cut,
+                         struct err_info *info);
+int snapshot_reader_complete(struct snapshot_reader *r,
+                             struct snapshot_record *record,
+                             struct err_info *info);
 void snapshot_reader_close(struct snapshot_reader *r); /* NULL is allowed */
 
 /* Read a complete file and compare it with `expected`: content id, size, range,
@@ -150,8 +164,8 @@ int snapshot_file_verify(const char *path, const struct snapshot_file *expected,
 
 /* ---- merging --------------------------------------------------------------
  * The files first..end-1 of a chain as one stream: the last state of each key,
- * in order; tombstones only if first > 0. Memory: one block and the index of
- * each file. */
+ * in order; tombstones only if first > 0. Memory: the current record, and the
+ * index and at most 2 MiB of each file. */
 struct snapshot_merge;
 /* Errors: as snapshot_reader_open. */
 int snapshot_merge_open(const char *dir, const struct snapshot_manifest *chain,

@@ -10,7 +10,7 @@
  * snapshot_chain_open deletes it.
  *
  * Memory: one raw block, one compressed block, and less than 300 bytes of index
- * for each 128 KiB of records. */
+ * for each 128 KiB of records. A large record is not copied. */
 #include "snapshot/snapshot.h"
 
 #include <inttypes.h>
@@ -38,8 +38,8 @@ struct snapshot_writer {
     struct snapshot_entry entry; /* of the block being filled */
     uint8_t separator[SNAPSHOT_SEPARATOR_MAX];
     struct snapshot_footer footer;
-    struct snapshot_buffer last_key;
-    uint8_t last_rank; /* 0: no record yet */
+    struct checksum_stream *block_sum; /* during flush_large */
+    struct snapshot_order order;
     int failed;
 };
 
@@ -67,7 +67,6 @@ static void writer_free(struct snapshot_writer *w)
     snapshot_buffer_free(&w->raw);
     snapshot_buffer_free(&w->stored);
     snapshot_buffer_free(&w->index);
-    snapshot_buffer_free(&w->last_key);
     free(w);
 }
 
@@ -159,30 +158,22 @@ int snapshot_writer_new(const char *dir, const struct snapshot_meta *meta,
     return 0;
 }
 
-/* Write the current block and add it to the index. */
-static int flush_block(struct snapshot_writer *w)
+/* Add the block that was just written to the index. */
+static int end_block(struct snapshot_writer *w, size_t raw_size, uint64_t sum)
 {
     struct snapshot_entry *entry = &w->entry;
     size_t size = SNAPSHOT_ENTRY_FIXED + entry->separator_size;
     struct byte_writer index;
-    int rv;
 
-    if (w->raw.size == 0) {
-        return 0;
-    }
     if (w->index.size + size > SNAPSHOT_INDEX_MAX) {
         return ERR_TOOBIG;
     }
-    rv = snapshot_block_compress(w->raw.data, w->raw.size, &w->stored);
-    if (rv == 0) {
-        rv = snapshot_buffer_reserve(&w->index, size);
+    if (snapshot_buffer_reserve(&w->index, size) != 0) {
+        return ERR_NOMEM;
     }
-    if (rv != 0) {
-        return rv;
-    }
-    entry->raw_size = (uint32_t)w->raw.size;
-    entry->stored_size = (uint32_t)w->stored.size;
-    entry->checksum = checksum(w->stored.data, w->stored.size, w->seed);
+    entry->raw_size = (uint32_t)raw_size;
+    entry->stored_size = (uint32_t)(w->offset - entry->offset);
+    entry->checksum = sum;
     index = byte_writer(w->index.data + w->index.size, size);
     snapshot_entry_encode(&index, entry);
     w->index.size += size;
@@ -190,7 +181,50 @@ static int flush_block(struct snapshot_writer *w)
     w->footer.n_records += entry->n_records;
     w->footer.raw_bytes += entry->raw_size;
     snapshot_buffer_reset(&w->raw);
-    return append(w, w->stored.data, w->stored.size);
+    return 0;
+}
+
+static int flush_block(struct snapshot_writer *w)
+{
+    int rv;
+
+    if (w->raw.size == 0) {
+        return 0;
+    }
+    rv = snapshot_block_compress(w->raw.data, w->raw.size, &w->stored);
+    if (rv == 0) {
+        rv = append(w, w->stored.data, w->stored.size);
+    }
+    return rv != 0
+               ? rv
+               : end_block(w, w->raw.size,
+                           checksum(w->stored.data, w->stored.size, w->seed));
+}
+
+/* snapshot_piece_cb */
+static int append_piece(void *ctx, const void *data, size_t size)
+{
+    struct snapshot_writer *w = ctx;
+
+    checksum_stream_add(w->block_sum, data, size);
+    return append(w, data, size);
+}
+
+/* Write a block of raw_size bytes, which are in n parts. */
+static int flush_large(struct snapshot_writer *w, const struct bytes *parts,
+                       size_t n, size_t raw_size)
+{
+    int rv;
+
+    w->block_sum = checksum_stream_new(w->seed);
+    rv = w->block_sum == NULL
+             ? ERR_NOMEM
+             : snapshot_block_stream(parts, n, append_piece, w);
+    if (rv == 0) {
+        rv = end_block(w, raw_size, checksum_stream_64(w->block_sum));
+    }
+    checksum_stream_free(w->block_sum);
+    return rv;
 }
 
 /* Start a block with this record, whose key goes into the index. */
@@ -204,69 +238,68 @@ static void start_block(struct snapshot_writer *w,
     if (n > 0) {
         memcpy(w->separator, record->key.data, n);
     }
+    w->entry.offset = w->offset;
     w->entry.rank = snapshot_record_rank(record);
     w->entry.separator = w->separator;
     w->entry.separator_size = (uint16_t)n;
     w->entry.n_records = 0;
 }
 
-/* Store the key, to check the order of the next record. */
-static int keep_key(struct snapshot_writer *w,
-                    const struct snapshot_record *record)
+static int add_record(struct snapshot_writer *w, struct snapshot_record record,
+                      struct bytes suffix)
 {
+    enum { N_PARTS = 6 };
+    const struct bytes newline = bytes_of("\n");
+    /* The first part is w->raw, up to the line of this record. */
+    struct bytes parts[N_PARTS] = {{NULL, 0},    record.key, newline,
+                                   record.value, suffix,     newline};
+    struct byte_writer raw;
+    size_t size;
     int rv;
 
-    w->last_key.size = 0;
-    rv = snapshot_buffer_reserve(&w->last_key, record->key.size);
-    if (rv == 0 && record->key.size > 0) {
-        memcpy(w->last_key.data, record->key.data, record->key.size);
-        w->last_key.size = record->key.size;
-    }
-    w->last_rank = snapshot_record_rank(record);
-    return rv;
-}
-
-static int add_record(struct snapshot_writer *w,
-                      const struct snapshot_record *record)
-{
-    struct bytes last = {w->last_key.data, w->last_key.size};
-    uint8_t rank = snapshot_record_rank(record);
-    size_t size = snapshot_record_size(record);
-    struct byte_writer raw;
-    int rv = snapshot_record_check(record, &w->meta);
-
+    record.value.size += suffix.size;
+    size = snapshot_record_size(&record);
+    rv = snapshot_record_check(&record, &w->meta);
     if (rv != 0) {
         return rv;
     }
-    if (w->last_rank != 0 &&
-        snapshot_key_compare(w->last_rank, last, rank, record->key) >= 0) {
+    if (!snapshot_order_add(&w->order, &record)) {
         return ERR_INVALID;
     }
-    rv = snapshot_buffer_reserve(&w->raw, size);
-    if (rv != 0) {
-        return rv;
+    if (snapshot_buffer_reserve(&w->raw, snapshot_piece_size(size)) != 0) {
+        return ERR_NOMEM;
     }
     if (w->raw.size == 0) {
-        start_block(w, record);
+        start_block(w, &record);
     }
-    raw = byte_writer(w->raw.data + w->raw.size, size);
-    snapshot_record_encode(&raw, record);
-    w->raw.size += size;
     w->entry.n_records++;
-    rv = keep_key(w, record);
-    if (rv == 0 && w->raw.size >= SNAPSHOT_BLOCK_TARGET) {
-        rv = flush_block(w);
+    raw = byte_writer(w->raw.data + w->raw.size, snapshot_piece_size(size));
+    snapshot_line_encode(&raw, &record);
+    if (size > SNAPSHOT_PIECE_BYTES) {
+        parts[0] = (struct bytes){w->raw.data, (size_t)(raw.at - w->raw.data)};
+        return flush_large(w, parts, N_PARTS, w->raw.size + size);
     }
-    return rv;
+    for (size_t i = 1; i < N_PARTS; i++) {
+        byte_put(&raw, parts[i].data, parts[i].size);
+    }
+    w->raw.size += size;
+    return w->raw.size >= SNAPSHOT_BLOCK_TARGET ? flush_block(w) : 0;
+}
+
+int snapshot_writer_add_suffixed(struct snapshot_writer *w,
+                                 const struct snapshot_record *record,
+                                 struct bytes suffix)
+{
+    if (w->failed == 0) {
+        w->failed = add_record(w, *record, suffix);
+    }
+    return w->failed;
 }
 
 int snapshot_writer_add(struct snapshot_writer *w,
                         const struct snapshot_record *record)
 {
-    if (w->failed == 0) {
-        w->failed = add_record(w, record);
-    }
-    return w->failed;
+    return snapshot_writer_add_suffixed(w, record, (struct bytes){NULL, 0});
 }
 
 /* Write the index frame with the entries of all blocks. */

@@ -102,6 +102,12 @@ void checksum_stream_add(struct checksum_stream *s, const void *p, size_t n)
     }
 }
 
+/* Both widths of XXH3 use the same state. */
+uint64_t checksum_stream_64(const struct checksum_stream *s)
+{
+    return XXH3_64bits_digest(s->state);
+}
+
 struct checksum128 checksum_stream_128(const struct checksum_stream *s)
 {
     return from_xxh(XXH3_128bits_digest(s->state));

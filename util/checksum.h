@@ -34,6 +34,7 @@ static inline bool checksum128_equal(struct checksum128 a, struct checksum128 b)
 struct checksum_stream;
 struct checksum_stream *checksum_stream_new(uint64_t seed); /* NULL: NOMEM */
 void checksum_stream_add(struct checksum_stream *s, const void *p, size_t n);
+uint64_t checksum_stream_64(const struct checksum_stream *s);
 struct checksum128 checksum_stream_128(const struct checksum_stream *s);
 void checksum_stream_free(struct checksum_stream *s); /* NULL is allowed */
 

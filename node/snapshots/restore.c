@@ -31,27 +31,15 @@ int restore_write_item(struct snapshot_writer *writer, unsigned db,
                        const struct store_item *item)
 {
     struct snapshot_record record = record_of(db, item);
-    size_t size = record.value.size + sizeof(uint64_t);
-    uint8_t small[512], *value;
-    struct byte_writer w;
-    int rv;
+    uint8_t revision[sizeof(uint64_t)];
+    struct byte_writer w = byte_writer(revision, sizeof revision);
     if (store_item_revision(item) == 0) {
         return snapshot_writer_add(writer, &record);
     }
-    value = size <= sizeof small ? small : malloc(size);
-    if (value == NULL) {
-        return ERR_NOMEM;
-    }
-    w = byte_writer(value, size);
-    byte_put(&w, record.value.data, record.value.size);
     byte_put_u64(&w, store_item_revision(item));
     record.type |= STORE_REVISED;
-    record.value = (struct bytes){value, size};
-    rv = snapshot_writer_add(writer, &record);
-    if (value != small) {
-        free(value);
-    }
-    return rv;
+    return snapshot_writer_add_suffixed(
+        writer, &record, (struct bytes){revision, sizeof revision});
 }
 
 /* A stream that begins with a base goes into an empty store, and has no key

@@ -28,12 +28,11 @@ struct checksum128 store_digest_hash(const struct store_digest *d)
 /* Release 0.1 hashed large values differently. Add the difference between an
  * item's old and current hash to d->to_old, so that a hash recorded by that
  * release can be checked. That release had only database 0. */
-static int add_old_hash(struct store_digest *d, unsigned db,
-                        const struct store_item *item)
+static int add_old_hash(struct store_digest *d, const struct store_item *item)
 {
     struct checksum128 old;
 
-    if (db != 0 || !store_item_is_large(item)) {
+    if (!store_item_is_large(item)) {
         return 0;
     }
     if (store_item_old_hash(item, &old) != 0) {
@@ -66,23 +65,24 @@ int store_digest_add(struct store_digest *d, unsigned db, struct bytes key,
 {
     uint64_t revision =
         db < STORE_DATABASES ? store_split_revision(&value, &type) : 0;
-    struct store_item *item =
-        store_item_revised(key, value, type, expire_ms, 0, revision);
+    struct checksum128 hash, old;
     struct head head;
-    int rc;
 
-    if (item == NULL) {
+    if (item_hash_record(key, value, type, expire_ms, revision, &hash,
+                         db == 0 ? &old : NULL) != 0) {
         return ERR_NOMEM;
     }
-    hash_add(&d->dbs[db], store_item_hash(item));
+    hash_add(&d->dbs[db], hash);
     if (db < STORE_DATABASES && store_type_is_tree(type) &&
         head_decode(type, value, &head)) {
         hash_add(&d->heads_sums[head_map(db, head.id) - STORE_ELEMENTS],
                  head.sum);
     }
-    rc = add_old_hash(d, db, item);
-    store_item_unref(item);
-    return rc;
+    if (db == 0) { /* see add_old_hash */
+        hash_add(&d->to_old, old);
+        hash_subtract(&d->to_old, hash);
+    }
+    return 0;
 }
 
 static struct store_digest digest_of(const struct store *s)
@@ -120,7 +120,7 @@ int store_check_hash(struct store *s, struct checksum128 recorded)
     }
     tree_seek(&it, &s->dbs[0].tree, NULL, false);
     while ((item = tree_next(&it)) != NULL) {
-        if (add_old_hash(&d, 0, item) != 0) {
+        if (add_old_hash(&d, item) != 0) {
             return ERR_NOMEM;
         }
     }

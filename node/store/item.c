@@ -329,9 +329,9 @@ static inline struct checksum128 hash_body(const struct store_item *item,
 }
 
 /* A record of a damaged file can lack the number, which is then 0. */
-static struct checksum128 hash_without_reply(const struct store_item *item)
+static struct checksum128 hash_without_reply(const struct store_item *item,
+                                             struct bytes value)
 {
-    struct bytes value = store_item_value(item);
     struct byte_reader r = byte_reader(value.data, value.size);
     struct checksum128 hash =
         checksum128(item->body + ITEM_HEAD, item_key_end(item) - ITEM_HEAD,
@@ -346,7 +346,7 @@ struct checksum128 store_item_hash(const struct store_item *item)
     struct checksum128 hash;
 
     if (store_item_type(item) == STORE_REPLY) {
-        return hash_without_reply(item);
+        return hash_without_reply(item, store_item_value(item));
     }
     if (!store_item_is_large(item)) {
         return hash_body(item, item_value_end(item));
@@ -356,9 +356,9 @@ struct checksum128 store_item_hash(const struct store_item *item)
     return hash;
 }
 
-int store_item_old_hash(const struct store_item *item, struct checksum128 *out)
+static int old_hash(const struct store_item *item, struct bytes value,
+                    struct checksum128 *out)
 {
-    struct bytes value = store_item_value(item);
     struct checksum_stream *stream = checksum_stream_new(0);
 
     if (stream == NULL) {
@@ -369,6 +369,40 @@ int store_item_old_hash(const struct store_item *item, struct checksum128 *out)
     *out = checksum_stream_128(stream);
     checksum_stream_free(stream);
     return 0;
+}
+
+int store_item_old_hash(const struct store_item *item, struct checksum128 *out)
+{
+    return old_hash(item, store_item_value(item), out);
+}
+
+int item_hash_record(struct bytes key, struct bytes value, uint8_t type,
+                     uint64_t expire_ms, uint64_t revision,
+                     struct checksum128 *hash, struct checksum128 *old)
+{
+    bool is_large = value.size > STORE_ITEM_INLINE_MAX;
+    struct store_item *item =
+        is_large ? item_alloc(key, value.size, type, expire_ms, 0, revision)
+                 : store_item_revised(key, value, type, expire_ms, 0, revision);
+    int rc = 0;
+
+    if (item == NULL) {
+        return ERR_NOMEM;
+    }
+    if (!is_large) {
+        *hash = store_item_hash(item);
+    } else if (type == STORE_REPLY) {
+        *hash = hash_without_reply(item, value);
+    } else {
+        *hash = hash_body(item, item_key_end(item));
+        hash_add(hash, value_hash(value));
+    }
+    if (old != NULL) {
+        *old = *hash;
+        rc = is_large ? old_hash(item, value, old) : 0;
+    }
+    item_free(item);
+    return rc;
 }
 
 size_t store_item_bytes(const struct store_item *item)

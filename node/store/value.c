@@ -22,17 +22,22 @@ size_t value_space(size_t size)
 }
 
 /* The sum over the chunks from..to, of which the last one may end early. */
-static struct checksum128 hash_chunks(const struct value *v, size_t size,
+static struct checksum128 hash_chunks(const uint8_t *data, size_t size,
                                       size_t from, size_t to)
 {
     struct checksum128 sum = {0, 0};
 
     for (size_t i = from; i <= to && i * VALUE_CHUNK < size; i++) {
         size_t left = size - i * VALUE_CHUNK;
-        hash_add(&sum, checksum128(v->data + i * VALUE_CHUNK,
+        hash_add(&sum, checksum128(data + i * VALUE_CHUNK,
                                    left < VALUE_CHUNK ? left : VALUE_CHUNK, i));
     }
     return sum;
+}
+
+struct checksum128 value_hash(struct bytes data)
+{
+    return hash_chunks(data.data, data.size, 0, SIZE_MAX);
 }
 
 /* Without the alignment, jemalloc begins at a random offset in a page, and the
@@ -57,7 +62,7 @@ struct value *value_new(struct bytes data)
 
     if (v != NULL) {
         memcpy(v->data, data.data, data.size);
-        v->hash = hash_chunks(v, data.size, 0, SIZE_MAX);
+        v->hash = hash_chunks(v->data, data.size, 0, SIZE_MAX);
     }
     return v;
 }
@@ -96,7 +101,7 @@ bool value_overwrite(struct value *v, size_t size, struct bytes data)
         return false;
     }
     memmove(v->data, data.data, data.size);
-    v->hash = hash_chunks(v, data.size, 0, SIZE_MAX);
+    v->hash = hash_chunks(v->data, data.size, 0, SIZE_MAX);
     return true;
 }
 
@@ -131,10 +136,10 @@ int value_write(struct value **v, size_t *size, size_t offset,
     if (value_prepare(v, *size, new_size) != 0) {
         return ERR_NOMEM;
     }
-    hash_subtract(&(*v)->hash, hash_chunks(*v, *size, first, last));
+    hash_subtract(&(*v)->hash, hash_chunks((*v)->data, *size, first, last));
     memset((*v)->data + *size, 0, new_size - *size);
     memcpy((*v)->data + offset, part.data, part.size);
-    hash_add(&(*v)->hash, hash_chunks(*v, new_size, first, last));
+    hash_add(&(*v)->hash, hash_chunks((*v)->data, new_size, first, last));
     *size = new_size;
     return 0;
 }

@@ -39,6 +39,7 @@ static inline void hash_subtract(struct checksum128 *sum, struct checksum128 v)
 /* Allocated bytes of a value of this size: up to an eighth more, so that
  * appending rarely moves it. */
 size_t value_space(size_t size);
+struct checksum128 value_hash(struct bytes data);
 /* With one reference. NULL: out of memory. */
 struct value *value_new(struct bytes data);
 struct value *value_ref(struct value *v);

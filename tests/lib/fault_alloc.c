@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <lz4frame.h>
+#include <malloc.h>
 #include <stddef.h>
 #include <stdlib.h>
 #include <string.h>
@@ -12,7 +13,7 @@
 static unsigned long left; /* allocations until one fails; 0: not armed */
 static bool onwards;
 static bool struck;
-static long n_live;
+static long n_live, bytes, peak_bytes;
 
 void fault_alloc_arm(unsigned long nth, enum fault_alloc_mode mode)
 {
@@ -67,18 +68,35 @@ static void discount(const void *p)
     }
 }
 
+long fault_alloc_take_peak(void)
+{
+    __atomic_store_n(&bytes, 0, __ATOMIC_SEQ_CST);
+    return __atomic_exchange_n(&peak_bytes, 0, __ATOMIC_SEQ_CST);
+}
+
+/* sign: 1 after p is allocated, -1 before it is freed. */
+static void *weigh(void *p, long sign)
+{
+    long now = __atomic_add_fetch(&bytes, sign * (long)malloc_usable_size(p),
+                                  __ATOMIC_SEQ_CST);
+    if (now > __atomic_load_n(&peak_bytes, __ATOMIC_SEQ_CST)) {
+        __atomic_store_n(&peak_bytes, now, __ATOMIC_SEQ_CST);
+    }
+    return p;
+}
+
 void *__real_malloc(size_t size);
 void *__wrap_malloc(size_t size);
 void *__wrap_malloc(size_t size)
 {
-    return strikes() ? NULL : count(__real_malloc(size));
+    return strikes() ? NULL : count(weigh(__real_malloc(size), 1));
 }
 
 void *__real_calloc(size_t n, size_t size);
 void *__wrap_calloc(size_t n, size_t size);
 void *__wrap_calloc(size_t n, size_t size)
 {
-    return strikes() ? NULL : count(__real_calloc(n, size));
+    return strikes() ? NULL : count(weigh(__real_calloc(n, size), 1));
 }
 
 void *__real_realloc(void *p, size_t size);
@@ -89,14 +107,16 @@ void *__wrap_realloc(void *p, size_t size)
         return NULL;
     }
     /* Not called with size 0, which would free the block. */
-    return p == NULL ? count(__real_realloc(p, size)) : __real_realloc(p, size);
+    return weigh(p == NULL ? count(__real_realloc(p, size))
+                           : __real_realloc(weigh(p, -1), size),
+                 1);
 }
 
 char *__real_strdup(const char *text);
 char *__wrap_strdup(const char *text);
 char *__wrap_strdup(const char *text)
 {
-    return strikes() ? NULL : count(__real_strdup(text));
+    return strikes() ? NULL : count(weigh(__real_strdup(text), 1));
 }
 
 int __real_posix_memalign(void **out, size_t alignment, size_t size);
@@ -105,7 +125,7 @@ int __wrap_posix_memalign(void **out, size_t alignment, size_t size)
 {
     int rv = strikes() ? ENOMEM : __real_posix_memalign(out, alignment, size);
     if (rv == 0) {
-        (void)count(*out);
+        (void)count(weigh(*out, 1));
     }
     return rv;
 }
@@ -115,7 +135,7 @@ void __wrap_free(void *p);
 void __wrap_free(void *p)
 {
     discount(p);
-    __real_free(p);
+    __real_free(weigh(p, -1));
 }
 
 XXH3_state_t *__real_XXH3_createState(void);

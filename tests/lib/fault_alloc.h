@@ -24,5 +24,8 @@ void fault_alloc_arm(unsigned long nth, enum fault_alloc_mode mode);
 bool fault_alloc_disarm(void);
 /* Allocations that are not freed. */
 long fault_alloc_live(void);
+/* The most bytes by which the allocations have grown since the last call. Exact
+ * only with one thread. */
+long fault_alloc_take_peak(void);
 
 #endif

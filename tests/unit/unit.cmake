@@ -52,6 +52,8 @@ foreach(source ${unit_sources})
 endforeach()
 
 target_link_libraries(unit_node_replica_test_bound PRIVATE cost_check)
+target_link_libraries(unit_node_snapshots_test_large_records PRIVATE
+                      fault_alloc)
 
 # The clock of unit/cli/cluster/fake_cluster.h.
 foreach(name cluster_test_client data_test_import data_test_export)
