@@ -23,6 +23,7 @@ struct apply {
     uint64_t found_last;  /* the last index of the log when it was opened */
     bool reading;         /* entries are being read from disk */
     bool more;            /* the next loop iteration continues */
+    bool awaits_snapshot; /* stopped by memory_awaits_snapshot */
     struct cache ahead;   /* committed entries that were read from disk */
     /* While the machine applies it: the entry, referenced, and its contents. */
     struct raftlog_entry entry;
@@ -33,6 +34,7 @@ struct apply {
 void apply_committed(struct replica *r);
 /* A new loop iteration: continue if there is more. */
 void apply_continue(struct replica *r);
+bool apply_has_more(const struct replica *r);
 void apply_close(struct replica *r);
 /* Whether applying the entries through `index` is expected to take at least
  * half of snapshot_work_us, by default 1 s. */

@@ -468,7 +468,7 @@ uint64_t driver_deadline_ms(const struct replica *r)
     if (r->failed) {
         return UINT64_MAX;
     }
-    if (r->apply.more || has_task(r)) {
+    if (apply_has_more(r) || has_task(r)) {
         return 0;
     }
     deadline = earlier(deadline, r->driver.tick_ms + REPLICA_TICK_MS);

@@ -25,6 +25,7 @@ static void node_view(void *ctx, struct snapshots_view *out)
     out->store =
         machine_is_committed(r->machine) ? machine_store(r->machine) : NULL;
     out->is_in_trial = trial_is_active(r);
+    out->is_urgent = memory_hurries_snapshot(r);
     out->configuration = r->configurations.applied.block;
     out->configuration_size = r->configurations.applied.size;
     out->configuration_index = r->configurations.applied.index;

@@ -60,6 +60,7 @@ struct snapshots_view {
     uint64_t clock_ms;
     struct store *store; /* NULL: it does not have that state at present */
     bool is_in_trial;    /* a view of the store must not advance */
+    bool is_urgent;      /* the node needs the memory that its snapshot holds */
     void *configuration; /* block; NULL: none yet */
     size_t configuration_size;
     uint64_t configuration_index;
@@ -149,6 +150,9 @@ void snapshots_tick(struct snapshots *s);
 /* Take a snapshot now. Errors: ERR_BUSY one is being taken or installed;
  * ERR_AGAIN nothing was applied since the last; ERR_NOSPACE; ERR_NOMEM. */
 int snapshots_take(struct snapshots *s);
+/* The memory of replaced data that the snapshot in progress has yet to write. s
+ * may be NULL. */
+uint64_t snapshots_held_bytes(const struct snapshots *s);
 /* Compact the log as soon as possible. Errors: ERR_NOTFOUND nothing was applied
  * since the last time; ERR_BUSY a snapshot is being taken or installed. */
 int snapshots_compact(struct snapshots *s);

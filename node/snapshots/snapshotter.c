@@ -147,7 +147,8 @@ static bool must_pause(const struct snapshotter *t)
     if (t->finishing) {
         return t->meta.from == 0 && !t->requested && compaction_must_wait(s);
     }
-    return compaction_is_too_fast(s, t->raw_bytes, t->started_ms);
+    return compaction_is_too_fast(s, t->raw_bytes, t->started_ms) &&
+           !snapshots_view(s).is_urgent;
 }
 
 /* Pass the slice to the pool, or let it finish. */
@@ -338,6 +339,12 @@ int snapshotter_start(struct snapshots *s, const char *reason, bool requested)
 int snapshots_take(struct snapshots *s)
 {
     return snapshotter_start(s, "requested", true);
+}
+
+uint64_t snapshots_held_bytes(const struct snapshots *s)
+{
+    const struct snapshotter *t = s != NULL ? s->snapshotter : NULL;
+    return t == NULL || t->finishing ? 0 : store_view_memory(t->view);
 }
 
 void snapshotter_abort(struct snapshots *s)

@@ -267,6 +267,32 @@ static void test_memory_that_only_a_snapshot_needs_is_ignored(void **state)
     store_view_close(view, false);
 }
 
+static void test_memory_that_a_snapshot_holds_delays_entries(void **state)
+{
+    enum { N_KEYS = 200 };
+    uint64_t n_applied;
+
+    (void)state;
+    for (unsigned i = 0; i < N_KEYS; i++) {
+        assert_true(runs("SETRANGE page:%u 16000 x", i));
+    }
+    n_applied = s.n_applied;
+    replica_set_free_memory(s.r, MIB, STEP + MIB);
+    s.r->options.snapshots.compact_rate_bytes = 1024;
+    s.jobs_deferred = true;
+    assert_int_equal(snapshots_take(s.r->snapshots), 0);
+    for (unsigned i = 0; i < N_KEYS; i++) {
+        assert_int_equal(propose("EXPIRE page:%u 1000", i), 0);
+    }
+    harness_settle(&s);
+    assert_in_range(snapshots_held_bytes(s.r->snapshots), MIB - 40000,
+                    MIB + 40000);
+    assert_true(s.r->apply.index < s.r->apply.commit);
+    s.jobs_deferred = false;
+    harness_settle(&s);
+    assert_int_equal(s.n_applied, n_applied + N_KEYS);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -282,6 +308,7 @@ int main(void)
         TEST(test_memory_records_of_libraries_survive_a_flood),
         TEST(test_memory_follows_the_keys_of_the_options),
         TEST(test_memory_that_only_a_snapshot_needs_is_ignored),
+        TEST(test_memory_that_a_snapshot_holds_delays_entries),
     };
     return cmocka_run_group_tests_name("memory steps", tests, NULL, NULL);
 }
