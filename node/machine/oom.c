@@ -13,6 +13,12 @@ enum {
     STEP_BYTES_MAX = 96 * 1024 * 1024
 };
 
+/* The types from which a worker can take jobs. */
+enum {
+    QUEUE_CATEGORIES =
+        CATEGORY_LIST | CATEGORY_STREAM | CATEGORY_SET | CATEGORY_SORTEDSET
+};
+
 uint64_t oom_step_bytes(const struct oom_memory *memory)
 {
     uint64_t bytes = memory->max / STEP_SHARE + STEP_BYTES;
@@ -72,7 +78,7 @@ void oom_note_queue(const struct oom_memory *memory, unsigned db,
                     const struct bytes *argv, uint64_t *bytes)
 {
     if (oom_exceeds(memory, 0) && memory->machine != NULL && argc > 1 &&
-        (c->categories & (CATEGORY_LIST | CATEGORY_STREAM)) != 0 &&
+        (c->categories & QUEUE_CATEGORIES) != 0 &&
         (c->flags & COMMAND_DENYOOM) != 0) {
         uint64_t size = machine_estimate(memory->machine, db, argv[1]).bytes;
 

@@ -51,6 +51,18 @@ class FullMemory(unittest.TestCase):
             client.call('DEL', 'todo', 'done')
             until(lambda: int(self.node.info()['used_memory_dataset']) < 200_000)
 
+    def test_backlog_of_a_set_or_sorted_set_leaves_space_for_results(self):
+        self.start(1)
+        client, = self.connect(self.node, 1)
+        for add in ('SADD', 'todo'), ('ZADD', 'todo', 1):
+            client.call('RPUSH', 'done', 'first')
+            with self.assertRaisesRegex(Refusal, 'OOM'):
+                for n in range(1000):
+                    client.call(*add, f'{n}{JOB}')
+            self.assertIn(self.fill(client, 'RPUSH', 'done', JOB), range(3, 8))
+            client.call('DEL', 'todo', 'done')
+            until(lambda: int(self.node.info()['used_memory_dataset']) < 200_000)
+
     def test_only_a_client_that_popped_keeps_its_step_through_a_failover(self):
         self.start(3)
         producer, worker = self.connect(Gateway(self.cluster), 2)
