@@ -8,6 +8,7 @@ and started again at half time and at the end.
   backlog   a producer outruns an unlisted worker, which pushes on a second connection
   cache     values of many sizes, which are overwritten and expire
   large     four clients write and read values of 1/32 of the container, beside results
+  restarts  results whose expiry is renewed during snapshots; the node is killed 9 times
 
 Ends with exit code 1 if a node exits, if a worker loses a job, or if a part gets no -OOM.
 Needs Docker and root, but no registry and no network.
@@ -27,7 +28,7 @@ from long_life import MIB, Container, connect, container, make_image
 from long_life_load import Client, Command, Failure
 
 SIZES_MIB = 256, 1024
-PARTS = 'results', 'backlog', 'cache', 'large'
+PARTS = 'results', 'backlog', 'cache', 'large', 'restarts'
 VALUE_BYTES = 16_000
 # A tick writes 1/TICKS of the container. Ticks are slower once the node is full.
 TICKS, FILLING_TICK_S, FULL_TICK_S = 256, 0.1, 1
@@ -45,7 +46,7 @@ class Load:
     def __init__(self, mib: int) -> None:
         self.mib, self.n_writes = mib, mib * MIB // TICKS // VALUE_BYTES
         self.clients: list[Client] = []
-        self.n_ticks = self.n_refused = self.data_mib = self.peak_mib = 0
+        self.n_ticks = self.n_done = self.n_refused = self.data_mib = self.peak_mib = 0
 
     def send(self, *commands: Command, client: int = 0) -> list[object]:
         replies = self.clients[client].call(*commands)
@@ -53,6 +54,7 @@ class Load:
             if isinstance(reply, str) and not reply.startswith('OOM'):
                 raise Failure(reply)
             self.n_refused += isinstance(reply, str)
+            self.n_done += not isinstance(reply, str)
         return replies
 
     def results(self) -> None:
@@ -83,6 +85,15 @@ class Load:
             with ThreadPoolExecutor() as pool:
                 list(pool.map(replace, range(len(self.clients))))
 
+    def restarts(self) -> None:
+        self.results()
+        if self.n_refused and self.n_ticks % 20 == 0:
+            for words in ('PERSIST',), ('EXPIRE', 86400):
+                for tick in range(self.n_ticks, 0, -1):
+                    self.send(*((words[0], f'celery-task-meta-{tick}-{i}', *words[1:])
+                                for i in range(self.n_writes)))
+                self.clients[0].call(('BGSAVE',))  # fails if a snapshot is in progress
+
     def run(self, node: Container, part: str, seconds: float) -> None:
         end = time.monotonic() + seconds
         with contextlib.ExitStack() as stack:
@@ -104,15 +115,15 @@ def run_part(image: str, mib: int, part: str, seconds: float) -> bool:
     log = common.ROOT / f'build/full-memory-{mib}-{part}.log'
     with tempfile.TemporaryDirectory() as data:
         try:
-            for share in 0.5, 0.45, 0.05:
+            for share in [0.1] * 10 if part == 'restarts' else [0.5, 0.45, 0.05]:
                 with container(image, f'{image}-{mib}', Path(data), log, mib) as node:
                     load.run(node, part, share * seconds)
             if load.n_refused == 0:
                 raise Failure('the node was never full; raise --minutes')
         except (Failure, OSError) as error:
             result = f'{error}; see {log}'
-    print(f'| {mib} | {part} | {load.data_mib} | {load.peak_mib} | {load.n_refused} | {result} |',
-          flush=True)
+    print(f'| {mib} | {part} | {load.data_mib} | {load.peak_mib} | {load.n_done} | '
+          f'{load.n_refused} | {result} |', flush=True)
     return result == 'ok'
 
 
@@ -125,8 +136,8 @@ def main() -> None:
         return [run_part(image, mib, part, args.minutes * 60 / len(parts)) for part in parts]
     with tempfile.TemporaryDirectory() as folder:
         make_image(common.BIN / 'concordkv', image, Path(folder))
-    print('| container MiB | part | data MiB | peak resident MiB | refusals | result |')
-    print('|--:|---|--:|--:|--:|---|', flush=True)
+    print('| container MiB | part | data MiB | peak resident MiB | done | refusals | result |')
+    print('|--:|---|--:|--:|--:|--:|---|', flush=True)
     try:
         with ThreadPoolExecutor() as pool:
             results = list(pool.map(run_parts, SIZES_MIB))
