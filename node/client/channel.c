@@ -124,8 +124,8 @@ static bool may_hold(const struct session *session, uint64_t held,
                      uint64_t more)
 {
     uint64_t own = client_of(session)->subscriber.bytes + held;
-    uint64_t used = core_transaction_bytes(session->core) + held;
-    uint64_t total = session->core->options.total_transaction_bytes;
+    uint64_t used = core_lasting_bytes(session->core) + held;
+    uint64_t total = session->core->options.total_input_bytes;
 
     return core_may_hold(own, more, used, total) ||
            (used < total && own / 2 <= total - used);

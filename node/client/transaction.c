@@ -37,7 +37,6 @@
 #include "node/session/long_read.h"
 #include "node/session/queue.h"
 #include "node/session/reads.h"
-#include "util/number.h"
 
 enum { LOCAL_REPLY_BYTES = 16 * 1024 }; /* about those of INFO everything */
 
@@ -91,22 +90,13 @@ void session_abort_queue(struct session *session)
     }
 }
 
-uint64_t transactions_borrowed_bytes(const struct core *s)
+void transactions_evict(struct core *s)
 {
-    return s->options.input_uses_free_memory
-               ? number_excess(s->stats.queued_bytes,
-                               s->options.total_transaction_bytes)
-               : 0;
-}
-
-void transactions_evict(struct core *s, uint64_t bytes)
-{
-    uint64_t kept = number_excess(transactions_borrowed_bytes(s), bytes);
     for (uint64_t min = s->stats.queued_bytes; min > SERVICE_SMALL_BYTES;
          min /= 2) {
         LIST_FOR_EACH (struct session, at, &s->sessions.all, link) {
             struct command_queue *q = client_of(at)->transaction.queue;
-            if (transactions_borrowed_bytes(s) <= kept) {
+            if (s->stats.transaction_bytes <= core_input_max(s)) {
                 return;
             }
             if (q != NULL && q->counted >= min) {
@@ -182,9 +172,8 @@ static bool queue_may_grow(const struct session *session, uint64_t size)
 {
     const struct client *c = client_of(session);
     uint64_t held = c->transaction.queue->counted + c->watches.bytes;
-    uint64_t used = core_transaction_bytes(session->core);
-    return core_may_hold(held < used ? held : used, size, used,
-                         session->core->options.total_transaction_bytes);
+    return core_may_hold(held, size, session->core->stats.transaction_bytes,
+                         core_input_max(session->core));
 }
 
 /* Queue a command. Returns NULL, or the error to reply. */

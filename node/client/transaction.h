@@ -62,12 +62,9 @@ void session_add_to_batch(struct session *session,
 void session_end_batch(struct session *session);
 /* Make the EXEC of an open MULTI fail, and free the queued commands. */
 void session_abort_queue(struct session *session);
-/* The bytes of queued commands above their limit; see core_spare_input_bytes.
- */
-uint64_t transactions_borrowed_bytes(const struct core *s);
-/* Abort open transactions, about the largest first, until this many of those
- * bytes are freed or none is left. */
-void transactions_evict(struct core *s, uint64_t bytes);
+/* Abort open transactions, about the largest first, while they exceed
+ * core_input_max. */
+void transactions_evict(struct core *s);
 /* Answer a refused command with the error in core.scratch. If a MULTI is open,
  * its EXEC will fail. */
 void session_refused(struct session *session, struct bytes name);

@@ -261,8 +261,7 @@ static const char *add(struct session *session, struct command_env *env,
         return "ERR too many watched keys for one client" LIMIT_MARK_COUNT;
     }
     if (!core_may_hold(client_of(session)->watches.bytes, sizeof *w + key.size,
-                       core_transaction_bytes(s),
-                       s->options.total_transaction_bytes)) {
+                       core_lasting_bytes(s), s->options.total_input_bytes)) {
         return WATCH_ERROR_BUSY;
     }
     w = malloc(sizeof *w + key.size);

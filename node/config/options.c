@@ -270,12 +270,11 @@ const struct config_option config_options[] = {
           "read none of its replies, for this long.")},
     {BYTES(LIVE, "client-memory-bytes", client_memory_bytes,
            CONFIG_CLIENT_MEMORY_DEFAULT_TEXT, MIB, 1024 * GIB,
-           "Limit the memory of all clients: this much for unread replies, "
-           "half of it for incomplete commands and pipelines sent ahead, an "
-           "eighth for waiting requests and an eighth for transactions. Up to "
-           "the default, at most a quarter of the machine's memory counts. "
-           "Incomplete commands and transactions get space for two of the "
-           "largest requests, if this value allows it.")},
+           "Limit the buffers of all clients: this much for replies, half for "
+           "incomplete commands and transactions, an eighth for running "
+           "requests. Up to the default, at most a quarter of the machine's "
+           "memory counts. From the default on, commands and transactions may "
+           "also fill the unused part of --memory-max.")},
 };
 
 const unsigned config_n_options =

@@ -80,8 +80,7 @@ struct daemon {
     uint64_t resident_max;   /* above it, no data is added; 0: not computed */
     uint64_t memory_limit;   /* as last read; 0: not yet */
     uint64_t memory_limit_due_ms;
-    uint64_t checked_bytes; /* of the data, at the last daemon_check_memory */
-    uint64_t reclaim_ms;    /* no transaction is aborted before this time */
+    uint64_t checked_bytes; /* data and buffers, at daemon_check_memory */
     bool is_purging;        /* the thread pool returns the pages of jemalloc */
     uint64_t allocated_bytes, allocated_due_ms; /* as last read */
     /* Busy time of loop iterations. */
@@ -136,8 +135,8 @@ void daemon_replica_options(const struct config *c,
 void daemon_server_options(const struct daemon *d, struct server_options *out);
 /* Report to the replica how much more memory the process may use. */
 void daemon_check_memory(struct daemon *d);
-/* The same, and to the peers, if the size of the data has changed much since.
- * Also check while replies exceed their limit. */
+/* The same, and to the peers, if the size of the data and the buffers of
+ * clients has changed much since. */
 void daemon_follow_data(struct daemon *d);
 struct sentinel_port daemon_sentinel_port(const struct config *c,
                                           bool external);

@@ -577,7 +577,7 @@ static bool may_read_ahead(const struct conn *c)
 
     return (c->chunk != NULL || session_is_blocked(c->session)) &&
            !c->anonymous &&
-           s->stats.query_bytes < s->options.total_query_bytes / 2 &&
+           s->stats.query_bytes < s->options.read_ahead_bytes &&
            (buffer_size(&c->in) < CONN_AHEAD_BYTES ||
             uv_now(s->loop) - c->progress_ms >= CONN_SWEEP_MS);
 }
@@ -713,7 +713,8 @@ void conn_check_time(struct conn *c, uint64_t now_ms)
     const struct server_options *o = &c->server->options;
     uint64_t stall_ms = o->stall_timeout_ms;
 
-    if (c->server->short_of_memory && stall_ms > CONN_SHORT_STALL_MS) {
+    if (service_buffers(c->server->service).is_short_of_memory &&
+        stall_ms > CONN_SHORT_STALL_MS) {
         stall_ms = CONN_SHORT_STALL_MS;
     }
     if (c->state == CONN_LINGER) {

@@ -96,7 +96,7 @@ struct server {
     size_t read_bytes;        /* of all clients, in this loop iteration */
     uint64_t unchecked_bytes; /* replies since the last check, at most */
     struct server_stats stats;
-    bool stopped_accepting, finishing, closing, short_of_memory;
+    bool stopped_accepting, finishing, closing;
     bool resumed; /* a paused connection has submitted requests */
     unsigned n_handles;
     unsigned n_refused_here; /* lingering; not in stats.n_clients */
@@ -104,7 +104,6 @@ struct server {
     /* See conn_upload.c. The first client has the turn. */
     TAILQ_HEAD(, conn) uploads;
     uint64_t turn_end_ms;
-    uint64_t slow_until_ms; /* SLOW_MS after the last slow sender */
     /* See conn_batch.c. */
     struct ring *ring; /* NULL: libuv reads and writes everything */
     uv_check_t batch;  /* active while n_readable > 0 */

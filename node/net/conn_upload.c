@@ -2,13 +2,12 @@
  * Keeps the input of all clients within its limit.
  *
  * Clients complete large requests one at a time, while incomplete requests
- * and open transactions take much memory.
+ * and open transactions take half of their budget.
  *
  * If all clients continued, their requests would exceed the limit together, and
  * most would be refused. So only the first client in server->uploads is read.
  * Its turn ends when its request or transaction is complete, or when it sends
- * slowly. Turns of many slow senders would add up, so all clients then continue
- * together while the data leave enough memory free.
+ * slowly.
  */
 #include "node/net/conn.h"
 
@@ -21,8 +20,7 @@ enum {
      * complete command. */
     TURN_MS = 100,
     BYTES_PER_MS = 4096,
-    PAUSE_MS_MAX = 2000,
-    SLOW_MS = 10000 /* for this long, more slow senders are expected */
+    PAUSE_MS_MAX = 2000
 };
 
 static bool has_large_request(const struct conn *c)
@@ -35,8 +33,9 @@ static bool has_large_request(const struct conn *c)
 
 static bool is_crowded(const struct server *s)
 {
-    return service_has_much_input(s->service, s->stats.query_bytes,
-                                  uv_now(s->loop) < s->slow_until_ms);
+    struct service_buffers b = service_buffers(s->service);
+
+    return s->stats.query_bytes + b.input_bytes > b.input_max / 2;
 }
 
 /* A paused client has a complete request. A gateway would take the wait for a
@@ -106,9 +105,6 @@ void conn_pass_upload_turn(struct server *s)
             conn_update_reading(c);
             return;
         }
-        if (needs_turn(c) && !c->paused) {
-            s->slow_until_ms = uv_now(s->loop) + SLOW_MS;
-        }
         /* A client that continues to send is queued again by its next read. */
         conn_unqueue_upload(c);
         conn_update_reading(c);
@@ -138,13 +134,13 @@ static struct conn *largest_input(const struct server *s, bool only_gateways,
  * and the gateway would send the same request again. */
 struct conn *conn_find_excess_input(const struct server *s)
 {
-    uint64_t excess =
-        number_excess(s->stats.query_bytes, s->options.total_query_bytes);
+    struct service_buffers b = service_buffers(s->service);
+    /* Open transactions must leave space for the commands that end them. */
+    uint64_t held =
+        b.input_bytes < b.input_max / 2 ? b.input_bytes : b.input_max / 2;
+    uint64_t excess = number_excess(s->stats.query_bytes + held, b.input_max);
     struct conn *c, *spared;
 
-    if (excess > 0) {
-        excess = number_excess(excess, service_spare_input_bytes(s->service));
-    }
     if (excess == 0) {
         return NULL;
     }

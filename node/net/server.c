@@ -131,8 +131,8 @@ static struct conn *find_evicted(struct server *s)
             s->stats.waiting_bytes += conn_waiting_bytes(c);
         }
     }
-    excess =
-        number_excess(writes.bytes, service_spare_output_bytes(s->service));
+    excess = number_excess(writes.bytes,
+                           service_buffers(s->service).spare_output_bytes);
     if (excess > max) {
         return writes.most;
     }
@@ -291,17 +291,12 @@ void server_configure(struct server *s, const struct server_options *options)
     drop_addresses(&s->options);
 }
 
-void server_set_short_of_memory(struct server *s, bool is_short)
+uint64_t server_buffered_bytes(const struct server *s)
 {
-    s->short_of_memory = is_short;
-    service_set_short_of_memory(s->service, is_short);
-}
+    struct service_buffers b = service_buffers(s->service);
 
-bool server_uses_spare_memory(const struct server *s)
-{
-    return s->stats.waiting_bytes > s->options.total_output_bytes ||
-           s->stats.query_bytes > s->options.total_query_bytes ||
-           service_uses_spare_memory(s->service);
+    return s->stats.waiting_bytes + s->stats.query_bytes + b.input_bytes +
+           b.guest_bytes;
 }
 
 void server_reset_stats(struct server *s)

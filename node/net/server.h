@@ -4,13 +4,14 @@
  * A client is paused while its session is over its limits or has more than
  * SESSION_OUTPUT_BYTES of pending replies: its requests are not executed. They
  * are not read either while the client accepts replies. If it accepts none,
- * they are read ahead, up to half of total_query_bytes for all clients.
+ * they are read ahead, up to read_ahead_bytes for all clients.
  *
  * A client is closed if
  * - for stall_timeout_ms it has accepted none of its pending replies, or has
- *   sent nothing after the first part of a command;
+ *   sent nothing after the first part of a command; while memory is short, 2 s
+ *   suffice, unless it has the reply to a write;
  * - it has the most buffered requests while those of all clients exceed
- *   total_query_bytes;
+ *   their budget (conn_upload.c);
  * - it has the most pending replies while those of all clients exceed
  *   total_output_bytes; stalled clients are closed first.
  *
@@ -43,7 +44,7 @@ struct server_options {
     uint64_t stall_timeout_ms;
     uint64_t request_bytes_max;  /* 0: 32 MiB */
     uint64_t total_output_bytes; /* replies that clients have not accepted */
-    uint64_t total_query_bytes; /* requests that are incomplete or read ahead */
+    uint64_t read_ahead_bytes;
 };
 
 /* Listen for clients. Errors: those of listen_start and acceptor_start. */
@@ -73,12 +74,8 @@ struct server_stats {
 };
 /* Set new limits; the addresses and the options of TLS are ignored. */
 void server_configure(struct server *s, const struct server_options *options);
-/* While set, stalled clients without the reply to a write are closed sooner:
- * their buffers must not keep the cluster from accepting writes. */
-void server_set_short_of_memory(struct server *s, bool is_short);
-/* Whether requests or the replies of writes exceed their limit. Only
- * server_set_short_of_memory then keeps them from filling the memory. */
-bool server_uses_spare_memory(const struct server *s);
+/* The requests and replies that the node holds for all clients. */
+uint64_t server_buffered_bytes(const struct server *s);
 /* Reset the counters, but not the current values. */
 void server_reset_stats(struct server *s);
 void server_get_stats(const struct server *s, struct server_stats *out);

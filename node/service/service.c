@@ -22,7 +22,6 @@
 #include "node/session/advance.h"
 #include "node/session/errors.h"
 #include "node/session/timeout.h"
-#include "util/number.h"
 
 struct service {
     struct core core;
@@ -73,46 +72,25 @@ void service_expect_input(struct service *service, size_t size)
     }
 }
 
-void service_set_short_of_memory(struct service *service, bool is_short)
+void service_set_memory(struct service *service, uint64_t data_bytes,
+                        bool is_short)
 {
-    reply_space_set_short_of_memory(&service->core, is_short);
+    core_set_memory(&service->core, data_bytes, is_short);
+    if (is_short) {
+        transactions_evict(&service->core);
+    }
 }
 
-uint64_t service_borrowed_bytes(const struct service *service)
-{
-    return transactions_borrowed_bytes(&service->core);
-}
-
-void service_reclaim(struct service *service, uint64_t bytes)
-{
-    transactions_evict(&service->core, bytes);
-}
-
-uint64_t service_spare_input_bytes(const struct service *service)
-{
-    return number_excess(core_spare_input_bytes(&service->core),
-                         service->core.stats.queued_bytes);
-}
-
-bool service_uses_spare_memory(const struct service *service)
-{
-    return service_borrowed_bytes(service) > 0 ||
-           service->guests.unread_bytes >
-               service->core.options.total_output_bytes;
-}
-
-uint64_t service_spare_output_bytes(const struct service *service)
-{
-    return reply_space_spare(&service->core);
-}
-
-bool service_has_much_input(const struct service *service,
-                            uint64_t unparsed_bytes, bool uses_spare)
+struct service_buffers service_buffers(const struct service *service)
 {
     const struct core *s = &service->core;
-    uint64_t spare = uses_spare ? core_spare_input_bytes(s) : 0;
-    return unparsed_bytes + s->stats.transaction_bytes >
-           (s->options.total_transaction_bytes + spare) / 2;
+
+    return (struct service_buffers){.input_max = core_input_max(s),
+                                    .input_bytes = s->stats.transaction_bytes,
+                                    .guest_bytes = service->guests.unread_bytes,
+                                    .spare_output_bytes = reply_space_spare(s),
+                                    .is_short_of_memory =
+                                        s->is_short_of_memory};
 }
 
 void service_count_eviction(struct service *service)

@@ -154,22 +154,20 @@ void session_resume(struct session *session);
  * dropped. */
 void session_close(struct session *session);
 
-/* The bytes by which the sessions with session_has_write_reply may exceed
- * total_output_bytes; 0 while the process is short of memory. */
-uint64_t service_spare_output_bytes(const struct service *s);
-void service_set_short_of_memory(struct service *s, bool is_short);
-/* The bytes by which incomplete commands may exceed their limit. */
-uint64_t service_spare_input_bytes(const struct service *s);
-/* The bytes by which open transactions exceed their limit. service_reclaim
- * frees some of those bytes, by aborting transactions. */
-uint64_t service_borrowed_bytes(const struct service *s);
-void service_reclaim(struct service *s, uint64_t bytes);
-/* Whether open transactions or the replies for gateways exceed their limit. */
-bool service_uses_spare_memory(const struct service *s);
-/* Whether this input and the open transactions take half of their memory.
- * uses_spare: including the memory that the data leave free. */
-bool service_has_much_input(const struct service *s, uint64_t unparsed_bytes,
-                            bool uses_spare);
+/* Report the memory of the data, and whether the process is short of memory. A
+ * shortage lowers the budgets of buffers, and can abort open transactions. */
+void service_set_memory(struct service *s, uint64_t data_bytes, bool is_short);
+
+struct service_buffers {
+    /* The budget of all input, and the part of it that sessions hold. */
+    uint64_t input_max, input_bytes;
+    uint64_t guest_bytes; /* replies that wait for the clients of gateways */
+    /* Sessions with session_has_write_reply may exceed total_output_bytes by
+     * this much. */
+    uint64_t spare_output_bytes;
+    bool is_short_of_memory;
+};
+struct service_buffers service_buffers(const struct service *s);
 /* Count and log that a client is closed to free its memory. */
 void service_count_eviction(struct service *s);
 

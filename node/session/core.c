@@ -46,8 +46,8 @@ static void set_defaults(struct service_options *o)
     if (o->watched_max == 0) {
         o->watched_max = TRANSACTION_WATCHES_MAX;
     }
-    if (o->total_transaction_bytes == 0) {
-        o->total_transaction_bytes = 256 * 1024 * 1024;
+    if (o->total_input_bytes == 0) {
+        o->total_input_bytes = 256 * 1024 * 1024;
     }
 }
 
@@ -208,24 +208,21 @@ bool core_may_hold(uint64_t held, uint64_t more, uint64_t used, uint64_t total)
            (used < total && held <= total - used);
 }
 
-uint64_t core_spare_input_bytes(const struct core *s)
+void core_set_memory(struct core *s, uint64_t data_bytes, bool is_short)
 {
-    if (!s->options.input_uses_free_memory ||
-        s->reply_space.is_short_of_memory || s->replica == NULL) {
-        return 0;
-    }
-    return number_excess(s->options.data_bytes_max,
-                         replica_memory(s->replica).used +
-                             s->options.total_transaction_bytes);
+    s->data_bytes = data_bytes;
+    s->is_short_of_memory = is_short;
 }
 
-uint64_t core_transaction_bytes(const struct core *s)
+uint64_t core_input_max(const struct core *s)
 {
-    uint64_t queued = s->stats.queued_bytes;
-    uint64_t spare =
-        queued > SERVICE_SMALL_BYTES ? core_spare_input_bytes(s) : 0;
+    const struct service_options *o = &s->options;
+    uint64_t free_bytes = o->input_uses_free_memory && !s->is_short_of_memory
+                              ? number_excess(o->data_bytes_max, s->data_bytes)
+                              : 0;
 
-    return s->stats.transaction_bytes - (queued < spare ? queued : spare);
+    return free_bytes > o->total_input_bytes ? free_bytes
+                                             : o->total_input_bytes;
 }
 
 void core_new_budget(struct core *s)

@@ -97,6 +97,8 @@ struct core {
     struct session_list sessions;
     struct request_list requests;
     struct reply_space reply_space;
+    uint64_t data_bytes; /* these two: see service_set_memory */
+    bool is_short_of_memory;
     struct reply_turns reply_turns;
     struct forward forward;
     struct forward_leader forwarded;
@@ -196,12 +198,17 @@ bool core_send(struct core *s, uint64_t to, const struct wire_message *m,
  * allowed. `more` is not compared with the total, so one addition may exceed
  * it. */
 bool core_may_hold(uint64_t held, uint64_t more, uint64_t used, uint64_t total);
-/* The bytes by which queued and incomplete commands may exceed their limits.
- * They mostly become data, so they may fill the memory that is free for data.
- */
-uint64_t core_spare_input_bytes(const struct core *s);
-/* The bytes that count toward total_transaction_bytes. */
-uint64_t core_transaction_bytes(const struct core *s);
+void core_set_memory(struct core *s, uint64_t data_bytes, bool is_short);
+/* The budget of incomplete and queued commands. They mostly become data, so it
+ * is the memory that is free for data, but at least total_input_bytes. */
+uint64_t core_input_max(const struct core *s);
+
+/* The bytes of watched keys and subscriptions. The node cannot free them, so
+ * they stay within total_input_bytes. */
+static inline uint64_t core_lasting_bytes(const struct core *s)
+{
+    return s->stats.transaction_bytes - s->stats.queued_bytes;
+}
 
 /* Count work of this loop iteration. */
 static inline void core_spend(struct core *s, uint64_t n_steps)

@@ -75,9 +75,10 @@ struct service_options {
     uint64_t queued_bytes_max;
     uint64_t queued_keys_max; /* a command without keys counts as one */
     uint64_t watched_max;     /* keys per session; 0: 1,048,576 */
-    /* Queued commands and watched keys of all sessions; 0: 256 MiB. */
-    uint64_t total_transaction_bytes;
-    bool input_uses_free_memory; /* see core_spare_input_bytes */
+    /* Incomplete and queued commands, watched keys and subscriptions of all
+     * sessions; 0: 256 MiB. */
+    uint64_t total_input_bytes;
+    bool input_uses_free_memory; /* see core_input_max */
     /* The bytes of recent changes that are kept for the command CHANGES; 0
      * selects 32 MiB. */
     uint64_t changes_bytes;

@@ -76,7 +76,7 @@ static void count(struct core *s)
 
         if (!has_stalled(at, space->counted_ms)) {
             space->counted += bytes + bytes_in_gateway(at);
-        } else if (space->is_short_of_memory) {
+        } else if (s->is_short_of_memory) {
             space->counted += bytes;
         }
     }
@@ -91,7 +91,8 @@ static bool fits(const struct core *s, uint64_t bytes)
     uint64_t used = space->counted + space->added + space->reserved;
     uint64_t total = s->options.total_output_bytes;
 
-    return total == 0 || used < total / UNCOUNTED_SHARE || used + bytes <= total / 2;
+    return total == 0 || used < total / UNCOUNTED_SHARE ||
+           used + bytes <= total / 2;
 }
 
 bool reply_space_fits(struct core *s, uint64_t bytes)
@@ -173,10 +174,5 @@ void reply_space_timer(struct core *s)
 
 uint64_t reply_space_spare(const struct core *s)
 {
-    return s->reply_space.is_short_of_memory ? 0 : s->options.data_bytes_max;
-}
-
-void reply_space_set_short_of_memory(struct core *s, bool is_short)
-{
-    s->reply_space.is_short_of_memory = is_short;
+    return s->is_short_of_memory ? 0 : s->options.data_bytes_max;
 }

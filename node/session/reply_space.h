@@ -45,7 +45,6 @@ struct reply_space {
     uint64_t counted;  /* unsent replies that others wait for, at counted_ms */
     uint64_t added;    /* replies that were built since counted_ms */
     uint64_t reserved; /* estimated replies of blocking pops in progress */
-    bool is_short_of_memory;
     uint64_t counted_ms;
     /* When refused clients may try again; 0: none was refused. */
     uint64_t retry_ms;
@@ -80,10 +79,8 @@ void reply_space_delivered(struct session *session, size_t from, bool is_write);
 
 /* The bytes by which the replies of writes may exceed the limits of clients.
  * Such a reply can be the only copy of deleted data, and the size of a script's
- * reply is unknown until the script has run. */
+ * reply is unknown until the script has run. 0 while memory is short. */
 uint64_t reply_space_spare(const struct core *s);
-/* While the process is short of memory, no bytes are spare. */
-void reply_space_set_short_of_memory(struct core *s, bool is_short);
 
 /* Whether a client that reply_space_admits has refused may try again now. */
 bool reply_space_is_open(const struct core *s);

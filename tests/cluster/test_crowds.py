@@ -119,6 +119,7 @@ class Crowds(unittest.TestCase):
             time.sleep(0.005)
         worker.socket.shutdown(socket.SHUT_WR)
         self.assertRaises(ConnectionError, worker.receive)
+        slow.input.read(10000000)
         self.assertTrue(self.node.call('LPOP', 'q') == VALUE)
 
     def test_worker_that_gives_up_its_turn_pops_no_job(self):
@@ -199,10 +200,10 @@ class Crowds(unittest.TestCase):
     def test_higher_option_admits_more_on_a_small_machine(self):
         self.restart_with_1_gib('--memory-max', '32m')
         with self.assertRaisesRegex(Refusal, 'limit clients: --client-memory-bytes'):
-            for _ in range(4):
+            for _ in range(6):
                 self.open_transaction()
         self.node.call('CONFIG', 'SET', 'client-memory-bytes', '3g')
-        for _ in range(4):
+        for _ in range(2):
             self.open_transaction()
 
     def test_open_transactions_use_the_free_memory(self):

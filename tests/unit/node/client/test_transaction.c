@@ -386,8 +386,8 @@ static void test_transaction_beyond_pending_bytes_succeeds(void **state)
 /* Small amounts always pass, so one client cannot stop others. */
 static void test_transaction_memory_of_all_clients_is_bounded(void **state)
 {
-    struct node *n = open_node(
-        state, 1, (struct service_options){.total_transaction_bytes = 1});
+    struct node *n =
+        open_node(state, 1, (struct service_options){.total_input_bytes = 1});
     char line[1024 + 16];
     (void)snprintf(line, sizeof line, "SET k %01024d", 1);
     run(n->a, "MULTI", OK);
@@ -409,7 +409,7 @@ static void test_transaction_in_free_memory_is_evicted_when_short(void **state)
 {
     struct node *n =
         open_node(state, 1,
-                  (struct service_options){.total_transaction_bytes = 40000,
+                  (struct service_options){.total_input_bytes = 40000,
                                            .data_bytes_max = 1 << 20,
                                            .input_uses_free_memory = true});
     char line[1024 + 16];
@@ -422,7 +422,7 @@ static void test_transaction_in_free_memory_is_evicted_when_short(void **state)
     for (unsigned i = 0; i < 100; i++) {
         run(n->a, line, QUEUED);
     }
-    service_reclaim(n->service, 1);
+    service_set_memory(n->service, 0, true);
     assert_in_range(stats_of(n).transaction_bytes, 20000, 22000);
     run(n->a, "EXEC",
         "-EXECABORT Transaction discarded because of: " WATCH_ERROR_BUSY
