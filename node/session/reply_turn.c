@@ -4,7 +4,9 @@
 #include "util/checksum.h"
 
 enum {
-    FIRST_WRITES = 8, /* of a kind may be in progress before any reply */
+    /* Writes of a kind that may be in progress before any reply. Two of the
+     * largest replies fit into the default of total_output_bytes. */
+    FIRST_WRITES = 2,
     /* Large replies in progress may take total_output_bytes / KIND_SHARE. */
     KIND_SHARE = 8,
     /* A client whose input ends after this much waiting has timed out. The

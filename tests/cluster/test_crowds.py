@@ -79,12 +79,13 @@ class Crowds(unittest.TestCase):
 
     def pause_workers(self, gateway=None):
         """Start a worker for each job, and read nothing. Returns the workers."""
-        for _ in range(N_CLIENTS + 1):
+        for _ in range(N_CLIENTS):
             self.node.call('RPUSH', 'q', VALUE)
-        self.node.call('LPOP', 'q')
         workers = [self.connect(gateway) for _ in range(N_CLIENTS)]
+        self.node.freeze()
         for c in workers:
             c.send(['LPOP', 'q'])
+        self.node.resume()
         return workers
 
     def expect_jobs_to_stay_queued(self, workers):
@@ -137,6 +138,8 @@ class Crowds(unittest.TestCase):
         jobs, c = [VALUE[:10000]] * 500, self.connect()
         for i in range(N_CLIENTS):
             c.call('RPUSH', i, *jobs)
+        c.send(*[['EVAL', DRAIN, 1, 'none']] * 20)  # the node then expects small replies
+        self.assertEqual([c.receive() for _ in range(20)], [[]] * 20)
         c.send(*(['EVAL', DRAIN, 1, i] for i in range(N_CLIENTS)))
         until(lambda: self.node.call('DBSIZE') <= N_CLIENTS - 6, 'the replies exceed the limit')
         for _ in range(N_CLIENTS):
