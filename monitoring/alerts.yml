@@ -64,6 +64,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Over 1% of log writes take 100 ms. Check the disk.
+      - alert: ConcordKVClockWrong
+        expr: abs(concordkv_clock_offset_seconds) > 0.5
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: The clock of the node differs from that of a majority. Repair its time service before another clock fails.
       - alert: ConcordKVDiskFull
         expr: concordkv_log_no_space == 1
         for: 15s

@@ -69,6 +69,14 @@ tests:
         exp_samples: [{labels: '{job="concordkv-bad"}', value: 1}]
   - interval: 15s
     input_series:
+      - {series: 'concordkv_clock_offset_seconds{job="concordkv-bad"}', values: -2+0x80}
+      - {series: 'concordkv_clock_offset_seconds{job="concordkv-good"}', values: 0.4+0x80}
+    promql_expr_test:
+      - expr: sum by (job) (ALERTS{alertname="ConcordKVClockWrong",alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{job="concordkv-bad"}', value: 1}]
+  - interval: 15s
+    input_series:
       - {series: 'concordkv_log_no_space{job="concordkv-bad"}', values: 1+0x80}
       - {series: 'concordkv_log_no_space{job="concordkv-good"}', values: 0+0x80}
     promql_expr_test:

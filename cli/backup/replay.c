@@ -16,6 +16,7 @@ struct log_replay {
     struct state *state;
     uint64_t first; /* the entry after the state */
     uint64_t at, until_ms;
+    uint64_t stop_ms; /* of the first entry after until_ms; 0: none yet */
     /* For each index from first on: the number of its last entry, counted over
      * the whole log. */
     uint64_t *last_entry;
@@ -91,6 +92,7 @@ static int run_command(struct state *s, const struct raftlog_entry *e,
         buffer_clear(reply);
         if (p.kind == PROPOSAL_SWEEP) {
             rv = store_expire(s->store, s->clock_ms, p.sweep_max, &n);
+            s->clock_ms = p.rewinds ? p.clock_ms : s->clock_ms;
         } else {
             proposal_run(&p, &env, reply);
             rv = env.error;
@@ -121,13 +123,21 @@ static void apply_entry(void *ctx, const struct log_segment *s, uint64_t offset,
     (void)s;
     (void)offset;
     r->n_entries++;
-    if (r->status != 0 || index != r->state->index + 1 ||
+    if (r->status != 0 || index <= r->state->index ||
         index - r->first >= r->n ||
         r->last_entry[index - r->first] != r->n_entries) {
         return;
     }
-    if (inspect_entry_clock(e, 0) <= r->until_ms) {
+    if (r->stop_ms == 0 && inspect_entry_clock(e, 0) <= r->until_ms) {
         r->status = replay_entry(r->state, e, &r->reply, r->info);
+    } else if (r->stop_ms == 0) {
+        r->stop_ms = inspect_entry_clock(e, 0);
+    } else if (inspect_entry_clock(e, r->stop_ms) < r->stop_ms) {
+        r->status =
+            err_set(r->info, ERR_NOTFOUND,
+                    "the clock of the cluster was ahead from entry %" PRIu64
+                    " to %" PRIu64 "; give --at an index",
+                    r->state->index + 1, index);
     }
 }
 

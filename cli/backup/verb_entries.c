@@ -34,13 +34,12 @@ static void print_entry(struct inspect *inspect, const struct log_reader *r,
     putchar('\n');
 }
 
-/* Whether the listing can stop: --until or --limit is reached, or the user has
+/* Whether the listing can stop: --limit is reached, or the user has
  * interrupted it. */
 static bool is_done(const struct inspect *inspect)
 {
     uint64_t limit = inspect->in->options.limit;
-    return inspect->clock_ms > inspect->filter.until_ms ||
-           (limit != 0 && inspect->n_listed >= limit) || clock_interrupted();
+    return (limit != 0 && inspect->n_listed >= limit) || clock_interrupted();
 }
 
 /* List the entries of file i that pass the filter. Files may overlap, so skip
@@ -54,7 +53,11 @@ static void read_file(struct inspect *inspect, const struct log_dir *log,
     struct err_info info;
     struct log_reader r;
     int rv = log_dir_open_file(log, i, path, &r, &info);
-    bool more = rv == 0 && r.meta.end.clock_ms >= f->since_ms &&
+    /* After a rewind, a later file can have earlier times. */
+    bool more = rv == 0 &&
+                (r.meta.previous_clock_ms <= f->until_ms ||
+                 r.meta.end.clock_ms <= f->until_ms) &&
+                r.meta.end.clock_ms >= f->since_ms &&
                 r.meta.end.index >= f->from_index;
     inspect->clock_ms = r.meta.previous_clock_ms;
     while (more && (rv = log_reader_next(&r, &e, &info)) == 1) {

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "cli/output/text.h"
+#include "node/resp/number.h"
 
 static const struct {
     const char *name;
@@ -68,6 +69,9 @@ void info_parse(struct node_info *info, const char *reply)
             info->present |= 1u << i;
         }
     }
+    info_text(reply, "clock_offset_ms", value, sizeof(value));
+    info->has_clock_offset =
+        number_parse(bytes_of(value), &info->clock_offset_ms);
     info_text(reply, "raft_role", value, sizeof(value));
     for (size_t i = 1; i < sizeof(roles) / sizeof(roles[0]); i++) {
         if (strcmp(value, roles[i]) == 0) {

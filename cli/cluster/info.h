@@ -63,6 +63,8 @@ struct node_info {
 #define INFO_FIELD(field, name) uint64_t field;
     INFO_NUMBERS(INFO_FIELD)
 #undef INFO_FIELD
+    bool has_clock_offset;
+    int64_t clock_offset_ms;
     char cluster_id[INFO_TEXT_MAX];
     char state_hash[INFO_TEXT_MAX];
     char leader_address[INFO_TEXT_MAX]; /* for clients */

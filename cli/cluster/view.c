@@ -471,6 +471,7 @@ void cluster_view_print(const struct cluster_view *view,
         {"copied_percent", install ? "COPIED %" : NULL, COLUMN_NUMBER},
         {"keys", hash ? NULL : "KEYS", COLUMN_NUMBER},
         {"log_used_bytes", hash ? NULL : "LOG", COLUMN_BYTES},
+        {"clock_offset_ms", hash ? NULL : "CLOCK", COLUMN_NUMBER},
         {"state_hash", hash ? "STATE HASH" : NULL, COLUMN_TEXT},
         {"raft_leader_id", NULL, COLUMN_NUMBER},
         {"raft_commit_index", NULL, COLUMN_NUMBER},
@@ -508,6 +509,11 @@ void cluster_view_print(const struct cluster_view *view,
         }
         list_number(&l, info, INFO_keys);
         list_number(&l, info, INFO_log_used_bytes);
+        if (info->has_clock_offset) {
+            listing_offset_ms(&l, info->clock_offset_ms);
+        } else {
+            listing_none(&l);
+        }
         list_text(&l, info->state_hash);
         list_number(&l, info, INFO_leader_id);
         list_number(&l, info, INFO_commit_index);

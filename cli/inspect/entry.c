@@ -42,9 +42,8 @@ static const char *operation_name(enum entry_kind kind)
 
 uint64_t inspect_entry_clock(const struct raftlog_entry *e, uint64_t before_ms)
 {
-    uint64_t ms =
-        e->kind == KIND_COMMAND ? proposal_clock(e->data, e->size) : 0;
-    return ms > before_ms ? ms : before_ms;
+    return e->kind == KIND_COMMAND ? proposal_clock(e->data, e->size, before_ms)
+                                   : before_ms;
 }
 
 /* ---- text -----------------------------------------------------------------*/
@@ -148,6 +147,10 @@ static void print_proposal(FILE *out, const struct proposal *p)
     }
     switch (p->kind) {
     case PROPOSAL_SWEEP:
+        if (p->rewinds) {
+            fprintf(out, "rewind the clock to %" PRIu64, p->clock_ms);
+            break;
+        }
         fprintf(out, "expire at most %" PRIu64 " keys, clock %" PRIu64,
                 p->sweep_max, p->clock_ms);
         break;
@@ -254,7 +257,9 @@ static void json_proposal(struct json_writer *w, const struct proposal *p)
     const struct transaction *t = &p->transaction;
     struct byte_reader r = byte_reader(t->commands.data, t->commands.size);
     char session[SESSION_TEXT_MAX];
-    if (p->kind == PROPOSAL_SWEEP) {
+    if (p->rewinds) {
+        json_bool(w, "rewind", true);
+    } else if (p->kind == PROPOSAL_SWEEP) {
         json_uint(w, "sweep", p->sweep_max);
     } else if (p->kind == PROPOSAL_LEVEL) {
         json_uint(w, "feature_level", p->level);

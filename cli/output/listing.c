@@ -99,6 +99,20 @@ void listing_number(struct listing *l, uint64_t v)
     end_value(l);
 }
 
+void listing_offset_ms(struct listing *l, int64_t ms)
+{
+    const struct column *column = take_column(l);
+    int64_t tenths = ms / 100;
+    char text[64];
+    if (l->json) {
+        json_int(l->writer, column->name, ms);
+    } else if (column->header != NULL) {
+        snprintf(text, sizeof(text), "%+.1f s", (double)tenths / 10);
+        add_cell(l, text);
+    }
+    end_value(l);
+}
+
 void listing_real(struct listing *l, double v)
 {
     const struct column *column = take_column(l);

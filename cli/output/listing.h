@@ -47,6 +47,8 @@ void listing_text(struct listing *l, const char *text);
 void listing_number(struct listing *l, uint64_t v);
 /* One decimal in the table. */
 void listing_real(struct listing *l, double v);
+/* In the table: with a sign, in whole tenths of a second. */
+void listing_offset_ms(struct listing *l, int64_t ms);
 /* An unknown value: "-" or null. */
 void listing_none(struct listing *l);
 /* Complete the row from a line of "name=value ...", by the names of the

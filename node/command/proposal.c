@@ -58,6 +58,9 @@ const struct version *proposal_version(const struct proposal *p)
 
 static uint64_t body_size(const struct proposal *p)
 {
+    if (p->kind == PROPOSAL_SWEEP) {
+        return byte_varint_size(p->sweep_max);
+    }
     if (p->kind == PROPOSAL_LEVEL) {
         return 1;
     }
@@ -124,6 +127,7 @@ void *proposal_encode(const struct proposal *p, uint32_t *size)
         byte_put_u8(&w, (p->resp3 ? VERSION_FLAG_RESP3 : 0) |
                             (p->needs_trial ? VERSION_FLAG_TRIAL : 0) |
                             (p->restores ? VERSION_FLAG_RESTORES : 0) |
+                            (p->rewinds ? VERSION_FLAG_REWINDS : 0) |
                             (p->holds_job ? VERSION_FLAG_HOLDS_JOB : 0) |
                             (p->transaction.is_batch ? VERSION_FLAG_BATCH : 0) |
                             (p->stamp.session != 0 ? VERSION_FLAG_STAMP : 0));
@@ -141,6 +145,8 @@ void *proposal_encode(const struct proposal *p, uint32_t *size)
         transaction_encode(&p->transaction, &w);
     } else if (p->kind == PROPOSAL_EFFECTS) {
         effects_encode(&p->effects, &w);
+    } else if (p->kind == PROPOSAL_SWEEP) {
+        byte_put_varint(&w, p->sweep_max);
     } else if (p->kind == PROPOSAL_LEVEL) {
         byte_put_u8(&w, p->level);
     } else if (p->kind == PROPOSAL_SESSION) {
@@ -149,27 +155,6 @@ void *proposal_encode(const struct proposal *p, uint32_t *size)
     } else {
         command_encode(p->code, p->argc, p->argv, &w);
     }
-    *size = (uint32_t)n;
-    return block;
-}
-
-void *proposal_encode_sweep(uint64_t clock_ms, uint64_t sweep_max,
-                            uint32_t *size)
-{
-    size_t n = 2 + byte_varint_size(0) + 8 + 8 + byte_varint_size(sweep_max);
-    struct byte_writer w;
-    void *block = block_new(n);
-
-    if (block == NULL) {
-        return NULL;
-    }
-    w = byte_writer(block, n);
-    byte_put_u8(&w, version_of_level(LEVEL_2)->number);
-    byte_put_u8(&w, PROPOSAL_SWEEP);
-    byte_put_varint(&w, 0);
-    byte_put_u64(&w, 0);
-    byte_put_u64(&w, clock_ms);
-    byte_put_varint(&w, sweep_max);
     *size = (uint32_t)n;
     return block;
 }
@@ -298,6 +283,7 @@ int proposal_decode(const void *data, size_t size, struct proposal *out)
     out->needs_trial = (flags & VERSION_FLAG_TRIAL) != 0;
     out->restores = (flags & VERSION_FLAG_RESTORES) != 0;
     out->holds_job = (flags & VERSION_FLAG_HOLDS_JOB) != 0;
+    out->rewinds = (flags & VERSION_FLAG_REWINDS) != 0;
     out->transaction.is_batch = (flags & VERSION_FLAG_BATCH) != 0;
     out->origin = byte_get_varint(&r);
     out->request_id = byte_get_u64(&r);
@@ -309,8 +295,11 @@ int proposal_decode(const void *data, size_t size, struct proposal *out)
                                           !trial_decode(&r, &out->trial)))) {
         return ERR_CORRUPT;
     }
+    out->sweep_max = out->kind == PROPOSAL_SWEEP ? byte_get_varint(&r) : 0;
+    if (out->rewinds && out->sweep_max != UINT64_MAX) {
+        return ERR_CORRUPT;
+    }
     if (out->kind == PROPOSAL_SWEEP) {
-        out->sweep_max = byte_get_varint(&r);
         return r.failed || byte_left(&r) > 0 || out->db != 0 ? ERR_CORRUPT : 0;
     }
     if (out->kind == PROPOSAL_LEVEL) {
@@ -550,7 +539,7 @@ static void add_long(void *ctx, const struct command *c, uint32_t argc,
 
 bool proposal_is_long(const struct proposal *p)
 {
-    bool any = p->kind == PROPOSAL_TRANSACTION ||
+    bool any = p->kind == PROPOSAL_TRANSACTION || p->rewinds ||
                p->effects.n > SHORT_EFFECTS_MAX ||
                p->effects.list.size > SHORT_BYTES_MAX;
 
@@ -709,11 +698,17 @@ void proposal_set_clock(void *payload, uint32_t size, uint64_t clock_ms)
     byte_put_u64(&w, clock_ms);
 }
 
-uint64_t proposal_clock(const void *payload, size_t size)
+uint64_t proposal_clock(const void *payload, size_t size, uint64_t before_ms)
 {
+    const struct version *version = version_in(payload, size);
     struct byte_reader r = byte_reader(payload, size);
+    const uint8_t *head = payload;
+    uint64_t ms = skip_to_clock(&r) ? byte_get_u64(&r) : before_ms;
 
-    return skip_to_clock(&r) ? byte_get_u64(&r) : 0;
+    return ms >= before_ms || (version != NULL && (head[2] & version->flags &
+                                                   VERSION_FLAG_REWINDS) != 0)
+               ? ms
+               : before_ms;
 }
 
 bool proposal_first_key(const void *payload, size_t size, unsigned *db,

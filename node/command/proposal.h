@@ -31,7 +31,11 @@
  *
  * A sweep has no client, so both are 0. The leader proposes it to advance the
  * replicated clock and to delete expired keys. The maximum bounds the time to
- * apply it. An entry that raises the level has no client either. */
+ * apply it. An entry that raises the level has no client either.
+ *
+ * Flag 64, from version 4, makes a sweep a rewind. Its maximum is UINT64_MAX:
+ * it deletes all keys that have expired, so that none returns. Then it sets the
+ * replicated clock to its own, even if that is earlier. */
 #ifndef NODE_COMMAND_PROPOSAL_H
 #define NODE_COMMAND_PROPOSAL_H
 
@@ -65,6 +69,7 @@ struct proposal {
     bool resp3;      /* of the client; lost in version 1 */
     bool restores;   /* flag 4: it does not count as COMMAND_DENYOOM */
     bool holds_job;  /* flag 16 */
+    bool rewinds;    /* flag 64 */
     /* The feature level that it needs, or with PROPOSAL_LEVEL sets. 0 stands
      * for LEVEL_MIN; it selects the version. */
     uint8_t level;
@@ -88,13 +93,10 @@ struct proposal {
     struct bytes inline_argv[8]; /* argv of short commands; last, not cleared */
 };
 
-/* Encode a command (code, argc, argv[1..]), a transaction, effects or a level
+/* Encode a proposal of any kind (of a command: code, argc, argv[1..])
  * into a new block (util/block.h), which the caller releases. NULL: out of
  * memory, or more than 4 GiB. */
 void *proposal_encode(const struct proposal *p, uint32_t *size);
-/* The same for a sweep. */
-void *proposal_encode_sweep(uint64_t clock_ms, uint64_t sweep_max,
-                            uint32_t *size);
 /* *out borrows from data and must not be moved. Release it with proposal_clear,
  * except after an error. Errors: ERR_CORRUPT, also if it has
  * the wrong number of arguments; ERR_VERSION unknown version, kind, command or
@@ -137,8 +139,9 @@ bool proposal_is_long(const struct proposal *p);
 /* Set the clock in an encoded proposal. The leader does this for proposals that
  * other nodes forward to it. */
 void proposal_set_clock(void *payload, uint32_t size, uint64_t clock_ms);
-/* The clock in an encoded proposal of any kind, 0 if it is too short. */
-uint64_t proposal_clock(const void *payload, size_t size);
+/* The replicated clock after an encoded entry, given the clock before it. An
+ * entry that is too short leaves the clock unchanged. */
+uint64_t proposal_clock(const void *payload, size_t size, uint64_t before_ms);
 /* The database and the first key of an entry with a single command, without
  * decoding or checking the rest. False: it has none. */
 bool proposal_first_key(const void *payload, size_t size, unsigned *db,

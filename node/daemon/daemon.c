@@ -186,7 +186,13 @@ static void frame_receiving(void *ctx, uint32_t size)
 static void peer_changed(void *ctx, uint64_t id, bool connected)
 {
     struct daemon *d = ctx;
+    struct transport_peer peer;
 
+    for (unsigned i = 0; transport_get_peer(d->transport, i, &peer); i++) {
+        if (connected && peer.id == id) {
+            replica_peer_supports(d->replica, id, peer.levels.supported);
+        }
+    }
     daemon_level_sync(d);
     replica_peer(d->replica, id, connected);
 }

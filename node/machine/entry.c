@@ -64,6 +64,9 @@ static void end(struct machine *m)
 
     e->outcome.error =
         m->state == MACHINE_COMMITTED ? e->env.error : ERR_STOPPED;
+    if (e->proposal->rewinds && e->outcome.error == 0) {
+        m->clock_ms = e->proposal->clock_ms;
+    }
     e->outcome.hit_new_limit = e->env.hit_new_limit;
     store_get_counts(m->store, &e->outcome.after);
     e->done(e->ctx, &e->outcome);

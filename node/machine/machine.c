@@ -110,5 +110,5 @@ void machine_loaded(struct machine *m, struct store *store, uint64_t clock_ms)
     store_free(m->store);
     m->store = store;
     store_on_touch(store, m->touch, m->touch_ctx);
-    machine_advance_clock(m, clock_ms);
+    m->clock_ms = clock_ms;
 }

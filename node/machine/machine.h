@@ -70,8 +70,8 @@ struct store *machine_store(struct machine *m);
 
 /* The other functions of this section work in every state. */
 
-/* The replicated clock in ms: the latest time of all entries so far. It decides
- * which keys have expired. */
+/* The replicated clock in ms: the latest time of all entries since the last
+ * rewind. It decides which keys have expired. */
 uint64_t machine_clock(const struct machine *m);
 /* Get the statistics of the last committed state. */
 void machine_get_stats(const struct machine *m, struct store_stats *out);

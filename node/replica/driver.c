@@ -143,9 +143,6 @@ static void handle_entries(struct replica *r, const struct raft_event *event,
             driver_fatal(r, ERR_NOMEM, "no memory for configuration %llu",
                          (unsigned long long)(first + i));
         }
-        if (e->type == RAFT_COMMAND) {
-            expiry_saw_clock(r, proposal_clock(e->buf.base, e->buf.len));
-        }
         if (e->buf.len >= REPLICA_STALL_BYTES) {
             note_large_entry(r, first + i, e->buf.len);
         }
@@ -535,6 +532,7 @@ static void tick(struct replica *r, uint64_t now)
     apply_committed(r);
     leader_transfer_tick(r);
     voting_tick(r);
+    cluster_time_tick(r);
     expiry_tick(r);
     snapshots_tick(r->snapshots);
     repair_tick(r);

@@ -8,10 +8,9 @@
 struct replica_inside {
     const struct raft *raft; /* borrowed, as is the log */
     struct raftlog *log;
-    uint64_t commit; /* highest commit index seen; the applied one may lag */
-    uint64_t
-        clock_ms;    /* highest clock returned as leader or seen in an entry */
-    bool installing; /* a snapshot that Raft has accepted */
+    uint64_t commit;   /* highest commit index seen; the applied one may lag */
+    uint64_t clock_ms; /* highest clock returned as leader of this term */
+    bool installing;   /* a snapshot that Raft has accepted */
     bool voting_suspended;
 };
 

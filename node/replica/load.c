@@ -110,9 +110,6 @@ static int load_entry(void *ctx, uint64_t index,
     e->term = entry->term;
     e->type = (enum raft_entry_type)entry->kind;
     e->buf.len = entry->size;
-    if (entry->kind == RAFT_COMMAND) {
-        expiry_saw_clock(r, proposal_clock(entry->data, entry->size));
-    }
     if (entry->kind == RAFT_CHANGE) {
         e->batch = e->buf.base = block_new(entry->size);
         if (e->batch == NULL) {

@@ -33,6 +33,8 @@ static bool needs_hard_state(const struct wire_frame *frame)
     case WIRE_FORWARD:
     case WIRE_FORWARD_RESULT:
     case WIRE_PULSE:
+    case WIRE_CLOCK:
+    case WIRE_CLOCK_RESULT:
         return false;
     default:
         return true;

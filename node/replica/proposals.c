@@ -127,6 +127,9 @@ int replica_propose(struct replica *r, uint64_t term, void *payload,
     if (r->transfer.refuse_until_ms != 0) {
         return ERR_AGAIN;
     }
+    if (!cluster_time_is_known(r)) {
+        return refuse(r, ERR_BUSY);
+    }
     rv = check_limits(r, payload, size);
     if (rv != 0) {
         return rv;

@@ -51,7 +51,7 @@ static uint64_t barrier_applied(void *ctx)
 
 static bool barrier_own_term(void *ctx)
 {
-    return replica_own_term_committed(ctx);
+    return replica_own_term_committed(ctx) && cluster_time_is_known(ctx);
 }
 
 static uint64_t barrier_clock(void *ctx)
@@ -253,6 +253,10 @@ static void dispatch(struct replica *r, struct wire_message *m, void *block)
     case WIRE_PULSE_RESULT:
         pulse_received(r, m);
         break;
+    case WIRE_CLOCK:
+    case WIRE_CLOCK_RESULT:
+        cluster_time_received(r, m);
+        break;
     case WIRE_SUMMARY:
         receive_summary(r, m);
         break;
@@ -323,6 +327,7 @@ void replica_peer(struct replica *r, uint64_t id, bool connected)
     if (connected && raft_state(&r->raft) == RAFT_LEADER) {
         (void)raft_match_index(&r->raft, id, &peer->match_before);
     }
+    cluster_time_peer_changed(r, peer);
     read_barrier_peer(r->barrier, id, connected);
     snapshots_peer(r->snapshots, id, connected);
     if (connected) {
@@ -498,6 +503,7 @@ void replica_status(struct replica *r, struct replica_status *out)
     out->verified_index = r->divergence.verified_index;
     out->divergence = divergence_state(r);
     out->clock_ms = machine_clock(r->machine);
+    out->clock_offset_ms = cluster_time_offset_ms(r);
     out->n_expired = r->expiry.n_expired;
     out->snapshot_index = snapshot.index;
     out->snapshot_ms = snapshot.taken_ms;

@@ -277,8 +277,9 @@ static bool try_request(struct replica *r, size_t i, const struct proposal *p)
         !t->overtakes && r->proposals.pending[i].poll != POLL_UNLIKELY;
     bool may_skip = (p->needs_trial || is_poll) && may_skip_log(r, p);
     bool more = true;
-    if ((t->overtakes && !may_skip) || (!r->proposals.pending[i].is_untried &&
-                                        proposal_calls(p, COMMAND_NO_TRIAL))) {
+    if (p->rewinds || (t->overtakes && !may_skip) ||
+        (!r->proposals.pending[i].is_untried &&
+         proposal_calls(p, COMMAND_NO_TRIAL))) {
         return false;
     }
     env.now_ms = p->clock_ms > t->clock_ms ? p->clock_ms : t->clock_ms;

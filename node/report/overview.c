@@ -133,6 +133,10 @@ static void describe_state(struct summary *s, const struct info_facts *f)
     n[SUMMARY_resident_bytes] = f->process->rss_bytes;
     n[SUMMARY_clients] = f->service->n_sessions;
     n[SUMMARY_uptime_s] = f->process->uptime_ms / 1000;
+    n[SUMMARY_clock_ahead_ms] =
+        st->clock_offset_ms > 0 ? (uint64_t)st->clock_offset_ms : 0;
+    n[SUMMARY_clock_behind_ms] =
+        st->clock_offset_ms < 0 ? (uint64_t)-st->clock_offset_ms : 0;
     summary_set_lags(s, st);
 }
 

@@ -122,6 +122,17 @@ void report_ms(struct report *r, const char *field, uint64_t ms,
     }
 }
 
+void report_signed_ms(struct report *r, const char *field, int64_t ms,
+                      const char *metric, const char *help)
+{
+    if (r->metrics) {
+        describe(r, metric, false, help);
+        buffer_printf(r->text, "concordkv_%s %.3f\n", metric,
+                      (double)ms / 1000);
+    }
+    report_printf(r, "%s:%" PRId64 "\r\n", field, ms);
+}
+
 /* labels: "" or `{a="b"}`. */
 static void put_buckets(struct report *r, const char *labels,
                         const struct histogram *h)

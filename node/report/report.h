@@ -37,6 +37,8 @@ void report_number(struct report *r, const char *field, uint64_t value,
 /* The metric is in seconds. The field is in ms, or in seconds too. */
 void report_ms(struct report *r, const char *field, uint64_t ms,
                const char *metric, const char *help);
+void report_signed_ms(struct report *r, const char *field, int64_t ms,
+                      const char *metric, const char *help);
 void report_seconds(struct report *r, const char *field, uint64_t us,
                     const char *metric, const char *help);
 /* Write quantiles to INFO, unless h is empty. The metric (NULL: none) has

@@ -48,7 +48,9 @@
     X(limit_refusals)                                                          \
     X(limit_refusal_age_s) /* of the last refusal */                           \
     X(memory_excess_bytes)                                                     \
-    X(memory_stage) /* enum oom_stage */
+    X(memory_stage) /* enum oom_stage */                                       \
+    X(clock_ahead_ms)                                                          \
+    X(clock_behind_ms)
 
 enum summary_number {
 #define SUMMARY_ENUM(name) SUMMARY_##name,

@@ -68,6 +68,7 @@ int store_expire_each(struct store *s, uint64_t now_ms, size_t n_max, size_t *n,
     for (*n = 0; *n < n_max; (*n)++) {
         struct bytes key;
         int rc;
+        store_pace(s, 1);
         first = index_first(s, &db);
         if (first == NULL || index_item_number(first) > now_ms) {
             break;

@@ -149,7 +149,7 @@ int store_write(struct store *s, unsigned db, struct bytes key, uint64_t offset,
 int store_delete(struct store *s, unsigned db, struct bytes key);
 /* Delete at most n_max keys that have expired at now_ms, in order of expiry,
  * database and key. *n is the number deleted, also before an error. Errors:
- * ERR_NOMEM as store_delete. */
+ * ERR_NOMEM as store_delete. Calls store_pace. */
 int store_expire(struct store *s, uint64_t now_ms, size_t n_max, size_t *n);
 /* The same, with a call before each deletion in a database. key is borrowed.
  * The callback must not change the store. */

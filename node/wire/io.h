@@ -47,7 +47,7 @@ struct node_io {
     void (*event)(void *ctx, enum event_level level, const char *line);
     /* Less important levels are not formatted. */
     enum event_level event_level_max;
-    /* Monotonic microseconds, for statistics only. NULL: now_ms times 1000. */
+    /* Monotonic microseconds, read at the call. NULL: now_ms times 1000. */
     uint64_t (*now_us)(void *ctx);
     /* Like now_us, but five times cheaper; it lags by up to a tick of the
      * kernel. Compare it only with itself. NULL: now_us. */

@@ -30,6 +30,7 @@
  *   Recall, Result, Kill  request id, term
  *   KillResult           request id, term, u8 -status
  *   Note                 u8 topic, number; (body)
+ *   Clock, Result        asked ms, wall ms, agreed ms
  * The candidate of a RequestVote is its sender. */
 #include "node/wire/wire.h"
 
@@ -486,6 +487,12 @@ static void decode_own(struct byte_reader *r, struct wire_message *m)
         m->as.note.number = byte_get_u64(r);
         get_body(r, &m->as.note.body);
         break;
+    case WIRE_CLOCK:
+    case WIRE_CLOCK_RESULT:
+        m->as.clock.asked_ms = get_number(r);
+        m->as.clock.wall_ms = get_number(r);
+        m->as.clock.agreed_ms = get_number(r);
+        break;
     default:
         decode_request(r, m);
         break;
@@ -723,6 +730,12 @@ static void encode_own(struct byte_writer *w, const struct wire_message *m)
     case WIRE_NOTE:
         byte_put_u8(w, m->as.note.topic);
         byte_put_u64(w, m->as.note.number);
+        break;
+    case WIRE_CLOCK:
+    case WIRE_CLOCK_RESULT:
+        byte_put_u64(w, m->as.clock.asked_ms);
+        byte_put_u64(w, m->as.clock.wall_ms);
+        byte_put_u64(w, m->as.clock.agreed_ms);
         break;
     default:
         encode_request(w, m);

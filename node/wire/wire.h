@@ -73,7 +73,10 @@ enum wire_type {
     WIRE_KILL_RESULT = 37,
     WIRE_NOTE = 38,    /* about clients: node/client/peers.h */
     WIRE_RECEIPT = 39, /* to the leader: node/replica/receipts.h */
-    WIRE_TYPE_MAX = 39
+    /* Only to a peer that supports LEVEL_5: node/replica/cluster_time.h */
+    WIRE_CLOCK = 40,
+    WIRE_CLOCK_RESULT = 41,
+    WIRE_TYPE_MAX = 41
 };
 
 /* Order is kept within a lane. Each has its own connection: no other message
@@ -196,6 +199,11 @@ struct wire_message {
             uint64_t number;
             struct bytes body;
         } note;
+        struct {
+            uint64_t asked_ms;  /* by the monotonic clock of the asking node */
+            uint64_t wall_ms;   /* RESULT: of the sender */
+            uint64_t agreed_ms; /* RESULT: the cluster's time; 0: unknown */
+        } clock;                /* CLOCK, CLOCK_RESULT */
     } as;
     struct bytes manifest;
 };

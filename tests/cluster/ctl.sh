@@ -84,7 +84,7 @@ expect 5 "refused; see 'concordctl status'" get a --endpoints 127.0.0.1:1 \
 
 # ---- the cluster
 expect 0 '' status --endpoints "127.0.0.1:$port"
-[ "$(grep -c ' KiB$' "$dir/out")" = 3 ] || fail 'LOG includes unused space'
+[ "$(grep -c ' KiB  *+0.0 s$' "$dir/out")" = 3 ] || fail 'LOG includes unused space'
 [ "$(grep -c " 127.0.0.1:" "$dir/out")" = 3 ] ||
     fail 'one endpoint does not show all nodes'
 export XDG_STATE_HOME="$dir/state"

@@ -52,11 +52,11 @@ static void check_sweep(const struct proposal *p)
 {
     struct proposal again;
     uint32_t size;
-    void *block = proposal_encode_sweep(p->clock_ms, p->sweep_max, &size);
+    void *block = proposal_encode(p, &size);
 
     assert(block != NULL && proposal_decode(block, size, &again) == 0);
     assert(again.kind == PROPOSAL_SWEEP && again.clock_ms == p->clock_ms);
-    assert(again.sweep_max == p->sweep_max);
+    assert(again.sweep_max == p->sweep_max && again.rewinds == p->rewinds);
     block_unref(block);
 }
 
@@ -83,7 +83,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct proposal p;
     int rc = proposal_decode(data, size, &p);
-    uint64_t clock_ms = proposal_clock(data, size);
+    uint64_t clock_ms = proposal_clock(data, size, 0);
 
     if (rc != 0) {
         assert(rc == ERR_CORRUPT || rc == ERR_VERSION || rc == ERR_NOMEM);

@@ -57,8 +57,10 @@ struct sim_options {
     bool relaxed_syncs;   /* nodes draw their sync policies, and new ones */
     bool majority_cuts;   /* power failures of more nodes than a minority */
     unsigned skew_ms_max; /* of wall clocks, either way, at first */
-    bool large_values;    /* up to the largest that a node accepts */
-    unsigned load_ms;     /* to load a snapshot of another node */
+    /* If not 0, only the wall clocks of nodes 1 to this number are faulty. */
+    unsigned n_wrong_clocks;
+    bool large_values;         /* up to the largest that a node accepts */
+    unsigned load_ms;          /* to load a snapshot of another node */
     unsigned work_ns_per_byte; /* processor time for what the log writes */
     unsigned collection_types; /* mask of those that clients use */
     enum sim_queue_kind queues;
@@ -136,7 +138,8 @@ struct sim_node {
     bool lossy;    /* lost data in a power failure and has not recovered it */
     struct sim_unsynced at_risk; /* sim_data_loss.c */
 
-    int64_t clock_skew_ms;   /* of the wall clock */
+    int64_t clock_skew_ms; /* of the wall clock */
+    int64_t wall_drift_permille;
     uint64_t monotonic_base; /* ms */
     uint64_t n_clock_reads;  /* each takes 1 us, so that work takes time */
     int64_t drift_ppm;
@@ -200,6 +203,7 @@ void sim_node_receive(struct sim_node *n, unsigned from, void *block,
                       size_t size);
 void sim_node_peer(struct sim_node *n, unsigned peer, bool connected);
 uint64_t sim_node_now_ms(const struct sim_node *n);
+uint64_t sim_true_ms(const struct sim *sim);
 uint64_t sim_node_wall_ms(const struct sim_node *n);
 
 /* ---- invariants (sim_check.c) ---- */
@@ -475,6 +479,8 @@ uint64_t sim_clock_bound_ms(struct sim *sim);
 /* Update the earliest and latest expiry of all TTLs. Call it before each new
  * timestamp of the histories. */
 void sim_ttls_update(struct sim *sim);
+/* The entry that a node has applied has set the clock back from before_ms. */
+void sim_ttl_check_rewind(struct sim_node *n, uint64_t before_ms);
 /* Set the wall clock of a node by this offset. */
 void sim_node_set_wall(struct sim_node *n, int64_t by_ms);
 /* Add a TTL to a key and return its number. Kind and tag identify it when its
@@ -505,7 +511,10 @@ struct sim {
     int64_t value_padding; /* bytes added to values; -1: draw */
     struct sim_clock_bound {
         uint64_t ms, at_us;
-    } clock_bound;    /* sim_ttl.c */
+        uint64_t last_ms, last_us; /* the time that a leader last used */
+        uint64_t low_ms;           /* the lower bound that the TTLs last got */
+        int64_t skew_ms_min, skew_ms_max; /* of good clocks, ever */
+    } clock_bound;                        /* sim_ttl.c */
     int64_t n_ttls;   /* each TTL that PEXPIRE sets is different */
     int64_t n_values; /* each written value has a number of its own */
     struct sim_timestamps {

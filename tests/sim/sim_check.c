@@ -9,8 +9,9 @@
  *   - when an index is first seen committed, a majority has it on disk;
  *   - commit index, applied index and term never decrease in a lifetime, and
  * the log is never truncated at or below the commit index;
- *   - equal index, equal entry, equal state hash, equal clock; the clock never
- *     goes back and never exceeds the clock of any possible leader;
+ *   - equal index, equal entry, equal state hash, equal clock; the clock goes
+ *     back only by a rewind, and never exceeds the clock of any possible
+ * leader;
  *   - after a restart, everything that the log had called durable is there, and
  *     the term is not below one that was sent in a message. */
 #include "tests/sim/sim.h"
@@ -20,6 +21,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/replica/cluster_time.h"
 #include "node/replica/inspect.h"
 #include "raftlog/internal.h"
 
@@ -284,7 +286,7 @@ void sim_check_sent(struct sim_node *n, unsigned to,
 
     cover_sent(frame, type, term);
     if (to == n->sim->options.old_node &&
-        (type == WIRE_PERSISTED || type == WIRE_PULSE)) {
+        (type == WIRE_PERSISTED || type == WIRE_PULSE || type >= WIRE_CLOCK)) {
         sim_fail(n->sim, "node %u sends type %d to an old node", n->id,
                  (int)type);
     }
@@ -342,7 +344,10 @@ static void check_clock(struct sim_node *n, struct sim_ledger_entry *e,
                  ", another had %" PRIu64,
                  n->id, clock_ms, index, e->clock_ms);
     }
-    if (clock_ms < before_ms || clock_ms > sim_clock_bound_ms(n->sim)) {
+    if (clock_ms < before_ms && !e->has_hash) {
+        sim_ttl_check_rewind(n, before_ms);
+    }
+    if (clock_ms > sim_clock_bound_ms(n->sim)) {
         sim_fail(n->sim,
                  "node %u has clock %" PRIu64 " at index %" PRIu64
                  ", after %" PRIu64 ", no leader's is above %" PRIu64,
@@ -735,11 +740,12 @@ static void check_swept(struct sim *sim)
         machine_get_stats(replica_machine(n->replica), &stats);
     }
     next_ms = stats.next_expiry_ms;
-    if (next_ms != 0 && next_ms + SWEPT_WITHIN_MS < sim_node_wall_ms(n)) {
+    if (next_ms != 0 &&
+        next_ms + SWEPT_WITHIN_MS < cluster_time_now(n->replica)) {
         sim_fail(sim,
                  "leader %u has left a key that expired at %" PRIu64
-                 ", its wall clock is %" PRIu64,
-                 n->id, next_ms, sim_node_wall_ms(n));
+                 ", its time is %" PRIu64,
+                 n->id, next_ms, cluster_time_now(n->replica));
     }
 }
 

@@ -84,6 +84,8 @@
     X(key_swept) \
     X(read_settled) \
     X(leader_clock_ahead) \
+    X(leader_clock_outvoted) \
+    X(clock_rewound) \
     X(transaction_executed) \
     X(transaction_broken) \
     X(wait_answered) \

@@ -430,9 +430,16 @@ void sim_fault_rot(struct sim_node *n, const char *part)
 
 static void fault_clock(struct sim *sim, struct sim_node *n)
 {
+    struct sim_random *random = &sim->faults.random;
+    int64_t ms = (int64_t)sim_random_below(random, 20001) - 10000;
+
     COVER(clock_jump);
-    sim_node_set_wall(n, (int64_t)sim_random_below(&sim->faults.random, 20001) -
-                             10000);
+    if (sim->options.n_wrong_clocks > 0) {
+        /* Up to ten years from the true time. */
+        n = &sim->nodes[1 + n->id % sim->options.n_wrong_clocks];
+        ms = ms * (1 << sim_random_below(random, 26)) - n->clock_skew_ms;
+    }
+    sim_node_set_wall(n, ms);
 }
 
 /* A clean stop, sometimes interrupted by a crash. */
@@ -707,6 +714,9 @@ void sim_faults_start(struct sim *sim)
     f->weights = (unsigned)sim_random_below(&f->random, 1u << FAULT_N);
     if (sim_random_chance(&f->random, 300)) {
         f->weights = (1u << FAULT_N) - 1;
+    }
+    if (sim->options.n_wrong_clocks > 0) {
+        f->weights |= 1u << FAULT_CLOCK;
     }
     f->changes_members =
         !sim->options.lives && sim->options.n_members < sim->options.n_nodes;

@@ -463,6 +463,16 @@ static void flush(struct sim_node *n)
     }
 }
 
+static void report_peer(struct sim_node *n, unsigned id, bool connected)
+{
+    unsigned old = n->sim->options.old_node;
+
+    if (connected && id != old && n->id != old) {
+        replica_peer_supports(n->replica, id, LEVEL_MAX);
+    }
+    replica_peer(n->replica, id, connected);
+}
+
 /* A server that a new configuration brought is dialled; here all links are
  * there already. */
 static void greet_members(struct sim_node *n)
@@ -470,7 +480,7 @@ static void greet_members(struct sim_node *n)
     for (unsigned id = 1; id <= n->sim->options.n_nodes && !n->dying; id++) {
         if (id != n->id && replica_is_disconnected(n->replica, id) &&
             sim_net_notified(&n->sim->net, n->id, id)) {
-            replica_peer(n->replica, id, true);
+            report_peer(n, id, true);
         }
     }
 }
@@ -673,7 +683,7 @@ void sim_node_peer(struct sim_node *n, unsigned peer, bool connected)
         if (n->transport != NULL) {
             sim_transport_link(n->transport, peer, connected);
         } else {
-            replica_peer(n->replica, peer, connected);
+            report_peer(n, peer, connected);
         }
         sim_node_leave(n);
     }
@@ -721,9 +731,12 @@ void sim_node_init(struct sim_node *n, struct sim *sim, unsigned id)
     sim_random_fork(&sim->random, "clock", id, &random);
     n->monotonic_base = sim_random_below(&random, 1000000000);
     n->drift_ppm = (int64_t)sim_random_below(&random, 2001) - 1000;
-    n->clock_skew_ms =
-        (int64_t)sim_random_below(&random, 2 * sim->options.skew_ms_max + 1) -
-        (int64_t)sim->options.skew_ms_max;
+    if (id <= sim->options.n_wrong_clocks && sim_random_chance(&random, 500)) {
+        n->wall_drift_permille = (int64_t)sim_random_below(&random, 1001) - 500;
+    }
+    sim_node_set_wall(n, (int64_t)sim_random_below(
+                             &random, 2 * sim->options.skew_ms_max + 1) -
+                             (int64_t)sim->options.skew_ms_max);
 }
 
 void sim_node_close(struct sim_node *n)

@@ -48,10 +48,17 @@ static uint64_t io_coarse_us(void *ctx)
            (n->sim->options.snapshot_work_us != 0 ? 999 * n->n_clock_reads : 0);
 }
 
+uint64_t sim_true_ms(const struct sim *sim)
+{
+    return 1700000000000 + sim->clock.now_us / 1000;
+}
+
 uint64_t sim_node_wall_ms(const struct sim_node *n)
 {
-    return (uint64_t)((int64_t)(1700000000000 + n->sim->clock.now_us / 1000) +
-                      n->clock_skew_ms);
+    int64_t drift_ms =
+        (int64_t)n->sim->clock.now_us * n->wall_drift_permille / 1000000;
+
+    return sim_true_ms(n->sim) + (uint64_t)(n->clock_skew_ms + drift_ms);
 }
 
 static uint64_t io_clock_ms(void *ctx)

@@ -98,12 +98,16 @@ static void draw_options(struct sim_options *o)
     if (sim_random_chance(&r, 500)) {
         o->election_timeout_min_ms = (unsigned)sim_random_range(&r, 30, 150);
     }
+    if (o->skew_ms_max == 0 && o->old_node == 0 && o->n_nodes == o->n_members) {
+        o->n_wrong_clocks = (o->n_nodes - 1) / 2;
+    }
 }
 
 static void draw_life_options(struct sim_options *o)
 {
     o->lives = true;
     o->n_nodes = 6;
+    o->n_wrong_clocks = 0;
     o->n_members = o->seed % 2 == 0 ? 1 : 3;
     o->majority_cuts = o->large_values = false;
     o->work_ns_per_byte = 0;

@@ -353,6 +353,10 @@ void sim_transport_link(struct transport *t, unsigned machine, bool connected)
             (!connected || p->id == t->accepted[machine])) {
             p->connected = connected;
             p->n_connects += connected;
+            if (connected) {
+                replica_peer_supports(t->node->replica, p->id,
+                                      p->levels.supported);
+            }
             replica_peer(t->node->replica, p->id, connected);
             expedite(t, p);
         }

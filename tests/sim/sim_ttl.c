@@ -1,15 +1,13 @@
 /* When a key may be expired, and when it must be, as seen by clients.
  *
  * When the entry that sets a TTL is first applied on any node, the clock of the
- * state there gives its expiry. Clients do not know the clock of the leader,
- * only bounds. It is not below the slowest wall clock of all nodes, because a
- * leader's clock is not below its own wall clock. It is not above the highest
- * wall clock ever seen, plus half of the time since then, because a clock that
- * is ahead of its wall clock runs at half speed. So a key may be gone as soon
- * as the upper bound reaches its expiry, and a read that is invoked after the
- * lower bound has reached it must not find the key. The times are timestamps of
- * the histories. Wall clocks that are set in between are read before and after.
- */
+ * state there gives its expiry. Two checks tie that expiry to the true time:
+ *
+ * 1. Each time that a leader uses is within the tolerance of the good clocks.
+ *    Without n_wrong_clocks, all clocks count as good, wherever they jump.
+ * 2. Clients see keys end by these times. A key may be gone once the highest
+ *    time so far, continued at half speed, has reached its expiry. A read must
+ *    not find the key if all times since its invocation have reached it. */
 #include "tests/sim/sim.h"
 
 #include <assert.h>
@@ -17,16 +15,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-static uint64_t slowest_ms(const struct sim *sim)
-{
-    uint64_t ms = UINT64_MAX;
-
-    for (unsigned id = 1; id <= sim->options.n_nodes; id++) {
-        uint64_t wall = sim_node_wall_ms(&sim->nodes[id]);
-        ms = wall < ms ? wall : ms;
-    }
-    return ms;
-}
+#include "node/replica/state.h"
+#include "tests/sim/sim_cover.h"
 
 uint64_t sim_clock_bound_ms(struct sim *sim)
 {
@@ -37,13 +27,6 @@ uint64_t sim_clock_bound_ms(struct sim *sim)
     if (gain_us >= 1000) {
         b->ms += gain_us / 1000 + 1;
         b->at_us = sim->clock.now_us;
-    }
-    for (unsigned id = 1; id <= sim->options.n_nodes; id++) {
-        uint64_t wall = sim_node_wall_ms(&sim->nodes[id]);
-        if (wall >= b->ms) {
-            b->ms = wall;
-            b->at_us = sim->clock.now_us;
-        }
     }
     return b->ms + 1;
 }
@@ -70,19 +53,91 @@ static void update_key(struct sim *sim, struct sim_key *key, uint64_t high_ms,
 
 void sim_ttls_update(struct sim *sim)
 {
+    struct sim_clock_bound *b = &sim->clock_bound;
     uint64_t high_ms = sim_clock_bound_ms(sim);
-    uint64_t low_ms = slowest_ms(sim);
 
+    b->low_ms = b->last_ms + (sim->clock.now_us - b->last_us) / 1000;
     for (unsigned i = 0; i < sim->n_keys; i++) {
-        update_key(sim, &sim->keys[i], high_ms, low_ms);
+        update_key(sim, &sim->keys[i], high_ms, b->low_ms);
     }
 }
 
 void sim_node_set_wall(struct sim_node *n, int64_t by_ms)
 {
-    sim_ttls_update(n->sim);
-    n->clock_skew_ms += by_ms;
-    sim_ttls_update(n->sim);
+    struct sim_clock_bound *b = &n->sim->clock_bound;
+    int64_t ms = n->clock_skew_ms += by_ms;
+
+    if (n->id > n->sim->options.n_wrong_clocks) {
+        b->skew_ms_min = ms < b->skew_ms_min ? ms : b->skew_ms_min;
+        b->skew_ms_max = ms > b->skew_ms_max ? ms : b->skew_ms_max;
+    }
+}
+
+/* Without a good majority in reach, the time drifts with a monotonic clock: by
+ * 0.1 % of the run, and by 1 us for each reading. A disputed time may be late,
+ * but never early. */
+static void check_tolerance(struct sim_node *n, const struct replica *r,
+                            uint64_t ms)
+{
+    struct sim *sim = n->sim;
+    uint64_t n_reads = 0;
+    int64_t error_ms = (int64_t)(ms - sim_true_ms(sim));
+    int64_t slack_ms =
+        CLUSTER_TIME_TOLERANCE_MS + (int64_t)(sim->clock.now_us / 1000000);
+
+    for (unsigned id = 1; id <= sim->options.n_nodes; id++) {
+        n_reads = sim->nodes[id].n_clock_reads > n_reads
+                      ? sim->nodes[id].n_clock_reads
+                      : n_reads;
+    }
+    slack_ms += (int64_t)n_reads / 1000;
+    if (n->id <= sim->options.n_wrong_clocks && r->time.is_wrong) {
+        COVER(leader_clock_outvoted);
+    }
+    if (error_ms > sim->clock_bound.skew_ms_max + slack_ms ||
+        (error_ms < sim->clock_bound.skew_ms_min - slack_ms &&
+         r->time.source > CLUSTER_TIME_DISPUTED)) {
+        sim_fail(sim, "the time of leader %u is off by %" PRId64 " ms", n->id,
+                 error_ms);
+    }
+}
+
+uint64_t __real_cluster_time_now(struct replica *r);
+uint64_t __wrap_cluster_time_now(struct replica *r);
+
+uint64_t __wrap_cluster_time_now(struct replica *r)
+{
+    struct sim_node *n = r->io.ctx;
+    struct sim_clock_bound *b = &n->sim->clock_bound;
+    uint64_t ms = __real_cluster_time_now(r);
+
+    if (ms == 0) {
+        return 0;
+    }
+    check_tolerance(n, r, ms);
+    b->last_ms = ms;
+    b->last_us = n->sim->clock.now_us;
+    if (ms + 1 >= sim_clock_bound_ms(n->sim)) {
+        b->ms = ms;
+        b->at_us = b->last_us;
+    }
+    if (ms < b->low_ms) {
+        sim_ttls_update(n->sim);
+    }
+    return ms;
+}
+
+void sim_ttl_check_rewind(struct sim_node *n, uint64_t before_ms)
+{
+    uint64_t next_ms = store_next_expiry(machine_store(n->replica->machine));
+
+    COVER(clock_rewound);
+    if (!n->replica->apply.proposal.rewinds ||
+        n->sim->options.n_wrong_clocks > 0) {
+        sim_fail(n->sim, "the clock of node %u goes back without cause", n->id);
+    } else if (next_ms != 0 && next_ms <= before_ms) {
+        sim_fail(n->sim, "an expired key returns on node %u", n->id);
+    }
 }
 
 size_t sim_ttl_new(struct sim_key *key, enum sim_op_kind kind, int64_t tag)

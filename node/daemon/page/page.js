@@ -8,6 +8,7 @@ const GAP_MS = 3000; // a line is interrupted where samples are further apart
 const SPAN_MS = 3e5; // of the charts
 const CHANGES_MAX = 12, GATEWAYS_MAX = 100;
 const RECENT_CHANGE_MS = 36e5, RECENT_REFUSAL_S = 60; // the banner mentions them
+const CLOCK_TOLERANCE_MS = 500;
 // By enum oom_stage.
 const REFUSED = ['', 'pushes to large queues', 'ordinary writes', 'writes after a pop too', 'to hand out jobs', 'all new data'];
 const ABSENT = ['unreachable', 'silent'];
@@ -121,6 +122,14 @@ function stateCell(m) {
   return cell;
 }
 
+const clockError = m => m.clock_ahead_ms + m.clock_behind_ms;
+const hasWrongClock = m => !isAbsent(m) && clockError(m) > CLOCK_TOLERANCE_MS;
+
+function clockCell(m) {
+  const ms = clockError(m), text = (m.clock_behind_ms ? '−' : '+') + (ms < 2000 ? `${ms} ms` : duration(ms));
+  return hasWrongClock(m) ? badge('warn', text) : text;
+}
+
 function hashCell(m) {
   if (m.divergence === DIVERGED) {
     return badge('bad', 'diverged');
@@ -160,6 +169,7 @@ function drawTables() {
     ['Lag', 'number', m => 'lag' in m ? count(m.lag) : '–'],
     ['Requests/s', 'number', current(m => count(m.writes_per_s + m.reads_per_s))],
     ['Clients', 'number', current(m => count(m.clients))],
+    ['Clock', 'number', current(clockCell)],
     ['Uptime', 'number', current(m => duration(m.uptime_s * 1000))],
     ['Version', 'number', reported(m => m.version)],
     ['Peer address', 'number', m => m.address]]);
@@ -268,6 +278,9 @@ function verdict() {
   }
   if (absent.length > 0 || unready.length > 0) {
     return ['warn', 'Degraded.', unready.length > 0 ? `Not ready: ${names(unready)}. ` : '', away];
+  }
+  if (data.members.some(hasWrongClock)) {
+    return ['warn', 'A clock is wrong.', `Check the time service of ${names(data.members.filter(hasWrongClock))}.`];
   }
   if (refusal?.age_s < RECENT_REFUSAL_S) {
     return ['warn', 'Requests were refused.', `They reached the limit "${refusal.limit}"; see docs/LIMITS.md.`];

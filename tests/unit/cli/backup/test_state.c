@@ -128,7 +128,10 @@ static void write_log(void)
     log_owner_close(&o); /* they are on disk */
     assert_int_equal(log_owner_open(&o), 0);
     append(&o, INDEX + 2, entry_of("APPEND", "a", "y", 6000)); /* truncates */
-    sweep.block = proposal_encode_sweep(6000, 10, &sweep.size);
+    sweep.block = proposal_encode(&(struct proposal){.kind = PROPOSAL_SWEEP,
+                                                     .clock_ms = 6000,
+                                                     .sweep_max = 10},
+                                  &sweep.size);
     sweep.data = sweep.block;
     append(&o, INDEX + 3, sweep);
     append(&o, INDEX + 4, entry_of("DEL", "a", NULL, 6000));

@@ -19,7 +19,8 @@ static struct cluster_view *view_make(void)
                  "node_id:%zu\nraft_role:%s\nraft_leader_id:2\n"
                  "raft_term:5\nraft_commit_index:100\n"
                  "raft_applied_index:100\nstate_hash:aa\nkeys:1\n"
-                 "log_used_bytes:2048\nsnapshot_index:50\n",
+                 "log_used_bytes:2048\nsnapshot_index:50\n"
+                 "clock_offset_ms:-1250\n",
                  i + 1, i == 1 ? "leader" : "follower");
         info_parse(&node->info, text);
     }
@@ -159,11 +160,12 @@ static void test_cluster_view_table_has_a_row_for_each_node(void **state)
     struct cluster_view *view = view_make();
     memset(&view->nodes[2].info, 0, sizeof(view->nodes[2].info));
     view->nodes[2].reachable = false;
-    check_print(view, false, false,
-                "ID  ADDRESS  ROLE      TERM  APPLIED  LAG  KEYS      LOG\n"
-                " 1  n1:7000  follower     5      100    0     1  2.0 KiB\n"
-                " 2  n2:7000  leader       5      100    0     1  2.0 KiB\n"
-                " -  n3:7000  down         -        -    -     -        -\n");
+    check_print(
+        view, false, false,
+        "ID  ADDRESS  ROLE      TERM  APPLIED  LAG  KEYS      LOG   CLOCK\n"
+        " 1  n1:7000  follower     5      100    0     1  2.0 KiB  -1.2 s\n"
+        " 2  n2:7000  leader       5      100    0     1  2.0 KiB  -1.2 s\n"
+        " -  n3:7000  down         -        -    -     -        -       -\n");
     check_print(view, false, true,
                 "ID  ADDRESS  ROLE      APPLIED  LAG  STATE HASH\n"
                 " 1  n1:7000  follower      100    0  aa\n"
@@ -188,7 +190,8 @@ static void test_cluster_view_json_has_the_names_of_info(void **state)
                 "\"raft_role\":\"follower\",\"raft_term\":5,"
                 "\"raft_applied_index\":100,\"lag\":0,"
                 "\"copied_percent\":null,\"keys\":1,"
-                "\"log_used_bytes\":2048,\"state_hash\":\"aa\","
+                "\"log_used_bytes\":2048,\"clock_offset_ms\":-1250,"
+                "\"state_hash\":\"aa\","
                 "\"raft_leader_id\":2,\"raft_commit_index\":100,"
                 "\"log_size_bytes\":null,"
                 "\"snapshot_index\":50,\"used_memory_rss\":null,"

@@ -200,7 +200,11 @@ static void test_proposal_sweep_encoding_is_stable(void **state)
                                    0,    0,    0,    0,    0x18, 0x17, 0x16,
                                    0x15, 0x14, 0x13, 0x12, 0x11, 0xe8, 0x07};
     uint32_t size;
-    uint8_t *block = proposal_encode_sweep(0x1112131415161718u, 1000, &size);
+    uint8_t *block =
+        proposal_encode(&(struct proposal){.kind = PROPOSAL_SWEEP,
+                                           .clock_ms = 0x1112131415161718u,
+                                           .sweep_max = 1000},
+                        &size);
     struct proposal p;
 
     (void)state;
@@ -208,7 +212,7 @@ static void test_proposal_sweep_encoding_is_stable(void **state)
     assert_int_equal(size, sizeof want);
     assert_memory_equal(block, want, sizeof want);
     proposal_set_clock(block, size, 77);
-    assert_int_equal(proposal_clock(block, size), 77);
+    assert_int_equal(proposal_clock(block, size, 0), 77);
     assert_int_equal(proposal_decode(block, size, &p), 0);
     assert_int_equal(p.kind, PROPOSAL_SWEEP);
     assert_int_equal(p.origin, 0);
@@ -217,7 +221,7 @@ static void test_proposal_sweep_encoding_is_stable(void **state)
     for (uint32_t n = 0; n < size; n++) {
         assert_int_equal(proposal_decode(block, n, &p), ERR_CORRUPT);
     }
-    assert_int_equal(proposal_clock(block, 18), 0); /* too short */
+    assert_int_equal(proposal_clock(block, 18, 0), 0); /* too short */
     block_unref(block);
 }
 
@@ -279,7 +283,10 @@ static void test_proposal_golden_files_are_decoded(void **state)
     check_golden_command("proposal-v1-mset", COMMAND_CODE_MSET, 5, mset);
     check_golden_command("proposal-v2-hset", COMMAND_CODE_HSET, 4, mset);
     check_golden_command("proposal-v2-rpush", COMMAND_CODE_RPUSH, 5, mset);
-    block = proposal_encode_sweep(golden_sweep_clock, 1000, &size);
+    block = proposal_encode(&(struct proposal){.kind = PROPOSAL_SWEEP,
+                                               .clock_ms = golden_sweep_clock,
+                                               .sweep_max = 1000},
+                            &size);
     check_golden("proposal-v1-sweep", block, size, &p);
     assert_true(p.clock_ms == golden_sweep_clock);
     assert_int_equal(p.sweep_max, 1000);
@@ -472,9 +479,32 @@ static void test_proposal_golden_batch_is_decoded(void **state)
     buffer_close(&list);
 }
 
+static void test_proposal_rewind_sets_the_clock_back(void **state)
+{
+    struct proposal back, p = {.kind = PROPOSAL_SWEEP,
+                               .rewinds = true,
+                               .level = LEVEL_5,
+                               .clock_ms = 7,
+                               .sweep_max = UINT64_MAX};
+    uint32_t size;
+    uint8_t *block = proposal_encode(&p, &size);
+
+    (void)state;
+    golden_check(__FILE__, "proposal-v4-rewind", block, size);
+    assert_int_equal(proposal_decode(block, size, &back), 0);
+    assert_true(back.rewinds);
+    assert_int_equal(proposal_clock(block, size, 9), 7);
+    block[size - 2]--; /* the maximum could leave expired keys */
+    assert_int_equal(proposal_decode(block, size, &back), ERR_CORRUPT);
+    block[2] = 0;
+    assert_int_equal(proposal_clock(block, size, 9), 9);
+    block_unref(block);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_proposal_rewind_sets_the_clock_back),
         cmocka_unit_test(test_proposal_encoding_is_stable),
         cmocka_unit_test(test_proposal_encoded_command_is_decoded),
         cmocka_unit_test(test_proposal_many_arguments_are_decoded),

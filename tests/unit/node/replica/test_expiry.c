@@ -199,7 +199,7 @@ static void test_expiry_clock_survives_restart(void **state)
     harness_close(&s);
 }
 
-/* What an earlier leader wrote counts before it is committed, and also when it
+/* What an earlier leader wrote counts for the entries after it, also when it
  * came before a restart. */
 static void clock_of_the_log(bool restart)
 {
@@ -215,13 +215,13 @@ static void clock_of_the_log(bool restart)
         harness_reopen(&s);
     }
     assert_true(machine_clock(replica_machine(s.r)) < clock_ms);
-    assert_true(replica_leader_clock(s.r) >= clock_ms);
     harness_lead(&s);
     harness_propose(&s, "mine", "v"); /* the test's own stamp is behind */
     harness_settle(&s);
     harness_ack(&s, 2, replica_term(s.r), last());
     harness_settle(&s);
     assert_true(machine_clock(replica_machine(s.r)) >= clock_ms);
+    assert_true(replica_leader_clock(s.r) >= clock_ms);
     harness_close(&s);
 }
 

@@ -250,7 +250,8 @@ static void test_forward_leader_writes_its_clock(void **state)
     assert_int_equal(n->replica.n_entries, 2);
     for (unsigned i = 0; i < 2; i++) {
         const struct fake_entry *e = &n->replica.entries[i];
-        assert_int_equal(proposal_clock(e->block, e->size), CLOCK_MS + 7 * i);
+        assert_int_equal(proposal_clock(e->block, e->size, 0),
+                         CLOCK_MS + 7 * i);
     }
 }
 

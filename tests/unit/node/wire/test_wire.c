@@ -533,6 +533,16 @@ static void test_wire_note_round_trips(void **state)
     assert_true(bytes_is(m.as.note.body, "body"));
 }
 
+static void test_wire_clock_round_trips(void **state)
+{
+    struct wire_message m = {.type = WIRE_CLOCK, .as.clock = {7, 0, 0}};
+    (void)state;
+    assert_int_equal(round_trip(&m).as.clock.asked_ms, 7);
+    m = (struct wire_message){.type = WIRE_CLOCK_RESULT, .as.clock = {7, 8, 9}};
+    assert_int_equal(round_trip(&m).as.clock.wall_ms, 8);
+    assert_int_equal(round_trip(&m).as.clock.agreed_ms, 9);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -549,6 +559,7 @@ int main(void)
         cmocka_unit_test(test_wire_snapshot_offer_is_checked),
         cmocka_unit_test(test_wire_unknown_type_and_flags_are_rejected),
         cmocka_unit_test(test_wire_memory_max_round_trips),
+        cmocka_unit_test(test_wire_clock_round_trips),
         cmocka_unit_test(test_wire_health_round_trips),
         cmocka_unit_test(test_wire_summary_round_trips),
         cmocka_unit_test(test_wire_offer_and_pulse_round_trip),

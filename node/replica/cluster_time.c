@@ -1,0 +1,270 @@
+/* Samples the clocks of the voters, and follows their majority. */
+#include "node/replica/cluster_time.h"
+
+#include <stdlib.h>
+
+#include "node/replica/state.h"
+
+enum {
+    ASK_MS = 200,
+    /* A sample counts for this long plus the election timeout. Older samples
+     * could form a majority of clocks that were wrong at different times. */
+    SAMPLE_MS = 1000,
+    AGREE_MS = 350,      /* the widest range that counts as agreement */
+    ADOPT_TRIP_MS = 250, /* the longest round trip for adopting a time */
+    /* A wall clock this near to the time is used as it is, because it is
+     * probably more exact than the samples. */
+    NEAR_MS = 20
+};
+
+_Static_assert(AGREE_MS + ADOPT_TRIP_MS / 2 + NEAR_MS <
+                   CLUSTER_TIME_TOLERANCE_MS,
+               "the tolerance must cover the sum of all errors");
+
+/* replica_now would not do: it stands still during an iteration of the loop. */
+static int64_t monotonic_ms(const struct replica *r)
+{
+    return (int64_t)(node_io_now_us(&r->io) / 1000);
+}
+
+static int64_t wall_ms(const struct replica *r)
+{
+    return (int64_t)r->io.clock_ms(r->io.ctx);
+}
+
+/* The range of a clock that showed clock_ms between asked_ms and now. */
+static struct cluster_time_range range_of(const struct replica *r,
+                                          int64_t clock_ms, int64_t asked_ms)
+{
+    return (struct cluster_time_range){clock_ms - monotonic_ms(r),
+                                       clock_ms - asked_ms};
+}
+
+static void insert_sorted(int64_t *values, unsigned n, int64_t value)
+{
+    for (; n > 0 && values[n - 1] > value; n--) {
+        values[n] = values[n - 1];
+    }
+    values[n] = value;
+}
+
+/* Find the latest time that a majority has reached, and the earliest time that
+ * a majority has not passed. False: no majority has a recent sample. */
+static bool find_majority(const struct replica *r,
+                          struct cluster_time_range *out)
+{
+    int64_t lows[CLUSTER_MEMBERS_MAX + 1], highs[CLUSTER_MEMBERS_MAX + 1];
+    int64_t now_ms = monotonic_ms(r);
+    struct cluster_time_range own = range_of(r, wall_ms(r), now_ms);
+    unsigned n = 0, half = replica_n_voters(r) / 2;
+
+    if (replica_is_voter(r, r->options.id)) {
+        lows[n] = own.low_ms;
+        highs[n++] = own.high_ms;
+    }
+    for (unsigned i = 0; i < CLUSTER_MEMBERS_MAX; i++) {
+        const struct cluster_time_peer *p = &r->peers[i].time;
+
+        if (r->peers[i].connected && replica_is_voter(r, r->peers[i].id) &&
+            (!p->can_answer || now_ms < p->until_ms)) {
+            struct cluster_time_range range = p->can_answer ? p->range : own;
+
+            insert_sorted(lows, n, range.low_ms);
+            insert_sorted(highs, n++, range.high_ms);
+        }
+    }
+    if (n <= half) {
+        return false;
+    }
+    *out = (struct cluster_time_range){lows[n - 1 - half], highs[half]};
+    return true;
+}
+
+static void follow_majority(struct replica *r)
+{
+    struct cluster_time *t = &r->time;
+    struct cluster_time_range range;
+
+    if (!find_majority(r, &range)) {
+        return;
+    }
+    if (t->source != CLUSTER_TIME_AGREED &&
+        range.high_ms - range.low_ms <= AGREE_MS) {
+        t->source = CLUSTER_TIME_AGREED;
+        t->base_ms = wall_ms(r) - monotonic_ms(r);
+    } else if (t->source <= CLUSTER_TIME_DISPUTED) {
+        /* In doubt take the earliest time, which ends no stored key early. */
+        t->source = CLUSTER_TIME_DISPUTED;
+        t->base_ms = range.low_ms;
+    }
+    t->base_ms = t->base_ms < range.low_ms    ? range.low_ms
+                 : t->base_ms > range.high_ms ? range.high_ms
+                                              : t->base_ms;
+}
+
+bool cluster_time_is_known(struct replica *r)
+{
+    if (r->time.source == CLUSTER_TIME_UNKNOWN) {
+        follow_majority(r);
+    }
+    return r->time.source != CLUSTER_TIME_UNKNOWN;
+}
+
+uint64_t cluster_time_now(struct replica *r)
+{
+    int64_t own_ms = wall_ms(r), ms;
+
+    if (!cluster_time_is_known(r)) {
+        return 0;
+    }
+    if (llabs(monotonic_ms(r) + r->time.base_ms - own_ms) <= NEAR_MS) {
+        return (uint64_t)own_ms;
+    }
+    follow_majority(r);
+    ms = monotonic_ms(r) + r->time.base_ms;
+    return ms > 0 ? (uint64_t)ms : 0;
+}
+
+bool cluster_time_is_far_before(struct replica *r, uint64_t ms)
+{
+    struct cluster_time_range range;
+
+    return r->time.source > CLUSTER_TIME_DISPUTED && find_majority(r, &range) &&
+           monotonic_ms(r) + range.high_ms + CLUSTER_TIME_TOLERANCE_MS <
+               (int64_t)ms;
+}
+
+int64_t cluster_time_offset_ms(struct replica *r)
+{
+    struct cluster_time_range own;
+    int64_t now_ms;
+
+    if (r->time.source == CLUSTER_TIME_UNKNOWN) {
+        return 0;
+    }
+    now_ms = monotonic_ms(r);
+    own = range_of(r, wall_ms(r), now_ms);
+    /* A pause between the readings must not look like an offset. */
+    return own.low_ms > r->time.base_ms    ? own.low_ms - r->time.base_ms
+           : own.high_ms < r->time.base_ms ? own.high_ms - r->time.base_ms
+                                           : 0;
+}
+
+static void send_clock(struct replica *r, uint64_t to,
+                       const struct wire_message *m)
+{
+    struct wire_frame frame;
+
+    wire_encode(m, &frame);
+    frame.lane = outbound_fastest_lane(r, to);
+    outbound_send(r, to, &frame);
+}
+
+static void ask(struct replica *r, const struct replica_peer *peer)
+{
+    if (peer->connected && peer->time.can_answer &&
+        replica_is_voter(r, peer->id)) {
+        struct wire_message m = {.type = WIRE_CLOCK};
+
+        m.as.clock.asked_ms = (uint64_t)monotonic_ms(r);
+        send_clock(r, peer->id, &m);
+    }
+}
+
+void replica_peer_supports(struct replica *r, uint64_t id, unsigned level)
+{
+    struct replica_peer *peer;
+
+    if (replica_find_peer(r, id) == NULL) {
+        replica_add_peer(r, id, "");
+    }
+    peer = replica_find_peer(r, id);
+    if (peer != NULL) {
+        peer->time.can_answer = level >= LEVEL_5;
+    }
+}
+
+void cluster_time_peer_changed(struct replica *r, struct replica_peer *peer)
+{
+    peer->time.until_ms = 0;
+    ask(r, peer);
+}
+
+static void answer(struct replica *r, const struct wire_message *request)
+{
+    struct wire_message m = {.type = WIRE_CLOCK_RESULT};
+
+    m.as.clock.asked_ms = request->as.clock.asked_ms;
+    m.as.clock.wall_ms = (uint64_t)wall_ms(r);
+    /* An adopted time is not passed on, because each step adds an error. */
+    if (r->time.source == CLUSTER_TIME_AGREED) {
+        m.as.clock.agreed_ms = (uint64_t)(monotonic_ms(r) + r->time.base_ms);
+    }
+    send_clock(r, request->from, &m);
+}
+
+static void take_sample(struct replica *r, struct cluster_time_peer *peer,
+                        const struct wire_message *m)
+{
+    int64_t asked_ms = (int64_t)m->as.clock.asked_ms;
+    int64_t until_ms = asked_ms + SAMPLE_MS + r->options.election_timeout_ms;
+    int64_t trip_ms = monotonic_ms(r) - asked_ms;
+    bool was_unknown = r->time.source == CLUSTER_TIME_UNKNOWN;
+
+    if (trip_ms < 0 || until_ms <= peer->until_ms) {
+        return;
+    }
+    peer->until_ms = until_ms;
+    peer->range = range_of(r, (int64_t)m->as.clock.wall_ms, asked_ms);
+    if (r->time.source < CLUSTER_TIME_ADOPTED && m->as.clock.agreed_ms != 0 &&
+        trip_ms <= ADOPT_TRIP_MS) {
+        r->time.source = CLUSTER_TIME_ADOPTED;
+        r->time.base_ms =
+            (int64_t)m->as.clock.agreed_ms - asked_ms - trip_ms / 2;
+    }
+    follow_majority(r);
+    if (was_unknown) {
+        proposals_report_space(r);
+    }
+}
+
+void cluster_time_received(struct replica *r, const struct wire_message *m)
+{
+    struct replica_peer *peer = replica_find_peer(r, m->from);
+
+    if (m->type == WIRE_CLOCK) {
+        answer(r, m);
+    } else if (peer != NULL) {
+        take_sample(r, &peer->time, m);
+    }
+}
+
+/* A wrong clock must come within half of the tolerance to count as corrected,
+ * so that a clock at the limit does not fill the server log. */
+static void log_offset(struct replica *r)
+{
+    long long offset_ms = cluster_time_offset_ms(r);
+    bool is_wrong = llabs(offset_ms) >
+                    CLUSTER_TIME_TOLERANCE_MS / (r->time.is_wrong ? 2 : 1);
+
+    if (is_wrong && !r->time.is_wrong) {
+        node_io_event(&r->io, EVENT_WARN, "clock_wrong offset_ms=%lld",
+                      offset_ms);
+    } else if (!is_wrong && r->time.is_wrong) {
+        node_io_event(&r->io, EVENT_INFO, "clock_corrected offset_ms=%lld",
+                      offset_ms);
+    }
+    r->time.is_wrong = is_wrong;
+}
+
+void cluster_time_tick(struct replica *r)
+{
+    follow_majority(r);
+    log_offset(r);
+    if (replica_now(r) >= r->time.asked_ms + ASK_MS) {
+        r->time.asked_ms = replica_now(r);
+        for (unsigned i = 0; i < CLUSTER_MEMBERS_MAX; i++) {
+            ask(r, &r->peers[i]);
+        }
+    }
+}

@@ -1,0 +1,64 @@
+/* The cluster's time: the wall-clock time of a majority of the voters.
+ *
+ * Each node keeps this time as an offset from its monotonic clock, and asks all
+ * voters for their wall clocks in the background. The time is corrected only if
+ * a majority of the clocks is ahead of it, or a majority is behind it. So a
+ * minority cannot move it, and a new leader has it already.
+ *
+ * A connected voter of release 0.4 cannot be asked, and counts as having the
+ * clock of this node. README.md derives the tolerance. Thread: the loop. */
+#ifndef NODE_REPLICA_CLUSTER_TIME_H
+#define NODE_REPLICA_CLUSTER_TIME_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct replica;
+struct replica_peer;
+struct wire_message;
+
+enum { CLUSTER_TIME_TOLERANCE_MS = 500 };
+
+/* The best evidence that a node has had since its start. */
+enum cluster_time_source {
+    CLUSTER_TIME_UNKNOWN,  /* no majority has answered */
+    CLUSTER_TIME_DISPUTED, /* a majority has answered, but did not agree */
+    CLUSTER_TIME_ADOPTED,  /* from a voter that has seen a majority agree */
+    CLUSTER_TIME_AGREED
+};
+
+/* Bounds of a wall clock minus the monotonic clock of this node. */
+struct cluster_time_range {
+    int64_t low_ms, high_ms;
+};
+
+struct cluster_time_peer {
+    bool can_answer;  /* its release knows WIRE_CLOCK */
+    int64_t until_ms; /* `range` counts before this monotonic time */
+    struct cluster_time_range range;
+};
+
+struct cluster_time {
+    enum cluster_time_source source;
+    int64_t base_ms; /* the time minus the monotonic clock */
+    uint64_t asked_ms;
+    bool is_wrong; /* the clock of this node, as last logged */
+};
+
+/* The time in ms since 1970; 0: unknown. It can decrease. */
+uint64_t cluster_time_now(struct replica *r);
+/* Whether there is a time. A leader serves no request without one. */
+bool cluster_time_is_known(struct replica *r);
+/* Whether a majority of the clocks is now more than the tolerance before ms. */
+bool cluster_time_is_far_before(struct replica *r, uint64_t ms);
+/* How far the wall clock of this node is ahead of the time; 0 if unknown. */
+int64_t cluster_time_offset_ms(struct replica *r);
+
+/* Call when a peer has connected or disconnected. */
+void cluster_time_peer_changed(struct replica *r, struct replica_peer *peer);
+/* Handle WIRE_CLOCK or WIRE_CLOCK_RESULT. */
+void cluster_time_received(struct replica *r, const struct wire_message *m);
+/* Ask the voters again, and log whether the clock of this node is wrong. */
+void cluster_time_tick(struct replica *r);
+
+#endif
