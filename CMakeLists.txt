@@ -149,6 +149,7 @@ layer(cli/shell cli/cluster)
 target_link_libraries(cli_shell PUBLIC PkgConfig::EDIT)
 layer(cli cli/move cli/local cli/backup cli/shell)
 layer(bench/check util)
+target_link_libraries(bench_check PUBLIC PkgConfig::YAJL)
 
 add_subdirectory(persist)
 add_subdirectory(node)

@@ -5,6 +5,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
+#include <yajl/yajl_parse.h>
 
 #include "bench/check/names.h"
 #include "util/array.h"
@@ -28,6 +29,7 @@ struct reader {
     struct history *h;
     struct err_info *info;
     size_t number;
+    char *decoded; /* HISTORY_LINE_MAX bytes, for the tokens of a line */
 };
 
 static int fail(const struct reader *r, const char *problem)
@@ -40,84 +42,28 @@ static char *skip_spaces(char *at)
     return at + strspn(at, " \t\r\n");
 }
 
-/* The number of "\\uXXXX"; -1: the text is not of this form. */
-static long code_unit(const char *at)
+/* Whether the text begins with "\\ud" and one of these digits. */
+static bool is_surrogate(const char *at, const char *digits)
 {
-    char digits[5] = "";
-
-    if (at[0] != '\\' || at[1] != 'u') {
-        return -1;
-    }
-    for (int i = 0; i < 4; i++) {
-        digits[i] = at[2 + i];
-        if (!isxdigit((unsigned char)digits[i])) {
-            return -1;
-        }
-    }
-    return strtol(digits, NULL, 16);
+    return strncasecmp(at, "\\ud", 3) == 0 && strspn(at + 3, digits) > 0;
 }
 
-/* Write UTF-8. Zero gets two bytes, since a zero byte ends a name. */
-static char *put_code(char *to, long code)
+/* Different strings must stay different. But yajl replaces the first half of a
+ * surrogate pair that lacks the second, and a zero byte would end a name. So
+ * these escapes stay as text, after a byte that UTF-8 does not use. */
+static void keep_lossy_escapes(char *at)
 {
-    static const unsigned char leads[] = {0, 0xc0, 0xe0, 0xf0};
-    int n = code > 0xffff ? 3 : code > 0x7ff ? 2 : code > 0x7f || code == 0;
-
-    *to++ = (char)(leads[n] | code >> 6 * n);
-    while (n-- > 0) {
-        *to++ = (char)(0x80 | (code >> 6 * n & 0x3f));
-    }
-    return to;
-}
-
-/* Decode an escape (RFC 8259, section 7), and return its end. NULL: invalid. */
-static char *take_escape(char *at, char **to)
-{
-    static const char letters[] = "\"\\/bfnrt", meanings[] = "\"\\/\b\f\n\r\t";
-    const char *letter = memchr(letters, at[1], sizeof letters - 1);
-    long code = code_unit(at), low;
-
-    if (letter != NULL) {
-        *(*to)++ = meanings[letter - letters];
-        return at + 2;
-    }
-    if (code < 0) {
-        return NULL;
-    }
-    at += 6;
-    low = code_unit(at);
-    if (code >= 0xd800 && code < 0xdc00 && low >= 0xdc00 && low < 0xe000) {
-        code = 0x10000 + (code - 0xd800) * 0x400 + (low - 0xdc00);
-        at += 6;
-    }
-    *to = put_code(*to, code);
-    return at;
-}
-
-/* Take a bare word, or decode a string in place; NULL: there is none. */
-static char *take_token(char *at, struct token *out)
-{
-    char *to;
-
-    at = skip_spaces(at);
-    out->string = *at == '"';
-    out->at = to = at + out->string;
-    if (!out->string) {
-        out->size = strspn(at, "-+.0123456789abcdefghijklmnopqrstuvwxyzE");
-        return out->size == 0 ? NULL : at + out->size;
-    }
-    for (at++; *at != '"';) {
-        if (*at == '\\') {
-            at = take_escape(at, &to);
-        } else if (*at != '\0') {
-            *to++ = *at++;
-        }
-        if (at == NULL || *at == '\0') {
-            return NULL;
+    for (; (at = strchr(at, '\\')) != NULL && at[1] != '\0'; at += 2) {
+        if (at[1] == 'u' && strspn(at + 2, "0123456789abcdefABCDEF") >= 4 &&
+            (strncmp(at + 2, "0000", 4) == 0 ||
+             (is_surrogate(at, "89abAB") &&
+              !is_surrogate(at + 6, "cdefCDEF")))) {
+            at[0] = '\xff';
+            for (int i = 2; i < 6; i++) {
+                at[i] = (char)tolower((unsigned char)at[i]);
+            }
         }
     }
-    out->size = (size_t)(to - out->at);
-    return at + 1;
 }
 
 static bool is(const struct token *t, const char *text)
@@ -125,8 +71,18 @@ static bool is(const struct token *t, const char *text)
     return t->size == strlen(text) && memcmp(t->at, text, t->size) == 0;
 }
 
-static int parse(const struct reader *r, char *at, struct line *out)
+/* The context of yajl's callbacks, which return 0 to refuse the line. */
+struct parser {
+    struct line *line;
+    struct token *member; /* takes the next value; NULL: it is ignored */
+    char *unused;         /* in reader.decoded */
+    bool is_open;
+};
+
+static int on_key(void *ctx, const unsigned char *text, size_t size)
 {
+    struct parser *p = ctx;
+    struct line *out = p->line;
     const struct {
         const char *name;
         struct token *to;
@@ -138,34 +94,85 @@ static int parse(const struct reader *r, char *at, struct line *out)
         {"end", &out->end},       {"fault", &out->fault},
         {"node", &out->node},
     };
-    struct token name, value;
+    const struct token name = {(const char *)text, size, true};
+
+    p->member = NULL;
+    for (size_t i = 0; i < sizeof members / sizeof *members; i++) {
+        if (is(&name, members[i].name)) {
+            p->member = members[i].to;
+        }
+    }
+    return 1;
+}
+
+/* No value is longer than its JSON, so all values of a line fit. */
+static int keep(struct parser *p, const void *text, size_t size, bool string)
+{
+    if (p->member != NULL) {
+        *p->member =
+            (struct token){memcpy(p->unused, text, size), size, string};
+        p->unused += size;
+    }
+    return 1;
+}
+
+static int on_string(void *ctx, const unsigned char *text, size_t size)
+{
+    return keep(ctx, text, size, true);
+}
+
+static int on_number(void *ctx, const char *text, size_t size)
+{
+    return keep(ctx, text, size, false);
+}
+
+static int on_boolean(void *ctx, int value)
+{
+    return keep(ctx, value ? "true" : "false", value ? 4 : 5, false);
+}
+
+static int on_null(void *ctx)
+{
+    return keep(ctx, "null", 4, false);
+}
+
+/* An array or object begins: only the line itself may be one. */
+static int on_start(void *ctx)
+{
+    struct parser *p = ctx;
+    bool is_nested = p->is_open;
+
+    p->is_open = true;
+    return !is_nested;
+}
+
+static int parse(const struct reader *r, char *at, struct line *out)
+{
+    static const yajl_callbacks callbacks = {.yajl_null = on_null,
+                                             .yajl_boolean = on_boolean,
+                                             .yajl_number = on_number,
+                                             .yajl_string = on_string,
+                                             .yajl_map_key = on_key,
+                                             .yajl_start_map = on_start,
+                                             .yajl_start_array = on_start};
+    struct parser p = {.line = out, .unused = r->decoded};
+    yajl_handle yajl = yajl_alloc(&callbacks, NULL, &p);
+    bool is_valid;
 
     *out = (struct line){0};
-    at = skip_spaces(at);
-    if (*at != '{') {
-        return fail(r, "expected a JSON object");
+    if (yajl == NULL) {
+        return err_set(r->info, ERR_NOMEM, "out of memory");
     }
-    do {
-        at = take_token(at + 1, &name);
-        at = at == NULL ? NULL : skip_spaces(at);
-        if (at == NULL || !name.string || *at != ':') {
-            return fail(r, "expected \"name\":value; is the line complete?");
-        }
-        at = take_token(at + 1, &value);
-        if (at == NULL) {
-            return fail(r, "expected a string, a number, true, false or null");
-        }
-        for (size_t i = 0; i < sizeof members / sizeof *members; i++) {
-            if (is(&name, members[i].name)) {
-                *members[i].to = value;
-            }
-        }
-        at = skip_spaces(at);
-    } while (*at == ',');
-    if (*at != '}' || *skip_spaces(at + 1) != '\0') {
-        return fail(r, "',' or '}' is missing; is the line complete?");
-    }
-    return 0;
+    keep_lossy_escapes(at);
+    (void)yajl_config(yajl, yajl_dont_validate_strings, 1);
+    is_valid =
+        *at == '{' &&
+        yajl_parse(yajl, (unsigned char *)at, strlen(at)) == yajl_status_ok &&
+        yajl_complete_parse(yajl) == yajl_status_ok;
+    yajl_free(yajl);
+    return is_valid ? 0
+                    : fail(r, "expected a JSON object of strings, numbers, "
+                              "true, false and null; is the line complete?");
 }
 
 static bool take_number(const struct token *t, int64_t min, int64_t *out)
@@ -480,8 +487,8 @@ static int read_line(struct reader *r, FILE *in, char text[HISTORY_LINE_MAX])
 
 int history_read(struct history *h, FILE *in, struct err_info *info)
 {
-    struct reader r = {h, info, 0};
-    char *text = malloc(HISTORY_LINE_MAX);
+    struct reader r = {h, info, 0, NULL};
+    char *text = malloc(2 * HISTORY_LINE_MAX);
     int rc = 0;
 
     *h = (struct history){.names = names_new()};
@@ -489,6 +496,7 @@ int history_read(struct history *h, FILE *in, struct err_info *info)
         free(text);
         return err_set(info, ERR_NOMEM, "out of memory");
     }
+    r.decoded = text + HISTORY_LINE_MAX;
     while (rc == 0 && (rc = read_line(&r, in, text)) > 0) {
         char *at = skip_spaces(text + value_bom_size(text, (size_t)rc));
         struct line line;

@@ -24,8 +24,8 @@ awk '
         allowed["lz4.h"] = allowed["lz4frame.h"] = "snapshot"
         allowed["uv.h"] = "node/net node/daemon gateway"
         allowed["hiredis/hiredis.h"] = allowed["histedit.h"] = "cli"
-        allowed["zlib.h"] = allowed["csv.h"] = allowed["yajl/yajl_parse.h"] = \
-            "cli"
+        allowed["zlib.h"] = allowed["csv.h"] = "cli"
+        allowed["yajl/yajl_parse.h"] = "cli bench"
         allowed["raft.h"] = "node/wire node/replica"
     }
     function folder_of(path) {

@@ -239,9 +239,12 @@ static void test_check_invalid_lines_are_rejected(void **state)
     refuse(twice, "line 2: expected");
     refuse("", "no operations");
     refuse("\n{\"fault\":\"kill\",\"start\":1,\"end\":2}\n", "no operations");
-    refuse("{\"key\":\"\\x\"}\n", "expected a string");
-    refuse("{\"key\":\"\\u12\"}\n", "expected a string");
-    refuse("{\"key\":\"\\", "expected a string");
+    refuse("{\"key\":\"\\x\"}\n", "expected a JSON object");
+    refuse("{\"key\":\"\\u12\"}\n", "expected a JSON object");
+    refuse("{\"key\":\"\\", "expected a JSON object");
+    refuse("{\"x\":{\"op\":\"get\"}}\n", "expected a JSON object");
+    refuse("{\"key\":[1]}\n", "expected a JSON object");
+    refuse("{\"op\":\"get\"}{}\n", "expected a JSON object");
     refuse("[]\n", "line 1: expected a JSON object");
     refuse("{\"op\":\"lpush\"}\n", "op must be");
     refuse("{\"op\":\"get\",\"key\":\"k\",\"start\":3,\"end\":2}\n",
