@@ -7,13 +7,14 @@
 #define NODE_ADMIN_ADMIN_H
 
 #include "node/admin/member.h"
+#include "node/admin/question.h"
 #include "node/admin/sentinel.h"
 #include "node/admin/transfer.h"
 #include "node/session/core.h"
 
 struct admin {
     struct transfer_list transfers;
-    struct member_requests members;
+    struct question_ids questions;
     struct sentinel_state sentinel;
 };
 

@@ -12,81 +12,61 @@
  *   be made; repeating the command is harmless. */
 #include "node/admin/member.h"
 
+#include <stdio.h>
 #include <string.h>
 
-#include "node/admin/admin.h"
+#include "node/admin/question.h"
 #include "node/resp/number.h"
 #include "node/resp/resp.h"
 #include "node/session/reply.h"
-#include "util/block.h"
-
-enum { ANSWER_MS = 500 }; /* ask again without an answer for this long */
 
 struct member_request {
-    struct operation operation;
-    uint64_t id; /* request id in its messages */
-    struct member_change change;
+    struct question question;
     char address[ADDRESS_TEXT_MAX + 1];
-    uint64_t asked_ms; /* when the leader was asked; 0: it has answered */
-    uint64_t deadline_ms;
     char refusal[ERR_MESSAGE_MAX]; /* the last one; "": none */
 };
 
-static struct member_request *member_of(struct operation *o)
+static int execute(struct core *s, uint64_t from, const struct wire_question *q,
+                   struct err_info *info)
 {
-    return (struct member_request *)o;
+    char address[ADDRESS_TEXT_MAX + 1] = "";
+    const struct member_change change = {
+        .operation = (enum member_operation)q->operation,
+        .id = q->node_id,
+        .address = address};
+    (void)from;
+    if (q->text.size > ADDRESS_TEXT_MAX) {
+        return err_set(info, ERR_INVALID, "the address is too long");
+    }
+    if (q->text.size > 0) {
+        memcpy(address, q->text.data, q->text.size);
+    }
+    return replica_change_member(s->replica, &change, info);
 }
 
-/* ---- the node that was asked by a client ---- */
-
-/* Take the leader's answer. The text of a refusal is kept for the time limit.
- */
-static void answered(struct operation *o, int status, struct bytes text)
+static void answered(struct question *q, int status, const char *text)
 {
-    struct member_request *m = member_of(o);
-    struct core *s = o->request->core;
-    m->asked_ms = 0;
+    struct member_request *m = (struct member_request *)q;
+    if (status == ERR_BUSY || status == ERR_AGAIN) {
+        snprintf(m->refusal, sizeof m->refusal, "%s", text);
+        return;
+    }
     if (status == 0) {
-        resp_simple(&o->request->reply, "OK");
-        operation_done(o);
-        return;
+        resp_simple(&q->operation.request->reply, "OK");
+    } else {
+        resp_errorf(&q->operation.request->reply, "ERR %s", text);
     }
-    if (status != ERR_NOTLEADER) {
-        err_escape(m->refusal, sizeof m->refusal, text.data, text.size);
-    }
-    if (status == ERR_NOTLEADER || status == ERR_BUSY || status == ERR_AGAIN) {
-        operation_due(o, core_now_ms(s) + SERVICE_RETRY_MS);
-        return;
-    }
-    resp_errorf(&o->request->reply, "ERR %s", m->refusal);
-    operation_done(o);
+    operation_done(&q->operation);
 }
 
-static void send_question(struct operation *o, uint64_t leader)
+static void member_poll(struct operation *o)
 {
-    const struct member_request *q = member_of(o);
+    struct member_request *m = (struct member_request *)o;
     struct core *s = o->request->core;
-    size_t size = strlen(q->address);
-    struct wire_message m;
-    void *body = block_new(size + 1);
-    if (body == NULL) {
-        return; /* asked again later */
+    if (!question_is_late(&m->question)) {
+        question_ask(&m->question);
+        return;
     }
-    memcpy(body, q->address, size);
-    memset(&m, 0, sizeof m);
-    m.type = WIRE_MEMBER;
-    m.as.member.request_id = q->id;
-    m.as.member.term = replica_term(s->replica);
-    m.as.member.operation = (uint8_t)q->change.operation;
-    m.as.member.node_id = q->change.id;
-    (void)core_send(s, leader, &m, body, (uint32_t)size);
-    block_unref(body);
-}
-
-static void expire(struct operation *o)
-{
-    const struct member_request *m = member_of(o);
-    struct core *s = o->request->core;
     if (m->refusal[0] != '\0') {
         resp_errorf(&o->request->reply, "ERR %s", m->refusal);
     } else {
@@ -98,32 +78,14 @@ static void expire(struct operation *o)
     operation_done(o);
 }
 
-static void member_poll(struct operation *o)
-{
-    struct member_request *m = member_of(o);
-    struct core *s = o->request->core;
-    uint64_t now = core_now_ms(s);
-    uint64_t leader = replica_leader(s->replica);
-    uint64_t next;
-    if (s->drained || now >= m->deadline_ms) {
-        expire(o);
-        return;
-    }
-    if (leader == s->self_id) {
-        struct err_info info = {0, ""};
-        int rv = replica_change_member(s->replica, &m->change, &info);
-        struct bytes text = {(const uint8_t *)info.message,
-                             strlen(info.message)};
-        answered(o, rv, text);
-        return;
-    }
-    if (leader != 0 && (m->asked_ms == 0 || now - m->asked_ms >= ANSWER_MS)) {
-        send_question(o, leader);
-        m->asked_ms = now;
-    }
-    next = now + (m->asked_ms != 0 ? ANSWER_MS : SERVICE_RETRY_MS);
-    operation_due(o, next < m->deadline_ms ? next : m->deadline_ms);
-}
+static const struct question_kind kind = {
+    .type = WIRE_MEMBER,
+    .answer_type = WIRE_MEMBER_RESULT,
+    .poll = member_poll,
+    .execute = execute,
+    .answered = answered,
+    .repeat_ms = 500,
+};
 
 static void begin(struct request *r, enum member_operation operation,
                   const struct bytes *argv)
@@ -131,7 +93,6 @@ static void begin(struct request *r, enum member_operation operation,
     struct core *s = r->core;
     struct bytes address = {(const uint8_t *)"", 0};
     struct member_request *m;
-    struct operation *o;
     int64_t id;
     if (!number_parse(argv[3], &id) || id < 1) {
         request_error(r, "ERR node id is not a number from 1");
@@ -145,18 +106,14 @@ static void begin(struct request *r, enum member_operation operation,
         request_error(r, "ERR the address is not of the form host:port");
         return;
     }
-    o = operation_new(r, sizeof(struct member_request), member_poll, NULL);
-    if (o == NULL) {
-        return;
+    m = question_new(r, sizeof *m, &kind, s->options.request_timeout_ms / 2);
+    if (m != NULL) {
+        memcpy(m->address, address.data, address.size);
+        question_start(&m->question,
+                       (struct wire_question){.operation = (uint8_t)operation,
+                                              .node_id = (uint64_t)id,
+                                              .text = bytes_of(m->address)});
     }
-    m = member_of(o);
-    m->id = s->admin->transfers.last_id + ++s->admin->members.n;
-    m->change.operation = operation;
-    m->change.id = (uint64_t)id;
-    memcpy(m->address, address.data, address.size);
-    m->change.address = m->address;
-    m->deadline_ms = core_now_ms(s) + s->options.request_timeout_ms / 2;
-    member_poll(o);
 }
 
 void member_add(struct request *r, uint32_t argc, const struct bytes *argv)
@@ -191,57 +148,7 @@ void member_remove(struct request *r, uint32_t argc, const struct bytes *argv)
     begin(r, MEMBER_REMOVE, argv);
 }
 
-/* ---- messages ---- */
-
-static void receive_question(struct core *s, const struct wire_message *m)
-{
-    char address[ADDRESS_TEXT_MAX + 1] = "";
-    struct member_change change;
-    struct err_info info = {0, ""};
-    struct wire_message reply;
-    void *body;
-    size_t size;
-    if (m->as.member.text.size > ADDRESS_TEXT_MAX) {
-        return;
-    }
-    if (m->as.member.text.size > 0) {
-        memcpy(address, m->as.member.text.data, m->as.member.text.size);
-    }
-    change.operation = (enum member_operation)m->as.member.operation;
-    change.id = m->as.member.node_id;
-    change.address = address;
-    memset(&reply, 0, sizeof reply);
-    reply.type = WIRE_MEMBER_RESULT;
-    reply.as.member.request_id = m->as.member.request_id;
-    reply.as.member.term = m->as.member.term;
-    reply.as.member.status =
-        m->as.member.term == replica_term(s->replica)
-            ? replica_change_member(s->replica, &change, &info)
-            : ERR_NOTLEADER;
-    size = strlen(info.message);
-    body = block_new(size + 1);
-    if (body == NULL) {
-        return; /* it is asked again */
-    }
-    memcpy(body, info.message, size);
-    (void)core_send(s, m->from, &reply, body, (uint32_t)size);
-    block_unref(body);
-}
-
 void member_message(struct core *s, const struct wire_message *m)
 {
-    struct operation *o = operation_find(s, NULL, member_poll);
-    if (s->replica == NULL || s->stopping) {
-        return;
-    }
-    if (m->type == WIRE_MEMBER) {
-        receive_question(s, m);
-        return;
-    }
-    while (o != NULL && member_of(o)->id != m->as.member.request_id) {
-        o = operation_find(s, o, member_poll);
-    }
-    if (o != NULL && member_of(o)->asked_ms != 0) {
-        answered(o, m->as.member.status, m->as.member.text);
-    }
+    question_receive(s, &kind, m);
 }

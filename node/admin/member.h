@@ -8,10 +8,6 @@
 #include "node/replica/replica.h"
 #include "node/session/request.h"
 
-struct member_requests {
-    uint64_t n; /* member commands since the process started */
-};
-
 void member_add(struct request *r, uint32_t argc, const struct bytes *argv);
 void member_find(struct request *r, uint32_t argc, const struct bytes *argv);
 void member_promote(struct request *r, uint32_t argc, const struct bytes *argv);

@@ -9,13 +9,11 @@
 #include "node/session/request.h"
 
 struct transfer_list {
-    uint64_t last_id;
     /* As leader: the node that requested the transfer in progress (0: none),
      * and the id of that request on that node. */
     uint64_t from, id;
 };
 
-void transfer_init(struct core *s);
 void transfer_begin(struct request *r, uint32_t argc, const struct bytes *argv);
 void transfer_message(struct core *s, const struct wire_message *m);
 /* Handle the replica's event `transferred`: a transfer has ended. `done` is

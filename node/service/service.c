@@ -130,7 +130,7 @@ int service_new(const struct service_options *options, const struct node_io *io,
     service_configure(service, options);
     (void)access_set_passwords(s, &(const struct passwords){.first = ""});
     operation_init(s);
-    transfer_init(s);
+    question_init(s);
     wait_init(s);
     survey_init(s);
     forward_init(s, tally_settle);

@@ -1,39 +1,9 @@
-/* Layout after the type byte (u64 unless a type is given):
- *   AppendEntries        term, prev index, prev term, commit, u32 n, then
- *                        (body) n * (u8 kind, varint term, varint size, data)
- *   AppendEntriesResult  term, rejected, last index
- *   RequestVote          term, last index, last term, u8 disrupt, u8 pre-vote
- *   RequestVoteResult    term, u8 granted, u8 pre-vote
- *   InstallSnapshot      term, last index, last term, conf index; (body)
- *                        manifest
- *   TimeoutNow           term, last index, last term
- *   BarrierPing, Pong    term, sequence
- *   ReadIndex            id, term, u8 settle
- *   ReadIndexResult      id, term, index, clock ms, u8 -status
- *   Forward              request id, term; (body) payload
- *   ForwardResult        request id, term, u8 -status; (body) reply
- *   SnapshotFetch        id[16], offset, u32 size
- *   SnapshotChunk        id[16], offset, u32 size, u8 -status; (body) bytes
- *   LeaderLost           term, leader id, last index, last term
- *   LogEndRequest, Result  term, last index, last term
- *   Transfer             request id, term, target id
- *   TransferResult       request id, term, u8 -status; (body) text
- *   Match                request id, term
- *   MatchResult          request id, term, commit; (body) n * u64
- *   StateHash, Result    configuration index, applied index,
- *                        2 * (index, term, hash low, hash high)
- *   Health               u8 ready, bytes of space
- *   Summary              (body)
- *   Persisted            as ReadIndexResult
- *   Pulse, Result        term, sent us, timeout ms
- *   Busy                 term, work ms
- *   Recall, Result, Kill  request id, term
- *   KillResult           request id, term, u8 -status
- *   Note                 u8 topic, number; (body)
- *   Clock, Result        asked ms, wall ms, agreed ms
- * The candidate of a RequestVote is its sender. */
+/* The table `layouts` lists the fields of each message, for encoding and
+ * decoding. Only the body of an AppendEntries is written by hand: for each
+ * entry a u8 kind, a varint term, a varint size and the data. */
 #include "node/wire/wire.h"
 
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -169,38 +139,203 @@ int wire_configuration_decode(const void *data, size_t size,
     return 0;
 }
 
+/* ---- the fields of each message, after its type byte ---- */
+
+enum field_kind {
+    FIELD_END,
+    FIELD_NUMBER, /* u64 up to WIRE_NUMBER_MAX */
+    FIELD_U64,
+    FIELD_U32,
+    FIELD_U8,
+    FIELD_BOOL,   /* u8, 0 or 1 */
+    FIELD_STATUS, /* u8: 0, or an ERR_ code without its sign */
+    FIELD_ID,     /* SNAPSHOT_ID_SIZE bytes */
+    FIELD_BODY    /* the rest of the frame, which the sender attaches */
+};
+
+struct field {
+    enum field_kind kind;
+    unsigned offset; /* in struct wire_message */
+};
+
+/* A member of another size than `type` does not compile. */
+#define FIELD(kind, type, member)                                              \
+    {kind, offsetof(struct wire_message, as.member) *                          \
+               sizeof(char[sizeof(((struct wire_message *)0)->as.member) ==    \
+                                   sizeof(type)                                \
+                               ? 1                                             \
+                               : -1])}
+#define NUMBER(member) FIELD(FIELD_NUMBER, uint64_t, member)
+#define U64(member) FIELD(FIELD_U64, uint64_t, member)
+#define U32(member) FIELD(FIELD_U32, uint32_t, member)
+#define U8(member) FIELD(FIELD_U8, uint8_t, member)
+#define BOOL(member) FIELD(FIELD_BOOL, bool, member)
+#define STATUS(member) FIELD(FIELD_STATUS, int, member)
+#define ID(member) FIELD(FIELD_ID, uint8_t[SNAPSHOT_ID_SIZE], member)
+#define BODY(member) FIELD(FIELD_BODY, struct bytes, member)
+#define END {FIELD_END, 0}
+#define FIELDS(...) ((const struct field[]){__VA_ARGS__, END})
+
+static const struct field barrier_fields[] = {NUMBER(barrier.term),
+                                              U64(barrier.sequence), END};
+static const struct field index_fields[] = {
+    U64(read_index.id),        NUMBER(read_index.term),
+    NUMBER(read_index.index),  U64(read_index.clock_ms),
+    STATUS(read_index.status), END};
+static const struct field answer_fields[] = {
+    U64(question.request_id), NUMBER(question.term), STATUS(question.status),
+    BODY(question.text), END};
+static const struct field log_end_fields[] = {NUMBER(log_end.term),
+                                              NUMBER(log_end.last_index),
+                                              NUMBER(log_end.last_term), END};
+static const struct field state_fields[] = {NUMBER(state.configuration_index),
+                                            NUMBER(state.applied_index),
+                                            NUMBER(state.hashes[0].index),
+                                            NUMBER(state.hashes[0].term),
+                                            U64(state.hashes[0].hash.low),
+                                            U64(state.hashes[0].hash.high),
+                                            NUMBER(state.hashes[1].index),
+                                            NUMBER(state.hashes[1].term),
+                                            U64(state.hashes[1].hash.low),
+                                            U64(state.hashes[1].hash.high),
+                                            END};
+static const struct field pulse_fields[] = {
+    NUMBER(pulse.term), U64(pulse.sent_us), NUMBER(pulse.timeout_ms), END};
+static const struct field recall_fields[] = {U64(stop.request_id),
+                                             NUMBER(stop.term), END};
+static const struct field clock_fields[] = {NUMBER(clock.asked_ms),
+                                            NUMBER(clock.wall_ms),
+                                            NUMBER(clock.agreed_ms), END};
+
+static const struct field *const layouts[WIRE_TYPE_MAX + 1] = {
+    [WIRE_APPEND_ENTRIES] = FIELDS(NUMBER(raft.append_entries.term),
+                                   NUMBER(raft.append_entries.prev_log_index),
+                                   NUMBER(raft.append_entries.prev_log_term),
+                                   NUMBER(raft.append_entries.leader_commit),
+                                   U32(raft.append_entries.n_entries)),
+    [WIRE_APPEND_ENTRIES_RESULT] =
+        FIELDS(NUMBER(raft.append_entries_result.term),
+               NUMBER(raft.append_entries_result.rejected),
+               NUMBER(raft.append_entries_result.last_log_index)),
+    [WIRE_REQUEST_VOTE] = FIELDS(NUMBER(raft.request_vote.term),
+                                 NUMBER(raft.request_vote.last_log_index),
+                                 NUMBER(raft.request_vote.last_log_term),
+                                 BOOL(raft.request_vote.disrupt_leader),
+                                 BOOL(raft.request_vote.pre_vote)),
+    [WIRE_REQUEST_VOTE_RESULT] =
+        FIELDS(NUMBER(raft.request_vote_result.term),
+               BOOL(raft.request_vote_result.vote_granted),
+               BOOL(raft.request_vote_result.pre_vote)),
+    [WIRE_INSTALL_SNAPSHOT] =
+        FIELDS(NUMBER(raft.install_snapshot.term),
+               NUMBER(raft.install_snapshot.last_index),
+               NUMBER(raft.install_snapshot.last_term),
+               NUMBER(raft.install_snapshot.conf_index),
+               {FIELD_BODY, offsetof(struct wire_message, manifest)}),
+    [WIRE_TIMEOUT_NOW] = FIELDS(NUMBER(raft.timeout_now.term),
+                                NUMBER(raft.timeout_now.last_log_index),
+                                NUMBER(raft.timeout_now.last_log_term)),
+    [WIRE_BARRIER_PING] = barrier_fields,
+    [WIRE_BARRIER_PONG] = barrier_fields,
+    [WIRE_READ_INDEX] = FIELDS(U64(read_index.id), NUMBER(read_index.term),
+                               BOOL(read_index.settle)),
+    [WIRE_READ_INDEX_RESULT] = index_fields,
+    [WIRE_PERSISTED] = index_fields,
+    [WIRE_FORWARD] = FIELDS(U64(forward.request_id), NUMBER(forward.term),
+                            BODY(forward.body)),
+    [WIRE_FORWARD_RESULT] = FIELDS(U64(forward.request_id),
+                                   NUMBER(forward.term), STATUS(forward.status),
+                                   NUMBER(forward.index), BODY(forward.body)),
+    [WIRE_SNAPSHOT_FETCH] =
+        FIELDS(ID(snapshot.range.id), NUMBER(snapshot.range.offset),
+               U32(snapshot.range.size)),
+    [WIRE_SNAPSHOT_CHUNK] = FIELDS(
+        ID(snapshot.range.id), NUMBER(snapshot.range.offset),
+        U32(snapshot.range.size), STATUS(snapshot.status), BODY(snapshot.body)),
+    [WIRE_LEADER_LOST] =
+        FIELDS(NUMBER(leader_lost.term), U64(leader_lost.leader_id),
+               NUMBER(leader_lost.last_index), NUMBER(leader_lost.last_term)),
+    [WIRE_TRANSFER] = FIELDS(U64(question.request_id), NUMBER(question.term),
+                             NUMBER(question.node_id)),
+    [WIRE_TRANSFER_RESULT] = answer_fields,
+    [WIRE_MEMBER_RESULT] = answer_fields,
+    [WIRE_MATCH] = FIELDS(U64(match.request_id), NUMBER(match.term)),
+    [WIRE_MATCH_RESULT] = FIELDS(U64(match.request_id), NUMBER(match.term),
+                                 NUMBER(match.commit), BODY(match.body)),
+    [WIRE_LOG_END_REQUEST] = log_end_fields,
+    [WIRE_LOG_END_RESULT] = log_end_fields,
+    [WIRE_LOG_END_LOST] = log_end_fields,
+    [WIRE_MEMBER] = FIELDS(U64(question.request_id), NUMBER(question.term),
+                           U8(question.operation), NUMBER(question.node_id),
+                           BODY(question.text)),
+    [WIRE_MEMORY_MAX] = FIELDS(U64(memory_max)),
+    [WIRE_STATE_HASH] = state_fields,
+    [WIRE_STATE_HASH_RESULT] = state_fields,
+    [WIRE_HEALTH] = FIELDS(BOOL(health.ready), U64(health.space_bytes)),
+    [WIRE_SUMMARY] = FIELDS(BODY(summary)),
+    [WIRE_PULSE] = pulse_fields,
+    [WIRE_PULSE_RESULT] = pulse_fields,
+    [WIRE_BUSY] = FIELDS(NUMBER(busy.term), NUMBER(busy.work_ms)),
+    [WIRE_RECALL] = recall_fields,
+    [WIRE_RECALL_RESULT] = recall_fields,
+    [WIRE_KILL] = FIELDS(U64(question.request_id), NUMBER(question.term)),
+    [WIRE_KILL_RESULT] = FIELDS(U64(question.request_id), NUMBER(question.term),
+                                STATUS(question.status)),
+    [WIRE_NOTE] = FIELDS(U8(note.topic), U64(note.number), BODY(note.body)),
+    [WIRE_RECEIPT] =
+        FIELDS(U64(stop.request_id), NUMBER(stop.term), STATUS(stop.status)),
+    [WIRE_CLOCK] = clock_fields,
+    [WIRE_CLOCK_RESULT] = clock_fields,
+};
+
 /* ---- decoding ---- */
 
-static uint64_t get_number(struct byte_reader *r)
+static void get_field(struct byte_reader *r, enum field_kind kind, void *to)
 {
-    uint64_t v = byte_get_u64(r);
-    if (v > WIRE_NUMBER_MAX) {
-        r->failed = true;
+    uint64_t v;
+    switch (kind) {
+    case FIELD_NUMBER:
+    case FIELD_U64:
+        v = byte_get_u64(r);
+        r->failed |= kind == FIELD_NUMBER && v > WIRE_NUMBER_MAX;
+        memcpy(to, &v, sizeof v); /* libraft has another type of this size */
+        break;
+    case FIELD_U32:
+        *(uint32_t *)to = byte_get_u32(r);
+        break;
+    case FIELD_U8:
+        *(uint8_t *)to = byte_get_u8(r);
+        break;
+    case FIELD_BOOL:
+        v = byte_get_u8(r);
+        r->failed |= v > 1;
+        *(bool *)to = v == 1;
+        break;
+    case FIELD_STATUS:
+        *(int *)to = -(int)byte_get_u8(r);
+        break;
+    case FIELD_ID:
+        if (byte_get(r, SNAPSHOT_ID_SIZE) != NULL) {
+            memcpy(to, r->at - SNAPSHOT_ID_SIZE, SNAPSHOT_ID_SIZE);
+        }
+        break;
+    case FIELD_BODY:
+        *(struct bytes *)to = (struct bytes){r->at, byte_left(r)};
+        r->at = r->end;
+        break;
+    case FIELD_END:
+        break;
     }
-    return v;
-}
-
-static bool get_bool(struct byte_reader *r)
-{
-    uint8_t v = byte_get_u8(r);
-    if (v > 1) {
-        r->failed = true;
-    }
-    return v == 1;
-}
-
-static int get_status(struct byte_reader *r)
-{
-    return -(int)byte_get_u8(r);
 }
 
 /* Entries of an AppendEntries. Their terms do not decrease and are between the
  * previous entry's and the message's. Only the first may be a configuration
  * (node/replica/LIBRAFT.md, B1). */
-static int decode_entries(struct byte_reader *r, uint32_t n,
-                          struct raft_append_entries *ae, struct err_info *info)
+static int decode_entries(struct byte_reader *r, struct raft_append_entries *ae,
+                          struct err_info *info)
 {
     raft_term term = ae->prev_log_term > 0 ? ae->prev_log_term : 1;
+    uint32_t n = ae->n_entries;
     ae->entries = NULL;
     ae->n_entries = 0;
     if (n > WIRE_ENTRIES_MAX || n > byte_left(r) / 3) {
@@ -239,68 +374,20 @@ static int decode_entries(struct byte_reader *r, uint32_t n,
     return byte_left(r) == 0 ? 0 : protocol_error(info, "extra bytes");
 }
 
-static int decode_append_entries(struct byte_reader *r, struct raft_message *m,
-                                 struct err_info *info)
+/* Set the fields of libraft that are not sent. */
+static void complete_raft(struct wire_message *m)
 {
-    struct raft_append_entries *ae = &m->append_entries;
-    uint32_t n;
-    ae->term = get_number(r);
-    ae->prev_log_index = get_number(r);
-    ae->prev_log_term = get_number(r);
-    ae->leader_commit = get_number(r);
-    n = byte_get_u32(r);
-    if (r->failed || ae->term == 0 || ae->prev_log_term > ae->term ||
-        (ae->prev_log_index == 0) != (ae->prev_log_term == 0)) {
-        return protocol_error(info, "bad AppendEntries");
-    }
-    return decode_entries(r, n, ae, info);
-}
-
-/* The five small messages of Raft. */
-static void decode_raft_small(struct byte_reader *r, enum wire_type type,
-                              uint64_t from, struct raft_message *m)
-{
-    switch (type) {
-    case WIRE_APPEND_ENTRIES_RESULT:
-        m->append_entries_result.version = 2;
-        m->append_entries_result.term = get_number(r);
-        m->append_entries_result.rejected = get_number(r);
-        m->append_entries_result.last_log_index = get_number(r);
-        break;
-    case WIRE_REQUEST_VOTE:
-        m->request_vote.version = 2;
-        m->request_vote.candidate_id = from;
-        m->request_vote.term = get_number(r);
-        m->request_vote.last_log_index = get_number(r);
-        m->request_vote.last_log_term = get_number(r);
-        m->request_vote.disrupt_leader = get_bool(r);
-        m->request_vote.pre_vote = get_bool(r);
-        break;
-    case WIRE_REQUEST_VOTE_RESULT:
+    struct raft_message *raft = &m->as.raft;
+    raft->type = (enum raft_message_type)m->type;
+    raft->server_id = m->from;
+    if (m->type == WIRE_APPEND_ENTRIES_RESULT) {
+        raft->append_entries_result.version = 2;
+    } else if (m->type == WIRE_REQUEST_VOTE) {
+        raft->request_vote.version = 2;
+        raft->request_vote.candidate_id = m->from;
+    } else if (m->type == WIRE_REQUEST_VOTE_RESULT) {
         /* Below version 2 libraft counts a pre-vote as a vote. */
-        m->request_vote_result.version = 2;
-        m->request_vote_result.term = get_number(r);
-        m->request_vote_result.vote_granted = get_bool(r);
-        m->request_vote_result.pre_vote = get_bool(r);
-        break;
-    case WIRE_INSTALL_SNAPSHOT:
-        m->install_snapshot.term = get_number(r);
-        m->install_snapshot.last_index = get_number(r);
-        m->install_snapshot.last_term = get_number(r);
-        m->install_snapshot.conf_index = get_number(r);
-        if (m->install_snapshot.last_index == 0 ||
-            m->install_snapshot.last_term == 0 ||
-            m->install_snapshot.last_term > m->install_snapshot.term ||
-            m->install_snapshot.conf_index == 0 ||
-            m->install_snapshot.conf_index > m->install_snapshot.last_index) {
-            r->failed = true;
-        }
-        break;
-    default:
-        m->timeout_now.term = get_number(r);
-        m->timeout_now.last_log_index = get_number(r);
-        m->timeout_now.last_log_term = get_number(r);
-        break;
+        raft->request_vote_result.version = 2;
     }
 }
 
@@ -322,180 +409,26 @@ uint64_t wire_raft_term(const struct raft_message *m)
     }
 }
 
-static void get_body(struct byte_reader *r, struct bytes *out)
+/* Whether the fields of a message agree with each other. */
+static bool is_consistent(const struct wire_message *m)
 {
-    out->size = byte_left(r);
-    out->data = byte_get(r, out->size);
-}
-
-static void get_range(struct byte_reader *r, struct snapshot_range *range)
-{
-    const uint8_t *id = byte_get(r, SNAPSHOT_ID_SIZE);
-    if (id != NULL) {
-        memcpy(range->id, id, SNAPSHOT_ID_SIZE);
-    }
-    range->offset = get_number(r);
-    range->size = byte_get_u32(r);
-    if (range->size == 0 || range->size > WIRE_CHUNK_MAX) {
-        r->failed = true;
-    }
-}
-
-static void get_state_hashes(struct byte_reader *r, struct wire_message *m)
-{
-    m->as.state.configuration_index = get_number(r);
-    m->as.state.applied_index = get_number(r);
-    for (unsigned i = 0; i < WIRE_STATE_HASHES; i++) {
-        struct wire_state_hash *h = &m->as.state.hashes[i];
-        h->index = get_number(r);
-        h->term = get_number(r);
-        h->hash.low = byte_get_u64(r);
-        h->hash.high = byte_get_u64(r);
-    }
-}
-
-/* Requests to the leader, and their results. */
-static void decode_request(struct byte_reader *r, struct wire_message *m)
-{
+    const struct raft_append_entries *ae = &m->as.raft.append_entries;
+    const struct raft_install_snapshot *is = &m->as.raft.install_snapshot;
+    const struct snapshot_range *range = &m->as.snapshot.range;
     switch (m->type) {
-    case WIRE_READ_INDEX:
-    case WIRE_READ_INDEX_RESULT:
-    case WIRE_PERSISTED:
-        m->as.read_index.id = byte_get_u64(r);
-        m->as.read_index.term = get_number(r);
-        if (m->type != WIRE_READ_INDEX) {
-            m->as.read_index.index = get_number(r);
-            m->as.read_index.clock_ms = byte_get_u64(r);
-            m->as.read_index.status = get_status(r);
-        } else {
-            m->as.read_index.settle = get_bool(r);
-        }
-        break;
-    case WIRE_FORWARD:
-    case WIRE_FORWARD_RESULT:
-        m->as.forward.request_id = byte_get_u64(r);
-        m->as.forward.term = get_number(r);
-        if (m->type == WIRE_FORWARD_RESULT) {
-            m->as.forward.status = get_status(r);
-            m->as.forward.index = get_number(r);
-        }
-        get_body(r, &m->as.forward.body);
-        break;
-    case WIRE_MATCH:
-    case WIRE_MATCH_RESULT:
-        m->as.match.request_id = byte_get_u64(r);
-        m->as.match.term = get_number(r);
-        if (m->type == WIRE_MATCH_RESULT) {
-            m->as.match.commit = get_number(r);
-            get_body(r, &m->as.match.body);
-        }
-        break;
-    case WIRE_TRANSFER:
-    case WIRE_TRANSFER_RESULT:
-        m->as.transfer.request_id = byte_get_u64(r);
-        m->as.transfer.term = get_number(r);
-        if (m->type == WIRE_TRANSFER) {
-            m->as.transfer.target = get_number(r);
-        } else {
-            m->as.transfer.status = get_status(r);
-            get_body(r, &m->as.transfer.text);
-        }
-        break;
-    case WIRE_RECALL:
-    case WIRE_RECALL_RESULT:
-    case WIRE_KILL:
-    case WIRE_KILL_RESULT:
-    case WIRE_RECEIPT:
-        m->as.stop.request_id = byte_get_u64(r);
-        m->as.stop.term = get_number(r);
-        m->as.stop.status = m->type >= WIRE_KILL_RESULT ? get_status(r) : 0;
-        break;
-    default: /* MEMBER, MEMBER_RESULT */
-        m->as.member.request_id = byte_get_u64(r);
-        m->as.member.term = get_number(r);
-        if (m->type == WIRE_MEMBER) {
-            m->as.member.operation = byte_get_u8(r);
-            m->as.member.node_id = get_number(r);
-        } else {
-            m->as.member.status = get_status(r);
-        }
-        get_body(r, &m->as.member.text);
-        break;
-    }
-}
-
-/* The messages of ConcordKV. */
-static void decode_own(struct byte_reader *r, struct wire_message *m)
-{
-    switch (m->type) {
-    case WIRE_BARRIER_PING:
-    case WIRE_BARRIER_PONG:
-        m->as.barrier.term = get_number(r);
-        m->as.barrier.sequence = byte_get_u64(r);
-        break;
+    case WIRE_APPEND_ENTRIES:
+        return ae->prev_log_term <= ae->term &&
+               (ae->prev_log_index == 0) == (ae->prev_log_term == 0);
+    case WIRE_INSTALL_SNAPSHOT:
+        return is->last_term > 0 && is->last_term <= is->term &&
+               is->conf_index > 0 && is->conf_index <= is->last_index;
     case WIRE_SNAPSHOT_FETCH:
-        get_range(r, &m->as.snapshot.range);
-        break;
     case WIRE_SNAPSHOT_CHUNK:
-        get_range(r, &m->as.snapshot.range);
-        m->as.snapshot.status = get_status(r);
-        get_body(r, &m->as.snapshot.body);
-        if (m->as.snapshot.status == 0 &&
-            m->as.snapshot.body.size != m->as.snapshot.range.size) {
-            r->failed = true;
-        }
-        break;
-    case WIRE_LOG_END_REQUEST:
-    case WIRE_LOG_END_RESULT:
-    case WIRE_LOG_END_LOST:
-        m->as.log_end.term = get_number(r);
-        m->as.log_end.last_index = get_number(r);
-        m->as.log_end.last_term = get_number(r);
-        break;
-    case WIRE_MEMORY_MAX:
-        m->as.memory_max = byte_get_u64(r);
-        break;
-    case WIRE_STATE_HASH:
-    case WIRE_STATE_HASH_RESULT:
-        get_state_hashes(r, m);
-        break;
-    case WIRE_HEALTH:
-        m->as.health.ready = get_bool(r);
-        m->as.health.space_bytes = byte_get_u64(r);
-        break;
-    case WIRE_SUMMARY:
-        get_body(r, &m->as.summary);
-        break;
-    case WIRE_LEADER_LOST:
-        m->as.leader_lost.term = get_number(r);
-        m->as.leader_lost.leader_id = byte_get_u64(r);
-        m->as.leader_lost.last_index = get_number(r);
-        m->as.leader_lost.last_term = get_number(r);
-        break;
-    case WIRE_PULSE:
-    case WIRE_PULSE_RESULT:
-        m->as.pulse.term = get_number(r);
-        m->as.pulse.sent_us = byte_get_u64(r);
-        m->as.pulse.timeout_ms = get_number(r);
-        break;
-    case WIRE_BUSY:
-        m->as.busy.term = get_number(r);
-        m->as.busy.work_ms = get_number(r);
-        break;
-    case WIRE_NOTE:
-        m->as.note.topic = byte_get_u8(r);
-        m->as.note.number = byte_get_u64(r);
-        get_body(r, &m->as.note.body);
-        break;
-    case WIRE_CLOCK:
-    case WIRE_CLOCK_RESULT:
-        m->as.clock.asked_ms = get_number(r);
-        m->as.clock.wall_ms = get_number(r);
-        m->as.clock.agreed_ms = get_number(r);
-        break;
+        return range->size > 0 && range->size <= WIRE_CHUNK_MAX &&
+               (m->type == WIRE_SNAPSHOT_FETCH || m->as.snapshot.status != 0 ||
+                m->as.snapshot.body.size == range->size);
     default:
-        decode_request(r, m);
-        break;
+        return true;
     }
 }
 
@@ -506,35 +439,31 @@ int wire_decode(uint64_t from, const void *data, size_t size,
     uint8_t type = byte_get_u8(&r);
     int rv;
     memset(out, 0, sizeof *out);
-    if (r.failed || type == 0 || type > WIRE_TYPE_MAX) {
+    if (type > WIRE_TYPE_MAX || layouts[type] == NULL) {
         return protocol_error(info, "unknown type");
     }
     out->type = (enum wire_type)type;
     out->from = from;
-    if (type > WIRE_TIMEOUT_NOW) {
-        decode_own(&r, out);
-    } else {
-        out->as.raft.type = (enum raft_message_type)type;
-        out->as.raft.server_id = from;
-        if (out->type == WIRE_APPEND_ENTRIES) {
-            rv = decode_append_entries(&r, &out->as.raft, info);
-            if (rv != 0) {
-                wire_message_clear(out);
-            }
-            return rv;
-        }
-        decode_raft_small(&r, out->type, from, &out->as.raft);
-        if (out->type == WIRE_INSTALL_SNAPSHOT) {
-            get_body(&r, &out->manifest);
-        }
+    for (const struct field *f = layouts[type]; f->kind != FIELD_END; f++) {
+        get_field(&r, f->kind, (char *)out + f->offset);
+    }
+    if (type <= WIRE_TIMEOUT_NOW) {
+        complete_raft(out);
         if (wire_raft_term(&out->as.raft) == 0) {
             return protocol_error(info, "no term");
         }
     }
-    if (r.failed || byte_left(&r) > 0) {
+    if (r.failed || !is_consistent(out)) {
         return protocol_error(info, "bad length or value");
     }
-    return 0;
+    if (type != WIRE_APPEND_ENTRIES) {
+        return byte_left(&r) == 0 ? 0 : protocol_error(info, "extra bytes");
+    }
+    rv = decode_entries(&r, &out->as.raft.append_entries, info);
+    if (rv != 0) {
+        wire_message_clear(out);
+    }
+    return rv;
 }
 
 void wire_message_clear(struct wire_message *m)
@@ -547,198 +476,31 @@ void wire_message_clear(struct wire_message *m)
 
 /* ---- encoding ---- */
 
-static void encode_raft(struct byte_writer *w, const struct raft_message *m)
+static void put_field(struct byte_writer *w, enum field_kind kind,
+                      const void *from)
 {
-    switch (m->type) {
-    case RAFT_APPEND_ENTRIES:
-        byte_put_u64(w, m->append_entries.term);
-        byte_put_u64(w, m->append_entries.prev_log_index);
-        byte_put_u64(w, m->append_entries.prev_log_term);
-        byte_put_u64(w, m->append_entries.leader_commit);
-        byte_put_u32(w, m->append_entries.n_entries);
+    uint64_t v;
+    switch (kind) {
+    case FIELD_NUMBER:
+    case FIELD_U64:
+        memcpy(&v, from, sizeof v);
+        byte_put_u64(w, v);
         break;
-    case RAFT_APPEND_ENTRIES_RESULT:
-        byte_put_u64(w, m->append_entries_result.term);
-        byte_put_u64(w, m->append_entries_result.rejected);
-        byte_put_u64(w, m->append_entries_result.last_log_index);
+    case FIELD_U32:
+        byte_put_u32(w, *(const uint32_t *)from);
         break;
-    case RAFT_REQUEST_VOTE:
-        byte_put_u64(w, m->request_vote.term);
-        byte_put_u64(w, m->request_vote.last_log_index);
-        byte_put_u64(w, m->request_vote.last_log_term);
-        byte_put_u8(w, m->request_vote.disrupt_leader);
-        byte_put_u8(w, m->request_vote.pre_vote);
+    case FIELD_U8:
+    case FIELD_BOOL:
+        byte_put(w, from, 1);
         break;
-    case RAFT_REQUEST_VOTE_RESULT:
-        byte_put_u64(w, m->request_vote_result.term);
-        byte_put_u8(w, m->request_vote_result.vote_granted);
-        byte_put_u8(w, m->request_vote_result.pre_vote);
+    case FIELD_STATUS:
+        byte_put_u8(w, (uint8_t)(-*(const int *)from));
         break;
-    case RAFT_INSTALL_SNAPSHOT:
-        byte_put_u64(w, m->install_snapshot.term);
-        byte_put_u64(w, m->install_snapshot.last_index);
-        byte_put_u64(w, m->install_snapshot.last_term);
-        byte_put_u64(w, m->install_snapshot.conf_index);
+    case FIELD_ID:
+        byte_put(w, from, SNAPSHOT_ID_SIZE);
         break;
-    case RAFT_TIMEOUT_NOW:
-        byte_put_u64(w, m->timeout_now.term);
-        byte_put_u64(w, m->timeout_now.last_log_index);
-        byte_put_u64(w, m->timeout_now.last_log_term);
-        break;
-    }
-}
-
-static void put_range(struct byte_writer *w, const struct snapshot_range *range)
-{
-    byte_put(w, range->id, SNAPSHOT_ID_SIZE);
-    byte_put_u64(w, range->offset);
-    byte_put_u32(w, range->size);
-}
-
-static void put_state_hashes(struct byte_writer *w,
-                             const struct wire_message *m)
-{
-    byte_put_u64(w, m->as.state.configuration_index);
-    byte_put_u64(w, m->as.state.applied_index);
-    for (unsigned i = 0; i < WIRE_STATE_HASHES; i++) {
-        const struct wire_state_hash *h = &m->as.state.hashes[i];
-        byte_put_u64(w, h->index);
-        byte_put_u64(w, h->term);
-        byte_put_u64(w, h->hash.low);
-        byte_put_u64(w, h->hash.high);
-    }
-}
-
-static void encode_request(struct byte_writer *w, const struct wire_message *m)
-{
-    switch (m->type) {
-    case WIRE_READ_INDEX:
-    case WIRE_READ_INDEX_RESULT:
-    case WIRE_PERSISTED:
-        byte_put_u64(w, m->as.read_index.id);
-        byte_put_u64(w, m->as.read_index.term);
-        if (m->type != WIRE_READ_INDEX) {
-            byte_put_u64(w, m->as.read_index.index);
-            byte_put_u64(w, m->as.read_index.clock_ms);
-            byte_put_u8(w, (uint8_t)-m->as.read_index.status);
-        } else {
-            byte_put_u8(w, m->as.read_index.settle);
-        }
-        break;
-    case WIRE_FORWARD:
-    case WIRE_FORWARD_RESULT:
-        byte_put_u64(w, m->as.forward.request_id);
-        byte_put_u64(w, m->as.forward.term);
-        if (m->type == WIRE_FORWARD_RESULT) {
-            byte_put_u8(w, (uint8_t)-m->as.forward.status);
-            byte_put_u64(w, m->as.forward.index);
-        }
-        break;
-    case WIRE_MATCH:
-    case WIRE_MATCH_RESULT:
-        byte_put_u64(w, m->as.match.request_id);
-        byte_put_u64(w, m->as.match.term);
-        if (m->type == WIRE_MATCH_RESULT) {
-            byte_put_u64(w, m->as.match.commit);
-        }
-        break;
-    case WIRE_TRANSFER:
-    case WIRE_TRANSFER_RESULT:
-        byte_put_u64(w, m->as.transfer.request_id);
-        byte_put_u64(w, m->as.transfer.term);
-        if (m->type == WIRE_TRANSFER) {
-            byte_put_u64(w, m->as.transfer.target);
-        } else {
-            byte_put_u8(w, (uint8_t)-m->as.transfer.status);
-        }
-        break;
-    case WIRE_RECALL:
-    case WIRE_RECALL_RESULT:
-    case WIRE_KILL:
-    case WIRE_KILL_RESULT:
-    case WIRE_RECEIPT:
-        byte_put_u64(w, m->as.stop.request_id);
-        byte_put_u64(w, m->as.stop.term);
-        if (m->type >= WIRE_KILL_RESULT) {
-            byte_put_u8(w, (uint8_t)-m->as.stop.status);
-        }
-        break;
-    default: /* MEMBER, MEMBER_RESULT */
-        byte_put_u64(w, m->as.member.request_id);
-        byte_put_u64(w, m->as.member.term);
-        if (m->type == WIRE_MEMBER) {
-            byte_put_u8(w, m->as.member.operation);
-            byte_put_u64(w, m->as.member.node_id);
-        } else {
-            byte_put_u8(w, (uint8_t)-m->as.member.status);
-        }
-        break;
-    }
-}
-
-static void encode_own(struct byte_writer *w, const struct wire_message *m)
-{
-    switch (m->type) {
-    case WIRE_BARRIER_PING:
-    case WIRE_BARRIER_PONG:
-        byte_put_u64(w, m->as.barrier.term);
-        byte_put_u64(w, m->as.barrier.sequence);
-        break;
-    case WIRE_SNAPSHOT_FETCH:
-        put_range(w, &m->as.snapshot.range);
-        break;
-    case WIRE_SNAPSHOT_CHUNK:
-        put_range(w, &m->as.snapshot.range);
-        byte_put_u8(w, (uint8_t)-m->as.snapshot.status);
-        break;
-    case WIRE_LOG_END_REQUEST:
-    case WIRE_LOG_END_RESULT:
-    case WIRE_LOG_END_LOST:
-        byte_put_u64(w, m->as.log_end.term);
-        byte_put_u64(w, m->as.log_end.last_index);
-        byte_put_u64(w, m->as.log_end.last_term);
-        break;
-    case WIRE_MEMORY_MAX:
-        byte_put_u64(w, m->as.memory_max);
-        break;
-    case WIRE_STATE_HASH:
-    case WIRE_STATE_HASH_RESULT:
-        put_state_hashes(w, m);
-        break;
-    case WIRE_HEALTH:
-        byte_put_u8(w, m->as.health.ready);
-        byte_put_u64(w, m->as.health.space_bytes);
-        break;
-    case WIRE_SUMMARY:
-        break;
-    case WIRE_LEADER_LOST:
-        byte_put_u64(w, m->as.leader_lost.term);
-        byte_put_u64(w, m->as.leader_lost.leader_id);
-        byte_put_u64(w, m->as.leader_lost.last_index);
-        byte_put_u64(w, m->as.leader_lost.last_term);
-        break;
-    case WIRE_PULSE:
-    case WIRE_PULSE_RESULT:
-        byte_put_u64(w, m->as.pulse.term);
-        byte_put_u64(w, m->as.pulse.sent_us);
-        byte_put_u64(w, m->as.pulse.timeout_ms);
-        break;
-    case WIRE_BUSY:
-        byte_put_u64(w, m->as.busy.term);
-        byte_put_u64(w, m->as.busy.work_ms);
-        break;
-    case WIRE_NOTE:
-        byte_put_u8(w, m->as.note.topic);
-        byte_put_u64(w, m->as.note.number);
-        break;
-    case WIRE_CLOCK:
-    case WIRE_CLOCK_RESULT:
-        byte_put_u64(w, m->as.clock.asked_ms);
-        byte_put_u64(w, m->as.clock.wall_ms);
-        byte_put_u64(w, m->as.clock.agreed_ms);
-        break;
-    default:
-        encode_request(w, m);
+    case FIELD_BODY:
+    case FIELD_END:
         break;
     }
 }
@@ -753,11 +515,10 @@ void wire_encode(const struct wire_message *m, struct wire_frame *out)
     out->body_at = NULL;
     out->body_size = 0;
     byte_put_u8(&w, (uint8_t)m->type);
-    if (m->type <= WIRE_TIMEOUT_NOW) {
-        encode_raft(&w, &m->as.raft);
-    } else {
-        encode_own(&w, m);
+    for (const struct field *f = layouts[m->type]; f->kind != FIELD_END; f++) {
+        put_field(&w, f->kind, (const char *)m + f->offset);
     }
+    assert(!w.failed);
     out->head_size = (uint32_t)(w.at - out->head);
 }
 

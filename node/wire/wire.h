@@ -104,6 +104,16 @@ struct wire_state_hash {
     struct checksum128 hash;
 };
 
+/* TRANSFER, MEMBER, KILL and their results: node/admin/question.h. */
+struct wire_question {
+    uint64_t request_id;
+    uint64_t term;     /* of the leader that it is for */
+    uint64_t node_id;  /* MEMBER; TRANSFER, where 0 means any node */
+    uint8_t operation; /* MEMBER: enum member_operation */
+    int status;        /* RESULT: 0 or ERR_ code */
+    struct bytes text; /* the body, if the type has one */
+};
+
 /* A decoded message. Pointers borrow from the received block. */
 struct wire_message {
     enum wire_type type;
@@ -149,27 +159,13 @@ struct wire_message {
             uint64_t last_index;
             uint64_t last_term;
         } log_end; /* LOG_END_REQUEST, LOG_END_RESULT, LOG_END_LOST */
-        struct {
-            uint64_t request_id;
-            uint64_t term;   /* of the leader that it is for */
-            uint64_t target; /* TRANSFER: node id; 0: any */
-            int status;      /* RESULT: ERR_ code */
-            struct bytes text;
-        } transfer; /* TRANSFER, TRANSFER_RESULT */
+        struct wire_question question;
         struct {
             uint64_t request_id;
             uint64_t term;   /* of the leader that it is for */
             uint64_t commit; /* RESULT: see replica_match */
             struct bytes body;
         } match; /* MATCH, MATCH_RESULT */
-        struct {
-            uint64_t request_id;
-            uint64_t term;     /* of the leader that it is for */
-            uint8_t operation; /* MEMBER: enum member_operation */
-            uint64_t node_id;  /* MEMBER */
-            int status;        /* RESULT: 0 or ERR_ code */
-            struct bytes text;
-        } member; /* MEMBER, MEMBER_RESULT */
         uint64_t memory_max;
         struct {
             uint64_t configuration_index, applied_index; /* of the sender */
@@ -192,8 +188,8 @@ struct wire_message {
         struct {
             uint64_t request_id;
             uint64_t term; /* of the leader that it is for */
-            int status;    /* KILL_RESULT, RECEIPT: 0 or ERR_ code */
-        } stop;            /* RECALL, KILL and their results; RECEIPT */
+            int status;    /* RECEIPT: 0 or ERR_ code */
+        } stop;            /* RECALL, RECALL_RESULT, RECEIPT */
         struct {
             uint8_t topic;
             uint64_t number;

@@ -36,10 +36,10 @@ static void reply_as_leader(struct node *n, const struct wire_message *question,
                             int status, const char *text)
 {
     struct wire_message m = {.type = WIRE_MEMBER_RESULT, .from = 2};
-    m.as.member.request_id = question->as.member.request_id;
-    m.as.member.term = question->as.member.term;
-    m.as.member.status = status;
-    m.as.member.text = bytes_of(text);
+    m.as.question.request_id = question->as.question.request_id;
+    m.as.question.term = question->as.question.term;
+    m.as.question.status = status;
+    m.as.question.text = bytes_of(text);
     receive(n, &m);
 }
 
@@ -50,8 +50,8 @@ static void test_member_follower_asks_each_leader(void **state)
     elect(n, 2);
     submit(n->a, "CONCORDKV MEMBER REMOVE 3");
     m = last_frame(n, 2, WIRE_MEMBER);
-    assert_int_equal(m->as.member.operation, MEMBER_REMOVE);
-    assert_int_equal(m->as.member.node_id, 3);
+    assert_int_equal(m->as.question.operation, MEMBER_REMOVE);
+    assert_int_equal(m->as.question.node_id, 3);
     reply_as_leader(n, m, ERR_NOTLEADER, "");
     elect(n, 3);
     pass(n, 20);
@@ -77,18 +77,18 @@ static void test_member_leader_serves_other_nodes(void **state)
 {
     struct node *n = open_leader(state);
     struct wire_message m = {.type = WIRE_MEMBER, .from = 3};
-    m.as.member.request_id = 77;
-    m.as.member.term = n->replica.term;
-    m.as.member.operation = MEMBER_PROMOTE;
-    m.as.member.node_id = 4;
+    m.as.question.request_id = 77;
+    m.as.question.term = n->replica.term;
+    m.as.question.operation = MEMBER_PROMOTE;
+    m.as.question.node_id = 4;
     receive(n, &m);
     assert_int_equal(n->replica.change.id, 4);
-    assert_int_equal(last_frame(n, 3, WIRE_MEMBER_RESULT)->as.member.request_id,
-                     77);
-    m.as.member.term--;
+    assert_int_equal(
+        last_frame(n, 3, WIRE_MEMBER_RESULT)->as.question.request_id, 77);
+    m.as.question.term--;
     receive(n, &m);
     assert_int_equal(n->replica.n_changes, 1);
-    assert_int_equal(last_frame(n, 3, WIRE_MEMBER_RESULT)->as.member.status,
+    assert_int_equal(last_frame(n, 3, WIRE_MEMBER_RESULT)->as.question.status,
                      ERR_NOTLEADER);
 }
 

@@ -185,10 +185,10 @@ static void refuse(struct node *n, const struct wire_message *question,
                    uint64_t request_id, int status, const char *text)
 {
     struct wire_message m = {.type = WIRE_TRANSFER_RESULT, .from = 2};
-    m.as.transfer.request_id = request_id;
-    m.as.transfer.term = question->as.transfer.term;
-    m.as.transfer.status = status;
-    m.as.transfer.text = bytes_of(text);
+    m.as.question.request_id = request_id;
+    m.as.question.term = question->as.question.term;
+    m.as.question.status = status;
+    m.as.question.text = bytes_of(text);
     receive(n, &m);
 }
 
@@ -199,8 +199,8 @@ static void test_operator_follower_passes_it_to_the_leader(void **state)
     follow(n, 2);
     submit(n->a, "CONCORDKV LEADER TRANSFER 1");
     m = question(n, 2);
-    assert_int_equal(m->as.transfer.term, n->replica.term);
-    assert_int_equal(m->as.transfer.target, 1);
+    assert_int_equal(m->as.question.term, n->replica.term);
+    assert_int_equal(m->as.question.node_id, 1);
     expect(n->a, "");
     elect(n, 1);
     expect(n->a, ":1\r\n");
@@ -223,10 +223,10 @@ static void test_operator_refusal_over_the_wire_is_escaped(void **state)
     follow(n, 2);
     submit(n->a, "CONCORDKV LEADER TRANSFER 9");
     m = question(n, 2);
-    refuse(n, m, m->as.transfer.request_id + 1, ERR_NOTFOUND,
+    refuse(n, m, m->as.question.request_id + 1, ERR_NOTFOUND,
            "of another request");
     expect(n->a, "");
-    refuse(n, m, m->as.transfer.request_id, ERR_NOTFOUND, "no node 9\r\n+OK");
+    refuse(n, m, m->as.question.request_id, ERR_NOTFOUND, "no node 9\r\n+OK");
     expect(n->a, "-ERR no node 9\\x0d\\x0a+OK\r\n");
 }
 
@@ -237,12 +237,12 @@ static void test_operator_leader_of_yesterday_is_asked_no_more(void **state)
     follow(n, 2);
     submit(n->a, "CONCORDKV LEADER TRANSFER 3");
     m = question(n, 2);
-    refuse(n, m, m->as.transfer.request_id, ERR_NOTLEADER,
+    refuse(n, m, m->as.question.request_id, ERR_NOTLEADER,
            "the term has ended");
     expect(n->a, "");
     n->replica.leader_id = 4;
     pass(n, 100);
-    assert_int_equal(question(n, 4)->as.transfer.target, 3);
+    assert_int_equal(question(n, 4)->as.question.node_id, 3);
     elect(n, 3);
     expect(n->a, ":3\r\n");
 }
@@ -276,9 +276,9 @@ static void test_operator_time_limit_after_it_was_asked(void **state)
 static void ask(struct node *n, uint64_t from, uint64_t term, uint64_t target)
 {
     struct wire_message m = {.type = WIRE_TRANSFER, .from = from};
-    m.as.transfer.request_id = 77;
-    m.as.transfer.term = term;
-    m.as.transfer.target = target;
+    m.as.question.request_id = 77;
+    m.as.question.term = term;
+    m.as.question.node_id = target;
     receive(n, &m);
 }
 
@@ -286,10 +286,10 @@ static void assert_refused(const struct node *n, uint64_t to, int status,
                            const char *text)
 {
     const struct wire_message *m = last_frame(n, to, WIRE_TRANSFER_RESULT);
-    assert_int_equal(m->as.transfer.request_id, 77);
-    assert_int_equal(m->as.transfer.status, status);
-    assert_int_equal(m->as.transfer.text.size, strlen(text));
-    assert_memory_equal(m->as.transfer.text.data, text, strlen(text));
+    assert_int_equal(m->as.question.request_id, 77);
+    assert_int_equal(m->as.question.status, status);
+    assert_int_equal(m->as.question.text.size, strlen(text));
+    assert_memory_equal(m->as.question.text.data, text, strlen(text));
 }
 
 static void test_operator_leader_serves_other_nodes(void **state)

@@ -188,22 +188,22 @@ static void test_wire_transfer_round_trips(void **state)
     struct err_info info;
     (void)state;
     m = harness_message(WIRE_TRANSFER);
-    m.as.transfer.request_id = UINT64_MAX;
-    m.as.transfer.term = 7;
-    m.as.transfer.target = 3;
+    m.as.question.request_id = UINT64_MAX;
+    m.as.question.term = 7;
+    m.as.question.node_id = 3;
     out = round_trip(&m);
-    assert_true(out.as.transfer.request_id == UINT64_MAX);
-    assert_int_equal(out.as.transfer.term, 7);
-    assert_int_equal(out.as.transfer.target, 3);
+    assert_true(out.as.question.request_id == UINT64_MAX);
+    assert_int_equal(out.as.question.term, 7);
+    assert_int_equal(out.as.question.node_id, 3);
 
     m.type = WIRE_TRANSFER_RESULT;
-    m.as.transfer.status = ERR_NOTFOUND;
+    m.as.question.status = ERR_NOTFOUND;
     encode(&m, "words", 5);
     assert_int_equal(decode(n_bytes, &out), 0);
     assert_int_equal(wire_decode(2, bytes, n_bytes, &out, &info), 0);
-    assert_int_equal(out.as.transfer.status, ERR_NOTFOUND);
-    assert_int_equal(out.as.transfer.text.size, 5);
-    assert_memory_equal(out.as.transfer.text.data, "words", 5);
+    assert_int_equal(out.as.question.status, ERR_NOTFOUND);
+    assert_int_equal(out.as.question.text.size, 5);
+    assert_memory_equal(out.as.question.text.data, "words", 5);
     wire_message_clear(&out);
 }
 
@@ -212,23 +212,23 @@ static void test_wire_member_round_trips(void **state)
     struct wire_message m = harness_message(WIRE_MEMBER);
     struct wire_message out;
     (void)state;
-    m.as.member.request_id = 5;
-    m.as.member.term = 7;
-    m.as.member.operation = 1;
-    m.as.member.node_id = 102;
+    m.as.question.request_id = 5;
+    m.as.question.term = 7;
+    m.as.question.operation = 1;
+    m.as.question.node_id = 102;
     encode(&m, "kv4:7379", 8);
     check_golden(m.type);
     assert_int_equal(decode(n_bytes, &out), 0);
-    assert_int_equal(out.as.member.operation, 1);
-    assert_int_equal(out.as.member.node_id, 102);
-    assert_int_equal(out.as.member.text.size, 8);
+    assert_int_equal(out.as.question.operation, 1);
+    assert_int_equal(out.as.question.node_id, 102);
+    assert_int_equal(out.as.question.text.size, 8);
     m.type = WIRE_MEMBER_RESULT;
-    m.as.member.status = ERR_BUSY;
+    m.as.question.status = ERR_BUSY;
     encode(&m, "words", 5);
     check_golden(m.type);
     assert_int_equal(decode(n_bytes, &out), 0);
-    assert_int_equal(out.as.member.term, 7);
-    assert_int_equal(out.as.member.status, ERR_BUSY);
+    assert_int_equal(out.as.question.term, 7);
+    assert_int_equal(out.as.question.status, ERR_BUSY);
 }
 
 static void test_wire_chunk_of_another_size_is_rejected(void **state)
@@ -504,15 +504,25 @@ static void test_wire_busy_recall_and_kill_round_trip(void **state)
     m.as.busy.work_ms = 1234;
     assert_int_equal(round_trip(&m).as.busy.term, 7);
     assert_int_equal(round_trip(&m).as.busy.work_ms, 1234);
-    for (int type = WIRE_RECALL; type <= WIRE_KILL_RESULT; type++) {
+    for (int type = WIRE_KILL; type <= WIRE_KILL_RESULT; type++) {
+        m = harness_message((enum wire_type)type);
+        m.as.question.request_id = UINT64_MAX - 1;
+        m.as.question.term = 7;
+        m.as.question.status = type == WIRE_KILL_RESULT ? ERR_NOTFOUND : 0;
+        assert_int_equal(round_trip(&m).as.question.request_id, UINT64_MAX - 1);
+        assert_int_equal(round_trip(&m).as.question.term, 7);
+        assert_int_equal(round_trip(&m).as.question.status,
+                         m.as.question.status);
+    }
+    for (int type = WIRE_RECALL; type <= WIRE_RECALL_RESULT; type++) {
         m = harness_message((enum wire_type)type);
         m.as.stop.request_id = UINT64_MAX - 1;
         m.as.stop.term = 7;
-        m.as.stop.status = type == WIRE_KILL_RESULT ? ERR_NOTFOUND : 0;
         assert_int_equal(round_trip(&m).as.stop.request_id, UINT64_MAX - 1);
         assert_int_equal(round_trip(&m).as.stop.term, 7);
         assert_int_equal(round_trip(&m).as.stop.status, m.as.stop.status);
     }
+    m.as.stop.status = ERR_NOTFOUND;
     m.type = WIRE_RECEIPT;
     assert_int_equal(round_trip(&m).as.stop.request_id, UINT64_MAX - 1);
     assert_int_equal(round_trip(&m).as.stop.status, ERR_NOTFOUND);

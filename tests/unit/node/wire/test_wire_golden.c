@@ -92,11 +92,11 @@ static void test_wire_forwarding_is_version_1(void **state)
     assert_int_equal(out.as.forward.body.size, 5);
 
     m = harness_message(WIRE_TRANSFER_RESULT);
-    m.as.transfer.request_id = 5;
-    m.as.transfer.term = 7;
-    m.as.transfer.status = ERR_NOTFOUND;
+    m.as.question.request_id = 5;
+    m.as.question.term = 7;
+    m.as.question.status = ERR_NOTFOUND;
     out = check(&m, "words", 5);
-    assert_int_equal(out.as.transfer.text.size, 5);
+    assert_int_equal(out.as.question.text.size, 5);
 }
 
 static void test_wire_requests_are_version_1(void **state)
