@@ -24,19 +24,19 @@ int main(int argc, char **argv)
 
     server_log_open();
     rc = options_parse(argc, argv, &options, &info);
-    if (rc == 0 && options.wants_help) {
+    if (rc == FLAG_HELP) {
         options_print_help(stdout);
-    } else if (rc == 0 && options.wants_version) {
+    } else if (rc == FLAG_VERSION) {
         puts("concordkv-gateway " CONCORDKV_VERSION);
-    } else if (rc == 0) {
+    } else if (rc == FLAG_RUN) {
         (void)signal(SIGPIPE, SIG_IGN);
         (void)signal(SIGHUP, SIG_IGN);
         server_log_init(0, event_level_named(options.log_level));
         tune_malloc();
         rc = daemon_run(&options, &info);
     }
-    if (rc != 0) {
+    if (rc < 0) {
         fprintf(stderr, "concordkv-gateway: %s\n", info.message);
     }
-    return rc == ERR_INVALID ? 2 : rc != 0 || fflush(stdout) != 0;
+    return rc == ERR_INVALID ? 2 : rc < 0 || fflush(stdout) != 0;
 }

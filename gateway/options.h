@@ -7,20 +7,19 @@
 #include <stdint.h>
 #include <stdio.h>
 
-#include "util/err.h"
+#include "util/flag.h"
 
 /* Texts borrow from the arguments or the environment; "": not set. */
 struct options {
     const char *listen, *unix_socket, *endpoints, *http_listen;
     const char *tls_cert_file, *tls_key_file, *tls_client_ca_file;
     const char *cacert, *cert, *key, *tls_name;
-    const char *log_level;
-    uint64_t tls; /* 0 or 1; set by each of the options for TLS to nodes */
+    char log_level[8];
+    bool tls; /* set by each of the options for TLS to nodes */
     uint64_t wait_ms, stop_delay_ms, max_clients, memory_max;
-    bool wants_help, wants_version;
 };
 
-/* Errors: ERR_INVALID. */
+/* Returns an enum flag_request. Errors: ERR_INVALID. */
 int options_parse(int argc, char **argv, struct options *out,
                   struct err_info *info);
 void options_print_help(FILE *out);

@@ -1,14 +1,13 @@
 /* See options.h. */
 #include "bench/cluster/options.h"
 
-#include <getopt.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
 
 #include "bench/cluster/paths.h"
 #include "cli/cluster/credentials.h"
-#include "util/value.h"
+#include "util/flag.h"
 
 /* clang-format off */
 static const char help_target[] =
@@ -100,113 +99,24 @@ static const char help_run[] =
     "  3  requests were refused or timed out apart from any fault\n";
 /* clang-format on */
 
-enum { /* options without a letter */
-       CLUSTER = 256,
-       LEADER_ONLY,
-       RATE,
-       CONNECTIONS,
-       PIPELINE,
-       MIX,
-       KEYS,
-       SKEW,
-       VALUE_BYTES,
-       TIMEOUT,
-       RETRY,
-       WARM_UP,
-       DURATION,
-       FAULT,
-       HOLD,
-       GAP,
-       SEED,
-       OUT,
-       JSON,
-       VERSION,
-       UNTIL_STOPPED,
-       /* parse_target_option */
-       PORT,
-       PEER_PORT,
-       GATEWAY,
-       PREFIX,
-       DB,
-       NO_WATCH,
-       CAUSE_FILE,
-       USER,
-       PASSWORD_FILE,
-       TLS,
-       TLS_NAME,
-       CACERT,
-       CERT,
-       KEY
-};
+/* ---- values with a form of their own; each text ends with a NUL ---- */
 
-static const struct option table[] = {
-    {"endpoints", required_argument, NULL, 'e'},
-    {"help", no_argument, NULL, 'h'},
-    {"cluster", required_argument, NULL, CLUSTER},
-    {"leader-only", no_argument, NULL, LEADER_ONLY},
-    {"rate", required_argument, NULL, RATE},
-    {"connections", required_argument, NULL, CONNECTIONS},
-    {"pipeline", required_argument, NULL, PIPELINE},
-    {"mix", required_argument, NULL, MIX},
-    {"keys", required_argument, NULL, KEYS},
-    {"skew", required_argument, NULL, SKEW},
-    {"value-bytes", required_argument, NULL, VALUE_BYTES},
-    {"timeout", required_argument, NULL, TIMEOUT},
-    {"retry", required_argument, NULL, RETRY},
-    {"warm-up", required_argument, NULL, WARM_UP},
-    {"duration", required_argument, NULL, DURATION},
-    {"fault", required_argument, NULL, FAULT},
-    {"hold", required_argument, NULL, HOLD},
-    {"gap", required_argument, NULL, GAP},
-    {"seed", required_argument, NULL, SEED},
-    {"out", required_argument, NULL, OUT},
-    {"json", no_argument, NULL, JSON},
-    {"version", no_argument, NULL, VERSION},
-    {"until-stopped", no_argument, NULL, UNTIL_STOPPED},
-    {"port", required_argument, NULL, PORT},
-    {"peer-port", required_argument, NULL, PEER_PORT},
-    {"gateway", required_argument, NULL, GATEWAY},
-    {"prefix", required_argument, NULL, PREFIX},
-    {"db", required_argument, NULL, DB},
-    {"no-watch", no_argument, NULL, NO_WATCH},
-    {"cause-file", required_argument, NULL, CAUSE_FILE},
-    {"user", required_argument, NULL, USER},
-    {"password-file", required_argument, NULL, PASSWORD_FILE},
-    {"tls", no_argument, NULL, TLS},
-    {"tls-name", required_argument, NULL, TLS_NAME},
-    {"cacert", required_argument, NULL, CACERT},
-    {"cert", required_argument, NULL, CERT},
-    {"key", required_argument, NULL, KEY},
-    {NULL, 0, NULL, 0}};
-
-static const char *current = ""; /* the name of the option being parsed */
-
-static uint64_t quantity(struct bytes text, enum value_kind kind, uint64_t min,
-                         uint64_t max)
+static int set_ns(const struct flag *f, void *target, struct bytes text,
+                  struct err_info *info)
 {
-    struct err_info info;
-    uint64_t n = 0;
-    if (value_parse(text, kind, min, max, &n, &info) != 0) {
-        die("--%s: %s", current, info.message);
-    }
-    return n;
+    int rc = flag_store(f, target, text, info);
+    *(uint64_t *)((char *)target + f->offset) *= NS_PER_MS;
+    return rc;
 }
 
-static uint64_t count(const char *text, uint64_t min, uint64_t max)
+static int set_mix(const struct flag *f, void *target, struct bytes text,
+                   struct err_info *info)
 {
-    return quantity(bytes_of(text), VALUE_NUMBER, min, max);
-}
-
-static uint64_t duration(const char *text)
-{
-    return quantity(bytes_of(text), VALUE_TIME, 0, VALUE_TIME_MAX) * NS_PER_MS;
-}
-
-static void parse_mix(unsigned *mix, const char *value)
-{
-    struct bytes rest = bytes_of(value), share, name;
-    memset(mix, 0, OP_KINDS * sizeof *mix);
-    while (value_next(&rest, ',', &share)) {
+    struct run_options *o = target;
+    struct bytes share, name;
+    memset(o->load.mix, 0, sizeof o->load.mix);
+    while (value_next(&text, ',', &share)) {
+        uint64_t n;
         int kind = 0;
         if (!value_next(&share, '=', &name)) {
             continue;
@@ -218,198 +128,131 @@ static void parse_mix(unsigned *mix, const char *value)
         if (share.size == 0 || kind == OP_KINDS) {
             die("--mix takes a list such as get=80,set=10,cas=5,incr=5");
         }
-        mix[kind] = (unsigned)quantity(share, VALUE_NUMBER, 0, 1000);
+        if (value_parse(share, VALUE_NUMBER, 0, f->max, &n, info) != 0) {
+            return ERR_INVALID;
+        }
+        o->load.mix[kind] = (unsigned)n;
     }
+    return 0;
 }
 
-static enum load_retry parse_retry(const char *value)
+static int set_retry(const struct flag *f, void *target, struct bytes text,
+                     struct err_info *info)
 {
-    if (value_choose(bytes_of(value), "once", NULL, NULL) >= 0) {
-        return LOAD_RETRY_ONCE;
-    }
-    if (value_choose(bytes_of(value), "plain", NULL, NULL) < 0) {
-        die("--retry takes once or plain");
-    }
-    return LOAD_RETRY_PLAIN;
+    struct run_options *o = target;
+    int rc = value_choose(text, f->unit, NULL, info);
+    o->load.retry = rc == 0 ? LOAD_RETRY_ONCE : LOAD_RETRY_PLAIN;
+    return rc < 0 ? err_set(info, ERR_INVALID, "takes once or plain") : 0;
 }
 
-static void add_fault(struct run_options *o, const char *text)
+static int set_skew(const struct flag *f, void *target, struct bytes text,
+                    struct err_info *info)
 {
-    size_t used = strlen(o->fault_names);
-    (void)snprintf(o->fault_names + used, sizeof o->fault_names - used, "%.*s ",
-                   (int)strcspn(text, ":@"), text);
-    faults_add(text);
-}
-
-static void parse_load_option(struct load_options *l, int option, char *value)
-{
+    struct run_options *o = target;
     char *end;
-    switch (option) {
-    case LEADER_ONLY:
-        l->leader_only = true;
-        break;
-    case RATE:
-        l->rate = (double)count(value, 1, 10000000);
-        break;
-    case CONNECTIONS:
-        l->n_connections = (unsigned)count(value, 1, LOAD_CONNECTIONS_MAX);
-        break;
-    case PIPELINE:
-        l->pipeline = (unsigned)count(value, 1, LOAD_PIPELINE_MAX);
-        break;
-    case MIX:
-        parse_mix(l->mix, value);
-        break;
-    case KEYS:
-        l->n_keys = (uint32_t)count(value, 1, 5000000);
-        break;
-    case SKEW:
-        l->skew = strtod(value, &end);
-        if (end == value || value_trim(bytes_of(end)).size > 0) {
-            die("--skew takes a number such as 0.9");
-        }
-        break;
-    case VALUE_BYTES:
-        l->value_bytes =
-            quantity(bytes_of(value), VALUE_SIZE, 0, LOAD_VALUE_MAX);
-        break;
-    case TIMEOUT:
-        l->timeout_ns = duration(value);
-        break;
-    case RETRY:
-        l->retry = parse_retry(value);
-        break;
-    default:
-        die("see concordkv-bench --help");
-    }
+    (void)f;
+    o->load.skew = strtod((const char *)text.data, &end);
+    return end == (const char *)text.data || value_trim(bytes_of(end)).size > 0
+               ? err_set(info, ERR_INVALID, "expected a number such as 0.9")
+               : 0;
 }
 
-static void parse_gateway(struct run_options *o, const char *value)
+static int add_fault(const struct flag *f, void *target, struct bytes text,
+                     struct err_info *info)
 {
-    struct err_info info;
+    struct run_options *o = target;
+    const char *fault = (const char *)text.data;
+    size_t used = strlen(o->fault_names);
+    (void)f;
+    (void)info;
+    (void)snprintf(o->fault_names + used, sizeof o->fault_names - used, "%.*s ",
+                   (int)strcspn(fault, ":@"), fault);
+    faults_add(fault);
+    return 0;
+}
+
+static int set_gateway(const struct flag *f, void *target, struct bytes text,
+                       struct err_info *info)
+{
+    struct run_options *o = target;
+    (void)f;
     o->load.has_gateway = true;
-    o->gateway.n_items = strcmp(value, "new") != 0;
-    if (o->gateway.n_items > 0 && endpoint_parse(&o->gateway.items[0], value,
-                                                 strlen(value), &info) != 0) {
-        die("--gateway: %s", info.message);
-    }
+    o->gateway.n_items = !bytes_is(text, "new");
+    return o->gateway.n_items == 0
+               ? 0
+               : endpoint_parse(&o->gateway.items[0], (const char *)text.data,
+                                text.size, info);
 }
 
-static void parse_target_option(struct run_options *o, int option, char *value)
+static int set_endpoints(const struct flag *f, void *target, struct bytes text,
+                         struct err_info *info)
 {
-    switch (option) {
-    case PORT:
-        o->port = (unsigned)count(value, 1, UINT16_MAX - 2);
-        break;
-    case PEER_PORT:
-        o->peer_port = (unsigned)count(value, 1, UINT16_MAX - 2);
-        break;
-    case GATEWAY:
-        parse_gateway(o, value);
-        break;
-    case PREFIX:
-        if (strlen(value) > KEY_PREFIX_MAX ||
-            !name_is_plain(value, strlen(value))) {
-            die("--prefix takes up to %d bytes of text without < > & \" \\",
-                KEY_PREFIX_MAX);
-        }
-        o->prefix = value;
-        break;
-    case DB:
-        o->db = count(value, 0, 15);
-        o->login.seen.has[OPTION_DB] = true;
-        break;
-    case NO_WATCH:
-        o->no_watch = true;
-        break;
-    case CAUSE_FILE:
-        o->cause_file = value;
-        break;
-    case USER:
-        o->login.user = value;
-        break;
-    case PASSWORD_FILE:
-        o->login.password_file = value;
-        break;
-    case TLS:
-        o->login.tls = true;
-        break;
-    case TLS_NAME:
-        o->login.tls_name = value;
-        break;
-    case CACERT:
-        o->login.cacert = value;
-        break;
-    case CERT:
-        o->login.cert = value;
-        break;
-    default:
-        o->login.key = value;
-    }
+    struct run_options *o = target;
+    (void)f;
+    return endpoint_list_parse_urls(&o->nodes, &o->url, (const char *)text.data,
+                                    info);
 }
 
-static void parse_endpoints(struct run_options *o, const char *source,
-                            const char *text)
-{
-    struct err_info info;
-    if (endpoint_list_parse_urls(&o->nodes, &o->url, text, &info) != 0) {
-        die("%s: %s", source, info.message);
-    }
-}
+#define FIELD(name_, kind_, field)                                             \
+    .name = (name_), .kind = (kind_), FLAG_FIELD(struct run_options, field)
+#define SWITCH(name, field) FIELD(name, FLAG_BOOL, field)
+#define TEXT(name, field) FIELD(name, FLAG_POINTER, field), .unit = "text"
+#define COUNT(name, field, value_, min_, max_)                                 \
+    FIELD(name, FLAG_NUMBER, field), .unit = "number", .value = (value_),      \
+        .min = (min_), .max = (max_)
+#define TIME(name, field, value)                                               \
+    COUNT(name, field, value, 0, VALUE_TIME_MAX), .number = VALUE_TIME,        \
+        .set = set_ns
 
-static void parse_option(struct run_options *o, int option, char *value)
-{
-    switch (option) {
-    case 'h':
-        printf("%s%s", help_target, help_run);
-        exit(0);
-    case VERSION:
-        puts("concordkv-bench " CONCORDKV_VERSION);
-        exit(0);
-    case 'e':
-        parse_endpoints(o, "--endpoints", value);
-        break;
-    case CLUSTER:
-        o->cluster = value;
-        break;
-    case WARM_UP:
-        o->warm_up_ns = duration(value);
-        break;
-    case DURATION:
-        o->duration_ns = duration(value);
-        break;
-    case FAULT:
-        add_fault(o, value);
-        break;
-    case HOLD:
-        o->faults.hold_ns = duration(value);
-        break;
-    case GAP:
-        o->faults.gap_ns = duration(value);
-        break;
-    case SEED:
-        o->load.seed = count(value, 0, UINT64_MAX);
-        break;
-    case OUT:
-        o->out = value;
-        break;
-    case JSON:
-        o->is_json = true;
-        break;
-    case UNTIL_STOPPED:
-        o->until_stopped = true;
-        break;
-    default:
-        if (option >= PORT) {
-            parse_target_option(o, option, value);
-        } else {
-            parse_load_option(&o->load, option, value);
-        }
-    }
-}
+static const struct flag rows[] = {
+    {"endpoints", "list", .set = set_endpoints, .letter = 'e'},
+    {TEXT("cluster", cluster)},
+    {COUNT("port", port, NULL, 1, UINT16_MAX - 2)},
+    {COUNT("peer-port", peer_port, NULL, 1, UINT16_MAX - 2)},
+    {TEXT("prefix", prefix)},
+    {COUNT("db", db, NULL, 0, 15)},
+    {SWITCH("no-watch", no_watch)},
+    {TEXT("cause-file", cause_file)},
+    {TEXT("user", login.user)},
+    {TEXT("password-file", login.password_file)},
+    {SWITCH("tls", login.tls)},
+    {TEXT("cacert", login.cacert)},
+    {TEXT("cert", login.cert)},
+    {TEXT("key", login.key)},
+    {TEXT("tls-name", login.tls_name)},
+    {COUNT("rate", rate, NULL, 1, 10000000)},
+    {COUNT("connections", load.n_connections, "16", 1, LOAD_CONNECTIONS_MAX)},
+    {SWITCH("leader-only", load.leader_only)},
+    {"gateway", "host:port", .set = set_gateway},
+    {COUNT("pipeline", load.pipeline, "1", 1, LOAD_PIPELINE_MAX)},
+    {"mix", "list", "get=50,set=50", .set = set_mix, .max = 1000},
+    {COUNT("keys", load.n_keys, "1000", 1, 5000000)},
+    {"skew", "number", .set = set_skew},
+    {COUNT("value-bytes", load.value_bytes, "100", 0, LOAD_VALUE_MAX),
+     .number = VALUE_SIZE},
+    {TIME("timeout", load.timeout_ns, "5s")},
+    {"retry", "once|plain", .set = set_retry},
+    {TIME("warm-up", warm_up_ns, "1s")},
+    {TIME("duration", duration_ns, NULL)},
+    {SWITCH("until-stopped", until_stopped)},
+    {"fault", "name", .set = add_fault},
+    {TIME("hold", faults.hold_ns, "1s")},
+    {TIME("gap", faults.gap_ns, "1s")},
+    {COUNT("seed", load.seed, NULL, 0, UINT64_MAX)},
+    {TEXT("out", out)},
+    {SWITCH("json", is_json)},
+    {SWITCH("help", wants_help), .letter = 'h'},
+    {SWITCH("version", wants_version)},
+    {0},
+};
 
 static void check_target(const struct run_options *o)
 {
+    if (o->prefix != NULL && (strlen(o->prefix) > KEY_PREFIX_MAX ||
+                              !name_is_plain(o->prefix, strlen(o->prefix)))) {
+        die("--prefix takes up to %d bytes of text without < > & \" \\",
+            KEY_PREFIX_MAX);
+    }
     if ((o->cluster != NULL) == (o->nodes.n_items > 0)) {
         die("give either --endpoints or --cluster; see --help");
     }
@@ -468,10 +311,14 @@ static void check_load(const struct run_options *o)
 static void complete(struct run_options *o)
 {
     const char *endpoints = getenv("CONCORDKV_ENDPOINTS");
+    struct err_info info;
     if (o->cluster == NULL && o->nodes.n_items == 0 && endpoints != NULL &&
-        endpoints[0] != '\0') {
-        parse_endpoints(o, "CONCORDKV_ENDPOINTS", endpoints);
+        endpoints[0] != '\0' &&
+        endpoint_list_parse_urls(&o->nodes, &o->url, endpoints, &info) != 0) {
+        die("CONCORDKV_ENDPOINTS: %s", info.message);
     }
+    o->load.rate = o->rate;
+    o->login.seen.has[OPTION_DB] = o->db != UINT64_MAX;
     if (!o->login.seen.has[OPTION_DB]) {
         o->db = o->url.db;
     }
@@ -498,34 +345,23 @@ void options_load_credentials(const struct run_options *o)
 
 void options_parse(struct run_options *o, int argc, char **argv)
 {
-    int option, row = 0;
-    char shown[80];
+    static const struct flag_table table = {rows, .is_like_getopt = true};
+    struct err_info info;
+    int rc;
     memset(o, 0, sizeof *o);
-    o->load.n_connections = 16;
-    o->load.pipeline = 1;
-    o->load.mix[OP_GET] = o->load.mix[OP_SET] = 50;
-    o->load.n_keys = 1000;
-    o->load.value_bytes = 100;
-    o->load.timeout_ns = 5 * NS_PER_S;
+    o->db = UINT64_MAX; /* not given */
     o->load.seed = (uint64_t)time(NULL);
-    o->faults.hold_ns = o->faults.gap_ns = o->warm_up_ns = NS_PER_S;
-    opterr = 0; /* its messages would repeat a password */
-    while ((option = getopt_long(argc, argv, "e:h", table, &row)) != -1) {
-        if (option == '?') {
-            const char *word = argv[optind - 1];
-            char letter[] = {'-', (char)optopt, '\0'};
-            word = optopt > 0 && optopt < CLUSTER ? letter : word;
-            die("option '%s' is unknown, or its value is missing or "
-                "unexpected; see --help",
-                err_escape(shown, sizeof shown, word, strcspn(word, "=")));
-        }
-        current = table[row].name;
-        parse_option(o, option, optarg);
+    rc = flag_load(&table, o, argc, argv, NULL, &info);
+    if (o->wants_help) {
+        printf("%s%s", help_target, help_run);
+        exit(0);
     }
-    if (optind < argc) {
-        die("'%s' is no option; see --help",
-            err_escape(shown, sizeof shown, argv[optind],
-                       strlen(argv[optind])));
+    if (o->wants_version) {
+        puts("concordkv-bench " CONCORDKV_VERSION);
+        exit(0);
+    }
+    if (rc != 0) {
+        die("%s", info.message);
     }
     complete(o);
     check_target(o);

@@ -20,10 +20,11 @@ struct run_options {
     const char *prefix;     /* of the keys; NULL: none */
     const char *cause_file; /* see changes.h; NULL: none */
     uint64_t db;
+    unsigned rate;            /* load.rate as an integer */
     unsigned port, peer_port; /* for the driver; 0: its choice */
     struct options login;     /* only those of option_credentials */
     struct endpoint_login url;
-    bool is_json, until_stopped, no_watch;
+    bool is_json, until_stopped, no_watch, wants_help, wants_version;
 };
 
 /* Prints help, or a message about an invalid option, and ends the process. */

@@ -111,8 +111,9 @@ static void offer(struct answer *a, const char *name, const char *value)
 static void offer_former(struct answer *a, const char *name, const char *value)
 {
     for (uint32_t i = 0; i < a->n_patterns; i++) {
-        const struct former *f = former_find((const char *)a->patterns[i].data,
-                                             a->patterns[i].size, strncasecmp);
+        const struct flag *f =
+            flag_find(former_options, (const char *)a->patterns[i].data,
+                      a->patterns[i].size, strncasecmp);
         if (f != NULL && f->successor != NULL &&
             strcmp(f->successor, name) == 0) {
             offer(a, f->name, value);
@@ -255,13 +256,13 @@ static int check_busy_time(const struct config *c, struct bytes value,
 static int set_one(struct config *c, struct bytes name, struct bytes value,
                    struct err_info *info)
 {
-    const struct former *f =
-        former_find((const char *)name.data, name.size, strncasecmp);
+    const struct flag *f = flag_find(former_options, (const char *)name.data,
+                                     name.size, strncasecmp);
 
     if (f != NULL) {
         return f->successor != NULL
                    ? config_set(c, bytes_of(f->successor), value, info)
-                   : former_set(c, f, f->name, "", info);
+                   : flag_set(f, c, f->name, "", info);
     }
     if (is_name(name, NOTIFY_SETTING)) {
         return err_set(

@@ -7,67 +7,8 @@
 
 #include "node/config/former.h"
 
-/* Print the environment variable of an option. */
-static void env_name_of(const char *name, char *out, size_t out_size)
-{
-    snprintf(out, out_size, "CONCORDKV_%s", name);
-    for (char *p = out; *p != '\0'; p++) {
-        if (*p >= 'a' && *p <= 'z') {
-            *p = (char)(*p - 'a' + 'A');
-        } else if (*p == '-') {
-            *p = '_';
-        }
-    }
-}
-
-/* Count the characters of the common prefix and suffix. */
-static size_t likeness(const char *a, size_t a_size, const char *b)
-{
-    size_t b_size = strlen(b);
-    size_t least = a_size < b_size ? a_size : b_size;
-    size_t front = 0;
-    size_t back = 0;
-
-    while (front < least && a[front] == b[front]) {
-        front++;
-    }
-    while (front + back < least &&
-           a[a_size - back - 1] == b[b_size - back - 1]) {
-        back++;
-    }
-    return front + back;
-}
-
-/* The option that was probably meant; NULL if none is similar. */
-static const struct config_option *most_similar(const char *name, size_t size)
-{
-    const struct config_option *best = NULL;
-    size_t best_score = 2;
-
-    for (unsigned i = 0; i < config_n_options; i++) {
-        size_t score = likeness(name, size, config_options[i].name);
-        if (score > best_score) {
-            best_score = score;
-            best = &config_options[i];
-        }
-    }
-    return best;
-}
-
-static int refuse_unknown(const char *arg, size_t size, struct err_info *info)
-{
-    const struct config_option *meant =
-        size > 2 ? most_similar(arg + 2, size - 2) : NULL;
-    char shown[64];
-
-    err_escape(shown, sizeof shown, arg, size);
-    if (meant != NULL) {
-        return err_set(info, ERR_INVALID,
-                       "%s is not an option; did you mean --%s?", shown,
-                       meant->name);
-    }
-    return err_set(info, ERR_INVALID, "%s is not an option; see --help", shown);
-}
+static const struct flag_table table = {
+    .rows = config_options, .former = former_options, .prefix = "CONCORDKV_"};
 
 /* Kubernetes sets CONCORDKV_PORT, _SERVICE_HOST, _PORT_6379_TCP_ADDR and the
  * like for a service whose name begins with concordkv. */
@@ -102,9 +43,9 @@ static bool is_of_concordctl(const char *name)
 int config_check_variable(const char *entry, struct err_info *info)
 {
     static const char prefix[] = "CONCORDKV_";
-    const struct config_option *meant;
+    const struct flag *meant;
     size_t size = strcspn(entry, "=");
-    char name[CONFIG_NAME_MAX], shown[CONFIG_NAME_MAX];
+    char name[FLAG_NAME_MAX], shown[FLAG_NAME_MAX];
     size_t n = 0;
 
     if (strncmp(entry, prefix, sizeof prefix - 1) != 0) {
@@ -114,99 +55,29 @@ int config_check_variable(const char *entry, struct err_info *info)
         name[n++] = (char)(entry[i] == '_' ? '-' : tolower((uint8_t)entry[i]));
     }
     name[n] = '\0';
-    if (config_find(name, n, strncmp) != NULL ||
-        former_find(name, n, strncmp) != NULL || is_of_kubernetes(name) ||
-        is_of_concordctl(name) ||
+    if (flag_find(config_options, name, n, strncmp) != NULL ||
+        flag_find(former_options, name, n, strncmp) != NULL ||
+        is_of_kubernetes(name) || is_of_concordctl(name) ||
         strncmp(name, "gateway-", strlen("gateway-")) == 0) {
         return 0;
     }
     err_escape(shown, sizeof shown, entry, size);
-    meant = most_similar(name, n);
+    meant = flag_similar(config_options, name, n);
     if (meant == NULL) {
         return err_set(info, ERR_INVALID, "%s is not an option", shown);
     }
-    env_name_of(meant->name, name, sizeof name);
+    flag_variable(&table, meant, name);
     return err_set(info, ERR_INVALID, "%s is not an option; did you mean %s?",
                    shown, name);
 }
 
-static int load_environment(struct config *c, config_env_cb env,
-                            struct err_info *info)
-{
-    char name[CONFIG_NAME_MAX];
-
-    /* First, so that the variable of a successor overrides them. */
-    for (const struct former *f = former_options; f->name != NULL; f++) {
-        const char *text;
-
-        env_name_of(f->name, name, sizeof name);
-        text = env(name);
-        if (text != NULL && former_set(c, f, name, text, info) != 0) {
-            return ERR_INVALID;
-        }
-    }
-    for (unsigned i = 0; i < config_n_options; i++) {
-        const char *text;
-        int rc;
-
-        env_name_of(config_options[i].name, name, sizeof name);
-        text = env(name);
-        if (text == NULL) {
-            continue;
-        }
-        rc = config_set_option(c, &config_options[i], name, text, info);
-        if (rc != 0) {
-            return rc;
-        }
-    }
-    return 0;
-}
-
-static int load_flags(struct config *c, int argc, char *const *argv,
-                      struct err_info *info)
-{
-    for (int i = 1; i < argc; i++) {
-        const char *arg = argv[i];
-        size_t size = strcspn(arg, "=");
-        const struct config_option *o = NULL;
-        const struct former *former = NULL;
-        const char *value;
-        char label[CONFIG_NAME_MAX];
-        int rc;
-
-        if (size > 2 && strncmp(arg, "--", 2) == 0) {
-            o = config_find(arg + 2, size - 2, strncmp);
-            former = former_find(arg + 2, size - 2, strncmp);
-        }
-        if (o == NULL && former == NULL) {
-            return refuse_unknown(arg, size, info);
-        }
-        snprintf(label, sizeof label, "%.*s", (int)size, arg);
-        if (arg[size] == '=') {
-            value = arg + size + 1;
-        } else if (i + 1 < argc) {
-            value = argv[++i];
-        } else {
-            return err_set(info, ERR_INVALID, "%s needs a value: <%s>", label,
-                           o != NULL ? o->unit : "value");
-        }
-        rc = o != NULL ? config_set_option(c, o, label, value, info)
-                       : former_set(c, former, label, value, info);
-        if (rc != 0) {
-            return rc;
-        }
-    }
-    return 0;
-}
-
 static int check_given(const struct config *c, struct err_info *info)
 {
-    char env[CONFIG_NAME_MAX];
+    char env[FLAG_NAME_MAX];
 
-    for (unsigned i = 0; i < config_n_options; i++) {
-        const struct config_option *o = &config_options[i];
-        if (o->value == NULL && *(const char *)config_field(c, o) == '\0') {
-            env_name_of(o->name, env, sizeof env);
+    for (const struct flag *o = config_options; o->name != NULL; o++) {
+        if (o->value == NULL && ((const char *)c)[o->offset] == '\0') {
+            flag_variable(&table, o, env);
             return err_set(info, ERR_INVALID,
                            "--%s or %s is required; see --help", o->name, env);
         }
@@ -457,33 +328,16 @@ int config_complete(struct config *c, uint64_t id, const char *members,
     return 0;
 }
 
-int config_load(struct config *c, int argc, char *const *argv,
-                config_env_cb env, struct err_info *info)
+int config_load(struct config *c, int argc, char *const *argv, flag_env_cb env,
+                struct err_info *info)
 {
-    int rc;
+    int rc = (int)flag_request(argc, argv);
 
-    for (int i = 1; i < argc; i++) {
-        if (strcmp(argv[i], "--help") == 0 || strcmp(argv[i], "-h") == 0) {
-            return CONFIG_HELP;
-        }
-        if (strcmp(argv[i], "--version") == 0) {
-            return CONFIG_VERSION;
-        }
+    if (rc != FLAG_RUN) {
+        return rc;
     }
     memset(c, 0, sizeof *c);
-    for (unsigned i = 0; i < config_n_options; i++) {
-        const struct config_option *o = &config_options[i];
-        if (o->value != NULL) {
-            rc = config_set_option(c, o, o->name, o->value, info);
-            if (rc != 0) {
-                return rc;
-            }
-        }
-    }
-    rc = load_environment(c, env, info);
-    if (rc == 0) {
-        rc = load_flags(c, argc, argv, info);
-    }
+    rc = flag_load(&table, c, argc, argv, env, info);
     if (rc == 0) {
         rc = check_given(c, info);
     }

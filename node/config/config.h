@@ -16,6 +16,7 @@
 #include "node/replica/replica.h"
 #include "util/byte.h"
 #include "util/err.h"
+#include "util/flag.h"
 
 #define CONFIG_CLIENT_MEMORY_DEFAULT ((uint64_t)2 << 30)
 #define CONFIG_CLIENT_MEMORY_DEFAULT_TEXT "2g"
@@ -98,15 +99,10 @@ struct config {
     uint64_t ignored; /* a bit for each of former_options; see former.h */
 };
 
-enum config_result { CONFIG_RUN = 0, CONFIG_HELP = 1, CONFIG_VERSION = 2 };
-
-/* Like getenv. */
-typedef const char *(*config_env_cb)(const char *name);
-
-/* Set all options and check them. Returns an enum config_result, or
+/* Set all options and check them. Returns an enum flag_request, or
  * ERR_INVALID: info names the option and its valid values. */
-int config_load(struct config *c, int argc, char *const *argv,
-                config_env_cb env, struct err_info *info);
+int config_load(struct config *c, int argc, char *const *argv, flag_env_cb env,
+                struct err_info *info);
 
 /* The number of the only initial member whose host is this one; 0: there is
  * none, or several. One of the two names may lack its domain. */

@@ -1,71 +1,65 @@
 #include "node/config/former.h"
 
+#include <assert.h>
 #include <string.h>
 
 #include "node/config/private.h"
 
-const struct former former_options[] = {
-    {"client-write-timeout-ms", "client-stall-timeout-ms"},
-    {"outputs-bytes-max", "client-memory-bytes"},
-    {"aio-filesystems", NULL},
-    {"batch-bytes", NULL},
-    {"batch-delay-ms", NULL},
-    {"cache-bytes", NULL},
-    {"client-args-max", NULL},
-    {"client-bulk-bytes", NULL},
-    {"client-bytes-max", NULL},
-    {"client-inline-bytes", NULL},
-    {"client-key-bytes", NULL},
-    {"client-output-bytes", NULL},
-    {"client-partial-timeout-ms", NULL},
-    {"client-pending-max", NULL},
-    {"client-queued-bytes", NULL},
-    {"client-queued-max", NULL},
-    {"client-request-bytes", NULL},
-    {"client-watched-max", NULL},
-    {"compact-age-s", NULL},
-    {"compact-base-percent", NULL},
-    {"compact-rate-bytes", NULL},
-    {"compact-ratio-percent", NULL},
-    {"compact-reserve-percent", NULL},
-    {"compact-threshold", NULL},
-    {"heartbeat-ms", NULL},
-    {"inflight-entries", NULL},
-    {"peer-queue-bytes", NULL},
-    {"pending-bytes-max", NULL},
-    {"query-bytes-max", NULL},
-    {"reply-bytes-max", NULL},
-    {"snapshot-entries", NULL},
-    {"sync-batch-entries", NULL},
-    {"transaction-bytes-max", NULL},
-    {"uncommitted-bytes-max", NULL},
-    {"uncommitted-entries-max", NULL},
-    {NULL, NULL},
-};
-
-const struct former *former_find(const char *name, size_t size,
-                                 int (*compare)(const char *a, const char *b,
-                                                size_t n))
-{
-    for (const struct former *f = former_options; f->name != NULL; f++) {
-        if (strlen(f->name) == size && compare(f->name, name, size) == 0) {
-            return f;
-        }
-    }
-    return NULL;
-}
-
-int former_set(struct config *c, const struct former *f, const char *label,
-               const char *text, struct err_info *info)
+/* Set the successor of f, or record that f was ignored. */
+static int set(const struct flag *f, void *target, struct bytes text,
+               struct err_info *info)
 {
     if (f->successor == NULL) {
-        c->ignored |= UINT64_C(1) << (f - former_options);
+        ((struct config *)target)->ignored |= UINT64_C(1)
+                                              << (f - former_options);
         return 0;
     }
-    return config_set_option(
-        c, config_find(f->successor, strlen(f->successor), strncmp), label,
-        text, info);
+    f = flag_find(config_options, f->successor, strlen(f->successor), strncmp);
+    assert(f->set == NULL);
+    return flag_store(f, target, text, info);
 }
+
+#define FORMER(name_, successor_)                                              \
+    .name = (name_), .successor = (successor_), .unit = "value", .set = set
+
+const struct flag former_options[] = {
+    {FORMER("client-write-timeout-ms", "client-stall-timeout-ms")},
+    {FORMER("outputs-bytes-max", "client-memory-bytes")},
+    {FORMER("aio-filesystems", NULL)},
+    {FORMER("batch-bytes", NULL)},
+    {FORMER("batch-delay-ms", NULL)},
+    {FORMER("cache-bytes", NULL)},
+    {FORMER("client-args-max", NULL)},
+    {FORMER("client-bulk-bytes", NULL)},
+    {FORMER("client-bytes-max", NULL)},
+    {FORMER("client-inline-bytes", NULL)},
+    {FORMER("client-key-bytes", NULL)},
+    {FORMER("client-output-bytes", NULL)},
+    {FORMER("client-partial-timeout-ms", NULL)},
+    {FORMER("client-pending-max", NULL)},
+    {FORMER("client-queued-bytes", NULL)},
+    {FORMER("client-queued-max", NULL)},
+    {FORMER("client-request-bytes", NULL)},
+    {FORMER("client-watched-max", NULL)},
+    {FORMER("compact-age-s", NULL)},
+    {FORMER("compact-base-percent", NULL)},
+    {FORMER("compact-rate-bytes", NULL)},
+    {FORMER("compact-ratio-percent", NULL)},
+    {FORMER("compact-reserve-percent", NULL)},
+    {FORMER("compact-threshold", NULL)},
+    {FORMER("heartbeat-ms", NULL)},
+    {FORMER("inflight-entries", NULL)},
+    {FORMER("peer-queue-bytes", NULL)},
+    {FORMER("pending-bytes-max", NULL)},
+    {FORMER("query-bytes-max", NULL)},
+    {FORMER("reply-bytes-max", NULL)},
+    {FORMER("snapshot-entries", NULL)},
+    {FORMER("sync-batch-entries", NULL)},
+    {FORMER("transaction-bytes-max", NULL)},
+    {FORMER("uncommitted-bytes-max", NULL)},
+    {FORMER("uncommitted-entries-max", NULL)},
+    {0},
+};
 
 const char *former_take_ignored(struct config *c)
 {

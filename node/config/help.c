@@ -66,7 +66,7 @@ static void text_wrap(struct text *t, const char *s)
     text_puts(t, "\n");
 }
 
-static void help_option(struct text *t, const struct config_option *o)
+static void help_option(struct text *t, const struct flag *o)
 {
     enum { SHORT_DEFAULT_MAX = 30 }; /* a longer one gets its own lines */
     bool is_long = o->value != NULL && strlen(o->value) > SHORT_DEFAULT_MAX;
@@ -84,7 +84,7 @@ static void help_option(struct text *t, const struct config_option *o)
                                        : "empty");
         text_puts(t, line);
     }
-    if (o->kind == OPTION_NUMBER) {
+    if (o->kind == FLAG_NUMBER) {
         snprintf(line, sizeof line, "; %s to %s",
                  value_print(low, o->number, o->min),
                  value_print(high, o->number, o->max));
@@ -103,7 +103,7 @@ size_t config_help(char *out, size_t out_size)
     struct text t = {out, out_size, 0};
 
     text_puts(&t, introduction);
-    for (unsigned i = 0; i < config_n_options; i++) {
+    for (unsigned i = 0; config_options[i].name != NULL; i++) {
         if (config_options[i].section != NULL) {
             text_puts(&t, "\n");
             text_puts(&t, config_options[i].section);

@@ -13,15 +13,12 @@
 #define LIVE true
 #define START false
 
-#define FIELD(field_)                                                          \
-    .offset = offsetof(struct config, field_),                                 \
-    .size = sizeof(((struct config *)0)->field_)
 #define ROW(kind_, when_, name_, field_, unit_, value_, min_, max_, help_)     \
     .kind = (kind_), .live = (when_), .name = (name_), .unit = (unit_),        \
     .value = (value_), .min = (min_), .max = (max_), .help = (help_),          \
-    FIELD(field_)
+    FLAG_FIELD(struct config, field_)
 #define COUNT(when_, name_, field_, unit_, value_, min_, max_, help_)          \
-    ROW(OPTION_NUMBER, when_, name_, field_, unit_, value_, min_, max_, help_)
+    ROW(FLAG_NUMBER, when_, name_, field_, unit_, value_, min_, max_, help_)
 #define TIME(when_, name_, field_, unit_, value_, min_, max_, help_)           \
     .number = VALUE_##unit_,                                                   \
     COUNT(when_, name_, field_, UNIT_##unit_, value_, min_, max_, help_)
@@ -35,13 +32,14 @@
     .number = VALUE_RATE,                                                      \
     COUNT(when_, name_, field_, "bytes/s", value_, min_, max_, help_)
 #define TEXT(when_, name_, field_, unit_, value_, min_, help_)                 \
-    ROW(OPTION_TEXT, when_, name_, field_, unit_, value_, min_, 0, help_)
+    ROW(FLAG_TEXT, when_, name_, field_, unit_, value_, min_, 0, help_)
 #define ADDRESS(when_, name_, field_, value_, help_)                           \
-    ROW(OPTION_ADDRESS, when_, name_, field_, "host:port", value_, 0, 0, help_)
+    .set = config_set_address,                                                 \
+    ROW(FLAG_TEXT, when_, name_, field_, "host:port", value_, 0, 0, help_)
 #define CHOICE(when_, name_, field_, unit_, value_, help_)                     \
-    ROW(OPTION_CHOICE, when_, name_, field_, unit_, value_, 0, 0, help_)
+    ROW(FLAG_CHOICE, when_, name_, field_, unit_, value_, 0, 0, help_)
 
-const struct config_option config_options[] = {
+const struct flag config_options[] = {
     {.section = "Node",
      COUNT(START, "id", id, "number", "0", 0, UINT64_C(1) << 62,
            "Set the number of this node in the cluster, from 1. 0 takes it "
@@ -275,7 +273,5 @@ const struct config_option config_options[] = {
            "requests. Up to the default, at most a quarter of the machine's "
            "memory counts. From the default on, commands and transactions may "
            "also fill the unused part of --memory-max.")},
+    {0},
 };
-
-const unsigned config_n_options =
-    sizeof config_options / sizeof *config_options;

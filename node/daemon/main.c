@@ -65,11 +65,11 @@ static int run(int argc, char **argv)
     int status;
 
     switch (config_load(&config, argc, argv, environment, &info)) {
-    case CONFIG_RUN:
+    case FLAG_RUN:
         break;
-    case CONFIG_HELP:
+    case FLAG_HELP:
         return print_help();
-    case CONFIG_VERSION:
+    case FLAG_VERSION:
         puts("concordkv " CONCORDKV_VERSION);
         return DAEMON_EXIT_OK;
     default:

@@ -24,8 +24,11 @@ for options, cause in ((['--fault', 'a<b&"c:1'], 'is invalid'),
                        (['--cluster', 'local', '--fault', 'kil'], 'no fault kil'),
                        (['--cluster', 'local', '--port', '20001', '--fault', 'partition'],
                         'partition'),
-                       (['--url=redis://:sesame@127.0.0.1'], "'--url' is unknown"),
-                       (['redis://:sesame@127.0.0.1'], 'is no option')):
+                       (['--url=redis://:sesame@127.0.0.1'], '--url is not an option'),
+                       (['-psesame'], '-p is not an option'),
+                       (['--c', '1'], '--c is not an option'),
+                       (['-e127.0.0.1:1', '--gatew=new', '--'], "'new' with --cluster"),
+                       (['redis://:sesame@127.0.0.1'], 'is not an option')):
     done = subprocess.run([program, *options], check=False, text=True, timeout=60,
                           capture_output=True)
     assert done.returncode == 2 and cause in done.stderr, done.stderr

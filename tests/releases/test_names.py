@@ -92,7 +92,7 @@ class Names(unittest.TestCase):
                 else:
                     done = run(program, *flags, env=env, check=False)
                     self.assertEqual(done.returncode, 2, name)
-                    self.assertNotIn('unknown option', done.stderr)
+                    self.assertNotIn('is not an option', done.stderr)
 
     def test_former_flag_sets_successor_or_is_reported(self):
         with Cluster(PROGRAMS, self.dir, 3, n_nodes=1) as cluster:

@@ -134,7 +134,7 @@ static void load_config(struct sim_node *n, const char *data_dir)
                   sizeof initial);
     list_machines(1, n->sim->options.n_nodes, all, sizeof all);
     if (config_load(&n->daemon->config, argc, argv, no_environment, &info) !=
-        CONFIG_RUN) {
+        FLAG_RUN) {
         sim_fail(n->sim, "node %u refuses its options: %s", n->id,
                  info.message);
     }

@@ -49,7 +49,7 @@ static int clear_env(void **state)
 static void test_config_without_options_has_defaults(void **state)
 {
     (void)state;
-    assert_int_equal(load(NULL), CONFIG_RUN);
+    assert_int_equal(load(NULL), FLAG_RUN);
     assert_string_equal(config.data_dir, "/d");
     assert_int_equal(config.election_timeout_ms, 300);
     assert_int_equal(config.segment_bytes, 64 << 20);
@@ -61,24 +61,24 @@ static void test_config_command_line_precedes_environment(void **state)
     (void)state;
     env_name = "CONCORDKV_ELECTION_TIMEOUT_MS";
     env_value = "500";
-    assert_int_equal(load(NULL), CONFIG_RUN);
+    assert_int_equal(load(NULL), FLAG_RUN);
     assert_int_equal(config.election_timeout_ms, 500);
-    assert_int_equal(load("--election-timeout-ms", "700", NULL), CONFIG_RUN);
+    assert_int_equal(load("--election-timeout-ms", "700", NULL), FLAG_RUN);
     assert_int_equal(config.election_timeout_ms, 700);
-    assert_int_equal(load("--election-timeout-ms=800", NULL), CONFIG_RUN);
+    assert_int_equal(load("--election-timeout-ms=800", NULL), FLAG_RUN);
     assert_int_equal(config.election_timeout_ms, 800);
 }
 
 static void test_config_bytes_with_suffix_succeeds(void **state)
 {
     (void)state;
-    assert_int_equal(load("--segment-bytes", "8M", NULL), CONFIG_RUN);
+    assert_int_equal(load("--segment-bytes", "8M", NULL), FLAG_RUN);
     assert_int_equal(config.segment_bytes, 8 << 20);
-    assert_int_equal(load("--segment-bytes", "1g", NULL), CONFIG_RUN);
+    assert_int_equal(load("--segment-bytes", "1g", NULL), FLAG_RUN);
     assert_int_equal(config.segment_bytes, 1 << 30);
-    assert_int_equal(load("--segment-bytes", "2048k", NULL), CONFIG_RUN);
+    assert_int_equal(load("--segment-bytes", "2048k", NULL), FLAG_RUN);
     assert_int_equal(config.segment_bytes, 2 << 20);
-    assert_int_equal(load("--segment-bytes", "1048576", NULL), CONFIG_RUN);
+    assert_int_equal(load("--segment-bytes", "1048576", NULL), FLAG_RUN);
     assert_int_equal(config.segment_bytes, 1 << 20);
 }
 
@@ -178,7 +178,7 @@ static void test_config_text_over_its_limit_is_rejected(void **state)
     (void)state;
     memset(text, 'n', sizeof text);
     text[CONFIG_NAME_MAX - 1] = '\0';
-    assert_int_equal(load("--cluster-name", text, NULL), CONFIG_RUN);
+    assert_int_equal(load("--cluster-name", text, NULL), FLAG_RUN);
     assert_string_equal(config.cluster_name, text);
     text[CONFIG_NAME_MAX - 1] = 'n';
     text[CONFIG_NAME_MAX] = '\0';
@@ -188,8 +188,8 @@ static void test_config_text_over_its_limit_is_rejected(void **state)
 static void test_config_help_with_unknown_option_succeeds(void **state)
 {
     (void)state;
-    assert_int_equal(load("--nonsense", "--help", NULL), CONFIG_HELP);
-    assert_int_equal(load("--version", NULL), CONFIG_VERSION);
+    assert_int_equal(load("--nonsense", "--help", NULL), FLAG_HELP);
+    assert_int_equal(load("--version", NULL), FLAG_VERSION);
 }
 
 static void test_config_help_lists_each_option_in_80_columns(void **state)
@@ -204,7 +204,7 @@ static void test_config_help_lists_each_option_in_80_columns(void **state)
     assert_non_null(text);
     assert_int_equal(config_help(text, size + 1), size);
     assert_int_equal(strlen(text), size);
-    assert_int_equal(load(NULL), CONFIG_RUN);
+    assert_int_equal(load(NULL), FLAG_RUN);
     for (unsigned i = 0; config_show(&config, i, &name, value); i++) {
         snprintf(flag, sizeof flag, "\n  --%s <", name);
         assert_non_null(strstr(text, flag));
@@ -222,7 +222,7 @@ static void test_config_complete_takes_own_address_from_members(void **state)
     (void)state;
     assert_int_equal(load("--id", "2", "--initial-cluster", "1=a:1,2=b:2",
                           "--listen-peer", "0.0.0.0:2", NULL),
-                     CONFIG_RUN);
+                     FLAG_RUN);
     assert_int_equal(config_complete(&config, 0, "", &info), 0);
     assert_string_equal(config.advertise_peer, "b:2");
     assert_string_equal(config.advertise_client, "127.0.0.1:6379");
@@ -233,12 +233,12 @@ static void test_config_complete_wildcard_address_is_replaced(void **state)
     (void)state;
     assert_int_equal(load("--id", "2", "--initial-cluster", "1=a:1,2=[::1]:2",
                           "--listen-client", "0.0.0.0:6000", NULL),
-                     CONFIG_RUN);
+                     FLAG_RUN);
     assert_int_equal(config_complete(&config, 0, "", &info), 0);
     assert_string_equal(config.advertise_client, "[::1]:6000");
     assert_int_equal(load("--id", "2", "--listen-client", "0.0.0.0:6000",
                           "--advertise-client", "b:1", NULL),
-                     CONFIG_RUN);
+                     FLAG_RUN);
     assert_int_equal(config_complete(&config, 0, "", &info), 0);
     assert_string_equal(config.advertise_client, "b:1");
 }
@@ -246,7 +246,7 @@ static void test_config_complete_wildcard_address_is_replaced(void **state)
 static void test_config_complete_with_saved_identity_succeeds(void **state)
 {
     (void)state;
-    assert_int_equal(load(NULL), CONFIG_RUN);
+    assert_int_equal(load(NULL), FLAG_RUN);
     assert_int_equal(config_complete(&config, 3, "1=a:1,3=c:3", &info), 0);
     assert_int_equal(config.id, 3);
     assert_int_equal(config.n_initial, 2);
@@ -256,7 +256,7 @@ static void test_config_complete_with_saved_identity_succeeds(void **state)
 static void test_config_complete_without_members_has_one_node(void **state)
 {
     (void)state;
-    assert_int_equal(load("--id", "7", NULL), CONFIG_RUN);
+    assert_int_equal(load("--id", "7", NULL), FLAG_RUN);
     assert_int_equal(config_complete(&config, 0, "", &info), 0);
     assert_int_equal(config.n_initial, 1);
     assert_int_equal(config.initial[0].id, 7);
@@ -488,7 +488,7 @@ static void test_config_values_as_people_type_them_succeed(void **state)
              "--election-timeout-ms=1.5s", "--snapshot-rate-bytes=1MiB/s",
              "--initial-cluster=1=a:1, 2=b:1,", "--join= a:1 , 2 = b:1,",
              "--listen-http= a:2 ", NULL),
-        CONFIG_RUN);
+        FLAG_RUN);
     assert_int_equal(config.log_retention_s, 604800);
     assert_int_equal(config.memory_max, 1 << 30);
     assert_string_equal(config.protected_mode, "no");
@@ -504,7 +504,7 @@ static void test_config_values_as_people_type_them_succeed(void **state)
     assert_int_equal(config.slowlog_us, 5000);
     assert_int_equal(config.client_idle_timeout_ms, 120000);
     assert_int_equal(config.memory_max, 2 << 20);
-    assert_int_equal(load("--protected-mode", "true", NULL), CONFIG_RUN);
+    assert_int_equal(load("--protected-mode", "true", NULL), FLAG_RUN);
     assert_string_equal(config.protected_mode, "yes");
     assert_int_equal(load("--log-retention-s", "1500ms", NULL), ERR_INVALID);
 }
