@@ -114,26 +114,40 @@ struct server {
 
 /* ssl: as for stream_accept. */
 void conn_accept(struct server *s, SSL *ssl);
-/* Write the output of the session. If that has ended, close the connection. */
-void conn_flush(struct conn *c);
-/* Resume a paused connection if the limits allow it. */
-void conn_resume(struct conn *c);
-void conn_pause(struct conn *c);
 void conn_check_time(struct conn *c, uint64_t now_ms);
 void conn_close(struct conn *c);
+/* Close a client that accepts replies too slowly, and log it. */
+void conn_evict(struct conn *c);
+
+/* ---- conn_write.c ---- */
+/* Write the output of the session. If that has ended, close the connection. */
+void conn_flush(struct conn *c);
 /* Bytes of replies that the client has not accepted. */
 size_t conn_waiting_bytes(const struct conn *c);
 /* Bytes of pending replies. Their accepted part is freed only with the rest. */
 size_t conn_reply_memory(const struct conn *c);
-/* Close a client that accepts replies too slowly, and log it. */
-void conn_evict(struct conn *c);
+/* Remove n bytes that the socket has taken from the output of the session. */
+void conn_count_sent(struct conn *c, size_t n);
+/* session_output_cb; ctx is the connection. */
+void conn_output_added(void *ctx);
+/* Enter CONN_LINGER, once all output is in the socket. conn_check_time closes
+ * the connection if the client does not. */
+void conn_linger(struct conn *c);
+
+/* ---- conn_read.c ---- */
+/* Resume a paused connection if the limits allow it. */
+void conn_resume(struct conn *c);
+void conn_pause(struct conn *c);
 /* Start or stop reading from the socket, as the state of c requires. */
 void conn_update_reading(struct conn *c);
 /* Handle a read of n bytes, UV_EOF or another error of libuv. data: borrowed;
  * the free space of c->in, unless c->in is empty. */
 void conn_received(struct conn *c, const uint8_t *data, ssize_t n);
-/* Remove n bytes that the socket has taken from the output of the session. */
-void conn_count_sent(struct conn *c, size_t n);
+/* End the session with an error after all earlier replies. */
+void conn_fail(struct conn *c, const char *error);
+/* Update the total size of buffered input, with the memory of its parser. Drop
+ * input while that exceeds the limit. */
+void conn_count_input(struct conn *c);
 
 /* ---- conn_batch.c ---- */
 /* Whether to call conn_read_in_batch instead of reading the socket now. */

@@ -6,11 +6,11 @@
  * writes. A request that depends on no read or write (PING, an error) gets its
  * reply at once, but that reply is delivered after the earlier replies.
  *
- * Each read requests the read barrier after it has arrived (request.c): the
- * leader confirms that this node has every acknowledged write. A confirmed read
- * may run at any later time. It runs when it is first in its session, so its
- * reply is written directly to the output, and no read sees older data than the
- * read before it.
+ * Each read requests the read barrier after it has arrived (request_read.c):
+ * the leader confirms that this node has every acknowledged write. A confirmed
+ * read may run at any later time. It runs when it is first in its session, so
+ * its reply is written directly to the output, and no read sees older data than
+ * the read before it.
  *
  * Failure cases:
  * - The client does not read its replies: reads wait and session_ready returns

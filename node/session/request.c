@@ -1,4 +1,4 @@
-/* Lifetime, time limit and read barrier of a request.
+/* The states and the lifetime of a request.
  *
  * A request belongs to its session until its reply is delivered or the client
  * disconnects. Two others may still refer to it then, and the last one frees
@@ -39,8 +39,7 @@ static const unsigned successors[] = {
 };
 #undef TO
 
-/* The only function that changes the state, and the counts of two states. */
-static inline void set_state(struct request *r, enum request_state to)
+void request_set_state(struct request *r, enum request_state to)
 {
     assert((successors[r->state] & (1U << to)) != 0);
     if (r->state == REQUEST_RETRY) {
@@ -66,99 +65,6 @@ void request_close(struct core *s)
         free(LIST_ITEM(link, struct request, link));
     }
 }
-
-/* ---- time limit ---- */
-
-struct request *request_most_urgent(const struct core *s)
-{
-    return LIST_ITEM(s->requests.timed.first, struct request, timed_link);
-}
-
-/* Deadlines are only lowered, to a common limit, so the list stays sorted. */
-void request_limit_all(struct core *s)
-{
-    uint64_t latest = core_now_ms(s) + s->options.request_timeout_ms;
-    LIST_FOR_EACH (struct request, r, &s->requests.timed, timed_link) {
-        r->deadline_ms = r->deadline_ms < latest ? r->deadline_ms : latest;
-    }
-}
-
-/* A large request gets the time to reach the disks of a majority. */
-uint64_t request_deadline_ms(const struct request *r)
-{
-    enum { BYTES_PER_MS = 16 * 1024 };
-    uint64_t from_ms = r->arrived_ms;
-    if (r->session != NULL && r->session->requests.progress_ms > from_ms) {
-        from_ms = r->session->requests.progress_ms;
-    }
-    return from_ms + r->core->options.request_timeout_ms +
-           r->bytes / BYTES_PER_MS;
-}
-
-/* Insert r by its deadline, which is nearly always the latest. */
-static void set_deadline(struct request *r, uint64_t deadline_ms)
-{
-    struct list *timed = &r->core->requests.timed;
-    struct list_link *older = timed->last;
-    r->deadline_ms = deadline_ms;
-    while (older != NULL &&
-           LIST_ITEM(older, struct request, timed_link)->deadline_ms >
-               r->deadline_ms) {
-        older = older->previous;
-    }
-    r->timed = true;
-    list_insert(timed, older, &r->timed_link);
-}
-
-static void start_limit(struct request *r)
-{
-    set_deadline(r, request_deadline_ms(r));
-}
-
-void request_postpone(struct request *r, uint64_t deadline_ms)
-{
-    if (r->timed) {
-        request_untime(r);
-        set_deadline(r, deadline_ms);
-    }
-}
-
-void request_time(struct request *r)
-{
-    struct core *s = r->core;
-    request_untime(r);
-    r->arrived_ms = core_now_ms(s);
-    if (r->started_us == 0 && s->io.now_us != NULL) {
-        r->started_us = core_arrival_us(s);
-    }
-    if (r->session == NULL || session_first(r->session) == r) {
-        start_limit(r);
-    }
-}
-
-void request_time_if_first(struct request *r)
-{
-    if (session_first(r->session) == r && !r->timed) {
-        request_time(r);
-    }
-}
-
-bool request_can_expire(const struct request *r)
-{
-    return r->arrived_ms != 0 && r->state != REQUEST_READY &&
-           r->state != REQUEST_OPERATING && r->state != REQUEST_BLOCKED &&
-           r->state != REQUEST_DONE;
-}
-
-void request_untime(struct request *r)
-{
-    if (r->timed) {
-        r->timed = false;
-        list_remove(&r->core->requests.timed, &r->timed_link);
-    }
-}
-
-/* ---- lifetime ---- */
 
 void request_count(struct request *r, uint64_t bytes)
 {
@@ -284,7 +190,7 @@ struct request *request_new_reply(struct session *session,
         r->resp3 = false; /* the reply is in the client's protocol already */
         buffer_append(&r->reply, reply, size);
         request_count(r, size);
-        set_state(r, REQUEST_DONE);
+        request_set_state(r, REQUEST_DONE);
     }
     return r;
 }
@@ -300,7 +206,7 @@ struct request *request_new_own(struct core *s, const struct command *command,
         r->kind = REQUEST_WRITE;
         r->handler = handler;
         r->resp3 = resp3;
-        set_state(r, REQUEST_WRITING);
+        request_set_state(r, REQUEST_WRITING);
         request_count(r, sizeof *r);
         request_time(r);
         s->requests.n++;
@@ -348,7 +254,7 @@ void request_started(struct request *r)
 void request_begin_write(struct request *r, uint64_t cost)
 {
     struct request_queue *q = &r->session->requests;
-    set_state(r, REQUEST_WRITING);
+    request_set_state(r, REQUEST_WRITING);
     reply_turn_begin(r);
     if (r->kind == REQUEST_LATER) {
         /* It is alone, so the counts that order requests do not include it. */
@@ -372,13 +278,13 @@ void request_set_wrote(struct session *session)
 void request_begin_operation(struct request *r, struct operation *o)
 {
     r->operation = o;
-    set_state(r, REQUEST_OPERATING);
+    request_set_state(r, REQUEST_OPERATING);
     request_untime(r); /* operations have their own limits */
 }
 
 void request_block(struct request *r)
 {
-    set_state(r, REQUEST_BLOCKED);
+    request_set_state(r, REQUEST_BLOCKED);
     request_untime(r);
     r->session->requests.wrote |= (r->command->flags & COMMAND_WRITE) != 0;
 }
@@ -399,7 +305,7 @@ void request_free(struct request *r)
     request_recycle(r);
 }
 
-static bool is_login(const struct request *r)
+bool request_is_login(const struct request *r)
 {
     return (r->command->flags & COMMAND_NO_AUTH) != 0;
 }
@@ -425,7 +331,7 @@ static void release(struct request *r)
     }
     request_untime(r);
     list_prepend(&s->requests.orphans, &r->link);
-    s->requests.n_orphan_logins += is_login(r);
+    s->requests.n_orphan_logins += request_is_login(r);
 }
 
 void request_delivered(struct request *r)
@@ -445,7 +351,7 @@ void request_delivered(struct request *r)
         q->first_open = next;
     }
     if (next != NULL && request_can_expire(next)) {
-        start_limit(next);
+        request_start_limit(next);
     }
     release(r);
 }
@@ -456,14 +362,6 @@ void request_abandon(struct request *r)
     if (!r->timed) {
         request_time(r);
     }
-}
-
-static void orphan_free(struct request *r)
-{
-    struct core *s = r->core;
-    s->requests.n_orphan_logins -= is_login(r);
-    list_remove(&s->requests.orphans, &r->link);
-    request_free(r);
 }
 
 /* Set r to REQUEST_DONE. It no longer counts as begun in its session, so that
@@ -496,7 +394,7 @@ static void request_end(struct request *r)
         r->core->requests.running = NULL;
     }
     r->operation = NULL;
-    set_state(r, REQUEST_DONE);
+    request_set_state(r, REQUEST_DONE);
     request_untime(r);
 }
 
@@ -610,168 +508,6 @@ void request_expire(struct request *r)
                       "CLUSTERDOWN no leader could confirm a read for %u ms; "
                       "retry",
                       ms);
-    }
-}
-
-/* ---- reads ---- */
-
-static void ask_later(struct request *r)
-{
-    set_state(r, REQUEST_RETRY);
-    core_arm_retry(r->core);
-}
-
-static void read_confirmed(void *ctx, int status, uint64_t clock_ms)
-{
-    struct request *r = ctx;
-    struct core *s = r->core;
-    r->asked = false;
-    if (r->session == NULL) {
-        orphan_free(r);
-        return;
-    }
-    if (r->state != REQUEST_ASKED) {
-        return; /* already answered, by its time limit */
-    }
-    if (status == 0 &&
-        (!s->requests.fresh || r->asked_ms > s->requests.fresh_ms)) {
-        s->requests.fresh = true;
-        s->requests.fresh_ms = r->asked_ms;
-        s->requests.fresh_clock_ms = clock_ms;
-    }
-    if (status == 0) {
-        set_state(r, REQUEST_READY);
-        r->clock_ms = clock_ms;
-        request_untime(r);
-        session_activate(r->session);
-    } else if (status == ERR_STOPPED) {
-        core_set_stopping(s);
-        request_error(r, "CLUSTERDOWN this node is stopping");
-    } else {
-        ask_later(r);
-    }
-    s->advance(s);
-}
-
-void request_ask(struct request *r)
-{
-    struct core *s = r->core;
-    r->asked_ms = core_now_ms(s);
-    if (s->refusal[0] == '\0' &&
-        (s->requests.n_orphan_logins < REQUEST_ORPHAN_LOGINS_MAX ||
-         !is_login(r)) &&
-        replica_read(s->replica, r->advance_clock, read_confirmed, r) == 0) {
-        set_state(r, REQUEST_ASKED);
-        r->asked = true;
-    } else {
-        ask_later(r);
-    }
-}
-
-/* Whether a read may use the state without the read barrier. The age of the
- * state is at most the time since the last confirmed read was requested, by the
- * clock of this node only. A leader does not serve stale reads. */
-static bool may_be_stale(const struct request *r)
-{
-    const struct core *s = r->core;
-    return r->readonly && s->requests.fresh && !replica_is_leader(s->replica) &&
-           core_now_ms(s) - s->requests.fresh_ms < s->options.stale_read_max_ms;
-}
-
-void session_start_read(struct request *r)
-{
-    struct core *s = r->core;
-    /* A stale read would be older than its bound after the snapshot. */
-    if (may_be_stale(r) && !replica_is_loading(s->replica)) {
-        set_state(r, REQUEST_READY);
-        /* A key that has expired only by this clock needs the barrier. */
-        r->clock_ms = s->requests.fresh_clock_ms;
-        request_untime(r);
-        s->stats.n_stale++;
-    } else {
-        request_ask(r);
-    }
-}
-
-void request_begin_read(struct request *r)
-{
-    r->session->requests.n_reads++;
-    if (r->session->requests.n_writes > 0) {
-        set_state(r, REQUEST_DEFERRED);
-    } else {
-        session_start_read(r);
-    }
-}
-
-void request_prefetch(struct request *r, struct store *store)
-{
-    struct bytes keys[STORE_PREFETCH_MAX];
-    unsigned db = r->db, n = 0;
-    for (; r != NULL && n < STORE_PREFETCH_MAX && r->state == REQUEST_READY &&
-           r->handler == NULL && r->command->first_key == 1 && r->db == db;
-         r = request_after(r)) {
-        r->prefetched = true;
-        keys[n++] = r->argv[1];
-    }
-    store_prefetch(store, db, keys, n);
-}
-
-void request_set_running(struct core *s, struct request *r)
-{
-    s->requests.running = r;
-}
-
-void request_skip_barrier(struct request *r)
-{
-    set_state(r, REQUEST_READY);
-    request_untime(r);
-}
-
-void request_ask_to_advance(struct request *r)
-{
-    struct core *s = r->core;
-    uint64_t now = core_now_ms(s);
-    request_time(r);
-    if (!r->advance_clock) {
-        r->advance_clock = true;
-        r->advance_until_ms = now + s->options.request_timeout_ms;
-        request_ask(r);
-    } else if (now >= r->advance_until_ms) {
-        request_expire(r);
-    } else {
-        /* The leader could not write an entry, or has changed. An immediate
-         * retry would loop. */
-        ask_later(r);
-    }
-}
-
-void request_confirm(struct request *r, uint64_t clock_ms)
-{
-    set_state(r, REQUEST_READY);
-    r->clock_ms = clock_ms;
-    r->passed = true;
-    request_untime(r);
-}
-
-void request_retry_all(struct core *s)
-{
-    uint64_t n = s->requests.n_retry;
-    if (n == 0 || s->replica == NULL || s->stopping) {
-        return;
-    }
-    if (!replica_is_leader(s->replica) && replica_leader(s->replica) == 0) {
-        return; /* events.changed follows when there is a leader */
-    }
-    for (struct session *session = session_newest(s); session != NULL && n > 0;
-         session = session_older(session)) {
-        for (struct request *r = session_first(session); r != NULL && n > 0;
-             r = request_after(r)) {
-            if (r->state == REQUEST_RETRY) {
-                n--;
-                s->stats.n_retried++;
-                request_ask(r);
-            }
-        }
     }
 }
 

@@ -360,4 +360,12 @@ void request_abandon(struct request *r);
 void request_free(struct request *r);
 void request_close(struct core *s);
 
+/* ---- only for request*.c ---- */
+
+/* The only function that changes the state, and the counts of two states. */
+void request_set_state(struct request *r, enum request_state to);
+/* Add r to request_list.timed, with the deadline of request_deadline_ms. */
+void request_start_limit(struct request *r);
+bool request_is_login(const struct request *r);
+
 #endif

@@ -1,45 +1,18 @@
 #include "node/store/unpacked.h"
 
 #include <assert.h>
-#include <stdlib.h>
 
-#include "node/store/elements.h"
 #include "node/store/node.h"
 #include "node/store/place.h"
-#include "node/store/runs.h"
 #include "node/store/trimmed.h"
+#include "node/store/unpacked_private.h"
 #include "util/err.h"
-#include "util/slab.h"
-
-/* The most items that are collected from a tree at a time, before the tree is
- * changed. */
-enum { BATCH = 64 };
 
 static const struct bytes none = {NULL, 0};
-
-static struct store_db *map_of(const struct collection *c)
-{
-    return &c->store->dbs[head_map(c->db, c->head.id)];
-}
 
 static bool has_hashes(const struct collection *c)
 {
     return c->type != STORE_LIST && c->type != STORE_STREAM;
-}
-
-static struct bytes place_of(const struct store_item *item)
-{
-    return bytes_after(store_item_key(item), ELEMENTS_ID_SIZE);
-}
-
-/* Return whether rc is 0. Otherwise record the failure for store_take_failure;
- * the only possible error is a lack of memory. */
-static bool succeeded(const struct collection *c, int rc)
-{
-    if (rc != 0) {
-        c->store->has_failed = true;
-    }
-    return rc == 0;
 }
 
 /* Build the key of the element with this name. It is valid until the next key
@@ -104,10 +77,8 @@ static void delete_item(struct collection *c, struct bytes key)
     account(c, &before, elements_delete(c->store, map_of(c), key));
 }
 
-/* Set the element at a place to the value of the item `from`. A large value is
- * shared instead of copied. */
-static void copy_item(struct collection *c, struct bytes place,
-                      const struct store_item *from)
+void unpacked_copy_item(struct collection *c, struct bytes place,
+                        const struct store_item *from)
 {
     struct bytes key;
 
@@ -118,6 +89,15 @@ static void copy_item(struct collection *c, struct bytes place,
         set_item(c, key, store_item_value(from), store_item_type(from));
         c->store->source = NULL;
     }
+}
+
+void unpacked_add_run(struct collection *c, struct store_item *run)
+{
+    struct totals before = totals_of(map_of(c));
+    unsigned n = run != NULL ? run_of(run)->count : 0;
+
+    account(c, &before, elements_add(c->store, map_of(c), run));
+    store_pace(c->store, STORE_WORK_SEARCH + n / 2);
 }
 
 void unpacked_begin(struct collection *c)
@@ -244,11 +224,8 @@ static uint64_t first_rank(const struct tree *t, uint64_t id)
     return tree_rank(t, (struct bytes){encoded, sizeof encoded});
 }
 
-/* Move an iterator to the item with the element of a rank. Returns the position
- * of the element in that item if it is a run, else 0. The start and the end of
- * a collection need only one search. */
-static unsigned seek_gap(struct tree_iter *it, const struct collection *c,
-                         const struct tree *t, uint64_t rank)
+unsigned unpacked_seek_gap(struct tree_iter *it, const struct collection *c,
+                           const struct tree *t, uint64_t rank)
 {
     bool is_end = rank == c->count && rank > 0;
     uint8_t encoded[ELEMENTS_ID_SIZE];
@@ -266,9 +243,9 @@ void unpacked_seek(struct collection_iter *it, uint64_t rank)
 {
     const struct store_db *map = map_of(it->collection);
 
-    it->at =
-        seek_gap(&it->tree, it->collection,
-                 it->by_number ? &map->order : &map->tree, rank + it->reverse);
+    it->at = unpacked_seek_gap(&it->tree, it->collection,
+                               it->by_number ? &map->order : &map->tree,
+                               rank + it->reverse);
     it->run = it->at == 0   ? NULL
               : it->reverse ? tree_here(&it->tree)
                             : tree_next(&it->tree);
@@ -317,15 +294,13 @@ void unpacked_next(struct collection_iter *it, struct element *e)
             : bytes_after(run_key(it->run, at, &it->key), ELEMENTS_ID_SIZE);
 }
 
-/* Set *spot to the element at a rank. The first element and the elements near
- * the end need only one search. */
-static void seek_spot(const struct collection *c, const struct tree *t,
-                      uint64_t rank, struct runs_spot *spot)
+void unpacked_seek_spot(const struct collection *c, const struct tree *t,
+                        uint64_t rank, struct runs_spot *spot)
 {
     if (c->count - rank <= (rank < BATCH ? rank : BATCH)) {
         uint64_t n_after = c->count - rank;
 
-        (void)seek_gap(&spot->it, c, t, c->count);
+        (void)unpacked_seek_gap(&spot->it, c, t, c->count);
         spot->item = tree_previous(&spot->it);
         while (item_weight(spot->item) < n_after) {
             n_after -= item_weight(spot->item);
@@ -333,20 +308,9 @@ static void seek_spot(const struct collection *c, const struct tree *t,
         }
         spot->at = item_weight(spot->item) - (unsigned)n_after;
     } else {
-        spot->at = seek_gap(&spot->it, c, t, rank);
+        spot->at = unpacked_seek_gap(&spot->it, c, t, rank);
         spot->item = tree_here(&spot->it);
     }
-}
-
-/* The place of the element at `spot`: its key without the collection's id. The
- * result points into the item or into `space`. */
-static struct bytes place_at(const struct runs_spot *spot,
-                             struct run_key *space)
-{
-    return bytes_after(item_is_run(spot->item)
-                           ? run_key(spot->item, spot->at, space)
-                           : store_item_key(spot->item),
-                       ELEMENTS_ID_SIZE);
 }
 
 /* Remove up to n elements, starting at `spot`, from that run and the runs after
@@ -436,194 +400,15 @@ void unpacked_remove_range(struct collection *c, uint64_t rank, uint64_t n)
     while (n > 0 && !c->store->has_failed) {
         struct runs_spot spot;
 
-        seek_spot(c, c->type == STORE_ZSET ? &map->order : &map->tree, rank,
-                  &spot);
+        unpacked_seek_spot(c, c->type == STORE_ZSET ? &map->order : &map->tree,
+                           rank, &spot);
         n -= (item_is_run(spot.item) ? remove_in_runs : remove_items)(c, &spot,
                                                                       n);
     }
 }
 
-/* Add a new run to a collection, which takes ownership of it. If run is NULL,
- * its allocation has failed, and the failure is recorded. */
-static void add_run(struct collection *c, struct store_item *run)
-{
-    struct totals before = totals_of(map_of(c));
-    unsigned n = run != NULL ? run_of(run)->count : 0;
-
-    account(c, &before, elements_add(c->store, map_of(c), run));
-    store_pace(c->store, STORE_WORK_SEARCH + n / 2);
-}
-
-/* Copy n elements of a run, starting at index i, to the collection `to`. */
-static void copy_run(struct collection *to, struct store_item *run, unsigned i,
-                     unsigned n)
-{
-    struct store_item *part =
-        n < run_of(run)->count ? run_slice(run, i, n, true) : run;
-    struct store_item *copy = NULL;
-
-    if (part != NULL) {
-        copy = run_copy(part, to->head.id, to->store->epoch,
-                        &to->head.element_max);
-    }
-    if (part != NULL && part != run) {
-        store_item_unref(part);
-    }
-    add_run(to, copy);
-}
-
-void unpacked_copy(struct collection *to, const struct collection *from,
-                   uint64_t rank, uint64_t n)
-{
-    uint64_t end = rank + n;
-
-    /* run_copy will not measure the elements. */
-    if (head_id_is_movable(from->head.id)) {
-        to->head.element_max = from->head.element_max;
-    }
-    slab_expect(n > 0 ? from->head.bytes / from->count * n : 0);
-    while (rank < end && !to->store->has_failed) {
-        /* Collected first, because adding the copies invalidates the iterator,
-         * but not these pointers. */
-        struct store_item *items[BATCH];
-        struct tree_iter it;
-        unsigned at = seek_gap(&it, from, &map_of(from)->tree, rank);
-        size_t n_items = 0;
-
-        for (uint64_t next = rank - at; n_items < BATCH && next < end;) {
-            items[n_items] = tree_next(&it);
-            next += item_weight(items[n_items++]);
-        }
-        for (size_t i = 0; i < n_items; i++, at = 0) {
-            unsigned n_copied = item_weight(items[i]) - at;
-
-            n_copied =
-                n_copied < end - rank ? n_copied : (unsigned)(end - rank);
-            if (i + 1 < n_items && item_is_run(items[i + 1])) {
-                node_prefetch(items[i + 1], run_of(items[i + 1])->size);
-            }
-            if (item_is_run(items[i])) {
-                copy_run(to, items[i], at, n_copied);
-            } else {
-                copy_item(to, place_of(items[i]), items[i]);
-            }
-            rank += n_copied;
-        }
-    }
-    slab_expect(0);
-}
-
-/* Whether an item may get the id of another collection in place, because only
- * its tree needs it. */
-static bool may_take(const struct collection *from, struct store_item *item)
-{
-    struct store *s = from->store;
-
-    return !store_item_shared(item) &&
-           (s->view == NULL ||
-            store_view_aside(s->view, map_of(from), item) == NULL);
-}
-
-/* Add an item that was removed from the tree of a movable collection, but still
- * counts in the totals of its map. Takes ownership of the item. */
-static void adopt(struct collection *to, struct store_item *item,
-                  uint64_t old_id)
-{
-    struct store_db *map = map_of(to);
-    unsigned weight = item_weight(item);
-    struct store *s = to->store;
-
-    if (item_is_run(item)) {
-        run_set_id(item, to->head.id, s->epoch);
-    } else {
-        store_item_set_id(item, to->head.id, s->epoch);
-    }
-    map->hash.high += (to->head.id - old_id) * weight;
-    if (!succeeded(to, tree_insert(&map->tree, item))) {
-        store_uncount(s, map, item);
-        store_item_unref(item);
-        return;
-    }
-    hash_add(&to->head.sum, item_hash_sum(item));
-    to->head.bytes += item_data_bytes(item);
-    to->count = to->head.count += weight;
-    to->changed = true;
-    s->counts.n_added += weight;
-    s->counts.n_changes++;
-}
-
-/* Move complete items of one leaf with at most n elements, starting at `spot`.
- * Returns how many elements they have. Their old keys are not recorded as
- * deleted, because the id of `from` will be dropped. */
-static uint64_t take_items(struct collection *to, const struct collection *from,
-                           const struct runs_spot *spot, uint64_t n)
-{
-    struct store_item *const *slots = tree_slot(&spot->it);
-    unsigned n_slots = tree_prefetch_slots(&spot->it, n), n_items = 0;
-    struct store_item *items[TREE_WIDTH];
-    uint64_t n_taken = 0;
-
-    while (spot->at == 0 && n_items < n_slots &&
-           n_taken + item_weight(slots[n_items]) <= n &&
-           may_take(from, slots[n_items])) {
-        items[n_items] = slots[n_items];
-        n_taken += item_weight(items[n_items++]);
-    }
-    if (n_items > 0) {
-        tree_remove_at(&map_of(from)->tree, &spot->it, n_items);
-        lookup_invalidate(to->store);
-    }
-    for (unsigned i = 0; i < n_items; i++) {
-        adopt(to, items[i], from->head.id);
-    }
-    store_pace(to->store, (uint64_t)n_items * STORE_WORK_SEARCH);
-    return n_taken;
-}
-
-/* The number of elements, at most n, from `spot` to the next item that
- * take_items may be able to move. */
-static uint64_t count_untakable(const struct collection *from,
-                                struct runs_spot *spot, uint64_t n)
-{
-    uint64_t n_found = item_weight(tree_next(&spot->it)) - spot->at;
-
-    for (unsigned i = 1; i < BATCH && n_found < n; i++) {
-        struct store_item *item = tree_next(&spot->it);
-
-        if (may_take(from, item)) {
-            break;
-        }
-        n_found += item_weight(item);
-    }
-    return n_found < n ? n_found : n;
-}
-
-void unpacked_take(struct collection *to, const struct collection *from,
-                   uint64_t rank, uint64_t n)
-{
-    if (to->store->in_trial) {
-        unpacked_copy(to, from, rank, n);
-        return;
-    }
-    to->head.element_max = from->head.element_max;
-    while (n > 0 && !to->store->has_failed) {
-        struct runs_spot spot;
-        uint64_t n_done;
-
-        spot.at = seek_gap(&spot.it, from, &map_of(from)->tree, rank);
-        spot.item = tree_here(&spot.it);
-        n_done = take_items(to, from, &spot, n);
-        if (n_done == 0) {
-            n_done = count_untakable(from, &spot, n);
-            unpacked_copy(to, from, rank, n_done);
-            rank += n_done;
-        }
-        n -= n_done;
-    }
-}
-
-static uint64_t rank_in(const struct collection *c, const struct tree *t,
-                        struct bytes a, struct bytes b)
+uint64_t unpacked_rank_in(const struct collection *c, const struct tree *t,
+                          struct bytes a, struct bytes b)
 {
     struct bytes key;
 
@@ -639,7 +424,8 @@ uint64_t unpacked_rank(const struct collection *c, struct bytes number,
 {
     const struct store_db *map = map_of(c);
 
-    return rank_in(c, number.size > 0 ? &map->order : &map->tree, number, name);
+    return unpacked_rank_in(c, number.size > 0 ? &map->order : &map->tree,
+                            number, name);
 }
 
 uint64_t unpacked_count_ordered(const struct collection *c)
@@ -647,138 +433,4 @@ uint64_t unpacked_count_ordered(const struct collection *c)
     const struct tree *order = &map_of(c)->order;
 
     return first_rank(order, c->head.id + 1) - first_rank(order, c->head.id);
-}
-
-/* ---- lists ---- */
-
-/* Give new, short places to all elements whose place begins with the number
- * `first`. These were inserted between the same two pushed elements. Their
- * ranks do not change. */
-static void spread(struct collection *c, uint64_t first)
-{
-    const struct tree *t = &map_of(c)->tree;
-    uint8_t number[PLACE_NUMBER_SIZE];
-    struct bytes prefix = {number, sizeof number};
-    struct store_item **items;
-    struct runs_spot spot;
-    struct place place;
-    uint64_t rank, n;
-
-    place_put_number(number, first);
-    rank = rank_in(c, t, prefix, none);
-    place_put_number(number, first + 1);
-    n = rank_in(c, t, prefix, none) - rank;
-    items =
-        c->store->has_failed ? NULL : calloc(n, sizeof(struct store_item *));
-    if (items == NULL) {
-        (void)succeeded(c, ERR_NOMEM);
-        return;
-    }
-    for (uint64_t i = 0; i < n; i++) {
-        store_pace(c->store, STORE_WORK_SEARCH);
-        seek_spot(c, t, rank + i, &spot);
-        items[i] = item_is_run(spot.item)
-                       ? run_element(spot.item, spot.at, STORE_ELEMENT)
-                       : store_item_ref(spot.item);
-        (void)succeeded(c, items[i] != NULL ? 0 : ERR_NOMEM);
-    }
-    unpacked_remove_range(c, rank, n);
-    for (uint64_t i = 0; i < n; i++) {
-        if (items[i] != NULL) {
-            place_spread(first, i, n, &place);
-            copy_item(c, (struct bytes){place.data, place.size}, items[i]);
-            store_item_unref(items[i]);
-        }
-    }
-    free(items);
-}
-
-/* Find the place (sort key) for a new element at a rank. Returns false if the
- * place would be too long; the caller must then call `spread` for *first, and
- * try again. */
-static bool find_place(const struct collection *c, uint64_t rank,
-                       struct place *out, uint64_t *first)
-{
-    const struct tree *t = &map_of(c)->tree;
-    struct bytes before = none, after = none;
-    struct run_key spaces[2];
-    struct runs_spot spot;
-
-    if (rank > 0) {
-        seek_spot(c, t, rank - 1, &spot);
-        before = place_at(&spot, &spaces[0]);
-        *first = place_get_number(before.data);
-    }
-    if (rank < c->count) {
-        seek_spot(c, t, rank, &spot);
-        after = place_at(&spot, &spaces[1]);
-    }
-    return place_between(before, after, out);
-}
-
-void unpacked_insert(struct collection *c, uint64_t rank, struct bytes value)
-{
-    struct store_item *kept = NULL;
-    struct place place;
-    uint64_t first = 0;
-
-    if (!find_place(c, rank, &place, &first)) {
-        /* Copy the value first: it may point into an element that `spread`
-         * replaces. */
-        kept = store_item_new(none, value, 0, 0, 0);
-        if (kept == NULL) {
-            (void)succeeded(c, ERR_NOMEM);
-            return;
-        }
-        value = store_item_value(kept);
-        spread(c, first);
-        if (!c->store->has_failed) {
-            (void)find_place(c, rank, &place, &first);
-        }
-    }
-    if (!c->store->has_failed) {
-        unpacked_put(c, &(struct element){{place.data, place.size}, value},
-                     STORE_ELEMENT);
-    }
-    if (kept != NULL) {
-        store_item_unref(kept);
-    }
-}
-
-/* The new run cannot overlap another run, because the caller has only appended
- * to this list. */
-uint64_t unpacked_append(struct collection *c, const struct collection *from,
-                         uint64_t rank, uint64_t n)
-{
-    enum { RUN_MIN = 8 };
-    struct bytes values[RUN_COUNT_MAX];
-    struct collection_iter it;
-    struct place place;
-    struct element e;
-    uint64_t first = 0;
-    unsigned n_values = 0;
-    size_t n_bytes = 0;
-
-    collection_seek(&it, from, rank, false);
-    while (n_values < n && collection_next(&it, &e) &&
-           e.value.size <= RUN_VALUE_MAX &&
-           run_list_fits(n_values + 1, n_bytes += e.value.size)) {
-        values[n_values++] = e.value;
-    }
-    if (n_values < RUN_MIN || !find_place(c, c->count, &place, &first)) {
-        return 0;
-    }
-    add_run(c, run_of_list(c->head.id, place_get_number(place.data), values,
-                           n_values, c->store->epoch, &c->head.element_max));
-    return n_values;
-}
-
-void unpacked_replace(struct collection *c, uint64_t rank, struct bytes value)
-{
-    struct runs_spot spot;
-    struct run_key space;
-
-    seek_spot(c, &map_of(c)->tree, rank, &spot);
-    unpacked_put(c, &(struct element){place_at(&spot, &space), value},
-                 STORE_ELEMENT);
 }

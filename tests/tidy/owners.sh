@@ -88,6 +88,7 @@ awk -v files=" $* " '
     }
     FNR == 1 {
         stem = substr(FILENAME, 1, length(FILENAME) - 2)
+        sub(/\/request_(read|time)$/, "/request", stem) # one header for three sources
         split("", variable)
     }
     pass == 1 {

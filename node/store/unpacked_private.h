@@ -1,0 +1,53 @@
+/* What the sources of unpacked.h share. */
+#ifndef NODE_STORE_UNPACKED_PRIVATE_H
+#define NODE_STORE_UNPACKED_PRIVATE_H
+
+#include "node/store/elements.h"
+#include "node/store/runs.h"
+#include "node/store/unpacked.h"
+
+/* The most items that are collected from a tree at a time, before the tree is
+ * changed. */
+enum { BATCH = 64 };
+
+static inline struct store_db *map_of(const struct collection *c)
+{
+    return &c->store->dbs[head_map(c->db, c->head.id)];
+}
+
+static inline struct bytes place_of(const struct store_item *item)
+{
+    return bytes_after(store_item_key(item), ELEMENTS_ID_SIZE);
+}
+
+/* Return whether rc is 0. Otherwise record the failure for store_take_failure;
+ * the only possible error is a lack of memory. */
+static inline bool succeeded(const struct collection *c, int rc)
+{
+    if (rc != 0) {
+        c->store->has_failed = true;
+    }
+    return rc == 0;
+}
+
+/* Set the element at a place to the value of the item `from`. A large value is
+ * shared instead of copied. */
+void unpacked_copy_item(struct collection *c, struct bytes place,
+                        const struct store_item *from);
+/* Add a new run to a collection, which takes ownership of it. If run is NULL,
+ * its allocation has failed, and the failure is recorded. */
+void unpacked_add_run(struct collection *c, struct store_item *run);
+/* Move an iterator to the item with the element of a rank. Returns the position
+ * of the element in that item if it is a run, else 0. The start and the end of
+ * a collection need only one search. */
+unsigned unpacked_seek_gap(struct tree_iter *it, const struct collection *c,
+                           const struct tree *t, uint64_t rank);
+/* Set *spot to the element at a rank. The first element and the elements near
+ * the end need only one search. */
+void unpacked_seek_spot(const struct collection *c, const struct tree *t,
+                        uint64_t rank, struct runs_spot *spot);
+/* Count the elements of c in t before the place that consists of a and b. */
+uint64_t unpacked_rank_in(const struct collection *c, const struct tree *t,
+                          struct bytes a, struct bytes b);
+
+#endif
