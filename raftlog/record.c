@@ -118,6 +118,7 @@ void frame_seal(struct frame_header *h,
                 const uint8_t cluster_id[RAFTLOG_CLUSTER_ID_SIZE], void *frame)
 {
     size_t used = FRAME_HEADER_SIZE + (size_t)h->body_bytes;
+    struct byte_writer w = byte_writer((uint8_t *)frame + FRAME_CHECKSUM_AT, 8);
     assert(used <= h->frame_bytes && h->frame_bytes <= FRAME_BYTES_MAX);
     memset((uint8_t *)frame + used, 0, h->frame_bytes - used);
     h->body_checksum = body_checksum(h, frame);
@@ -125,7 +126,7 @@ void frame_seal(struct frame_header *h,
     frame_header_encode(h, frame);
     h->checksum = checksum(frame, FRAME_CHECKSUM_AT,
                            frame_salt(cluster_id, h->segment_id, h->sequence));
-    frame_header_encode(h, frame);
+    byte_put_u64(&w, h->checksum);
 }
 
 /* Check limits that a valid checksum does not guarantee. */

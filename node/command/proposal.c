@@ -278,7 +278,7 @@ int proposal_decode(const void *data, size_t size, struct proposal *out)
         return ERR_VERSION;
     }
     out->version = number;
-    out->level = (uint8_t)proposal_level(data, size);
+    out->level = version->level > LEVEL_MIN ? version->level : LEVEL_MIN;
     out->resp3 = (flags & VERSION_FLAG_RESP3) != 0;
     out->needs_trial = (flags & VERSION_FLAG_TRIAL) != 0;
     out->restores = (flags & VERSION_FLAG_RESTORES) != 0;

@@ -9,11 +9,10 @@
 
 /* The replies to some clients of a gateway must not stop the others, or hide
  * its signs of life. */
-static bool may_read(const struct conn *c)
+static bool has_much_output(const struct conn *c)
 {
-    return session_ready(c->session) &&
-           (conn_waiting_bytes(c) <= SESSION_OUTPUT_BYTES ||
-            session_is_gateway(c->session));
+    return conn_waiting_bytes(c) > SESSION_OUTPUT_BYTES &&
+           !session_is_gateway(c->session);
 }
 
 void conn_pause(struct conn *c)
@@ -80,7 +79,7 @@ static size_t submit_requests(struct conn *c, const uint8_t *data, size_t size)
             return size;
         }
         /* Input that was read ahead continues after the next flush. */
-        if (!may_read(c) ||
+        if (has_much_output(c) ||
             (done >= CONN_TURN_BYTES && size - done > CONN_TURN_BYTES)) {
             conn_pause(c);
         }
@@ -352,7 +351,8 @@ void conn_resume(struct conn *c)
     if (c->paused && c->state == CONN_OPEN && session_is_blocked(c->session)) {
         (c->eof ? half_closed : conn_update_reading)(c);
     }
-    if (!c->paused || c->state != CONN_OPEN || !may_read(c)) {
+    if (!c->paused || c->state != CONN_OPEN || !session_ready(c->session) ||
+        has_much_output(c)) {
         return;
     }
     c->paused = false;

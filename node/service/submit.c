@@ -187,13 +187,13 @@ static void submit_queued(struct session *session,
     struct core *s = session->core;
     bool write = command_call_writes(command, argc, argv) ||
                  core_must_log(s, command->flags);
+    bool returns_value = write && session_returns_value(command, argc, argv);
     /* A write that can begin now is encoded straight from the caller's
      * arguments, so the request needs no copy of them. */
     bool now = write && session->requests.unstarted == NULL &&
                s->replica != NULL && !s->stopping && forward_has_ids(s) &&
                !reply_turn_may_delay(s, command) &&
-               session_write_may_pass(
-                   session, session_returns_value(command, argc, argv));
+               session_write_may_pass(session, returns_value);
     struct request *r =
         request_new(session, command, write ? REQUEST_WRITE : REQUEST_READ,
                     NULL, argc, now ? NULL : argv);
@@ -209,7 +209,9 @@ static void submit_queued(struct session *session,
         }
         request_count(r, size);
         request_time(r);
-        started = session_start(session, r, argc, argv);
+        started = session_start_write(
+            session, r, argc, argv,
+            returns_value ? session_reply_cost(r, argc, argv) : 0);
         assert(started);
         (void)started;
         return;

@@ -53,8 +53,6 @@ bool session_start(struct session *session, struct request *r, uint32_t argc,
                    const struct bytes *argv)
 {
     struct core *s = session->core;
-    uint64_t cost;
-    int rv;
     if (s->replica == NULL || s->stopping) {
         return false;
     }
@@ -62,7 +60,14 @@ bool session_start(struct session *session, struct request *r, uint32_t argc,
         request_begin_read(r);
         return true;
     }
-    cost = session_reply_cost(r, argc, argv);
+    return session_start_write(session, r, argc, argv,
+                               session_reply_cost(r, argc, argv));
+}
+
+bool session_start_write(struct session *session, struct request *r,
+                         uint32_t argc, const struct bytes *argv, uint64_t cost)
+{
+    int rv;
     if (!session_write_may_pass(session, cost > 0)) {
         session_time_waiting(r);
         return false;

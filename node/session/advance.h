@@ -10,6 +10,10 @@
 /* Begin a read or a write. Returns false if the request cannot begin yet. */
 bool session_start(struct session *session, struct request *r, uint32_t argc,
                    const struct bytes *argv);
+/* The same for a write, on a running replica. cost: see session_reply_cost. */
+bool session_start_write(struct session *session, struct request *r,
+                         uint32_t argc, const struct bytes *argv,
+                         uint64_t cost);
 /* Run the requests that can proceed, then call output_cb of each session that
  * has new output. That callback may close the session, so a function must not
  * use a session after calling advance_all. */
