@@ -2,7 +2,7 @@
  * Keeps the input of all clients within its limit.
  *
  * Clients complete large requests one at a time, while incomplete requests
- * and open transactions take half of their budget.
+ * and open transactions take much of their budget.
  *
  * If all clients continued, their requests would exceed the limit together, and
  * most would be refused. So only the first client in server->uploads is read.
@@ -35,7 +35,7 @@ static bool is_crowded(const struct server *s)
 {
     struct service_buffers b = service_buffers(s->service);
 
-    return s->stats.query_bytes + b.input_bytes > b.input_max / 2;
+    return s->stats.query_bytes + b.input_bytes > b.turn_bytes;
 }
 
 /* A paused client has a complete request. A gateway would take the wait for a

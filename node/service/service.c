@@ -85,12 +85,13 @@ struct service_buffers service_buffers(const struct service *service)
 {
     const struct core *s = &service->core;
 
-    return (struct service_buffers){.input_max = core_input_max(s),
-                                    .input_bytes = s->stats.transaction_bytes,
-                                    .guest_bytes = service->guests.unread_bytes,
-                                    .spare_output_bytes = reply_space_spare(s),
-                                    .is_short_of_memory =
-                                        s->is_short_of_memory};
+    return (struct service_buffers){
+        .input_max = core_input_max(s),
+        .input_bytes = s->stats.transaction_bytes,
+        .turn_bytes = core_turn_bytes(s, core_input_max(s)),
+        .guest_bytes = service->guests.unread_bytes,
+        .spare_output_bytes = reply_space_spare(s),
+        .is_short_of_memory = s->is_short_of_memory};
 }
 
 void service_count_eviction(struct service *service)

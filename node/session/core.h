@@ -203,6 +203,12 @@ void core_set_memory(struct core *s, uint64_t data_bytes, bool is_short);
  * is the memory that is free for data, but at least total_input_bytes. */
 uint64_t core_input_max(const struct core *s);
 
+/* The part of a budget above which large requests or replies take turns. */
+static inline uint64_t core_turn_bytes(const struct core *s, uint64_t budget)
+{
+    return s->is_short_of_memory ? budget / 8 : budget / 2;
+}
+
 /* The bytes of watched keys and subscriptions. The node cannot free them, so
  * they stay within total_input_bytes. */
 static inline uint64_t core_lasting_bytes(const struct core *s)

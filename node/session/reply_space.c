@@ -71,8 +71,10 @@ static void count(struct core *s)
     space->counted = space->added = 0;
     LIST_FOR_EACH (struct session, at, &s->sessions.all, link) {
         const struct request *first = session_first(at);
-        uint64_t bytes = memory_of(&at->output) +
-                         (first != NULL ? memory_of(&first->reply) : 0);
+        /* A reply that still asks for space must not wait for itself. */
+        bool is_done = first != NULL && first->state == REQUEST_DONE;
+        uint64_t bytes =
+            memory_of(&at->output) + (is_done ? memory_of(&first->reply) : 0);
 
         if (!has_stalled(at, space->counted_ms)) {
             space->counted += bytes + bytes_in_gateway(at);
@@ -82,7 +84,7 @@ static void count(struct core *s)
     }
 }
 
-/* Whether a reply of this size keeps unsent replies within half of the limit.
+/* Whether a reply of this size keeps unsent replies within core_turn_bytes.
  * If little memory is in use, a reply of any size fits, so that a very large
  * reply is not refused forever. */
 static bool fits(const struct core *s, uint64_t bytes)
@@ -92,7 +94,7 @@ static bool fits(const struct core *s, uint64_t bytes)
     uint64_t total = s->options.total_output_bytes;
 
     return total == 0 || used < total / UNCOUNTED_SHARE ||
-           used + bytes <= total / 2;
+           used + bytes <= core_turn_bytes(s, total);
 }
 
 bool reply_space_fits(struct core *s, uint64_t bytes)

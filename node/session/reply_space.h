@@ -3,7 +3,7 @@
  * Many clients can ask for a large value at once, and one write can wake
  * thousands of blocked clients. When unsent replies exceed total_output_bytes,
  * the network code disconnects clients. So a large reply is built only while
- * unsent replies take less than half of that limit; otherwise the client waits.
+ * unsent replies take less than core_turn_bytes; otherwise the client waits.
  *
  * Nobody waits for a stalled client, unless the process is short of memory. The
  * reply to a write may be the only copy of a job, so its client counts as

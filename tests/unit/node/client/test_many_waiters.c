@@ -292,10 +292,25 @@ static void test_many_waiters_see_each_change_of_their_group(void **state)
 #undef TEST
 #define TEST(name) cmocka_unit_test_teardown(name, close_all)
 
+static void test_many_waiters_short_of_memory_go_singly(void **state)
+{
+    struct node *n = open_crowded(state);
+
+    service_set_memory(n->service, 0, true);
+    all_submit(n, "XREAD BLOCK 0 STREAMS s $");
+    write_large(n, 0, WORDS("XADD", "s", "1", "f"));
+    for (unsigned i = 0; i < 100; i++) {
+        wait_a_little(n);
+    }
+    assert_in_range(unread_bytes(), VALUE_BYTES, 2 * VALUE_BYTES);
+    expect_all_in_turn(n, false);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(test_many_waiters_of_xread_are_served_in_turn),
+        TEST(test_many_waiters_short_of_memory_go_singly),
         TEST(test_many_waiters_of_groups_are_served_in_turn),
         TEST(test_many_waiters_of_changes_are_served_in_turn),
         TEST(test_many_waiters_pop_in_turn_and_in_order),
