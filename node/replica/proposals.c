@@ -379,26 +379,6 @@ static size_t remove_unlogged(struct replica *r, size_t n, bool has_entries)
     return n_kept;
 }
 
-/* Answer the scripts at the head of the queue that need not wait for the log.
- */
-static void overtake(struct replica *r)
-{
-    const struct proposals *p = &r->proposals;
-    size_t n = 0;
-
-    if (!trial_may_overtake(r)) {
-        return;
-    }
-    trial_begin(r, true);
-    if (trial_is_active(r) || r->failed) {
-        return;
-    }
-    while (n < p->n_pending && p->pending[n].skips_log && !is_forwarded(r, n)) {
-        n++;
-    }
-    (void)remove_unlogged(r, n, false);
-}
-
 /* Whether the queue waits until a trial can begin. If it has only polls,
  * logging them would make the log busy for the next ones, and so on forever. */
 static bool awaits_trial(const struct replica *r)
@@ -452,9 +432,6 @@ void proposals_submit(struct replica *r, bool force)
     }
     if (!force) {
         if (awaits_trial(r)) {
-            if (p->n_untried > 0) {
-                overtake(r);
-            }
             batch_delay_raise_peak(&p->delay, n_outstanding(r));
             return;
         }
@@ -463,7 +440,7 @@ void proposals_submit(struct replica *r, bool force)
         }
         if (p->n_untried > 0 ||
             (p->pending[0].poll != POLL_UNLIKELY && trial_is_possible(r))) {
-            trial_begin(r, false);
+            trial_begin(r);
         }
     }
     n = trial_is_active(r) || r->failed ? 0 : n_ready(r);

@@ -9,14 +9,6 @@ enum {
      * queue has grown by BATCH_BYTES. */
     BATCH_US = 10000,
     BATCH_BYTES = 4 * 1024 * 1024,
-    /* Time limit of a request that runs ahead of unapplied entries; it is
-     * short, because those entries wait until the trial ends. */
-    OVERTAKE_US = 1000,
-    /* A request does not run ahead of unapplied entries if it is this much
-     * newer than the last applied entry. The client of such an old entry may
-     * have given up, and the request may be meant to undo that entry, as by
-     * releasing a lock. */
-    OVERTAKEN_AGE_MS = 20,
     RETRY_MS = 5,
     /* A write with a larger reply is logged, so that the leader need not keep
      * the reply until a majority confirms it. */
@@ -33,13 +25,6 @@ typedef char stack_fits_lua[(int)MACHINE_STACK_BYTES >= (int)SCRIPT_STACK_BYTES
                                 ? 1
                                 : -1];
 
-/* Whether the store has every write that a client may have seen. */
-static bool is_current(const struct replica *r)
-{
-    return r->apply.term == replica_term(r) &&
-           r->apply.index >= early_commit_visible(r);
-}
-
 /* ---- on the second stack ---- */
 
 static bool pace_script(void *ctx)
@@ -47,7 +32,6 @@ static bool pace_script(void *ctx)
     struct replica *r = ctx;
     struct trial *t = &r->trial;
     bool is_late = machine_pace(r->machine) >= t->end_us;
-    t->cancelled |= is_late && t->overtakes;
     t->is_stopped = t->cancelled || t->is_killed;
     return !is_late && !t->is_stopped;
 }
@@ -86,8 +70,7 @@ static void log_script(void *ctx, enum script_log_level level,
     if (event > r->io.event_level_max) {
         return;
     }
-    t->cancelled |= t->overtakes;
-    if (t->overtakes || t->logged_until_ms > now + LOG_BURST_MS) {
+    if (t->logged_until_ms > now + LOG_BURST_MS) {
         return;
     }
     t->logged_until_ms =
@@ -141,16 +124,11 @@ static void pass(struct replica *r, size_t i)
 }
 
 /* Whether a request may be answered without a log entry if it changes nothing.
- * This is decided again for each request, because more entries can be committed
- * while the trial pauses. */
+ */
 static bool may_skip_log(const struct replica *r, const struct proposal *p)
 {
-    if (r->trial.overtakes &&
-        p->clock_ms > machine_clock(r->machine) + OVERTAKEN_AGE_MS) {
-        return false;
-    }
-    return r->events.may_skip_log != NULL && is_current(r) &&
-           r->events.may_skip_log(r->events.ctx, p, r->trial.overtakes);
+    return r->events.may_skip_log != NULL &&
+           r->events.may_skip_log(r->events.ctx, p);
 }
 
 /* Call eval_run, and let SCRIPT KILL end the request. A killed request gets the
@@ -163,7 +141,7 @@ static bool run_killable(struct replica *r, const struct proposal *p,
     uint64_t from_us = node_io_now_us(&r->io);
     bool more;
     t->is_killed = false;
-    t->runs_script = !t->overtakes && proposal_calls(p, COMMAND_TRIAL);
+    t->runs_script = proposal_calls(p, COMMAND_TRIAL);
     more = eval_run(t->eval, p, env, host, effects);
     if (t->runs_script && r->events.tried != NULL) {
         r->events.tried(r->events.ctx, p, node_io_now_us(&r->io) - from_us);
@@ -205,8 +183,7 @@ static bool try_and_replace(struct replica *r, size_t i,
                       ? r->events.listeners(r->events.ctx, true)
                       : NULL;
     t->end_us = machine_pace(r->machine) +
-                (t->overtakes ? OVERTAKE_US
-                              : (uint64_t)r->options.script_timeout_ms * 1000);
+                (uint64_t)r->options.script_timeout_ms * 1000;
     more = run_killable(r, p, env, &host, &effects);
     env->limits = env->version->limits;
     if (!p->needs_trial && !eval_has_refused(t->eval)) {
@@ -218,7 +195,6 @@ static bool try_and_replace(struct replica *r, size_t i,
         return more;
     }
     skips_log = skips_log && effects.list.size == 0 && !env->shows_clock;
-    t->cancelled |= t->overtakes && !skips_log;
     more = env->error == 0 && !t->cancelled &&
            replace(r, i, p, &effects, skips_log) && more;
     if (!p->needs_trial && !t->cancelled &&
@@ -273,13 +249,11 @@ static bool try_request(struct replica *r, size_t i, const struct proposal *p)
     struct trial *t = &r->trial;
     struct command_env env = command_env_for(machine_store(r->machine),
                                              proposal_version(p)->level, 0);
-    bool is_poll =
-        !t->overtakes && r->proposals.pending[i].poll != POLL_UNLIKELY;
+    bool is_poll = r->proposals.pending[i].poll != POLL_UNLIKELY;
     bool may_skip = (p->needs_trial || is_poll) && may_skip_log(r, p);
     bool more = true;
-    if (p->rewinds || (t->overtakes && !may_skip) ||
-        (!r->proposals.pending[i].is_untried &&
-         proposal_calls(p, COMMAND_NO_TRIAL))) {
+    if (p->rewinds || (!r->proposals.pending[i].is_untried &&
+                       proposal_calls(p, COMMAND_NO_TRIAL))) {
         return false;
     }
     env.now_ms = p->clock_ms > t->clock_ms ? p->clock_ms : t->clock_ms;
@@ -364,7 +338,6 @@ static void tried(void *ctx, int error)
 {
     struct replica *r = ctx;
     error = r->trial.error != 0 ? r->trial.error : error;
-    r->trial.awaits_log = r->trial.overtakes && r->proposals.n_untried > 0;
     if (error != 0) {
         driver_fatal(r, error, "cannot try a script: %s", err_text(error));
     }
@@ -389,16 +362,10 @@ bool trial_is_possible(const struct replica *r)
     return may_begin(r) && r->apply.index == raftlog_last_index(r->log);
 }
 
-bool trial_may_overtake(const struct replica *r)
-{
-    return may_begin(r) && !r->trial.awaits_log && is_current(r);
-}
-
-void trial_begin(struct replica *r, bool overtakes)
+void trial_begin(struct replica *r)
 {
     struct trial *t = &r->trial;
     t->eval = t->eval != NULL ? t->eval : eval_new();
-    t->overtakes = overtakes;
     t->cancelled = false;
     t->clock_ms = machine_clock(r->machine);
     if (t->eval != NULL) {

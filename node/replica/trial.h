@@ -16,11 +16,7 @@
  *
  * A request that changes nothing needs no entry (unlogged.h). So writes at the
  * head of the queue run in a trial if they will probably change nothing
- * (polls.h). Scripts at the head of the queue may even run before the whole log
- * is applied; such a trial "overtakes" the unapplied entries. It ends at the
- * first script that needs an entry, takes long or writes to the server log.
- * That script runs again once the log is applied. Until then no trial
- * overtakes, so at most one script of a batch runs in vain.
+ * (polls.h).
  *
  * A trial runs as a task of the machine, which undoes its changes.
  */
@@ -43,15 +39,10 @@ struct trial_result {
 };
 
 struct trial {
-    bool overtakes;
-    /* The last trial that ran ahead of unapplied entries has left requests,
-     * which must wait until the whole log is applied. */
-    bool awaits_log;
     /* Discard the result of the running request; the trial only has to be
      * undone. */
     bool cancelled;
-    /* The running request has a script that SCRIPT KILL can end; false if the
-     * trial overtakes unapplied entries. */
+    /* The running request has a script that SCRIPT KILL can end. */
     bool runs_script;
     /* SCRIPT KILL has ended the running request, which gets an error instead of
      * its result. */
@@ -80,11 +71,9 @@ struct trial {
 bool trial_is_active(const struct replica *r);
 /* Whether a trial can begin now with the whole log applied. */
 bool trial_is_possible(const struct replica *r);
-/* Whether a trial can begin now although some entries are not applied yet. */
-bool trial_may_overtake(const struct replica *r);
 /* Run the queued proposals in a trial. A long trial pauses, and is then still
  * active when this function returns. */
-void trial_begin(struct replica *r, bool overtakes);
+void trial_begin(struct replica *r);
 /* Allow trials again once the delay in retry_ms has passed. Call in each loop
  * iteration. */
 void trial_timer(struct replica *r);

@@ -243,10 +243,9 @@ static void on_applied(void *ctx, uint64_t index, uint64_t term,
     }
 }
 
-static bool on_may_skip_log(void *ctx, const struct proposal *request,
-                            bool overtakes)
+static bool on_may_skip_log(void *ctx, const struct proposal *request)
 {
-    return forward_may_skip_log(ctx, request, overtakes);
+    return forward_may_skip_log(ctx, request);
 }
 
 static void on_unlogged(void *ctx, const struct proposal *p, bool is_applying)

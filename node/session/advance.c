@@ -207,7 +207,6 @@ void session_drop_requests(struct session *session)
     while ((r = session_first(session)) != NULL) {
         if (r->state == REQUEST_WRITING && forward_may_run(s, r->write_id) &&
             !has_lost_link) {
-            forward_orphan(s, r->write_id);
             request_abandon(r);
             continue;
         }

@@ -49,7 +49,7 @@ static void start_epoch(struct core *s)
         id -= UINT32_MAX;
     }
     s->forward.first_id = s->forward.next_id = s->forward.end_id = id;
-    s->forward.orphan_id = s->forward.stamped_id = 0;
+    s->forward.stamped_id = 0;
 }
 
 void forward_init(struct core *s, forward_settle_cb *settle)
@@ -243,8 +243,6 @@ void forward_withdraw(struct core *s, uint64_t id)
     w->withdrawn = true;
     if (w->n_out == 0) {
         request_error(take(s, id), "CLUSTERDOWN the write was withdrawn");
-    } else {
-        forward_orphan(s, id);
     }
 }
 
@@ -254,20 +252,10 @@ bool forward_may_run(const struct core *s, uint64_t id)
     return w != NULL && w->n_out > 0;
 }
 
-void forward_orphan(struct core *s, uint64_t id)
-{
-    if (id > s->forward.orphan_id) {
-        s->forward.orphan_id = id;
-    }
-}
-
 bool forward_remove(struct core *s, uint64_t id)
 {
     bool may_run = forward_may_run(s, id);
     assert(find(s, id) != NULL);
-    if (may_run) {
-        forward_orphan(s, id);
-    }
     (void)take(s, id);
     return may_run;
 }
@@ -563,9 +551,6 @@ void forward_applying(struct core *s, const struct proposal *p)
         return;
     }
     refuse_skipped(s, p->request_id);
-    if (p->request_id >= s->forward.orphan_id) {
-        s->forward.orphan_id = 0;
-    }
     w = find(s, p->request_id);
     if (w != NULL && w->request->session != NULL) {
         settle_before_reads(w->request->session);
@@ -598,24 +583,17 @@ static bool accepts_unlogged(const struct write *w)
     return r->session != NULL && !r->awaits_apply && !w->follows_reads;
 }
 
-/* A script must not overtake what its client has sent before, even if the
- * client has given up on that. Only the client's node knows of such writes. */
-bool forward_may_skip_log(const struct core *s, const struct proposal *p,
-                          bool overtakes)
+bool forward_may_skip_log(const struct core *s, const struct proposal *p)
 {
     const struct write *w;
     if (p->needs_trial && p->trial.token.size > 0) {
         return false;
     }
     if (p->origin != s->self_id) {
-        return !overtakes && upgrade_logged_level(s) >= LEVEL_4;
+        return upgrade_logged_level(s) >= LEVEL_4;
     }
     w = find(s, p->request_id);
-    if (w == NULL || !accepts_unlogged(w)) {
-        return false;
-    }
-    return !overtakes || (session_first(w->request->session) == w->request &&
-                          s->forward.orphan_id == 0);
+    return w != NULL && accepts_unlogged(w);
 }
 
 void forward_unlogged(struct core *s, const struct proposal *p)

@@ -58,10 +58,7 @@ struct forward {
     uint64_t n_live; /* writes that the leader may still execute (n_out > 0) */
     uint64_t write_hold_ms; /* send nothing before this time */
     uint64_t applied_term;  /* highest term of an applied entry */
-    /* Highest id of a write that no client waits for but that may still be
-     * executed; 0: none. */
-    uint64_t orphan_id;
-    uint64_t stamped_id; /* id of the latest write of a gateway; 0: none */
+    uint64_t stamped_id;    /* id of the latest write of a gateway; 0: none */
     /* A write waits because the low 32 bits of the ids are used up. New ids
      * begin when the ring is empty. */
     bool id_wait;
@@ -110,10 +107,6 @@ struct request *forward_recalled(struct core *s, const struct wire_message *m);
  * added. */
 const struct write *forward_find(const struct core *s, uint64_t id);
 bool forward_may_run(const struct core *s, uint64_t id);
-/* Record that no client waits for this write, although it may still be
- * executed. Until it is applied, no script of this node runs ahead of unapplied
- * entries. */
-void forward_orphan(struct core *s, uint64_t id);
 /* False only if r is an applied PUBLISH whose reply still waits for other nodes
  * to report their numbers of receivers. */
 static inline bool forward_is_settled(const struct forward *f,
@@ -127,8 +120,7 @@ void forward_dispatch(struct core *s);
 void forward_applying(struct core *s, const struct proposal *p);
 void forward_applied(struct core *s, uint64_t index, uint64_t term,
                      const struct proposal *p, struct buffer *reply);
-bool forward_may_skip_log(const struct core *s, const struct proposal *p,
-                          bool overtakes);
+bool forward_may_skip_log(const struct core *s, const struct proposal *p);
 void forward_unlogged(struct core *s, const struct proposal *p);
 /* Whether an unanswered write may have its log entry at or before this
  * index. */

@@ -142,7 +142,6 @@
     X(mirror_compacted) \
     X(script_undone) \
     X(script_killed) \
-    X(script_overtakes) \
     X(script_confirmed_by_round) \
     X(script_confirmed_by_entry) \
     X(poll_tried) \

@@ -270,16 +270,11 @@ static void on_applied(void *ctx, uint64_t index, uint64_t term,
     }
 }
 
-static bool on_may_skip_log(void *ctx, const struct proposal *request,
-                            bool overtakes)
+static bool on_may_skip_log(void *ctx, const struct proposal *request)
 {
     struct sim_node *n = ctx;
-    bool may = n->service_events.may_skip_log(n->service_events.ctx, request,
-                                              overtakes);
+    bool may = n->service_events.may_skip_log(n->service_events.ctx, request);
 
-    if (may && overtakes) {
-        COVER(script_overtakes);
-    }
     if (may && !request->needs_trial) {
         COVER(poll_tried);
     }

@@ -257,7 +257,7 @@ static void test_trial_write_before_a_result_is_not_recalled(void **state)
     (void)state;
     propose("SET n 10");
     propose(INCREMENT);
-    trial_begin(s.r, false);
+    trial_begin(s.r);
     assert_false(trial_is_active(s.r));
     assert_false(recall(0));
     harness_advance(&s, 10);

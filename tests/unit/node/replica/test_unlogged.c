@@ -1,5 +1,5 @@
-/* Writes and scripts that change nothing: when they need no entry, when they
- * overtake the log, and what confirms them. */
+/* Writes and scripts that change nothing: when they need no entry, and
+ * what confirms them. */
 #include "tests/lib/harness.h"
 #include "tests/unit/node/replica/propose_line.h"
 
@@ -16,16 +16,14 @@
 
 static struct harness s;
 static struct buffer replies;
-static bool may_overtake;
-static unsigned n_asked_to_overtake, n_logged;
+static unsigned n_logged;
 static uint64_t applied_at_reply;
 
-static bool may_skip_log(void *ctx, const struct proposal *p, bool overtakes)
+static bool may_skip_log(void *ctx, const struct proposal *p)
 {
     (void)ctx;
     (void)p;
-    n_asked_to_overtake += overtakes;
-    return !overtakes || may_overtake;
+    return true;
 }
 
 static void unlogged(void *ctx, const struct proposal *p, bool is_applying)
@@ -116,14 +114,13 @@ static int lead(void **state)
     s.r->events.unlogged = unlogged;
     s.r->io.event = count_lines;
     buffer_init(&replies);
-    may_overtake = true;
     for (size_t i = 0; i < sizeof lines / sizeof *lines; i++) {
         submit(lines[i]);
         commit();
     }
     expect("");
     harness_clear_sent(&s);
-    n_asked_to_overtake = n_logged = 0;
+    n_logged = 0;
     return 0;
 }
 
@@ -506,28 +503,13 @@ static void test_unlogged_results_for_other_nodes_are_bounded(void **state)
     assert_int_equal(s.r->receipts.bytes, 0);
 }
 
-/* ---- overtaking ---- */
-
-static void test_unlogged_overtakes_uncommitted_entries(void **state)
-{
-    (void)state;
-    submit("SET n 1");
-    submit(READ);
-    answer_round();
-    expect(NONE);
-    submit(READ);
-    commit(); /* that entry left before the request came */
-    expect("");
-    answer_round();
-    expect(NONE);
-}
+/* ---- behind unapplied entries ---- */
 
 static void assert_runs_in_its_turn(const char *script, const char *reply)
 {
     submit("SET n 1");
     submit(script);
     submit(READ);
-    assert_int_equal(n_asked_to_overtake, 1);
     assert_int_equal(harness_count(&s, 0, WIRE_BARRIER_PING), 0);
     assert_true(replica_deadline_ms(s.r) > s.now_ms);
     commit();
@@ -541,10 +523,9 @@ static void test_unlogged_script_with_an_effect_waits(void **state)
     assert_runs_in_its_turn(CLAIM, ":0\r\n" ONE);
 }
 
-static void test_unlogged_script_waits_for_its_session(void **state)
+static void test_unlogged_script_without_an_effect_waits(void **state)
 {
     (void)state;
-    may_overtake = false;
     assert_runs_in_its_turn(READ, ONE ONE);
 }
 
@@ -561,17 +542,6 @@ static void test_unlogged_script_logs_once(void **state)
     (void)state;
     assert_runs_in_its_turn(LOG, ":5\r\n" ONE);
     assert_int_equal(n_logged, 1);
-}
-
-static void test_unlogged_overtakes_no_old_entry(void **state)
-{
-    (void)state;
-    submit("SET n 1");
-    harness_advance(&s, 20);
-    submit(READ);
-    commit();
-    answer_round();
-    expect(ONE);
 }
 
 /* A client of the follower may have its reply already. */
@@ -595,10 +565,7 @@ static void test_unlogged_overtakes_no_entry_of_an_earlier_term(void **state)
     harness_append(&s, 2, term + 1, last_index(), term, last_index() - 1, "",
                    term + 1, 0);
     harness_elect(&s);
-    /* As after a fast election, the entry is too young to forbid it. */
-    assert_int_equal(
-        propose_line(s.r, READ, machine_clock(replica_machine(s.r))), 0);
-    harness_advance(&s, 3);
+    submit(READ);
     commit();
     answer_round();
     expect(ONE);
@@ -630,12 +597,10 @@ int main(void)
         TEST(test_unlogged_result_is_logged_before_a_later_write),
         TEST(test_unlogged_result_is_logged_on_request),
         TEST(test_unlogged_results_for_other_nodes_are_bounded),
-        TEST(test_unlogged_overtakes_uncommitted_entries),
         TEST(test_unlogged_script_with_an_effect_waits),
-        TEST(test_unlogged_script_waits_for_its_session),
+        TEST(test_unlogged_script_without_an_effect_waits),
         TEST(test_unlogged_slow_script_waits),
         TEST(test_unlogged_script_logs_once),
-        TEST(test_unlogged_overtakes_no_old_entry),
         TEST(test_unlogged_overtakes_no_offered_entry),
         TEST(test_unlogged_overtakes_no_entry_of_an_earlier_term),
     };

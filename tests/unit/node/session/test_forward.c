@@ -305,62 +305,43 @@ static void test_forward_ring_grows_with_holes(void **state)
 #define SCRIPT "EVAL return 0"
 
 /* Whether proposal i needs no entry if it changes nothing. */
-static bool may_skip_log(struct node *n, unsigned i, bool overtakes)
+static bool may_skip_log(struct node *n, unsigned i)
 {
     struct proposal p;
     bool may;
     decode_entry(n, i, &p);
-    may = n->events.may_skip_log(n->events.ctx, &p, overtakes);
+    may = n->events.may_skip_log(n->events.ctx, &p);
     p.origin = 2;
-    assert_false(n->events.may_skip_log(n->events.ctx, &p, overtakes));
+    assert_false(n->events.may_skip_log(n->events.ctx, &p));
     proposal_clear(&p);
     return may;
 }
 
-static void test_forward_script_overtakes_only_other_sessions(void **state)
+static void test_forward_script_after_a_write_needs_no_entry(void **state)
 {
     struct node *n = open_leader(state);
     pipeline(n->a, "SET k v", SCRIPT);
-    submit(n->b, SCRIPT);
-    assert_true(may_skip_log(n, 1, false));
-    assert_false(may_skip_log(n, 1, true));
-    assert_true(may_skip_log(n, 2, true));
-}
-
-static void test_forward_script_overtakes_no_orphan(void **state)
-{
-    struct node *n = open_leader(state);
-    submit(n->a, "SET k v");
-    pass(n, TIMEOUT_MS);
-    expect_prefix(n->a, "-UNKNOWN");
-    submit(n->a, SCRIPT);
-    assert_false(may_skip_log(n, 1, true));
-    apply(n, 1);
-    assert_true(may_skip_log(n, 1, true));
-    submit(n->b, "SET k w");
-    hang_up(n->b);
-    assert_false(may_skip_log(n, 1, true));
+    assert_true(may_skip_log(n, 1));
 }
 
 static void test_forward_script_in_company_needs_an_entry(void **state)
 {
     struct node *n = open_leader(state);
     pipeline(n->a, "GET k", SCRIPT);
-    assert_false(may_skip_log(n, 0, false));
+    assert_false(may_skip_log(n, 0));
     submit(n->b, "ONCE t " SCRIPT);
-    assert_false(may_skip_log(n, 1, false));
+    assert_false(may_skip_log(n, 1));
     pipeline(n->b, "MULTI", SCRIPT, "PUBLISH c m", "EXEC");
-    assert_false(may_skip_log(n, 2, false));
+    assert_false(may_skip_log(n, 2));
 }
 
 static void test_forward_other_node_needs_no_entry_from_level_4(void **state)
 {
     struct node *n = open_leader(state);
     const struct proposal p = {.kind = PROPOSAL_COMMAND, .origin = 2};
-    assert_false(n->events.may_skip_log(n->events.ctx, &p, false));
+    assert_false(n->events.may_skip_log(n->events.ctx, &p));
     upgrade_reached(service_core(n->service), LEVEL_4);
-    assert_true(n->events.may_skip_log(n->events.ctx, &p, false));
-    assert_false(n->events.may_skip_log(n->events.ctx, &p, true));
+    assert_true(n->events.may_skip_log(n->events.ctx, &p));
 }
 
 /* Returns the status of the receipt. */
@@ -441,8 +422,7 @@ int main(void)
         TEST(test_forward_refused_write_follows_the_earlier_one),
         TEST(test_forward_used_up_ids_start_an_epoch),
         TEST(test_forward_ring_grows_with_holes),
-        TEST(test_forward_script_overtakes_only_other_sessions),
-        TEST(test_forward_script_overtakes_no_orphan),
+        TEST(test_forward_script_after_a_write_needs_no_entry),
         TEST(test_forward_script_in_company_needs_an_entry),
         TEST(test_forward_unlogged_script_is_answered_once),
         TEST(test_forward_other_node_needs_no_entry_from_level_4),
