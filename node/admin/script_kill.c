@@ -13,7 +13,7 @@ static int execute(struct core *s, uint64_t from, const struct wire_question *q,
     (void)from;
     (void)q;
     (void)info; /* WIRE_KILL_RESULT has no text */
-    return replica_is_leader(s->replica) ? replica_kill_script(s->replica)
+    return replica_is_leader(s->replica) ? leader_kill_script(s->leader)
                                          : ERR_NOTLEADER;
 }
 

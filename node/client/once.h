@@ -1,5 +1,5 @@
 /* Builds the data that the leader needs to run a script or a write with ONCE as
- * a trial (node/replica/trial.h): the user, whose rights apply to the commands
+ * a trial (node/leader/trial.h): the user, whose rights apply to the commands
  * of a script, and the ONCE token.
  *
  * Thread: the loop. */

@@ -157,7 +157,7 @@ static bool lacks_memory(struct session *session, const struct command *c,
         !replica_is_leader(replica)) {
         return false;
     }
-    memory = replica_memory(replica);
+    memory = leader_memory(session->core->leader);
     if (!memory.has_queues && oom_exceeds(&memory, 0)) {
         q->actions |= worker_actions(memory.keys, c, argc, argv);
     }

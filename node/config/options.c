@@ -2,6 +2,8 @@
  * config. */
 #include "node/config/private.h"
 
+#include "node/machine/workers.h"
+
 #ifdef CONCORDKV_DEBUG
 #define DEFAULT_LOG_LEVEL "debug"
 #else

@@ -197,6 +197,6 @@ void daemon_peers_sync(struct daemon *d)
 {
     daemon_peers_update(d);
     daemon_peers_send_health(d);
-    replica_share_memory_max(d->replica);
+    leader_share_memory_max(service_leader(d->service));
     replica_compare_states(d->replica);
 }

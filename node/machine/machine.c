@@ -7,6 +7,7 @@
 
 #include "node/machine/private.h"
 #include "util/err.h"
+#include "node/machine/oom.h"
 
 int machine_new(const struct machine_host *host, struct machine **out)
 {
@@ -48,9 +49,39 @@ void machine_on_touch(struct machine *m, store_touch_cb cb, void *ctx)
     store_on_touch(m->store, cb, ctx);
 }
 
-bool machine_defragment(struct machine *m, bool is_short)
+void machine_set_space(struct machine *m, const struct machine_space *space)
+{
+    m->space = *space;
+}
+
+/* Whether a snapshot holds a quarter of a step, and the process has fewer than
+ * n_steps left. */
+static bool snapshot_leaves_less(const struct machine *m, uint64_t held_bytes,
+                                 unsigned n_steps)
+{
+    const struct machine_space *s = &m->space;
+
+    return s->allocated_max > 0 && held_bytes > s->step_bytes / 4 &&
+           machine_allocated_bytes(m) + n_steps * s->step_bytes >
+               s->allocated_max;
+}
+
+bool machine_hurries_snapshot(const struct machine *m, uint64_t held_bytes)
+{
+    return snapshot_leaves_less(m, held_bytes, 2 * OOM_STEPS);
+}
+
+bool machine_awaits_snapshot(const struct machine *m, uint64_t held_bytes)
+{
+    return snapshot_leaves_less(m, held_bytes, 1);
+}
+
+bool machine_defragment(struct machine *m)
 {
     enum { STEP_ITEMS = 1024, SLOW_US = 1000, URGENT_US = 5000 };
+    uint64_t fitting = m->space.fitting_bytes;
+    bool is_short =
+        fitting > 0 && machine_allocated_bytes(m) > fitting - fitting / 32;
     enum defrag_need need = defrag_check(&m->defrag, is_short);
     uint64_t end_us;
 

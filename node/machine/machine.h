@@ -105,10 +105,24 @@ struct store_largest machine_estimate_largest(const struct machine *m);
 /* Call store_on_touch for this store, and for the stores of later snapshots. */
 void machine_on_touch(struct machine *m, store_touch_cb cb, void *ctx);
 
+/* The memory that the process has for the store; 0: unknown. */
+struct machine_space {
+    uint64_t fitting_bytes; /* for the data */
+    uint64_t allocated_max; /* with deleted data, and all steps of oom.h */
+    uint64_t step_bytes;
+};
+void machine_set_space(struct machine *m, const struct machine_space *space);
+/* A snapshot holds the old version (held_bytes) of each key that changes while
+ * it is written. -OOM cannot bound that memory: commands such as EXPIRE are
+ * never refused, and each node takes its own snapshots. So as the process fills
+ * up, the snapshot first ignores its rate limit, and then the next entry waits
+ * for it. */
+bool machine_hurries_snapshot(const struct machine *m, uint64_t held_bytes);
+bool machine_awaits_snapshot(const struct machine *m, uint64_t held_bytes);
+
 /* Continue to defragment the store for at most a few milliseconds. The state
- * must be MACHINE_COMMITTED. is_short: the node is short of memory (see
- * defrag_check). Returns whether to call this function again. */
-bool machine_defragment(struct machine *m, bool is_short);
+ * must be MACHINE_COMMITTED. Returns whether to call this function again. */
+bool machine_defragment(struct machine *m);
 
 /* ---- entries ---- */
 

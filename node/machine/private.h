@@ -40,6 +40,7 @@ struct machine {
     void *touch_ctx;
     struct machine_work work;
     struct machine_entry entry;
+    struct machine_space space;
     struct defrag defrag;
     struct machine_task task;
     int task_error;

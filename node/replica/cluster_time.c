@@ -224,7 +224,7 @@ static void take_sample(struct replica *r, struct cluster_time_peer *peer,
     }
     follow_majority(r);
     if (was_unknown) {
-        proposals_report_space(r);
+        writer_report_space(r);
     }
 }
 

@@ -19,9 +19,6 @@
 
 enum { MIN_TIMER_MS = 5 };
 
-_Static_assert(EVAL_ENTRY_MAX + 1024 * 1024 <= RAFTLOG_ENTRY_BYTES_MAX,
-               "the log must accept the effects of a script, with their head");
-
 /* ---- errors ---- */
 
 void driver_fatal(struct replica *r, int code, const char *format, ...)
@@ -190,9 +187,7 @@ static void handle_state(struct replica *r)
     if (state == RAFT_CANDIDATE) {
         d->n_elections_started++;
     }
-    trial_cancel(r);
-    proposals_reset(r);
-    expiry_reset(r);
+    writer_reset(r);
     leader_loss_end_campaign(r);
     if (state == RAFT_LEADER) {
         d->n_elections_won++;
@@ -422,7 +417,7 @@ void driver_log_progress(void *replica)
     leader_loss_persisted(r);
     snapshots_log_progress(r->snapshots);
     voting_check(r);
-    proposals_report_space(r);
+    writer_report_space(r);
 }
 
 /* ---- timers ---- */
@@ -456,7 +451,8 @@ static uint64_t earlier(uint64_t a, uint64_t b)
 /* Whether a trial or a read has paused. apply.c continues entries. */
 static bool has_task(const struct replica *r)
 {
-    return trial_is_active(r) || machine_state(r->machine) == MACHINE_READING;
+    return machine_state(r->machine) == MACHINE_TRIAL ||
+           machine_state(r->machine) == MACHINE_READING;
 }
 
 uint64_t driver_deadline_ms(const struct replica *r)
@@ -470,7 +466,8 @@ uint64_t driver_deadline_ms(const struct replica *r)
     }
     deadline = earlier(deadline, r->driver.tick_ms + REPLICA_TICK_MS);
     deadline = earlier(deadline, install_deadline_ms(r));
-    deadline = earlier(deadline, proposals_deadline_ms(r));
+    deadline =
+        earlier(deadline, r->writer.calls.deadline_ms(r->writer.calls.ctx));
     deadline = earlier(deadline, replication_deadline_ms(r));
     deadline = earlier(deadline, leader_transfer_deadline_ms(r));
     deadline = earlier(deadline, pulse_deadline_ms(r));
@@ -533,18 +530,18 @@ static void tick(struct replica *r, uint64_t now)
     leader_transfer_tick(r);
     voting_tick(r);
     cluster_time_tick(r);
-    expiry_tick(r);
+    r->writer.calls.tick(r->writer.calls.ctx);
     snapshots_tick(r->snapshots);
     repair_tick(r);
     last_members_save(r);
     install_tick(r);
-    proposals_report_space(r);
+    writer_report_space(r);
 }
 
 /* What has waited for the store gets its turn before the next task. */
 static void continue_task(struct replica *r)
 {
-    bool was_trial = trial_is_active(r);
+    bool was_trial = machine_state(r->machine) == MACHINE_TRIAL;
     if (!has_task(r)) {
         return;
     }
@@ -555,7 +552,7 @@ static void continue_task(struct replica *r)
     snapshots_tick(r->snapshots);
     install_tick(r);
     apply_committed(r);
-    proposals_submit(r, was_trial);
+    r->writer.calls.submit(r->writer.calls.ctx, was_trial);
     r->events.room(r->events.ctx);
 }
 
@@ -569,11 +566,8 @@ void driver_timer(struct replica *r)
     if (has_large_entry(r)) {
         replica_expect_bytes(r, r->driver.large_bytes);
     }
-    if (trial_is_active(r)) {
-        replica_expect_bytes(r, eval_recorded_bytes(r->trial.eval));
-    }
     pulse_expect_work(r, machine_work_us(r->machine) / 1000);
-    trial_timer(r);
+    r->writer.calls.timer(r->writer.calls.ctx);
     continue_task(r);
     apply_continue(r);
     pulse_hold_timer(r);

@@ -56,8 +56,6 @@ void driver_fatal(struct replica *r, int code, const char *format, ...)
 /* The leader has another entry than the one that is committed here. */
 void driver_fatal_conflict(struct replica *r);
 
-/* Monotonic; never decreases, as libraft requires. */
-uint64_t replica_now(struct replica *r);
 /* As leader: an entry of its own term is committed. */
 bool replica_own_term_committed(const struct replica *r);
 /* Index and term of the last entry of the log. */

@@ -44,7 +44,7 @@ static bool is_useful(const struct replica *r)
             return false;
         }
     }
-    return r->proposals.uncommitted_bytes <= EARLY_COMMIT_BYTES_MAX;
+    return r->writer.unapplied_bytes <= EARLY_COMMIT_BYTES_MAX;
 }
 
 static void offer(struct replica *r, struct replica_peer *peer, uint64_t index)

@@ -3,23 +3,17 @@
 #ifndef NODE_REPLICA_INSPECT_H
 #define NODE_REPLICA_INSPECT_H
 
-#include "node/replica/replica.h"
+#include "node/replica/writer.h"
 
 struct replica_inside {
     const struct raft *raft; /* borrowed, as is the log */
     struct raftlog *log;
-    uint64_t commit;   /* highest commit index seen; the applied one may lag */
-    uint64_t clock_ms; /* highest clock returned as leader of this term */
-    bool installing;   /* a snapshot that Raft has accepted */
+    uint64_t commit; /* highest commit index seen; the applied one may lag */
+    bool installing; /* a snapshot that Raft has accepted */
     bool voting_suspended;
 };
 
 struct replica_inside replica_inspect(const struct replica *r);
-/* Whether proposals are accepted. */
-bool replica_accepts(const struct replica *r);
-/* In the current configuration. */
-bool replica_is_voter(const struct replica *r, uint64_t id);
-unsigned replica_n_voters(const struct replica *r);
 /* Whether a known peer has no connection. */
 bool replica_is_disconnected(struct replica *r, uint64_t id);
 

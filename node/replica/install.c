@@ -24,8 +24,9 @@ static void node_view(void *ctx, struct snapshots_view *out)
     out->clock_ms = machine_clock(r->machine);
     out->store =
         machine_is_committed(r->machine) ? machine_store(r->machine) : NULL;
-    out->is_in_trial = trial_is_active(r);
-    out->is_urgent = memory_hurries_snapshot(r);
+    out->is_in_trial = machine_state(r->machine) == MACHINE_TRIAL;
+    out->is_urgent = machine_hurries_snapshot(
+        r->machine, snapshots_held_bytes(r->snapshots));
     out->configuration = r->configurations.applied.block;
     out->configuration_size = r->configurations.applied.size;
     out->configuration_index = r->configurations.applied.index;
@@ -136,7 +137,6 @@ static int skip_entries(struct replica *r, const struct snapshot_meta *meta,
     node_io_event(&r->io, EVENT_INFO, "backlog_skipped applied=%llu index=%llu",
                   (unsigned long long)r->apply.index,
                   (unsigned long long)meta->to);
-    trial_cancel(r);
     configuration_applied(&r->configurations, meta->to);
     return machine_unload(r->machine, store);
 }
@@ -154,7 +154,6 @@ static int node_adopted(void *ctx, const struct snapshot_meta *meta,
         return skip_entries(r, meta, store);
     }
     rv = apply_snapshot_adopted(r, meta);
-    trial_cancel(r);
     rv = rv == 0 ? raftlog_reset(r->log, meta->to, meta->to_term) : rv;
     rv = rv == 0 ? machine_unload(r->machine, store) : rv;
     if (rv != 0) {
@@ -219,15 +218,6 @@ static bool reclaim(struct replica *r)
     return false;
 }
 
-/* Whether the data have nearly reached what the process has memory for. */
-static bool is_short_of_memory(const struct replica *r)
-{
-    uint64_t fitting = r->memory.fitting_bytes;
-
-    return fitting > 0 &&
-           machine_allocated_bytes(r->machine) > fitting - fitting / 32;
-}
-
 static void trim(void *arg)
 {
     (void)arg;
@@ -242,7 +232,7 @@ static void trimmed(void *arg)
 void install_tick(struct replica *r)
 {
     bool more = !machine_is_committed(r->machine) || reclaim(r) ||
-                machine_defragment(r->machine, is_short_of_memory(r));
+                machine_defragment(r->machine);
     r->install.reclaim_ms = more ? replica_now(r) + RECLAIM_INTERVAL_MS : 0;
     if (slab_plan_trim()) {
         r->io.work(r->io.ctx, trim, trimmed, NULL);

@@ -126,8 +126,7 @@ static bool target_is_close(struct replica *r, uint64_t now)
 static int check_target(struct replica *r, uint64_t id, struct err_info *info)
 {
     const struct replica_peer *peer = replica_find_peer(r, id);
-    uint64_t lag =
-        lag_of(r, id, raft_last_index(&r->raft) + r->proposals.n_pending);
+    uint64_t lag = lag_of(r, id, raft_last_index(&r->raft));
     if (peer == NULL || !peer->connected) {
         return err_set(info, ERR_AGAIN, "node %llu is not connected",
                        member_number(id));
@@ -223,7 +222,7 @@ static void start_election(struct replica *r)
     if (raft_transferee(&r->raft) != 0) {
         return; /* started */
     }
-    proposals_submit(r, true);
+    r->writer.calls.submit(r->writer.calls.ctx, true);
     target = find_target(r, raft_last_index(&r->raft));
     if (target == 0) {
         return;

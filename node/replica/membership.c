@@ -73,7 +73,7 @@ static int submit_change(struct replica *r, struct raft_configuration *conf,
         return err_set(info, ERR_NOMEM, "no memory for a configuration");
     }
     /* A change must be alone in its submit. */
-    proposals_submit(r, true);
+    r->writer.calls.submit(r->writer.calls.ctx, true);
     entry.type = RAFT_CHANGE;
     entry.term = raft_current_term(&r->raft);
     entry.batch = entry.buf.base;

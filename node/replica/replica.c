@@ -56,12 +56,14 @@ static bool barrier_own_term(void *ctx)
 
 static uint64_t barrier_clock(void *ctx)
 {
-    return expiry_clock(ctx);
+    struct replica *r = ctx;
+    return r->writer.calls.clock_ms(r->writer.calls.ctx);
 }
 
 static bool barrier_settle(void *ctx, uint64_t clock_ms)
 {
-    return expiry_advance_clock(ctx, clock_ms);
+    struct replica *r = ctx;
+    return r->writer.calls.settle(r->writer.calls.ctx, clock_ms);
 }
 
 static unsigned barrier_voters(void *ctx, uint64_t *ids, unsigned max)
@@ -235,10 +237,8 @@ static void dispatch(struct replica *r, struct wire_message *m, void *block)
         r->events.message(r->events.ctx, m, block);
         break;
     case WIRE_RECEIPT:
-        receipts_message(r, m);
-        break;
     case WIRE_MEMORY_MAX:
-        memory_peer_limit(r, m->from, m->as.memory_max);
+        r->writer.calls.message(r->writer.calls.ctx, m);
         break;
     case WIRE_STATE_HASH:
         divergence_asked(r, m);
@@ -303,7 +303,7 @@ void replica_receive(struct replica *r, uint64_t from, void *block, size_t size)
     wire_message_clear(&m);
     driver_report_change(r);
     if (r->apply.index > applied && !r->failed) {
-        proposals_report_space(r);
+        writer_report_space(r);
     }
 }
 
@@ -375,11 +375,9 @@ void replica_flush(struct replica *r)
     }
     notice_apply_results(r);
     read_barrier_flush(r->barrier); /* may call reads that lead to proposals */
-    expiry_flush(r);
-    proposals_submit(r, false);
+    r->writer.calls.submit(r->writer.calls.ctx, false);
     leader_transfer_poll(r);
     replication_flush(r);
-    unlogged_flush(r);
     notice_flush(r);
     early_commit_flush(r);
     replica_sync_peers(r);
@@ -504,7 +502,7 @@ void replica_status(struct replica *r, struct replica_status *out)
     out->divergence = divergence_state(r);
     out->clock_ms = machine_clock(r->machine);
     out->clock_offset_ms = cluster_time_offset_ms(r);
-    out->n_expired = r->expiry.n_expired;
+    out->n_expired = r->apply.n_expired;
     out->snapshot_index = snapshot.index;
     out->snapshot_ms = snapshot.taken_ms;
     out->snapshot_bytes = snapshot.bytes;
@@ -516,8 +514,6 @@ void replica_status(struct replica *r, struct replica_status *out)
     out->accepts = replica_accepts(r);
     out->lagging = lag_is_high(r);
     out->lag_us = &r->lag.acknowledged_us;
-    out->memory_max = memory_shared_max(r);
-    out->oom = oom_status(replica_memory(r));
     out->election_timeout_ms = pulse_timeout_ms(r);
     out->n_elections_started = r->driver.n_elections_started;
     out->n_elections_won = r->driver.n_elections_won;
@@ -563,11 +559,6 @@ uint64_t replica_term(const struct replica *r)
     return raft_current_term(&r->raft);
 }
 
-uint64_t replica_leader_clock(struct replica *r)
-{
-    return expiry_clock(r);
-}
-
 uint64_t replica_applied(const struct replica *r)
 {
     return r->apply.index;
@@ -606,9 +597,11 @@ void replica_reset_stats(struct replica *r)
 struct replica_inside replica_inspect(const struct replica *r)
 {
     struct replica_inside inside = {
-        &r->raft,          r->log,
-        r->apply.commit,   r->expiry.clock_ms,
-        r->install.active, r->voting.suspended,
+        &r->raft,
+        r->log,
+        r->apply.commit,
+        r->install.active,
+        r->voting.suspended,
     };
     return inside;
 }

@@ -31,8 +31,7 @@ static double percent_of_peak(const struct info_process *p)
 
 void info_put_memory(struct report *r, const struct info_facts *f)
 {
-    report_number(r, "maxmemory", f->status != NULL ? f->status->memory_max : 0,
-                  "memory_max_bytes",
+    report_number(r, "maxmemory", f->memory_max, "memory_max_bytes",
                   "Size of the data at which writes fail with -OOM.");
     report_text(r, "maxmemory_policy", "noeviction");
     report_text(r, "mem_allocator", "jemalloc");
@@ -68,11 +67,10 @@ void info_put_memory(struct report *r, const struct info_facts *f)
         report_field(r, "used_memory_tokens", f->tokens_bytes);
         report_number(r, "used_memory_dataset", f->store_bytes,
                       "memory_data_bytes", "Memory of keys and values.");
-        report_number(r, "maxmemory_excess", f->status->oom.excess_bytes,
+        report_number(r, "maxmemory_excess", f->oom.excess_bytes,
                       "memory_excess_bytes",
                       "Size of the data above their limit.");
-        report_number(r, "maxmemory_stage", f->status->oom.stage,
-                      "memory_stage",
+        report_number(r, "maxmemory_stage", f->oom.stage, "memory_stage",
                       "What a full memory refuses: 0 nothing, 1 pushes to "
                       "large queues, 2 ordinary writes, 3 writes after a pop, "
                       "4 taking jobs, 5 records of jobs.");

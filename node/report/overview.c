@@ -127,9 +127,9 @@ static void describe_state(struct summary *s, const struct info_facts *f)
         n[SUMMARY_keys] += f->keyspace[i].n_keys;
     }
     n[SUMMARY_data_bytes] = f->store_bytes;
-    n[SUMMARY_data_bytes_max] = st->memory_max;
-    n[SUMMARY_memory_excess_bytes] = st->oom.excess_bytes;
-    n[SUMMARY_memory_stage] = st->oom.stage;
+    n[SUMMARY_data_bytes_max] = f->memory_max;
+    n[SUMMARY_memory_excess_bytes] = f->oom.excess_bytes;
+    n[SUMMARY_memory_stage] = f->oom.stage;
     n[SUMMARY_resident_bytes] = f->process->rss_bytes;
     n[SUMMARY_clients] = f->service->n_sessions;
     n[SUMMARY_uptime_s] = f->process->uptime_ms / 1000;

@@ -55,7 +55,7 @@ static bool takes_batches(const struct session *session)
         (subscriber_count(&c->subscriber) > 0 && !session->resp3)) {
         return false;
     }
-    memory = replica_memory(s->replica);
+    memory = leader_memory(s->leader);
     return !oom_is_near(&memory);
 }
 

@@ -561,9 +561,10 @@ static bool take_joined(void *guest, const struct link_head *h, uint32_t argc,
 static bool take_piece(struct link *l, struct guest *g, struct bytes piece)
 {
     struct core *s = l->carrier->core;
-    bool is_valid = l->is_trusted && guests_on(l)->input_bytes <=
-                                         2 * (s->options.request_bytes_max +
-                                              LINK_SENT_BYTES_MAX);
+    bool is_valid =
+        l->is_trusted &&
+        guests_on(l)->input_bytes <=
+            2 * (s->options.writes.request_bytes_max + LINK_SENT_BYTES_MAX);
 
     link_put(l,
              (struct link_head){.kind = LINK_PIECE_TAKEN, .number = piece.size},

@@ -22,8 +22,8 @@ bool inbox_add(struct inbox *in, struct core *s, struct bytes piece,
     uint32_t argc;
     size_t used;
 
-    if (s->options.request_bytes_max > 0) {
-        in->parser.limits.request_max = s->options.request_bytes_max;
+    if (s->options.writes.request_bytes_max > 0) {
+        in->parser.limits.request_max = s->options.writes.request_bytes_max;
     }
     (void)buffer_reserve(&in->input, number_excess(resp_wanted(&in->parser),
                                                    buffer_size(&in->input)) +

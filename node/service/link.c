@@ -107,7 +107,7 @@ void link_put_status(struct link *l)
              (struct link_head){.kind = LINK_STATUS,
                                 .flags = l->flags | silence_flag(s),
                                 .client = l->term,
-                                .number = s->options.request_bytes_max},
+                                .number = s->options.writes.request_bytes_max},
              buffer_bytes(&body));
     buffer_close(&body);
 }
@@ -175,7 +175,7 @@ static uint64_t memory_use(struct link *l)
     if (size.token_memory < LINK_KEPT_BYTES_MIN) {
         return 0;
     }
-    limit = replica_memory(s->replica).max / LINK_KEPT_SHARE;
+    limit = leader_memory(s->leader).max / LINK_KEPT_SHARE;
     limit = limit == 0                    ? LINK_KEPT_BYTES_UNLIMITED
             : limit < LINK_KEPT_BYTES_MIN ? LINK_KEPT_BYTES_MIN
                                           : limit;

@@ -40,6 +40,11 @@ struct service *service_of(struct core *core)
     return (struct service *)core;
 }
 
+struct leader *service_leader(const struct service *service)
+{
+    return service->core.leader;
+}
+
 void service_configure(struct service *service, const struct service_options *o)
 {
     struct core *s = &service->core;
@@ -115,13 +120,58 @@ static void serve(struct core *s)
     changes_serve(s);
 }
 
+/* ---- struct leader_events ---- */
+
+static bool on_may_skip_log(void *ctx, const struct proposal *request)
+{
+    return forward_may_skip_log(ctx, request);
+}
+
+static void on_unlogged(void *ctx, const struct proposal *p, bool is_applying)
+{
+    struct core *s = ctx;
+    if (s->replica == NULL || s->stopping) {
+        return;
+    }
+    if (p->origin == s->self_id) {
+        forward_unlogged(s, p);
+    } else if (!is_applying) {
+        forward_send_unlogged(s, p);
+    }
+    if (!is_applying) {
+        advance_all(s);
+    }
+}
+
+static void on_tried(void *ctx, const struct proposal *request, uint64_t us)
+{
+    slowlog_add_script(ctx, request, us);
+}
+
+static void on_caught(void *ctx, struct bytes error)
+{
+    struct core *s = ctx;
+    errors_count(&s->stats, error);
+}
+
+static const struct command_events *on_trial_listeners(void *ctx)
+{
+    return publish_events(ctx, true);
+}
+
+/* ---- lifetime ---- */
+
 int service_new(const struct service_options *options, const struct node_io *io,
                 service_local_cb local, void *local_ctx, struct service **out)
 {
     struct service *service = calloc(1, sizeof *service);
     struct core *s;
     if (service == NULL ||
-        core_init(&service->core, io, local, local_ctx) != 0) {
+        core_init(&service->core, io,
+                  &(struct leader_events){&service->core, on_may_skip_log,
+                                          on_unlogged, on_tried,
+                                          on_trial_listeners, on_caught},
+                  local, local_ctx) != 0) {
         free(service);
         return ERR_NOMEM;
     }
@@ -241,32 +291,6 @@ static void on_applied(void *ctx, uint64_t index, uint64_t term,
         session_store_returned(s);
         advance_all(s);
     }
-}
-
-static bool on_may_skip_log(void *ctx, const struct proposal *request)
-{
-    return forward_may_skip_log(ctx, request);
-}
-
-static void on_unlogged(void *ctx, const struct proposal *p, bool is_applying)
-{
-    struct core *s = ctx;
-    if (s->replica == NULL || s->stopping) {
-        return;
-    }
-    if (p->origin == s->self_id) {
-        forward_unlogged(s, p);
-    } else if (!is_applying) {
-        forward_send_unlogged(s, p);
-    }
-    if (!is_applying) {
-        advance_all(s);
-    }
-}
-
-static void on_tried(void *ctx, const struct proposal *request, uint64_t us)
-{
-    slowlog_add_script(ctx, request, us);
 }
 
 static bool on_is_awaited(void *ctx, uint64_t index)
@@ -404,15 +428,9 @@ static void on_transferred(void *ctx, bool done)
     advance_all(s);
 }
 
-static const struct command_events *on_listeners(void *ctx, bool is_trial)
+static const struct command_events *on_listeners(void *ctx)
 {
-    return publish_events(ctx, is_trial);
-}
-
-static void on_caught(void *ctx, struct bytes error)
-{
-    struct core *s = ctx;
-    errors_count(&s->stats, error);
+    return publish_events(ctx, false);
 }
 
 void service_events(struct service *service, struct replica_events *out)
@@ -421,9 +439,6 @@ void service_events(struct service *service, struct replica_events *out)
     out->ctx = &service->core;
     out->applying = on_applying;
     out->applied = on_applied;
-    out->may_skip_log = on_may_skip_log;
-    out->tried = on_tried;
-    out->unlogged = on_unlogged;
     out->is_awaited = on_is_awaited;
     out->snapshot_installed = on_snapshot_installed;
     out->changed = on_changed;
@@ -433,7 +448,6 @@ void service_events(struct service *service, struct replica_events *out)
     out->drained = on_drained;
     out->transferred = on_transferred;
     out->listeners = on_listeners;
-    out->caught = on_caught;
 }
 
 /* ---- time ---- */
@@ -579,6 +593,8 @@ void service_describe(struct service *service,
         replica_status(s->replica, &status);
         replica_log_stats(s->replica, &log);
         facts.status = &status;
+        facts.memory_max = leader_memory(s->leader).max;
+        facts.oom = oom_status(leader_memory(s->leader));
         facts.upgrade = &s->upgrade;
         replica_compaction(s->replica, &compaction);
         facts.log = &log;

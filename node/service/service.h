@@ -44,6 +44,8 @@ int service_new(const struct service_options *options, const struct node_io *io,
                 service_local_cb local, void *local_ctx, struct service **out);
 /* Get the events for replica_open, then attach the replica when it is open. */
 void service_events(struct service *s, struct replica_events *out);
+/* Owned by the service; usable after service_attach. */
+struct leader *service_leader(const struct service *s);
 void service_attach(struct service *s, struct replica *r);
 void service_free(struct service *s); /* close all sessions first */
 /* The state of the lower layers, for node/service and for tests. */

@@ -231,7 +231,7 @@ static bool is_read_only_script(const struct command *command)
 }
 
 /* Queue a script or a write with a ONCE token. The leader runs such a write as
- * a trial, and logs its effects (node/replica/trial.h). once may be NULL. */
+ * a trial, and logs its effects (node/leader/trial.h). once may be NULL. */
 static void submit_for_trial(struct session *session,
                              const struct command *command,
                              const struct once_call *once, uint32_t argc,

@@ -191,8 +191,8 @@ static void receive_recall(struct core *s, const struct wire_message *m)
     const struct wire_message result = {.type = WIRE_RECALL_RESULT,
                                         .as.stop = m->as.stop};
 
-    if (replica_recall(s->replica, m->as.stop.term, m->from,
-                       m->as.stop.request_id)) {
+    if (leader_recall(s->leader, m->as.stop.term, m->from,
+                      m->as.stop.request_id)) {
         (void)core_send(s, m->from, &result, NULL, 0);
     }
 }

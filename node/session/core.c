@@ -25,17 +25,18 @@ static void set_defaults(struct service_options *o)
     if (o->stall_timeout_ms == 0) {
         o->stall_timeout_ms = 60000;
     }
-    if (o->request_bytes_max == 0) {
-        o->request_bytes_max = COMMAND_OLD_REPLY_MAX;
+    if (o->writes.request_bytes_max == 0) {
+        o->writes.request_bytes_max = COMMAND_OLD_REPLY_MAX;
     }
     if (o->session_bytes_max == 0) {
-        o->session_bytes_max = o->request_bytes_max + ((uint64_t)64 << 20);
+        o->session_bytes_max =
+            o->writes.request_bytes_max + ((uint64_t)64 << 20);
     }
     if (o->reply_bytes_max == 0) {
-        o->reply_bytes_max = o->request_bytes_max;
+        o->reply_bytes_max = o->writes.request_bytes_max;
     }
     if (o->queued_bytes_max == 0) {
-        o->queued_bytes_max = forward_request_max(o->request_bytes_max);
+        o->queued_bytes_max = forward_request_max(o->writes.request_bytes_max);
     }
     if (o->queued_keys_max == 0) {
         o->queued_keys_max = TRANSACTION_KEYS_MAX;
@@ -56,18 +57,22 @@ void core_configure(struct core *s, const struct service_options *o)
     assert(o->slowlog_max <= SERVICE_SLOWLOG_MAX);
     s->options = *o;
     set_defaults(&s->options);
+    leader_configure(s->leader, &s->options.writes);
     s->read_limits = command_limits_for(s->options.reply_bytes_max,
-                                        s->options.script_timeout_ms,
-                                        s->options.request_bytes_max);
+                                        s->options.writes.script_timeout_ms,
+                                        s->options.writes.request_bytes_max);
 }
 
-int core_init(struct core *s, const struct node_io *io, service_local_cb local,
+int core_init(struct core *s, const struct node_io *io,
+              const struct leader_events *events, service_local_cb local,
               void *local_ctx)
 {
     unsigned n_commands;
     s->commands = command_table(&n_commands);
     s->calls = calloc(n_commands, sizeof *s->calls);
-    if (s->calls == NULL) {
+    s->leader = leader_new(events);
+    if (s->calls == NULL || s->leader == NULL) {
+        core_close(s);
         return ERR_NOMEM;
     }
     s->io = *io;
@@ -93,6 +98,7 @@ void core_close(struct core *s)
 {
     buffer_close(&s->scratch);
     free(s->calls);
+    leader_free(s->leader);
 }
 
 void core_attach(struct core *s, struct replica *r)
@@ -100,6 +106,7 @@ void core_attach(struct core *s, struct replica *r)
     struct replica_status status;
     replica_status(r, &status);
     s->replica = r;
+    leader_attach(s->leader, r);
     s->machine = replica_machine(r);
     s->self_id = status.id;
     replica_listen(r, s->n_listeners > 0);
@@ -217,9 +224,10 @@ void core_set_memory(struct core *s, uint64_t data_bytes, bool is_short)
 uint64_t core_input_max(const struct core *s)
 {
     const struct service_options *o = &s->options;
-    uint64_t free_bytes = o->input_uses_free_memory && !s->is_short_of_memory
-                              ? number_excess(o->data_bytes_max, s->data_bytes)
-                              : 0;
+    uint64_t free_bytes =
+        o->input_uses_free_memory && !s->is_short_of_memory
+            ? number_excess(o->writes.memory_max, s->data_bytes)
+            : 0;
 
     return free_bytes > o->total_input_bytes ? free_bytes
                                              : o->total_input_bytes;

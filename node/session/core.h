@@ -56,6 +56,7 @@ struct core {
     struct command_limits read_limits;
     struct node_io io;
     struct replica *replica; /* NULL: not attached yet */
+    struct leader *leader;   /* owned */
     struct machine *machine; /* the replica's state machine */
     uint64_t self_id;
     service_local_cb local;
@@ -122,7 +123,8 @@ struct core {
 
 /* Initialize a zeroed core. io is copied; the other pointers are retained.
  * Errors: ERR_NOMEM. */
-int core_init(struct core *s, const struct node_io *io, service_local_cb local,
+int core_init(struct core *s, const struct node_io *io,
+              const struct leader_events *events, service_local_cb local,
               void *local_ctx);
 /* Give the core its pointers to the higher layers (node/client, node/admin,
  * node/service). The pointers are retained. */

@@ -3,7 +3,7 @@
  * below next_id were sent in sent_term, the others are pending; to send a
  * write again, next_id moves back to it. A write is answered when its entry is
  * applied here, or earlier by the leader's result. A write that changes
- * nothing may be answered without an entry (node/replica/unlogged.h).
+ * nothing may be answered without an entry (node/leader/unlogged.h).
  *
  * No write is executed twice:
  * - Connection to the leader lost: all unanswered writes are sent again in the
@@ -270,7 +270,7 @@ bool forward_recall(struct core *s, uint64_t id)
     const struct forward *f = &s->forward;
     struct write *w = find(s, id);
     if (w->n_out == 0 ||
-        replica_recall(s->replica, f->sent_term, s->self_id, id)) {
+        leader_recall(s->leader, f->sent_term, s->self_id, id)) {
         (void)take(s, id);
         return true;
     }
@@ -324,7 +324,7 @@ static void refuse_finally(struct core *s, uint64_t id, int status,
     struct err_info info;
     s->stats.n_refused++;
     if (status == ERR_NOSPACE) {
-        request_error(request, REPLICA_ERROR_NOSPACE);
+        request_error(request, LEADER_ERROR_NOSPACE);
     } else if (oom != NULL) {
         request_error(request, "%s%s",
                       request->command->code == COMMAND_CODE_EXEC
@@ -453,7 +453,7 @@ void forward_dispatch(struct core *s)
         (!leading && s->forward.sent_to == s->self_id)) {
         return; /* resumed when the leader changes */
     }
-    clock_ms = leading ? replica_leader_clock(s->replica) : 0;
+    clock_ms = leading ? leader_clock(s->leader) : 0;
     while (more && s->forward.next_id != s->forward.end_id) {
         const struct write *w = slot(s, s->forward.next_id);
         if (w->request == NULL) {

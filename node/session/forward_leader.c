@@ -146,7 +146,7 @@ static int propose_at_level(struct core *s, uint64_t term, const void *payload,
     p.level = (uint8_t)upgrade_logged_level(s);
     block = proposal_encode(&p, &size);
     proposal_clear(&p);
-    rv = block != NULL ? replica_propose(s->replica, term, block, size)
+    rv = block != NULL ? leader_propose(s->leader, term, block, size)
                        : ERR_NOMEM;
     block_unref(block);
     return rv;
@@ -162,7 +162,7 @@ int forward_propose(struct core *s, uint64_t term, void *payload, uint32_t size)
     }
     return level < upgrade_logged_level(s)
                ? propose_at_level(s, term, payload, size)
-               : replica_propose(s->replica, term, payload, size);
+               : leader_propose(s->leader, term, payload, size);
 }
 
 /* Validate a forwarded payload, and propose a copy with the clock of this
@@ -194,8 +194,7 @@ static int propose_forwarded(struct core *s, const struct wire_message *m)
         return ERR_BUSY;
     }
     memcpy(payload, body.data, body.size);
-    proposal_set_clock(payload, (uint32_t)body.size,
-                       replica_leader_clock(s->replica));
+    proposal_set_clock(payload, (uint32_t)body.size, leader_clock(s->leader));
     rv = forward_propose(s, m->as.forward.term, payload, (uint32_t)body.size);
     block_unref(payload);
     return rv == ERR_NOMEM ? ERR_BUSY : rv;

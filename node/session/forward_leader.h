@@ -62,8 +62,8 @@ static inline uint64_t forward_request_max(uint64_t request_bytes_max)
 /* Whether a refusal is final: the same write would be refused again, but a
  * later one may be accepted. */
 bool forward_is_final(int status);
-/* As leader, propose a write like replica_propose, after checking that the
- * cluster's feature level allows it. Errors: those of replica_propose and
+/* As leader, propose a write like leader_propose, after checking that the
+ * cluster's feature level allows it. Errors: those of leader_propose and
  * upgrade_admit. */
 int forward_propose(struct core *s, uint64_t term, void *payload,
                     uint32_t size);
@@ -74,7 +74,7 @@ bool forward_send(struct core *s, uint64_t to, enum wire_type type, uint64_t id,
 void forward_send_result(struct core *s, uint64_t index, uint64_t term,
                          const struct proposal *p, const struct buffer *reply);
 /* Likewise, send the result of a forwarded write that changed nothing and so
- * got no log entry (node/replica/receipts.h). */
+ * got no log entry (node/leader/receipts.h). */
 void forward_send_unlogged(struct core *s, const struct proposal *p);
 /* Handle a write that another node has forwarded. */
 void forward_receive(struct core *s, const struct wire_message *m);

@@ -7,6 +7,7 @@
 #include <stdint.h>
 
 #include "node/command/command.h"
+#include "node/leader/leader.h"
 #include "node/resp/buffer.h"
 
 /* A session runs no further reads while its output has at least this size. */
@@ -53,13 +54,11 @@ struct service_options {
     uint64_t total_pending_bytes;
     /* The most bytes of all unsent replies; 0: no limit. */
     uint64_t total_output_bytes;
-    uint64_t stall_timeout_ms;  /* see reply_space.h; 0 selects 60 s */
-    uint64_t data_bytes_max;    /* --memory-max of this node */
-    uint64_t request_bytes_max; /* the largest request; 0 selects 32 MiB */
+    uint64_t stall_timeout_ms; /* see reply_space.h; 0 selects 60 s */
     /* The largest reply of a read; 0 selects request_bytes_max. */
     uint64_t reply_bytes_max;
-    /* The time limit of a script; it also bounds the work of a read. */
-    unsigned script_timeout_ms;
+    /* Its limits of size and time also bound requests and reads. */
+    struct leader_options writes;
     /* Answer commands with keys with -MOVED unless this node leads. */
     bool redirect;
     /* Maximum age of the state that READONLY sessions read on a node that does

@@ -176,5 +176,5 @@ void reply_space_timer(struct core *s)
 
 uint64_t reply_space_spare(const struct core *s)
 {
-    return s->is_short_of_memory ? 0 : s->options.data_bytes_max;
+    return s->is_short_of_memory ? 0 : s->options.writes.memory_max;
 }

@@ -63,11 +63,11 @@ static int propose(struct core *s)
 {
     const struct proposal p = {.kind = PROPOSAL_LEVEL,
                                .level = (uint8_t)s->upgrade.limit.level,
-                               .clock_ms = replica_leader_clock(s->replica)};
+                               .clock_ms = leader_clock(s->leader)};
     uint64_t term = replica_term(s->replica);
     uint32_t size;
     void *payload = proposal_encode(&p, &size);
-    int rv = payload != NULL ? replica_propose(s->replica, term, payload, size)
+    int rv = payload != NULL ? leader_propose(s->leader, term, payload, size)
                              : ERR_NOMEM;
 
     block_unref(payload);

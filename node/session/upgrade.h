@@ -65,7 +65,7 @@ void upgrade_poll(struct core *s);
 /* As leader, check that the cluster has the level that a write needs, before
  * proposing the write. Errors: ERR_VERSION a member holds the level back;
  * ERR_BUSY the level is about to rise or is not known yet, so retry; those of
- * replica_propose. */
+ * leader_propose. */
 int upgrade_admit(struct core *s, unsigned level);
 /* As leader: the level that will be in effect when the next log entry is
  * applied. It includes a raise that is proposed but not applied yet. */

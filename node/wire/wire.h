@@ -72,7 +72,7 @@ enum wire_type {
     WIRE_KILL = 36,          /* to the leader: SCRIPT KILL */
     WIRE_KILL_RESULT = 37,
     WIRE_NOTE = 38,    /* about clients: node/client/peers.h */
-    WIRE_RECEIPT = 39, /* to the leader: node/replica/receipts.h */
+    WIRE_RECEIPT = 39, /* to the leader: node/leader/receipts.h */
     /* Only to a peer that supports LEVEL_5: node/replica/cluster_time.h */
     WIRE_CLOCK = 40,
     WIRE_CLOCK_RESULT = 41,

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "node/machine/private.h"
-#include "node/replica/memory.h"
+#include "node/leader/memory.h"
 #include "util/number.h"
 
 enum { N_SLOTS = 4096, SMALL_BYTES = 256 * 1024 };

@@ -166,6 +166,13 @@ static void open_replica(struct harness *s)
         fprintf(stderr, "replica_open: %s\n", info.message);
         abort();
     }
+    leader_free(s->leader);
+    s->leader = leader_new(&(struct leader_events){.ctx = s});
+    leader_configure(
+        s->leader,
+        &(struct leader_options){.script_timeout_ms = 30000,
+                                 .request_bytes_max = COMMAND_OLD_REPLY_MAX});
+    leader_attach(s->leader, s->r);
     harness_settle(s);
 }
 
@@ -225,6 +232,8 @@ void harness_close(struct harness *s)
     } else {
         replica_close(s->r);
     }
+    leader_free(s->leader);
+    s->leader = NULL;
     drain_jobs(s);
     harness_clear_sent(s);
     temp_dir_remove(&s->dir);
@@ -269,12 +278,12 @@ void harness_settle(struct harness *s)
     for (int i = 0; i < 1000 && !s->fatal; i++) {
         struct pollfd p = {replica_fd(s->r), POLLIN, 0};
         harness_iterate(s);
-        if (is_at_rest(s) && s->r->proposals.delay.check_ms > s->now_ms) {
+        if (is_at_rest(s) && s->leader->delay.check_ms > s->now_ms) {
             s->now_ms++; /* no more proposals come */
         } else if (is_at_rest(s)) {
-            size_t n = s->r->proposals.n_pending;
+            size_t n = s->leader->writes.n;
             harness_iterate(s);
-            if (is_at_rest(s) && s->r->proposals.n_pending == n) {
+            if (is_at_rest(s) && s->leader->writes.n == n) {
                 return;
             }
         }

@@ -7,6 +7,7 @@
 #ifndef TESTS_LIB_HARNESS_H
 #define TESTS_LIB_HARNESS_H
 
+#include "node/leader/private.h"
 #include "node/replica/state.h"
 #include "tests/lib/job_list.h"
 #include "tests/lib/temp_dir.h"
@@ -22,6 +23,7 @@ struct harness_sent {
 
 struct harness {
     struct replica *r;
+    struct leader *leader;
     struct replica_options options;
     struct cluster_member servers[5];
     struct temp_dir dir;

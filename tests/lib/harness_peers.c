@@ -229,10 +229,10 @@ void harness_propose(struct harness *s, const char *key, const char *value)
 {
     uint32_t size;
     void *payload = set_payload(s, key, value, &size);
-    int rv = replica_propose(s->r, replica_term(s->r), payload, size);
+    int rv = leader_propose(s->leader, replica_term(s->r), payload, size);
     block_unref(payload);
     if (rv != 0) {
-        fprintf(stderr, "replica_propose: %s\n", err_text(rv));
+        fprintf(stderr, "leader_propose: %s\n", err_text(rv));
         abort();
     }
 }

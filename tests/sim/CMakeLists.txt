@@ -33,7 +33,7 @@ foreach(name getrandom getentropy inspect_is_dir)
                       LINKER:--wrap=${name},--defsym=__wrap_${name}=sim_${name})
 endforeach()
 # sim_refusal.c and sim_ttl.c observe these.
-foreach(name cluster_time_now replica_propose proposals_replace oom_refuses)
+foreach(name cluster_time_now leader_propose writes_tried oom_refuses)
   target_link_options(sim PUBLIC LINKER:--wrap=${name})
 endforeach()
 add_executable(sim_run sim_run.c)

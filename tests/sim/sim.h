@@ -12,6 +12,7 @@
 #include <stdio.h>
 
 #include "node/replica/replica.h"
+#include "node/leader/private.h"
 #include "node/service/service.h"
 #include "bench/check/linear.h"
 #include "tests/lib/cost_check.h"
@@ -107,6 +108,8 @@ struct sim_node {
     struct replica *replica;
     struct service *service;
     struct replica_events service_events;
+    struct leader *leader; /* of the service */
+    struct leader_events leader_events;
     struct cost_check cost;      /* of the entry that is being applied */
     struct sim_daemon *daemon;   /* in a life (sim_daemon.h); else NULL */
     struct transport *transport; /* likewise */

@@ -535,7 +535,7 @@ static void cover_expiry(struct sim_node *n)
     }
     n->expired_seen = status.n_expired;
     if (status.role == REPLICA_LEADER &&
-        replica_inspect(n->replica).clock_ms > sim_node_wall_ms(n)) {
+        n->leader->expiry.clock_ms > sim_node_wall_ms(n)) {
         COVER(leader_clock_ahead);
     }
 }

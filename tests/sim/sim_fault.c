@@ -176,8 +176,8 @@ static void memory_due(void *ctx, uint64_t unused_a, uint64_t unused_b)
     (void)unused_a;
     (void)unused_b;
     if (n->up) {
-        n->replica->options.memory_max = 0;
-        n->replica->options.request_bytes_max = COMMAND_OLD_REPLY_MAX;
+        n->leader->options.memory_max = 0;
+        n->leader->options.request_bytes_max = COMMAND_OLD_REPLY_MAX;
     }
 }
 
@@ -188,16 +188,16 @@ static void fault_memory(struct sim *sim, struct sim_node *n)
 
     if (n->up && sim_random_chance(random, 400)) {
         n->sim->faults.n_refusing++;
-        n->replica->options.request_bytes_max =
+        n->leader->options.request_bytes_max =
             sim_random_range(random, 5, 1U << sim_random_range(random, 3, 9));
         sim_trace(sim, "n%u limits requests to %" PRIu64 " bytes", n->id,
-                  n->replica->options.request_bytes_max);
+                  n->leader->options.request_bytes_max);
         sim_clock_after(&sim->clock, sim_random_delay(random, 100000, 3000000),
                         memory_due, n, 0, 0);
     } else if (n->up) {
         sim_trace(sim, "n%u reaches its memory limit", n->id);
         n->sim->faults.n_refusing++;
-        n->replica->options.memory_max =
+        n->leader->options.memory_max =
             machine_allocated_bytes(replica_machine(n->replica)) +
             sim_random_range(random, 1, 500);
         sim_clock_after(&sim->clock, sim_random_delay(random, 100000, 3000000),

@@ -128,6 +128,7 @@ bool sim_node_start(struct sim_node *n)
     struct service_options service_options = {
         .request_timeout_ms = n->sim->options.request_timeout_ms,
         .stale_read_max_ms = n->sim->options.stale_read_max_ms,
+        .writes.script_timeout_ms = 30000,
         .changes_bytes = 1024}; /* so that a mirror falls behind */
     struct replica_events events;
     struct replica_options options;
@@ -146,13 +147,13 @@ bool sim_node_start(struct sim_node *n)
     reset_lifetime(n);
     sim_disk_select(&n->disk);
     sim_node_make_io(n, &io);
-    sim_node_make_events(n, &events);
     make_options(n, &options, servers, dir, sizeof dir);
     n->opening = true;
     n->inside = true;
     rv = service_new(&service_options, &io, NULL, NULL, &n->service);
     assert(rv == 0);
     service_events(n->service, &n->service_events);
+    sim_node_make_events(n, &events);
     rv = n->sim->options.lives
              ? sim_daemon_open(n, &options, &io, &events, &info)
              : replica_open(&options, &io, &events, &n->replica, &info);

@@ -273,7 +273,7 @@ static void on_applied(void *ctx, uint64_t index, uint64_t term,
 static bool on_may_skip_log(void *ctx, const struct proposal *request)
 {
     struct sim_node *n = ctx;
-    bool may = n->service_events.may_skip_log(n->service_events.ctx, request);
+    bool may = n->leader_events.may_skip_log(n->leader_events.ctx, request);
 
     if (may && !request->needs_trial) {
         COVER(poll_tried);
@@ -289,7 +289,7 @@ static void on_unlogged(void *ctx, const struct proposal *p, bool is_applying)
         COVER(unlogged_result_forwarded);
     }
     sim_script_unlogged(n, p, is_applying);
-    n->service_events.unlogged(n->service_events.ctx, p, is_applying);
+    n->leader_events.unlogged(n->leader_events.ctx, p, is_applying);
 }
 
 static void on_snapshot_installed(void *ctx, uint64_t index, uint64_t term)
@@ -346,11 +346,11 @@ static void on_transferred(void *ctx, bool done)
     n->service_events.transferred(n->service_events.ctx, done);
 }
 
-static const struct command_events *on_listeners(void *ctx, bool is_trial)
+static const struct command_events *on_listeners(void *ctx)
 {
     struct sim_node *n = ctx;
 
-    return n->service_events.listeners(n->service_events.ctx, is_trial);
+    return n->service_events.listeners(n->service_events.ctx);
 }
 
 static void on_diverged(void *ctx, const char *text)
@@ -370,13 +370,24 @@ static bool on_is_awaited(void *ctx, uint64_t index)
     return n->service_events.is_awaited(n->service_events.ctx, index);
 }
 
+static const struct command_events *on_trial_listeners(void *ctx)
+{
+    struct sim_node *n = ctx;
+
+    return n->leader_events.listeners(n->leader_events.ctx);
+}
+
 void sim_node_make_events(struct sim_node *n, struct replica_events *events)
 {
+    n->leader = service_leader(n->service);
+    n->leader_events = n->leader->events;
+    n->leader->events = (struct leader_events){.ctx = n,
+                                               .may_skip_log = on_may_skip_log,
+                                               .unlogged = on_unlogged,
+                                               .listeners = on_trial_listeners};
     *events = (struct replica_events){
         .ctx = n,
         .applying = on_applying,
-        .may_skip_log = on_may_skip_log,
-        .unlogged = on_unlogged,
         .applied = on_applied,
         .is_awaited = on_is_awaited,
         .snapshot_installed = on_snapshot_installed,

@@ -82,14 +82,14 @@ void sim_node_pause(struct sim_node *n, bool paused)
 
 bool sim_node_is_in_trial(const struct sim_node *n)
 {
-    return n->replica != NULL && trial_is_active(n->replica);
+    return n->replica != NULL && trial_is_active(n->leader);
 }
 
 bool sim_node_is_in_entry(const struct sim_node *n)
 {
     return n->replica != NULL &&
            (machine_state(n->replica->machine) == MACHINE_APPLYING ||
-            trial_is_active(n->replica));
+            trial_is_active(n->leader));
 }
 
 void sim_node_stepped(struct sim_node *n)
@@ -100,17 +100,17 @@ void sim_node_stepped(struct sim_node *n)
         return;
     }
     COVER(entry_paused);
-    if (trial_is_active(n->replica) && n->replica->trial.cancelled) {
+    if (trial_is_active(n->leader) && n->leader->trial.cancelled) {
         COVER(leader_changed_in_trial);
     }
     if (sim->faults.active && n->step_at_us <= sim->clock.now_us) {
         /* Even a short script pauses dozens of times. */
-        n->step_at_us = sim->clock.now_us + (trial_is_active(n->replica)
-                                                 ? TRIAL_STEP_US
-                                                 : sim->options.step_us);
-        if (trial_is_active(n->replica) &&
+        n->step_at_us =
+            sim->clock.now_us +
+            (trial_is_active(n->leader) ? TRIAL_STEP_US : sim->options.step_us);
+        if (trial_is_active(n->leader) &&
             sim_random_chance(&sim->client_random, 2) &&
-            replica_kill_script(n->replica) == 0) {
+            leader_kill_script(n->leader) == 0) {
             sim_trace(sim, "n%u kills a script", n->id);
             sim->faults.n_refusing++;
         }

@@ -7,7 +7,7 @@
 #include "tests/sim/sim_gateway.h"
 
 #include "gateway/logic/private.h"
-#include "node/replica/state.h"
+#include "node/leader/private.h"
 #include "node/session/forward_leader.h"
 
 static struct sim_gateway *observed; /* NULL: the run has no gateway */
@@ -55,14 +55,14 @@ static void mark_write(const void *payload, uint32_t size)
 
 /* ---- before the leader's queue ---- */
 
-int __real_replica_propose(struct replica *r, uint64_t term, void *payload,
-                           uint32_t size);
-int __wrap_replica_propose(struct replica *r, uint64_t term, void *payload,
-                           uint32_t size);
-int __wrap_replica_propose(struct replica *r, uint64_t term, void *payload,
-                           uint32_t size)
+int __real_leader_propose(struct leader *l, uint64_t term, void *payload,
+                          uint32_t size);
+int __wrap_leader_propose(struct leader *l, uint64_t term, void *payload,
+                          uint32_t size);
+int __wrap_leader_propose(struct leader *l, uint64_t term, void *payload,
+                          uint32_t size)
 {
-    int rv = __real_replica_propose(r, term, payload, size);
+    int rv = __real_leader_propose(l, term, payload, size);
 
     if (observed != NULL && forward_is_final(rv)) {
         mark_write(payload, size);
@@ -72,26 +72,25 @@ int __wrap_replica_propose(struct replica *r, uint64_t term, void *payload,
 
 /* ---- in a trial ---- */
 
-void __real_proposals_replace(struct replica *r, size_t i,
-                              struct pending_proposal result);
-void __wrap_proposals_replace(struct replica *r, size_t i,
-                              struct pending_proposal result);
-void __wrap_proposals_replace(struct replica *r, size_t i,
-                              struct pending_proposal result)
+void __real_writes_tried(struct leader *l, size_t i, enum write_state to,
+                         void *block, uint32_t size);
+void __wrap_writes_tried(struct leader *l, size_t i, enum write_state to,
+                         void *block, uint32_t size);
+void __wrap_writes_tried(struct leader *l, size_t i, enum write_state to,
+                         void *block, uint32_t size)
 {
     struct proposal p;
 
-    if (observed != NULL &&
-        proposal_decode(result.block, result.size, &p) == 0) {
+    if (observed != NULL && block != NULL &&
+        proposal_decode(block, size, &p) == 0) {
         if (p.kind == PROPOSAL_EFFECTS &&
             bytes_starts(p.effects.reply, bytes_of("-")) &&
             !bytes_starts(p.effects.reply, bytes_of("-CLUSTERDOWN "))) {
-            mark_write(r->proposals.pending[i].block,
-                       r->proposals.pending[i].size);
+            mark_write(l->writes.all[i].block, l->writes.all[i].size);
         }
         proposal_clear(&p);
     }
-    __real_proposals_replace(r, i, result);
+    __real_writes_tried(l, i, to, block, size);
 }
 
 /* ---- after MULTI ---- */

@@ -44,6 +44,12 @@ check() { # folder, header of the containing struct
         }' "$1/$2" "$1"/*.c
 }
 check node/replica state.h
+check node/leader private.h
+if grep -rn '#include "node/replica/' node/leader |
+    grep -vE '/(replica|writer|batch_delay|cluster_time)\.h"'; then
+    echo 'node/leader must not see the state of the replica: extend writer.h'
+    exit 1
+fi
 check node/snapshots private.h
 check raftlog internal.h
 

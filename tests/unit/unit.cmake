@@ -5,9 +5,9 @@ target_link_libraries(transcript PUBLIC node_resp PkgConfig::CMOCKA)
 add_library(command_fixture STATIC unit/node/command/command_fixture.c)
 target_link_libraries(command_fixture PUBLIC node_command transcript)
 add_library(harness STATIC lib/harness.c lib/harness_peers.c)
-target_link_libraries(harness PUBLIC node_replica)
+target_link_libraries(harness PUBLIC node_leader)
 add_library(cost_check STATIC lib/cost_check.c)
-target_link_libraries(cost_check PUBLIC node_replica)
+target_link_libraries(cost_check PUBLIC node_leader)
 target_link_options(cost_check PUBLIC
                     LINKER:--wrap=bound_is_small,--wrap=bound_may_exceed)
 # The replica is a fake.
@@ -27,6 +27,7 @@ set(fixtures_node_script script_host transcript)
 set(fixtures_node_eval transcript)
 set(fixtures_node_wire harness)
 set(fixtures_node_replica harness fault_file)
+set(fixtures_node_leader harness fault_file)
 set(fixtures_node_snapshots fault_file)
 set(fixtures_node_session service_fixture)
 set(fixtures_node_client service_fixture)
@@ -51,7 +52,7 @@ foreach(source ${unit_sources})
                        SKIP_RETURN_CODE 77)
 endforeach()
 
-target_link_libraries(unit_node_replica_test_bound PRIVATE cost_check)
+target_link_libraries(unit_node_leader_test_bound PRIVATE cost_check)
 target_link_libraries(unit_node_snapshots_test_large_records PRIVATE
                       fault_alloc)
 

@@ -410,7 +410,7 @@ static void test_transaction_in_free_memory_is_evicted_when_short(void **state)
     struct node *n =
         open_node(state, 1,
                   (struct service_options){.total_input_bytes = 40000,
-                                           .data_bytes_max = 1 << 20,
+                                           .writes.memory_max = 1 << 20,
                                            .input_uses_free_memory = true});
     char line[1024 + 16];
     (void)snprintf(line, sizeof line, "SET k %01024d", 1);

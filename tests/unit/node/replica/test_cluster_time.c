@@ -7,7 +7,7 @@
 #include <cmocka.h>
 
 #include "tests/lib/harness.h"
-#include "tests/unit/node/replica/propose_line.h"
+#include "tests/unit/node/leader/propose_line.h"
 
 enum { HOUR_MS = 3600000 };
 
@@ -116,9 +116,9 @@ static void test_cluster_time_unknown_delays_writes(void **state)
     (void)state;
     open_node(3, 0);
     harness_lead(&s);
-    assert_int_equal(propose_line(s.r, "SET k v", 0), ERR_BUSY);
+    assert_int_equal(propose_line(s.leader, "SET k v", 0), ERR_BUSY);
     answer(2, 0, 0);
-    assert_int_equal(propose_line(s.r, "SET k v", true_ms()), 0);
+    assert_int_equal(propose_line(s.leader, "SET k v", true_ms()), 0);
 }
 
 static void test_cluster_time_old_release_is_not_asked(void **state)
@@ -136,7 +136,7 @@ static void test_cluster_time_old_release_is_not_asked(void **state)
 
 static void propose(const char *line)
 {
-    assert_int_equal(propose_line(s.r, line, replica_leader_clock(s.r)), 0);
+    assert_int_equal(propose_line(s.leader, line, leader_clock(s.leader)), 0);
 }
 
 static void test_cluster_time_rewind_keeps_the_order_of_writes(void **state)
@@ -152,7 +152,7 @@ static void test_cluster_time_rewind_keeps_the_order_of_writes(void **state)
     propose("SET before v PX 1000");
     harness_settle(&s);
     s.clock_ms -= HOUR_MS;
-    expiry_tick(s.r);
+    expiry_tick(s.leader);
     propose("EVAL \"redis.call('set','after',1,'px',1000)\" 0");
     harness_advance(&s, 10);
     harness_settle(&s);
@@ -160,9 +160,9 @@ static void test_cluster_time_rewind_keeps_the_order_of_writes(void **state)
     assert_int_equal(store_count(store), 2);
     assert_in_range(store_next_expiry(store), true_ms(), true_ms() + 1000);
     /* A read from before the rewind does not wait for its time. */
-    assert_true(expiry_advance_clock(s.r, true_ms() + HOUR_MS));
+    assert_true(expiry_advance_clock(s.leader, true_ms() + HOUR_MS));
     harness_reopen(&s);
-    assert_int_equal(replica_leader_clock(s.r), true_ms());
+    assert_int_equal(leader_clock(s.leader), true_ms());
 }
 
 static void test_cluster_time_rewind_waits_for_level_5(void **state)

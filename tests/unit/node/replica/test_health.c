@@ -32,7 +32,7 @@ static int propose(uint16_t code, const char *first, size_t size)
         .kind = PROPOSAL_COMMAND, .code = code, .argc = 3, .argv = argv};
     uint32_t n_bytes;
     void *payload = proposal_encode(&p, &n_bytes);
-    int rv = replica_propose(s.r, replica_term(s.r), payload, n_bytes);
+    int rv = leader_propose(s.leader, replica_term(s.r), payload, n_bytes);
 
     block_unref(payload);
     harness_settle(&s);

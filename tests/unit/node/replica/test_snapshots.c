@@ -720,20 +720,22 @@ static void test_snapshots_proposal_while_loading_is_rejected(void **state)
     setup();
     assert_int_equal(raftlog_get(a.r->log, raftlog_last_index(a.r->log), &set),
                      0);
-    b.r->options.memory_max = store_memory(machine_store(a.r->machine)) / 2;
+    b.leader->options.memory_max =
+        store_memory(machine_store(a.r->machine)) / 2;
     exchange_until_loading();
     harness_campaign(&b);
     harness_vote(&b, 2, replica_term(b.r) + 1, true);
     harness_settle(&b);
     harness_vote(&b, 2, replica_term(b.r), false);
     assert_int_equal(
-        replica_propose(b.r, replica_term(b.r), set.block, set.size), ERR_BUSY);
+        leader_propose(b.leader, replica_term(b.r), set.block, set.size),
+        ERR_BUSY);
     harness_run_jobs(&b);
     harness_settle(&b);
     harness_ack(&b, 2, replica_term(b.r), raftlog_last_index(b.r->log));
     harness_settle(&b);
     assert_int_equal(
-        replica_propose(b.r, replica_term(b.r), set.block, set.size),
+        leader_propose(b.leader, replica_term(b.r), set.block, set.size),
         ERR_MEMORY);
     teardown();
 }

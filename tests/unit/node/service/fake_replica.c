@@ -56,9 +56,34 @@ void fake_close(struct replica *r)
     }
 }
 
-int replica_propose(struct replica *r, uint64_t term, void *payload,
-                    uint32_t size)
+struct leader *leader_new(const struct leader_events *events)
 {
+    struct leader *l = calloc(1, sizeof *l);
+    if (l != NULL) {
+        l->events = *events;
+    }
+    return l;
+}
+
+void leader_configure(struct leader *l, const struct leader_options *options)
+{
+    l->options = *options;
+}
+
+void leader_attach(struct leader *l, struct replica *r)
+{
+    l->replica = r;
+}
+
+void leader_free(struct leader *l)
+{
+    free(l);
+}
+
+int leader_propose(struct leader *l, uint64_t term, void *payload,
+                   uint32_t size)
+{
+    struct replica *r = l->replica;
     struct fake_entry *e = &r->entries[r->n_entries];
     if (!r->leading || term != r->term) {
         return ERR_NOTLEADER;
@@ -75,9 +100,10 @@ int replica_propose(struct replica *r, uint64_t term, void *payload,
     return 0;
 }
 
-bool replica_recall(struct replica *r, uint64_t term, uint64_t origin,
-                    uint64_t request_id)
+bool leader_recall(struct leader *l, uint64_t term, uint64_t origin,
+                   uint64_t request_id)
 {
+    struct replica *r = l->replica;
     for (unsigned n = 0; n < r->n_queued && term == r->term; n++) {
         struct fake_entry *e = &r->entries[r->n_entries - 1 - n];
         struct proposal p;
@@ -96,8 +122,9 @@ bool replica_recall(struct replica *r, uint64_t term, uint64_t origin,
     return false;
 }
 
-int replica_kill_script(struct replica *r)
+int leader_kill_script(struct leader *l)
 {
+    struct replica *r = l->replica;
     int rv = r->runs_script ? 0 : ERR_NOTFOUND;
     r->runs_script = false;
     return rv;
@@ -301,14 +328,16 @@ uint64_t replica_leader_silence_ms(struct replica *r)
     return 0;
 }
 
-struct oom_memory replica_memory(const struct replica *r)
+struct oom_memory leader_memory(const struct leader *l)
 {
+    const struct replica *r = l->replica;
     return (struct oom_memory){.max = r->memory_max,
                                .used = r->over_memory ? r->memory_max + 1 : 0};
 }
 
-uint64_t replica_leader_clock(struct replica *r)
+uint64_t leader_clock(struct leader *l)
 {
+    struct replica *r = l->replica;
     return r->leader_clock_ms;
 }
 
@@ -396,7 +425,7 @@ void fake_apply(struct replica *r, const struct replica_events *events,
         fake_finish_task(r, events);
         events->applying(events->ctx, &p);
     }
-    env.events = events->listeners(events->ctx, false);
+    env.events = events->listeners(events->ctx);
     proposal_run(&p, &env, &reply);
     events->applied(events->ctx, ++r->index, term, &p, &reply);
     buffer_close(&reply);

@@ -16,6 +16,7 @@
 #include "node/command/command.h"
 #include "node/command/proposal.h"
 #include "node/machine/private.h"
+#include "node/leader/private.h"
 #include "node/replica/replica.h"
 #include "node/service/service.h"
 #include "util/block.h"
@@ -54,8 +55,8 @@ struct replica {
     struct fake_entry *entries;
     unsigned n_entries, n_applied;
     unsigned n_postponed; /* how often a read has delayed an entry */
-    unsigned n_queued; /* the newest entries, which replica_recall can drop */
-    bool runs_script;  /* until replica_kill_script */
+    unsigned n_queued;    /* the newest entries, which leader_recall can drop */
+    bool runs_script;     /* until leader_kill_script */
     struct fake_read *reads;
     unsigned n_reads, n_called;
     struct fake_frame *frames;

@@ -310,9 +310,10 @@ static bool may_skip_log(struct node *n, unsigned i)
     struct proposal p;
     bool may;
     decode_entry(n, i, &p);
-    may = n->events.may_skip_log(n->events.ctx, &p);
+    may = service_leader(n->service)->events.may_skip_log(n->events.ctx, &p);
     p.origin = 2;
-    assert_false(n->events.may_skip_log(n->events.ctx, &p));
+    assert_false(
+        service_leader(n->service)->events.may_skip_log(n->events.ctx, &p));
     proposal_clear(&p);
     return may;
 }
@@ -339,9 +340,11 @@ static void test_forward_other_node_needs_no_entry_from_level_4(void **state)
 {
     struct node *n = open_leader(state);
     const struct proposal p = {.kind = PROPOSAL_COMMAND, .origin = 2};
-    assert_false(n->events.may_skip_log(n->events.ctx, &p));
+    assert_false(
+        service_leader(n->service)->events.may_skip_log(n->events.ctx, &p));
     upgrade_reached(service_core(n->service), LEVEL_4);
-    assert_true(n->events.may_skip_log(n->events.ctx, &p));
+    assert_true(
+        service_leader(n->service)->events.may_skip_log(n->events.ctx, &p));
 }
 
 /* Returns the status of the receipt. */
@@ -394,8 +397,8 @@ static void test_forward_unlogged_script_is_answered_once(void **state)
     submit(n->a, SCRIPT);
     decode_entry(n, 0, &p);
     p.effects.reply = bytes_of(":7\r\n");
-    n->events.unlogged(n->events.ctx, &p, false);
-    n->events.unlogged(n->events.ctx, &p, false);
+    service_leader(n->service)->events.unlogged(n->events.ctx, &p, false);
+    service_leader(n->service)->events.unlogged(n->events.ctx, &p, false);
     proposal_clear(&p);
     expect(n->a, ":7\r\n");
     assert_int_equal(service_pending(n->service), 0);

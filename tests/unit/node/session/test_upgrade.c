@@ -217,7 +217,7 @@ static void test_upgrade_full_disk_delays_the_level(void **state)
     l->replica.propose_rv = ERR_NOSPACE;
     report(l, LEVEL_MAX, LEVEL_MAX);
     add_write(l);
-    assert_string_equal(reply, "-" REPLICA_ERROR_NOSPACE "\r\n");
+    assert_string_equal(reply, "-" LEADER_ERROR_NOSPACE "\r\n");
     l->replica.n_accepted_max = 1;
     report(l, LEVEL_MAX, LEVEL_MAX);
     assert_entry(l, 0, PROPOSAL_LEVEL, version_of_level(LEVEL_MAX)->number);

@@ -8,7 +8,7 @@
 #include <cmocka.h>
 
 #include "tests/lib/harness.h"
-#include "tests/unit/node/replica/propose_line.h"
+#include "tests/unit/node/leader/propose_line.h"
 
 static struct harness s;
 
@@ -46,7 +46,8 @@ static void propose_transaction(uint8_t level, const char *const *lines)
     }
     p.transaction.commands = buffer_bytes(&commands);
     block = proposal_encode(&p, &size);
-    assert_int_equal(replica_propose(s.r, replica_term(s.r), block, size), 0);
+    assert_int_equal(leader_propose(s.leader, replica_term(s.r), block, size),
+                     0);
     block_unref(block);
     buffer_close(&commands);
 }
@@ -75,16 +76,16 @@ static void test_check_small_transaction_needs_no_trial(void **state)
     (void)state;
     PROPOSE(LEVEL_4, "RPUSH q a b", "LRANGE q 0 -1", "SUNIONSTORE a b c",
             "XADD s * f v", "DEL q");
-    assert_int_equal(s.r->proposals.n_untried, 0);
+    assert_int_equal(s.leader->writes.n_in[WRITE_NEEDS_TRIAL], 0);
 }
 
 static void
 test_check_transaction_within_limits_is_logged_as_it_is(void **state)
 {
     (void)state;
-    s.r->options.request_bytes_max = 100;
+    s.leader->options.request_bytes_max = 100;
     PROPOSE(LEVEL_4, "SET k v", "GET k", "SET done 1");
-    assert_int_equal(s.r->proposals.n_untried, 1);
+    assert_int_equal(s.leader->writes.n_in[WRITE_NEEDS_TRIAL], 1);
     harness_settle(&s);
     assert_int_equal(last_kind(), PROPOSAL_TRANSACTION);
     assert_true(exists("done"));
@@ -107,8 +108,8 @@ static void test_check_next_script_sees_no_refused_write(void **state)
     (void)state;
     PROPOSE(LEVEL_4, "SET half 1", "SETRANGE s 100000000 x");
     assert_int_equal(
-        propose_line(s.r, "EVAL redis.call([[set]],redis.call([[dbsize]]),1) 0",
-                     0),
+        propose_line(s.leader,
+                     "EVAL redis.call([[set]],redis.call([[dbsize]]),1) 0", 0),
         0);
     harness_settle(&s);
     harness_advance(&s, 10);

@@ -1,9 +1,9 @@
-#include "node/replica/unlogged.h"
+#include "node/leader/unlogged.h"
 
 #include <assert.h>
 #include <stdlib.h>
 
-#include "node/replica/state.h"
+#include "node/leader/private.h"
 #include "util/block.h"
 
 struct result {
@@ -14,25 +14,31 @@ struct result {
     uint32_t size;
 };
 
-void unlogged_add(struct replica *r, void *block, uint32_t size, size_t place)
+/* A result waits for the entry before it, or else for the next. A round for the
+ * latter would be sooner, but delays the commit. */
+void unlogged_add(struct leader *l, void *block, uint32_t size, bool is_batched)
 {
-    struct unlogged *u = &r->unlogged;
-    struct unlogged_queue *q = place > 0 ? &u->batched : &u->reads;
+    struct unlogged *u = &l->unlogged;
+    struct unlogged_queue *q = is_batched ? &u->batched : &u->reads;
     struct result *result = malloc(sizeof *result);
+    size_t place = replica_n_staged(l->replica);
 
-    assert(u->term == replica_term(r) || u->reads.n + u->batched.n == 0);
+    assert(is_batched || place == 0);
+    assert(u->term == replica_term(l->replica) ||
+           u->reads.n + u->batched.n == 0);
     if (result == NULL) {
         block_unref(block);
-        driver_fatal(r, ERR_NOMEM, "no memory for the reply to a write");
+        replica_fail(l->replica, ERR_NOMEM,
+                     "no memory for the reply to a write");
         return;
     }
-    *result = (struct result){.index = raftlog_last_index(r->log) +
+    *result = (struct result){.index = replica_last_index(l->replica) +
                                        (place > 0 ? place : 1),
                               .block = block,
                               .size = size};
     list_append(&q->results, &result->link);
     q->n++;
-    u->term = replica_term(r);
+    u->term = replica_term(l->replica);
     u->bytes += size;
 }
 
@@ -68,27 +74,26 @@ static void drop_all(struct unlogged *u)
     }
 }
 
-static void answer_first(struct replica *r, struct unlogged_queue *q,
+static void answer_first(struct leader *l, struct unlogged_queue *q,
                          bool is_applying)
 {
-    struct result *result = take_first(&r->unlogged, q);
+    struct result *result = take_first(&l->unlogged, q);
     struct proposal p;
     int rv = proposal_decode(result->block, result->size, &p);
 
     if (rv == 0) {
-        r->events.unlogged(r->events.ctx, &p, is_applying);
+        assert(p.kind == PROPOSAL_EFFECTS && p.effects.list.size == 0);
+        l->events.unlogged(l->events.ctx, &p, is_applying);
         proposal_clear(&p);
     } else {
-        driver_fatal(r, rv, "cannot decode the reply to a write: %s",
-                     err_text(rv));
+        replica_fail(l->replica, rv, "cannot decode the reply to a write");
     }
     result_free(result);
 }
 
-static bool still_leads(const struct replica *r)
+static bool still_leads(const struct leader *l)
 {
-    return !r->failed && replica_is_leader(r) &&
-           replica_term(r) == r->unlogged.term;
+    return replica_check_term(l->replica, l->unlogged.term) != ERR_NOTLEADER;
 }
 
 /* read_barrier_cb. Send the confirmed replies only if this node still leads in
@@ -96,54 +101,54 @@ static bool still_leads(const struct replica *r)
  * does not prove that the requests saw the current data. */
 static void round_ended(void *ctx, int status, uint64_t clock_ms)
 {
-    struct replica *r = ctx;
-    struct unlogged *u = &r->unlogged;
+    struct leader *l = ctx;
+    struct unlogged *u = &l->unlogged;
 
     (void)clock_ms;
-    while (u->n_asked > 0 && status == 0 && still_leads(r)) {
-        answer_first(r, &u->reads, false);
+    while (u->n_asked > 0 && status == 0 && still_leads(l)) {
+        answer_first(l, &u->reads, false);
     }
     u->n_asked = 0;
     u->is_asking = false;
 }
 
-void unlogged_flush(struct replica *r)
+void unlogged_flush(struct leader *l)
 {
-    struct unlogged *u = &r->unlogged;
+    struct unlogged *u = &l->unlogged;
 
     /* No round is needed if the log has an entry after the last result: the
      * commit of that entry confirms all results. */
-    if (u->reads.n == 0 || u->is_asking || !still_leads(r) ||
-        index_of(u->reads.results.last) <= raftlog_last_index(r->log)) {
+    if (u->reads.n == 0 || u->is_asking || !still_leads(l) ||
+        index_of(u->reads.results.last) <= replica_last_index(l->replica)) {
         return;
     }
-    if (read_barrier_add(r->barrier, false, round_ended, r) == 0) {
+    if (replica_read(l->replica, false, round_ended, l) == 0) {
         u->n_asked = u->reads.n;
         u->is_asking = true;
-        read_barrier_flush(r->barrier);
+        replica_flush_reads(l->replica);
     }
 }
 
-static void answer_through(struct replica *r, struct unlogged_queue *q,
+static void answer_through(struct leader *l, struct unlogged_queue *q,
                            uint64_t index)
 {
     while (q->n > 0 && index_of(q->results.first) <= index) {
-        answer_first(r, q, true);
+        answer_first(l, q, true);
     }
 }
 
-void unlogged_applying(struct replica *r, uint64_t index, uint64_t term)
+void unlogged_applying(struct leader *l, uint64_t index, uint64_t term)
 {
-    struct unlogged *u = &r->unlogged;
+    struct unlogged *u = &l->unlogged;
 
     if (term != u->term) {
         drop_all(u);
     }
-    answer_through(r, &u->reads, index);
-    answer_through(r, &u->batched, index);
+    answer_through(l, &u->reads, index);
+    answer_through(l, &u->batched, index);
 }
 
-void unlogged_close(struct replica *r)
+void unlogged_close(struct leader *l)
 {
-    drop_all(&r->unlogged);
+    drop_all(&l->unlogged);
 }

@@ -32,10 +32,11 @@ static void set_until(const char *key, uint64_t at_ms)
 
     snprintf(number, sizeof number, "%llu", (unsigned long long)at_ms);
     argv[4] = bytes_of(number);
-    p.clock_ms = replica_leader_clock(s.r);
+    p.clock_ms = leader_clock(s.leader);
     payload = proposal_encode(&p, &size);
     assert_non_null(payload);
-    assert_int_equal(replica_propose(s.r, replica_term(s.r), payload, size), 0);
+    assert_int_equal(leader_propose(s.leader, replica_term(s.r), payload, size),
+                     0);
     block_unref(payload);
 }
 
@@ -139,24 +140,24 @@ test_expiry_clock_advances_when_the_wall_clock_goes_back(void **state)
     uint64_t before, later;
     (void)state;
     lead();
-    before = replica_leader_clock(s.r);
+    before = leader_clock(s.leader);
     assert_int_equal(before, s.clock_ms);
     s.clock_ms -= 100;
-    assert_int_equal(replica_leader_clock(s.r), before);
+    assert_int_equal(leader_clock(s.leader), before);
     /* At half the speed, asked for often or not, until they meet. */
     for (unsigned i = 0; i < 100; i++) {
         s.now_ms++;
         s.clock_ms++;
-        later = replica_leader_clock(s.r);
+        later = leader_clock(s.leader);
         assert_int_equal(later, before + (i + 1) / 2);
     }
     s.now_ms += 100;
     s.clock_ms += 100;
-    assert_int_equal(replica_leader_clock(s.r), s.clock_ms);
+    assert_int_equal(leader_clock(s.leader), s.clock_ms);
     assert_int_equal(s.clock_ms, before + 100);
     s.now_ms += 10;
     s.clock_ms += 10;
-    assert_int_equal(replica_leader_clock(s.r), s.clock_ms);
+    assert_int_equal(leader_clock(s.leader), s.clock_ms);
     harness_close(&s);
 }
 
@@ -168,7 +169,7 @@ test_expiry_clock_follows_a_wall_clock_that_jumps_ahead(void **state)
     set_until("k", s.clock_ms + 3600000);
     harness_settle(&s);
     s.clock_ms += 3600000;
-    assert_int_equal(replica_leader_clock(s.r), s.clock_ms);
+    assert_int_equal(leader_clock(s.leader), s.clock_ms);
     harness_advance(&s, 2 * REPLICA_TICK_MS);
     assert_int_equal(store_count(machine_store(s.r->machine)), 0);
     harness_close(&s);
@@ -187,13 +188,13 @@ static void test_expiry_clock_survives_restart(void **state)
     s.clock_ms -= 4000;
     harness_reopen(&s); /* from the log */
     assert_int_equal(machine_clock(replica_machine(s.r)), clock_ms);
-    assert_true(replica_leader_clock(s.r) >= clock_ms);
+    assert_true(leader_clock(s.leader) >= clock_ms);
     s.options.snapshots.trailing_entries = 1;
     harness_snapshot(&s);
     harness_reopen(&s); /* from the snapshot */
     assert_true(harness_status(&s).snapshot_index > 2);
     assert_int_equal(machine_clock(replica_machine(s.r)), clock_ms);
-    assert_true(replica_leader_clock(s.r) >= clock_ms);
+    assert_true(leader_clock(s.leader) >= clock_ms);
     assert_int_equal(store_next_expiry(machine_store(s.r->machine)),
                      clock_ms + 100000);
     harness_close(&s);
@@ -221,7 +222,7 @@ static void clock_of_the_log(bool restart)
     harness_ack(&s, 2, replica_term(s.r), last());
     harness_settle(&s);
     assert_true(machine_clock(replica_machine(s.r)) >= clock_ms);
-    assert_true(replica_leader_clock(s.r) >= clock_ms);
+    assert_true(leader_clock(s.leader) >= clock_ms);
     harness_close(&s);
 }
 

@@ -3,7 +3,7 @@
 #include "tests/lib/cost_check.h"
 #include "tests/lib/harness.h"
 #include "tests/lib/line.h"
-#include "tests/unit/node/replica/bound_samples.h"
+#include "tests/unit/node/leader/bound_samples.h"
 #include "util/block.h"
 
 enum { FEW = 128, MANY = 1000, LARGE = 50000, WORDS_MAX = 4096, MIB = 1 << 20 };
@@ -75,7 +75,8 @@ static void open_leader(void)
     harness_lead(&s);
     s.r->events.applying = applying;
     s.r->events.applied = applied;
-    s.r->options.request_bytes_max = s.r->options.token_memory_max = 1 << 30;
+    s.leader->options.request_bytes_max = s.leader->options.token_memory_max =
+        1 << 30;
 }
 
 static int lead(void **state)
@@ -106,7 +107,7 @@ static void commit(void)
 static void log_all(void)
 {
     harness_settle(&s);
-    for (unsigned i = 0; s.r->proposals.n_pending > 0; i++) {
+    for (unsigned i = 0; s.leader->writes.n > 0; i++) {
         assert_true(i < MANY);
         commit();
         harness_advance(&s, 1);
@@ -192,15 +193,15 @@ static void propose(struct proposal p)
     p.level = LEVEL_MAX;
     p.origin = 1;
     p.request_id = ++id;
-    p.clock_ms = replica_leader_clock(s.r);
+    p.clock_ms = leader_clock(s.leader);
     if (p.trial.keep_ms > 0) {
         p.trial.token = (struct bytes){(uint8_t *)&id, sizeof id};
     }
     block = proposal_encode(&p, &size);
-    rv = replica_propose(s.r, replica_term(s.r), block, size);
+    rv = leader_propose(s.leader, replica_term(s.r), block, size);
     if (rv == ERR_BUSY) {
         apply_all();
-        rv = replica_propose(s.r, replica_term(s.r), block, size);
+        rv = leader_propose(s.leader, replica_term(s.r), block, size);
     }
     block_unref(block);
     assert_true(rv == 0 || rv == ERR_MEMORY);
@@ -390,14 +391,14 @@ static void test_bound_pipeline_ends_at_the_memory_limit(void **state)
         {"SADD a @ @ @ @ @ @", "+SUNIONSTORE d# a"}};
 
     (void)state;
-    s.r->options.memory_max = (uint64_t)8 * MIB;
+    s.leader->options.memory_max = (uint64_t)8 * MIB;
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         for (size_t k = 0; k < N_SETTINGS; k++) {
             struct oom_memory memory;
 
             run(cases[i][0], &settings[k], cases[i][1], PLAIN);
             (void)store_reclaim(machine_store(s.r->machine), SIZE_MAX);
-            memory = replica_memory(s.r);
+            memory = leader_memory(s.leader);
             if (n_errors == 0 || memory.used < memory.max / 2 ||
                 oom_free_bytes(&memory) == 0) {
                 print_error("%s leaves %llu bytes\n", context,
@@ -411,13 +412,13 @@ static void test_bound_pipeline_ends_at_the_memory_limit(void **state)
 static void test_bound_repeated_key_above_a_limit_is_rejected(void **state)
 {
     (void)state;
-    s.r->options.script_timeout_ms = 1000;
+    s.leader->options.script_timeout_ms = 1000;
     for (size_t k = 0; k < N_SETTINGS; k++) {
         run("SETRANGE a 3000000 x", &settings[k], "BITOP OR d [a a a]", PLAIN);
         assert_int_equal(n_errors, 1);
         assert_non_null(strstr(last_error, "limit time"));
     }
-    s.r->options.memory_max = (uint64_t)64 * MIB;
+    s.leader->options.memory_max = (uint64_t)64 * MIB;
     run("SETRANGE a 3000000 x", settings, "BITOP OR d (a)", PLAIN);
     assert_non_null(strstr(last_error, "limit memory"));
 }
@@ -429,15 +430,15 @@ static void test_bound_entries_of_an_earlier_leader_cause_a_trial(void **state)
     harness_reopen(&s);
     harness_elect(&s);
     send_commands("SET k v; INCR n", IN_TRANSACTION);
-    assert_int_equal(s.r->proposals.n_untried, 0);
+    assert_int_equal(s.leader->writes.n_in[WRITE_NEEDS_TRIAL], 0);
     harness_settle(&s);
     send_commands("LPOP a 3", PLAIN);
-    assert_int_equal(s.r->proposals.n_untried, 1);
+    assert_int_equal(s.leader->writes.n_in[WRITE_NEEDS_TRIAL], 1);
     /* Applying those entries must not lower the bytes of this leader's. */
     harness_ack(&s, 2, replica_term(s.r), raftlog_last_index(s.r->log) - 1);
     harness_settle(&s);
     assert_int_equal(s.r->apply.term, replica_term(s.r));
-    assert_true(s.r->proposals.uncommitted_bytes > 0);
+    assert_true(replica_unapplied_bytes(s.r) > 0);
 }
 
 /* A write that passes without a trial leaves a decision to check. */
@@ -451,8 +452,8 @@ static void test_bound_ordinary_writes_need_no_trial(void **state)
         ">";
 
     (void)state;
-    s.r->options.memory_max = (uint64_t)64 * MIB;
-    s.r->options.request_bytes_max = COMMAND_OLD_REPLY_MAX;
+    s.leader->options.memory_max = (uint64_t)64 * MIB;
+    s.leader->options.request_bytes_max = COMMAND_OLD_REPLY_MAX;
     for (size_t k = 0; k < N_SETTINGS; k++) {
         prepare("RPUSH a [#]", &settings[k]);
         (void)cost_check_reset();

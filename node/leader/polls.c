@@ -1,4 +1,4 @@
-#include "node/replica/polls.h"
+#include "node/leader/polls.h"
 
 enum { POLL_BYTES_MAX = 16 * 1024 };
 
@@ -28,14 +28,14 @@ void polls_note(struct polls *polls, const struct proposal *p, bool has_changed)
     }
 }
 
-enum poll_chance polls_predict(const struct polls *polls,
+enum write_state polls_predict(const struct polls *polls,
                                const struct proposal *p, uint32_t size)
 {
     uint16_t history = is_plain_write(p) ? polls->history[code_of(p)] : 0;
 
     if (history == 0 || size > POLL_BYTES_MAX ||
         proposal_calls(p, NEEDS_ENTRY)) {
-        return POLL_UNLIKELY;
+        return WRITE_READY;
     }
-    return history == UINT16_MAX ? POLL_LIKELY : POLL_POSSIBLE;
+    return history == UINT16_MAX ? WRITE_LIKELY_POLL : WRITE_MAYBE_POLL;
 }

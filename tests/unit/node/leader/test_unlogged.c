@@ -1,7 +1,7 @@
 /* Writes and scripts that change nothing: when they need no entry, and
  * what confirms them. */
 #include "tests/lib/harness.h"
-#include "tests/unit/node/replica/propose_line.h"
+#include "tests/unit/node/leader/propose_line.h"
 
 #include <string.h>
 
@@ -57,7 +57,7 @@ static uint64_t slow_clock_us(void *ctx)
 
 static int try_to_propose(const char *text)
 {
-    return propose_line(s.r, text, replica_leader_clock(s.r));
+    return propose_line(s.leader, text, leader_clock(s.leader));
 }
 
 static void propose(const char *text)
@@ -110,8 +110,8 @@ static int lead(void **state)
     (void)state;
     harness_open(&s, 1, 3);
     harness_lead(&s);
-    s.r->events.may_skip_log = may_skip_log;
-    s.r->events.unlogged = unlogged;
+    s.leader->events.may_skip_log = may_skip_log;
+    s.leader->events.unlogged = unlogged;
     s.r->io.event = count_lines;
     buffer_init(&replies);
     for (size_t i = 0; i < sizeof lines / sizeof *lines; i++) {
@@ -194,7 +194,7 @@ static void test_unlogged_is_confirmed_after_a_change_of_leader(void **state)
     harness_advance(&s, 3);
     assert_int_equal(replica_applied(s.r), last + 2);
     expect(":0\r\n");
-    assert_int_equal(s.r->unlogged.bytes, 0);
+    assert_int_equal(s.leader->unlogged.bytes, 0);
 }
 
 /* The round waits behind another, and then goes to the next leader. */
@@ -207,13 +207,13 @@ static void test_unlogged_ignores_a_round_of_the_next_leader(void **state)
     harness_settle(&s);
     propose(READ);
     replica_flush(s.r);
-    assert_true(s.r->unlogged.is_asking);
+    assert_true(s.leader->unlogged.is_asking);
     harness_append(&s, 2, term + 1, last, term, last, "", term + 1, 0);
     harness_advance(&s, 3);
     m.as.read_index = harness_last(&s, 2, WIRE_READ_INDEX)->as.read_index;
     m.as.read_index.index = last;
     harness_receive(&s, 2, &m);
-    assert_false(s.r->unlogged.is_asking);
+    assert_false(s.leader->unlogged.is_asking);
     expect("");
 }
 
@@ -240,12 +240,13 @@ static void test_unlogged_large_replies_delay_the_next_trial(void **state)
         submit(READ);
     }
     for (int i = 0; i < 3; i++) {
-        assert_in_range(s.r->unlogged.bytes, VALUE_BYTES, VALUE_BYTES + 100);
+        assert_in_range(s.leader->unlogged.bytes, VALUE_BYTES,
+                        VALUE_BYTES + 100);
         assert_true(replica_deadline_ms(s.r) > s.now_ms);
         answer_round();
         harness_advance(&s, 3);
     }
-    assert_int_equal(s.r->unlogged.bytes, 0);
+    assert_int_equal(s.leader->unlogged.bytes, 0);
 }
 
 /* The clock of a later leader may be behind, unless an entry has it. */
@@ -398,7 +399,7 @@ static void test_unlogged_message_is_no_poll(void **state)
 static void forward(uint64_t id, const char *text)
 {
     assert_int_equal(
-        propose_line_of(s.r, 2, id, text, replica_leader_clock(s.r)), 0);
+        propose_line_of(s.leader, 2, id, text, leader_clock(s.leader)), 0);
     harness_advance(&s, 3);
 }
 
@@ -500,7 +501,7 @@ static void test_unlogged_results_for_other_nodes_are_bounded(void **state)
     assert_int_equal(last_index(), last);
     forward(8, READ);
     assert_int_equal(last_index(), last + 2);
-    assert_int_equal(s.r->receipts.bytes, 0);
+    assert_int_equal(s.leader->receipts.bytes, 0);
 }
 
 /* ---- behind unapplied entries ---- */

@@ -29,7 +29,7 @@ static unsigned propose_until_busy(uint32_t size, bool flush)
                                    .argv = argv};
         uint32_t encoded;
         void *payload = proposal_encode(&p, &encoded);
-        rv = replica_propose(s.r, replica_term(s.r), payload, encoded);
+        rv = leader_propose(s.leader, replica_term(s.r), payload, encoded);
         block_unref(payload);
         n += rv == 0;
         if (flush) {
@@ -111,7 +111,7 @@ static int propose(uint16_t code, uint32_t argc)
     p.argv = argv;
     payload = proposal_encode(&p, &size);
     assert_non_null(payload);
-    rv = replica_propose(s.r, replica_term(s.r), payload, size);
+    rv = leader_propose(s.leader, replica_term(s.r), payload, size);
     block_unref(payload);
     return rv;
 }
@@ -121,7 +121,7 @@ static void test_proposals_above_memory_max_may_only_delete(void **state)
     (void)state;
     harness_open(&s, 1, 1);
     harness_settle(&s);
-    s.r->options.memory_max = 10;
+    s.leader->options.memory_max = 10;
     assert_int_equal(propose(COMMAND_CODE_SET, 3), 0);
     harness_settle(&s);
     assert_int_equal(propose(COMMAND_CODE_SET, 3), ERR_MEMORY);
@@ -138,7 +138,7 @@ static void test_proposals_that_may_reach_memory_max_go_one_by_one(void **state)
     (void)state;
     harness_open(&s, 1, 1);
     harness_settle(&s);
-    s.r->options.memory_max = COMMAND_OLD_VALUE_MAX;
+    s.leader->options.memory_max = COMMAND_OLD_VALUE_MAX;
     for (int i = 0; i < 100; i++) { /* no value is large */
         assert_int_equal(propose(COMMAND_CODE_COPY, 3), 0);
     }
@@ -161,19 +161,19 @@ static void test_proposals_limit_of_a_voter_ends_with_its_link(void **state)
     (void)state;
     harness_open(&s, 1, 3);
     harness_lead(&s);
-    s.r->options.memory_max = 1000;
+    s.leader->options.memory_max = 1000;
     m.as.memory_max = UINT64_MAX;
     harness_receive(&s, 2, &m);
     m.as.memory_max = 1;
     harness_receive(&s, 9, &m); /* not a member */
-    replica_share_memory_max(s.r);
-    assert_int_equal(harness_status(&s).memory_max, 1000);
+    leader_share_memory_max(s.leader);
+    assert_int_equal(leader_memory(s.leader).max, 1000);
     harness_receive(&s, 3, &m);
-    replica_share_memory_max(s.r);
-    assert_int_equal(harness_status(&s).memory_max, 1);
+    leader_share_memory_max(s.leader);
+    assert_int_equal(leader_memory(s.leader).max, 1);
     replica_peer(s.r, 3, false);
-    replica_share_memory_max(s.r);
-    assert_int_equal(harness_status(&s).memory_max, 1000);
+    leader_share_memory_max(s.leader);
+    assert_int_equal(leader_memory(s.leader).max, 1000);
     harness_close(&s);
 }
 
@@ -205,14 +205,14 @@ static void test_proposals_without_free_memory_may_only_delete(void **state)
     (void)state;
     harness_open(&s, 1, 1);
     harness_settle(&s);
-    replica_set_free_memory(s.r, 10, 10);
+    leader_set_free_memory(s.leader, 10, 10);
     assert_int_equal(propose(COMMAND_CODE_SET, 3), 0);
     harness_settle(&s);
     assert_int_equal(propose(COMMAND_CODE_SET, 3), ERR_MEMORY);
-    replica_set_free_memory(s.r, 0, 0);
+    leader_set_free_memory(s.leader, 0, 0);
     assert_int_equal(propose(COMMAND_CODE_SET, 3), ERR_MEMORY);
     assert_int_equal(propose(COMMAND_CODE_DEL, 2), 0);
-    replica_set_free_memory(s.r, 1000, 1000);
+    leader_set_free_memory(s.leader, 1000, 1000);
     assert_int_equal(propose(COMMAND_CODE_SET, 3), 0);
     harness_close(&s);
 }

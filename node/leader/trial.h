@@ -20,8 +20,8 @@
  *
  * A trial runs as a task of the machine, which undoes its changes.
  */
-#ifndef NODE_REPLICA_TRIAL_H
-#define NODE_REPLICA_TRIAL_H
+#ifndef NODE_LEADER_TRIAL_H
+#define NODE_LEADER_TRIAL_H
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -29,7 +29,7 @@
 
 #include "node/eval/eval.h"
 
-struct replica;
+struct leader;
 
 /* The state hash that the trial of a request has reached. Applying the logged
  * effects of the request must give the same hash. */
@@ -68,23 +68,23 @@ struct trial {
     struct buffer reply;
 };
 
-bool trial_is_active(const struct replica *r);
+bool trial_is_active(const struct leader *l);
 /* Whether a trial can begin now with the whole log applied. */
-bool trial_is_possible(const struct replica *r);
+bool trial_is_possible(const struct leader *l);
 /* Run the queued proposals in a trial. A long trial pauses, and is then still
  * active when this function returns. */
-void trial_begin(struct replica *r);
-/* Allow trials again once the delay in retry_ms has passed. Call in each loop
- * iteration. */
-void trial_timer(struct replica *r);
+void trial_begin(struct leader *l);
+/* Allow trials again once the delay in retry_ms has passed, and warn the
+ * followers of a large result. Call in each loop iteration. */
+void trial_timer(struct leader *l);
 /* Call after an entry was applied. If this node has computed the entry in its
  * last trial, and the state hash differs from that of the trial, the node
  * exits. */
-void trial_applied(struct replica *r, uint64_t term, const struct proposal *p);
+void trial_applied(struct leader *l, uint64_t term, const struct proposal *p);
 /* Discard the result of the running trial. Call when the queue of proposals is
  * dropped. */
-void trial_cancel(struct replica *r);
+void trial_cancel(struct leader *l);
 /* Free the memory for trials. No trial may be active. */
-void trial_close(struct replica *r);
+void trial_close(struct leader *l);
 
 #endif

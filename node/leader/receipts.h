@@ -12,10 +12,11 @@
  * In each case, the data at that entry are the data from which the result was
  * computed. Thread: the loop.
  */
-#ifndef NODE_REPLICA_RECEIPTS_H
-#define NODE_REPLICA_RECEIPTS_H
+#ifndef NODE_LEADER_RECEIPTS_H
+#define NODE_LEADER_RECEIPTS_H
 
-#include "node/replica/proposals.h"
+#include "node/leader/writes.h"
+#include "node/wire/wire.h"
 
 enum {
     /* Results that would exceed this total size are logged instead of kept. */
@@ -24,7 +25,7 @@ enum {
 };
 
 struct receipts {
-    struct pending_proposal *results; /* in the order in which the writes ran */
+    struct queued_write *results; /* in the order in which the writes ran */
     /* The results are at first to end - 1; a result whose block is NULL was
      * confirmed. */
     size_t first, end, capacity;
@@ -36,17 +37,16 @@ struct receipts {
 
 /* Keep a result until its receipt arrives. Takes a new reference to its block.
  * The node exits if it has no memory for this. */
-void receipts_expect(struct replica *r, const struct pending_proposal *result);
+void receipts_expect(struct leader *l, const struct queued_write *result);
 /* Handle WIRE_RECEIPT. */
-void receipts_message(struct replica *r, const struct wire_message *m);
+void receipts_message(struct leader *l, const struct wire_message *m);
 /* The time at which the unconfirmed results must be logged; UINT64_MAX: there
  * are none. */
-uint64_t receipts_deadline_ms(const struct replica *r);
-/* Move all results to *out, and return their number. The caller frees the array
- * and releases the blocks. */
-size_t receipts_take(struct replica *r, struct pending_proposal **out);
+uint64_t receipts_deadline_ms(const struct leader *l);
+/* Stage all results as entries. */
+void receipts_stage(struct leader *l);
 /* Drop all results. The nodes that still wait for them send their writes again,
  * to the next leader. */
-void receipts_reset(struct replica *r);
+void receipts_reset(struct leader *l);
 
 #endif

@@ -15,15 +15,15 @@
  * due, and when a read found a key that has expired by the leader's clock but
  * not by that of the state (read_barrier.h). If none can be written (leadership
  * transfer, full disk), a later tick retries, and such reads wait. */
-#ifndef NODE_REPLICA_EXPIRY_H
-#define NODE_REPLICA_EXPIRY_H
+#ifndef NODE_LEADER_EXPIRY_H
+#define NODE_LEADER_EXPIRY_H
 
 #include <stdbool.h>
 #include <stdint.h>
 
 #include "node/machine/machine.h"
 
-struct replica;
+struct leader;
 
 enum { EXPIRY_KEYS_MAX = 300 }; /* of a sweep: 1 ms if no CPU cache has them */
 
@@ -33,23 +33,20 @@ struct expiry {
     /* As leader: a sweep with this clock is not applied yet. */
     bool sweeping;
     uint64_t sweep_clock_ms;
-    bool rewinding;     /* a rewind of this leader is not applied yet */
-    bool more;          /* the last sweep reached its limit */
-    uint64_t n_expired; /* keys deleted since the start */
+    bool rewinding; /* a rewind of this leader is not applied yet */
+    bool more;      /* the last sweep reached its limit */
 };
 
-/* The clock of this node as leader. In a term, only a rewind decreases it. */
-uint64_t expiry_clock(struct replica *r);
 /* As leader: bring the state's clock to clock_ms by an entry. False: one is on
  * its way. True: the clock is there, or no entry can be written now. */
-bool expiry_advance_clock(struct replica *r, uint64_t clock_ms);
+bool expiry_advance_clock(struct leader *l, uint64_t clock_ms);
 /* Propose a sweep or rewind if due; flush: a sweep if the last left keys. */
-void expiry_tick(struct replica *r);
-void expiry_flush(struct replica *r);
+void expiry_tick(struct leader *l);
+void expiry_flush(struct leader *l);
 /* A sweep was applied. */
-void expiry_applied(struct replica *r, uint64_t term, const struct proposal *p,
+void expiry_applied(struct leader *l, uint64_t term, const struct proposal *p,
                     const struct machine_outcome *outcome);
 /* Role or term has changed: a sweep that was proposed may be lost. */
-void expiry_reset(struct replica *r);
+void expiry_reset(struct leader *l);
 
 #endif

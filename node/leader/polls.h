@@ -11,19 +11,10 @@
  *
  * Thread: the loop.
  */
-#ifndef NODE_REPLICA_POLLS_H
-#define NODE_REPLICA_POLLS_H
+#ifndef NODE_LEADER_POLLS_H
+#define NODE_LEADER_POLLS_H
 
-#include "node/command/proposal.h"
-
-enum poll_chance {
-    /* The write probably changes data, so log it without executing it first. */
-    POLL_UNLIKELY,
-    /* Run the write in a trial if a trial can begin at once; otherwise log
-     * it. */
-    POLL_POSSIBLE,
-    POLL_LIKELY /* wait, if necessary, until the write can run in a trial */
-};
+#include "node/leader/writes.h"
 
 struct polls {
     /* For each command code, the outcomes of its last 16 writes: a bit is set
@@ -35,9 +26,10 @@ struct polls {
  * trial. p must be decoded. */
 void polls_note(struct polls *polls, const struct proposal *p,
                 bool has_changed);
-/* Predict whether a write will change nothing. size is that of the encoded
- * proposal. May overwrite p->argv if p is a transaction. */
-enum poll_chance polls_predict(const struct polls *polls,
+/* Predict whether a write will change nothing; if not, it is WRITE_READY. size
+ * is that of the encoded proposal. May overwrite p->argv if p is a transaction.
+ */
+enum write_state polls_predict(const struct polls *polls,
                                const struct proposal *p, uint32_t size);
 
 #endif

@@ -1,7 +1,7 @@
 /* The trial of scripts on a leader: when it begins, and what may happen while
  * it is paused. */
 #include "tests/lib/harness.h"
-#include "tests/unit/node/replica/propose_line.h"
+#include "tests/unit/node/leader/propose_line.h"
 
 #include <string.h>
 
@@ -37,7 +37,7 @@ static int close_node(void **state)
 
 static void propose(const char *text)
 {
-    assert_int_equal(propose_line(s.r, text, 0), 0);
+    assert_int_equal(propose_line(s.leader, text, 0), 0);
 }
 
 static uint64_t last_index(void)
@@ -144,7 +144,7 @@ static void test_trial_after_a_limit_starts_again(void **state)
 {
     (void)state;
     s.r->io.now_us = slow_clock_us;
-    s.r->options.script_timeout_ms = 200;
+    s.leader->options.script_timeout_ms = 200;
     propose(ENDLESS);
     propose(INCREMENT);
     harness_advance(&s, 50);
@@ -210,20 +210,20 @@ static void test_trial_delays_a_snapshot(void **state)
 
 static bool recall(size_t i)
 {
-    const struct pending_proposal p = s.r->proposals.pending[i];
-    return replica_recall(s.r, replica_term(s.r), p.origin, p.request_id);
+    const struct queued_write p = s.leader->writes.all[i];
+    return leader_recall(s.leader, replica_term(s.r), p.origin, p.request_id);
 }
 
 static void test_trial_killed_script_has_no_effect(void **state)
 {
     (void)state;
-    assert_int_equal(replica_kill_script(s.r), ERR_NOTFOUND);
+    assert_int_equal(leader_kill_script(s.leader), ERR_NOTFOUND);
     pause_in(ENDLESS);
     propose(INCREMENT);
-    assert_int_equal(replica_kill_script(s.r), 0);
+    assert_int_equal(leader_kill_script(s.leader), 0);
     harness_advance(&s, 10);
     assert_last_reply("-ERR script was ended by SCRIPT KILL and had no effect");
-    assert_int_equal(replica_kill_script(s.r), ERR_NOTFOUND);
+    assert_int_equal(leader_kill_script(s.leader), ERR_NOTFOUND);
     commit();
     assert_n(NULL);
     harness_advance(&s, 10);
@@ -240,13 +240,13 @@ static void test_trial_only_requests_that_wait_are_recalled(void **state)
     propose("INCRBY n 10");
     propose("INCRBY n 100");
     assert_false(recall(0));
-    assert_false(replica_recall(s.r, replica_term(s.r) - 1, 0,
-                                s.r->proposals.pending[1].request_id));
+    assert_false(leader_recall(s.leader, replica_term(s.r) - 1, 0,
+                               s.leader->writes.all[1].request_id));
     assert_true(recall(1));
     assert_true(recall(2));
     harness_advance(&s, 50);
     assert_int_equal(last_index(), first + 2);
-    assert_int_equal(s.r->proposals.pending_bytes, 0);
+    assert_int_equal(s.leader->writes.bytes, 0);
     commit();
     assert_n("17");
 }
@@ -257,8 +257,8 @@ static void test_trial_write_before_a_result_is_not_recalled(void **state)
     (void)state;
     propose("SET n 10");
     propose(INCREMENT);
-    trial_begin(s.r);
-    assert_false(trial_is_active(s.r));
+    trial_begin(s.leader);
+    assert_false(trial_is_active(s.leader));
     assert_false(recall(0));
     harness_advance(&s, 10);
     commit();

@@ -1,8 +1,9 @@
-#include "node/replica/receipts.h"
+#include "node/leader/receipts.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
-#include "node/replica/state.h"
+#include "node/leader/private.h"
 #include "util/array.h"
 #include "util/block.h"
 
@@ -20,31 +21,33 @@ static void close_gaps(struct receipts *all)
     all->end = n;
 }
 
-void receipts_expect(struct replica *r, const struct pending_proposal *result)
+void receipts_expect(struct leader *l, const struct queued_write *result)
 {
-    struct receipts *all = &r->receipts;
+    struct receipts *all = &l->receipts;
     size_t n_wanted = all->end + 1;
 
+    assert(result->state == WRITE_UNCHANGED && result->origin != l->id);
     if (all->end == all->capacity) {
         close_gaps(all);
         n_wanted = 2 * all->end + 1;
     }
     if (array_reserve(&all->results, &all->capacity, n_wanted,
                       sizeof *all->results) != 0) {
-        driver_fatal(r, ERR_NOMEM, "no memory for the reply to a write");
+        replica_fail(l->replica, ERR_NOMEM,
+                     "no memory for the reply to a write");
         return;
     }
     if (all->bytes == 0) {
-        all->due_ms = replica_now(r) + RECEIPTS_WAIT_MS;
+        all->due_ms = replica_now(l->replica) + RECEIPTS_WAIT_MS;
     }
     all->results[all->end++] = *result;
     all->bytes += result->size;
     (void)block_ref(result->block);
 }
 
-static void release(struct replica *r, size_t i)
+static void release(struct leader *l, size_t i)
 {
-    struct receipts *all = &r->receipts;
+    struct receipts *all = &l->receipts;
 
     all->bytes -= all->results[i].size;
     block_unref(all->results[i].block);
@@ -52,29 +55,29 @@ static void release(struct replica *r, size_t i)
     /* The time limit applies to the oldest result, so restart it when that
      * result is confirmed. */
     if (i == all->first && all->due_ms != 0) {
-        all->due_ms = replica_now(r) + RECEIPTS_WAIT_MS;
+        all->due_ms = replica_now(l->replica) + RECEIPTS_WAIT_MS;
     }
     while (all->first < all->end && all->results[all->first].block == NULL) {
         all->first++;
     }
 }
 
-void receipts_message(struct replica *r, const struct wire_message *m)
+void receipts_message(struct leader *l, const struct wire_message *m)
 {
-    struct receipts *all = &r->receipts;
+    struct receipts *all = &l->receipts;
 
-    if (m->as.stop.term != replica_term(r)) {
+    if (m->as.stop.term != replica_term(l->replica)) {
         return;
     }
     for (size_t i = all->first; i < all->end; i++) {
-        const struct pending_proposal *result = &all->results[i];
+        const struct queued_write *result = &all->results[i];
 
         if (result->block == NULL || result->origin != m->from ||
             result->request_id != m->as.stop.request_id) {
             continue;
         }
         if (m->as.stop.status == 0) {
-            release(r, i);
+            release(l, i);
         } else {
             all->due_ms = 0;
         }
@@ -82,29 +85,29 @@ void receipts_message(struct replica *r, const struct wire_message *m)
     }
 }
 
-uint64_t receipts_deadline_ms(const struct replica *r)
+uint64_t receipts_deadline_ms(const struct leader *l)
 {
-    return r->receipts.bytes > 0 ? r->receipts.due_ms : UINT64_MAX;
+    return l->receipts.bytes > 0 ? l->receipts.due_ms : UINT64_MAX;
 }
 
-size_t receipts_take(struct replica *r, struct pending_proposal **out)
+void receipts_stage(struct leader *l)
 {
-    size_t n;
+    struct receipts *all = &l->receipts;
 
-    close_gaps(&r->receipts);
-    n = r->receipts.end;
-    *out = r->receipts.results;
-    r->receipts = (struct receipts){.results = NULL};
-    return n;
-}
-
-void receipts_reset(struct replica *r)
-{
-    struct pending_proposal *results;
-    size_t n = receipts_take(r, &results);
-
-    for (size_t i = 0; i < n; i++) {
-        block_unref(results[i].block);
+    close_gaps(all);
+    for (size_t i = 0; i < all->end; i++) {
+        replica_stage(l->replica, all->results[i].block, all->results[i].size);
+        all->bytes -= all->results[i].size;
     }
-    free(results);
+    assert(all->bytes == 0);
+    all->end = 0;
+}
+
+void receipts_reset(struct leader *l)
+{
+    for (size_t i = l->receipts.first; i < l->receipts.end; i++) {
+        block_unref(l->receipts.results[i].block);
+    }
+    free(l->receipts.results);
+    l->receipts = (struct receipts){.results = NULL};
 }

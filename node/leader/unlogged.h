@@ -10,8 +10,8 @@
  *
  * Thread: the loop.
  */
-#ifndef NODE_REPLICA_UNLOGGED_H
-#define NODE_REPLICA_UNLOGGED_H
+#ifndef NODE_LEADER_UNLOGGED_H
+#define NODE_LEADER_UNLOGGED_H
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -19,7 +19,7 @@
 
 #include "util/list.h"
 
-struct replica;
+struct leader;
 
 struct unlogged_queue {
     struct list results; /* in the order in which the requests ran */
@@ -40,18 +40,18 @@ struct unlogged {
     uint64_t bytes;
 };
 
-/* As leader: keep a result until it is confirmed. place is the position,
- * counted from 1, of the confirming entry in the batch that is submitted next;
- * 0 if that batch has no entries. Takes ownership of the block. The node exits
- * if it has no memory for the result. */
-void unlogged_add(struct replica *r, void *block, uint32_t size, size_t place);
+/* As leader: keep a result until it is confirmed. is_batched: its batch has
+ * entries, and those before it are staged. Takes ownership of the block. The
+ * node exits if it has no memory for the result. */
+void unlogged_add(struct leader *l, void *block, uint32_t size,
+                  bool is_batched);
 /* Start a round of the read barrier for the results that no entry will confirm.
  * Call at the end of each loop iteration, after the entries were submitted. */
-void unlogged_flush(struct replica *r);
+void unlogged_flush(struct leader *l);
 /* Call before a committed entry is applied. Sends the replies that the entry
  * confirms, or drops all results if the entry is of another term. */
-void unlogged_applying(struct replica *r, uint64_t index, uint64_t term);
+void unlogged_applying(struct leader *l, uint64_t index, uint64_t term);
 /* Drop all results. Close the read barrier before this call. */
-void unlogged_close(struct replica *r);
+void unlogged_close(struct leader *l);
 
 #endif

@@ -1,13 +1,13 @@
 /* Proposes a command, as it is typed, to a replica. */
-#ifndef TESTS_UNIT_NODE_REPLICA_PROPOSE_LINE_H
-#define TESTS_UNIT_NODE_REPLICA_PROPOSE_LINE_H
+#ifndef TESTS_UNIT_NODE_LEADER_PROPOSE_LINE_H
+#define TESTS_UNIT_NODE_LEADER_PROPOSE_LINE_H
 
-#include "node/replica/replica.h"
+#include "node/leader/private.h"
 #include "tests/lib/line.h"
 #include "util/block.h"
 
-/* EVAL needs a trial. Returns as replica_propose. */
-static inline int propose_line_of(struct replica *r, uint64_t origin,
+/* EVAL needs a trial. Returns as leader_propose. */
+static inline int propose_line_of(struct leader *leader, uint64_t origin,
                                   uint64_t id, const char *text,
                                   uint64_t clock_ms)
 {
@@ -25,18 +25,18 @@ static inline int propose_line_of(struct replica *r, uint64_t origin,
     p.argc = l.argc;
     p.argv = (struct bytes *)(uintptr_t)l.argv;
     block = proposal_encode(&p, &size);
-    rv = replica_propose(r, replica_term(r), block, size);
+    rv = leader_propose(leader, replica_term(leader->replica), block, size);
     block_unref(block);
     line_clear(&l);
     return rv;
 }
 
 /* The same for a client of node 1. */
-static inline int propose_line(struct replica *r, const char *text,
+static inline int propose_line(struct leader *leader, const char *text,
                                uint64_t clock_ms)
 {
     static uint64_t id;
-    return propose_line_of(r, 1, ++id, text, clock_ms);
+    return propose_line_of(leader, 1, ++id, text, clock_ms);
 }
 
 #endif

@@ -44,7 +44,7 @@ __attribute__((format(printf, 1, 0))) static int propose(const char *format,
     p.code = command_find(bytes_of(line))->code;
     payload = proposal_encode(&p, &size);
     assert_non_null(payload);
-    rv = replica_propose(s.r, replica_term(s.r), payload, size);
+    rv = leader_propose(s.leader, replica_term(s.r), payload, size);
     block_unref(payload);
     return rv;
 }
@@ -70,7 +70,7 @@ flood(const char *format)
     for (unsigned i = 0; runs(format, n++); i++) {
         assert_true(i < 1000);
     }
-    return oom_status(replica_memory(s.r));
+    return oom_status(leader_memory(s.leader));
 }
 
 static int setup(void **state)
@@ -79,8 +79,8 @@ static int setup(void **state)
     holds_job = false;
     harness_open(&s, 1, 1);
     harness_settle(&s);
-    s.r->options.memory_max = LIMIT;
-    s.r->options.worker_keys = (struct worker_keys){
+    s.leader->options.memory_max = LIMIT;
+    s.leader->options.worker_keys = (struct worker_keys){
         WORKER_RECORD_KEYS, WORKER_QUEUE_KEYS, WORKER_SCHEDULE_KEYS};
     return 0;
 }
@@ -105,7 +105,7 @@ static void check_end(struct oom_status status, enum oom_stage stage,
 static void test_memory_each_kind_of_write_ends_at_its_step(void **state)
 {
     (void)state;
-    assert_int_equal(oom_status(replica_memory(s.r)).stage, OOM_STAGE_NONE);
+    assert_int_equal(oom_status(leader_memory(s.leader)).stage, OOM_STAGE_NONE);
     assert_true(runs("RPUSH queue a b c %u", 0));
     check_end(flood(PAGE), OOM_STAGE_WRITES, LIMIT / 16);
     holds_job = true;
@@ -131,14 +131,14 @@ static void test_memory_pipeline_of_records_ends_at_the_last_step(void **state)
         assert_int_equal(propose(RESULT, i), 0);
     }
     harness_settle(&s);
-    check_end(oom_status(replica_memory(s.r)), OOM_STAGE_RECORDS, 4 * STEP);
+    check_end(oom_status(leader_memory(s.leader)), OOM_STAGE_RECORDS, 4 * STEP);
 }
 
 static void test_memory_of_the_process_bounds_the_steps(void **state)
 {
     (void)state;
     (void)flood(PAGE);
-    replica_set_free_memory(s.r, 1, MIB);
+    leader_set_free_memory(s.leader, 1, MIB);
     check_end(flood(RESULT), OOM_STAGE_RECORDS, MIB);
 }
 
@@ -146,7 +146,7 @@ static void test_memory_of_a_smaller_voter_bounds_the_steps(void **state)
 {
     (void)state;
     (void)flood(PAGE);
-    s.r->memory.voters_max = MIB;
+    s.leader->memory.voters_max = MIB;
     assert_in_range(flood(RESULT).excess_bytes, 4 * MIB, 5 * MIB);
 }
 
@@ -157,12 +157,13 @@ static void test_memory_lowered_limit_stops_pops_before_records(void **state)
     (void)state;
     assert_true(runs("RPUSH celery a b c d e f g h i j k %u", 0));
     (void)flood(PAGE);
-    s.r->options.memory_max = MIB;
+    s.leader->options.memory_max = MIB;
     while (runs("BRPOP celery %u", 0)) {
         assert_true(runs("SETRANGE celery-task-meta-%u 500000 x", n++));
     }
     assert_in_range(n, 5, 7);
-    assert_int_equal(oom_status(replica_memory(s.r)).stage, OOM_STAGE_TAKERS);
+    assert_int_equal(oom_status(leader_memory(s.leader)).stage,
+                     OOM_STAGE_TAKERS);
     assert_int_equal(propose("LPOP rq:queue:%u", 0), ERR_MEMORY);
     assert_true(runs("DEL celery-task-meta-%u", 0));
     assert_true(runs("BRPOP celery %u", 0));
@@ -185,7 +186,7 @@ static void test_memory_groups_are_bounded_and_drain(void **state)
         n++;
     }
     assert_in_range(n, 2, N_GROUPS - 2);
-    assert_in_range(replica_memory(s.r).used, LIMIT + 2 * STEP,
+    assert_in_range(leader_memory(s.leader).used, LIMIT + 2 * STEP,
                     LIMIT + 3 * STEP);
     assert_true(runs("XGROUP DELCONSUMER x g%u c", 0));
     assert_true(runs("XGROUP DELCONSUMER x g%u c", 1));
@@ -232,7 +233,7 @@ static void test_memory_follows_the_keys_of_the_options(void **state)
     assert_true(runs("ZADD jobs 1 a 2 b 3 %u", 0));
     assert_true(runs("RPUSH done %u", 0));
     (void)flood(PAGE);
-    s.r->options.worker_keys =
+    s.leader->options.worker_keys =
         (struct worker_keys){" job:* ,, rpush  done,", "jobs", NULL};
     assert_false(runs("ZADD unacked_index 1 %u", 1));
     assert_false(runs("SET done %u", 1));
@@ -263,7 +264,7 @@ static void test_memory_that_only_a_snapshot_needs_is_ignored(void **state)
         assert_true(runs("DEL %01000u", i));
     }
     assert_true(store_memory(store) > 100000);
-    assert_in_range(replica_memory(s.r).used, 0, 20000);
+    assert_in_range(leader_memory(s.leader).used, 0, 20000);
     store_view_close(view, false);
 }
 
@@ -277,7 +278,7 @@ static void test_memory_that_a_snapshot_holds_delays_entries(void **state)
         assert_true(runs("SETRANGE page:%u 16000 x", i));
     }
     n_applied = s.n_applied;
-    replica_set_free_memory(s.r, MIB, STEP + MIB);
+    leader_set_free_memory(s.leader, MIB, STEP + MIB);
     s.r->options.snapshots.compact_rate_bytes = 1024;
     s.jobs_deferred = true;
     assert_int_equal(snapshots_take(s.r->snapshots), 0);

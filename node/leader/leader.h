@@ -1,0 +1,87 @@
+/* Owns a write from its arrival at the leader until it is logged, or answered
+ * without an entry. Every node has a struct leader, which holds writes only
+ * while that node leads. README.md has the design.
+ *
+ * Calling sequence: leader_new, leader_configure, leader_attach; then the
+ * replica drives it. Close the replica before leader_free.
+ *
+ * Thread: the loop. No function here calls leader_events. */
+#ifndef NODE_LEADER_LEADER_H
+#define NODE_LEADER_LEADER_H
+
+#include "node/machine/oom.h"
+#include "node/replica/replica.h"
+
+struct leader;
+
+#define LEADER_ERROR_NOSPACE                                                   \
+    "NOSPACE the disk of the leader is full, or those of too many followers; " \
+    "free space there (reads continue)" LIMIT_MARK_DISK
+
+struct leader_options {
+    uint64_t memory_max;            /* of the data; 0: no limit */
+    unsigned script_timeout_ms;     /* for the scripts of a request */
+    uint64_t script_memory_max;     /* of Lua; 0: 128 MiB */
+    uint64_t token_memory_max;      /* 0: a share of memory_max */
+    uint64_t request_bytes_max;     /* of a reply, or the writes of a script */
+    struct worker_keys worker_keys; /* the lists are retained */
+    bool entry_may_grow, lua_may_grow; /* as in struct eval_host */
+};
+
+/* Proposals are borrowed. Each callback may be NULL; `unlogged` only if
+ * may_skip_log is. */
+struct leader_events {
+    void *ctx;
+    /* Whether a request needs no entry if it changes nothing. The callback
+     * changes nothing. */
+    bool (*may_skip_log)(void *ctx, const struct proposal *request);
+    /* Such a request is done, and p has its reply. This precedes any entry of a
+     * later request. is_applying: an entry is about to be applied, so no task
+     * may begin before replica_events.applied; a request of another node has
+     * got an entry by then (receipts.h). */
+    void (*unlogged)(void *ctx, const struct proposal *p, bool is_applying);
+    /* A trial has run a script for so long. The callback must not use the
+     * store. */
+    void (*tried)(void *ctx, const struct proposal *request, uint64_t us);
+    /* Like replica_events.listeners, but messages are only counted. */
+    const struct command_events *(*listeners)(void *ctx);
+    void (*caught)(void *ctx, struct bytes error); /* as in struct eval_host */
+};
+
+/* events is copied. NULL: out of memory. */
+struct leader *leader_new(const struct leader_events *events);
+/* Set or change the options, which are copied. */
+void leader_configure(struct leader *l, const struct leader_options *options);
+/* Become the writer of a replica that has just opened. */
+void leader_attach(struct leader *l, struct replica *r);
+void leader_free(struct leader *l);
+
+/* Queue a payload (proposal.h) for `term`, and take a reference to its block.
+ * The outcome comes by replica_events.applied or leader_events.unlogged. It is
+ * never applied if an entry of a higher term is applied first. Errors: those of
+ * replica_check_term and replica_check_space; ERR_BUSY retry after
+ * replica_events.room; ERR_MEMORY; ERR_INVALID; ERR_NOMEM. */
+int leader_propose(struct leader *l, uint64_t term, void *payload,
+                   uint32_t size);
+/* Drop a write of `term` that is still queued, and that no trial has run.
+ * False: there is no such write, so it may be applied. */
+bool leader_recall(struct leader *l, uint64_t term, uint64_t origin,
+                   uint64_t request_id);
+/* End the script that is running. Its request gets an error, and has no effect.
+ * Errors: ERR_NOTFOUND none is running on this node. */
+int leader_kill_script(struct leader *l);
+/* The clock for the next write; in a term, only a rewind decreases it. */
+uint64_t leader_clock(struct leader *l);
+
+/* For oom_refuses. It includes the queued writes only while this node leads. */
+struct oom_memory leader_memory(const struct leader *l);
+/* Lower memory_max until the next call, so that the data can grow by at most
+ * free_bytes. Fragmentation and buffers take memory that it does not count.
+ * Above that limit, workers can add at most last_bytes. */
+void leader_set_free_memory(struct leader *l, uint64_t free_bytes,
+                            uint64_t last_bytes);
+/* Send memory_max to the peers, and take over a lower one of a connected voter.
+ * Call it regularly. */
+void leader_share_memory_max(struct leader *l);
+
+#endif

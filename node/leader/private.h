@@ -1,0 +1,46 @@
+/* The state of a leader. Only the file that a part is named after changes it;
+ * tests/tidy/owners.sh checks this. Thread: the loop. */
+#ifndef NODE_LEADER_PRIVATE_H
+#define NODE_LEADER_PRIVATE_H
+
+#include "node/leader/expiry.h"
+#include "node/leader/leader.h"
+#include "node/leader/memory.h"
+#include "node/leader/polls.h"
+#include "node/leader/receipts.h"
+#include "node/leader/trial.h"
+#include "node/leader/unlogged.h"
+#include "node/leader/writes.h"
+#include "node/replica/batch_delay.h"
+#include "node/replica/cluster_time.h"
+#include "node/replica/writer.h"
+
+struct leader {
+    struct replica *replica;
+    struct machine *machine;  /* of the replica */
+    const struct node_io *io; /* likewise */
+    uint64_t id;              /* of this node */
+    struct leader_options options;
+    struct leader_events events;
+    struct writes writes;
+    struct batch_delay delay; /* batcher.c */
+    struct trial trial;
+    struct unlogged unlogged;
+    struct receipts receipts;
+    struct polls polls;
+    struct memory memory;
+    struct expiry expiry;
+};
+
+/* replica_check_space for one more write of this size, after those that wait.
+ * uses_reserve: it may take the space that is kept for changes of users. */
+int leader_check_space(struct leader *l, uint64_t size, bool uses_reserve);
+
+/* ---- batcher.c ---- */
+
+/* If a batch is due or `force`, submit the writes up to the first that needs a
+ * trial. Without `force`, a trial comes first. */
+void batcher_submit(struct leader *l, bool force);
+uint64_t batcher_deadline_ms(const struct leader *l);
+
+#endif

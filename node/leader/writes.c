@@ -1,0 +1,179 @@
+/* The queue of writes, and the transitions of their states; see writes.h. */
+#include "node/leader/private.h"
+
+#include <assert.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "util/array.h"
+#include "util/block.h"
+
+#define TO(state) (1U << WRITE_##state)
+
+/* The states that may follow each state. ARCHITECTURE.md has a picture. */
+static const unsigned transitions[WRITE_STATES] = {
+    [WRITE_UNDECIDED] = TO(READY) | TO(NEEDS_TRIAL) | TO(MAYBE_POLL) |
+                        TO(LIKELY_POLL) | TO(DROPPED),
+    [WRITE_READY] = TO(LOGGED) | TO(DROPPED),
+    [WRITE_NEEDS_TRIAL] = TO(TRIED) | TO(UNCHANGED) | TO(DROPPED),
+    [WRITE_MAYBE_POLL] = TO(TRIED) | TO(UNCHANGED) | TO(LOGGED) | TO(DROPPED),
+    [WRITE_LIKELY_POLL] = TO(TRIED) | TO(UNCHANGED) | TO(LOGGED) | TO(DROPPED),
+    [WRITE_TRIED] = TO(LOGGED) | TO(DROPPED),
+    [WRITE_UNCHANGED] = TO(UNLOGGED) | TO(LOGGED) | TO(DROPPED)};
+
+static void set_state(struct writes *q, struct queued_write *w,
+                      enum write_state to)
+{
+    assert((transitions[w->state] & 1U << to) != 0);
+    assert(q->n_in[w->state] > 0);
+    q->n_in[w->state]--;
+    q->n_in[to]++;
+    w->state = to;
+}
+
+/* Assert the invariants of writes.h. */
+static void check(const struct writes *q)
+{
+    size_t n_in[WRITE_LOGGED] = {0};
+    uint64_t bytes = 0;
+
+    for (size_t i = 0; i < q->n; i++) {
+        const struct queued_write *w = &q->all[i];
+
+        assert(w->state < WRITE_LOGGED);
+        assert(!write_is_result(w->state) ||
+               (w->position == q->n_taken + i &&
+                n_in[WRITE_NEEDS_TRIAL] + n_in[WRITE_UNDECIDED] == 0));
+        n_in[w->state]++;
+        bytes += w->size;
+    }
+    assert(bytes == q->bytes && memcmp(n_in, q->n_in, sizeof n_in) == 0);
+}
+
+int writes_add(struct leader *l, const struct proposal *p, void *block,
+               uint32_t size)
+{
+    struct writes *q = &l->writes;
+    struct queued_write w = {
+        .size = size, .origin = p->origin, .request_id = p->request_id};
+    int rv = array_reserve(&q->all, &q->capacity, q->n + 1, sizeof *q->all);
+
+    rv = rv == 0 ? memory_admit(l, p, &w) : ERR_NOMEM;
+    if (rv != 0) {
+        return rv;
+    }
+    assert(!p->needs_trial || w.state == WRITE_NEEDS_TRIAL);
+    if (w.state == WRITE_READY) {
+        w.state = polls_predict(&l->polls, p, size);
+    }
+    if (q->n == 0) {
+        q->since_ms = replica_now(l->replica);
+    }
+    w.block = block_ref(block);
+    q->all[q->n++] = w;
+    q->n_in[w.state]++;
+    q->bytes += size;
+    return 0;
+}
+
+enum write_state writes_state(const struct leader *l, size_t i)
+{
+    assert(i < l->writes.n);
+    return l->writes.all[i].state;
+}
+
+enum write_state writes_decide(struct leader *l, size_t i)
+{
+    struct queued_write *w = &l->writes.all[i];
+    enum write_state to = WRITE_NEEDS_TRIAL;
+    struct proposal p;
+
+    if (writes_state(l, i) != WRITE_UNDECIDED) {
+        return w->state;
+    }
+    if (proposal_decode(w->block, w->size, &p) == 0) {
+        if (!memory_needs_trial(l, &p, &w->growth)) {
+            to = polls_predict(&l->polls, &p, w->size);
+        }
+        proposal_clear(&p);
+    }
+    set_state(&l->writes, w, to);
+    return to;
+}
+
+static void release(struct leader *l, struct queued_write *w)
+{
+    memory_release(l, &w->growth);
+    w->growth = (struct write_growth){0};
+    l->writes.bytes -= w->size;
+    block_unref(w->block);
+}
+
+void writes_tried(struct leader *l, size_t i, enum write_state to, void *block,
+                  uint32_t size)
+{
+    struct writes *q = &l->writes;
+    struct queued_write *w = &q->all[i];
+
+    assert(trial_is_active(l) && !l->trial.cancelled);
+    assert(i < q->n && i + 1 == l->trial.n_begun);
+    assert(block != NULL ? write_is_result(to) : to == WRITE_TRIED);
+    set_state(q, w, to);
+    w->position = q->n_taken + i;
+    if (block != NULL) {
+        release(l, w);
+        w->block = block;
+        w->size = size;
+        q->bytes += size;
+    }
+}
+
+void writes_take(struct leader *l, size_t n, writes_take_cb *take)
+{
+    struct writes *q = &l->writes;
+
+    assert(n > 0 && n <= q->n && !trial_is_active(l));
+    check(q);
+    for (struct queued_write *w = q->all; w < q->all + n; w++) {
+        set_state(q, w, take(l, w));
+        q->bytes -= w->size;
+    }
+    q->n -= n;
+    q->n_taken += n;
+    memmove(q->all, q->all + n, q->n * sizeof *q->all);
+}
+
+static void drop(struct leader *l, size_t i)
+{
+    struct writes *q = &l->writes;
+
+    set_state(q, &q->all[i], WRITE_DROPPED);
+    release(l, &q->all[i]);
+    q->n--;
+    memmove(q->all + i, q->all + i + 1, (q->n - i) * sizeof *q->all);
+}
+
+bool writes_recall(struct leader *l, size_t first, uint64_t origin,
+                   uint64_t request_id)
+{
+    const struct queued_write *all = l->writes.all;
+
+    for (size_t i = l->writes.n;
+         i-- > first && !write_is_result(all[i].state);) {
+        if (all[i].request_id == request_id && all[i].origin == origin) {
+            drop(l, i);
+            return true;
+        }
+    }
+    return false;
+}
+
+void writes_reset(struct leader *l)
+{
+    while (l->writes.n > 0) {
+        drop(l, l->writes.n - 1);
+    }
+    check(&l->writes);
+    free(l->writes.all);
+    l->writes = (struct writes){.all = NULL};
+}

@@ -1,0 +1,175 @@
+/* Takes the batches of the writer, and answers its questions; see writer.h. */
+#include "node/replica/writer.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+#include "node/replica/state.h"
+#include "util/array.h"
+#include "util/block.h"
+#include "util/number.h"
+
+const struct node_io *replica_set_writer(struct replica *r,
+                                         const struct replica_writer *w)
+{
+    r->writer.calls = *w;
+    return &r->io;
+}
+
+int replica_check_term(const struct replica *r, uint64_t term)
+{
+    if (r->failed || !replica_is_leader(r) || term != replica_term(r)) {
+        return ERR_NOTLEADER;
+    }
+    return r->transfer.refuse_until_ms != 0 ? ERR_AGAIN : 0;
+}
+
+int replica_check_space(struct replica *r, uint64_t bytes, uint64_t size)
+{
+    struct raftlog_stats log;
+
+    if (health_lacks_space(r, r->writer.unapplied_bytes + bytes)) {
+        return ERR_NOSPACE;
+    }
+    if (raftlog_has_space(r->log, bytes)) {
+        return raftlog_exceeds_disk(r->log, size) ? ERR_NOSPACE : 0;
+    }
+    raftlog_get_stats(r->log, &log);
+    return log.no_space ? ERR_NOSPACE : ERR_BUSY;
+}
+
+bool replica_has_window(const struct replica *r, uint64_t n, uint64_t bytes)
+{
+    return n + number_excess(r->driver.last_submitted, r->apply.commit) <
+               r->options.uncommitted_entries_max &&
+           bytes + r->writer.unapplied_bytes < r->options.uncommitted_bytes_max;
+}
+
+void replica_await_space(struct replica *r)
+{
+    r->writer.awaits_space = true;
+}
+
+bool replica_may_submit(const struct replica *r)
+{
+    return !r->failed && replica_is_leader(r) && raft_transferee(&r->raft) == 0;
+}
+
+void replica_stage(struct replica *r, void *block, uint32_t size)
+{
+    struct writer *w = &r->writer;
+
+    assert(replica_is_leader(r) && !r->driver.stepping);
+    if (array_reserve(&w->staged, &w->capacity, w->n_staged + 1,
+                      sizeof *w->staged) != 0) {
+        block_unref(block);
+        driver_fatal(r, ERR_NOMEM, "no memory to submit an entry");
+        return;
+    }
+    w->staged[w->n_staged++] = (struct raft_entry){.term = replica_term(r),
+                                                   .type = RAFT_COMMAND,
+                                                   .buf = {block, size},
+                                                   .batch = block};
+    w->unapplied_bytes += size;
+}
+
+size_t replica_n_staged(const struct replica *r)
+{
+    return r->writer.n_staged;
+}
+
+/* The step may apply entries, which can lead to another batch. So this one
+ * leaves r->writer first. */
+void replica_submit(struct replica *r)
+{
+    struct writer *w = &r->writer;
+    struct raft_event event = {.type = RAFT_SUBMIT,
+                               .submit = {w->staged, (unsigned)w->n_staged}};
+
+    w->staged = NULL;
+    w->n_staged = w->capacity = 0;
+    if (event.submit.n > 0 && !r->failed && driver_step(r, &event) != 0) {
+        driver_fatal(r, ERR_INVALID, "libraft refused a submit: %s",
+                     raft_errmsg(&r->raft));
+    }
+    for (unsigned i = 0; i < event.submit.n; i++) {
+        block_unref(event.submit.entries[i].batch);
+    }
+    free(event.submit.entries);
+}
+
+void replica_flush_reads(struct replica *r)
+{
+    read_barrier_flush(r->barrier);
+}
+
+uint64_t replica_last_index(const struct replica *r)
+{
+    return raftlog_last_index(r->log);
+}
+
+uint64_t replica_applied_term(const struct replica *r)
+{
+    return r->apply.term;
+}
+
+uint64_t replica_unapplied_bytes(const struct replica *r)
+{
+    return r->writer.unapplied_bytes;
+}
+
+bool replica_is_writing(const struct replica *r)
+{
+    return r->driver.last_submitted > raftlog_persisted_index(r->log);
+}
+
+uint64_t replica_peer_in(const struct replica *r, unsigned slot)
+{
+    return r->peers[slot].connected ? r->peers[slot].id : 0;
+}
+
+void replica_send_message(struct replica *r, uint64_t to,
+                          const struct wire_message *m)
+{
+    outbound_send_message(r, to, m);
+}
+
+bool replica_expects_stall(struct replica *r)
+{
+    return replica_now(r) < r->pulse.stall_until_ms;
+}
+
+void replica_fail(struct replica *r, int code, const char *text)
+{
+    driver_fatal(r, code, "%s", text);
+}
+
+void writer_applied(struct replica *r, const struct machine_outcome *outcome)
+{
+    struct writer *w = &r->writer;
+    const struct apply *a = &r->apply;
+
+    if (a->entry.term == replica_term(r)) {
+        w->unapplied_bytes = number_excess(w->unapplied_bytes, a->entry.size);
+    }
+    w->calls.applied(w->calls.ctx, a->entry.term, &a->proposal, outcome);
+}
+
+void writer_reset(struct replica *r)
+{
+    struct writer *w = &r->writer;
+
+    assert(w->n_staged == 0);
+    w->unapplied_bytes = 0;
+    if (w->calls.reset != NULL) { /* NULL while the replica opens */
+        w->calls.reset(w->calls.ctx);
+    }
+}
+
+void writer_report_space(struct replica *r)
+{
+    if (r->writer.awaits_space) {
+        r->writer.awaits_space = false;
+        r->events.room(r->events.ctx);
+    }
+}
