@@ -76,7 +76,6 @@ struct peer_out {
     unsigned n_attempts;
     struct resolver_watch watch;
     bool elsewhere; /* dial the address that the peer advertises */
-    bool is_old;    /* this attempt uses WIRE_VERSION_OLD */
     struct peer_log_limit failures;
     struct peer_frame *first, *last;
     uint64_t queued_bytes;
@@ -98,7 +97,6 @@ struct peer_in {
     struct frame_reader reader;
     uint64_t since_ms; /* when it was accepted */
     uint64_t run;      /* of the process that has opened it */
-    bool is_old;       /* the hello has WIRE_VERSION_OLD */
     bool refused;      /* close when the welcome is sent */
     bool closing;
     struct peer_in *next, **link; /* of transport->pending */

@@ -74,7 +74,6 @@ static void send_welcome(struct peer_in *in, struct welcome *w)
     if (w->reason == HANDSHAKE_ACCEPTED || w->reason == HANDSHAKE_EMPTY) {
         w->from = in->transport->self.node; /* else the peer learns nothing */
     }
-    w->from.is_old = in->is_old;
     buf = uv_buf_init((char *)in->buffer,
                       (unsigned)welcome_encode(w, in->buffer));
     in->refused = w->reason != HANDSHAKE_ACCEPTED;
@@ -303,7 +302,6 @@ static void take_hello(struct peer_in *in, size_t n)
         refuse_bytes(in, rc, &info);
         return;
     }
-    in->is_old = hello.from.is_old;
     greeted(in, &hello);
 }
 

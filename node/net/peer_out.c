@@ -181,7 +181,6 @@ static void lost(struct peer_out *o, bool longest_delay)
     }
     drop_queue(o);
     o->state = OUT_WAITING;
-    o->is_old = false; /* the peer may return upgraded */
     if (!was_up) {
         o->elsewhere = !o->elsewhere && p->advertised.text[0] != '\0';
     }
@@ -353,15 +352,14 @@ static void refused(struct peer_out *o, enum handshake_reason reason,
     lost(o, true);
 }
 
-/* Connect again, to the same address. is_old: as the previous release. */
-static void repeat_attempt(struct peer_out *o, bool is_old)
+/* Connect again, to the same address. */
+static void repeat_attempt(struct peer_out *o)
 {
     bool elsewhere = o->elsewhere;
 
     lost(o, false);
     o->elsewhere = elsewhere;
     o->n_attempts--;
-    o->is_old = is_old;
     peer_out_dial(o);
 }
 
@@ -416,10 +414,6 @@ static void welcomed(struct peer_out *o, const struct welcome *w)
     enum handshake_reason reason;
     char text[HANDSHAKE_TEXT_MAX + 1];
 
-    if (w->reason == HANDSHAKE_VERSION && w->from.is_old && !o->is_old) {
-        repeat_attempt(o, true);
-        return;
-    }
     if (w->reason != HANDSHAKE_ACCEPTED) {
         refused_by_peer(o, w);
         return;
@@ -519,7 +513,6 @@ static int send_hello(struct peer_dial *d)
 
     memset(&hello, 0, sizeof hello);
     hello.from = o->peer->transport->self.node;
-    hello.from.is_old = o->is_old;
     hello.from.leads = hello.from.leads && !o->elsewhere;
     hello.to = o->peer->id;
     hello.lane = o->lane;
@@ -650,9 +643,8 @@ void peer_out_expedite(struct peer_out *o)
 {
     o->backoff_ms = PEER_BACKOFF_MIN_MS;
     if (o->state == OUT_CONNECTING) {
-        /* TCP repeats a lost SYN only after a second. The peer may have
-         * been upgraded since. */
-        repeat_attempt(o, false);
+        /* TCP repeats a lost SYN only after a second. */
+        repeat_attempt(o);
     } else {
         peer_out_dial(o);
     }

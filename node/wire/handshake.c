@@ -59,20 +59,18 @@ static void get_text(struct byte_reader *r, char *out, size_t size_max)
 }
 
 /* Complete a message whose body ends at w->at. */
-static size_t seal(uint8_t *out, const char *magic, bool is_old,
-                   struct byte_writer *w)
+static size_t seal(uint8_t *out, const char *magic, struct byte_writer *w)
 {
-    uint16_t version = is_old ? WIRE_VERSION_OLD : WIRE_VERSION;
     const uint8_t *body = out + HANDSHAKE_HEADER_SIZE;
     size_t size = (size_t)(w->at - body);
     struct byte_writer h =
         byte_writer(out + MAGIC_SIZE, HANDSHAKE_HEADER_SIZE - MAGIC_SIZE);
 
     memcpy(out, magic, MAGIC_SIZE);
-    byte_put_u16(&h, version);
+    byte_put_u16(&h, WIRE_VERSION);
     byte_put_u16(&h, (uint16_t)size);
     byte_put_u32(&h, 0);
-    byte_put_u64(&h, checksum(body, size, version));
+    byte_put_u64(&h, checksum(body, size, WIRE_VERSION));
     return HANDSHAKE_HEADER_SIZE + size;
 }
 
@@ -101,10 +99,8 @@ static void put_node(struct byte_writer *w, const struct handshake_node *node)
     for (unsigned i = 0; i < node->founders.n; i++) {
         byte_put_u64(w, node->founders.ids[i]);
     }
-    if (!node->is_old) {
-        byte_put_u8(w, node->levels.supported);
-        byte_put_u8(w, node->levels.allowed);
-    }
+    byte_put_u8(w, node->levels.supported);
+    byte_put_u8(w, node->levels.allowed);
 }
 
 static void get_array(struct byte_reader *r, uint8_t *out, size_t size)
@@ -140,9 +136,8 @@ static void get_node(struct byte_reader *r, struct handshake_node *node)
     for (unsigned i = 0; i < node->founders.n && !r->failed; i++) {
         node->founders.ids[i] = byte_get_u64(r);
     }
-    node->levels.supported =
-        node->is_old ? HANDSHAKE_OLD_LEVEL : byte_get_u8(r);
-    node->levels.allowed = node->is_old ? HANDSHAKE_OLD_LEVEL : byte_get_u8(r);
+    node->levels.supported = byte_get_u8(r);
+    node->levels.allowed = byte_get_u8(r);
 }
 
 size_t hello_encode(const struct hello *h, uint8_t out[HANDSHAKE_MAX])
@@ -155,7 +150,7 @@ size_t hello_encode(const struct hello *h, uint8_t out[HANDSHAKE_MAX])
     byte_put(&w, h->from.instance, sizeof h->from.instance);
     byte_put_u8(&w, (uint8_t)h->lane);
     put_node(&w, &h->from);
-    return seal(out, hello_magic, h->from.is_old, &w);
+    return seal(out, hello_magic, &w);
 }
 
 size_t welcome_encode(const struct welcome *m, uint8_t out[HANDSHAKE_MAX])
@@ -168,12 +163,12 @@ size_t welcome_encode(const struct welcome *m, uint8_t out[HANDSHAKE_MAX])
     byte_put_u16(&w, (uint16_t)m->reason);
     put_node(&w, &m->from);
     put_text(&w, m->text);
-    return seal(out, welcome_magic, m->from.is_old, &w);
+    return seal(out, welcome_magic, &w);
 }
 
 /* Check the header. Sets *body if the message is complete. */
 static int open_message(const uint8_t *data, size_t size, const char *magic,
-                        struct byte_reader *body, bool *is_old, size_t *used,
+                        struct byte_reader *body, size_t *used,
                         struct err_info *info)
 {
     struct byte_reader r = byte_reader(data, size);
@@ -194,7 +189,7 @@ static int open_message(const uint8_t *data, size_t size, const char *magic,
     if (r.failed) {
         return ERR_AGAIN;
     }
-    if (version != WIRE_VERSION && version != WIRE_VERSION_OLD) {
+    if (version != WIRE_VERSION) {
         return err_set(info, ERR_VERSION,
                        "peer protocol version %u, this node speaks %u", version,
                        (unsigned)WIRE_VERSION);
@@ -209,7 +204,6 @@ static int open_message(const uint8_t *data, size_t size, const char *magic,
         return err_set(info, ERR_PROTOCOL, "handshake checksum differs");
     }
     *body = byte_reader(r.at, body_size);
-    *is_old = version == WIRE_VERSION_OLD;
     *used = HANDSHAKE_HEADER_SIZE + body_size;
     return 0;
 }
@@ -220,8 +214,7 @@ int hello_decode(const uint8_t *data, size_t size, struct hello *out,
     struct byte_reader r;
     struct hello h = {0};
     unsigned lane;
-    int rc =
-        open_message(data, size, hello_magic, &r, &h.from.is_old, used, info);
+    int rc = open_message(data, size, hello_magic, &r, used, info);
 
     if (rc != 0) {
         return rc;
@@ -245,8 +238,7 @@ int welcome_decode(const uint8_t *data, size_t size, struct welcome *out,
 {
     struct byte_reader r;
     struct welcome w = {0};
-    int rc =
-        open_message(data, size, welcome_magic, &r, &w.from.is_old, used, info);
+    int rc = open_message(data, size, welcome_magic, &r, used, info);
 
     if (rc != 0) {
         return rc;

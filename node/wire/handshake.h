@@ -18,11 +18,7 @@
  *               u8 leads | u64 settled | u64 plan | u8 n | n * u64 founder
  * levels:       u8 supported | u8 allowed
  * The first 24 bytes are the same in all versions, so that nodes can report a
- * version that differs. Pure: no I/O.
- *
- * For rolling upgrades, a hello of WIRE_VERSION_OLD is answered in that
- * version, and a hello that is refused in it is repeated in it. It has no
- * levels, and stands for HANDSHAKE_OLD_LEVEL. */
+ * version that differs. Pure: no I/O. */
 #ifndef NODE_WIRE_HANDSHAKE_H
 #define NODE_WIRE_HANDSHAKE_H
 
@@ -39,8 +35,7 @@ enum {
     HANDSHAKE_HEADER_SIZE = 24,
     HANDSHAKE_MAX = 2048, /* either message */
     HANDSHAKE_INSTANCE_SIZE = 16,
-    HANDSHAKE_TEXT_MAX = 200,
-    HANDSHAKE_OLD_LEVEL = 3 /* the feature level of WIRE_VERSION_OLD */
+    HANDSHAKE_TEXT_MAX = 200
 };
 
 /* X(name, number, text for the log) */
@@ -89,7 +84,6 @@ struct handshake_node {
     uint64_t configuration; /* index of its last one; 0: none */
     char client_address[ADDRESS_TEXT_MAX + 1];
     char peer_address[ADDRESS_TEXT_MAX + 1];
-    bool is_old;          /* its message has WIRE_VERSION_OLD */
     uint64_t run;         /* random; another one at each start */
     uint64_t name;        /* cluster_name_hash */
     uint64_t restored_ms; /* when its cluster was restored; 0: never */
@@ -113,7 +107,7 @@ struct hello {
 };
 
 struct welcome {
-    struct handshake_node from; /* of a refusal other than EMPTY: is_old */
+    struct handshake_node from; /* zeros in a refusal other than EMPTY */
     unsigned reason; /* enum handshake_reason; later versions may add some */
     char text[HANDSHAKE_TEXT_MAX + 1];
 };

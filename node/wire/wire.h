@@ -21,8 +21,7 @@
 #include "snapshot/snapshot.h"
 
 enum {
-    WIRE_VERSION = 4,     /* of this format; part of the handshake */
-    WIRE_VERSION_OLD = 3, /* of the previous release; still accepted */
+    WIRE_VERSION = 4, /* of this format; part of the handshake */
     WIRE_HEAD_MAX = 128,
     WIRE_ENTRIES_MAX = 65536, /* entries of one AppendEntries */
     WIRE_CHUNK_MAX = 1024 * 1024,

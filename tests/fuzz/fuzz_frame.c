@@ -91,7 +91,6 @@ static void greet_both(const uint8_t *data, size_t size)
 {
     size_t body = size - HANDSHAKE_HEADER_SIZE;
     uint8_t *good;
-    uint16_t version;
     struct byte_writer w;
 
     greet(data, size);
@@ -102,11 +101,11 @@ static void greet_both(const uint8_t *data, size_t size)
     must(good != NULL);
     memcpy(good, data, size);
     w = byte_writer(good + 8, 16);
-    version = data[8] == WIRE_VERSION_OLD ? WIRE_VERSION_OLD : WIRE_VERSION;
-    byte_put_u16(&w, version);
+    byte_put_u16(&w, WIRE_VERSION);
     byte_put_u16(&w, (uint16_t)body);
     byte_put_u32(&w, 0);
-    byte_put_u64(&w, checksum(good + HANDSHAKE_HEADER_SIZE, body, version));
+    byte_put_u64(&w,
+                 checksum(good + HANDSHAKE_HEADER_SIZE, body, WIRE_VERSION));
     greet(good, size);
     free(good);
 }

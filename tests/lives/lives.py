@@ -162,7 +162,7 @@ def main(arguments):
     length.add_argument('--steps', type=positive, help='stop after this number of steps')
     length.add_argument('--seconds', type=positive, help='begin no step after this time')
     parser.add_argument('--old-bin', metavar='DIR',
-                        help='begin some lives with the programs of release 0.3 or 0.2 in DIR')
+                        help='begin some lives with the programs of release 0.2 or later in DIR')
     parser.add_argument('--only', type=kinds, default=[], metavar='KIND,...',
                         help='take only these steps')
     parser.add_argument('--keep-going', action='store_true', help='continue after a failed life')

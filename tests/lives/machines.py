@@ -19,6 +19,7 @@ class Programs:
         text = subprocess.run([self.server, '--help'], capture_output=True, text=True,
                               timeout=WAIT_S, check=True).stdout
         self.is_old = '--join' not in text  # release 0.2, which has other procedures
+        self.can_mix = '--feature-level-max' in text  # since release 0.4
 
 
 class Machine(Node):

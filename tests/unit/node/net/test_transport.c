@@ -339,13 +339,13 @@ static void test_transport_rival_of_a_silent_peer_is_accepted(void **state)
     close_sides(&loop, &a, &b);
 }
 
-/* Accept a connection and answer its hello as node 2 of the previous release.
+/* Accept a connection and answer its hello as node 2 with a lower level.
  * Returns the socket. */
 static int answer_as_old(uv_loop_t *loop, int listener)
 {
     struct welcome w = {
         .from = {
-            .id = 2, .cluster_id = {1}, .configuration = 1, .is_old = true}};
+            .id = 2, .cluster_id = {1}, .configuration = 1, .levels = {3, 3}}};
     uint8_t data[HANDSHAKE_MAX];
     struct hello h;
     size_t size;
@@ -359,7 +359,6 @@ static int answer_as_old(uv_loop_t *loop, int listener)
         uv_run(loop, UV_RUN_NOWAIT);
     }
     assert_int_equal(hello_decode(data, (size_t)n, &h, &size, NULL), 0);
-    w.reason = h.from.is_old ? HANDSHAKE_ACCEPTED : HANDSHAKE_VERSION;
     size = welcome_encode(&w, data);
     assert_int_equal(write(fd, data, size), size);
     return fd;
@@ -367,7 +366,7 @@ static int answer_as_old(uv_loop_t *loop, int listener)
 
 static void test_transport_old_peer_is_reported_until_upgraded(void **state)
 {
-    int listener, fds[2 * WIRE_N_LANES];
+    int listener, fds[WIRE_N_LANES];
     struct side a, b;
     uv_loop_t loop, later;
 
@@ -379,13 +378,13 @@ static void test_transport_old_peer_is_reported_until_upgraded(void **state)
     assert_int_equal(uv_fileno((uv_handle_t *)b.t->listener.sockets, &listener),
                      0);
     assert_int_equal(transport_set_peer(a.t, 2, b.address), 0);
-    for (int i = 0; i < 2 * WIRE_N_LANES; i++) {
+    for (int i = 0; i < WIRE_N_LANES; i++) {
         fds[i] = answer_as_old(&loop, listener);
     }
-    while (a.t->peers[0]->levels.supported != HANDSHAKE_OLD_LEVEL) {
+    while (a.t->peers[0]->levels.supported != 3) {
         uv_run(&loop, UV_RUN_ONCE);
     }
-    for (int i = 0; i < 2 * WIRE_N_LANES; i++) {
+    for (int i = 0; i < WIRE_N_LANES; i++) {
         close(fds[i]);
     }
     assert_int_equal(transport_set_peer(b.t, 1, a.address), 0);

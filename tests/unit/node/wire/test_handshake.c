@@ -169,25 +169,17 @@ static void test_handshake_golden_messages_are_version_4(void **state)
     golden_check(__FILE__, "frame-v4-welcome", data, welcome_encode(&w, data));
 }
 
-static void test_handshake_version_3_round_trips(void **state)
+static void test_handshake_version_3_is_rejected(void **state)
 {
-    uint8_t data[HANDSHAKE_MAX];
     struct welcome w;
     struct hello h;
     size_t size, used;
     const uint8_t *old = golden_read(__FILE__, "frame-v3-hello", &size);
 
     (void)state;
-    assert_int_equal(hello_decode(old, size, &h, &used, NULL), 0);
-    assert_int_equal(h.from.configuration, 7);
-    assert_true(h.from.is_old);
-    assert_int_equal(h.from.levels.supported, 3);
-    assert_int_equal(h.from.levels.allowed, 3);
-    assert_string_equal(h.from.peer_address, "host:2");
-    golden_check(__FILE__, "frame-v3-hello", data, hello_encode(&h, data));
+    assert_int_equal(hello_decode(old, size, &h, &used, NULL), ERR_VERSION);
     old = golden_read(__FILE__, "frame-v3-welcome", &size);
-    assert_int_equal(welcome_decode(old, size, &w, &used, NULL), 0);
-    golden_check(__FILE__, "frame-v3-welcome", data, welcome_encode(&w, data));
+    assert_int_equal(welcome_decode(old, size, &w, &used, NULL), ERR_VERSION);
 }
 
 static void test_handshake_version_2_is_rejected(void **state)
@@ -210,7 +202,7 @@ int main(void)
         cmocka_unit_test(test_handshake_other_version_is_reported),
         cmocka_unit_test(test_handshake_redis_client_is_rejected),
         cmocka_unit_test(test_handshake_golden_messages_are_version_4),
-        cmocka_unit_test(test_handshake_version_3_round_trips),
+        cmocka_unit_test(test_handshake_version_3_is_rejected),
         cmocka_unit_test(test_handshake_version_2_is_rejected),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
