@@ -9,6 +9,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "util/ascii.h"
+
 /* A fill can be cancelled after each such part. */
 enum { FILL_BYTES = 4 * 1024 * 1024 };
 
@@ -42,19 +44,11 @@ void segment_pool_name(char out[SEGMENT_NAME_MAX], uint64_t id)
 static const char *parse_digits(const char *at, size_t width, uint64_t *out)
 {
     size_t n = strspn(at, "0123456789");
-    uint64_t v = 0;
+    struct bytes digits = {(const uint8_t *)at, n};
     if (n < width || n > 20 || (n > width && at[0] == '0')) {
         return NULL;
     }
-    for (size_t i = 0; i < n; i++) {
-        uint64_t digit = (uint64_t)(at[i] - '0');
-        if (v > (UINT64_MAX - digit) / 10) {
-            return NULL;
-        }
-        v = v * 10 + digit;
-    }
-    *out = v;
-    return at + n;
+    return ascii_parse_digits(digits, out) ? at + n : NULL;
 }
 
 bool segment_name_parse(const char *name, uint64_t *first_index, uint64_t *id)

@@ -6,6 +6,7 @@
 #include "node/command/score.h"
 #include "node/resp/number.h"
 #include "node/resp/resp.h"
+#include "util/ascii.h"
 #include "util/err.h"
 
 enum { BATCH_ARGS = 1000, BATCH_BYTES = 64 * 1024, HEAD_MAX = 96 };
@@ -19,27 +20,14 @@ struct bytes part_id_format(struct rdb_id id, char text[PART_ID_TEXT_MAX])
     return bytes_of(text);
 }
 
-static bool parse_digits(const uint8_t *text, size_t size, uint64_t *out)
-{
-    *out = 0;
-    for (size_t i = 0; i < size; i++) {
-        if (text[i] < '0' || text[i] > '9' ||
-            __builtin_mul_overflow(*out, 10, out) ||
-            __builtin_add_overflow(*out, text[i] - '0', out)) {
-            return false;
-        }
-    }
-    return size > 0;
-}
-
 bool part_id_parse(struct bytes text, struct rdb_id *out)
 {
     const uint8_t *dash =
         text.size > 0 ? memchr(text.data, '-', text.size) : NULL;
     size_t n = dash != NULL ? (size_t)(dash - text.data) : 0;
 
-    return parse_digits(text.data, n, &out->ms) &&
-           parse_digits(dash + 1, text.size - n - 1, &out->seq);
+    return ascii_parse_digits((struct bytes){text.data, n}, &out->ms) &&
+           ascii_parse_digits(bytes_after(text, n + 1), &out->seq);
 }
 
 static void add(struct part_commands *c, struct bytes arg)

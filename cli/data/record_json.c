@@ -6,6 +6,7 @@
 #include "cli/data/record.h"
 #include "cli/data/record_json.h"
 #include "cli/output/text.h"
+#include "util/ascii.h"
 
 enum member { KEY, VALUE, EXPIRY, TYPE, DB, N_MEMBERS };
 
@@ -133,13 +134,9 @@ static int take_object(void *ctx)
 /* The code unit of the escape \uXXXX at text; -1 if there is none. */
 static int32_t code_unit(const char *text, const char *end)
 {
-    int32_t unit =
-        end - text >= 6 && text[0] == '\\' && text[1] == 'u' ? 0 : -1;
-    for (int i = 2; i < 6 && unit >= 0; i++) {
-        int digit = text_hex_value(text[i]);
-        unit = digit < 0 ? -1 : unit * 16 + digit;
-    }
-    return unit;
+    return end - text >= 6 && text[0] == '\\' && text[1] == 'u'
+               ? ascii_parse_hex(text + 2, 4)
+               : -1;
 }
 
 /* Whether a \u escape is only half of a surrogate pair. Such input is refused,

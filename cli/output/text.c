@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "util/ascii.h"
 #include "util/err.h"
 
 size_t text_utf8_size(const void *data, size_t size)
@@ -67,50 +68,24 @@ bool text_is_utf8(const void *data, size_t size)
     return true;
 }
 
-int text_hex_value(char c)
-{
-    if (c >= '0' && c <= '9') {
-        return c - '0';
-    }
-    if (c >= 'a' && c <= 'f') {
-        return c - 'a' + 10;
-    }
-    if (c >= 'A' && c <= 'F') {
-        return c - 'A' + 10;
-    }
-    return -1;
-}
+/* The bytes that are escaped by a name instead of \xNN. */
+static const char escaped_bytes[] = "\t\n\r\\";
+static const char escape_names[] = "tnr\\";
+enum { N_ESCAPES = sizeof(escape_names) - 1 };
 
 /* Decode the escape at data, which begins with the backslash. Returns its
  * length; 0 if it is invalid. */
 static size_t unescape_one(const char *data, size_t size, char *out)
 {
-    if (size < 2) {
-        return 0;
+    int byte = size >= 4 && data[1] == 'x' ? ascii_parse_hex(data + 2, 2) : -1;
+    const char *name =
+        size >= 2 ? memchr(escape_names, data[1], N_ESCAPES) : NULL;
+    if (name != NULL) {
+        *out = escaped_bytes[name - escape_names];
+        return 2;
     }
-    switch (data[1]) {
-    case 't':
-        *out = '\t';
-        return 2;
-    case 'n':
-        *out = '\n';
-        return 2;
-    case 'r':
-        *out = '\r';
-        return 2;
-    case '\\':
-        *out = '\\';
-        return 2;
-    case 'x':
-        if (size < 4 || text_hex_value(data[2]) < 0 ||
-            text_hex_value(data[3]) < 0) {
-            return 0;
-        }
-        *out = (char)(text_hex_value(data[2]) * 16 + text_hex_value(data[3]));
-        return 4;
-    default:
-        return 0;
-    }
+    *out = (char)byte;
+    return byte >= 0 ? 4 : 0;
 }
 
 int text_unescape(char *data, size_t *size, size_t *bad_offset)
@@ -146,15 +121,9 @@ void text_print_escaped(FILE *out, const void *data, size_t size)
         size_t n = text_utf8_size(p, size);
         bool c1 = n == 2 && p[0] == 0xc2 && p[1] < 0xa0;
         if (n == 0 || c1 || p[0] < 0x20 || p[0] == 0x7f || p[0] == '\\') {
-            const char *plain = "t\tn\nr\r\\\\";
-            const char *name = NULL;
-            for (size_t i = 0; plain[i] != '\0'; i += 2) {
-                if ((uint8_t)plain[i + 1] == p[0]) {
-                    name = plain + i;
-                }
-            }
-            if (name != NULL) {
-                fprintf(out, "\\%c", *name);
+            const char *named = memchr(escaped_bytes, p[0], N_ESCAPES);
+            if (named != NULL) {
+                fprintf(out, "\\%c", escape_names[named - escaped_bytes]);
             } else {
                 fprintf(out, "\\x%02x", p[0]);
             }
@@ -291,21 +260,11 @@ char *text_duration(char *out, int64_t ms)
 int text_parse_count(const char *text, uint64_t min, uint64_t max,
                      uint64_t *out)
 {
-    uint64_t v = 0;
-    if (*text == '\0') {
+    uint64_t v;
+    if (*text == '\0' || text[strspn(text, "0123456789")] != '\0') {
         return ERR_INVALID;
     }
-    for (const char *p = text; *p != '\0'; p++) {
-        if (*p < '0' || *p > '9') {
-            return ERR_INVALID;
-        }
-        unsigned digit = (unsigned)(*p - '0');
-        if (v > (UINT64_MAX - digit) / 10) {
-            return ERR_RANGE;
-        }
-        v = v * 10 + digit;
-    }
-    if (v < min || v > max) {
+    if (!ascii_parse_digits(bytes_of(text), &v) || v < min || v > max) {
         return ERR_RANGE;
     }
     *out = v;

@@ -35,9 +35,6 @@ void text_print_base64(FILE *out, const void *data, size_t size);
  * that are not zero. */
 int text_decode_base64(char *data, size_t *size);
 
-/* The value of a hexadecimal digit; -1 if it is none. */
-int text_hex_value(char c);
-
 enum { TEXT_NUMBER_MAX = 32 };
 
 /* "12,345"; "1.4 MiB"; "0.8 s" or "2m 05s". out has TEXT_NUMBER_MAX bytes. */

@@ -5,7 +5,7 @@
 #include <string.h>
 #include <strings.h>
 
-#include "cli/output/text.h"
+#include "util/ascii.h"
 #include "util/value.h"
 
 enum { URL_PORT = 6379, URL_DB_MAX = 15, URL_NO_DB };
@@ -101,10 +101,8 @@ static bool url_decode(const char *at, const char *end, char *out, size_t size)
     for (; at < end && n + 1 < size; at++) {
         int c = (uint8_t)*at;
         if (c == '%') {
-            int high = end - at > 2 ? text_hex_value(at[1]) : -1;
-            int low = high >= 0 ? text_hex_value(at[2]) : -1;
-            c = low >= 0 ? high * 16 + low : 0;
-            if (c == 0) {
+            c = end - at > 2 ? ascii_parse_hex(at + 1, 2) : -1;
+            if (c <= 0) {
                 return false;
             }
             at += 2;

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cli/output/text.h"
+#include "util/ascii.h"
 
 static bool is_blank(char c)
 {
@@ -23,9 +23,8 @@ static char take_escape(const char **at)
     if (found != NULL) {
         return meanings[found - names];
     }
-    if (c == 'x' && text_hex_value((*at)[0]) >= 0 &&
-        text_hex_value((*at)[1]) >= 0) {
-        c = (char)(text_hex_value((*at)[0]) * 16 + text_hex_value((*at)[1]));
+    if (c == 'x' && ascii_parse_hex(*at, 2) >= 0) {
+        c = (char)ascii_parse_hex(*at, 2);
         *at += 2;
     }
     return c;

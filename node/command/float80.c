@@ -5,6 +5,8 @@
 #include <assert.h>
 #include <string.h>
 
+#include "util/ascii.h"
+
 enum {
     SIGNIFICAND_BITS = 64,
     /* Finite numbers are below 2^TOP_MAX. Those up to 2^TOP_MIN, half of the
@@ -221,11 +223,6 @@ static bool round_product(struct big *n, int32_t fives, int32_t twos,
 
 /* ---- parsing ---- */
 
-static unsigned lower(unsigned c)
-{
-    return c >= 'A' && c <= 'Z' ? c - 'A' + 'a' : c;
-}
-
 /* If the text begins with `prefix`, ignoring case, remove it and return true.
  * `prefix` must be in lower case. */
 static bool take(struct bytes *text, const char *prefix)
@@ -233,7 +230,8 @@ static bool take(struct bytes *text, const char *prefix)
     size_t n = 0;
 
     for (; prefix[n] != '\0'; n++) {
-        if (n == text->size || lower(text->data[n]) != (uint8_t)prefix[n]) {
+        if (n == text->size ||
+            ascii_lower(text->data[n]) != (uint8_t)prefix[n]) {
             return false;
         }
     }
@@ -249,7 +247,7 @@ static bool take_sign(struct bytes *text)
 
 static bool take_digit(struct bytes *text, uint32_t base, uint32_t *digit)
 {
-    unsigned c = text->size > 0 ? lower(text->data[0]) : 0;
+    unsigned c = text->size > 0 ? (unsigned)ascii_lower(text->data[0]) : 0;
 
     *digit = c >= '0' && c <= '9' ? c - '0' : c >= 'a' ? c - 'a' + 10 : base;
     if (*digit >= base) {

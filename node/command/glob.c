@@ -5,14 +5,11 @@
 
 #include <stddef.h>
 
-static int lower(int c)
-{
-    return c >= 'A' && c <= 'Z' ? c - 'A' + 'a' : c;
-}
+#include "util/ascii.h"
 
 static int fold(int c, bool ignore_case)
 {
-    return ignore_case ? lower(c) : c;
+    return ignore_case ? ascii_lower(c) : c;
 }
 
 /* Match one byte with the bracket whose first byte after `[` is at *at. Sets

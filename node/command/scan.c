@@ -16,6 +16,7 @@
 #include "node/command/elements.h"
 #include "node/command/glob.h"
 #include "node/resp/number.h"
+#include "util/ascii.h"
 
 enum {
     SCAN_COUNT_DEFAULT = 10,
@@ -47,18 +48,8 @@ struct scan {
 
 static bool scan_parse_cursor(struct bytes text, uint64_t *out)
 {
-    uint64_t v = 0;
-
     /* An empty cursor is 0, as in Redis. */
-    for (size_t i = 0; i < text.size; i++) {
-        unsigned digit = (unsigned)(text.data[i] - '0');
-        if (text.data[i] < '0' || digit > 9 || v > (UINT64_MAX - digit) / 10) {
-            return false;
-        }
-        v = v * 10 + digit;
-    }
-    *out = v;
-    return true;
+    return ascii_parse_digits(text.size > 0 ? text : bytes_of("0"), out);
 }
 
 /* Parse an option. Returns NULL or an error. */

@@ -1,6 +1,7 @@
 #include "node/command/stream_command.h"
 
 #include "node/resp/number.h"
+#include "util/ascii.h"
 
 /* The longest text of an id, including leading zeros, as in Redis. */
 enum { ID_TEXT_MAX = 127 };
@@ -18,17 +19,7 @@ static bool scan_unsigned(struct bytes text, uint64_t *out)
         i++;
     }
     i += i < text.size && text.data[i] == '+';
-    if (i == text.size) {
-        return false;
-    }
-    for (*out = 0; i < text.size; i++) {
-        unsigned digit = (unsigned)text.data[i] - '0';
-        if (digit > 9 || __builtin_mul_overflow(*out, 10u, out) ||
-            __builtin_add_overflow(*out, digit, out)) {
-            return false;
-        }
-    }
-    return true;
+    return ascii_parse_digits(bytes_after(text, i), out);
 }
 
 bool stream_scan_id(struct bytes text, uint64_t seq, struct stream_id *out)

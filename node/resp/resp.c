@@ -15,6 +15,7 @@
 #include "node/resp/limit.h"
 #include "node/resp/number.h"
 #include "util/array.h"
+#include "util/ascii.h"
 
 enum {
     STATE_START = 0, /* no byte read */
@@ -159,44 +160,19 @@ static bool resp_add_span(struct resp_parser *p, size_t offset, size_t size)
 
 /* ---- inline ---- */
 
-static int hex_value(uint8_t c)
-{
-    if (c >= '0' && c <= '9') {
-        return c - '0';
-    }
-    c = (uint8_t)(c | 0x20);
-    return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
-}
-
 /* Decode an escape sequence in double quotes; at is after the backslash.
  * Returns its length. */
 static size_t inline_escape(const uint8_t *at, const uint8_t *end, char *out)
 {
-    if (at[0] == 'x' && end - at >= 3 && hex_value(at[1]) >= 0 &&
-        hex_value(at[2]) >= 0) {
-        *out = (char)(hex_value(at[1]) * 16 + hex_value(at[2]));
+    static const char names[] = "nrtba";
+    const char *name = memchr(names, at[0], sizeof names - 1);
+    int byte = at[0] == 'x' && end - at >= 3 ? ascii_parse_hex(at + 1, 2) : -1;
+
+    if (byte >= 0) {
+        *out = (char)byte;
         return 3;
     }
-    switch (at[0]) {
-    case 'n':
-        *out = '\n';
-        break;
-    case 'r':
-        *out = '\r';
-        break;
-    case 't':
-        *out = '\t';
-        break;
-    case 'b':
-        *out = '\b';
-        break;
-    case 'a':
-        *out = '\a';
-        break;
-    default:
-        *out = (char)at[0];
-        break;
-    }
+    *out = (char)(name != NULL ? "\n\r\t\b\a"[name - names] : at[0]);
     return 1;
 }
 

@@ -5,6 +5,7 @@
 #include <strings.h>
 
 #include "node/script/json.h"
+#include "util/ascii.h"
 
 /* The first six are in the order of PUNCTUATION. */
 enum token {
@@ -61,20 +62,8 @@ static enum token invalid(struct decoder *d, const char *problem)
  * escape. */
 static int32_t code_unit(const char *text)
 {
-    int32_t unit = 0;
-
-    if (text[0] != '\\' || text[1] != 'u') {
-        return -1;
-    }
-    for (int i = 2; i < 6; i++) {
-        uint8_t c = (uint8_t)text[i];
-
-        if (!isxdigit(c)) {
-            return -1;
-        }
-        unit = unit * 16 + (isdigit(c) ? c - '0' : (c | 0x20) - 'a' + 10);
-    }
-    return unit;
+    return text[0] == '\\' && text[1] == 'u' ? ascii_parse_hex(text + 2, 4)
+                                             : -1;
 }
 
 /* Convert one escape, or a pair of surrogates, to UTF-8. */
