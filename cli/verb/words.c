@@ -1,67 +1,32 @@
 /* Splitting a line into words; see words.h. */
 #include "cli/verb/words.h"
 
-#include <ctype.h>
 #include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "util/ascii.h"
+#include "node/resp/resp.h"
 
 static bool is_blank(char c)
 {
     return c == ' ' || c == '\t' || c == '\n' || c == '\r';
 }
 
-/* Take the escape after a backslash. An unknown one is the character itself. */
-static char take_escape(const char **at)
-{
-    static const char names[] = "nrtba";
-    static const char meanings[] = "\n\r\t\b\a";
-    char c = *(*at)++;
-    const char *found = c == '\0' ? NULL : strchr(names, c);
-    if (found != NULL) {
-        return meanings[found - names];
-    }
-    if (c == 'x' && ascii_parse_hex(*at, 2) >= 0) {
-        c = (char)ascii_parse_hex(*at, 2);
-        *at += 2;
-    }
-    return c;
-}
-
 /* Take one word at *at and append its bytes to *to. */
-static int take_word(const char **at, char **to, struct err_info *info)
+static int take_word(const char **at, const char *end, char **to,
+                     struct err_info *info)
 {
-    char quote = '\0';
-    for (;;) {
-        char c = **at;
-        if (c == '\0' && quote != '\0') {
-            return err_set(info, ERR_INVALID, "missing closing quote %c",
-                           quote);
-        }
-        if (quote == '\0' && (c == '\0' || is_blank(c))) {
-            return 0;
-        }
-        (*at)++;
-        if (quote != '\0' && c == quote) {
-            if (**at != '\0' && !is_blank(**at)) {
-                return err_set(info, ERR_INVALID,
-                               "missing space after the closing quote %c",
-                               quote);
-            }
-            return 0;
-        }
-        if (quote == '\0' && (c == '"' || c == '\'')) {
-            quote = c;
-        } else if (quote == '"' && c == '\\' && **at != '\0') {
-            *(*to)++ = take_escape(at);
-        } else if (quote == '\'' && c == '\\' && **at == '\'') {
-            *(*to)++ = *(*at)++;
-        } else {
-            *(*to)++ = c;
-        }
+    uint8_t quote;
+    *at = (const char *)resp_unquote((const uint8_t *)*at, (const uint8_t *)end,
+                                     to, &quote);
+    if (*at == NULL) {
+        return err_set(info, ERR_INVALID, "missing closing quote %c", quote);
     }
+    if (*at < end && !is_blank(**at)) {
+        return err_set(info, ERR_INVALID,
+                       "missing space after the closing quote %c", quote);
+    }
+    return 0;
 }
 
 int words_split(struct words *w, const char *line, struct err_info *info)
@@ -72,6 +37,7 @@ int words_split(struct words *w, const char *line, struct err_info *info)
     if (w->bytes == NULL) {
         return err_set(info, ERR_NOMEM, "out of memory");
     }
+    const char *end = line + strlen(line);
     char *to = w->bytes;
     for (;;) {
         while (is_blank(*line)) {
@@ -86,7 +52,7 @@ int words_split(struct words *w, const char *line, struct err_info *info)
                            (int)WORDS_MAX);
         }
         char *begin = to;
-        int rc = take_word(&line, &to, info);
+        int rc = take_word(&line, end, &to, info);
         if (rc != 0) {
             words_close(w);
             return rc;

@@ -176,29 +176,25 @@ static size_t inline_escape(const uint8_t *at, const uint8_t *end, char *out)
     return 1;
 }
 
-/* Copy one word to *out without quotes and escapes. NULL: a quote is not
- * closed, or is followed by a character other than a space. */
-static const uint8_t *inline_word(const uint8_t *at, const uint8_t *end,
-                                  char **out)
+const uint8_t *resp_unquote(const uint8_t *at, const uint8_t *end, char **out,
+                            uint8_t *quote)
 {
-    uint8_t quote = 0;
-
+    *quote = 0;
     for (; at < end; at++) {
-        if (quote == 0) {
-            if (isspace(*at) && *at != '\v' && *at != '\f') {
+        if (*quote == 0) {
+            if (*at == ' ' || *at == '\t' || *at == '\n' || *at == '\r') {
                 return at;
             }
             if (*at == '"' || *at == '\'') {
-                quote = *at;
+                *quote = *at;
             } else {
                 *(*out)++ = (char)*at;
             }
-        } else if (*at == quote) {
-            at++;
-            return at == end || isspace(*at) ? at : NULL;
-        } else if (quote == '"' && *at == '\\' && end - at >= 2) {
+        } else if (*at == *quote) {
+            return at + 1;
+        } else if (*quote == '"' && *at == '\\' && end - at >= 2) {
             at += inline_escape(at + 1, end, (*out)++);
-        } else if (quote == '\'' && *at == '\\' && end - at >= 2 &&
+        } else if (*quote == '\'' && *at == '\\' && end - at >= 2 &&
                    at[1] == '\'') {
             *(*out)++ = '\'';
             at++;
@@ -206,7 +202,7 @@ static const uint8_t *inline_word(const uint8_t *at, const uint8_t *end,
             *(*out)++ = (char)*at;
         }
     }
-    return quote == 0 ? at : NULL;
+    return *quote == 0 ? at : NULL;
 }
 
 static enum resp_status inline_split(struct resp_parser *p, const uint8_t *at,
@@ -221,6 +217,7 @@ static enum resp_status inline_split(struct resp_parser *p, const uint8_t *at,
     out = p->inline_copy;
     for (;;) {
         char *word = out;
+        uint8_t quote;
         while (at < end && isspace(*at)) {
             at++;
         }
@@ -230,8 +227,8 @@ static enum resp_status inline_split(struct resp_parser *p, const uint8_t *at,
         if (!resp_reserve_argv(p, (size_t)p->n_done + 1)) {
             return resp_fail(p, "out of memory");
         }
-        at = inline_word(at, end, &out);
-        if (at == NULL) {
+        at = resp_unquote(at, end, &out, &quote);
+        if (at == NULL || (at < end && !isspace(*at))) {
             return resp_fail(p, "unbalanced quotes in request");
         }
         if (p->n_done == p->limits.n_args_max) {

@@ -78,6 +78,13 @@ size_t resp_memory(const struct resp_parser *p);
  * allocate it at once. */
 size_t resp_wanted(const struct resp_parser *p);
 
+/* Copy one word of an inline command to *out without quotes and escapes, and
+ * advance *out. Returns the position after the word, or NULL if its quote is
+ * not closed. *quote is that quote, or 0. The caller checks that a space
+ * follows. */
+const uint8_t *resp_unquote(const uint8_t *at, const uint8_t *end, char **out,
+                            uint8_t *quote);
+
 /* ---- replies ---- */
 void resp_simple(struct buffer *b, const char *text); /* +text */
 void resp_error(struct buffer *b, const char *text);  /* -text */
