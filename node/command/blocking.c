@@ -4,12 +4,11 @@
 #include <stdio.h>
 
 #include "node/command/category.h"
-#include "node/command/lists.h"
+#include "node/command/pop.h"
 #include "node/command/score.h"
 #include "node/command/stream_command.h"
 #include "node/command/stream_read.h"
 #include "node/command/undo.h"
-#include "node/command/zsets.h"
 
 /* The most entries that a stream read without COUNT returns after it has
  * waited, as in Redis. */
@@ -76,13 +75,10 @@ void command_effects_blpop(uint32_t argc, const struct bytes *argv,
 void command_blpop(struct command_env *env, uint32_t argc,
                    const struct bytes *argv, struct buffer *reply)
 {
-    struct lists_pop pop = {
-        argv + 1, argc - 2,
-        command_is(argv[0], "BLPOP") ? LISTS_LEFT : LISTS_RIGHT, 0};
+    struct pop pop = {STORE_LIST, argv + 1, argc - 2,
+                      !command_is(argv[0], "BLPOP"), 0};
 
-    if (!lists_pop_first(env, &pop, reply)) {
-        resp_null_array(reply);
-    }
+    pop_first(env, &pop, reply);
 }
 
 static void pop_member(struct command_env *env, struct collection *c,
@@ -189,34 +185,28 @@ static uint64_t count_of_part(struct command_env *env, uint8_t type,
     return count;
 }
 
+static void pop_part(struct command_env *env, uint8_t type, uint32_t argc,
+                     const struct bytes *argv, struct buffer *reply)
+{
+    struct pop pop;
+
+    if (pop_parse(type, argc - 1, argv + 1, &pop, reply)) {
+        pop.count = count_of_part(env, type, pop.keys, pop.n_keys, pop.from_end,
+                                  pop.count);
+        pop_first(env, &pop, reply);
+    }
+}
+
 void command_blmpop(struct command_env *env, uint32_t argc,
                     const struct bytes *argv, struct buffer *reply)
 {
-    struct lists_pop pop;
-
-    if (!lists_parse_pop(argc, argv, 2, &pop, reply)) {
-        return;
-    }
-    pop.count = count_of_part(env, STORE_LIST, pop.keys, pop.n_keys,
-                              pop.end == LISTS_RIGHT, pop.count);
-    if (!lists_pop_first(env, &pop, reply)) {
-        resp_null_array(reply);
-    }
+    pop_part(env, STORE_LIST, argc, argv, reply);
 }
 
 void command_bzmpop(struct command_env *env, uint32_t argc,
                     const struct bytes *argv, struct buffer *reply)
 {
-    struct zsets_pop pop = {0};
-
-    if (!zsets_parse_pop(argc, argv, 2, &pop, reply)) {
-        return;
-    }
-    pop.count = count_of_part(env, STORE_ZSET, pop.keys, pop.n_keys,
-                              pop.highest, pop.count);
-    if (!zsets_pop_first(env, &pop, reply)) {
-        resp_null_array(reply);
-    }
+    pop_part(env, STORE_ZSET, argc, argv, reply);
 }
 
 /* ---- calls ---- */

@@ -1,8 +1,8 @@
 /* Lists: the commands that work at their ends. lists_inner.c has the others. */
-#include "node/command/lists.h"
-
-#include "node/command/elements.h"
+#include "node/command/pop.h"
 #include "node/resp/number.h"
+
+enum lists_end { LISTS_LEFT, LISTS_RIGHT };
 
 /* The end of a list that a word names by its first letter: left for LPUSH or
  * LEFT, right for RPOP or RIGHT. */
@@ -11,15 +11,9 @@ static enum lists_end end_of_name(struct bytes name)
     return (name.data[0] | 0x20) == 'l' ? LISTS_LEFT : LISTS_RIGHT;
 }
 
-bool lists_parse_end(struct bytes text, enum lists_end *end,
-                     struct buffer *reply)
+static bool is_end(struct bytes text)
 {
-    if (!command_is(text, "LEFT") && !command_is(text, "RIGHT")) {
-        resp_error(reply, command_error_syntax);
-        return false;
-    }
-    *end = end_of_name(text);
-    return true;
+    return command_is(text, "LEFT") || command_is(text, "RIGHT");
 }
 
 /* The position of the leftmost of the n elements at this end of the list. */
@@ -128,87 +122,39 @@ void command_lpop(struct command_env *env, uint32_t argc,
     }
 }
 
-bool lists_parse_pop(uint32_t argc, const struct bytes *argv, uint32_t at,
-                     struct lists_pop *pop, struct buffer *reply)
+void lists_pop(struct command_env *env, struct collection *c,
+               const struct pop *pop, struct buffer *reply, size_t start)
 {
-    int64_t n_keys, count = 1;
-    uint32_t next;
-
-    if (!command_parse_at_least(argv[at], 1, command_error_numkeys, &n_keys,
-                                reply)) {
-        return false;
-    }
-    if (n_keys >= argc - at - 1) {
-        resp_error(reply, command_error_syntax);
-        return false;
-    }
-    next = at + 1 + (uint32_t)n_keys;
-    if (!lists_parse_end(argv[next++], &pop->end, reply)) {
-        return false;
-    }
-    if (next + 1 < argc && command_is(argv[next], "COUNT")) {
-        if (!command_parse_at_least(argv[next + 1], 1,
-                                    "ERR count should be greater than 0",
-                                    &count, reply)) {
-            return false;
-        }
-        next += 2;
-    }
-    if (next < argc) {
-        resp_error(reply, command_error_syntax);
-        return false;
-    }
-    pop->keys = argv + at + 1;
-    pop->n_keys = (uint32_t)n_keys;
-    pop->count = (uint64_t)count;
-    return true;
-}
-
-bool lists_pop_first(struct command_env *env, const struct lists_pop *pop,
-                     struct buffer *reply)
-{
-    size_t start = buffer_size(reply);
-    struct collection c;
-
-    for (uint32_t i = 0; i < pop->n_keys; i++) {
-        store_pace(env->store, STORE_WORK_SEARCH);
-        if (!command_open(env, pop->keys[i], STORE_LIST, &c, reply)) {
-            return true;
-        }
-        if (c.count > 0) {
-            resp_array(reply, 2);
-            resp_bulk(reply, c.key.data, c.key.size);
-            pop_from(env, &c, pop->end, pop->count, reply, start);
-            return true;
-        }
-    }
-    return false;
+    pop_from(env, c, pop->from_end ? LISTS_RIGHT : LISTS_LEFT, pop->count,
+             reply, start);
 }
 
 bool command_check_lmpop(uint32_t argc, const struct bytes *argv,
                          struct buffer *reply)
 {
-    struct lists_pop pop;
+    struct pop pop;
 
-    return lists_parse_pop(argc, argv, 1, &pop, reply);
+    return pop_parse(STORE_LIST, argc, argv, &pop, reply);
 }
 
 void command_lmpop(struct command_env *env, uint32_t argc,
                    const struct bytes *argv, struct buffer *reply)
 {
-    struct lists_pop pop;
+    struct pop pop;
 
-    if (lists_parse_pop(argc, argv, 1, &pop, reply) &&
-        !lists_pop_first(env, &pop, reply)) {
-        resp_null_array(reply);
+    if (pop_parse(STORE_LIST, argc, argv, &pop, reply)) {
+        pop_first(env, &pop, reply);
     }
 }
 
 /* ---- moving ---- */
 
-bool lists_move(struct command_env *env, struct bytes source,
-                enum lists_end from, struct bytes destination,
-                enum lists_end to, struct buffer *reply)
+/* Move one element between lists, which may be the same, and reply with it or
+ * with an error. False, without a reply or a change, if the source is absent.
+ */
+static bool move_element(struct command_env *env, struct bytes source,
+                         enum lists_end from, struct bytes destination,
+                         enum lists_end to, struct buffer *reply)
 {
     bool is_same = command_same_bytes(source, destination);
     size_t start = buffer_size(reply);
@@ -245,11 +191,10 @@ bool lists_move(struct command_env *env, struct bytes source,
 bool command_check_lmove(uint32_t argc, const struct bytes *argv,
                          struct buffer *reply)
 {
-    enum lists_end end;
-
     (void)argc;
-    return lists_parse_end(argv[3], &end, reply) &&
-           lists_parse_end(argv[4], &end, reply);
+    return command_accept(
+        is_end(argv[3]) && is_end(argv[4]) ? NULL : command_error_syntax,
+        reply);
 }
 
 void command_effects_lmove(uint32_t argc, const struct bytes *argv,
@@ -264,9 +209,9 @@ void command_effects_lmove(uint32_t argc, const struct bytes *argv,
 void command_lmove(struct command_env *env, uint32_t argc,
                    const struct bytes *argv, struct buffer *reply)
 {
-    if (!lists_move(env, argv[1], argc > 3 ? end_of_name(argv[3]) : LISTS_RIGHT,
-                    argv[2], argc > 3 ? end_of_name(argv[4]) : LISTS_LEFT,
-                    reply)) {
+    if (!move_element(env, argv[1],
+                      argc > 3 ? end_of_name(argv[3]) : LISTS_RIGHT, argv[2],
+                      argc > 3 ? end_of_name(argv[4]) : LISTS_LEFT, reply)) {
         resp_null(reply);
     }
 }

@@ -1,10 +1,8 @@
 /* Sorted sets: commands on named members, on the lowest or highest members, and
  * on random members. */
-#include "node/command/zsets.h"
-
 #include <math.h>
 
-#include "node/command/elements.h"
+#include "node/command/pop.h"
 #include "node/command/score.h"
 
 /* ---- ZADD and ZINCRBY ---- */
@@ -216,73 +214,28 @@ void command_zpopmin(struct command_env *env, uint32_t argc,
     }
 }
 
-bool zsets_parse_pop(uint32_t argc, const struct bytes *argv, uint32_t at,
-                     struct zsets_pop *pop, struct buffer *reply)
+void zsets_pop(struct command_env *env, struct collection *c,
+               const struct pop *pop, struct buffer *reply, size_t start)
 {
-    int64_t n_keys, count = 1;
-    uint32_t end;
-
-    if (!command_parse_at_least(argv[at], 1, command_error_numkeys, &n_keys,
-                                reply)) {
-        return false;
-    }
-    end = n_keys < argc ? at + 1 + (uint32_t)n_keys : argc;
-    if (end >= argc ||
-        !(command_is(argv[end], "MIN") || command_is(argv[end], "MAX"))) {
-        return command_accept(command_error_syntax, reply);
-    }
-    *pop = (struct zsets_pop){argv + at + 1, (uint32_t)n_keys,
-                              command_is(argv[end], "MAX"), 1};
-    if (end + 2 < argc && command_is(argv[end + 1], "COUNT")) {
-        end += 2;
-        if (!command_parse_at_least(argv[end], 1,
-                                    "ERR count should be greater than 0",
-                                    &count, reply)) {
-            return false;
-        }
-    }
-    pop->count = (uint64_t)count;
-    return command_accept(end + 1 < argc ? command_error_syntax : NULL, reply);
-}
-
-bool zsets_pop_first(struct command_env *env, const struct zsets_pop *pop,
-                     struct buffer *reply)
-{
-    size_t start = buffer_size(reply);
-    struct collection c;
-
-    for (uint32_t i = 0; i < pop->n_keys; i++) {
-        store_pace(env->store, STORE_WORK_SEARCH);
-        if (!command_open(env, pop->keys[i], STORE_ZSET, &c, reply)) {
-            return true;
-        }
-        if (c.count > 0) {
-            resp_array(reply, 2);
-            resp_bulk(reply, c.key.data, c.key.size);
-            pop_members(env, &c, pop->highest, pop->count,
-                        &element_form_scored_pair, reply, start);
-            return true;
-        }
-    }
-    return false;
+    pop_members(env, c, pop->from_end, pop->count, &element_form_scored_pair,
+                reply, start);
 }
 
 bool command_check_zmpop(uint32_t argc, const struct bytes *argv,
                          struct buffer *reply)
 {
-    struct zsets_pop pop;
+    struct pop pop;
 
-    return zsets_parse_pop(argc, argv, 1, &pop, reply);
+    return pop_parse(STORE_ZSET, argc, argv, &pop, reply);
 }
 
 void command_zmpop(struct command_env *env, uint32_t argc,
                    const struct bytes *argv, struct buffer *reply)
 {
-    struct zsets_pop pop = {0};
+    struct pop pop;
 
-    if (zsets_parse_pop(argc, argv, 1, &pop, reply) &&
-        !zsets_pop_first(env, &pop, reply)) {
-        resp_null_array(reply);
+    if (pop_parse(STORE_ZSET, argc, argv, &pop, reply)) {
+        pop_first(env, &pop, reply);
     }
 }
 
