@@ -63,14 +63,6 @@ bool command_check_blpop(uint32_t argc, const struct bytes *argv,
     return parse_timeout(argv[argc - 1], &ms, reply);
 }
 
-void command_effects_blpop(uint32_t argc, const struct bytes *argv,
-                           struct command_effects *effects)
-{
-    (void)argc;
-    (void)argv;
-    effects->n_elements = 1;
-}
-
 /* Also BRPOP. */
 void command_blpop(struct command_env *env, uint32_t argc,
                    const struct bytes *argv, struct buffer *reply)

@@ -20,7 +20,7 @@ enum blocking_kind {
 };
 
 /* The `effects` callbacks of these commands in the table of list.h. */
-command_effects_cb command_effects_blpop, command_effects_bmpop;
+command_effects_cb command_effects_bmpop;
 
 /* One call of a blocking command, parsed. The pointers point into the arguments
  * of the call. */

@@ -98,11 +98,7 @@ bool command_check_pubsub(uint32_t argc, const struct bytes *argv,
         return names_fit(argc - 2, argv + 2, reply);
     }
     if (argc > 3) {
-        struct resp_shown shown = resp_shown(argv[1]);
-        resp_errorf(reply,
-                    "ERR unknown subcommand or wrong number of arguments for "
-                    "'%.*s'. Try PUBSUB HELP.",
-                    shown.size, shown.text);
+        command_reply_bad_subcommand("PUBSUB", argv[1], reply);
         return false;
     }
     return argc < 3 || command_pattern_fits(argv[2], reply);

@@ -348,14 +348,10 @@ static bool check_client_switch(const struct bytes *argv, struct buffer *reply)
 static bool check_client_unblock(uint32_t argc, const struct bytes *argv,
                                  struct buffer *reply)
 {
-    struct resp_shown name = resp_shown(argv[1]);
     int64_t id;
 
     if (argc > 4) {
-        resp_errorf(reply,
-                    "ERR unknown subcommand or wrong number of arguments for "
-                    "'%.*s'. Try CLIENT HELP.",
-                    name.size, name.text);
+        command_reply_bad_subcommand("CLIENT", argv[1], reply);
     } else if (argc == 4 && !command_is(argv[3], "TIMEOUT") &&
                !command_is(argv[3], "ERROR")) {
         resp_error(reply,

@@ -251,10 +251,7 @@ bool command_check_slowlog(uint32_t argc, const struct bytes *argv,
         return false;
     }
     if (argc > 3) {
-        resp_errorf(reply,
-                    "ERR unknown subcommand or wrong number of arguments for "
-                    "'%.3s'. Try SLOWLOG HELP.",
-                    (const char *)argv[1].data);
+        command_reply_bad_subcommand("SLOWLOG", argv[1], reply);
         return false;
     }
     if (argc == 3 && (!number_parse(argv[2], &n) || n < -1)) {

@@ -187,4 +187,9 @@ void command_reply_too_long(const struct command_env *env,
 /* "wrong number of arguments for '<name>' command"; the name in any case. */
 void command_reply_arity(struct buffer *reply, const char *name);
 
+/* Reply that a subcommand has invalid options. `name` is the command, such as
+ * "XGROUP". */
+void command_reply_bad_subcommand(const char *name, struct bytes subcommand,
+                                  struct buffer *reply);
+
 #endif

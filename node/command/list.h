@@ -77,13 +77,13 @@ COMMAND(174, BLPOP, -3, LEVEL_3, COLL_WRITE | COMMAND_TAKES,
         KEYS(1, -2, 1, RW, RW), ELEMENTS, NOTHING, blpop, blpop, "list",
         "2.0.0",
         "Take the first element of one of several lists, or wait for one",
-        .effects = command_effects_blpop)
+        .effects = command_effects_lmove)
 COMMAND(175, BRPOP, -3, LEVEL_3, COLL_WRITE | COMMAND_TAKES,
         CATEGORY_LIST | CATEGORY_BLOCKING,
         KEYS(1, -2, 1, RW, RW), ELEMENTS, NOTHING, blpop, blpop, "list",
         "2.0.0",
         "Take the last element of one of several lists, or wait for one",
-        .effects = command_effects_blpop)
+        .effects = command_effects_lmove)
 COMMAND(176, BRPOPLPUSH, 4, LEVEL_3, COLL_WRITE | COMMAND_MOVES,
         CATEGORY_LIST | CATEGORY_BLOCKING,
         KEYS(1, 2, 1, RW, W), ELEMENTS, NOTHING, blpop, blmove, "list",
@@ -101,13 +101,13 @@ COMMAND(178, BZPOPMAX, -3, LEVEL_3, COLL_WRITE | COMMAND_TAKES,
         KEYS(1, -2, 1, RW, RW), ELEMENTS, NOTHING, blpop, bzpopmin,
         "sorted-set", "5.0.0",
         "Take the highest member of one of several keys, or wait for one",
-        .effects = command_effects_blpop)
+        .effects = command_effects_lmove)
 COMMAND(179, BZPOPMIN, -3, LEVEL_3, COLL_WRITE | COMMAND_TAKES,
         CATEGORY_SORTEDSET | CATEGORY_FAST | CATEGORY_BLOCKING,
         KEYS(1, -2, 1, RW, RW), ELEMENTS, NOTHING, blpop, bzpopmin,
         "sorted-set", "5.0.0",
         "Take the lowest member of one of several keys, or wait for one",
-        .effects = command_effects_blpop)
+        .effects = command_effects_lmove)
 COMMAND(235, CHANGES, -4, ANY, COMMAND_LOCAL | COMMAND_REPORTS,
         CATEGORY_KEYSPACE | CATEGORY_READ,
         NO_KEYS, UNBOUNDED, NOTHING, changes, none, "generic", "1.0.0",

@@ -197,6 +197,7 @@ bool command_check_lmove(uint32_t argc, const struct bytes *argv,
         reply);
 }
 
+/* Also the blocking pops of one element. */
 void command_effects_lmove(uint32_t argc, const struct bytes *argv,
                            struct command_effects *effects)
 {

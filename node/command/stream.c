@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "node/command/encoding.h"
 #include "node/store/place.h"
 #include "util/memory.h"
 
@@ -131,12 +132,6 @@ static struct bytes text_in(struct bytes name)
 }
 
 /* ---- values ---- */
-
-static void put_text(struct byte_writer *w, struct bytes text)
-{
-    byte_put_varint(w, text.size);
-    byte_put(w, text.data, text.size);
-}
 
 static struct bytes get_text(struct byte_reader *r)
 {
@@ -384,7 +379,7 @@ static bool share(struct stream *s, uint64_t n_fields,
 
     byte_put_varint(&w, n_fields);
     for (uint64_t i = 0; i < n_fields && !w.failed; i++) {
-        put_text(&w, pairs[2 * i]);
+        encoding_put_bytes(&w, pairs[2 * i]);
     }
     if (w.failed) {
         return false;
@@ -420,7 +415,7 @@ void stream_add(struct stream *s, struct stream_id id, uint64_t n_fields,
     byte_put_varint(&w, is_shared ? 0 : n_fields);
     for (uint64_t i = is_shared; i < 2 * n_fields; i += is_shared ? 2 : 1) {
         store_pace(s->c.store, STORE_WORK_VISIT);
-        put_text(&w, pairs[i]);
+        encoding_put_bytes(&w, pairs[i]);
     }
     s->length +=
         collection_put(&s->c, name_of_id(&name, NULL, id), written(&w, space));

@@ -347,14 +347,3 @@ void stream_reply_pending(const struct stream_pending *p,
     resp_integer(reply, time_ms);
     resp_integer(reply, (int64_t)p->n_deliveries);
 }
-
-void stream_reply_bad_subcommand(const char *name, struct bytes subcommand,
-                                 struct buffer *reply)
-{
-    struct resp_shown shown = resp_shown(subcommand);
-
-    resp_errorf(reply,
-                "ERR unknown subcommand or wrong number of arguments for "
-                "'%.*s'. Try %s HELP.",
-                shown.size, shown.text, name);
-}

@@ -106,9 +106,5 @@ static inline uint64_t stream_name_work(struct bytes name)
 {
     return COMMAND_WORK_SEARCH + name.size / COMMAND_WORK_BYTES;
 }
-/* Reply that a subcommand has invalid options. `name` is the command, such as
- * "XGROUP". */
-void stream_reply_bad_subcommand(const char *name, struct bytes subcommand,
-                                 struct buffer *reply);
 
 #endif

@@ -19,7 +19,7 @@ static bool parse_options(uint32_t argc, const struct bytes *argv,
         if (command_is(argv[1], "CREATE") && command_is(argv[i], "MKSTREAM")) {
             o->makes_stream = true;
         } else if (i + 1 == argc || !command_is(argv[i], "ENTRIESREAD")) {
-            stream_reply_bad_subcommand("XGROUP", argv[1], reply);
+            command_reply_bad_subcommand("XGROUP", argv[1], reply);
             return false;
         } else if (!command_parse_integer(argv[++i], &o->n_read, reply)) {
             return false;
@@ -62,7 +62,7 @@ static void set_group(struct command_env *env, uint32_t argc,
         return;
     }
     if (argc > (creates ? 8 : 7)) {
-        stream_reply_bad_subcommand("XGROUP", argv[1], reply);
+        command_reply_bad_subcommand("XGROUP", argv[1], reply);
         return;
     }
     if (!creates && (bytes_is(argv[4], "-") || bytes_is(argv[4], "+"))) {

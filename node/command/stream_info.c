@@ -220,7 +220,7 @@ static bool parse_full(struct info *in, uint32_t argc, const struct bytes *argv)
 
     if (argc == 5 || argc > 6 || (argc > 3 && !command_is(argv[3], "FULL")) ||
         (argc == 6 && !command_is(argv[4], "COUNT"))) {
-        stream_reply_bad_subcommand("XINFO", argv[1], in->reply);
+        command_reply_bad_subcommand("XINFO", argv[1], in->reply);
         return false;
     }
     if (argc == 6 && !command_parse_integer(argv[5], &count, in->reply)) {

@@ -148,3 +148,14 @@ bool command_check_subcommand(uint32_t argc, const struct bytes *argv,
     }
     return true;
 }
+
+void command_reply_bad_subcommand(const char *name, struct bytes subcommand,
+                                  struct buffer *reply)
+{
+    struct resp_shown shown = resp_shown(subcommand);
+
+    resp_errorf(reply,
+                "ERR unknown subcommand or wrong number of arguments for "
+                "'%.*s'. Try %s HELP.",
+                shown.size, shown.text, name);
+}
