@@ -20,6 +20,7 @@
 
 #include "persist/error.h"
 #include "persist/unwind.h"
+#include "util/number.h"
 
 enum {
     /* Disk space is checked in steps of this part of what was written. */
@@ -90,17 +91,12 @@ struct target {
     uint64_t room;  /* disk space that was checked and not used */
 };
 
-static uint64_t least(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
 static int take_space(struct target *t, uint64_t bytes, struct err_info *info)
 {
     bytes += RECORD_OVERHEAD;
     if (bytes > t->room) {
-        uint64_t step = least(t->bytes / STEP_PART, STEP_BYTES_MAX);
-        uint64_t unwritten = least(t->bytes, UNWRITTEN_BYTES);
+        uint64_t step = number_min(t->bytes / STEP_PART, STEP_BYTES_MAX);
+        uint64_t unwritten = number_min(t->bytes, UNWRITTEN_BYTES);
         int rv = compact_space_take(t->w, unwritten + bytes + step, info);
         if (rv != 0) {
             return rv;

@@ -4,6 +4,7 @@
 #include "node/command/elements.h"
 #include "node/command/part.h"
 #include "node/command/stream.h"
+#include "util/number.h"
 
 enum {
     SMALL_REPLY_BYTES = 128,
@@ -53,11 +54,6 @@ struct bound {
      * pattern. */
     bool needs_to_run;
 };
-
-static uint64_t lower(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
 
 static bool is_for_strings(const struct command *c)
 {
@@ -112,8 +108,8 @@ static uint64_t reply_bytes(const struct bound *b, const struct command *c,
 
         returned = bound_times(returned, STREAM_REPLY_RATIO);
         if (b->returns_parts && (c->flags & COMMAND_DRAINS) != 0) {
-            returned =
-                lower(returned, PART_BYTES + bound_times(entry, e->keys.n));
+            returned = number_min(returned,
+                                  PART_BYTES + bound_times(entry, e->keys.n));
         }
     }
     return returned + (c->subcommands != NULL ? TEXT_BYTES : 0);
@@ -275,7 +271,7 @@ static void add_command(void *ctx, const struct command *c, uint32_t argc,
     b->value_bytes = c->code == COMMAND_CODE_APPEND ? b->value_bytes + arguments
                      : arguments > b->value_bytes   ? arguments
                                                     : b->value_bytes;
-    b->key_bytes = lower(b->key_bytes, b->all_bytes);
+    b->key_bytes = number_min(b->key_bytes, b->all_bytes);
 }
 
 struct bound_state bound_state_of(struct store_largest largest,

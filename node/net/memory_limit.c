@@ -9,10 +9,7 @@
 
 #include <uv.h>
 
-static uint64_t lower(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
+#include "util/number.h"
 
 /* The limit if a file cannot be opened. */
 static uint64_t unopened(void)
@@ -47,8 +44,8 @@ static uint64_t read_limit(const char *mount, const char *controller,
 static uint64_t own_limit(const char *mount, const char *cgroup, bool v1)
 {
     return v1 ? read_limit(mount, "/memory", cgroup, "memory.limit_in_bytes")
-              : lower(read_limit(mount, "", cgroup, "memory.max"),
-                      read_limit(mount, "", cgroup, "memory.high"));
+              : number_min(read_limit(mount, "", cgroup, "memory.max"),
+                           read_limit(mount, "", cgroup, "memory.high"));
 }
 
 uint64_t memory_limit_of_cgroup(const char *file, const char *mount)
@@ -69,7 +66,7 @@ uint64_t memory_limit_of_cgroup(const char *file, const char *mount)
         }
         while (end != NULL) {
             *end = '\0';
-            limit = lower(limit, own_limit(mount, cgroup, v1));
+            limit = number_min(limit, own_limit(mount, cgroup, v1));
             end = strrchr(cgroup, '/');
         }
     }
@@ -87,10 +84,10 @@ uint64_t memory_limit(void)
 
     /* Stacks and arenas take address space that is never resident. */
     if (getrlimit(RLIMIT_AS, &space) == 0) {
-        limit = lower(limit, space.rlim_cur / 2);
+        limit = number_min(limit, space.rlim_cur / 2);
     }
     if (of_cgroup != 0) {
         last_of_cgroup = of_cgroup;
     }
-    return lower(limit, last_of_cgroup);
+    return number_min(limit, last_of_cgroup);
 }

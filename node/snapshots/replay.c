@@ -22,6 +22,8 @@
  */
 #include "node/snapshots/private.h"
 
+#include "util/number.h"
+
 enum {
     /* Applying pauses every 10 ms. A step that took far longer usually means
      * that the process was stalled, so only this much of it counts as work. */
@@ -34,11 +36,6 @@ enum {
     LOAD_BYTES_PER_US = 500,
     LOG_BYTES_PER_US = 1000
 };
-
-static uint64_t min(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
 
 /* ---- work since the last snapshot ---- */
 
@@ -67,7 +64,7 @@ static void sample_backlog(struct snapshots *s, uint64_t us, uint64_t applied,
 void snapshots_worked(struct snapshots *s, uint64_t us, uint64_t applied_index,
                       uint64_t commit_index)
 {
-    us = min(us, STEP_US_MAX);
+    us = number_min(us, STEP_US_MAX);
     s->replay.pending_us += us;
     s->replay.total_us += us;
     sample_backlog(s, us, applied_index, commit_index);
@@ -203,7 +200,7 @@ bool snapshots_prepare_stop(struct snapshots *s)
     uint64_t now = snapshots_now_ms(s);
 
     if (p->stop_ms == 0) {
-        p->stop_ms = now + min(p->pending_us, work_us) / 1000;
+        p->stop_ms = now + number_min(p->pending_us, work_us) / 1000;
     }
     p->is_stopping =
         now < p->stop_ms && p->pending_us >= work_us / 4 &&
