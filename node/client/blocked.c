@@ -7,11 +7,6 @@
 #include "node/session/long_read.h"
 #include "node/session/reply.h"
 
-static struct waiter_index *waiters_of(const struct core *s)
-{
-    return &s->clients->blocked.waiters;
-}
-
 /* The state of the session's first request, if that is an unanswered blocking
  * command; else NULL. */
 static struct blocked *blocked_of(const struct session *session)

@@ -5,11 +5,6 @@
 
 enum { LATE_MS = 50 }; /* see is_about_to_wake */
 
-static struct waiter_index *waiters_of(const struct core *s)
-{
-    return &s->clients->blocked.waiters;
-}
-
 /* ---- serving ---- */
 
 enum outcome {

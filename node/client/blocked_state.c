@@ -10,11 +10,6 @@
 #define ERROR_WAITS                                                            \
     "OOM a blocking command waits for free memory" LIMIT_MARK_MEMORY
 
-static struct waiter_index *waiters_of(const struct core *s)
-{
-    return &s->clients->blocked.waiters;
-}
-
 static bool has_client(const struct blocked *b)
 {
     return b->request->state == REQUEST_BLOCKED &&

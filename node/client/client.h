@@ -63,6 +63,11 @@ static inline struct client *client_of(const struct session *session)
     return (struct client *)(uintptr_t)session;
 }
 
+static inline struct waiter_index *waiters_of(const struct core *s)
+{
+    return &s->clients->blocked.waiters;
+}
+
 /* The id that CLIENT ID and CLIENT LIST show. Each node has its own range of
  * 10^12 ids, so ids are unique in the cluster. For node numbers up to 9,000, an
  * id fits exactly into a double, as JavaScript and Lua clients need. */

@@ -4,11 +4,6 @@
 #include "node/client/client.h"
 #include "node/command/stream_read.h"
 
-static struct waiter_index *waiters_of(const struct core *s)
-{
-    return &s->clients->blocked.waiters;
-}
-
 void groups_check(struct core *s, struct waiter_key *k)
 {
     struct command_env env = blocked_env_for(s, k->db);
