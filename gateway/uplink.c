@@ -280,7 +280,7 @@ int uplinks_open(struct daemon *d, struct err_info *info)
     const struct tls_files files = {
         .cert = o->cert, .key = o->key, .ca = o->cacert, .is_outgoing = true};
 
-    d->watch = (struct resolver_watch){resolved, d, NULL};
+    d->watch = (struct resolver_watch){.changed = resolved, .ctx = d};
     resolver_watch(&d->resolver, &d->watch);
     return o->tls != 0 && tls_open(&files, &d->node_tls, info) != 0
                ? ERR_INVALID

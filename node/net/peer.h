@@ -83,7 +83,7 @@ struct peer_out {
     size_t first_sent;      /* bytes of the first frame */
     size_t n_writing;       /* bytes of the uv_write in progress */
     bool dirty;
-    struct peer_out *dirty_next;
+    struct list_link dirty_link;
 };
 
 struct peer_in {
@@ -99,7 +99,8 @@ struct peer_in {
     uint64_t run;      /* of the process that has opened it */
     bool refused;      /* close when the welcome is sent */
     bool closing;
-    struct peer_in *next, **link; /* of transport->pending */
+    bool is_pending; /* `link` is in transport->pending */
+    struct list_link link;
 };
 
 struct peer_address {
@@ -147,9 +148,9 @@ struct transport {
     uv_timer_t pending_check; /* closes connections without a hello */
     struct peer *peers[TRANSPORT_PEERS_MAX]; /* by id */
     unsigned n_peers;
-    struct peer_in *pending;
+    struct list pending; /* of struct peer_in, the oldest first */
     unsigned n_pending;
-    struct peer_out *dirty;
+    struct list dirty; /* of struct peer_out */
     struct peer_log_limit refused_unknown;
     bool closing;
     unsigned n_handles; /* own handles, peers and incoming connections */

@@ -30,15 +30,11 @@ static void closed(uv_handle_t *handle)
 
 static void leave_pending(struct peer_in *in)
 {
-    if (in->link == NULL) {
-        return;
+    if (in->is_pending) {
+        in->is_pending = false;
+        list_remove(&in->transport->pending, &in->link);
+        in->transport->n_pending--;
     }
-    *in->link = in->next;
-    if (in->next != NULL) {
-        in->next->link = in->link;
-    }
-    in->link = NULL;
-    in->transport->n_pending--;
 }
 
 void peer_in_close(struct peer_in *in)
@@ -345,16 +341,6 @@ static void read_done(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
     }
 }
 
-static struct peer_in *oldest_pending(struct transport *t)
-{
-    struct peer_in *in = t->pending;
-
-    while (in->next != NULL) {
-        in = in->next;
-    }
-    return in;
-}
-
 /* If too many connections have sent no hello, close the oldest: a node sends it
  * at once. */
 void peer_in_accept(struct transport *t, SSL *ssl)
@@ -371,15 +357,11 @@ void peer_in_accept(struct transport *t, SSL *ssl)
     uv_tcp_init(t->loop, &in->stream.tcp);
     in->stream.tcp.data = in;
     t->n_handles++;
-    in->next = t->pending;
-    in->link = &t->pending;
-    if (in->next != NULL) {
-        in->next->link = &in->next;
-    }
-    t->pending = in;
+    in->is_pending = true;
+    list_append(&t->pending, &in->link);
     t->n_pending++;
     if (t->n_pending > PEER_PENDING_MAX) {
-        peer_in_close(oldest_pending(t));
+        peer_in_close(LIST_ITEM(t->pending.first, struct peer_in, link));
     }
     if (stream_accept(&in->stream, t->listener.ready, ssl) != 0 ||
         stream_read_start(&in->stream, read_alloc, read_done) != 0) {

@@ -148,8 +148,7 @@ bool peer_out_send(struct peer_out *o, const struct wire_frame *frame)
     o->queued_bytes += size;
     if (!o->dirty) {
         o->dirty = true;
-        o->dirty_next = t->dirty;
-        t->dirty = o;
+        list_prepend(&t->dirty, &o->dirty_link);
     }
     return true;
 }
@@ -675,12 +674,8 @@ void peer_out_close(struct peer_out *o)
 
     lost(o, false);
     resolver_unwatch(&t->resolver, &o->watch);
-    for (struct peer_out **at = &t->dirty; *at != NULL;
-         at = &(*at)->dirty_next) {
-        if (*at == o) {
-            *at = o->dirty_next;
-            break;
-        }
+    if (o->dirty) {
+        list_remove(&t->dirty, &o->dirty_link);
     }
     uv_close((uv_handle_t *)&o->timer, timer_closed);
 }

@@ -69,9 +69,10 @@ static void answered(uv_poll_t *poll, int status, int events)
     end_lookup(name);
     memcpy(host, name->host, sizeof host);
     r->is_notifying = true;
-    for (struct resolver_watch *w = r->watches; changed && w != NULL;
-         w = w->next) {
-        w->changed(w->ctx, host);
+    if (changed) {
+        LIST_FOR_EACH (struct resolver_watch, w, &r->watches, link) {
+            w->changed(w->ctx, host);
+        }
     }
     r->is_notifying = false;
 }
@@ -191,19 +192,12 @@ int resolver_get(struct resolver *r, uv_loop_t *loop,
 
 void resolver_watch(struct resolver *r, struct resolver_watch *w)
 {
-    w->next = r->watches;
-    r->watches = w;
+    list_prepend(&r->watches, &w->link);
 }
 
 void resolver_unwatch(struct resolver *r, struct resolver_watch *w)
 {
-    for (struct resolver_watch **at = &r->watches; *at != NULL;
-         at = &(*at)->next) {
-        if (*at == w) {
-            *at = w->next;
-            return;
-        }
-    }
+    list_remove(&r->watches, &w->link);
 }
 
 void resolver_close(struct resolver *r)

@@ -15,6 +15,7 @@
 #include <uv.h>
 
 #include "node/wire/address.h"
+#include "util/list.h"
 #include "util/lookup.h"
 
 enum {
@@ -29,12 +30,12 @@ enum {
 struct resolver_watch {
     void (*changed)(void *ctx, const char *host);
     void *ctx;
-    struct resolver_watch *next;
+    struct list_link link;
 };
 
 struct resolver {
     struct resolver_name *names; /* the most recently used first */
-    struct resolver_watch *watches;
+    struct list watches;
     bool is_notifying;
 };
 

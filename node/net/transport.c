@@ -80,13 +80,11 @@ static int start_acceptor(struct transport *t, struct err_info *info)
 static void close_silent(uv_timer_t *timer)
 {
     struct transport *t = timer->data;
-    struct peer_in *next;
+    struct peer_in *in;
 
-    for (struct peer_in *in = t->pending; in != NULL; in = next) {
-        next = in->next;
-        if (uv_now(t->loop) - in->since_ms > PEER_ATTEMPT_MS) {
-            peer_in_close(in);
-        }
+    while ((in = LIST_ITEM(t->pending.first, struct peer_in, link)) != NULL &&
+           uv_now(t->loop) - in->since_ms > PEER_ATTEMPT_MS) {
+        peer_in_close(in);
     }
 }
 
@@ -157,8 +155,8 @@ void transport_close(struct transport *t)
     while (t->n_peers > 0) {
         peer_close(t->peers[--t->n_peers]);
     }
-    while (t->pending != NULL) {
-        peer_in_close(t->pending);
+    while (!list_is_empty(&t->pending)) {
+        peer_in_close(LIST_ITEM(t->pending.first, struct peer_in, link));
     }
     resolver_close(&t->resolver);
     uv_close((uv_handle_t *)&t->pending_check, own_handle_closed);
@@ -326,10 +324,10 @@ unsigned transport_input_fds(const struct transport *t,
 
 void transport_flush(struct transport *t)
 {
-    while (t->dirty != NULL) {
-        struct peer_out *o = t->dirty;
+    while (!list_is_empty(&t->dirty)) {
+        struct peer_out *o =
+            LIST_ITEM(list_pop(&t->dirty), struct peer_out, dirty_link);
 
-        t->dirty = o->dirty_next;
         o->dirty = false;
         peer_out_flush(o);
     }
