@@ -1,12 +1,12 @@
 /* The verb import, for a file or stdin. */
 #include <inttypes.h>
 #include <string.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "cli/data/import.h"
 #include "cli/data/input.h"
 #include "cli/output/clock.h"
+#include "cli/verb/moment.h"
 
 static bool has_db(const struct invocation *in)
 {
@@ -16,8 +16,6 @@ static bool has_db(const struct invocation *in)
 static int take_options(const struct invocation *in, struct input_options *o)
 {
     const char *delimiter = in->options.delimiter;
-    struct timespec now;
-    clock_gettime(CLOCK_REALTIME, &now);
     *o = (struct input_options){
         .hints = {.format = (enum record_format)in->options.format,
                   .header = (enum detect_header)in->options.header},
@@ -25,8 +23,7 @@ static int take_options(const struct invocation *in, struct input_options *o)
         .from_line = in->options.from_line,
         .last_wins = in->options.last_wins,
         .db = has_db(in) ? in->options.db : SKIPPED_ANY_DB,
-        .now_ms =
-            (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000};
+        .now_ms = moment_now_ms()};
     if (delimiter == NULL) {
         return EXIT_CODE_OK;
     }

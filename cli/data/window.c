@@ -7,6 +7,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "util/checksum.h"
+
 enum { WINDOW_HEAD_MAX = 96 };
 
 #define MULTI "*1\r\n$5\r\nMULTI\r\n"
@@ -49,15 +51,10 @@ static void list_move(struct window_list *to, struct window_list *from)
     }
 }
 
-/* FNV-1a */
 static size_t window_bucket(const struct window *w, const char *key,
                             size_t size)
 {
-    uint64_t hash = UINT64_C(0xcbf29ce484222325);
-    for (size_t i = 0; i < size; i++) {
-        hash = (hash ^ (uint8_t)key[i]) * UINT64_C(0x100000001b3);
-    }
-    return (size_t)(hash ^ (hash >> 32)) & (w->n_buckets - 1);
+    return (size_t)checksum(key, size, 0) & (w->n_buckets - 1);
 }
 
 int window_init(struct window *w, size_t n_items_max, size_t bytes_max)

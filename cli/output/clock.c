@@ -10,9 +10,7 @@ static volatile sig_atomic_t interrupted;
 
 int64_t clock_now_ms(void)
 {
-    struct timespec now;
-    clock_gettime(CLOCK_MONOTONIC, &now);
-    return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
+    return clock_now_us() / 1000;
 }
 
 int64_t clock_now_us(void)
