@@ -99,14 +99,3 @@ int backup_log_get_label(struct byte_reader *r, struct raftlog_entry *out)
     *out = e;
     return 0;
 }
-
-int backup_log_get_entry(struct byte_reader *r, struct raftlog_entry *out)
-{
-    struct raftlog_entry e;
-    if (backup_log_get_label(r, &e) != 0 || e.size > byte_left(r)) {
-        return ERR_PROTOCOL;
-    }
-    e.data = byte_get(r, e.size);
-    *out = e;
-    return 0;
-}

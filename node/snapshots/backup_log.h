@@ -35,11 +35,9 @@ void *backup_log_encode(const struct backup_log_head *head,
 void *backup_log_encode_piece(const struct backup_log_head *head,
                               const struct raftlog_entry *e, size_t offset,
                               size_t size_max, size_t *size);
-/* To decode a reply, call backup_log_get_head, and then backup_log_get_entry
- * while r has bytes left. The data of an entry point into the buffer of r.
- * Errors: ERR_PROTOCOL; ERR_VERSION. */
+/* To decode a reply, call backup_log_get_head, and then backup_log_get_label
+ * for each entry. Errors: ERR_PROTOCOL; ERR_VERSION. */
 int backup_log_get_head(struct byte_reader *r, struct backup_log_head *out);
-int backup_log_get_entry(struct byte_reader *r, struct raftlog_entry *out);
 /* Read only kind, term and size of an entry; its data follow in r. */
 int backup_log_get_label(struct byte_reader *r, struct raftlog_entry *out);
 enum { BACKUP_LOG_LABEL_MAX = 1 + 2 * BYTE_VARINT_MAX };

@@ -12,8 +12,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (backup_log_get_head(&r, &head) != 0) {
         return 0;
     }
-    while (byte_left(&r) > 0 && backup_log_get_entry(&r, &e) == 0) {
-        if (e.size > 0 && (const uint8_t *)e.data + e.size > data + size) {
+    while (byte_left(&r) > 0 && backup_log_get_label(&r, &e) == 0) {
+        const uint8_t *body = byte_get(&r, e.size);
+        if (body != NULL && body + e.size > data + size) {
             abort();
         }
     }

@@ -178,13 +178,15 @@ static void test_backup_log_has_only_applied_entries(void **state)
     assert_int_equal(backup_log_get_head(&r, &head), 0);
     assert_int_equal(head.index, 2);
     assert_memory_equal(&head.state_hash, &hash, sizeof hash);
-    assert_int_equal(backup_log_get_entry(&r, &e), 0);
+    assert_int_equal(backup_log_get_label(&r, &e), 0);
     assert_int_equal(e.size, 2);
+    assert_non_null(byte_get(&r, e.size));
     assert_int_equal(byte_left(&r), 0);
     for (size_t size = 0; size < data.size; size++) {
         r = byte_reader(data.data, size);
         assert_true(backup_log_get_head(&r, &head) == ERR_PROTOCOL ||
-                    backup_log_get_entry(&r, &e) == ERR_PROTOCOL);
+                    backup_log_get_label(&r, &e) == ERR_PROTOCOL ||
+                    e.size > byte_left(&r));
     }
     snapshots_backup_free(job);
     raftlog_release(n.log, 2);
