@@ -130,8 +130,7 @@ struct peer {
     bool closing;
     unsigned n_handles;
     struct peer_log_limit refused_us, refused_them;
-    uint64_t n_sent, n_received, n_dropped, n_connects;
-    uint64_t sent_bytes, received_bytes;
+    uint64_t n_sent, n_received, n_connects;
 };
 
 struct transport {

@@ -235,7 +235,6 @@ static void take_frames(struct peer_in *in, const uint8_t *data, size_t size)
     size_t used;
     int rc;
 
-    in->peer->received_bytes += size;
     /* The receiver of a frame may close this connection. */
     while (size > 0 && !in->closing) {
         rc = frame_reader_feed(&in->reader, data, size, &used, &block,
@@ -260,7 +259,6 @@ static void take_direct(struct peer_in *in, size_t n)
     void *block;
     int rc;
 
-    in->peer->received_bytes += n;
     rc = frame_reader_feed_space(&in->reader, n, &block, &block_size, &info);
     if (rc < 0) {
         close_malformed(in, &info);

@@ -57,7 +57,6 @@ static void pop_frame(struct peer_out *o)
 static void drop_queue(struct peer_out *o)
 {
     while (o->first != NULL) {
-        o->peer->n_dropped += o->first->n_frames;
         pop_frame(o);
     }
     o->queued_bytes = 0;
@@ -69,7 +68,6 @@ static void drop_queue(struct peer_out *o)
 static void consume(struct peer_out *o, size_t size)
 {
     o->queued_bytes -= size;
-    o->peer->sent_bytes += size;
     while (size > 0) {
         size_t left =
             o->first->front_size + (size_t)o->first->body_size - o->first_sent;
@@ -129,7 +127,6 @@ bool peer_out_send(struct peer_out *o, const struct wire_frame *frame)
         f = reserve_front(o, head_end + n_copied);
     }
     if (f == NULL) {
-        o->peer->n_dropped++;
         return false;
     }
     at = f->front + f->front_size;

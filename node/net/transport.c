@@ -349,14 +349,8 @@ bool transport_get_peer(const struct transport *t, unsigned i,
     memcpy(out->client_address, p->client_address, sizeof out->client_address);
     out->connected = p->connected;
     out->levels = p->levels;
-    for (int lane = 0; lane < WIRE_N_LANES; lane++) {
-        out->queued_bytes += p->out[lane].queued_bytes;
-    }
     out->n_sent = p->n_sent;
     out->n_received = p->n_received;
-    out->n_dropped = p->n_dropped;
-    out->sent_bytes = p->sent_bytes;
-    out->received_bytes = p->received_bytes;
     out->n_connects = p->n_connects;
     return true;
 }

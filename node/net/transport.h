@@ -103,11 +103,9 @@ struct transport_peer {
     uint64_t configuration;                    /* as in struct handshake_node */
     char client_address[ADDRESS_TEXT_MAX + 1]; /* "": unknown */
     bool connected;
-    struct handshake_levels levels;         /* as in its last handshake */
-    uint64_t queued_bytes;                  /* all lanes */
-    uint64_t n_sent, n_received, n_dropped; /* frames */
-    uint64_t sent_bytes, received_bytes;
-    uint64_t n_connects; /* times it became connected */
+    struct handshake_levels levels; /* as in its last handshake */
+    uint64_t n_sent, n_received;    /* frames */
+    uint64_t n_connects;            /* times it became connected */
 };
 /* Get the i-th peer in order of ids; false after the last. */
 bool transport_get_peer(const struct transport *t, unsigned i,
