@@ -14,15 +14,15 @@ ROOT = Path(__file__).resolve().parents[2]
 sys.dont_write_bytecode = True
 sys.path.insert(0, str(ROOT / 'tests/lib'))
 
-from testbed import Cluster, Connection, Gateway, expect, until  # noqa: E402
-from wrong_clock import ClockNode  # noqa: E402
+from testbed import Cluster, Connection, Gateway, expect, until  # type: ignore  # noqa: E402
+from wrong_clock import ClockNode  # type: ignore  # noqa: E402
 
 LEASES, LEASE_MS = range(100), 2000
 JUMPS_S = 5, -8 * 3600, 365 * 86400
 WRONG_S, RIGHT_S = 3, 1.5
 
 
-class Redis(ClockNode):
+class Redis(ClockNode):  # type: ignore
     def command(self, *options: str) -> list[str]:
         return [self.program, '--bind', '127.0.0.1', '--port', str(self.port), '--save', '',
                 '--dir', str(self.dir.parent)]

@@ -8,9 +8,12 @@
 
 #include "cli/inspect/entry.h"
 #include "cli/inspect/log_walk.h"
+#include "cli/verb/moment.h"
 #include "node/command/command.h"
 #include "node/command/proposal.h"
 #include "util/array.h"
+
+enum { CLOCK_SLACK_MS = 1000 }; /* between this machine and the cluster */
 
 struct log_replay {
     struct state *state;
@@ -130,14 +133,17 @@ static void apply_entry(void *ctx, const struct log_segment *s, uint64_t offset,
     }
     if (r->stop_ms == 0 && inspect_entry_clock(e, 0) <= r->until_ms) {
         r->status = replay_entry(r->state, e, &r->reply, r->info);
-    } else if (r->stop_ms == 0) {
-        r->stop_ms = inspect_entry_clock(e, 0);
-    } else if (inspect_entry_clock(e, r->stop_ms) < r->stop_ms) {
+        return;
+    }
+    r->stop_ms = r->stop_ms != 0 ? r->stop_ms : inspect_entry_clock(e, 0);
+    /* That time was wrong if it is still to come, or was rewound. */
+    if (r->stop_ms > moment_now_ms() + CLOCK_SLACK_MS ||
+        inspect_entry_clock(e, r->stop_ms) < r->stop_ms) {
         r->status =
             err_set(r->info, ERR_NOTFOUND,
-                    "the clock of the cluster was ahead from entry %" PRIu64
-                    " to %" PRIu64 "; give --at an index",
-                    r->state->index + 1, index);
+                    "the clock of the cluster was ahead at entry %" PRIu64
+                    "; give --at an index",
+                    r->state->index + 1);
     }
 }
 

@@ -48,7 +48,6 @@ class Clock(unittest.TestCase):
             self.assertEqual(hours_ahead(gateway), 8)
             entry, revision = add_entry(gateway), node.call('REVISION')
             self.assertEqual(node.call('ONCE', 'token', 'INCR', 'n'), 1)
-            moment = f'@{time.time():.3f}'
             node.shift(0)
             node.until_logged('clock_rewound')
             self.assertEqual(hours_ahead(gateway), 0)
@@ -59,13 +58,25 @@ class Clock(unittest.TestCase):
             self.assertEqual(node.call('ONCE', 'token', 'INCR', 'n'), 1)
             gateway.kill()
             node.stop()
-            ctl = Ctl(CTL)
-            self.assertIn('rewind the clock', ctl('inspect log', node.dir, '--entries', '--until',
-                                                  f'@{int(time.time()) + 60}'))
-            self.assertIn('give --at an index', ctl(
-                'restore', node.dir, '--at', moment, '--data-dir', c.dir / 'restored',
-                '--cluster-name', 'restored', '--initial-cluster', f'1={node.peer}', code=None))
+            self.assertIn('rewind the clock', Ctl(CTL)(
+                'inspect log', node.dir, '--entries', '--until', f'@{int(time.time()) + 60}'))
             self.assertEqual(hours_ahead(node.start()), 0)
+
+    def test_clock_that_was_ahead_refuses_a_restore_by_time(self):
+        # The wrong time is still to come; or it has passed, and only the rewind shows the error.
+        for wrong_h, final_h in (8, 8), (-1, -8):
+            with self.subTest(wrong_h), Cluster(CTL, PROGRAM, 1, kind=ClockNode) as c:
+                node, = c.nodes
+                node.shift(-8 * HOUR_S)
+                c.start()
+                for hours in -8, wrong_h, final_h:
+                    node.shift(hours * HOUR_S)
+                    until(lambda: hours_ahead(node) == hours)
+                node.stop()
+                self.assertIn('give --at an index', Ctl(CTL)(
+                    'restore', node.dir, '--at', f'@{int(time.time()) - 7 * HOUR_S}', '--data-dir',
+                    c.dir / 'new', '--cluster-name', 'new', '--initial-cluster', f'1={node.peer}',
+                    code=None))
 
 
 unittest.main()
