@@ -40,6 +40,11 @@ static struct cluster_time_range range_of(const struct replica *r,
                                        clock_ms - asked_ms};
 }
 
+static int64_t sample_end_ms(const struct replica *r, int64_t asked_ms)
+{
+    return asked_ms + SAMPLE_MS + r->options.election_timeout_ms;
+}
+
 static void insert_sorted(int64_t *values, unsigned n, int64_t value)
 {
     for (; n > 0 && values[n - 1] > value; n--) {
@@ -49,8 +54,9 @@ static void insert_sorted(int64_t *values, unsigned n, int64_t value)
 }
 
 /* Find the latest time that a majority has reached, and the earliest time that
- * a majority has not passed. False: no majority has a recent sample. */
-static bool find_majority(const struct replica *r,
+ * a majority has not passed. Only recent samples that were asked for from
+ * since_ms on count. False: no majority has such a sample. */
+static bool find_majority(const struct replica *r, int64_t since_ms,
                           struct cluster_time_range *out)
 {
     int64_t lows[CLUSTER_MEMBERS_MAX + 1], highs[CLUSTER_MEMBERS_MAX + 1];
@@ -66,7 +72,8 @@ static bool find_majority(const struct replica *r,
         const struct cluster_time_peer *p = &r->peers[i].time;
 
         if (r->peers[i].connected && replica_is_voter(r, r->peers[i].id) &&
-            (!p->can_answer || now_ms < p->until_ms)) {
+            (!p->can_answer || (now_ms < p->until_ms &&
+                                sample_end_ms(r, since_ms) <= p->until_ms))) {
             struct cluster_time_range range = p->can_answer ? p->range : own;
 
             insert_sorted(lows, n, range.low_ms);
@@ -85,7 +92,7 @@ static void follow_majority(struct replica *r)
     struct cluster_time *t = &r->time;
     struct cluster_time_range range;
 
-    if (!find_majority(r, &range)) {
+    if (!find_majority(r, 0, &range)) {
         return;
     }
     if (t->source != CLUSTER_TIME_AGREED &&
@@ -129,7 +136,13 @@ bool cluster_time_is_far_before(struct replica *r, uint64_t ms)
 {
     struct cluster_time_range range;
 
-    return r->time.source > CLUSTER_TIME_DISPUTED && find_majority(r, &range) &&
+    /* The previous leader may have seen a step that older samples lack. */
+    if (r->time.term != replica_term(r)) {
+        r->time.term = replica_term(r);
+        r->time.term_ms = monotonic_ms(r);
+    }
+    return r->time.source > CLUSTER_TIME_DISPUTED &&
+           find_majority(r, r->time.term_ms, &range) &&
            monotonic_ms(r) + range.high_ms + CLUSTER_TIME_TOLERANCE_MS <
                (int64_t)ms;
 }
@@ -207,7 +220,7 @@ static void take_sample(struct replica *r, struct cluster_time_peer *peer,
                         const struct wire_message *m)
 {
     int64_t asked_ms = (int64_t)m->as.clock.asked_ms;
-    int64_t until_ms = asked_ms + SAMPLE_MS + r->options.election_timeout_ms;
+    int64_t until_ms = sample_end_ms(r, asked_ms);
     int64_t trip_ms = monotonic_ms(r) - asked_ms;
     bool was_unknown = r->time.source == CLUSTER_TIME_UNKNOWN;
 

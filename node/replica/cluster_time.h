@@ -42,6 +42,9 @@ struct cluster_time {
     enum cluster_time_source source;
     int64_t base_ms; /* the time minus the monotonic clock */
     uint64_t asked_ms;
+    /* When cluster_time_is_far_before was first called in this term. */
+    uint64_t term;
+    int64_t term_ms;
     bool is_wrong; /* the clock of this node, as last logged */
 };
 

@@ -121,6 +121,17 @@ static void test_cluster_time_unknown_delays_writes(void **state)
     assert_int_equal(propose_line(s.leader, "SET k v", true_ms()), 0);
 }
 
+static void test_cluster_time_rewind_needs_samples_of_its_term(void **state)
+{
+    (void)state;
+    open_node(3, 0);
+    answer(2, 0, 0);
+    harness_lead(&s);
+    assert_false(cluster_time_is_far_before(s.r, true_ms() + HOUR_MS));
+    answer(2, 0, 0);
+    assert_true(cluster_time_is_far_before(s.r, true_ms() + HOUR_MS));
+}
+
 static void test_cluster_time_old_release_is_not_asked(void **state)
 {
     (void)state;
@@ -190,6 +201,7 @@ int main(void)
         TEST(test_cluster_time_dispute_takes_the_earlier_clock),
         TEST(test_cluster_time_agreed_by_a_voter_is_adopted),
         TEST(test_cluster_time_unknown_delays_writes),
+        TEST(test_cluster_time_rewind_needs_samples_of_its_term),
         TEST(test_cluster_time_old_release_is_not_asked),
         TEST(test_cluster_time_rewind_keeps_the_order_of_writes),
         TEST(test_cluster_time_rewind_waits_for_level_5),
