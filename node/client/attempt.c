@@ -1,5 +1,6 @@
 #include "node/client/attempt.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 #include "node/client/client.h"
@@ -103,6 +104,7 @@ static void piece_answered(struct request *r)
     } else {
         a->core->stats.n_returned += a->n_sent;
     }
+    assert(a->request == r && a->n_sent <= undo_n_elements(&a->undo));
     undo_drop(&a->undo, a->n_sent);
     if (undo_n_elements(&a->undo) > 0) {
         make_pending(a, 0);
@@ -143,6 +145,7 @@ static int send_piece(struct attempt *a)
  * that put its elements back. Returns false if out of memory. */
 static bool put_back(struct attempt *a, struct buffer *reply)
 {
+    assert(a->undo.code != 0 && a->counted == 0); /* at most once */
     buffer_move(&a->reply, reply);
     if (a->reply.failed || !undo_parse(&a->undo, NULL, contents(&a->reply))) {
         count_unreturned(a);

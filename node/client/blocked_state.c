@@ -1,5 +1,6 @@
 #include "node/client/blocked_state.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 #include "node/client/client.h"
@@ -310,6 +311,7 @@ static void attempted(void *ctx, struct buffer *reply)
     bool is_empty = attempt_is_empty(text) || has_missed(b, text);
     bool is_refused = bytes_starts(text, bytes_of("-" COMMAND_ERROR_MEMORY));
 
+    assert(b->attempt != NULL);
     end_attempt(b);
     if (!is_empty && !is_refused) {
         turn_leave(s, &b->turn, attempt_has_elements(text));
@@ -347,8 +349,13 @@ void blocked_send_attempt(struct blocked *b, struct waiter_queue *q,
                           const struct bytes *argv)
 {
     struct request *r = b->request;
-    int rv = attempt_send(r, argc, argv, b->call.undo_code, attempted, b,
-                          &b->attempt);
+    int rv;
+
+    /* A second attempt could take an element that no client gets. */
+    assert(b->attempt == NULL && b->reserved == 0 &&
+           r->state == REQUEST_BLOCKED);
+    rv = attempt_send(r, argc, argv, b->call.undo_code, attempted, b,
+                      &b->attempt);
 
     session_count_work(r, 0);
     if (rv == 0) {
@@ -408,6 +415,7 @@ void blocked_start_waiting(struct blocked *b)
     struct core *s = b->request->core;
     struct blocked_clients *all = &s->clients->blocked;
 
+    assert(!b->is_counted && b->waiter != NULL);
     request_block(b->request);
     b->is_counted = true;
     all->n++;

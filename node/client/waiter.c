@@ -1,5 +1,6 @@
 #include "node/client/waiter.h"
 
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -154,6 +155,7 @@ static void leave_queue(struct waiter_index *x, struct waiter_place *place)
 
 void waiter_claim(struct waiter *w, struct waiter_queue *q, uint64_t n)
 {
+    assert(w->claim == NULL); /* else its queue would miss a wake-up */
     w->claim = q;
     w->n_claimed = n;
     q->n_claims++;
@@ -163,6 +165,7 @@ void waiter_claim(struct waiter *w, struct waiter_queue *q, uint64_t n)
 void waiter_unclaim(struct waiter_index *x, struct waiter *w)
 {
     if (w->claim != NULL) {
+        assert(w->claim->n_claims > 0 && w->claim->n_claimed >= w->n_claimed);
         w->claim->n_claims--;
         w->claim->n_claimed -= w->n_claimed;
         waiter_mark_queue(x, w->claim);

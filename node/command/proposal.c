@@ -630,6 +630,7 @@ static void run_stamped(const struct proposal *p, struct command_env *env,
     struct buffer shared = {0};
     struct bytes kept;
 
+    assert(p->stamp.session != 0 && p->kind != PROPOSAL_SESSION);
     run_kind(p, env, reply);
     if (env->error != 0 ||
         ((p->stamp.flags & STAMP_LAST) != 0 &&
@@ -709,6 +710,22 @@ uint64_t proposal_clock(const void *payload, size_t size, uint64_t before_ms)
                                                    VERSION_FLAG_REWINDS) != 0)
                ? ms
                : before_ms;
+}
+
+bool proposal_is_request(struct bytes payload, uint64_t origin,
+                         uint64_t request_id)
+{
+    struct byte_reader r = byte_reader(payload.data, payload.size);
+    uint8_t version = byte_get_u8(&r), kind = byte_get_u8(&r) & 15;
+
+    if (version > 1) {
+        (void)byte_get_u8(&r); /* flags */
+    }
+    return version_in(payload.data, payload.size) != NULL &&
+           (kind == PROPOSAL_COMMAND || kind == PROPOSAL_TRANSACTION ||
+            kind == PROPOSAL_SESSION) &&
+           byte_get_varint(&r) == origin && byte_get_u64(&r) == request_id &&
+           !r.failed;
 }
 
 bool proposal_first_key(const void *payload, size_t size, unsigned *db,

@@ -120,6 +120,10 @@ const struct version *proposal_version(const struct proposal *p);
 bool proposal_calls(const struct proposal *p, uint64_t flag);
 /* needs_trial of an encoded proposal. */
 bool proposal_needs_trial(const void *payload, size_t size);
+/* Whether the head of a payload is that of a request with this origin and id.
+ * The rest is not checked. */
+bool proposal_is_request(struct bytes payload, uint64_t origin,
+                         uint64_t request_id);
 /* The feature level that an encoded write needs. */
 unsigned proposal_level(const void *payload, size_t size);
 /* Whether it is ACL SETUSER or DELUSER, or changes a setting. */

@@ -1,5 +1,7 @@
 #include "node/command/stamp.h"
 
+#include <assert.h>
+
 #include "node/command/user.h"
 #include "node/resp/resp.h"
 #include "node/store/source.h"
@@ -233,6 +235,7 @@ void stamp_keep(const struct stamp *stamp, struct command_env *env,
                           : STORE_VALUE_MAX - sizeof(uint64_t);
     uint8_t space[KEY_MAX];
 
+    assert(stamp->session != 0 && stamp->slot < STAMP_SLOTS);
     if (reply.size > size_max) {
         reply = bytes_of("-UNKNOWN the write was applied, but its reply was "
                          "too large to keep\r\n");
@@ -336,6 +339,7 @@ void stamp_change(const struct stamp *stamp, const struct stamp_change *change,
         reply_ended(stamp, reply);
         return;
     } else if (change->kind == STAMP_RENEW) {
+        assert(stamp->epoch >= number_in(session)); /* no old write revives */
         put_item(env, key, STORE_STRING, stamp->epoch, text_in(session),
                  expire_ms);
     } else {

@@ -1,5 +1,7 @@
 #include "node/replica/early_commit.h"
 
+#include <assert.h>
+
 #include "node/replica/state.h"
 
 /* ---- as leader ---- */
@@ -51,6 +53,12 @@ static void offer(struct replica *r, struct replica_peer *peer, uint64_t index)
 {
     struct wire_message m = {.type = WIRE_PERSISTED};
 
+    /* Conditions 1 to 3 of README.md. */
+    assert(index <= raftlog_persisted_index(r->log));
+    assert(replica_is_leader(r) &&
+           raftlog_term(r->log, index) == replica_term(r));
+    assert(r->raft.configuration_uncommitted_index == 0 &&
+           replica_n_voters(r) <= 3);
     r->early = peer->early.sent = (struct early_commit){replica_term(r), index};
     m.as.read_index.id = WIRE_NOTICE_ID;
     m.as.read_index.term = replica_term(r);

@@ -225,6 +225,7 @@ static void measure_trip(struct read_barrier *b, const struct read_batch *batch)
 static void confirm(struct read_barrier *b, struct read_batch *batch,
                     uint64_t term)
 {
+    assert(b->rounds.n > 0 && batch->sequence <= b->sequence);
     b->rounds.n--;
     batch->term = term;
     batch->settle = batch->settle && b->rounds.leading;
@@ -325,6 +326,9 @@ static void confirm_led(struct read_barrier *b)
     bool any = false;
     while (l->first != NULL && is_majority(b, 0, l->first->sequence)) {
         struct read_batch *batch = read_list_remove(l, &l->first);
+        /* The node has led in one term since the round began. */
+        assert(b->rounds.leading && rounds_are_valid(b));
+        assert(batch->sequence > b->rounds.confirmed);
         b->rounds.confirmed = batch->sequence;
         measure_trip(b, batch);
         confirm(b, batch, b->rounds.term);
@@ -414,6 +418,10 @@ static void start(struct read_barrier *b, struct read_batch *batch,
 {
     const struct read_barrier_node *n = &b->node;
     struct rounds *r = &b->rounds;
+    assert((r->n == 0) == (r->list.first == NULL));
+    assert(r->n == 0 || rounds_are_valid(b));
+    /* The index covers the writes of earlier terms (Raft thesis, 6.4). */
+    assert(!leading || n->own_term_committed(n->ctx));
     r->leading = leading;
     r->term = n->term(n->ctx);
     r->leader_id = leader_id;

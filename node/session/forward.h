@@ -105,7 +105,7 @@ bool forward_recall(struct core *s, uint64_t id);
 struct request *forward_recalled(struct core *s, const struct wire_message *m);
 /* The unanswered write with this id; NULL if it is answered or was never
  * added. */
-const struct write *forward_find(const struct core *s, uint64_t id);
+struct write *forward_find(const struct core *s, uint64_t id);
 bool forward_may_run(const struct core *s, uint64_t id);
 /* False only if r is an applied PUBLISH whose reply still waits for other nodes
  * to report their numbers of receivers. */

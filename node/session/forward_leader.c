@@ -3,6 +3,7 @@
  * for why no write is executed twice. */
 #include "node/session/forward_leader.h"
 
+#include <assert.h>
 #include <string.h>
 
 #include "node/session/core.h"
@@ -165,28 +166,18 @@ int forward_propose(struct core *s, uint64_t term, void *payload, uint32_t size)
                : leader_propose(s->leader, term, payload, size);
 }
 
-/* Validate a forwarded payload, and propose a copy with the clock of this
- * leader. */
+/* Check the head of a forwarded payload, and propose a copy with the clock of
+ * this leader. */
 static int propose_forwarded(struct core *s, const struct wire_message *m)
 {
     struct bytes body = m->as.forward.body;
-    struct proposal p;
     void *payload;
-    bool valid;
     int rv;
 
     if (body.size > FORWARD_PAYLOAD_MAX) {
         return ERR_TOOBIG;
     }
-    rv = proposal_decode(body.data, body.size, &p);
-    if (rv != 0) {
-        return rv == ERR_NOMEM ? ERR_BUSY : ERR_INVALID;
-    }
-    valid = (p.kind == PROPOSAL_COMMAND || p.kind == PROPOSAL_TRANSACTION ||
-             p.kind == PROPOSAL_SESSION) &&
-            p.origin == m->from && p.request_id == m->as.forward.request_id;
-    proposal_clear(&p);
-    if (!valid) {
+    if (!proposal_is_request(body, m->from, m->as.forward.request_id)) {
         return ERR_INVALID;
     }
     payload = block_new(body.size);
@@ -237,6 +228,7 @@ void forward_receive(struct core *s, const struct wire_message *m)
     } else if (o != NULL) {
         /* A new write, or the lowest refused one that the origin has not given
          * up. */
+        assert(o->term == term && (!o->seen || id > o->last));
         rv = propose_forwarded(s, m);
         /* A permanently refused write is not sent again, so later writes need
          * not wait for it. */

@@ -95,6 +95,7 @@ awk -v files=" $* " '
     FNR == 1 {
         stem = substr(FILENAME, 1, length(FILENAME) - 2)
         sub(/\/request_(read|time)$/, "/request", stem) # one header for three sources
+        sub(/\/forward_(send|answer)$/, "/forward", stem)
         split("", variable)
     }
     pass == 1 {

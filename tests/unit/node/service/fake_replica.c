@@ -85,9 +85,14 @@ int leader_propose(struct leader *l, uint64_t term, void *payload,
 {
     struct replica *r = l->replica;
     struct fake_entry *e = &r->entries[r->n_entries];
+    struct proposal p;
     if (!r->leading || term != r->term) {
         return ERR_NOTLEADER;
     }
+    if (proposal_decode(payload, size, &p) != 0) {
+        return ERR_INVALID;
+    }
+    proposal_clear(&p);
     if (r->n_entries >= r->n_accepted_max) {
         return r->propose_rv;
     }
