@@ -261,17 +261,22 @@ enum flag_request flag_request(int argc, char *const *argv)
     return FLAG_RUN;
 }
 
+void flag_init(const struct flag *rows, void *target)
+{
+    for (const struct flag *f = rows; f->name != NULL; f++) {
+        int rc = f->value != NULL ? flag_set(f, target, "", f->value, NULL) : 0;
+        assert(rc == 0);
+    }
+}
+
 int flag_load(const struct flag_table *t, void *target, int argc,
               char *const *argv, flag_env_cb env, struct err_info *info)
 {
-    int rc = 0;
+    int rc;
 
-    for (const struct flag *f = t->rows; rc == 0 && f->name != NULL; f++) {
-        rc =
-            f->value != NULL ? flag_set(f, target, f->name, f->value, info) : 0;
-    }
+    flag_init(t->rows, target);
     /* In this order, the variable of a successor overrides the former one. */
-    rc = rc != 0 ? rc : load_variables(t, t->former, target, env, info);
+    rc = load_variables(t, t->former, target, env, info);
     rc = rc != 0 ? rc : load_variables(t, t->rows, target, env, info);
     for (int at = 1; rc == 0 && at < argc;) {
         rc = load_word(t, target, argc, argv, &at, info);

@@ -59,7 +59,10 @@ enum flag_request { FLAG_RUN, FLAG_HELP, FLAG_VERSION };
 /* Find the first of --help, -h and --version, even among invalid options. */
 enum flag_request flag_request(int argc, char *const *argv);
 
-/* Set all options of target. env NULL: read no variables. */
+/* Set the options that have a default. */
+void flag_init(const struct flag *rows, void *target);
+/* Call flag_init, then set the options that were given. env NULL: read no
+ * variables. */
 int flag_load(const struct flag_table *t, void *target, int argc,
               char *const *argv, flag_env_cb env, struct err_info *info);
 

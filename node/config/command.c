@@ -156,7 +156,7 @@ static void answer(struct answer *a, const struct config *c)
         offer_by_name(a, tunings[i].name, tunings[i].value);
     }
     snprintf(number, sizeof number, "%llu",
-             (unsigned long long)c->request_timeout_ms);
+             (unsigned long long)c->service.request_timeout_ms);
     for (unsigned i = 0; i < N_BUSY_NAMES; i++) {
         offer_by_name(a, busy_names[i], number);
     }
@@ -246,7 +246,8 @@ static int check_busy_time(const struct config *c, struct bytes value,
 {
     int64_t ms;
 
-    return number_parse(value, &ms) && (uint64_t)ms == c->request_timeout_ms
+    return number_parse(value, &ms) &&
+                   (uint64_t)ms == c->service.request_timeout_ms
                ? 0
                : err_set(info, ERR_ACCESS,
                          "set request-timeout-ms for the time until -BUSY, or "

@@ -336,7 +336,7 @@ int config_load(struct config *c, int argc, char *const *argv, flag_env_cb env,
     if (rc != FLAG_RUN) {
         return rc;
     }
-    memset(c, 0, sizeof *c);
+    config_init(c);
     rc = flag_load(&table, c, argc, argv, env, info);
     if (rc == 0) {
         rc = check_given(c, info);

@@ -14,6 +14,7 @@
 
 #include "node/wire/address.h"
 #include "node/replica/replica.h"
+#include "node/session/options.h"
 #include "util/byte.h"
 #include "util/err.h"
 #include "util/flag.h"
@@ -24,6 +25,10 @@
 enum { CONFIG_PATH_MAX = 1024, CONFIG_NAME_MAX = 64, CONFIG_TEXT_MAX = 8192 };
 
 struct config {
+    /* The options of these layers as they were given. Each layer gets a copy of
+     * the complete struct (layers.h), at the start and after CONFIG SET. */
+    struct service_options service;
+    struct replica_options replica;
     /* Node. */
     uint64_t id;
     char data_dir[CONFIG_PATH_MAX];
@@ -45,44 +50,27 @@ struct config {
     uint64_t drain_timeout_ms;
     /* Security. */
     char password_file[CONFIG_PATH_MAX];
-    char protected_mode[4];
-    char io_uring[4];
-    char allow_unprotected[4];
+    bool io_uring;
+    bool allow_unprotected;
     char cluster_secret_file[CONFIG_PATH_MAX];
     char tls_cert_file[CONFIG_PATH_MAX];
     char tls_key_file[CONFIG_PATH_MAX];
     char tls_client_ca_file[CONFIG_PATH_MAX];
     /* Replication. */
-    uint64_t election_timeout_ms, election_timeout_min_ms;
     char sync[12];
-    uint64_t sync_interval_ms;
-    uint64_t snapshot_rate_bytes;
     uint64_t feature_level_max;
     /* Disk space. */
-    uint64_t segment_bytes;
-    uint64_t snapshot_log_bytes;
-    uint64_t trailing_entries;
     uint64_t log_retention_s;
-    uint64_t log_retention_bytes;
     /* Clients. */
     char present_as[12];
-    char hide_learners[4];
+    bool hide_learners;
     char redirect[8];
-    uint64_t stale_read_max_ms;
-    uint64_t request_timeout_ms;
-    uint64_t script_timeout_ms, script_memory_max, token_memory_max;
-    uint64_t request_bytes_max;
     uint64_t max_clients;
     uint64_t client_idle_timeout_ms;
-    uint64_t client_stall_timeout_ms;
     uint64_t client_memory_bytes;
-    uint64_t memory_max;
     char worker_record_keys[CONFIG_PATH_MAX];
     char worker_queue_keys[CONFIG_PATH_MAX];
     char worker_schedule_keys[CONFIG_PATH_MAX];
-    uint64_t slowlog_us;
-    uint64_t slowlog_max;
-    uint64_t changes_bytes;
 
     /* From initial_cluster, or by config_complete. */
     struct cluster_member initial[CLUSTER_MEMBERS_MAX];
@@ -98,6 +86,9 @@ struct config {
     unsigned n_external;
     uint64_t ignored; /* a bit for each of former_options; see former.h */
 };
+
+/* Set all options to their defaults. */
+void config_init(struct config *c);
 
 /* Set all options and check them. Returns an enum flag_request, or
  * ERR_INVALID: info names the option and its valid values. */

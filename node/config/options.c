@@ -1,6 +1,7 @@
-/* The table of options. A new option is a row here and a field of struct
- * config. */
+/* The options and their defaults. CONTRIBUTING.md shows how to add one. */
 #include "node/config/private.h"
+
+#include "node/command/transaction.h"
 
 #include "node/machine/workers.h"
 
@@ -38,6 +39,8 @@
 #define ADDRESS(when_, name_, field_, value_, help_)                           \
     .set = config_set_address,                                                 \
     ROW(FLAG_TEXT, when_, name_, field_, "host:port", value_, 0, 0, help_)
+#define BOOL(when_, name_, field_, value_, help_)                              \
+    ROW(FLAG_BOOL, when_, name_, field_, "yes|no", value_, 0, 0, help_)
 #define CHOICE(when_, name_, field_, unit_, value_, help_)                     \
     ROW(FLAG_CHOICE, when_, name_, field_, unit_, value_, 0, 0, help_)
 
@@ -102,10 +105,10 @@ const struct flag config_options[] = {
              "Answer as a Sentinel for external clients on this address. "
              "Publish it at the distance from advertise-external that it has "
              "from listen-external. Empty disables.")},
-    {CHOICE(START, "io-uring", io_uring, "yes|no", "yes",
-            "Read from and write to many clients with one system call, if the "
-            "kernel allows io_uring. Set no if a filter of system calls ends "
-            "the process for trying it.")},
+    {BOOL(START, "io-uring", io_uring, "yes",
+          "Read from and write to many clients with one system call, if the "
+          "kernel allows io_uring. Set no if a filter of system calls ends "
+          "the process for trying it.")},
     {CHOICE(LIVE, "log-level", log_level, "error|warn|info|debug",
             DEFAULT_LOG_LEVEL,
             "Write events of this level and above to the server log, which is "
@@ -119,13 +122,13 @@ const struct flag config_options[] = {
           "Require a login, and read the password of the default user from "
           "this file each second. A second line is accepted too. Empty takes "
           "the password from CONCORDKV_PASSWORD, if that is set.")},
-    {CHOICE(START, "protected-mode", protected_mode, "yes|no", "yes",
-            "Refuse other machines as clients without a password, and as peers "
-            "without authentication. Set no only on a private network.")},
-    {CHOICE(START, "allow-unprotected", allow_unprotected, "yes|no", "no",
-            "Start although the data directory was last used with a password, "
-            "TLS or a cluster secret that is missing now. Set yes for one "
-            "start only.")},
+    {BOOL(START, "protected-mode", service.protected_mode, "yes",
+          "Refuse other machines as clients without a password, and as peers "
+          "without authentication. Set no only on a private network.")},
+    {BOOL(START, "allow-unprotected", allow_unprotected, "no",
+          "Start although the data directory was last used with a password, "
+          "TLS or a cluster secret that is missing now. Set yes for one "
+          "start only.")},
     {TEXT(START, "cluster-secret-file", cluster_secret_file, "path", "", 0,
           "Accept only peers with the secret in this file, and encrypt their "
           "traffic. Create it with 'openssl rand -hex 32'. Empty disables.")},
@@ -141,14 +144,14 @@ const struct flag config_options[] = {
         "its common name is a user, the client is logged in. Empty disables.")},
 
     {.section = "Replication",
-     TIME(START, "election-timeout-ms", election_timeout_ms, MS, "300", 50,
-          60000,
+     TIME(START, "election-timeout-ms", replica.election_timeout_ms, MS, "300",
+          50, 60000,
           "Replace a leader after at most this time of silence. If that "
           "election fails, the next begins after up to twice as long. "
           "Heartbeats have one sixth of this time, limited to 10 to 100 ms.")},
     {TIME(
-        START, "election-timeout-min-ms", election_timeout_min_ms, MS, "0", 0,
-        60000,
+        START, "election-timeout-min-ms", replica.election_timeout_min_ms, MS,
+        "0", 0, 60000,
         "Tolerate at least this time of silence; slow links and recent stalls "
         "add to it. 0 means 75 ms, or all of --election-timeout-ms if that is "
         "above 300 ms.")},
@@ -156,11 +159,12 @@ const struct flag config_options[] = {
             "Set when a write counts as persisted on this node: always, after "
             "it is synced; batch and interval, before. Then a power failure "
             "can lose acknowledged writes.")},
-    {TIME(LIVE, "sync-interval-ms", sync_interval_ms, MS, "5000", 1, 3600000,
+    {TIME(LIVE, "sync-interval-ms", replica.sync.interval_ms, MS, "5000", 1,
+          3600000,
           "Sync at least this often under the policies batch and interval; "
           "batch also syncs after 100 entries.")},
-    {RATE(LIVE, "snapshot-rate-bytes", snapshot_rate_bytes, "128m", 64 * KIB,
-          64 * GIB,
+    {RATE(LIVE, "snapshot-rate-bytes", replica.snapshots.snapshot_rate_bytes,
+          "128m", 64 * KIB, 64 * GIB,
           "Limit the speed at which a snapshot is sent to a peer, and to "
           "backups.")},
     {COUNT(LIVE, "feature-level-max", feature_level_max, "level", "0", 0, 255,
@@ -169,15 +173,15 @@ const struct flag config_options[] = {
            "A level that was reached stays. 0 disables.")},
 
     {.section = "Disk space",
-     BYTES(START, "segment-bytes", segment_bytes, "64m", MIB, GIB,
+     BYTES(START, "segment-bytes", replica.segment_bytes, "64m", MIB, GIB,
            "Set the size of a segment file of the log. The log takes two to "
            "six of them even if it is empty.")},
-    {BYTES(LIVE, "snapshot-log-bytes", snapshot_log_bytes, "256m", MIB,
-           1024 * GIB,
+    {BYTES(LIVE, "snapshot-log-bytes", replica.snapshots.snapshot_log_bytes,
+           "256m", MIB, 1024 * GIB,
            "Take a snapshot of what has changed, and release the log before "
            "it, after this much log at the latest.")},
-    {COUNT(LIVE, "trailing-entries", trailing_entries, "entries", "16384", 1,
-           UINT64_C(1) << 32,
+    {COUNT(LIVE, "trailing-entries", replica.snapshots.trailing_entries,
+           "entries", "16384", 1, UINT64_C(1) << 32,
            "Keep this many log entries before a snapshot, so that a follower "
            "that lags by less needs no snapshot. At most 256 MiB are kept, and "
            "less on a full disk.")},
@@ -185,13 +189,14 @@ const struct flag config_options[] = {
           "Keep log segments for at least this long, even if a snapshot "
           "covers them. If the disk is full, the oldest are released early. 0 "
           "disables.")},
-    {BYTES(LIVE, "log-retention-bytes", log_retention_bytes, "0", 0, 1024 * GIB,
+    {BYTES(LIVE, "log-retention-bytes", replica.snapshots.log_retention_bytes,
+           "0", 0, 1024 * GIB,
            "Limit the log that is kept although a snapshot covers it. 0 "
            "disables.")},
 
     {.section = "Memory",
      BYTES(
-         LIVE, "memory-max", memory_max, "0", 0, 1024 * GIB,
+         LIVE, "memory-max", service.writes.memory_max, "0", 0, 1024 * GIB,
          "Reply -OOM to commands that add data while the keys and values take "
          "more memory than this; deletes and reads continue. The lowest "
          "value of the connected voters counts. 0 sets 60% of the memory of "
@@ -212,7 +217,7 @@ const struct flag config_options[] = {
           "client then enqueues. Above --memory-max, those jobs can still be "
           "enqueued.")},
     {BYTES(
-        LIVE, "changes-bytes", changes_bytes, "32m", 64 * KIB, GIB,
+        LIVE, "changes-bytes", service.changes_bytes, "32m", 64 * KIB, GIB,
         "Keep this much of the latest changes for CHANGES, from the first "
         "use of revisions on. A change takes its key and about 4 bytes. At "
         "most a sixteenth of the memory of the machine or container counts.")},
@@ -222,50 +227,54 @@ const struct flag config_options[] = {
             "Set what clients see. By default, a node is a master or replica, "
             "a node of Redis Cluster and a Sentinel at once. With standalone, "
             "every node is a plain master, without CLUSTER and SENTINEL.")},
-    {CHOICE(LIVE, "hide-learners", hide_learners, "yes|no", "no",
-            "Leave learners out of the nodes that CLUSTER, SENTINEL, ROLE and "
-            "connected_slaves offer to clients. Set it on every node.")},
+    {BOOL(LIVE, "hide-learners", hide_learners, "no",
+          "Leave learners out of the nodes that CLUSTER, SENTINEL, ROLE and "
+          "connected_slaves offer to clients. Set it on every node.")},
     {CHOICE(LIVE, "redirect", redirect, "forward|moved", "forward",
             "Set what a follower does with a command that names keys: forward "
             "it to the leader, or reply -MOVED with the address of the leader, "
             "for clients that know Redis Cluster.")},
-    {TIME(LIVE, "stale-read-max-ms", stale_read_max_ms, MS, "10000", 0,
+    {TIME(LIVE, "stale-read-max-ms", service.stale_read_max_ms, MS, "10000", 0,
           86400000,
           "After READONLY, let a follower answer reads from data that is at "
           "most this old, without asking the leader. 0 always asks.")},
-    {TIME(LIVE, "request-timeout-ms", request_timeout_ms, MS, "5000", 100,
-          3600000,
+    {TIME(LIVE, "request-timeout-ms", service.request_timeout_ms, MS, "5000",
+          100, 3600000,
           "Reply -CLUSTERDOWN or -UNKNOWN if a request has waited this long "
           "for a leader or a majority.")},
-    {TIME(LIVE, "script-timeout-ms", script_timeout_ms, MS, "30000", 1, 300000,
+    {TIME(LIVE, "script-timeout-ms", service.writes.script_timeout_ms, MS,
+          "30000", 1, 300000,
           "End a script that has run for this long on the leader, and undo its "
           "writes. Other requests wait while it runs.")},
-    {BYTES(LIVE, "script-memory-max", script_memory_max, "0", 0, 64 * GIB,
+    {BYTES(LIVE, "script-memory-max", service.writes.script_memory_max, "0", 0,
+           64 * GIB,
            "End a script whose Lua values take more memory than this, and undo "
            "its writes. 0 sets an eighth of the memory of the machine or "
            "container, and more while the data leave memory free.")},
-    {BYTES(LIVE, "token-memory-max", token_memory_max, "0", 0, 64 * GIB,
+    {BYTES(LIVE, "token-memory-max", service.writes.token_memory_max, "0", 0,
+           64 * GIB,
            "Refuse writes with ONCE while the stored tokens take more memory "
            "than this. Tokens do not count towards --memory-max. 0 sets an "
            "eighth of that limit, at least 4 MiB.")},
-    {BYTES(LIVE, "request-bytes-max", request_bytes_max, "0", 0, GIB,
+    {BYTES(LIVE, "request-bytes-max", service.writes.request_bytes_max, "0", 0,
+           GIB,
            "Refuse a command, transaction or script whose arguments, writes or "
            "reply are larger than this. 0 sets a fifteenth of the memory of "
            "the machine or container, at most 1 GiB; a script then gets more "
            "while the data leave memory free. At least 32 MiB count.")},
-    {TIME(LIVE, "slowlog-log-slower-than", slowlog_us, US, "10000", 0,
+    {TIME(LIVE, "slowlog-log-slower-than", service.slowlog_us, US, "10000", 0,
           UINT64_C(3600000000),
           "Record a request in SLOWLOG if its reply takes this long, "
           "including the wait for a majority.")},
-    {COUNT(LIVE, "slowlog-max-len", slowlog_max, "entries", "128", 0, 1024,
-           "Limit the entries of SLOWLOG. 0 disables.")},
+    {COUNT(LIVE, "slowlog-max-len", service.slowlog_max, "entries", "128", 0,
+           1024, "Limit the entries of SLOWLOG. 0 disables.")},
     {COUNT(LIVE, "max-clients", max_clients, "connections", "10000", 1, 1000000,
            "Limit the client connections; further ones get an error.")},
     {TIME(LIVE, "client-idle-timeout-ms", client_idle_timeout_ms, MS, "0", 0,
           UINT64_C(86400000) * 365,
           "Close a client that has sent nothing for this long. 0 disables.")},
-    {TIME(LIVE, "client-stall-timeout-ms", client_stall_timeout_ms, MS, "60000",
-          100, 86400000,
+    {TIME(LIVE, "client-stall-timeout-ms", service.stall_timeout_ms, MS,
+          "60000", 100, 86400000,
           "Close a client that has stopped in the middle of a command, or has "
           "read none of its replies, for this long.")},
     {BYTES(LIVE, "client-memory-bytes", client_memory_bytes,
@@ -277,3 +286,23 @@ const struct flag config_options[] = {
            "also fill the unused part of --memory-max.")},
     {0},
 };
+
+void config_init(struct config *c)
+{
+    /* No option changes these limits; tests do. */
+    *c = (struct config){
+        .service.session_pending_max = 16384,
+        .service.queued_keys_max = TRANSACTION_KEYS_MAX,
+        .service.watched_max = TRANSACTION_WATCHES_MAX,
+        .replica.cache_bytes = 64 * MIB,
+        .replica.loaded_entries_max = 2 * MIB,
+        .replica.inflight_entries = 262144,
+        .replica.uncommitted_entries_max = 8192,
+        .replica.uncommitted_bytes_max = 128 * MIB,
+        .replica.transaction_step_us = 10000,
+        .replica.snapshots.snapshot_entries = 1000000,
+        .replica.snapshots.snapshot_work_us = 2000000,
+        .replica.snapshots.compact_rate_bytes = 64 * MIB,
+    };
+    flag_init(config_options, c);
+}

@@ -494,9 +494,9 @@ static int open_transport(struct daemon *d, struct err_info *info)
     memset(&to, 0, sizeof to);
     to.listen_address = c->listen_peer;
     to.tls = d->peer_tls;
-    to.protected_mode = strcmp(c->protected_mode, "yes") == 0;
+    to.protected_mode = c->service.protected_mode;
     /* A shorter limit would close connections of a slow network. */
-    to.silence_ms = (unsigned)c->election_timeout_ms * 4;
+    to.silence_ms = c->replica.election_timeout_ms * 4;
     if (to.silence_ms < 2000) {
         to.silence_ms = 2000;
     }
@@ -544,8 +544,8 @@ static int open_all(struct daemon *d, struct config *config,
     server_log_init(member_number(d->dir.identity.node_id),
                     event_level_named(config->log_level));
     d->self.run = d->io.random(d) | 1;
-    rc = protection_check(config, d->has_password,
-                          strcmp(config->allow_unprotected, "yes") == 0, info);
+    rc = protection_check(config, d->has_password, config->allow_unprotected,
+                          info);
     rc = rc == 0 ? daemon_standing_open(d, info) : rc;
     rc = rc == 0 ? open_replica(d, info) : rc;
     rc = rc == 0 ? poll_log(d, info) : rc;

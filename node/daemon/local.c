@@ -10,6 +10,7 @@
 #include "node/command/notify.h"
 #include "node/report/sentinel.h"
 #include "node/config/command.h"
+#include "node/config/layers.h"
 #include "node/net/memory_limit.h"
 #include "node/net/server_log.h"
 #include "node/report/info.h"
@@ -245,15 +246,15 @@ static void describe_cluster(struct daemon *d, struct audience to,
     f->leader_id = status->leader_id;
     f->term = status->term;
     f->applied_index = status->applied_index;
-    f->election_timeout_ms = d->config->election_timeout_ms;
+    f->election_timeout_ms = d->config->replica.election_timeout_ms;
     f->resp3 = to.resp3;
     f->face = to.face;
     if (to.face == FACE_SENTINEL) {
         f->sentinel_distance =
-            daemon_sentinel_port(d->config, to.external).distance;
+            config_sentinel_port(d->config, to.external).distance;
     }
     cluster_nodes(d, status, to.external, f);
-    if (strcmp(d->config->hide_learners, "yes") == 0) {
+    if (d->config->hide_learners) {
         hide_learners(f);
     }
 }
@@ -285,7 +286,7 @@ static void info_command(struct daemon *d, struct audience to, uint32_t argc,
     }
     if (to.face == FACE_SENTINEL) {
         process.port =
-            (uint64_t)daemon_sentinel_port(d->config, to.external).number;
+            (uint64_t)config_sentinel_port(d->config, to.external).number;
         process.data_address =
             daemon_client_address(d, d->self.id, to.external);
     }

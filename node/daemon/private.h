@@ -138,8 +138,6 @@ void daemon_check_memory(struct daemon *d);
 /* The same, and to the peers, if the size of the data and the buffers of
  * clients has changed much since. */
 void daemon_follow_data(struct daemon *d);
-struct sentinel_port daemon_sentinel_port(const struct config *c,
-                                          bool external);
 /* Log a warning if the sync policy is relaxed. */
 void daemon_warn_relaxed_sync(const struct config *c);
 /* Apply changed options; ctx is the daemon. */

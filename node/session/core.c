@@ -8,55 +8,11 @@
 #include "node/session/errors.h"
 #include "util/number.h"
 
-static void set_defaults(struct service_options *o)
-{
-    if (o->cluster_name == NULL) {
-        o->cluster_name = "";
-    }
-    if (o->request_timeout_ms == 0) {
-        o->request_timeout_ms = 5000;
-    }
-    if (o->session_pending_max == 0) {
-        o->session_pending_max = 16384;
-    }
-    if (o->total_pending_bytes == 0) {
-        o->total_pending_bytes = 256 * 1024 * 1024;
-    }
-    if (o->stall_timeout_ms == 0) {
-        o->stall_timeout_ms = 60000;
-    }
-    if (o->writes.request_bytes_max == 0) {
-        o->writes.request_bytes_max = COMMAND_OLD_REPLY_MAX;
-    }
-    if (o->session_bytes_max == 0) {
-        o->session_bytes_max =
-            o->writes.request_bytes_max + ((uint64_t)64 << 20);
-    }
-    if (o->reply_bytes_max == 0) {
-        o->reply_bytes_max = o->writes.request_bytes_max;
-    }
-    if (o->queued_bytes_max == 0) {
-        o->queued_bytes_max = forward_request_max(o->writes.request_bytes_max);
-    }
-    if (o->queued_keys_max == 0) {
-        o->queued_keys_max = TRANSACTION_KEYS_MAX;
-    }
-    if (o->changes_bytes == 0) {
-        o->changes_bytes = (uint64_t)32 << 20;
-    }
-    if (o->watched_max == 0) {
-        o->watched_max = TRANSACTION_WATCHES_MAX;
-    }
-    if (o->total_input_bytes == 0) {
-        o->total_input_bytes = 256 * 1024 * 1024;
-    }
-}
-
 void core_configure(struct core *s, const struct service_options *o)
 {
+    assert(o->request_timeout_ms > 0 && o->session_pending_max > 0);
     assert(o->slowlog_max <= SERVICE_SLOWLOG_MAX);
     s->options = *o;
-    set_defaults(&s->options);
     leader_configure(s->leader, &s->options.writes);
     s->read_limits = command_limits_for(s->options.reply_bytes_max,
                                         s->options.writes.script_timeout_ms,

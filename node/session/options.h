@@ -37,25 +37,24 @@ struct sentinel_port {
     int distance;
 };
 
+/* node/config/options.c has the defaults. */
 struct service_options {
     /* [0] is --listen-sentinel, and [1] is --listen-external-sentinel. */
     struct sentinel_port sentinel[2];
     enum face face; /* the kind of server that the client ports appear to be */
     bool protected_mode; /* without a password, accept only loopback clients */
-    /* How long a request may wait for a leader and a majority; 0 selects
-     * 5000. */
+    /* How long a request may wait for a leader and a majority. */
     unsigned request_timeout_ms;
-    uint64_t session_pending_max; /* requests per session; 0: 16384 */
+    uint64_t session_pending_max; /* requests per session */
     /* While the unsent replies of a session exceed this size, its reads get
-     * errors instead of values; 0 selects request_bytes_max + 64 MiB. */
+     * errors instead of values. */
     uint64_t session_bytes_max;
-    /* The most bytes of the waiting requests of all sessions; 0 selects 256
-     * MiB. */
+    /* The most bytes of the waiting requests of all sessions. */
     uint64_t total_pending_bytes;
     /* The most bytes of all unsent replies; 0: no limit. */
     uint64_t total_output_bytes;
-    uint64_t stall_timeout_ms; /* see reply_space.h; 0 selects 60 s */
-    /* The largest reply of a read; 0 selects request_bytes_max. */
+    uint64_t stall_timeout_ms; /* see reply_space.h */
+    /* The largest reply of a read. */
     uint64_t reply_bytes_max;
     /* Its limits of size and time also bound requests and reads. */
     struct leader_options writes;
@@ -68,18 +67,16 @@ struct service_options {
      * address if `external` is set; "" if unknown. The result is borrowed until
      * the next call. If the callback is NULL, no address is known. */
     const char *(*client_address)(void *local_ctx, uint64_t id, bool external);
-    const char *cluster_name; /* retained; NULL: "" */
-    /* Limits of the commands queued in one MULTI. 0 selects the default:
-     * request_bytes_max bytes, and TRANSACTION_KEYS_MAX keys. */
+    const char *cluster_name; /* retained */
+    /* Limits of the commands queued in one MULTI. */
     uint64_t queued_bytes_max;
     uint64_t queued_keys_max; /* a command without keys counts as one */
-    uint64_t watched_max;     /* keys per session; 0: 1,048,576 */
+    uint64_t watched_max;     /* keys per session */
     /* Incomplete and queued commands, watched keys and subscriptions of all
-     * sessions; 0: 256 MiB. */
+     * sessions. */
     uint64_t total_input_bytes;
     bool input_uses_free_memory; /* see core_input_max */
-    /* The bytes of recent changes that are kept for the command CHANGES; 0
-     * selects 32 MiB. */
+    /* The bytes of recent changes that are kept for the command CHANGES. */
     uint64_t changes_bytes;
     uint64_t slowlog_us;  /* SLOWLOG records requests this slow */
     uint64_t slowlog_max; /* entries that SLOWLOG keeps; 0: none */

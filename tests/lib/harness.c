@@ -8,6 +8,7 @@
 
 #include "util/block.h"
 #include "raftlog/internal.h"
+#include "tests/lib/defaults.h"
 
 static uint64_t io_now(void *ctx)
 {
@@ -168,10 +169,7 @@ static void open_replica(struct harness *s)
     }
     leader_free(s->leader);
     s->leader = leader_new(&(struct leader_events){.ctx = s});
-    leader_configure(
-        s->leader,
-        &(struct leader_options){.script_timeout_ms = 30000,
-                                 .request_bytes_max = COMMAND_OLD_REPLY_MAX});
+    leader_configure(s->leader, &defaults_config()->service.writes);
     leader_attach(s->leader, s->r);
     harness_settle(s);
 }
@@ -183,9 +181,9 @@ void harness_open(struct harness *s, uint64_t id, unsigned n)
     s->clock_ms = 1700000000000u;
     s->random = 42 + id;
     temp_dir_make(&s->dir);
+    s->options = defaults_replica();
     s->options.id = id;
     s->options.n_initial = n;
-    s->options.election_timeout_ms = 300;
     s->options.segment_bytes = 4 * 1024 * 1024;
     for (unsigned i = 0; i < n; i++) {
         s->servers[i].id = i + 1;

@@ -21,6 +21,7 @@
 #include "node/replica/state.h"
 #include "util/block.h"
 #include "raftlog/internal.h"
+#include "tests/lib/defaults.h"
 
 /* A node whose timer fires this often in a second is in a busy loop. */
 enum { TIMERS_PER_SECOND_MAX = 20000, LIFE_SHIFT = 8 };
@@ -40,7 +41,7 @@ static void make_options(struct sim_node *n, struct replica_options *o,
 {
     const struct sim_options *s = &n->sim->options;
 
-    memset(o, 0, sizeof *o);
+    *o = defaults_replica();
     memset(servers, 0, SIM_NODES_MAX * sizeof *servers);
     for (unsigned i = 0; i < s->n_members; i++) {
         servers[i].id = i + 1;
@@ -59,12 +60,18 @@ static void make_options(struct sim_node *n, struct replica_options *o,
     o->cache_bytes = s->cache_bytes;
     o->snapshots.snapshot_log_bytes = s->snapshot_log_bytes;
     o->snapshots.snapshot_entries = s->snapshot_entries;
-    o->snapshots.snapshot_work_us = s->snapshot_work_us;
+    if (s->snapshot_work_us > 0) {
+        o->snapshots.snapshot_work_us = s->snapshot_work_us;
+    }
     o->snapshots.trailing_entries = s->trailing_entries;
     o->snapshots.log_retention_bytes = s->log_retention_bytes;
     o->snapshots.log_retention_ms = s->log_retention_ms;
-    o->snapshots.compact_rate_bytes = s->compact_rate_bytes;
-    o->inflight_entries = s->inflight_entries;
+    if (s->compact_rate_bytes > 0) {
+        o->snapshots.compact_rate_bytes = s->compact_rate_bytes;
+    }
+    if (s->inflight_entries > 0) {
+        o->inflight_entries = s->inflight_entries;
+    }
     o->transaction_step_us = 1; /* one command of a transaction */
     o->sync = n->sync;
 }
@@ -125,11 +132,7 @@ static void start_failed(struct sim_node *n, int rv,
 bool sim_node_start(struct sim_node *n)
 {
     struct cluster_member servers[SIM_NODES_MAX];
-    struct service_options service_options = {
-        .request_timeout_ms = n->sim->options.request_timeout_ms,
-        .stale_read_max_ms = n->sim->options.stale_read_max_ms,
-        .writes.script_timeout_ms = 30000,
-        .changes_bytes = 1024}; /* so that a mirror falls behind */
+    struct service_options service_options = defaults_service();
     struct replica_events events;
     struct replica_options options;
     struct node_io io;
@@ -150,6 +153,9 @@ bool sim_node_start(struct sim_node *n)
     make_options(n, &options, servers, dir, sizeof dir);
     n->opening = true;
     n->inside = true;
+    service_options.request_timeout_ms = n->sim->options.request_timeout_ms;
+    service_options.stale_read_max_ms = n->sim->options.stale_read_max_ms;
+    service_options.changes_bytes = 1024; /* so that a mirror falls behind */
     rv = service_new(&service_options, &io, NULL, NULL, &n->service);
     assert(rv == 0);
     service_events(n->service, &n->service_events);

@@ -5,7 +5,7 @@ target_link_libraries(transcript PUBLIC node_resp PkgConfig::CMOCKA)
 add_library(command_fixture STATIC unit/node/command/command_fixture.c)
 target_link_libraries(command_fixture PUBLIC node_command transcript)
 add_library(harness STATIC lib/harness.c lib/harness_peers.c)
-target_link_libraries(harness PUBLIC node_leader)
+target_link_libraries(harness PUBLIC node_config node_leader)
 add_library(cost_check STATIC lib/cost_check.c)
 target_link_libraries(cost_check PUBLIC node_leader)
 target_link_options(cost_check PUBLIC
@@ -13,7 +13,7 @@ target_link_options(cost_check PUBLIC
 # The replica is a fake.
 add_library(service_fixture STATIC unit/node/service/fake_replica.c
             unit/node/service/service_fixture.c)
-target_link_libraries(service_fixture PUBLIC node_service transcript)
+target_link_libraries(service_fixture PUBLIC node_config node_service transcript)
 add_library(script_host STATIC script/host.c)
 target_link_libraries(script_host PUBLIC node_script node_command)
 add_executable(script_eval script/eval.c)

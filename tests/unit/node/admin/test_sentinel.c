@@ -24,10 +24,8 @@ static const char *client_address(void *ctx, uint64_t id, bool external)
 static struct node *open_known(void **state)
 {
     struct node *n = open_node(state, 1,
-                               (struct service_options){
-                                   .client_address = client_address,
-                                   .cluster_name = "main",
-                               });
+                               OPTIONS(with.client_address = client_address,
+                                       with.cluster_name = "main"));
     changed(n, 5, 1);
     return n;
 }

@@ -99,8 +99,7 @@ static void test_access_hello_with_password_succeeds(void **state)
 static void
 test_access_remote_client_in_protected_mode_is_rejected(void **state)
 {
-    struct node *n =
-        open_node(state, 1, (struct service_options){.protected_mode = true});
+    struct node *n = open_node(state, 1, OPTIONS(with.protected_mode = true));
     session_set_address(n->a->session, "[::1]:5", "");
     say(n->a, "PING", PONG);
     session_set_address(n->b->session, "[::11]:5", "");

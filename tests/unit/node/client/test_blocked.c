@@ -579,8 +579,8 @@ static void test_blocked_store_is_not_read_during_an_entry(void **state)
 
 static void test_blocked_keys_above_the_memory_are_rejected(void **state)
 {
-    struct node *n = open_node(
-        state, 1, (struct service_options){.total_pending_bytes = 20000});
+    struct node *n =
+        open_node(state, 1, OPTIONS(with.total_pending_bytes = 20000));
     struct bytes argv[120] = {bytes_of("BLPOP")};
 
     for (unsigned i = 1; i < 120; i++) {

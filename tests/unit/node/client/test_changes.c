@@ -47,8 +47,8 @@ static void ask(struct client *c, const char *line, const char *want)
 
 static struct node *open_revised(void **state, uint64_t changes_bytes)
 {
-    struct node *n = open_node(
-        state, 1, (struct service_options){.changes_bytes = changes_bytes});
+    struct node *n =
+        open_node(state, 1, OPTIONS(with.changes_bytes = changes_bytes));
     run(n->a, "SET old 1", OK);
     assert_false(store_has_collections(n->replica.machine->store));
     ask(n->a, "REVISION", "0");

@@ -144,8 +144,7 @@ static void test_client_database_of_exec_delays_later_requests(void **state)
 
 static void test_client_database_in_cluster_mode_is_rejected(void **state)
 {
-    struct node *n =
-        open_node(state, 1, (struct service_options){.redirect = true});
+    struct node *n = open_node(state, 1, OPTIONS(with.redirect = true));
     say(n->a, "SELECT 0", OK);
     say(n->a, "SELECT 1", "-ERR SELECT is not allowed in cluster mode\r\n");
     say(n->a, "MULTI", OK);

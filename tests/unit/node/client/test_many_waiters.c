@@ -18,10 +18,9 @@ static char line[TEXT_MAX];
 
 static struct node *open_crowded(void **state)
 {
-    struct node *n =
-        open_node(state, 1,
-                  (struct service_options){.request_timeout_ms = TIMEOUT_MS,
-                                           .total_output_bytes = OUTPUT_BYTES});
+    struct node *n = open_node(state, 1,
+                               OPTIONS(with.request_timeout_ms = TIMEOUT_MS,
+                                       with.total_output_bytes = OUTPUT_BYTES));
 
     for (unsigned i = 0; i < N_CLIENTS; i++) {
         connect_client(n, &clients[i]);

@@ -181,8 +181,8 @@ static void test_pubsub_slow_pattern_is_disconnected(void **state)
 
 static void test_pubsub_subscriptions_count_as_memory(void **state)
 {
-    struct node *n = open_node(
-        state, 1, (struct service_options){.total_input_bytes = 40000});
+    struct node *n =
+        open_node(state, 1, OPTIONS(with.total_input_bytes = 40000));
     for (int i = 0; i < 300; i++) {
         char line[32];
         (void)snprintf(line, sizeof line, "SUBSCRIBE %d", i);
@@ -209,8 +209,8 @@ static void subscribe_many(struct client *c, uint32_t n)
 
 static void test_pubsub_refused_command_subscribes_to_nothing(void **state)
 {
-    struct node *n = open_node(
-        state, 1, (struct service_options){.total_input_bytes = 40000});
+    struct node *n =
+        open_node(state, 1, OPTIONS(with.total_input_bytes = 40000));
     subscribe_many(n->a, 300);
     expect_prefix(n->a, "-BUSY too many subscriptions");
     assert_int_equal(stats_of(n).n_channels, 0);

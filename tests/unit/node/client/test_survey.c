@@ -36,7 +36,7 @@ static struct pair open_pair(void **state, struct service_options options)
 
 static struct pair open_standalone(void **state)
 {
-    return open_pair(state, (struct service_options){.face = FACE_STANDALONE});
+    return open_pair(state, OPTIONS(with.face = FACE_STANDALONE));
 }
 
 static void ask(struct pair p, struct client *c, const char *line,
@@ -84,7 +84,7 @@ static void test_survey_many_channels_are_counted_in_rounds(void **state)
 
 static void test_survey_cluster_client_counts_each_once(void **state)
 {
-    struct pair p = open_pair(state, (struct service_options){0});
+    struct pair p = open_pair(state, defaults_service());
 
     ask(p, p.leader->a, "PUBSUB NUMSUB c", COUNT(1));
     ask(p, p.follower->a, "PUBSUB NUMSUB c", COUNT(1));
@@ -97,8 +97,7 @@ static void test_survey_cluster_client_counts_each_once(void **state)
 
 static void test_survey_with_redirect_each_node_counts_its_own(void **state)
 {
-    struct pair p =
-        open_pair(state, (struct service_options){.redirect = true});
+    struct pair p = open_pair(state, OPTIONS(with.redirect = true));
 
     elect(p.follower, 2);
     say(p.follower->a, "PUBSUB NUMSUB c", COUNT(1));

@@ -279,10 +279,9 @@ static const char *leader_address(void *ctx, uint64_t id, bool external)
 /* As a node of a Redis cluster that has not the slot. */
 static void test_transaction_with_redirection_is_moved(void **state)
 {
-    struct node *n =
-        open_node(state, 2,
-                  (struct service_options){.redirect = true,
-                                           .client_address = leader_address});
+    struct node *n = open_node(
+        state, 2,
+        OPTIONS(with.redirect = true, with.client_address = leader_address));
     run(n->a, "WATCH k", "-MOVED 7629 host:1\r\n");
     multi(n->a, "PING");
     run(n->a, "SET k 1", "-MOVED 7629 host:1\r\n");
@@ -292,8 +291,8 @@ static void test_transaction_with_redirection_is_moved(void **state)
 /* Stale reads are for single commands. */
 static void test_transaction_after_readonly_asks_the_leader(void **state)
 {
-    struct node *n = open_node(
-        state, 2, (struct service_options){.stale_read_max_ms = 1000});
+    struct node *n =
+        open_node(state, 2, OPTIONS(with.stale_read_max_ms = 1000));
     run(n->a, "GET k", NONE);
     run(n->a, "READONLY", OK);
     submit(n->a, "GET k");
@@ -312,8 +311,7 @@ static void test_transaction_after_readonly_asks_the_leader(void **state)
 
 static void test_transaction_with_too_many_keys_is_refused(void **state)
 {
-    struct node *n =
-        open_node(state, 1, (struct service_options){.queued_keys_max = 2});
+    struct node *n = open_node(state, 1, OPTIONS(with.queued_keys_max = 2));
     multi(n->a, "SET k 1");
     run(n->a, "DEL a b",
         "-ERR too many keys in a transaction" LIMIT_MARK_COUNT "\r\n");
@@ -354,8 +352,7 @@ test_transaction_after_a_pending_delete_ignores_the_memory_limit(void **state)
 static void test_transaction_with_too_many_bytes_is_refused(void **state)
 {
     /* SET k 1: code, count, two sizes, two bytes. */
-    struct node *n =
-        open_node(state, 1, (struct service_options){.queued_bytes_max = 14});
+    struct node *n = open_node(state, 1, OPTIONS(with.queued_bytes_max = 14));
     multi(n->a, "SET k 1");
     run(n->a, "SET k 2", QUEUED);
     run(n->a, "EXEC", "*2\r\n+OK\r\n+OK\r\n");
@@ -368,8 +365,7 @@ static void test_transaction_with_too_many_bytes_is_refused(void **state)
 /* It waits for free bytes, but not for more than there can be. */
 static void test_transaction_beyond_pending_bytes_succeeds(void **state)
 {
-    struct node *n =
-        open_node(state, 1, (struct service_options){.total_pending_bytes = 1});
+    struct node *n = open_node(state, 1, OPTIONS(with.total_pending_bytes = 1));
     char line[1024 + 16];
     (void)snprintf(line, sizeof line, "SET k %01024d", 1);
     run(n->a, "MULTI", OK);
@@ -386,8 +382,7 @@ static void test_transaction_beyond_pending_bytes_succeeds(void **state)
 /* Small amounts always pass, so one client cannot stop others. */
 static void test_transaction_memory_of_all_clients_is_bounded(void **state)
 {
-    struct node *n =
-        open_node(state, 1, (struct service_options){.total_input_bytes = 1});
+    struct node *n = open_node(state, 1, OPTIONS(with.total_input_bytes = 1));
     char line[1024 + 16];
     (void)snprintf(line, sizeof line, "SET k %01024d", 1);
     run(n->a, "MULTI", OK);
@@ -407,11 +402,10 @@ static void test_transaction_memory_of_all_clients_is_bounded(void **state)
 
 static void test_transaction_in_free_memory_is_evicted_when_short(void **state)
 {
-    struct node *n =
-        open_node(state, 1,
-                  (struct service_options){.total_input_bytes = 40000,
-                                           .writes.memory_max = 1 << 20,
-                                           .input_uses_free_memory = true});
+    struct node *n = open_node(state, 1,
+                               OPTIONS(with.total_input_bytes = 40000,
+                                       with.writes.memory_max = 1 << 20,
+                                       with.input_uses_free_memory = true));
     char line[1024 + 16];
     (void)snprintf(line, sizeof line, "SET k %01024d", 1);
     run(n->b, "MULTI", OK);
@@ -432,8 +426,7 @@ static void test_transaction_in_free_memory_is_evicted_when_short(void **state)
 
 static void test_transaction_reply_beyond_the_limit_tells_so(void **state)
 {
-    struct node *n =
-        open_node(state, 1, (struct service_options){.reply_bytes_max = 30});
+    struct node *n = open_node(state, 1, OPTIONS(with.reply_bytes_max = 30));
     run(n->a, "SET k 0123456789", OK);
     multi(n->a, "GET k");
     run(n->a, "GET k", QUEUED);

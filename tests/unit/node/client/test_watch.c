@@ -456,8 +456,7 @@ static void test_watch_beyond_its_limits_is_refused(void **state)
 {
     static const char refused[] =
         "-ERR too many watched keys for one client" LIMIT_MARK_COUNT "\r\n";
-    struct node *n =
-        open_node(state, 1, (struct service_options){.watched_max = 2});
+    struct node *n = open_node(state, 1, OPTIONS(with.watched_max = 2));
     static uint8_t key[STORE_KEY_MAX];
     struct bytes argv[2] = {{(const uint8_t *)"WATCH", 5}, {key, sizeof key}};
     run(n->a, "WATCH a b a b", OK);

@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "node/config/config.h"
+#include "node/config/layers.h"
 #include "node/command/command.h"
 #include "node/config/command.h"
 
@@ -51,8 +52,8 @@ static void test_config_without_options_has_defaults(void **state)
     (void)state;
     assert_int_equal(load(NULL), FLAG_RUN);
     assert_string_equal(config.data_dir, "/d");
-    assert_int_equal(config.election_timeout_ms, 300);
-    assert_int_equal(config.segment_bytes, 64 << 20);
+    assert_int_equal(config.replica.election_timeout_ms, 300);
+    assert_int_equal(config.replica.segment_bytes, 64 << 20);
     assert_string_equal(config.sync, "always");
 }
 
@@ -62,24 +63,24 @@ static void test_config_command_line_precedes_environment(void **state)
     env_name = "CONCORDKV_ELECTION_TIMEOUT_MS";
     env_value = "500";
     assert_int_equal(load(NULL), FLAG_RUN);
-    assert_int_equal(config.election_timeout_ms, 500);
+    assert_int_equal(config.replica.election_timeout_ms, 500);
     assert_int_equal(load("--election-timeout-ms", "700", NULL), FLAG_RUN);
-    assert_int_equal(config.election_timeout_ms, 700);
+    assert_int_equal(config.replica.election_timeout_ms, 700);
     assert_int_equal(load("--election-timeout-ms=800", NULL), FLAG_RUN);
-    assert_int_equal(config.election_timeout_ms, 800);
+    assert_int_equal(config.replica.election_timeout_ms, 800);
 }
 
 static void test_config_bytes_with_suffix_succeeds(void **state)
 {
     (void)state;
     assert_int_equal(load("--segment-bytes", "8M", NULL), FLAG_RUN);
-    assert_int_equal(config.segment_bytes, 8 << 20);
+    assert_int_equal(config.replica.segment_bytes, 8 << 20);
     assert_int_equal(load("--segment-bytes", "1g", NULL), FLAG_RUN);
-    assert_int_equal(config.segment_bytes, 1 << 30);
+    assert_int_equal(config.replica.segment_bytes, 1 << 30);
     assert_int_equal(load("--segment-bytes", "2048k", NULL), FLAG_RUN);
-    assert_int_equal(config.segment_bytes, 2 << 20);
+    assert_int_equal(config.replica.segment_bytes, 2 << 20);
     assert_int_equal(load("--segment-bytes", "1048576", NULL), FLAG_RUN);
-    assert_int_equal(config.segment_bytes, 1 << 20);
+    assert_int_equal(config.replica.segment_bytes, 1 << 20);
 }
 
 static void test_config_malformed_number_is_rejected(void **state)
@@ -183,6 +184,29 @@ static void test_config_text_over_its_limit_is_rejected(void **state)
     text[CONFIG_NAME_MAX - 1] = 'n';
     text[CONFIG_NAME_MAX] = '\0';
     assert_int_equal(load("--cluster-name", text, NULL), ERR_INVALID);
+}
+
+static void test_config_layers_get_options_and_shares_of_memory(void **state)
+{
+    enum { MEMORY = 200 << 20 };
+    struct service_options service;
+    struct replica_options replica;
+
+    (void)state;
+    assert_int_equal(load("--script-memory-max", "1m", NULL), FLAG_RUN);
+    assert_int_equal(
+        config_set(&config, bytes_of("sync-interval-ms"), bytes_of("7"), &info),
+        0);
+    service = config_service_options(&config, MEMORY);
+    replica = config_replica_options(&config, MEMORY);
+    assert_true(service.protected_mode);
+    assert_int_equal(service.writes.script_memory_max, 1 << 20);
+    assert_false(service.writes.lua_may_grow);
+    assert_int_equal(service.writes.memory_max, 120 << 20);
+    assert_int_equal(service.reply_bytes_max, 32 << 20);
+    assert_true(service.writes.entry_may_grow);
+    assert_int_equal(replica.cache_bytes, MEMORY / 16);
+    assert_int_equal(replica.sync.interval_ms, 7);
 }
 
 static void test_config_help_with_unknown_option_succeeds(void **state)
@@ -490,22 +514,22 @@ static void test_config_values_as_people_type_them_succeed(void **state)
              "--listen-http= a:2 ", NULL),
         FLAG_RUN);
     assert_int_equal(config.log_retention_s, 604800);
-    assert_int_equal(config.memory_max, 1 << 30);
-    assert_string_equal(config.protected_mode, "no");
+    assert_int_equal(config.service.writes.memory_max, 1 << 30);
+    assert_false(config.service.protected_mode);
     assert_string_equal(config.sync, "batch");
-    assert_int_equal(config.election_timeout_ms, 1500);
-    assert_int_equal(config.snapshot_rate_bytes, 1 << 20);
+    assert_int_equal(config.replica.election_timeout_ms, 1500);
+    assert_int_equal(config.replica.snapshots.snapshot_rate_bytes, 1 << 20);
     assert_int_equal(config.n_initial, 2);
     assert_int_equal(config.n_contacts, 2);
     assert_string_equal(config.contacts[1].address, "b:1");
     assert_string_equal(config.listen_http, "a:2");
     expect_config("SET slowlog-log-slower-than 5ms timeout 2m maxmemory 2MiB",
                   "+OK\r\n");
-    assert_int_equal(config.slowlog_us, 5000);
+    assert_int_equal(config.service.slowlog_us, 5000);
     assert_int_equal(config.client_idle_timeout_ms, 120000);
-    assert_int_equal(config.memory_max, 2 << 20);
+    assert_int_equal(config.service.writes.memory_max, 2 << 20);
     assert_int_equal(load("--protected-mode", "true", NULL), FLAG_RUN);
-    assert_string_equal(config.protected_mode, "yes");
+    assert_true(config.service.protected_mode);
     assert_int_equal(load("--log-retention-s", "1500ms", NULL), ERR_INVALID);
 }
 
@@ -536,6 +560,7 @@ int main(void)
         T(test_config_unknown_variable_is_reported),
         T(test_config_missing_required_option_is_reported),
         T(test_config_text_over_its_limit_is_rejected),
+        T(test_config_layers_get_options_and_shares_of_memory),
         T(test_config_help_with_unknown_option_succeeds),
         T(test_config_help_lists_each_option_in_80_columns),
         T(test_config_complete_takes_own_address_from_members),

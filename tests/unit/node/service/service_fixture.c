@@ -79,6 +79,8 @@ static void output(void *ctx)
 
 /* ---- nodes ---- */
 
+struct service_options with;
+
 struct node *open_detached(void **state, uint64_t id, uint64_t random,
                            struct service_options options)
 {
@@ -125,8 +127,8 @@ struct node *open_node(void **state, uint64_t id,
 
 struct node *open_with_password(void **state, uint64_t id, const char *password)
 {
-    struct node *n = open_node(
-        state, id, (struct service_options){.request_timeout_ms = TIMEOUT_MS});
+    struct node *n =
+        open_node(state, id, OPTIONS(with.request_timeout_ms = TIMEOUT_MS));
     struct passwords p = {.first = ""};
     snprintf(p.first, sizeof p.first, "%s", password);
     assert_true(service_set_passwords(n->service, &p));
@@ -139,14 +141,12 @@ struct node *open_with_password(void **state, uint64_t id, const char *password)
 
 struct node *open_leader(void **state)
 {
-    return open_node(
-        state, 1, (struct service_options){.request_timeout_ms = TIMEOUT_MS});
+    return open_node(state, 1, OPTIONS(with.request_timeout_ms = TIMEOUT_MS));
 }
 
 struct node *open_follower(void **state)
 {
-    return open_node(
-        state, 2, (struct service_options){.request_timeout_ms = TIMEOUT_MS});
+    return open_node(state, 2, OPTIONS(with.request_timeout_ms = TIMEOUT_MS));
 }
 
 /* Nothing may be left of any transaction. */

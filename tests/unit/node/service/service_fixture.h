@@ -17,6 +17,11 @@
 #include <stdio.h>
 
 #include "node/session/core.h"
+#include "tests/lib/defaults.h"
+
+/* The default options with these changes: OPTIONS(with.redirect = true). */
+#define OPTIONS(...) (with = defaults_service(), __VA_ARGS__, with)
+extern struct service_options with;
 
 enum { BEGIN_MS = 10000, TIMEOUT_MS = 1000 };
 

@@ -14,6 +14,7 @@
 
 #include "node/resp/resp.h"
 #include "node/session/core.h"
+#include "tests/lib/defaults.h"
 
 enum {
     N_NODES = 3,
@@ -650,7 +651,7 @@ static void check(void)
 static void world_open(uint64_t seed)
 {
     struct node_io io;
-    struct service_options options;
+    struct service_options options = defaults_service();
     memset(world, 0, sizeof *world);
     world->seed = seed;
     world->now_ms = 1000;
@@ -658,7 +659,6 @@ static void world_open(uint64_t seed)
     io.now_ms = io_now_ms;
     io.clock_ms = io_now_ms;
     io.random = io_random;
-    memset(&options, 0, sizeof options);
     options.request_timeout_ms = TIMEOUT_MS;
     for (unsigned i = 0; i < N_NODES; i++) {
         struct node *n = &world->nodes[i];

@@ -104,8 +104,7 @@ static void test_forward_refused_and_given_up_lets_later_pass(void **state)
 static void test_forward_restarted_origin_starts_again(void **state)
 {
     struct node *l = open_leader(state), *f = open_follower(state);
-    struct node *again =
-        open_detached(state, 2, 5, (struct service_options){0});
+    struct node *again = open_detached(state, 2, 5, defaults_service());
     pipeline(f->a, "INCR n", "INCR n");
     deliver(f, 0, l);
     deliver(f, 1, l);
@@ -280,8 +279,7 @@ static void test_forward_leader_removed_nodes_free_their_places(void **state)
     submit(f->a, "INCR n");
     deliver(f, 0, l);
     for (; n < FORWARD_ORIGINS_MAX + 2; n++) {
-        struct node *next =
-            open_node(state, 10 + n, (struct service_options){0});
+        struct node *next = open_node(state, 10 + n, defaults_service());
         first = n == 0 ? next : first;
         l->replica.members[1] = 10 + n;
         submit(next->a, "INCR n");

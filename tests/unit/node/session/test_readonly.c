@@ -14,10 +14,8 @@ static const char *client_address(void *ctx, uint64_t id, bool external)
 static struct node *open_bounded(void **state)
 {
     return open_node(state, 1,
-                     (struct service_options){
-                         .stale_read_max_ms = 1000,
-                         .client_address = client_address,
-                     });
+                     OPTIONS(with.stale_read_max_ms = 1000,
+                             with.client_address = client_address));
 }
 
 /* Give k the value v while this node leads; then node 2 leads. */

@@ -117,8 +117,8 @@ static void test_session_reads_of_a_write_before_hold_writes(void **state)
 static void test_session_reads_of_a_grown_value_are_bounded(void **state)
 {
     enum { SIZE = 100000, N_READS = 50 };
-    struct node *n = open_node(
-        state, 1, (struct service_options){.session_bytes_max = 2 * SIZE});
+    struct node *n =
+        open_node(state, 1, OPTIONS(with.session_bytes_max = 2 * SIZE));
     submit_large(n->b, "k", SIZE);
     for (unsigned i = 0; i < N_READS; i++) {
         submit(n->a, "GET k");
@@ -160,7 +160,8 @@ static void test_session_writes_that_return_values_wait_for_output(void **state)
 
 static void test_session_scripts_on_large_values_wait_for_output(void **state)
 {
-    struct node *n = open_leader(state);
+    /* Without a total limit, scripts do not also wait for their turn. */
+    struct node *n = open_node(state, 1, OPTIONS(with.total_output_bytes = 0));
     submit_large(n->b, "k", (size_t)4 * SESSION_OUTPUT_BYTES);
     settle(n);
     for (unsigned i = 0; i < 20; i++) {
@@ -215,8 +216,8 @@ static void test_session_watched_transactions_wait_for_output(void **state)
 static void test_session_writes_of_a_grown_value_are_bounded(void **state)
 {
     enum { SIZE = 100000, N_WRITES = 50 };
-    struct node *n = open_node(
-        state, 1, (struct service_options){.session_bytes_max = 2 * SIZE});
+    struct node *n =
+        open_node(state, 1, OPTIONS(with.session_bytes_max = 2 * SIZE));
     submit_large(n->b, "k", SIZE);
     for (unsigned i = 0; i < N_WRITES; i++) {
         submit(n->a, "GETEX k PERSIST");

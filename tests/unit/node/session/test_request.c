@@ -24,7 +24,8 @@ static void test_request_never_sent_write_times_out(void **state)
 
 static void test_request_lower_time_limit_holds_behind_older_ones(void **state)
 {
-    struct service_options options = {.request_timeout_ms = TIMEOUT_MS / 10};
+    struct service_options options =
+        OPTIONS(with.request_timeout_ms = TIMEOUT_MS / 10);
     struct node *n = open_follower(state);
     changed(n, 6, 0);
     submit(n->a, "SET k v");

@@ -136,7 +136,7 @@ static void test_session_protocol_error_goes_out_last(void **state)
 
 static void test_session_not_attached_waits(void **state)
 {
-    struct node *n = open_detached(state, 1, 77, (struct service_options){0});
+    struct node *n = open_detached(state, 1, 77, defaults_service());
     submit(n->a, "SET k v");
     submit(n->b, "GET k");
     n->replica.leading = true;
@@ -164,8 +164,7 @@ enum { OUTPUT_MAX = SESSION_OUTPUT_BYTES };
 
 static struct node *open_with_little_output(void **state)
 {
-    return open_node(state, 1,
-                     (struct service_options){.session_bytes_max = OUTPUT_MAX});
+    return open_node(state, 1, OPTIONS(with.session_bytes_max = OUTPUT_MAX));
 }
 
 static void fill_output(struct client *c)
@@ -210,8 +209,7 @@ static void test_session_full_output_goes_on_by_itself(void **state)
 
 static void test_session_many_pending_stop_reading(void **state)
 {
-    struct node *n =
-        open_node(state, 1, (struct service_options){.session_pending_max = 3});
+    struct node *n = open_node(state, 1, OPTIONS(with.session_pending_max = 3));
     assert_true(submit(n->a, "INCR n"));
     assert_true(submit(n->a, "INCR n"));
     assert_false(submit(n->a, "INCR n"));
@@ -239,8 +237,8 @@ static void test_session_batch_is_answered_at_its_end(void **state)
 static void test_session_with_the_most_bytes_is_paused(void **state)
 {
     enum { TOTAL = 8 * SERVICE_SMALL_BYTES };
-    struct node *n = open_node(
-        state, 1, (struct service_options){.total_pending_bytes = TOTAL});
+    struct node *n =
+        open_node(state, 1, OPTIONS(with.total_pending_bytes = TOTAL));
     while (submit(n->a, "INCR n")) {
     }
     assert_in_range(stats_of(n).pending_bytes, TOTAL / 2, TOTAL / 2 + 1024);
@@ -251,8 +249,7 @@ static void test_session_with_the_most_bytes_is_paused(void **state)
 /* Without free bytes, large requests wait and small ones pass. */
 static void test_session_large_request_waits_for_free_bytes(void **state)
 {
-    struct node *n =
-        open_node(state, 1, (struct service_options){.total_pending_bytes = 1});
+    struct node *n = open_node(state, 1, OPTIONS(with.total_pending_bytes = 1));
     submit(n->b, "INCR n");
     assert_true(session_admit(n->a->session, SERVICE_SMALL_BYTES, 0, NULL));
     assert_false(

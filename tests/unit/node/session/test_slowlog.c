@@ -5,7 +5,8 @@
 
 static struct node *open_logging(void **state, uint64_t us, uint64_t max)
 {
-    struct service_options options = {.slowlog_us = us, .slowlog_max = max};
+    struct service_options options =
+        OPTIONS(with.slowlog_us = us, with.slowlog_max = max);
     return open_node(state, 1, options);
 }
 
@@ -53,7 +54,7 @@ static void test_slowlog_long_arguments_are_truncated(void **state)
 static void test_slowlog_over_its_limit_keeps_the_newest(void **state)
 {
     struct node *n = open_logging(state, 0, SERVICE_SLOWLOG_MAX);
-    struct service_options fewer = {.slowlog_max = 2};
+    struct service_options fewer = OPTIONS(with.slowlog_max = 2);
     for (int i = 0; i < 1100; i++) {
         say(n->a, "SLOWLOG GET 0", "*0\r\n");
     }
