@@ -70,10 +70,11 @@ void gateways_announce(struct core *s)
     }
 }
 
-void gateways_receive(struct core *s, unsigned slot, struct bytes body)
+void gateways_receive(struct core *s, unsigned slot,
+                      const struct wire_message *m)
 {
-    buffer_append(reset_note(s, slot, s->clients->peers.ids[slot]), body.data,
-                  body.size);
+    buffer_append(reset_note(s, slot, s->clients->peers.ids[slot]),
+                  m->as.note.body.data, m->as.note.body.size);
 }
 
 void gateways_close(struct core *s)

@@ -29,7 +29,8 @@ extern const struct handler gateways_handler;
 /* Send the note. Call it every OVERVIEW_SAMPLE_MS. */
 void gateways_announce(struct core *s);
 /* Keep a copy of a peer's note. */
-void gateways_receive(struct core *s, unsigned slot, struct bytes body);
+void gateways_receive(struct core *s, unsigned slot,
+                      const struct wire_message *m);
 void gateways_close(struct core *s);
 
 /* g is borrowed. */

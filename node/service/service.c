@@ -10,18 +10,16 @@
 #include <string.h>
 
 #include "node/admin/admin.h"
-#include "node/admin/script_kill.h"
-#include "node/client/census.h"
 #include "node/client/client.h"
-#include "node/client/groups.h"
 #include "node/client/login.h"
-#include "node/client/roster.h"
 #include "node/report/cluster.h"
 #include "node/report/info.h"
+#include "node/service/features.h"
 #include "node/service/guest.h"
 #include "node/session/advance.h"
 #include "node/session/errors.h"
 #include "node/session/timeout.h"
+#include "util/number.h"
 
 struct service {
     struct core core;
@@ -114,12 +112,6 @@ bool service_set_passwords(struct service *service, const struct passwords *p)
     return access_set_passwords(&service->core, p);
 }
 
-static void serve(struct core *s)
-{
-    blocked_serve(s);
-    changes_serve(s);
-}
-
 /* ---- struct leader_events ---- */
 
 static bool on_may_skip_log(void *ctx, const struct proposal *request)
@@ -176,14 +168,12 @@ int service_new(const struct service_options *options, const struct node_io *io,
         return ERR_NOMEM;
     }
     s = &service->core;
-    core_bind(s, advance_all, serve, &service->clients, &service->admin,
-              &service->guests.links);
+    core_bind(s, advance_all, features_serve, &service->clients,
+              &service->admin, &service->guests.links);
     service_configure(service, options);
     (void)access_set_passwords(s, &(const struct passwords){.first = ""});
     operation_init(s);
-    question_init(s);
-    wait_init(s);
-    survey_init(s);
+    features_init(s);
     forward_init(s, tally_settle);
     *out = service;
     return 0;
@@ -204,25 +194,9 @@ void service_free(struct service *service)
     request_close(s);
     slowlog_trim(s, 0);
     assert(s->requests.n == 0);
-    publish_close(s);
-    watch_keep_changes(s, false, false);
-    survey_close(s);
-    gateways_close(s);
-    tally_close(s);
-    turn_close(s);
-    denial_clear(s);
-    changes_close(s);
+    features_close(s);
     core_close(s);
     free(service);
-}
-
-/* store_touch_cb */
-static void on_touch(void *ctx, unsigned db, const struct bytes *key,
-                     bool present)
-{
-    watch_touched(ctx, db, key, present);
-    blocked_touched(ctx, db, key, present);
-    changes_touched(ctx, db, key, present);
 }
 
 void service_attach(struct service *service, struct replica *r)
@@ -230,7 +204,7 @@ void service_attach(struct service *service, struct replica *r)
     core_attach(&service->core, r);
     upgrade_reached(&service->core,
                     level_get(machine_store(service->core.machine)));
-    machine_on_touch(service->core.machine, on_touch, &service->core);
+    machine_on_touch(service->core.machine, features_touched, &service->core);
     links_store_replaced(&service->core);
     session_activate_all(&service->core);
     advance_all(&service->core);
@@ -278,11 +252,7 @@ static void on_applied(void *ctx, uint64_t index, uint64_t term,
             upgrade_reached(s, p->level);
             p = NULL; /* it has no client */
         }
-        guests_applied(s);
-        links_applied(s, p);
-        tally_applied(s, index, p, reply);
-        turn_applied(s);
-        groups_applied(s, p);
+        features_applied(s, index, p, reply);
         forward_applied(s, index, term, p, reply);
         upgrade_poll(s);
         if (p != NULL && proposal_changes_users(p)) {
@@ -304,15 +274,8 @@ static void on_snapshot_installed(void *ctx, uint64_t index, uint64_t term)
     if (s->replica == NULL || s->stopping) {
         return;
     }
-    links_end(s);
-    links_store_replaced(s);
-    watch_snapshot_installed(s);
     upgrade_reached(s, level_get(machine_store(s->machine)));
-    blocked_touched(s, 0, NULL, true);
-    turn_applied(s);
-    changes_installed(s);
-    login_users_changed(s, true);
-    publish_close_all(s, "snapshot");
+    features_installed(s);
     forward_snapshot_installed(s, index, term);
     advance_all(s);
 }
@@ -320,8 +283,7 @@ static void on_snapshot_installed(void *ctx, uint64_t index, uint64_t term)
 static void on_changed(void *ctx)
 {
     struct core *s = ctx;
-    sentinel_leader_changed(s);
-    links_announce(s);
+    features_changed(s);
     forward_resume(s);
     request_retry_all(s);
     operations_poll(s, true);
@@ -337,60 +299,22 @@ static void on_space(void *ctx)
     advance_all(s);
 }
 
-static void receive_note(struct core *s, const struct wire_message *m)
-{
-    unsigned slot = peers_heard(s, m->from);
-    if (slot == PEERS_MAX || s->replica == NULL || s->stopping) {
-        return;
-    }
-    switch (m->as.note.topic) {
-    case PEERS_QUESTION:
-    case PEERS_ANSWER:
-        survey_note(s, slot, m);
-        break;
-    case PEERS_GATEWAYS:
-        gateways_receive(s, slot, m->as.note.body);
-        break;
-    case PEERS_RECEIVERS:
-        tally_note(s, slot, m);
-        break;
-    case PEERS_TURNS:
-    case PEERS_TURNS_WANTED:
-        turn_note(s, slot, m);
-        break;
-    case PEERS_PROGRESS:
-    case PEERS_PROGRESS_WANTED:
-        wait_note(s, slot, m);
-        break;
-    default:
-        break;
-    }
-}
-
 static void on_message(void *ctx, const struct wire_message *m,
                        void *payload_block)
 {
     struct core *s = ctx;
     (void)payload_block; /* a proposal must start its block, so it is copied */
-    if (m->type == WIRE_TRANSFER || m->type == WIRE_TRANSFER_RESULT) {
-        transfer_message(s, m);
-    } else if (m->type == WIRE_MATCH || m->type == WIRE_MATCH_RESULT) {
-        wait_message(s, m);
-    } else if (m->type == WIRE_MEMBER || m->type == WIRE_MEMBER_RESULT) {
-        member_message(s, m);
-    } else if (m->type == WIRE_KILL || m->type == WIRE_KILL_RESULT) {
-        script_kill_message(s, m);
-    } else if (m->type == WIRE_BUSY || m->type == WIRE_RECALL ||
-               m->type == WIRE_RECALL_RESULT) {
+    if (m->type == WIRE_BUSY || m->type == WIRE_RECALL ||
+        m->type == WIRE_RECALL_RESULT) {
         busy_message(s, m);
-    } else if (m->type == WIRE_NOTE) {
-        receive_note(s, m);
-    } else {
+    } else if (m->type == WIRE_FORWARD || m->type == WIRE_FORWARD_RESULT) {
         if (m->type == WIRE_FORWARD_RESULT && m->as.forward.status == 0 &&
             m->as.forward.index != 0) {
             turn_result(s, m->as.forward.index);
         }
         forward_message(s, m);
+    } else {
+        features_message(s, m);
     }
     advance_all(s);
 }
@@ -398,15 +322,7 @@ static void on_message(void *ctx, const struct wire_message *m,
 static void on_peer(void *ctx, uint64_t id, bool connected)
 {
     struct core *s = ctx;
-    unsigned slot = peers_set(s, id, connected);
-    if (slot < PEERS_MAX) {
-        survey_peer(s, slot);
-        tally_peer(s, slot);
-        turn_peer(s, slot);
-        wait_peer(s, slot);
-    }
-    sentinel_peer(s, id, connected);
-    links_announce(s);
+    features_peer(s, id, connected);
     forward_peer(s, id); /* unanswered writes are sent again in both cases */
     advance_all(s);
 }
@@ -415,8 +331,7 @@ static void on_drained(void *ctx)
 {
     struct core *s = ctx;
     core_set_drained(s);
-    links_end(s);
-    blocked_drained(s);
+    features_drained(s);
     operations_poll(s, true);
     advance_all(s);
 }
@@ -452,33 +367,14 @@ void service_events(struct service *service, struct replica_events *out)
 
 /* ---- time ---- */
 
-static uint64_t earlier(uint64_t a_ms, uint64_t b_ms)
-{
-    return a_ms < b_ms ? a_ms : b_ms;
-}
-
-/* survey_answer_cb */
-static void answer_peer(struct core *s, const struct command *command,
-                        uint32_t argc, const struct bytes *argv,
-                        struct buffer *answer)
-{
-    if (command->code == COMMAND_CODE_PUBSUB) {
-        census_answer(s, argc, argv, answer);
-    } else if (command->code == COMMAND_CODE_CLIENT) {
-        roster_answer(s, argc, argv, answer);
-    }
-}
-
 uint64_t service_deadline_ms(const struct service *service)
 {
     const struct core *s = &service->core;
     /* An entry that has paused may have added messages to the output. */
-    uint64_t deadline = core_budget_spent(s) || changes_have_work(s) ||
-                                guests_have_work(s) ||
-                                !list_is_empty(&s->sessions.dirty) ||
-                                !list_is_empty(&s->clients->channels.closed)
-                            ? 0
-                            : s->retry_ms;
+    uint64_t deadline =
+        core_budget_spent(s) || !list_is_empty(&s->sessions.dirty)
+            ? 0
+            : s->retry_ms;
     const struct request *r = request_most_urgent(s);
     if (r != NULL && r->deadline_ms < deadline) {
         deadline = r->deadline_ms;
@@ -486,14 +382,9 @@ uint64_t service_deadline_ms(const struct service *service)
     if (s->n_listeners > 0 && s->follow_check_ms < deadline) {
         deadline = s->follow_check_ms;
     }
-    deadline = earlier(deadline, guests_deadline_ms(s));
-    deadline = earlier(deadline, busy_deadline_ms(s));
-    deadline = earlier(deadline, s->operations.due_ms);
-    deadline = earlier(deadline, survey_deadline_ms(s));
-    deadline = earlier(deadline, tally_deadline_ms(s));
-    deadline = earlier(deadline, turn_deadline_ms(s));
-    deadline = earlier(deadline, pause_deadline_ms(s));
-    return earlier(deadline, blocked_deadline_ms(s));
+    deadline = number_min(deadline, busy_deadline_ms(s));
+    deadline = number_min(deadline, s->operations.due_ms);
+    return features_deadline_ms(s, deadline);
 }
 
 void service_timer(struct service *service)
@@ -503,18 +394,7 @@ void service_timer(struct service *service)
     core_new_budget(s);
     busy_timer(s);
     request_expire_due(s);
-    turn_timer(s);
-    blocked_timer(s);
-    tally_flush(s);
-    pause_timer(s);
-    survey_timer(s, answer_peer);
-    (void)channel_continue_closed(&s->clients->channels);
-    if (core_has_lost_log(s) && !busy_delays_log(s)) {
-        links_end(s);
-        blocked_give_up(s);
-        changes_give_up(s);
-        publish_close_all(s, "no_leader");
-    }
+    features_timer(s);
     if (now >= s->operations.due_ms) {
         operations_poll(s, false);
     }
@@ -522,7 +402,6 @@ void service_timer(struct service *service)
         request_retry_all(s);
         reply_turn_retry(s);
     }
-    guests_work(s);
     advance_all(s);
 }
 
