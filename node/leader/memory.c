@@ -54,6 +54,11 @@ static uint64_t own_limit(const struct leader *l)
     return lower_limit(l->options.memory_max, l->memory.fitting_bytes);
 }
 
+static uint64_t shared_limit(const struct leader *l)
+{
+    return lower_limit(own_limit(l), l->memory.voters_max);
+}
+
 void memory_peer_limit(struct leader *l, uint64_t id, uint64_t memory_max)
 {
     for (unsigned i = 0; i < CLUSTER_MEMBERS_MAX; i++) {
@@ -133,6 +138,14 @@ static uint64_t queued_bytes(const struct leader *l)
     return replica_unapplied_bytes(l->replica) + l->writes.bytes;
 }
 
+/* A cheap proof that leader_memory is at least more_bytes below its limit. */
+static bool surely_fits(const struct leader *l, uint64_t more_bytes)
+{
+    return machine_is_committed(l->machine) &&
+           machine_allocated_bytes(l->machine) + queued_bytes(l) + more_bytes <
+               shared_limit(l);
+}
+
 /* The steps must also fit into a voter with less memory, wherever they begin on
  * this node. If that voter is short of memory, its limit is a store_memory_min.
  */
@@ -151,7 +164,7 @@ static uint64_t ceiling(const struct leader *l, const struct store_size *size)
 
 struct oom_memory leader_memory(const struct leader *l)
 {
-    uint64_t max = lower_limit(own_limit(l), l->memory.voters_max), data, base;
+    uint64_t max = shared_limit(l), data, base;
     struct store_size size;
 
     if (max == 0) {
@@ -400,6 +413,16 @@ int memory_admit(struct leader *l, const struct proposal *p,
     bool is_measured = false;
 
     growth = is_small ? growth : proposal_growth(p);
+    w->growth = growth_of(p, &growth);
+    /* Most writes are small, and fit together with all earlier ones. */
+    if (is_small && !p->restores && l->memory.growth.n_copies == 0 &&
+        surely_fits(l, tried_bytes(l) + l->memory.growth.bytes +
+                           w->growth.bytes)) {
+        l->memory.base = shared_limit(l);
+        w->state = WRITE_READY;
+        count_growth(l, &w->growth);
+        return 0;
+    }
     memory = follow_limit(l);
     /* Popped elements return above all steps, if the processes can hold them. A
      * gateway tries again; a node would not. */
@@ -456,7 +479,6 @@ int memory_admit(struct leader *l, const struct proposal *p,
                        ? WRITE_NEEDS_TRIAL
                        : WRITE_READY;
     }
-    w->growth = growth_of(p, &growth);
     count_growth(l, &w->growth);
     return 0;
 }
@@ -499,7 +521,8 @@ void memory_applied(struct leader *l, uint64_t term, const struct proposal *p)
 void memory_count_jobs(struct leader *l, const struct proposal *p,
                        const struct machine_outcome *outcome)
 {
-    struct oom_memory memory = leader_memory(l);
+    struct oom_memory memory =
+        surely_fits(l, 0) ? (struct oom_memory){.max = 0} : leader_memory(l);
     uint64_t *sum = &l->memory.follow_up_bytes;
 
     if (!oom_exceeds(&memory, 0)) {

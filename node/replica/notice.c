@@ -69,7 +69,7 @@ void notice_flush(struct replica *r)
         }
         return;
     }
-    for (unsigned i = 0; i < CLUSTER_MEMBERS_MAX; i++) {
+    for (unsigned i = 0; i < CLUSTER_MEMBERS_MAX && r->peers[i].id != 0; i++) {
         if (r->peers[i].replication.notify_until_ms > r->driver.now_ms) {
             notify(r, &r->peers[i]);
         }

@@ -1,4 +1,5 @@
-/* The table of peers, and which of them vote. */
+/* The table of peers, and which of them vote. A slot is reused but never
+ * emptied, so the first slot with id 0 ends the table. */
 #include "node/replica/state.h"
 
 #include <stdio.h>
@@ -106,10 +107,11 @@ static struct replica_peer *free_peer(struct replica *r)
 
 void replica_add_peer(struct replica *r, uint64_t id, const char *address)
 {
-    struct replica_peer *peer = replica_find_peer(r, id);
+    struct replica_peer *peer;
     if (id == r->options.id || id == 0) {
         return;
     }
+    peer = replica_find_peer(r, id);
     if (peer == NULL) {
         peer = free_peer(r);
         if (peer == NULL) {

@@ -394,13 +394,10 @@ void replication_flush(struct replica *r)
 {
     uint64_t everywhere = r->apply.index;
     uint64_t now = replica_now(r);
-    for (unsigned i = 0; i < CLUSTER_MEMBERS_MAX; i++) {
+    for (unsigned i = 0; i < CLUSTER_MEMBERS_MAX && r->peers[i].id != 0; i++) {
         struct replica_peer *peer = &r->peers[i];
         const struct replication_range *range = &peer->replication.range;
         raft_index match;
-        if (peer->id == 0) {
-            continue;
-        }
         extend_first_range(r, peer);
         if (now >= range->delayed_until_ms || !range->spare ||
             r->transfer.active) {
@@ -417,7 +414,7 @@ void replication_flush(struct replica *r)
 uint64_t replication_deadline_ms(const struct replica *r)
 {
     uint64_t deadline = UINT64_MAX;
-    for (unsigned i = 0; i < CLUSTER_MEMBERS_MAX; i++) {
+    for (unsigned i = 0; i < CLUSTER_MEMBERS_MAX && r->peers[i].id != 0; i++) {
         uint64_t until = r->peers[i].replication.range.delayed_until_ms;
         if (until != 0 && until < deadline) {
             deadline = until;
