@@ -2,25 +2,9 @@
 #include "cli/data/aof_command.h"
 
 #include <string.h>
-#include <strings.h>
 
 #include "node/command/command.h"
 #include "node/rdb/rdb_value.h"
-
-/* Whether the word is in a list of words separated by spaces. "X*" in the list
- * matches any word that begins with X. */
-static bool is_one_of(struct bytes word, const char *list)
-{
-    while (*list != '\0') {
-        size_t size = strcspn(list, " *");
-        if ((list[size] == '*' ? word.size >= size : word.size == size) &&
-            strncasecmp((const char *)word.data, list, size) == 0) {
-            return true;
-        }
-        list += size + strspn(list + size, " *");
-    }
-    return false;
-}
 
 /* Return the position of the last argument, from `first` on, that is one of the
  * options; 0: none. */
@@ -28,7 +12,7 @@ static uint32_t find_option(uint32_t argc, const struct bytes *argv,
                             uint32_t first, const char *options)
 {
     for (uint32_t i = argc; i-- > first;) {
-        if (is_one_of(argv[i], options)) {
+        if (command_is_among(argv[i], options)) {
             return i;
         }
     }
@@ -38,13 +22,14 @@ static uint32_t find_option(uint32_t argc, const struct bytes *argv,
 bool aof_command_is_ignored(struct bytes name)
 {
     return memchr(name.data, '.', name.size) != NULL ||
-           is_one_of(name, "AR* PH* VADD VREM VSETATTR FUNCTION SCRIPT PUBLISH "
-                           "SPUBLISH PFCOUNT REPLCONF");
+           command_is_among(
+               name, "AR* PH* VADD VREM VSETATTR FUNCTION SCRIPT PUBLISH "
+                     "SPUBLISH PFCOUNT REPLCONF");
 }
 
 uint32_t aof_command_written_key(uint32_t argc, const struct bytes *argv)
 {
-    return argc > 1 && is_one_of(argv[0], "H* X*");
+    return argc > 1 && command_is_among(argv[0], "H* X*");
 }
 
 /* Remove n arguments at the position `at`. Returns the new number of
@@ -71,7 +56,7 @@ static uint32_t simplify_trim(uint32_t argc, struct bytes *argv)
         } else if (i + 1 < argc && command_is(argv[i], "LIMIT")) {
             limit = i;
             i += 2;
-        } else if (i + 1 < argc && is_one_of(argv[i], "MAXLEN MINID")) {
+        } else if (i + 1 < argc && command_is_among(argv[i], "MAXLEN MINID")) {
             is_exact = bytes_is(argv[i + 1], "=");
             i += is_exact || bytes_is(argv[i + 1], "~") ? 3 : 2;
         } else {
@@ -88,7 +73,7 @@ static uint32_t simplify_trim(uint32_t argc, struct bytes *argv)
 static uint32_t simplify_hsetex(uint32_t argc, struct bytes *argv)
 {
     uint32_t i = 2;
-    while (i < argc && is_one_of(argv[i], "KEEPTTL FNX FXX")) {
+    while (i < argc && command_is_among(argv[i], "KEEPTTL FNX FXX")) {
         i++;
     }
     if (i + 2 >= argc || !command_is(argv[i], "FIELDS")) {
@@ -108,19 +93,19 @@ uint32_t aof_command_simplify(uint32_t argc, struct bytes *argv)
 
 bool aof_command_restores_module(uint32_t argc, const struct bytes *argv)
 {
-    return argc > 3 && is_one_of(argv[0], "RESTORE RESTORE-ASKING") &&
+    return argc > 3 && command_is_among(argv[0], "RESTORE RESTORE-ASKING") &&
            argv[3].size > 0 && argv[3].data[0] != RDB_STRING &&
            rdb_value_kind(argv[3].data[0]) == RDB_NONE;
 }
 
 bool aof_command_needs_clock(uint32_t argc, const struct bytes *argv)
 {
-    if (is_one_of(argv[0], "SET GETEX")) {
+    if (command_is_among(argv[0], "SET GETEX")) {
         uint32_t first = command_is(argv[0], "SET") ? 3 : 2;
         return find_option(argc, argv, first, "EX PX") != 0;
     }
-    if (is_one_of(argv[0], "RESTORE RESTORE-ASKING")) {
+    if (command_is_among(argv[0], "RESTORE RESTORE-ASKING")) {
         return find_option(argc, argv, 4, "ABSTTL") == 0;
     }
-    return is_one_of(argv[0], "SETEX PSETEX EXPIRE PEXPIRE X*");
+    return command_is_among(argv[0], "SETEX PSETEX EXPIRE PEXPIRE X*");
 }

@@ -1,8 +1,7 @@
 #include "node/command/absent.h"
 
-#include <strings.h>
+#include "util/err.h"
 
-/* A space follows each name. */
 static const char names[] =
     "acl|genpass acl|load acl|log acl|save asking bgrewriteaof bgsave blmove "
     "blmpop blpop brpop brpoplpush bzmpop bzpopmax bzpopmin client|caching "
@@ -42,32 +41,53 @@ static const char names[] =
     "zremrangebyscore zrevrange zrevrangebylex zrevrangebyscore zrevrank zscan "
     "zscore zunion zunionstore ";
 
-static bool is_among(struct bytes name, const char *list)
+bool absent_is_first(struct absent_seen *seen, uint32_t argc,
+                     const struct bytes *argv, char name[COMMAND_FULL_NAME_MAX])
 {
-    size_t size;
+    const struct command *c = command_find(argv[0]);
+    char word[COMMAND_NAME_MAX];
+    size_t n = command_name_lower(
+        err_escape(word, sizeof word, argv[0].data, argv[0].size), name);
 
-    for (const char *at = list; *at != '\0'; at += size + 1) {
-        size = strcspn(at, " ");
-        if (size == name.size &&
-            strncasecmp(at, (const char *)name.data, size) == 0) {
-            return true;
+    if (c != NULL) {
+        if (argc < 2 || c->subcommands == NULL ||
+            command_subcommand_find(c, argv[1]) != NULL) {
+            return false;
+        }
+        name[n] = '|';
+        (void)command_name_lower(
+            err_escape(word, sizeof word, argv[1].data, argv[1].size),
+            name + n + 1);
+    }
+    for (char *at = name; (at = strpbrk(at, " \"=")) != NULL;) {
+        *at = '?';
+    }
+    for (unsigned i = 0; i < seen->n; i++) {
+        if (strcmp(seen->names[i], name) == 0) {
+            return false;
         }
     }
-    return false;
+    if (seen->n == ABSENT_SEEN_MAX ||
+        (c != NULL && !absent_has(bytes_of(name)))) {
+        return false;
+    }
+    memcpy(seen->names[seen->n++], name, strlen(name) + 1);
+    return true;
 }
 
 bool absent_has(struct bytes name)
 {
-    return is_among(name, names);
+    return command_is_among(name, names);
 }
 
 const char *absent_reason(struct bytes name)
 {
-    if (is_among(name, "fcall fcall_ro function ")) {
+    if (command_is_among(name, "fcall fcall_ro function ")) {
         return "functions are not supported; use EVAL";
     }
-    if (is_among(name, "hexpire hexpireat hexpiretime hgetex hpersist hpexpire "
-                       "hpexpireat hpexpiretime hpttl hsetex httl ")) {
+    if (command_is_among(
+            name, "hexpire hexpireat hexpiretime hgetex hpersist hpexpire "
+                  "hpexpireat hpexpiretime hpttl hsetex httl ")) {
         return "fields of a hash cannot expire; use keys with an expiry";
     }
     return NULL;

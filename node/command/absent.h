@@ -4,9 +4,22 @@
 #ifndef NODE_COMMAND_ABSENT_H
 #define NODE_COMMAND_ABSENT_H
 
-#include <stdbool.h>
+#include "node/command/command.h"
 
-#include "util/byte.h"
+enum { ABSENT_SEEN_MAX = 128 };
+
+/* The missing commands that clients have called. Its owner zeroes it. */
+struct absent_seen {
+    unsigned n;
+    char names[ABSENT_SEEN_MAX][COMMAND_FULL_NAME_MAX];
+};
+
+/* Whether this is the first call of a missing command; false once `seen` is
+ * full. `name` is then safe for the server log. A subcommand counts only if
+ * Redis has it, because another word could be a secret. */
+bool absent_is_first(struct absent_seen *seen, uint32_t argc,
+                     const struct bytes *argv,
+                     char name[COMMAND_FULL_NAME_MAX]);
 
 /* Whether `name`, such as "debug" or "client|pause" in upper or lower case, is
  * in the list of absent commands. The list may also contain commands that

@@ -4,6 +4,7 @@
 
 #include <assert.h>
 #include <stdio.h>
+#include <strings.h>
 
 #include "node/command/absent.h"
 #include "node/command/blocking.h"
@@ -108,6 +109,19 @@ static int name_compare(struct bytes name, const char *word)
 bool command_is(struct bytes arg, const char *word)
 {
     return name_compare(arg, word) == 0;
+}
+
+bool command_is_among(struct bytes word, const char *list)
+{
+    while (*list != '\0') {
+        size_t size = strcspn(list, " *");
+        if ((list[size] == '*' ? word.size >= size : word.size == size) &&
+            strncasecmp((const char *)word.data, list, size) == 0) {
+            return true;
+        }
+        list += size + strspn(list + size, " *");
+    }
+    return false;
 }
 
 const struct command *command_find(struct bytes name)

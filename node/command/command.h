@@ -392,5 +392,8 @@ static inline bool command_changes_keys(const struct command *c)
 size_t command_name_lower(const char *name, char out[COMMAND_NAME_MAX]);
 /* Is the argument this word, given in upper case? Ignores case. */
 bool command_is(struct bytes arg, const char *word);
+/* Is the word in a list that is separated by spaces? Ignores case. "X*" in the
+ * list matches any word that begins with X. */
+bool command_is_among(struct bytes word, const char *list);
 
 #endif

@@ -189,6 +189,34 @@ static void describe_count(struct buffer *reply)
     resp_integer(reply, n);
 }
 
+/* The version of Redis that introduced a command or subcommand. The table has
+ * the subcommands that differ from their command; conformance.py reads it. */
+static const char *since_of(const struct command *c, const char *full_name)
+{
+    static const char *const rows[][2] = {
+        {"2.6.9", "client|getname client|setname "},
+        {"2.8.0", "config|rewrite sentinel|slaves "},
+        {"2.9.50", "client|pause "},
+        {"3.2.0", "client|reply "},
+        {"4.0.0", "object|freq "},
+        {"5.0.0", "client|help client|id client|unblock cluster|help "
+                  "command|help config|help script|help sentinel|replicas "},
+        {"6.0.0", "client|caching client|getredir client|tracking "},
+        {"6.2.0", "client|info client|trackinginfo client|unpause object|help "
+                  "pubsub|help sentinel|help sentinel|myid slowlog|help "
+                  "xgroup|createconsumer "},
+        {"7.0.0", "acl|dryrun client|no-evict cluster|shards command|docs "
+                  "command|list pubsub|shardchannels pubsub|shardnumsub "},
+        {"7.2.0", "client|no-touch client|setinfo "}};
+
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        if (command_is_among(bytes_of(full_name), rows[i][1])) {
+            return rows[i][0];
+        }
+    }
+    return c->since;
+}
+
 /* The name and the fields of a command or of its subcommand. The caller writes
  * n_more fields. */
 static void reply_docs(const struct command_env *env, const struct command *c,
@@ -205,7 +233,7 @@ static void reply_docs(const struct command_env *env, const struct command *c,
     resp_text(reply,
               sub != NULL && syntax != NULL ? syntax->summary : c->summary);
     resp_text(reply, "since");
-    resp_text(reply, c->since);
+    resp_text(reply, since_of(c, name));
     resp_text(reply, "group");
     resp_text(reply, c->group);
     if (has_arguments) {

@@ -19,7 +19,8 @@
 /* The optional fields of rows. */
 command_effects_cb command_effects_bitfield, command_effects_restore,
     command_effects_set, command_effects_setbit, command_effects_setrange;
-command_effects_cb command_effects_delex, command_effects_once;
+command_effects_cb command_effects_delex, command_effects_msetex,
+    command_effects_once;
 command_effects_cb command_effects_acl, command_effects_config,
     command_effects_object;
 /* argv[2], if present, is the number of elements in the reply. */

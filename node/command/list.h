@@ -7,7 +7,7 @@
  *           summary [, .effects = function] [, .subcommands = array])
  *
  * code    the command in log entries. Never change or reuse a code, even if its
- *         command is removed. Next: 256.
+ *         command is removed. Next: 271.
  * arity   the number of arguments with the name; negative: the minimum
  * level   the feature level that an entry with the command needs (version.h);
  *         ANY if release 0.2 had the command, or if it is never logged
@@ -429,6 +429,11 @@ COMMAND(57, MOVE, 3, ANY, COMMAND_WRITE | COMMAND_LONG,
 COMMAND(19, MSET, -3, ANY, COMMAND_WRITE, CATEGORY_STRING,
         KEYS(1, -1, 2, W, W), SMALL, ARGS, mset, mset, "string", "1.0.1",
         "Write several strings atomically")
+COMMAND(268, MSETEX, -4, LEVEL_5, COMMAND_WRITE | COMMAND_MOVABLE_KEYS,
+        CATEGORY_STRING,
+        NO_KEYS, SMALL, ARGS, none, msetex, "string", "8.4.0",
+        "Write several strings atomically, with a condition and an expiry",
+        .effects = command_effects_msetex)
 COMMAND(28, MSETNX, -3, ANY, COMMAND_WRITE, CATEGORY_STRING,
         KEYS(1, -1, 2, W, W), SMALL, ARGS, mset, msetnx, "string", "1.0.1",
         "Write several strings atomically, unless one of the keys exists")
@@ -755,6 +760,10 @@ COMMAND(156, XACK, -4, LEVEL_3, COLL_WRITE | COMMAND_TAKES,
         CATEGORY_STREAM | CATEGORY_FAST,
         KEY(W), SMALL, NOTHING, none, xack, "stream", "5.0.0",
         "Confirm that a group has processed entries")
+COMMAND(269, XACKDEL, -6, LEVEL_5, COLL_WRITE | COMMAND_TAKES | COMMAND_LONG,
+        CATEGORY_STREAM | CATEGORY_FAST,
+        KEY(W), SMALL, NOTHING, none, xdelex, "stream", "8.2.0",
+        "Confirm that a group has processed entries, and delete them")
 COMMAND(157, XADD, -5, LEVEL_3, COLL_WRITE, CATEGORY_STREAM | CATEGORY_FAST,
         KEY(W), SMALL, ELEMENTS, xadd, xadd, "stream", "5.0.0",
         "Add an entry to the end of a stream, and optionally trim it",
@@ -772,6 +781,10 @@ COMMAND(160, XDEL, -3, LEVEL_3, COLL_WRITE | COMMAND_TAKES,
         CATEGORY_STREAM | CATEGORY_FAST,
         KEY(W), SMALL, NOTHING, none, xdel, "stream", "5.0.0",
         "Delete entries of a stream by their ids")
+COMMAND(270, XDELEX, -5, LEVEL_5, COLL_WRITE | COMMAND_TAKES | COMMAND_LONG,
+        CATEGORY_STREAM | CATEGORY_FAST,
+        KEY(W), SMALL, NOTHING, none, xdelex, "stream", "8.2.0",
+        "XDEL with a rule for entries that a group still needs")
 COMMAND(161, XGROUP, -2, LEVEL_3, COLL_WRITE | COMMAND_LONG, CATEGORY_STREAM,
         KEYS(2, 2, 1, W, W), SMALL, NOTHING, xgroup, xgroup, "stream", "5.0.0",
         "Create, move and delete the groups and consumers of a stream",

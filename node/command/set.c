@@ -1,29 +1,34 @@
-/* SET and its variants SETEX, PSETEX and GETSET; GETEX, which sets only the
- * expiry. */
+/* SET and its variants SETEX, PSETEX, MSETEX and GETSET; GETEX, which sets only
+ * the expiry. */
 #include <string.h>
 
 #include "node/command/internal.h"
 #include "node/command/revision.h"
+#include "node/resp/number.h"
 
 /* ---- options ---- */
 
-enum set_flags { SET_NX = 1, SET_XX = 2, SET_IFEQ = 4, SET_IFREV = 8 };
+enum set_flags {
+    SET_NX = 1,
+    SET_XX = 2,
+    SET_IFEQ = 4,
+    SET_IFREV = 8,
+    SET_IFNE = 16
+};
 
 struct set_options {
     int condition; /* at most one of set_flags */
     bool get;
     bool keep_ttl;
     bool persist;       /* GETEX */
-    struct bytes match; /* of IFEQ and IFREV */
+    struct bytes match; /* of IFEQ, IFNE and IFREV */
     struct command_expiry expiry;
 };
 
 /* The functions for options return the number of arguments used; 0 if argv[i]
  * is another option, -1 if it is invalid. */
 
-/* A condition may be repeated, except IFEQ and IFREV, but not combined with
- * another one.
- */
+/* NX and XX may be repeated. Different conditions cannot be combined. */
 static int set_condition(struct set_options *o, uint32_t argc,
                          const struct bytes *argv, uint32_t i)
 {
@@ -31,6 +36,7 @@ static int set_condition(struct set_options *o, uint32_t argc,
                : command_is(argv[i], "XX")    ? SET_XX
                : command_is(argv[i], "IFEQ")  ? SET_IFEQ
                : command_is(argv[i], "IFREV") ? SET_IFREV
+               : command_is(argv[i], "IFNE")  ? SET_IFNE
                                               : 0;
 
     if (flag == 0) {
@@ -105,6 +111,9 @@ static bool set_allowed(const struct set_options *o,
     case SET_IFEQ:
         return item != NULL &&
                bytes_compare(store_item_value(item), o->match) == 0;
+    case SET_IFNE:
+        return item == NULL ||
+               bytes_compare(store_item_value(item), o->match) != 0;
     default:
         return true;
     }
@@ -138,7 +147,7 @@ static void set_key(struct command_env *env, struct bytes key,
         !revision_compare(env, key, o->match, &has_revision, reply)) {
         return;
     }
-    if (o->get || o->condition == SET_IFEQ) {
+    if (o->get || (o->condition & (SET_IFEQ | SET_IFNE)) != 0) {
         if (!command_lookup_string(env, key, &item, reply)) {
             return;
         }
@@ -188,8 +197,9 @@ bool command_check_set(uint32_t argc, const struct bytes *argv,
         resp_error(reply, command_error_syntax);
         return false;
     }
+    /* In an old entry, IFNE is a syntax error whatever its time. */
     return (o.condition != SET_IFREV || revision_check(o.match, reply)) &&
-           set_time(&o, 0, "set", &at_ms, reply);
+           (o.condition == SET_IFNE || set_time(&o, 0, "set", &at_ms, reply));
 }
 
 void command_effects_set(uint32_t argc, const struct bytes *argv,
@@ -201,7 +211,7 @@ void command_effects_set(uint32_t argc, const struct bytes *argv,
         if (command_is(argv[i], "GET")) {
             effects->reply = COMMAND_REPLY_VALUES;
             effects->keys.first_access |= COMMAND_ACCESS_READ;
-        } else if (command_is(argv[i], "IFEQ")) {
+        } else if (command_is(argv[i], "IFEQ") || command_is(argv[i], "IFNE")) {
             effects->keys.first_access |= COMMAND_ACCESS_READ;
         }
     }
@@ -216,7 +226,9 @@ void command_set(struct command_env *env, uint32_t argc,
     uint64_t at_ms;
 
     (void)set_parse(argc, argv, true, &o);
-    if (set_time(&o, env->now_ms, "set", &at_ms, reply)) {
+    if (o.condition == SET_IFNE && !command_since(env, LEVEL_5)) {
+        resp_error(reply, command_error_syntax);
+    } else if (set_time(&o, env->now_ms, "set", &at_ms, reply)) {
         set_key(env, argv[1], argv[2], &o, at_ms, reply);
     }
 }
@@ -261,6 +273,75 @@ void command_setex(struct command_env *env, uint32_t argc,
     if (setex_time(argv, env->now_ms, &at_ms, reply)) {
         set_key(env, argv[1], argv[3], &o, at_ms, reply);
     }
+}
+
+/* ---- MSETEX numkeys key value [key value ...] [options of SET] ---- */
+
+void command_effects_msetex(uint32_t argc, const struct bytes *argv,
+                            struct command_effects *effects)
+{
+    int64_t n;
+
+    if (number_parse(argv[1], &n) && n > 0 && n < argc / 2) {
+        effects->keys = (struct command_keys){
+            (uint32_t)n, 2, 4, 2, COMMAND_ACCESS_WRITE, COMMAND_ACCESS_WRITE};
+    }
+}
+
+/* Returns the position after the last value; 0 after an error reply. */
+static uint32_t msetex_parse(uint32_t argc, const struct bytes *argv,
+                             struct set_options *o, struct buffer *reply)
+{
+    int64_t n;
+
+    if (!number_parse(argv[1], &n) || n < 1 || n > INT32_MAX) {
+        resp_error(reply, "ERR invalid numkeys value");
+        return 0;
+    }
+    if (n >= argc / 2) {
+        resp_error(reply, "ERR wrong number of key-value pairs");
+        return 0;
+    }
+    /* The last pair takes the place of the key and value of SET. */
+    uint32_t end = 2 + 2 * (uint32_t)n;
+    if (!set_parse(argc - end + 3, argv + end - 3, true, o) || o->get ||
+        o->condition >= SET_IFEQ) {
+        resp_error(reply, command_error_syntax);
+        return 0;
+    }
+    return end;
+}
+
+void command_msetex(struct command_env *env, uint32_t argc,
+                    const struct bytes *argv, struct buffer *reply)
+{
+    struct set_options o;
+    uint32_t end = msetex_parse(argc, argv, &o, reply);
+    uint64_t at_ms;
+
+    if (end == 0 || !set_time(&o, env->now_ms, "msetex", &at_ms, reply)) {
+        return;
+    }
+    for (uint32_t i = 2; o.condition != 0 && i < end; i += 2) {
+        store_pace(env->store, STORE_WORK_SEARCH);
+        if (!set_allowed(&o, command_lookup(env, argv[i]))) {
+            resp_integer(reply, 0);
+            return;
+        }
+    }
+    for (uint32_t i = 2; i < end; i += 2) {
+        const struct store_item *old =
+            o.keep_ttl ? command_lookup(env, argv[i]) : NULL;
+
+        if (!set_value(env, argv[i], argv[i + 1],
+                       old != NULL ? store_item_expire_ms(old) : at_ms,
+                       at_ms != 0, reply)) {
+            return;
+        }
+        store_pace(env->store,
+                   STORE_WORK_SEARCH + argv[i + 1].size / STORE_WORK_BYTES);
+    }
+    resp_integer(reply, 1);
 }
 
 /* ---- GETEX ---- */

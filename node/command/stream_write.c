@@ -1,4 +1,5 @@
-/* Changing the entries of a stream: XADD, XTRIM, XDEL and XSETID. */
+/* Changing the entries of a stream: XADD, XTRIM, XDEL, XDELEX, XACKDEL and
+ * XSETID. */
 #include "node/command/stream_command.h"
 
 /* The most entries that trimming with `~` removes if LIMIT is not given.
@@ -288,6 +289,111 @@ void command_xdel(struct command_env *env, uint32_t argc,
     }
     if (command_save_stream(env, &s, reply)) {
         resp_integer(reply, n);
+    }
+}
+
+/* ---- XDELEX key, XACKDEL key group: [rule] IDS numids id [id ...] ---- */
+
+struct deletion {
+    struct bytes rule; /* KEEPREF, DELREF, ACKED or empty */
+    const struct bytes *ids;
+    int64_t n_ids;
+};
+
+/* The reply for one id. */
+enum outcome { NOT_FOUND = -1, DELETED = 1, STILL_NEEDED = 2 };
+
+static bool parse_deletion(uint32_t argc, const struct bytes *argv, uint32_t at,
+                           struct deletion *d, struct buffer *reply)
+{
+    for (*d = (struct deletion){.n_ids = 0}; at < argc; at++) {
+        if (d->rule.size == 0 &&
+            command_is_among(argv[at], "KEEPREF DELREF ACKED")) {
+            d->rule = argv[at];
+        } else if (!command_is(argv[at], "IDS") || ++at == argc) {
+            return fail(reply, command_error_syntax);
+        } else if (!command_parse_at_least(
+                       argv[at], 1,
+                       "ERR Number of IDs must be a positive integer",
+                       &d->n_ids, reply)) {
+            return false;
+        } else if (d->n_ids >= argc - at) {
+            return fail(reply, "ERR The `numids` parameter must match the "
+                               "number of arguments");
+        } else {
+            d->ids = argv + at + 1;
+            at += (uint32_t)d->n_ids;
+        }
+    }
+    return true;
+}
+
+/* Apply the rule to all groups. Returns whether the entry may be deleted. */
+static bool release_entry(struct command_env *env, struct stream *s,
+                          struct bytes rule, struct stream_id id)
+{
+    bool removes = command_is(rule, "DELREF");
+    struct stream_pending pending;
+    struct stream_iter it;
+    struct stream_group g;
+
+    if (!removes && !command_is(rule, "ACKED")) {
+        return true;
+    }
+    /* A removal ends an iterator, but does not change the ranks of groups. */
+    for (struct stream_range r = stream_groups(s); r.n > 0; r.rank++, r.n--) {
+        stream_seek(&it, s, r, false);
+        (void)stream_next_group(&it, &g);
+        command_did_work(env, COMMAND_WORK_SEARCH);
+        if (removes) {
+            (void)stream_remove_pending(s, &g, id);
+        } else if (stream_id_compare(g.last_id, id) < 0 ||
+                   stream_get_pending(s, &g, id, &pending)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+void command_xdelex(struct command_env *env, uint32_t argc,
+                    const struct bytes *argv, struct buffer *reply)
+{
+    bool acks = command_is(argv[0], "XACKDEL"), exists, has_deleted = false;
+    size_t start = buffer_size(reply), end;
+    struct stream_group g;
+    struct deletion d;
+    struct stream s;
+
+    if (!command_open_stream(env, argv[1], &s, reply) ||
+        !parse_deletion(argc, argv, acks ? 3 : 2, &d, reply)) {
+        return;
+    }
+    exists = acks ? stream_get_group(&s, argv[2], &g) : collection_exists(&s.c);
+    if (exists && !stream_check_ids((uint32_t)d.n_ids, d.ids, reply)) {
+        return;
+    }
+    resp_array(reply, (size_t)d.n_ids);
+    for (int64_t i = 0; i < d.n_ids; i++) {
+        struct stream_id id;
+
+        if (!exists || !stream_scan_id(d.ids[i], 0, &id) ||
+            (acks && !stream_remove_pending(&s, &g, id))) {
+            resp_integer(reply, NOT_FOUND);
+        } else if (!release_entry(env, &s, d.rule, id)) {
+            resp_integer(reply, STILL_NEEDED);
+        } else {
+            bool existed = stream_delete(&s, id);
+
+            has_deleted |= existed;
+            resp_integer(reply, existed || acks ? DELETED : NOT_FOUND);
+        }
+    }
+    if (has_deleted) {
+        command_notify(env, NOTIFY_STREAM, "xdel", argv[1]);
+    }
+    end = buffer_size(reply);
+    if (!command_save_stream(env, &s, reply)) {
+        stream_reply_only_error(start, end, reply);
     }
 }
 

@@ -226,6 +226,10 @@ static const struct syntax table[] = {
     {"MONITOR", "", NULL},
     {"MOVE", "key db", NULL},
     {"MSET", "key value [key value ...]", NULL},
+    {"MSETEX",
+     "numkeys key value [key value ...] [NX | XX] [EX seconds | PX "
+     "milliseconds | EXAT unix-time-seconds | PXAT unix-time-milliseconds | "
+     "KEEPTTL]", NULL},
     {"MSETNX", "key value [key value ...]", NULL},
     {"MULTI", "", NULL},
     {"OBJECT", "", NULL},
@@ -306,7 +310,7 @@ static const struct syntax table[] = {
     {"SENTINEL SENTINELS", "name", "Describe the other nodes as Sentinels"},
     {"SENTINEL SLAVES", "name", "Another name for SENTINEL REPLICAS"},
     {"SET",
-     "key value [NX | XX | IFEQ value | IFREV revision] [GET] "
+     "key value [NX | XX | IFEQ value | IFNE value | IFREV revision] [GET] "
      "[EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT "
      "unix-time-milliseconds | KEEPTTL]", NULL},
     {"SETBIT", "key offset bit", NULL},
@@ -356,6 +360,8 @@ static const struct syntax table[] = {
     {"WAITAOF", "numlocal numreplicas timeout", NULL},
     {"WATCH", "key [key ...]", NULL},
     {"XACK", "key group id [id ...]", NULL},
+    {"XACKDEL",
+     "key group [KEEPREF | DELREF | ACKED] IDS numids id [id ...]", NULL},
     {"XADD",
      "key [NOMKSTREAM] [<MAXLEN | MINID> [= | ~] threshold [LIMIT count]] <* "
      "| id> field value [field value ...]", NULL},
@@ -366,6 +372,7 @@ static const struct syntax table[] = {
      "unix-time-milliseconds] [RETRYCOUNT count] [FORCE] [JUSTID] [LASTID "
      "id]", NULL},
     {"XDEL", "key id [id ...]", NULL},
+    {"XDELEX", "key [KEEPREF | DELREF | ACKED] IDS numids id [id ...]", NULL},
     {"XGROUP", "", NULL},
     {"XGROUP CREATE",
      "key group <id | $> [MKSTREAM] [ENTRIESREAD count]", "Create a group"},

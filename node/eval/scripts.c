@@ -73,7 +73,7 @@ static const char *refusal(const struct call *call, const struct command *c,
         return "ERR xreadgroup command is not allowed with BLOCK option from "
                "scripts";
     }
-    if (may_wait || !is_callable(c)) {
+    if (!is_callable(c)) {
         return "ERR This Redis command is not allowed from script";
     }
     if ((call->flags & SCRIPT_NO_WRITES) != 0 &&
@@ -171,6 +171,16 @@ static void run_command(struct eval *e, const struct command *c, bool resp3,
     env->limits = limits;
 }
 
+static void note_missing(struct eval *e, const struct bytes *argv)
+{
+    const struct eval_host *host = e->request.host;
+    char text[2 * COMMAND_FULL_NAME_MAX] = "command_missing name=";
+
+    if (absent_is_first(&e->missing, 1, argv, text + strlen(text))) {
+        host->log(host->ctx, SCRIPT_LOG_WARNING, bytes_of(text));
+    }
+}
+
 static bool host_call(void *ctx, uint32_t argc, const struct bytes *argv,
                       bool resp3, struct buffer *reply)
 {
@@ -180,6 +190,7 @@ static bool host_call(void *ctx, uint32_t argc, const struct bytes *argv,
     const char *error = NULL;
 
     if (c == NULL) {
+        note_missing(e, argv);
         error = "ERR Unknown Redis command called from script";
     } else if (!command_arity_fits(c->arity, argc)) {
         error = "ERR Wrong number of args calling Redis command from script";

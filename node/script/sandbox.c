@@ -307,6 +307,8 @@ void sandbox_open(lua_State *lua)
         (void)own[i].func(lua);
         publish(lua, own[i].name);
     }
+    lua_getfield(lua, GLOBALS, "redis");
+    lua_setfield(lua, GLOBALS, "server"); /* its name in Valkey */
     /* Create KEYS and ARGV now, so that they are part of the saved image, and a
      * call need not grow the table of globals. */
     lua_pushboolean(lua, false);

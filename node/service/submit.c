@@ -299,6 +299,8 @@ static const struct command *check(struct session *session, uint32_t argc,
         c = command_find(argv[0]);
         if (c != NULL) {
             core_calls(s, c)->n_rejected++;
+        } else if (access_is_authenticated(session)) {
+            core_note_missing(s, argc, argv);
         }
         return NULL;
     }
@@ -308,6 +310,7 @@ static const struct command *check(struct session *session, uint32_t argc,
         !c->check(argc, argv, reply)) {
         core_calls(s, c)->n++;
         core_calls(s, c)->n_failed++;
+        core_note_missing(s, argc, argv);
         return NULL;
     }
     return c;

@@ -242,6 +242,15 @@ void core_count_eviction(struct core *s)
                                  "memory" LIMIT_MARK_CLIENTS "\r\n"));
 }
 
+void core_note_missing(struct core *s, uint32_t argc, const struct bytes *argv)
+{
+    char name[COMMAND_FULL_NAME_MAX];
+
+    if (absent_is_first(&s->missing, argc, argv, name)) {
+        node_io_event(&s->io, EVENT_WARN, "command_missing name=%s", name);
+    }
+}
+
 void core_count_error(struct core *s, struct bytes reply)
 {
     errors_count(&s->stats, reply);

@@ -7,6 +7,7 @@
 #ifndef NODE_SESSION_CORE_H
 #define NODE_SESSION_CORE_H
 
+#include "node/command/absent.h"
 #include "node/session/forward.h"
 #include "node/session/forward_leader.h"
 #include "node/session/operation.h"
@@ -119,6 +120,7 @@ struct core {
     struct histogram read_us, write_us; /* from request to reply */
     struct service_calls *calls;        /* in the order of command_table */
     struct buffer scratch; /* reply that session_submit is writing */
+    struct absent_seen missing;
 };
 
 /* Initialize a zeroed core. io is copied; the other pointers are retained.
@@ -238,6 +240,8 @@ void core_new_budget(struct core *s);
 void core_count_limit(struct core *s, struct bytes reply);
 /* Call core_count_limit for a client that is closed to free its memory. */
 void core_count_eviction(struct core *s);
+/* If a refused call is the first of a missing command, log its name. */
+void core_note_missing(struct core *s, uint32_t argc, const struct bytes *argv);
 /* Count an error reply that a client gets, and call core_count_limit. */
 void core_count_error(struct core *s, struct bytes reply);
 

@@ -120,12 +120,19 @@ def syntaxes():
     return [["".join(re.findall(r'"(.*?)"', text)) for text in r] for r in rows]
 
 
+def subcommand_versions():
+    """name: since, of the subcommands that differ from their command."""
+    rows = re.findall(r'\{"([\d.]+)",([^}]*)\}', read("node", "command", "describe.c"))
+    return {name.upper().replace("|", " "): since
+            for since, names in rows for name in re.findall(r"[a-z|-]+", names)}
+
+
 def row(*cells):
     return "| %s |" % " | ".join(str(c).replace("|", "\\|") for c in cells)
 
 
 def listing():
-    known, forms = commands(), syntaxes()
+    known, forms, versions = commands(), syntaxes(), subcommand_versions()
     counts = Counter(c.name() for t in cases().values() for c in t)
     own = {s["own"]: s for s in differences() if "own" in s}
     out = HEAD.split("\n")
@@ -136,7 +143,8 @@ def listing():
                              "in differences.txt" % name)
         if "page" in own.get(name, {}):
             since = "[ConcordKV](%s)" % own[name]["page"]
-        out += [row("`%s`" % (full + " " + arguments).strip(), since, text or summary)
+        out += [row("`%s`" % (full + " " + arguments).strip(), versions.get(full, since),
+                    text or summary)
                 for full, arguments, text in forms
                 if full.split()[0] == name and not full.endswith(" HELP")]
     for name in own:

@@ -441,6 +441,7 @@ static void test_command_codes_never_change(void **state)
         /* Others */
         {"OBJECT", 171},
         {"FUNCTION", 227},
+        {"MSETEX XACKDEL XDELEX", 268},
         {"EVAL EVALSHA EVAL_RO EVALSHA_RO SCRIPT PUBLISH SPUBLISH ONCE "
          "REVISION",
          184},

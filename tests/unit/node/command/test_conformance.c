@@ -2,6 +2,7 @@
  * what these files cannot hold: limits, clocks and intended differences. */
 #include "tests/unit/node/command/command_fixture.h"
 
+#include "node/command/absent.h"
 #include "tests/lib/transcript.h"
 
 static void check_transcripts(struct fixture *f, bool resp3)
@@ -392,6 +393,96 @@ static void test_conformance_conditional_deletion_succeeds(void **state)
     check(f, "EXISTS a b c d", ":0\r\n");
 }
 
+static void test_conformance_set_ifne_needs_level_5(void **state)
+{
+    struct fixture *f = *state;
+
+    use_level(f, LEVEL_4);
+    check(f, "SET k a IFNE b", "-ERR syntax error\r\n");
+    check(f, "SET k a IFNE b EX 0", "-ERR syntax error\r\n");
+    use_level(f, LEVEL_5);
+    check(f, "SET k a IFNE b EX 0",
+          "-ERR invalid expire time in 'set' command\r\n");
+    check(f, "SET k a IFNE a", "+OK\r\n");
+    check(f, "SET k b IFNE a", "$-1\r\n");
+    check(f, "SET k b IFNE c GET", "$1\r\na\r\n");
+    check(f, "SET k b IFNE c NX", "-ERR syntax error\r\n");
+    check(f, "GET k", "$1\r\nb\r\n");
+}
+
+static void test_conformance_msetex_writes_all_or_nothing(void **state)
+{
+    struct fixture *f = *state;
+
+    use_level(f, LEVEL_5);
+    check(f, "MSETEX 2 a 1 b 2 NX EX 9", ":1\r\n");
+    check(f, "MSETEX 2 c 3 b 3 NX", ":0\r\n");
+    check(f, "MSETEX 2 b 3 c 3 XX", ":0\r\n");
+    check(f, "MSETEX 2 b 3 c", "-ERR wrong number of key-value pairs\r\n");
+    check(f, "MSETEX 0 b 3", "-ERR invalid numkeys value\r\n");
+    check(f, "MSETEX 1 b 3 GET", "-ERR syntax error\r\n");
+    check(f, "MGET b c", "*2\r\n$1\r\n2\r\n$-1\r\n");
+    check(f, "MSETEX 2 b 4 c 4 KEEPTTL", ":1\r\n");
+    check(f, "TTL b", ":9\r\n");
+    check(f, "TTL c", ":-1\r\n");
+    check(f, "COMMAND GETKEYS MSETEX 2 a 1 b 2 EX 9",
+          "*2\r\n$1\r\na\r\n$1\r\nb\r\n");
+}
+
+static void test_conformance_stream_deletion_follows_its_rule(void **state)
+{
+    struct fixture *f = *state;
+
+    use_level(f, LEVEL_5);
+    check(f, "XDELEX s IDS 1 1", "*1\r\n:-1\r\n");
+    for (int i = 0; i < 4; i++) {
+        run(f, "XADD s 0-* f v");
+    }
+    check(f, "XGROUP CREATE s g 0", "+OK\r\n");
+    check(f, "XGROUP CREATE s h 0", "+OK\r\n");
+    run(f, "XREADGROUP GROUP g c STREAMS s >");
+    run(f, "XREADGROUP GROUP h c COUNT 3 STREAMS s >");
+    check(f, "XDELEX s ACKED DELREF IDS 1 0-1", "-ERR syntax error\r\n");
+    run(f, "XDELEX s IDS 2 0-1 x");
+    assert_reply_prefix(f, "-ERR Invalid stream ID");
+    check(f, "XACKDEL s none IDS 1 0-1", "*1\r\n:-1\r\n");
+    check(f, "XACKDEL s g ACKED IDS 3 0-1 0-4 0-1",
+          "*3\r\n:2\r\n:2\r\n:-1\r\n");
+    check(f, "XACKDEL s h IDS 1 0-1 ACKED", "*1\r\n:1\r\n");
+    check(f, "XDELEX s IDS 2 0-2 0-1", "*2\r\n:1\r\n:-1\r\n");
+    check(f, "XDELEX s DELREF IDS 1 0-3", "*1\r\n:1\r\n");
+    check(f, "XACK s g 0-2 0-3", ":1\r\n");
+    check(f, "XACK s h 0-3", ":0\r\n");
+    check(f, "XLEN s", ":1\r\n");
+}
+
+static void test_conformance_missing_command_is_named_once(void **state)
+{
+    static const char *const calls[][3] = {
+        {"JSON.SET", "secret", "json.set"},
+        {"json.set", "k", ""},
+        {"GET", "k", ""},
+        {"FUNCTION", "Load", "function|load"},
+        {"FUNCTION", "LIST", ""},
+        {"ACL", "secret", ""},
+        {"a\nb c=", "k", "a\\x0ab?c?"}};
+    struct absent_seen seen = {0};
+    char name[COMMAND_FULL_NAME_MAX], word[200];
+
+    (void)state;
+    for (size_t i = 0; i < sizeof calls / sizeof *calls; i++) {
+        struct bytes argv[] = {bytes_of(calls[i][0]), bytes_of(calls[i][1])};
+        assert_string_equal(absent_is_first(&seen, 2, argv, name) ? name : "",
+                            calls[i][2]);
+    }
+    for (unsigned i = seen.n; i <= ABSENT_SEEN_MAX; i++) {
+        (void)snprintf(word, sizeof word, "%-150u", i);
+        struct bytes long_name = bytes_of(word);
+        assert_int_equal(absent_is_first(&seen, 1, &long_name, name),
+                         i < ABSENT_SEEN_MAX);
+    }
+}
+
 static void test_conformance_intended_differences(void **state)
 {
     struct fixture *f = *state;
@@ -420,6 +511,10 @@ int main(void)
         TEST(test_conformance_keys_above_limits_is_rejected),
         TEST(test_conformance_slow_pattern_is_rejected),
         TEST(test_conformance_conditional_deletion_succeeds),
+        TEST(test_conformance_set_ifne_needs_level_5),
+        TEST(test_conformance_msetex_writes_all_or_nothing),
+        TEST(test_conformance_stream_deletion_follows_its_rule),
+        TEST(test_conformance_missing_command_is_named_once),
         TEST(test_conformance_intended_differences),
     };
 

@@ -144,6 +144,7 @@ static const char *const cases_of_streams[] = {
 /* Of commands that Redis 7.0 lacks; they are those of SET and DEL. */
 static const char *const cases_of_conditions[] = {
     "SET k v -> n new k, $ set k", "SET k w IFEQ x", "SET k w IFEQ v -> $ set k", "DELIFEQ k v",
+    "MSETEX 1 k w EX 9 -> $ set k, g expire k", "MSETEX 1 k v NX",
     "DELIFEQ k w -> g del k", "SET k v -> n new k, $ set k", "DELEX k IFNE w -> g del k", NULL};
 /* clang-format on */
 

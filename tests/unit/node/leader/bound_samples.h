@@ -23,6 +23,7 @@ static const struct samples {
      "EXISTS (a); GET a; GETBIT a 9; GETDEL a; GETEX a EX 99; "
      "GETRANGE a 0 -1; GETSET a @; LCS a none; MGET (a); MOVE a 1; "
      "MSET (d# #) a @; MSETNX (d# #); PSETEX @ 99000 @; RENAME a @; "
+     "MSETEX 129 (d# #) @ @ EX 99; SET a @ IFNE @ GET; "
      "RENAMENX a @; RESTORE d# 0 $; RESTORE-ASKING d# 0 $; SET a @ GET; "
      "SET d# @; SETBIT d# 4000000 1; SETEX @ 99 @; SETNX d# @; "
      "SETRANGE d# 500000 x; SETRANGE a 300001 x; STRLEN a; SUBSTR a 0 -1; "
@@ -84,6 +85,7 @@ static const struct samples {
       "XGROUP CREATE a h 0; XREADGROUP GROUP g c STREAMS a >"},
      "COPY a d#; DUMP a; XACK a g (1-0); XADD a MAXLEN 1 * @ @; "
      "XADD a * f v; XAUTOCLAIM a g d 0 0 COUNT 999; "
+     "XACKDEL a g ACKED IDS 128 (1-0); XDELEX a DELREF IDS 128 (1-0); "
      "XCLAIM a h d 0 (1-0) FORCE; XDEL a (1-0); XGROUP DESTROY a g; "
      "XGROUP DELCONSUMER a g c; XGROUP CREATE d# g 0 MKSTREAM; "
      "XINFO STREAM a FULL COUNT 0; XINFO STREAM a; XLEN a; "
