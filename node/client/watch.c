@@ -137,12 +137,16 @@ static bool has_changed_since(const struct session *session, uint64_t index)
             }
         }
     }
-    /* A key that has expired may not be deleted yet. */
+    /* A key or field that has expired may not be deleted yet. */
     LIST_FOR_EACH (struct watch, w, &client_of(session)->watches.list,
                    session_link) {
+        const struct store_item *item =
+            store_get(machine_store(s->machine), w->was.db, w->was.key);
+
         if (t->flushed[w->was.db] > index ||
-            (!w->was.present && store_get(machine_store(s->machine), w->was.db,
-                                          w->was.key) != NULL)) {
+            (item != NULL &&
+             (!w->was.present ||
+              !checksum128_equal(store_item_hash(item), w->was.hash)))) {
             return true;
         }
     }

@@ -85,10 +85,5 @@ const char *absent_reason(struct bytes name)
     if (command_is_among(name, "fcall fcall_ro function ")) {
         return "functions are not supported; use EVAL";
     }
-    if (command_is_among(
-            name, "hexpire hexpireat hexpiretime hgetex hpersist hpexpire "
-                  "hpexpireat hpexpiretime hpttl hsetex httl ")) {
-        return "fields of a hash cannot expire; use keys with an expiry";
-    }
     return NULL;
 }

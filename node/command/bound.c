@@ -86,10 +86,11 @@ static uint64_t returned_bytes(struct bound *b, const struct command *c,
         elements = bound_times(bound_times(e->n_elements, e->keys.n),
                                b->value_bytes + FRAME_BYTES);
         /* A write returns each element at most once, so the size of its keys
-         * bounds its reply. XCLAIM can repeat elements, and so can a read, such
-         * as SRANDMEMBER with a negative count. */
+         * bounds its reply. XCLAIM and HGETEX can repeat elements, and so can a
+         * read, such as SRANDMEMBER with a negative count. */
         return (c->flags & COMMAND_WRITE) != 0 &&
-                       c->code != COMMAND_CODE_XCLAIM && keys < elements
+                       c->code != COMMAND_CODE_XCLAIM &&
+                       (c->categories & CATEGORY_HASH) == 0 && keys < elements
                    ? keys
                    : elements;
     case COMMAND_REPLY_UNBOUNDED:
@@ -124,6 +125,10 @@ static uint64_t visited_bytes(const struct command *c,
     if (c->code == COMMAND_CODE_COPY) {
         return keys / 2;
     }
+    /* Each draw may pass all fields that have expired. */
+    if (c->code == COMMAND_CODE_HRANDFIELD) {
+        return bound_times(e->n_elements, keys) + returned;
+    }
     if ((c->flags & COMMAND_READ) != 0
             ? (c->categories & CATEGORY_FAST) == 0
             : e->is_long && e->reply != COMMAND_REPLY_ELEMENTS) {
@@ -149,7 +154,7 @@ static uint64_t bytes_per_work(const struct command *c)
 }
 
 /* The memory for the arguments of a command. A sorted set stores each member
- * twice, and the index of expiries repeats a key. */
+ * twice, and the indexes of expiries repeat a key or field. */
 static uint64_t stored_bytes(const struct command *c,
                              const struct command_effects *e,
                              const struct bytes *argv, uint64_t arguments)
@@ -159,7 +164,8 @@ static uint64_t stored_bytes(const struct command *c,
     if (!command_changes_keys(c)) {
         return 0;
     }
-    if ((c->categories & (CATEGORY_SORTEDSET | CATEGORY_GEO)) != 0) {
+    if ((c->categories & (CATEGORY_SORTEDSET | CATEGORY_GEO)) != 0 ||
+        ((c->categories & CATEGORY_HASH) != 0 && c->level == LEVEL_5)) {
         bytes += arguments;
     }
     if ((c->flags & (COMMAND_ADDS_ELEMENTS | COMMAND_MOVES)) != 0 &&

@@ -467,10 +467,8 @@ bool command_has_passed(const struct command_env *env, uint64_t expire_ms)
            !store_is_copy(env->store);
 }
 
-bool command_is_live(struct command_env *env, const struct store_item *item)
+bool command_is_before(struct command_env *env, uint64_t expire_ms)
 {
-    uint64_t expire_ms = store_item_expire_ms(item);
-
     if (expire_ms == 0 || store_is_copy(env->store)) {
         return true;
     }
@@ -479,6 +477,11 @@ bool command_is_live(struct command_env *env, const struct store_item *item)
     }
     env->shows_clock |= expire_ms <= env->now_ms;
     return expire_ms > env->now_ms;
+}
+
+bool command_is_live(struct command_env *env, const struct store_item *item)
+{
+    return command_is_before(env, store_item_end_ms(item));
 }
 
 struct store_item *command_lookup(struct command_env *env, struct bytes key)

@@ -27,6 +27,10 @@ static void dump_collection(struct command_env *env, struct bytes key,
 
     buffer_init(&value);
     collection_open(&c, env->store, env->db, key, store_item_kind(item), item);
+    if (c.head.first_ms != 0) {
+        resp_error(reply, "ERR cannot dump a hash with fields that expire");
+        return;
+    }
     version = dumped_write(env, &c, &value, 0);
     if (version != 0) {
         size_t size = buffer_size(&value);

@@ -7,8 +7,25 @@
  * name and value. */
 enum { ELEMENT_OVERHEAD = 96 };
 
-bool command_open(struct command_env *env, struct bytes key, uint8_t type,
-                  struct collection *c, struct buffer *reply)
+static inline void hide(struct command_env *env, struct collection *c)
+{
+    if (c->head.first_ms != 0 && command_has_passed(env, c->head.first_ms)) {
+        collection_hide_expired(c, env->now_ms);
+        env->shows_clock = true;
+    }
+}
+
+void command_hide_expired(struct command_env *env, struct collection *c)
+{
+    if (c->head.first_ms != 0) {
+        hide(env, c);
+        (void)command_is_before(env, collection_next_expiry(c));
+    }
+}
+
+static inline bool open_stored(struct command_env *env, struct bytes key,
+                               uint8_t type, struct collection *c,
+                               struct buffer *reply)
 {
     const struct store_item *item = command_lookup(env, key);
 
@@ -18,6 +35,35 @@ bool command_open(struct command_env *env, struct bytes key, uint8_t type,
     }
     collection_open(c, env->store, env->db, key, type, item);
     return true;
+}
+
+bool command_open(struct command_env *env, struct bytes key, uint8_t type,
+                  struct collection *c, struct buffer *reply)
+{
+    if (!open_stored(env, key, type, c, reply)) {
+        return false;
+    }
+    command_hide_expired(env, c);
+    return true;
+}
+
+bool command_open_fields(struct command_env *env, struct bytes key,
+                         struct collection *c, struct buffer *reply)
+{
+    if (!open_stored(env, key, STORE_HASH, c, reply)) {
+        return false;
+    }
+    hide(env, c);
+    return true;
+}
+
+bool command_get_field(struct command_env *env, const struct collection *c,
+                       struct bytes name, struct bytes *value)
+{
+    if (c->head.first_ms != 0 && c->head.first_ms <= env->leader_ms) {
+        (void)command_is_before(env, collection_field_expiry(c, name));
+    }
+    return collection_get(c, name, value);
 }
 
 static void notify_saving(struct command_env *env, const struct collection *c,
@@ -30,6 +76,10 @@ static void notify_saving(struct command_env *env, const struct collection *c,
 
     if (!c->changed) {
         return;
+    }
+    /* No sweep will see these fields. */
+    if (c->replaced_hidden || (c->count == 0 && c->n_hidden > 0)) {
+        notify_expired(env, c->key, STORE_EXPIRED_SOME_FIELDS);
     }
     if (c->count > 0) {
         command_notify_change(env, c->key, COMMAND_SETS);
@@ -416,8 +466,9 @@ bool command_reply_range(struct command_env *env, const struct collection *c,
     command_reply_head(env, form, n, reply);
     /* Count the work for all elements in advance, so that a range that is too
      * long fails before it is written. */
-    if (!command_reply_fits(env, n * form->n_parts * COMMAND_WORK_VISIT, reply,
-                            start)) {
+    if (!command_reply_fits(
+            env, (n * form->n_parts + c->n_hidden) * COMMAND_WORK_VISIT, reply,
+            start)) {
         return false;
     }
     collection_seek(&it, c, n > 0 ? rank : c->count, reverse);

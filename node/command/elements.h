@@ -11,6 +11,20 @@
 /* Open a key of this type, or an empty collection if it is absent. */
 bool command_open(struct command_env *env, struct bytes key, uint8_t type,
                   struct collection *c, struct buffer *reply);
+/* The same for a hash that is read only with command_get_field. A read then
+ * waits for the clock only if a field that it names is due. */
+bool command_open_fields(struct command_env *env, struct bytes key,
+                         struct collection *c, struct buffer *reply);
+/* As collection_get; it writes no reply. */
+bool command_get_field(struct command_env *env, const struct collection *c,
+                       struct bytes name, struct bytes *value);
+/* Reply with the values of n fields, as HMGET does (hash.c). */
+bool command_reply_fields(struct command_env *env, const struct collection *c,
+                          const struct bytes *names, uint32_t n,
+                          struct buffer *reply);
+/* Call after collection_open of what may be a hash, as command_open does: hide
+ * the fields that have expired, and set env->due and env->shows_clock. */
+void command_hide_expired(struct command_env *env, struct collection *c);
 /* Call collection_save, which must follow every change. If the collection has
  * changed, also send the keyspace notification `event`, such as "hset". It
  * follows "new" if the key is created, and precedes "del" if the key is

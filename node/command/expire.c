@@ -84,6 +84,15 @@ enum expire_flags {
     EXPIRE_LT = 8
 };
 
+int command_expiry_condition(struct bytes word)
+{
+    return command_is(word, "NX")   ? EXPIRE_NX
+           : command_is(word, "XX") ? EXPIRE_XX
+           : command_is(word, "GT") ? EXPIRE_GT
+           : command_is(word, "LT") ? EXPIRE_LT
+                                    : 0;
+}
+
 /* The flags from argv[3] on; -1 after writing an error reply. */
 static int expire_options(uint32_t argc, const struct bytes *argv,
                           struct buffer *reply)
@@ -91,15 +100,10 @@ static int expire_options(uint32_t argc, const struct bytes *argv,
     int flags = 0;
 
     for (uint32_t i = 3; i < argc; i++) {
-        if (command_is(argv[i], "NX")) {
-            flags |= EXPIRE_NX;
-        } else if (command_is(argv[i], "XX")) {
-            flags |= EXPIRE_XX;
-        } else if (command_is(argv[i], "GT")) {
-            flags |= EXPIRE_GT;
-        } else if (command_is(argv[i], "LT")) {
-            flags |= EXPIRE_LT;
-        } else {
+        int flag = command_expiry_condition(argv[i]);
+
+        flags |= flag;
+        if (flag == 0) {
             struct resp_shown shown = resp_shown(argv[i]);
             resp_errorf(reply, "ERR Unsupported option %.*s", shown.size,
                         shown.text);
@@ -165,9 +169,7 @@ bool command_check_expire(uint32_t argc, const struct bytes *argv,
     return expire_parse(argc, argv, 0, &flags, &at_ms, reply);
 }
 
-/* Do the flags allow to replace the expiry has_ms? 0, no expiry, is later than
- * any other. */
-static bool expire_allowed(int flags, uint64_t has_ms, int64_t at_ms)
+bool command_expiry_allowed(int flags, uint64_t has_ms, int64_t at_ms)
 {
     bool later = has_ms != 0 && at_ms > (int64_t)has_ms;
     bool earlier = has_ms == 0 || at_ms < (int64_t)has_ms;
@@ -190,7 +192,7 @@ void command_expire(struct command_env *env, uint32_t argc,
     }
     item = command_lookup(env, argv[1]);
     if (item == NULL ||
-        !expire_allowed(flags, store_item_expire_ms(item), at_ms)) {
+        !command_expiry_allowed(flags, store_item_expire_ms(item), at_ms)) {
         resp_integer(reply, 0);
         return;
     }

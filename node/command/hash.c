@@ -52,6 +52,7 @@ void command_hset(struct command_env *env, uint32_t argc,
     }
 }
 
+/* An existing field keeps its expiry. */
 static bool put_and_save(struct command_env *env, struct collection *c,
                          struct bytes name, struct bytes value,
                          const char *event, struct buffer *reply)
@@ -59,7 +60,8 @@ static bool put_and_save(struct command_env *env, struct collection *c,
     if (!command_may_add(env, 1, name.size + value.size, reply)) {
         return false;
     }
-    (void)collection_put(c, name, value);
+    (void)collection_put_field(c, name, value,
+                               collection_field_expiry(c, name));
     return command_save(env, c, event, reply);
 }
 
@@ -176,10 +178,10 @@ void command_hget(struct command_env *env, uint32_t argc,
     bool found;
 
     (void)argc;
-    if (!command_open(env, argv[1], STORE_HASH, &c, reply)) {
+    if (!command_open_fields(env, argv[1], &c, reply)) {
         return;
     }
-    found = collection_get(&c, argv[2], &value);
+    found = command_get_field(env, &c, argv[2], &value);
     if (!command_is(argv[0], "HGET")) {
         resp_integer(reply, command_is(argv[0], "HEXISTS")
                                 ? found
@@ -191,29 +193,38 @@ void command_hget(struct command_env *env, uint32_t argc,
     }
 }
 
-void command_hmget(struct command_env *env, uint32_t argc,
-                   const struct bytes *argv, struct buffer *reply)
+bool command_reply_fields(struct command_env *env, const struct collection *c,
+                          const struct bytes *names, uint32_t n,
+                          struct buffer *reply)
 {
     size_t start = buffer_size(reply);
-    struct collection c;
 
-    if (!command_open(env, argv[1], STORE_HASH, &c, reply) ||
-        !command_may_work(env, (uint64_t)(argc - 2) * COMMAND_WORK_SEARCH,
-                          reply)) {
-        return;
+    if (!command_may_work(env, (uint64_t)n * COMMAND_WORK_SEARCH, reply)) {
+        return false;
     }
-    resp_array(reply, argc - 2);
-    for (uint32_t i = 2; i < argc; i++) {
+    resp_array(reply, n);
+    for (uint32_t i = 0; i < n; i++) {
         struct bytes value = {NULL, 0};
-        if (collection_get(&c, argv[i], &value)) {
+        if (command_get_field(env, c, names[i], &value)) {
             resp_bulk(reply, value.data, value.size);
         } else {
             resp_null(reply);
         }
         if (!command_reply_fits(env, value.size / COMMAND_WORK_BYTES, reply,
                                 start)) {
-            return;
+            return false;
         }
+    }
+    return true;
+}
+
+void command_hmget(struct command_env *env, uint32_t argc,
+                   const struct bytes *argv, struct buffer *reply)
+{
+    struct collection c;
+
+    if (command_open_fields(env, argv[1], &c, reply)) {
+        (void)command_reply_fields(env, &c, argv + 2, argc - 2, reply);
     }
 }
 

@@ -70,6 +70,9 @@ struct store_item *command_lookup(struct command_env *env, struct bytes key);
 /* Whether a key that gets this expiry (0: none) is deleted at once. During a
  * move, only the source deletes keys. */
 bool command_has_passed(const struct command_env *env, uint64_t expire_ms);
+/* Whether the clock is before a stored expiry (0: none) on which the reply
+ * depends. Sets env->due and env->shows_clock. */
+bool command_is_before(struct command_env *env, uint64_t expire_ms);
 /* False if the item has expired. For items that command_lookup did not return.
  */
 bool command_is_live(struct command_env *env, const struct store_item *item);
@@ -155,6 +158,11 @@ int command_expiry_option(struct command_expiry *e, uint32_t argc,
  * error reply, which contains the name in lower case. */
 bool command_expiry_at(const struct command_expiry *e, uint64_t now_ms,
                        const char *name, uint64_t *at_ms, struct buffer *reply);
+/* The flag for NX, XX, GT or LT; 0 for another word. */
+int command_expiry_condition(struct bytes word);
+/* Do such flags allow to replace the expiry has_ms? 0, no expiry, is later than
+ * any other. */
+bool command_expiry_allowed(int flags, uint64_t has_ms, int64_t at_ms);
 /* Set the expiry of an item (0: none), or delete it if that time has passed.
  * Sends the event. False after writing an error reply. */
 bool command_expire_item(struct command_env *env, const struct store_item *item,

@@ -11,15 +11,14 @@ void command_notify_change(struct command_env *env, struct bytes key,
     const struct store_item *item;
     bool exists;
 
-    if (!notify_is_wanted(env, NOTIFY_EXPIRED) &&
-        !notify_is_wanted(env, change == COMMAND_DELETES ? NOTIFY_GENERIC
-                                                         : NOTIFY_NEW)) {
+    if (!notify_is_wanted(env, NOTIFY_EXPIRED | NOTIFY_HASH | NOTIFY_GENERIC |
+                                   NOTIFY_NEW)) {
         return;
     }
     item = store_get(env->store, env->db, key);
     exists = item != NULL && command_is_live(env, item);
     if (item != NULL && !exists) {
-        command_notify(env, NOTIFY_EXPIRED, "expired", key);
+        notify_expired(env, key, store_item_expired(item, env->now_ms));
     }
     if (change == COMMAND_DELETES && exists) {
         command_notify(env, NOTIFY_GENERIC, "del", key);

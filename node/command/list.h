@@ -282,12 +282,28 @@ COMMAND(41, HELLO, -1, ANY,
 COMMAND(75, HEXISTS, 3, LEVEL_3, COLL_READ, CATEGORY_HASH | CATEGORY_FAST,
         KEY(META), SMALL, NOTHING, none, hget, "hash", "2.0.0",
         "Report whether a hash has a field")
+COMMAND(256, HEXPIRE, -6, LEVEL_5, COLL_WRITE, CATEGORY_HASH | CATEGORY_FAST,
+        KEY(W), SMALL, ELEMENTS, none, hexpire, "hash", "7.4.0",
+        "Let fields of a hash expire after a number of seconds")
+COMMAND(257, HEXPIREAT, -6, LEVEL_5, COLL_WRITE, CATEGORY_HASH | CATEGORY_FAST,
+        KEY(W), SMALL, ELEMENTS, none, hexpire, "hash", "7.4.0",
+        "Let fields of a hash expire at a Unix time in seconds")
+COMMAND(258, HEXPIRETIME, -5, LEVEL_5, COLL_READ, CATEGORY_HASH | CATEGORY_FAST,
+        KEY(R), SMALL, NOTHING, none, httl, "hash", "7.4.0",
+        "Return when fields expire, as Unix times in seconds")
 COMMAND(76, HGET, 3, LEVEL_3, COLL_READ, CATEGORY_HASH | CATEGORY_FAST,
         KEY(R), ELEMENTS, NOTHING, none, hget, "hash", "2.0.0",
         "Read one field of a hash")
 COMMAND(77, HGETALL, 2, LEVEL_3, COLL_READ, CATEGORY_HASH,
         KEY(R), VALUES, NOTHING, none, hgetall, "hash", "2.0.0",
         "Read all fields of a hash with their values")
+COMMAND(259, HGETDEL, -5, LEVEL_5, COLL_WRITE | COMMAND_TAKES,
+        CATEGORY_HASH | CATEGORY_FAST,
+        KEY(RW), ELEMENTS, NOTHING, none, hgetdel, "hash", "8.0.0",
+        "Read fields of a hash, and remove them")
+COMMAND(260, HGETEX, -5, LEVEL_5, COLL_WRITE, CATEGORY_HASH | CATEGORY_FAST,
+        KEY(RW), ELEMENTS, ELEMENTS, none, hgetex, "hash", "8.0.0",
+        "Read fields of a hash, and change or remove their expiry")
 COMMAND(78, HINCRBY, 4, LEVEL_3, COLL_WRITE, CATEGORY_HASH | CATEGORY_FAST,
         KEY(RW), SMALL, ELEMENTS, hincrby, hincrby, "hash", "2.0.0",
         "Add a number to the integer in a field")
@@ -306,6 +322,22 @@ COMMAND(82, HMGET, -3, LEVEL_3, COLL_READ, CATEGORY_HASH | CATEGORY_FAST,
 COMMAND(83, HMSET, -4, LEVEL_3, COLL_WRITE, CATEGORY_HASH | CATEGORY_FAST,
         KEY(W), SMALL, ELEMENTS, hset, hset, "hash", "2.0.0",
         "HSET with the reply OK")
+COMMAND(261, HPERSIST, -5, LEVEL_5, COLL_WRITE, CATEGORY_HASH | CATEGORY_FAST,
+        KEY(W), SMALL, NOTHING, none, hpersist, "hash", "7.4.0",
+        "Cancel the expiry of fields of a hash")
+COMMAND(262, HPEXPIRE, -6, LEVEL_5, COLL_WRITE, CATEGORY_HASH | CATEGORY_FAST,
+        KEY(W), SMALL, ELEMENTS, none, hexpire, "hash", "7.4.0",
+        "Let fields of a hash expire after a number of milliseconds")
+COMMAND(263, HPEXPIREAT, -6, LEVEL_5, COLL_WRITE, CATEGORY_HASH | CATEGORY_FAST,
+        KEY(W), SMALL, ELEMENTS, none, hexpire, "hash", "7.4.0",
+        "Let fields of a hash expire at a Unix time in milliseconds")
+COMMAND(264, HPEXPIRETIME, -5, LEVEL_5, COLL_READ,
+        CATEGORY_HASH | CATEGORY_FAST,
+        KEY(R), SMALL, NOTHING, none, httl, "hash", "7.4.0",
+        "Return when fields expire, as Unix times in milliseconds")
+COMMAND(265, HPTTL, -5, LEVEL_5, COLL_READ, CATEGORY_HASH | CATEGORY_FAST,
+        KEY(R), SMALL, NOTHING, none, httl, "hash", "7.4.0",
+        "Return the milliseconds until fields expire")
 COMMAND(84, HRANDFIELD, -2, LEVEL_3, COLL_READ | COMMAND_RANDOM, CATEGORY_HASH,
         KEY(R), ELEMENTS, NOTHING, none, hrandfield, "hash", "6.2.0",
         "Pick fields of a hash at random",
@@ -316,12 +348,18 @@ COMMAND(85, HSCAN, -3, LEVEL_3, COLL_READ, CATEGORY_HASH,
 COMMAND(86, HSET, -4, LEVEL_3, COLL_WRITE, CATEGORY_HASH | CATEGORY_FAST,
         KEY(W), SMALL, ELEMENTS, hset, hset, "hash", "2.0.0",
         "Write fields of a hash, and count the new ones")
+COMMAND(266, HSETEX, -6, LEVEL_5, COLL_WRITE, CATEGORY_HASH | CATEGORY_FAST,
+        KEY(W), SMALL, ELEMENTS, none, hsetex, "hash", "8.0.0",
+        "Write fields of a hash, optionally with a condition and an expiry")
 COMMAND(87, HSETNX, 4, LEVEL_3, COLL_WRITE, CATEGORY_HASH | CATEGORY_FAST,
         KEY(W), SMALL, ELEMENTS, none, hsetnx, "hash", "2.0.0",
         "Write a field of a hash unless it exists")
 COMMAND(88, HSTRLEN, 3, LEVEL_3, COLL_READ, CATEGORY_HASH | CATEGORY_FAST,
         KEY(META), SMALL, NOTHING, none, hget, "hash", "3.2.0",
         "Return the size of the value of a field in bytes")
+COMMAND(267, HTTL, -5, LEVEL_5, COLL_READ, CATEGORY_HASH | CATEGORY_FAST,
+        KEY(R), SMALL, NOTHING, none, httl, "hash", "7.4.0",
+        "Return the seconds until fields expire")
 COMMAND(89, HVALS, 2, LEVEL_3, COLL_READ, CATEGORY_HASH,
         KEY(R), VALUES, NOTHING, none, hgetall, "hash", "2.0.0",
         "List the values of a hash")

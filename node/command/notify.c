@@ -43,6 +43,19 @@ const char *notify_format(unsigned flags, char out[NOTIFY_TEXT_MAX])
     return out;
 }
 
+void notify_expired(const struct command_env *env, struct bytes key,
+                    enum store_expired what)
+{
+    if (what == STORE_EXPIRED_KEY) {
+        command_notify(env, NOTIFY_EXPIRED, "expired", key);
+    } else {
+        command_notify(env, NOTIFY_HASH, "hexpired", key);
+    }
+    if (what == STORE_EXPIRED_ALL_FIELDS) {
+        command_notify(env, NOTIFY_GENERIC, "del", key);
+    }
+}
+
 /* ---- the setting: an item of STORE_SETTINGS, with the flags as u32 ---- */
 
 unsigned notify_setting(struct store *store)

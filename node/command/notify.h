@@ -40,9 +40,9 @@ struct command_events {
 };
 
 static inline bool notify_is_wanted(const struct command_env *env,
-                                    enum notify_flag flag)
+                                    unsigned flags)
 {
-    return env->events != NULL && (env->events->flags & flag) != 0;
+    return env->events != NULL && (env->events->flags & flags) != 0;
 }
 
 /* Report a change of a key in the selected database. */
@@ -54,6 +54,10 @@ static inline void command_notify(const struct command_env *env,
         env->events->notify(env->events->ctx, env->db, event, key);
     }
 }
+
+/* Report that a key or some of its fields are deleted after their expiry. */
+void notify_expired(const struct command_env *env, struct bytes key,
+                    enum store_expired what);
 
 /* Finds out in a trial whether a write sends a notification. Such a write needs
  * a log entry even if it changes nothing: any node may have a subscriber. */

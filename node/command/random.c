@@ -69,6 +69,15 @@ uint64_t *command_sample(struct command_env *env, uint64_t count, uint64_t n,
     return table;
 }
 
+/* Count the mean work of passing the hidden fields for one collection_at. */
+static bool may_pass_hidden(struct command_env *env, const struct collection *c,
+                            struct buffer *reply, size_t start)
+{
+    return c->n_hidden == 0 ||
+           command_reply_fits(env, c->n_hidden * COMMAND_WORK_SEARCH / c->count,
+                              reply, start);
+}
+
 bool command_reply_ranks(struct command_env *env, const struct collection *c,
                          const uint64_t *ranks, uint64_t n,
                          const struct element_form *form, struct buffer *reply)
@@ -77,8 +86,13 @@ bool command_reply_ranks(struct command_env *env, const struct collection *c,
 
     command_reply_head(env, form, n, reply);
     for (uint64_t i = 0; i < n; i++) {
-        struct element e = collection_at(
-            c, ranks != NULL ? ranks[i] : command_random(env, c->count));
+        struct element e;
+
+        if (!may_pass_hidden(env, c, reply, start)) {
+            return false;
+        }
+        e = collection_at(c, ranks != NULL ? ranks[i]
+                                           : command_random(env, c->count));
         command_reply_element(env, form, &e, reply);
         if (!command_reply_fits(env, command_shown_work(form, &e), reply,
                                 start)) {
@@ -158,7 +172,7 @@ void command_reply_random(struct command_env *env, uint8_t type,
                       reply);
     } else if (c.count == 0) {
         resp_null(reply);
-    } else {
+    } else if (may_pass_hidden(env, &c, reply, buffer_size(reply))) {
         command_reply_value(
             env, collection_at(&c, command_random(env, c.count)).name, reply);
     }

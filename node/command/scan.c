@@ -276,6 +276,11 @@ void command_scan_elements(struct command_env *env, uint8_t type,
         resp_error(reply, error);
         return;
     }
+    if (c.n_hidden > 0 &&
+        !command_may_work(env, s.count < c.n_hidden ? s.count : c.n_hidden,
+                          reply)) {
+        return;
+    }
     buffer_init(&s.keys);
     env->resp3 = false; /* scores are strings here */
     next = collection_scan(&c, s.cursor, page_count(&s, &c), visit_element, &s);

@@ -136,6 +136,7 @@ static struct bytes read_key(struct command_env *env, struct bytes key,
         return present(store_item_value(item));
     }
     collection_open(&hash, env->store, env->db, key, STORE_HASH, item);
+    command_hide_expired(env, &hash);
     return collection_get(&hash, field, &value) ? present(value)
                                                 : (struct bytes){NULL, 0};
 }

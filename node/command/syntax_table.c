@@ -174,19 +174,45 @@ static const struct syntax table[] = {
     {"HDEL", "key field [field ...]", NULL},
     {"HELLO", "[protover [AUTH username password] [SETNAME name]]", NULL},
     {"HEXISTS", "key field", NULL},
+    {"HEXPIRE",
+     "key seconds [NX | XX | GT | LT] FIELDS numfields field [field "
+     "...]", NULL},
+    {"HEXPIREAT",
+     "key unix-time-seconds [NX | XX | GT | LT] FIELDS numfields field "
+     "[field ...]", NULL},
+    {"HEXPIRETIME", "key FIELDS numfields field [field ...]", NULL},
     {"HGET", "key field", NULL},
     {"HGETALL", "key", NULL},
+    {"HGETDEL", "key FIELDS numfields field [field ...]", NULL},
+    {"HGETEX",
+     "key [EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT "
+     "unix-time-milliseconds | PERSIST] FIELDS numfields field [field "
+     "...]", NULL},
     {"HINCRBY", "key field increment", NULL},
     {"HINCRBYFLOAT", "key field increment", NULL},
     {"HKEYS", "key", NULL},
     {"HLEN", "key", NULL},
     {"HMGET", "key field [field ...]", NULL},
     {"HMSET", "key field value [field value ...]", NULL},
+    {"HPERSIST", "key FIELDS numfields field [field ...]", NULL},
+    {"HPEXPIRE",
+     "key milliseconds [NX | XX | GT | LT] FIELDS numfields field "
+     "[field ...]", NULL},
+    {"HPEXPIREAT",
+     "key unix-time-milliseconds [NX | XX | GT | LT] FIELDS numfields "
+     "field [field ...]", NULL},
+    {"HPEXPIRETIME", "key FIELDS numfields field [field ...]", NULL},
+    {"HPTTL", "key FIELDS numfields field [field ...]", NULL},
     {"HRANDFIELD", "key [count [WITHVALUES]]", NULL},
     {"HSCAN", "key cursor [MATCH pattern] [COUNT count]", NULL},
     {"HSET", "key field value [field value ...]", NULL},
+    {"HSETEX",
+     "key [NX | XX] [FNX | FXX] [EX seconds | PX milliseconds | EXAT "
+     "unix-time-seconds | PXAT unix-time-milliseconds | KEEPTTL] FIELDS "
+     "numfields field value [field value ...]", NULL},
     {"HSETNX", "key field value", NULL},
     {"HSTRLEN", "key field", NULL},
+    {"HTTL", "key FIELDS numfields field [field ...]", NULL},
     {"HVALS", "key", NULL},
     {"IMPORT",
      "[BEGIN run new-run | CLAIM run new-run | AT run step position | FAIL run "

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "node/command/encoding.h"
-#include "node/command/internal.h"
+#include "node/command/elements.h"
 #include "node/command/source.h"
 #include "util/err.h"
 
@@ -175,6 +175,22 @@ int transaction_decode(struct byte_reader *r, bool is_batch,
 
 /* ---- running ---- */
 
+/* A field changes its key when it expires, not only when a sweep deletes it. */
+static struct checksum128 watched_hash(struct command_env *env,
+                                       const struct store_item *item)
+{
+    struct checksum128 hash = store_item_hash(item);
+    struct collection c;
+
+    if (store_item_type(item) == (STORE_HASH | STORE_TREE)) {
+        collection_open(&c, env->store, env->db, store_item_key(item),
+                        STORE_HASH, item);
+        command_hide_expired(env, &c);
+        hash.low += c.n_hidden;
+    }
+    return hash;
+}
+
 void transaction_look(struct command_env *env, struct bytes key,
                       struct transaction_watch *out)
 {
@@ -185,7 +201,7 @@ void transaction_look(struct command_env *env, struct bytes key,
     out->db = (uint8_t)env->db;
     out->present = item != NULL;
     if (item != NULL) {
-        out->hash = store_item_hash(item);
+        out->hash = watched_hash(env, item);
     }
 }
 
@@ -199,7 +215,7 @@ static bool watch_holds(const struct transaction_watch *was,
     if (item == NULL || !was->present) {
         return item == NULL && !was->present;
     }
-    if (checksum128_equal(store_item_hash(item), was->hash)) {
+    if (checksum128_equal(watched_hash(env, item), was->hash)) {
         return true;
     }
     if (!store_item_is_large(item)) {

@@ -6,13 +6,14 @@
 #include "util/err.h"
 
 /* store_expired_cb */
-static void key_expires(void *ctx, unsigned db, struct bytes key)
+static void key_expires(void *ctx, unsigned db, struct bytes key,
+                        enum store_expired what)
 {
     struct machine_entry *e = ctx;
 
-    e->outcome.n_expired_keys++;
+    e->outcome.n_expired_keys += what == STORE_EXPIRED_KEY;
     e->env.db = db;
-    command_notify(&e->env, NOTIFY_EXPIRED, "expired", key);
+    notify_expired(&e->env, key, what);
 }
 
 static void sweep(struct machine_entry *e)
@@ -79,7 +80,8 @@ static bool may_take_long(const struct proposal *p,
                           const struct command_env *env)
 {
     return proposal_is_long(p) ||
-           (proposal_version(p)->level >= LEVEL_3 &&
+           ((proposal_version(p)->level >= LEVEL_3 ||
+             p->kind == PROPOSAL_SWEEP) &&
             store_has_large_elements(env->store)) ||
            (env->events != NULL && env->events->flags != 0);
 }

@@ -132,7 +132,7 @@ struct machine_outcome {
     int error;
     /* The reply for the client; the callback may empty the buffer. */
     struct buffer *reply;
-    /* The number of expired keys and tokens that the entry has deleted. */
+    /* The expired keys, fields and tokens that the entry has deleted. */
     uint64_t n_expired;
     uint64_t n_expired_keys;
     bool hit_new_limit; /* see struct command_env */

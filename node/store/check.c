@@ -5,7 +5,7 @@
 #include "node/store/runs.h"
 #include "node/store/trimmed.h"
 
-static void check_db(const struct store_db *db, bool has_marks)
+static void check_db(const struct store_db *db, bool has_keys)
 {
     struct checksum128 sum = {0, 0};
     struct tree_iter it;
@@ -19,12 +19,14 @@ static void check_db(const struct store_db *db, bool has_marks)
     tree_check(&db->unsaved);
     runs_check(&db->tree, true);
     runs_check(&db->deleted, false);
-    expiry_index_check(db);
+    if (has_keys) {
+        expiry_index_check(db);
+    }
     tree_seek(&it, &db->tree, NULL, false);
     while ((item = tree_next(&it)) != NULL) {
         hash_add(&sum, item_hash_sum(item));
         n_bytes += item_data_bytes(item);
-        n_marks += has_marks && store_mark_number(store_item_key(item)) != 0;
+        n_marks += has_keys && store_mark_number(store_item_key(item)) != 0;
     }
     assert(n_marks == db->marks.n_items);
     assert(sum.low == db->hash.low && sum.high == db->hash.high);

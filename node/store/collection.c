@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "node/store/elements.h"
+#include "node/store/fields.h"
 #include "node/store/unpacked.h"
 #include "util/err.h"
 
@@ -75,6 +76,9 @@ static int write_head(struct collection *c)
         rc = store_delete(c->store, c->db, c->key);
         return rc == ERR_NOTFOUND ? 0 : rc;
     }
+    if (c->head.first_ms != 0) {
+        fields_update_head(c);
+    }
     rc = elements_begin(c->store, NULL);
     if (rc == 0) {
         rc = store_set(c->store, c->db, c->key,
@@ -137,12 +141,16 @@ uint64_t collection_memory(const struct collection *c, bool with_runs)
          * tree. */
         ITEM_BYTES = 44,
         INDEX_BYTES = 18, /* the bytes of one member in the index by score */
+        TIMED_BYTES = 72, /* an expiry, and a short name in the index */
         /* Bytes of each element's key that a run (run.h) does not store. */
         RUN_SAVES = 10
     };
     uint64_t count = c->head.count, bytes = c->head.bytes;
     uint64_t as_items = bytes + count * ITEM_BYTES;
 
+    if (c->head.first_ms != 0) {
+        return as_items + count * TIMED_BYTES;
+    }
     if (c->type == STORE_ZSET) {
         return with_runs ? as_items + count * INDEX_BYTES : 2 * as_items;
     }
@@ -213,12 +221,14 @@ static void splice(struct collection *c, const struct packed_at *at, unsigned n,
 void collection_copy(struct collection *to, const struct collection *from)
 {
     assert(to->count == 0 && is_packed(to) && to->type == from->type);
+    assert(from->n_hidden == 0);
     to->changed = true;
     if (is_packed(from)) {
         to->packed.data = from->packed.data;
         to->count = from->count;
     } else if (unpack(to)) {
         collection_set_state(to, from->head.state);
+        to->head.first_ms = from->head.first_ms;
         unpacked_copy(to, from, 0, from->count);
     }
 }
@@ -289,8 +299,10 @@ static bool put(struct collection *c, const struct element *e, uint8_t type)
     assert(c->type != STORE_SET || e->value.size == 0);
     assert(c->type != STORE_ZSET || e->value.size == COLLECTION_NUMBER_SIZE);
     pace(c, e->name.size + e->value.size);
-    if (!c->store->has_failed && !(is_packed(c) && put_packed(c, e)) &&
-        unpack(c)) {
+    if (c->n_hidden > 0) {
+        fields_put(c, e, 0);
+    } else if (!c->store->has_failed && !(is_packed(c) && put_packed(c, e)) &&
+               unpack(c)) {
         unpacked_put(c, e, type);
     }
     return c->count > before;
@@ -299,6 +311,22 @@ static bool put(struct collection *c, const struct element *e, uint8_t type)
 bool collection_put(struct collection *c, struct bytes name, struct bytes value)
 {
     return put(c, &(struct element){name, value}, element_type(c));
+}
+
+bool collection_put_field(struct collection *c, struct bytes name,
+                          struct bytes value, uint64_t expire_ms)
+{
+    uint64_t before = c->count;
+
+    assert(c->type == STORE_HASH);
+    if (expire_ms == 0 && c->head.first_ms == 0) {
+        return collection_put(c, name, value);
+    }
+    pace(c, name.size + value.size);
+    if (!c->store->has_failed && unpack(c)) {
+        fields_put(c, &(struct element){name, value}, expire_ms);
+    }
+    return c->count > before;
 }
 
 bool collection_put_owned(struct collection *c, struct bytes name,
@@ -314,7 +342,8 @@ bool collection_remove(struct collection *c, struct bytes name)
     struct packed_at at;
 
     pace(c, name.size);
-    if (c->store->has_failed) {
+    if (c->store->has_failed ||
+        (c->n_hidden > 0 && !unpacked_get(c, name, NULL))) {
         return false;
     }
     if (!is_packed(c)) {
@@ -357,6 +386,7 @@ static void seek(struct collection_iter *it, const struct collection *c,
     } else if (is_packed(c)) {
         packed_seek(&it->packed, &c->packed, (unsigned)rank);
     } else {
+        assert(c->n_hidden == 0 || (rank == 0 && !it->reverse));
         unpacked_seek(it, rank);
     }
 }
@@ -403,6 +433,9 @@ struct element collection_at(const struct collection *c, uint64_t rank)
 
     assert(c->type != STORE_STREAM);
     assert(rank < c->count || c->store->has_failed);
+    if (c->n_hidden > 0) {
+        return fields_at(c, rank);
+    }
     collection_seek(&it, c, rank, rank + 1 == c->count);
     (void)collection_next(&it, &e);
     return e;

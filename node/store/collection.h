@@ -41,15 +41,21 @@ enum {
     COLLECTION_ENTRY_TAG = 'e'
 };
 
+/* The latest expiry of a field that Redis accepts: in the year 4199. */
+#define COLLECTION_EXPIRY_MAX ((UINT64_C(1) << 46) - 1)
+
 struct collection {
     /* The caller may read these fields. */
     uint8_t type; /* enum store_type, without STORE_TREE */
     uint64_t count;
-    bool changed; /* collection_save will write or delete the key */
+    bool changed;         /* collection_save will write or delete the key */
+    uint64_t n_hidden;    /* expired fields, which `count` leaves out */
+    bool replaced_hidden; /* a new value has replaced such a field */
     /* The caller may change the expiry. It is stored only if collection_save
      * also has a change of the elements to save. */
     uint64_t expire_ms;
 
+    uint64_t hidden_ms; /* fields that expire until then are hidden */
     struct store *store;
     unsigned db;
     struct bytes key;
@@ -117,6 +123,22 @@ bool collection_remove(struct collection *c, struct bytes name);
 typedef bool collection_visit_cb(void *ctx, const struct element *e);
 uint64_t collection_scan(const struct collection *c, uint64_t cursor,
                          uint64_t count, collection_visit_cb *cb, void *ctx);
+
+/* ---- fields of a hash that expire (fields.h). An expiry of 0 is none. ---- */
+
+/* Call right after collection_open: from then on, the fields that have expired
+ * at now_ms are absent. If there are any, the collection cannot be copied or
+ * changed by rank, and an iterator can only move forward from rank 0. */
+void collection_hide_expired(struct collection *c, uint64_t now_ms);
+/* The earliest expiry of a field that is not hidden, before any change. */
+uint64_t collection_next_expiry(const struct collection *c);
+/* The expiry of a field; 0 also if it is absent. */
+uint64_t collection_field_expiry(const struct collection *c, struct bytes name);
+/* As collection_put, which removes the expiry. expire_ms must be after the time
+ * of collection_hide_expired. A large value that collection_get has returned
+ * for this field is not copied. */
+bool collection_put_field(struct collection *c, struct bytes name,
+                          struct bytes value, uint64_t expire_ms);
 
 /* ---- by rank ---- */
 

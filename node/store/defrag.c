@@ -16,7 +16,7 @@ enum {
      * objects, and urgent when they exceed 1/URGENT_SHARE. */
     SLOW_SHARE = 16,
     URGENT_SHARE = 8,
-    MAP_TREES = 12,
+    MAP_TREES = 13,
     N_TREES = STORE_MAPS * MAP_TREES,
     /* defrag_keep_up checks for work once in this many changes. */
     KEEP_UP_CHANGES = 64,
@@ -56,6 +56,7 @@ static struct tree *find_tree(struct store *s, unsigned number)
         s->view != NULL ? &s->view->dbs[number / MAP_TREES] : NULL;
     struct tree *trees[MAP_TREES] = {&db->tree,
                                      &db->expiry,
+                                     &db->timed,
                                      &db->marks,
                                      &db->movable,
                                      &db->deleted,

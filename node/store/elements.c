@@ -66,6 +66,11 @@ int elements_replace_head(struct store *s, unsigned db, struct bytes key,
 
     hash_subtract(&old_map->heads_sum, from->sum);
     hash_add(&s->dbs[head_map(db, to->id)].heads_sum, to->sum);
+    if (from->first_ms != to->first_ms &&
+        expiry_index_fields(s, &s->dbs[db], key, from->first_ms,
+                            to->first_ms) != 0) {
+        return ERR_NOMEM;
+    }
     if (from->id == to->id) {
         return 0;
     }
@@ -112,12 +117,14 @@ static uint64_t id_of(const struct store_item *item)
 
 static bool is_ordered(uint8_t type)
 {
-    return type == STORE_SCORED || type == STORE_OWNED;
+    return type == STORE_SCORED || type == STORE_OWNED || type == STORE_TIMED;
 }
 
 static size_t name_offset(uint8_t type)
 {
-    return ELEMENTS_ID_SIZE + (type == STORE_SCORED ? ELEMENTS_HASH_SIZE : 0);
+    return ELEMENTS_ID_SIZE + (type == STORE_SCORED || type == STORE_TIMED
+                                   ? ELEMENTS_HASH_SIZE
+                                   : 0);
 }
 
 /* Whether the index by number points to the element's own item. Otherwise the
@@ -152,23 +159,28 @@ static int order_insert(struct store_db *map, struct store_item *item)
 }
 
 static int order_key(struct store *s, struct bytes key, struct bytes value,
-                     uint8_t type, struct bytes *out)
+                     uint8_t type, uint64_t expire_ms, struct bytes *out)
 {
     struct bytes number = {value.data, ELEMENTS_NUMBER_SIZE};
+    uint8_t expiry[ELEMENTS_NUMBER_SIZE];
 
+    if (type == STORE_TIMED) {
+        place_put_number(expiry, expire_ms);
+        number.data = expiry;
+    }
     return elements_key(s, &s->order_key, place_get_number(key.data), number,
                         bytes_after(key, name_offset(type)), out);
 }
 
 static int order_add(struct store *s, struct store_db *map, struct bytes key,
-                     struct bytes value, uint8_t type)
+                     struct bytes value, uint8_t type, uint64_t expire_ms)
 {
     struct store_item *item;
 
     if (!is_ordered(type)) {
         return 0;
     }
-    if (order_key(s, key, value, type, &key) != 0) {
+    if (order_key(s, key, value, type, expire_ms, &key) != 0) {
         return ERR_NOMEM;
     }
     item = store_item_new(key, none, 0, 0, 0);
@@ -187,7 +199,7 @@ static int order_remove(struct store *s, struct store_db *map,
         return 0;
     }
     if (order_key(s, store_item_key(element), store_item_value(element), type,
-                  &key) != 0) {
+                  store_item_expire_ms(element), &key) != 0) {
         return ERR_NOMEM;
     }
     item = tree_remove(&map->order, key);
@@ -201,8 +213,11 @@ static int order_remove(struct store *s, struct store_db *map,
 /* ---- single elements ---- */
 
 static bool keeps_order(const struct store_item *old, struct bytes value,
-                        uint8_t type)
+                        uint8_t type, uint64_t expire_ms)
 {
+    if (type == STORE_TIMED) {
+        return store_item_expire_ms(old) == expire_ms;
+    }
     return store_item_type(old) == type &&
            (!is_ordered(type) || memcmp(store_item_value(old).data, value.data,
                                         ELEMENTS_NUMBER_SIZE) == 0);
@@ -215,7 +230,8 @@ int elements_restore(struct store *s, struct store_db *map,
     uint8_t type = store_item_type(item);
     int rc = is_own_entry(key, type)
                  ? order_insert(map, store_item_ref(item))
-                 : order_add(s, map, key, store_item_value(item), type);
+                 : order_add(s, map, key, store_item_value(item), type,
+                             store_item_expire_ms(item));
 
     return rc == 0 ? store_restore(s, map, item) : rc;
 }
@@ -238,7 +254,7 @@ int elements_add(struct store *s, struct store_db *map, struct store_item *item)
 /* Store an element as an item of its own. Its key must not lie within the keys
  * of a run (runs.h). */
 static int set_item(struct store *s, struct store_db *map, struct bytes key,
-                    struct bytes value, uint8_t type)
+                    struct bytes value, uint8_t type, uint64_t expire_ms)
 {
     struct tree_position position;
     struct store_item **slot =
@@ -258,17 +274,18 @@ static int set_item(struct store *s, struct store_db *map, struct bytes key,
         rc = rc == 0 ? store_put(s, map, slot, key, value, type, 0) : rc;
         return rc == 0 ? order_insert(map, store_item_ref(*slot)) : rc;
     }
-    if (slot == NULL || !keeps_order(*slot, value, type)) {
+    if (slot == NULL || !keeps_order(*slot, value, type, expire_ms)) {
         rc = slot != NULL ? order_remove(s, map, *slot) : 0;
-        rc = rc == 0 ? order_add(s, map, key, value, type) : rc;
+        rc = rc == 0 ? order_add(s, map, key, value, type, expire_ms) : rc;
     }
-    return rc == 0 ? store_put(s, map, slot, key, value, type, 0) : rc;
+    return rc == 0 ? store_put(s, map, slot, key, value, type, expire_ms) : rc;
 }
 
 /* Set an element that may belong in a run (runs.h). A short value is copied
  * first, because it may point into a run that the change frees. */
 static int set_among_runs(struct store *s, struct store_db *map,
-                          struct bytes key, struct bytes value, uint8_t type)
+                          struct bytes key, struct bytes value, uint8_t type,
+                          uint64_t expire_ms)
 {
     uint8_t copy[RUN_VALUE_MAX];
     bool is_set;
@@ -278,18 +295,20 @@ static int set_among_runs(struct store *s, struct store_db *map,
         value.data = memcpy(copy, value.data, value.size);
     }
     rc = runs_set(s, map, key, value, type, &is_set);
-    return rc == 0 && !is_set ? set_item(s, map, key, value, type) : rc;
+    return rc == 0 && !is_set ? set_item(s, map, key, value, type, expire_ms)
+                              : rc;
 }
 
 int elements_set(struct store *s, struct store_db *map, struct bytes key,
-                 struct bytes value, uint8_t type)
+                 struct bytes value, uint8_t type, uint64_t expire_ms)
 {
     if (key.size <= ELEMENTS_ID_SIZE || key.size < name_offset(type) ||
-        (is_ordered(type) && value.size < ELEMENTS_NUMBER_SIZE)) {
+        (is_ordered(type) && type != STORE_TIMED &&
+         value.size < ELEMENTS_NUMBER_SIZE)) {
         return ERR_INVALID;
     }
     return (runs_may_span(key) ? set_among_runs : set_item)(s, map, key, value,
-                                                            type);
+                                                            type, expire_ms);
 }
 
 static int delete_item(struct store *s, struct store_db *map,
@@ -469,6 +488,12 @@ static uint64_t check_head(const struct store_db *map, const struct head *head)
     assert(tree_find(&map->dropped, from, 0) == NULL);
     tree_seek(&it, &map->tree, &from, true);
     while ((item = tree_next(&it)) != NULL && id_of(item) == head->id) {
+        uint64_t ms = store_item_expire_ms(item);
+
+        if (ms != 0 && (found.first_ms == 0 || ms < found.first_ms)) {
+            found.first_ms = ms;
+        }
+        found.last_ms = ms > found.last_ms ? ms : found.last_ms;
         found.count += item_weight(item);
         found.bytes += item_data_bytes(item);
         hash_add(&found.sum, item_hash_sum(item));
@@ -478,6 +503,8 @@ static uint64_t check_head(const struct store_db *map, const struct head *head)
     }
     assert(found.count == head->count && found.bytes == head->bytes);
     assert(checksum128_equal(found.sum, head->sum));
+    assert(head->first_ms == found.first_ms);
+    assert(head->last_ms == (n_ordered == found.count ? found.last_ms : 0));
     first = tree_rank(&map->order, from);
     place_put_number(id, head->id + 1);
     assert(tree_rank(&map->order, from) - first == n_ordered);

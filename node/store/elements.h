@@ -6,11 +6,11 @@
  * The key of an element is the id of its collection, big-endian, followed by
  * its place: the bytes that identify it in the collection (unpacked.h).
  *
- * Each map also has the index `order`, for the elements whose value begins with
- * a number (a score or an owner). It is sorted by id, number and name. The
- * index is derived, so it is in no hash, view or file. For a member of a sorted
- * set, it points to the member's own item. For a name longer than TREE_NAME_MAX
- * and for an owned element, it has a separate item without a value.
+ * Each map also has the index `order`, for the elements that have a number: an
+ * expiry, or a score or owner at the start of the value. It is sorted by id,
+ * number and name. The index is derived, so it is in no hash, view or file. For
+ * a member of a sorted set with a name of up to TREE_NAME_MAX, it points to the
+ * member's own item. For other elements, it has an item without a value.
  *
  * To delete all elements of a collection in O(1), its id is dropped: added to
  * the tree `dropped`. The elements stay in the map until elements_reclaim
@@ -54,9 +54,9 @@ int elements_key(struct store *s, struct store_scratch *scratch, uint64_t id,
 /* Add or replace an element. key and value may point into an item of the store.
  * For a large name, this function and elements_delete call store_pace before
  * they change the map. Errors: ERR_NOMEM; ERR_INVALID if the key or the value
- * is too short for the type. */
+ * is too short for the type. Only STORE_TIMED has an expiry. */
 int elements_set(struct store *s, struct store_db *map, struct bytes key,
-                 struct bytes value, uint8_t type);
+                 struct bytes value, uint8_t type, uint64_t expire_ms);
 /* Delete one element. Errors: ERR_NOTFOUND, ERR_NOMEM. */
 int elements_delete(struct store *s, struct store_db *map, struct bytes key);
 /* Mark all elements of the collection with this id as deleted; elements_reclaim

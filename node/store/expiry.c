@@ -1,17 +1,23 @@
-/* The index of keys that expire, ordered by (expiry, key).
+/* The index of keys that expire, ordered by (expiry, key), and that of hashes
+ * with fields that expire, ordered by (earliest expiry, key).
  *
  * An entry is added before the change that it belongs to, and removed after it,
  * because only adding can fail. */
 #include <assert.h>
 
+#include "node/store/fields.h"
 #include "node/store/internal.h"
 #include "util/err.h"
 
 int expiry_index_add(struct store *s, struct store_db *db, struct bytes key,
                      uint64_t expire_ms)
 {
-    int rc = expire_ms != 0 ? index_add(s, &db->expiry, key, expire_ms) : 0;
+    int rc;
 
+    if (expire_ms == 0 || db >= &s->dbs[STORE_ELEMENTS]) {
+        return 0;
+    }
+    rc = index_add(s, &db->expiry, key, expire_ms);
     if (rc != 0) {
         return rc;
     }
@@ -22,20 +28,45 @@ int expiry_index_add(struct store *s, struct store_db *db, struct bytes key,
 void expiry_index_remove(struct store *s, struct store_db *db, struct bytes key,
                          uint64_t expire_ms)
 {
-    if (expire_ms == 0) {
+    if (expire_ms == 0 || db >= &s->dbs[STORE_ELEMENTS]) {
         return;
     }
     store_item_unref(index_take(s, &db->expiry, key, expire_ms));
     db->expiry_sum -= expire_ms;
 }
 
+int expiry_index_fields(struct store *s, struct store_db *db, struct bytes key,
+                        uint64_t from_ms, uint64_t to_ms)
+{
+    index_remove(s, &db->timed, key, from_ms);
+    if (to_ms == 0) {
+        return 0;
+    }
+    /* Remove a stale entry, which a failed allocation may have left. */
+    index_remove(s, &db->timed, key, to_ms);
+    return index_add(s, &db->timed, key, to_ms);
+}
+
 void expiry_index_clear(struct store *s, struct store_db *db)
 {
     tree_discard(&db->expiry, &s->garbage);
+    tree_discard(&db->timed, &s->garbage);
     db->expiry_sum = 0;
 }
 
-/* The database with the earliest expiry, and its first entry; NULL if no key
+/* The first entry of an index if it is before `first`, else `first`. */
+static struct store_item *earlier(const struct tree *index,
+                                  struct store_item *first)
+{
+    struct store_item *item = index->root != NULL ? tree_first(index) : NULL;
+
+    return item != NULL && (first == NULL ||
+                            index_item_number(item) < index_item_number(first))
+               ? item
+               : first;
+}
+
+/* The database with the earliest expiry, and its first entry; NULL if nothing
  * expires. */
 static struct store_item *index_first(const struct store *s, unsigned *db)
 {
@@ -43,14 +74,26 @@ static struct store_item *index_first(const struct store *s, unsigned *db)
 
     for (unsigned i = store_is_copy(s) ? STORE_DATABASES : 0; i <= STORE_TOKENS;
          i++) {
-        struct store_item *item = tree_first(&s->dbs[i].expiry);
-        if (item != NULL && (first == NULL || index_item_number(item) <
-                                                  index_item_number(first))) {
+        struct store_item *item =
+            earlier(&s->dbs[i].timed, earlier(&s->dbs[i].expiry, first));
+        if (item != first) {
             first = item;
             *db = i;
         }
     }
     return first;
+}
+
+enum store_expired store_item_expired(const struct store_item *item,
+                                      uint64_t now_ms)
+{
+    uint64_t end_ms = store_item_end_ms(item);
+
+    if (end_ms == 0 || end_ms > now_ms) {
+        return STORE_EXPIRED_SOME_FIELDS;
+    }
+    return end_ms == store_item_expire_ms(item) ? STORE_EXPIRED_KEY
+                                                : STORE_EXPIRED_ALL_FIELDS;
 }
 
 int store_expire(struct store *s, uint64_t now_ms, size_t n_max, size_t *n)
@@ -65,7 +108,9 @@ int store_expire_each(struct store *s, uint64_t now_ms, size_t n_max, size_t *n,
     unsigned db = 0;
 
     store_next_change(s);
-    for (*n = 0; *n < n_max; (*n)++) {
+    for (*n = 0; *n < n_max;) {
+        enum store_expired what;
+        size_t n_deleted = 1;
         struct bytes key;
         int rc;
         store_pace(s, 1);
@@ -75,17 +120,21 @@ int store_expire_each(struct store *s, uint64_t now_ms, size_t n_max, size_t *n,
         }
         /* The key to delete belongs to the item of the index. */
         key = index_item_key(first);
+        what = store_item_expired(store_get(s, db, key), now_ms);
         if (cb != NULL && db < STORE_DATABASES) {
-            cb(ctx, db, key);
+            cb(ctx, db, key, what);
         }
         store_item_ref(first);
         s->change.is_expiry = true;
-        rc = store_delete(s, db, key);
+        rc = what == STORE_EXPIRED_SOME_FIELDS
+                 ? fields_expire(s, db, key, now_ms, n_max - *n, &n_deleted)
+                 : store_delete(s, db, key);
         s->change.is_expiry = false;
         store_item_unref(first);
         if (rc != 0) {
             return rc;
         }
+        *n += n_deleted;
     }
     return 0;
 }
@@ -98,17 +147,26 @@ uint64_t store_next_expiry(const struct store *s)
     return first != NULL ? index_item_number(first) : 0;
 }
 
+static uint64_t first_ms_of(const struct store_item *item)
+{
+    struct head head;
+
+    (void)head_decode(store_item_type(item), store_item_value(item), &head);
+    return head.first_ms;
+}
+
 void expiry_index_check(const struct store_db *db)
 {
     struct tree_iter it;
     const struct store_item *item;
-    uint64_t n = 0;
+    uint64_t n = 0, n_timed = 0;
     uint64_t sum = 0;
 
     tree_check(&db->expiry);
     tree_seek(&it, &db->tree, NULL, false);
     while ((item = tree_next(&it)) != NULL) {
         n += store_item_expire_ms(item) != 0;
+        n_timed += first_ms_of(item) != 0;
     }
     assert(n == db->expiry.n_items);
     tree_seek(&it, &db->expiry, NULL, false);
@@ -120,4 +178,12 @@ void expiry_index_check(const struct store_db *db)
         sum += index_item_number(item);
     }
     assert(sum == db->expiry_sum);
+    tree_check(&db->timed);
+    assert(n_timed == db->timed.n_items);
+    tree_seek(&it, &db->timed, NULL, false);
+    while ((item = tree_next(&it)) != NULL) {
+        struct store_item **slot =
+            tree_find(&db->tree, index_item_key(item), 0);
+        assert(slot != NULL && first_ms_of(*slot) == index_item_number(item));
+    }
 }

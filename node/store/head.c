@@ -2,6 +2,13 @@
 
 #include <string.h>
 
+enum { TIMED_SIZE = HEAD_SIZE + 2 * 8 };
+
+static bool is_timed(uint8_t type, struct bytes value)
+{
+    return type == (STORE_HASH | STORE_TREE) && value.size == TIMED_SIZE;
+}
+
 static size_t state_size(uint8_t type)
 {
     return type == (STORE_STREAM | STORE_TREE) ? HEAD_STATE_SIZE : 0;
@@ -13,7 +20,8 @@ bool head_decode(uint8_t type, struct bytes value, struct head *out)
 
     memset(out, 0, sizeof *out);
     if (!store_type_is_tree(type) ||
-        value.size != HEAD_SIZE + state_size(type)) {
+        (value.size != HEAD_SIZE + state_size(type) &&
+         !is_timed(type, value))) {
         return false;
     }
     r = byte_reader(value.data, value.size);
@@ -24,7 +32,30 @@ bool head_decode(uint8_t type, struct bytes value, struct head *out)
     out->sum.low = byte_get_u64(&r);
     out->sum.high = byte_get_u64(&r);
     memcpy(out->state, value.data + HEAD_SIZE, state_size(type));
+    if (is_timed(type, value)) {
+        out->first_ms = byte_get_u64(&r);
+        out->last_ms = byte_get_u64(&r);
+        if (out->first_ms == 0) {
+            memset(out, 0, sizeof *out);
+            return false;
+        }
+    }
     return true;
+}
+
+uint64_t store_item_end_ms(const struct store_item *item)
+{
+    uint64_t expire_ms = store_item_expire_ms(item);
+    uint8_t type = store_item_type(item);
+    struct head head;
+
+    if (!store_type_is_tree(type) || !is_timed(type, store_item_value(item)) ||
+        !head_decode(type, store_item_value(item), &head) ||
+        head.last_ms == 0) {
+        return expire_ms;
+    }
+    return expire_ms != 0 && expire_ms < head.last_ms ? expire_ms
+                                                      : head.last_ms;
 }
 
 bool store_item_is_movable(const struct store_item *item)
@@ -46,6 +77,11 @@ struct bytes head_encode(uint8_t type, const struct head *head,
     byte_put_u32(&w, head->element_max);
     byte_put_u64(&w, head->sum.low);
     byte_put_u64(&w, head->sum.high);
+    if (head->first_ms != 0) {
+        byte_put_u64(&w, head->first_ms);
+        byte_put_u64(&w, head->last_ms);
+        return (struct bytes){space, TIMED_SIZE};
+    }
     byte_put(&w, head->state, state_size(type));
     return (struct bytes){space, HEAD_SIZE + state_size(type)};
 }

@@ -3,7 +3,10 @@
  * collection's key, while the elements are in a separate map.
  *
  *   u64 id | u64 count | u64 bytes | u32 element_max | u64 low, u64 high of sum
- *     | in a stream: HEAD_STATE_SIZE bytes of state (little-endian)
+ *     | in a stream: HEAD_STATE_SIZE bytes of state
+ *     | in a hash with a field that expires: u64 first_ms | u64 last_ms
+ *
+ * The numbers are little-endian.
  *
  * A collection with an id from HEAD_MOVABLE_ID on is movable: its elements are
  * in the map STORE_MOVABLE, whichever database has the head. Other collections
@@ -50,6 +53,8 @@ struct head {
     uint32_t element_max; /* the size of the largest element so far */
     struct checksum128 sum; /* the sum of the hashes of all elements */
     uint8_t state[HEAD_STATE_SIZE];
+    uint64_t first_ms; /* the earliest expiry of a field; 0: none has one */
+    uint64_t last_ms;  /* the latest; 0 unless every field has an expiry */
 };
 
 /* Decode the value of an item of this type. False if the value is not a head;

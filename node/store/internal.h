@@ -18,6 +18,7 @@ struct store_db {
     struct checksum128 hash; /* sum of the hashes of the items */
     struct tree expiry;      /* index of the keys that expire, by time */
     uint64_t expiry_sum;     /* of all expiries, mod 2^64 */
+    struct tree timed;       /* index of the hashes, by head.first_ms */
     struct tree marks;       /* index of the marks (mark.c), by number */
     uint64_t data_bytes;     /* of keys and values */
     unsigned viewed_as;      /* its number when the view was opened */
@@ -246,7 +247,8 @@ void deleted_return(struct store *s, struct store_view *v);
 /* Add about n of the returned keys. True if there are more. */
 bool deleted_reclaim(struct store *s, size_t n);
 
-/* ---- expiry.c: the index of expiries. An expiry of 0 is ignored. ---- */
+/* ---- expiry.c: the indexes of expiries. An expiry of 0 is ignored, and so is
+ * that of an element. ---- */
 
 /* Errors: ERR_NOMEM. */
 int expiry_index_add(struct store *s, struct store_db *db, struct bytes key,
@@ -254,6 +256,9 @@ int expiry_index_add(struct store *s, struct store_db *db, struct bytes key,
 /* The entry must exist. */
 void expiry_index_remove(struct store *s, struct store_db *db, struct bytes key,
                          uint64_t expire_ms);
+/* The first_ms in the head of a key is about to change. Errors: ERR_NOMEM. */
+int expiry_index_fields(struct store *s, struct store_db *db, struct bytes key,
+                        uint64_t from_ms, uint64_t to_ms);
 void expiry_index_clear(struct store *s, struct store_db *db);
 void expiry_index_check(const struct store_db *db);
 

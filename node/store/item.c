@@ -217,12 +217,11 @@ struct store_item *store_item_revised(struct bytes key, struct bytes value,
 }
 
 struct store_item *store_item_copy(struct bytes key,
-                                   const struct store_item *from,
+                                   const struct store_item *from, uint8_t type,
                                    uint64_t expire_ms, uint32_t epoch,
                                    uint64_t revision)
 {
     struct bytes value = store_item_value(from);
-    uint8_t type = store_item_type(from);
     struct store_item *item;
 
     if (!store_item_is_large(from)) {

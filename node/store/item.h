@@ -42,9 +42,9 @@ struct store_item *store_item_revised(struct bytes key, struct bytes value,
 /* With a value of at most STORE_ITEM_INLINE_MAX that the caller writes. */
 struct store_item *store_item_blank(struct bytes key, size_t value_size,
                                     uint8_t type, uint32_t epoch);
-/* With the type and value of another item, which are shared if large. */
+/* With the value of another item, which is shared if large. */
 struct store_item *store_item_copy(struct bytes key,
-                                   const struct store_item *from,
+                                   const struct store_item *from, uint8_t type,
                                    uint64_t expire_ms, uint32_t epoch,
                                    uint64_t revision);
 /* Replace the value in place. False, and unchanged, if the new size needs

@@ -270,7 +270,7 @@ uint64_t store_memory(const struct store *s)
         const struct store_db *db = &s->dbs[i];
         n += db->tree.n_bytes + db->expiry.n_bytes + db->deleted.n_bytes +
              db->unsaved.n_bytes + db->marks.n_bytes + db->order.n_bytes +
-             db->dropped.n_bytes + db->movable.n_bytes;
+             db->dropped.n_bytes + db->movable.n_bytes + db->timed.n_bytes;
         if (s->view != NULL) {
             n += s->view->dbs[i].deleted.n_bytes;
         }

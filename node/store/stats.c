@@ -29,9 +29,11 @@ void largest_note_head(struct store *s, uint8_t kind, const struct head *head)
 {
     uint64_t each =
         kind == STORE_STREAM ? STREAM_ENTRY_BYTES : STORE_ELEMENT_BYTES;
-    /* A sorted set stores each member twice. */
+    /* A sorted set stores each member twice, and a hash each name that expires.
+     */
     uint64_t bytes =
-        head->bytes * (kind == STORE_ZSET ? 2 : 1) + head->count * each;
+        head->bytes * (kind == STORE_ZSET || head->first_ms != 0 ? 2 : 1) +
+        head->count * each;
 
     if (bytes > s->largest.key_bytes) {
         s->largest.key_bytes = bytes;

@@ -63,7 +63,8 @@ enum store_type {
     STORE_ELEMENT = 32,
     STORE_SCORED = 33,
     STORE_OWNED = 34,
-    STORE_RUN = 35, /* only in memory: many short elements (run.h) */
+    STORE_RUN = 35,   /* only in memory: many short elements (run.h) */
+    STORE_TIMED = 36, /* a field of a hash; its item has an expiry */
     /* In STORE_TOKENS: a u64, then a reply that may differ between nodes. No
      * entry's effect may depend on its bytes or size, and no hash has them. */
     STORE_REPLY = 48,
@@ -93,6 +94,8 @@ bool store_item_is_large(const struct store_item *item);
 bool store_item_is_movable(const struct store_item *item);
 uint64_t store_item_expire_ms(const struct store_item *item); /* 0: never */
 uint64_t store_item_revision(const struct store_item *item);  /* 0: none */
+/* When a key ends: at its expiry, or when its last field expires. 0: never. */
+uint64_t store_item_end_ms(const struct store_item *item);
 /* Of key, value, type, expiry and revision. */
 struct checksum128 store_item_hash(const struct store_item *item);
 /* The hash as release 0.1 wrote it into watches and snapshots; it differs for
@@ -147,13 +150,23 @@ int store_write(struct store *s, unsigned db, struct bytes key, uint64_t offset,
 /* key may belong to an item of the store. Errors: ERR_NOTFOUND; ERR_NOMEM, only
  * while a view is open; the store is then unchanged. */
 int store_delete(struct store *s, unsigned db, struct bytes key);
-/* Delete at most n_max keys that have expired at now_ms, in order of expiry,
- * database and key. *n is the number deleted, also before an error. Errors:
- * ERR_NOMEM as store_delete. Calls store_pace. */
+/* Delete at most n_max keys and fields that have expired at now_ms. Keys are
+ * visited in order of earliest expiry, database and name. *n is the number
+ * deleted, also before an error. Errors: ERR_NOMEM as store_delete and
+ * collection_save. Calls store_pace. */
 int store_expire(struct store *s, uint64_t now_ms, size_t n_max, size_t *n);
-/* The same, with a call before each deletion in a database. key is borrowed.
- * The callback must not change the store. */
-typedef void (*store_expired_cb)(void *ctx, unsigned db, struct bytes key);
+enum store_expired {
+    STORE_EXPIRED_KEY,
+    STORE_EXPIRED_SOME_FIELDS,
+    STORE_EXPIRED_ALL_FIELDS /* so the key is deleted */
+};
+/* What has expired at now_ms, of a key of which something has. */
+enum store_expired store_item_expired(const struct store_item *item,
+                                      uint64_t now_ms);
+/* As store_expire, with a call before each change in a database. key is
+ * borrowed. The callback must not change the store. */
+typedef void (*store_expired_cb)(void *ctx, unsigned db, struct bytes key,
+                                 enum store_expired what);
 int store_expire_each(struct store *s, uint64_t now_ms, size_t n_max, size_t *n,
                       store_expired_cb cb, void *ctx);
 /* Delete all keys of one or of all databases in O(1). store_reclaim frees their
@@ -241,7 +254,7 @@ struct store_keyspace {
 };
 void store_get_keyspace(const struct store *s, unsigned db, uint64_t now_ms,
                         struct store_keyspace *out);
-/* The earliest expiry in any database; 0: none. */
+/* The earliest expiry of a key or field in any database; 0: none. */
 uint64_t store_next_expiry(const struct store *s);
 /* Of all databases and the users; 0 if they are empty. */
 struct checksum128 store_hash(const struct store *s);

@@ -54,20 +54,21 @@ static void account(struct collection *c, const struct totals *before, int rc)
     c->head.bytes += after.bytes - before->bytes;
     hash_add(&c->head.sum, after.sum);
     hash_subtract(&c->head.sum, before->sum);
-    c->count = c->head.count;
+    c->count = c->head.count - c->n_hidden;
     c->changed |= rc == 0;
     (void)succeeded(c, rc == ERR_NOTFOUND ? 0 : rc);
 }
 
 static void set_item(struct collection *c, struct bytes key, struct bytes value,
-                     uint8_t type)
+                     uint8_t type, uint64_t expire_ms)
 {
     struct totals before = totals_of(map_of(c));
 
     if (key.size + value.size > c->head.element_max) {
         c->head.element_max = (uint32_t)(key.size + value.size);
     }
-    account(c, &before, elements_set(c->store, map_of(c), key, value, type));
+    account(c, &before,
+            elements_set(c->store, map_of(c), key, value, type, expire_ms));
 }
 
 static void delete_item(struct collection *c, struct bytes key)
@@ -86,7 +87,8 @@ void unpacked_copy_item(struct collection *c, struct bytes place,
     if (succeeded(c, elements_key(c->store, &c->store->element_key, c->head.id,
                                   place, none, &key))) {
         c->store->source = from;
-        set_item(c, key, store_item_value(from), store_item_type(from));
+        set_item(c, key, store_item_value(from), store_item_type(from),
+                 store_item_expire_ms(from));
         c->store->source = NULL;
     }
 }
@@ -138,6 +140,9 @@ bool unpacked_get(const struct collection *c, struct bytes name,
     } else if (runs_find(&map_of(c)->tree, key, &spot)) {
         slot = &spot.item;
     }
+    if (slot != NULL && is_hidden(c, *slot)) {
+        return false;
+    }
     if (slot != NULL && value != NULL) {
         *value = item_is_run(*slot) ? run_value(*slot, spot.at)
                                     : store_item_value(*slot);
@@ -150,7 +155,28 @@ void unpacked_put(struct collection *c, const struct element *e, uint8_t type)
     struct bytes key;
 
     if (key_of_name(c, e->name, &key)) {
-        set_item(c, key, e->value, type);
+        set_item(c, key, e->value, type, 0);
+    }
+}
+
+const struct store_item *unpacked_find_field(const struct collection *c,
+                                             struct bytes name)
+{
+    struct bytes key;
+    struct store_item **slot =
+        key_of_name(c, name, &key) ? tree_find(&map_of(c)->tree, key, 0) : NULL;
+
+    return slot != NULL ? *slot : NULL;
+}
+
+void unpacked_put_field(struct collection *c, const struct element *e,
+                        uint64_t expire_ms)
+{
+    struct bytes key;
+
+    if (key_of_name(c, e->name, &key)) {
+        set_item(c, key, e->value, expire_ms != 0 ? STORE_TIMED : STORE_ELEMENT,
+                 expire_ms);
     }
 }
 
@@ -205,7 +231,7 @@ uint64_t unpacked_scan(const struct collection *c, uint64_t cursor,
         cursor = be32toh(hash);
         element_of(c, item, &e);
         store_pace(c->store, STORE_WORK_VISIT);
-        if (!cb(ctx, &e)) {
+        if (!is_hidden(c, item) && !cb(ctx, &e)) {
             break;
         }
     }
@@ -213,16 +239,6 @@ uint64_t unpacked_scan(const struct collection *c, uint64_t cursor,
 }
 
 /* ---- by rank ---- */
-
-/* The rank in a tree at which the elements of the collection with this id
- * begin. */
-static uint64_t first_rank(const struct tree *t, uint64_t id)
-{
-    uint8_t encoded[ELEMENTS_ID_SIZE];
-
-    place_put_number(encoded, id);
-    return tree_rank(t, (struct bytes){encoded, sizeof encoded});
-}
 
 unsigned unpacked_seek_gap(struct tree_iter *it, const struct collection *c,
                            const struct tree *t, uint64_t rank)
@@ -273,6 +289,10 @@ void unpacked_next(struct collection_iter *it, struct element *e)
         const struct store_item *item =
             it->reverse ? tree_previous(&it->tree) : tree_next(&it->tree);
 
+        while (is_hidden(it->collection, item)) {
+            store_pace(it->collection->store, STORE_WORK_VISIT);
+            item = tree_next(&it->tree);
+        }
         assert(item != NULL);
         if (!item_is_run(item)) {
             it->run = NULL;

@@ -3,6 +3,7 @@
 #define NODE_STORE_UNPACKED_PRIVATE_H
 
 #include "node/store/elements.h"
+#include "node/store/place.h"
 #include "node/store/runs.h"
 #include "node/store/unpacked.h"
 
@@ -30,6 +31,29 @@ static inline bool succeeded(const struct collection *c, int rc)
     return rc == 0;
 }
 
+/* The rank in a tree at which the elements of the collection with this id
+ * begin. */
+static inline uint64_t first_rank(const struct tree *t, uint64_t id)
+{
+    uint8_t encoded[ELEMENTS_ID_SIZE];
+
+    place_put_number(encoded, id);
+    return tree_rank(t, (struct bytes){encoded, sizeof encoded});
+}
+
+/* See collection_hide_expired. */
+static inline bool is_hidden(const struct collection *c,
+                             const struct store_item *element)
+{
+    return c->n_hidden > 0 && store_item_type(element) == STORE_TIMED &&
+           store_item_expire_ms(element) <= c->hidden_ms;
+}
+
+/* The item of a field, even if it is hidden; NULL if there is none. */
+const struct store_item *unpacked_find_field(const struct collection *c,
+                                             struct bytes name);
+void unpacked_put_field(struct collection *c, const struct element *e,
+                        uint64_t expire_ms);
 /* Set the element at a place to the value of the item `from`. A large value is
  * shared instead of copied. */
 void unpacked_copy_item(struct collection *c, struct bytes place,

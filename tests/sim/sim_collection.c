@@ -20,6 +20,7 @@
 #include <string.h>
 
 #include "node/replica/inspect.h"
+#include "node/store/collection.h"
 #include "node/store/internal.h"
 
 struct key_version {
@@ -142,7 +143,8 @@ static struct model_key copy_of(const struct model_key *k)
 static bool is_same(const struct model_key *a, const struct model_key *b)
 {
     return a->holds == b->holds && a->expire_ms == b->expire_ms &&
-           model_digest(a) == model_digest(b);
+           a->n == b->n &&
+           (a->n == 0 || memcmp(a->at, b->at, a->n * sizeof *a->at) == 0);
 }
 
 /* The last version of a key from before a time. */
@@ -431,6 +433,8 @@ void sim_collection_applied(struct sim_node *n, const struct proposal *p,
     }
     note_versions(sim);
     check_early_replies(sim);
+    sim->collections.level =
+        level_get(machine_store(replica_machine(n->replica)));
     cover_forms(sim, machine_store(replica_machine(n->replica)), p == NULL);
 }
 
@@ -440,6 +444,22 @@ void sim_collection_check_store(struct sim_node *n)
         COVER(store_checked);
         store_check(machine_store(replica_machine(n->replica)));
     }
+}
+
+static void load_expiries(struct model_key *k, struct store *store,
+                          const struct store_item *item)
+{
+    struct collection hash;
+    struct buffer name = {0};
+
+    collection_open(&hash, store, 0, store_item_key(item), STORE_HASH, item);
+    for (size_t i = 0; i < k->n; i++) {
+        buffer_clear(&name);
+        sim_collection_put_element(&name, k->at[i].name);
+        k->at[i].expire_ms =
+            collection_field_expiry(&hash, buffer_bytes(&name));
+    }
+    buffer_close(&name);
 }
 
 void sim_collections_restart(struct sim *sim, struct store *store)
@@ -461,9 +481,13 @@ void sim_collections_restart(struct sim *sim, struct store *store)
             sim_fail(sim, "%s is left malformed", model_key_name(key));
         }
         k->expire_ms = item != NULL ? store_item_expire_ms(item) : 0;
+        if (item != NULL && store_item_kind(item) == STORE_HASH) {
+            load_expiries(k, store, item);
+        }
     }
     buffer_close(&reply);
     sim->collections.was_reset = true;
+    sim->collections.level = level_get(store);
     buffer_clear(&sim->collections.early_replies);
     note_versions(sim);
 }

@@ -20,6 +20,7 @@ struct sim_collections {
     /* The commands that were drawn last: a line each, words after spaces. */
     struct buffer drawn;
     bool is_tree[MODEL_KEYS]; /* for coverage */
+    unsigned level;           /* the feature level after the last entry */
     bool was_reset;           /* lost writes may be applied again */
     int64_t n_values;
     uint64_t n_checked; /* replies to clients */
@@ -56,5 +57,7 @@ void sim_collection_check_store(struct sim_node *n);
 /* Continue with the state that is left after a loss or a restore. */
 void sim_collections_restart(struct sim *sim, struct store *store);
 void sim_collections_close(struct sim *sim);
+/* Write the text of a name or value. */
+void sim_collection_put_element(struct buffer *out, int64_t number);
 
 #endif

@@ -43,7 +43,7 @@ static uint64_t draw_count(struct sim_random *random)
                : sim_random_range(random, 1, 4);
 }
 
-static void put_element(struct buffer *out, int64_t number)
+void sim_collection_put_element(struct buffer *out, int64_t number)
 {
     char padding[MODEL_PADDING_MAX];
 
@@ -65,14 +65,16 @@ static void put_part(struct sim *sim, unsigned key, char letter)
         buffer_printf(&s->drawn, "%s", model_key_name(key ^ (letter == 'o')));
         break;
     case 'n': /* a name */
-        put_element(&s->drawn, (int64_t)sim_random_below(random, NAMES));
+        sim_collection_put_element(&s->drawn,
+                                   (int64_t)sim_random_below(random, NAMES));
         break;
     case 'v': /* a new value */
-        put_element(&s->drawn, ++s->n_values);
+        sim_collection_put_element(&s->drawn, ++s->n_values);
         break;
     case 'p': /* a value that is probably present */
-        put_element(&s->drawn,
-                    k->n > 0 ? k->at[sim_random_below(random, k->n)].value : 0);
+        sim_collection_put_element(
+            &s->drawn,
+            k->n > 0 ? k->at[sim_random_below(random, k->n)].value : 0);
         break;
     case 's': /* a new score */
         buffer_printf(&s->drawn, "%" PRId64,
@@ -90,9 +92,14 @@ static void put_part(struct sim *sim, unsigned key, char letter)
     }
 }
 
-/* What follows a '|' is repeated; a whole command becomes a transaction. */
-static const char *draw_form(struct sim_random *random, unsigned key)
+/* What follows a '|' is repeated # times; a whole command becomes a
+ * transaction. */
+static const char *draw_form(struct sim_random *random, unsigned key,
+                             unsigned level)
 {
+    static const char *const expiring[] = {
+        "HSETEX k PX t FIELDS 3 n v n v n v", "|HSETEX k PX t FIELDS 1 n v\n",
+        "HPEXPIRE k t FIELDS #| n", "HPERSIST k FIELDS #| n"};
     static const char *const any[] = {"DEL k", "RENAME k o", "PEXPIRE k t",
                                       "COPY k o REPLACE", "SET k 0 PX t"};
     static const char *const typed[MODEL_TYPES][8] = {
@@ -118,6 +125,10 @@ static const char *draw_form(struct sim_random *random, unsigned key)
     if (sim_random_chance(random, 180)) {
         return any[sim_random_below(random, sizeof any / sizeof any[0])];
     }
+    if (model_key_type(key) == STORE_HASH && level >= LEVEL_5 &&
+        sim_random_chance(random, 500)) {
+        return expiring[sim_random_below(random, 4)];
+    }
     do {
         form = typed[key / 2][sim_random_below(random, 8)];
     } while (form == NULL);
@@ -126,12 +137,17 @@ static const char *draw_form(struct sim_random *random, unsigned key)
 
 static void put_form(struct sim *sim, unsigned key)
 {
-    const char *form = draw_form(&sim->client_random, key);
+    const char *form =
+        draw_form(&sim->client_random, key, sim->collections.level);
     const char *repeated = strchr(form, '|');
     uint64_t n = repeated != NULL ? draw_count(&sim->client_random) : 0;
 
     for (const char *at = form; *at != '\0' && at != repeated; at++) {
-        put_part(sim, key, *at);
+        if (*at == '#') {
+            buffer_printf(&sim->collections.drawn, "%" PRIu64, n);
+        } else {
+            put_part(sim, key, *at);
+        }
     }
     for (; n > 0; n--) {
         for (const char *at = repeated + 1; *at != '\0'; at++) {

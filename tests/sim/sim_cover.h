@@ -115,6 +115,7 @@
     X(tree_of_zset) \
     X(tree_of_stream) \
     X(tree_removed) \
+    X(field_expired) \
     X(tree_expired) \
     X(tree_overwritten) \
     X(collection_read) \

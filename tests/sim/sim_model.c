@@ -189,8 +189,18 @@ void model_close(struct model *m)
 void model_expire(struct model *m, uint64_t now_ms)
 {
     for (unsigned i = 0; i < MODEL_KEYS; i++) {
-        if (m->keys[i].expire_ms != 0 && m->keys[i].expire_ms <= now_ms) {
-            clear(&m->keys[i]);
+        struct model_key *k = &m->keys[i];
+        size_t n = k->n;
+
+        for (size_t at = n; at-- > 0 && model_key_type(i) == STORE_HASH;) {
+            if (k->at[at].expire_ms != 0 && k->at[at].expire_ms <= now_ms) {
+                COVER(field_expired);
+                erase(k, at, 1);
+            }
+        }
+        if ((k->expire_ms != 0 && k->expire_ms <= now_ms) ||
+            (n > 0 && k->n == 0)) {
+            clear(k);
         }
     }
 }
@@ -227,7 +237,7 @@ static void run_add(struct call *c)
 
     for (uint32_t i = 2; i < c->argc; i += step) {
         struct model_element e = {argument(c, i + scored),
-                                  step == 1 ? 0 : argument(c, i + !scored)};
+                                  step == 1 ? 0 : argument(c, i + !scored), 0};
         n_new += put(c->key, e, scored);
     }
     expect(&c->reply, n_new);
@@ -241,6 +251,41 @@ static void run_remove(struct call *c)
         n += erase_name(c->key, argument(c, i));
     }
     expect(&c->reply, n);
+}
+
+/* HSETEX key PX time FIELDS n name value ... */
+static void run_hsetex(struct call *c)
+{
+    uint64_t at_ms = c->now_ms + (uint64_t)argument(c, 3);
+
+    for (uint32_t i = 6; i < c->argc; i += 2) {
+        (void)put(
+            c->key,
+            (struct model_element){argument(c, i), argument(c, i + 1), at_ms},
+            false);
+    }
+    expect(&c->reply, 1);
+}
+
+/* HPEXPIRE and HPERSIST. */
+static void run_hpexpire(struct call *c)
+{
+    bool persists = is(c->argv[0], "HPERSIST");
+
+    for (uint32_t i = persists ? 4 : 5; i < c->argc; i++) {
+        int64_t name = argument(c, i), reply = -2;
+
+        for (size_t at = 0; at < c->key->n; at++) {
+            struct model_element *e = &c->key->at[at];
+
+            if (e->name == name) {
+                reply = persists && e->expire_ms == 0 ? -1 : 1;
+                e->expire_ms =
+                    persists ? 0 : c->now_ms + (uint64_t)argument(c, 2);
+            }
+        }
+        expect(&c->reply, reply);
+    }
 }
 
 static void run_spop(struct call *c)
@@ -280,7 +325,7 @@ static void run_pop(struct call *c)
 static void run_rpush(struct call *c)
 {
     for (uint32_t i = 2; i < c->argc; i++) {
-        insert(c->key, c->key->n, (struct model_element){0, argument(c, i)});
+        insert(c->key, c->key->n, (struct model_element){0, argument(c, i), 0});
     }
     expect(&c->reply, (int64_t)c->key->n);
 }
@@ -289,7 +334,7 @@ static void run_linsert(struct call *c)
 {
     for (size_t i = 0; i < c->key->n; i++) {
         if (c->key->at[i].value == argument(c, 3)) {
-            insert(c->key, i, (struct model_element){0, argument(c, 4)});
+            insert(c->key, i, (struct model_element){0, argument(c, 4), 0});
             expect(&c->reply, (int64_t)c->key->n);
             return;
         }
@@ -323,7 +368,7 @@ static void run_xadd(struct call *c)
 
     c->reply.is_wrong |= id < (int64_t)c->now_ms << SEQUENCE_BITS ||
                          (k->n > 0 && id <= k->at[k->n - 1].name);
-    insert(k, k->n, (struct model_element){id, argument(c, 4)});
+    insert(k, k->n, (struct model_element){id, argument(c, 4), 0});
 }
 
 static void run_xtrim(struct call *c)
@@ -398,6 +443,9 @@ static const struct write {
     unsigned n_typed; /* a string is an error in: 1 the key, 2 both keys */
 } writes[] = {{"HSET", run_add, 1},
               {"HDEL", run_remove, 1},
+              {"HSETEX", run_hsetex, 1},
+              {"HPEXPIRE", run_hpexpire, 1},
+              {"HPERSIST", run_hpexpire, 1},
               {"SADD", run_add, 1},
               {"SREM", run_remove, 1},
               {"SPOP", run_spop, 1},
@@ -488,7 +536,7 @@ bool model_load(struct model_key *k, unsigned key, struct bytes reply)
 {
     struct reader r = {reply.data, reply.data + reply.size, 1, false};
     uint8_t type = model_key_type(key);
-    struct model_element e;
+    struct model_element e = {0};
 
     clear(k);
     while (!r.is_wrong && next(&r, &e.name)) {
@@ -501,7 +549,7 @@ bool model_load(struct model_key *k, unsigned key, struct bytes reply)
             expect(&r, 0); /* the field */
         }
         if (type == STORE_LIST) {
-            e = (struct model_element){0, e.name};
+            e = (struct model_element){0, e.name, 0};
         } else {
             e.value = type == STORE_SET ? 0 : take(&r);
         }
@@ -516,6 +564,11 @@ bool model_load(struct model_key *k, unsigned key, struct bytes reply)
 
 uint64_t model_digest(const struct model_key *k)
 {
-    return k->n > 0 ? checksum(k->at, k->n * sizeof *k->at, 0)
-                    : k->holds == MODEL_STRING;
+    uint64_t sum = k->holds == MODEL_STRING;
+
+    for (size_t i = 0; i < k->n; i++) {
+        sum =
+            checksum(&k->at[i], offsetof(struct model_element, expire_ms), sum);
+    }
+    return sum;
 }

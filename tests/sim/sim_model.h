@@ -17,8 +17,9 @@
 enum { MODEL_TYPES = 5, MODEL_KEYS = 2 * MODEL_TYPES, MODEL_PADDING_MAX = 400 };
 
 struct model_element {
-    int64_t name;  /* a field or member, the id in a stream; 0 in a list */
-    int64_t value; /* a value or score; 0 in a set */
+    int64_t name;       /* a field or member, the id in a stream; 0 in a list */
+    int64_t value;      /* a value or score; 0 in a set */
+    uint64_t expire_ms; /* of a field; 0: never */
 };
 
 struct model_key {
@@ -39,7 +40,7 @@ unsigned model_key_find(struct bytes name);
 uint8_t model_key_type(unsigned key); /* enum store_type */
 size_t model_padding(int64_t number);
 
-/* Delete the keys that have expired. */
+/* Delete the keys and fields that have expired. */
 void model_expire(struct model *m, uint64_t now_ms);
 /* Whether a command only selects or clears another database than 0. */
 bool model_ignores(struct bytes command);

@@ -125,9 +125,6 @@ static void test_command_left_out_is_explained(void **state)
     check(*state, "fcall f 0",
           "-ERR unknown command 'fcall': functions are not supported; use "
           "EVAL\r\n");
-    check(*state, "HTTL h FIELDS 1 f",
-          "-ERR unknown command 'HTTL': fields of a hash cannot expire; use "
-          "keys with an expiry\r\n");
 }
 
 static void test_command_too_many_names_are_rejected(void **state)

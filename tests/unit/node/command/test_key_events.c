@@ -78,6 +78,19 @@ static const char *const cases_of_hashes[] = {
     "HINCRBYFLOAT f a 1 -> n new f, h hincrbyfloat f", "HDEL h no", "HDEL no a",
     "HDEL h a -> h hdel h", "HDEL h b -> h hdel h, g del h", "LPUSH f 1", NULL};
 
+/* As in Redis 8.0. */
+static const char *const cases_of_fields[] = {
+    "HSETEX h FIELDS 3 a 1 b 2 c 3 -> n new h, h hset h", "HSETEX h FNX FIELDS 1 a 1",
+    "HEXPIRE h 99 FIELDS 2 a b -> h hexpire h", "HEXPIRE h 99 NX FIELDS 2 a no",
+    "HPERSIST h FIELDS 1 a -> h hpersist h", "HPERSIST h FIELDS 1 a", "HGETEX h FIELDS 1 b",
+    "HGETEX h PERSIST FIELDS 1 b -> h hpersist h", "HEXPIRE h 0 FIELDS 1 c -> h hdel h",
+    "HGETEX h PX 1 FIELDS 1 b -> h hexpire h", "LATER",
+    "HSETEX h PX 1 FIELDS 1 b 1 -> h hexpired h, h hset h, h hexpire h", "LATER",
+    "HGETDEL h FIELDS 1 a -> h hexpired h, h hdel h, g del h",
+    "HSETEX h PXAT 1 FIELDS 1 a 1 -> n new h, h hset h, h hdel h, g del h",
+    "HSETEX h PX 1 FIELDS 1 a 1 -> n new h, h hset h, h hexpire h", "LATER",
+    "SET h v -> h hexpired h, g del h, n new h, $ set h", NULL};
+
 static const char *const cases_of_lists[] = {
     "LPUSHX l a", "LPUSH l a b c d -> n new l, l lpush l", "RPUSH l e f g -> l rpush l",
     "LPUSHX l h -> l lpush l", "RPUSHX l i -> l rpush l",
@@ -209,10 +222,10 @@ static void check_class(struct fixture *f, const char *const *cases,
 static void test_key_events_of_each_write_match_redis(void **state)
 {
     static const char *const *const tables[] = {
-        cases_of_strings,      cases_of_keys,    cases_of_expired_keys,
-        cases_of_hashes,       cases_of_lists,   cases_of_sets,
-        cases_of_sorted_sets,  cases_of_streams, cases_of_conditions,
-        cases_of_derived_types};
+        cases_of_strings,       cases_of_keys,    cases_of_expired_keys,
+        cases_of_hashes,        cases_of_lists,   cases_of_sets,
+        cases_of_sorted_sets,   cases_of_streams, cases_of_conditions,
+        cases_of_derived_types, cases_of_fields};
 
     for (size_t i = 0; i < sizeof tables / sizeof *tables; i++) {
         for (const char *letter = "Ag$lshzxtnem"; *letter != '\0'; letter++) {
@@ -221,8 +234,10 @@ static void test_key_events_of_each_write_match_redis(void **state)
     }
 }
 
-static void record_expired(void *ctx, unsigned db, struct bytes key)
+static void record_expired(void *ctx, unsigned db, struct bytes key,
+                           enum store_expired what)
 {
+    assert_int_equal(what, STORE_EXPIRED_KEY);
     record(ctx, db, "expired", key);
 }
 

@@ -53,6 +53,15 @@ static const struct samples {
      "HINCRBY a @ 1; HINCRBYFLOAT a f# 1e4000; HKEYS a; HLEN a; "
      "HMGET a (1); HMSET a (# #); HRANDFIELD a -20 WITHVALUES; HSCAN a 0; "
      "HSET a [# #]; HSETNX a # #; HSTRLEN a 1; HVALS a"},
+    {{"HSET a 1 @ [# #]", "HSETEX a EX 99 FIELDS 3 1 @ @ 1 @ 1",
+      "HSET a (# #)"},
+     "COPY a d#; HEXPIRE a 9 FIELDS 128 (1); HPEXPIRE a 9 FIELDS 1 1; "
+     "HEXPIREAT a 9999999999 FIELDS 1 1; HPEXPIREAT a 1 FIELDS 1 1; "
+     "HEXPIRETIME a FIELDS 128 (1); HPEXPIRETIME a FIELDS 1000 [1]; "
+     "HTTL a FIELDS 128 (1); HPTTL a FIELDS 128 (1); HPERSIST a FIELDS 1 1; "
+     "HGETDEL a FIELDS 128 (1); HGETEX a EX 9 FIELDS 128 (1); "
+     "HSETEX a EX 9 FIELDS 1000 [# #]; HSETEX a EX 9 FIELDS 1 # #; "
+     "HSETEX @ EX 9 FIELDS 3 @ 1 @ 1 @ 1"},
     {{"SADD a [#] m; SADD b (#)", "SADD a @ @ @ m; SADD b @ @ @"},
      "COPY a d#; SADD b #; SCARD a; SDIFF a (b); SDIFFSTORE d# a (b); "
      "SINTER (a); SINTERCARD 128 (a); SINTERSTORE d# (a); SISMEMBER a m; "
