@@ -83,12 +83,15 @@ static uint32_t simplify_hsetex(uint32_t argc, struct bytes *argv)
     return remove_arguments(argc, argv, 2, i);
 }
 
-uint32_t aof_command_simplify(uint32_t argc, struct bytes *argv)
+uint32_t aof_command_simplify(uint32_t argc, struct bytes *argv,
+                              bool fields_expire)
 {
     if (command_is(argv[0], "XADD") || command_is(argv[0], "XTRIM")) {
         return simplify_trim(argc, argv);
     }
-    return command_is(argv[0], "HSETEX") ? simplify_hsetex(argc, argv) : argc;
+    return !fields_expire && command_is(argv[0], "HSETEX")
+               ? simplify_hsetex(argc, argv)
+               : argc;
 }
 
 bool aof_command_restores_module(uint32_t argc, const struct bytes *argv)
@@ -105,7 +108,16 @@ bool aof_command_needs_clock(uint32_t argc, const struct bytes *argv)
         return find_option(argc, argv, first, "EX PX") != 0;
     }
     if (command_is_among(argv[0], "RESTORE RESTORE-ASKING")) {
-        return find_option(argc, argv, 4, "ABSTTL") == 0;
+        return !bytes_is(argv[2], "0") &&
+               find_option(argc, argv, 4, "ABSTTL") == 0;
     }
-    return command_is_among(argv[0], "SETEX PSETEX EXPIRE PEXPIRE X*");
+    if (command_is_among(argv[0], "HSETEX HGETEX")) {
+        return find_option(4, argv, 2, "EX PX") != 0; /* before the fields */
+    }
+    if (command_is(argv[0], "MSETEX")) {
+        uint32_t n = command_effects(command_find(argv[0]), argc, argv).keys.n;
+        return find_option(argc, argv, 2 + 2 * n, "EX PX") != 0;
+    }
+    return command_is_among(argv[0],
+                            "SETEX PSETEX EXPIRE PEXPIRE HEXPIRE HPEXPIRE X*");
 }

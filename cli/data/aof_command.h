@@ -16,8 +16,10 @@ bool aof_command_is_ignored(struct bytes name);
  * key that it writes, or 0 if that is not known. */
 uint32_t aof_command_written_key(uint32_t argc, const struct bytes *argv);
 /* Rewrite a form that Redis sends to its AOF and replicas, but that a node does
- * not accept. Returns the new number of arguments. */
-uint32_t aof_command_simplify(uint32_t argc, struct bytes *argv);
+ * not accept. Returns the new number of arguments. fields_expire is false if
+ * the target cannot have fields with an expiry. */
+uint32_t aof_command_simplify(uint32_t argc, struct bytes *argv,
+                              bool fields_expire);
 /* Whether the command is a RESTORE of a type that nodes do not support, such as
  * a module's. */
 bool aof_command_restores_module(uint32_t argc, const struct bytes *argv);

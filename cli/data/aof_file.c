@@ -281,7 +281,7 @@ static void execute_pending(struct aof *a)
     }
     for (size_t i = 0; i < a->n_commands; i++) {
         struct pending p = a->commands[i];
-        p.argc = aof_command_simplify(p.argc, argv);
+        p.argc = aof_command_simplify(p.argc, argv, true);
         execute(a, &p, argv);
         argv += a->commands[i].argc;
     }
@@ -421,7 +421,7 @@ static void load_preamble(struct aof *a, struct redis_input *in)
     struct rdb_file rdb;
     struct rdb_key key;
     unsigned db = a->env.db;
-    rdb_file_open(&rdb, in, a->skipped, a->now_ms);
+    rdb_file_open(&rdb, in, a->skipped);
     while (rdb_file_next(&rdb, &key)) {
         if (key.excess == NULL && key.kind != RDB_NONE) {
             load_collection(a, &rdb, &key);

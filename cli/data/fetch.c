@@ -214,6 +214,48 @@ static void emit(struct reading *r, const struct rdb_part *part)
 
 /* ---- pages ---- */
 
+/* Ask when the fields of a page of HSCAN expire. Caller frees; NULL if the
+ * times are not needed, or the server has none. */
+static redisReply *read_expiries(struct reading *r, const redisReply *page)
+{
+    struct fetch *f = r->fetch;
+    size_t n = size_of(page) / 2;
+    char count[NUMBER_TEXT_MAX];
+    redisReply *reply = NULL;
+
+    if (r->writer->kind != RDB_HASH || r->writer->format == RECORD_TSV ||
+        f->lacks_field_expiry || n == 0) {
+        return NULL;
+    }
+    (void)number_format(count, (int64_t)n);
+    const struct bytes head[] = {bytes_of("HPEXPIRETIME"), r->writer->key,
+                                 bytes_of("FIELDS"), bytes_of(count)};
+    const char **args = calloc(4 + n, sizeof *args);
+    size_t *sizes = calloc(4 + n, sizeof *sizes);
+    if (args == NULL || sizes == NULL) {
+        fail(f, ERR_NOMEM, "out of memory");
+    } else {
+        for (size_t i = 0; i < 4 + n; i++) {
+            struct bytes word =
+                i < 4 ? head[i] : text_of(page->element[2 * (i - 4)]);
+            args[i] = (const char *)word.data;
+            sizes[i] = word.size;
+        }
+        f->code = client_call(f->client, CLIENT_READ,
+                              &(struct request){(int)n + 4, args, sizes},
+                              clock_now_ms() + f->timeout_ms, &reply, &f->info);
+    }
+    if (f->code == EXIT_CODE_REFUSED) {
+        f->lacks_field_expiry = says(f, "unknown command");
+        r->has_changed |= says(f, "WRONGTYPE");
+        f->code = f->lacks_field_expiry || says(f, "WRONGTYPE") ? EXIT_CODE_OK
+                                                                : f->code;
+    }
+    free((void *)args);
+    free(sizes);
+    return reply;
+}
+
 static void read_scanned(struct reading *r, const char *pattern)
 {
     enum rdb_kind kind = r->writer->kind;
@@ -222,6 +264,7 @@ static void read_scanned(struct reading *r, const char *pattern)
     memcpy(r->cursor, "0", 2);
     while ((reply = call(r, pattern)) != NULL) {
         const redisReply *page = at(r, reply, 1);
+        redisReply *times = read_expiries(r, page);
         for (size_t i = 0; i < size_of(page); i += kind == RDB_SET ? 1 : 2) {
             struct rdb_part part = {.name = text_of(at(r, page, i))};
             if (kind == RDB_HASH) {
@@ -230,8 +273,15 @@ static void read_scanned(struct reading *r, const char *pattern)
                        !score_parse(text_of(at(r, page, i + 1)), &part.score)) {
                 fail(r->fetch, ERR_PROTOCOL, "unexpected score in a reply");
             }
-            emit(r, &part);
+            /* -1: the field has no expiry; -2: it no longer exists. */
+            long long time_ms =
+                times != NULL ? at(r, times, i / 2)->integer : -1;
+            part.time_ms = time_ms > 0 ? (uint64_t)time_ms : 0;
+            if (time_ms != -2) {
+                emit(r, &part);
+            }
         }
+        freeReplyObject(times);
         (void)snprintf(r->cursor, sizeof r->cursor, "%s",
                        (const char *)text_of(at(r, reply, 0)).data);
         freeReplyObject(reply);

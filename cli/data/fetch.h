@@ -17,8 +17,9 @@ struct fetch {
      * their pages were read, and keys that were skipped because they belong to
      * a module. */
     uint64_t n_changed, n_foreign;
-    int code;             /* exit code; nothing is read after a failure */
-    struct err_info info; /* the failure */
+    bool lacks_field_expiry; /* the server does not know HPEXPIRETIME */
+    int code;                /* exit code; nothing is read after a failure */
+    struct err_info info;    /* the failure */
 };
 
 /* Write a key, unless it is absent. dump is the node's reply to DUMP of this

@@ -43,6 +43,8 @@ static void add_command(struct gather *g, const struct record *r)
         .after = {start + key_end, r->command_size - key_end}};
 
     g->parcel.kind = r->kind;
+    g->parcel.commands.has_expiry |=
+        r->kind == RDB_HASH && r->role == RECORD_APPENDS; /* HPEXPIREAT */
     parcel_add_command(&g->parcel, &command);
 }
 

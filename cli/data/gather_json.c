@@ -298,6 +298,27 @@ static void read_pair(struct parsing *p, struct token *t, struct rdb_part *part)
     }
 }
 
+/* Read the array of a pair. A field can have its expiry as a third element. */
+static void read_row(struct parsing *p, struct token *row,
+                     struct rdb_part *part)
+{
+    struct token *t = after(after(row + 1));
+    struct record time = {0};
+
+    read_pair(p, row + 1, part);
+    if (t == after(row) || p->status != 0) {
+        return;
+    }
+    if (p->gather->parcel.kind != RDB_HASH || t->kind != 's' ||
+        after(t) != after(row)) {
+        fail(p, "value", "needs arrays of two elements");
+        return;
+    }
+    p->status =
+        record_parse_expiry(&time, p->line + t->offset, t->size, p->info);
+    part->time_ms = time.expire_at_ms;
+}
+
 static void read_parts(struct parsing *p, struct token *value)
 {
     enum rdb_kind kind = p->gather->parcel.kind;
@@ -317,8 +338,8 @@ static void read_parts(struct parsing *p, struct token *value)
             read_of_stream(p, t, &part);
             (void)check_members(p, t);
         } else if (has_pairs && t->kind == '[' && t->size >= 2 &&
-                   after(t + 1) < after(t) && after(after(t + 1)) == after(t)) {
-            read_pair(p, t + 1, &part);
+                   after(t + 1) < after(t)) {
+            read_row(p, t, &part);
         } else {
             fail(p, "value",
                  has_pairs ? "needs arrays of two elements" : "needs objects");

@@ -6,8 +6,10 @@
 #include "node/command/score.h"
 #include "node/resp/number.h"
 #include "node/resp/resp.h"
+#include "node/store/collection.h"
 #include "util/ascii.h"
 #include "util/err.h"
+#include "util/number.h"
 
 enum { BATCH_ARGS = 1000, BATCH_BYTES = 64 * 1024, HEAD_MAX = 96 };
 
@@ -114,6 +116,15 @@ static void add_element(struct part_commands *c, const struct rdb_part *part)
     add(c, part->name);
     if (c->kind == RDB_HASH) {
         add(c, part->value);
+    }
+    if (part->time_ms != 0) {
+        c->has_expiry = true;
+        emit_elements(c);
+        add_option(c, "",
+                   (int64_t)number_min(part->time_ms, COLLECTION_EXPIRY_MAX));
+        add_words(c, "FIELDS 1");
+        add(c, part->name);
+        emit(c, "HPEXPIREAT", NULL, false);
     }
 }
 

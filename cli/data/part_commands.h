@@ -1,5 +1,6 @@
 /* Turns the parts of a collection into commands that build it under a key that
- * does not exist yet. The commands work on a node and on Redis 7.0.
+ * does not exist yet. The commands work on a node and on Redis 7.0. Fields that
+ * expire need Redis 7.4 or Valkey 9.
  *
  * A stream can have a pending entry whose data were deleted, but XCLAIM needs
  * an entry that exists. So the commands for groups add a placeholder for each
@@ -30,6 +31,7 @@ struct part_commands {
     /* The arguments after the key; args.failed: out of memory. */
     struct buffer args;
     size_t n_args;
+    bool has_expiry; /* of a field */
     /* The ids of the last placeholder and the last entry added; 0-0: none. */
     struct rdb_id placeholder_id, entry_id;
 };

@@ -25,12 +25,10 @@ enum {
     OP_END = 255,
     MODULE_1 = 6,
     MODULE_2 = 7,
-    FIRST_OWN_TYPE = 22 /* from here on, Redis and Valkey differ */
 };
 
 enum {
     REDIS_VERSION_MAX = 15,
-    VALKEY_VERSION_MIN = 80,
     VALKEY_VERSION_MAX = 81,
     END_MARK_BYTES = 40,
     STRING_BYTES_MAX = 512 * 1024 * 1024 /* the largest string of Redis */
@@ -53,7 +51,6 @@ static bool has_failed(struct rdb_file *r)
 }
 
 struct filter {
-    struct rdb_file *file;
     struct rdb_value value;
     rdb_part_cb *cb;
     void *ctx;
@@ -63,13 +60,8 @@ struct filter {
 static bool filter_part(void *ctx, const struct rdb_part *part)
 {
     struct filter *f = ctx;
-    if (part->kind == RDB_PART_ELEMENT && part->time_ms > f->file->now_ms) {
-        f->value.excess = "hashes with fields that expire";
-    } else if (part->kind == RDB_PART_ELEMENT && part->time_ms != 0) {
-        skipped_count(f->file->skipped, "expired fields");
-    } else if (part->kind == RDB_PART_ENTRY &&
-               stream_entry_size(part->n_pairs, part->pairs) >
-                   STREAM_ENTRY_MAX) {
+    if (part->kind == RDB_PART_ENTRY &&
+        stream_entry_size(part->n_pairs, part->pairs) > STREAM_ENTRY_MAX) {
         f->value.excess = "elements above the size limit";
     } else if (part->kind >= RDB_PART_GROUP &&
                (part->group.size > STREAM_NAME_MAX ||
@@ -84,7 +76,7 @@ static bool filter_part(void *ctx, const struct rdb_part *part)
 void rdb_file_parts(struct rdb_file *r, struct rdb_key *key, rdb_part_cb *cb,
                     void *ctx)
 {
-    struct filter f = {.file = r, .cb = cb, .ctx = ctx};
+    struct filter f = {.cb = cb, .ctx = ctx};
     f.value = (struct rdb_value){.reader = &r->reader,
                                  .element_bytes_max = STORE_VALUE_MAX,
                                  .packed_bytes_max = STRING_BYTES_MAX,
@@ -121,9 +113,7 @@ static void skip_foreign(struct rdb_file *r, uint8_t type)
 /* Returns whether it has one of the types of a node. */
 static bool take_key(struct rdb_file *r, uint8_t type, struct rdb_key *key)
 {
-    unsigned own = r->is_valkey && type >= FIRST_OWN_TYPE
-                       ? RDB_TYPE_VALKEY_HASH + type - FIRST_OWN_TYPE
-                       : type;
+    unsigned own = r->is_valkey ? rdb_valkey_type(type) : type;
     *key = r->next;
     r->next.expire_at_ms = 0;
     if (!rdb_reader_string(&r->reader, STORE_KEY_MAX, &r->key, &key->key)) {
@@ -254,22 +244,21 @@ bool rdb_file_is(struct bytes head)
 }
 
 void rdb_file_open(struct rdb_file *r, struct redis_input *in,
-                   struct skipped *skipped, uint64_t now_ms)
+                   struct skipped *skipped)
 {
     const uint8_t *head = redis_input_take(in, RDB_FILE_HEAD_BYTES);
     int version = head != NULL ? version_of(head) : -1;
     char text[120];
     *r = (struct rdb_file){.in = in,
                            .skipped = skipped,
-                           .reader = {.take = take_input, .ctx = in},
-                           .now_ms = now_ms};
+                           .reader = {.take = take_input, .ctx = in}};
     if (version < 0) {
         redis_input_fail(in, "not an RDB file");
         return;
     }
     r->version = (unsigned)version;
     r->is_valkey = *head == 'V';
-    int min = r->is_valkey ? VALKEY_VERSION_MIN : 1;
+    int min = r->is_valkey ? RDB_VALKEY_VERSION : 1;
     int max = r->is_valkey ? VALKEY_VERSION_MAX : REDIS_VERSION_MAX;
     if (version < min || version > max) {
         (void)snprintf(text, sizeof(text),

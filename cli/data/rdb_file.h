@@ -27,7 +27,6 @@ struct rdb_file {
     struct redis_input *in;  /* retained */
     struct skipped *skipped; /* retained */
     struct rdb_reader reader;
-    uint64_t now_ms; /* fields of hashes that expire until then are left out */
     unsigned version;
     unsigned unread_type; /* of the last key, if its parts follow; else 0 */
     bool is_valkey;
@@ -43,7 +42,7 @@ bool rdb_file_is(struct bytes head);
 
 /* Failures are those of the input. */
 void rdb_file_open(struct rdb_file *r, struct redis_input *in,
-                   struct skipped *skipped, uint64_t now_ms);
+                   struct skipped *skipped);
 /* The next key. False after the checksum, or a failure. */
 bool rdb_file_next(struct rdb_file *r, struct rdb_key *key);
 /* Read the collection of that key, or else it is skipped. If it sets

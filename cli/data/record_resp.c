@@ -29,6 +29,7 @@ static const struct collection_command {
     enum record_role role;
 } collection_commands[] = {{"HSET", RDB_HASH, RECORD_ADDS},
                            {"HMSET", RDB_HASH, RECORD_ADDS},
+                           {"HPEXPIREAT", RDB_HASH, RECORD_APPENDS},
                            {"HDEL", RDB_HASH, RECORD_OTHER},
                            {"SADD", RDB_SET, RECORD_ADDS},
                            {"SREM", RDB_SET, RECORD_OTHER},

@@ -192,8 +192,12 @@ static void read_from_start(struct redis_file *f)
 
 static bool add_part(void *ctx, const struct rdb_part *part)
 {
-    struct parcel *p = ctx;
-    if (p->discards) {
+    struct redis_file *f = ctx;
+    struct parcel *p = &f->parcel;
+    if (part->kind == RDB_PART_ELEMENT && part->time_ms != 0 &&
+        part->time_ms <= f->now_ms) {
+        skipped_count(p->discards ? &f->skipped : &f->again, "expired fields");
+    } else if (p->discards) {
         p->size++;
     } else {
         parcel_add(p, part);
@@ -206,8 +210,8 @@ static bool pack(struct redis_file *f, struct rdb_key *key)
 {
     parcel_begin(&f->parcel, key->key, key->kind);
     if (f->aof == NULL) {
-        rdb_file_parts(&f->rdb, key, add_part, &f->parcel);
-    } else if (aof_parts(f->aof, add_part, &f->parcel) != 0) {
+        rdb_file_parts(&f->rdb, key, add_part, f);
+    } else if (aof_parts(f->aof, add_part, f) != 0) {
         err_set(&f->error, ERR_NOMEM, "out of memory");
     }
     if (f->error.code == 0) {
@@ -254,12 +258,12 @@ static void count_keys(struct redis_file *f)
 /* Check an RDB file. Returns false if it is only the preamble of an AOF. */
 static bool check_rdb(struct redis_file *f)
 {
-    rdb_file_open(&f->rdb, &f->in, &f->skipped, f->now_ms);
+    rdb_file_open(&f->rdb, &f->in, &f->skipped);
     count_keys(f);
     bool complete = !rdb_file_has_more(&f->in);
     read_from_start(f);
     if (complete && f->error.code == 0) {
-        rdb_file_open(&f->rdb, &f->in, &f->again, f->now_ms);
+        rdb_file_open(&f->rdb, &f->in, &f->again);
     }
     return complete;
 }

@@ -246,7 +246,7 @@ int table_get_field(const struct table *t, struct table_row *row,
     }
     if (cell_of(t, row, TABLE_EXPIRY).size > 0) {
         return err_set(info, ERR_INVALID,
-                       "a field of a hash cannot expire; leave expire_at_ms "
+                       "a field in a table cannot expire; leave expire_at_ms "
                        "empty, or import the hash as JSON");
     }
     return decode(t, out, is_escaped(t, row), info);

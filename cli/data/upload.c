@@ -1,5 +1,7 @@
 #include "cli/data/upload.h"
 
+#include <stdlib.h>
+
 #include "node/resp/number.h"
 #include "node/resp/resp.h"
 #include "node/store/store.h"
@@ -19,6 +21,16 @@ static void add(struct upload *u, struct record *out, const char *name,
     if (b.data != NULL) {
         resp_bulk(&u->text, b.data, b.size);
     }
+    out->n_replies++;
+}
+
+static void count_piece(struct upload *u, struct record *out, struct bytes key)
+{
+    resp_array(&u->text, 4);
+    resp_text(&u->text, "HINCRBY");
+    resp_bulk(&u->text, key.data, key.size);
+    resp_bulk(&u->text, key.data, key.size);
+    resp_text(&u->text, "1");
     out->n_replies++;
 }
 
@@ -78,13 +90,18 @@ int upload_next(struct upload *u, const struct record *collection,
                        UPLOAD_ATTEMPTS_MAX);
     }
     bool starts = !u->is_active || u->is_first;
+    bool counts_pieces = u->is_active && p->commands.has_expiry;
     if (starts) {
         parcel_rewind(p);
     }
     *out = (struct record){.key_size = key.size};
     buffer_truncate(&u->text, 0);
     add(u, out, "MULTI", none, none);
-    add(u, out, starts ? "DEL" : counts[p->kind], key, none);
+    if (counts_pieces && !starts) {
+        add(u, out, "HGET", key, key);
+    } else {
+        add(u, out, starts ? "DEL" : counts[p->kind], key, none);
+    }
     key_end = buffer_size(&u->text) - 2;
     n = parcel_take(p, key, &u->text, info);
     if (n < 0) {
@@ -95,11 +112,17 @@ int upload_next(struct upload *u, const struct record *collection,
     if (u->is_active && !u->is_last) {
         char time[NUMBER_TEXT_MAX];
         (void)number_format(time, u->keep_ms);
+        if (counts_pieces) {
+            count_piece(u, out, key);
+        } else {
+            add(u, out, counts[p->kind], key, none);
+        }
         add(u, out, "PEXPIRE", key, bytes_of(time));
-    }
-    if (u->is_active) {
-        add(u, out, u->is_last ? "RENAME" : counts[p->kind], key,
-            u->is_last ? parcel_key(p) : none);
+    } else if (u->is_active) {
+        add(u, out, "RENAME", key, parcel_key(p));
+        if (counts_pieces) {
+            add(u, out, "HDEL", parcel_key(p), key);
+        }
     }
     if (!u->is_active || u->is_last) {
         add_expiry(u, collection, out);
@@ -115,16 +138,23 @@ int upload_next(struct upload *u, const struct record *collection,
     return 0;
 }
 
+/* The number in a reply; -1 if it has none. */
+static long long count_of(const redisReply *reply)
+{
+    return reply->type == REDIS_REPLY_INTEGER  ? reply->integer
+           : reply->type == REDIS_REPLY_STRING ? strtoll(reply->str, NULL, 10)
+                                               : -1;
+}
+
 bool upload_take_reply(struct upload *u, const redisReply *reply)
 {
     bool is_disturbed =
         u->is_doubtful || reply->elements < 2 ||
-        (!u->is_first && (reply->element[0]->type != REDIS_REPLY_INTEGER ||
-                          reply->element[0]->integer != u->n_elements));
+        (!u->is_first && count_of(reply->element[0]) != u->n_elements);
 
     u->is_first = is_disturbed;
     if (!is_disturbed) {
-        u->n_elements = reply->element[reply->elements - 1]->integer;
+        u->n_elements = reply->element[reply->elements - 2]->integer;
         u->is_active = !u->is_last;
     }
     return !is_disturbed;

@@ -7,7 +7,8 @@
  * Each piece reads the number of elements before and after its commands. The
  * upload starts again if that number has changed between two pieces, for
  * example because a delayed copy of a piece has run. It also starts again if a
- * piece may have run twice.
+ * piece may have run twice. A hash whose fields expire can shrink at any time,
+ * so it counts its pieces instead, in a field with the temporary key's name.
  *
  * Each piece renews the expiry time of the temporary key, so the key expires if
  * the import is killed. A new import of the same collection deletes it at
@@ -31,7 +32,7 @@ struct upload {
     bool is_doubtful;
     bool is_first, is_last;
     unsigned n_attempts;
-    /* The elements in the temporary key after the most recent piece. */
+    /* The count of elements or pieces after the most recent piece. */
     long long n_elements;
     struct buffer text, temporary;
 };

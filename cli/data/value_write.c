@@ -109,6 +109,9 @@ static void put_element(struct value_writer *w, const struct rdb_part *part)
     } else {
         json_number(&w->json, NULL, short_score(part->score, score));
     }
+    if (part->time_ms != 0) {
+        json_uint(&w->json, NULL, part->time_ms);
+    }
     json_close(&w->json, ']');
 }
 

@@ -17,7 +17,8 @@ enum {
 struct compare {
     struct move *move;
     struct conn *master;
-    int code; /* after a failure, calls return NULL */
+    const struct origin_facts *before; /* when the cluster had caught up */
+    int code;                          /* after a failure, calls return NULL */
     struct bytes key;
     int64_t end_ms;
     char name[COMMAND_NAME_MAX];
@@ -130,23 +131,60 @@ static bool agree_on(struct compare *c, const char *words)
 
 /* ---- values ---- */
 
-/* Draw random fields or members at the source, and look them up in both stores.
+static void set_lookup(struct compare *c, const char *words,
+                       const redisReply *name)
+{
+    set_request(c, words);
+    add_word(c, name->str, name->len);
+}
+
+/* Draw a random field or member at the source, and look it up in both stores.
  * Comparing the first N elements of both collections would not work, because
  * Redis and ConcordKV order them differently. */
-static bool agree_on_names(struct compare *c, const char *draw,
-                           const char *look_up)
+static bool agree_on_name(struct compare *c, bool is_hash)
 {
-    redisReply *names = ask_source(c, draw);
+    redisReply *name =
+        ask_source(c, is_hash ? "HRANDFIELD @" : "SRANDMEMBER @");
 
-    set_request(c, look_up);
-    for (size_t i = 0;
-         names != NULL && i < names->elements && c->request.n_args < WORDS_MAX;
-         i++) {
-        add_word(c, names->element[i]->str, names->element[i]->len);
+    if (name == NULL || name->str == NULL) {
+        freeReplyObject(name);
+        return true;
     }
-    bool same = c->request.n_args == 2 || agree(c, false);
-    freeReplyObject(names);
+    set_lookup(c, is_hash ? "HMGET @" : "SMISMEMBER @", name);
+    bool same = agree(c, false);
+    if (same && is_hash && c->before->has_field_expiry &&
+        c->move->transfer.client.info.level >= LEVEL_5) {
+        set_lookup(c, "HPEXPIRETIME @ FIELDS 1", name);
+        same = agree(c, false);
+    }
+    if (!same && is_hash) { /* the field may have expired since the draw */
+        set_lookup(c, "HMGET @", name);
+        redisReply *values = ask(c, true);
+        same = values == NULL ||
+               (values->elements == 1 && values->element[0]->str == NULL);
+        freeReplyObject(values);
+    }
+    freeReplyObject(name);
     return same;
+}
+
+/* The cluster may still have the fields that have expired on the source since
+ * its writes were stopped. */
+static bool agree_on_field_count(struct compare *c)
+{
+    struct origin_facts now = *c->before;
+
+    set_request(c, "HLEN @");
+    redisReply *ours = ask(c, false), *theirs = ask(c, true);
+    long long extra = theirs != NULL ? ours->integer - theirs->integer : 0;
+    if (extra > 0) {
+        c->code =
+            move_code_of(origin_ask(c->master, &now, &c->move->transfer.info));
+    }
+    freeReplyObject(ours);
+    freeReplyObject(theirs);
+    return extra >= 0 && (uint64_t)extra <=
+                             now.n_expired_fields - c->before->n_expired_fields;
 }
 
 /* Compare the length and both ends of a string. If they differ and the value is
@@ -200,11 +238,8 @@ static bool agree_on_element(struct compare *c, const char *type, int i)
     int rank = i % 2 == 0 ? i / 2 : -1 - i / 2; /* from both ends in turn */
     bool is_sorted = strcmp(type, "zset") == 0;
 
-    if (strcmp(type, "hash") == 0) {
-        return agree_on_names(c, "HRANDFIELD @ 1", "HMGET @");
-    }
-    if (strcmp(type, "set") == 0) {
-        return agree_on_names(c, "SRANDMEMBER @ 1", "SMISMEMBER @");
+    if (strcmp(type, "hash") == 0 || strcmp(type, "set") == 0) {
+        return agree_on_name(c, strcmp(type, "hash") == 0);
     }
     (void)snprintf(c->words, sizeof(c->words),
                    is_sorted ? "ZRANGE @ %d %d WITHSCORES" : "LRANGE @ %d %d",
@@ -222,10 +257,11 @@ static bool agree_on_value(struct compare *c, const char *type)
         return agree_on(c, "XLEN @") &&
                agree_on(c, "XREVRANGE @ + - COUNT 1") && agree_on_groups(c);
     }
-    bool same = agree_on(c, strcmp(type, "list") == 0   ? "LLEN @"
-                            : strcmp(type, "hash") == 0 ? "HLEN @"
-                            : strcmp(type, "set") == 0  ? "SCARD @"
-                                                        : "ZCARD @");
+    bool same = strcmp(type, "hash") == 0
+                    ? agree_on_field_count(c)
+                    : agree_on(c, strcmp(type, "list") == 0  ? "LLEN @"
+                                  : strcmp(type, "set") == 0 ? "SCARD @"
+                                                             : "ZCARD @");
     for (int i = 0; same && i < ELEMENTS_MAX &&
                     (i < ELEMENTS_MIN || clock_now_ms() < c->end_ms);
          i++) {
@@ -336,8 +372,10 @@ int compare_check_rights(struct conn *master, struct err_info *info)
 int compare_stores(struct move *m, struct conn *master,
                    const struct origin_facts *before, struct comparison *out)
 {
-    struct compare c = {
-        .move = m, .master = master, .end_ms = clock_now_ms() + SAMPLE_MS};
+    struct compare c = {.move = m,
+                        .master = master,
+                        .before = before,
+                        .end_ms = clock_now_ms() + SAMPLE_MS};
 
     *out = (struct comparison){0, 0, false};
     compare_counts(&c, &before->counts, out);

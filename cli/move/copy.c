@@ -31,10 +31,7 @@ static void copy_open(struct copy *c, struct move *m, int fd, const char *label,
     c->progress->total = n_keys;
     (void)lseek(fd, 0, SEEK_SET);
     redis_input_init(&c->input, fd, "the RDB file of the source", &c->error);
-    /* Pass 0 as the present time, so that no hash field counts as expired.
-     * Every field with an expiry is then reported as something that a node
-     * cannot take. */
-    rdb_file_open(&c->rdb, &c->input, &c->skipped, 0);
+    rdb_file_open(&c->rdb, &c->input, &c->skipped);
     c->rdb.names_modules = true;
 }
 
@@ -117,6 +114,7 @@ static int add_collection(struct copy *c, struct batch *b,
     parcel_begin(&c->parcel, c->key.key, c->key.kind);
     rdb_file_parts(&c->rdb, &c->key, add_part, &c->parcel);
     n = parcel_end(&c->parcel, info) == 0 ? 1 : -1;
+    b->move->needs_level_5 |= c->parcel.commands.has_expiry;
     parcel_rewind(&c->parcel);
     while (n > 0 && code == EXIT_CODE_OK) {
         batch_begin(b, at->db);

@@ -254,6 +254,7 @@ static bool node_takes(struct follower *f, uint32_t argc,
         (void)snprintf(text, sizeof(text),
                        "ConcordKV has only the databases 0 to 15");
     }
+    f->move->needs_level_5 |= c != NULL && c->level >= LEVEL_5;
     buffer_close(&error);
     if (text[0] != '\0') {
         batch_name(f->move, argc, argv, f->parsed.db, text);
@@ -314,7 +315,12 @@ static int parse(struct follower *f)
         }
         f->parsed.offset += used;
         if (argc > 0 && !take_other(f, argc, argv)) {
-            argc = aof_command_simplify(argc, f->parser.argv);
+            /* Level 4 lacks HSETEX, but the level may have risen since this
+             * program has connected. */
+            argc = aof_command_simplify(
+                argc, f->parser.argv,
+                f->move->needs_level_5 ||
+                    f->move->transfer.client.info.level != LEVEL_4);
             if (!node_takes(f, argc, argv)) {
                 return move_diverge(f->move, f->batch.run);
             }

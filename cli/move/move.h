@@ -30,7 +30,8 @@ struct move {
     /* Holds the client of the cluster, the progress and the last error. */
     struct transfer transfer;
     struct move_state state;
-    bool may_discard; /* --discard-copy was given, and is not used up */
+    bool may_discard;   /* --discard-copy was given, and is not used up */
+    bool needs_level_5; /* for a command that this program has sent */
 };
 
 /* Run import --follow, --finish or --abort. m->state must be up to date. */

@@ -171,6 +171,12 @@ static void parse_memory(struct origin_facts *f, const char *text)
     info_text(text, "maxmemory_policy", policy, sizeof(policy));
     f->may_evict = f->maxmemory != 0 && strcmp(policy, "noeviction") != 0;
     f->has_evicted = f->may_evict && number_of(text, "evicted_keys") != 0;
+    /* Redis and Valkey have different names for this counter. */
+    const char *expired = strstr(text, "expired_subkeys") != NULL
+                              ? "expired_subkeys"
+                              : "expired_fields";
+    f->has_field_expiry = strstr(text, expired) != NULL;
+    f->n_expired_fields = number_of(text, expired);
 
     uint64_t limit = f->maxmemory != 0   ? f->maxmemory
                      : f->ram_bytes != 0 ? f->ram_bytes

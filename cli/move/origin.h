@@ -46,6 +46,8 @@ struct origin_facts {
     uint64_t used_bytes, rss_bytes;
     uint64_t maxmemory, ram_bytes; /* 0: none, or unknown */
     bool may_evict, has_evicted;
+    bool has_field_expiry; /* as a feature */
+    uint64_t n_expired_fields;
     int64_t clock_offset_ms; /* its time of day minus clock_now_ms() */
     /* Connected replicas, not counting concordctl's own links (n_links). */
     uint64_t n_replicas;

@@ -27,10 +27,7 @@ static void dump_collection(struct command_env *env, struct bytes key,
 
     buffer_init(&value);
     collection_open(&c, env->store, env->db, key, store_item_kind(item), item);
-    if (c.head.first_ms != 0) {
-        resp_error(reply, "ERR cannot dump a hash with fields that expire");
-        return;
-    }
+    command_hide_expired(env, &c);
     version = dumped_write(env, &c, &value, 0);
     if (version != 0) {
         size_t size = buffer_size(&value);
@@ -223,6 +220,7 @@ struct restoring {
     struct command_env *env;
     struct buffer *reply;
     struct dumped dumped;
+    bool has_expired_fields; /* they are left out */
 };
 
 static bool may_decode(void *ctx, uint64_t n_bytes)
@@ -244,11 +242,16 @@ static bool restore_part(void *ctx, const struct rdb_part *part)
 {
     struct restoring *r = ctx;
     uint64_t size = part->name.size + part->value.size;
+    bool expires = part->kind == RDB_PART_ELEMENT && part->time_ms != 0;
     int rv;
 
-    if (part->kind == RDB_PART_ELEMENT && part->time_ms != 0) {
+    if (expires && !command_since(r->env, LEVEL_5)) {
         reply_excess(r->reply, "hash fields with an expiry");
         return false;
+    }
+    if (expires && command_has_passed(r->env, part->time_ms)) {
+        r->has_expired_fields = true;
+        return may_decode(r, size);
     }
     if (part->kind == RDB_PART_ENTRY) {
         size = stream_entry_size(part->n_pairs, part->pairs);
@@ -277,7 +280,7 @@ static bool restore_part(void *ctx, const struct rdb_part *part)
 }
 
 /* Build the collection of a payload. False after writing an error reply. */
-static bool decode_collection(struct restoring *r)
+static bool decode_collection(struct restoring *r, bool is_of_valkey)
 {
     uint64_t value_max = r->env->limits->value_max;
     struct rdb_reader reader = rdb_reader_of(&r->payload);
@@ -290,16 +293,18 @@ static bool decode_collection(struct restoring *r)
         .on_part = restore_part,
         .ctx = r};
     const struct collection *c = &r->dumped.stream.c;
+    uint8_t type = byte_get_u8(&r->payload);
     int rv;
 
     reader.may_work = may_decode;
-    rv = rdb_value_read(&value, byte_get_u8(&r->payload));
+    rv = rdb_value_read(&value, is_of_valkey ? rdb_valkey_type(type) : type);
     if (rv == ERR_NOMEM || store_take_failure(r->env->store)) {
         command_out_of_memory(r->env, r->reply);
     } else if (rv == 0 && value.excess != NULL) {
         reply_excess(r->reply, value.excess);
     } else if (rv == 0 && byte_left(&r->payload) == 0 &&
-               (c->count > 0 || c->type == STORE_STREAM)) {
+               (c->count > 0 || c->type == STORE_STREAM ||
+                r->has_expired_fields)) {
         return true;
     } else if (rv != ERR_STOPPED) {
         resp_error(r->reply, error_format);
@@ -323,6 +328,7 @@ static void restore_collection(struct command_env *env,
         .env = env,
         .reply = reply};
     struct collection *c = &r.dumped.stream.c;
+    uint8_t version = argv[3].data[argv[3].size - RDB_DUMP_TAIL];
 
     if (!command_since(env, LEVEL_3)) {
         resp_error(reply, "ERR Bad data format: only strings can be restored");
@@ -332,9 +338,11 @@ static void restore_collection(struct command_env *env,
                       (uint8_t)kind_of(argv[3]));
     c->expire_ms = at_ms;
     dumped_open(&r.dumped);
-    if (!decode_collection(&r)) {
+    if (!decode_collection(&r, version >= RDB_VALKEY_VERSION &&
+                                   command_since(env, LEVEL_5))) {
         collection_discard(c);
-    } else if (command_has_passed(env, at_ms)) {
+    } else if (command_has_passed(env, at_ms) ||
+               (r.has_expired_fields && c->count == 0)) {
         collection_discard(c);
         if (command_remove_key(env, argv[1], reply)) {
             resp_simple(reply, "OK");

@@ -5,6 +5,7 @@
 #include "node/command/elements.h"
 #include "node/command/score.h"
 #include "util/err.h"
+#include "util/number.h"
 #include "node/rdb/rdb_packed.h"
 
 enum {
@@ -12,7 +13,8 @@ enum {
      * at this many entries or bytes, as in Redis. */
     NODE_ENTRIES_MAX = 100,
     NODE_BYTES = 4096,
-    ID_SIZE = 16
+    ID_SIZE = 16,
+    EXPIRING_HASH_VERSION = 12
 };
 
 struct writing {
@@ -58,7 +60,27 @@ static void put_string(struct writing *w, struct bytes text)
     put(w, text.data, text.size);
 }
 
-static void write_elements(struct writing *w, const struct collection *c)
+/* The earliest expiry of a visible field; 0 if none expires. */
+static uint64_t earliest_expiry(struct writing *w, const struct collection *c)
+{
+    struct collection_iter it;
+    struct element e;
+    uint64_t first_ms = 0;
+
+    if (c->type != STORE_HASH || c->head.first_ms == 0 ||
+        !goes_on(w, c->count * COMMAND_WORK_SEARCH)) {
+        return 0;
+    }
+    collection_seek(&it, c, 0, false);
+    while (collection_next(&it, &e)) {
+        uint64_t ms = collection_field_expiry(c, e.name);
+        first_ms = ms != 0 && (first_ms == 0 || ms < first_ms) ? ms : first_ms;
+    }
+    return first_ms;
+}
+
+static void write_elements(struct writing *w, const struct collection *c,
+                           uint64_t first_ms)
 {
     struct collection_iter it;
     struct element e;
@@ -69,6 +91,10 @@ static void write_elements(struct writing *w, const struct collection *c)
      * too large fails before it is written. */
     (void)goes_on(w, c->count * (c->type == STORE_HASH ? 2 : 1));
     while (!w->refused && collection_next(&it, &e)) {
+        if (first_ms != 0) {
+            uint64_t ms = collection_field_expiry(c, e.name);
+            put_length(w, ms != 0 ? ms - first_ms + 1 : 0);
+        }
         put_string(w, c->type == STORE_LIST ? e.value : e.name);
         if (c->type == STORE_HASH) {
             put_string(w, e.value);
@@ -300,12 +326,19 @@ unsigned dumped_write(struct command_env *env, const struct collection *c,
                  [STORE_ZSET] = {RDB_TYPE_ZSET, 8},
                  [STORE_STREAM] = {RDB_TYPE_STREAM, 10}};
     struct writing w = {env, out, start, false};
+    uint64_t first_ms = earliest_expiry(&w, c);
 
+    if (first_ms != 0) {
+        put(&w, &(uint8_t){RDB_TYPE_EXPIRING_HASH}, 1);
+        put_u64(&w, first_ms);
+        write_elements(&w, c, first_ms);
+        return goes_on(&w, 0) ? EXPIRING_HASH_VERSION : 0;
+    }
     put(&w, &forms[c->type].type, 1);
     if (c->type == STORE_STREAM) {
         write_stream(&w, c);
     } else {
-        write_elements(&w, c);
+        write_elements(&w, c, 0);
     }
     return goes_on(&w, 0) ? forms[c->type].version : 0;
 }
@@ -331,6 +364,12 @@ static int add_element(struct collection *c, const struct rdb_part *part)
     if (c->type == STORE_LIST) {
         collection_insert(c, c->count, part->name);
         return 0;
+    }
+    if (part->time_ms != 0) {
+        uint64_t ms = number_min(part->time_ms, COLLECTION_EXPIRY_MAX);
+        return collection_put_field(c, part->name, part->value, ms)
+                   ? 0
+                   : ERR_CORRUPT;
     }
     return collection_put(c, part->name,
                           c->type == STORE_ZSET

@@ -12,10 +12,10 @@
 #include "node/rdb/rdb_value.h"
 
 /* Append the type and the value of a collection to `out`, in an encoding that
- * Redis 7.0 loads. Returns the RDB version that this encoding needs. At a limit
- * it returns 0, and replaces the contents of `out` from the offset `start` on
- * with an error reply. If env is NULL, no limits apply, and the caller must
- * check out->failed. */
+ * Redis 7.0 loads, or 7.4 if a field expires. Returns the RDB version that this
+ * encoding needs. At a limit it returns 0, and replaces the contents of `out`
+ * from the offset `start` on with an error reply. If env is NULL, no limits
+ * apply, and the caller must check out->failed. */
 unsigned dumped_write(struct command_env *env, const struct collection *c,
                       struct buffer *out, size_t start);
 

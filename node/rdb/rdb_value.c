@@ -52,7 +52,7 @@ static const struct encoding {
     {21, RDB_STREAM, "", RDB_LISTPACK, 3},
     {22, RDB_HASH, "env", RDB_UNPACKED, 0},
     {23, RDB_HASH, "nve", RDB_LISTPACK, 0},
-    {24, RDB_HASH, "rnv", RDB_UNPACKED, 2},
+    {RDB_TYPE_EXPIRING_HASH, RDB_HASH, "rnv", RDB_UNPACKED, 2},
     {25, RDB_HASH, "nve", RDB_LISTPACK, 2},
     {26, RDB_STREAM, "", RDB_LISTPACK, 4},
     {27, RDB_STREAM, "", RDB_LISTPACK, 5},

@@ -23,8 +23,15 @@ enum {
     RDB_TYPE_HASH = 4,
     RDB_TYPE_ZSET = 5,
     RDB_TYPE_STREAM = 19,
+    RDB_TYPE_EXPIRING_HASH = 24,
     RDB_TYPE_VALKEY_HASH = 256 + 22
 };
+
+/* The type for rdb_value_read of a type byte in a file or DUMP of Valkey. */
+static inline unsigned rdb_valkey_type(uint8_t type)
+{
+    return type >= RDB_TYPE_VALKEY_HASH - 256 ? 256u + type : type;
+}
 
 /* Flags of an entry in a listpack of a stream. */
 enum { RDB_ENTRY_DELETED = 1, RDB_ENTRY_SAME_FIELDS = 2 };

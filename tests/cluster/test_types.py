@@ -9,12 +9,13 @@ import socket
 import subprocess
 import tempfile
 import threading
+import time
 import unittest
 from pathlib import Path
 
 import redis
 
-from redis_data import connect, contents, fill
+from redis_data import LATER, connect, contents, fill
 from testbed import Ctl, Node, free_port, take_programs, until
 
 CTL, PROGRAM = take_programs()
@@ -163,6 +164,24 @@ class Types(unittest.TestCase):
         text = self.ctl('export', '--user', 'reader', '--password-file', 'password', code=3)
         self.assertIn("'lrange'", text)
         self.assertNotIn('changed', text)
+
+    def test_fields_keep_their_expiry(self):
+        now_ms = int(time.time() * 1000)
+        lasting = [[f'f{i}', 'v' * 200, *([LATER + i] if i % 3 else [])] for i in range(3000)]
+        # These expire between the pieces of the import.
+        brief = [[f'b{i}', 'v', now_ms + i] for i in range(1000)]
+        data = json.dumps({'key': 'h', 'type': 'hash', 'value': brief + lasting}).encode()
+        self.ctl('import', '--direct', data=data, at=[f'127.0.0.1:{Cutter(self.port, {2}).port}'])
+        until(lambda: self.node('HLEN', 'h') == len(lasting), 'the brief fields have expired')
+        self.node('ACL', 'SETUSER', 'pages', 'on', '>secret', '~*', '+@all', '-dump')
+        self.addCleanup(self.node, 'ACL', 'DELUSER', 'pages')
+        (self.dir / 'password').write_text('secret')
+        for form, user in ('aof', ''), ('resp', ' --user pages --password-file password'):
+            data = self.ctl(f'export --format {form}{user}')
+            self.node('FLUSHALL')
+            self.ctl('import', '--format', form, data=data)
+        rows = [row for line in self.ctl('export').splitlines() for row in json.loads(line)['value']]
+        self.assertEqual(sorted(rows), sorted(lasting))
 
     def test_lost_replies_double_nothing(self):
         data = self.ctl('export', '--match', 'list:[bs]*', at=self.at_redis)

@@ -197,9 +197,10 @@ static void test_redis_file_current_versions_succeed(void **state)
     (void)state;
     assert_string_equal(
         COMMANDS_OF("VALKEY080\x16\1h\1\1f\1w12345678" RDB_KEY RDB_END),
-        K_IS_V);
-    assert_int_equal(n_skipped("hashes with fields that expire"), 1);
-    assert_int_equal(file.skipped.n_losses, 1);
+        "*4 $4 HSET $1 h $1 f $1 w "
+        "*6 $10 HPEXPIREAT $1 h $14 70368744177663 $6 FIELDS $1 1 $1 "
+        "f " K_IS_V);
+    assert_int_equal(file.skipped.n_losses, 0);
     assert_string_equal(COMMANDS_OF("REDIS0012\x16\1h\2\0\1f\1w\5\1g\1x"
                                     "\x6b\7" RDB_KEY RDB_END),
                         "*4 $4 HSET $1 h $1 f $1 w " K_IS_V);
@@ -303,7 +304,7 @@ static void test_redis_file_missing_key_is_a_loss(void **state)
         "SET k v;SWAPDB 1 16",
         "MSET k v s old;SORT k ALPHA STORE s",
         "MSET k v s old;GEORADIUS k 0 0 1 km STOREDIST s",
-        "SET k v;HSET h f v;HPEXPIREAT h 9 FIELDS 1 f;HSET h g w"};
+        "SET k v;HSET h f v;HUNKNOWN h f;HSET h g w"};
     (void)state;
     for (size_t i = 0; i < sizeof(scripts) / sizeof(scripts[0]); i++) {
         assert_string_equal(commands_of_aof(scripts[i]), K_IS_V);
@@ -314,6 +315,11 @@ static void test_redis_file_missing_key_is_a_loss(void **state)
 static void test_redis_file_forms_for_replicas_succeed(void **state)
 {
     (void)state;
+    assert_string_equal(
+        commands_of_aof(
+            "HSETEX h PXAT 9 FIELDS 2 ex v f v;HPERSIST h FIELDS 1 f;"
+            "HSETEX h KEEPTTL FIELDS 1 ex w"),
+        "*4 $4 HSET $1 h $1 f $1 v ");
     assert_string_equal(
         commands_of_aof("HSETEX h KEEPTTL FIELDS 1 f v;"
                         "XADD s KEEPREF MAXLEN = 1 LIMIT 5 1-1 LIMIT v;"

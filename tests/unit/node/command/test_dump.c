@@ -2,6 +2,7 @@
  * tests/cluster/test_types.py exchanges them with Redis. */
 #include "tests/unit/node/command/command_fixture.h"
 
+#include "node/command/level.h"
 #include "node/rdb/rdb.h"
 
 #define BYTES(literal)                                                         \
@@ -12,13 +13,14 @@
 static struct bytes argv[5];
 
 /* RESTORE k with the type and value of a payload. */
-static void restore(struct fixture *f, const char *ttl, struct bytes value)
+static void restore_version(struct fixture *f, const char *ttl,
+                            struct bytes value, uint16_t version)
 {
     static uint8_t payload[4 << 20];
     struct byte_writer w = byte_writer(payload, sizeof payload);
 
     byte_put(&w, value.data, value.size);
-    byte_put_u16(&w, 10);
+    byte_put_u16(&w, version);
     byte_put_u64(&w, rdb_checksum(0, payload, value.size + 2));
     assert_false(w.failed);
     argv[0] = bytes_of("RESTORE");
@@ -27,6 +29,40 @@ static void restore(struct fixture *f, const char *ttl, struct bytes value)
     argv[3] = (struct bytes){payload, value.size + RDB_DUMP_TAIL};
     argv[4] = bytes_of("REPLACE");
     run_args(f, 5, argv);
+}
+
+static void restore(struct fixture *f, const char *ttl, struct bytes value)
+{
+    restore_version(f, ttl, value, 10);
+}
+
+#define LATE "\0\0\0\0\0\4\0\0" /* 2^42 ms */
+
+static void test_dump_expiring_fields_need_level_5(void **state)
+{
+    /* The field f expires, g does not, and h has expired. */
+    const struct bytes redis = BYTES("\x18" LATE "\2\1\1f\1v\0\1g\1w");
+    const struct bytes valkey =
+        BYTES("\x16\3\1f\1v" LATE "\1g\1w\xff\xff\xff\xff\xff\xff\xff\xff"
+              "\1h\1x\5\0\0\0\0\0\0\0");
+    struct fixture *f = *state;
+
+    for (int i = 0; i < 2; i++) {
+        use_level(f, LEVEL_4);
+        restore_version(f, "0", i ? valkey : redis, i ? 80 : 12);
+        assert_reply_prefix(f, BAD);
+        assert_int_equal(level_raise(f->env.store, LEVEL_5), 0);
+        use_level(f, LEVEL_5);
+        restore_version(f, "0", i ? valkey : redis, i ? 80 : 12);
+        check(f, "HPEXPIRETIME k FIELDS 3 f g h",
+              "*3\r\n:4398046511104\r\n:-1\r\n:-2\r\n");
+        run(f, "HDEL k g");
+        run(f, "DUMP k");
+        assert_memory_equal(buffer_data(&f->reply),
+                            "$25\r\n\x18" LATE "\1\1\1f\1v\x0c", 21);
+        restore(f, "0", BYTES("\x16\1\5\1f\1v"));
+        check(f, "EXISTS k", ":0\r\n");
+    }
 }
 
 static void test_dump_collection_is_new_long_and_reserved(void **state)
@@ -124,6 +160,7 @@ int main(void)
         TEST(test_dump_collection_is_new_long_and_reserved),
         TEST(test_dump_collection_in_an_old_entry_is_rejected),
         TEST(test_dump_invalid_collection_is_rejected),
+        TEST(test_dump_expiring_fields_need_level_5),
         TEST(test_dump_too_many_elements_are_rejected),
         TEST(test_dump_above_the_limit_of_a_reply_fails),
     };
