@@ -116,6 +116,7 @@ void caller_finish(struct caller *c, const char *reason)
                       "client_closed address=%s reason=%s", c->address, reason);
     }
     c->is_finished = c->input_ended = true;
+    cached_clear(c);
     dispatch_detach(c, true);
     while (!list_is_empty(&c->calls)) {
         returns_abandon(c);
@@ -179,10 +180,15 @@ void caller_answer(struct caller *c, struct bytes reply)
         returns_note(c, call, reply);
         caller_write(c, reply);
     }
+    if (!list_is_empty(&c->settings.tracking) && !c->is_finished) {
+        cached_note(c, call);
+    }
     if (!settings_note(&c->settings, call, reply, index)) {
         caller_finish(c, "memory");
     } else if (is_final) {
         caller_finish(c, NULL);
+    } else if (c->cached != NULL && list_is_empty(&c->settings.tracking)) {
+        cached_clear(c);
     }
     /* The context assumes that MULTI and RESET succeed. The replies correct it.
      */

@@ -78,6 +78,7 @@ void dispatch_detach(struct caller *c, bool may_have_run)
         caller_set_state(c, call, is_in_doubt ? CALL_IN_DOUBT : CALL_WAITING);
     }
     assert(c->n_sent == 0 && c->n_holding == 0 && c->sent_bytes == 0);
+    cached_invalidate(c);
     pieces_drop(c);
     table_remove(&g->by_id, &c->by_id);
     g->n_sent -= c->n_restoring;
@@ -426,6 +427,7 @@ static void restored(struct caller *c, struct bytes reply)
     c->gateway->n_restoring--;
     if (c->n_restoring == 0) {
         end_restoring(c);
+        cached_invalidate(c); /* BCAST has missed the changes until now */
     }
     if (!is_optional && bytes_starts(reply, bytes_of("-"))) {
         caller_finish(c, "settings");

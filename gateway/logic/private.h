@@ -4,7 +4,7 @@
 #define GATEWAY_LOGIC_PRIVATE_H
 
 #include "gateway/logic/gateway.h"
-#include "node/client/table.h"
+#include "node/client/tracked.h"
 #include "node/command/stamp.h"
 #include "node/resp/resp.h"
 #include "node/session/link_frame.h"
@@ -127,6 +127,7 @@ enum setting {
     SETTING_LIB_NAME,
     SETTING_LIB_VERSION,
     SETTING_READONLY,
+    SETTING_CACHING, /* for the next command, so it is restored last */
     N_SETTINGS
 };
 
@@ -139,6 +140,8 @@ struct settings {
     bool is_aborted;         /* on the next link; see also shed.c */
     struct list watches;     /* the calls of WATCH */
     uint64_t watch_index;    /* the log index of the first; 0: they are lost */
+    struct list tracking;    /* the calls of CLIENT TRACKING ON */
+    bool is_bcast, is_optin; /* options of the last of them */
     bool is_watching, is_monitor, resp3, has_written;
     uint8_t db;
     uint64_t memory;
@@ -300,6 +303,7 @@ struct caller {
     unsigned n_lost_links; /* since its last reply */
     uint64_t n_output;     /* all bytes that were appended to `out` */
     uint64_t n_consumed;
+    struct tracked_set *cached; /* cached.c */
     /* batch.c */
     struct list batched;
     unsigned n_unbatched; /* this many calls must be sent singly */
@@ -455,6 +459,15 @@ bool returns_postpone(struct caller *c, bool may_have_run);
 /* Handle the reply to a CALL_RETURN. True: the call is sent again later. */
 bool returns_retry(struct caller *c, struct bytes reply);
 
+/* ---- cached.c: client-side caching ---- */
+
+/* Record the keys of a call, after its reply and before settings_note. */
+void cached_note(struct caller *c, const struct call *call);
+/* Invalidate everything that the client may have cached. */
+void cached_invalidate(struct caller *c);
+/* Free the recorded keys, without a message. */
+void cached_clear(struct caller *c);
+
 /* ---- locals.c: INFO and the like in a transaction ---- */
 
 /* Answer the first call, an EXEC, with its stored reply. This may insert calls
@@ -503,6 +516,7 @@ struct gateway {
     uint64_t silence_ms, silence_until_ms; /* see silence_limit_ms */
     uint64_t cluster, request_max;         /* 0: unknown */
     uint64_t cluster_name;                 /* its hash */
+    struct tracked_index cached;
     struct lease lease;
 };
 

@@ -128,8 +128,11 @@ void recovery_resolve(struct caller *c)
             n_past = n;
         }
     }
-    for (; n_past > 0 && !c->is_finished; n_past--) {
+    for (n = 0; n < n_past && !c->is_finished; n++) {
         answer_past(c);
+    }
+    if (n_past > 0) {
+        cached_invalidate(c); /* no node tracks the keys of a stored reply */
     }
     LIST_FOR_EACH (struct call, call, &c->calls, link) {
         if (call->state == CALL_IN_DOUBT && !call->is_single_try) {

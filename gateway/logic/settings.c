@@ -221,6 +221,32 @@ static bool note_select(struct settings *s, const struct bytes *argv)
     return set(s, SETTING_DATABASE, 2, argv);
 }
 
+/* Each call may add prefixes, so all are kept, except plain repetitions. */
+static bool note_tracking(struct settings *s, const struct call *call,
+                          bool is_on)
+{
+    const struct call *last = LIST_ITEM(s->tracking.last, struct call, link);
+    struct bytes rest = is_on ? call_args(call) : bytes_of(""), option;
+
+    s->is_bcast = s->is_optin = false;
+    while (call_next_arg(&rest, &option)) {
+        s->is_bcast |= command_is(option, "BCAST");
+        s->is_optin |= command_is(option, "OPTIN");
+    }
+    if (!is_on) {
+        free_calls(s, &s->tracking);
+    } else if (last == NULL ||
+               bytes_compare(call_args(last), call_args(call)) != 0) {
+        struct call *copy = call_copy(call);
+
+        if (copy == NULL) {
+            return false;
+        }
+        keep_call(s, &s->tracking, copy);
+    }
+    return set(s, SETTING_CACHING, 0, NULL);
+}
+
 bool settings_inherit(struct settings *s, const struct settings *from,
                       unsigned db)
 {
@@ -252,6 +278,7 @@ static void reset(struct settings *s)
     (void)set(s, SETTING_DATABASE, 0, NULL);
     (void)set(s, SETTING_NAME, 0, NULL);
     (void)set(s, SETTING_READONLY, 0, NULL);
+    (void)note_tracking(s, NULL, false);
     s->resp3 = s->is_monitor = false;
     s->db = 0;
 }
@@ -282,8 +309,12 @@ static bool apply(struct settings *s, const struct call *call)
     case COMMAND_CODE_SELECT:
         return note_select(s, argv);
     case COMMAND_CODE_CLIENT:
+        if (command_is(argv[1], "TRACKING")) {
+            return note_tracking(s, call, command_is(argv[2], "ON"));
+        }
         return set(s,
-                   argc == 3                         ? SETTING_NAME
+                   command_is(argv[1], "CACHING")    ? SETTING_CACHING
+                   : argc == 3                       ? SETTING_NAME
                    : command_is(argv[2], "LIB-NAME") ? SETTING_LIB_NAME
                                                      : SETTING_LIB_VERSION,
                    argc, argv);
@@ -325,12 +356,31 @@ static bool apply_queued(struct settings *s, struct bytes reply)
     return is_done;
 }
 
+/* Whether the node has ended the effect of CLIENT CACHING at this call. */
+static bool ends_caching(const struct call *call, bool is_open,
+                         struct bytes reply)
+{
+    struct bytes rest = call_args(call), name;
+
+    if (is_open) {
+        return call->role == CALL_EXEC || call->role == CALL_DISCARD;
+    }
+    return call->role == CALL_MULTI
+               ? is_error(reply)
+               : !call_is_local(call) && call_next_arg(&rest, &name) &&
+                     !command_is(name, "CLIENT");
+}
+
 bool settings_note(struct settings *s, struct call *call, struct bytes reply,
                    uint64_t index)
 {
     bool is_open = !list_is_empty(&s->transaction), is_done = true;
 
     s->has_written |= call->is_write;
+    if (s->calls[SETTING_CACHING] != NULL &&
+        ends_caching(call, is_open, reply)) {
+        (void)set(s, SETTING_CACHING, 0, NULL);
+    }
     if (!is_error(reply) &&
         (call->role == CALL_MULTI || (call->role == CALL_QUEUED && is_open))) {
         keep_call(s, &s->transaction, call);
@@ -364,11 +414,12 @@ uint64_t settings_restore(struct caller *c, struct node *node,
                           uint64_t *n_optional)
 {
     const struct settings *s = &c->settings;
+    const struct call *caching = s->calls[SETTING_CACHING];
     const struct bytes none = {NULL, 0};
     struct link_head head = {.kind = LINK_REQUEST, .client = c->by_id.hash};
     uint64_t first = node->n_frames, first_optional;
 
-    for (unsigned i = SETTING_LOGIN + 1; i < N_SETTINGS; i++) {
+    for (unsigned i = SETTING_LOGIN + 1; i < SETTING_CACHING; i++) {
         if (s->calls[i] != NULL) {
             node_put(node, &head, s->calls[i]->argc, call_args(s->calls[i]));
         }
@@ -392,6 +443,12 @@ uint64_t settings_restore(struct caller *c, struct node *node,
                                             .client = head.client,
                                             .number = s->watch_index},
                         "");
+    }
+    LIST_FOR_EACH (struct call, call, &s->tracking, link) {
+        pieces_put(c, &head, call->argc, call_args(call));
+    }
+    if (caching != NULL) {
+        pieces_put(c, &head, caching->argc, call_args(caching));
     }
     /* If the node refuses a part of the transaction, only its EXEC fails. */
     first_optional = node->n_frames;

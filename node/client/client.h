@@ -20,6 +20,7 @@
 #include "node/client/scope.h"
 #include "node/client/survey.h"
 #include "node/client/tally.h"
+#include "node/client/tracking.h"
 #include "node/client/transaction.h"
 #include "node/client/turn.h"
 #include "node/client/wait.h"
@@ -36,6 +37,7 @@ struct client {
     struct scope scope;
     struct pause_hold hold;
     struct monitor monitor;
+    struct tracker tracker;
 };
 
 /* What all clients share; core.clients points to it. */
@@ -56,6 +58,7 @@ struct clients {
     struct freeze freeze;
     struct monitor_list monitors;
     struct denial_log denials;
+    struct tracking tracking;
 };
 
 static inline struct client *client_of(const struct session *session)

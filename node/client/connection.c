@@ -81,6 +81,7 @@ static void hello(struct session *session, uint32_t argc,
 static void reset(struct session *session, struct buffer *reply)
 {
     struct bytes none = {NULL, 0};
+    tracking_end(session);
     session_set_resp3(session, false);
     session_set_readonly(session, false);
     access_reset(session);
@@ -157,6 +158,7 @@ static const char *flags_of(const struct session *of)
     }
     return client_of(of)->transaction.queue != NULL ? "x"
            : is_subscriber(of)                      ? "P"
+           : of->tracking != NULL                   ? "t"
                                                     : "N";
 }
 
@@ -390,8 +392,12 @@ static void client_help(struct buffer *reply)
 {
     static const char *const lines[] = {
         "CLIENT <subcommand> [<arg> [value] [opt] ...]. Subcommands are:",
+        "CACHING (YES|NO)",
+        "    Choose whether the keys of the next command are tracked.",
         "GETNAME",
         "    Return the name of the current connection.",
+        "GETREDIR",
+        "    Return 0 if tracking is on, else -1.",
         "ID",
         "    Return the ID of the current connection.",
         "INFO",
@@ -415,6 +421,10 @@ static void client_help(struct buffer *reply)
         "    Set the name or version of the client library.",
         "SETNAME <name>",
         "    Assign the name <name> to the current connection.",
+        "TRACKING (ON|OFF) [BCAST] [PREFIX <prefix>] [OPTIN|OPTOUT] [NOLOOP]",
+        "    Send invalidations for the cache of the client.",
+        "TRACKINGINFO",
+        "    Return the options of tracking.",
         "UNBLOCK <id> [TIMEOUT|ERROR]",
         "    End the blocking command of a client.",
         "UNPAUSE",
@@ -467,10 +477,9 @@ static void client(struct session *session, uint32_t argc,
     } else if (command_is(argv[1], "HELP")) {
         client_help(reply);
     } else if (command_is(argv[1], "NO-EVICT") ||
-               command_is(argv[1], "NO-TOUCH") ||
-               command_is(argv[1], "TRACKING")) {
-        resp_simple(reply, "OK"); /* nothing is evicted or tracked */
-    } else {
+               command_is(argv[1], "NO-TOUCH")) {
+        resp_simple(reply, "OK"); /* nothing is evicted */
+    } else if (!tracking_command(session, argc, argv, reply)) {
         list(session, argc, argv, reply);
     }
     if (!session->resp3 || session_client_searches(argv)) {

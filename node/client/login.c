@@ -83,6 +83,9 @@ static bool confirmed(struct request *r)
         access_hash(r->argv[at], hash);
     }
     accepted = access_log_in(session, name_in(r), at > 0 ? hash : NULL);
+    if (accepted) {
+        tracking_rights_changed(session);
+    }
     if (at == 0) {
         access_set_certificate(session, "");
     } else if (!accepted) {
@@ -145,6 +148,7 @@ void login_users_changed(struct core *s, bool replaced)
     LIST_FOR_EACH (struct session, at, &s->sessions.all, link) {
         if (access_revoke(at)) {
             session_abort_queue(at);
+            tracking_rights_changed(at);
             if (!pubsub_is_allowed(at)) {
                 session_kill(at);
             }

@@ -27,7 +27,7 @@ void publish_put_head(const struct session *session, size_t n,
     }
 }
 
-static void disconnect(struct session *session, const char *reason)
+void publish_disconnect(struct session *session, const char *reason)
 {
     if (!session->failed) {
         session->core->stats.n_subscribers_closed++;
@@ -57,7 +57,7 @@ static void send_to(const struct subscription *to, const struct message *m)
     }
     if (buffer_size(out) > PUBLISH_OUTPUT_MAX ||
         buffer_size(&session->output) > PUBLISH_OUTPUT_MAX) {
-        disconnect(session, "slow");
+        publish_disconnect(session, "slow");
         return;
     }
     publish_put_head(session, is_pattern ? 4 : 3, out);
@@ -92,7 +92,7 @@ static uint64_t serve(struct core *s, const struct message *m)
         if (!to->is_for_sentinel && !is_trial && m != NULL) {
             send_to(to, m);
         } else if (!to->is_for_sentinel && !is_trial) {
-            disconnect(to->session, "pattern");
+            publish_disconnect(to->session, "pattern");
         }
         n += !to->is_for_sentinel && m != NULL;
         pace(s, SEND_WORK + (m == NULL ? 0 : m->channel.size + m->text.size) /
@@ -220,7 +220,7 @@ static void replay(struct session *session, const struct message *m)
             send_to(to, m);
         }
         if (n_steps > MATCH_STEPS_MAX) {
-            disconnect(session, "pattern");
+            publish_disconnect(session, "pattern");
         }
     }
 }
@@ -232,7 +232,7 @@ bool publish_replay(struct session *session, uint64_t index)
     uint64_t applied = replica_applied(s->replica);
 
     if (index > applied || index < (h->is_on ? h->after : applied)) {
-        disconnect(session, "gap");
+        publish_disconnect(session, "gap");
         return false;
     }
     for (const struct history_message *m = history_after(h, index);

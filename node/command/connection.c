@@ -330,16 +330,8 @@ static bool check_client_kill(uint32_t argc, const struct bytes *argv,
 /* NO-EVICT, NO-TOUCH and TRACKING. */
 static bool check_client_switch(const struct bytes *argv, struct buffer *reply)
 {
-    bool on = command_is(argv[2], "ON");
-
-    if (!on && !command_is(argv[2], "OFF")) {
+    if (!command_is(argv[2], "ON") && !command_is(argv[2], "OFF")) {
         resp_error(reply, command_error_syntax);
-        return false;
-    }
-    if (on && command_is(argv[1], "TRACKING")) {
-        /* rueidis recognizes the refusal by the word CLIENT. */
-        resp_error(reply, "ERR CLIENT TRACKING is not supported; disable the "
-                          "cache of the client library");
         return false;
     }
     return true;

@@ -13,11 +13,13 @@ const struct command_subcommand command_subcommands_acl[] = {
     {"SETUSER", -3, ADMIN}, {"USERS", 2, ADMIN | REPORTS},
     {"WHOAMI", 2, REPORTS}, {0}};
 const struct command_subcommand command_subcommands_client[] = {
-    {"GETNAME", 2, REPORTS}, {"HELP", 2, REPORTS}, {"ID", 2, REPORTS},
+    {"CACHING", 3, COMMAND_SETS_CONNECTION}, {"GETNAME", 2, REPORTS},
+    {"GETREDIR", 2, REPORTS}, {"HELP", 2, REPORTS}, {"ID", 2, REPORTS},
     {"INFO", 2, REPORTS}, {"KILL", -3, ADMIN}, {"LIST", -2, ADMIN | REPORTS},
     {"NO-EVICT", 3, ADMIN}, {"NO-TOUCH", 3, 0}, {"PAUSE", -3, ADMIN},
     {"REPLY", 3, 0}, {"SETINFO", 4, COMMAND_SETS_CONNECTION},
-    {"SETNAME", 3, COMMAND_SETS_CONNECTION}, {"TRACKING", -3, 0},
+    {"SETNAME", 3, COMMAND_SETS_CONNECTION},
+    {"TRACKING", -3, COMMAND_SETS_CONNECTION}, {"TRACKINGINFO", 2, REPORTS},
     {"UNBLOCK", -3, ADMIN}, {"UNPAUSE", 2, ADMIN}, {0}};
 const struct command_subcommand command_subcommands_cluster[] = {
     {"COUNTKEYSINSLOT", 3, 0}, {"HELP", 2, 0}, {"INFO", 2, 0},

@@ -62,6 +62,9 @@ static void put_clients(struct report *r, const struct info_facts *f)
                   "Clients with a subscription.");
     report_field(r, "watching_clients", f->service->n_watching);
     report_field(r, "total_watched_keys", f->service->n_watched);
+    report_field(r, "tracking_clients", f->service->n_tracking);
+    report_field(r, "tracking_total_items", f->service->n_tracked);
+    report_field(r, "tracking_evicted_items", f->service->n_tracking_evictions);
     report_number(r, "transaction_bytes", f->service->transaction_bytes,
                   "transaction_bytes",
                   "Memory of queued commands and watched keys.");

@@ -39,7 +39,8 @@ bool batch_is_valid(uint32_t argc, const struct bytes *argv)
     return !r.failed && byte_left(&r) == 0 && n == argc;
 }
 
-/* Near the memory limit, the leader must judge each request alone. */
+/* Near the memory limit, the leader must judge each request alone. The keys of
+ * a batch are not tracked. */
 static bool takes_batches(const struct session *session)
 {
     const struct core *s = session->core;
@@ -52,6 +53,9 @@ static bool takes_batches(const struct session *session)
         s->refusal[0] != '\0' || s->clients->pause.until_ms != 0 ||
         !access_is_authenticated(session) || session_first(session) != NULL ||
         c->transaction.queue != NULL || c->watches.n > 0 || c->watches.broken ||
+        (session->tracking != NULL &&
+         (c->tracker.mode.flags & (TRACKING_OPTIN | TRACKING_YES)) !=
+             TRACKING_OPTIN) ||
         (subscriber_count(&c->subscriber) > 0 && !session->resp3)) {
         return false;
     }

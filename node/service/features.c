@@ -159,7 +159,13 @@ static void answer_peers(struct core *s)
         .close = publish_close)                                                \
     ROW(e, x, !list_is_empty(&s->links->all),                                  \
         .advanced = guests_applied, .has_work = guests_have_work,              \
-        .deadline_ms = guests_deadline_ms, .timer = guests_work)
+        .deadline_ms = guests_deadline_ms, .timer = guests_work)               \
+    ROW(e, x, c->tracking.n_clients > 0,                                       \
+        .touched = tracking_touched, .advanced = tracking_applied,             \
+        .installed = tracking_installed, .lost_log = tracking_lost_log)        \
+    ROW(e, x, !list_is_empty(&c->tracking.index.dropped),                      \
+        .has_work = tracking_has_work, .timer = tracking_timer,                \
+        .close = tracking_close)
 /* clang-format on */
 
 #define ROW(event, statement, is_in_use, ...)                                  \

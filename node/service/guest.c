@@ -76,6 +76,11 @@ static void replied(struct session *session)
     outbox_frame(&guest_of(session)->outbox, LINK_REPLY);
 }
 
+static void pushed(struct session *session)
+{
+    outbox_frame(&guest_of(session)->outbox, LINK_MESSAGES);
+}
+
 static struct buffer *messages(struct session *session)
 {
     struct guest *g = guest_of(session);
@@ -452,6 +457,7 @@ static void guest_open(struct link *l, const struct link_head *h,
                               .is_resuming = (h->flags & LINK_RESUMES) != 0,
                               .restores = (h->flags & LINK_RESTORES) != 0,
                               .replied = replied,
+                              .pushed = l->is_extended ? pushed : NULL,
                               .messages = messages,
                               .rewrite = rewrite};
     list_append(&guests_on(l)->guests, &g->guest_link);

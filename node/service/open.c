@@ -182,6 +182,7 @@ void session_close(struct session *session)
     blocked_end_session(session);
     session_drop_requests(session);
     session_kill(session); /* so that no more messages are sent to it */
+    tracking_end(session);
     session_remove(session);
     monitor_end(session);
     access_close(session);

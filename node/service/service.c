@@ -240,6 +240,9 @@ static void on_applying(void *ctx, const struct proposal *p)
     struct core *s = ctx;
     if (s->replica != NULL && !s->stopping) {
         forward_applying(s, p);
+        if (s->clients->tracking.n_clients > 0) {
+            tracking_applying(s, p);
+        }
     }
 }
 
@@ -437,6 +440,8 @@ void service_get_stats(const struct service *service, struct service_stats *out)
     *out = s->stats;
     out->n_watching = s->clients->watches.n_sessions;
     out->n_watched = s->clients->watches.by_key.n;
+    out->n_tracking = s->clients->tracking.n_clients;
+    out->n_tracked = s->clients->tracking.index.by_hash.n;
     out->n_blocked = s->clients->blocked.n + pause_count(s);
     out->n_subscribers = s->clients->channels.n_subscribers;
     out->n_channels = s->clients->channels.n[CHANNEL_PLAIN];

@@ -444,6 +444,9 @@ bool session_submit(struct session *session, uint32_t argc,
         command != NULL) {
         errors_count_call(core_calls(s, command), buffer_bytes(&s->scratch));
     }
+    if (session->tracking != NULL) {
+        tracking_submitted(session, command, argc, argv);
+    }
     session_count_reply(session);
     ready = session_ready(session);
     advance_all(s);
@@ -460,6 +463,7 @@ void session_refuse(struct session *session, const char *error)
     resp_error(&s->scratch, error);
     session_abort_queue(session);
     session_reply_scratch(session);
+    tracking_submitted(session, NULL, 0, NULL);
     session_count_reply(session);
     advance_all(s);
 }

@@ -34,6 +34,9 @@ struct relay {
     /* Called when a complete reply has been appended to the session's
      * output. */
     void (*replied)(struct session *session);
+    /* Likewise for invalidations. NULL: the gateway is of release 0.4, and
+     * would lose the client's tracking in a failover. */
+    void (*pushed)(struct session *session);
     /* Return the buffer to which a published message for this client is
      * appended, while the message's log entry is applied. */
     struct buffer *(*messages)(struct session *session);

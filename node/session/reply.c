@@ -258,6 +258,7 @@ bool session_emit_first(struct session *session)
     struct request *r = session_first(session);
     size_t from = buffer_size(&session->output);
     struct bytes reply;
+    enum request_state state;
     if (makes_output(r) && !passes_machine(r) && !session_has_space(session)) {
         session_time_waiting(r);
         return false;
@@ -275,6 +276,7 @@ bool session_emit_first(struct session *session)
         !r->handler->confirmed(r)) {
         return false;
     }
+    state = r->state;
     if (!put_reply(session, r)) {
         return false;
     }
@@ -290,7 +292,10 @@ bool session_emit_first(struct session *session)
         resp3_convert(&session->output, from);
     }
     reply_space_delivered(session, from, may_have_written(r));
-    request_delivered(r);
     session_reply_added(session);
+    if (session->tracking != NULL) {
+        session->tracking(r, state == REQUEST_READY);
+    }
+    request_delivered(r);
     return true;
 }

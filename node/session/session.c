@@ -213,6 +213,11 @@ void session_set_relay(struct session *session, struct relay *relay)
     session->face = FACE_STANDALONE;
 }
 
+void session_set_tracking(struct session *session, session_tracking_cb cb)
+{
+    session->tracking = cb;
+}
+
 void session_set_holder_writes(struct session *session, uint32_t n)
 {
     session->n_holder_writes = n;

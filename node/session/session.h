@@ -30,6 +30,10 @@ enum session_label {
 
 struct link;
 
+/* The reply of r is complete in the output. is_current: r has just run on the
+ * present store. The callback may append messages to any output. */
+typedef void (*session_tracking_cb)(const struct request *r, bool is_current);
+
 struct session {
     struct core *core;
     struct list_link link; /* in the list of all sessions, newest first */
@@ -48,6 +52,7 @@ struct session {
     enum face face;
     struct relay *relay;  /* NULL unless its client is behind a gateway */
     struct link *carried; /* NULL unless its client is a gateway */
+    session_tracking_cb tracking; /* NULL unless CLIENT TRACKING is on */
     session_output_cb output_cb;
     void *ctx;
     struct buffer output; /* any file may append to it */
@@ -166,6 +171,7 @@ void session_set_addresses(struct session *session, const char *address,
 /* Both pointers are retained. */
 void session_set_relay(struct session *session, struct relay *relay);
 void session_set_carried(struct session *session, struct link *link);
+void session_set_tracking(struct session *session, session_tracking_cb cb);
 void session_set_holder_writes(struct session *session, uint32_t n);
 void session_mark_external(struct session *session);
 void session_mark_sentinel(struct session *session);

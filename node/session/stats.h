@@ -54,6 +54,7 @@ struct service_stats {
     uint64_t queued_bytes; /* the part of the queued commands */
     /* The sessions that use WATCH, and the keys that they watch. */
     uint64_t n_watching, n_watched;
+    uint64_t n_tracking, n_tracked, n_tracking_evictions;
     uint64_t n_subscribers, n_channels, n_patterns, n_shard_channels;
     /* Subscribers that were disconnected because they would have missed a
      * message. */

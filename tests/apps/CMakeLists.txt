@@ -21,4 +21,7 @@ node_test(apps/gateway DEFAULT_TIMEOUT ${here}/gateway.py $<TARGET_FILE:concordk
           --brief sidekiq celery rq sessions)
 set_tests_properties(apps/gateway PROPERTIES PROCESSORS 2)
 
+node_test(apps/caches DEFAULT_TIMEOUT ${here}/caches.py $<TARGET_FILE:concordkv-bench> apps_go)
+set_tests_properties(apps/caches PROPERTIES FIXTURES_REQUIRED apps_go)
+
 node_test(apps/full_memory ${here}/full_memory.py ${ctl} ${node})

@@ -195,6 +195,13 @@ def rounds(kinds: list[str]) -> Iterator[str]:
         yield from random.sample(kinds, len(kinds))
 
 
+def enter_driver(bench: Path) -> None:
+    if 'BENCH_BIN' not in os.environ:  # the driver starts this script again, in namespaces
+        os.environ.update(BENCH_BIN=str(bench.resolve().parent), BENCH_DIR='/nonexistent',
+                          BENCH_FAULTS='', CONCORDKV_BOOTSTRAP_WAIT_MS='0')
+        os.execv(DRIVER, [str(DRIVER), 'enter', sys.executable, *sys.argv])
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument('bench', type=Path, help='concordkv-bench, next to the other programs')
@@ -210,10 +217,7 @@ def main() -> None:
     if not set(options.names) <= set(known):
         parser.error('the applications are ' + ', '.join(known))
     apps = [known[name] for name in known if name in (options.names or known)]
-    if 'BENCH_BIN' not in os.environ:  # the driver starts this script again, in namespaces
-        os.environ.update(BENCH_BIN=str(options.bench.resolve().parent), BENCH_DIR='/nonexistent',
-                          BENCH_FAULTS='', CONCORDKV_BOOTSTRAP_WAIT_MS='0')
-        os.execv(DRIVER, [str(DRIVER), 'enter', sys.executable, *sys.argv])
+    enter_driver(options.bench)
     kinds = [options.only] if options.only else PROCESS_FAULTS + NETWORK_FAULTS
     if options.brief:
         kinds = [kind for kind in kinds if kind != 'rolling-restart']

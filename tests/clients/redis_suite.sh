@@ -43,6 +43,7 @@ run_unit() {
     # shellcheck disable=SC2086 # several options
     (cd "$DIR/suite" && exec tclsh "$here/redis_suite.tcl" "$1" \
         --host 127.0.0.1 --port "$2" --durable --singledb --ignore-encoding \
+        --skipfile "$here/redis_suite_skipped.txt" \
         --ignore-digest ${SUITE_OPTIONS:-} --tags \
         '-needs:debug -needs:repl -needs:save -needs:config-maxmemory -slow') \
         >"$log" 2>&1 &

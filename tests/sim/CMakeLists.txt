@@ -22,7 +22,7 @@ add_library(sim STATIC sim.c sim_node.c sim_node_io.c sim_node_pause.c sim_net.c
             sim_failpoint.c sim_fault.c sim_cover.c sim_plan.c sim_lives.c
             sim_daemon.c sim_transport.c sim_restore.c sim_model.c
             sim_collection.c sim_collection_draw.c sim_queue.c sim_worker.c
-            sim_gateway.c sim_wire.c sim_user.c sim_user_plan.c
+            sim_gateway.c sim_cache.c sim_wire.c sim_user.c sim_user_plan.c
             sim_user_check.c sim_refusal.c)
 # sim_disk after the layers and before util: it implements util/file.h.
 target_link_libraries(sim PUBLIC bench_check cli_backup gateway_logic node_daemon

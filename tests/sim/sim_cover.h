@@ -176,6 +176,7 @@
     X(gateway_recovered) \
     X(gateway_unknown) \
     X(gateway_batch) \
+    X(gateway_cache_hit) \
     X(gateway_large_reply) \
     X(gateway_watch_kept) \
     X(gateway_pipe_served) \

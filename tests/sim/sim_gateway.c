@@ -50,6 +50,13 @@ static void io_event(void *ctx, enum event_level level, const char *line)
     sim_trace(g->sim, "gateway: %s", line);
 }
 
+static void io_serve(void *user)
+{
+    if (user != NULL) { /* a cache polls its output */
+        sim_user_serve(user);
+    }
+}
+
 static void start(struct sim_gateway *g)
 {
     const struct gateway_io io = {.base = {.ctx = g,
@@ -60,7 +67,7 @@ static void start(struct sim_gateway *g)
                                   .connect = sim_wire_connect,
                                   .disconnect = sim_wire_disconnect,
                                   .send = sim_wire_send,
-                                  .serve = sim_user_serve};
+                                  .serve = io_serve};
     const struct gateway_options options = {.wait_ms = g->wait_ms,
                                             .memory_max = UINT32_MAX};
 
@@ -98,6 +105,7 @@ static void end_process(struct sim_gateway *g)
     }
     g->users.n_lost_pops += stats.n_elements_lost;
     sim_users_close(g);
+    sim_cache_close(&g->caches[0]);
     gateway_free(g->gateway);
     g->gateway = NULL;
     g->is_stopping = false;
@@ -253,6 +261,11 @@ void sim_gateway_open(struct sim *sim)
     }
     sim_refusals_observe(g);
     disturb(g, 0, 0);
+    if (sim_random_chance(&g->random, 500)) {
+        for (unsigned i = 0; i <= sim->options.n_nodes; i++) {
+            sim_clock_after(&sim->clock, 0, sim_cache_act, g, i, 0);
+        }
+    }
 }
 
 static const char *work_missing(struct sim_gateway *g)
@@ -396,6 +409,9 @@ void sim_gateway_close(struct sim *sim)
     sim_refusals_observe(NULL);
     if (g->gateway != NULL) {
         end_process(g);
+    }
+    for (unsigned id = 1; id <= sim->options.n_nodes; id++) {
+        sim_cache_close(&g->caches[id]);
     }
     sim_wires_close(g);
     free(g);

@@ -43,6 +43,17 @@ enum sim_lone_fault {
     SIM_LONE_SILENT_DEATH
 };
 
+enum { SIM_CACHE_KEYS = 4, SIM_CACHE_PIPELINE_MAX = 16 };
+
+/* A client with CLIENT TRACKING (sim_cache.c); zeroed while it is closed. */
+struct sim_cache {
+    struct caller *caller; /* it has one of these two */
+    struct session *session;
+    unsigned mode, n_pipelines, n_sent, n_answered;
+    unsigned uses[SIM_CACHE_PIPELINE_MAX]; /* of the replies */
+    int64_t values[SIM_CACHE_KEYS];
+};
+
 struct sim_gateway {
     struct sim *sim;
     struct sim_random random;
@@ -65,6 +76,7 @@ struct sim_gateway {
     struct sim_wire wires[SIM_WIRES_MAX];
     struct sim_wire *by_number[GATEWAY_NODES_MAX];
     struct sim_users users;
+    struct sim_cache caches[1 + SIM_NODES_MAX]; /* by node; 0: of the gateway */
     uint64_t aborted_us; /* when a node last refused to queue a command */
 };
 
@@ -91,6 +103,10 @@ void sim_wires_silence(struct sim_gateway *g, uint64_t duration_us);
 /* Whether a wire is stalled, or a node has yet to see the close of one. */
 bool sim_wires_linger(const struct sim_gateway *g);
 void sim_wires_close(struct sim_gateway *g);
+
+/* Let a cache read and send, now and for the rest of the run. */
+void sim_cache_act(void *gateway, uint64_t number, uint64_t unused);
+void sim_cache_close(struct sim_cache *c);
 
 /* Set was_refused and aborted_us for this gateway; NULL: for none. */
 void sim_refusals_observe(struct sim_gateway *g);

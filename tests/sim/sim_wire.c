@@ -277,6 +277,9 @@ void sim_gateway_node_down(struct sim_node *n)
 {
     struct sim_gateway *g = n->sim->gateway;
 
+    if (g != NULL) {
+        sim_cache_close(&g->caches[n->id]);
+    }
     for (unsigned i = 0; g != NULL && i < SIM_WIRES_MAX; i++) {
         if (g->wires[i].owner != NULL && g->wires[i].node == n->id) {
             close_session(&g->wires[i]);

@@ -92,7 +92,7 @@ func main() {
 	map[string]func(){
 		"asynq": asynqLoad, "asynq-worker": asynqWorker, "asynq-tour": asynqTour,
 		"asynq-fill": asynqFill, "asynq-queue": asynqQueue, "asynq-drain": asynqDrain,
-		"redsync": redsyncLoad, "redis_rate": rateLoad,
+		"redsync": redsyncLoad, "redis_rate": rateLoad, "rueidis": rueidisLoad,
 		"plain": plainLoad, "plain-worker": plainWorker,
 	}[os.Args[1]]()
 }

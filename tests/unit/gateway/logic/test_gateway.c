@@ -755,10 +755,54 @@ static void test_gateway_golden_extended_frames_are_understood(void **state)
                  buffer_size(&received));
 }
 
+/* ---- client-side caching ---- */
+
+#define STALE(key) ">2\r\n$10\r\ninvalidate\r\n*1\r\n$1\r\n" key "\r\n"
+
+static void put_replies(struct caller *c, unsigned n)
+{
+    for (; n > 0; n--) {
+        put_to(c, LINK_REPLY, "+OK\r\n");
+    }
+    buffer_clear(caller_output(c));
+}
+
+static void test_gateway_failover_names_the_cached_keys(void **state)
+{
+    struct caller *c = open_client(
+        "HELLO 3\nCLIENT TRACKING ON OPTIN\nCLIENT CACHING YES\nMULTI\n"
+        "PTTL k\nGET k\nEXEC\nGET x\nCLIENT CACHING YES\n");
+
+    (void)state;
+    put_status(0, LEADS, 1);
+    put_replies(c, 9);
+    put_status(1, LEADS, 2);
+    expect(c, STALE("k"));
+    assert_int_equal(take_requests("CLIENT"), 2);
+    put_replies(c, 1);
+    put_to(c, LINK_REPLY, "-ERR CLIENT TRACKING is not supported\r\n");
+    assert_true(caller_is_finished(c));
+}
+
+static void test_gateway_oldest_cached_key_is_evicted(void **state)
+{
+    struct caller *c =
+        open_client("HELLO 3\nCLIENT TRACKING ON\nMGET i j i k\n");
+
+    (void)state;
+    put_status(0, LEADS, 1);
+    put_replies(c, 2);
+    gateway->options.memory_max = UINT64_C(8) * 2 * (TRACKED_KEY_BYTES + 1);
+    put_to(c, LINK_REPLY, "+OK\r\n");
+    expect(c, "+OK\r\n" STALE("j"));
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
     const struct CMUnitTest tests[] = {
+        TEST(test_gateway_failover_names_the_cached_keys),
+        TEST(test_gateway_oldest_cached_key_is_evicted),
         TEST(test_gateway_write_without_a_free_slot_waits),
         TEST(test_gateway_refused_session_fails_only_writes),
         TEST(test_gateway_info_in_a_recovered_exec_is_repeated),

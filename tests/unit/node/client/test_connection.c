@@ -287,9 +287,6 @@ static void test_client_switches_without_effect_succeed(void **state)
     say(n->a, "CLIENT NO-EVICT ON", OK);
     say(n->a, "CLIENT NO-TOUCH ON", OK);
     say(n->a, "CLIENT TRACKING OFF", OK);
-    say(n->a, "CLIENT TRACKING ON OPTIN",
-        "-ERR CLIENT TRACKING is not supported; disable the cache of the "
-        "client library\r\n");
 }
 
 int main(void)

@@ -343,9 +343,19 @@ static void test_link_golden_extended_frames_are_answered(void **state)
                  buffer_size(&sent));
 }
 
+static void test_link_tracking_of_old_gateway_is_rejected(void **state)
+{
+    struct node *n = open_link(open_leader(state));
+
+    put(n->a, (struct link_head){.kind = LINK_REQUEST, .client = CLIENT},
+        "CLIENT TRACKING ON");
+    expect_frame(n->a, LINK_REPLY, "-ERR CLIENT TRACKING needs a gateway");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        TEST(test_link_tracking_of_old_gateway_is_rejected),
         TEST(test_link_overdue_write_stays_before_the_next),
         TEST(test_link_write_after_a_snapshot_is_not_sent),
         TEST(test_link_write_of_a_closed_link_is_not_repeated),
