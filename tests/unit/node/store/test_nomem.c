@@ -39,6 +39,7 @@ static void *failing_calloc(size_t n, size_t size)
 #undef malloc
 #undef calloc
 
+#include "node/store/collection.h"
 #include "tests/unit/node/store/store_model.h"
 
 static void arm(long n)
@@ -141,10 +142,59 @@ static void test_store_failed_allocation_changes_nothing(void **state)
     assert_in_range(n, 300, 2000);
 }
 
+/* False as soon as a step reports that it lacked memory. */
+static bool change_fields(struct store *s)
+{
+    struct bytes key = bytes_of("h");
+    struct collection c;
+    size_t n;
+
+    for (uint8_t now = 1; now <= 30; now++) {
+        uint8_t name = now % 7;
+
+        collection_open(&c, s, 0, key, STORE_HASH, store_get(s, 0, key));
+        collection_hide_expired(&c, now);
+        (void)collection_put_field(&c, (struct bytes){&name, 1}, key,
+                                   now % 4 == 1 ? 0 : now + 3U);
+        if (collection_save(&c) != 0 ||
+            (now % 10 == 0 && store_expire(s, now, 2, &n) != 0)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static void test_store_failed_allocation_for_a_field_is_reported(void **state)
+{
+    struct checksum128 expected = {0, 0};
+    bool has_failed = true;
+    long n = -1;
+
+    (void)state;
+    for (; has_failed; n++) {
+        struct store *s;
+        bool is_done;
+
+        assert_int_equal(store_new(&s), 0);
+        arm(n);
+        is_done = change_fields(s);
+        has_failed = allocations_left < 0;
+        disarm();
+        expected = n < 0 ? store_hash(s) : expected;
+        if (is_done) {
+            store_check(s);
+            assert_true(checksum128_equal(store_hash(s), expected));
+        }
+        store_free(s);
+    }
+    assert_true(n > 30);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_store_failed_allocation_changes_nothing),
+        cmocka_unit_test(test_store_failed_allocation_for_a_field_is_reported),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
