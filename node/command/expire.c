@@ -93,6 +93,17 @@ int command_expiry_condition(struct bytes word)
                                     : 0;
 }
 
+const char *command_expiry_conflict(int flags)
+{
+    if ((flags & EXPIRE_NX) != 0 && flags != EXPIRE_NX) {
+        return "ERR NX and XX, GT or LT options at the same time are not "
+               "compatible";
+    }
+    return (flags & EXPIRE_GT) != 0 && (flags & EXPIRE_LT) != 0
+               ? "ERR GT and LT options at the same time are not compatible"
+               : NULL;
+}
+
 /* The flags from argv[3] on; -1 after writing an error reply. */
 static int expire_options(uint32_t argc, const struct bytes *argv,
                           struct buffer *reply)
@@ -110,14 +121,8 @@ static int expire_options(uint32_t argc, const struct bytes *argv,
             return -1;
         }
     }
-    if ((flags & EXPIRE_NX) != 0 && flags != EXPIRE_NX) {
-        resp_error(reply, "ERR NX and XX, GT or LT options at the same time "
-                          "are not compatible");
-        return -1;
-    }
-    if ((flags & EXPIRE_GT) != 0 && (flags & EXPIRE_LT) != 0) {
-        resp_error(reply, "ERR GT and LT options at the same time are not "
-                          "compatible");
+    if (command_expiry_conflict(flags) != NULL) {
+        resp_error(reply, command_expiry_conflict(flags));
         return -1;
     }
     return flags;

@@ -152,11 +152,17 @@ void command_hexpire(struct command_env *env, uint32_t argc,
                      const struct bytes *argv, struct buffer *reply)
 {
     struct command_expiry e = expiry_of_name(argv[0]);
-    int condition = command_expiry_condition(argv[3]);
-    uint32_t at = condition != 0 ? 4 : 3;
+    int condition = 0, flag;
+    uint32_t at = 3;
     struct call call = {0};
 
     e.time = argv[2];
+    /* Valkey combines conditions as EXPIRE does; Redis allows only one. */
+    while (at < argc && (flag = command_expiry_condition(argv[at])) != 0 &&
+           command_expiry_conflict(condition | flag) == NULL) {
+        condition |= flag;
+        at++;
+    }
     if (command_open_fields(env, argv[1], &call.hash, reply) &&
         parse_time(env, &e, argv[0], &call, reply) &&
         parse_fields(argc - at, argv + at,

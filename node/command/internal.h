@@ -160,6 +160,8 @@ bool command_expiry_at(const struct command_expiry *e, uint64_t now_ms,
                        const char *name, uint64_t *at_ms, struct buffer *reply);
 /* The flag for NX, XX, GT or LT; 0 for another word. */
 int command_expiry_condition(struct bytes word);
+/* The error for flags that exclude each other; NULL if they do not. */
+const char *command_expiry_conflict(int flags);
 /* Do such flags allow to replace the expiry has_ms? 0, no expiry, is later than
  * any other. */
 bool command_expiry_allowed(int flags, uint64_t has_ms, int64_t at_ms);

@@ -20,7 +20,9 @@
  * reply   enum command_reply, without COMMAND_REPLY_
  * growth  what it can add to the data: NOTHING; ARGS, about as much as its
  *         arguments; COPY, a value with the size of an existing one; ELEMENTS,
- *         one for each argument; or COLLECTION, as many as an entry may create
+ *         one for each argument; or COLLECTION, as many as an entry may create.
+ *         NOTHING with the flag COMMAND_ADDS_ELEMENTS gets -OOM only if a
+ *         trial shows that it adds data.
  * check   none, or command_check_<check>, which validates the arguments
  * run     command_<run>; none if a layer above executes the command
  * group, since   as in COMMAND DOCS of Redis
@@ -282,11 +284,13 @@ COMMAND(41, HELLO, -1, ANY,
 COMMAND(75, HEXISTS, 3, LEVEL_3, COLL_READ, CATEGORY_HASH | CATEGORY_FAST,
         KEY(META), SMALL, NOTHING, none, hget, "hash", "2.0.0",
         "Report whether a hash has a field")
-COMMAND(256, HEXPIRE, -6, LEVEL_5, COLL_WRITE, CATEGORY_HASH | CATEGORY_FAST,
-        KEY(W), SMALL, ELEMENTS, none, hexpire, "hash", "7.4.0",
+COMMAND(256, HEXPIRE, -6, LEVEL_5, COLL_WRITE | COMMAND_ADDS_ELEMENTS,
+        CATEGORY_HASH | CATEGORY_FAST,
+        KEY(W), SMALL, NOTHING, none, hexpire, "hash", "7.4.0",
         "Let fields of a hash expire after a number of seconds")
-COMMAND(257, HEXPIREAT, -6, LEVEL_5, COLL_WRITE, CATEGORY_HASH | CATEGORY_FAST,
-        KEY(W), SMALL, ELEMENTS, none, hexpire, "hash", "7.4.0",
+COMMAND(257, HEXPIREAT, -6, LEVEL_5, COLL_WRITE | COMMAND_ADDS_ELEMENTS,
+        CATEGORY_HASH | CATEGORY_FAST,
+        KEY(W), SMALL, NOTHING, none, hexpire, "hash", "7.4.0",
         "Let fields of a hash expire at a Unix time in seconds")
 COMMAND(258, HEXPIRETIME, -5, LEVEL_5, COLL_READ, CATEGORY_HASH | CATEGORY_FAST,
         KEY(R), SMALL, NOTHING, none, httl, "hash", "7.4.0",
@@ -301,8 +305,9 @@ COMMAND(259, HGETDEL, -5, LEVEL_5, COLL_WRITE | COMMAND_TAKES,
         CATEGORY_HASH | CATEGORY_FAST,
         KEY(RW), ELEMENTS, NOTHING, none, hgetdel, "hash", "8.0.0",
         "Read fields of a hash, and remove them")
-COMMAND(260, HGETEX, -5, LEVEL_5, COLL_WRITE, CATEGORY_HASH | CATEGORY_FAST,
-        KEY(RW), ELEMENTS, ELEMENTS, none, hgetex, "hash", "8.0.0",
+COMMAND(260, HGETEX, -5, LEVEL_5, COLL_WRITE | COMMAND_ADDS_ELEMENTS,
+        CATEGORY_HASH | CATEGORY_FAST,
+        KEY(RW), ELEMENTS, NOTHING, none, hgetex, "hash", "8.0.0",
         "Read fields of a hash, and change or remove their expiry")
 COMMAND(78, HINCRBY, 4, LEVEL_3, COLL_WRITE, CATEGORY_HASH | CATEGORY_FAST,
         KEY(RW), SMALL, ELEMENTS, hincrby, hincrby, "hash", "2.0.0",
@@ -325,11 +330,13 @@ COMMAND(83, HMSET, -4, LEVEL_3, COLL_WRITE, CATEGORY_HASH | CATEGORY_FAST,
 COMMAND(261, HPERSIST, -5, LEVEL_5, COLL_WRITE, CATEGORY_HASH | CATEGORY_FAST,
         KEY(W), SMALL, NOTHING, none, hpersist, "hash", "7.4.0",
         "Cancel the expiry of fields of a hash")
-COMMAND(262, HPEXPIRE, -6, LEVEL_5, COLL_WRITE, CATEGORY_HASH | CATEGORY_FAST,
-        KEY(W), SMALL, ELEMENTS, none, hexpire, "hash", "7.4.0",
+COMMAND(262, HPEXPIRE, -6, LEVEL_5, COLL_WRITE | COMMAND_ADDS_ELEMENTS,
+        CATEGORY_HASH | CATEGORY_FAST,
+        KEY(W), SMALL, NOTHING, none, hexpire, "hash", "7.4.0",
         "Let fields of a hash expire after a number of milliseconds")
-COMMAND(263, HPEXPIREAT, -6, LEVEL_5, COLL_WRITE, CATEGORY_HASH | CATEGORY_FAST,
-        KEY(W), SMALL, ELEMENTS, none, hexpire, "hash", "7.4.0",
+COMMAND(263, HPEXPIREAT, -6, LEVEL_5, COLL_WRITE | COMMAND_ADDS_ELEMENTS,
+        CATEGORY_HASH | CATEGORY_FAST,
+        KEY(W), SMALL, NOTHING, none, hexpire, "hash", "7.4.0",
         "Let fields of a hash expire at a Unix time in milliseconds")
 COMMAND(264, HPEXPIRETIME, -5, LEVEL_5, COLL_READ,
         CATEGORY_HASH | CATEGORY_FAST,

@@ -3,7 +3,7 @@
 import time
 import unittest
 
-from testbed import Cluster, Connection, take_programs, until
+from testbed import Cluster, Connection, Refusal, take_programs, until
 from wrong_clock import ClockNode
 
 CTL, PROGRAM = take_programs()
@@ -62,6 +62,22 @@ class Fields(unittest.TestCase):
         node.until_logged('clock_rewound')
         node.call('SET', 'after', 'the rewind')
         self.assertEqual(node.call('HKEYS', 'h'), ['a0'])
+
+    def test_full_memory_refuses_only_an_expiry_that_needs_more(self):
+        node, = self.enterContext(Cluster(CTL, PROGRAM, 1, '--memory-max', '8m')).start().nodes
+        fill(node, 'a', 2, 'EX', HOUR_S)
+        with Connection(node.port) as c:
+            for i in range(300):
+                c.call('HSET', i, *range(256))
+            with self.assertRaisesRegex(Refusal, '^OOM'):
+                for i in range(100):
+                    c.call('SET', f'large{i}', 'x' * 200000)
+            c.call('HEXPIRE', 0, HOUR_S, 'FIELDS', 1, 0)
+            with self.assertRaisesRegex(Refusal, '^OOM'):
+                for i in range(300):
+                    c.call('HEXPIRE', i, HOUR_S, 'FIELDS', 128, *range(0, 256, 2))
+            self.assertEqual(c.call('HGETEX', 'h', 'EX', HOUR_S, 'FIELDS', 1, 'a0'), ['0'])
+            self.assertEqual(c.call('HEXPIRE', 'h', 0, 'FIELDS', 1, 'a1'), [2])
 
 
 unittest.main()

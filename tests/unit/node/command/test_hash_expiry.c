@@ -58,6 +58,7 @@ static void test_fields_conditions_and_units_match_redis(void **state)
     expect(f, "hpexpire h 1001 NX FIELDS 3 a a no", "*3 :1 :0 :-2");
     expect(f, "HTTL h FIELDS 3 a b no", "*3 :2 :-1 :-2");
     expect(f, "HEXPIRETIME h FIELDS 1 a", "*1 :1700000002");
+    expect(f, "HEXPIRE h 1 XX LT FIELDS 2 a b", "*2 :1 :0");
     expect(f, "HEXPIRE h 5 GT FIELDS 2 a b", "*2 :1 :0");
     expect(f, "HEXPIREAT h 1700000009 LT FIELDS 2 a b", "*2 :0 :1");
     expect(f, "HINCRBY h a 1", ":2");
@@ -80,6 +81,8 @@ static void test_fields_refused_call_changes_nothing(void **state)
     static const char *const lines[] = {
         "HEXPIRE h -1 FIELDS 1 1",
         "HEXPIRE h 1 NX FIELDS 1",
+        "HEXPIRE h 1 GT LT FIELDS 1 1",
+        "HEXPIRE h 1 XX XX XX",
         "HPEXPIREAT h 70368744177664 FIELDS 1 1",
         "HEXPIRE h 9223372036854775807 FIELDS 1 1",
         "HGETEX h EX 1 FIELDS",
