@@ -125,10 +125,6 @@ static uint64_t visited_bytes(const struct command *c,
     if (c->code == COMMAND_CODE_COPY) {
         return keys / 2;
     }
-    /* Each draw may pass all fields that have expired. */
-    if (c->code == COMMAND_CODE_HRANDFIELD) {
-        return bound_times(e->n_elements, keys) + returned;
-    }
     if ((c->flags & COMMAND_READ) != 0
             ? (c->categories & CATEGORY_FAST) == 0
             : e->is_long && e->reply != COMMAND_REPLY_ELEMENTS) {

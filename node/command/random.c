@@ -69,13 +69,42 @@ uint64_t *command_sample(struct command_env *env, uint64_t count, uint64_t n,
     return table;
 }
 
-/* Count the mean work of passing the hidden fields for one collection_at. */
-static bool may_pass_hidden(struct command_env *env, const struct collection *c,
-                            struct buffer *reply, size_t start)
+/* Count the work of passing the hidden fields in n draws. If one visit of all
+ * fields costs less, set *all to the others, which the caller frees. */
+static bool pass_hidden(struct command_env *env, const struct collection *c,
+                        uint64_t n, struct element **all, struct buffer *reply)
 {
-    return c->n_hidden == 0 ||
-           command_reply_fits(env, c->n_hidden * COMMAND_WORK_SEARCH / c->count,
-                              reply, start);
+    uint64_t visits = c->count + c->n_hidden;
+    uint64_t each = c->n_hidden * 4 * COMMAND_WORK_SEARCH / c->count;
+    struct collection_iter it;
+
+    if (each <= visits / n) {
+        return command_may_work(env, each * n, reply);
+    }
+    if (!command_may_work(env, visits, reply)) {
+        return false;
+    }
+    *all = calloc(c->count, sizeof **all);
+    if (*all == NULL) {
+        command_out_of_memory(env, reply);
+        return false;
+    }
+    collection_seek(&it, c, 0, false);
+    for (uint64_t i = 0; i < c->count; i++) {
+        (void)collection_next(&it, &(*all)[i]);
+    }
+    return true;
+}
+
+static struct element element_at(struct command_env *env,
+                                 const struct collection *c,
+                                 const struct element *all, uint64_t rank)
+{
+    if (all == NULL) {
+        return collection_at(c, rank);
+    }
+    store_pace(env->store, command_visit_work(&all[rank]));
+    return all[rank];
 }
 
 bool command_reply_ranks(struct command_env *env, const struct collection *c,
@@ -83,23 +112,23 @@ bool command_reply_ranks(struct command_env *env, const struct collection *c,
                          const struct element_form *form, struct buffer *reply)
 {
     size_t start = buffer_size(reply);
+    struct element *all = NULL;
+    bool fits = true;
 
-    command_reply_head(env, form, n, reply);
-    for (uint64_t i = 0; i < n; i++) {
-        struct element e;
-
-        if (!may_pass_hidden(env, c, reply, start)) {
-            return false;
-        }
-        e = collection_at(c, ranks != NULL ? ranks[i]
-                                           : command_random(env, c->count));
-        command_reply_element(env, form, &e, reply);
-        if (!command_reply_fits(env, command_shown_work(form, &e), reply,
-                                start)) {
-            return false;
-        }
+    if (c->n_hidden > 0 && n > 0 && !pass_hidden(env, c, n, &all, reply)) {
+        return false;
     }
-    return true;
+    command_reply_head(env, form, n, reply);
+    for (uint64_t i = 0; i < n && fits; i++) {
+        struct element e = element_at(
+            env, c, all,
+            ranks != NULL ? ranks[i] : command_random(env, c->count));
+        command_reply_element(env, form, &e, reply);
+        fits =
+            command_reply_fits(env, command_shown_work(form, &e), reply, start);
+    }
+    free(all);
+    return fits;
 }
 
 /* A negative count allows repetitions. */
@@ -161,6 +190,7 @@ void command_reply_random(struct command_env *env, uint8_t type,
                           struct buffer *reply)
 {
     struct collection c;
+    struct element *all = NULL;
     int64_t count = 0;
 
     if ((argc > 2 && !parse_count(option, argc, argv, &count, reply)) ||
@@ -172,9 +202,11 @@ void command_reply_random(struct command_env *env, uint8_t type,
                       reply);
     } else if (c.count == 0) {
         resp_null(reply);
-    } else if (may_pass_hidden(env, &c, reply, buffer_size(reply))) {
+    } else if (c.n_hidden == 0 || pass_hidden(env, &c, 1, &all, reply)) {
         command_reply_value(
-            env, collection_at(&c, command_random(env, c.count)).name, reply);
+            env, element_at(env, &c, all, command_random(env, c.count)).name,
+            reply);
+        free(all);
     }
 }
 

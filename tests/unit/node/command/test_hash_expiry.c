@@ -1,6 +1,7 @@
 /* Fields that expire: their commands, and their way through the store. */
 #include "node/command/level.h"
 #include "node/command/transaction.h"
+#include "node/store/collection.h"
 #include "node/store/internal.h"
 #include "tests/unit/node/command/command_fixture.h"
 
@@ -144,6 +145,32 @@ static void test_fields_sample_has_distinct_living_fields(void **state)
              NULL;
     }
     assert_int_equal(n, 99);
+    f->env.now_ms += 99;
+    f->env.n_work = 0;
+    run(f, "HRANDFIELD h -1000");
+    assert_reply_prefix(f, "*1000\r\n$3\r\n500");
+    assert_in_range(f->env.n_work, 1000, 20000);
+}
+
+static void test_fields_each_rank_has_another_living_field(void **state)
+{
+    struct fixture *f = *state;
+    struct store *s = f->env.store;
+    bool is_seen[501] = {false};
+    struct collection c;
+
+    fill(f, 500);
+    collection_open(&c, s, 0, bytes_of("h"), STORE_HASH,
+                    store_get(s, 0, bytes_of("h")));
+    collection_hide_expired(&c, NOW_MS + 400);
+    for (unsigned rank = 0; rank < 100; rank++) {
+        uint64_t i =
+            collection_field_expiry(&c, collection_at(&c, rank).name) - NOW_MS;
+
+        assert_in_range(i, 401, 500);
+        assert_false(is_seen[i]);
+        is_seen[i] = true;
+    }
 }
 
 static bool is_due(struct fixture *f, const char *line)
@@ -305,6 +332,7 @@ int main(void)
         FIELDS(test_fields_refused_call_changes_nothing),
         FIELDS(test_fields_before_their_sweep_are_absent),
         FIELDS(test_fields_sample_has_distinct_living_fields),
+        FIELDS(test_fields_each_rank_has_another_living_field),
         FIELDS(test_fields_read_waits_only_for_those_it_shows),
         FIELDS(test_fields_sweep_is_bounded_and_changes_the_key),
         FIELDS(test_fields_delta_has_only_committed_changes),
