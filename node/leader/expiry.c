@@ -2,11 +2,11 @@
 
 #include "util/block.h"
 
-static void raise_clock(struct leader *l, uint64_t clock_ms)
+static void raise_clock(struct leader *l, uint64_t clock_ms, uint64_t now_ms)
 {
     if (clock_ms > l->expiry.clock_ms) {
         l->expiry.clock_ms = clock_ms;
-        l->expiry.returned_ms = replica_now(l->replica);
+        l->expiry.returned_ms = now_ms;
     }
 }
 
@@ -22,13 +22,15 @@ uint64_t leader_clock(struct leader *l)
 {
     struct expiry *e = &l->expiry;
     uint64_t time_ms = cluster_time_now(l->replica), gain;
+    /* replica_now stands still during a stall, which would then count twice. */
+    uint64_t now_ms = node_io_now_us(l->io) / 1000;
 
     if (!may_await_rewind(l)) {
-        raise_clock(l, machine_clock(l->machine));
+        raise_clock(l, machine_clock(l->machine), now_ms);
     }
-    gain = (replica_now(l->replica) - e->returned_ms) / 2;
+    gain = (now_ms - e->returned_ms) / 2;
     if (e->clock_ms == 0 || time_ms > e->clock_ms + gain) {
-        raise_clock(l, time_ms);
+        raise_clock(l, time_ms, now_ms);
     } else {
         e->clock_ms += gain;
         e->returned_ms += 2 * gain; /* an odd millisecond counts next time */

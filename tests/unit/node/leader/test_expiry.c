@@ -134,6 +134,28 @@ static void test_expiry_follower_deletes_only_by_an_entry(void **state)
 
 /* ---- the clock ---- */
 
+static uint64_t stall_ms;
+
+static uint64_t stalled_us(void *ctx)
+{
+    (void)ctx;
+    return (s.now_ms + stall_ms) * 1000;
+}
+
+static void test_expiry_clock_gains_nothing_from_a_stall(void **state)
+{
+    (void)state;
+    lead();
+    s.r->io.now_us = stalled_us;
+    stall_ms = 4000; /* within one iteration of the loop */
+    s.clock_ms += stall_ms;
+    assert_int_equal(leader_clock(s.leader), s.clock_ms);
+    s.now_ms += stall_ms;
+    stall_ms = 0;
+    assert_int_equal(leader_clock(s.leader), s.clock_ms);
+    harness_close(&s);
+}
+
 static void
 test_expiry_clock_advances_when_the_wall_clock_goes_back(void **state)
 {
@@ -332,6 +354,7 @@ static void test_expiry_settle_without_an_entry_ends(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_expiry_clock_gains_nothing_from_a_stall),
         TEST(without_due_keys_writes_nothing),
         TEST(due_key_is_deleted_once),
         TEST(of_many_keys_takes_several_entries),
