@@ -77,7 +77,6 @@ struct daemon {
     uint64_t listening_ms;   /* since when peers get an answer; 0: not yet */
     uint64_t clients_max;    /* that the limit of open files allows */
     unsigned handshakes_max; /* of TLS clients, likewise */
-    uint64_t resident_max;   /* above it, no data is added; 0: not computed */
     uint64_t memory_limit;   /* as last read; 0: not yet */
     uint64_t memory_limit_due_ms;
     uint64_t checked_bytes; /* data and buffers, at daemon_check_memory */

@@ -180,6 +180,34 @@ static bool refuse_unstamped(struct session *session,
     return true;
 }
 
+/* On a full node whose process is short of memory, refuse a write of more than
+ * a step before it is copied. A repeated ONCE must get its stored reply
+ * instead. Writes the error into scratch. */
+static bool refuse_large(struct session *session, const struct command *command,
+                         const struct once_call *once, uint32_t argc,
+                         const struct bytes *argv)
+{
+    struct core *s = session->core;
+    const struct command_queue *q = client_of(session)->transaction.queue;
+    uint64_t size = 0, max = s->options.writes.memory_max;
+
+    if (!s->is_short_of_memory || s->data_bytes <= max ||
+        once->token.size > 0 || (q != NULL && q->trial != NULL) ||
+        (session->relay != NULL && session->relay->restores) ||
+        (command->flags & (COMMAND_DENYOOM | COMMAND_TRIAL)) == 0) {
+        return false;
+    }
+    for (uint32_t i = 0; i < argc; i++) {
+        size += argv[i].size;
+    }
+    if (size <= oom_step_bytes(&(struct oom_memory){.max = max})) {
+        return false;
+    }
+    s->stats.n_refused++;
+    resp_error(&s->scratch, COMMAND_ERROR_MEMORY);
+    return true;
+}
+
 static void submit_queued(struct session *session,
                           const struct command *command, uint32_t argc,
                           const struct bytes *argv)
@@ -417,6 +445,7 @@ bool session_submit(struct session *session, uint32_t argc,
         session_refused(session, argv[0]);
     } else if (refuse_outside(session, command) ||
                refuse_late(session, command, &once) ||
+               refuse_large(session, command, &once, argc, argv) ||
                refuse_unstamped(session, command, argc, argv) ||
                redirect(session, command, argc, argv)) {
         session_refused(session, argv[0]);

@@ -424,6 +424,25 @@ static void test_transaction_in_free_memory_is_evicted_when_short(void **state)
     run(n->a, "EXISTS k", ":0\r\n");
 }
 
+static void test_transaction_large_write_is_rejected_when_short(void **state)
+{
+    static const uint8_t value[2 << 20];
+    const struct bytes argv[] = {
+        bytes_of("SET"), bytes_of("k"), {value, sizeof value}};
+    struct node *n =
+        open_node(state, 1, OPTIONS(with.writes.memory_max = 1 << 20));
+    run(n->a, "MULTI", OK);
+    service_set_memory(n->service, 2 << 20, false);
+    (void)session_submit(n->a->session, 3, argv);
+    expect(n->a, QUEUED);
+    service_set_memory(n->service, 2 << 20, true);
+    run(n->a, "SET k small", QUEUED);
+    (void)session_submit(n->a->session, 3, argv);
+    expect_prefix(n->a, "-OOM");
+    submit(n->a, "EXEC");
+    expect_prefix(n->a, "-EXECABORT");
+}
+
 static void test_transaction_reply_beyond_the_limit_tells_so(void **state)
 {
     struct node *n = open_node(state, 1, OPTIONS(with.reply_bytes_max = 30));
@@ -478,6 +497,7 @@ int main(void)
         TEST(test_transaction_beyond_pending_bytes_succeeds),
         TEST(test_transaction_memory_of_all_clients_is_bounded),
         TEST(test_transaction_in_free_memory_is_evicted_when_short),
+        TEST(test_transaction_large_write_is_rejected_when_short),
         TEST(test_transaction_reply_beyond_the_limit_tells_so),
         TEST(test_transaction_shows_in_client_info),
     };
