@@ -156,6 +156,9 @@ bool sim_node_start(struct sim_node *n)
     service_options.request_timeout_ms = n->sim->options.request_timeout_ms;
     service_options.stale_read_max_ms = n->sim->options.stale_read_max_ms;
     service_options.changes_bytes = 1024; /* so that a mirror falls behind */
+    /* A script of sim_script.c must exceed this. */
+    service_options.writes.script_memory_max = (uint64_t)128 << 20;
+    service_options.writes.lua_may_grow = false;
     rv = service_new(&service_options, &io, NULL, NULL, &n->service);
     assert(rv == 0);
     service_events(n->service, &n->service_events);
