@@ -279,6 +279,15 @@ static void note_versions(struct sim *sim)
     }
 }
 
+/* A committed entry advances the clock before it runs. The reads that precede
+ * its write in a pipeline see the state in between. */
+static void advance_clock(struct sim_node *n)
+{
+    model_expire(&n->sim->collections.model,
+                 machine_clock(replica_machine(n->replica)));
+    note_versions(n->sim);
+}
+
 /* The digest of an empty key is 0. */
 static bool was_current(struct sim *sim, unsigned key, uint64_t digest,
                         uint64_t invoked)
@@ -303,9 +312,15 @@ static void check_read(struct sim_client *c, const struct sim_op *op,
                        struct bytes reply)
 {
     unsigned key = (unsigned)op->argument;
+    struct sim_node *n = &c->sim->nodes[c->node];
     struct model_key got = {0};
 
     COVER(collection_read);
+    if (n->replica != NULL &&
+        !sim_check_entry(&c->sim->check, replica_applied(n->replica) + 1)
+             ->has_payload) {
+        advance_clock(n);
+    }
     if (!model_load(&got, key, reply) ||
         !was_current(c->sim, key, model_digest(&got), op->invoked)) {
         sim_fail(c->sim,
@@ -423,8 +438,7 @@ void sim_collection_applied(struct sim_node *n, const struct proposal *p,
     if (sim->options.collection_types == 0) {
         return;
     }
-    model_expire(&sim->collections.model,
-                 machine_clock(replica_machine(n->replica)));
+    advance_clock(n);
     if (p != NULL && run_proposal(n, p, reply, &r.sum)) {
         r.timestamp = sim_timestamp_next(sim);
         r.reply_sum = checksum(buffer_data(reply), buffer_size(reply), 0);
