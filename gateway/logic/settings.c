@@ -244,7 +244,7 @@ static bool note_tracking(struct settings *s, const struct call *call,
         }
         keep_call(s, &s->tracking, copy);
     }
-    return set(s, SETTING_CACHING, 0, NULL);
+    return s->is_optin || set(s, SETTING_CACHING, 0, NULL);
 }
 
 bool settings_inherit(struct settings *s, const struct settings *from,

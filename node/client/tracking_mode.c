@@ -117,6 +117,9 @@ bool tracking_mode_set(struct tracking_mode *m, uint32_t argc,
             tracking_put_name(&next.prefixes, bytes_of(""));
         }
         if (conflict(m->flags, &next) == NULL) {
+            if ((next.flags & TRACKING_OPTIN) != 0) {
+                next.flags |= m->flags & TRACKING_YES;
+            }
             tracking_mode_clear(m);
             *m = next;
             resp_simple(reply, "OK");

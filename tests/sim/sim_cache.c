@@ -76,9 +76,7 @@ static void send_step(struct sim_gateway *g, struct sim_cache *c)
     if (c->mode == OPTIN) {
         send_line(c, "CLIENT CACHING YES", 0, REQUIRE);
     }
-    /* After the faults, the steps of a script are not delayed, and many scripts
-     * would look like a busy loop. */
-    if (kind == 1 && g->sim->faults.active) {
+    if (kind == 1) {
         send_line(c, "EVAL return(redis.call('GET',KEYS[1])) 1 c#", key, key);
     } else if (kind <= 3) {
         send_line(c, "MULTI", 0, REQUIRE);

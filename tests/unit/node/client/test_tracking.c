@@ -51,9 +51,9 @@ static void test_tracking_caching_covers_one_request(void **state)
 {
     struct node *n = open_tracking(state, "OPTIN");
 
-    pipeline(n->a, "GET i", "CLIENT CACHING YES", "MULTI", "PTTL j", "GET k",
-             "EXEC");
-    run(n->a, "GET l", NIL OK OK QUEUED QUEUED "*2\r\n:-2\r\n" NIL NIL);
+    pipeline(n->a, "GET i", "CLIENT CACHING YES", "CLIENT TRACKING ON OPTIN",
+             "MULTI", "PTTL j", "GET k", "EXEC");
+    run(n->a, "GET l", NIL OK OK OK QUEUED QUEUED "*2\r\n:-2\r\n" NIL NIL);
     change(n, "MSET i 1 j 1 k 1 l 1", STALE("j") STALE("k"));
     pipeline(n->a, "CLIENT TRACKING OFF", "CLIENT TRACKING ON OPTOUT",
              "CLIENT CACHING NO", "GET x");
