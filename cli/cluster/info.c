@@ -1,6 +1,7 @@
 /* Fields of an INFO reply; see info.h. */
 #include "cli/cluster/info.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "cli/output/text.h"
@@ -55,6 +56,18 @@ char *info_text(const char *reply, const char *name, char *out, size_t size)
         reply += line + strspn(reply + line, "\r\n");
     }
     return out;
+}
+
+bool info_has_field_expiry(const char *reply, unsigned db)
+{
+    char name[16], line[INFO_TEXT_MAX];
+
+    (void)snprintf(name, sizeof name, "db%u", db);
+    const char *at =
+        strstr(info_text(reply, name, line, sizeof line), ",subexpiry=");
+    at = at != NULL ? at
+                    : strstr(line, ",keys_with_volatile_items="); /* Valkey */
+    return at != NULL && strchr(at, '=')[1] != '0';
 }
 
 void info_parse(struct node_info *info, const char *reply)

@@ -77,6 +77,8 @@ struct node_info {
 /* Copy the value of a field of the reply; "" if it is missing or too long.
  * Returns out. */
 char *info_text(const char *reply, const char *name, char *out, size_t size);
+/* Whether the section "keyspace" reports a hash field with an expiry. */
+bool info_has_field_expiry(const char *reply, unsigned db);
 
 /* A number that does not parse counts as missing. */
 void info_parse(struct node_info *info, const char *reply);

@@ -215,7 +215,7 @@ static void emit(struct reading *r, const struct rdb_part *part)
 /* ---- pages ---- */
 
 /* Ask when the fields of a page of HSCAN expire. Caller frees; NULL if the
- * times are not needed, or the server has none. */
+ * server gives no times. */
 static redisReply *read_expiries(struct reading *r, const redisReply *page)
 {
     struct fetch *f = r->fetch;
@@ -223,8 +223,7 @@ static redisReply *read_expiries(struct reading *r, const redisReply *page)
     char count[NUMBER_TEXT_MAX];
     redisReply *reply = NULL;
 
-    if (r->writer->kind != RDB_HASH || r->writer->format == RECORD_TSV ||
-        f->lacks_field_expiry || n == 0) {
+    if (f->lacks_field_expiry || n == 0) {
         return NULL;
     }
     (void)number_format(count, (int64_t)n);
@@ -248,23 +247,61 @@ static redisReply *read_expiries(struct reading *r, const redisReply *page)
     if (f->code == EXIT_CODE_REFUSED) {
         f->lacks_field_expiry = says(f, "unknown command");
         r->has_changed |= says(f, "WRONGTYPE");
-        f->code = f->lacks_field_expiry || says(f, "WRONGTYPE") ? EXIT_CODE_OK
-                                                                : f->code;
+        f->hides_field_expiry = says(f, "NOPERM");
+        if (f->lacks_field_expiry || f->hides_field_expiry ||
+            says(f, "WRONGTYPE")) {
+            f->code = EXIT_CODE_OK;
+        }
     }
     free((void *)args);
     free(sizes);
     return reply;
 }
 
+static void require_no_expiry(struct reading *r)
+{
+    redisReply *text = call(r, "INFO KEYSPACE");
+
+    if (text != NULL && info_has_field_expiry((const char *)text_of(text).data,
+                                              (unsigned)r->fetch->client->db)) {
+        fail(r->fetch, ERR_ACCESS,
+             "cannot read when hash fields expire; allow this user "
+             "HPEXPIRETIME with ACL SETUSER");
+    }
+    freeReplyObject(text);
+}
+
+/* As call; *times is as the result of read_expiries. If the user may not read
+ * the times, the database must have none before and after the page. */
+static redisReply *read_page(struct reading *r, const char *pattern,
+                             redisReply **times)
+{
+    redisReply *reply = NULL;
+
+    *times = NULL;
+    if (r->writer->kind != RDB_HASH || r->writer->format == RECORD_TSV) {
+        return call(r, pattern);
+    }
+    if (!r->fetch->hides_field_expiry && (reply = call(r, pattern)) != NULL) {
+        *times = read_expiries(r, at(r, reply, 1));
+    }
+    if (r->fetch->hides_field_expiry) {
+        freeReplyObject(reply);
+        require_no_expiry(r);
+        reply = call(r, pattern);
+        require_no_expiry(r);
+    }
+    return reply;
+}
+
 static void read_scanned(struct reading *r, const char *pattern)
 {
     enum rdb_kind kind = r->writer->kind;
-    redisReply *reply;
+    redisReply *reply, *times;
 
     memcpy(r->cursor, "0", 2);
-    while ((reply = call(r, pattern)) != NULL) {
+    while ((reply = read_page(r, pattern, &times)) != NULL) {
         const redisReply *page = at(r, reply, 1);
-        redisReply *times = read_expiries(r, page);
         for (size_t i = 0; i < size_of(page); i += kind == RDB_SET ? 1 : 2) {
             struct rdb_part part = {.name = text_of(at(r, page, i))};
             if (kind == RDB_HASH) {

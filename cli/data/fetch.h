@@ -18,6 +18,7 @@ struct fetch {
      * a module. */
     uint64_t n_changed, n_foreign;
     bool lacks_field_expiry; /* the server does not know HPEXPIRETIME */
+    bool hides_field_expiry; /* the user may not call it */
     int code;                /* exit code; nothing is read after a failure */
     struct err_info info;    /* the failure */
 };

@@ -152,7 +152,7 @@ static bool agree_on_name(struct compare *c, bool is_hash)
     }
     set_lookup(c, is_hash ? "HMGET @" : "SMISMEMBER @", name);
     bool same = agree(c, false);
-    if (same && is_hash && c->before->has_field_expiry &&
+    if (same && is_hash && c->before->counts.has_field_expiry &&
         c->move->transfer.client.info.level >= LEVEL_5) {
         set_lookup(c, "HPEXPIRETIME @ FIELDS 1", name);
         same = agree(c, false);
@@ -359,8 +359,13 @@ int compare_check_rights(struct conn *master, struct err_info *info)
         "ZCARD @",       "ZRANGE @ 0 0", "XLEN @",         "XREVRANGE @ 0 0",
         "XINFO GROUPS @"};
     struct compare c = {.key = bytes_of("concordctl-probe")};
-    int rc = 0;
+    struct origin_facts facts;
+    int rc = origin_ask(master, &facts, info);
 
+    if (rc == 0 && facts.counts.has_field_expiry) {
+        set_request(&c, "HPEXPIRETIME @ FIELDS 1 @");
+        rc = origin_probe(master, &c.request, info);
+    }
     for (size_t i = 0; rc == 0 && i < sizeof(requests) / sizeof(*requests);
          i++) {
         set_request(&c, requests[i]);

@@ -150,7 +150,9 @@ void key_counts_parse(struct key_counts *out, const char *text)
 {
     char name[16], value[INFO_TEXT_MAX];
 
+    out->has_field_expiry = false;
     for (unsigned db = 0; db < STORE_DATABASES; db++) {
+        out->has_field_expiry |= info_has_field_expiry(text, db);
         (void)snprintf(name, sizeof(name), "db%u", db);
         info_text(text, name, value, sizeof(value));
         out->all[db] = member_of(value, "keys=");
@@ -172,11 +174,8 @@ static void parse_memory(struct origin_facts *f, const char *text)
     f->may_evict = f->maxmemory != 0 && strcmp(policy, "noeviction") != 0;
     f->has_evicted = f->may_evict && number_of(text, "evicted_keys") != 0;
     /* Redis and Valkey have different names for this counter. */
-    const char *expired = strstr(text, "expired_subkeys") != NULL
-                              ? "expired_subkeys"
-                              : "expired_fields";
-    f->has_field_expiry = strstr(text, expired) != NULL;
-    f->n_expired_fields = number_of(text, expired);
+    f->n_expired_fields =
+        number_of(text, "expired_subkeys") + number_of(text, "expired_fields");
 
     uint64_t limit = f->maxmemory != 0   ? f->maxmemory
                      : f->ram_bytes != 0 ? f->ram_bytes

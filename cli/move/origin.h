@@ -29,6 +29,7 @@ struct position {
 
 struct key_counts {
     uint64_t all[STORE_DATABASES], lasting[STORE_DATABASES];
+    bool has_field_expiry; /* a hash field of any database has an expiry */
 };
 
 struct origin_facts {
@@ -46,7 +47,6 @@ struct origin_facts {
     uint64_t used_bytes, rss_bytes;
     uint64_t maxmemory, ram_bytes; /* 0: none, or unknown */
     bool may_evict, has_evicted;
-    bool has_field_expiry; /* as a feature */
     uint64_t n_expired_fields;
     int64_t clock_offset_ms; /* its time of day minus clock_now_ms() */
     /* Connected replicas, not counting concordctl's own links (n_links). */

@@ -267,10 +267,13 @@ void info_put_keyspace(struct report *r, const struct info_facts *f)
     for (unsigned i = 0; i < STORE_DATABASES; i++) {
         const struct store_keyspace *k = &f->keyspace[i];
         if (k->n_keys > 0) {
-            report_printf(r,
-                          "db%u:keys=%" PRIu64 ",expires=%" PRIu64
-                          ",avg_ttl=%" PRIu64 "\r\n",
-                          i, k->n_keys, k->n_expires, k->mean_ttl_ms);
+            report_printf(
+                r, "db%u:keys=%" PRIu64 ",expires=%" PRIu64 ",avg_ttl=%" PRIu64,
+                i, k->n_keys, k->n_expires, k->mean_ttl_ms);
+            if (k->n_timed > 0) { /* else the line is that of release 0.4 */
+                report_printf(r, ",subexpiry=%" PRIu64, k->n_timed);
+            }
+            report_printf(r, "\r\n");
         }
     }
 }

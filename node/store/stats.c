@@ -66,7 +66,8 @@ static struct store_map_stats map_stats(const struct store *s, unsigned map)
     const struct store_db *db = &s->dbs[map];
 
     return (struct store_map_stats){db->tree.n_items, db->expiry.n_items,
-                                    db->expiry_sum, store_map_memory(s, map)};
+                                    db->timed.n_items, db->expiry_sum,
+                                    store_map_memory(s, map)};
 }
 
 void store_get_stats(const struct store *s, struct store_stats *out)
@@ -88,8 +89,8 @@ struct store_keyspace store_map_keyspace(const struct store_map_stats *map,
     uint64_t n = map->n_expires;
     uint64_t sum = map->expiry_sum - n * now_ms;
 
-    return (struct store_keyspace){map->n_keys, n,
-                                   n == 0 || sum > INT64_MAX ? 0 : sum / n};
+    return (struct store_keyspace){
+        map->n_keys, n, n == 0 || sum > INT64_MAX ? 0 : sum / n, map->n_timed};
 }
 
 void store_get_keyspace(const struct store *s, unsigned db, uint64_t now_ms,

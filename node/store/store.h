@@ -251,6 +251,7 @@ struct store_keyspace {
     /* The mean time from now_ms to the expiries; 0 if there are none or most
      * have passed. Requires that these times add up to less than 2^63 ms. */
     uint64_t mean_ttl_ms;
+    uint64_t n_timed; /* hashes with a field that expires */
 };
 void store_get_keyspace(const struct store *s, unsigned db, uint64_t now_ms,
                         struct store_keyspace *out);
@@ -312,7 +313,7 @@ struct store_size {
 };
 void store_get_size(const struct store *s, struct store_size *out);
 struct store_map_stats {
-    uint64_t n_keys, n_expires;
+    uint64_t n_keys, n_expires, n_timed;
     uint64_t expiry_sum; /* of their times, modulo 2^64 */
     uint64_t memory;
 };

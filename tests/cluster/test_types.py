@@ -183,6 +183,16 @@ class Types(unittest.TestCase):
         rows = [row for line in self.ctl('export').splitlines() for row in json.loads(line)['value']]
         self.assertEqual(sorted(rows), sorted(lasting))
 
+    def test_export_needs_hpexpiretime_only_if_a_field_expires(self):
+        self.node('ACL', 'SETUSER', 'fixed', 'on', '>secret', '~*', '+@all', '-dump', '-hpexpiretime')
+        self.addCleanup(self.node, 'ACL', 'DELUSER', 'fixed')
+        (self.dir / 'password').write_text('secret')
+        export = 'export --user fixed --password-file password'
+        self.node('HSET', 'h', *range(5000))
+        self.assertEqual(self.ctl(export), self.ctl('export'))
+        self.node('HPEXPIREAT', 'h', LATER, 'FIELDS', 1, 0)
+        self.assertIn('allow this user HPEXPIRETIME', self.ctl(export, code=3))
+
     def test_lost_replies_double_nothing(self):
         data = self.ctl('export', '--match', 'list:[bs]*', at=self.at_redis)
         wanted = {key: self.wanted[key] for key in (b'list:big', b'list:small')}

@@ -71,7 +71,7 @@ static int setup(void **state)
     facts.status = &status;
     facts.log = &log_stats;
     facts.keyspace[0].n_keys = 40;
-    facts.keyspace[3] = (struct store_keyspace){2, 1, 500};
+    facts.keyspace[3] = (struct store_keyspace){2, 1, 500, 2};
     facts.state_hash.high = 1;
     facts.state_hash.low = 0xfedcba9876543210;
     return 0;
@@ -132,7 +132,7 @@ static void test_info_all_has_every_promised_field(void **state)
         "snapshot_index:50",
         "keys:42",
         "db0:keys=40,expires=0,avg_ttl=0",
-        "db3:keys=2,expires=1,avg_ttl=500",
+        "db3:keys=2,expires=1,avg_ttl=500,subexpiry=2",
         "used_memory_rss:12345678",
         "used_memory_human:11.77M",
         "maxmemory_policy:noeviction",
