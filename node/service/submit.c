@@ -159,25 +159,35 @@ static bool refuse_late(struct session *session, const struct command *command,
     return true;
 }
 
-/* Refuse a command that a gateway sent without a stamp, expecting MULTI to
- * queue it or a failed login to reject it, but that would in fact run. Only the
- * stamp stops a write from running again when the gateway repeats it after a
- * failover. Writes the error into scratch. */
+/* Refuse a command that a gateway sent without a stamp, but that would in fact
+ * run. The gateway expects MULTI to queue it or a failed login to reject it, or
+ * is too old to know that it writes. Only the stamp stops a write from running
+ * again when the gateway repeats it after a failover. Writes the error into
+ * scratch. */
 static bool refuse_unstamped(struct session *session,
                              const struct command *command, uint32_t argc,
                              const struct bytes *argv)
 {
-    if (session->relay == NULL || session->relay->stamp.session != 0 ||
-        client_of(session)->transaction.queue != NULL ||
-        (!session->relay->is_queued &&
-         (!command_call_writes(command, argc, argv) ||
-          script_kill_is_called(command, argv)))) {
+    const struct command_queue *q = client_of(session)->transaction.queue;
+    bool refuses;
+
+    if (session->relay == NULL || session->relay->stamp.session != 0) {
         return false;
     }
-    resp_error(&session->core->scratch,
-               "ERR the command was not executed, because an earlier MULTI "
-               "or login failed");
-    return true;
+    if (q != NULL) {
+        refuses = command->code == COMMAND_CODE_EXEC && !q->aborted &&
+                  (q->flags & COMMAND_WRITE) != 0;
+    } else {
+        refuses = session->relay->is_queued ||
+                  (command_call_writes(command, argc, argv) &&
+                   !script_kill_is_called(command, argv));
+    }
+    if (refuses) {
+        resp_error(&session->core->scratch,
+                   "ERR the command was not executed, because an earlier MULTI "
+                   "or login failed, or because it needs a newer gateway");
+    }
+    return refuses;
 }
 
 /* On a full node whose process is short of memory, refuse a write of more than

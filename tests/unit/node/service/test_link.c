@@ -352,10 +352,31 @@ static void test_link_tracking_of_old_gateway_is_rejected(void **state)
     expect_frame(n->a, LINK_REPLY, "-ERR CLIENT TRACKING needs a gateway");
 }
 
+/* An older gateway takes a write that it does not know for a read. */
+static void test_link_unstamped_exec_with_a_write_is_rejected(void **state)
+{
+    static const char *const calls[][2] = {
+        {"MULTI", OK},
+        {"INCR k", "+QUEUED"},
+        {"EXEC", "-ERR the command was not executed"},
+        {"MULTI", OK},
+        {"EXISTS k", "+QUEUED"},
+        {"EXEC", "*1\r\n:0"}};
+    struct node *n = open_link(open_leader(state));
+
+    for (size_t i = 0; i < sizeof calls / sizeof *calls; i++) {
+        put(n->a, (struct link_head){.kind = LINK_REQUEST, .client = CLIENT},
+            calls[i][0]);
+        settle(n);
+        expect_frame(n->a, LINK_REPLY, calls[i][1]);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(test_link_tracking_of_old_gateway_is_rejected),
+        TEST(test_link_unstamped_exec_with_a_write_is_rejected),
         TEST(test_link_overdue_write_stays_before_the_next),
         TEST(test_link_write_after_a_snapshot_is_not_sent),
         TEST(test_link_write_of_a_closed_link_is_not_repeated),
