@@ -463,7 +463,8 @@ bool proposal_calls(const struct proposal *p, uint64_t flag)
     uint64_t flags = 0;
 
     proposal_visit(p, add_flags, &flags);
-    flags &= p->restores ? ~COMMAND_DENYOOM : UINT64_MAX;
+    flags &=
+        p->restores ? ~(COMMAND_DENYOOM | COMMAND_ADDS_ELEMENTS) : UINT64_MAX;
     return (flags & flag) != 0;
 }
 
