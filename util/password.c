@@ -7,7 +7,7 @@
 
 #include "util/value.h"
 
-/* Two lines, their ends and blank lines. */
+/* Two lines, their ends, comments and blank lines. */
 enum { TEXT_MAX = 3 * PASSWORD_MAX };
 
 /* Copy the line at the start of a text. Returns its size with its end; 0: it is
@@ -30,12 +30,16 @@ static bool is_blank(const char *text)
     return value_trim(bytes_of(text)).size == 0;
 }
 
-static bool parse(const char *text, struct passwords *out)
+static bool is_comment(const char *line)
 {
-    size_t used;
+    return strncmp(line, "# ", 2) == 0 &&
+           1 + strspn(line + 1, " \t\r") < strcspn(line, "\n");
+}
 
-    text += value_bom_size(text, strlen(text));
-    used = take_line(text, out->first);
+static bool parse_lines(const char *text, struct passwords *out)
+{
+    size_t used = take_line(text, out->first);
+
     if (used > 0 && text[used - 1] == '\n' && !is_blank(text + used)) {
         used += take_line(text + used, out->second);
         if (is_blank(out->second)) {
@@ -45,13 +49,43 @@ static bool parse(const char *text, struct passwords *out)
     return used > 0 && is_blank(text + used);
 }
 
+/* Skip the comments, unless the text has nothing else: then they are passwords
+ * that begin with "# ". */
+static bool parse(const char *text, struct passwords *out,
+                  struct err_info *info)
+{
+    char rest[TEXT_MAX + 1] = "";
+    size_t used = 0, size;
+    bool valid;
+
+    text += value_bom_size(text, strlen(text));
+    if (strlen(text) > TEXT_MAX) {
+        return false;
+    }
+    for (const char *line = text; *line != '\0'; line += size) {
+        size = strcspn(line, "\n");
+        size += line[size] == '\n';
+        if (!is_comment(line)) {
+            memcpy(rest + used, line, size);
+            used += size;
+        }
+    }
+    valid = parse_lines(is_blank(rest) ? text : rest, out);
+    if (valid && !is_blank(rest) && used < strlen(text) && info != NULL) {
+        *info = (struct err_info){
+            0, "a line that begins with '# ' is a comment and does not log in"};
+    }
+    explicit_bzero(rest, sizeof rest);
+    return valid;
+}
+
 static int read_file(const char *path, struct passwords *out,
                      struct err_info *info)
 {
     char text[TEXT_MAX + 2]; /* one byte too many, zero */
     FILE *file = fopen(path, "re");
     bool has_zero, valid;
-    size_t size;
+    size_t size, mark;
 
     if (file == NULL) {
         return err_set(info, ERR_INVALID,
@@ -63,8 +97,10 @@ static int read_file(const char *path, struct passwords *out,
     (void)fclose(file);
     text[size] = '\0';
     has_zero = strlen(text) != size;
-    valid = !has_zero && size <= TEXT_MAX && parse(text, out);
-    if (valid && value_bom_size(text, size) > 0) {
+    valid = !has_zero && size <= TEXT_MAX && parse(text, out, info);
+    mark = value_bom_size(text, size);
+    if (valid && mark > 0 &&
+        is_comment(text + mark) == is_comment(out->first)) {
         (void)take_line(text, out->verbatim);
     }
     explicit_bzero(text, sizeof text);
@@ -91,7 +127,7 @@ int password_read(const char *path, struct passwords *out,
     if (size == 0) {
         return 0;
     }
-    if (parse(text, out)) {
+    if (parse(text, out, info)) {
         if (size <= PASSWORD_MAX && strcmp(text, out->first) != 0) {
             memcpy(out->verbatim, text, size);
         }

@@ -18,7 +18,7 @@ struct passwords {
 /* Read the one or two lines of a file or pipe, without a byte order mark and
  * blank last lines. If path is NULL or "", read CONCORDKV_PASSWORD in the same
  * way, or verbatim if no file may have its text; first is "" without it.
- * Blocks. Errors: ERR_INVALID. */
+ * Blocks. If it skips a comment, info gets a warning. Errors: ERR_INVALID. */
 int password_read(const char *path, struct passwords *out,
                   struct err_info *info);
 

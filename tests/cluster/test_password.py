@@ -94,6 +94,15 @@ class Password(unittest.TestCase):
                           CONCORDKV_PASSWORD='sesame')
         self.keeps_secret(f'--user old --password-file {self.file} {ping}')
 
+    def test_comment_does_not_log_in(self):
+        self.file.write_bytes('\ufeff# password\r\nold\r\n'.encode())
+        self.start(self.file)
+        self.assertIn('password_comment_ignored', self.node.logged())
+        self.assert_accepts('old')
+        for mark in '', '\ufeff':
+            self.assertEqual(self.connect()(f'AUTH "{mark}# password"'), '-WRONGPASS')
+        ctl('put a 1 --password-file', self.file, at=[self.node])
+
     def test_url_logs_in_and_is_not_printed(self):
         self.write('sesame,@\n')
         self.start(self.file)
