@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "node/config/former.h"
+#include "node/config/redis_names.h"
 
 static const struct flag_table table = {
     .rows = config_options, .former = former_options, .prefix = "CONCORDKV_"};
@@ -62,6 +63,10 @@ int config_check_variable(const char *entry, struct err_info *info)
         return 0;
     }
     err_escape(shown, sizeof shown, entry, size);
+    if (redis_names_advice(name, n) != NULL) {
+        return err_set(info, ERR_INVALID, "%s is not an option; %s", shown,
+                       redis_names_advice(name, n));
+    }
     meant = flag_similar(config_options, name, n);
     if (meant == NULL) {
         return err_set(info, ERR_INVALID, "%s is not an option", shown);
@@ -337,7 +342,10 @@ int config_load(struct config *c, int argc, char *const *argv, flag_env_cb env,
         return rc;
     }
     config_init(c);
-    rc = flag_load(&table, c, argc, argv, env, info);
+    rc = redis_names_check(argc, argv, info);
+    if (rc == 0) {
+        rc = flag_load(&table, c, argc, argv, env, info);
+    }
     if (rc == 0) {
         rc = check_given(c, info);
     }

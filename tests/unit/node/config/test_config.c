@@ -119,6 +119,14 @@ static void test_config_malformed_command_line_is_rejected(void **state)
     (void)state;
     assert_int_equal(load("--election-timeout", "1", NULL), ERR_INVALID);
     assert_non_null(strstr(info.message, "did you mean --election-timeout-ms"));
+    assert_int_equal(load("--maxmemory", "1g", NULL), ERR_INVALID);
+    assert_non_null(strstr(info.message, "use --memory-max"));
+    assert_int_equal(load("--id=1", "--requirepass=x", NULL), ERR_INVALID);
+    assert_string_equal(info.message,
+                        "--requirepass is not an option; use --password-file");
+    assert_int_equal(config_check_variable("CONCORDKV_SAVE=1", &info),
+                     ERR_INVALID);
+    assert_non_null(strstr(info.message, "always on"));
     assert_int_equal(load("serve", NULL), ERR_INVALID);
     assert_non_null(strstr(info.message, "serve is not an option"));
     assert_int_equal(load("--", NULL), ERR_INVALID);
