@@ -116,6 +116,9 @@ int record_parse_tsv(struct record *r, char *line, size_t size,
                        "more than one tab; escape a tab in the value as \\t, "
                        "or name key and value in a header");
     }
+    if (size == 3 && memcmp(line, "\\e\t", 3) == 0) {
+        r->key_size = 0; /* the empty key with an empty value */
+    }
     if (text_unescape(r->key, &r->key_size, &bad) != 0) {
         return err_set(info, ERR_INVALID,
                        "column %zu: invalid escape; use \\t \\n \\r \\\\ or "

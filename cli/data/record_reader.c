@@ -182,6 +182,19 @@ static bool is_first_by_guess(const struct record_reader *r)
            r->hints.header == DETECT_HEADER_AUTO;
 }
 
+/* A spreadsheet saves an empty row as tabs alone. With --format tsv, one tab is
+ * a record: release 0.4 exports an empty key with an empty value so. */
+static bool is_empty_row(const struct record_reader *r, const char *line,
+                         size_t size)
+{
+    size_t n = 0;
+    size -= size > 0 && line[size - 1] == '\r';
+    while (n < size && line[n] == '\t') {
+        n++;
+    }
+    return n == size && (n != 1 || r->hints.format != RECORD_TSV);
+}
+
 static int next_tsv(struct record_reader *r, struct record *record,
                     struct err_info *why)
 {
@@ -190,7 +203,8 @@ static int next_tsv(struct record_reader *r, struct record *record,
         return NEEDS_DATA;
     }
     char *line = take(r, true, &size);
-    if (is_blank(line, size) || r->line < r->from_line) {
+    if (is_blank(line, size) || is_empty_row(r, line, size) ||
+        r->line < r->from_line) {
         return SKIPPED;
     }
     note(r, RECORD_NOTE_BYTES,
@@ -206,7 +220,7 @@ static int next_tsv(struct record_reader *r, struct record *record,
         note(r, RECORD_NOTE_AS_RECORD,
              is_first_by_guess(r) && (table_may_be_heading(record) ||
                                       table_has_column_names(record)));
-        note(r, RECORD_NOTE_EMPTY_KEY, size <= 2 && record->key_size == 0);
+        note(r, RECORD_NOTE_EMPTY_KEY, record->key_size == 0);
         note(r, RECORD_NOTE_QUOTES,
              is_quoted(record->key, record->key_size) ||
                  is_quoted(record->value, record->value_size));

@@ -127,6 +127,9 @@ void record_write(FILE *out, enum record_format format,
 {
     switch (format) {
     case RECORD_TSV:
+        if (record->key_size + record->value_size == 0) {
+            fputs("\\e", out); /* a lone tab would be an empty row */
+        }
         text_print_escaped(out, record->key, record->key_size);
         putc('\t', out);
         text_print_escaped(out, record->value, record->value_size);
