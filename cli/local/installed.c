@@ -14,8 +14,8 @@ static struct bytes value_of(const char *text, const char *name)
     struct bytes value = {NULL, 0};
     size_t size = strlen(name);
 
-    for (const char *at = text; at != NULL; at = strchr(at, '\n')) {
-        at += strspn(at, "\n \t");
+    for (const char *at = text; at != NULL; at = strpbrk(at, "\r\n")) {
+        at += strspn(at, "\r\n \t");
         if (strncmp(at, name, size) == 0 && at[size] == '=') {
             at += size + 1 + strspn(at + size + 1, " \t\"'");
             value =

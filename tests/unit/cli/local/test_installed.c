@@ -30,6 +30,7 @@ static void test_installed_node_with_settings_is_found(void **state)
     check("CONCORDKV_LISTEN_CLIENT=a:1\n "
           "CONCORDKV_LISTEN_CLIENT=\"0.0.0.0:2\"\r\n",
           "127.0.0.1:2");
+    check("CONCORDKV_ID=1\rCONCORDKV_LISTEN_CLIENT=a:1\r", "a:1");
     check("CONCORDKV_LISTEN_CLIENT=[::]:3\n", "[::1]:3");
     check("CONCORDKV_ADVERTISE_CLIENT=kv1:4\nCONCORDKV_LISTEN_CLIENT=[::]:3\n",
           "kv1:4");
