@@ -225,8 +225,10 @@ static void complete(struct completion *c, const struct verb_table *table,
             add_choices(c, "help|exit|quit|clear");
         }
     } else if (x.n_args == 0) {
-        add_verbs(c, table, x.first);
-        add_subcommands(c, x.first);
+        if (x.verb == NULL || strchr(x.verb->name, ' ') == NULL) {
+            add_verbs(c, table, x.first);
+            add_subcommands(c, x.first);
+        }
         if (x.verb != NULL && !is_help) {
             add_first_argument(c, x.verb);
         }

@@ -99,6 +99,8 @@ static void test_complete_argument_succeeds(void **state)
     check("acl who", "whoami");
     check("exec acl who", "whoami");
     check("help sta", "stats status");
+    check("local resume ", "leader");
+    check("local restart ", "");
     check("local resume l", "leader");
     check("verify ", "");
     assert_true(c.files);
