@@ -223,7 +223,8 @@ static void delete_keys(void)
     has_keys = false;
 }
 
-/* A backlog of over a second at the end dominates the latencies. */
+/* A backlog of over a second dominates the latencies, whether it remains at the
+ * end or not. */
 static void warn_of_backlog(void)
 {
     double rate = options.load.rate, n_ended = 0;
@@ -231,10 +232,23 @@ static void warn_of_backlog(void)
     for (int i = 0; i < OUTCOMES; i++) {
         n_ended += (double)report.outcomes[i];
     }
+    uint32_t wait_us = 0;
+    for (size_t i = 0; i < history.n_ops; i++) {
+        const struct op *op = history_at(&history, i);
+        if (op->end >= report.begin && op->end < report.end &&
+            op->wait_us > wait_us) {
+            wait_us = op->wait_us;
+        }
+    }
     if (n_ended < rate * (seconds - 1)) {
         live_note("warning: the run reached %.0f of %.0f requests per second, "
                   "so the latencies include a backlog; lower --rate",
                   n_ended / seconds, rate);
+    } else if (wait_us > 1000000) {
+        live_note("warning: the latencies include a backlog of up to %.1f s in "
+                  "the benchmark; unless an outage was as long, lower --rate "
+                  "or use an idle machine",
+                  wait_us / 1e6);
     }
 }
 

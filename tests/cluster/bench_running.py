@@ -9,6 +9,7 @@ import signal
 import subprocess
 import sys
 import tempfile
+import time
 import unittest
 import xml.etree.ElementTree as tree
 from pathlib import Path
@@ -73,6 +74,14 @@ class Running(unittest.TestCase):
         labels = tree.parse(self.out / 'chart.svg').findall('.//*[@class="name"]')
         self.assertEqual(len(labels), len(report['occurrences']))
         return changes
+
+    def test_own_backlog_is_reported(self):
+        bench = self.begin('--duration', '3s')
+        self.await_line(bench, 'measuring')
+        bench.send_signal(signal.SIGSTOP)
+        time.sleep(1.5)
+        bench.send_signal(signal.SIGCONT)
+        self.finish(bench, 0, 'the latencies include a backlog')
 
     def test_leader_killed_and_frozen_by_hand_is_reported(self):
         cause = self.dir / 'cause'
