@@ -27,6 +27,21 @@ die() {
 
 have() { command -v "$1" >/dev/null 2>&1; }
 
+# await_apt COMMAND...: run a command that calls apt-get, and show its output only if
+# it fails. Retry for 10 minutes while apt is locked, as it is by the updates of a new
+# machine. The option DPkg::Lock::Timeout would not cover `apt-get update`.
+await_apt() (
+    export LC_ALL=C
+    for try in $(seq 60); do
+        output=$("$@" 2>&1) && return
+        case $output in *'Could not get lock'*) ;; *) break ;; esac
+        [ "$try" != 1 ] || say "another program uses apt; waiting up to 10 minutes"
+        sleep 10
+    done
+    printf '%s\n' "$output" >&2
+    return 1
+)
+
 # build_commit COMMIT DIRECTORY [option of `cmake --build`]...: put the sources of
 # a commit into DIRECTORY, and build them without tests in DIRECTORY/build.
 build_commit() (
