@@ -1,6 +1,8 @@
 /* The table of verbs; see verb_table.h. */
 #include "cli/verb_table.h"
 
+#include "cli/cluster/doctor.h"
+
 #define CLIENT_OPTIONS OPTION(ENDPOINTS), OPTION(DIRECT), OPTION(DB)
 #define WRITE_OPTIONS CLIENT_OPTIONS, OPTION(NO_ONCE)
 #define LOCAL_NODE "NODE is a number as in `local status`, or the word leader."
@@ -197,6 +199,16 @@ static const struct verb verbs[] = {
      .options = {OPTION(ENDPOINTS), OPTION(NODES), OPTION(SAME_HASH)},
      .timeout_ms = 30000,
      .run = verb_wait_healthy},
+    {.name = "doctor",
+     .group = "cluster",
+     .summary = "check whether the cluster is ready for production",
+     .details = "Each finding says what to do, and makes the exit code 3. A "
+                "check that cannot be\nmade is a finding too, so log in as the "
+                "default user. Nothing is changed.",
+     .example = "doctor --output json",
+     .options = {OPTION(ENDPOINTS)},
+     .timeout_ms = 10000,
+     .run = verb_doctor},
     {.name = "leader",
      .group = "cluster",
      .summary = "show the leader; wait until there is one",

@@ -15,6 +15,7 @@
 #include "node/net/server_log.h"
 #include "node/report/info.h"
 #include "node/resp/resp.h"
+#include "util/file.h"
 #include "util/slab.h"
 
 #if defined(__SANITIZE_ADDRESS__)
@@ -87,6 +88,7 @@ static void fill_process(struct daemon *d, uint64_t leader,
         p->cpu_system_us = time_us(&usage.ru_stime);
     }
     p->system_bytes = memory_limit();
+    (void)file_free_bytes(c->data_dir, &p->disk_free_bytes);
     server_get_stats(d->server, &clients);
     p->redirect = strcmp(c->redirect, "moved") == 0;
     daemon_server_options(d, &options);

@@ -57,7 +57,8 @@ struct info_process {
     const struct histogram *loop_us; /* all iterations; borrowed */
     /* Why the node does not take part, see daemon_standing; NULL: it does. */
     const char *standing, *refusal;
-    uint64_t log_backup_ms; /* see snapshots_backup_stored_ms */
+    uint64_t disk_free_bytes; /* in data_dir; 0 also if it is unknown */
+    uint64_t log_backup_ms;   /* see snapshots_backup_stored_ms */
     unsigned n_log_backups;
     bool has_diverged;   /* it has halted for this reason */
     bool has_joined;     /* it was added to an existing cluster */

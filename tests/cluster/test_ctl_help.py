@@ -27,7 +27,7 @@ STORY = [
     ('lock', r'^\d+$'),
     ('del', '^2$'), ('import', 'imported 1 '), ('export', 'exported 2 '), ('status', 'leader'),
     ('stats', 'WRITES/S'), ('leader', r'^127.0.0.1:\d+$'), ('leader transfer', '^ *2 '),
-    ('compact', 'SNAPSHOT'), ('backup', ''), ('verify', ''),
+    ('compact', 'SNAPSHOT'), ('backup', ''), ('verify', ''), ('doctor', 'share a host'),
     'start_gateway', ('gateway list', 'connected'), ('gateway end', ''), ...,
     'start_fourth', ('member add', ''), ('member promote', ''), ('member demote', ''),
     ('member remove', ''), ('local pause', ''), ('local resume', ''), ('local restart', ''),
@@ -83,7 +83,7 @@ class Examples(unittest.TestCase):
 
     def run_line(self, line, pattern=''):
         process, log = self.start(line)
-        codes = [0]
+        codes = [3 if line.startswith('concordctl doctor') else 0]  # a local cluster has findings
         if re.search('[- ]watch|--follow|subscribe', line):
             self.wait_text(log, pattern or '.')
             process.send_signal(signal.SIGINT)

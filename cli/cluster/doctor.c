@@ -1,0 +1,536 @@
+/* The checks of the verb doctor; see doctor.h. To add one, write its function,
+ * add it to `checks`, and plant its mistake in tests/cluster/test_doctor.py. */
+#include "cli/cluster/doctor.h"
+
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+#include "cli/cluster/client.h"
+#include "cli/cluster/members.h"
+#include "cli/cluster/wait.h"
+#include "cli/output/clock.h"
+#include "cli/output/text.h"
+
+/* The same thresholds as in monitoring/alerts.yml. */
+enum {
+    MEMORY_PERCENT_MAX = 80,
+    CLOCK_OFFSET_MS_MAX = 500,
+    CERTIFICATE_LEFT_S_MIN = 14 * 86400,
+    BACKUP_AGE_S_MAX = 26 * 3600,
+    LOG_BACKUP_AGE_S_MAX = 600
+};
+
+struct doctor {
+    const struct invocation *in;
+    struct cluster_view view;
+    struct json_writer writer;
+    unsigned n_findings;
+    const char *check;               /* its name */
+    const struct cluster_node *node; /* being checked; NULL: the cluster */
+    redisReply *info, *config;       /* of that node */
+    /* The node with which the others are compared; the leader, if possible. */
+    const struct cluster_node *first;
+    redisReply *first_config;
+    double backup_time, log_backup_time; /* the latest of all nodes */
+};
+
+__attribute__((format(printf, 3, 4))) static void
+report(struct doctor *d, const char *advice, const char *format, ...)
+{
+    char problem[2 * ERR_MESSAGE_MAX], node[ENDPOINT_TEXT_MAX] = "cluster";
+    va_list args;
+
+    va_start(args, format);
+    (void)vsnprintf(problem, sizeof problem, format, args);
+    va_end(args);
+    if (d->node != NULL) {
+        endpoint_format(node, &d->node->endpoint);
+    }
+    d->n_findings++;
+    if (verb_wants_json(d->in)) {
+        json_open(&d->writer, NULL, '{');
+        json_text(&d->writer, "check", d->check);
+        json_text(&d->writer, "node", node);
+        json_text(&d->writer, "problem", problem);
+        json_text(&d->writer, "advice", advice);
+        json_close(&d->writer, '}');
+    } else {
+        printf("%s (%s): ", d->check, node);
+        text_print_escaped(stdout, problem, strlen(problem));
+        printf("\n    %s\n", advice);
+    }
+}
+
+/* Ask the node for a string or an array of strings; the caller frees the reply.
+ * Returns NULL after a finding. */
+static redisReply *ask(struct doctor *d, int type, int n_args,
+                       const char **args)
+{
+    int64_t deadline = verb_deadline_ms(d->in);
+    struct err_info why = {0, ""};
+    struct conn conn = {0};
+    redisReply *reply = NULL;
+    bool sent, valid = false;
+
+    if (conn_open(&conn, &d->node->endpoint, deadline, &why) == 0 &&
+        conn_call(&conn, &(struct request){n_args, args, NULL}, deadline,
+                  &reply, &sent, &why) == 0) {
+        valid = reply->type == type;
+        for (size_t i = 0; valid && i < reply->elements; i++) {
+            valid = reply->element[i]->str != NULL;
+        }
+        if (!valid) {
+            conn_fail_reply(&conn, ERR_PROTOCOL, "rejected by", reply, &why);
+        }
+    }
+    conn_close(&conn);
+    if (valid) {
+        return reply;
+    }
+    report(d,
+           "retry as the default user when the cluster is healthy and upgraded",
+           "not checked, because %s failed: %s", args[0], why.message);
+    freeReplyObject(reply);
+    return NULL;
+}
+
+/* Read a number of INFO. Returns false after a finding. */
+static bool read_field(struct doctor *d, const char *name, double *out)
+{
+    char text[INFO_TEXT_MAX], *end;
+
+    *out = strtod(info_text(d->info->str, name, text, sizeof text), &end);
+    if (end == text) {
+        report(d, "upgrade the node, or check this by hand",
+               "not checked, because INFO lacks %s", name);
+    }
+    return end != text;
+}
+
+/* Return a value of a reply to CONFIG GET, or `absent`. */
+static const char *option_of(const redisReply *config, const char *name,
+                             const char *absent)
+{
+    for (size_t i = 0; i + 1 < config->elements; i += 2) {
+        if (strcmp(config->element[i]->str, name) == 0) {
+            return config->element[i + 1]->str;
+        }
+    }
+    return absent;
+}
+
+static bool require_option(struct doctor *d, const char *name,
+                           const char *advice)
+{
+    bool is_set = option_of(d->config, name, "")[0] != '\0';
+
+    if (!is_set) {
+        report(d, advice, "--%s is not set", name);
+    }
+    return is_set;
+}
+
+static double mib(double bytes)
+{
+    return bytes / (1 << 20);
+}
+
+static bool is_voter(const struct member *m)
+{
+    return strcmp(m->role, "voter") == 0;
+}
+
+static bool have_same_host(const struct member *a, const struct member *b)
+{
+    const char *colon = strrchr(a->address, ':');
+
+    return colon != NULL && strncmp(a->address, b->address,
+                                    (size_t)(colon - a->address) + 1) == 0;
+}
+
+static void check_voters(struct doctor *d)
+{
+    struct members all = {0};
+    unsigned n = 0;
+
+    members_parse(&all, d->info->str, true);
+    for (const struct member *m = all.items; m < all.items + all.n_items; m++) {
+        n += is_voter(m);
+        for (const struct member *other = all.items; other < m; other++) {
+            if (is_voter(m) && is_voter(other) && have_same_host(m, other)) {
+                report(d, "move one to another machine; see docs/RECOVERY.md",
+                       "voters %" PRIu64 " and %" PRIu64 " share a host",
+                       other->id, m->id);
+                break;
+            }
+        }
+    }
+    if (n < 3 || n % 2 == 0) {
+        report(d,
+               "run three or five: use 'concordctl member add', 'member "
+               "promote' or 'member demote'",
+               "the number of voters is %u, so %s", n,
+               n < 3 ? "one failure stops the cluster"
+                     : "one of them adds no tolerance of failures");
+    }
+}
+
+static void check_versions(struct doctor *d)
+{
+    const struct node_info *own = &d->node->info, *first = &d->first->info;
+
+    if (strcmp(own->version, first->version) != 0) {
+        report(d, "finish the upgrade; see docs/UPGRADING.md",
+               "the release is %s, but %s on node %" PRIu64, own->version,
+               first->version, first->node_id);
+    }
+}
+
+static void check_level(struct doctor *d)
+{
+    const struct node_info *info = &d->node->info;
+    double supported;
+
+    if (read_field(d, "feature_level_supported", &supported) &&
+        (double)info->level < supported) {
+        report(d,
+               "upgrade all nodes; when you need no downgrade, remove "
+               "--feature-level-max",
+               "the feature level is %" PRIu64 " of %.0f", info->level,
+               supported);
+    }
+}
+
+/* Whether an option belongs to one machine, has a check of its own, or is the
+ * name that Redis has for another option. */
+static bool may_differ(const char *name)
+{
+    static const char *const names[] = {"id",
+                                        "data-dir",
+                                        "initial-cluster",
+                                        "join",
+                                        "bootstrap-wait-ms",
+                                        "io-uring",
+                                        "log-level",
+                                        "sync",
+                                        "appendfsync",
+                                        "maxmemory",
+                                        "maxclients",
+                                        "timeout",
+                                        "password-file",
+                                        "cluster-secret-file",
+                                        "tls-cert-file",
+                                        "tls-key-file"};
+
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
+        if (strcmp(name, names[i]) == 0) {
+            return true;
+        }
+    }
+    return strstr(name, "advertise-") == name;
+}
+
+static void check_options(struct doctor *d)
+{
+    /* Mixed releases are a finding already, and their defaults differ. */
+    bool can_compare =
+        strcmp(d->node->info.version, d->first->info.version) == 0;
+
+    for (size_t i = 0; can_compare && i + 1 < d->config->elements; i += 2) {
+        const char *name = d->config->element[i]->str;
+        const char *own = d->config->element[i + 1]->str;
+        const char *other = option_of(d->first_config, name, own);
+        /* Of an address or a path, only its presence must agree. */
+        bool is_place =
+            strstr(name, "listen-") == name || strstr(name, "-file") != NULL;
+
+        if (!may_differ(name) && (is_place ? (*own == '\0') != (*other == '\0')
+                                           : strcmp(own, other) != 0)) {
+            report(d,
+                   "give all nodes the same value, so that a failover changes "
+                   "nothing",
+                   "--%s is '%.450s', but '%.450s' on node %" PRIu64, name, own,
+                   other, d->first->info.node_id);
+        }
+    }
+    if (strcmp(option_of(d->config, "allow-unprotected", ""), "yes") == 0) {
+        report(d, "restart the node without that option",
+               "--allow-unprotected lets the node start without its secrets");
+    }
+}
+
+static void check_sync(struct doctor *d)
+{
+    const char *policy = option_of(d->config, "sync", "unknown");
+
+    if (strcmp(policy, "always") != 0) {
+        report(d,
+               "run 'concordctl config set sync always' on this endpoint, and "
+               "remove --sync from its options",
+               "--sync is %s, so a power failure can lose acknowledged writes",
+               policy);
+    }
+}
+
+static void check_memory(struct doctor *d)
+{
+    double data, limit, total;
+
+    if (!read_field(d, "used_memory_dataset", &data) ||
+        !read_field(d, "maxmemory", &limit) ||
+        !read_field(d, "total_system_memory", &total)) {
+        return;
+    }
+    if (100 * data > MEMORY_PERCENT_MAX * limit) {
+        report(d, "delete keys, or add memory and raise --memory-max",
+               "the data take %.1f of %.1f MiB", mib(data), mib(limit));
+    }
+    if (100 * limit > MEMORY_PERCENT_MAX * total) {
+        report(d,
+               "lower --memory-max; 0 leaves enough for buffers and snapshots",
+               "the data may take %.0f MiB, and the machine has %.0f MiB",
+               mib(limit), mib(total));
+    }
+}
+
+/* Snapshots need four times the data. The log grows on during a snapshot, and
+ * takes up to six segments even if it is empty. */
+static void check_disk(struct doctor *d)
+{
+    double left, data, snapshots, is_full;
+
+    if (!read_field(d, "disk_free_bytes", &left) ||
+        !read_field(d, "used_memory_dataset", &data) ||
+        !read_field(d, "snapshot_bytes", &snapshots) ||
+        !read_field(d, "log_no_space", &is_full)) {
+        return;
+    }
+    double space = left + snapshots + (double)d->node->info.log_size_bytes;
+    double need =
+        4 * data +
+        2 * strtod(option_of(d->config, "snapshot-log-bytes", ""), NULL) +
+        6 * strtod(option_of(d->config, "segment-bytes", ""), NULL);
+    if (is_full > 0) {
+        report(d, "free or add disk space", "the disk is full");
+    } else if (space < need) {
+        report(d, "free or add disk space, or lower --snapshot-log-bytes",
+               "log and snapshots can need %.0f MiB, but have %.0f MiB",
+               mib(need), mib(space));
+    }
+}
+
+static void check_clock(struct doctor *d)
+{
+    double ms;
+
+    if (read_field(d, "clock_offset_ms", &ms) &&
+        (ms > CLOCK_OFFSET_MS_MAX || ms < -CLOCK_OFFSET_MS_MAX)) {
+        report(d, "synchronize the clocks of all machines with NTP",
+               "the clock differs from that of the cluster by %+.1f s",
+               ms / 1000);
+    }
+}
+
+/* The default user belongs to each node, and the others to the cluster. */
+static void check_logins(struct doctor *d)
+{
+    redisReply *users =
+        ask(d, REDIS_REPLY_ARRAY, 2, (const char *[]){"ACL", "LIST"});
+    bool has_other = false;
+
+    for (size_t i = 0; users != NULL && i < users->elements; i++) {
+        const char *line = users->element[i]->str; /* user NAME on RULE... */
+        const char *rules = strstr(line, " on ");
+        bool is_default = strstr(line, "user default ") == line;
+
+        has_other |= rules != NULL && !is_default;
+        if (rules != NULL && strstr(rules, " nopass") != NULL &&
+            (is_default || d->node == d->first)) {
+            report(d,
+                   is_default
+                       ? "restart with --password-file; see docs/ACCESS.md"
+                       : "give it one with ACL SETUSER, or use ACL DELUSER",
+                   "%.*s needs no password", (int)(rules - line), line);
+        }
+    }
+    if (users != NULL && !has_other && d->node == d->first) {
+        report(d, "add a user with ACL SETUSER; see docs/ACCESS.md",
+               "applications must use the default user, which has all rights");
+    }
+    freeReplyObject(users);
+}
+
+static void check_tls(struct doctor *d)
+{
+    double end, now = (double)time(NULL);
+
+    if (require_option(d, "tls-cert-file",
+                       "encrypt the traffic of clients; see docs/TLS.md") &&
+        read_field(d, "tls_certificate_expiry_time", &end) &&
+        end - now < CERTIFICATE_LEFT_S_MIN) {
+        report(d, "renew it; see docs/TLS.md",
+               "a certificate expires in %.1f days", (end - now) / 86400);
+    }
+}
+
+static void check_secret(struct doctor *d)
+{
+    require_option(d, "cluster-secret-file",
+                   "give all nodes one secret; see docs/TLS.md");
+}
+
+static void check_metrics(struct doctor *d)
+{
+    require_option(d, "listen-http",
+                   "set it, and load the alerts; see docs/MONITORING.md");
+}
+
+/* The ids of the sessions are secrets, so they are not printed. */
+static void check_gateways(struct doctor *d)
+{
+    redisReply *lines = ask(d, REDIS_REPLY_ARRAY, 3,
+                            (const char *[]){"CONCORDKV", "GATEWAY", "LIST"});
+    size_t n = 0;
+
+    for (size_t i = 0; lines != NULL && i < lines->elements; i++) {
+        n += strstr(lines->element[i]->str, " state=connected ") == NULL;
+    }
+    if (n > 0) {
+        report(d,
+               "see 'concordctl gateway list'; if a gateway has died, use "
+               "'concordctl gateway end ID'",
+               "%zu of %zu sessions have no connected gateway", n,
+               lines->elements);
+    }
+    freeReplyObject(lines);
+}
+
+static void note_backup(struct doctor *d)
+{
+    double at;
+
+    if (read_field(d, "last_backup_time", &at) && at > d->backup_time) {
+        d->backup_time = at;
+    }
+    if (read_field(d, "last_log_backup_time", &at) && at > d->log_backup_time) {
+        d->log_backup_time = at;
+    }
+}
+
+/* A restart resets both times, and a continuous backup sets that of its log
+ * long before its next state. */
+static void check_backup(struct doctor *d)
+{
+    const char *advice = "keep 'concordctl backup DIRECTORY --follow' running; "
+                         "see docs/BACKUP.md";
+    double now = (double)time(NULL);
+
+    if (d->log_backup_time > 0 &&
+        now - d->log_backup_time > LOG_BACKUP_AGE_S_MAX) {
+        report(d, advice, "the continuous backup is %.0f minutes behind",
+               (now - d->log_backup_time) / 60);
+    } else if (d->backup_time > 0 && now - d->backup_time > BACKUP_AGE_S_MAX) {
+        report(d, advice, "the last backup is %.0f hours old",
+               (now - d->backup_time) / 3600);
+    } else if (d->backup_time + d->log_backup_time <= 0) {
+        report(d, advice, "no node reports a backup since its start");
+    }
+}
+
+static const struct {
+    const char *name;
+    void (*run)(struct doctor *d);
+    bool is_for_each_node; /* else only for the first */
+} checks[] = {
+    {"voters", check_voters, false},     {"versions", check_versions, true},
+    {"level", check_level, false},       {"options", check_options, true},
+    {"sync", check_sync, true},          {"memory", check_memory, true},
+    {"disk", check_disk, true},          {"clock", check_clock, true},
+    {"logins", check_logins, true},      {"tls", check_tls, true},
+    {"secret", check_secret, true},      {"metrics", check_metrics, true},
+    {"gateways", check_gateways, false}, {"backup", note_backup, true}};
+
+static void check_node(struct doctor *d, const struct cluster_node *node)
+{
+    d->node = node;
+    d->check = "health";
+    if (!node->reachable) {
+        report(d, "start the node, or correct --endpoints and the login",
+               "not checked: %s", node->error.message);
+        return;
+    }
+    d->info = ask(d, REDIS_REPLY_STRING, 1, (const char *[]){"INFO"});
+    d->config = d->info == NULL ? NULL
+                                : ask(d, REDIS_REPLY_ARRAY, 3,
+                                      (const char *[]){"CONFIG", "GET", "*"});
+    if (d->config != NULL && d->first == NULL) {
+        d->first = node;
+        d->first_config = d->config;
+    }
+    for (size_t i = 0; d->config != NULL && i < sizeof checks / sizeof *checks;
+         i++) {
+        if (checks[i].is_for_each_node || node == d->first) {
+            d->check = checks[i].name;
+            checks[i].run(d);
+        }
+    }
+    freeReplyObject(d->info);
+    if (node != d->first) {
+        freeReplyObject(d->config);
+    }
+}
+
+/* Returns the exit code for the case of findings. */
+static int check_cluster(struct doctor *d)
+{
+    struct cluster_wait wait = {.endpoints = &d->in->endpoints,
+                                .deadline_ms = verb_deadline_ms(d->in)};
+    struct err_info why = {0, ""};
+    int code = cluster_wait_healthy(&wait, &d->view, &why);
+    size_t begin = d->view.leader < 0 ? 0 : (size_t)d->view.leader;
+
+    d->check = "health";
+    if (code != EXIT_CODE_OK) {
+        report(d, "see 'concordctl status' and docs/TROUBLESHOOTING.md", "%s",
+               why.message);
+    }
+    for (size_t i = 0; i < d->view.n_nodes && !clock_interrupted(); i++) {
+        check_node(d, &d->view.nodes[(begin + i) % d->view.n_nodes]);
+        code = d->node->reachable ? EXIT_CODE_REFUSED : code;
+    }
+    d->node = NULL;
+    d->check = "backup";
+    if (d->first != NULL) {
+        check_backup(d);
+    }
+    freeReplyObject(d->first_config);
+    return clock_interrupted() ? EXIT_CODE_INTERRUPTED : code;
+}
+
+int verb_doctor(const struct invocation *in)
+{
+    static struct doctor d; /* large */
+
+    memset(&d, 0, sizeof d);
+    d.in = in;
+    d.writer = json_writer(stdout);
+    if (verb_wants_json(in)) {
+        json_open(&d.writer, NULL, '{');
+        json_open(&d.writer, "findings", '[');
+    }
+    int code = check_cluster(&d);
+    bool is_ready = d.n_findings == 0 && code != EXIT_CODE_INTERRUPTED;
+    if (verb_wants_json(in)) {
+        json_close(&d.writer, ']');
+        json_bool(&d.writer, "ready", is_ready);
+        json_close(&d.writer, '}');
+    } else if (is_ready) {
+        printf("no findings on %zu nodes\n", d.view.n_nodes);
+    } else {
+        printf("not ready for production; findings: %u\n", d.n_findings);
+    }
+    return verb_finish(is_ready ? EXIT_CODE_OK : code);
+}

@@ -1,0 +1,122 @@
+#!/usr/bin/env python3
+"""concordctl doctor finds planted mistakes, and nothing once its advice is followed.
+Arguments: concordctl concordkv."""
+import json
+import os
+import subprocess
+import unittest
+from pathlib import Path
+
+from testbed import WAIT_S, Cluster, Connection, Ctl, Gateway, member_list, take_programs, until
+from wrong_clock import ClockNode
+
+CTL, PROGRAM = take_programs()
+CERTIFICATES = Path(__file__).resolve().parents[2] / 'scripts/certificates'
+SMALL_LOG = '--snapshot-log-bytes', '1m'
+
+
+class Doctor(unittest.TestCase):
+    def findings(self, *words, **how):
+        done = self.c.ctl.run('doctor -o json', *words, code=None, at=self.c.nodes[:1], **how)
+        result = json.loads(done.stdout)
+        self.assertEqual((done.returncode, result['ready']),
+                         (3, False) if result['findings'] else (0, True))
+        return result['findings']
+
+    def expect(self, **advice):
+        """Wait until exactly these checks have findings, with these words in their advice."""
+        def is_found():
+            self.last = self.findings()
+            return {f['check'] for f in self.last} == set(advice)
+        try:
+            until(is_found)
+        except AssertionError as error:
+            self.fail(f'{error}: wanted {advice}, found {self.last}')
+        for finding in self.last:
+            self.assertIn(advice[finding['check']], finding['advice'])
+
+    def certify(self, days):
+        subprocess.run([CERTIFICATES, self.c.dir], check=True, capture_output=True,
+                       env={**os.environ, 'DAYS': str(days)})
+
+    def start_secured(self):
+        c = self.c = self.enterContext(Cluster(CTL, PROGRAM, 3, *SMALL_LOG, kind=ClockNode))
+        self.certify(365)
+        for node in c.nodes:
+            node.peer = f'127.0.0.{node.number}:{node.peer_port}'
+        for node in c.nodes:
+            node.options += [
+                '--initial-cluster', member_list(c.nodes), '--election-timeout-ms', '1s',
+                '--feature-level-max', 4, '--password-file', c.dir / 'password',
+                '--cluster-secret-file', c.dir / 'cluster-secret',
+                '--tls-cert-file', c.dir / 'node.crt', '--tls-key-file', c.dir / 'node.key']
+        c.ctl = Ctl(CTL, '--timeout', WAIT_S, '--cacert', c.dir / 'ca.crt',
+                    '--password-file', c.dir / 'password', at=c.nodes)
+        return c.start()
+
+    def test_each_mistake_is_found_and_its_advice_works(self):
+        c = self.start_secured()
+        password = (c.dir / 'password').read_text().strip()
+        self.expect(level='--feature-level-max', logins='ACL SETUSER', backup='--follow')
+        c.ctl('config set feature-level-max 0')
+        c.ctl('exec -- ACL SETUSER shop on nopass ~* +@all -@dangerous +info')
+        backup = self.enterContext(c.ctl.start('backup --follow --every 1s', c.dir / 'backup'))
+        self.addCleanup(backup.kill)
+        self.expect(logins='give it one')
+        c.ctl('exec ACL SETUSER shop', f'>{password}')
+        gateway = Gateway(c, '--cacert', c.dir / 'ca.crt')
+        client = self.enterContext(Connection(gateway.port))
+        client.call('AUTH', 'shop', password)
+        client.call('SET', 'large', 'x' * 1000000)
+        self.expect()
+
+        for option, wrong, right, nodes, advice in (
+                ('sync', 'batch', 'always', c.nodes[2:], {'sync': 'config set sync always'}),
+                ('redirect', 'moved', 'forward', c.nodes[2:], {'options': 'same value'}),
+                ('memory-max', '1100k', 0, c.nodes, {'memory': 'raise --memory-max'})):
+            c.ctl('config set', option, wrong, at=nodes)
+            self.expect(**advice)
+            c.ctl('config set', option, right, at=nodes)
+        # No option can ask for more than 2 TiB of disk or 1 TiB of memory.
+        info = dict(line.split(':', 1) for line in c.ctl('exec INFO').split() if ':' in line)
+        for option, field, right, check in (('snapshot-log-bytes', 'disk_free_bytes', '1m', 'disk'),
+                                            ('memory-max', 'total_system_memory', 0, 'memory')):
+            with self.subTest(check):
+                if int(info[field]) > 1 << 40:
+                    self.skipTest('the machine is too large for this mistake')
+                c.ctl('config set', option, '1024g')
+                self.expect(**{check: f'lower --{option}'})
+                c.ctl('config set', option, right)
+
+        self.certify(3)
+        c.nodes[2].shift(30)
+        gateway.kill()
+        self.expect(tls='renew', clock='NTP', gateways='gateway end')
+        self.certify(365)
+        c.nodes[2].shift(0)
+        for session in json.loads(c.ctl('gateway list -o json')):
+            c.ctl('gateway end', session['id'])
+        leader = c.leader()
+        follower = next(node for node in c.nodes[1:] if node is not leader)
+        c.ctl('member demote', follower.number)
+        self.expect(voters='member promote')
+        c.ctl('member promote', follower.number)
+        self.expect()
+
+        self.assertEqual([f['problem'][:11] for f in self.findings('--user', 'shop')],
+                         ['not checked'] * 3)
+        follower.kill()
+        self.assertIn(('health', follower.address),
+                      [(f['check'], f['node']) for f in self.findings('--timeout', 1)])
+
+    def test_pilot_is_not_ready(self):
+        c = self.enterContext(Cluster(CTL, PROGRAM, 2, *SMALL_LOG, '--listen-http', '',
+                                      '--allow-unprotected', 'yes'))
+        c.ctl('doctor --timeout 100ms', code=5)
+        text = c.start().ctl('doctor', code=3)
+        for problem in ('share a host', 'user default needs no password', '--tls-cert-file',
+                        '--cluster-secret-file', '--listen-http', '--allow-unprotected'):
+            self.assertIn(problem, text)
+
+
+unittest.main()
