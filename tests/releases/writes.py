@@ -26,7 +26,8 @@ RENAMENX Kp Ka; COPY Kp Kq; COPY Ka Kq REPLACE; !COPY Ka Ka
 MULTI; INCR Kr; INCR Kb; SET Ks 1 BAD; GET Kr; MSET Kt 1 Ku 2; EXEC
 SETBIT Kv 100 1; BITFIELD Kw SET u8 3 200 INCRBY i5 20 7; BITOP XOR Ky Kv Kw
 DELIFEQ Kt 1; DELEX Ku IFNE 2; COPY Ka Ka DB 3; MOVE Kq 4; MSETNX Kfresh 1
-RENAMENX Kfresh Kfresher
+RENAMENX Kfresh Kfresher; SET Kunequal 1 IFNE 1; SET Kunequal 2 IFNE 1
+MSETEX 2 Kfirst 1 Ksecond 2 NX EX 9000000000; MSETEX 1 Kfirst 3 XX KEEPTTL
 '''
 # A delta cannot hold these: the next snapshot is a base.
 DATABASES = '''
@@ -49,6 +50,11 @@ ACL SETUSER Kgone3 on; PUBLISH Knews text; SPUBLISH Knews text
 COLLECTIONS = '''
 HSET Khash e1 changed new 1; HMSET Khash m 1 n 2; HSETNX Khash e2 no; HSETNX Khash nx yes
 HDEL Khash e3 absent; HINCRBY Khash e4 -7; HINCRBYFLOAT Khash e5 0.1; !HINCRBY Khash e1 1
+COPY Khash Ktimed; HEXPIRE Ktimed 9000000000 NX FIELDS 4 e1 e2 e4 absent
+HPEXPIRE Ktimed 1 FIELDS 1 e5; HEXPIREAT Ktimed 9000000000 XX LT FIELDS 2 e1 e6
+HPEXPIREAT Ktimed 1 FIELDS 1 e7; HPERSIST Ktimed FIELDS 1 e2; HINCRBY Ktimed e4 1
+HGETEX Ktimed EX 9000000000 FIELDS 1 e8; HGETDEL Ktimed FIELDS 2 e9 e9
+HSETEX Ktimed FNX EX 9000000000 FIELDS 2 a 1 b 2; HSETEX Ktimed KEEPTTL FIELDS 1 a 3
 LPUSH Klist a b c d e f; RPUSH Klist u v w x y z e4 e4 1 2 3 4; LPUSHX Klist g; RPUSHX Klist 5
 LPUSHX Kabsent a; LPOP Klist; RPOP Klist 2; LINSERT Klist BEFORE e5 inserted; LSET Klist 9 set
 LREM Klist -2 e4; LTRIM Klist 1 -2; LMOVE Klist Kmoved LEFT RIGHT; RPOPLPUSH Klist Kmoved
@@ -85,7 +91,8 @@ XGROUP DESTROY Kstream gone; XGROUP SETID Kstream late 5-1 ENTRIESREAD 5
 XTRIM Kstream MINID 2; XADD Kstream 500-* other fields and more; !XADD Kstream 1-1 n 0
 XSETID Kstream 600-0 ENTRIESADDED 700 MAXDELETEDID 400-0; XADD Kstream * n clock
 XADD Kcapped 1-1 n 1; XADD Kcapped 2-1 n 2; XADD Kcapped MAXLEN ~ 2 3-1 n 3
-XADD Kabsent NOMKSTREAM * n 1
+XADD Kabsent NOMKSTREAM * n 1; COPY Kstream Kacked; XACKDEL Kacked workers ACKED IDS 3 4-1 7-1 2-1
+XDELEX Kacked DELREF IDS 1 8-1; XDELEX Kacked IDS 2 5-1 3-1
 COPY Khash Kcopy; RENAME Kcopy Krenamed; COPY Kstream Kstream DB 2; MOVE Kinter 15
 EXPIRE Khash 9000000000; PEXPIREAT Kstream 9000000000001; EXPIRE Kzunion 9000000000
 MULTI; HSET Khash multi 1; SADD Khash wrong; SPOP Kunion; SELECT 7; RPUSH Klist 7; SELECT 0; EXEC
@@ -99,6 +106,7 @@ LINSERT Klist AFTER e7 round{n}; SADD Kset round{n}; SPOP Kset; ZINCRBY Kzset {n
 ZPOPMIN Kzset; XADD Kstream * round {n}; XDEL Kstream 1{m}-1
 XREADGROUP GROUP late round{n} COUNT 2 STREAMS Kstream >; XACK Kstream late 7-1 9-1
 XAUTOCLAIM Kstream workers round{n} 0 0 COUNT 1; PEXPIREAT Kzset 900000000000{n}
+HEXPIREAT Ktimed 900000000{n} FIELDS 2 e1 e1{m}; HPERSIST Ktimed FIELDS 1 b
 DEL Khash{n} Kzset{n}; UNLINK Kstream{n}; SET Klist{n} replaced; RENAME Kset{n} Kset{n}-renamed
 '''
 # The log holds the effects of these commands, not their names. So the reply has the name.
@@ -156,7 +164,7 @@ def write_collections(client, prefix):
     for name, size in SIZES.items():
         seed(client, prefix + name, size)
         send(client, COLLECTIONS, prefix + name)
-        for kind in 'hash', 'list', 'set', 'zset', 'stream':
+        for kind in 'hash', 'list', 'set', 'zset', 'stream', 'timed':
             key = prefix + name + kind
             client('RESTORE', f'{key}-restored', 0, client('DUMP', key))
     client('RESTORE-ASKING', f'{prefix}asked', 9000000000000, client('DUMP', f'{prefix}a'))
