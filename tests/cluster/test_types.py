@@ -180,11 +180,12 @@ class Types(unittest.TestCase):
             data = self.ctl(f'export --format {form}{user}')
             self.node('FLUSHALL')
             self.ctl('import', '--format', form, data=data)
-        rows = [row for line in self.ctl('export').splitlines() for row in json.loads(line)['value']]
+        lines = self.ctl('export').splitlines()
+        rows = [row for line in lines for row in json.loads(line)['value']]
         self.assertEqual(sorted(rows), sorted(lasting))
 
     def test_export_needs_hpexpiretime_only_if_a_field_expires(self):
-        self.node('ACL', 'SETUSER', 'fixed', 'on', '>secret', '~*', '+@all', '-dump', '-hpexpiretime')
+        self.node(*'ACL SETUSER fixed on >secret ~* +@all -dump -hpexpiretime'.split())
         self.addCleanup(self.node, 'ACL', 'DELUSER', 'fixed')
         (self.dir / 'password').write_text('secret')
         export = 'export --user fixed --password-file password'
