@@ -184,9 +184,9 @@ class Shell(unittest.TestCase):
     def test_stats_has_titles_units_and_the_log_of_status(self):
         self.ctl('put a 1')
         for _ in range(100):  # the log may grow between the calls
-            size = self.ctl('status').split()[-2:]
+            size = self.ctl('status').split()[-4:-2]
             tables = [text.splitlines() for text in self.ctl('stats --interval 10ms').split('\n\n')]
-            if size == self.ctl('status').split()[-2:]:
+            if size == self.ctl('status').split()[-4:-2]:
                 break
         self.assertEqual([table[0][-1] for table in tables], [':'] * 3)
         self.assertRegex(tables[0][2], r'\d (us|ms|s) ')

@@ -166,7 +166,8 @@ static void test_script_globals_are_only_the_listed_ones(void **state)
           SCRIPT_DONE,
           "+ARGV KEYS _G _VERSION assert bit cjson cmsgpack collectgarbage "
           "coroutine error gcinfo getmetatable ipairs math next pairs pcall "
-          "rawequal rawget rawset redis select setmetatable string struct "
+          "rawequal rawget rawset redis select server setmetatable string "
+          "struct "
           "table tonumber tostring type unpack xpcall nil\r\n");
     check(*state, "\033LuaQ", SCRIPT_INVALID, "bytecode is not allowed");
 }
