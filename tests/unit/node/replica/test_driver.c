@@ -279,6 +279,7 @@ static void test_driver_snapshot_without_its_log_is_rejected(void **state)
         }
     }
     assert_int_equal(open_again(), ERR_CORRUPT);
+    leader_free(s.leader);
     temp_dir_remove(&s.dir);
 }
 

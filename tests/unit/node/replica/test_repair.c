@@ -50,6 +50,7 @@ static void expect_refused(const char *words)
         fail_msg("no '%s' in: %s", words, info.message);
     }
     harness_run_jobs(&s);
+    leader_free(s.leader);
     temp_dir_remove(&s.dir);
 }
 

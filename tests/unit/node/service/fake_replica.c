@@ -1,6 +1,9 @@
 /* The functions of node/replica/replica.h, on plain fields: see the header. */
 #include "tests/unit/node/service/fake_replica.h"
 
+#include <stdio.h>
+#include <stdlib.h>
+
 static uint64_t no_time(void *ctx)
 {
     (void)ctx;
@@ -202,6 +205,9 @@ int replica_change_member(struct replica *r, const struct member_change *change,
                           struct err_info *info)
 {
     r->change = *change;
+    (void)snprintf(r->change_address, sizeof r->change_address, "%s",
+                   change->address);
+    r->change.address = r->change_address;
     r->n_changes++;
     return r->change_rv == 0
                ? 0

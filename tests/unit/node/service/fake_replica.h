@@ -70,6 +70,7 @@ struct replica {
     uint64_t n_compact_failed;
     int transfer_rv;
     struct member_change change; /* the last one */
+    char change_address[ADDRESS_TEXT_MAX + 1];
     unsigned n_changes;
     int change_rv;
     size_t n_log_files;
