@@ -43,6 +43,19 @@ static void overwrite(unsigned via, unsigned n)
     redisFree(r);
 }
 
+/* Make a write that the leader has persisted, and that no earlier sync covers.
+ * The followers alone can commit a write, so its reply shows neither. */
+static void write_last(unsigned leader)
+{
+    for (unsigned i = 0; i < 3; i++) {
+        cluster_expect(
+            &cluster, cluster_command(&cluster, leader, "SET last word"), "OK");
+        cluster_wait_info(
+            &cluster, leader, "log_persisted_index",
+            cluster_info_u64(&cluster, leader, "raft_commit_index"));
+    }
+}
+
 static void test_engine_kill_under_interval_sync_loses_nothing(void **s)
 {
     unsigned leader = cluster_wait_leader(&cluster);
@@ -55,7 +68,7 @@ static void test_engine_kill_under_interval_sync_loses_nothing(void **s)
         cluster_info(&cluster, leader, "sync_policy", policy, sizeof policy));
     assert_string_equal(policy, "interval");
     overwrite(leader, PIPELINE);
-    freeReplyObject(cluster_command(&cluster, leader, "SET last word"));
+    write_last(leader);
     assert_true(cluster_info_u64(&cluster, leader, "sync_pending_bytes") > 0);
     persisted = cluster_info_u64(&cluster, leader, "log_persisted_index");
     assert_true(cluster_info_u64(&cluster, leader, "log_durable_index") <
@@ -79,7 +92,7 @@ static void test_engine_change_to_always_makes_entries_durable(void **state)
     set_all("sync", "batch");
     overwrite(leader, PIPELINE);
     set_all("sync", "interval");
-    freeReplyObject(cluster_command(&cluster, leader, "SET last word"));
+    write_last(leader);
     assert_true(cluster_info_u64(&cluster, leader, "sync_pending_bytes") > 0);
     persisted = cluster_info_u64(&cluster, leader, "log_persisted_index");
     set_all("sync", "always");
