@@ -72,7 +72,7 @@ static int apply_entries(struct source *source, struct source_log *log,
     buffer_init(&whole);
     do {
         rv = take_entry(source, log, s->index + 1, &whole, &e, info);
-        rv = rv == 0 ? replay_entry(s, &e, &reply, info) : rv;
+        rv = rv == 0 ? replay_entry(s, &e, STATE_NO_LIMIT, &reply, info) : rv;
         *received += rv == 0 ? e.size : 0;
         if (rv == 0 && e.kind == REPLAY_CONFIGURATION) {
             rv = set_configuration(chain, s->index, &e, info);

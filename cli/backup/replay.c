@@ -6,6 +6,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "cli/inspect/batch.h"
 #include "cli/inspect/entry.h"
 #include "cli/inspect/log_walk.h"
 #include "cli/verb/moment.h"
@@ -18,8 +19,8 @@ enum { CLOCK_SLACK_MS = 1000 }; /* between this machine and the cluster */
 struct log_replay {
     struct state *state;
     uint64_t first; /* the entry after the state */
-    uint64_t at, until_ms;
-    uint64_t stop_ms; /* of the first entry after until_ms; 0: none yet */
+    struct state_limit limit;
+    uint64_t stop_ms; /* of the first entry after the limit; 0: none yet */
     /* For each index from first on: the number of its last entry, counted over
      * the whole log. */
     uint64_t *last_entry;
@@ -62,7 +63,8 @@ static void find_entry(void *ctx, const struct log_segment *s, uint64_t offset,
     if (index == r->state->index) {
         r->conflicts = e->term != r->state->term;
     }
-    if (index < r->first || index > r->at || r->status != 0) {
+    if (index < r->first || index > state_limit_last(r->limit) ||
+        r->status != 0) {
         return;
     }
     if (index - r->first > r->n) {
@@ -81,13 +83,21 @@ static void find_entry(void *ctx, const struct log_segment *s, uint64_t offset,
 
 /* ---- second pass ---- */
 
+/* n_requests is 0 for the complete entry. */
 static int run_command(struct state *s, const struct raftlog_entry *e,
-                       struct buffer *reply)
+                       uint64_t n_requests, struct buffer *reply)
 {
     struct command_env env = {0};
     struct proposal p;
     size_t n;
     int rv = proposal_decode_entry(e->data, e->size, &p);
+    if (rv == 0 && n_requests > 0) {
+        struct bytes rest = inspect_batch_requests(&p);
+        if (rest.size == 0 || !inspect_batch_take(&p, &rest, n_requests)) {
+            proposal_clear(&p);
+            return ERR_INVALID;
+        }
+    }
     if (rv == 0) {
         s->clock_ms = p.clock_ms > s->clock_ms ? p.clock_ms : s->clock_ms;
         env.store = s->store;
@@ -107,9 +117,17 @@ static int run_command(struct state *s, const struct raftlog_entry *e,
 }
 
 int replay_entry(struct state *s, const struct raftlog_entry *e,
-                 struct buffer *reply, struct err_info *info)
+                 struct state_limit limit, struct buffer *reply,
+                 struct err_info *info)
 {
-    int rv = e->kind == REPLAY_COMMAND ? run_command(s, e, reply) : 0;
+    uint64_t n = s->index == limit.index ? limit.n_requests : 0;
+    int rv = e->kind == REPLAY_COMMAND ? run_command(s, e, n, reply) : 0;
+    if (n > 0 && (rv == ERR_INVALID || e->kind != REPLAY_COMMAND)) {
+        return err_set(info, ERR_INVALID,
+                       "there is no position %" PRIu64 "/%" PRIu64
+                       "; 'concordctl inspect log --entries' lists them",
+                       s->index + 1, n);
+    }
     if (rv != 0) {
         return err_set(info, rv, "cannot apply entry %" PRIu64 ": %s",
                        s->index + 1, err_text(rv));
@@ -131,8 +149,8 @@ static void apply_entry(void *ctx, const struct log_segment *s, uint64_t offset,
         r->last_entry[index - r->first] != r->n_entries) {
         return;
     }
-    if (r->stop_ms == 0 && inspect_entry_clock(e, 0) <= r->until_ms) {
-        r->status = replay_entry(r->state, e, &r->reply, r->info);
+    if (r->stop_ms == 0 && inspect_entry_clock(e, 0) <= r->limit.clock_ms) {
+        r->status = replay_entry(r->state, e, r->limit, &r->reply, r->info);
         return;
     }
     r->stop_ms = r->stop_ms != 0 ? r->stop_ms : inspect_entry_clock(e, 0);
@@ -166,7 +184,7 @@ static int run_pass(struct log_replay *r, struct log_walk *walk,
                 err_text(rv));
     } else if (problems.n_all > 0) {
         uint64_t valid = r->first - 1 + r->n;
-        if (r->at > valid) {
+        if (state_limit_last(r->limit) > valid) {
             rv = err_set(r->info, ERR_CORRUPT,
                          "%.300s: offset %" PRIu64 ": %s; --at %" PRIu64
                          " uses the state before",
@@ -182,11 +200,8 @@ static int run_pass(struct log_replay *r, struct log_walk *walk,
 int replay_log(const char *data_dir, struct state_limit limit, struct state *s,
                struct err_info *info)
 {
-    struct log_replay r = {.state = s,
-                           .first = s->index + 1,
-                           .at = limit.index,
-                           .until_ms = limit.clock_ms,
-                           .info = info};
+    struct log_replay r = {
+        .state = s, .first = s->index + 1, .limit = limit, .info = info};
     struct log_walk find = {.on_frame = truncate_entries,
                             .on_entry = find_entry};
     struct log_walk run = {.on_entry = apply_entry};

@@ -9,10 +9,12 @@
 
 enum { REPLAY_COMMAND = 1, REPLAY_CONFIGURATION = 3 }; /* kinds, of raft.h */
 
-/* Apply the entry after s->index; reply is scratch space. Errors: ERR_CORRUPT;
- * ERR_VERSION; ERR_NOMEM. */
+/* Apply the entry after s->index, or the part of it that is within the limit;
+ * reply is scratch space. Errors: ERR_CORRUPT; ERR_VERSION; ERR_NOMEM;
+ * ERR_INVALID the entry has no such part. */
 int replay_entry(struct state *s, const struct raftlog_entry *e,
-                 struct buffer *reply, struct err_info *info);
+                 struct state_limit limit, struct buffer *reply,
+                 struct err_info *info);
 
 /* Apply the entries after s->index up to the limit. If the log does not
  * continue the state, nothing is applied. Errors: ERR_CORRUPT the log is

@@ -59,7 +59,7 @@ static int cut_at_time(const char *dir, uint64_t clock_ms,
 
 static struct state_limit limit_of(uint64_t index)
 {
-    return (struct state_limit){index, UINT64_MAX};
+    return (struct state_limit){index, UINT64_MAX, 0};
 }
 
 /* Load the files of a chain that end at or before the limit. */

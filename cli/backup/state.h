@@ -17,8 +17,16 @@ enum { STATE_PROTECTION_MAX = 1024 };
 /* The last entry that a state may have, by index and by replicated clock. */
 struct state_limit {
     uint64_t index, clock_ms;
+    /* It also has this many requests of the batch that follows `index`. */
+    uint64_t n_requests;
 };
-#define STATE_NO_LIMIT ((struct state_limit){UINT64_MAX, UINT64_MAX})
+#define STATE_NO_LIMIT ((struct state_limit){UINT64_MAX, UINT64_MAX, 0})
+
+/* The last entry to apply, completely or in part. */
+static inline uint64_t state_limit_last(struct state_limit limit)
+{
+    return limit.index + (limit.n_requests > 0);
+}
 
 struct state {
     struct store *store; /* owned */

@@ -158,7 +158,7 @@ static int replay_file(const struct timeline *t, struct log_reader *file,
     if (memcmp(end->cluster_id, s->cluster_id, sizeof s->cluster_id) != 0) {
         return fail_history(file, s, info);
     }
-    while (s->index < end->index && s->index < r->limit.index) {
+    while (s->index < end->index && s->index < state_limit_last(r->limit)) {
         rv = clock_interrupted() ? err_set(info, ERR_STOPPED, "interrupted")
                                  : log_reader_next(file, &e, info);
         if (rv < 0) {
@@ -173,14 +173,14 @@ static int replay_file(const struct timeline *t, struct log_reader *file,
                 r->is_at_limit = true;
                 return 0;
             }
-            if ((rv = replay_entry(s, &e, reply, info)) != 0) {
+            if ((rv = replay_entry(s, &e, r->limit, reply, info)) != 0) {
                 return rv;
             }
         }
         term = e.term;
     }
-    if (s->index < end->index) {
-        return 0;
+    if (s->index < end->index || s->index > r->limit.index) {
+        return 0; /* the hash is that of the complete file */
     }
     if (log_mark_has_hash(end) &&
         !checksum128_equal(end->state_hash, store_hash(s->store))) {
@@ -200,7 +200,7 @@ int timeline_replay(const struct timeline *t, struct state *s,
     struct buffer reply;
     int rv = 0;
     buffer_init(&reply);
-    r->is_at_limit = s->index >= r->limit.index;
+    r->is_at_limit = s->index >= state_limit_last(r->limit);
     r->complete_ms = 0;
     for (size_t i = 0; rv == 0 && !r->is_at_limit && i < log->n_files &&
                        log->files[i].first <= s->index + 1;
@@ -214,7 +214,7 @@ int timeline_replay(const struct timeline *t, struct state *s,
                        log->files[i + 1].first <= s->index + 1) {
                 rv = 0; /* a copy can have a round both alone and in a pack */
             }
-            r->is_at_limit |= s->index >= r->limit.index;
+            r->is_at_limit |= s->index >= state_limit_last(r->limit);
             log_reader_close(&file);
         }
     }
@@ -386,19 +386,19 @@ int timeline_restore(struct timeline *t, struct state_limit limit,
     }
     r.checked_index = out->index;
     rv = timeline_replay(t, out, &r, info);
-    if (rv != 0) {
+    if (rv != 0 && rv != ERR_INVALID) {
         (void)snprintf(advice, sizeof advice,
                        "; --at %" PRIu64 " uses the state before",
                        r.checked_index);
         err_add(info, advice);
         add_next(t, out->index, info);
         rv = info->code = rv == ERR_NOTFOUND ? ERR_CORRUPT : rv;
-    } else if (has_limit) {
+    } else if (rv == 0 && has_limit) {
         *is_exact = r.is_at_limit || limit.clock_ms <= r.complete_ms;
         if (!*is_exact && !is_outside_log(t, limit, out->index)) {
             rv = fail_short(t, out, &r, ERR_NOTFOUND, info);
         }
-    } else {
+    } else if (rv == 0) {
         *is_exact = true;
         if (out->index < newest_index(t) || t->log.end_damage.code != 0) {
             rv = fail_short(t, out, &r, ERR_GAP, info);

@@ -1,6 +1,5 @@
 /* The verb inspect log for a continuous backup: list its entries with their
  * times. Other directories are left to cli/inspect/log.c. */
-#include <inttypes.h>
 #include <string.h>
 
 #include "cli/backup/history.h"
@@ -11,7 +10,7 @@
 #include "cli/verb/moment.h"
 
 static void print_entry(struct inspect *inspect, const struct log_reader *r,
-                        const struct raftlog_entry *e)
+                        const struct inspect_row *row, bool is_first)
 {
     struct json_writer *w = &inspect->writer;
     char time[MOMENT_TEXT_MAX];
@@ -20,17 +19,17 @@ static void print_entry(struct inspect *inspect, const struct log_reader *r,
         json_open(w, NULL, '{');
         json_text(w, "file", r->path);
         json_uint(w, "index", r->index);
-        json_uint(w, "term", e->term);
+        json_uint(w, "term", row->entry->term);
         json_text(w, "time", time);
-        inspect_entry_json(w, e);
+        inspect_entry_json(w, row);
         json_close(w, '}');
         return;
     }
-    if (inspect->n_listed == 1) {
+    if (is_first) {
         printf("%10s  %-24s  ENTRY\n", "INDEX", "TIME");
     }
-    printf("%10" PRIu64 "  %-24s  ", r->index, time);
-    inspect_entry_print(stdout, e);
+    printf("%10s  %-24s  ", row->position, time);
+    inspect_entry_print(stdout, row);
     putchar('\n');
 }
 
@@ -62,10 +61,11 @@ static void read_file(struct inspect *inspect, const struct log_dir *log,
     inspect->clock_ms = r.meta.previous_clock_ms;
     while (more && (rv = log_reader_next(&r, &e, &info)) == 1) {
         inspect->clock_ms = inspect_entry_clock(&e, inspect->clock_ms);
-        if (r.index > *last &&
-            inspect_filter_takes(f, r.index, inspect->clock_ms, &e) &&
-            inspect_take_entry(inspect)) {
-            print_entry(inspect, &r, &e);
+        struct inspect_row row = {.entry = &e, .index = r.index};
+        for (bool is_first = inspect->n_listed == 0;
+             r.index > *last && inspect_entry_next(inspect, &row);
+             is_first = false) {
+            print_entry(inspect, &r, &row, is_first);
         }
         *last = r.index > *last ? r.index : *last;
         more = !is_done(inspect);

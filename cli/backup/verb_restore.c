@@ -72,6 +72,24 @@ static int make_ids(struct new_node *node, struct err_info *info)
     return 0;
 }
 
+/* 1204/3, because 1204.0 is a number and 12:04 is a time. */
+static bool parse_position(const char *text, struct state_limit *out)
+{
+    const char *slash = strchr(text, '/');
+    struct err_info why;
+    uint64_t index;
+    if (slash == NULL ||
+        value_parse(
+            (struct bytes){(const uint8_t *)text, (size_t)(slash - text)},
+            VALUE_NUMBER, 2, UINT64_MAX, &index, &why) != 0 ||
+        value_parse(bytes_of(slash + 1), VALUE_NUMBER, 0, UINT64_MAX,
+                    &out->n_requests, &why) != 0) {
+        return false;
+    }
+    out->index = index - 1;
+    return true;
+}
+
 /* A number is an index, in any form that an option takes. */
 static int parse_limit(const char *text, struct state_limit *out,
                        struct err_info *info)
@@ -84,7 +102,7 @@ static int parse_limit(const char *text, struct state_limit *out,
                                     &number, &why) == 0) {
         rv = value_parse(bytes_of(text), VALUE_NUMBER, 1, UINT64_MAX,
                          &out->index, &why);
-    } else if (text != NULL) {
+    } else if (text != NULL && !parse_position(text, out)) {
         rv = moment_parse(text, moment_now_ms(), &out->clock_ms, &why);
     }
     return rv == 0 ? 0
@@ -123,6 +141,12 @@ static int load(const char *source, struct state_limit limit, struct state *s,
             }
         }
         timeline_close(&t);
+    }
+    if (rv == 0 && limit.n_requests > 0 && s->index <= limit.index) {
+        return err_set(info, ERR_NOTFOUND,
+                       "%.300s has no log for that position; --at %" PRIu64
+                       " uses the state before",
+                       source, s->index);
     }
     if (rv == 0 && !is_exact) {
         verb_fail(0,
@@ -189,6 +213,9 @@ static void report(const struct invocation *in, struct state_limit limit,
         if (limit.clock_ms != UINT64_MAX) {
             json_uint(&w, "at_ms", limit.clock_ms);
         }
+        if (limit.n_requests > 0) {
+            json_uint(&w, "requests", limit.n_requests);
+        }
         json_close(&w, '}');
         return;
     }
@@ -199,6 +226,11 @@ static void report(const struct invocation *in, struct state_limit limit,
            ", term %" PRIu64 ", last write %s\n",
            store_count(s->store), s->index, s->term,
            utc_format(time, s->clock_ms));
+    if (limit.n_requests > 0) {
+        printf("that entry is a batch, and was applied through request %" PRIu64
+               "\n",
+               limit.n_requests);
+    }
     if (s->is_node) {
         printf("writes that this node had not received are missing, also if "
                "they were acknowledged\n");

@@ -3,8 +3,8 @@
 
 #include <inttypes.h>
 
+#include "cli/inspect/batch.h"
 #include "cli/inspect/inspect.h"
-#include "node/command/proposal.h"
 #include "node/wire/member_id.h"
 #include "persist/entry.h"
 
@@ -44,6 +44,39 @@ uint64_t inspect_entry_clock(const struct raftlog_entry *e, uint64_t before_ms)
 {
     return e->kind == KIND_COMMAND ? proposal_clock(e->data, e->size, before_ms)
                                    : before_ms;
+}
+
+bool inspect_entry_next(struct inspect *i, struct inspect_row *row)
+{
+    const struct raftlog_entry *e = row->entry;
+    struct proposal *p = &row->proposal;
+    bool is_first = !row->is_listed && inspect_wants_entries(i) &&
+                    inspect_filter_covers(&i->filter, row->index, i->clock_ms);
+    if (is_first && e->kind == KIND_COMMAND &&
+        proposal_decode(e->data, e->size, p) == 0) {
+        row->has_proposal = true;
+        row->rest = inspect_batch_requests(p);
+    }
+    for (; is_first || row->rest.size > 0; is_first = false) {
+        if (row->rest.size > 0) {
+            row->request += inspect_batch_take(p, &row->rest, 1);
+            p->effects.reply.size = 0; /* it is that of the whole batch */
+        }
+        /* --limit counts entries, so that --from-index can continue. */
+        if (inspect_filter_takes(&i->filter, row->has_proposal ? p : NULL) &&
+            (row->is_listed || inspect_take_entry(i))) {
+            (void)snprintf(row->position, sizeof row->position,
+                           row->request > 0 ? "%" PRIu64 "/%" PRIu32
+                                            : "%" PRIu64,
+                           row->index, row->request);
+            row->is_listed = true;
+            return true;
+        }
+    }
+    if (row->has_proposal) {
+        proposal_clear(p);
+    }
+    return false;
 }
 
 /* ---- text -----------------------------------------------------------------*/
@@ -113,9 +146,12 @@ static void print_effects(FILE *out, const struct proposal *p)
     struct byte_reader r =
         byte_reader(p->effects.list.data, p->effects.list.size);
     struct effect e;
-    fputs("effects, reply ", out);
-    inspect_print_bytes(out, p->effects.reply.data, p->effects.reply.size,
-                        SHOW_ARGUMENT_BYTES);
+    fputs("effects", out);
+    if (p->effects.reply.size > 0) {
+        fputs(", reply ", out);
+        inspect_print_bytes(out, p->effects.reply.data, p->effects.reply.size,
+                            SHOW_ARGUMENT_BYTES);
+    }
     for (uint32_t i = 0; effects_next(&r, p->argv, &e); i++) {
         if (i >= SHOW_COMMANDS_MAX) {
             fprintf(out, " and %" PRIu32 " more", p->effects.n - i);
@@ -204,13 +240,12 @@ static void print_unknown(FILE *out, const struct raftlog_entry *e)
             e->size > n ? "..." : "");
 }
 
-void inspect_entry_print(FILE *out, const struct raftlog_entry *e)
+void inspect_entry_print(FILE *out, const struct inspect_row *row)
 {
-    struct proposal p;
+    const struct raftlog_entry *e = row->entry;
     struct entry o;
-    if (e->kind == KIND_COMMAND && proposal_decode(e->data, e->size, &p) == 0) {
-        print_proposal(out, &p);
-        proposal_clear(&p);
+    if (row->has_proposal) {
+        print_proposal(out, &row->proposal);
     } else if (entry_decode(e->kind, e->data, e->size, &o) == 0) {
         print_operation(out, &o);
     } else {
@@ -304,15 +339,15 @@ static void json_operation(struct json_writer *w, const struct entry *o)
     }
 }
 
-void inspect_entry_json(struct json_writer *w, const struct raftlog_entry *e)
+void inspect_entry_json(struct json_writer *w, const struct inspect_row *row)
 {
-    struct proposal p;
+    const struct raftlog_entry *e = row->entry;
     struct entry o;
+    json_text(w, "position", row->position);
     json_uint(w, "kind", e->kind);
     json_uint(w, "bytes", e->size);
-    if (e->kind == KIND_COMMAND && proposal_decode(e->data, e->size, &p) == 0) {
-        json_proposal(w, &p);
-        proposal_clear(&p);
+    if (row->has_proposal) {
+        json_proposal(w, &row->proposal);
     } else if (entry_decode(e->kind, e->data, e->size, &o) == 0) {
         json_operation(w, &o);
     } else {

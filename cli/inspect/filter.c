@@ -1,10 +1,8 @@
 /* Selects log entries; see filter.h. */
 #include "cli/inspect/filter.h"
 
-#include "cli/inspect/entry.h"
 #include "cli/verb/moment.h"
 #include "node/command/glob.h"
-#include "node/command/proposal.h"
 #include "util/value.h"
 
 static int parse_time(const char *name, const char *text, uint64_t *out,
@@ -92,19 +90,19 @@ static void visit(void *ctx, const struct command *c, uint32_t argc,
                                          has_key(f->pattern, c, argc, argv)));
 }
 
-bool inspect_filter_takes(const struct inspect_filter *f, uint64_t index,
-                          uint64_t time_ms, const struct raftlog_entry *e)
+bool inspect_filter_covers(const struct inspect_filter *f, uint64_t index,
+                           uint64_t time_ms)
+{
+    return index >= f->from_index && time_ms >= f->since_ms &&
+           time_ms <= f->until_ms;
+}
+
+bool inspect_filter_takes(const struct inspect_filter *f,
+                          const struct proposal *p)
 {
     struct search s = {f, f->pattern == NULL && f->n_commands == 0};
-    struct proposal p;
-    if (index < f->from_index || time_ms < f->since_ms ||
-        time_ms > f->until_ms) {
-        return false;
-    }
-    if (!s.found && e->kind == INSPECT_KIND_COMMAND &&
-        proposal_decode(e->data, e->size, &p) == 0) {
-        proposal_visit(&p, visit, &s);
-        proposal_clear(&p);
+    if (!s.found && p != NULL) {
+        proposal_visit(p, visit, &s);
     }
     return s.found;
 }

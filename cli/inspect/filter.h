@@ -4,7 +4,7 @@
 #define CLI_INSPECT_FILTER_H
 
 #include "cli/verb/option.h"
-#include "raftlog/raftlog.h"
+#include "node/command/proposal.h"
 
 /* Whether one of --since, --until, --command and --match is given. */
 static inline bool inspect_filter_is_given(const struct options *o)
@@ -26,10 +26,13 @@ struct inspect_filter {
 /* Errors: ERR_INVALID. */
 int inspect_filter_init(struct inspect_filter *f, const struct options *o,
                         struct err_info *info);
-/* Return true if the entry passes the filter. In a transaction or script, one
- * and the same command must match both --command and --match. time_ms is the
+/* Whether an entry is in the range of indexes and times. time_ms is the
  * replicated clock after the entry. */
-bool inspect_filter_takes(const struct inspect_filter *f, uint64_t index,
-                          uint64_t time_ms, const struct raftlog_entry *e);
+bool inspect_filter_covers(const struct inspect_filter *f, uint64_t index,
+                           uint64_t time_ms);
+/* Whether one and the same command of p matches both --command and --match. p
+ * is NULL for an entry without a proposal. */
+bool inspect_filter_takes(const struct inspect_filter *f,
+                          const struct proposal *p);
 
 #endif

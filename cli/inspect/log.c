@@ -18,28 +18,27 @@ static void on_entry(void *ctx, const struct log_segment *s, uint64_t offset,
 {
     struct inspect *inspect = ctx;
     struct json_writer *w = &inspect->writer;
+    struct inspect_row row = {.entry = e, .index = index};
     char time[MOMENT_TEXT_MAX];
     inspect->clock_ms = inspect_entry_clock(e, inspect->clock_ms);
-    if (!inspect_filter_takes(&inspect->filter, index, inspect->clock_ms, e) ||
-        !inspect_take_entry(inspect)) {
-        return;
-    }
-    if (verb_wants_json(inspect->in)) {
-        json_open(w, NULL, '{');
-        json_text(w, "file", s->path);
-        json_uint(w, "offset", offset);
-        json_uint(w, "index", index);
-        json_uint(w, "term", e->term);
-        inspect_entry_json(w, e);
-        json_close(w, '}');
-    } else {
-        printf("%10" PRIu64 "  %6" PRIu64 "  %10" PRIu64 "  %8" PRIu32 "  ",
-               index, e->term, offset, e->size);
-        if (is_search(inspect)) {
-            printf("%-24s  ", moment_format(time, inspect->clock_ms));
+    while (inspect_entry_next(inspect, &row)) {
+        if (verb_wants_json(inspect->in)) {
+            json_open(w, NULL, '{');
+            json_text(w, "file", s->path);
+            json_uint(w, "offset", offset);
+            json_uint(w, "index", index);
+            json_uint(w, "term", e->term);
+            inspect_entry_json(w, &row);
+            json_close(w, '}');
+        } else {
+            printf("%10s  %6" PRIu64 "  %10" PRIu64 "  %8" PRIu32 "  ",
+                   row.position, e->term, offset, e->size);
+            if (is_search(inspect)) {
+                printf("%-24s  ", moment_format(time, inspect->clock_ms));
+            }
+            inspect_entry_print(stdout, &row);
+            putchar('\n');
         }
-        inspect_entry_print(stdout, e);
-        putchar('\n');
     }
 }
 

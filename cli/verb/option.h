@@ -117,7 +117,8 @@ enum output_format { OUTPUT_TABLE, OUTPUT_JSON };
     X(INITIAL_CLUSTER, "initial-cluster", TEXT, initial_cluster,               \
       "ID=HOST:PORT", 0, 0, "id and peer address of the new node")             \
     X(AT, "at", TEXT, at, "TIME|INDEX", 0, 0,                                  \
-      "the state at this time, or the newest at or before this log index")     \
+      "the state at this time, or the newest at or before this log index; "    \
+      "1204/3 ends with request 3 of the batch at index 1204")                 \
     X(KEEP, "keep", TEXT, keep, "TIME|N", 0, 0,                                \
       "then delete the chains that are not needed to go back this far (7d), "  \
       "or all but the newest N")                                               \

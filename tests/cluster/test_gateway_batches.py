@@ -1,0 +1,106 @@
+#!/usr/bin/env python3
+"""The requests of a pipeline stay distinct, although a gateway logs them as one entry.
+
+Arguments: concordctl, concordkv. The gateway is in the folder of concordkv."""
+import json
+import signal
+import unittest
+
+from testbed import Cluster, Connection, Ctl, Gateway, Node, member_list, take_programs, until
+
+CTL, PROGRAM = take_programs()
+TRANSACTION = [['MULTI'], ['SET', 'b', 1], ['SET', 'c', 1], ['EXEC']]
+SCRIPT = [['EVAL', 'redis.call("SET", "b", 1) redis.call("SET", "c", 1)', 0]]
+
+
+class Batches(unittest.TestCase):
+    def setUp(self):
+        self.cluster = self.enterContext(Cluster(CTL, PROGRAM, 1)).start()
+        self.ctl, self.node = Ctl(CTL), self.cluster.nodes[0]
+        until(lambda: int(self.node.info()['feature_level']) >= 5)
+        self.gateway = Gateway(self.cluster)
+        self.client = self.connect()
+        until(lambda: self.client.call('SET', 'old', 1))
+
+    def connect(self):
+        return self.enterContext(Connection(self.gateway.port))
+
+    def send_batch(self, middle):
+        commands = [['GET', 'a'], ['SET', 'a', 1], *middle, ['DEL', 'a'], ['SET', 'd', 1]]
+        before = self.gateway.metric('batches_total')
+        self.client.send(*commands)
+        self.assertEqual([self.client.receive() for _ in commands][-2:], [1, 'OK'])
+        self.assertEqual(self.gateway.metric('batches_total'), before + 1)
+
+    def positions(self, source, *options):
+        listing = json.loads(self.ctl('--output json inspect log', source, *options))
+        return [row['position'] for row in listing['entries']]
+
+    def restore(self, source, at, code=0):
+        """Return the keys of the restored node, or the error."""
+        with Node(PROGRAM, self.cluster.dir, label=f'{source.name}-{at}'.replace('/', '-')) as node:
+            names = '--cluster-name', 'rescue', '--initial-cluster', member_list([node])
+            output = self.ctl('restore', source, '--at', at, '--data-dir', node.dir, *names,
+                              code=code)
+            if code != 0:
+                return output
+            node.start(*names)
+            return ' '.join(sorted(until(lambda: node.call('KEYS', '*'))))
+
+    def check_restore(self, middle, n):
+        """The mistaken DEL is request n of its batch."""
+        backup, plain = self.cluster.dir / 'backup', self.cluster.dir / 'plain'
+        self.cluster.ctl('backup', plain)
+        tool = self.cluster.ctl.start('backup --follow --every 50ms', backup)
+        self.addCleanup(tool.kill)
+        until(lambda: int(self.node.info()['last_log_backup_time']) > 0)
+        self.client.call('INCR', 'old')
+        self.send_batch(middle)
+        tool.send_signal(signal.SIGTERM)
+        self.ctl.finish(tool, code=130)
+        self.node.kill()
+        for source in backup, self.node.dir:
+            position, = self.positions(source, '--command', 'del')
+            index = int(position.split('/')[0])
+            self.assertEqual(position, f'{index}/{n}')
+            self.assertRegex(self.ctl('inspect log --command del', source),
+                             f'ENTRY\n +{position} [^\n;]*: DEL "a"\n')
+            self.assertEqual(self.positions(source, '--match', '[bcd]', '--limit', 1),
+                             [f'{index}/{n - 1}', f'{index}/{n + 1}'])
+            for part, keys in (('/0', 'old'), (f'/{n - 2}', 'a old'), (f'/{n - 1}', 'a b c old'),
+                               (f'/{n + 1}', 'b c d old'), ('.0', 'b c d old')):
+                self.assertEqual(self.restore(source, f'{index}{part}'), keys)
+            self.assertIn('no position', self.restore(source, f'{index}/{n + 2}', code=2))
+            self.assertIn('--at ', self.restore(source, f'{index + 100}/1', code=1))
+        single, = self.positions(self.node.dir, '--command', 'incr')
+        self.assertIn('no position', self.restore(self.node.dir, f'{single}/1', code=2))
+        self.assertIn('no log', self.restore(plain, position, code=1))
+
+    def test_batch_with_a_transaction_is_restored_in_part(self):
+        self.check_restore(TRANSACTION, 4)
+
+    def test_batch_with_a_script_is_restored_in_part(self):
+        self.check_restore(SCRIPT, 3)  # its entry omits the read
+
+    def test_batch_has_a_revision_and_a_change_for_each_write(self):
+        for middle in TRANSACTION, SCRIPT:
+            first = self.client.call('REVISION')
+            self.send_batch(middle)
+            changes = self.client.call('CHANGES', '', 'AFTER', first)[1]
+            self.assertEqual([f'{at - first} {event} {key}' for at, event, key in changes],
+                             ['1 set a', '2 set b', '2 set c', '3 del a', '4 set d'])
+            self.assertEqual(self.client.call('CHANGES', '', 'AFTER', first + 2)[1], changes[3:])
+            self.assertEqual([self.client.call('REVISION', k) - first for k in 'bcd'], [2, 2, 4])
+
+    def test_batch_that_undoes_its_write_breaks_a_watch(self):
+        for middle in TRANSACTION, SCRIPT:
+            watchers = {key: self.connect() for key in ('a', 'old')}
+            for key, watcher in watchers.items():
+                for command in ['WATCH', key], ['MULTI'], ['SET', 'x', 1]:
+                    watcher.call(*command)
+            self.send_batch(middle)
+            self.assertEqual([w.call('EXEC') for w in watchers.values()], [None, ['OK']])
+
+
+if __name__ == '__main__':
+    unittest.main()
