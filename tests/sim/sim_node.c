@@ -270,10 +270,13 @@ void sim_node_take_down(struct sim_node *n)
 
 /* Durability is guaranteed only while a majority keeps its data. In runs that
  * rely on it, the process is killed instead. Without unsynced data, a power
- * failure takes nothing. */
+ * failure takes nothing. A repair relies on that majority in every run: a
+ * damaged node cannot lead, and suspended voters elect no node whose log is
+ * worse than what the damaged node has left. */
 static bool may_lose_power(const struct sim_node *n)
 {
     const struct sim *sim = n->sim;
+    bool may_cut_majority = sim->options.majority_cuts;
     unsigned n_lossy = 0;
 
     if (sim->options.lives) {
@@ -281,9 +284,11 @@ static bool may_lose_power(const struct sim_node *n)
     }
     for (unsigned id = 1; id <= sim->options.n_nodes; id++) {
         n_lossy += sim->nodes[id].lossy && id != n->id;
+        /* Damage takes the log from its first entry on. */
+        may_cut_majority &= !sim_data_loss_took(&sim->nodes[id], 1);
     }
-    return !sim->options.relaxed_syncs || sim->options.majority_cuts ||
-           !n->unsynced || n_lossy + 1 <= (sim->options.n_members - 1) / 2;
+    return !sim->options.relaxed_syncs || may_cut_majority || !n->unsynced ||
+           n_lossy + 1 <= (sim->options.n_members - 1) / 2;
 }
 
 void sim_node_crash(struct sim_node *n, bool power_failure, const char *why)
