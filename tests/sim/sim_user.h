@@ -49,6 +49,7 @@ enum sim_step_kind {
     STEP_EXEC_WATCHED, /* no watched key was written */
     STEP_EXEC_BROKEN,
     STEP_LIST_JOB,
+    STEP_PLAIN_JOB, /* without a script, so that the pop shares its commit */
     STEP_LARGE_JOB,
     STEP_ZSET_JOB,
     STEP_NOTE,

@@ -294,6 +294,7 @@ static bool take_reply(struct sim_user *u, const struct sim_user_step *step,
     case STEP_EXEC_BROKEN:
         return take_exec(u, step, reply);
     case STEP_LIST_JOB:
+    case STEP_PLAIN_JOB:
     case STEP_LARGE_JOB:
     case STEP_ZSET_JOB:
     case STEP_NOTE:

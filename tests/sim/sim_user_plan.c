@@ -44,6 +44,7 @@ static const char *const lines[] = {
     [STEP_EXEC_BROKEN] = "EXEC",
     [STEP_LIST_JOB] =
         SHARED "return(redis.call('RPUSH','glist',ARGV[1])) 0 job:@",
+    [STEP_PLAIN_JOB] = "RPUSH glist job:@",
     [STEP_LARGE_JOB] = SHARED "return(redis.call('RPUSH','glist',"
                               "ARGV[1]..('.'):rep(40000))) 0 job:@",
     [STEP_ZSET_JOB] =
@@ -195,6 +196,10 @@ static void add_work(struct sim_user *u)
     int64_t percent = draw(u, 100);
 
     if (percent < 5) {
+        if (percent > 0) {
+            add(u, STEP_SELECT, SIM_USER_SHARED_DB);
+            add_item(u, STEP_PLAIN_JOB, &users->n_jobs);
+        }
         add(u, STEP_SELECT, SIM_USER_FIRST_DB + draw(u, 2));
     } else if (percent < 20) {
         add_item(u, percent < 15 ? STEP_LIST_JOB : STEP_ZSET_JOB,
