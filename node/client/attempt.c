@@ -307,6 +307,11 @@ bool attempt_undo(struct request *r, uint16_t undo_code)
     return true;
 }
 
+bool attempt_is_unsent(const struct attempt *a)
+{
+    return !forward_may_run(a->core, a->request->write_id);
+}
+
 void attempt_set_undo(struct attempt *a, uint16_t undo_code)
 {
     a->undo.code = undo_code;

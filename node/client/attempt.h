@@ -47,6 +47,8 @@ int attempt_send(const struct request *r, uint32_t argc,
 /* Give up an attempt whose client no longer waits: its callback is not called,
  * and the write is not sent to a leader again. */
 void attempt_abandon(struct attempt *a);
+/* Whether the write has yet to be passed to a leader. */
+bool attempt_is_unsent(const struct attempt *a);
 /* Change the undo_code of attempt_send. */
 void attempt_set_undo(struct attempt *a, uint16_t undo_code);
 /* Put the elements in r's undelivered reply back into their key, and empty the

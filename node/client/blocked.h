@@ -8,7 +8,8 @@
  * the oldest waiters send attempts, at most one for each element. A waiter
  * whose attempt found nothing keeps its place. Older waiters on other nodes
  * come first (turn.h). XREAD takes nothing, so it reads the local store
- * instead.
+ * instead. On the leader, an attempt can directly follow a push that is not
+ * committed yet (blocked_early.h).
  *
  * No wake-up is lost. If a key has elements, and its queue has a waiter without
  * an attempt, then one of these holds, and each leads to the queue being

@@ -112,7 +112,7 @@ static struct waiter_queue *next_delayed(const struct core *s)
                                   : NULL;
 }
 
-static bool may_serve(const struct core *s)
+bool blocked_may_serve(const struct core *s)
 {
     return !s->stopping && machine_is_committed(s->machine) &&
            forward_has_ids(s);
@@ -122,7 +122,7 @@ static bool has_work(const struct core *s)
 {
     return (waiter_any_marked(waiters_of(s)) || next_delayed(s) != NULL ||
             !list_is_empty(&s->clients->blocked.answered)) &&
-           may_serve(s);
+           blocked_may_serve(s);
 }
 
 /* Send an attempt for each waiter whose ONCE token may have a stored reply; the
@@ -132,7 +132,8 @@ static void serve_answered(struct core *s)
 {
     const struct list *answered = &s->clients->blocked.answered;
 
-    while (!list_is_empty(answered) && may_serve(s) && !core_budget_spent(s)) {
+    while (!list_is_empty(answered) && blocked_may_serve(s) &&
+           !core_budget_spent(s)) {
         struct blocked *b =
             LIST_ITEM(answered->first, struct blocked, answered_link);
 
@@ -195,7 +196,7 @@ static bool is_about_to_wake(struct core *s, const struct waiter_place *place)
     if (q == NULL || !(q->is_delayed || q->is_marked)) {
         return false;
     }
-    if (!may_serve(s)) {
+    if (!blocked_may_serve(s)) {
         return q->is_delayed;
     }
     if (q->kind != BLOCKING_READ) {
@@ -231,7 +232,7 @@ static void time_out(struct core *s, struct blocked *b)
         }
     }
     blocked_set_timed_out(b);
-    if (turn_is_awaited(s) && may_serve(s)) {
+    if (turn_is_awaited(s) && blocked_may_serve(s)) {
         attempt_out_of_turn(b);
     }
     blocked_end_if_due(b);

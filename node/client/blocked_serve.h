@@ -5,10 +5,13 @@
 #ifndef NODE_CLIENT_BLOCKED_SERVE_H
 #define NODE_CLIENT_BLOCKED_SERVE_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 struct core;
 
+/* Whether the store may be read, and attempts sent. */
+bool blocked_may_serve(const struct core *s);
 /* Serve the clients that wait for keys that have changed. advance_all calls
  * this through core.serve. */
 void blocked_serve(struct core *s);

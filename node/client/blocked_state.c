@@ -70,6 +70,7 @@ static void end_attempt(struct blocked *b)
     reply_space_release(b->request->core, b->reserved);
     b->reserved = 0;
     b->attempt = NULL;
+    b->is_early = false;
 }
 
 bool blocked_may_claim(const struct waiter_queue *q, uint64_t n_elements)
@@ -286,11 +287,18 @@ void blocked_disconnect(struct blocked *b)
 
 /* Whether an attempt failed only because the key changed after the attempt was
  * sent, for example to another type. The client does not get that error, but
- * keeps waiting as if the attempt had found nothing. */
+ * keeps waiting as if the attempt had found nothing. An early attempt may also
+ * be refused like its push; if there are elements, the next attempt reports
+ * the error. -UNKNOWN and -ERR do not prove that nothing was taken. */
 static bool has_missed(const struct blocked *b, struct bytes reply)
 {
     static const char *const codes[] = {"-WRONGTYPE ", "-NOGROUP "};
 
+    if (b->is_early) {
+        return bytes_starts(reply, bytes_of("-")) &&
+               !bytes_starts(reply, bytes_of("-UNKNOWN")) &&
+               !bytes_starts(reply, bytes_of("-ERR"));
+    }
     for (size_t i = 0; b->has_waited && i < sizeof codes / sizeof *codes; i++) {
         if (reply.size > strlen(codes[i]) &&
             memcmp(reply.data, codes[i], strlen(codes[i])) == 0) {
@@ -309,7 +317,8 @@ static void attempted(void *ctx, struct buffer *reply)
     struct core *s = r->core;
     struct bytes text = {buffer_data(reply), buffer_size(reply)};
     bool is_empty = attempt_is_empty(text) || has_missed(b, text);
-    bool is_refused = bytes_starts(text, bytes_of("-" COMMAND_ERROR_MEMORY));
+    bool is_refused =
+        !is_empty && bytes_starts(text, bytes_of("-" COMMAND_ERROR_MEMORY));
 
     assert(b->attempt != NULL);
     end_attempt(b);
@@ -388,6 +397,14 @@ void blocked_wake_taker(const struct waiter_place *place, uint64_t bytes)
     narrow(place, &call);
     blocked_send_attempt(place->waiter->ctx, place->queue, bytes, call.argc,
                          call.argv);
+}
+
+void blocked_wake_early(const struct waiter_place *place, uint64_t bytes)
+{
+    struct blocked *b = place->waiter->ctx;
+
+    blocked_wake_taker(place, bytes);
+    b->is_early = b->attempt != NULL;
 }
 
 bool blocked_wake_reader(const struct waiter_place *place)

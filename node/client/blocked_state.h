@@ -47,6 +47,7 @@ struct blocked {
     struct waiter *waiter;   /* NULL: it has left its queues */
     struct attempt *attempt; /* or NULL */
     uint64_t reserved;       /* reply space reserved for that attempt */
+    bool is_early;           /* that attempt; see blocked_early.h */
     struct turn turn;
     struct table_link token_link;   /* while has_token */
     struct list_link answered_link; /* while is_answered */
@@ -111,6 +112,8 @@ void blocked_send_attempt(struct blocked *b, struct waiter_queue *q,
 /* Wake a waiter that takes elements: send its attempt, for the key of this
  * place only. `bytes` is the estimated size of the reply. */
 void blocked_wake_taker(const struct waiter_place *place, uint64_t bytes);
+/* The same for elements that are only expected. */
+void blocked_wake_early(const struct waiter_place *place, uint64_t bytes);
 /* Answer a waiting XREAD from the local store. Returns false if there is no
  * memory for the reply; the client then keeps waiting. */
 bool blocked_wake_reader(const struct waiter_place *place);

@@ -28,7 +28,7 @@ static uint64_t hash_of(unsigned db, struct bytes name)
     return checksum(name.data, name.size, db);
 }
 
-static struct waiter_key *find_key(const struct waiter_index *x, unsigned db,
+struct waiter_key *waiter_find_key(const struct waiter_index *x, unsigned db,
                                    struct bytes name)
 {
     uint64_t hash = hash_of(db, name);
@@ -105,7 +105,7 @@ static struct waiter_queue *queue_for(struct waiter_index *x, unsigned db,
                                       struct bytes name,
                                       const struct blocking_call *call)
 {
-    struct waiter_key *k = find_key(x, db, name);
+    struct waiter_key *k = waiter_find_key(x, db, name);
     struct waiter_queue *q;
     struct bytes group;
 
@@ -231,14 +231,14 @@ void waiter_mark(struct waiter_index *x, unsigned db, const struct bytes *key,
          * databases many times. */
         x->all_marked = true;
     } else {
-        mark_key(x, find_key(x, db, *key), !present);
+        mark_key(x, waiter_find_key(x, db, *key), !present);
     }
 }
 
 void waiter_mark_group(struct waiter_index *x, unsigned db, struct bytes key,
                        struct bytes group)
 {
-    const struct waiter_key *k = find_key(x, db, key);
+    const struct waiter_key *k = waiter_find_key(x, db, key);
 
     if (k != NULL) {
         waiter_mark_queue(x, find_queue(x, k, BLOCKING_GROUP, group));

@@ -98,6 +98,9 @@ struct waiter *waiter_new(struct waiter_index *x, unsigned db,
 /* Remove a waiter from its queues, end its claim and its timeout, and free
  * it. */
 void waiter_free(struct waiter_index *x, struct waiter *w);
+/* NULL if no client waits for the key. */
+struct waiter_key *waiter_find_key(const struct waiter_index *x, unsigned db,
+                                   struct bytes name);
 
 /* ---- queues that may have something for their waiters ---- */
 

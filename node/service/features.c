@@ -2,6 +2,7 @@
 
 #include "node/admin/admin.h"
 #include "node/admin/script_kill.h"
+#include "node/client/blocked_early.h"
 #include "node/client/census.h"
 #include "node/client/client.h"
 #include "node/client/groups.h"
@@ -15,6 +16,7 @@ struct feature {
     /* The frequent events, which only a feature in use gets: */
     void (*touched)(struct core *s, unsigned db, const struct bytes *key,
                     bool present);
+    forward_proposed_cb *proposed;
     /* These three follow each entry, in this order. Unused features get
      * `applied` too if the entry has no proposal (p is NULL), or is for a
      * gateway's session. */
@@ -131,6 +133,7 @@ static void answer_peers(struct core *s)
     ROW(e, x, c->blocked.waiters.n > 0 || s->reply_space.retry_ms != 0 ||      \
               !list_is_empty(&c->attempts.pending),                            \
         .touched = blocked_touched, .applied = groups_applied,                 \
+        .proposed = blocked_early_proposed,                                    \
         .serve = blocked_serve, .deadline_ms = blocked_deadline_ms,            \
         .timer = blocked_timer, .installed = blocked_installed,                \
         .lost_log = blocked_give_up, .drained = blocked_drained)               \
@@ -199,6 +202,11 @@ void features_applied(struct core *s, uint64_t index, const struct proposal *p,
     CALL_USED(advanced, s);
     EACH(p == NULL || p->kind == PROPOSAL_SESSION, applied, f.applied(s, p));
     CALL_USED(replied, s, index, p, reply);
+}
+
+void features_proposed(struct core *s, const struct write *w)
+{
+    CALL_USED(proposed, s, w);
 }
 
 void features_serve(struct core *s)

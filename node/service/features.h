@@ -15,6 +15,8 @@ void features_touched(void *ctx, unsigned db, const struct bytes *key,
                       bool present);
 void features_applied(struct core *s, uint64_t index, const struct proposal *p,
                       const struct buffer *reply);
+/* forward_proposed_cb */
+void features_proposed(struct core *s, const struct write *w);
 void features_serve(struct core *s);
 /* When features_timer is due, or ms if that is earlier. */
 uint64_t features_deadline_ms(const struct core *s, uint64_t ms);

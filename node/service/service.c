@@ -174,7 +174,7 @@ int service_new(const struct service_options *options, const struct node_io *io,
     (void)access_set_passwords(s, &(const struct passwords){.first = ""});
     operation_init(s);
     features_init(s);
-    forward_init(s, tally_settle);
+    forward_init(s, tally_settle, features_proposed);
     *out = service;
     return 0;
 }

@@ -51,9 +51,11 @@ static void start_epoch(struct core *s)
     s->forward.stamped_id = 0;
 }
 
-void forward_init(struct core *s, forward_settle_cb *settle)
+void forward_init(struct core *s, forward_settle_cb *settle,
+                  forward_proposed_cb *proposed)
 {
     s->forward.settle = settle;
+    s->forward.proposed = proposed;
     start_epoch(s);
     s->forward.window_bytes = FORWARD_WINDOW_MAX;
 }

@@ -45,6 +45,9 @@ struct write {
  * other nodes report. Returns false if some reports are still missing and
  * may_wait is set; otherwise the reply is final. */
 typedef bool forward_settle_cb(struct request *r, bool may_wait);
+/* Called while there are listeners, when this node has accepted its own write
+ * as the leader. It may add writes, which invalidates w. */
+typedef void forward_proposed_cb(struct core *s, const struct write *w);
 
 /* The ring holds the writes first_id .. end_id - 1. Those below next_id were
  * sent in sent_term to the node sent_to; the others are not sent yet. */
@@ -66,9 +69,11 @@ struct forward {
      * busy.c. */
     struct busy busy;
     forward_settle_cb *settle;
+    forward_proposed_cb *proposed;
 };
 
-void forward_init(struct core *s, forward_settle_cb *settle);
+void forward_init(struct core *s, forward_settle_cb *settle,
+                  forward_proposed_cb *proposed);
 void forward_close(struct core *s);
 /* Queue a write. p is borrowed; its origin and request_id are set. Sets
  * request->write_id. Errors: ERR_NOMEM; ERR_TOOBIG; ERR_AGAIN no ids are free,

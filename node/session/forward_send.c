@@ -97,6 +97,9 @@ static bool propose_next(struct core *s, uint64_t clock_ms)
     rv = forward_propose(s, s->forward.sent_term, w->payload, w->size);
     if (rv == 0) {
         mark_sent(s, w);
+        if (s->n_listeners > 0) {
+            s->forward.proposed(s, w);
+        }
         return true;
     }
     if (forward_is_final(rv) && w->n_out == 0) {

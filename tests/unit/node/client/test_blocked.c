@@ -11,6 +11,11 @@
 #define ENTRY(id) "*2\r\n$3\r\n" id "\r\n*2\r\n$1\r\nf\r\n$1\r\nv\r\n"
 #define READ(key, id) "*1\r\n*2\r\n$1\r\n" key "\r\n*1\r\n" ENTRY(id)
 
+/* Lines that arrive in one read, so that no early attempt is between them. */
+#define together(c, ...)                                                       \
+    (service_hold((c)->node->service), pipeline(c, __VA_ARGS__),               \
+     service_release((c)->node->service))
+
 /* The command begins to wait. */
 static void block(struct client *c, const char *line)
 {
@@ -177,9 +182,10 @@ static void test_blocked_other_changes_send_no_attempt(void **state)
     block(n->a, "BLPOP k l 0");
     run(n->b, "FLUSHALL", OK);
     run(n->b, "ZADD k 1 x", ":1\r\n");
-    multi(n->b, "RPUSH l x");
+    multi(n->b, "RPUSH o x");
+    run(n->b, "RENAME o l", QUEUED);
     run(n->b, "DEL l", QUEUED);
-    run(n->b, "EXEC", "*2\r\n:1\r\n:1\r\n");
+    run(n->b, "EXEC", "*3\r\n:1\r\n+OK\r\n:1\r\n");
     assert_int_equal(n->replica.n_entries, 3);
     run(n->b, "RPUSH l y", ":1\r\n"); /* the type of k no longer matters */
     expect(n->a, POPPED("l", "y"));
@@ -214,11 +220,11 @@ static void test_blocked_empty_attempt_keeps_the_place(void **state)
     connect_client(n, &c);
     block(n->a, "BLPOP l 0");
     block(n->b, "BLPOP l 0");
-    pipeline(&c, "RPUSH l x", "DEL l");
+    together(&c, "RPUSH l x", "DEL l");
     settle(n);
-    pipeline(&c, "RPUSH l x", "SET l x"); /* the attempt gets -WRONGTYPE */
-    settle(n);
-    assert_int_equal(n->replica.n_entries, 6);
+    pipeline(&c, "RPUSH o x", "RENAME o l", "SET l x");
+    settle(n); /* the attempt gets -WRONGTYPE */
+    assert_int_equal(n->replica.n_entries, 7);
     pipeline(&c, "DEL l", "RPUSH l y");
     settle(n);
     expect(n->a, POPPED("l", "y"));
@@ -231,7 +237,7 @@ static void test_blocked_empty_attempt_checks_the_other_keys(void **state)
     struct node *n = open_leader(state);
 
     block(n->a, "BLPOP k l 0");
-    pipeline(n->b, "RPUSH k x", "RPUSH l y", "DEL k");
+    together(n->b, "RPUSH k x", "RPUSH l y", "DEL k");
     settle(n);
     expect(n->a, POPPED("l", "y"));
 }
@@ -403,7 +409,7 @@ static void test_blocked_timeout_waits_for_the_attempt(void **state)
     expect(n->a, POPPED("l", "x"));
 
     block(n->a, "BLMOVE l m LEFT LEFT 0.1");
-    pipeline(n->b, "RPUSH l x", "DEL l");
+    together(n->b, "RPUSH l x", "DEL l");
     apply(n, 1);
     pass(n, 200);
     settle(n);
@@ -555,7 +561,8 @@ static void test_blocked_installed_snapshot_wakes(void **state)
     n->events.snapshot_installed(n->events.ctx, 100, 5);
     settle(n);
     expect(n->a, POPPED("l", "x"));
-    run(n->a, "RPUSH k y", ":1\r\n"); /* the new store reports changes */
+    run(n->a, "RPUSH o y", ":1\r\n");
+    run(n->a, "RENAME o k", OK); /* the new store reports changes */
     expect(n->b, POPPED("k", "y"));
 }
 
@@ -564,12 +571,13 @@ static void test_blocked_store_is_not_read_during_an_entry(void **state)
     struct node *n = open_leader(state);
 
     block(n->a, "BLPOP l 0");
-    submit(n->b, "RPUSH l x");
+    pipeline(n->b, "RPUSH o x", "RENAME o l");
     service_hold(n->service);
-    apply(n, 1);
+    apply(n, 2);
+    submit(n->b, "RPUSH l y");
     fake_set_loading(&n->replica, true);
     service_release(n->service);
-    assert_int_equal(n->replica.n_entries, 1);
+    assert_int_equal(n->replica.n_entries, 3);
     assert_true(service_deadline_ms(n->service) > n->now_ms);
     fake_set_loading(&n->replica, false);
     pass(n, 0);
@@ -655,6 +663,86 @@ static void test_blocked_refused_pop_lets_the_next_waiter_go(void **state)
     expect(n->a, POPPED("l", "y"));
 }
 
+/* ---- early attempts ---- */
+
+static unsigned n_unapplied(const struct node *n)
+{
+    return n->replica.n_entries - n->replica.n_applied;
+}
+
+static void test_blocked_early_attempt_follows_its_push(void **state)
+{
+    static const struct {
+        const char *line, *write, *reply;
+    } cases[] = {
+        {"BLPOP k l 0", "RPUSH l x", POPPED("l", "x")},
+        {"BLMOVE l m RIGHT LEFT 0", "LPUSH l x", "$1\r\nx\r\n"},
+        {"BZPOPMIN z 0", "ZADD z 1 x",
+         "*3\r\n$1\r\nz\r\n$1\r\nx\r\n$1\r\n1\r\n"},
+        {"XREADGROUP GROUP g c BLOCK 0 STREAMS s >", "XADD s 2 f v",
+         READ("s", "2-0")},
+    };
+
+    for (size_t i = 0; i < 2 * (sizeof cases / sizeof *cases); i++) {
+        struct node *n = open_leader(state);
+
+        run(n->b, "XGROUP CREATE s g $ MKSTREAM", OK);
+        block(n->a, cases[i / 2].line);
+        if (i % 2 == 0) {
+            submit(n->b, cases[i / 2].write);
+        } else {
+            pipeline(n->b, "MULTI", "SADD queues l", cases[i / 2].write,
+                     "EXEC");
+        }
+        assert_int_equal(n_unapplied(n), 2);
+        assert_true(service_core(n->service)->reply_space.reserved > 0);
+        apply(n, 2);
+        expect(n->a, cases[i / 2].reply);
+        assert_int_equal(service_core(n->service)->reply_space.reserved, 0);
+    }
+}
+
+static void test_blocked_early_attempts_keep_the_order(void **state)
+{
+    struct node *n = open_leader(state);
+    struct client c;
+
+    connect_client(n, &c);
+    block(n->a, "BZPOPMIN z 0");
+    block(n->b, "BZPOPMIN z 0");
+    pipeline(&c, "ZADD z XX 1 x", "ZADD z 1 y"); /* the first adds nothing */
+    assert_int_equal(n_unapplied(n), 3);
+    settle(n);
+    expect_prefix(n->a, "*3");
+    block(n->a, "BZPOPMIN z 0");
+    pipeline(&c, "MULTI", "ZADD z XX 1 x", "ZADD z 1 y", "EXEC");
+    assert_int_equal(n_unapplied(n), 3);
+    settle(n);
+    expect_prefix(n->b, "*3");
+    expect(n->a, "");
+    hang_up(&c);
+}
+
+static void test_blocked_early_attempt_hides_its_errors(void **state)
+{
+    static const int refusals[] = {ERR_NOSPACE, ERR_MEMORY};
+    struct node *n = open_leader(state);
+
+    for (size_t i = 0; i < sizeof refusals / sizeof *refusals; i++) {
+        block(n->a, "BLPOP l 0");
+        pipeline(n->b, "SET l x", "RPUSH l x", "DEL l");
+        assert_int_equal(n_unapplied(n), 4);
+        settle(n);
+        n->replica.propose_rv = refusals[i];
+        n->replica.n_accepted_max = n->replica.n_entries + 1;
+        submit(n->b, "RPUSH l y");
+        assert_int_equal(stats_of(n).n_refused, i + 1);
+        n->replica.n_accepted_max = FAKE_MAX;
+        settle(n);
+        expect(n->a, POPPED("l", "y"));
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -690,6 +778,9 @@ int main(void)
         TEST(test_blocked_refused_pop_waits_for_memory),
         TEST(test_blocked_refused_pop_ends_like_any_wait),
         TEST(test_blocked_refused_pop_lets_the_next_waiter_go),
+        TEST(test_blocked_early_attempt_follows_its_push),
+        TEST(test_blocked_early_attempts_keep_the_order),
+        TEST(test_blocked_early_attempt_hides_its_errors),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
