@@ -5,11 +5,27 @@ COMPOSE=docker-compose
 
 compose() { $COMPOSE "$@"; }
 
+# within SECONDS COMMAND...: run a command silently, with a time limit. macOS has no
+# `timeout`.
+within() (
+    seconds=$1
+    shift
+    "$@" &
+    job=$!
+    (
+        while [ $((seconds -= 1)) -ge 0 ]; do sleep 1; done
+        kill -s KILL "$job"
+    ) &
+    trap 'kill $! || :' EXIT
+    trap 'kill "$job"' INT TERM
+    wait "$job" || exit 1
+) >/dev/null 2>&1
+
 # Print why no container can be started; nothing if one can.
 engine_missing() {
     if ! have docker; then
         printf 'docker is not installed\n'
-    elif ! timeout 30 docker info >/dev/null 2>&1; then
+    elif ! within 30 docker info; then
         printf 'the docker daemon does not answer\n'
     fi
 }
@@ -26,14 +42,27 @@ engine_start() {
     fi
 }
 
-# End unless containers of docker-compose.yml can run; Compose is installed if it
-# is missing.
+# End unless containers of docker-compose.yml can run; with apt, Compose is installed
+# if it is missing.
 compose_require() {
     why=$(engine_missing)
     [ -z "$why" ] || die "$why"
     if ! compose version >/dev/null 2>&1; then
+        have apt-get || die "Docker Compose is missing; install the compose plugin of Docker"
         scripts/install-deps compose
         COMPOSE=docker-compose
+    fi
+}
+
+# Print the name of an image of the Debian $1: the official one or, without a registry,
+# that of scripts/base-image.
+debian_image() {
+    if within 30 docker image inspect "debian:$1-slim" ||
+        within 120 docker pull -q "debian:$1-slim"; then
+        echo "debian:$1-slim"
+    else
+        say "cannot pull debian:$1-slim; using an image made on this machine" >&2
+        scripts/base-image "$1-slim" >&2 && echo "concordkv-base:$1-slim"
     fi
 }
 
@@ -48,7 +77,7 @@ build_progress() {
         *'RUN apt-get'*) now='installing the libraries' ;;
         *'['[0-9]*/[0-9]*'] Building '*)
             count=${line%%] Building *}
-            count=${count##*[}
+            count=${count##*\[}
             now="compiling, $((${count%/*} * 10 / ${count#*/} * 10))%"
             [ "$now" != 'compiling, 0%' ] || continue
             ;;

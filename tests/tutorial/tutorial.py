@@ -6,6 +6,9 @@ its output must contain the lines below it, in their order; "..." stands for lin
 leaves out. After the comment <!-- varies -->, numbers and the order of lines may differ.
 With --write, the page gets the numbers of this run.
 
+The PATH has only Docker, and those programs of busybox that macOS has too. The test itself
+provides the base image, which needs more on a machine without a registry.
+
 The containers have their own project name, ports and files, and are removed at the end.
 CONCORDKV_BASE is passed on to scripts/cluster. The results of the benchmark stay in
 bench-results."""
@@ -14,6 +17,7 @@ import os
 import pty
 import re
 import select
+import shutil
 import struct
 import subprocess
 import sys
@@ -32,9 +36,23 @@ PORTS = {**{f'700{i}': f'CONCORDKV_PORT_{i}' for i in (1, 2, 3)},
 # Hashes, numbers, units of size, the fault that had the longest outage, and a plural.
 VARYING = re.compile(r'\b[0-9a-f]{16,}\b|\d[\d.,]*|\b(?:[KM]i)?B\b|(?<=\()[a-z-]+(?=, node)'
                      r'|\berrors?\b')
+IMAGE = 'concordkv:tutorial'
 COMMAND_S = 1500  # the first command builds the image
 CONTROL = re.compile(r'\x1b\[[0-9;?]*[A-Za-z]')
 COMPOSE = '. scripts/compose.sh; docker-compose() { command $COMPOSE "$@"; }'
+UTILITIES = 'basename cat date dirname grep id mktemp rm sed sleep tail tee'.split()
+
+
+def make_path(folder):
+    subprocess.run(['sh', '-ec', '. scripts/lib.sh; . scripts/compose.sh; compose_require\n'
+                    'have busybox || scripts/install-deps bundle\n'
+                    '[ -n "${CONCORDKV_BASE:-}" ] || debian_image trixie', 'scripts/tutorial'],
+                   cwd=ROOT, check=True)
+    for name in UTILITIES:
+        Path(folder, name).symlink_to(shutil.which('busybox'))
+    for name in filter(shutil.which, ('docker', 'docker-compose')):
+        Path(folder, name).symlink_to(shutil.which(name))
+    return folder
 
 
 def run(script, env):
@@ -42,7 +60,7 @@ def run(script, env):
     master, slave = pty.openpty()
     fcntl.ioctl(slave, termios.TIOCSWINSZ, struct.pack('HHHH', 50, 120, 0, 0))
     output, end = b'', time.monotonic() + COMMAND_S
-    with subprocess.Popen(['bash', '-O', 'expand_aliases', '-c', script], cwd=ROOT, env=env,
+    with subprocess.Popen(['/bin/bash', '-O', 'expand_aliases', '-c', script], cwd=ROOT, env=env,
                           stdin=slave, stdout=slave, stderr=slave) as shell:
         os.close(slave)
         try:
@@ -77,7 +95,7 @@ def is_shown(line):
 
 
 def swap_ports(text, ports):
-    return re.sub(r'(?:(?<=-p )|(?<=127\.0\.0\.1:))\d+', lambda n: ports.get(n[0], n[0]), text)
+    return re.sub(r'(?<=127\.0\.0\.1:)\d+', lambda n: ports.get(n[0], n[0]), text)
 
 
 def follow(page, env, ports):
@@ -112,11 +130,11 @@ def main():
         sys.exit(__doc__)
     first = 12000 + os.getpid() % 600 * 10  # below the ports that the kernel chooses
     ports = {port: str(first + i) for i, port in enumerate(PORTS)}
-    with tempfile.TemporaryDirectory() as files:
+    with tempfile.TemporaryDirectory() as files, tempfile.TemporaryDirectory() as programs:
         env = {**os.environ, **{name: ports[port] for port, name in PORTS.items()},
                'COMPOSE_PROJECT_NAME': f'concordkv-tutorial-{os.getpid()}',
-               'COMPOSE_FILE': 'docker-compose.yml', 'CONCORDKV_IMAGE': 'concordkv:test',
-               'CONCORDKV_FILES': files}
+               'COMPOSE_FILE': 'docker-compose.yml', 'CONCORDKV_IMAGE': IMAGE,
+               'CONCORDKV_FILES': files, 'PATH': make_path(programs)}
         try:
             page = follow(PAGE.read_text(), env, ports)
         finally:
