@@ -382,6 +382,13 @@ static void check_secret(struct doctor *d)
                    "give all nodes one secret; see docs/TLS.md");
 }
 
+static void check_join(struct doctor *d)
+{
+    require_option(d, "join",
+                   "restart with it, so that empty nodes never begin a second "
+                   "cluster; see docs/RECOVERY.md");
+}
+
 static void check_metrics(struct doctor *d)
 {
     require_option(d, "listen-http",
@@ -451,7 +458,8 @@ static const struct {
     {"disk", check_disk, true},          {"clock", check_clock, true},
     {"logins", check_logins, true},      {"tls", check_tls, true},
     {"secret", check_secret, true},      {"metrics", check_metrics, true},
-    {"gateways", check_gateways, false}, {"backup", note_backup, true}};
+    {"gateways", check_gateways, false}, {"backup", note_backup, true},
+    {"join", check_join, true}};
 
 static void check_node(struct doctor *d, const struct cluster_node *node)
 {

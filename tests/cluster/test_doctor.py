@@ -57,7 +57,12 @@ class Doctor(unittest.TestCase):
     def test_each_mistake_is_found_and_its_advice_works(self):
         c = self.start_secured()
         password = (c.dir / 'password').read_text().strip()
-        self.expect(level='--feature-level-max', logins='ACL SETUSER', backup='--follow')
+        self.expect(level='--feature-level-max', logins='ACL SETUSER', backup='--follow',
+                    join='restart with it')
+        for node in c.nodes:
+            node.stop()
+            node.options += ['--join', ','.join(other.peer for other in c.nodes)]
+        c.start()
         c.ctl('config set feature-level-max 0')
         c.ctl('exec -- ACL SETUSER shop on nopass ~* +@all -@dangerous +info')
         backup = self.enterContext(c.ctl.start('backup --follow --every 1s', c.dir / 'backup'))
