@@ -26,6 +26,7 @@ x-node: &node
 # Nodes know each other by name and resolve it again at each connection.
 x-environment: &environment
   CONCORDKV_INITIAL_CLUSTER: 1=node1:7379,2=node2:7379,3=node3:7379
+  CONCORDKV_JOIN: ${CONCORDKV_JOIN:-}
   CONCORDKV_PROTECTED_MODE: "no"
   CONCORDKV_ENDPOINTS: node1:6379,node2:6379,node3:6379
   CONCORDKV_LISTEN_HTTP: 0.0.0.0:8379
@@ -91,7 +92,9 @@ services:
       CONCORDKV_GATEWAY_STOP_DELAY_MS: 30000
       CONCORDKV_GATEWAY_ENDPOINTS: node1:6379,node2:6379,node3:6379
       CONCORDKV_GATEWAY_HTTP_LISTEN: 0.0.0.0:8379
-    ports: ["127.0.0.1:${CONCORDKV_PORT_GATEWAY:-7010}:6379"]
+    ports:
+      - 127.0.0.1:${CONCORDKV_PORT_GATEWAY:-7010}:6379
+      - 127.0.0.1:${CONCORDKV_HTTP_PORT_GATEWAY:-8010}:8379
 
   # Not started by `up`; starts no node either, so it sees the cluster as it is.
   cli:

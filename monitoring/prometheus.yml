@@ -1,5 +1,5 @@
-# Scrapes the nodes of docker-compose.yml. Elsewhere, the targets are the addresses of
-# --listen-http.
+# Scrapes the nodes and the gateway of docker-compose.yml. Elsewhere, the targets are the
+# addresses of --listen-http and --http-listen.
 global:
   scrape_interval: 5s
   evaluation_interval: 5s
@@ -10,3 +10,6 @@ scrape_configs:
       - {targets: ["127.0.0.1:8001"], labels: {instance: node1}}
       - {targets: ["127.0.0.1:8002"], labels: {instance: node2}}
       - {targets: ["127.0.0.1:8003"], labels: {instance: node3}}
+  - job_name: concordkv-gateway
+    static_configs:
+      - {targets: ["127.0.0.1:8010"], labels: {instance: gateway}}

@@ -15,7 +15,7 @@ export COMPOSE_PROJECT_NAME=concordkv-bench${BENCH_CLIENT_PORT:+-$port}
 for n in 1 2 3; do
     export "CONCORDKV_PORT_$n=$((port + n - 1))" "CONCORDKV_HTTP_PORT_$n=0"
 done
-export CONCORDKV_PORT_GATEWAY=0
+export CONCORDKV_PORT_GATEWAY=0 CONCORDKV_HTTP_PORT_GATEWAY=0
 
 compose() { $COMPOSE "$@"; }
 

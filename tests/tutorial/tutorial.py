@@ -32,7 +32,7 @@ BLOCK = re.compile(r'(<!-- varies -->\n)?```console\n.*?```', re.S)
 STEP = re.compile(r'^\$ ((?:.*\\\n)*.*)\n((?:(?!\$ |```).*\n)*)', re.M)
 PORTS = {**{f'700{i}': f'CONCORDKV_PORT_{i}' for i in (1, 2, 3)},
          **{f'800{i}': f'CONCORDKV_HTTP_PORT_{i}' for i in (1, 2, 3)},
-         '7010': 'CONCORDKV_PORT_GATEWAY'}
+         '7010': 'CONCORDKV_PORT_GATEWAY', '8010': 'CONCORDKV_HTTP_PORT_GATEWAY'}
 # Hashes, numbers, units of size, the fault that had the longest outage, and a plural.
 VARYING = re.compile(r'\b[0-9a-f]{16,}\b|\d[\d.,]*|\b(?:[KM]i)?B\b|(?<=\()[a-z-]+(?=, node)'
                      r'|\berrors?\b')
