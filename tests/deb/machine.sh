@@ -14,13 +14,14 @@ END
 }
 
 # systemd needs SYS_ADMIN for its sandboxes, and a writable cgroup of its own.
+# MACHINE_IMAGE can name an image that extends that of machine_image.
 machine_start() { # suite, name, options of `docker run`
     suite=$1 name=$2
     shift 2
     docker run -d --name "$name" --cap-add SYS_ADMIN --cgroupns private \
         --security-opt apparmor=unconfined --tmpfs /run \
         -v "$ROOT/build/deb/$suite:/packages:ro" -w /packages "$@" \
-        "concordkv-machine:$suite" sh -c 'umount -R /sys/fs/cgroup &&
+        "${MACHINE_IMAGE:-concordkv-machine:$suite}" sh -c 'umount -R /sys/fs/cgroup &&
             mount -t cgroup2 none /sys/fs/cgroup && exec /lib/systemd/systemd' >/dev/null
     docker exec "$name" timeout 60 sh -c \
         'until systemctl -q is-active multi-user.target 2>/dev/null; do sleep 0.2; done' ||

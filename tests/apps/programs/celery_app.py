@@ -12,7 +12,8 @@ BATCH = 1000
 REPORT_BYTES = 10_000_000
 
 if URL:
-    app = Celery(broker=f'{URL}/2', backend=f'{URL}/2')
+    url = f'{URL}/2?ssl_cert_reqs=required' if URL.startswith('rediss:') else f'{URL}/2'
+    app = Celery(broker=url, backend=url)
 else:
     url = ';'.join(f'sentinel://{host}:{port}/2' for host, port in NODES)
     options = {'master_name': 'concordkv', 'socket_timeout': 10,

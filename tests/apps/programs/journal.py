@@ -58,7 +58,8 @@ def produce(enqueue):
             time.sleep(BACKLOG_PAUSE_S)
         attempt(job, lambda: bool(enqueue(job)))
 
-    repeat(step)
+    first = int(os.environ.get('APP_FIRST_JOB', 0))
+    repeat(lambda i: step(first + i))
 
 
 def perform(job):

@@ -12,6 +12,7 @@ BACKLOG_PAUSE_S = 1
 redis = {url: "redis://concordkv/1", role: :master, network_timeout: 20,
          sentinels: NODES.map { |host, port| {host: host, port: port.to_i} }}
 redis = {url: "#{URL}/1"} if URL
+redis[:network_timeout] = Integer(ENV["APP_TIMEOUT_S"]) if ENV["APP_TIMEOUT_S"]
 Sidekiq.configure_server { |config| config.redis = redis }
 Sidekiq.configure_client { |config| config.redis = redis }
 Sidekiq.logger.level = Logger::WARN
@@ -64,7 +65,7 @@ def tour
 end
 
 def produce
-  (0..).each do |number|
+  (ENV["APP_FIRST_JOB"].to_i..).each do |number|
     sleep(BACKLOG_PAUSE_S) if File.exist?("#{DIR}/backlog")
     note("try", number)
     begin

@@ -1,0 +1,138 @@
+"""The installation of docs/DEPLOYMENT.md: four containers with a bare Debian and systemd."""
+from pathlib import Path
+
+from application import PROGRAMS
+from installation import Installation
+from manual import ROOT, blocks, line, lines
+
+UPGRADE = 'UPGRADING#From 0.4'
+# The operator is root, and answers the question of apt.
+SUDO = 'sudo() { "$@" -y; }'
+
+
+class Packages(Installation):
+    nodes = ['kv1', 'kv2', 'kv3']
+    tls_addresses = [f'{node}:6379' for node in nodes]
+    prometheus = 'http://127.0.0.1:9090'
+    app_variables: dict[str, str] = {}
+
+    def __init__(self, folder: Path, suite: str) -> None:
+        super().__init__(folder)
+        self.suite, self.exports = suite, []
+        self.url = line('DEPLOYMENT#6.', 'redis://')
+        self.doctor = line('DEPLOYMENT#7.', 'doctor')
+
+    def on(self, host: str, *commands: str) -> str:
+        return self.run('docker', 'exec', '-w', '/srv', '-e', f'ID={host[2:]}',
+                        f'{self.name}-{host}', 'sh', '-ec',
+                        '\n'.join([*(self.exports if host == 'admin' else []), *commands]))
+
+    def admin(self, script: str) -> str:
+        return self.on('admin', script)
+
+    def follow(self, heading: str) -> None:
+        """Run the blocks of a section. The first line of each names its hosts."""
+        for block in blocks(f'DEPLOYMENT#{heading}'):
+            assert block.startswith('# on '), f'this block names no hosts: {block}'
+            for host in block.splitlines()[0].split()[2:]:
+                self.on(host, block)
+
+    def machine(self, *words: str) -> None:
+        self.run('sh', '-ec', '. scripts/lib.sh; . tests/deb/machine.sh; "$@"',
+                 'scripts/deployment-check', *words)
+
+    def remove(self, host: str) -> None:
+        self.shell(f'docker exec {self.name}-{host} journalctl >{host}.log || :\n'
+                   f'docker rm -f {self.name}-{host}', self.folder)
+
+    def start_machines(self) -> None:
+        """The applications run on admin, with the libraries of that Debian."""
+        bare, with_apps = f'concordkv-machine:{self.suite}', f'concordkv-machine:{self.suite}-apps'
+        self.machine('machine_image', self.suite)
+        self.shell(f'docker build -q -t {with_apps} - <<END\nFROM {bare}\n'
+                   'RUN apt-get update && apt-get -y install --no-install-recommends '
+                   'ruby-sidekiq python3-celery python3-rq\nEND')
+        self.run('docker', 'network', 'create', self.name)
+        self.callback(self.run, 'docker', 'network', 'rm', self.name)
+        for host in ['admin', *self.nodes]:
+            self.env['MACHINE_IMAGE'] = with_apps if host == 'admin' else bare
+            self.callback(self.remove, host)
+            self.machine('machine_start', self.suite, f'{self.name}-{host}', '-h', host,
+                         '--network', self.name, '--network-alias', host,
+                         '-v', f'{PROGRAMS}:/programs:ro', '-v', f'{self.folder}:/results')
+
+    def app_prefix(self, name: str) -> list[str]:
+        """Unlike `docker exec`, nsenter keeps a program in the process group of its caller."""
+        pid = self.run('docker', 'inspect', '-f', '{{.State.Pid}}', f'{self.name}-admin')
+        return ['nsenter', '-t', pid, '-m', '-n', '-p', '-u',
+                'env', '-C', '/programs', f'APP_DIR=/results/{name}']
+
+    def copy_packages(self, tree: Path) -> None:
+        for host in ['admin', *self.nodes]:
+            self.on(host, 'rm -f ./*.deb')
+            self.shell(f'tar -c *.deb | docker cp - {self.name}-{host}:/srv',
+                       tree / 'build/deb' / self.suite)
+
+    def copy_archive(self) -> None:
+        for node in self.nodes:
+            self.shell(f'docker cp {self.name}-admin:/srv/secrets/node.tar - | '
+                       f'docker cp - {self.name}-{node}:/srv')
+
+    def set_up(self, is_old: bool) -> None:
+        self.start_machines()
+        tree = self.last_release() if is_old else ROOT
+        if not list(tree.glob(f'build/deb/{self.suite}/concordkv_*.deb')):
+            print('building the packages of the last release, for some minutes')
+            self.run('scripts/build-deb', self.suite, cwd=tree)
+        self.copy_packages(tree)
+        self.follow('2.')
+        self.copy_archive()
+        for step in range(3, 8):
+            print(f'step {step} of docs/DEPLOYMENT.md')
+            self.follow(f'{step}.')
+        self.exports = lines('DEPLOYMENT#4.', 'export ')
+
+    def distribute_secrets(self) -> None:
+        self.admin(line('DEPLOYMENT#2.', 'tar -C'))
+        self.copy_archive()
+        for node in self.nodes:
+            self.on(node, line('DEPLOYMENT#3.', 'tar -C'))
+
+    def renew_certificate(self) -> None:
+        self.admin(line('DEPLOYMENT#2.', '/certificates'))
+
+    def server_log(self, node: str) -> str:
+        return self.on(node, 'journalctl -o cat -u concordkv')
+
+    def stop(self, part: str) -> None:
+        if part == 'gateway':
+            self.admin('systemctl stop concordkv-gateway')
+        else:
+            self.run('docker', 'kill', f'{self.name}-{part}')
+
+    def start(self, part: str) -> None:
+        if part == 'gateway':
+            self.admin('systemctl start concordkv-gateway')
+        else:  # the services must start with their machine
+            self.run('docker', 'start', f'{self.name}-{part}')
+
+    def upgrade_nodes(self) -> None:
+        self.copy_packages(ROOT)
+        cap = line(UPGRADE, 'LEVEL_MAX')
+        install, release = blocks(UPGRADE)
+        leader = self.admin('concordctl leader --address').split(':')[0]
+        for node in sorted(self.nodes, key=lambda node: node == leader):
+            self.on(node, f'echo {cap} >>/etc/default/concordkv', SUDO,
+                    line('DEPLOYMENT#Restart', 'export '), install)
+        self.admin(line('DEPLOYMENT#2.', 'apt-get install'))
+        assert 'feature level is' in self.admin(f'! {self.doctor}'), 'the cap has no effect'
+        for node in self.nodes:
+            self.on(node, f'sed -i /{cap}/d /etc/default/concordkv')
+        self.admin(release)
+
+    def upgrade_rest(self) -> None:
+        self.on('admin', SUDO, line('UPGRADING#Gateways', 'apt install'),
+                line('DEPLOYMENT#5.', 'systemctl'))
+
+    def restore(self) -> None:
+        self.follow('Restore')
