@@ -23,7 +23,7 @@ machine_start() { # suite, name, options of `docker run`
         -v "$ROOT/build/deb/$suite:/packages:ro" -w /packages "$@" \
         "${MACHINE_IMAGE:-concordkv-machine:$suite}" sh -c 'umount -R /sys/fs/cgroup &&
             mount -t cgroup2 none /sys/fs/cgroup && exec /lib/systemd/systemd' >/dev/null
-    docker exec "$name" timeout 60 sh -c \
-        'until systemctl -q is-active multi-user.target 2>/dev/null; do sleep 0.2; done' ||
+    docker exec "$name" timeout 300 sh -c \
+        'until systemctl -q is-active multi-user.target 2>/dev/null; do sleep 1; done' ||
         die "systemd does not start in the container $name"
 }
