@@ -44,13 +44,13 @@ class Operator:
     def info(self, field: str) -> str:
         return self.admin(f"concordctl exec INFO | sed -n 's/^{field}://p'")
 
-    def end_unused_sessions(self) -> None:
-        """A gateway that loses its node while it opens a session opens another one.
-        doctor reports the first until it expires."""
+    def end_sessions(self, only_unused: bool) -> None:
+        """End sessions without a gateway, which doctor reports until they expire. A gateway
+        leaves an unused session if it loses its node while it opens that session."""
         for session in json.loads(self.admin('concordctl gateway list -o json')):
-            if session['state'] == 'disconnected' and session['replies'] == 0:
-                print('ending a session that was never used')
-                self.admin(f'concordctl gateway end {session["id"]}')
+            if session['state'] == 'disconnected' and not (only_unused and session['replies']):
+                print(f'ending a session with {session["replies"]} replies')
+                self.admin(line('BACKUP#Restore', 'gateway end').replace('ID', session['id']))
 
     def check_ready(self) -> None:
         """the backup advances, no alert is pending, and doctor finds nothing"""
@@ -59,7 +59,7 @@ class Operator:
         self.await_series('concordkv_ready == 1 or concordkv_gateway_ready == 1', 4)
         self.await_series('concordkv:gateway:up == 1', 1)  # the rules are loaded
         self.await_series(f'ALERTS{{{ALERTS}}}', 0)
-        self.end_unused_sessions()
+        self.end_sessions(only_unused=True)
         print(self.admin(self.site.doctor))
         self.ready_since = time.time()
 
@@ -152,6 +152,7 @@ class Operator:
         self.jobs.leave_backlog()
         self.site.restore()
         self.jobs.start()
+        self.end_sessions(only_unused=False)
 
     def finish(self) -> None:
         """every acknowledged job has run once, and the nodes agree"""
