@@ -83,7 +83,8 @@ static bool read_stat(pid_t pid, char *state, uint64_t *start_ticks)
 {
     char path[64];
     char text[PROCESS_TEXT_MAX];
-    snprintf(path, sizeof(path), "/proc/%d/stat", (int)pid);
+    /* In /proc/PID/stat, qemu-user shows a process a wrong start time. */
+    snprintf(path, sizeof(path), "/proc/%d/task/%d/stat", (int)pid, (int)pid);
     return read_text(path, text, sizeof(text)) == 0 &&
            process_parse_stat(text, state, start_ticks);
 }
