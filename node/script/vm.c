@@ -239,6 +239,14 @@ int64_t vm_integer(lua_Number n)
     return n >= -0x1p63 && n < 0x1p63 ? (int64_t)n : INT64_MIN;
 }
 
+/* The linker puts this in place of Lua's cast, whose result for a number out of
+ * range depends on the processor. */
+lua_Integer vm_cast(lua_State *lua, int index) __asm__("__wrap_lua_tointeger");
+lua_Integer vm_cast(lua_State *lua, int index)
+{
+    return vm_integer(lua_tonumber(lua, index));
+}
+
 int vm_check_int(lua_State *lua, int arg)
 {
     lua_Integer n = luaL_checkinteger(lua, arg);
