@@ -25,7 +25,9 @@ function(install_output name folder)
   set(pages ${pages} ${file} PARENT_SCOPE)
 endfunction()
 file(MAKE_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/pages)
-set(man ${CMAKE_CURRENT_SOURCE_DIR}/man.sh)
+list(JOIN CMAKE_CROSSCOMPILING_EMULATOR " " emulator)
+set(man env "EMULATOR=${emulator}" ${CMAKE_CURRENT_SOURCE_DIR}/man.sh)
+set(ctl ${CMAKE_CROSSCOMPILING_EMULATOR} $<TARGET_FILE:concordctl>)
 install_output(concordctl.1 ${CMAKE_INSTALL_MANDIR}/man1
                ${man} $<TARGET_FILE:concordctl> 1 "control a ConcordKV cluster")
 install_output(concordkv.8 ${CMAKE_INSTALL_MANDIR}/man8
@@ -40,10 +42,10 @@ install_output(concordkv-check.1 ${CMAKE_INSTALL_MANDIR}/man1
                ${man} $<TARGET_FILE:concordkv-check> 1
                "check that a recorded history is linearizable")
 install_output(concordctl ${CMAKE_INSTALL_DATADIR}/bash-completion/completions
-               $<TARGET_FILE:concordctl> completion bash)
+               ${ctl} completion bash)
 install_output(_concordctl ${CMAKE_INSTALL_DATADIR}/zsh/site-functions
-               $<TARGET_FILE:concordctl> completion zsh)
+               ${ctl} completion zsh)
 install_output(concordctl.fish
                ${CMAKE_INSTALL_DATADIR}/fish/vendor_completions.d
-               $<TARGET_FILE:concordctl> completion fish)
+               ${ctl} completion fish)
 add_custom_target(pages ALL DEPENDS ${pages})

@@ -8,12 +8,15 @@ program=$1
 name=${1##*/}
 here=$(dirname -- "$0")
 
+# A cross build sets EMULATOR.
+run() { ${EMULATOR:-} "$program" "$@"; }
+
 escape() {
     sed "s/\\\\/\\\\e/g; s/^[.']/\\\\\&&/; s/-/\\\\-/g"
 }
 
 verbs() {
-    "$program" --help | sed -n '/^common options/q; s/^  \([a-z][a-z -]*[a-z]\)  .*/\1/p'
+    run --help | sed -n '/^common options/q; s/^  \([a-z][a-z -]*[a-z]\)  .*/\1/p'
 }
 
 # The help of each verb, after a line "verb NAME".
@@ -21,7 +24,7 @@ help_of_verbs() {
     verbs | while read -r verb; do
         echo "verb $verb"
         # shellcheck disable=SC2086 # a verb can have two words
-        "$program" $verb --help
+        run $verb --help
     done
 }
 
@@ -35,14 +38,14 @@ cat <<END
 END
 if [ "$name" = concordctl ]; then
     cat "$here/man/concordctl-head.mdoc"
-    { help_of_verbs && echo verb && "$program" --help; } | escape |
+    { help_of_verbs && echo verb && run --help; } | escape |
         awk -v files="$here/man/concordctl-files.mdoc" -f "$here/man/verbs.awk"
 elif [ -f "$here/man/$name-head.mdoc" ]; then
     cat "$here/man/$name-head.mdoc"
-    "$program" --help | escape | awk -f "$here/man/options.awk"
+    run --help | escape | awk -f "$here/man/options.awk"
 else
     printf '.Sh DESCRIPTION\n.Bd -literal\n'
-    "$program" --help | escape | sed 's/^$/\\\&/'
+    run --help | escape | sed 's/^$/\\\&/'
     echo .Ed
 fi
 [ ! -f "$here/man/$name.mdoc" ] || cat "$here/man/$name.mdoc"
