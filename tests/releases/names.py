@@ -6,7 +6,7 @@ import urllib.request
 from pathlib import Path
 
 import gateways
-from nodes import HTTP_PORT, WAIT_S, Refused, run
+from nodes import CC, EMULATOR, HTTP_PORT, WAIT_S, Refused, run
 
 ROUTES = '/metrics', '/livez', '/readyz', '/', '/status.json'
 GATEWAY_ROUTES = '/metrics', '/livez', '/readyz', '/healthz'
@@ -131,5 +131,5 @@ def of_header(source, expressions):
         program = Path(name) / 'values'
         program.with_suffix('.c').write_text(
             f'#include <stddef.h>\n#include "kv_persist.h"\nint main(void) {{\n{lines}}}\n')
-        run('cc', '-I', source / 'persist', '-o', program, program.with_suffix('.c'))
-        return set(run(program).stdout.splitlines())
+        run(*CC, '-I', source / 'persist', '-o', program, program.with_suffix('.c'))
+        return set(run(*EMULATOR, program).stdout.splitlines())

@@ -16,6 +16,8 @@ CLIENT_PORT, PEER_PORT, HTTP_PORT = 16379, 17379, 18379
 REDIS_PORT = 16378
 ENV = {k: v for k, v in os.environ.items()
        if not k.startswith('CONCORDKV_') or k == 'CONCORDKV_ELECTION_TIMEOUT_MIN_MS'}
+# For programs of another processor; see scripts/arm64-check.
+CC, EMULATOR = os.environ.get('CC', 'cc').split(), os.environ.get('EMULATOR', '').split()
 
 
 class Refused(Exception):

@@ -17,8 +17,8 @@ import contents
 import names
 import writes
 from gateways import Link, gateway
-from nodes import (HERE, PEER_PORT, RELEASES, Client, Cluster, Refused, inspect, run, state_hash,
-                   until)
+from nodes import (CC, HERE, PEER_PORT, RELEASES, Client, Cluster, Refused, inspect, run,
+                   state_hash, until)
 
 BUILD, EMBEDDED = (Path(sys.argv.pop(1)).resolve() for _ in range(2))
 PROGRAMS = BUILD / 'bin'
@@ -36,7 +36,7 @@ def select(keys, pattern):
 def clock_at(time_s, directory):
     """The variables for a node whose clock begins at this time."""
     library = directory / 'clock.so'
-    run('cc', '-shared', '-fPIC', '-o', library, HERE / 'clock.c')
+    run(*CC, '-shared', '-fPIC', '-o', library, HERE / 'clock.c')
     return {'LD_PRELOAD': str(library), 'CLOCK_SHIFT_S': str(time_s - int(time.time())),
             'ASAN_OPTIONS': os.environ.get('ASAN_OPTIONS', '') + ':verify_asan_link_order=0'}
 

@@ -50,6 +50,9 @@ foreach(source ${unit_sources})
   add_test(NAME ${name} COMMAND ${target} WORKING_DIRECTORY ${CMAKE_BINARY_DIR})
   set_tests_properties(${name} PROPERTIES LABELS unit TIMEOUT 300
                        SKIP_RETURN_CODE 77)
+  if(CMAKE_CROSSCOMPILING)
+    set_tests_properties(${name} PROPERTIES TIMEOUT 1800)
+  endif()
 endforeach()
 
 target_link_libraries(unit_node_leader_test_bound PRIVATE cost_check)

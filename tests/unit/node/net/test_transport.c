@@ -179,8 +179,11 @@ static void test_transport_hello_repeats_a_lost_syn(void **state)
     open_side(&loop, &a, 1, 5);
     open_side(&loop, &b, 2, 5);
     assert_int_equal(uv_fileno((uv_handle_t *)b.t->listener.sockets, &fd), 0);
-    assert_int_equal(
-        setsockopt(fd, IPPROTO_IP, IP_MINTTL, &ttl_min, sizeof ttl_min), 0);
+    if (setsockopt(fd, IPPROTO_IP, IP_MINTTL, &ttl_min, sizeof ttl_min) != 0) {
+        assert_non_null(getenv("EMULATOR")); /* qemu-user lacks the option */
+        close_sides(&loop, &a, &b);
+        skip();
+    }
     assert_int_equal(transport_set_peer(a.t, 2, b.address), 0);
     uv_timer_stop(&a.t->peers[0]->out[0].timer); /* a new attempt starts it */
     assert_int_equal(transport_set_peer(b.t, 1, a.address), 0);

@@ -237,6 +237,9 @@ static void test_script_scarce_addresses_stop_only_large_scripts(void **state)
     struct host *h = *state;
     struct rlimit before, scarce;
 
+    if (getenv("EMULATOR") != NULL) {
+        skip(); /* qemu-user ignores the limit */
+    }
     h->callbacks.heap_max = 1024 * MIB;
     assert_int_equal(getrlimit(RLIMIT_AS, &before), 0);
     scarce = (struct rlimit){mapped_bytes() + 60 * MIB, before.rlim_max};

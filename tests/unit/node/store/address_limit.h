@@ -3,9 +3,16 @@
 #ifndef TESTS_UNIT_NODE_STORE_ADDRESS_LIMIT_H
 #define TESTS_UNIT_NODE_STORE_ADDRESS_LIMIT_H
 
+#include <stdlib.h>
 #include <sys/resource.h>
 
 #include "util/slab.h"
+
+/* qemu-user ignores the limit; see scripts/arm64-check. */
+static inline bool can_limit_address_space(void)
+{
+    return getenv("EMULATOR") == NULL;
+}
 
 /* The limit is so high that a sanitizer does not reach it. */
 static inline int limit_address_space(void **state)

@@ -253,5 +253,8 @@ int main(void)
 
     slab_enable();
     n_failed = cmocka_run_group_tests(tests, NULL, NULL);
-    return n_failed + cmocka_run_group_tests(tests, limit_address_space, NULL);
+    if (can_limit_address_space()) {
+        n_failed += cmocka_run_group_tests(tests, limit_address_space, NULL);
+    }
+    return n_failed;
 }
