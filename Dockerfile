@@ -27,23 +27,18 @@ RUN ldd /out/usr/bin/* | awk '$2 == "=>" { print $3 }' | sort -u | \
 LABEL concordkv.image=build
 
 FROM ${BASE}
-LABEL concordkv.image=node org.opencontainers.image.version=0.5.0-dev
 COPY --from=build /out/packages /tmp/packages
-# The data directory exists with its owner, so that a new volume gets it too. So
-# do the places where the cli service mounts the volumes.
+COPY scripts/image-user /tmp/
 RUN apt-get -q update && \
     DEBIAN_FRONTEND=noninteractive xargs apt-get -y -q install \
         --no-install-recommends </tmp/packages && \
-    apt-get clean && rm -rf /var/lib/apt/lists/* /tmp/packages && \
-    groupadd --system --gid 999 concordkv && \
-    useradd --system --uid 999 --gid 999 --no-create-home \
-        --home-dir /var/lib/concordkv --shell /usr/sbin/nologin concordkv && \
-    install -d -o concordkv -g concordkv -m 0750 /var/lib/concordkv \
-        /nodes/1 /nodes/2 /nodes/3
+    apt-get clean && /tmp/image-user && rm -rf /var/lib/apt/lists/* /tmp/*
 COPY scripts/image-cli scripts/image-health /usr/libexec/concordkv/
 COPY --from=build /out/usr/ /usr/
 COPY LICENSE /usr/share/doc/concordkv/LICENSE
 
+# The images of scripts/build-release get the settings from here on, too.
+LABEL concordkv.image=node org.opencontainers.image.version=0.5.0-dev
 ENV CONCORDKV_DATA_DIR=/var/lib/concordkv \
     CONCORDKV_LISTEN_CLIENT=0.0.0.0:6379 \
     CONCORDKV_LISTEN_PEER=0.0.0.0:7379 \

@@ -14,7 +14,7 @@ permissions:
 jobs:
   long:
     runs-on: ubuntu-latest
-    timeout-minutes: 300
+    timeout-minutes: 355
     env:
       CHECK_MINUTES: 60
       CHECK_SEED: ${{ inputs.seed }}
