@@ -58,7 +58,8 @@ class Operator:
         self.await_series(f'max(concordkv_log_backup_timestamp_seconds) > {time.time()}', 1)
         self.await_series('concordkv_ready == 1 or concordkv_gateway_ready == 1', 4)
         self.await_series('concordkv:gateway:up == 1', 1)  # the rules are loaded
-        self.await_series(f'ALERTS{{{ALERTS}}}', 0)
+        # Without a range, alerts from before a restart of Prometheus would count for 5 minutes.
+        self.await_series(f'last_over_time(ALERTS{{{ALERTS}}}[20s])', 0)
         self.end_sessions(only_unused=True)
         print(self.admin(self.site.doctor))
         self.ready_since = time.time()
