@@ -85,8 +85,7 @@ static inline uint64_t byte_get_u64(struct byte_reader *r)
     return byte_get_uint(r, 8);
 }
 
-/* LEB128, at most ten bytes. A value of more than 64 bits is a failure. */
-static inline uint64_t byte_get_varint(struct byte_reader *r)
+static inline uint64_t byte_get_long_varint(struct byte_reader *r)
 {
     size_t left = byte_left(r);
     uint64_t v = 0;
@@ -103,6 +102,13 @@ static inline uint64_t byte_get_varint(struct byte_reader *r)
     }
     r->failed = true;
     return 0;
+}
+
+/* LEB128, at most ten bytes. A value of more than 64 bits is a failure. */
+static inline uint64_t byte_get_varint(struct byte_reader *r)
+{
+    return byte_left(r) > 0 && *r->at < 0x80 ? *r->at++
+                                             : byte_get_long_varint(r);
 }
 
 /* The next size bytes, which the caller fills; NULL after a failure. */

@@ -124,18 +124,11 @@ bool command_is_among(struct bytes word, const char *list)
     return false;
 }
 
-const struct command *command_find(struct bytes name)
+static const struct command *search(struct bytes name)
 {
     unsigned lo = 0;
     unsigned hi = N_COMMANDS;
 
-    /* Most requests need no search. */
-    if (command_is(name, "GET")) {
-        return command_by_code(COMMAND_CODE_GET);
-    }
-    if (command_is(name, "SET")) {
-        return command_by_code(COMMAND_CODE_SET);
-    }
     while (lo < hi) {
         unsigned mid = (lo + hi) / 2;
         int c = name_compare(name, commands[mid].name);
@@ -149,6 +142,27 @@ const struct command *command_find(struct bytes name)
         }
     }
     return NULL;
+}
+
+/* An application uses few commands, so the row that was last found under the
+ * same hash is nearly always right. Threads may overwrite each other's hints.
+ */
+const struct command *command_find(struct bytes name)
+{
+    enum { HINTS = 1021, HASHED_BYTES_MAX = 16 };
+    static uint16_t hints[HINTS];
+    const struct command *c;
+    uint32_t hash = 0;
+
+    for (size_t i = 0; i < name.size && i < HASHED_BYTES_MAX; i++) {
+        hash = 31 * hash + name.data[i];
+    }
+    c = &commands[__atomic_load_n(&hints[hash % HINTS], __ATOMIC_RELAXED)];
+    if (!command_is(name, c->name) && (c = search(name)) != NULL) {
+        __atomic_store_n(&hints[hash % HINTS], (uint16_t)(c - commands),
+                         __ATOMIC_RELAXED);
+    }
+    return c;
 }
 
 const struct command *command_by_code(uint16_t code)
@@ -222,8 +236,9 @@ static uint32_t count_keys(const struct command *c, uint32_t argc)
 {
     int32_t last = c->last_key >= 0 ? c->last_key : (int32_t)argc + c->last_key;
 
-    return c->first_key == 0
-               ? 0
+    return c->first_key == 0 ? 0
+           : last == c->first_key
+               ? 1
                : (uint32_t)((last - c->first_key) / c->key_step + 1);
 }
 

@@ -70,13 +70,19 @@ int command_decode(struct byte_reader *r, const struct command **command,
 bool command_decode_args(struct byte_reader *r, const struct command *command,
                          uint32_t argc, struct bytes *argv)
 {
-    struct bytes skipped;
+    struct byte_reader rest = *r; /* a copy can stay in registers */
+    struct bytes arg;
 
     for (uint32_t i = 1; i < argc; i++) {
-        if (!encoding_get_bytes(r, argv != NULL ? &argv[i] : &skipped)) {
+        if (!encoding_get_bytes(&rest, &arg)) {
+            r->failed = true;
             return false;
         }
+        if (argv != NULL) {
+            argv[i] = arg;
+        }
     }
+    r->at = rest.at;
     if (argv != NULL) {
         argv[0] = bytes_of(command->name);
     }

@@ -468,13 +468,18 @@ bool proposal_calls(const struct proposal *p, uint64_t flag)
     return (flags & flag) != 0;
 }
 
-bool proposal_needs_trial(const void *payload, size_t size)
+static bool has_flag(const void *payload, size_t size, uint8_t flag)
 {
     const uint8_t *head = payload;
     const struct version *version = version_in(payload, size);
 
     return size > 2 && version != NULL &&
-           (head[2] & version->flags & VERSION_FLAG_TRIAL) != 0;
+           (head[2] & version->flags & flag) != 0;
+}
+
+bool proposal_needs_trial(const void *payload, size_t size)
+{
+    return has_flag(payload, size, VERSION_FLAG_TRIAL);
 }
 
 unsigned proposal_level(const void *payload, size_t size)
@@ -584,14 +589,6 @@ static void run_kind(const struct proposal *p, struct command_env *env,
     }
 }
 
-static uint64_t n_changes(const struct store *store)
-{
-    struct store_counts counts;
-
-    store_get_counts(store, &counts);
-    return counts.n_changes;
-}
-
 /* Each node counts its own receivers of PUBLISH, but below level 5 all must
  * keep the same reply. So it has 0 for each. */
 static void put_without_receivers(const struct proposal *p, struct bytes reply,
@@ -626,7 +623,7 @@ static void run_stamped(const struct proposal *p, struct command_env *env,
     uint64_t flags = p->kind == PROPOSAL_COMMAND
                          ? command_by_code(p->code)->flags
                          : p->transaction.flags;
-    uint64_t before = n_changes(env->store);
+    uint64_t before = store_n_changes(env->store);
     size_t start = buffer_size(reply);
     struct buffer shared = {0};
     struct bytes kept;
@@ -635,7 +632,7 @@ static void run_stamped(const struct proposal *p, struct command_env *env,
     run_kind(p, env, reply);
     if (env->error != 0 ||
         ((p->stamp.flags & STAMP_LAST) != 0 &&
-         n_changes(env->store) == before &&
+         store_n_changes(env->store) == before &&
          (flags & (COMMAND_PUBLISHES | COMMAND_NO_TRIAL)) == 0)) {
         return;
     }
@@ -702,13 +699,10 @@ void proposal_set_clock(void *payload, uint32_t size, uint64_t clock_ms)
 
 uint64_t proposal_clock(const void *payload, size_t size, uint64_t before_ms)
 {
-    const struct version *version = version_in(payload, size);
     struct byte_reader r = byte_reader(payload, size);
-    const uint8_t *head = payload;
     uint64_t ms = skip_to_clock(&r) ? byte_get_u64(&r) : before_ms;
 
-    return ms >= before_ms || (version != NULL && (head[2] & version->flags &
-                                                   VERSION_FLAG_REWINDS) != 0)
+    return ms >= before_ms || has_flag(payload, size, VERSION_FLAG_REWINDS)
                ? ms
                : before_ms;
 }
@@ -735,6 +729,7 @@ bool proposal_first_key(const void *payload, size_t size, unsigned *db,
     struct byte_reader r = byte_reader(payload, size);
     const uint8_t *head = payload;
     const struct command *c;
+    struct stamp stamp;
     uint32_t argc;
 
     if (!skip_to_clock(&r) || (head[1] & 15) != PROPOSAL_COMMAND) {
@@ -742,6 +737,9 @@ bool proposal_first_key(const void *payload, size_t size, unsigned *db,
     }
     *db = head[1] >> 4;
     (void)byte_get_u64(&r);
+    if (has_flag(payload, size, VERSION_FLAG_STAMP)) {
+        (void)stamp_decode(&r, &stamp);
+    }
     return command_decode(&r, &c, &argc) == 0 && c->first_key == 1 &&
            encoding_get_bytes(&r, key);
 }

@@ -259,6 +259,25 @@ static bool end_at_limit(struct buffer *reply, size_t start, size_t from)
     return true;
 }
 
+/* Prefetch the first keys of the next commands. Overwrites argv. */
+static void prefetch(struct byte_reader commands, const struct command_env *env,
+                     struct bytes *argv)
+{
+    struct bytes keys[STORE_PREFETCH_MAX];
+    const struct command *c;
+    unsigned n = 0;
+    uint32_t argc;
+
+    for (unsigned i = 0;
+         i < STORE_PREFETCH_MAX && get_command(&commands, &c, &argc, argv) == 0;
+         i++) {
+        if (c->first_key == 1) {
+            keys[n++] = argv[1];
+        }
+    }
+    store_prefetch(env->store, env->db, keys, n);
+}
+
 void transaction_run(const struct transaction *t, struct command_env *env,
                      struct bytes *argv, struct buffer *reply)
 {
@@ -280,11 +299,15 @@ void transaction_run(const struct transaction *t, struct command_env *env,
         return;
     }
     resp_array(reply, t->n_commands);
-    for (uint32_t i = 0; i < t->n_commands && env->error == 0 &&
-                         get_command(&commands, &command, &argc, argv) == 0;
-         i++) {
+    for (uint32_t i = 0; i < t->n_commands && env->error == 0; i++) {
         size_t from = buffer_size(reply);
         uint64_t used = from - start - env->n_local_bytes;
+        if (i % STORE_PREFETCH_MAX == 0) {
+            prefetch(commands, env, argv);
+        }
+        if (get_command(&commands, &command, &argc, argv) != 0) {
+            break;
+        }
         if (env->is_unlogged && !env->may_pause &&
             used > COMMAND_OLD_REPLY_MAX / 2) {
             env->is_too_long = true; /* it runs again, with pauses */

@@ -26,36 +26,34 @@ static void sweep(struct machine_entry *e)
     e->outcome.n_expired = n;
 }
 
-/* Run the entry, and free two elements of deleted collections for each element
- * that the entry has created. Otherwise a node that is never idle would never
- * free the elements of deleted collections. */
-static void run_request(struct machine_entry *e)
+/* Free two elements of deleted collections for each element that the entry has
+ * created. Otherwise a node that is never idle would never free them. */
+static void clean_up(struct machine *m)
 {
-    uint64_t n_before = e->outcome.before.n_elements;
-    struct store_counts after;
+    const struct store_counts *before = &m->entry.outcome.before;
+    struct store_counts *after = &m->entry.outcome.after;
 
-    proposal_run(e->proposal, &e->env, &e->reply);
-    store_get_counts(e->env.store, &after);
-    if (after.n_elements > n_before && e->env.error == 0) {
-        store_reclaim_elements(e->env.store, 2 * (after.n_elements - n_before));
+    store_get_counts(m->store, after);
+    if (after->n_elements > before->n_elements) {
+        store_reclaim_elements(m->store,
+                               2 * (after->n_elements - before->n_elements));
     }
+    defrag_keep_up(&m->defrag, m->store,
+                   store_n_changes(m->store) - before->n_changes);
 }
 
 static void run(void *ctx)
 {
     struct machine *m = ctx;
     struct machine_entry *e = &m->entry;
-    struct store_counts after;
 
     if (e->proposal->kind == PROPOSAL_SWEEP) {
         sweep(e);
     } else {
-        run_request(e);
+        proposal_run(e->proposal, &e->env, &e->reply);
     }
     if (e->env.error == 0) {
-        store_get_counts(e->env.store, &after);
-        defrag_keep_up(&m->defrag, e->env.store,
-                       after.n_changes - e->outcome.before.n_changes);
+        clean_up(m);
     }
 }
 

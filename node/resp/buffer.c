@@ -24,7 +24,7 @@ void buffer_close(struct buffer *b)
 {
     if (b->capacity >= BUFFER_MAPPED) {
         memory_unmap(b->base, b->capacity);
-    } else {
+    } else if (b->base != NULL) {
         free(b->base);
     }
     buffer_init(b);

@@ -288,8 +288,8 @@ static enum resp_status resp_line(struct resp_parser *p, const uint8_t *data,
 
 /* Read the line at p->line if it is complete and holds a number of 1 to 6
  * digits, as nearly all lines do. */
-static bool resp_short_number(struct resp_parser *p, const uint8_t *data,
-                              size_t size, int64_t *n)
+static inline bool resp_short_number(struct resp_parser *p, const uint8_t *data,
+                                     size_t size, int64_t *n)
 {
     enum { DIGITS_MAX = 6 };
     size_t first = p->line + 1, at = first;

@@ -287,14 +287,23 @@ static void node_set_epochs(struct tree_node *n)
     }
 }
 
-/* The number of heads below h. The compiler uses vector instructions, and no
- * branch that the processor would have to predict. */
+/* The number of heads below h. It counts whole groups first, and then within
+ * one group, without a branch that the processor would have to predict. */
 static unsigned heads_below(const struct tree_node *n, uint32_t h)
 {
+    enum { GROUP = 8 };
+    const uint32_t *group;
     unsigned count = 0;
 
-    for (unsigned i = 0; i < TREE_WIDTH; i++) {
-        count += n->heads[i] < h;
+#pragma GCC unroll 8
+    for (unsigned i = GROUP; i < TREE_WIDTH; i += GROUP) {
+        count += n->heads[i - 1] < h;
+    }
+    count *= GROUP;
+    group = n->heads + count;
+#pragma GCC unroll 8
+    for (unsigned i = 0; i < GROUP; i++) {
+        count += group[i] < h;
     }
     return count;
 }
