@@ -1,5 +1,5 @@
-/* Sends a pipeline that mixes reads and writes as one write with one stored
- * reply. Singly, each write would wait for the read before it.
+/* Sends a pipeline as one write, with one log entry and one stored reply.
+ * Singly, each write would need its own, and would wait for a read before it.
  *
  * node/service/batch.h describes the reply. The node may run only the first
  * parts, or none. So no other call of the client is on the link with a batch.
@@ -11,7 +11,11 @@
 
 #include "node/command/transaction.h"
 
-enum { PART_BYTES_MAX = LINK_BATCH_BYTES_MAX / 4, BACKOFF_MIN = 4 };
+enum {
+    PART_BYTES_MAX = LINK_BATCH_BYTES_MAX / 4,
+    BACKOFF_MIN = 4,
+    WRITES_MIN = 4 /* fewer cost less singly */
+};
 
 static bool may_join(const struct call *call)
 {
@@ -22,27 +26,31 @@ static bool may_join(const struct call *call)
 }
 
 /* The number of calls for a batch, which ends outside a transaction; 0: they
- * need none. */
+ * need none. Without reads, a batch only saves processor time. So it is used
+ * for short commands, and if it delays no call that could be sent now. */
 static unsigned count_parts(const struct caller *c)
 {
     uint64_t bytes = 0, bytes_max = c->gateway->request_max / 2;
-    bool reads = false, writes = false;
-    unsigned n = 0, n_parts = 0;
+    bool reads = false, is_cheap = true;
+    unsigned n = 0, n_writes = 0, n_parts = 0;
 
     LIST_FOR_EACH (struct call, call, &c->calls, link) {
         bytes += call->size;
         if (++n > LINK_BATCH_REQUESTS_MAX || bytes > LINK_BATCH_BYTES_MAX ||
             bytes > bytes_max || !may_join(call)) {
+            is_cheap &= n > LINK_BATCH_REQUESTS_MAX;
             break;
         }
-        writes |= call->is_write;
+        n_writes += call->is_write;
+        is_cheap &=
+            (call->command->flags & (COMMAND_TRIAL | COMMAND_LONG)) == 0;
         reads |= call->holds_writes && !call->is_write;
-        if (reads && writes && call->role != CALL_MULTI &&
+        if (n_writes >= (reads ? 1 : WRITES_MIN) && call->role != CALL_MULTI &&
             call->role != CALL_QUEUED) {
             n_parts = n;
         }
     }
-    return n_parts;
+    return reads || is_cheap ? n_parts : 0;
 }
 
 /* The call for n parts from `first` on. NULL: out of memory. */

@@ -358,7 +358,6 @@ static void describe(const struct session *session,
     t->argc_max = q->argc_max;
     t->n_keys = q->n_keys;
     t->is_new = q->is_new;
-    t->is_batch = q->is_batch;
     t->commands.data = buffer_data(&q->commands);
     t->commands.size = buffer_size(&q->commands);
 }
@@ -584,33 +583,6 @@ static void submit(struct session *session, const struct command *command,
 }
 
 const struct handler transaction_handler = {.submit = submit};
-
-bool session_begin_batch(struct session *session)
-{
-    if (!queue_open(session)) {
-        return false;
-    }
-    client_of(session)->transaction.queue->is_batch = true;
-    return true;
-}
-
-void session_add_to_batch(struct session *session,
-                          const struct command *command, uint32_t argc,
-                          const struct bytes *argv)
-{
-    if (!client_of(session)->transaction.queue->aborted &&
-        (!prepare_trial(session, command, argc, argv,
-                        &session->core->scratch) ||
-         queue_add(session, command, argc, argv) != NULL)) {
-        session_abort_queue(session);
-    }
-}
-
-void session_end_batch(struct session *session)
-{
-    buffer_clear(&session->core->scratch);
-    exec(session, command_by_code(COMMAND_CODE_EXEC));
-}
 
 void session_refused(struct session *session, struct bytes name)
 {

@@ -31,7 +31,6 @@ struct command_queue {
     uint8_t db; /* the database that is selected after the last command */
     /* The reply of a queued command may contain a value or key. */
     bool returns_value;
-    bool is_batch;
     bool aborted;         /* a command was refused: EXEC fails */
     bool is_evicted;      /* aborted by transactions_evict */
     uint64_t counted;     /* bytes included in stats.transaction_bytes */
@@ -53,13 +52,6 @@ bool session_takes_for_queue(const struct session *session,
                              const struct command *command);
 void session_queue(struct session *session, const struct command *command,
                    uint32_t argc, const struct bytes *argv);
-/* Submit a batch (node/command/transaction.h) of checked commands, as MULTI and
- * EXEC would. Only the end gets a reply. False: out of memory. */
-bool session_begin_batch(struct session *session);
-void session_add_to_batch(struct session *session,
-                          const struct command *command, uint32_t argc,
-                          const struct bytes *argv);
-void session_end_batch(struct session *session);
 /* Make the EXEC of an open MULTI fail, and free the queued commands. */
 void session_abort_queue(struct session *session);
 /* Abort open transactions, about the largest first, while they exceed

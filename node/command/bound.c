@@ -290,23 +290,48 @@ struct bound_state bound_state_of(struct store_largest largest,
 /* Test quickly whether a write is too small to reach any limit. A write that
  * returns one element passes even if that element is large, because the limit
  * on replies always allows a single value. */
+struct smallness {
+    bool is_single, is_small;
+    uint64_t n_elements;
+};
+
+/* proposal_visit_cb. One command may take long or return an element, but many
+ * together could reach a limit that way. */
+static void check_small(void *ctx, const struct command *c, uint32_t argc,
+                        const struct bytes *argv)
+{
+    struct command_effects e = command_effects(c, argc, argv);
+    struct smallness *s = ctx;
+
+    s->n_elements += number_min(e.growth.n_elements, COMMAND_ARGS_MAX);
+    s->is_small &=
+        e.growth.bytes + e.growth.n_copies == 0 &&
+        c->code != COMMAND_CODE_APPEND && c->code != COMMAND_CODE_MOVE &&
+        (e.reply == COMMAND_REPLY_SMALL
+             ? s->is_single ||
+                   (!e.is_long && (c->categories & CATEGORY_HYPERLOGLOG) == 0)
+             : s->is_single && e.reply == COMMAND_REPLY_ELEMENTS &&
+                   e.n_elements == 1 && e.keys.n == 1);
+}
+
 bool bound_is_small(const struct proposal *p, uint32_t size,
                     struct command_growth *growth)
 {
     enum { BYTES_MAX = 64 * 1024, ELEMENTS_MAX = 256 };
-    struct command_effects e;
+    struct smallness s = {p->kind == PROPOSAL_COMMAND, true, 0};
 
-    if (p->kind != PROPOSAL_COMMAND || p->needs_trial || size > BYTES_MAX ||
-        p->code == COMMAND_CODE_APPEND || p->code == COMMAND_CODE_MOVE) {
+    if (p->needs_trial || size > BYTES_MAX ||
+        !(s.is_single || p->transaction.is_batch) ||
+        (p->transaction.flags & (COMMAND_READ | COMMAND_MOVES)) != 0) {
         return false;
     }
-    e = command_effects(command_by_code(p->code), p->argc, p->argv);
-    *growth = e.growth;
-    return e.growth.bytes + e.growth.n_copies == 0 &&
-           e.growth.n_elements <= ELEMENTS_MAX &&
-           (e.reply == COMMAND_REPLY_SMALL ||
-            (e.reply == COMMAND_REPLY_ELEMENTS && e.n_elements == 1 &&
-             e.keys.n == 1));
+    if (s.is_single) {
+        check_small(&s, command_by_code(p->code), p->argc, p->argv);
+    } else {
+        proposal_visit(p, check_small, &s);
+    }
+    *growth = (struct command_growth){.n_elements = s.n_elements};
+    return s.is_small && s.n_elements <= ELEMENTS_MAX;
 }
 
 bool bound_may_exceed(const struct proposal *p, const struct bound_state *state,

@@ -1,12 +1,25 @@
 #include "node/service/batch.h"
 
+#include <stdlib.h>
+
 #include "node/client/client.h"
+#include "node/client/once.h"
 #include "node/command/category.h"
 #include "node/command/rights.h"
 #include "node/resp/resp.h"
 #include "node/service/link.h"
+#include "node/session/errors.h"
 #include "node/session/queue.h"
 #include "node/session/reads.h"
+
+/* The ctx of the request. */
+struct batch {
+    struct buffer encoded; /* until it is proposed */
+    uint64_t flags;        /* of all commands */
+    uint64_t cost;         /* of the replies that have values */
+    unsigned n;
+    const struct command *commands[];
+};
 
 /* One command of a batch. */
 struct part {
@@ -110,64 +123,169 @@ static uint64_t cost_of(const struct session *session, const struct command *c,
     return cost;
 }
 
-/* The number of commands that run. They end outside a transaction. */
-static unsigned count_parts(struct session *session, const struct bytes *argv)
+/* Set the commands that run. They end outside a transaction. */
+static void choose_parts(struct session *session, const struct bytes *argv,
+                         struct batch *b)
 {
     struct core *s = session->core;
-    unsigned n = 0, n_complete = 0;
+    uint64_t work = 0, cost = 0, flags = 0;
     bool is_in_multi = false;
-    uint64_t cost = 0;
+    unsigned n = 0;
 
     for (struct part p = before_first(argv); advance(&p);) {
         const struct command *c =
             command_check_form(p.argc, p.argv, &s->scratch);
 
-        if (c == NULL || !may_join(session, c, &p, is_in_multi, &cost)) {
+        if (c == NULL || !may_join(session, c, &p, is_in_multi, &work)) {
             break;
         }
-        cost += cost_of(session, c, &p);
-        if (cost > SESSION_OUTPUT_BYTES) {
+        cost += session_returns_value(c, p.argc, p.argv)
+                    ? cost_of(session, c, &p)
+                    : 0;
+        if (work + cost > SESSION_OUTPUT_BYTES) {
             break;
         }
+        b->commands[n++] = c;
+        flags |= c->flags;
         is_in_multi ^= (c->flags & COMMAND_TRANSACTION) != 0;
-        n++;
-        n_complete = is_in_multi ? n_complete : n;
+        if (!is_in_multi) {
+            *b = (struct batch){.flags = flags, .cost = cost, .n = n};
+        }
     }
-    buffer_clear(&s->scratch);
-    return n_complete;
 }
 
-static void add_part(struct session *session, const struct part *p)
-{
-    const struct command *c = command_find(p->argv[0]);
-    struct core *s = session->core;
+/* ---- the request ---- */
 
-    session_used(session, c, core_count_command(s));
-    core_calls(s, c)->n++;
-    if (!list_is_empty(&s->clients->monitors.all)) {
-        monitor_show(session, c, p->argc, p->argv);
+static int propose(struct request *r)
+{
+    struct batch *b = r->ctx;
+    struct proposal p = {.kind = PROPOSAL_TRANSACTION,
+                         .db = r->db,
+                         .transaction = {.n_commands = b->n,
+                                         .commands = buffer_bytes(&b->encoded),
+                                         .is_batch = true}};
+    int rv = b->encoded.failed ? ERR_NOMEM : forward_add(r->core, r, &p);
+
+    if (rv != ERR_AGAIN) {
+        buffer_close(&b->encoded);
     }
-    session_add_to_batch(session, c, p->argc, p->argv);
+    return rv;
+}
+
+static uint64_t reply_cost(const struct request *r, uint64_t written)
+{
+    (void)written; /* a batch is alone in its session */
+    return ((const struct batch *)r->ctx)->cost;
+}
+
+/* Give each command its time and its failure, as if it had run alone. */
+static void delivered(const struct request *r, size_t from)
+{
+    const struct batch *b = r->ctx;
+    struct core *s = r->core;
+    struct bytes rest =
+        resp_elements(bytes_after(buffer_bytes(&r->session->output), from));
+    uint64_t us =
+        r->started_us != 0 ? node_io_now_us(&s->io) - r->started_us : 0;
+
+    for (unsigned i = 0;
+         i < b->n && rest.size > 0 && !r->session->output.failed; i++) {
+        core_calls(s, b->commands[i])->us += us;
+        if (rest.data[0] == '-') {
+            errors_count_call(core_calls(s, b->commands[i]), rest);
+        }
+        rest = bytes_after(rest, resp_skip(rest, 1));
+    }
+}
+
+static void release(struct request *r)
+{
+    struct batch *b = r->ctx;
+
+    buffer_close(&b->encoded);
+    free(b);
+}
+
+static const struct handler batch_handler = {
+    .propose = propose,
+    .reply_cost = reply_cost,
+    .delivered = delivered,
+    .release = release,
+    .has_parts = true,
+};
+
+static void add_parts(struct session *session, const struct bytes *argv,
+                      struct batch *b)
+{
+    struct core *s = session->core;
+    struct part p = before_first(argv);
+    uint64_t flags = 0; /* of one request */
+    bool is_in_multi = false;
+
+    for (unsigned i = 0; i < b->n && advance(&p); i++) {
+        const struct command *c = b->commands[i];
+
+        session_used(session, c, core_count_command(s));
+        core_calls(s, c)->n++;
+        flags = c->flags | (is_in_multi ? flags : 0);
+        is_in_multi ^= (c->flags & COMMAND_TRANSACTION) != 0;
+        s->stats.n_writes += !is_in_multi && (flags & COMMAND_WRITE) != 0;
+        s->stats.n_reads +=
+            !is_in_multi &&
+            (flags & (COMMAND_READ | COMMAND_WRITE)) == COMMAND_READ;
+        if (!list_is_empty(&s->clients->monitors.all)) {
+            monitor_show(session, c, p.argc, p.argv);
+        }
+        transaction_put_command(&b->encoded, c, p.argc, p.argv);
+    }
+}
+
+/* Takes ownership of b. */
+static void begin(struct session *session, const struct bytes *argv,
+                  struct batch *b)
+{
+    struct request *r = request_new(session, command_by_code(COMMAND_CODE_EXEC),
+                                    REQUEST_WRITE, &batch_handler, 0, NULL);
+
+    if (r == NULL) {
+        free(b);
+        return;
+    }
+    request_set_ctx(r, b, false);
+    add_parts(session, argv, b);
+    if ((b->flags & COMMAND_TRIAL) != 0) {
+        request_set_trial(r, once_trial_new(session, NULL));
+    }
+    if ((b->flags & COMMAND_PUBLISHES) != 0) {
+        request_await_apply(r); /* it counts the subscribers of this node */
+    }
+    request_count(r, buffer_size(&b->encoded));
+    request_time(r);
+    request_line_up(r);
 }
 
 void batch_submit(struct session *session, const struct bytes *argv)
 {
-    struct core *s = session->core;
-    bool is_taken = takes_batches(session);
-    unsigned n = is_taken ? count_parts(session, argv) : 0;
+    struct buffer *reply = &session->core->scratch;
+    size_t n_max = argv[0].size / sizeof(uint16_t);
+    struct batch *b =
+        takes_batches(session)
+            ? calloc(1, sizeof *b + n_max * sizeof(const struct command *))
+            : NULL;
 
-    if (n == 0 || !session_begin_batch(session)) {
-        buffer_clear(&s->scratch);
-        if (is_taken) {
-            resp_array(&s->scratch, 0);
-        } else {
-            resp_simple(&s->scratch, "DECLINED");
-        }
-        session_reply_scratch(session);
+    if (b != NULL) {
+        choose_parts(session, argv, b);
+    }
+    buffer_clear(reply);
+    if (b != NULL && (b->flags & COMMAND_WRITE) != 0) {
+        begin(session, argv, b);
         return;
     }
-    for (struct part p = before_first(argv); n > 0 && advance(&p); n--) {
-        add_part(session, &p);
+    if (b != NULL) {
+        resp_array(reply, 0);
+    } else {
+        resp_simple(reply, "DECLINED");
     }
-    session_end_batch(session);
+    session_reply_scratch(session);
+    free(b);
 }

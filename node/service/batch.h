@@ -1,5 +1,5 @@
-/* Runs several requests of a gateway's client as one write (LINK_BATCH), so
- * that the replies to its reads are stored too.
+/* Runs several requests of a gateway's client as one write (LINK_BATCH). They
+ * share a stamp and a log entry, and the replies to their reads are stored too.
  *
  * The batch ends before the first request that would fail a check, has a large
  * reply, or needs more than its log entry. The reply is one of these:

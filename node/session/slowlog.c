@@ -58,26 +58,6 @@ static void put_arguments(struct buffer *b, uint32_t argc,
     }
 }
 
-static void put_command(struct buffer *b, const struct request *r)
-{
-    struct proposal p;
-
-    if ((r->command->flags & COMMAND_SECRET) != 0) {
-        resp_array(b, 2);
-        resp_text(b, r->command->name);
-        resp_text(b, "(redacted)");
-    } else if (r->argv != NULL) {
-        put_arguments(b, r->argc, r->argv);
-    } else if (r->payload != NULL && r->command->code != COMMAND_CODE_EXEC &&
-               proposal_decode(r->payload, r->payload_size, &p) == 0) {
-        put_arguments(b, p.argc, p.argv);
-        proposal_clear(&p);
-    } else {
-        resp_array(b, 1);
-        resp_text(b, r->command->name);
-    }
-}
-
 static bool exceeds_burst(struct core *s, uint64_t us)
 {
     uint64_t now_ms = core_now_ms(s);
@@ -118,14 +98,29 @@ static void end_entry(struct core *s, struct buffer *b)
     s->slowlog.n++;
 }
 
-void slowlog_add(const struct request *r, uint64_t us)
+struct slow {
+    const struct request *request;
+    uint64_t us;
+};
+
+/* proposal_visit_cb */
+static void add_command(void *ctx, const struct command *c, uint32_t argc,
+                        const struct bytes *argv)
 {
+    const struct slow *slow = ctx;
+    const struct request *r = slow->request;
     struct buffer b;
 
-    if (!begin_entry(r->core, us, &b)) {
+    if (!begin_entry(r->core, slow->us, &b)) {
         return;
     }
-    put_command(&b, r);
+    if ((c->flags & COMMAND_SECRET) != 0) {
+        resp_array(&b, 2);
+        resp_text(&b, c->name);
+        resp_text(&b, "(redacted)");
+    } else {
+        put_arguments(&b, argc, argv);
+    }
     if (r->session != NULL) {
         struct bytes name = r->session->labels[SESSION_NAME];
         resp_text(&b, r->session->address);
@@ -135,6 +130,25 @@ void slowlog_add(const struct request *r, uint64_t us)
         resp_text(&b, "");
     }
     end_entry(r->core, &b);
+}
+
+void slowlog_add(const struct request *r, uint64_t us)
+{
+    struct bytes name = bytes_of(r->command->name);
+    struct slow slow = {r, us};
+    struct proposal p;
+
+    if (r->argv != NULL) {
+        add_command(&slow, r->command, r->argc, r->argv);
+    } else if (r->payload != NULL &&
+               (r->command->code != COMMAND_CODE_EXEC ||
+                r->handler->has_parts) &&
+               proposal_decode(r->payload, r->payload_size, &p) == 0) {
+        proposal_visit(&p, add_command, &slow);
+        proposal_clear(&p);
+    } else {
+        add_command(&slow, r->command, 1, &name);
+    }
 }
 
 /* proposal_visit_cb: write the first script into an empty buffer. */

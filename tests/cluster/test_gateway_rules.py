@@ -145,6 +145,39 @@ class Batches(Case):
         self.assertEqual(repr([c.receive() for _ in commands]), expected)
         self.assertEqual(self.gateway.metric('replies_recovered_total'), 1)
 
+    def test_gateway_pipeline_of_writes_is_one_entry_and_runs_once(self):
+        c = self.start()
+        self.gateway.freeze()
+        c.send(*50 * [['INCR', 'n']])
+        self.relay.passes = False
+        self.gateway.resume()
+        until(lambda: self.node.call('GET', 'n') == '50')
+        self.relay.cut()
+        self.assertEqual([c.receive() for _ in range(50)], list(range(1, 51)))
+        self.assertEqual(c.call('GET', 'n'), '50')
+        self.assertEqual(self.gateway.metric('replies_recovered_total'), 1)
+
+    def test_gateway_few_or_long_writes_are_sent_singly(self):
+        c = self.start()
+        for commands in 3 * [['INCR', 'n']], 9 * [['EVAL', SCRIPT, 1, 'n']]:
+            exchange(c, *commands)
+        self.assertEqual((c.call('GET', 'n'), self.gateway.metric('batches_total')), ('21', 0))
+
+    def test_gateway_requests_of_a_batch_are_counted_singly(self):
+        c = self.start()
+        commands = [['SET', 'k', 'text'], ['INCR', 'k'], ['INCR', 'n'], ['GET', 'n'], ['DEL', 'n']]
+        self.node.call('CONFIG', 'SET', 'slowlog-log-slower-than', 0)
+        self.node.call('CONFIG', 'RESETSTAT')
+        self.node.call('SLOWLOG', 'RESET')
+        exchange(c, *commands)
+        self.assertEqual(self.gateway.metric('batches_total'), 1)
+        self.assertEqual([entry[3] for entry in self.node.call('SLOWLOG', 'GET')][::-1], commands)
+        info = self.node.call('INFO', 'everything')
+        for line in (r'cmdstat_incr:calls=2,usec=[1-9].*failed_calls=1\b', r'total_writes:4\b',
+                     r'total_reads:1\b', r'errorstat_ERR:count=1\b'):
+            self.assertRegex(info, line)
+        self.assertNotIn('cmdstat_exec', info)
+
     def test_gateway_requests_of_a_batch_have_their_own_revisions(self):
         c = self.start()
         self.node.call('CONFIG', 'SET', 'memory-max', 32 * MIB)  # a small node takes batches too
