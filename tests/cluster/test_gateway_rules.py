@@ -168,10 +168,9 @@ class Batches(Case):
         commands = [['SET', 'k', 'text'], ['INCR', 'k'], ['INCR', 'n'], ['GET', 'n'], ['DEL', 'n']]
         self.node.call('CONFIG', 'SET', 'slowlog-log-slower-than', 0)
         self.node.call('CONFIG', 'RESETSTAT')
-        self.node.call('SLOWLOG', 'RESET')
         exchange(c, *commands)
         self.assertEqual(self.gateway.metric('batches_total'), 1)
-        self.assertEqual([entry[3] for entry in self.node.call('SLOWLOG', 'GET')][::-1], commands)
+        self.assertEqual([e[3] for e in self.node.call('SLOWLOG', 'GET', 5)][::-1], commands)
         info = self.node.call('INFO', 'everything')
         for line in (r'cmdstat_incr:calls=2,usec=[1-9].*failed_calls=1\b', r'total_writes:4\b',
                      r'total_reads:1\b', r'errorstat_ERR:count=1\b'):

@@ -129,12 +129,15 @@ static void test_proposal_first_key_is_found_in_a_complete_head(void **state)
         assert_false(proposal_first_key(golden, n, &db, &key));
     }
     p.db = 5;
-    block = proposal_encode(&p, &size);
-    assert_true(proposal_first_key(block, size, &db, &key));
-    assert_int_equal(db, 5);
-    assert_int_equal(bytes_compare(key, p.argv[1]), 0);
+    for (; p.stamp.session < 2; p.stamp.session++) {
+        block = proposal_encode(&p, &size);
+        assert_true(proposal_first_key(block, size, &db, &key));
+        assert_int_equal(db, 5);
+        assert_int_equal(bytes_compare(key, p.argv[1]), 0);
+        block_unref(block);
+        p.level = LEVEL_4;
+    }
     proposal_clear(&p);
-    block_unref(block);
 }
 
 static void test_proposal_clock_is_set_in_place(void **state)
