@@ -203,7 +203,9 @@ def tables(parts: dict[str, Results], builds: Sequence[str], write: Callable[[st
 def chart(results: Results, builds: Sequence[str]) -> str:
     return speed_chart.draw({
         title: [[ratio(row, f'{name} {place}') for name in builds if f'{name} {place}' in row]
-                for place in PLACES] for title, row in results.items()})
+                for place in PLACES] for title, row in results.items()},
+        'Requests per second, as a ratio to one Redis that syncs every write',
+        ('at the leader', 'at a follower'))
 
 
 def main() -> None:

@@ -1,10 +1,9 @@
-"""The chart of speed.py: a row for each load, with its ratio to Redis at the leader and at a
-follower. A mark shows an earlier build. Colors have enough contrast on white and on black."""
+"""A chart with a row for each load, and two panels with its ratios to Redis. A mark shows an
+earlier build. Colors have enough contrast on white and on black."""
 from typing import Iterator
 
 LEFT, TOP, PANEL, UNIT, ROW = 190, 48, 355, 240, 20
 RATIO_MAX = 1.3  # longer bars are cut
-TITLES = ('at the leader', 'at a follower')
 
 
 def draw_bar(ratios: list[float], x: float, y: float) -> Iterator[str]:
@@ -15,11 +14,10 @@ def draw_bar(ratios: list[float], x: float, y: float) -> Iterator[str]:
         yield f'<path d="M{x + length:.0f} {y + 1}v{ROW - 2}" stroke="#e5534b" stroke-width="2"/>'
 
 
-def draw(loads: dict[str, list[list[float]]]) -> str:
-    """Return the SVG. Each load has a list of ratios for each place; the last is the current."""
+def draw(loads: dict[str, list[list[float]]], title: str, panels: tuple[str, str]) -> str:
+    """Return the SVG. Each load has a list of ratios for each panel; the last is the current."""
     height = len(loads) * ROW
     has_marks = any(len(ratios) > 1 for places in loads.values() for ratios in places)
-    title = 'Requests per second, as a ratio to one Redis that syncs every write'
     lines = ['<svg xmlns="http://www.w3.org/2000/svg" '
              f'viewBox="0 0 {LEFT + 2 * PANEL} {TOP + height + 8}" '
              'font-family="sans-serif" font-size="12" fill="#7a7f87">', f'<title>{title}</title>',
@@ -28,8 +26,8 @@ def draw(loads: dict[str, list[list[float]]]) -> str:
         y = TOP + i * ROW
         lines.append(f'<text x="{LEFT - 8}" y="{y + 14}" text-anchor="end">{load}</text>')
         for j, ratios in enumerate(places):
-            lines += draw_bar(ratios, LEFT + j * PANEL, y)
-    for j, place in enumerate(TITLES):
+            lines += draw_bar(ratios, LEFT + j * PANEL, y) if ratios else ()
+    for j, place in enumerate(panels):
         x = LEFT + j * PANEL
         lines += (f'<text x="{x}" y="{TOP - 8}">{place}</text>',
                   f'<text x="{x + UNIT}" y="{TOP - 8}" text-anchor="middle">Redis</text>',
