@@ -24,18 +24,6 @@ enum {
     OTHER_FILES = 192 /* nodes, HTTP, handshakes and the loop */
 };
 
-struct client {
-    struct outlet outlet; /* first */
-    struct daemon *daemon;
-    struct caller *caller; /* NULL: finished; see LINGER_MS */
-    struct list_link link; /* finished clients are first in the list */
-    bool is_reading, has_eof;
-    /* The socket has failed. The requests that have arrived still run, and
-     * their replies are dropped. */
-    bool is_broken;
-    uint64_t linger_ms; /* when a finished client is closed */
-};
-
 static void closed(uv_handle_t *handle)
 {
     struct client *c = handle->data;
@@ -59,22 +47,33 @@ static void read_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *buf)
     struct client *c = handle->data;
 
     (void)suggested;
-    *buf = uv_buf_init(c->daemon->scratch, sizeof c->daemon->scratch);
+    *buf = uv_buf_init(c->daemon->scratch,
+                       transfers_may_read(c) ? 0 : sizeof c->daemon->scratch);
 }
 
-static void read_done(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
+/* transfers_read_cb */
+static void received(struct client *c, const void *data, ssize_t n)
 {
-    struct client *c = stream->data;
-
+    if (n != 0) {
+        c->sends_little = n > 0 && n < TRANSFER_BYTES;
+    }
     if (n > 0 && c->caller != NULL) {
-        caller_input(c->caller,
-                     (struct bytes){(const uint8_t *)buf->base, (size_t)n});
+        caller_input(c->caller, (struct bytes){data, (size_t)n});
     } else if (n < 0 && c->caller != NULL) {
         c->has_eof = true;
         c->is_broken |= n != UV_EOF;
         caller_end_input(c->caller);
     } else if (n < 0) {
         client_close(c);
+    }
+}
+
+static void read_done(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
+{
+    if (n == UV_ENOBUFS && transfers_may_read(stream->data)) {
+        transfers_read(stream->data, received);
+    } else {
+        received(stream->data, buf->base, n);
     }
 }
 

@@ -1,6 +1,7 @@
 /* Start, event loop and stop. */
 #include "gateway/daemon.h"
 
+#include <poll.h>
 #include <signal.h>
 #include <stdlib.h>
 
@@ -8,6 +9,7 @@
 #include "util/value.h"
 
 enum {
+    NAP_US = 50,          /* the kernel adds up to 50 */
     STOP_WAIT_MS = 10000, /* without --wait-ms */
     STOP_EXTRA_MS = 1000, /* after --wait-ms, for the last replies */
     /* The clients have left if none was connected for this long. Some
@@ -59,6 +61,24 @@ static void stop(struct daemon *d)
     gateway_stop(d->gateway);
 }
 
+static void stay_awake(uv_idle_t *idle)
+{
+    (void)idle;
+}
+
+/* While requests wait for more, only the node wakes the loop. The clients are
+ * read together after each nap. The timers of libuv are too coarse for that. */
+static void nap_if_gathering(struct daemon *d)
+{
+    if (d->held_fd < 0) {
+        uv_idle_stop(&d->gathering);
+        return;
+    }
+    uv_idle_start(&d->gathering, stay_awake);
+    (void)ppoll(&(struct pollfd){.fd = d->held_fd, .events = POLLIN}, 1,
+                &(struct timespec){0, NAP_US * 1000L}, NULL);
+}
+
 static void flush(uv_prepare_t *prepare)
 {
     struct daemon *d = prepare->data;
@@ -71,7 +91,9 @@ static void flush(uv_prepare_t *prepare)
         (now_ms(d) >= d->delay_ms || now_ms(d) >= d->used_ms + UNUSED_MS)) {
         stop(d);
     }
+    d->held_fd = -1;
     gateway_flush(d->gateway);
+    nap_if_gathering(d);
     due_ms = gateway_deadline_ms(d->gateway);
     if (due_ms != d->timer_ms) {
         d->timer_ms = due_ms;
@@ -165,6 +187,8 @@ static void close_all(struct daemon *d)
     if (d->http != NULL) {
         http_close(d->http);
     }
+    transfers_close(d);
+    uv_close((uv_handle_t *)&d->gathering, NULL);
     uv_close((uv_handle_t *)&d->flush, NULL);
     uv_close((uv_handle_t *)&d->timer, NULL);
     uv_close((uv_handle_t *)&d->signals[0], NULL);
@@ -188,7 +212,8 @@ int daemon_run(const struct options *options, struct err_info *info)
         .connect = uplink_connect,
         .disconnect = uplink_disconnect,
         .send = uplink_send,
-        .serve = clients_serve};
+        .serve = clients_serve,
+        .write = transfers_write};
     int rc;
 
     d->options = options;
@@ -198,6 +223,8 @@ int daemon_run(const struct options *options, struct err_info *info)
              &io)) == NULL) {
         return err_set(info, ERR_NOMEM, "cannot start: out of memory or files");
     }
+    transfers_open(d);
+    uv_idle_init(&d->loop, &d->gathering);
     uv_prepare_init(&d->loop, &d->flush);
     uv_timer_init(&d->loop, &d->timer);
     uv_signal_init(&d->loop, &d->signals[0]);

@@ -9,18 +9,33 @@
 #include "node/net/acceptor.h"
 #include "node/net/http.h"
 #include "node/net/resolver.h"
+#include "node/net/ring.h"
 #include "node/net/stream.h"
 #include "util/list.h"
 
-enum { DAEMON_READ_BYTES = 128 * 1024 };
+enum { DAEMON_READ_BYTES = 128 * 1024, TRANSFER_BYTES = 32 * 1024 };
 
+struct client;
 struct uplink;
+
+/* n: the size of the borrowed data, or a code of libuv. */
+typedef void transfers_read_cb(struct client *c, const void *data, ssize_t n);
+
+struct transfers {
+    struct ring *ring; /* or NULL */
+    uv_check_t check;
+    transfers_read_cb *received;
+    struct client *readable[RING_TRANSFERS_MAX];
+    unsigned n_readable;
+    uint8_t inputs[RING_TRANSFERS_MAX][TRANSFER_BYTES];
+};
 
 struct daemon {
     const struct options *options;
     uv_loop_t loop;
     struct gateway *gateway;
     uv_prepare_t flush;
+    uv_idle_t gathering; /* while active, the loop does not wait for events */
     uv_timer_t timer;
     uv_signal_t signals[2];
     uint64_t timer_ms; /* when the timer fires; 0: it is not set */
@@ -37,6 +52,7 @@ struct daemon {
     bool has_unix_socket, is_accepting;
     struct list clients;
     uint64_t n_clients, max_clients, n_refused;
+    struct transfers transfers;
     /* uplink.c */
     struct tls *node_tls; /* or NULL */
     uv_work_t reload;
@@ -45,6 +61,7 @@ struct daemon {
     struct resolver_watch watch;
     struct uplink *uplinks[GATEWAY_NODES_MAX];
     unsigned turns[GATEWAY_NODES_MAX]; /* see resolver_get */
+    int held_fd; /* of the link whose output waits for more; else -1 */
     char scratch[DAEMON_READ_BYTES];
 };
 
@@ -69,6 +86,20 @@ int outlet_write(struct outlet *o, struct buffer *data);
 
 /* ---- clients.c ---- */
 
+struct client {
+    struct outlet outlet; /* first */
+    struct daemon *daemon;
+    struct caller *caller; /* NULL: finished; see linger_ms */
+    struct list_link link; /* finished clients are first in the list */
+    bool is_reading, has_eof;
+    bool sends_little; /* its last read was below TRANSFER_BYTES */
+    bool is_listed;    /* in transfers.readable */
+    /* The socket has failed. The requests that have arrived still run, and
+     * their replies are dropped. */
+    bool is_broken;
+    uint64_t linger_ms; /* when a finished client is closed */
+};
+
 /* Errors: as daemon_run. Call clients_stop_accepting in any case. */
 int clients_listen(struct daemon *d, struct err_info *info);
 void clients_stop_accepting(struct daemon *d);
@@ -77,6 +108,16 @@ void clients_close_all(struct daemon *d);
 void clients_timer(struct daemon *d);
 /* For gateway_io. */
 void clients_serve(void *client);
+
+/* ---- transfers.c: reads or writes many clients with one system call ---- */
+
+void transfers_open(struct daemon *d);
+void transfers_close(struct daemon *d);
+bool transfers_may_read(const struct client *c);
+/* Read a client that is readable, before the next gateway_flush. */
+void transfers_read(struct client *c, transfers_read_cb *received);
+/* For gateway_io. clients_serve handles the remaining output and all errors. */
+void transfers_write(void *const *clients, unsigned n_clients);
 
 /* ---- uplink.c: the connections to the nodes ---- */
 

@@ -38,6 +38,8 @@ static const struct flag rows[] = {
     NUMBER("memory-max", memory_max, "size", "0", VALUE_SIZE, 0,
            UINT64_C(1) << 40,
            "Limit the buffers of all clients. 0 selects half of the RAM."),
+    ROW(FLAG_BOOL, "io-uring", io_uring, "yes|no", "yes",
+        "Serve many clients with one system call, if the kernel allows it."),
     ROW(FLAG_CHOICE, "log-level", log_level, "error|warn|info|debug", "info",
         "Write the events of at least this level to stderr."),
     TEXT("tls-cert-file", tls_cert_file, "path", "",

@@ -77,10 +77,16 @@ void uplink_send(void *daemon, unsigned node)
     struct daemon *d = daemon;
     struct uplink *u = d->uplinks[node];
     struct buffer *output = gateway_node_output(d->gateway, node);
-    int rc = u != NULL && u->state == UPLINK_OPEN
-                 ? outlet_write(&u->outlet, output)
-                 : 0;
+    int rc;
 
+    if (u == NULL || u->state != UPLINK_OPEN) {
+        return;
+    }
+    if (gateway_gathers(d->gateway, node, uv_hrtime() / 1000)) {
+        (void)uv_fileno((uv_handle_t *)&u->outlet.stream.tcp, &d->held_fd);
+        return;
+    }
+    rc = outlet_write(&u->outlet, output);
     if (rc != 0) {
         fail(u, uv_strerror(rc));
     } else if (buffer_size(output) == 0) {

@@ -71,6 +71,7 @@ void caller_set_state(struct caller *c, struct call *call, enum call_state to)
         c->n_holding -= call->holds_writes;
         c->sent_bytes -= call->size;
         g->n_sent--;
+        gather_remove(c, call);
         gateway_release_window(g, call->size);
     }
     c->n_in_doubt -= call->state == CALL_IN_DOUBT;
@@ -83,6 +84,7 @@ void caller_set_state(struct caller *c, struct call *call, enum call_state to)
         c->n_holding += call->holds_writes;
         c->sent_bytes += call->size;
         g->n_sent++;
+        gather_add(c, call);
         g->sent_bytes += call->size;
     } else if (to == CALL_WAITING) {
         lease_release_slot(g, call);

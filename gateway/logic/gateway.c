@@ -75,6 +75,22 @@ static void serve(struct caller *c)
     }
 }
 
+static void write_together(struct gateway *g)
+{
+    void *clients[GATEWAY_WRITES_MAX];
+    unsigned n = 0;
+
+    LIST_FOR_EACH (struct caller, c, &g->dirty, dirty_link) {
+        if (!c->is_courier && buffer_size(&c->out) > 0) {
+            clients[n++] = c->ctx;
+        }
+        if (n == GATEWAY_WRITES_MAX || (n > 1 && c->dirty_link.next == NULL)) {
+            g->io.write(clients, n);
+            n = 0;
+        }
+    }
+}
+
 /* Send the requests before the replies, so that the nodes work in the meantime.
  * A client stays in g->dirty until it is served, so none is added twice. */
 static void flush_once(struct gateway *g)
@@ -95,6 +111,9 @@ static void flush_once(struct gateway *g)
     pieces_flush(g);
     lease_flush(g);
     nodes_flush(g);
+    if (g->io.write != NULL) {
+        write_together(g);
+    }
     while (!list_is_empty(&g->dirty)) {
         struct caller *c =
             LIST_ITEM(list_pop(&g->dirty), struct caller, dirty_link);

@@ -18,6 +18,7 @@ enum {
     GATEWAY_NODES_MAX = GATEWAY_ENDPOINTS_MAX + CLUSTER_MEMBERS_MAX,
     /* Below STAMP_SLOTS, because each blocked client may hold a slot. */
     GATEWAY_CLIENTS_MAX = 15000,
+    GATEWAY_WRITES_MAX = 32,
     GATEWAY_WAIT_MS = 30000
 };
 
@@ -35,6 +36,9 @@ struct gateway_io {
     /* The output or the state of a client may have changed. The owner may call
      * caller_close for that client. */
     void (*serve)(void *caller_ctx);
+    /* Called before serve, to write the output of up to GATEWAY_WRITES_MAX
+     * clients together. It must close none. May be NULL. */
+    void (*write)(void *const *caller_ctxs, unsigned n);
 };
 
 struct gateway_options {
@@ -102,5 +106,10 @@ void caller_consumed(struct caller *c);
 bool caller_is_finished(const struct caller *c);
 /* Whether to close the client at once, because its output was dropped. */
 bool caller_is_evicted(const struct caller *c);
+
+/* Whether the output for this node should wait for the requests of more
+ * clients. The owner may ask in `send`. After true, it must call gateway_flush
+ * again within about 0.1 ms. now_us: monotonic. */
+bool gateway_gathers(struct gateway *g, unsigned node, uint64_t now_us);
 
 #endif

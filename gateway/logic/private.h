@@ -322,6 +322,7 @@ struct caller {
     struct call *unsent;     /* the first call not on the link; or NULL */
     uint64_t n_sent, n_sent_writes, n_holding, sent_bytes;
     uint64_t session;                 /* of these writes */
+    uint64_t n_prompt;                /* the part of n_sent that cannot block */
     uint64_t n_restoring, n_optional; /* see settings_restore */
     uint64_t restoring_bytes; /* of its transaction; in gateway.sent_bytes */
     uint64_t n_unreported;    /* bytes for LINK_READ */
@@ -474,12 +475,31 @@ void cached_clear(struct caller *c);
  * before the client's other calls, none of which may be on the link. */
 void locals_answer(struct caller *c, struct bytes reply);
 
+/* ---- gather.c: sends the requests of many clients together ---- */
+
+struct gather {
+    unsigned n_waiting; /* clients with n_prompt above 0 */
+    unsigned peak;      /* of n_waiting, in 256ths; decays */
+    /* The calls in the output of the active link. */
+    struct gathered {
+        unsigned n_clients, n_calls;
+        unsigned n_seen; /* n_calls at grown_us */
+        bool has_write;
+        uint64_t since_us, grown_us;
+    } held;
+};
+
+/* Count a call that has entered CALL_SENT, or left it. */
+void gather_add(struct caller *c, const struct call *call);
+void gather_remove(struct caller *c, const struct call *call);
+
 /* ---- gateway.c ---- */
 
 struct gateway {
     struct gateway_options options;
     struct gateway_io io;
     struct gateway_stats stats;
+    struct gather gather;
     bool is_stopping;
     bool closes_overdue; /* see gateway_options.wait_ms */
     uint64_t refuses_ms; /* see recovery_note_departure; 0: it refuses none */

@@ -13,15 +13,6 @@
  */
 #include "node/net/conn.h"
 
-static struct ring_transfer transfer_of(const struct conn *c, const void *data,
-                                        size_t size)
-{
-    struct ring_transfer t = {-1, (void *)(uintptr_t)data, size, 0};
-
-    (void)uv_fileno((const uv_handle_t *)&c->stream.tcp, &t.fd);
-    return t;
-}
-
 static bool is_plain(const struct conn *c)
 {
     return c->server->ring != NULL && c->state == CONN_OPEN &&
@@ -50,7 +41,8 @@ static void read_batch(uv_check_t *check)
 
         c->readable = false;
         if (c->reading && conn_reads_in_batch(c)) {
-            transfers[n] = transfer_of(c, s->inputs[n], CONN_BULK_BYTES);
+            transfers[n] =
+                stream_transfer(&c->stream, s->inputs[n], CONN_BULK_BYTES);
             s->readable[n++] = c;
         }
     }
@@ -111,8 +103,8 @@ void conn_write_batch(struct conn *const *conns, unsigned n_conns)
         if (writes_in_batch(conns[i])) {
             const struct buffer *out = session_output(conns[i]->session);
 
-            transfers[n] =
-                transfer_of(conns[i], buffer_data(out), buffer_size(out));
+            transfers[n] = stream_transfer(&conns[i]->stream, buffer_data(out),
+                                           buffer_size(out));
             writers[n++] = conns[i];
         }
     }

@@ -15,6 +15,7 @@
 
 #include <uv.h>
 
+#include "node/net/ring.h"
 #include "node/net/tls.h"
 #include "node/resp/buffer.h"
 
@@ -68,6 +69,9 @@ bool stream_has_partial_input(const struct stream *s);
 int stream_try_write(struct stream *s, const uv_buf_t *bufs, unsigned n_bufs);
 int stream_write(struct stream *s, uv_write_t *request, const uv_buf_t *bufs,
                  unsigned n_bufs, uv_write_cb written);
+/* Describe a read or write for ring_run; the stream must have no TLS. */
+struct ring_transfer stream_transfer(const struct stream *s, const void *data,
+                                     size_t size);
 /* Send the end of the TLS data if the socket takes it now. Nothing can be
  * written afterwards. */
 void stream_end(struct stream *s);

@@ -7,7 +7,7 @@ import struct
 import unittest
 from pathlib import Path
 
-from testbed import Cluster, Connection, take_programs, until
+from testbed import Cluster, Connection, Gateway, take_programs, until
 
 CTL, PROGRAM = take_programs()
 N_CLIENTS = 80  # more than two batches of node/net/conn_batch.c
@@ -15,26 +15,32 @@ N_CLIENTS = 80  # more than two batches of node/net/conn_batch.c
 
 class WithRing(unittest.TestCase):
     """Where the kernel forbids io_uring, this tests that the node works without it."""
-    IO_URING = 'yes'
+    IO_URING, HAS_GATEWAY = 'yes', False
 
     @classmethod
     def setUpClass(cls):
         cluster = cls.enterClassContext(Cluster(CTL, PROGRAM, 1, '--io-uring', cls.IO_URING))
-        cls.node = cluster.start().leader()
+        cls.server = cls.node = cluster.start().leader()
+        if cls.HAS_GATEWAY:
+            cls.server = Gateway(cluster, '--io-uring', cls.IO_URING)
+
+    def n_clients(self):
+        return (self.server.metric('clients') if self.HAS_GATEWAY else
+                int(self.node.info('clients')['connected_clients']) - 1)  # the one that asks
 
     def setUp(self):
         self.node.call('FLUSHALL')
-        self.clients = [self.enterContext(Connection(self.node.port)) for _ in range(N_CLIENTS)]
+        self.clients = [self.enterContext(Connection(self.server.port)) for _ in range(N_CLIENTS)]
         # After a small request, a connection is read in batches.
         self.ids = [client.call('CLIENT', 'ID') for client in self.clients]
-        self.node.freeze()
-        self.addCleanup(self.node.resume)
+        self.server.freeze()
+        self.addCleanup(self.server.resume)
 
     def test_requests_of_any_size_get_their_own_replies(self):
-        values = [f'{i:03}' * (1 + 100 * i) for i in range(N_CLIENTS)]  # up to 23 KiB
+        values = [f'{i:03}' * (1 + 200 * i) for i in range(N_CLIENTS)]  # up to 46 KiB
         for i, client in enumerate(self.clients):
             client.send(('SET', i, values[i]), ('GET', i), ('INCR', 'n'))
-        self.node.resume()
+        self.server.resume()
         counts = []
         for value, client in zip(values, self.clients):
             self.assertEqual([client.receive(), client.receive()], ['OK', value])
@@ -50,30 +56,37 @@ class WithRing(unittest.TestCase):
                 client.socket.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER,
                                          struct.pack('ii', 1, 0))
                 client.__exit__()
-        self.node.resume()
+        self.server.resume()
         for i, client in enumerate(self.clients):
             if i % 3 != 2:
                 self.assertEqual(client.receive(), i)
-        n_open = len(self.clients[::3]) + 1  # with the one that asks
-        until(lambda: int(self.node.info('clients')['connected_clients']) == n_open)
+        until(lambda: self.n_clients() == len(self.clients[::3]))
 
     def test_clients_that_are_killed_with_unread_requests_are_closed(self):
         self.clients[0].send(*(('CLIENT', 'KILL', 'ID', i) for i in self.ids[1::2]))
         for i, client in enumerate(self.clients[1:], 1):
             client.send(('INCRBY', i, i))
-        self.node.resume()
+        self.server.resume()
         for i in range(2, N_CLIENTS, 2):
             self.assertEqual(self.clients[i].receive(), i)
-        until(lambda: int(self.node.info('clients')['connected_clients']) == N_CLIENTS // 2 + 1)
+        until(lambda: self.n_clients() == N_CLIENTS // 2)
 
 
 class WithoutRing(WithRing):
     IO_URING = 'no'
 
-    def test_node_has_no_ring(self):
-        files = [os.readlink(fd) for fd in Path(f'/proc/{self.node.process.pid}/fd').iterdir()]
+    def test_server_has_no_ring(self):
+        files = [os.readlink(fd) for fd in Path(f'/proc/{self.server.process.pid}/fd').iterdir()]
         self.assertIn('anon_inode:[eventpoll]', files)
         self.assertNotIn('anon_inode:[io_uring]', files)
+
+
+class GatewayWithRing(WithRing):
+    HAS_GATEWAY = True
+
+
+class GatewayWithoutRing(WithoutRing):
+    HAS_GATEWAY = True
 
 
 if __name__ == '__main__':

@@ -75,7 +75,7 @@ static inline bool close_gateway(void)
         caller_close(LIST_ITEM(gateway->callers.first, struct caller, link));
     }
     is_clean = gateway->stats.memory == 0 && gateway->n_sent == 0 &&
-               gateway->sent_bytes == 0 &&
+               gateway->sent_bytes == 0 && gateway->gather.n_waiting == 0 &&
                gateway->lease.n_free == gateway->lease.n_used;
     gateway_free(gateway);
     return is_clean;
