@@ -353,9 +353,16 @@ static void inject_lone_fault(struct sim_gateway *g, bool is_first)
 /* Run another gateway on the healthy cluster, with one kind of fault. */
 static void run_lone_fault(struct sim_gateway *g)
 {
-    uint64_t n_elections = g->sim->check.n_elections;
+    enum { CLOCKS_SETTLE_US = 1000000 };
+    uint64_t n_elections;
     bool keeps_link;
 
+    /* The cluster follows a step of its clocks with a delay. That step must not
+     * end the session of this gateway. */
+    if (g->may_lose_session) {
+        sim_advance(g->sim, CLOCKS_SETTLE_US);
+    }
+    n_elections = g->sim->check.n_elections;
     g->lone_fault = (enum sim_lone_fault)sim_random_range(
         &g->random, SIM_LONE_SLOW_LINK, SIM_LONE_SILENT_DEATH);
     keeps_link = g->lone_fault <= SIM_LONE_SESSION_END;
