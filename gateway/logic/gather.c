@@ -2,17 +2,15 @@
  *
  * Each message wakes the node, which costs it more than ten requests do.
  * Clients that were answered together send their next requests one after the
- * other. So while many clients are busy and requests keep arriving, the gateway
- * collects those of a share of the clients. The others work while the node
- * does. */
+ * other. So while requests keep arriving, the gateway collects them until most
+ * of the recently busy clients wait for a reply again. */
 #include "gateway/logic/private.h"
 
 #include <assert.h>
 
 enum {
     CLIENTS_MIN = 24, /* fewer lose more by the delay than the node gains */
-    READ_PERCENT = 50,
-    WRITE_PERCENT = 75, /* a commit costs more than a round of reads */
+    WAITING_PERCENT = 75,
     CALLS_MAX = 256,
     BYTES_MAX = 64 * 1024,
     QUIET_US = 200,
@@ -31,9 +29,7 @@ void gather_add(struct caller *c, const struct call *call)
     if (x->n_waiting * PEAK_UNIT > x->peak) {
         x->peak = x->n_waiting * PEAK_UNIT;
     }
-    x->held.n_clients += c->n_sent == 1;
     x->held.n_calls++;
-    x->held.has_write |= call->is_write;
 }
 
 void gather_remove(struct caller *c, const struct call *call)
@@ -46,12 +42,12 @@ void gather_remove(struct caller *c, const struct call *call)
 
 static bool wants_more(const struct gateway *g)
 {
-    const struct gathered *held = &g->gather.held;
-    unsigned n_busy = g->gather.peak / PEAK_UNIT;
-    unsigned percent = held->has_write ? WRITE_PERCENT : READ_PERCENT;
+    const struct gather *x = &g->gather;
+    unsigned n_busy = x->peak / PEAK_UNIT;
 
-    return n_busy >= CLIENTS_MIN && 100 * held->n_clients < percent * n_busy &&
-           held->n_calls < CALLS_MAX &&
+    return n_busy >= CLIENTS_MIN &&
+           100 * x->n_waiting < WAITING_PERCENT * n_busy &&
+           x->held.n_calls < CALLS_MAX &&
            buffer_size(&g->active->out) < BYTES_MAX;
 }
 

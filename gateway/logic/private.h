@@ -482,9 +482,8 @@ struct gather {
     unsigned peak;      /* of n_waiting, in 256ths; decays */
     /* The calls in the output of the active link. */
     struct gathered {
-        unsigned n_clients, n_calls;
+        unsigned n_calls;
         unsigned n_seen; /* n_calls at grown_us */
-        bool has_write;
         uint64_t since_us, grown_us;
     } held;
 };

@@ -26,7 +26,8 @@ class Batches(unittest.TestCase):
         return self.enterContext(Connection(self.gateway.port))
 
     def send_batch(self, middle):
-        commands = [['GET', 'a'], ['SET', 'a', 1], *middle, ['DEL', 'a'], ['SET', 'd', 1]]
+        first = ['GET' if middle == SCRIPT else 'PERSIST', 'a']  # scripts are batched with reads
+        commands = [first, ['SET', 'a', 1], *middle, ['DEL', 'a'], ['SET', 'd', 1]]
         before = self.gateway.metric('batches_total')
         self.client.send(*commands)
         self.assertEqual([self.client.receive() for _ in commands][-2:], [1, 'OK'])

@@ -844,7 +844,6 @@ static void test_gateway_requests_of_many_clients_wait_briefly(void **state)
     serve_crowd(crowd, CROWD, "GETDEL k\n");
     assert_in_range(n_gathered(crowd, "GETDEL k\n", 1), CROWD * 2 / 3,
                     CROWD * 3 / 4);
-    assert_in_range(n_gathered(crowd, "GET k\n", 1), CROWD / 3, CROWD * 3 / 5);
     assert_int_equal(n_gathered(crowd, "GET k\n", 100), 11); /* for 1 ms */
     (void)open_client("GET k\n");
     assert_true(gathers(0));
@@ -855,6 +854,21 @@ static void test_gateway_requests_of_many_clients_wait_briefly(void **state)
     }
     assert_int_equal(n_gathered(crowd, "GET k\n", 1),
                      1); /* the load has ended */
+}
+
+static void
+test_gateway_request_does_not_wait_for_unanswered_clients(void **state)
+{
+    struct caller *crowd[CROWD];
+
+    (void)state;
+    serve_crowd(crowd, CROWD, "GETDEL k\n");
+    for (unsigned i = 1; i < CROWD; i++) {
+        caller_input(crowd[i], bytes_of("GETDEL k\n"));
+    }
+    gateway_flush(gateway);
+    assert_false(gathers(0));
+    assert_int_equal(n_gathered(crowd, "GET k\n", 1), 1);
 }
 
 static void test_gateway_blocked_clients_delay_no_request(void **state)
@@ -907,6 +921,7 @@ int main(void)
         TEST(test_gateway_golden_frames_are_understood),
         TEST(test_gateway_golden_extended_frames_are_understood),
         TEST(test_gateway_requests_of_many_clients_wait_briefly),
+        TEST(test_gateway_request_does_not_wait_for_unanswered_clients),
         TEST(test_gateway_blocked_clients_delay_no_request),
     };
 
