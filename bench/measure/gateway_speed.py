@@ -15,7 +15,6 @@ It also prints what a batch costs the leader, and draws build/speed/gateway.svg.
 Needs root, `scripts/install-deps bench` and `scripts/build`; for jobs also Go and
 `scripts/install-deps check`. It takes about 4 minutes; with --before, 6.
 """
-import argparse
 import contextlib
 import functools
 import re

@@ -10,10 +10,12 @@
 #include <stdlib.h>
 
 #include "node/command/transaction.h"
+#include "util/number.h"
 
 enum {
     PART_BYTES_MAX = LINK_BATCH_BYTES_MAX / 4,
     BACKOFF_MIN = 4,
+    LEFT_PER_RUN_MAX = 16,
     WRITES_MIN = 4 /* fewer cost less singly */
 };
 
@@ -149,7 +151,8 @@ static void answer_exec(struct caller *c, size_t n, struct bytes replies)
     buffer_close(&reply);
 }
 
-static void answer_parts(struct caller *c, unsigned n, struct bytes rest)
+/* Returns how many of the n calls have got no reply. */
+static unsigned answer_parts(struct caller *c, unsigned n, struct bytes rest)
 {
     struct bytes queued = {NULL, 0};
     size_t n_queued = 0;
@@ -171,6 +174,7 @@ static void answer_parts(struct caller *c, unsigned n, struct bytes rest)
             caller_answer(c, reply);
         }
     }
+    return n;
 }
 
 /* A script that an operator has ended must not run again. The error does not
@@ -191,14 +195,16 @@ void batch_answer(struct caller *c, struct bytes reply)
 {
     unsigned n = batch_dissolve(c);
 
-    if (bytes_is(reply, "*0\r\n")) {
-        /* Each try costs a round trip, so try ever less often. */
-        c->n_backoff = 2 * c->n_backoff + BACKOFF_MIN < n
-                           ? 2 * c->n_backoff + BACKOFF_MIN
-                           : n;
-        c->n_unbatched = c->n_backoff;
-    } else if (bytes_starts(reply, bytes_of("*"))) {
-        answer_parts(c, n, resp_elements(reply));
+    if (bytes_starts(reply, bytes_of("*"))) {
+        unsigned n_left = answer_parts(c, n, resp_elements(reply));
+
+        /* Each try sends the whole rest again. If little has run, try ever less
+         * often. */
+        if (n_left > LEFT_PER_RUN_MAX * (n - n_left)) {
+            c->n_backoff =
+                (unsigned)number_min(2 * c->n_backoff + BACKOFF_MIN, n_left);
+            c->n_unbatched = c->n_backoff;
+        }
     } else if (bytes_starts(reply, bytes_of("-UNKNOWN "))) {
         for (; n > 0 && !c->is_finished; n--) {
             caller_answer(c, reply);

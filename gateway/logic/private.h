@@ -307,7 +307,7 @@ struct caller {
     /* batch.c */
     struct list batched;
     unsigned n_unbatched; /* this many calls must be sent singly */
-    unsigned n_backoff;   /* what the last batch that could not begin has set */
+    unsigned n_backoff;   /* what the last batch that hardly ran has set */
     /* returns.c */
     struct list taken; /* pops whose reply is still in `out` */
     bool is_courier;

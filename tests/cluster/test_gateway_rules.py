@@ -163,6 +163,12 @@ class Batches(Case):
             exchange(c, *commands)
         self.assertEqual((c.call('GET', 'n'), self.gateway.metric('batches_total')), ('21', 0))
 
+    def test_gateway_batches_that_hardly_run_become_rare(self):
+        c = self.start()
+        c.call('RPUSH', 'l', *range(300), 'x' * 1000000)  # each pop might fill a batch
+        self.assertEqual(exchange(c, *300 * [['LPOP', 'l']]), [str(i) for i in range(300)])
+        self.assertLess(self.gateway.metric('batches_total'), 40)
+
     def test_gateway_requests_of_a_batch_are_counted_singly(self):
         c = self.start()
         commands = [['SET', 'k', 'text'], ['INCR', 'k'], ['INCR', 'n'], ['GET', 'n'], ['DEL', 'n']]
