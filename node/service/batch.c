@@ -123,12 +123,37 @@ static uint64_t cost_of(const struct session *session, const struct command *c,
     return cost;
 }
 
+/* The largest value or element that a write may store: an argument, or one that
+ * it takes from another of its keys. The estimates of later replies lack it. */
+static uint64_t written_bytes(const struct session *session,
+                              const struct command *c, const struct part *p)
+{
+    struct command_keys keys = {0};
+    uint64_t max = 0;
+
+    for (uint32_t i = 2; i < p->argc; i++) {
+        max = p->argv[i].size > max ? p->argv[i].size : max;
+    }
+    if (c->last_key != c->first_key) {
+        keys = command_effects(c, p->argc, p->argv).keys;
+    }
+    for (uint32_t i = 0; keys.n > 1 && i < keys.n; i++) {
+        struct machine_estimate key =
+            machine_estimate(session->core->machine, session->db,
+                             p->argv[command_key_at(&keys, i)]);
+        uint64_t size = key.is_collection ? key.element_bytes_max : key.bytes;
+
+        max = size > max ? size : max;
+    }
+    return max;
+}
+
 /* Set the commands that run. They end outside a transaction. */
 static void choose_parts(struct session *session, const struct bytes *argv,
                          struct batch *b)
 {
     struct core *s = session->core;
-    uint64_t work = 0, cost = 0, flags = 0;
+    uint64_t work = 0, cost = 0, written = 0, flags = 0;
     bool is_in_multi = false;
     unsigned n = 0;
 
@@ -140,10 +165,15 @@ static void choose_parts(struct session *session, const struct bytes *argv,
             break;
         }
         cost += session_returns_value(c, p.argc, p.argv)
-                    ? cost_of(session, c, &p)
+                    ? written + cost_of(session, c, &p)
                     : 0;
         if (work + cost > SESSION_OUTPUT_BYTES) {
             break;
+        }
+        if ((c->flags & COMMAND_WRITE) != 0) {
+            uint64_t size = written_bytes(session, c, &p);
+
+            written = size > written ? size : written;
         }
         b->commands[n++] = c;
         flags |= c->flags;

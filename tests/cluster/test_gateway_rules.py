@@ -169,6 +169,15 @@ class Batches(Case):
         self.assertEqual(exchange(c, *300 * [['LPOP', 'l']]), [str(i) for i in range(300)])
         self.assertLess(self.gateway.metric('batches_total'), 40)
 
+    def test_gateway_batch_counts_what_its_own_writes_add_to_its_reply(self):
+        c, value = self.start(), 'x' * 20000
+        c.call('RPUSH', 'from', *200 * [value])
+        for first, then in ((['RENAME', 'from', 'l'], ['LPOP', 'l']),
+                            (['SET', 'k', value], ['GETEX', 'k', 'PERSIST'])):
+            before = self.gateway.metric('batches_total')
+            self.assertTrue(exchange(c, first, *200 * [then]) == ['OK', *200 * [value]])
+            self.assertGreaterEqual(self.gateway.metric('batches_total'), before + 4)  # of 1 MiB
+
     def test_gateway_requests_of_a_batch_are_counted_singly(self):
         c = self.start()
         commands = [['SET', 'k', 'text'], ['INCR', 'k'], ['INCR', 'n'], ['GET', 'n'], ['DEL', 'n']]
