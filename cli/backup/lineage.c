@@ -81,7 +81,7 @@ static uint64_t next_hash(const struct log_dir *log, uint64_t index)
 static int hash_at(struct timeline *t, size_t i, uint64_t index,
                    struct checksum128 *out)
 {
-    struct timeline_replay r = {.limit = {index, UINT64_MAX}};
+    struct timeline_replay r = {.limit = {index, UINT64_MAX, 0}};
     struct err_info ignored;
     struct state s;
     int rv = timeline_load(t, i, &s, &ignored);

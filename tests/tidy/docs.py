@@ -19,7 +19,7 @@ NOT_NAMES = {'docs/COMMANDS.md'}
 FOREIGN = {'--prefix', '--component', '--rm', '--build', '--preset', '--test-dir',
            '--alias', '--from-literal', '--system', '--home-dir', '--now', '--cflags', '--libs',
            '--static', '--print-labels', '--recurse-submodules', '--args',
-           '--files-from', '--no-traverse', '--size-only', '--ignore-existing'}
+           '--files-from', '--no-traverse', '--size-only', '--ignore-existing', '--user-group'}
 
 
 def slug(heading):
