@@ -199,6 +199,13 @@ static void end_session(struct sim_gateway *g)
     }
 }
 
+void sim_gateway_note_lag(struct sim *sim, int64_t lag_ms)
+{
+    if (sim->gateway != NULL && lag_ms > STAMP_KEEP_MS / 2) {
+        sim->gateway->may_lose_session = true;
+    }
+}
+
 static void inject_fault(struct sim_gateway *g)
 {
     uint64_t percent = sim_random_below(&g->random, 100);

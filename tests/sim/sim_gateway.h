@@ -86,6 +86,9 @@ void sim_gateway_open(struct sim *sim);
 void sim_gateway_finish(struct sim *sim);
 void sim_gateway_node_down(struct sim_node *n);
 void sim_gateway_close(struct sim *sim);
+/* A leader uses a time this far behind the good clocks. A session that was
+ * renewed at a disputed time can end when that time is corrected. */
+void sim_gateway_note_lag(struct sim *sim, int64_t lag_ms);
 
 /* Whether the process exists and is not frozen. Only then may it get input. */
 bool sim_gateway_is_awake(const struct sim_gateway *g);

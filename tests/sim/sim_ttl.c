@@ -17,6 +17,7 @@
 
 #include "node/replica/state.h"
 #include "tests/sim/sim_cover.h"
+#include "tests/sim/sim_gateway.h"
 
 uint64_t sim_clock_bound_ms(struct sim *sim)
 {
@@ -100,6 +101,7 @@ static void check_tolerance(struct sim_node *n, const struct replica *r,
         sim_fail(sim, "the time of leader %u is off by %" PRId64 " ms", n->id,
                  error_ms);
     }
+    sim_gateway_note_lag(sim, sim->clock_bound.skew_ms_min - error_ms);
 }
 
 uint64_t __real_cluster_time_now(struct replica *r);
