@@ -5,7 +5,8 @@
  * answers that renewal with the stored replies of all calls in doubt.
  *
  * Each try to open a session uses a new id. So a try that arrives late cannot
- * create a session again that has had writes and has ended. */
+ * create a session again that has had writes and has ended. If the outcome of
+ * a try is unknown, a renewal shows whether it has opened the session. */
 #include "gateway/logic/private.h"
 
 #include <assert.h>
@@ -109,8 +110,10 @@ static void resolve_all(struct gateway *g)
 
 static void drop_session(struct gateway *g)
 {
-    node_io_event(&g->io.base, EVENT_WARN, "session_ended session=%016llx",
-                  (unsigned long long)g->lease.session);
+    if (g->lease.is_open) {
+        node_io_event(&g->io.base, EVENT_WARN, "session_ended session=%016llx",
+                      (unsigned long long)g->lease.session);
+    }
     g->lease.session = 0;
     g->lease.is_current = false;
     resolve_all(g);
@@ -137,9 +140,6 @@ void lease_link_lost(struct gateway *g)
 {
     struct lease *l = &g->lease;
 
-    if (l->change == STAMP_OPEN) {
-        l->session = 0;
-    }
     l->change = 0;
     l->is_current = false;
     l->retry_ms = 0;
@@ -158,7 +158,8 @@ static void changed(struct gateway *g, struct bytes reply)
         l->is_current = false;
     } else if (bytes_starts(reply, bytes_of("+"))) {
         l->renewed_ms = l->asked_ms;
-        if (change == STAMP_OPEN) {
+        if (!l->is_open) {
+            l->is_open = true;
             node_io_event(&g->io.base, EVENT_INFO,
                           "session_opened session=%016llx",
                           (unsigned long long)l->session);
@@ -172,10 +173,11 @@ static void changed(struct gateway *g, struct bytes reply)
     } else if (says_ended(reply, l->session)) {
         drop_session(g);
     } else {
-        l->session = change == STAMP_OPEN ? 0 : l->session;
+        bool is_unknown = bytes_starts(reply, bytes_of("-UNKNOWN "));
+
+        l->session = change == STAMP_OPEN && !is_unknown ? 0 : l->session;
         l->retry_ms = gateway_now_ms(g) + RETRY_MS;
-        if (!bytes_starts(reply, bytes_of("-CLUSTERDOWN ")) &&
-            !bytes_starts(reply, bytes_of("-UNKNOWN "))) {
+        if (!is_unknown && !bytes_starts(reply, bytes_of("-CLUSTERDOWN "))) {
             buffer_append(&l->refusal, reply.data, reply.size);
             g->wakes_all = true;
         }
@@ -229,6 +231,7 @@ void lease_flush(struct gateway *g)
     }
     if (l->change == STAMP_OPEN) {
         l->session = g->io.base.random(g->io.base.ctx) | 1;
+        l->is_open = false;
     }
     l->epoch += !l->is_current;
     l->n_changes++;

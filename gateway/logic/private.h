@@ -221,6 +221,7 @@ struct lease {
     uint32_t epoch;
     uint64_t last_sequence;
     bool is_wanted;     /* a client has written or subscribed */
+    bool is_open;       /* the cluster has confirmed this session */
     bool is_current;    /* the active link has this epoch */
     int change;         /* the kind of stamp_change in progress; 0: none */
     uint64_t n_changes; /* that were sent */

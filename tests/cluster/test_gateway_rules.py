@@ -328,6 +328,17 @@ class Outages(Case):
         self.assertEqual([slow.receive() for _ in range(4)][1:], [1, 2, 3])
         self.assertEqual(c.call('LRANGE', 'l', 0, -1), [*'abc'])
 
+    def test_gateway_failover_while_its_session_opens_leaves_no_other(self):
+        self.start()
+        c = self.connect(Gateway(self.cluster, at=[self.relay]))
+        self.assertIsNone(c.call('GET', 'n'))
+        self.relay.passes = False
+        c.send(['INCR', 'n'])
+        until(lambda: len(self.node.call('CONCORDKV', 'GATEWAY', 'LIST')) == 2)
+        self.relay.cut()
+        self.assertEqual(c.receive(), 1)
+        self.assertEqual(len(self.node.call('CONCORDKV', 'GATEWAY', 'LIST')), 2)
+
     def test_gateway_small_requests_pass_large_frames(self):
         c, large = self.start(), self.connect()
         value = ''.join(f'{i:1024}' for i in range(32 * 1024))

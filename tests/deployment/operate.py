@@ -44,11 +44,10 @@ class Operator:
     def info(self, field: str) -> str:
         return self.admin(f"concordctl exec INFO | sed -n 's/^{field}://p'")
 
-    def end_sessions(self, only_unused: bool) -> None:
-        """End sessions without a gateway, which doctor reports until they expire. A gateway
-        leaves an unused session if it loses its node while it opens that session."""
+    def end_sessions(self) -> None:
+        """End sessions without a gateway, which doctor reports until they expire."""
         for session in json.loads(self.admin('concordctl gateway list -o json')):
-            if session['state'] == 'disconnected' and not (only_unused and session['replies']):
+            if session['state'] == 'disconnected':
                 print(f'ending a session with {session["replies"]} replies')
                 self.admin(line('BACKUP#Restore', 'gateway end').replace('ID', session['id']))
 
@@ -60,7 +59,6 @@ class Operator:
         self.await_series('concordkv:gateway:up == 1', 1)  # the rules are loaded
         # Without a range, alerts from before a restart of Prometheus would count for 5 minutes.
         self.await_series(f'last_over_time(ALERTS{{{ALERTS}}}[20s])', 0)
-        self.end_sessions(only_unused=True)
         print(self.admin(self.site.doctor))
         self.ready_since = time.time()
 
@@ -153,7 +151,7 @@ class Operator:
         self.jobs.leave_backlog()
         self.site.restore()
         self.jobs.start()
-        self.end_sessions(only_unused=False)
+        self.end_sessions()
 
     def finish(self) -> None:
         """every acknowledged job has run once, and the nodes agree"""
