@@ -6,6 +6,7 @@
 
 #include "node/config/private.h"
 #include "node/session/forward_leader.h"
+#include "util/number.h"
 
 /* Shares of --client-memory-bytes, named in its help. */
 enum { INPUT_SHARE = 2, PENDING_SHARE = 8 };
@@ -14,14 +15,9 @@ enum { INPUT_SHARE = 2, PENDING_SHARE = 8 };
  * clients, the log, the copies of a snapshot, and fragmentation. */
 enum { DATA_PERCENT = 60 };
 
-static uint64_t min(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
 static uint64_t client_memory(const struct config *c, uint64_t memory)
 {
-    return min(c->client_memory_bytes, memory / 4);
+    return number_min(c->client_memory_bytes, memory / 4);
 }
 
 /* A value above the default was chosen for this machine, so each of its shares
@@ -30,7 +26,7 @@ static uint64_t client_share(const struct config *c, uint64_t memory,
                              unsigned share)
 {
     return c->client_memory_bytes > CONFIG_CLIENT_MEMORY_DEFAULT
-               ? min(c->client_memory_bytes / share, memory / 2)
+               ? number_min(c->client_memory_bytes / share, memory / 2)
                : client_memory(c, memory) / share;
 }
 
@@ -42,7 +38,7 @@ static uint64_t input_bytes(const struct config *c, uint64_t memory,
 {
     enum { HELD_MAX = 272 * 1024 * 1024 }; /* 256 MiB, with their frames */
     uint64_t bytes = client_share(c, memory, INPUT_SHARE);
-    uint64_t least = 2 * min(request_bytes, HELD_MAX);
+    uint64_t least = 2 * number_min(request_bytes, HELD_MAX);
 
     return bytes < least && 2 * least <= c->client_memory_bytes ? least : bytes;
 }
@@ -68,7 +64,7 @@ static void size_writes(struct leader_options *o, uint64_t memory)
         o->lua_may_grow = true;
     }
     if (o->request_bytes_max == 0) {
-        o->request_bytes_max = min(GIB, memory / 15);
+        o->request_bytes_max = number_min(GIB, memory / 15);
         o->entry_may_grow = true;
     }
     if (o->request_bytes_max < COMMAND_OLD_REPLY_MAX) {
@@ -92,7 +88,7 @@ struct service_options config_service_options(const struct config *c,
     o.total_input_bytes = input_bytes(c, memory, o.writes.request_bytes_max);
     o.input_uses_free_memory =
         c->client_memory_bytes >= CONFIG_CLIENT_MEMORY_DEFAULT;
-    o.changes_bytes = min(o.changes_bytes, memory / 16);
+    o.changes_bytes = number_min(o.changes_bytes, memory / 16);
     o.face = strcmp(c->present_as, "standalone") == 0 ? FACE_STANDALONE
                                                       : FACE_DEFAULT;
     o.sentinel[0] = config_sentinel_port(c, false);
@@ -109,7 +105,7 @@ struct replica_options config_replica_options(const struct config *c,
 
     o.id = c->id;
     o.data_dir = c->data_dir;
-    o.cache_bytes = min(o.cache_bytes, memory / 16);
+    o.cache_bytes = number_min(o.cache_bytes, memory / 16);
     while (strcmp(raftlog_sync_name(o.sync.policy), c->sync) != 0) {
         assert(o.sync.policy < RAFTLOG_SYNC_INTERVAL);
         o.sync.policy++;

@@ -1,6 +1,7 @@
 #include "node/replica/pulse.h"
 
 #include "node/replica/state.h"
+#include "util/number.h"
 
 enum {
     PULSES_PER_TIMEOUT = 4,
@@ -26,20 +27,10 @@ enum {
     MINUTE_MS = 60000
 };
 
-static uint64_t min(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
-static uint64_t max(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
-
 static uint64_t interval_ms(const struct replica *r)
 {
-    return max(r->options.election_timeout_min_ms / PULSES_PER_TIMEOUT,
-               INTERVAL_MS_MIN);
+    return number_max(r->options.election_timeout_min_ms / PULSES_PER_TIMEOUT,
+                      INTERVAL_MS_MIN);
 }
 
 static void send_urgent(struct replica *r, uint64_t to,
@@ -62,8 +53,9 @@ static bool gets_pulses(const struct replica *r,
 
 uint64_t pulse_trip_us(const struct pulse_link *link)
 {
-    return link->trip_us[1] != 0 ? min(link->trip_us[0], link->trip_us[1])
-                                 : link->trip_us[0];
+    return link->trip_us[1] != 0
+               ? number_min(link->trip_us[0], link->trip_us[1])
+               : link->trip_us[0];
 }
 
 static void add_trip(struct pulse_link *link, uint64_t us)
@@ -72,7 +64,7 @@ static void add_trip(struct pulse_link *link, uint64_t us)
         link->trip_us[1] = link->trip_us[0];
         link->trip_us[0] = us;
     }
-    link->trip_us[0] = min(link->trip_us[0], us);
+    link->trip_us[0] = number_min(link->trip_us[0], us);
 }
 
 static uint64_t timeout_for(const struct replica *r,
@@ -82,9 +74,9 @@ static uint64_t timeout_for(const struct replica *r,
 
     return trip_us == 0 || r->driver.now_ms < r->pulse.stall_until_ms
                ? r->options.election_timeout_ms
-               : min(r->options.election_timeout_min_ms +
-                         TRIPS_PER_TIMEOUT * trip_us / 1000,
-                     r->options.election_timeout_ms);
+               : number_min(r->options.election_timeout_min_ms +
+                                TRIPS_PER_TIMEOUT * trip_us / 1000,
+                            r->options.election_timeout_ms);
 }
 
 void pulse_send(struct replica *r, uint64_t term)
@@ -130,7 +122,8 @@ uint64_t replica_grace_ms(const struct replica *r)
 
 static void ask_for_grace(struct replica *r, uint64_t wanted_ms)
 {
-    uint64_t ms = min(wanted_ms, GRACE_MS_MAX), before_ms = pulse_grace_ms(r);
+    uint64_t ms = number_min(wanted_ms, GRACE_MS_MAX),
+             before_ms = pulse_grace_ms(r);
 
     /* A request for a shorter grace period must not restart a longer period
      * that is still running. */
@@ -159,7 +152,7 @@ void replica_expect_bytes(struct replica *r, uint64_t size)
 void pulse_expect_work(struct replica *r, uint64_t work_ms)
 {
     if (work_ms >= GRACE_WORK_MS_MIN && replica_is_leader(r)) {
-        ask_for_grace(r, min(work_ms, GRACE_WORK_MS_MAX) / 2);
+        ask_for_grace(r, number_min(work_ms, GRACE_WORK_MS_MAX) / 2);
     }
 }
 
@@ -194,7 +187,7 @@ static void add_gap(struct pulse *p, uint64_t now, uint64_t ms)
     p->gap_ms = 0;
     for (unsigned i = 0; i < PULSE_MEMORY_MINUTES; i++) {
         if (p->gaps[i].minute + PULSE_MEMORY_MINUTES > minute) {
-            p->gap_ms = max(p->gap_ms, p->gaps[i].ms);
+            p->gap_ms = number_max(p->gap_ms, p->gaps[i].ms);
         }
     }
 }
@@ -241,7 +234,8 @@ static void receive_pulse(struct replica *r, struct pulse_link *link,
         r->pulse.term = m->as.pulse.term;
         r->pulse.asked_ms = (uint32_t)m->as.pulse.timeout_ms;
         link->grace_end_ms =
-            replica_now(r) + min(m->as.pulse.timeout_ms >> 32, GRACE_MS_MAX);
+            replica_now(r) +
+            number_min(m->as.pulse.timeout_ms >> 32, GRACE_MS_MAX);
         libraft_set_timer_start(&r->raft, replica_now(r));
     }
     if (m->as.pulse.sent_us != 0) {
@@ -296,15 +290,16 @@ uint64_t pulse_timeout_ms(const struct replica *r)
     uint64_t ms = 0;
 
     if (has_pulses(r)) {
-        ms = max(max(r->options.election_timeout_min_ms, r->pulse.asked_ms),
-                 2 * r->pulse.gap_ms);
+        ms = number_max(
+            number_max(r->options.election_timeout_min_ms, r->pulse.asked_ms),
+            2 * r->pulse.gap_ms);
     }
     for (unsigned i = 0; i < CLUSTER_MEMBERS_MAX && replica_is_leader(r); i++) {
         if (r->peers[i].connected && replica_is_voter(r, r->peers[i].id)) {
-            ms = max(ms, timeout_for(r, &r->peers[i]));
+            ms = number_max(ms, timeout_for(r, &r->peers[i]));
         }
     }
-    return ms != 0 ? min(ms, r->options.election_timeout_ms)
+    return ms != 0 ? number_min(ms, r->options.election_timeout_ms)
                    : r->options.election_timeout_ms;
 }
 
