@@ -14,6 +14,7 @@
     X(node_id, "node_id")                                                      \
     X(leader_id, "raft_leader_id")                                             \
     X(term, "raft_term")                                                       \
+    X(last_index, "raft_last_index")                                           \
     X(commit_index, "raft_commit_index")                                       \
     X(applied_index, "raft_applied_index")                                     \
     X(has_joined, "raft_joined")                                               \

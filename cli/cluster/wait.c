@@ -5,6 +5,7 @@
 
 #include "cli/output/clock.h"
 #include "cli/verb/exit_code.h"
+#include "util/number.h"
 
 /* Pause before the next round; an exit code if there is none. */
 static int next_round(int64_t deadline_ms, struct err_info *info)
@@ -52,6 +53,8 @@ int cluster_wait_healthy(const struct cluster_wait *wait,
                          struct cluster_view *view, struct err_info *info)
 {
     uint64_t commit = UINT64_MAX; /* of the previous round; unknown at first */
+    uint64_t term = 0,
+             inherited = 0; /* a leader's last entry when first seen */
     int code = EXIT_CODE_OK;
     err_set(info, ERR_AGAIN, "no time for a second check");
     while (code == EXIT_CODE_OK) {
@@ -60,8 +63,13 @@ int cluster_wait_healthy(const struct cluster_wait *wait,
             cluster_view_divergence(view, info) == INFO_DIVERGED) {
             return EXIT_CODE_REFUSED;
         }
+        if (view->leader >= 0 && view->nodes[view->leader].info.term != term) {
+            term = view->nodes[view->leader].info.term;
+            inherited = view->nodes[view->leader].info.last_index;
+        }
         bool healthy = cluster_view_healthy(
-            view, wait->n_nodes, commit == UINT64_MAX ? 0 : commit, info);
+            view, wait->n_nodes,
+            commit == UINT64_MAX ? 0 : number_max(commit, inherited), info);
         if (healthy && wait->same_hash) {
             enum cluster_hash hash = cluster_view_hash(view, info);
             if (hash == CLUSTER_HASH_DIFFERS) {

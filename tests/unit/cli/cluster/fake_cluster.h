@@ -86,6 +86,7 @@ struct fake_cluster {
     const struct fake_conn *serving;
     uint64_t n_lost_cursors;
     uint64_t n_commands;
+    int n_uncommitted; /* entries */
     uint64_t n_infos;
     struct {
         uint64_t at;
@@ -186,10 +187,11 @@ static int fake_info(int node, char *out, size_t size)
                      "# Replication\r\nnode_id:%d\r\nraft_role:%s\r\n"
                      "raft_leader_id:%d\r\nraft_leader_address:%s\r\n"
                      "raft_term:%d\r\nraft_commit_index:%d\r\n"
-                     "raft_applied_index:%d\r\n",
+                     "raft_applied_index:%d\r\nraft_last_index:%d\r\n",
                      node + 1, node == fake.leader ? "leader" : "follower",
                      fake.leader + 1, address, (int)fake.term,
-                     (int)fake.n_commands, (int)fake.n_commands);
+                     (int)fake.n_commands, (int)fake.n_commands,
+                     (int)fake.n_commands + fake.n_uncommitted);
     return snprintf(out, size, "$%d\r\n%s\r\n", n, body);
 }
 

@@ -9,6 +9,7 @@
 #include <cmocka.h>
 
 #include "cli/cluster/client.h"
+#include "cli/cluster/wait.h"
 #include "cli/output/clock.h"
 #include "tests/unit/cli/cluster/fake_cluster.h"
 
@@ -379,9 +380,27 @@ static void test_client_classify_uses_the_first_word(void **state)
     assert_int_equal(client_classify(&reply), REPLY_FINE);
 }
 
+static void test_wait_healthy_needs_the_log_of_a_new_leader(void **state)
+{
+    static struct cluster_view view;
+    struct endpoint_list list = fake_endpoints();
+    struct cluster_wait wait = {.endpoints = &list,
+                                .deadline_ms = clock_now_ms() + 1000};
+    (void)state;
+    fake.n_uncommitted = 12;
+    assert_int_equal(cluster_wait_healthy(&wait, &view, &info),
+                     EXIT_CODE_UNREACHABLE);
+    assert_non_null(strstr(info.message, "has applied 0 of 12 entries"));
+    fake.n_uncommitted = 0;
+    wait.deadline_ms = clock_now_ms() + 1000;
+    assert_int_equal(cluster_wait_healthy(&wait, &view, &info), EXIT_CODE_OK);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(
+            test_wait_healthy_needs_the_log_of_a_new_leader, setup, teardown),
         cmocka_unit_test_setup_teardown(
             test_client_database_is_selected_on_each_connection, setup,
             teardown),
