@@ -8,13 +8,14 @@ import sys
 import time
 from typing import Any
 
+from archive import Archive
 from containers import Containers
 from installation import RESULTS, eventually
 from jobs import Jobs
 from manual import line, lines
 from packages import Packages
 
-TARGETS = 'trixie', 'bookworm', 'compose'
+TARGETS = 'trixie', 'bookworm', 'compose', 'archive'
 CHANGE = 'ACCESS#Change a password'
 # These two are right to fire on a busy machine.
 ALERTS = 'alertname!~"ConcordKV(DiskSlow|FrequentElections)"'
@@ -153,6 +154,14 @@ class Operator:
         self.jobs.start()
         self.end_sessions()
 
+    def lose_majority(self) -> None:
+        """the cluster continues from one node, with the jobs that wait"""
+        self.jobs.leave_backlog()
+        self.wait_healthy()
+        self.site.continue_from_survivor()
+        self.jobs.start()
+        self.end_sessions()
+
     def finish(self) -> None:
         """every acknowledged job has run once, and the nodes agree"""
         self.jobs.stop()
@@ -172,10 +181,14 @@ def operate(target: str, run: str) -> None:
     shutil.rmtree(folder, ignore_errors=True)
     folder.mkdir(parents=True)
     print(f'== {target}, {run}: set up; the logs are in {folder}')
-    with Containers(folder) if target == 'compose' else Packages(folder, target) as site:
+    steps = [*RUNS[run], Operator.restore, Operator.check_ready]
+    if target != 'compose' and run == 'new':
+        steps += Operator.lose_majority, Operator.check_ready
+    with (Containers(folder) if target == 'compose' else
+          Archive(folder) if target == 'archive' else Packages(folder, target)) as site:
         site.set_up(is_old=run == 'upgrade')
         operator = Operator(site)
-        for step in [*RUNS[run], Operator.restore, Operator.check_ready, Operator.finish]:
+        for step in [*steps, Operator.finish]:
             print(f'== {step.__doc__}')
             step(operator)
     print(f'== {target}, {run}: passed in {time.monotonic() - began:.0f} s\n')
@@ -188,6 +201,8 @@ def main() -> None:
     options = parser.parse_intermixed_args()
     if not set(options.targets) <= set(TARGETS):
         parser.error('the targets are ' + ', '.join(TARGETS))
+    if 'archive' in options.targets and options.only != 'new':
+        parser.error('the last release has no archive; add --only new')
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
     for target in options.targets:
         for run in [options.only] if options.only else RUNS:

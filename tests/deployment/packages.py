@@ -81,7 +81,7 @@ class Packages(Installation):
     def set_up(self, is_old: bool) -> None:
         self.start_machines()
         tree = self.last_release() if is_old else ROOT
-        if not list(tree.glob(f'build/deb/{self.suite}/concordkv_*.deb')):
+        if is_old and not list(tree.glob(f'build/deb/{self.suite}/concordkv_*.deb')):
             print('building the packages of the last release, for some minutes')
             self.run('scripts/build-deb', self.suite, cwd=tree)
         self.copy_packages(tree)
@@ -136,3 +136,14 @@ class Packages(Installation):
 
     def restore(self) -> None:
         self.follow('Restore')
+
+    def continue_from_survivor(self) -> None:
+        for node in reversed(self.nodes):
+            self.on(node, 'systemctl stop concordkv-follow concordkv')
+        self.on('kv1', *blocks('RECOVERY#Loss of a majority'), 'systemctl start concordkv')
+        for node in self.nodes[1:]:
+            self.on(node, 'rm -r /var/lib/concordkv', 'systemctl start concordkv')
+            self.admin(f'concordctl member add {node}:7379 --timeout 60\n'
+                       f'concordctl member promote {node[2:]} --timeout 60')
+        self.on('kv3', 'mv /var/backups/concordkv/* "$(mktemp -d)"',
+                'systemctl start concordkv-follow')
