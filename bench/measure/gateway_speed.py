@@ -82,6 +82,7 @@ PARTS: dict[str, dict[str, Load]] = {
     'gateway': {'SET': benchmark(SET, 40000), 'GET': benchmark(GET, 60000),
                 'SET, pipelines of 16': benchmark(SET, 400000, pipeline=16),
                 'GET, pipelines of 16': benchmark(GET, 600000, pipeline=16),
+                'SET, one pipeline of 50': benchmark(SET, 60000, 1, 50),
                 'SET, one client': benchmark(SET, 2000, 1),
                 'GET, one client': benchmark(GET, 6000, 1)},
     'many': {f'{command[:3]}, 1,000 clients': benchmark(command, 100000, 1000, 1, N_GATEWAYS)
@@ -166,7 +167,7 @@ def chart(results: dict[str, Rounds], builds: Sequence[str]) -> str:
         {title: [medians(rounds, builds, field) for field in ('rate', 'us')]
          for title, rounds in results.items()},
         'Three nodes and a gateway, as a ratio to one Redis that syncs every write',
-        ('rate: more is better', "leader's processor time: less is better"))
+        ('rate: more is better', "leader's time: less is better"))
 
 
 def main() -> None:
