@@ -208,7 +208,7 @@ int log_reader_open_range(struct log_reader *r, const char *path,
 /* Append the next block to r->raw. */
 static int read_block(struct log_reader *r)
 {
-    uint8_t head[BLOCK_HEAD_SIZE];
+    uint8_t head[BLOCK_HEAD_SIZE] = {0};
     struct byte_reader in = byte_reader(head, sizeof head);
     uint64_t left = r->blocks_end - r->offset;
     int rv = left < sizeof head ? ERR_CORRUPT
