@@ -95,12 +95,15 @@ void sim_data_loss_watch(struct sim_node *n)
     if (sync_is_pending(log)) {
         note_persisted(u, raftlog_persisted_index(log), sim_node_now_ms(n));
     }
+    if (!u->syncing || log->stats.n_syncs != u->n_syncs) {
+        /* Not started_us: that clock gains 1 us with each reading. */
+        u->sync_began_ms = sim_node_now_ms(n);
+    }
     if (log->stats.n_syncs != u->n_syncs) {
         u->n_syncs = log->stats.n_syncs;
         u->sync_ended_ms = sim_node_now_ms(n);
     }
     u->syncing = log->sync.running.active;
-    u->sync_began_ms = log->sync.running.started_us / 1000;
 }
 
 void sim_data_loss_close(struct sim_node *n)
