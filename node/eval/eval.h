@@ -35,6 +35,8 @@ struct eval_host {
     uint64_t lua_bytes_max;
     /* Limit for all ONCE tokens together; 0: an eighth of memory.max. */
     uint64_t token_bytes_max;
+    /* The clock of the request may be corrected up to this time; or 0. */
+    uint64_t latest_ms;
     /* True if `pace` fails because the request was cancelled, and not because
      * its script was too slow. */
     const bool *is_cancelled;

@@ -173,6 +173,7 @@ static bool try_and_replace(struct leader *l, size_t i,
         .memory = memory_in_trial(l),
         .lua_bytes_max = l->options.script_memory_max,
         .token_bytes_max = l->options.token_memory_max,
+        .latest_ms = cluster_time_latest(l->replica),
         .is_cancelled = &t->is_stopped,
         .entry_may_grow = l->options.entry_may_grow,
         .lua_may_grow = l->options.lua_may_grow};

@@ -103,6 +103,7 @@ static void follow_majority(struct replica *r)
         /* In doubt take the earliest time, which ends no stored key early. */
         t->source = CLUSTER_TIME_DISPUTED;
         t->base_ms = range.low_ms;
+        t->latest_ms = range.high_ms;
     }
     t->base_ms = t->base_ms < range.low_ms    ? range.low_ms
                  : t->base_ms > range.high_ms ? range.high_ms
@@ -130,6 +131,13 @@ uint64_t cluster_time_now(struct replica *r)
     follow_majority(r);
     ms = monotonic_ms(r) + r->time.base_ms;
     return ms > 0 ? (uint64_t)ms : 0;
+}
+
+uint64_t cluster_time_latest(const struct replica *r)
+{
+    return r->time.source == CLUSTER_TIME_DISPUTED
+               ? (uint64_t)(monotonic_ms(r) + r->time.latest_ms)
+               : 0;
 }
 
 bool cluster_time_is_far_before(struct replica *r, uint64_t ms)

@@ -40,7 +40,8 @@ struct cluster_time_peer {
 
 struct cluster_time {
     enum cluster_time_source source;
-    int64_t base_ms; /* the time minus the monotonic clock */
+    int64_t base_ms;   /* the time minus the monotonic clock */
+    int64_t latest_ms; /* the same for the end of a disputed range */
     uint64_t asked_ms;
     /* When cluster_time_is_far_before was first called in this term. */
     uint64_t term;
@@ -50,6 +51,8 @@ struct cluster_time {
 
 /* The time in ms since 1970; 0: unknown. It can decrease. */
 uint64_t cluster_time_now(struct replica *r);
+/* If the time is disputed, the latest time that may be right; otherwise 0. */
+uint64_t cluster_time_latest(const struct replica *r);
 /* Whether there is a time. A leader serves no request without one. */
 bool cluster_time_is_known(struct replica *r);
 /* Whether a majority of the clocks is now more than the tolerance before ms. */

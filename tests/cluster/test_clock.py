@@ -38,6 +38,21 @@ class Clock(unittest.TestCase):
             leader.shift(0)
             leader.until_logged('clock_corrected')
 
+    def test_clock_in_dispute_ends_no_token_when_it_is_corrected(self):
+        with Cluster(CTL, PROGRAM, 3, kind=ClockNode) as c:
+            slow, good, late = c.start().nodes
+            for node in c.nodes:
+                node.kill()
+            for node in good, late:  # the power was off for 8 hours
+                node.shift(8 * HOUR_S)
+            slow.start()
+            good.start()
+            self.assertEqual(hours_ahead(good), 0)
+            self.assertEqual(until(lambda: good.call('ONCE', 'token', 'INCR', 'n')), 1)
+            late.start()
+            until(lambda: hours_ahead(good) == 8)
+            self.assertEqual(until(lambda: good.call('ONCE', 'token', 'INCR', 'n')), 1)
+
     def test_clock_of_a_single_node_returns(self):
         with Cluster(CTL, PROGRAM, 1, kind=ClockNode) as c:
             node, = c.start().nodes

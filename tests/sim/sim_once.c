@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/command/once.h"
 #include "node/session/request.h"
 
 bool sim_once_is_used(const struct sim *sim)
@@ -43,6 +44,13 @@ bool sim_once_submit(struct sim_client *c, uint32_t argc,
     c->pending[0].has_token = true;
     (void)session_submit(c->session, r->argc, r->argv);
     return true;
+}
+
+void sim_once_note_lag(struct sim *sim, int64_t lag_ms)
+{
+    for (unsigned i = 0; lag_ms > ONCE_KEEP_MS_MAX && i < SIM_REPEATS; i++) {
+        sim->once.repeats[i].n_left = 0;
+    }
 }
 
 static void take_replies(void *ctx)

@@ -42,5 +42,8 @@ void sim_once_act(struct sim_node *n);
 void sim_mirror_act(struct sim_node *n);
 void sim_once_node_down(struct sim_node *n);
 void sim_once_close(struct sim *sim);
+/* A leader uses a time this far behind the good clocks. Tokens survive a
+ * correction by at most a day; after a larger lag they are not repeated. */
+void sim_once_note_lag(struct sim *sim, int64_t lag_ms);
 
 #endif

@@ -101,6 +101,7 @@ static void check_tolerance(struct sim_node *n, const struct replica *r,
         sim_fail(sim, "the time of leader %u is off by %" PRId64 " ms", n->id,
                  error_ms);
     }
+    sim_once_note_lag(sim, sim->clock_bound.skew_ms_min - error_ms);
     sim_gateway_note_lag(sim, sim->clock_bound.skew_ms_min - error_ms);
 }
 
