@@ -1,9 +1,12 @@
 # Sourced after scripts/lib.sh: containers that stand for machines with a bare
 # Debian and systemd. The packages are in /packages, their working directory.
 
-machine_image() { # suite
+machine_require_packages() { # suite
     ls "build/deb/$1"/concordkv_*.deb >/dev/null 2>&1 ||
         die "there are no packages for $1: run scripts/build-deb $1"
+}
+
+machine_image() { # suite
     scripts/base-image "$1-slim"
     docker build -q -t "concordkv-machine:$1" - >/dev/null <<END
 FROM concordkv-base:$1-slim

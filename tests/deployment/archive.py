@@ -2,7 +2,7 @@
 import re
 from pathlib import Path
 
-from manual import blocks
+from manual import ROOT, blocks
 from packages import Packages
 
 
@@ -12,6 +12,9 @@ class Archive(Packages):
 
     def on(self, host: str, *commands: str) -> str:
         return super().on(host, *(re.sub(r' \./\S+\.deb', '', command) for command in commands))
+
+    def require_build(self) -> None:
+        assert list(ROOT.glob('build/dist/*-linux-*')), 'no archive: run scripts/build-release'
 
     def copy_packages(self, tree: Path) -> None:
         for host in ['admin', *self.nodes]:

@@ -78,7 +78,11 @@ class Packages(Installation):
             self.shell(f'docker cp {self.name}-admin:/srv/secrets/node.tar - | '
                        f'docker cp - {self.name}-{node}:/srv')
 
+    def require_build(self) -> None:
+        self.machine('machine_require_packages', self.suite)
+
     def set_up(self, is_old: bool) -> None:
+        self.require_build()
         self.start_machines()
         tree = self.last_release() if is_old else ROOT
         if is_old and not list(tree.glob(f'build/deb/{self.suite}/concordkv_*.deb')):
