@@ -156,6 +156,7 @@ class Operator:
 
     def lose_majority(self) -> None:
         """the cluster continues from one node, with the jobs that wait"""
+        self.jobs.stop()
         self.jobs.leave_backlog()
         self.wait_healthy()
         self.site.continue_from_survivor()
