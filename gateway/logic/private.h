@@ -405,8 +405,8 @@ uint64_t timeouts_delay_ms(const struct gateway *g, const struct call *call);
 
 /* ---- batch.c: reads and writes that commit together ---- */
 
-/* Replace the first calls by a CALL_BATCH, if they both read and write. No call
- * may be on the link. */
+/* Replace the first calls by a CALL_BATCH, if that saves syncs or processor
+ * time. No call may be on the link. */
 void batch_form(struct caller *c);
 /* Append to caller.batched. Takes ownership. */
 void batch_add_part(struct caller *c, struct call *part);

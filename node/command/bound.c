@@ -287,9 +287,6 @@ struct bound_state bound_state_of(struct store_largest largest,
                                 .free_bytes = UINT64_MAX};
 }
 
-/* Test quickly whether a write is too small to reach any limit. A write that
- * returns one element passes even if that element is large, because the limit
- * on replies always allows a single value. */
 struct smallness {
     bool is_single, is_small;
     uint64_t n_elements;
@@ -314,6 +311,9 @@ static void check_small(void *ctx, const struct command *c, uint32_t argc,
                    e.n_elements == 1 && e.keys.n == 1);
 }
 
+/* Test quickly whether a write is too small to reach any limit. A write that
+ * returns one element passes even if that element is large, because the limit
+ * on replies always allows a single value. */
 bool bound_is_small(const struct proposal *p, uint32_t size,
                     struct command_growth *growth)
 {
