@@ -1,6 +1,12 @@
+/* Only the first entry into a stack uses ucontext, which makes a system call
+ * for the signal mask. Later switches use _longjmp, whose fortified version
+ * would take another stack for a corrupt one. */
+#undef _FORTIFY_SOURCE
+
 #include "node/machine/fiber.h"
 
 #include <assert.h>
+#include <setjmp.h>
 #include <stdlib.h>
 #include <ucontext.h>
 
@@ -16,10 +22,10 @@
 /* One of the two stacks, with the data that AddressSanitizer and
  * ThreadSanitizer need at a switch. */
 struct side {
-    ucontext_t context;
+    jmp_buf place;
     const void *bottom;
     size_t size;
-    void *thread;
+    void *frames, *thread;
 };
 
 struct fiber {
@@ -44,24 +50,28 @@ static void arrived(struct side *from, void *frames)
 #endif
 }
 
-static void change(struct side *from, struct side *to)
+/* start: where `to` begins; NULL: it continues. */
+static void change(struct side *from, struct side *to, const ucontext_t *start)
 {
-    void *frames = NULL;
-    int rv;
-
+    if (_setjmp(from->place) != 0) {
+        arrived(to, from->frames);
+        return;
+    }
 #ifdef __SANITIZE_ADDRESS__
-    __sanitizer_start_switch_fiber(&frames, to->bottom, to->size);
+    __sanitizer_start_switch_fiber(&from->frames, to->bottom, to->size);
 #endif
 #ifdef __SANITIZE_THREAD__
     from->thread = __tsan_get_current_fiber();
     __tsan_switch_to_fiber(to->thread, 0);
 #endif
-    rv = swapcontext(&from->context, &to->context);
-    assert(rv == 0);
-    arrived(to, frames);
+    if (start == NULL) {
+        _longjmp(to->place, 1);
+    }
+    (void)setcontext(start);
+    abort();
 }
 
-/* Run the function of each fiber_start, and pause after it. This loop never
+/* Wait for each fiber_start, and run its function. This loop never
  * returns: fiber_free unmaps the stack while the loop is paused. */
 static void run_functions(void)
 {
@@ -69,9 +79,9 @@ static void run_functions(void)
 
     arrived(&f->outer, NULL);
     for (;;) {
+        fiber_pause(f);
         f->cb(f->ctx);
         f->cb = NULL;
-        fiber_pause(f);
     }
 }
 
@@ -86,6 +96,7 @@ static int get_context(ucontext_t *context)
 struct fiber *fiber_new(size_t stack_bytes)
 {
     struct fiber *f = calloc(1, sizeof *f);
+    ucontext_t start;
 
     if (f == NULL) {
         return NULL;
@@ -99,15 +110,18 @@ struct fiber *fiber_new(size_t stack_bytes)
 #ifdef __SANITIZE_THREAD__
     f->inner.thread = __tsan_create_fiber(0);
 #endif
-    if (get_context(&f->inner.context) != 0) {
+    if (get_context(&start) != 0) {
         fiber_free(f);
         return NULL;
     }
     f->inner.bottom = f->stack;
     f->inner.size = stack_bytes;
-    f->inner.context.uc_stack.ss_sp = f->stack;
-    f->inner.context.uc_stack.ss_size = stack_bytes;
-    makecontext(&f->inner.context, run_functions, 0);
+    start.uc_link = NULL;
+    start.uc_stack.ss_sp = f->stack;
+    start.uc_stack.ss_size = stack_bytes;
+    makecontext(&start, run_functions, 0);
+    entering = f;
+    change(&f->outer, &f->inner, &start);
     return f;
 }
 
@@ -132,18 +146,17 @@ bool fiber_start(struct fiber *f, fiber_cb *cb, void *ctx)
     assert(f->cb == NULL);
     f->cb = cb;
     f->ctx = ctx;
-    entering = f;
     return fiber_resume(f);
 }
 
 bool fiber_resume(struct fiber *f)
 {
     assert(f->cb != NULL);
-    change(&f->outer, &f->inner);
+    change(&f->outer, &f->inner, NULL);
     return f->cb != NULL;
 }
 
 void fiber_pause(struct fiber *f)
 {
-    change(&f->inner, &f->outer);
+    change(&f->inner, &f->outer, NULL);
 }

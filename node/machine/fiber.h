@@ -1,8 +1,7 @@
 /* A second stack, on which a function can pause and return to its caller.
  *
  * Calling sequence: fiber_start, then fiber_resume until one of them returns
- * false. The fiber can then start another function, or be freed. Each switch
- * between the stacks costs a system call.
+ * false. The fiber can then start another function, or be freed.
  *
  * Thread: the one that started the function. */
 #ifndef NODE_MACHINE_FIBER_H
