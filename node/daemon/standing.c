@@ -229,6 +229,20 @@ uint64_t daemon_settled(const struct replica_status *s)
                                                      : s->configuration_index;
 }
 
+/* A new member knows only the address in its leader's hello. The options may
+ * name another machine, such as the one that the leader has replaced. */
+static void advertise_as_recorded(const struct replica_status *s,
+                                  struct handshake_node *self)
+{
+    for (unsigned i = 0; i < s->n_servers; i++) {
+        const struct cluster_member *m = &s->servers[i];
+
+        if (m->id == s->id && !is_wildcard(m->address)) {
+            memcpy(self->peer_address, m->address, sizeof self->peer_address);
+        }
+    }
+}
+
 void daemon_standing_sync(struct daemon *d, const struct replica_status *s)
 {
     struct admission_self self = {.node = d->self};
@@ -250,6 +264,9 @@ void daemon_standing_sync(struct daemon *d, const struct replica_status *s)
     self.node.settled = daemon_settled(s);
     self.node.term = s->term;
     self.node.leads = s->role == REPLICA_LEADER && now.name == NULL;
+    if (self.node.leads && (!d->has_moved || d->has_alias)) {
+        advertise_as_recorded(s, &self.node);
+    }
     self.node.levels.supported = LEVEL_MAX;
     self.node.levels.allowed = daemon_level_allowed(d);
     self.level = service_level(d->service);

@@ -289,6 +289,19 @@ def test_replaced_disk_is_refused_when_it_returns(c):
     c.settle()
 
 
+def test_leader_that_advertises_a_lost_machine_adds_a_node(c):
+    *rest, old = c.found(3)
+    c.lose_disk(old)
+    new = c.new_machine(3, join=peer_list(rest), initial_cluster=c.initial_cluster)
+    c.start(new)
+    c.members = [*rest, new]
+    c.ctl('member', 'replace', 3, new.peer)
+    c.lead(new)
+    c.grow(4)
+    expect(new.role() == 'leader', 'another leader has added the node')
+    c.settle()
+
+
 def test_every_verb_can_be_repeated(c):
     first, second, third = c.found(3)
     c.lead(first)
