@@ -490,12 +490,12 @@ int follow_run(const struct invocation *in, const char *history,
     f.nodes.given = &in->endpoints;
     f.backup.name = "the backup";
     f.exec.name = "--exec";
+    clock_catch_signals();
     int rv = lock_log(f.copy.dir, &lock, &info);
     rv = rv == 0 ? find_position(&f, &info) : rv;
     bool is_local = rv != 0;
-    clock_catch_signals();
     rv = rv == 0 ? loop(&f, &info) : rv;
-    rv = rv == ERR_STOPPED && f.has_begun ? finish(&f, &info) : rv;
+    rv = rv == ERR_STOPPED ? finish(&f, &info) : rv;
     offsite_close(&f.offsite);
     follow_job_stop(&f.backup);
     follow_job_stop(&f.exec);

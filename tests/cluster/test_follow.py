@@ -8,6 +8,7 @@ import json
 import os
 import random
 import shutil
+import signal
 import subprocess
 import time
 import unittest
@@ -394,6 +395,23 @@ class Follow(unittest.TestCase):
         until(lambda: node.info()['last_log_backup_time'] != '0' != node.info()['last_backup_time'])
         self.assertTrue(copy.exists())
         self.assertIn('need --follow', self.c.ctl('backup --every 1s', self.dir, code=2))
+
+    def test_stop_before_the_first_round_stores_the_last_writes(self):
+        node, = self.cluster(1)
+        self.follow()
+        self.until_stored()
+        self.stop()
+        node.call('SET', 'last', 'write')
+        node.stop()
+        self.log.write_text('')
+        self.follow()
+        until(lambda: 'retrying' in self.log.read_text())
+        self.tool.send_signal(signal.SIGSTOP)
+        self.c.start()
+        self.tool.terminate()
+        self.tool.send_signal(signal.SIGCONT)
+        self.assertEqual(self.tool.wait(WAIT_S), 130, self.log.read_text())
+        self.assertEqual(len(self.entries('--match', 'last')), 1)
 
     def test_hanging_exec_is_killed_and_fails_the_stop(self):
         self.cluster(1)
