@@ -38,6 +38,9 @@ static void put_metrics(const struct daemon *d, struct buffer *out)
         {"tls_certificate_expiry_timestamp_seconds",
          "Unix time at which a certificate or CA expires; 0 without any",
          expiry_s(d)},
+        {"secret_files_unusable", "1 if a TLS file cannot be reloaded",
+         tls_get_stats(d->tls).has_failed ||
+             tls_get_stats(d->node_tls).has_failed},
         {"connections_total", "Accepted clients", s.n_clients_total},
         {"connections_refused_total",
          "Clients refused because of --max-clients", d->n_refused},

@@ -110,6 +110,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: TLS fails more than 6 times a minute. Find tls_refused in the server log.
+      - alert: ConcordKVSecretFileUnusable
+        expr: concordkv_secret_files_unusable == 1 or concordkv_gateway_secret_files_unusable == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: A password, secret or TLS file is unusable. Repair it before the next restart.
       - alert: ConcordKVCertificateExpiring
         expr: >
           (concordkv_tls_certificate_expiry_timestamp_seconds

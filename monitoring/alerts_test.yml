@@ -131,6 +131,15 @@ tests:
         exp_samples: [{labels: '{job="concordkv-bad"}', value: 1}]
   - interval: 15s
     input_series:
+      - {series: 'concordkv_secret_files_unusable{job="concordkv-bad",instance="node"}', values: 1+0x80}
+      - {series: 'concordkv_gateway_secret_files_unusable{job="concordkv-bad",instance="gateway"}', values: 1+0x80}
+      - {series: 'concordkv_secret_files_unusable{job="concordkv-good"}', values: 0+0x76 1+0x3}
+    promql_expr_test:
+      - expr: sum by (job) (ALERTS{alertname="ConcordKVSecretFileUnusable",alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{job="concordkv-bad"}', value: 2}]
+  - interval: 15s
+    input_series:
       - {series: 'concordkv_tls_certificate_expiry_timestamp_seconds{job="concordkv-bad"}', values: 1200000+0x80}
       - {series: 'concordkv_tls_certificate_expiry_timestamp_seconds{job="concordkv-good"}', values: 1300000+0x80}
     promql_expr_test:

@@ -34,6 +34,7 @@ struct doctor {
     /* The node with which the others are compared; the leader, if possible. */
     const struct cluster_node *first;
     redisReply *first_config;
+    double first_secret_id;              /* 0: unknown */
     double backup_time, log_backup_time; /* the latest of all nodes */
 };
 
@@ -175,6 +176,25 @@ static void check_voters(struct doctor *d)
                "the number of voters is %u, so %s", n,
                n < 3 ? "one failure stops the cluster"
                      : "one of them adds no tolerance of failures");
+    }
+}
+
+/* Clients usually get the host of this address too. */
+static void check_address(struct doctor *d)
+{
+    const char *own = option_of(d->config, "advertise-peer", "");
+    char advice[ERR_MESSAGE_MAX];
+    struct members all = {0};
+    const struct member *m;
+
+    members_parse(&all, d->info->str, true);
+    m = members_find(&all, d->node->info.node_id);
+    if (m != NULL && strcmp(own, m->address) != 0) {
+        (void)snprintf(advice, sizeof advice,
+                       "restart it with --advertise-peer %.300s", m->address);
+        report(d, advice,
+               "the node advertises %.300s, but is a member at %.300s", own,
+               m->address);
     }
 }
 
@@ -376,10 +396,36 @@ static void check_tls(struct doctor *d)
     }
 }
 
+/* Open connections outlive a change of the secret, and so hide a difference. */
 static void check_secret(struct doctor *d)
 {
-    require_option(d, "cluster-secret-file",
-                   "give all nodes one secret; see docs/TLS.md");
+    double id;
+
+    if (!require_option(d, "cluster-secret-file",
+                        "give all nodes one secret; see docs/TLS.md") ||
+        !read_field(d, "cluster_secret_id", &id)) {
+        return;
+    }
+    if (d->node == d->first) {
+        d->first_secret_id = id;
+    } else if (d->first_secret_id != 0 && id != d->first_secret_id) {
+        report(d, "give all nodes the same file before any of them restarts",
+               "the cluster secret differs from that of node %" PRIu64,
+               d->first->info.node_id);
+    }
+}
+
+static void check_files(struct doctor *d)
+{
+    double is_unusable;
+
+    if (read_field(d, "secret_files_unusable", &is_unusable) &&
+        is_unusable > 0) {
+        report(d,
+               "find reload_failed in its server log, and repair that file "
+               "before the next restart",
+               "a password, secret or TLS file has become unusable");
+    }
 }
 
 static void check_join(struct doctor *d)
@@ -459,7 +505,8 @@ static const struct {
     {"logins", check_logins, true},      {"tls", check_tls, true},
     {"secret", check_secret, true},      {"metrics", check_metrics, true},
     {"gateways", check_gateways, false}, {"backup", note_backup, true},
-    {"join", check_join, true}};
+    {"join", check_join, true},          {"files", check_files, true},
+    {"address", check_address, true}};
 
 static void check_node(struct doctor *d, const struct cluster_node *node)
 {

@@ -21,6 +21,36 @@ static int next_round(int64_t deadline_ms, struct err_info *info)
     return EXIT_CODE_OK;
 }
 
+static bool is_followed(const struct cluster_view *view, uint64_t id)
+{
+    for (size_t i = 0; id != 0 && i < view->n_nodes; i++) {
+        if (view->nodes[i].reachable && view->nodes[i].info.leader_id == id) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void explain_missing_leader(const struct cluster_view *view,
+                                   struct err_info *info)
+{
+    for (size_t i = 0; i < view->n_nodes; i++) {
+        const struct cluster_node *node = &view->nodes[i];
+
+        if (!node->reachable && is_followed(view, node->info.node_id)) {
+            err_set(info, ERR_AGAIN,
+                    "no leader is reachable; the nodes follow node %" PRIu64
+                    ": %.400s",
+                    node->info.node_id, node->error.message);
+            return;
+        }
+    }
+    err_set(info, ERR_AGAIN, "no leader: %.400s",
+            view->n_nodes > 0 && !view->nodes[0].reachable
+                ? view->nodes[0].error.message
+                : "the reachable nodes have not elected one");
+}
+
 int cluster_wait_leader(const struct endpoint_list *endpoints,
                         uint64_t except_id, int64_t deadline_ms,
                         struct cluster_view *view, struct err_info *info)
@@ -39,10 +69,7 @@ int cluster_wait_leader(const struct endpoint_list *endpoints,
             err_set(info, ERR_AGAIN, "node %" PRIu64 " is still the leader",
                     except_id);
         } else {
-            err_set(info, ERR_AGAIN, "no leader: %.400s",
-                    view->n_nodes > 0 && !view->nodes[0].reachable
-                        ? view->nodes[0].error.message
-                        : "the reachable nodes have not elected one");
+            explain_missing_leader(view, info);
         }
         code = next_round(deadline_ms, info);
     }

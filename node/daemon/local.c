@@ -51,6 +51,19 @@ static uint64_t allocated_bytes(struct daemon *d)
     return d->allocated_bytes;
 }
 
+static void describe_secrets(const struct daemon *d, struct info_process *p)
+{
+    const struct tls_stats clients = tls_get_stats(d->client_tls);
+    const struct tls_stats peers = tls_get_stats(d->peer_tls);
+
+    p->n_tls_refused_clients = clients.n_refused;
+    p->n_tls_refused_peers = peers.n_refused;
+    p->tls_expiry_s = clients.expiry_s;
+    p->secret_id = peers.secret_id;
+    p->has_unusable_secrets =
+        clients.has_failed || peers.has_failed || d->password_failed;
+}
+
 static void fill_process(struct daemon *d, uint64_t leader,
                          struct info_process *p)
 {
@@ -97,9 +110,7 @@ static void fill_process(struct daemon *d, uint64_t leader,
     p->n_clients_slow = clients.n_slow + clients.n_evicted;
     p->n_clients_partial = clients.n_partial + clients.n_query_refused;
     p->n_protocol_errors = clients.n_protocol_errors;
-    p->n_tls_refused_clients = tls_get_stats(d->client_tls).n_refused;
-    p->n_tls_refused_peers = tls_get_stats(d->peer_tls).n_refused;
-    p->tls_expiry_s = tls_get_stats(d->client_tls).expiry_s;
+    describe_secrets(d, p);
     p->n_server_log_dropped = server_log_dropped();
     p->query_bytes = clients.query_bytes;
     p->waiting_bytes = clients.waiting_bytes;

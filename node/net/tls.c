@@ -49,6 +49,7 @@ struct tls {
     uint64_t loaded, tried; /* checksums of the files */
     time_t warned;          /* of the expiry */
     uint64_t n_refused;     /* atomic */
+    bool has_failed;        /* atomic */
 };
 
 static bool is_set(const char *path)
@@ -503,9 +504,18 @@ static time_t expiry_of(SSL_CTX *context, bool has_ca_file)
     return last != 0 ? last : own;
 }
 
+/* Uses both keys of the first secret, so a byte order mark has no effect. */
+static uint32_t secret_id(const struct credentials *c)
+{
+    const uint8_t *a = c->keys[0].identity, *b = c->keys[1].identity;
+
+    return c->n_keys == 0 ? 0
+                          : 1 + (uint32_t)((a[0] ^ b[0]) << 8 | (a[1] ^ b[1]));
+}
+
 struct tls_stats tls_get_stats(struct tls *t)
 {
-    struct tls_stats stats = {0, 0};
+    struct tls_stats stats = {0};
 
     if (t == NULL) {
         return stats;
@@ -513,7 +523,9 @@ struct tls_stats tls_get_stats(struct tls *t)
     pthread_mutex_lock(&t->lock);
     stats.expiry_s =
         (uint64_t)expiry_of(t->current.context, is_set(t->files.ca));
+    stats.secret_id = secret_id(&t->current);
     pthread_mutex_unlock(&t->lock);
+    stats.has_failed = __atomic_load_n(&t->has_failed, __ATOMIC_RELAXED);
     stats.n_refused = __atomic_load_n(&t->n_refused, __ATOMIC_RELAXED);
     return stats;
 }
@@ -556,6 +568,7 @@ void tls_reload(struct tls *t)
                          server_log_quote(quoted, sizeof quoted, info.message));
     }
     t->tried = sum;
+    __atomic_store_n(&t->has_failed, rc != 0, __ATOMIC_RELAXED);
     warn_of_expiry(t, port);
 }
 

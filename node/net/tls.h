@@ -50,6 +50,10 @@ struct tls_stats {
     /* When the first certificate of the chain or the last of the file of CAs
      * expires, as Unix time; 0: none. */
     uint64_t expiry_s;
+    bool has_failed; /* the last tls_reload could not use the files */
+    /* 1 plus a hash of the secret that is sent, which is too short to confirm a
+     * guess; 0: none. */
+    uint32_t secret_id;
 };
 /* Zeros if t is NULL. */
 struct tls_stats tls_get_stats(struct tls *t);

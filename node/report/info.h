@@ -48,7 +48,9 @@ struct info_process {
     uint64_t n_clients_slow, n_clients_partial; /* closed for this reason */
     uint64_t n_protocol_errors;
     uint64_t n_tls_refused_clients, n_tls_refused_peers;
-    uint64_t tls_expiry_s;               /* Unix time; 0: no certificate */
+    uint64_t tls_expiry_s; /* Unix time; 0: no certificate */
+    uint32_t secret_id;    /* see tls_stats */
+    bool has_unusable_secrets;
     uint64_t n_server_log_dropped;       /* lines */
     uint64_t query_bytes, waiting_bytes; /* of all clients, current */
     uint64_t net_in_bytes, net_out_bytes;

@@ -14,6 +14,10 @@ static void report_tls(struct report *r, const struct info_process *p)
                   "Connections whose TLS handshake failed.");
     report_number(r, "tls_refused_peers", p->n_tls_refused_peers,
                   "tls_refused_total{port=\"peer\"}", "");
+    report_field(r, "cluster_secret_id", p->secret_id);
+    report_number(r, "secret_files_unusable", p->has_unusable_secrets,
+                  "secret_files_unusable",
+                  "1 if a password, secret or TLS file cannot be reloaded.");
     if (p->tls_expiry_s != 0) {
         report_number(r, "tls_certificate_expiry_time", p->tls_expiry_s,
                       "tls_certificate_expiry_timestamp_seconds",

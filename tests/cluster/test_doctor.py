@@ -1,6 +1,8 @@
 #!/usr/bin/env python3
 """concordctl doctor finds planted mistakes, and nothing once its advice is followed.
 Arguments: concordctl concordkv."""
+import codecs
+import contextlib
 import json
 import os
 import subprocess
@@ -13,6 +15,8 @@ from wrong_clock import ClockNode
 CTL, PROGRAM = take_programs()
 CERTIFICATES = Path(__file__).resolve().parents[2] / 'scripts/certificates'
 SMALL_LOG = '--snapshot-log-bytes', '1m'
+SECRETS = {'password': '--password-file', 'cluster-secret': '--cluster-secret-file',
+           'node.crt': '--tls-cert-file', 'node.key': '--tls-key-file'}
 
 
 class Doctor(unittest.TestCase):
@@ -39,17 +43,31 @@ class Doctor(unittest.TestCase):
         subprocess.run([CERTIFICATES, self.c.dir], check=True, capture_output=True,
                        env={**os.environ, 'DAYS': str(days)})
 
+    @contextlib.contextmanager
+    def replaced(self, node, name, text):
+        """Give one node another content of a secret's file."""
+        path = node.secrets / name
+        path.unlink()
+        path.write_bytes(text)
+        yield
+        path.unlink()
+        path.symlink_to(self.c.dir / name)
+
     def start_secured(self):
         c = self.c = self.enterContext(Cluster(CTL, PROGRAM, 3, *SMALL_LOG, kind=ClockNode))
+        (c.dir / 'cluster-secret').write_text(32 * 's' + '\n')  # random ids could be equal
         self.certify(365)
         for node in c.nodes:
             node.peer = f'127.0.0.{node.number}:{node.peer_port}'
         for node in c.nodes:
+            node.secrets = c.dir / f'secrets-{node.number}'
+            node.secrets.mkdir()
+            for name in SECRETS:
+                (node.secrets / name).symlink_to(c.dir / name)
             node.options += [
                 '--initial-cluster', member_list(c.nodes), '--election-timeout-ms', '1s',
-                '--feature-level-max', 4, '--password-file', c.dir / 'password',
-                '--cluster-secret-file', c.dir / 'cluster-secret',
-                '--tls-cert-file', c.dir / 'node.crt', '--tls-key-file', c.dir / 'node.key']
+                '--feature-level-max', 4,
+                *(word for name in SECRETS for word in (SECRETS[name], node.secrets / name))]
         c.ctl = Ctl(CTL, '--timeout', WAIT_S, '--cacert', c.dir / 'ca.crt',
                     '--password-file', c.dir / 'password', at=c.nodes)
         return c.start()
@@ -93,6 +111,16 @@ class Doctor(unittest.TestCase):
                 self.expect(**{check: f'lower --{option}'})
                 c.ctl('config set', option, right)
 
+        for name in 'password', 'cluster-secret', 'node.key':
+            with self.replaced(c.nodes[2], name, b''):
+                self.expect(files='reload_failed')
+            self.expect()
+        secret = (c.dir / 'cluster-secret').read_bytes()
+        with self.replaced(c.nodes[2], 'cluster-secret', b'other-' + secret + secret):
+            self.expect(secret='same file')
+            with self.replaced(c.nodes[2], 'cluster-secret', codecs.BOM_UTF8 + secret):
+                self.expect()
+
         self.certify(3)
         c.nodes[2].shift(30)
         gateway.kill()
@@ -108,11 +136,29 @@ class Doctor(unittest.TestCase):
         c.ctl('member promote', follower.number)
         self.expect()
 
+        follower.stop()
+        follower.options += ['--feature-level-max', 0]
+        follower.start('--advertise-peer', f'127.0.0.9:{follower.peer_port}')
+        self.expect(address=f'--advertise-peer {follower.peer}')
+        follower.stop()
+        follower.start('--advertise-peer', follower.peer)
+        self.expect()
+
         self.assertEqual([f['problem'][:11] for f in self.findings('--user', 'shop')],
                          ['not checked'] * 3)
         follower.kill()
         self.assertIn(('health', follower.address),
                       [(f['check'], f['node']) for f in self.findings('--timeout', 1)])
+
+    def test_leader_with_another_certificate_is_named(self):
+        c = self.start_secured()
+        subprocess.run([CERTIFICATES, c.dir / 'other'], check=True, capture_output=True)
+        leader = c.leader()
+        for name in 'node.crt', 'node.key':
+            self.enterContext(self.replaced(leader, name, (c.dir / 'other' / name).read_bytes()))
+        leader.until_logged('tls_reloaded')
+        self.assertRegex(c.ctl.run('leader --timeout 1', code=5).stderr,
+                         f'the nodes follow node {leader.number}: .*certificate')
 
     def test_pilot_is_not_ready(self):
         c = self.enterContext(Cluster(CTL, PROGRAM, 2, *SMALL_LOG, '--listen-http', '',
