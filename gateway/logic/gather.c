@@ -10,7 +10,7 @@
 
 enum {
     CLIENTS_MIN = 24, /* fewer lose more by the delay than the node gains */
-    WAITING_PERCENT = 75,
+    WAITING_PERCENT = 90,
     CALLS_MAX = 256,
     BYTES_MAX = 64 * 1024,
     QUIET_US = 200,

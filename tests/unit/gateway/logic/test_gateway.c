@@ -842,8 +842,8 @@ static void test_gateway_requests_of_many_clients_wait_briefly(void **state)
 
     (void)state;
     serve_crowd(crowd, CROWD, "GETDEL k\n");
-    assert_in_range(n_gathered(crowd, "GETDEL k\n", 1), CROWD * 2 / 3,
-                    CROWD * 3 / 4);
+    assert_in_range(n_gathered(crowd, "GETDEL k\n", 1), CROWD * 8 / 10,
+                    CROWD * 9 / 10);
     assert_int_equal(n_gathered(crowd, "GET k\n", 100), 11); /* for 1 ms */
     (void)open_client("GET k\n");
     assert_true(gathers(0));
