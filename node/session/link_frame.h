@@ -88,8 +88,8 @@ enum link_up_flag {
 enum link_down_kind {
     /* Answers LINK_PING; also sent when the term or the flags change. Client:
      * the term. Number: the limit of a request in bytes. Bytes: u64 id of the
-     * cluster, 0 if unknown; u64 hash of its name; with LINK_TRUSTED, also the
-     * members' addresses, each ended by NUL. */
+     * cluster, 0 if the node is in none; u64 hash of its name; with
+     * LINK_TRUSTED, also the members' addresses, each ended by NUL. */
     LINK_STATUS = 1,
     /* Bytes for a client: a reply, or published messages. Number: with this
      * frame, the client has all messages through this log index; 0: unknown.

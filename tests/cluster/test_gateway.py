@@ -282,6 +282,22 @@ class Failovers(unittest.TestCase):
                 self.assertEqual(c.call('INCR', 'k'), 2)
                 self.assertRaises(ConnectionError, subscriber.receive)
 
+    def test_gateway_leaves_a_halted_node_for_the_restored_cluster(self) -> None:
+        with running(2) as cluster:
+            new, old = cluster.nodes
+            with Connection(Gateway(cluster).port) as c:
+                c.call('INCR', 'k')
+                cluster.ctl('backup', cluster.dir / 'backup')
+                new.kill()
+                old.kill()
+                new.dir.rename(cluster.dir / 'lost')
+                Ctl(CTL)('restore', cluster.dir / 'backup', '--data-dir', new.dir,
+                         '--cluster-name', 'concordkv', '--initial-cluster', f'1={new.peer}')
+                new.start()
+                old.start()
+                until(lambda: old.info()['raft_role'] == 'halted')
+                self.assertEqual(c.call('INCR', 'k'), 2)
+
     def test_gateway_below_level_4_reports_it_and_waits(self) -> None:
         with running(1, '--feature-level-max', 3) as cluster:
             gateway = Gateway(cluster)
