@@ -57,14 +57,13 @@ static int fail(struct conn *c, int status, struct err_info *info)
     if (verified != X509_V_OK) {
         conn_fail(c, ERR_ACCESS, "cannot trust",
                   X509_verify_cert_error_string(verified), info);
-        err_add(
-            info,
-            verified == X509_V_ERR_HOSTNAME_MISMATCH ||
-                    verified == X509_V_ERR_IP_ADDRESS_MISMATCH
-                ? "; use a name of its certificate in --endpoints or --tls-name"
-            : verified == X509_V_ERR_CERT_HAS_EXPIRED
-                ? "; renew the --tls-cert-file of the node"
-                : "; check --cacert");
+        err_add(info, verified == X509_V_ERR_HOSTNAME_MISMATCH ||
+                              verified == X509_V_ERR_IP_ADDRESS_MISMATCH
+                          ? "; use a name of its certificate in --endpoints or "
+                            "--tls-name, or add this name to the certificate"
+                      : verified == X509_V_ERR_CERT_HAS_EXPIRED
+                          ? "; renew the --tls-cert-file of the node"
+                          : "; check --cacert");
         return ERR_ACCESS;
     }
     if (status != SSL_ERROR_SSL || why == NULL || c->is_admitted) {

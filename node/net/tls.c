@@ -211,7 +211,8 @@ static int load_secrets(const char *path, struct credentials *c,
     if (!valid) {
         return err_set(info, ERR_INVALID,
                        "--cluster-secret-file: %.300s must have one or two "
-                       "lines of at least %d characters without spaces; create "
+                       "lines of at least %d characters without spaces, and no "
+                       "comment; create "
                        "one with 'openssl rand -hex 32'",
                        path, TLS_SECRET_MIN);
     }
