@@ -7,6 +7,7 @@ time shows the limit of a cluster whose nodes and gateways have machines of thei
 
   gateway  SET and GET: singly, in pipelines, and from one client
   many     1,000 clients on four gateways
+  echo     requests that need no log and no other node: the cost of the gateway's hop
   mixed    one connection with half reads and half writes
   jobs     the workers of Sidekiq and asynq run 10,000 queued jobs
   direct   connections to the leader, without a gateway
@@ -40,6 +41,7 @@ from speed import RANDOM, VALUE
 N_GATEWAYS, MIXED_DEPTH = 4, 64
 SET, GET = f'SET key:{RANDOM} {VALUE}', f'GET key:{RANDOM}'
 INCR, ZADD = f'INCR counter:{RANDOM}', f'ZADD z {RANDOM} {RANDOM}'
+ECHO = f'ECHO {VALUE}'
 COSTS = ('syncs', 'packets', 'wake-ups')
 
 
@@ -87,6 +89,9 @@ PARTS: dict[str, dict[str, Load]] = {
                 'GET, one client': benchmark(GET, 6000, 1)},
     'many': {f'{command[:3]}, 1,000 clients': benchmark(command, 100000, 1000, 1, N_GATEWAYS)
              for command in (SET, GET)},
+    'echo': {'ECHO': benchmark(ECHO, 60000),
+             'ECHO, pipelines of 16': benchmark(ECHO, 600000, pipeline=16),
+             'ECHO, one client': benchmark(ECHO, 6000, 1)},
     'mixed': {'both on one connection': mixed},
     'jobs': {f'jobs of {library.title}': functools.partial(jobs, library)
              for library in job_rates.QUEUES},
