@@ -16,8 +16,8 @@ class Archive(Packages):
     def require_build(self) -> None:
         assert list(ROOT.glob('build/dist/*-linux-*')), 'no archive: run scripts/build-release'
 
-    def copy_packages(self, tree: Path) -> None:
-        for host in ['admin', *self.nodes]:
+    def copy_packages(self, tree: Path, hosts: list[str]) -> None:
+        for host in hosts:
             self.shell('docker cp concordkv-*-linux-"$(dpkg --print-architecture)".tar.gz '
                        f'{self.name}-{host}:/srv', tree / 'build/dist')
             self.on(host, *blocks('DEPLOYMENT#Other Linux'))

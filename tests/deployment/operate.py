@@ -100,6 +100,20 @@ class Operator:
                                           'openssl x509 | cmp - secrets/node.crt'))
         self.jobs.work()
 
+    def replace_ca(self) -> None:
+        """replace the CA and all keys"""
+        set_aside, trust_both, trust_new = lines('DEPLOYMENT#Change the secrets', 'secrets/ca.crt')
+        self.admin(set_aside)
+        self.site.renew_certificate()
+        self.admin(trust_both)
+        self.site.distribute_ca()
+        self.distribute('tls_reloaded')
+        self.admin(trust_new)
+        self.site.distribute_ca()
+        self.site.distribute_secrets()
+        self.expect_refusal('get --cacert secrets/old.crt greeting', 'certificate')
+        self.jobs.work()
+
     def change_login(self) -> None:
         """change the password of the application"""
         old, self.jobs.password = self.jobs.password, secrets.token_hex(32)
@@ -163,6 +177,14 @@ class Operator:
         self.jobs.start()
         self.end_sessions()
 
+    def lose_all(self) -> None:
+        """all nodes are lost: restore the backup on new machines"""
+        self.jobs.stop()
+        self.jobs.leave_backlog()
+        self.site.restore_on_new_machines()
+        self.jobs.start()
+        self.end_sessions()
+
     def finish(self) -> None:
         """every acknowledged job has run once, and the nodes agree"""
         self.jobs.stop()
@@ -184,7 +206,9 @@ def operate(target: str, run: str) -> None:
     print(f'== {target}, {run}: set up; the logs are in {folder}')
     steps = [*RUNS[run], Operator.restore, Operator.check_ready]
     if target != 'compose' and run == 'new':
+        steps.insert(steps.index(Operator.kill_leader), Operator.replace_ca)
         steps += Operator.lose_majority, Operator.check_ready
+        steps += Operator.lose_all, Operator.check_ready
     with (Containers(folder) if target == 'compose' else
           Archive(folder) if target == 'archive' else Packages(folder, target)) as site:
         site.set_up(is_old=run == 'upgrade')

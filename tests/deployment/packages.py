@@ -1,4 +1,5 @@
 """The installation of docs/DEPLOYMENT.md: four containers with a bare Debian and systemd."""
+import re
 from pathlib import Path
 
 from application import PROGRAMS
@@ -19,6 +20,7 @@ class Packages(Installation):
     def __init__(self, folder: Path, suite: str) -> None:
         super().__init__(folder)
         self.suite, self.exports = suite, []
+        self.image = f'concordkv-machine:{suite}'
         self.url = line('DEPLOYMENT#6.', 'redis://')
         self.doctor = line('DEPLOYMENT#7.', 'doctor')
 
@@ -30,36 +32,41 @@ class Packages(Installation):
     def admin(self, script: str) -> str:
         return self.on('admin', script)
 
+    def run_block(self, block: str) -> None:
+        """The first line of a block names its hosts."""
+        assert block.startswith('# on '), f'this block names no hosts: {block}'
+        for host in block.splitlines()[0].split()[2:]:
+            self.on(host, block)
+
     def follow(self, heading: str) -> None:
-        """Run the blocks of a section. The first line of each names its hosts."""
         for block in blocks(f'DEPLOYMENT#{heading}'):
-            assert block.startswith('# on '), f'this block names no hosts: {block}'
-            for host in block.splitlines()[0].split()[2:]:
-                self.on(host, block)
+            self.run_block(block)
 
     def machine(self, *words: str) -> None:
         self.run('sh', '-ec', '. scripts/lib.sh; . tests/deb/machine.sh; "$@"',
                  'scripts/deployment-check', *words)
 
     def remove(self, host: str) -> None:
-        self.shell(f'docker exec {self.name}-{host} journalctl >{host}.log || :\n'
+        self.shell(f'docker exec {self.name}-{host} journalctl >>{host}.log || :\n'
                    f'docker rm -f {self.name}-{host}', self.folder)
 
     def start_machines(self) -> None:
         """The applications run on admin, with the libraries of that Debian."""
-        bare, with_apps = f'concordkv-machine:{self.suite}', f'concordkv-machine:{self.suite}-apps'
         self.machine('machine_image', self.suite)
-        self.shell(f'docker build -q -t {with_apps} - <<END\nFROM {bare}\n'
+        self.shell(f'docker build -q -t {self.image}-apps - <<END\nFROM {self.image}\n'
                    'RUN apt-get update && apt-get -y install --no-install-recommends '
                    'ruby-sidekiq python3-celery python3-rq\nEND')
         self.run('docker', 'network', 'create', self.name)
         self.callback(self.run, 'docker', 'network', 'rm', self.name)
         for host in ['admin', *self.nodes]:
-            self.env['MACHINE_IMAGE'] = with_apps if host == 'admin' else bare
             self.callback(self.remove, host)
-            self.machine('machine_start', self.suite, f'{self.name}-{host}', '-h', host,
-                         '--network', self.name, '--network-alias', host,
-                         '-v', f'{PROGRAMS}:/programs:ro', '-v', f'{self.folder}:/results')
+            self.start_machine(host)
+
+    def start_machine(self, host: str) -> None:
+        self.env['MACHINE_IMAGE'] = f'{self.image}-apps' if host == 'admin' else self.image
+        self.machine('machine_start', self.suite, f'{self.name}-{host}', '-h', host,
+                     '--network', self.name, '--network-alias', host,
+                     '-v', f'{PROGRAMS}:/programs:ro', '-v', f'{self.folder}:/results')
 
     def app_prefix(self, name: str) -> list[str]:
         """Unlike `docker exec`, nsenter keeps a program in the process group of its caller."""
@@ -67,8 +74,8 @@ class Packages(Installation):
         return ['nsenter', '-t', pid, '-m', '-n', '-p', '-u',
                 'env', '-C', '/programs', f'APP_DIR=/results/{name}']
 
-    def copy_packages(self, tree: Path) -> None:
-        for host in ['admin', *self.nodes]:
+    def copy_packages(self, tree: Path, hosts: list[str]) -> None:
+        for host in hosts:
             self.on(host, 'rm -f ./*.deb')
             self.shell(f'tar -c *.deb | docker cp - {self.name}-{host}:/srv',
                        tree / 'build/deb' / self.suite)
@@ -88,7 +95,7 @@ class Packages(Installation):
         if is_old and not list(tree.glob(f'build/deb/{self.suite}/concordkv_*.deb')):
             print('building the packages of the last release, for some minutes')
             self.run('scripts/build-deb', self.suite, cwd=tree)
-        self.copy_packages(tree)
+        self.copy_packages(tree, ['admin', *self.nodes])
         self.follow('2.')
         self.copy_archive()
         for step in range(3, 8):
@@ -104,6 +111,9 @@ class Packages(Installation):
 
     def renew_certificate(self) -> None:
         self.admin(line('DEPLOYMENT#2.', '/certificates'))
+
+    def distribute_ca(self) -> None:
+        self.admin(line('DEPLOYMENT#6.', 'install -m'))
 
     def server_log(self, node: str) -> str:
         return self.on(node, 'journalctl -o cat -u concordkv')
@@ -121,13 +131,11 @@ class Packages(Installation):
             self.run('docker', 'start', f'{self.name}-{part}')
 
     def upgrade_nodes(self) -> None:
-        self.copy_packages(ROOT)
+        self.copy_packages(ROOT, ['admin', *self.nodes])
         cap = line(UPGRADE, 'LEVEL_MAX')
-        install, release = blocks(UPGRADE)
-        leader = self.admin('concordctl leader --address').split(':')[0]
-        for node in sorted(self.nodes, key=lambda node: node == leader):
-            self.on(node, f'echo {cap} >>/etc/default/concordkv', SUDO,
-                    line('DEPLOYMENT#Restart', 'export '), install)
+        login, install, release = blocks(UPGRADE)
+        for node in self.nodes:
+            self.on(node, f'echo {cap} >>/etc/default/concordkv', SUDO, login, install)
         self.admin(line('DEPLOYMENT#2.', 'apt-get install'))
         assert 'feature level is' in self.admin(f'! {self.doctor}'), 'the cap has no effect'
         for node in self.nodes:
@@ -140,6 +148,22 @@ class Packages(Installation):
 
     def restore(self) -> None:
         self.follow('Restore')
+
+    def restore_on_new_machines(self) -> None:
+        """Only a copy of the backup and the secrets on admin survive."""
+        self.on('kv3', 'systemctl stop concordkv-follow',
+                'tar -C /var/backups/concordkv -cf /results/backup.tar .')
+        for node in self.nodes:
+            self.remove(node)
+        for node in self.nodes:
+            self.start_machine(node)
+        self.copy_packages(ROOT, self.nodes)
+        self.copy_archive()
+        for step in '3.', '4.', '7.':
+            self.run_block(re.sub('systemctl .*', '', blocks(f'DEPLOYMENT#{step}')[-1]))
+        self.on('kv3', 'tar -C /var/backups/concordkv -xf /results/backup.tar')
+        for block in blocks('DEPLOYMENT#Restore')[1:]:
+            self.run_block(block)
 
     def continue_from_survivor(self) -> None:
         for node in reversed(self.nodes):
