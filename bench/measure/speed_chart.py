@@ -3,13 +3,15 @@ earlier build. Colors have enough contrast on white and on black."""
 from typing import Iterator
 
 LEFT, TOP, PANEL, UNIT, ROW = 190, 48, 355, 240, 20
+LABEL = 32  # a shorter bar has its label next to it
 RATIO_MAX = 1.3  # longer bars are cut, and end in an arrow
 
 
 def draw_bar(ratios: list[float], x: float, y: float) -> Iterator[str]:
     *earlier, now = (min(r, RATIO_MAX) * UNIT for r in ratios)
     yield f'<rect x="{x}" y="{y + 3}" width="{now:.0f}" height="{ROW - 6}" fill="#1f6feb"/>'
-    yield f'<text x="{x + 4}" y="{y + 14}" fill="#fff">{ratios[-1]:.2f}</text>'
+    offset, color = (4, '#fff') if now >= LABEL else (LABEL, '#7a7f87')
+    yield f'<text x="{x + offset}" y="{y + 14}" fill="{color}">{ratios[-1]:.2f}</text>'
     if ratios[-1] > RATIO_MAX:
         yield f'<path d="M{x + now + 2:.0f} {y + 3}l10 7l-10 7z" fill="#1f6feb"/>'
     for length in earlier:
