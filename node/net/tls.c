@@ -212,8 +212,7 @@ static int load_secrets(const char *path, struct credentials *c,
         return err_set(info, ERR_INVALID,
                        "--cluster-secret-file: %.300s must have one or two "
                        "lines of at least %d characters without spaces, and no "
-                       "comment; create "
-                       "one with 'openssl rand -hex 32'",
+                       "comment; create one with 'openssl rand -hex 32'",
                        path, TLS_SECRET_MIN);
     }
     if (!SSL_CTX_set_min_proto_version(c->context, TLS1_3_VERSION) ||

@@ -93,8 +93,7 @@ void link_put_status(struct link *l)
         s->links->ready_term = l->term;
         s->links->settle_ms = core_now_ms(s) + SETTLE_MS;
     }
-    /* A halted or removed node must not keep a gateway from a restored cluster.
-     */
+    /* A halted node must not keep a gateway from a restored cluster. */
     byte_put_u64(&w, s->refusal[0] == '\0' ? s->links->cluster : 0);
     byte_put_u64(&w, cluster_name_hash(s->options.cluster_name));
     buffer_append(&body, cluster, sizeof cluster);
