@@ -13,17 +13,16 @@ static const char *unready(const struct daemon *d)
                : gateway_unready(d->gateway);
 }
 
-static uint64_t expiry_s(const struct daemon *d)
+static uint64_t earlier_expiry_s(uint64_t a, uint64_t b)
 {
-    uint64_t a = tls_get_stats(d->tls).expiry_s;
-    uint64_t b = tls_get_stats(d->node_tls).expiry_s;
-
     return a != 0 && (b == 0 || a < b) ? a : b;
 }
 
 static void put_metrics(const struct daemon *d, struct buffer *out)
 {
     const struct gateway_stats s = gateway_get_stats(d->gateway);
+    const struct tls_stats clients = tls_get_stats(d->tls);
+    const struct tls_stats nodes = tls_get_stats(d->node_tls);
     const struct {
         const char *name, *help;
         uint64_t value;
@@ -37,10 +36,9 @@ static void put_metrics(const struct daemon *d, struct buffer *out)
          s.memory},
         {"tls_certificate_expiry_timestamp_seconds",
          "Unix time at which a certificate or CA expires; 0 without any",
-         expiry_s(d)},
+         earlier_expiry_s(clients.expiry_s, nodes.expiry_s)},
         {"secret_files_unusable", "1 if a TLS file cannot be reloaded",
-         tls_get_stats(d->tls).has_failed ||
-             tls_get_stats(d->node_tls).has_failed},
+         clients.has_failed || nodes.has_failed},
         {"connections_total", "Accepted clients", s.n_clients_total},
         {"connections_refused_total",
          "Clients refused because of --max-clients", d->n_refused},

@@ -147,20 +147,26 @@ static bool is_wildcard(const char *address)
            address_is_wildcard(&parsed);
 }
 
+/* This node as a member; NULL: it is none, or its address is a wildcard. */
+static const struct cluster_member *
+recorded_self(const struct replica_status *s)
+{
+    for (unsigned i = 0; i < s->n_servers; i++) {
+        if (s->servers[i].id == s->id && !is_wildcard(s->servers[i].address)) {
+            return &s->servers[i];
+        }
+    }
+    return NULL;
+}
+
 const struct cluster_member *daemon_former_self(const struct daemon *d,
                                                 const struct replica_status *s)
 {
     bool is_early = d->listening_ms == 0 || !daemon_has_waited(d);
+    const struct cluster_member *m = is_early ? recorded_self(s) : NULL;
 
-    for (unsigned i = 0; i < s->n_servers && is_early; i++) {
-        const struct cluster_member *m = &s->servers[i];
-
-        if (m->id == s->id && strcmp(m->address, d->self.peer_address) != 0 &&
-            !is_wildcard(m->address)) {
-            return m;
-        }
-    }
-    return NULL;
+    return m != NULL && strcmp(m->address, d->self.peer_address) != 0 ? m
+                                                                      : NULL;
 }
 
 void daemon_standing(const struct daemon *d, const struct replica_status *s,
@@ -234,12 +240,10 @@ uint64_t daemon_settled(const struct replica_status *s)
 static void advertise_as_recorded(const struct replica_status *s,
                                   struct handshake_node *self)
 {
-    for (unsigned i = 0; i < s->n_servers; i++) {
-        const struct cluster_member *m = &s->servers[i];
+    const struct cluster_member *m = recorded_self(s);
 
-        if (m->id == s->id && !is_wildcard(m->address)) {
-            memcpy(self->peer_address, m->address, sizeof self->peer_address);
-        }
+    if (m != NULL) {
+        memcpy(self->peer_address, m->address, sizeof self->peer_address);
     }
 }
 
