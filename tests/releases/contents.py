@@ -1,4 +1,4 @@
-"""Reads the complete contents of a node of release 0.3 or later, through its commands."""
+"""Reads the complete contents of a node of release 0.5 or later, through its commands."""
 import hashlib
 import re
 
@@ -7,10 +7,21 @@ from writes import SOON
 # Fields of XINFO STREAM that describe the implementation.
 INTERNAL = b'radix-tree-keys', b'radix-tree-nodes'
 TEXT_MAX = 100
+FIELDS_MAX = 1000  # in one request
 
 
 def pairs(words):
     return list(zip(words[::2], words[1::2], strict=True))
+
+
+def read_hash(client, key):
+    """A field that expires has its time as a third element."""
+    fields = sorted(pairs(client('HGETALL', key)))
+    times = []
+    for first in range(0, len(fields), FIELDS_MAX):
+        names = [name for name, _ in fields[first:first + FIELDS_MAX]]
+        times += client('HPEXPIRETIME', key, 'FIELDS', len(names), *names)
+    return [field if at == -1 else (*field, at) for field, at in zip(fields, times, strict=True)]
 
 
 def read_value(client, kind, key):
@@ -18,7 +29,7 @@ def read_value(client, kind, key):
         fields = pairs(client('XINFO', 'STREAM', key, 'FULL', 'COUNT', 0))
         return [field for field in fields if field[0] not in INTERNAL]
     return {'string': lambda: client('GET', key),
-            'hash': lambda: sorted(pairs(client('HGETALL', key))),
+            'hash': lambda: read_hash(client, key),
             'list': lambda: client('LRANGE', key, 0, -1),
             'set': lambda: sorted(client('SMEMBERS', key)),
             'zset': lambda: client('ZRANGE', key, 0, -1, 'WITHSCORES')}[kind]()

@@ -15,6 +15,7 @@ import time
 from pathlib import Path
 
 import contents
+import histories
 import limits
 import names
 import stamped
@@ -279,7 +280,7 @@ def check_files(top, expected):
     # These commands precede the entries at the limits, so no snapshot covers those either.
     assert only_in_limits <= writes.of_entries(writes.entries_after_snapshot(CTL, top / 'limits/1'))
     return {name: state_hash(CTL, top / name)
-            for name in (*filled, 'limits/1', 'stamped/1', 'move/1')}
+            for name in (*filled, 'limits/1', 'stamped/1', 'move/1', 'rewound/1')}
 
 
 def freeze_replaced(top):
@@ -312,6 +313,7 @@ def freeze_data(scratch):
     top.mkdir()
     expected = {**freeze_local(top), **freeze_three(top), 'limits': freeze_limits(top),
                 'stamped': freeze_stamped(top), 'move': freeze_move(top),
+                'histories': histories.freeze(PROGRAMS, top, scratch),
                 'replaced': freeze_replaced(top), 'embedded': freeze_embedded(top, scratch)}
     expected['hashes'] = check_files(top, expected)
     (top / 'expected.json').write_text(json.dumps(expected, indent=1))

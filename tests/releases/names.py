@@ -18,6 +18,7 @@ CALLS = {
     'exec': 'PING', 'export': '{dir}/keys.jsonl', 'import': '{dir}/keys.jsonl', 'status': '',
     'leader': '', 'wait-healthy': '', 'ping': '--count 1', 'config get': 'id',
     'config set': 'max-clients 100', 'compact': '', 'stats': '--interval 10ms', 'log list': '',
+    'doctor': '',
     'member list': '', 'backup': '{dir}/backup', 'verify': '{dir}/backup',
     'restore': '{dir}/backup --data-dir {dir}/new --cluster-name new '
                '--initial-cluster 1=127.0.0.1:1',
@@ -60,7 +61,8 @@ def of_json(cluster, verbs):
             cluster.stop(1)
         if verb in verbs:
             done = cluster.ctl('--output', 'json', *verb.split(),
-                               *arguments.format(dir=cluster.dir).split(), check=verb != 'mget')
+                               *arguments.format(dir=cluster.dir).split(),
+                               check=verb not in ('mget', 'doctor'))
             found |= {f'json {verb} {path}' for line in done.stdout.splitlines()
                       for path in paths(json.loads(line))}
     return found

@@ -53,6 +53,14 @@ def state_hash(ctl, directory):
         'states'][-1]['state_hash']
 
 
+def clock_at(time_s, directory):
+    """The variables for a node whose clock begins at this time."""
+    library = directory / 'clock.so'
+    run(*CC, '-shared', '-fPIC', '-o', library, HERE / 'clock.c')
+    return {'LD_PRELOAD': str(library), 'CLOCK_SHIFT_S': str(time_s - int(time.time())),
+            'ASAN_OPTIONS': os.environ.get('ASAN_OPTIONS', '') + ':verify_asan_link_order=0'}
+
+
 def until(attempt):
     """Repeat until the result is true."""
     end = time.monotonic() + WAIT_S
@@ -80,10 +88,14 @@ class Client(contextlib.AbstractContextManager):
     def another(self):
         return Client(*self.link.getpeername())
 
-    def send(self, *words):
+    @staticmethod
+    def encode(words):
         words = [word if isinstance(word, bytes) else str(word).encode() for word in words]
-        self.link.sendall(b''.join([b'*%d\r\n' % len(words)] +
-                                   [b'$%d\r\n%b\r\n' % (len(word), word) for word in words]))
+        return b''.join([b'*%d\r\n' % len(words)] +
+                        [b'$%d\r\n%b\r\n' % (len(word), word) for word in words])
+
+    def send(self, *words):
+        self.link.sendall(self.encode(words))
 
     def __call__(self, *words):
         self.send(*words)
@@ -184,8 +196,9 @@ class Cluster(contextlib.AbstractContextManager):
     def endpoints(self):
         return ','.join(f'{self.host(n)}:{CLIENT_PORT}' for n in sorted(self.running))
 
-    def ctl_running(self, *words):
-        return running(self.programs / 'concordctl', *words, '--endpoints', self.endpoints())
+    def ctl_running(self, *words, env=None):
+        return running(self.programs / 'concordctl', *words, '--endpoints', self.endpoints(),
+                       env=env)
 
     def ctl(self, *words, check=True):
         return run(self.programs / 'concordctl', *words, check=check,

@@ -4,20 +4,19 @@
 Arguments: the build directory, and the program of embedded.c."""
 import contextlib
 import json
-import os
 import re
 import shutil
 import sys
 import tempfile
-import time
 import unittest
 from pathlib import Path
 
 import contents
+import histories
 import names
 import writes
 from gateways import Link, gateway
-from nodes import (CC, HERE, PEER_PORT, RELEASES, Client, Cluster, Refused, inspect, run,
+from nodes import (PEER_PORT, RELEASES, Client, Cluster, Refused, clock_at, inspect, run,
                    state_hash, until)
 
 BUILD, EMBEDDED = (Path(sys.argv.pop(1)).resolve() for _ in range(2))
@@ -31,14 +30,6 @@ def select(keys, pattern):
     found = {name: value for name, value in keys.items() if re.fullmatch(pattern, name)}
     assert found, f'no key matches {pattern}'
     return found
-
-
-def clock_at(time_s, directory):
-    """The variables for a node whose clock begins at this time."""
-    library = directory / 'clock.so'
-    run(*CC, '-shared', '-fPIC', '-o', library, HERE / 'clock.c')
-    return {'LD_PRELOAD': str(library), 'CLOCK_SHIFT_S': str(time_s - int(time.time())),
-            'ASAN_OPTIONS': os.environ.get('ASAN_OPTIONS', '') + ':verify_asan_link_order=0'}
 
 
 class Release:
@@ -88,7 +79,7 @@ class Release:
             self.assert_holds(cluster, 3, self.expected['three'])
             self.assertIn('snapshot_installed', cluster.log(3))
             # Continue the backup of the release, unless its log is ahead of these nodes.
-            if (self.dir / 'backup').exists() and not (self.dir / 'backup/log').exists():
+            if (self.dir / 'backup').exists() and not any(self.dir.glob('backup/**/log')):
                 shutil.copytree(self.dir / 'backup', self.dir / 'new-backup')
             cluster.ctl('backup', self.dir / 'new-backup')
         self.assert_restores(self.dir / 'new-backup', self.expected['three'])
@@ -255,6 +246,19 @@ class ReleaseWithGateways(ReleaseWithTypes):
                 self.assertEqual(client('INCR', 'n'), 3)
 
 
+class ReleaseWithHistories(ReleaseWithGateways):
+    def test_batches_and_rewind_keep_their_results(self):
+        expected = self.expected['histories']
+        with Cluster(PROGRAMS, self.dir / 'rewound', histories.NET, n_nodes=1) as cluster:
+            cluster.start(1, env=clock_at(expected['time'], self.dir))
+            self.assert_holds(cluster, 1, expected['node'])
+
+    def test_bucket_is_restored_from_each_history_a_pack_and_within_a_batch(self):
+        run(CTL, 'verify', self.dir / 'bucket')
+        for restore in self.expected['histories']['restores']:
+            self.assert_restores(self.dir / 'bucket', restore['contents'], *restore['options'])
+
+
 class NextRelease(unittest.TestCase):
     def test_writes_to_freeze_log_every_write_command_of_this_tree(self):
         directory = Path(self.enterContext(tempfile.TemporaryDirectory()))
@@ -273,9 +277,10 @@ class NextRelease(unittest.TestCase):
 
 def load_tests(loader, *_):
     assert RELEASES
-    kinds = {'0.1': Release, '0.2': ReleaseWithRecovery, '0.3': ReleaseWithTypes}
+    kinds = {'0.1': Release, '0.2': ReleaseWithRecovery, '0.3': ReleaseWithTypes,
+             '0.4': ReleaseWithGateways}
     cases = [type(f'Release {release.name}',
-                  (kinds.get(release.name, ReleaseWithGateways), unittest.TestCase),
+                  (kinds.get(release.name, ReleaseWithHistories), unittest.TestCase),
                   {'release': release}) for release in RELEASES]
     return unittest.TestSuite(map(loader.loadTestsFromTestCase, [*cases, NextRelease]))
 

@@ -239,6 +239,7 @@ def write(client, prefix, events):
     send(client, 'WATCH Kwatched Ksmall:hash Ktree:stream Kabsent; MULTI; SET Kheld yes; EXEC\n'
          f'SET {SOON}{prefix}string 1 PX {DAY_MS}; COPY Ktree:set {SOON}{prefix}set\n'
          f'PEXPIRE {SOON}{prefix}set {DAY_MS}; COPY Ktree:zset Kswept; PEXPIRE Kswept 1', prefix)
+    client('HSETEX', f'{SOON}{prefix}fields', 'PX', DAY_MS, 'FIELDS', 2, 'a', 1, 'b', 2)
     scripts = write_scripts(client, prefix)
     return scripts, write_tokens(client, prefix, scripts[0])
 
