@@ -1,5 +1,5 @@
 cmake_minimum_required(VERSION 3.22)
-project(concordkv VERSION 0.5.0 LANGUAGES C
+project(concordkv VERSION 0.6.0 LANGUAGES C
         DESCRIPTION "Raft-replicated key/value cluster with an enhanced WAL")
 # Empty in a release. The library's file name, and its packages for pkg-config
 # and CMake, have only the numbers.

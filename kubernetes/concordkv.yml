@@ -80,7 +80,7 @@ spec:
                 matchLabels: {app.kubernetes.io/name: concordkv}
       containers:
         - name: concordkv
-          image: concordkv:0.5.0-dev
+          image: concordkv:0.6.0-dev
           env:
             - name: POD
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
