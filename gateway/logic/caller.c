@@ -9,7 +9,8 @@ enum {
     AHEAD_BYTES = 1024 * 1024, /* see caller_wants_input */
     AHEAD_MS = 100,
     OUTAGE_MS = 500, /* see has_given_up */
-    PATIENCE_TICKS = 3,
+    SHORT_PATIENCE_TICKS = 3,
+    PATIENCE_TICKS = 21,
     IDLE_BUFFER_BYTES = 2048
 };
 
@@ -311,12 +312,14 @@ uint64_t caller_waited_ms(const struct caller *c)
                                                          : c->progress_ms);
 }
 
+static bool has_outage(const struct gateway *g)
+{
+    return gateway_serving(g) == NULL || node_is_silent(g, g->active);
+}
+
 static bool waits_in_outage(const struct caller *c)
 {
-    const struct gateway *g = c->gateway;
-
-    return caller_waited_ms(c) >= OUTAGE_MS &&
-           (gateway_serving(g) == NULL || node_is_silent(g, g->active));
+    return caller_waited_ms(c) >= OUTAGE_MS && has_outage(c->gateway);
 }
 
 /* TCP does not show whether a client still reads. A pipe ends its input right
@@ -327,8 +330,11 @@ static bool waits_in_outage(const struct caller *c)
 static bool has_given_up(const struct caller *c)
 {
     const struct gateway *g = c->gateway;
+    uint64_t patience = has_outage(g) || returns_awaits_elements(c)
+                            ? SHORT_PATIENCE_TICKS
+                            : PATIENCE_TICKS;
 
-    return (!c->is_paused && g->n_ticks - c->heard_tick >= PATIENCE_TICKS) ||
+    return (!c->is_paused && g->n_ticks - c->heard_tick >= patience) ||
            waits_in_outage(c);
 }
 

@@ -437,6 +437,8 @@ void pieces_drop(struct caller *c);
 
 /* ---- returns.c: elements that did not reach their client ---- */
 
+/* Whether the client waits for the reply to a pop or a blocking call. */
+bool returns_awaits_elements(const struct caller *c);
 /* Note the elements in a reply that is about to be written. */
 void returns_note(struct caller *c, const struct call *call,
                   struct bytes reply);

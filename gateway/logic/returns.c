@@ -65,6 +65,16 @@ static uint64_t n_pops(const struct caller *c)
                                      : is_pop(call);
 }
 
+bool returns_awaits_elements(const struct caller *c)
+{
+    LIST_FOR_EACH (struct call, call, &c->calls, link) {
+        if (is_pop(call) || call->is_blocking || call->n_elements > 0) {
+            return true;
+        }
+    }
+    return count_pops(&c->batched) > 0 || !list_is_empty(&c->taken);
+}
+
 /* NULL: out of memory. */
 static struct caller *courier_new(const struct caller *client, unsigned db)
 {

@@ -5,9 +5,11 @@
 enum {
     THINK_US_MAX = 400 * 1000,
     RACE_US_MAX = 5000,
-    /* An end of input after 75 ms without traffic means that the client has
-     * given up. The gateway counts in milliseconds. */
+    /* An end of input after 75 ms without traffic means that a consumer, or any
+     * client in an outage, has given up. Other clients have 450 ms more. The
+     * gateway counts in milliseconds. */
     PATIENCE_US_MIN = 77 * 1000,
+    SERVED_PATIENCE_US = 450 * 1000,
     PATIENCE_US_MAX = 2 * 1000 * 1000,
     /* So does one in an outage, if a request has waited for 500 ms. */
     PIPE_US_MAX = 498 * 1000
@@ -90,10 +92,12 @@ static void disconnect(struct sim_user *u)
 static void time_out(struct sim_user *u)
 {
     struct sim_moment now = sim_user_now(u);
+    bool is_patient =
+        !sim_user_consumes(u) && gateway_unready(u->owner->gateway) == NULL;
     /* A freeze delays a tick of the gateway. */
     bool has_waited =
         now.awake_us >=
-        u->active.awake_us +
+        u->active.awake_us + (is_patient ? SERVED_PATIENCE_US : 0) +
             PATIENCE_US_MIN * (1 + now.n_freezes - u->active.n_freezes);
 
     if (u->owner->is_ending || u->state != USER_OPEN ||

@@ -427,6 +427,34 @@ static void test_gateway_write_just_before_a_timeout_is_delayed(void **state)
     assert_true(caller_is_finished(retry));
 }
 
+/* Returns whether a write is sent although its client has ended its input after
+ * this long. */
+static bool is_sent_after_silence(const char *requests, uint64_t silence_ms)
+{
+    struct caller *c = open_client(requests);
+
+    for (uint64_t end_ms = now_ms + silence_ms; now_ms < end_ms;) {
+        tick();
+        put_status(0, LEADS, 1);
+    }
+    caller_end_input(c);
+    assert_int_equal(take_requests("RPUSH"), 0);
+    put_to(c, LINK_REPLY, ":0\r\n");
+    return take_requests("RPUSH") == 1;
+}
+
+static void test_gateway_pipe_that_ends_during_a_slow_commit_runs(void **state)
+{
+    (void)state;
+    (void)open_client("INCR n\n");
+    put_status(0, LEADS, 1);
+    put_changed("+OK\r\n");
+    assert_true(is_sent_after_silence("LLEN q\nRPUSH q job\n", 150));
+    assert_true(is_sent_after_silence("LLEN q\nRPUSH q job\n", 500));
+    assert_false(is_sent_after_silence("LLEN q\nRPUSH q job\n", 550));
+    assert_false(is_sent_after_silence("LLEN q\nRPUSH q job\nLPOP q\n", 150));
+}
+
 static void test_gateway_silent_node_gets_no_request(void **state)
 {
     (void)state;
@@ -915,6 +943,7 @@ int main(void)
         TEST(test_gateway_busy_client_that_closes_in_an_outage_is_dropped),
         TEST(test_gateway_pop_that_an_old_node_undoes_is_not_pushed),
         TEST(test_gateway_declined_batches_are_tried_less_often),
+        TEST(test_gateway_pipe_that_ends_during_a_slow_commit_runs),
         TEST(test_gateway_silent_node_gets_no_request),
         TEST(test_gateway_unsent_elements_are_pushed_back_or_counted),
         TEST(test_gateway_stays_while_an_endpoint_leads_to_its_cluster),
