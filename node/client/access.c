@@ -292,6 +292,10 @@ static enum rights_result check_rights(struct session *session,
     core_spend(s, n);
     login->n_steps = login->budget == s->n_budgets ? login->n_steps + n : n;
     login->budget = s->n_budgets;
+    if (result == RIGHTS_NO_COMMAND &&
+        popped_allows(session, &login->user->rights, command, argc, argv)) {
+        return RIGHTS_ALLOWED;
+    }
     if (result == RIGHTS_NO_COMMAND) {
         char name[COMMAND_FULL_NAME_MAX];
         denial_add(session, "command",

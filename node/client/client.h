@@ -15,6 +15,7 @@
 #include "node/client/freeze.h"
 #include "node/client/monitor.h"
 #include "node/client/pause.h"
+#include "node/client/popped.h"
 #include "node/client/publish.h"
 #include "node/client/pubsub.h"
 #include "node/client/scope.h"
@@ -59,6 +60,7 @@ struct clients {
     struct monitor_list monitors;
     struct denial_log denials;
     struct tracking tracking;
+    struct popped popped;
 };
 
 static inline struct client *client_of(const struct session *session)

@@ -122,8 +122,8 @@ size_t undo_n_elements(const struct undo *u)
  * list, and puts each score before its member, as ZADD needs. */
 struct undo_push undo_next(const struct undo *u)
 {
-    struct undo_push p = {.argv =
-                              malloc((3 + UNDO_PUSH_ARGS) * sizeof *p.argv)};
+    size_t n_max = u->n_texts < UNDO_PUSH_ARGS ? u->n_texts : UNDO_PUSH_ARGS;
+    struct undo_push p = {.argv = malloc((3 + n_max) * sizeof *p.argv)};
     uint32_t step = texts_per_element(u->code), n = 0;
     size_t bytes = 0;
 

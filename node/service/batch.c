@@ -91,7 +91,9 @@ static bool may_join(struct session *session, const struct command *c,
 
         core_spend(s, n_steps);
         *cost += n_steps;
-        if (result != RIGHTS_ALLOWED) {
+        if (result != RIGHTS_ALLOWED ||
+            (!is_in_multi &&
+             popped_needs_record(rights, c, p->argc, p->argv))) {
             return false;
         }
     }

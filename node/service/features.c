@@ -163,6 +163,7 @@ static void answer_peers(struct core *s)
     ROW(e, x, !list_is_empty(&s->links->all),                                  \
         .advanced = guests_applied, .has_work = guests_have_work,              \
         .deadline_ms = guests_deadline_ms, .timer = guests_work)               \
+    ROW(e, x, true, .replied = popped_applied, .close = popped_close)          \
     ROW(e, x, c->tracking.n_clients > 0,                                       \
         .touched = tracking_touched, .advanced = tracking_applied,             \
         .installed = tracking_installed, .lost_log = tracking_lost_log)        \
