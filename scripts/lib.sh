@@ -42,6 +42,13 @@ await_apt() (
     return 1
 )
 
+# release_commit N: print the commit of the last release, or with 2 of the one before.
+release_commit() {
+    commit=$(cat "$(printf '%s\n' tests/releases/*/commit | sort -rV | sed -n "$1p")")
+    git rev-parse -q --verify "$commit^{commit}" ||
+        die "cannot find the release $commit in git; run 'git fetch --unshallow'"
+}
+
 # build_commit COMMIT DIRECTORY [option of `cmake --build`]...: put the sources of
 # a commit into DIRECTORY, and build them without tests in DIRECTORY/build.
 build_commit() (

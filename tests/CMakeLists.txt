@@ -127,8 +127,11 @@ function(node_test name)
     set(memory --memory)
     list(APPEND variables CONCORDKV_SEGMENT_BYTES=4m)
   endif()
+  if(CONCORDKV_SANITIZE)
+    set(sanitized ${PROJECT_SOURCE_DIR}/tests/lib/sanitized.sh)
+  endif()
   add_test(NAME ${name}
-           COMMAND $<TARGET_FILE:isolate> ${memory} ${test_UNPARSED_ARGUMENTS})
+           COMMAND ${sanitized} $<TARGET_FILE:isolate> ${memory} ${test_UNPARSED_ARGUMENTS})
   get_filename_component(folder ${name} DIRECTORY)
   # COST: they mostly wait, so they start first and overlap with the others.
   set_tests_properties(${name} PROPERTIES LABELS ${folder} TIMEOUT 600 COST 100
