@@ -23,6 +23,21 @@ static int unusable(const char *prefix, const char *option, const char *path,
                    option, path, why != NULL ? why : "not in PEM format");
 }
 
+/* If a client could log in with a certificate, its common name is a user, not a
+ * host. A certificate without an extended key usage has all usages. */
+static int verify_chain(X509_STORE_CTX *chain, void *unused)
+{
+    uint32_t usages =
+        X509_get_extended_key_usage(X509_STORE_CTX_get0_cert(chain));
+
+    (void)unused;
+    if ((usages & (XKU_SSL_CLIENT | XKU_ANYEKU)) != 0) {
+        X509_VERIFY_PARAM_set_hostflags(X509_STORE_CTX_get0_param(chain),
+                                        X509_CHECK_FLAG_NEVER_CHECK_SUBJECT);
+    }
+    return X509_verify_cert(chain) > 0;
+}
+
 static int configure(SSL_CTX *context, const struct tls_client_files *f,
                      struct err_info *info)
 {
@@ -34,6 +49,7 @@ static int configure(SSL_CTX *context, const struct tls_client_files *f,
         return unusable("", "tls", "OpenSSL", info);
     }
     SSL_CTX_set_verify(context, SSL_VERIFY_PEER, NULL);
+    SSL_CTX_set_cert_verify_callback(context, verify_chain, NULL);
     /* The protocol shows whether a reply is complete. */
     SSL_CTX_set_options(context,
                         SSL_OP_IGNORE_UNEXPECTED_EOF | SSL_OP_NO_RENEGOTIATION);
@@ -96,7 +112,5 @@ SSL *tls_client_new(SSL_CTX *context, int fd, const char *host)
         SSL_free(ssl);
         return NULL;
     }
-    /* The common name of a client certificate is a user, not a host. */
-    SSL_set_hostflags(ssl, X509_CHECK_FLAG_NEVER_CHECK_SUBJECT);
     return ssl;
 }
