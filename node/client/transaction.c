@@ -159,7 +159,13 @@ static bool lacks_memory(struct session *session, const struct command *c,
     }
     memory = leader_memory(session->core->leader);
     if (!memory.has_queues && oom_exceeds(&memory, 0)) {
-        q->actions |= worker_actions(memory.keys, c, argc, argv);
+        const struct proposal p = {.kind = PROPOSAL_COMMAND,
+                                   .code = c->code,
+                                   .argc = argc,
+                                   .argv = (struct bytes *)argv};
+
+        q->actions |= worker_actions(memory.keys, c, argc, argv) |
+                      job_ids_actions(memory.job_ids, &p);
     }
     return oom_refuses(
         &memory,

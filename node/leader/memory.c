@@ -180,6 +180,7 @@ struct oom_memory leader_memory(const struct leader *l)
                                .follow_up_bytes = l->memory.follow_up_bytes,
                                .has_queues = size.counts.has_held_queue,
                                .machine = l->machine,
+                               .job_ids = &l->memory.job_ids,
                                .keys = &l->options.worker_keys};
 }
 
@@ -525,6 +526,12 @@ void memory_count_jobs(struct leader *l, const struct proposal *p,
         surely_fits(l, 0) ? (struct oom_memory){.max = 0} : leader_memory(l);
     uint64_t *sum = &l->memory.follow_up_bytes;
 
+    if (shared_limit(l) > 0 && !surely_fits(l, OOM_BURST_BYTES) &&
+        (proposal_calls(p, OOM_TAKER_FLAGS) || worker_takes(p))) {
+        job_ids_take(&l->memory.job_ids, p, buffer_bytes(outcome->reply));
+    } else if (oom_exceeds(&memory, 0) && proposal_calls(p, COMMAND_DENYOOM)) {
+        job_ids_count_write(&l->memory.job_ids, p);
+    }
     if (!oom_exceeds(&memory, 0)) {
         *sum = 0;
     } else if (p->kind == PROPOSAL_COMMAND &&

@@ -30,6 +30,7 @@ struct memory {
      * leader_set_free_memory); 0: unknown. */
     uint64_t fitting_bytes;
     uint64_t base, ceiling, follow_up_bytes; /* see struct oom_memory */
+    struct job_ids job_ids;
 
     uint64_t report_ms; /* when memory_full may be logged again */
     uint64_t shared_ms; /* when this node last sent its limit to peers */
@@ -68,8 +69,9 @@ void memory_submitted(struct leader *l, uint64_t last_index);
 void memory_release(struct leader *l, const struct write_growth *growth);
 /* Stop counting the expected growth of an applied entry of the given term. */
 void memory_applied(struct leader *l, uint64_t term, const struct proposal *p);
-/* Count the jobs that an applied entry has popped, or pushed as a follow-up.
- * Every node counts, so that a new leader gives the same answers. */
+/* Count the jobs that an applied entry has popped, or pushed as a follow-up,
+ * and keep their ids. Every node counts, so that a new leader gives the same
+ * answers. */
 void memory_count_jobs(struct leader *l, const struct proposal *p,
                        const struct machine_outcome *outcome);
 /* Stop counting all proposals, after a change of role or term dropped them. */

@@ -40,6 +40,25 @@ static bool crosses(const struct oom_memory *memory, uint64_t more_bytes,
            memory->used + more_bytes + (LINE_RECORD - line) * step > end;
 }
 
+/* Whether a request has the id of a taken job, and fits into the space for such
+ * requests. A producer can have that id too, so the space shrinks with the size
+ * of the queue, as in grace_bytes. */
+static bool fits_by_id(const struct oom_memory *memory,
+                       const struct oom_demand *d)
+{
+    uint64_t step = oom_step_bytes(memory);
+    uint64_t space =
+        step + step / ((d->actions & WORKER_NAMES_NEW_JOB) != 0 ? 2 : 4);
+
+    if ((d->actions & (WORKER_NAMES_NEW_JOB | WORKER_NAMES_OLD_JOB)) == 0 ||
+        2 * d->queue_bytes >= memory->max) {
+        return false;
+    }
+    space -= (uint64_t)((double)space * 2 * (double)d->queue_bytes /
+                        (double)memory->max);
+    return !crosses(memory, d->bytes + 2 * step - space, LINE_HOLDER);
+}
+
 static enum line line_of(const struct oom_memory *memory,
                          const struct oom_demand *d)
 {
@@ -51,7 +70,7 @@ static enum line line_of(const struct oom_memory *memory,
     if ((d->flags & OOM_TAKER_FLAGS) != 0) {
         return LINE_TAKER;
     }
-    return d->holds_job ? LINE_HOLDER : LINE_ANYONE;
+    return d->holds_job || fits_by_id(memory, d) ? LINE_HOLDER : LINE_ANYONE;
 }
 
 bool oom_is_near(const struct oom_memory *memory)
@@ -61,9 +80,7 @@ bool oom_is_near(const struct oom_memory *memory)
 
 bool oom_may_fill(const struct oom_memory *memory)
 {
-    enum { BURST_BYTES = 128 * 1024 * 1024 };
-
-    return oom_exceeds(memory, BURST_BYTES);
+    return oom_exceeds(memory, OOM_BURST_BYTES);
 }
 
 uint64_t oom_free_bytes(const struct oom_memory *memory)
@@ -109,7 +126,8 @@ struct oom_demand oom_begin(const struct oom_memory *memory,
     if (oom_is_near(memory)) {
         proposal_visit(p, note_queue,
                        &(struct queue_search){memory, p->db, &d.queue_bytes});
-        d.actions = worker_actions_of(memory->keys, p);
+        d.actions = worker_actions_of(memory->keys, p) |
+                    job_ids_actions(memory->job_ids, p);
         d.flags = (proposal_calls(p, COMMAND_DENYOOM) ? COMMAND_DENYOOM : 0) |
                   (proposal_calls(p, OOM_TAKER_FLAGS) ? COMMAND_TAKES : 0);
     }
