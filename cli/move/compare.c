@@ -11,7 +11,9 @@ enum {
     ROUNDS_MAX = 200,
     ELEMENTS_MIN = 2,
     ELEMENTS_MAX = 8,
-    WORDS_MAX = 8
+    WORDS_MAX = 8,
+    PAGE_ELEMENTS = 32,
+    PAGE_BYTES = 1024 * 1024
 };
 
 struct compare {
@@ -22,10 +24,11 @@ struct compare {
     struct bytes key;
     int64_t end_ms;
     char name[COMMAND_NAME_MAX];
-    char words[48]; /* the text of a request that has numbers */
+    char words[96]; /* the text of a request that has numbers */
     const char *args[WORDS_MAX];
     size_t sizes[WORDS_MAX];
     struct request request;
+    struct progress progress; /* of compare_every_key */
 };
 
 /* ---- calls ---- */
@@ -187,15 +190,8 @@ static bool agree_on_field_count(struct compare *c)
                              now.n_expired_fields - c->before->n_expired_fields;
 }
 
-/* Compare the length and both ends of a string. If they differ and the value is
- * a HyperLogLog, compare its count instead: Redis caches the count in the
- * value, and may choose another encoding. */
-static bool agree_on_string(struct compare *c)
+static bool agree_as_hyperloglog(struct compare *c)
 {
-    if (agree_on(c, "STRLEN @") && agree_on(c, "GETRANGE @ 0 4095") &&
-        agree_on(c, "GETRANGE @ -4096 -1")) {
-        return true;
-    }
     redisReply *head = ask_source(c, "GETRANGE @ 0 3");
     bool counts =
         head != NULL && head->str != NULL && strcmp(head->str, "HYLL") == 0;
@@ -203,6 +199,16 @@ static bool agree_on_string(struct compare *c)
     freeReplyObject(head);
     return counts && agree_on(c, "GETRANGE @ 0 3") &&
            agree_on(c, "PFCOUNT @ @");
+}
+
+/* Compare the length and both ends of a string. If they differ and the value is
+ * a HyperLogLog, compare its count instead: Redis caches the count in the
+ * value, and may choose another encoding. */
+static bool agree_on_string(struct compare *c)
+{
+    return (agree_on(c, "STRLEN @") && agree_on(c, "GETRANGE @ 0 4095") &&
+            agree_on(c, "GETRANGE @ -4096 -1")) ||
+           agree_as_hyperloglog(c);
 }
 
 /* Compare the consumer groups of a stream, except `entries-read` and `lag`,
@@ -309,6 +315,171 @@ static void compare_random_key(struct compare *c, unsigned db,
         compare_key(c, db, out);
     }
     freeReplyObject(key);
+}
+
+/* ---- every key ---- */
+
+/* Compare a string, list or sorted set in pages of n bytes or elements. */
+static bool agree_on_ranges(struct compare *c, const char *command, size_t n,
+                            bool has_scores)
+{
+    bool same = true, has_more = true;
+
+    for (size_t at = 0; same && has_more; at += n) {
+        (void)snprintf(c->words, sizeof(c->words), "%s @ %zu %zu%s", command,
+                       at, at + n - 1, has_scores ? " WITHSCORES" : "");
+        redisReply *theirs = ask_source(c, c->words), *ours = ask(c, false);
+        same = ours != NULL && is_same(theirs, ours, has_scores);
+        has_more = same && ours->len + ours->elements >= n;
+        freeReplyObject(theirs);
+        freeReplyObject(ours);
+    }
+    return same;
+}
+
+static bool agree_on_entries(struct compare *c)
+{
+    bool same = true, has_more = true;
+
+    (void)snprintf(c->words, sizeof(c->words), "XREVRANGE @ + - COUNT %d",
+                   PAGE_ELEMENTS);
+    while (has_more) {
+        redisReply *theirs = ask_source(c, c->words), *ours = ask(c, false);
+        same = ours != NULL && is_same(theirs, ours, false);
+        has_more = same && ours->elements == PAGE_ELEMENTS;
+        if (has_more) {
+            (void)snprintf(c->words, sizeof(c->words),
+                           "XREVRANGE @ (%s - COUNT %d",
+                           ours->element[PAGE_ELEMENTS - 1]->element[0]->str,
+                           PAGE_ELEMENTS);
+        }
+        freeReplyObject(theirs);
+        freeReplyObject(ours);
+    }
+    return same;
+}
+
+typedef bool agree_cb(struct compare *c, const redisReply *name);
+
+/* Run SCAN or a related command on the cluster, and check each name that it
+ * returns. A name and its value take `stride` elements of the reply. */
+static bool agree_on_each(struct compare *c, const char *scan, size_t stride,
+                          agree_cb *agrees)
+{
+    char cursor[24] = "0";
+    bool same;
+
+    do {
+        set_request(c, scan);
+        add_word(c, cursor, strlen(cursor));
+        redisReply *page = ask(c, false);
+        same = page != NULL && page->elements == 2;
+        for (size_t i = 0; same && i < page->element[1]->elements;
+             i += stride) {
+            same = agrees(c, page->element[1]->element[i]);
+        }
+        (void)snprintf(cursor, sizeof(cursor), "%s",
+                       same ? page->element[0]->str : "0");
+        freeReplyObject(page);
+    } while (strcmp(cursor, "0") != 0);
+    return same;
+}
+
+static bool agree_on_field(struct compare *c, const redisReply *name)
+{
+    set_lookup(c, "HMGET @", name);
+    return agree(c, false);
+}
+
+static bool agree_on_member(struct compare *c, const redisReply *name)
+{
+    set_lookup(c, "SMISMEMBER @", name);
+    return agree(c, false);
+}
+
+static bool agree_completely(struct compare *c, const char *type)
+{
+    if (strcmp(type, "string") == 0) {
+        return agree_on_ranges(c, "GETRANGE", PAGE_BYTES, false) ||
+               agree_as_hyperloglog(c);
+    }
+    if (strcmp(type, "stream") == 0) {
+        return agree_on_entries(c) && agree_on_groups(c);
+    }
+    if (strcmp(type, "hash") == 0) {
+        return agree_on(c, "HLEN @") &&
+               agree_on_each(c, "HSCAN @", 2, agree_on_field);
+    }
+    if (strcmp(type, "set") == 0) {
+        return agree_on(c, "SCARD @") &&
+               agree_on_each(c, "SSCAN @", 1, agree_on_member);
+    }
+    bool is_sorted = strcmp(type, "zset") == 0;
+    return agree_on_ranges(c, is_sorted ? "ZRANGE" : "LRANGE", PAGE_ELEMENTS,
+                           is_sorted);
+}
+
+/* No key of the cluster expires during a move, so use the source's clock. */
+static bool has_expired(struct compare *c)
+{
+    set_request(c, "PEXPIRETIME @");
+    redisReply *time = ask(c, false);
+    bool is_past = time != NULL && time->integer != -1 &&
+                   time->integer <= clock_now_ms() + c->before->clock_offset_ms;
+
+    freeReplyObject(time);
+    return is_past;
+}
+
+static bool agree_on_key(struct compare *c, const redisReply *name)
+{
+    char shown[80];
+
+    c->key = (struct bytes){(const uint8_t *)name->str, name->len};
+    redisReply *theirs = ask_source(c, "TYPE @"), *ours = ask(c, false);
+    bool same = ours != NULL && is_same(theirs, ours, false) &&
+                agree_on(c, "PEXPIRETIME @") && agree_completely(c, ours->str);
+    freeReplyObject(theirs);
+    freeReplyObject(ours);
+    if (!same && !has_expired(c) && c->code == EXIT_CODE_OK) {
+        c->code =
+            move_fail(c->move, EXIT_CODE_REFUSED,
+                      "the source has lost writes or has another history, and "
+                      "key '%s' differs",
+                      err_escape(shown, sizeof(shown), name->str, name->len));
+    }
+    c->progress.done = ++c->progress.n_items;
+    progress_update(&c->progress, clock_now_ms());
+    return c->code == EXIT_CODE_OK;
+}
+
+int compare_every_key(struct move *m, struct conn *master,
+                      const struct origin_facts *facts)
+{
+    struct compare c = {.move = m, .master = master, .before = facts};
+
+    progress_init(&c.progress, stderr, "compare", "keys", clock_now_ms());
+    c.progress.quiet = m->in->options.quiet;
+    c.progress.total = m->state.n_keys;
+    /* End in database 0. Skip empty databases, which the source may lack. */
+    for (unsigned db = STORE_DATABASES; db-- > 0;) {
+        (void)snprintf(c.words, sizeof(c.words), "SELECT %u", db);
+        set_request(&c, c.words);
+        freeReplyObject(ask(&c, false));
+        set_request(&c, "DBSIZE");
+        redisReply *size = ask(&c, false);
+        if (size != NULL && size->integer > 0) {
+            freeReplyObject(ask_source(&c, c.words));
+            if (!agree_on_each(&c, "SCAN", 1, agree_on_key) &&
+                c.code == EXIT_CODE_OK) {
+                c.code = move_fail(m, EXIT_CODE_REFUSED,
+                                   "cannot understand the reply to SCAN");
+            }
+        }
+        freeReplyObject(size);
+    }
+    progress_finish(&c.progress);
+    return c.code;
 }
 
 /* ---- numbers of keys ---- */

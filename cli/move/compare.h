@@ -21,6 +21,11 @@ struct comparison {
  * applied the source's writes up to before->offset. */
 int compare_stores(struct move *m, struct conn *master,
                    const struct origin_facts *before, struct comparison *out);
+/* Check that the source has every key of the cluster that has not expired, with
+ * the same expiry and value. This takes no samples: it reads all values, and
+ * shows its progress. The source may accept writes. Returns an exit code. */
+int compare_every_key(struct move *m, struct conn *master,
+                      const struct origin_facts *facts);
 /* Check that the source allows the commands of a comparison. Errors: those of
  * origin.h. */
 int compare_check_rights(struct conn *master, struct err_info *info);

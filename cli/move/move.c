@@ -6,6 +6,7 @@
 #include <sys/random.h>
 #include <unistd.h>
 
+#include "cli/move/compare.h"
 #include "cli/output/clock.h"
 
 enum { RUN_RANDOM_BITS = 35, RUN_ID_DIGITS = 7 };
@@ -134,6 +135,35 @@ uint64_t move_copy_run(const char *id)
            (move_random() & ((UINT64_C(1) << RUN_RANDOM_BITS) - 1));
 }
 
+/* A Redis that restarts from its AOF has a new history, so only its keys show
+ * whether it has lost data. Compare them once: its clients may change them
+ * later. */
+static int check_keys(struct move *m, const struct origin_facts *master)
+{
+    struct origin_facts facts;
+    struct conn c;
+
+    if (m->compared.run == m->state.run && m->compared.step == m->state.step &&
+        strcmp(m->compared.process_id, master->process_id) == 0) {
+        return EXIT_CODE_OK;
+    }
+    int code = move_code_of(origin_open_master(&m->origin, master->id, &c,
+                                               &facts, &m->transfer.info));
+    if (code == EXIT_CODE_OK) {
+        code = strcmp(facts.process_id, master->process_id) == 0
+                   ? compare_every_key(m, &c, &facts)
+                   : move_fail(m, EXIT_CODE_REFUSED,
+                               "the source has just restarted or failed over");
+    }
+    conn_close(&c);
+    if (code == EXIT_CODE_OK) {
+        memcpy(m->compared.process_id, master->process_id, ORIGIN_ID_SIZE);
+        m->compared.run = m->state.run;
+        m->compared.step = m->state.step;
+    }
+    return code;
+}
+
 int move_may_delete(struct move *m, const struct origin_facts *master)
 {
     const struct move_state *s = &m->state;
@@ -145,13 +175,15 @@ int move_may_delete(struct move *m, const struct origin_facts *master)
                       : s->run >> RUN_RANDOM_BITS == history_of(master->id)))) {
         return EXIT_CODE_OK;
     }
+    int code = master != NULL ? check_keys(m, master) : EXIT_CODE_REFUSED;
+    if (code != EXIT_CODE_REFUSED) {
+        return code;
+    }
     return move_fail(
         m, EXIT_CODE_REFUSED,
         "%.280s; the cluster may have the only copy of %" PRIu64
         " keys; to keep them, %s; to delete them, add --discard-copy",
-        master != NULL ? "the source has lost writes or has another history"
-                       : m->transfer.info.message,
-        s->n_keys,
+        m->transfer.info.message, s->n_keys,
         move_is_finished(m) ? "use the cluster"
         : is_complete       ? "run `concordctl exec IMPORT RELEASE`"
                             : "run `concordctl export --all-dbs FILE`");

@@ -32,6 +32,12 @@ struct move {
     struct move_state state;
     bool may_discard;   /* --discard-copy was given, and is not used up */
     bool needs_level_5; /* for a command that this program has sent */
+    /* The Redis process that was found to have all keys, and the state of the
+     * copy at that time. */
+    struct {
+        char process_id[ORIGIN_ID_SIZE];
+        uint64_t run, step;
+    } compared;
 };
 
 /* Run import --follow, --finish or --abort. m->state must be up to date. */
@@ -52,8 +58,9 @@ static inline int move_read(struct move *m)
 int move_diverge(struct move *m, uint64_t run);
 
 /* Refuse to delete the keys of the cluster, unless `master` has all their
- * writes or the user has allowed it. With NULL, no master answers, for the
- * reason in m->transfer.info. */
+ * writes or the user has allowed it. If its history does not prove that, all
+ * keys are compared. With NULL, no master answers, for the reason in
+ * m->transfer.info. */
 int move_may_delete(struct move *m, const struct origin_facts *master);
 
 static inline bool move_is_finished(const struct move *m)
