@@ -260,11 +260,19 @@ static redisReply *read_expiries(struct reading *r, const redisReply *page)
 
 static void require_no_expiry(struct reading *r)
 {
-    redisReply *text = call(r, "INFO KEYSPACE");
+    struct fetch *f = r->fetch;
 
+    if (f->hides_keyspace || f->code != EXIT_CODE_OK) {
+        return;
+    }
+    redisReply *text = call(r, "INFO KEYSPACE");
+    if (f->code == EXIT_CODE_REFUSED && says(f, "NOPERM")) {
+        f->hides_keyspace = true;
+        f->code = EXIT_CODE_OK;
+    }
     if (text != NULL && info_has_field_expiry((const char *)text_of(text).data,
-                                              (unsigned)r->fetch->client->db)) {
-        fail(r->fetch, ERR_ACCESS,
+                                              (unsigned)f->client->db)) {
+        fail(f, ERR_ACCESS,
              "cannot read when hash fields expire; allow this user "
              "HPEXPIRETIME with ACL SETUSER");
     }
@@ -272,7 +280,7 @@ static void require_no_expiry(struct reading *r)
 }
 
 /* As call; *times is as the result of read_expiries. If the user may not read
- * the times, the database must have none before and after the page. */
+ * the times, INFO must show none before and after the page. */
 static redisReply *read_page(struct reading *r, const char *pattern,
                              redisReply **times)
 {

@@ -19,8 +19,9 @@ struct fetch {
     uint64_t n_changed, n_foreign;
     bool lacks_field_expiry; /* the server does not know HPEXPIRETIME */
     bool hides_field_expiry; /* the user may not call it */
-    int code;                /* exit code; nothing is read after a failure */
-    struct err_info info;    /* the failure */
+    bool hides_keyspace;  /* nor INFO, so fields are written without expiry */
+    int code;             /* exit code; nothing is read after a failure */
+    struct err_info info; /* the failure */
 };
 
 /* Write a key, unless it is absent. dump is the node's reply to DUMP of this

@@ -61,6 +61,8 @@ const char *record_reader_note(enum record_note note)
          "--format csv"),
         "has spaces around the key or before the value, which are imported",
         "has an empty key, which is imported",
+        ("is skipped as an empty row; if it is the empty key, use --format "
+         "tsv"),
         "has a byte order mark, which is imported as part of the key",
         ("has bytes that are not text in UTF-8, which are imported; if it is "
          "other text, use --encoding")};
@@ -182,17 +184,20 @@ static bool is_first_by_guess(const struct record_reader *r)
            r->hints.header == DETECT_HEADER_AUTO;
 }
 
-/* A spreadsheet saves an empty row as tabs alone. With --format tsv, one tab is
- * a record: release 0.4 exports an empty key with an empty value so. */
+/* A spreadsheet saves an empty row as tabs alone. But release 0.4 exports the
+ * empty key with an empty value as one tab, in the first line and without CR.
+ * That line is a record, as is any single tab with --format tsv. */
 static bool is_empty_row(const struct record_reader *r, const char *line,
                          size_t size)
 {
+    bool may_be_record =
+        r->hints.format == RECORD_TSV || (r->line == 1 && size == 1);
     size_t n = 0;
     size -= size > 0 && line[size - 1] == '\r';
     while (n < size && line[n] == '\t') {
         n++;
     }
-    return n == size && (n != 1 || r->hints.format != RECORD_TSV);
+    return n == size && (n != 1 || !may_be_record);
 }
 
 static int next_tsv(struct record_reader *r, struct record *record,
@@ -203,8 +208,11 @@ static int next_tsv(struct record_reader *r, struct record *record,
         return NEEDS_DATA;
     }
     char *line = take(r, true, &size);
-    if (is_blank(line, size) || is_empty_row(r, line, size) ||
-        r->line < r->from_line) {
+    if (is_blank(line, size) || r->line < r->from_line) {
+        return SKIPPED;
+    }
+    if (is_empty_row(r, line, size)) {
+        note(r, RECORD_NOTE_EMPTY_ROW, size == 1);
         return SKIPPED;
     }
     note(r, RECORD_NOTE_BYTES,

@@ -30,8 +30,9 @@ enum record_note {
     RECORD_NOTE_QUOTES,    /* kept in TSV */
     RECORD_NOTE_SPACE,     /* kept around a key or after a delimiter */
     RECORD_NOTE_EMPTY_KEY,
-    RECORD_NOTE_MARK,  /* a byte order mark, kept in a key */
-    RECORD_NOTE_BYTES, /* TSV that is not text in UTF-8 */
+    RECORD_NOTE_EMPTY_ROW, /* a single tab; skipped */
+    RECORD_NOTE_MARK,      /* a byte order mark, kept in a key */
+    RECORD_NOTE_BYTES,     /* TSV that is not text in UTF-8 */
     RECORD_NOTE_N
 };
 

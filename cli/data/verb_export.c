@@ -48,6 +48,10 @@ static int report(const struct invocation *in, struct export *ex,
     if (t->code == EXIT_CODE_OK && *missing != '\0') {
         verb_fail(0, "not exported: %s", missing);
     }
+    if (ex->fetch.hides_keyspace) {
+        verb_fail(0, "if hash fields have an expiry, it is not exported; allow "
+                     "this user HPEXPIRETIME with ACL SETUSER");
+    }
     if (ex->fetch.n_changed > 0) {
         verb_fail(0,
                   "%" PRIu64 " collections changed between their pages, so "
