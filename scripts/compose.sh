@@ -54,6 +54,16 @@ compose_require() {
     fi
 }
 
+# Give the metrics of the gateway any free port if they would need 8010, and another
+# project has that. A range in docker-compose.yml would move the port at each restart.
+compose_avoid_taken_port() {
+    owner=$(docker ps --no-trunc --format '{{.ID}} {{.Ports}}' | grep ':8010->') || return 0
+    if [ "${owner%% *}" != "$(compose ps -q gateway)" ] && compose config | grep -qw 8010; then
+        say "another project has port 8010, so the metrics of the gateway get a free port"
+        export CONCORDKV_HTTP_PORT_GATEWAY=0
+    fi
+}
+
 # Print the name of an image of the Debian $1: the official one or, without a registry,
 # that of scripts/base-image.
 debian_image() {
