@@ -8,7 +8,11 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "cli/backup/layout.h"
+#include "cli/inspect/inspect.h"
+
 struct search {
+    const char *dir;
     unsigned before;
     unsigned found;
 };
@@ -20,7 +24,8 @@ static int take_name(void *ctx, const char *name)
     char *end;
     if (strncmp(name, prefix, strlen(prefix)) == 0) {
         unsigned long n = strtoul(name + strlen(prefix), &end, 10);
-        if (*end == '\0' && n < s->before && n > s->found) {
+        if (*end == '\0' && n < s->before && n > s->found &&
+            !layout_is_link(s->dir, name)) {
             s->found = (unsigned)n;
         }
     }
@@ -30,7 +35,7 @@ static int take_name(void *ctx, const char *name)
 /* The highest number of a chain below `before`; 0: there is none. */
 static int find_number(const char *dir, unsigned before, unsigned *out)
 {
-    struct search s = {before, 0};
+    struct search s = {dir, before, 0};
     int rv = file_list(dir, take_name, &s);
     *out = rv == 0 ? s.found : 0;
     return rv;
@@ -88,7 +93,7 @@ bool archive_is_chain(const char *dir)
     char path[FILE_PATH_MAX];
     bool exists = false;
     return file_path(path, dir, "MANIFEST") == 0 &&
-           file_exists(path, &exists) == 0 && exists;
+           file_exists(path, &exists) == 0 && exists && !inspect_is_dir(path);
 }
 
 static int read_manifest(const char *dir, const char *name,

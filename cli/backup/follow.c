@@ -23,6 +23,7 @@
 #include "cli/backup/archive.h"
 #include "cli/backup/follow_job.h"
 #include "cli/backup/follow_nodes.h"
+#include "cli/backup/layout.h"
 #include "cli/backup/log_copy.h"
 #include "cli/backup/offsite.h"
 #include "cli/cluster/credentials.h"
@@ -40,6 +41,7 @@ enum {
     POLL_MS = 10,
     FREE_EVERY_MS = 60 * 1000,
     EXEC_MS = 15 * 60 * 1000,
+    IDLE_EXEC_MS = 60 * 1000,
     BACKUP_EVERY_MS = 3600 * 1000
 };
 
@@ -65,6 +67,7 @@ struct follow {
     bool has_state;
     struct follow_job backup, exec;
     struct offsite offsite;
+    struct log_mark idle_end; /* the last that save_idle_end has saved */
     int64_t backup_due_ms, free_due_ms;
     /* The end of an ordinary backup that --exec has yet to copy; 0: none. */
     int64_t uncopied_ms;
@@ -119,6 +122,10 @@ static int try_node(struct follow *f, struct follow_node *node, bool may_skip,
             (rv == ERR_NOTFOUND && may_skip)) {
             rv = begin_log(f, &head, info);
         }
+    }
+    if (rv == 0 && !f->has_begun) {
+        rv = layout_mark(f->in->args[0], info);
+        f->copy.cannot_write = rv != 0;
     }
     rv = rv == 0 ? log_copy_round(&f->copy, s, began_ms, info) : rv;
     if (rv == 0 && !f->has_begun) {
@@ -254,8 +261,25 @@ static void plan_backup(struct follow *f)
     }
 }
 
-/* Run --exec if the backup can restore a later moment than its copy, unless the
- * copy already has all files. */
+/* Save the end of the log as a new file, from which a copy can restore the
+ * moments since the last write. It replaces the previous such file. */
+static int save_idle_end(struct follow *f)
+{
+    const struct log_mark *end = &f->copy.end;
+    int rv = log_dir_keep_end(f->copy.dir, end, NULL);
+    if (rv != 0) {
+        return rv;
+    }
+    if (f->idle_end.index == end->index &&
+        f->idle_end.complete_ms < end->complete_ms) {
+        log_dir_delete_end(f->copy.dir, &f->idle_end);
+    }
+    f->idle_end = *end;
+    return 0;
+}
+
+/* Run --exec if the backup can restore a later moment than its copy: at once if
+ * there are new files, else after IDLE_EXEC_MS. */
 static void plan_exec(struct follow *f)
 {
     if (f->offsite.command == NULL || f->exec.pid != 0 ||
@@ -263,8 +287,13 @@ static void plan_exec(struct follow *f)
         return;
     }
     int rv = offsite_scan(&f->offsite);
+    if (rv == 0 && clock_now_ms() - f->exec.started_ms >= IDLE_EXEC_MS) {
+        rv = save_idle_end(f);
+        rv = rv == 0 ? offsite_scan(&f->offsite) : rv;
+    }
     if (rv < 0) {
-        verb_fail(0, "cannot list %s: %s; retrying", f->copy.dir, err_text(rv));
+        verb_fail(0, "cannot prepare --exec in %s: %s; retrying", f->copy.dir,
+                  err_text(rv));
         f->exec.retry_ms = clock_now_ms() + EVERY_MS;
     } else if (rv == 0) {
         f->copied_ms = f->stored_ms;
@@ -294,6 +323,9 @@ static void succeed(struct follow *f, int64_t began_ms)
     if (f->shown[0] != '\0' || (!f->has_begun && !f->in->options.quiet)) {
         verb_fail(0, "following: the log is stored through index %" PRIu64,
                   f->copy.end.index);
+    }
+    if (!f->has_begun) {
+        layout_link(f->in->args[0], f->copy.dir);
     }
     f->shown[0] = '\0';
     f->released_ms = 0;
@@ -484,9 +516,9 @@ int follow_run(const struct invocation *in, const char *history,
     f.copy.dir = f.offsite.history = history;
     f.offsite.dir = in->args[0];
     f.offsite.command = in->options.exec;
-    f.exec.limit_ms = in->options.exec_timeout_ms != 0
-                          ? in->options.exec_timeout_ms
-                          : EXEC_MS;
+    f.exec.limit_adapts = in->options.exec_timeout_ms == 0;
+    f.exec.limit_ms =
+        f.exec.limit_adapts ? EXEC_MS : in->options.exec_timeout_ms;
     f.nodes.given = &in->endpoints;
     f.backup.name = "the backup";
     f.exec.name = "--exec";

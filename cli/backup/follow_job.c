@@ -81,10 +81,14 @@ bool follow_job_start(struct follow_job *job, follow_job_cb *run,
 bool follow_job_poll(struct follow_job *job)
 {
     int status = 0;
-    if (job->pid != 0 && job->limit_ms != 0 &&
-        clock_now_ms() - job->started_ms > job->limit_ms) {
+    int64_t run_ms = clock_now_ms() - job->started_ms;
+    int64_t limit_ms = job->limit_adapts && 2 * job->took_ms > job->limit_ms
+                           ? 2 * job->took_ms
+                           : job->limit_ms;
+    if (job->pid != 0 && limit_ms != 0 && run_ms > limit_ms) {
         verb_fail(0, "%s has exceeded its time limit of %g s", job->name,
-                  (double)job->limit_ms / 1000);
+                  (double)limit_ms / 1000);
+        job->took_ms = limit_ms;
         (void)kill(-job->pid, SIGKILL);
         job->started_ms = clock_now_ms();
     }
@@ -98,6 +102,7 @@ bool follow_job_poll(struct follow_job *job)
         fail(job, "exit code", WEXITSTATUS(status));
     } else {
         job->pause_ms = 0;
+        job->took_ms = run_ms;
     }
     return job->pause_ms == 0;
 }

@@ -10,11 +10,14 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-/* The caller zeroes this struct and sets name and limit_ms. */
+/* The caller zeroes this struct and sets name, limit_ms and limit_adapts. */
 struct follow_job {
     const char *name; /* for messages; retained */
     pid_t pid;        /* 0: the job is not running */
     int64_t limit_ms; /* a longer run is killed, and fails; 0: no limit */
+    /* A run may also take twice took_ms, so that slow work finishes. */
+    bool limit_adapts;
+    int64_t took_ms; /* of the last run that has succeeded or was killed */
     int64_t started_ms, pause_ms, retry_ms;
 };
 

@@ -9,13 +9,14 @@
 #include <unistd.h>
 
 #include "cli/backup/archive.h"
+#include "cli/backup/layout.h"
 #include "cli/backup/log_dir.h"
 #include "cli/verb/moment.h"
 #include "cli/verb/verb.h"
 
 enum { NAME_SIZE = sizeof "history-2026-12-26T12-41-07.312Z-0123456789abcdef" };
 
-static const char prefix[] = "history-", top[] = "top";
+static const char prefix[] = LAYOUT_HISTORY_PREFIX, top[] = "top";
 
 static void make_name(char out[NAME_SIZE], uint64_t ms, uint64_t tag)
 {
@@ -30,6 +31,7 @@ static void make_name(char out[NAME_SIZE], uint64_t ms, uint64_t tag)
 
 /* Visits the histories from the oldest to the newest. */
 struct walk {
+    const char *dir;
     char name[NAME_SIZE], next[NAME_SIZE];
     int status;
 };
@@ -49,7 +51,7 @@ static bool is_part(const char *name)
 static int take_name(void *ctx, const char *name)
 {
     struct walk *w = ctx;
-    if (is_part(name)) {
+    if (is_part(name) && !layout_is_link(w->dir, name)) {
         name = top;
     } else if (strncmp(name, prefix, strlen(prefix)) != 0 ||
                strlen(name) != NAME_SIZE - 1) {
@@ -65,6 +67,7 @@ static int take_name(void *ctx, const char *name)
 /* Returns false at the end; w->name then stays the newest, or empty. */
 static bool walk_next(struct walk *w, const char *dir)
 {
+    w->dir = dir;
     w->next[0] = '\0';
     w->status = file_list(dir, take_name, w);
     if (w->status != 0 || w->next[0] == '\0') {
@@ -114,7 +117,8 @@ static bool is_top_later(const char *dir, const char *name, const char *path)
     char limit[NAME_SIZE];
     uint64_t ms = last_write_ms(dir);
     make_name(limit, ms, 0);
-    return is_older(name, limit) && ms > last_write_ms(path);
+    return !layout_has_linked_log(dir) && is_older(name, limit) &&
+           ms > last_write_ms(path);
 }
 
 static int choose(const char *source, const char *name, uint64_t at_ms,
@@ -122,6 +126,10 @@ static int choose(const char *source, const char *name, uint64_t at_ms,
 {
     char chosen[NAME_SIZE] = "", limit[NAME_SIZE];
     unsigned n = 0;
+    int rv = layout_check(source, info);
+    if (rv != 0) {
+        return rv;
+    }
     make_name(limit, at_ms == UINT64_MAX ? 0 : at_ms, UINT64_MAX);
     for (struct walk w = {.status = 0}; walk_next(&w, source); n++) {
         if (name != NULL
@@ -158,14 +166,22 @@ int history_choose(const char *source, const char *name, uint64_t at_ms,
                    char out[FILE_PATH_MAX], struct err_info *info)
 {
     char dir[FILE_PATH_MAX], part[FILE_PATH_MAX], history[FILE_PATH_MAX];
-    if (access(source, F_OK) == 0 || path_of(dir, source, top) != 0) {
+    if (path_of(dir, source, top) != 0) {
         return choose(source, name, at_ms, out, info);
     }
     const char *last = basename(memcpy(part, dir, strlen(dir) + 1));
-    if (!is_part(last)) {
+    const char *parent = dirname(dir);
+    int rv = strncmp(last, prefix, strlen(prefix)) == 0
+                 ? layout_check(parent, info)
+                 : 0;
+    if (rv != 0) {
+        return rv;
+    }
+    if (!is_part(last) ||
+        (access(source, F_OK) == 0 && !layout_is_link(parent, last))) {
         return choose(source, name, at_ms, out, info);
     }
-    int rv = choose(dirname(dir), name, at_ms, history, info);
+    rv = choose(parent, name, at_ms, history, info);
     return rv == 0 && file_path(out, history, last) != 0
                ? err_set(info, ERR_INVALID, "the path is too long")
                : rv;

@@ -12,8 +12,9 @@
 
 /* Get the path of the history `name`. If name is NULL, choose the newest that
  * began by at_ms, else the oldest, and list the others on stderr. A source
- * without histories gives its own path. A missing DIR/chain-0001 or DIR/log
- * means that folder of the chosen history. Errors: ERR_NOTFOUND; ERR_INVALID;
+ * without histories gives its own path. If DIR/chain-0001 or DIR/log is missing
+ * or a link of layout.h, it means that folder of the chosen history.
+ * Errors: those of layout_check; ERR_NOTFOUND; ERR_INVALID;
  * ERR_EXISTS if name is NULL, and "top" has later writes than the choice. */
 int history_choose(const char *source, const char *name, uint64_t at_ms,
                    char out[FILE_PATH_MAX], struct err_info *info);

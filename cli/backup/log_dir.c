@@ -7,6 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "cli/backup/layout.h"
 #include "cli/backup/log_pack.h"
 #include "cli/verb/moment.h"
 #include "util/array.h"
@@ -201,6 +202,9 @@ int log_dir_check_file(const struct log_dir *d, size_t i,
 int log_dir_open(struct log_dir *d, const char *backup, struct err_info *info)
 {
     memset(d, 0, sizeof *d);
+    if (layout_is_link(backup, "log")) {
+        return 0; /* that log belongs to another history */
+    }
     /* Read END before listing the files, so that a running writer cannot make
      * END cover a file that the list lacks. */
     (void)read_mark(backup, "log/END", &d->end, &d->end_damage);
@@ -357,6 +361,15 @@ int log_dir_keep_end(const char *backup, const struct log_mark *end,
     char name[NAME_SIZE];
     name_mark(name, end);
     return write_mark(backup, name, end, info);
+}
+
+void log_dir_delete_end(const char *backup, const struct log_mark *end)
+{
+    char name[NAME_SIZE], log[FILE_PATH_MAX], path[FILE_PATH_MAX];
+    name_mark(name, end);
+    if (file_path(log, backup, "log") == 0 && file_path(path, log, name) == 0) {
+        (void)file_unlink(path);
+    }
 }
 
 /* Record that the log begins after m on purpose. incoming.tmp belongs to the

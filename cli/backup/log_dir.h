@@ -3,7 +3,8 @@
  *   LOCK                 excludes a second writer
  *   <hour>/<name>.lz4    a round (log_file.h) or a pack (log_pack.h)
  *   END                  a file without entries: how far the log goes
- *   END-<index>-<time>   the END at a start, at a stop or before a gap
+ *   END-<index>-<time>   the END at a start, a stop, a gap or an idle --exec
+ *   LINKED               the folder has a link (layout.h)
  *   *.tmp                files that are being written
  *
  * END is replaced after the files that it covers are durable. A reader can
@@ -97,6 +98,8 @@ int log_dir_write_end(const char *backup, const struct log_mark *end,
 /* Save the present end as END-<index>-<time>. */
 int log_dir_keep_end(const char *backup, const struct log_mark *end,
                      struct err_info *info);
+/* Delete a file of log_dir_keep_end. After an error it stays, without harm. */
+void log_dir_delete_end(const char *backup, const struct log_mark *end);
 /* Delete the log files that end at or before the index. The files are in one
  * folder for each hour, and the newest folder is kept whole. This is safe while
  * `backup --follow` writes. */

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "cli/backup/follow_job.h"
+#include "cli/backup/layout.h"
 #include "cli/backup/log_dir.h"
 #include "cli/verb/verb.h"
 #include "util/array.h"
@@ -53,6 +54,17 @@ static void clear(struct offsite_paths *p)
     *p = (struct offsite_paths){.n = 0};
 }
 
+static int add(struct offsite_paths *p, const char *path)
+{
+    if (array_reserve(&p->items, &p->capacity, p->n + 1, sizeof *p->items) !=
+            0 ||
+        (p->items[p->n] = strdup(path)) == NULL) {
+        return ERR_NOMEM;
+    }
+    p->n++;
+    return 0;
+}
+
 struct scan {
     struct offsite *offsite;
     const char *folder;
@@ -62,26 +74,23 @@ static int take_name(void *ctx, const char *name)
 {
     const struct scan *s = ctx;
     struct offsite *o = s->offsite;
-    struct offsite_paths *p = &o->found;
     char path[FILE_PATH_MAX];
     int rv = file_path(path, s->folder, name);
     if (rv == 0 && matches(folders, below(o->history, path))) {
         rv = file_list(path, take_name, &(struct scan){o, path});
     } else if (rv == 0 && matches(files, below(o->history, path))) {
-        if (array_reserve(&p->items, &p->capacity, p->n + 1,
-                          sizeof *p->items) != 0 ||
-            (p->items[p->n] = strdup(path)) == NULL) {
-            return ERR_NOMEM;
-        }
-        p->n++;
+        rv = add(&o->found, path);
     }
     return rv == ERR_NOTFOUND ? 0 : rv; /* --keep has just deleted the folder */
 }
 
 int offsite_scan(struct offsite *o)
 {
+    char format[FILE_PATH_MAX];
     clear(&o->found);
     int rv = file_list(o->history, take_name, &(struct scan){o, o->history});
+    rv = rv == 0 ? file_path(format, o->dir, LAYOUT_FORMAT_FILE) : rv;
+    rv = rv == 0 ? add(&o->found, format) : rv;
     if (o->found.n > 0) {
         qsort(o->found.items, o->found.n, sizeof *o->found.items, by_text);
     }
@@ -96,13 +105,32 @@ static bool is_new(const struct offsite *o, const char *path)
     return !has(&o->copied, path);
 }
 
+/* Whether path is an END-<index>-<time>, and a later one has the same index. */
+static bool has_later_end(const struct offsite *o, const char *path)
+{
+    if (fnmatch("END-*-*", strrchr(path, '/') + 1, 0) != 0) {
+        return false;
+    }
+    size_t time = (size_t)(strrchr(path, '-') + 1 - path);
+    for (size_t i = 0; i < o->found.n; i++) {
+        const char *other = o->found.items[i];
+        if (strncmp(other, path, time) == 0 && strcmp(other, path) > 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* A file that is missing for another reason must stay in the copy. */
 static bool is_packed(const struct offsite *o, const char *path)
 {
     size_t name = (size_t)(strrchr(path, '/') + 1 - path);
     struct log_name file, pack;
-    if (has(&o->found, path) || !log_name_parse(path + name, &file)) {
+    if (has(&o->found, path)) {
         return false;
+    }
+    if (!log_name_parse(path + name, &file)) {
+        return has_later_end(o, path);
     }
     for (size_t i = 0; i < o->found.n; i++) {
         const char *other = o->found.items[i];

@@ -33,6 +33,19 @@ struct log_replay {
     struct err_info *info;
 };
 
+bool replay_is_batch(const struct raftlog_entry *e)
+{
+    struct proposal p;
+    if (e->kind != REPLAY_COMMAND ||
+        proposal_decode_entry(e->data, e->size, &p) != 0) {
+        return false;
+    }
+    struct bytes rest = inspect_batch_requests(&p);
+    bool has_two = rest.size > 0 && inspect_batch_take(&p, &rest, 2);
+    proposal_clear(&p);
+    return has_two;
+}
+
 /* ---- first pass ---- */
 
 static void truncate_entries(void *ctx, const struct log_segment *s,
@@ -62,6 +75,9 @@ static void find_entry(void *ctx, const struct log_segment *s, uint64_t offset,
     r->n_entries++;
     if (index == r->state->index) {
         r->conflicts = e->term != r->state->term;
+    }
+    if (index - 1 == r->limit.index) {
+        r->state->precedes_batch = replay_is_batch(e);
     }
     if (index < r->first || index > state_limit_last(r->limit) ||
         r->status != 0) {

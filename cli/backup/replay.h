@@ -9,6 +9,9 @@
 
 enum { REPLAY_COMMAND = 1, REPLAY_CONFIGURATION = 3 }; /* kinds, of raft.h */
 
+/* Whether an entry is a batch of several requests. */
+bool replay_is_batch(const struct raftlog_entry *e);
+
 /* Apply the entry after s->index, or the part of it that is within the limit;
  * reply is scratch space. Errors: ERR_CORRUPT; ERR_VERSION; ERR_NOMEM;
  * ERR_INVALID the entry has no such part. */

@@ -36,7 +36,8 @@ struct state {
     bool is_node;              /* the source is a data directory */
     char chain[FILE_PATH_MAX]; /* that was loaded; "": none */
     bool is_under_repair;      /* it has set damaged files aside */
-    bool is_ambiguous; /* another chain has another history or cluster */
+    bool precedes_batch; /* the limit is an index, and a batch follows it */
+    bool is_ambiguous;   /* another chain has another history or cluster */
     /* The file of a data directory (node/daemon/protection.h); "": none. */
     char protection[STATE_PROTECTION_MAX + 1];
 };

@@ -371,12 +371,39 @@ static int fail_short(const struct timeline *t, const struct state *s,
     return code;
 }
 
+/* Whether the log has a readable batch directly after the index. */
+static bool precedes_batch(const struct log_dir *log, uint64_t index)
+{
+    bool is_batch = false;
+    for (size_t i = 0; i < log->n_files && !is_batch; i++) {
+        if (log->files[i].first - 1 > index || log->files[i].last <= index) {
+            continue;
+        }
+        char path[FILE_PATH_MAX];
+        struct raftlog_entry e;
+        struct log_reader file;
+        int rv = log_dir_open_file(log, i, path, &file, NULL);
+        while (rv == 0 && file.index <= index &&
+               log_reader_next(&file, &e, NULL) == 1) {
+            is_batch = file.index > index && replay_is_batch(&e);
+        }
+        log_reader_close(&file);
+    }
+    return is_batch;
+}
+
 int timeline_restore(struct timeline *t, struct state_limit limit,
                      struct state *out, bool *is_exact, struct err_info *info)
 {
     struct timeline_replay r = {.limit = limit};
     bool has_limit = limit.index != UINT64_MAX || limit.clock_ms != UINT64_MAX;
     char advice[80];
+    if (limit.clock_ms != UINT64_MAX && limit.clock_ms > moment_now_ms() &&
+        !log_dir_is_empty(&t->log)) {
+        return err_set(
+            info, ERR_NOTFOUND,
+            "that time is in the future; leave out --at for the last state");
+    }
     int rv = limit.clock_ms != UINT64_MAX
                  ? log_time_find(&t->log, limit.clock_ms, &t->time, info)
                  : 0;
@@ -394,6 +421,7 @@ int timeline_restore(struct timeline *t, struct state_limit limit,
         add_next(t, out->index, info);
         rv = info->code = rv == ERR_NOTFOUND ? ERR_CORRUPT : rv;
     } else if (rv == 0 && has_limit) {
+        out->precedes_batch = precedes_batch(&t->log, limit.index);
         *is_exact = r.is_at_limit || limit.clock_ms <= r.complete_ms;
         if (!*is_exact && !is_outside_log(t, limit, out->index)) {
             rv = fail_short(t, out, &r, ERR_NOTFOUND, info);

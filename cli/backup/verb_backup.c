@@ -17,6 +17,7 @@
 #include "cli/backup/archive.h"
 #include "cli/backup/follow.h"
 #include "cli/backup/history.h"
+#include "cli/backup/layout.h"
 #include "cli/backup/log_copy.h"
 #include "cli/backup/log_pack.h"
 #include "cli/backup/log_tail.h"
@@ -299,6 +300,10 @@ static int back_up(struct backup_run *b, struct err_info *info)
 {
     int rv = ask_node(b, info);
     rv = rv == 0 ? check_cluster(b, info) : rv;
+    /* New states alone leave the history "top" readable for all releases. */
+    if (rv == 0 && strcmp(b->dir, b->in->args[0]) != 0) {
+        rv = layout_mark(b->in->args[0], info);
+    }
     rv = rv == 0 ? continue_chain(b, info) : rv;
     rv = rv == ERR_GAP ? begin_chain(b, info) : rv;
     snapshot_manifest_clear(&b->offered);
@@ -505,6 +510,7 @@ static int conclude(struct backup_run *b, const struct retention *keep)
                  ? 0
                  : retention_apply(keep, b->dir, &b->n_deleted, &info);
     }
+    layout_link(b->in->args[0], b->dir);
     int packed = log_pack_all(b->dir);
     if (packed != 0) {
         verb_fail(0, "warning: cannot pack the files of %s/log: %s", b->dir,
@@ -598,6 +604,9 @@ int verb_backup(const struct invocation *in)
                          "cannot use %s: it is %s; use another directory", dir,
                          state_is_node(dir) ? "the data directory of a node"
                                             : "a chain of snapshots");
+    }
+    if (layout_check(dir, &info) != 0) {
+        return verb_fail(EXIT_CODE_REFUSED, "%s", info.message);
     }
     static char history[FILE_PATH_MAX];
     int rv = history_continue(dir, history);

@@ -164,11 +164,6 @@ static int restore(const struct invocation *in, struct state_limit limit,
     const struct options *o = &in->options;
     struct file *lock = NULL;
     char source[FILE_PATH_MAX];
-    if (limit.clock_ms != UINT64_MAX && limit.clock_ms > moment_now_ms()) {
-        return err_set(
-            info, ERR_NOTFOUND,
-            "that time is in the future; leave out --at for the last state");
-    }
     int rv =
         history_choose(in->args[0], o->history, limit.clock_ms, source, info);
     rv = rv == 0 ? state_lock(source, &lock, info) : rv;
@@ -196,6 +191,13 @@ static void report(const struct invocation *in, struct state_limit limit,
                   "warning: %s has more than one history, and this state is "
                   "from %s; to choose, name a chain as the source",
                   in->args[0], s->chain);
+    }
+    if (s->precedes_batch && strchr(o->at, '/') == NULL) {
+        verb_fail(0,
+                  "warning: the next entry is a pipeline, and none of its "
+                  "writes is restored; --at %" PRIu64
+                  "/N keeps its first N requests, which 'inspect log' lists",
+                  limit.index + 1);
     }
     if (store_is_copy(s->store)) {
         verb_fail(0, "warning: this state is in the middle of a move from "

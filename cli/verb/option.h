@@ -147,7 +147,8 @@ enum output_format { OUTPUT_TABLE, OUTPUT_JSON };
       "with --follow: run this shell command when the backup has new files, "  \
       "which the file $BACKUP_NEW lists")                                      \
     X(EXEC_TIMEOUT, "exec-timeout", TIME, exec_timeout_ms, "TIME", 0, 0,       \
-      "kill and repeat an --exec that takes longer; default 15m")              \
+      "kill and repeat an --exec that takes longer; default 15m, which "       \
+      "doubles after each kill")                                               \
     X(HISTORY, "history", TEXT, history, "NAME", 0, 0,                         \
       "use this history of a backup; default: the newest")                     \
     X(FINISH, "finish", FLAG, finish, NULL, 0, 0,                              \
