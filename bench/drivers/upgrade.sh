@@ -13,7 +13,8 @@ set -eu
 here=$(dirname -- "$(realpath -- "$0")")
 . "$here/faults.sh"
 export CONCORDKV_SEGMENT_BYTES=1m CONCORDKV_TRAILING_ENTRIES=64
-OLD_LEVEL=4 NEW_LEVEL=5
+level_of() { "$1" --version | cut -d. -f2; } # release 0.N supports level N
+OLD_LEVEL=$(level_of "$BENCH_OLD") NEW_LEVEL=$(level_of "$BENCH_BIN/concordkv")
 GATEWAYS='old new'
 
 clients() { cat "$BENCH_DIR/clients"; }

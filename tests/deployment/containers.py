@@ -70,7 +70,6 @@ class Containers(Installation):
         self.tree.mkdir()
         self.callback(shutil.rmtree, self.tree)
         self.copy_sources(self.last_release() if is_old else ROOT)
-        shutil.copy(ROOT / 'docker-compose.backup-secure.yml', self.tree)  # 0.4 lacks it
         self.callback(self.admin, 'docker-compose logs --no-color >../containers.log || :\n'
                                   'docker-compose down -v -t 0 --remove-orphans')
         print('building the image; the first time takes some minutes')

@@ -153,7 +153,6 @@ class Operator:
         self.jobs.work()
         self.jobs.stop()
         self.site.upgrade_rest()
-        # The gateway of 0.4 lacks this metric.
         self.await_series('concordkv_gateway_elements_lost_total', 1)
         self.jobs.start()
         new = self.info('version')

@@ -6,7 +6,7 @@ from application import PROGRAMS
 from installation import Installation
 from manual import ROOT, blocks, line, lines
 
-UPGRADE = 'UPGRADING#From 0.4'
+UPGRADE = 'UPGRADING#From 0.5'
 # The operator is root, and answers the question of apt.
 SUDO = 'sudo() { "$@" -y; }'
 
