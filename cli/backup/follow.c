@@ -67,6 +67,7 @@ struct follow {
     bool has_state;
     struct follow_job backup, exec;
     struct offsite offsite;
+    bool is_log_new;          /* this run has begun the log */
     struct log_mark idle_end; /* the last that save_idle_end has saved */
     int64_t backup_due_ms, free_due_ms;
     /* The end of an ordinary backup that --exec has yet to copy; 0: none. */
@@ -98,6 +99,7 @@ static int begin_log(struct follow *f, const struct backup_log_head *head,
                   "; the log continues after %" PRIu64 ", with a new backup",
                   last, head->index);
     }
+    f->is_log_new |= last == 0;
     f->gap_index = head->index;
     f->has_state = false;
     f->backup_due_ms = 0;
@@ -325,7 +327,12 @@ static void succeed(struct follow *f, int64_t began_ms)
                   f->copy.end.index);
     }
     if (!f->has_begun) {
-        layout_link(f->in->args[0], f->copy.dir);
+        /* An upload that follows links would overwrite the history "top" of
+         * its bucket. An existing log may have an upload outside --exec. */
+        layout_link(f->in->args[0], f->copy.dir,
+                    f->offsite.command != NULL ? LAYOUT_WITHOUT_LINKS
+                    : f->is_log_new            ? LAYOUT_WITH_LINKS
+                                               : LAYOUT_AS_BEFORE);
     }
     f->shown[0] = '\0';
     f->released_ms = 0;

@@ -101,6 +101,7 @@ bool layout_has_linked_log(const char *dir)
 
 struct linking {
     const char *dir, *history_name;
+    bool wants_links;
     bool has_top; /* dir has folders with the names of links */
 };
 
@@ -112,7 +113,8 @@ static int delete_stale_link(void *ctx, const char *name)
         l->has_top |= gets_link(name);
         return 0;
     }
-    if (has(l->dir, name) && links_to(l->dir, name, l->history_name)) {
+    if (l->wants_links && has(l->dir, name) &&
+        links_to(l->dir, name, l->history_name)) {
         return 0;
     }
     int rv = file_path(path, l->dir, name);
@@ -131,11 +133,18 @@ static int add_link(void *ctx, const char *name)
     return rv;
 }
 
-void layout_link(const char *dir, const char *history)
+void layout_link(const char *dir, const char *history, enum layout_links choice)
 {
-    struct linking l = {dir, inspect_name(history), false};
+    char path[FILE_PATH_MAX];
+    if (choice == LAYOUT_WITHOUT_LINKS &&
+        file_path(path, history, linked) == 0) {
+        (void)file_unlink(path);
+    }
+    struct linking l = {dir, inspect_name(history),
+                        choice == LAYOUT_WITH_LINKS || has(history, linked),
+                        false};
     int rv = file_list(dir, delete_stale_link, &l);
-    if (rv == 0 && !l.has_top && has(history, "log")) {
+    if (rv == 0 && !l.has_top && l.wants_links) {
         rv = write_once(history, linked, "");
         rv = rv == 0 ? file_list(history, add_link, &l) : rv;
     }

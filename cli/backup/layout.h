@@ -22,9 +22,12 @@ int layout_check(const char *dir, struct err_info *info);
 /* Record the present format durably. Errors: those of file.h. */
 int layout_mark(const char *dir, struct err_info *info);
 
-/* Make the links of dir match the folders of a history in it, if that has a
- * log. A failure is only a warning, because some file systems have no links. */
-void layout_link(const char *dir, const char *history);
+enum layout_links { LAYOUT_AS_BEFORE, LAYOUT_WITH_LINKS, LAYOUT_WITHOUT_LINKS };
+
+/* Record whether a history in dir has links, and make them match its folders.
+ * A failure is only a warning, because some file systems have no links. */
+void layout_link(const char *dir, const char *history,
+                 enum layout_links choice);
 /* Whether dir/name is such a link, and not a folder or a link of the user. */
 bool layout_is_link(const char *dir, const char *name);
 /* Whether dir/log is such a link, or a copy that was made through one. */

@@ -510,7 +510,7 @@ static int conclude(struct backup_run *b, const struct retention *keep)
                  ? 0
                  : retention_apply(keep, b->dir, &b->n_deleted, &info);
     }
-    layout_link(b->in->args[0], b->dir);
+    layout_link(b->in->args[0], b->dir, LAYOUT_AS_BEFORE);
     int packed = log_pack_all(b->dir);
     if (packed != 0) {
         verb_fail(0, "warning: cannot pack the files of %s/log: %s", b->dir,

@@ -90,6 +90,26 @@ class BackupPromises(unittest.TestCase):
         shutil.copytree(self.dir / 'log', self.copy / 'log', dirs_exist_ok=True)
         self.assertEqual(self.restored_keys(self.copy), 1)
 
+    def test_exec_that_follows_links_keeps_the_top_of_its_bucket(self):
+        (self.dir / 'log').mkdir(parents=True)
+        self.follow()
+        self.stop()
+        self.dir.rename(self.copy)
+        self.node.call('SET', 'second', 1)
+        self.follow()
+        self.stop()
+        self.follow('--exec', 'cp -rL backup/. copy || true')  # temporary files can vanish
+        self.stop()
+        self.assertEqual(self.restored_keys(self.copy, '--history', 'top'), 1)
+        self.assertEqual(self.restored_keys(self.copy), 2)
+
+    def test_existing_log_gets_no_links(self):
+        for words in ['--exec', 'true'], []:
+            self.follow(*words)
+            self.stop()
+            self.cluster.ctl('backup', self.dir)
+            self.assertFalse(any(path.is_symlink() for path in self.dir.iterdir()))
+
     def test_link_of_the_user_is_part_of_the_backup(self):
         self.copy.mkdir()
         self.dir.mkdir()

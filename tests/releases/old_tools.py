@@ -63,12 +63,12 @@ class Trial:
         expect(done.returncode in (0, 1, 3), f'{folder}: {done}')
         return None if done.returncode else json.loads(done.stdout)['keys']
 
-    def check(self, step, failing=()):
-        """Update the copies, and restore them. The tools in `failing` must report an error."""
+    def check(self, step):
+        """Update the copies, and restore them."""
         for name, command in COPIES.items():
             done = subprocess.run(command, shell=True, cwd=self.root, capture_output=True,
                                   timeout=WAIT_S, check=False)
-            expect((done.returncode != 0) == (name in failing), f'{step}: {done}')
+            expect(done.returncode == 0, f'{step}: {done}')
         n_keys = self.node.call('DBSIZE')
         for folder in self.new, *self.olds:
             found = {name: self.restore(folder, name) for name in ('backup', *COPIES)}
@@ -79,7 +79,6 @@ class Trial:
     def run(self, first, is_continued):
         self.write()
         self.follow(first)
-        has_top = not any(self.dir.glob('history-*'))
         for name in COPIES:
             shutil.copytree(self.dir, self.root / name)
         if is_continued:
@@ -94,8 +93,7 @@ class Trial:
             self.check('a pack and a state')
         shutil.rmtree(self.dir)
         self.follow(self.new)
-        # These tools do not replace a folder by a link, but copy all other files.
-        self.check('a second history', failing=('cp', 'rsync') if has_top else ())
+        self.check('a second history')
 
 
 def main():
