@@ -1,7 +1,7 @@
 /* Sends a pipeline as one write, with one log entry and one stored reply.
  * Singly, each write would need its own, and would wait for a read before it.
  *
- * node/service/batch.h describes the reply. The node may run only the first
+ * node/link/batch.h describes the reply. The node may run only the first
  * parts, or none. So no other call of the client is on the link with a batch.
  */
 #include "gateway/logic/private.h"

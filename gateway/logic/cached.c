@@ -7,7 +7,7 @@
 
 #include <stdlib.h>
 
-#include "node/client/tracking_mode.h"
+#include "node/command/tracking_mode.h"
 #include "node/command/once.h"
 #include "util/checksum.h"
 #include "util/number.h"

@@ -4,10 +4,10 @@
 #define GATEWAY_LOGIC_PRIVATE_H
 
 #include "gateway/logic/gateway.h"
-#include "node/client/tracked.h"
+#include "node/command/tracked.h"
 #include "node/command/stamp.h"
 #include "node/resp/resp.h"
-#include "node/session/link_frame.h"
+#include "node/wire/link_frame.h"
 
 /* ---- call.c: one request of a client ---- */
 

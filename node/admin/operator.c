@@ -184,7 +184,7 @@ static const struct subcommand {
      "minutes."},
     {"BACKUP", "DONE", 3, 3, backup_done, "BACKUP DONE",
      "Record that a backup was completed now, for INFO and the metrics."},
-    /* Valid calls of these two go to node/service/gateways.c instead. */
+    /* Valid calls of these two go to node/link/gateways.c instead. */
     {"GATEWAY", "LIST", 3, 3, help, "GATEWAY LIST",
      "The sessions of gateways: id, link, stored replies, expiry, user."},
     {"GATEWAY", "END", 4, 4, help, "GATEWAY END <id>",

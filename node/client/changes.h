@@ -11,7 +11,7 @@
 #define NODE_CLIENT_CHANGES_H
 
 #include "node/client/feed.h"
-#include "node/client/table.h"
+#include "util/table.h"
 #include "node/session/request.h"
 
 enum { CHANGES_HEAD_MAX = 256 }; /* bytes of a prefix that are hashed */

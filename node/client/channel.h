@@ -9,7 +9,7 @@
 #ifndef NODE_CLIENT_CHANNEL_H
 #define NODE_CLIENT_CHANNEL_H
 
-#include "node/client/table.h"
+#include "util/table.h"
 #include "node/command/channels.h"
 
 struct session;

@@ -34,7 +34,7 @@ enum peers_topic {
     /* How far the sender has stored and applied the log, for WAIT (wait.c). */
     PEERS_PROGRESS = 6,
     PEERS_PROGRESS_WANTED = 7,
-    /* The links of gateways to the sender (node/service/gateways.h). */
+    /* The links of gateways to the sender (node/link/gateways.h). */
     PEERS_GATEWAYS = 8
 };
 

@@ -15,8 +15,8 @@
 #ifndef NODE_CLIENT_TRACKING_H
 #define NODE_CLIENT_TRACKING_H
 
-#include "node/client/tracked.h"
-#include "node/client/tracking_mode.h"
+#include "node/command/tracked.h"
+#include "node/command/tracking_mode.h"
 #include "node/session/core.h"
 
 enum {

@@ -16,7 +16,7 @@
 #ifndef NODE_CLIENT_WAITER_H
 #define NODE_CLIENT_WAITER_H
 
-#include "node/client/table.h"
+#include "util/table.h"
 #include "node/command/blocking.h"
 
 struct waiter_key {

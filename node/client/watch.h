@@ -4,7 +4,7 @@
 #ifndef NODE_CLIENT_WATCH_H
 #define NODE_CLIENT_WATCH_H
 
-#include "node/client/table.h"
+#include "util/table.h"
 #include "node/command/transaction.h"
 #include "node/session/request.h"
 #include "util/list.h"

@@ -16,7 +16,7 @@
 #include <openssl/evp.h>
 #include <openssl/sha.h>
 
-#include "node/service/gateways.h"
+#include "node/link/gateways.h"
 #include "node/session/core.h"
 #include "util/block.h"
 

@@ -8,7 +8,7 @@
 #include "node/client/groups.h"
 #include "node/client/login.h"
 #include "node/client/roster.h"
-#include "node/service/guest.h"
+#include "node/link/guest.h"
 #include "util/number.h"
 
 /* The callbacks of a feature; each may be NULL. */

@@ -7,7 +7,7 @@
 
 #include "node/client/client.h"
 #include "node/client/login.h"
-#include "node/service/guest.h"
+#include "node/link/guest.h"
 #include "node/session/advance.h"
 
 int session_open(struct service *s, session_output_cb output, void *ctx,

@@ -15,7 +15,7 @@
 #include "node/report/cluster.h"
 #include "node/report/info.h"
 #include "node/service/features.h"
-#include "node/service/guest.h"
+#include "node/link/guest.h"
 #include "node/session/advance.h"
 #include "node/session/errors.h"
 #include "node/session/timeout.h"

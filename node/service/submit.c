@@ -1,6 +1,6 @@
 /* Accepts commands: refuses them, adds them to a MULTI, passes them to their
  * handler, or queues them as plain reads and writes. */
-#include "node/service/gateways.h"
+#include "node/link/gateways.h"
 #include "node/service/service.h"
 
 #include <assert.h>
@@ -23,7 +23,7 @@
 #include "node/client/roster.h"
 #include "node/command/key_slot.h"
 #include "node/resp/resp.h"
-#include "node/service/guest.h"
+#include "node/link/guest.h"
 #include "node/session/advance.h"
 #include "node/session/errors.h"
 #include "node/session/queue.h"

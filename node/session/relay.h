@@ -1,12 +1,12 @@
 /* The state that node/session and node/client need about a client that is
- * connected through a gateway, not directly. node/service/guest.c owns it.
+ * connected through a gateway, not directly. node/link/guest.c owns it.
  *
  * Thread: the loop. */
 #ifndef NODE_SESSION_RELAY_H
 #define NODE_SESSION_RELAY_H
 
 #include "node/command/stamp.h"
-#include "node/session/link_frame.h"
+#include "node/wire/link_frame.h"
 
 struct session;
 

@@ -6,7 +6,7 @@ import unittest
 from test_gateway_rules import Case, exchange
 from testbed import Refusal, until
 
-# See node/session/link_frame.h.
+# See node/wire/link_frame.h.
 OPEN, REQUEST, SESSION, RESTORES = 2, 3, 10, 32
 REPLY, CHANGED = 2, 7
 DOWN = struct.Struct('<BBIQQ')

@@ -14,7 +14,7 @@ from testbed import HOST, WAIT_S, Cluster, Connection, Gateway, Refusal, take_pr
 
 CTL, PROGRAM = take_programs()
 MIB = 1 << 20
-HEAD_BYTES, LINK_STATUS = 22, 1  # see node/session/link_frame.h
+HEAD_BYTES, LINK_STATUS = 22, 1  # see node/wire/link_frame.h
 SCRIPT = 'redis.call("INCR", KEYS[1]) return redis.call("INCR", KEYS[1])'
 
 

@@ -3,7 +3,7 @@
 #include <assert.h>
 
 #include "node/resp/resp.h"
-#include "node/session/link_frame.h"
+#include "node/wire/link_frame.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/unit/node/service/service_fixture.h"
 

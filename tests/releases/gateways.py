@@ -1,4 +1,4 @@
-"""Runs a gateway of any release, and plays one with version 1 of node/session/link_frame.h."""
+"""Runs a gateway of any release, and plays one with version 1 of node/wire/link_frame.h."""
 import contextlib
 import io
 import itertools

@@ -73,7 +73,7 @@ awk '
 # Print "user used" for each symbol that one object file takes from another, and
 # for each header that includes another, since headers have inline functions.
 dependencies() { # build
-    for layer in session report client admin service; do
+    for layer in session report client admin link service; do
         nm -A -P -g "$(find "$1" -name "libnode_$layer.a" | head -n 1)"
     done | awk '
         {
@@ -89,7 +89,7 @@ dependencies() { # build
                     print user[i], defined[symbol]
         }'
     (cd node && grep '^#include "node/' session/*.h report/*.h client/*.h admin/*.h \
-        service/*.h) | sed 's/:#include "node\// /; s/"$//'
+        link/*.h service/*.h) | sed 's/:#include "node\// /; s/"$//'
 }
 pairs=$(dependencies "$1" | sort -u)
 n_pairs=$(echo "$pairs" | grep -c '\.c$' || :)

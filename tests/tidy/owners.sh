@@ -58,7 +58,7 @@ check raftlog internal.h
 # changes of a list through a pointer; the types come from the declarations. The
 # counters and options have a header without a source, and so no owner.
 set -- node/session/*.[ch] node/report/*.[ch] node/client/*.[ch] node/admin/*.[ch] \
-    node/service/*.[ch]
+    node/link/*.[ch] node/service/*.[ch]
 awk -v files=" $* " '
     function complain(problem) {
         printf "%s:%d: %s\n", FILENAME, FNR, problem

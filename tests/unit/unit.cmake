@@ -32,6 +32,7 @@ set(fixtures_node_snapshots fault_file)
 set(fixtures_node_session service_fixture)
 set(fixtures_node_client service_fixture)
 set(fixtures_node_admin service_fixture)
+set(fixtures_node_link service_fixture)
 set(fixtures_node_service service_fixture)
 set(fixtures_node_daemon harness)
 

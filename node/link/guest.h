@@ -5,10 +5,10 @@
  * has LINK_WINDOW_BYTES unread. So no guest delays another.
  *
  * Thread: the loop. */
-#ifndef NODE_SERVICE_GUEST_H
-#define NODE_SERVICE_GUEST_H
+#ifndef NODE_LINK_GUEST_H
+#define NODE_LINK_GUEST_H
 
-#include "node/service/link.h"
+#include "node/link/link.h"
 
 enum {
     LINK_CLIENTS_MAX = 64 * 1024, /* on all links */

@@ -9,8 +9,8 @@
  * singly. So each gets its own refusal, as when the memory or a disk is full.
  *
  * Thread: the loop. */
-#ifndef NODE_SERVICE_BATCH_H
-#define NODE_SERVICE_BATCH_H
+#ifndef NODE_LINK_BATCH_H
+#define NODE_LINK_BATCH_H
 
 #include "node/session/session.h"
 

@@ -1,7 +1,7 @@
 /* The options that CLIENT TRACKING and CLIENT CACHING give a connection. A
  * zeroed mode is off. All pointers are borrowed. Pure. */
-#ifndef NODE_CLIENT_TRACKING_MODE_H
-#define NODE_CLIENT_TRACKING_MODE_H
+#ifndef NODE_COMMAND_TRACKING_MODE_H
+#define NODE_COMMAND_TRACKING_MODE_H
 
 #include "node/command/command.h"
 

@@ -5,8 +5,8 @@
  *         if (t->link.hash == hash && ...
  *
  * Thread: the loop. */
-#ifndef NODE_CLIENT_TABLE_H
-#define NODE_CLIENT_TABLE_H
+#ifndef UTIL_TABLE_H
+#define UTIL_TABLE_H
 
 #include <stdint.h>
 

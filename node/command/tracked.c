@@ -1,4 +1,4 @@
-#include "node/client/tracked.h"
+#include "node/command/tracked.h"
 
 #include <stdlib.h>
 

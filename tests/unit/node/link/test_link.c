@@ -1,7 +1,7 @@
 /* The node's side of a link. Client `a` of the fixture is the gateway. */
 #include "tests/unit/node/service/service_fixture.h"
 
-#include "node/service/link.h"
+#include "node/link/link.h"
 #include "tests/lib/golden.h"
 #include "tests/lib/line.h"
 

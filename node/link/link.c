@@ -1,4 +1,4 @@
-#include "node/service/link.h"
+#include "node/link/link.h"
 
 #include <string.h>
 

@@ -1,4 +1,4 @@
-#include "node/service/outbox.h"
+#include "node/link/outbox.h"
 
 #include <string.h>
 

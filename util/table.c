@@ -1,4 +1,4 @@
-#include "node/client/table.h"
+#include "util/table.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -7,8 +7,8 @@
  *   u64 session | u64 ms since its last frame | 80 bytes: address, then NULs
  *
  * Thread: the loop. */
-#ifndef NODE_SERVICE_GATEWAYS_H
-#define NODE_SERVICE_GATEWAYS_H
+#ifndef NODE_LINK_GATEWAYS_H
+#define NODE_LINK_GATEWAYS_H
 
 #include "node/client/peers.h"
 #include "node/report/overview.h"

@@ -11,8 +11,8 @@
  *
  * A link is "extended" if both sides are newer than release 0.4, which they
  * report by LINK_EXTENDED. Only then do they send the kinds marked so. */
-#ifndef NODE_SESSION_LINK_FRAME_H
-#define NODE_SESSION_LINK_FRAME_H
+#ifndef NODE_WIRE_LINK_FRAME_H
+#define NODE_WIRE_LINK_FRAME_H
 
 #include "util/byte.h"
 
@@ -61,7 +61,7 @@ enum link_up_kind {
     /* The client has closed its side. Unlike after LINK_END, the gateway still
      * repeats its requests after a failover. Number: an enum link_input. */
     LINK_EOF,
-    /* Extended: run several requests as one write (node/service/batch.h). The
+    /* Extended: run several requests as one write (node/link/batch.h). The
      * head is that of LINK_REQUEST. Arguments: a u16 argc for each request,
      * then the arguments of all. */
     LINK_BATCH,

@@ -1,8 +1,8 @@
 /* Joins the pieces of a guest's large frames (LINK_PIECE_UP).
  *
  * Thread: the loop. */
-#ifndef NODE_SERVICE_INBOX_H
-#define NODE_SERVICE_INBOX_H
+#ifndef NODE_LINK_INBOX_H
+#define NODE_LINK_INBOX_H
 
 #include "node/resp/resp.h"
 #include "node/session/core.h"

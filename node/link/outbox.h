@@ -2,10 +2,10 @@
  * the gateway has confirmed earlier ones. A large frame is sent in pieces.
  *
  * Thread: the loop. */
-#ifndef NODE_SERVICE_OUTBOX_H
-#define NODE_SERVICE_OUTBOX_H
+#ifndef NODE_LINK_OUTBOX_H
+#define NODE_LINK_OUTBOX_H
 
-#include "node/service/link.h"
+#include "node/link/link.h"
 
 struct outbox {
     struct link *link;

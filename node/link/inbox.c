@@ -1,4 +1,4 @@
-#include "node/service/inbox.h"
+#include "node/link/inbox.h"
 
 #include "util/number.h"
 

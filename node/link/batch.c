@@ -1,4 +1,4 @@
-#include "node/service/batch.h"
+#include "node/link/batch.h"
 
 #include <stdlib.h>
 
@@ -7,7 +7,7 @@
 #include "node/command/category.h"
 #include "node/command/rights.h"
 #include "node/resp/resp.h"
-#include "node/service/link.h"
+#include "node/link/link.h"
 #include "node/session/errors.h"
 #include "node/session/queue.h"
 #include "node/session/reads.h"

@@ -1,4 +1,4 @@
-/* Links: the connections of gateways (node/session/link_frame.h).
+/* Links: the connections of gateways (node/wire/link_frame.h).
  *
  * The session of such a connection is called the carrier. Each client on the
  * link has an ordinary session too (guest.h). The link itself has no rights. It
@@ -10,13 +10,13 @@
  * sends no write of the link to a leader again, and undoes none of its pops.
  *
  * Thread: the loop. */
-#ifndef NODE_SERVICE_LINK_H
-#define NODE_SERVICE_LINK_H
+#ifndef NODE_LINK_LINK_H
+#define NODE_LINK_LINK_H
 
 #include "node/command/user.h"
-#include "node/service/gateways.h"
+#include "node/link/gateways.h"
 #include "node/session/core.h"
-#include "node/session/link_frame.h"
+#include "node/wire/link_frame.h"
 
 #define LINK_ERROR_MEMORY                                                      \
     "OOM the stored replies of gateways exceed their memory limit; "           \

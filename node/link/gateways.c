@@ -1,4 +1,4 @@
-#include "node/service/gateways.h"
+#include "node/link/gateways.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -7,7 +7,7 @@
 #include "node/admin/operator.h"
 #include "node/client/client.h"
 #include "node/resp/resp.h"
-#include "node/service/link.h"
+#include "node/link/link.h"
 #include "node/session/queue.h"
 #include "node/session/reply.h"
 #include "util/number.h"

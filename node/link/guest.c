@@ -1,12 +1,12 @@
-#include "node/service/guest.h"
+#include "node/link/guest.h"
 
 #include <stdlib.h>
 #include <string.h>
 
 #include "node/client/client.h"
-#include "node/service/batch.h"
-#include "node/service/inbox.h"
-#include "node/service/outbox.h"
+#include "node/link/batch.h"
+#include "node/link/inbox.h"
+#include "node/link/outbox.h"
 #include "node/session/advance.h"
 #include "node/session/holder.h"
 #include "node/session/queue.h"

@@ -1,10 +1,10 @@
 /* The keys that clients may have in their caches, in a node or a gateway.
  *
  * A zeroed index is empty. Thread: the loop. */
-#ifndef NODE_CLIENT_TRACKED_H
-#define NODE_CLIENT_TRACKED_H
+#ifndef NODE_COMMAND_TRACKED_H
+#define NODE_COMMAND_TRACKED_H
 
-#include "node/client/table.h"
+#include "util/table.h"
 #include "util/byte.h"
 
 enum { TRACKED_KEY_BYTES = 144 }; /* with the tables, without the name */

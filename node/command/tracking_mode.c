@@ -1,4 +1,4 @@
-#include "node/client/tracking_mode.h"
+#include "node/command/tracking_mode.h"
 
 #include "node/resp/resp.h"
 
