@@ -15,10 +15,6 @@
 #include "node/net/server_log.h"
 
 enum {
-    /* Closing with unread input would reset the connection, and could lose the
-     * last reply. So the client gets this long to close its side. */
-    LINGER_MS = 1000,
-    KEEPALIVE_S = 60,
     BACKLOG = 4096,
     HANDSHAKES_MAX = 64,
     OTHER_FILES = 192 /* nodes, HTTP, handshakes and the loop */

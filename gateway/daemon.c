@@ -8,15 +8,6 @@
 #include "node/net/server_log.h"
 #include "util/value.h"
 
-enum {
-    NAP_US = 50,          /* the kernel adds up to 50 */
-    STOP_WAIT_MS = 10000, /* without --wait-ms */
-    STOP_EXTRA_MS = 1000, /* after --wait-ms, for the last replies */
-    /* The clients have left if none was connected for this long. Some
-       applications connect for each request. */
-    UNUSED_MS = 1000
-};
-
 static uint64_t now_ms(void *daemon)
 {
     return uv_now(&((struct daemon *)daemon)->loop);
@@ -76,7 +67,7 @@ static void nap_if_gathering(struct daemon *d)
     }
     uv_idle_start(&d->gathering, stay_awake);
     (void)ppoll(&(struct pollfd){.fd = d->held_fd, .events = POLLIN}, 1,
-                &(struct timespec){0, NAP_US * 1000L}, NULL);
+                &(struct timespec){0, GATHER_NAP_US * 1000L}, NULL);
 }
 
 static void flush(uv_prepare_t *prepare)

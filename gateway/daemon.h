@@ -5,6 +5,7 @@
 #define GATEWAY_DAEMON_H
 
 #include "gateway/logic/gateway.h"
+#include "gateway/logic/timing.h"
 #include "gateway/options.h"
 #include "node/net/acceptor.h"
 #include "node/net/http.h"

@@ -4,7 +4,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-enum { HTTP_TIMEOUT_MS = 10000, HTTP_LOOP_PERCENT = 5 };
+enum { HTTP_LOOP_PERCENT = 5 };
 
 static const char *unready(const struct daemon *d)
 {

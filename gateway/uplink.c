@@ -11,8 +11,6 @@
 #include <openssl/err.h>
 #include <openssl/ssl.h>
 
-enum { KEEPALIVE_S = 60, RELOAD_MS = 1000 };
-
 struct uplink {
     struct outlet outlet; /* first */
     struct daemon *daemon;

@@ -23,8 +23,8 @@ foreach(target ${parts})
   set_target_properties(${target} PROPERTIES POSITION_INDEPENDENT_CODE ON)
   # As fast as without it: calls within the library are not replaceable.
   target_compile_options(${target} PRIVATE -fno-semantic-interposition)
-  # The library has no network code and no command line.
-  list(APPEND objects "$<FILTER:$<TARGET_OBJECTS:${target}>,EXCLUDE,/(lookup|flag)[.]c>")
+  # The library needs no network code, command line or hash table.
+  list(APPEND objects "$<FILTER:$<TARGET_OBJECTS:${target}>,EXCLUDE,/(lookup|flag|table)[.]c>")
 endforeach()
 
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS symbols.txt)

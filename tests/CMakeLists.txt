@@ -24,7 +24,7 @@ include(unit/unit.cmake)
 # Fuzz targets (tests/fuzz/fuzz.h), here with some thousand mutations of the golden files.
 set(fuzz_libs_access service_fixture)
 set(fuzz_libs_link_up service_fixture)
-set(fuzz_libs_link_down gateway_logic)
+set(fuzz_libs_link_down gateway_check)
 set(fuzz_libs_backup_log node_snapshots)
 set(fuzz_libs_snapshot snapshot)
 set(fuzz_libs_collection node_store)

@@ -1,14 +1,10 @@
-/* Keeps the names of the keys that a client with CLIENT TRACKING has read, and
- * invalidates them when its node stops tracking them.
- *
- * The one message that invalidates all keys would need no names. But
- * rueidisaside can deadlock when that message arrives on an open connection. */
-#include "gateway/logic/private.h"
+#include "gateway/logic/cached.h"
 
 #include <stdlib.h>
 
-#include "node/command/tracking_mode.h"
+#include "gateway/logic/state.h"
 #include "node/command/once.h"
+#include "node/command/tracking_mode.h"
 #include "util/checksum.h"
 #include "util/number.h"
 
@@ -19,18 +15,16 @@ enum { NAMES_BYTES_MAX = 128 * 1024 * 1024, NAMES_SHARE = 8 };
 static void invalidate(void *caller, const struct bytes *key)
 {
     struct caller *c = caller;
-    size_t from = buffer_size(&c->out);
 
-    if (!c->settings.resp3 || c->is_finished) {
+    if (!c->settings.resp3 || caller_has_ended(c)) {
         return;
     }
-    buffer_printf(&c->out,
-                  key != NULL ? TRACKING_MESSAGE "*1\r\n" : TRACKING_DROP_ALL);
+    output_write(c, bytes_of(key != NULL ? TRACKING_MESSAGE "*1\r\n"
+                                         : TRACKING_DROP_ALL));
     if (key != NULL) {
-        resp_bulk(&c->out, key->data, key->size);
+        output_write_bulk(c, *key);
     }
-    c->n_output += buffer_size(&c->out) - from;
-    caller_wake(c);
+    callers_wake(c);
 }
 
 /* False: out of memory. */

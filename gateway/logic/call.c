@@ -1,14 +1,13 @@
-/* Copies a request of a client into a call, and classifies it: whether it
- * writes, blocks or changes the connection, and whether it may be repeated. */
-#include "gateway/logic/private.h"
+#include "gateway/logic/call.h"
 
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "node/command/blocking.h"
 #include "node/command/category.h"
 #include "node/command/once.h"
-#include "node/command/undo.h"
+#include "node/wire/link_frame.h"
 
 static size_t n_digits(size_t n)
 {
@@ -61,10 +60,9 @@ struct call *call_new(uint32_t argc, const struct bytes *argv)
     return call;
 }
 
-struct call *call_new_text(enum call_role role, const char *text)
+struct call *call_new_text(enum call_role role, struct bytes text)
 {
-    struct bytes arg = bytes_of(text);
-    struct call *call = call_new(1, &arg);
+    struct call *call = call_new(1, &text);
 
     if (call != NULL) {
         call->role = role;
@@ -74,7 +72,7 @@ struct call *call_new_text(enum call_role role, const char *text)
 
 struct call *call_new_refusal(const char *error, bool drops_reply)
 {
-    struct call *call = call_new_text(CALL_REFUSED, error);
+    struct call *call = call_new_text(CALL_REFUSED, bytes_of(error));
 
     if (call != NULL) {
         call->holds_writes = true; /* it aborts an open transaction */
@@ -83,17 +81,103 @@ struct call *call_new_refusal(const char *error, bool drops_reply)
     return call;
 }
 
+struct call *call_new_return(const struct undo_push *push)
+{
+    struct call *call =
+        push->argv != NULL ? call_new(push->argc, push->argv) : NULL;
+
+    if (call != NULL) {
+        call->role = CALL_RETURN;
+        call->is_write = true;
+        call->n_elements = push->n_elements;
+    }
+    return call;
+}
+
+struct call *call_new_batch(const struct call *first, unsigned n)
+{
+    uint8_t counts[sizeof(uint16_t) * LINK_BATCH_REQUESTS_MAX];
+    struct byte_writer w = byte_writer(counts, sizeof counts);
+    const struct call *end = first;
+    struct call *head, *batch;
+    size_t size = 0;
+
+    for (unsigned i = 0; i < n; i++, end = call_after(end)) {
+        byte_put_u16(&w, (uint16_t)end->argc);
+        size += end->size;
+    }
+    head = call_new(1, &(struct bytes){counts, n * sizeof(uint16_t)});
+    batch = head != NULL ? realloc(head, call_memory(head) + size) : NULL;
+    if (batch == NULL) {
+        call_free(head);
+        return NULL;
+    }
+    for (const struct call *part = first; part != end;
+         part = call_after(part)) {
+        memcpy(batch->args + batch->size, part->args, part->size);
+        batch->size += part->size;
+        batch->argc += part->argc;
+    }
+    batch->role = CALL_BATCH;
+    batch->is_write = true;
+    return batch;
+}
+
 struct call *call_copy(const struct call *call)
 {
     struct call *copy = malloc(call_memory(call));
 
     if (copy != NULL) {
         memcpy(copy, call, call_memory(call));
-        copy->state = CALL_WAITING;
-        copy->sequence = 0;
-        buffer_init(&copy->stored);
+        copy->queued =
+            (struct queue_entry){.waiting_ms = call->queued.waiting_ms,
+                                 .was_sent = call->queued.was_sent};
+        copy->stamp = (struct slots_claim){0};
     }
     return copy;
+}
+
+struct call *call_copy_unqueued(const struct call *queued)
+{
+    struct call *call = call_copy(queued);
+
+    if (call != NULL) {
+        call->role = CALL_PLAIN;
+        call->holds_writes = true;
+        call->is_setting = call->drops_reply = false;
+    }
+    return call;
+}
+
+struct call *call_copy_with(const struct call *call, const struct bytes *argv)
+{
+    struct call *copy = call_new(call->argc, argv);
+
+    assert(call->stamp.sequence == 0);
+    if (copy != NULL) {
+        size_t size = copy->size;
+
+        *copy = *call;
+        copy->size = size;
+    }
+    return copy;
+}
+
+void call_free(struct call *call)
+{
+    assert(call == NULL || call->stamp.sequence == 0);
+    free(call);
+}
+
+void call_hold_writes(struct call *call)
+{
+    assert(call->queued.state != CALL_SENT); /* queue.n_holding counts those */
+    call->holds_writes = true;
+}
+
+void call_drop_reply(struct call *call)
+{
+    call->drops_reply = true;
 }
 
 bool call_runs_after_exec(const struct call *call)
@@ -109,14 +193,6 @@ bool call_runs_after_exec(const struct call *call)
     }
     return (command_called_flags(call->command, n, names) &
             COMMAND_AFTER_EXEC) != 0;
-}
-
-void call_free(struct call *call)
-{
-    if (call != NULL) {
-        buffer_close(&call->stored);
-        free(call);
-    }
 }
 
 bool call_next_arg(struct bytes *rest, struct bytes *arg)
@@ -135,6 +211,12 @@ bool call_next_arg(struct bytes *rest, struct bytes *arg)
 }
 
 /* ---- classes ---- */
+
+static bool is_pubsub(const struct call *call)
+{
+    return call->command != NULL &&
+           strstr(call->command->name, "SUBSCRIBE") != NULL;
+}
 
 /* A subcommand with the wrong number of arguments changes nothing. */
 static bool subcommand_fits(const struct command *c, uint32_t argc,
@@ -298,13 +380,14 @@ struct call *call_classify(struct call_context *context, uint32_t argc,
 
     context->skips_reply = false;
     if (code == COMMAND_CODE_QUIT) {
-        call = call_new_text(CALL_FINAL, "+OK\r\n");
+        call = call_new_text(CALL_FINAL, bytes_of("+OK\r\n"));
     } else if (code == COMMAND_CODE_SHUTDOWN) {
-        call = call_new_text(CALL_REFUSED, "ERR SHUTDOWN is not available "
-                                           "through a gateway; ask a node");
+        call = call_new_text(CALL_REFUSED,
+                             bytes_of("ERR SHUTDOWN is not available "
+                                      "through a gateway; ask a node"));
     } else if (code == COMMAND_CODE_CLIENT &&
                sets_replies(context, argc, argv)) {
-        call = call_new_text(CALL_LOCAL, "+OK\r\n");
+        call = call_new_text(CALL_LOCAL, bytes_of("+OK\r\n"));
         is_skipped = context->skips_reply;
     } else if ((call = call_new(argc, argv)) == NULL) {
         return NULL;
@@ -319,13 +402,23 @@ struct call *call_classify(struct call_context *context, uint32_t argc,
     }
     if (call != NULL) {
         call->drops_reply = (context->is_muted || is_skipped) &&
-                            !(call->is_setting && call_is_pubsub(call));
+                            !(call->is_setting && is_pubsub(call));
     }
     return call;
 }
 
-bool call_is_pubsub(const struct call *call)
+struct call *call_refuse_next(struct call_context *context, const char *error)
 {
-    return call->command != NULL &&
-           strstr(call->command->name, "SUBSCRIBE") != NULL;
+    bool drops_reply = context->is_muted || context->skips_reply;
+
+    context->skips_reply = false;
+    return call_new_refusal(error, drops_reply);
+}
+
+void call_correct_context(struct call_context *context, bool is_in_multi)
+{
+    if (context->is_in_multi != is_in_multi) {
+        context->is_in_multi = is_in_multi;
+        context->multi_writes = context->multi_holds = false;
+    }
 }

@@ -9,6 +9,7 @@
 #ifndef GATEWAY_LOGIC_GATEWAY_H
 #define GATEWAY_LOGIC_GATEWAY_H
 
+#include "gateway/logic/stats.h"
 #include "node/resp/buffer.h"
 #include "node/wire/address.h"
 #include "node/wire/io.h"
@@ -18,8 +19,7 @@ enum {
     GATEWAY_NODES_MAX = GATEWAY_ENDPOINTS_MAX + CLUSTER_MEMBERS_MAX,
     /* Below STAMP_SLOTS, because each blocked client may hold a slot. */
     GATEWAY_CLIENTS_MAX = 15000,
-    GATEWAY_WRITES_MAX = 32,
-    GATEWAY_WAIT_MS = 30000
+    GATEWAY_WRITES_MAX = 32
 };
 
 struct gateway;
@@ -43,24 +43,9 @@ struct gateway_io {
 
 struct gateway_options {
     /* A request fails if no node serves it this long. 0: its client is closed
-     * after GATEWAY_WAIT_MS. */
+     * after WAIT_DEFAULT_MS (timing.h). */
     uint64_t wait_ms;
-    uint64_t memory_max; /* in bytes; see memory.c */
-};
-
-struct gateway_stats {
-    uint64_t n_clients, n_nodes, n_connected, memory;
-    uint64_t n_clients_total, n_requests, n_failovers;
-    uint64_t n_repeated;  /* requests that were sent again */
-    uint64_t n_recovered; /* replies from the slots of the session */
-    uint64_t n_clusterdown, n_unknown;
-    uint64_t n_closed; /* clients that the gateway or a node has closed */
-    uint64_t n_memory_refusals;
-    uint64_t n_batches;
-    /* Elements that were taken for a client which did not get them. A pop whose
-     * result stays unknown counts as one lost element. */
-    uint64_t n_elements_returned, n_elements_lost;
-    uint64_t n_returning; /* pops that are being undone */
+    uint64_t memory_max; /* in bytes; see memory.h */
 };
 
 /* Both arguments are copied. NULL: out of memory. */

@@ -1,20 +1,14 @@
-/* Decides whether the requests for the active link wait for more.
- *
- * Each message wakes the node, which costs it more than ten requests do.
- * Clients that were answered together send their next requests one after the
- * other. So while requests keep arriving, the gateway collects them until most
- * of the recently busy clients wait for a reply again. */
-#include "gateway/logic/private.h"
+#include "gateway/logic/gather.h"
 
 #include <assert.h>
+
+#include "gateway/logic/state.h"
 
 enum {
     CLIENTS_MIN = 24, /* fewer lose more by the delay than the node gains */
     WAITING_PERCENT = 90,
     CALLS_MAX = 256,
     BYTES_MAX = 64 * 1024,
-    QUIET_US = 200,
-    DELAY_US_MAX = 1000,
     PEAK_UNIT = 256,
     PEAK_DECAY = 32 /* each message lowers the peak by this part */
 };
@@ -23,7 +17,7 @@ void gather_add(struct caller *c, const struct call *call)
 {
     struct gather *x = &c->gateway->gather;
 
-    if (!call->is_blocking && c->n_prompt++ == 0) {
+    if (!call->is_blocking && c->gather.n_prompt++ == 0) {
         x->n_waiting++;
     }
     if (x->n_waiting * PEAK_UNIT > x->peak) {
@@ -34,8 +28,8 @@ void gather_add(struct caller *c, const struct call *call)
 
 void gather_remove(struct caller *c, const struct call *call)
 {
-    assert(call->is_blocking || c->n_prompt > 0);
-    if (!call->is_blocking && --c->n_prompt == 0) {
+    assert(call->is_blocking || c->gather.n_prompt > 0);
+    if (!call->is_blocking && --c->gather.n_prompt == 0) {
         c->gateway->gather.n_waiting--;
     }
 }
@@ -48,14 +42,14 @@ static bool wants_more(const struct gateway *g)
     return n_busy >= CLIENTS_MIN &&
            100 * x->n_waiting < WAITING_PERCENT * n_busy &&
            x->held.n_calls < CALLS_MAX &&
-           buffer_size(&g->active->out) < BYTES_MAX;
+           buffer_size(&g->choice.active->frames.out) < BYTES_MAX;
 }
 
 bool gateway_gathers(struct gateway *g, unsigned node, uint64_t now_us)
 {
     struct gathered *held = &g->gather.held;
 
-    if (g->active != &g->nodes[node] || held->n_calls == 0) {
+    if (g->choice.active != &g->nodes[node] || held->n_calls == 0) {
         return false;
     }
     if (held->n_calls > held->n_seen) {
@@ -63,8 +57,8 @@ bool gateway_gathers(struct gateway *g, unsigned node, uint64_t now_us)
         held->grown_us = now_us;
         held->n_seen = held->n_calls;
     }
-    if (wants_more(g) && now_us - held->grown_us < QUIET_US &&
-        now_us - held->since_us < DELAY_US_MAX) {
+    if (wants_more(g) && now_us - held->grown_us < GATHER_QUIET_US &&
+        now_us - held->since_us < GATHER_MAX_US) {
         return true;
     }
     *held = (struct gathered){0};

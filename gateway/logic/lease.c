@@ -1,82 +1,20 @@
-/* The gateway's session in the cluster (node/command/stamp.h).
- *
- * The first write or subscription opens the session. After a failover, the
- * gateway renews it with a higher epoch before it sends a write. The node
- * answers that renewal with the stored replies of all calls in doubt.
- *
- * Each try to open a session uses a new id. So a try that arrives late cannot
- * create a session again that has had writes and has ended. If the outcome of
- * a try is unknown, a renewal shows whether it has opened the session. */
-#include "gateway/logic/private.h"
+#include "gateway/logic/lease.h"
 
-#include <assert.h>
 #include <stdio.h>
 
-enum {
-    RENEW_MS = STAMP_KEEP_MS / 3,
-    RETRY_MS = 100,
-    RESUME_MS = 100, /* see gateway.resume_ms */
-    /* A renewal deletes the stored replies that have arrived. Renew early, at
-     * most every RELEASE_MS, once those above LARGE_BYTES total RELEASE_BYTES.
-     */
-    LARGE_BYTES = 1024,
-    RELEASE_BYTES = 1024 * 1024,
-    RELEASE_MS = 1000
-};
+#include "gateway/logic/recovery.h"
+#include "gateway/logic/state.h"
+
+/* A renewal deletes the stored replies that have arrived. Renew early, at
+ * most every RELEASE_MS, once those above LARGE_BYTES total RELEASE_BYTES. */
+enum { LARGE_BYTES = 1024, RELEASE_BYTES = 1024 * 1024 };
 
 bool lease_is_ready(struct gateway *g)
 {
     struct lease *l = &g->lease;
 
     l->is_wanted = true;
-    return l->is_current && g->resume_ms == 0;
-}
-
-bool lease_take_slot(struct gateway *g, struct call *call, bool is_pipelined)
-{
-    struct lease *l = &g->lease;
-
-    assert(l->is_current && l->session != 0 && call->sequence == 0);
-    /* A client that reads no replies keeps its slots. So pipelines may use only
-     * half of the slots, and the others serve one write of each client. */
-    if (is_pipelined && l->n_used - l->n_free >= STAMP_SLOTS / 2) {
-        return false;
-    }
-    if (l->n_free == 0 && l->n_used == STAMP_SLOTS) {
-        l->lacks_slots = true;
-        return false;
-    }
-    call->slot = l->n_free > 0 ? l->free[--l->n_free] : (uint16_t)l->n_used++;
-    call->session = l->session;
-    call->sequence = ++l->last_sequence;
-    assert(l->calls[call->slot] == NULL);
-    l->calls[call->slot] = call;
-    return true;
-}
-
-/* Another write may take the slot at once, even if this write may still run.
- * This write is then logged first, or it has an old epoch and cannot run. */
-void lease_release_slot(struct gateway *g, struct call *call)
-{
-    struct lease *l = &g->lease;
-
-    if (call->sequence != 0) {
-        assert(l->calls[call->slot] == call && l->n_free < l->n_used);
-        call->sequence = 0;
-        l->calls[call->slot] = NULL;
-        l->free[l->n_free++] = call->slot;
-        g->wakes_all |= l->lacks_slots;
-        l->lacks_slots = false;
-    }
-}
-
-void lease_move_slot(struct gateway *g, struct call *from, struct call *to)
-{
-    assert(from->sequence != 0 && g->lease.calls[to->slot] == from);
-    to->sequence = from->sequence;
-    from->sequence = 0;
-    g->lease.calls[to->slot] = to;
-    g->lease.has_orphans = true;
+    return l->is_current && g->failover.resume_ms == 0;
 }
 
 static bool says_ended(struct bytes reply, uint64_t session)
@@ -91,21 +29,15 @@ static bool says_ended(struct bytes reply, uint64_t session)
     return bytes_starts(reply, bytes_of(text));
 }
 
-/* A renewal follows the writes of all clients that had left the link when it
- * was sent. A newer courier needs the next one. */
 static void resolve_all(struct gateway *g)
 {
-    struct lease *l = &g->lease;
-
-    l->has_orphans = false;
-    LIST_FOR_EACH (struct caller, c, &g->callers, link) {
-        if (c->is_courier && c->n_in_doubt > 0 && c->change == l->n_changes) {
-            l->has_orphans = true;
-        } else {
+    returns_note_renewal(g);
+    LIST_FOR_EACH (struct caller, c, &g->callers.all, entry.link) {
+        if (!returns_needs_renewal(c)) {
             recovery_resolve(c);
         }
     }
-    g->wakes_all = true;
+    callers_wake_all(g);
 }
 
 static void drop_session(struct gateway *g)
@@ -124,13 +56,15 @@ bool lease_note_reply(struct gateway *g, const struct call *call,
 {
     struct lease *l = &g->lease;
 
-    l->large_bytes += reply.size > LARGE_BYTES ? reply.size : 0;
-    if (reply.size > 0 && !says_ended(reply, call->session)) {
+    if (reply.size > LARGE_BYTES) {
+        slots_count_large(g, reply.size);
+    }
+    if (reply.size > 0 && !says_ended(reply, call->stamp.session)) {
         return false;
     }
-    if (call->session == l->session && l->change == 0) {
+    if (call->stamp.session == l->session && l->change == 0) {
         drop_session(g);
-    } else if (call->session == l->session) {
+    } else if (call->stamp.session == l->session) {
         l->is_current = false; /* the change in progress will fail too */
     }
     return true;
@@ -143,14 +77,17 @@ void lease_link_lost(struct gateway *g)
     l->change = 0;
     l->is_current = false;
     l->retry_ms = 0;
-    buffer_clear(&l->refusal);
+    buffer_close(&l->refusal);
 }
 
-static void changed(struct gateway *g, struct bytes reply)
+void lease_changed(struct gateway *g, struct bytes reply)
 {
     struct lease *l = &g->lease;
     int change = l->change;
 
+    if (change == 0) {
+        return;
+    }
     l->change = 0;
     buffer_clear(&l->refusal);
     if (change == STAMP_CLOSE) {
@@ -164,9 +101,10 @@ static void changed(struct gateway *g, struct bytes reply)
                           "session_opened session=%016llx",
                           (unsigned long long)l->session);
         }
-        if (!l->is_current || l->has_orphans) {
-            g->resume_ms =
-                l->is_current ? g->resume_ms : gateway_now_ms(g) + RESUME_MS;
+        if (!l->is_current) {
+            failover_hold_writes(g);
+        }
+        if (!l->is_current || g->returns.has_orphans) {
             l->is_current = true;
             resolve_all(g);
         }
@@ -179,23 +117,8 @@ static void changed(struct gateway *g, struct bytes reply)
         l->retry_ms = gateway_now_ms(g) + RETRY_MS;
         if (!is_unknown && !bytes_starts(reply, bytes_of("-CLUSTERDOWN "))) {
             buffer_append(&l->refusal, reply.data, reply.size);
-            g->wakes_all = true;
+            callers_wake_all(g);
         }
-    }
-}
-
-void lease_frame(struct gateway *g, const struct link_head *head,
-                 struct bytes body)
-{
-    struct call *call =
-        head->client < STAMP_SLOTS ? g->lease.calls[head->client] : NULL;
-
-    if (head->kind == LINK_CHANGED && g->lease.change != 0) {
-        changed(g, body);
-    } else if (head->kind == LINK_STORED && call != NULL &&
-               call->state == CALL_IN_DOUBT && call->sequence == head->number) {
-        buffer_clear(&call->stored);
-        buffer_append(&call->stored, body.data, body.size);
     }
 }
 
@@ -205,14 +128,15 @@ static int next_change(const struct gateway *g)
     const struct lease *l = &g->lease;
     uint64_t age_ms = gateway_real_ms(g) - l->renewed_ms;
 
-    if (g->is_stopping && list_is_empty(&g->callers)) {
+    if (g->ending.is_stopping && list_is_empty(&g->callers.all)) {
         return l->session != 0 ? STAMP_CLOSE : 0;
     }
     if (l->session == 0) {
         return l->is_wanted ? STAMP_OPEN : 0;
     }
-    return !l->is_current || l->has_orphans || age_ms >= RENEW_MS ||
-                   (l->large_bytes >= RELEASE_BYTES && age_ms >= RELEASE_MS)
+    return !l->is_current || g->returns.has_orphans || age_ms >= RENEW_MS ||
+                   (g->slots.large_bytes >= RELEASE_BYTES &&
+                    age_ms >= RELEASE_MS)
                ? STAMP_RENEW
                : 0;
 }
@@ -236,20 +160,16 @@ void lease_flush(struct gateway *g)
     l->epoch += !l->is_current;
     l->n_changes++;
     l->asked_ms = gateway_real_ms(g);
-    l->large_bytes = 0;
-    size = l->change == STAMP_RENEW ? (l->n_used + 7) / 8 : 0;
-    memset(in_use, 0, sizeof in_use);
-    for (unsigned slot = 0; slot < l->n_used; slot++) {
-        in_use[slot / 8] |= (uint8_t)((l->calls[slot] != NULL) << slot % 8);
-    }
-    node_put_text(node,
-                  &(struct link_head){.kind = LINK_SESSION,
-                                      .flags = l->is_current && !l->has_orphans
-                                                   ? 0
-                                                   : LINK_RESUMES,
-                                      .slot = (uint16_t)l->change,
-                                      .small = l->epoch,
-                                      .client = l->session,
-                                      .number = l->last_sequence + 1},
-                  (struct bytes){in_use, size});
+    size = slots_list_used(g, in_use);
+    frames_put_text(
+        node,
+        &(struct link_head){.kind = LINK_SESSION,
+                            .flags = l->is_current && !g->returns.has_orphans
+                                         ? 0
+                                         : LINK_RESUMES,
+                            .slot = (uint16_t)l->change,
+                            .small = l->epoch,
+                            .client = l->session,
+                            .number = g->slots.last_sequence + 1},
+        (struct bytes){in_use, l->change == STAMP_RENEW ? size : 0});
 }

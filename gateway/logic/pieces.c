@@ -1,9 +1,8 @@
-/* Carries large frames in pieces, between which the frames of other clients
- * pass. Each side confirms the pieces that it gets. That keeps the queues of
- * the sockets short, and shows that a slow link is alive. */
-#include "gateway/logic/private.h"
+#include "gateway/logic/pieces.h"
 
 #include <assert.h>
+
+#include "gateway/logic/state.h"
 
 /* ---- to the node ---- */
 
@@ -11,18 +10,17 @@ void pieces_put(struct caller *c, const struct link_head *head, uint32_t argc,
                 struct bytes args)
 {
     struct gateway *g = c->gateway;
-    bool is_listed = buffer_size(&c->upload) > 0;
+    bool is_listed = buffer_size(&c->pieces.upload) > 0;
 
-    if (!is_listed && !c->upload.failed &&
+    if (!is_listed && !c->pieces.upload.failed &&
         (args.size <= LINK_PIECE_BYTES ||
-         (g->active->flags & LINK_EXTENDED) == 0)) {
-        node_put(g->active, head, argc, args);
+         (g->choice.active->flags & LINK_EXTENDED) == 0)) {
+        frames_put(g->choice.active, head, argc, args);
         return;
     }
-    frame_put(&c->upload, head, argc, args);
-    g->active->n_frames++;
-    if (!is_listed && buffer_size(&c->upload) > 0) {
-        list_append(&g->uploads, &c->upload_link);
+    frames_put_to(g->choice.active, &c->pieces.upload, head, argc, args);
+    if (!is_listed && buffer_size(&c->pieces.upload) > 0) {
+        list_append(&g->pieces.uploads, &c->pieces.upload_link);
     }
 }
 
@@ -32,32 +30,33 @@ void pieces_put_text(struct caller *c, const struct link_head *head,
     struct buffer arg = {0};
 
     resp_text(&arg, text);
-    c->upload.failed |= arg.failed;
+    c->pieces.upload.failed |= arg.failed;
     pieces_put(c, head, 1, buffer_bytes(&arg));
     buffer_close(&arg);
 }
 
 void pieces_flush(struct gateway *g)
 {
-    while (!list_is_empty(&g->uploads) &&
-           g->piece_bytes < LINK_PIECES_BYTES_MAX) {
-        struct caller *c =
-            LIST_ITEM(list_pop(&g->uploads), struct caller, upload_link);
-        struct bytes piece = buffer_bytes(&c->upload);
+    while (!list_is_empty(&g->pieces.uploads) &&
+           g->pieces.sent_bytes < LINK_PIECES_BYTES_MAX) {
+        struct caller *c = LIST_ITEM(list_pop(&g->pieces.uploads),
+                                     struct caller, pieces.upload_link);
+        struct bytes piece = buffer_bytes(&c->pieces.upload);
 
-        assert(c->stage == CALLER_RESTORED && !c->upload.failed);
+        assert(c->attachment.stage == CALLER_RESTORED &&
+               !c->pieces.upload.failed);
         piece.size =
             piece.size < LINK_PIECE_BYTES ? piece.size : LINK_PIECE_BYTES;
-        node_put_text(
-            g->active,
-            &(struct link_head){.kind = LINK_PIECE_UP, .client = c->by_id.hash},
-            piece);
-        g->piece_bytes += piece.size;
-        buffer_consume(&c->upload, piece.size);
-        if (buffer_size(&c->upload) > 0) {
-            list_append(&g->uploads, &c->upload_link);
+        frames_put_text(g->choice.active,
+                        &(struct link_head){.kind = LINK_PIECE_UP,
+                                            .client = c->attachment.by_id.hash},
+                        piece);
+        g->pieces.sent_bytes += piece.size;
+        buffer_consume(&c->pieces.upload, piece.size);
+        if (buffer_size(&c->pieces.upload) > 0) {
+            list_append(&g->pieces.uploads, &c->pieces.upload_link);
         } else {
-            buffer_close(&c->upload);
+            buffer_close(&c->pieces.upload);
         }
     }
 }
@@ -65,35 +64,39 @@ void pieces_flush(struct gateway *g)
 static void note_progress(struct gateway *g)
 {
     if (gateway_serving(g) != NULL) {
-        g->moved_ms = gateway_now_ms(g);
+        g->pieces.moved_ms = gateway_now_ms(g);
     }
 }
 
 void pieces_taken(struct gateway *g, uint64_t size)
 {
-    g->piece_bytes -= size < g->piece_bytes ? size : g->piece_bytes;
+    g->pieces.sent_bytes -=
+        size < g->pieces.sent_bytes ? size : g->pieces.sent_bytes;
     note_progress(g);
 }
 
 /* ---- from the node ---- */
 
-void pieces_receive(struct caller *c, struct bytes piece, uint64_t rest)
+bool pieces_receive(struct caller *c, struct bytes piece, uint64_t rest)
 {
     struct gateway *g = c->gateway;
 
-    if (g->downloader == NULL) {
-        g->downloader = c;
+    if (g->pieces.downloader == NULL) {
+        g->pieces.downloader = c;
     }
-    if (g->downloader == c && rest <= g->options.memory_max) {
-        (void)buffer_reserve(&c->download, rest);
+    if (g->pieces.downloader == c && rest <= g->options.memory_max) {
+        (void)buffer_reserve(&c->pieces.download, rest);
     }
-    buffer_append(&c->download, piece.data, piece.size);
-    c->n_unconfirmed += piece.size;
+    buffer_append(&c->pieces.download, piece.data, piece.size);
+    c->pieces.n_unconfirmed += piece.size;
     note_progress(g);
-    caller_wake(c);
-    if (c->download.failed) {
-        caller_finish(c, "memory");
-    }
+    callers_wake(c);
+    return !c->pieces.download.failed;
+}
+
+void pieces_note_stored(struct gateway *g)
+{
+    g->pieces.moved_ms = g->choice.active->heard_ms;
 }
 
 /* Only a complete reply can leave, so parts must not fill the memory. */
@@ -101,35 +104,39 @@ void pieces_confirm(struct caller *c)
 {
     struct gateway *g = c->gateway;
 
-    if (c->n_unconfirmed == 0) {
+    if (c->pieces.n_unconfirmed == 0) {
         return;
     }
-    if (g->downloader == NULL) {
-        g->downloader = c;
+    if (g->pieces.downloader == NULL) {
+        g->pieces.downloader = c;
     }
-    if (g->downloader != c && g->stats.memory > g->options.memory_max / 8) {
-        g->lacks_download = true;
+    if (g->pieces.downloader != c &&
+        g->memory.bytes > g->options.memory_max / 8) {
+        g->pieces.lacks_download = true;
         return;
     }
-    node_put(g->active,
-             &(struct link_head){.kind = LINK_PIECE_READ,
-                                 .client = c->by_id.hash,
-                                 .number = c->n_unconfirmed},
-             0, (struct bytes){NULL, 0});
-    c->n_unconfirmed = 0;
+    frames_put(g->choice.active,
+               &(struct link_head){.kind = LINK_PIECE_READ,
+                                   .client = c->attachment.by_id.hash,
+                                   .number = c->pieces.n_unconfirmed},
+               0, (struct bytes){NULL, 0});
+    c->pieces.n_unconfirmed = 0;
 }
 
 struct buffer pieces_take(struct caller *c)
 {
     struct gateway *g = c->gateway;
-    struct buffer pieces = c->download;
+    struct buffer pieces = c->pieces.download;
 
-    buffer_init(&c->download);
-    c->n_unconfirmed = 0; /* the node counts again from 0 for the next frame */
-    if (g->downloader == c) {
-        g->downloader = NULL;
-        g->wakes_all |= g->lacks_download;
-        g->lacks_download = false;
+    buffer_init(&c->pieces.download);
+    c->pieces.n_unconfirmed =
+        0; /* the node counts again from 0 for the next frame */
+    if (g->pieces.downloader == c) {
+        g->pieces.downloader = NULL;
+        if (g->pieces.lacks_download) {
+            callers_wake_all(g);
+        }
+        g->pieces.lacks_download = false;
     }
     return pieces;
 }
@@ -139,8 +146,13 @@ void pieces_drop(struct caller *c)
     struct buffer pieces = pieces_take(c);
 
     buffer_close(&pieces);
-    if (buffer_size(&c->upload) > 0) {
-        list_remove(&c->gateway->uploads, &c->upload_link);
+    if (buffer_size(&c->pieces.upload) > 0) {
+        list_remove(&c->gateway->pieces.uploads, &c->pieces.upload_link);
     }
-    buffer_close(&c->upload);
+    buffer_close(&c->pieces.upload);
+}
+
+void pieces_link_lost(struct gateway *g)
+{
+    g->pieces.sent_bytes = 0;
 }

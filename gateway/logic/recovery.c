@@ -1,32 +1,19 @@
-/* Answers the calls that no node answers: from their stored replies after a
- * failover, or with an error when they have waited too long.
- *
- * By the invariant of dispatch.c, the calls through the last stored reply must
- * not be repeated, and all later calls have had no effect. */
-#include "gateway/logic/private.h"
+#include "gateway/logic/recovery.h"
 
 #include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
 
-/* Time on a link counts as service, unless a client has lost this many links
- * without a reply. So a call that ends every link does fail. */
-enum { LOST_LINKS_MAX = 3 };
+#include "gateway/logic/answer.h"
+#include "gateway/logic/locals.h"
+#include "gateway/logic/state.h"
 
 void recovery_link_lost(struct caller *c, uint64_t served_ms)
 {
-    if (c->n_sent + c->n_restoring > 0) {
-        /* A blocked client or a slow reader does not wait for the node. */
-        c->n_lost_links += c->n_sent > 0 ? !caller_first(c)->is_blocking &&
-                                               buffer_size(&c->out) == 0
-                                         : !list_is_empty(&c->calls);
-        if (c->n_lost_links < LOST_LINKS_MAX && served_ms > c->progress_ms) {
-            c->progress_ms = served_ms;
-        }
-    }
-    dispatch_detach(c, true);
+    queue_note_lost_link(c, served_ms);
+    attachment_detach(c, true);
     if (c->settings.is_monitor) {
-        caller_finish(c, "monitor");
+        ending_finish(c, "monitor");
     }
 }
 
@@ -34,13 +21,13 @@ void recovery_link_lost(struct caller *c, uint64_t served_ms)
 static void fail_first(struct caller *c, const char *cause)
 {
     struct gateway_stats *stats = &c->gateway->stats;
-    bool is_in_doubt = caller_first(c)->state == CALL_IN_DOUBT;
+    bool is_in_doubt = caller_first(c)->queued.state == CALL_IN_DOUBT;
     char text[ERR_MESSAGE_MAX];
 
-    assert(c->n_sent == 0);
-    for (unsigned n = caller_first(c)->role == CALL_BATCH ? batch_dissolve(c)
+    assert(c->queue.n_sent == 0);
+    for (unsigned n = caller_first(c)->role == CALL_BATCH ? queue_dissolve(c)
                                                           : 1;
-         n > 0 && !c->is_finished; n--) {
+         n > 0 && !caller_has_ended(c); n--) {
         bool may_have_run = is_in_doubt && (caller_first(c)->is_write ||
                                             caller_first(c)->is_single_try);
 
@@ -52,7 +39,7 @@ static void fail_first(struct caller *c, const char *cause)
             cause);
         stats->n_unknown += may_have_run && !c->is_courier;
         stats->n_clusterdown += !may_have_run && !c->is_courier;
-        caller_answer(c, bytes_of(text));
+        answer_first(c, bytes_of(text));
     }
 }
 
@@ -62,7 +49,7 @@ static void fail_first(struct caller *c, const char *cause)
  * attempt changes the group but finds no entry, and must then wait on. */
 static bool has_stored_reply(const struct call *call)
 {
-    struct bytes reply = buffer_bytes(&call->stored);
+    struct bytes reply = buffer_bytes(&call->stamp.stored);
 
     return reply.size > 0 && !(call->is_blocking && reply_is_null(reply));
 }
@@ -70,8 +57,9 @@ static bool has_stored_reply(const struct call *call)
 /* Whether the gateway cannot find out any more if a write has run. */
 static bool is_lost(const struct gateway *g, const struct call *call)
 {
-    return call->sequence != 0 &&
-           (call->session != g->lease.session || call->stored.failed);
+    return call->stamp.sequence != 0 &&
+           (call->stamp.session != g->lease.session ||
+            call->stamp.stored.failed);
 }
 
 /* Answer the first call, which must not be sent again: this call or a later one
@@ -80,10 +68,10 @@ static bool is_lost(const struct gateway *g, const struct call *call)
 static void answer_past(struct caller *c)
 {
     struct call *call = caller_first(c);
-    struct buffer reply = call->stored;
 
-    if (has_stored_reply(call) && !reply.failed) {
-        buffer_init(&call->stored);
+    if (has_stored_reply(call) && !call->stamp.stored.failed) {
+        struct buffer reply = slots_take_stored(call);
+
         if (c->settings.resp3) {
             resp3_convert(&reply, 0);
         }
@@ -91,14 +79,13 @@ static void answer_past(struct caller *c)
             returns_count_unknown(c);
         }
         c->gateway->stats.n_recovered++;
-        c->gateway->lease.large_bytes += buffer_size(&reply);
-        c->progress_ms = gateway_now_ms(c->gateway);
-        c->n_lost_links = 0;
+        slots_count_large(c->gateway, buffer_size(&reply));
+        queue_note_reply(c);
         (call->role == CALL_EXEC ? locals_answer
-                                 : caller_answer)(c, buffer_bytes(&reply));
+                                 : answer_first)(c, buffer_bytes(&reply));
         buffer_close(&reply);
     } else if (call->role == CALL_MULTI || call->role == CALL_QUEUED) {
-        caller_answer(
+        answer_first(
             c, bytes_of(call->role == CALL_MULTI ? "+OK\r\n" : "+QUEUED\r\n"));
     } else if (is_lost(c->gateway, call)) {
         returns_count_unknown(c);
@@ -108,7 +95,7 @@ static void answer_past(struct caller *c)
             fail_first(c, "the session of the gateway has ended");
         }
     } else {
-        caller_set_state(c, call, CALL_WAITING);
+        queue_set_state(c, call, CALL_WAITING);
         fail_first(c, "a node refused the write, and its error was lost");
     }
 }
@@ -117,27 +104,26 @@ void recovery_resolve(struct caller *c)
 {
     uint64_t n = 0, n_past = 0;
 
-    if (c->n_in_doubt == 0) {
+    if (c->queue.n_in_doubt == 0) {
         return;
     }
-    assert(c->n_sent == 0);
-    LIST_FOR_EACH (struct call, call, &c->calls, link) {
+    assert(c->queue.n_sent == 0);
+    LIST_FOR_EACH (struct call, call, &c->queue.calls, link) {
         n++;
-        if (call->state == CALL_IN_DOUBT &&
+        if (call->queued.state == CALL_IN_DOUBT &&
             (has_stored_reply(call) || is_lost(c->gateway, call))) {
             n_past = n;
         }
     }
-    for (n = 0; n < n_past && !c->is_finished; n++) {
+    for (n = 0; n < n_past && !caller_has_ended(c); n++) {
         answer_past(c);
     }
     if (n_past > 0) {
         cached_invalidate(c); /* no node tracks the keys of a stored reply */
     }
-    LIST_FOR_EACH (struct call, call, &c->calls, link) {
-        if (call->state == CALL_IN_DOUBT && !call->is_single_try) {
-            buffer_close(&call->stored);
-            caller_set_state(c, call, CALL_WAITING);
+    LIST_FOR_EACH (struct call, call, &c->queue.calls, link) {
+        if (call->queued.state == CALL_IN_DOUBT && !call->is_single_try) {
+            queue_set_state(c, call, CALL_WAITING);
         }
     }
 }
@@ -148,7 +134,7 @@ void recovery_resolve(struct caller *c)
  * detached, and the node gets its state again. */
 static void fail_unsent(struct caller *c, const char *cause)
 {
-    dispatch_detach(c, false);
+    attachment_detach(c, false);
     returns_abandon(c);
     fail_first(c, cause);
 }
@@ -176,9 +162,9 @@ static bool is_overdue(const struct caller *c)
 {
     const struct gateway *g = c->gateway;
 
-    return !c->is_courier && caller_waited_ms(c) >= g->options.wait_ms &&
-           (c->n_lost_links >= LOST_LINKS_MAX ||
-            gateway_now_ms(g) - g->moved_ms >= g->options.wait_ms);
+    return !c->is_courier && queue_waited_ms(c) >= g->options.wait_ms &&
+           (c->queue.n_lost_links >= QUEUE_LOST_LINKS_MAX ||
+            gateway_now_ms(g) - g->pieces.moved_ms >= g->options.wait_ms);
 }
 
 static void fail_overdue(struct caller *c)
@@ -192,48 +178,12 @@ static void fail_overdue(struct caller *c)
     fail_unsent(c, cause);
 }
 
-void recovery_note_departure(const struct caller *c)
-{
-    struct gateway *g = c->gateway;
-
-    if (!g->closes_overdue || g->refuses_ms != 0 ||
-        gateway_serving(g) != NULL) {
-        return;
-    }
-    LIST_FOR_EACH (struct call, call, &c->calls, link) {
-        if (call->sequence != 0 && !call->is_blocking && call->undo_code == 0) {
-            g->refuses_ms = gateway_now_ms(g);
-            node_io_event(&g->io.base, EVENT_WARN,
-                          "requests_refused reason=write_in_doubt");
-            return;
-        }
-    }
-}
-
-static bool may_be_retry(const struct caller *c, const struct call *call)
-{
-    return c->gateway->refuses_ms != 0 &&
-           call->waiting_ms >= c->gateway->refuses_ms && !c->is_courier &&
-           list_is_empty(&c->settings.subscribed);
-}
-
-/* Every library survives a Redis that is down, but some exit at an error that
- * they do not know. */
-static void close_overdue(struct caller *c)
-{
-    c->gateway->stats.n_unknown += c->n_in_doubt;
-    c->gateway->stats.n_clusterdown += c->n_in_doubt == 0;
-    recovery_note_departure(c);
-    caller_finish(c, "not_served");
-}
-
 static bool lacks_session(const struct caller *c, const struct call *call)
 {
     const struct lease *l = &c->gateway->lease;
 
-    return call->is_write && c->n_in_doubt == 0 && !l->is_current &&
-           c->stage == CALLER_RESTORED && c->n_restoring == 0 &&
-           buffer_size(&l->refusal) > 0;
+    return call->is_write && c->queue.n_in_doubt == 0 && !l->is_current &&
+           caller_is_attached(c) && buffer_size(&l->refusal) > 0;
 }
 
 void recovery_answer(struct caller *c)
@@ -242,30 +192,30 @@ void recovery_answer(struct caller *c)
     /* The calls after a failed setting, such as a login, must not run. */
     bool has_failed_setting = false;
 
-    while ((call = caller_first(c)) != NULL && call == c->unsent &&
-           c->retry_ms == 0) {
+    while ((call = caller_first(c)) != NULL && call == c->queue.unsent &&
+           c->queue.retry_ms == 0) {
         struct bytes rest = call_args(call), reply;
 
         if (call_is_local(call)) {
             (void)call_next_arg(&rest, &reply);
-            caller_answer(c, reply);
-        } else if (call->state == CALL_IN_DOUBT && call->is_single_try) {
+            answer_first(c, reply);
+        } else if (call->queued.state == CALL_IN_DOUBT && call->is_single_try) {
             fail_unsent(c, "the node failed before it replied");
-        } else if (c->has_given_up && c->n_in_doubt == 0) {
+        } else if (ending_fails_unsent(c)) {
             fail_unsent(c, "the client closed its connection while it waited");
-        } else if (may_be_retry(c, call)) {
+        } else if (ending_may_be_retry(c, call)) {
             c->gateway->stats.n_clusterdown++;
-            caller_finish(c, NULL);
+            ending_finish(c, NULL);
         } else if (lacks_session(c, call)) {
-            dispatch_detach(c, false);
-            caller_answer(c, buffer_bytes(&c->gateway->lease.refusal));
+            attachment_detach(c, false);
+            answer_first(c, buffer_bytes(&c->gateway->lease.refusal));
         } else if (!has_failed_setting && !is_overdue(c)) {
             break;
         } else if (c->gateway->closes_overdue) {
-            close_overdue(c);
+            ending_finish_overdue(c);
         } else if (!has_failed_setting && needs_no_node(c, call)) {
-            dispatch_detach(c, false);
-            caller_answer(c, bytes_of("+OK\r\n"));
+            attachment_detach(c, false);
+            answer_first(c, bytes_of("+OK\r\n"));
         } else {
             has_failed_setting |= call->is_setting && call->role == CALL_PLAIN;
             fail_overdue(c);

@@ -1,42 +1,34 @@
-/* Pushes back the elements that a pop has taken for a client which does not get
- * them.
- *
- * A "courier" does that: a caller without a socket, with the login of the
- * client. Its pushes are ordinary writes, so they run once through any
- * failover. A courier also takes over a pop in doubt. Its stored reply then
- * goes to the courier's output, which is discarded like that of a broken
- * client.
- *
- * Failure cases, which n_elements_lost counts:
- * - The result of a pop or a push stays unknown.
- * - The pop was part of a transaction, which must not be undone in part.
- * - A part of the reply has left, or the gateway has no memory for it.
- * - The push is refused for its user or the type of its key, or for
- * PATIENCE_MS. */
-#include "gateway/logic/private.h"
+#include "gateway/logic/returns.h"
 
 #include <assert.h>
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "node/command/undo.h"
+#include "gateway/logic/state.h"
 
-enum { RETRY_MS = 100, PATIENCE_MS = 60 * 60 * 1000 };
+/* A pop whose reply has not left completely. */
+struct taken {
+    struct list_link link;
+    struct call *pop; /* a copy */
+    uint8_t db;
+    uint32_t n_elements;
+    uint64_t reply_begin, reply_end; /* offsets in all output */
+};
 
 static void count_lost(struct gateway *g, uint64_t n, const char *reason)
 {
     g->stats.n_elements_lost += n;
-    g->loss_reason = n > 0 ? reason : g->loss_reason;
+    g->returns.n_unlogged += n;
+    g->returns.loss_reason = n > 0 ? reason : g->returns.loss_reason;
 }
 
 void returns_log(struct gateway *g)
 {
-    if (g->stats.n_elements_lost > g->n_losses_logged) {
+    if (g->returns.n_unlogged > 0) {
         node_io_event(&g->io.base, EVENT_WARN,
                       "elements_lost count=%" PRIu64 " reason=%s",
-                      g->stats.n_elements_lost - g->n_losses_logged,
-                      g->loss_reason);
-        g->n_losses_logged = g->stats.n_elements_lost;
+                      g->returns.n_unlogged, g->returns.loss_reason);
+        g->returns.n_unlogged = 0;
     }
 }
 
@@ -60,31 +52,38 @@ static uint64_t n_pops(const struct caller *c)
 {
     const struct call *call = caller_first(c);
 
-    return call->role == CALL_BATCH  ? count_pops(&c->batched)
+    return call->role == CALL_BATCH  ? count_pops(&c->queue.batched)
            : call->role == CALL_EXEC ? call->n_elements
                                      : is_pop(call);
 }
 
 bool returns_awaits_elements(const struct caller *c)
 {
-    LIST_FOR_EACH (struct call, call, &c->calls, link) {
+    LIST_FOR_EACH (struct call, call, &c->queue.calls, link) {
         if (is_pop(call) || call->is_blocking || call->n_elements > 0) {
             return true;
         }
     }
-    return count_pops(&c->batched) > 0 || !list_is_empty(&c->taken);
+    return count_pops(&c->queue.batched) > 0 ||
+           !list_is_empty(&c->returns.taken);
 }
 
-/* NULL: out of memory. */
-static struct caller *courier_new(const struct caller *client, unsigned db)
+/* With CLIENT_GAVE_UP, the courier never sends its calls. NULL: out of memory.
+ */
+static struct caller *courier_new(const struct caller *client, unsigned db,
+                                  enum ending_client side)
 {
-    struct caller *c = caller_new_courier(client->gateway);
+    struct caller *c = callers_add(
+        &(struct caller){.gateway = client->gateway,
+                         .is_courier = true,
+                         .ending = {.client = side, .gateway = ENDING_DRAINING},
+                         .returns.change = client->gateway->lease.n_changes},
+        client->address);
 
-    if (c == NULL || !settings_inherit(&c->settings, &client->settings, db)) {
-        return NULL; /* a caller without calls ends at the next flush */
-    }
-    memcpy(c->address, client->address, sizeof c->address);
-    return c;
+    /* A caller without calls ends at the next flush. */
+    return c != NULL && settings_inherit(&c->settings, &client->settings, db)
+               ? c
+               : NULL;
 }
 
 /* ---- pops whose reply is known ---- */
@@ -97,26 +96,23 @@ static bool add_pushes(struct caller *courier, struct undo *undo)
     while (undo_n_elements(undo) > 0) {
         struct undo_push push = undo_next(undo);
 
-        call = push.argv != NULL ? call_new(push.argc, push.argv) : NULL;
+        call = call_new_return(&push);
         free(push.argv);
         if (call == NULL) {
             return false;
         }
-        call->role = CALL_RETURN;
-        call->is_write = true;
-        call->n_elements = push.n_elements;
-        call->waiting_ms = gateway_now_ms(courier->gateway);
-        caller_insert(courier, last, call);
+        queue_insert(courier, last, call, gateway_now_ms(courier->gateway));
         last = call;
         undo_drop(undo, push.n_elements);
     }
     return true;
 }
 
-static void push_back(const struct caller *c, const struct call *pop,
+static void push_back(const struct caller *c, const struct taken *t,
                       struct bytes reply)
 {
-    struct caller *courier = courier_new(c, pop->db);
+    const struct call *pop = t->pop;
+    struct caller *courier = courier_new(c, t->db, CLIENT_OPEN);
     struct bytes rest = call_args(pop), key;
     struct undo undo = {.code = pop->undo_code};
 
@@ -125,7 +121,7 @@ static void push_back(const struct caller *c, const struct call *pop,
     if (courier == NULL ||
         !undo_parse(&undo, undo_names_key(pop->command) ? NULL : &key, reply) ||
         !add_pushes(courier, &undo)) {
-        count_lost(c->gateway, pop->n_elements, "memory");
+        count_lost(c->gateway, t->n_elements, "memory");
     }
     undo_close(&undo);
 }
@@ -154,129 +150,128 @@ void returns_note(struct caller *c, const struct call *call, struct bytes reply)
                  : is_pop(call)
                      ? undo_count(call->command, call->undo_code, reply)
                      : 0;
-    struct call *pop = n > 0 ? call_copy(call) : NULL;
+    struct taken *t = n > 0 ? malloc(sizeof *t) : NULL;
+    struct call *pop = t != NULL ? call_copy(call) : NULL;
 
-    if (pop != NULL) {
-        pop->n_elements = n;
-        pop->db = c->settings.db;
-        pop->reply_begin = c->n_output;
-        pop->reply_end = c->n_output + reply.size;
-        list_append(&c->taken, &pop->link);
-        c->call_bytes += call_memory(pop);
+    if (pop == NULL) {
+        free(t);
+        return;
     }
+    *t = (struct taken){.pop = pop,
+                        .db = c->settings.db,
+                        .n_elements = n,
+                        .reply_begin = c->output.n_written,
+                        .reply_end = c->output.n_written + reply.size};
+    list_append(&c->returns.taken, &t->link);
+    c->returns.bytes += sizeof *t + call_memory(pop);
 }
 
-static void forget(struct caller *c, struct call *pop)
+static struct taken *first_taken(const struct caller *c)
 {
-    list_remove(&c->taken, &pop->link);
-    c->call_bytes -= call_memory(pop);
-    call_free(pop);
+    return LIST_ITEM(c->returns.taken.first, struct taken, link);
 }
 
-/* The offset of the first byte of `out` in all output. */
-static uint64_t output_begin(const struct caller *c)
+/* Returns the next one. */
+static struct taken *free_taken(struct caller *c, struct taken *t)
 {
-    return c->n_output - buffer_size(&c->out);
+    struct taken *next = LIST_ITEM(t->link.next, struct taken, link);
+
+    list_remove(&c->returns.taken, &t->link);
+    c->returns.bytes -= sizeof *t + call_memory(t->pop);
+    call_free(t->pop);
+    free(t);
+    return next;
 }
 
 void returns_delivered(struct caller *c)
 {
-    struct call *pop;
+    struct taken *t = first_taken(c);
 
-    while ((pop = LIST_ITEM(c->taken.first, struct call, link)) != NULL &&
-           pop->reply_end <= output_begin(c)) {
-        forget(c, pop);
+    while (t != NULL && t->reply_end <= output_begin(c)) {
+        t = free_taken(c, t);
     }
 }
 
 /* Undo this pop and the later ones. */
-static void undo_from(struct caller *c, struct call *pop, bool has_memory)
+static void undo_from(struct caller *c, struct taken *t, bool has_memory)
 {
-    for (struct call *next; pop != NULL; pop = next) {
-        const char *reason = !has_memory              ? "memory"
-                             : pop->role == CALL_EXEC ? "transaction"
-                             : pop->reply_begin < output_begin(c)
-                                 ? "partial_reply"
-                                 : NULL;
+    uint64_t begin = output_begin(c);
+
+    for (; t != NULL; t = free_taken(c, t)) {
+        const char *reason = !has_memory                 ? "memory"
+                             : t->pop->role == CALL_EXEC ? "transaction"
+                             : t->reply_begin < begin    ? "partial_reply"
+                                                         : NULL;
 
         if (reason != NULL) {
-            count_lost(c->gateway, pop->n_elements, reason);
+            count_lost(c->gateway, t->n_elements, reason);
         } else {
-            assert(pop->reply_end <= c->n_output);
-            push_back(c, pop,
-                      (struct bytes){buffer_data(&c->out) +
-                                         (pop->reply_begin - output_begin(c)),
-                                     pop->reply_end - pop->reply_begin});
+            assert(t->reply_end <= c->output.n_written);
+            push_back(c, t,
+                      (struct bytes){buffer_data(&c->output.buffer) +
+                                         (t->reply_begin - begin),
+                                     t->reply_end - t->reply_begin});
         }
-        next = call_after(pop);
-        forget(c, pop);
     }
 }
 
 void returns_discard(struct caller *c, bool has_memory)
 {
-    if (!c->out.failed) {
+    if (!c->output.buffer.failed) {
         returns_delivered(c);
     }
-    undo_from(c, LIST_ITEM(c->taken.first, struct call, link), has_memory);
+    undo_from(c, first_taken(c), has_memory);
 }
 
-/* As in Redis, the end of the input ends a blocking call in any case. */
-void returns_intercept(struct caller *c)
+bool returns_intercept(struct caller *c, bool only_blocking)
 {
-    if (!c->has_eof || c->out.failed) {
-        return;
-    }
-    LIST_FOR_EACH (struct call, pop, &c->taken, link) {
-        uint64_t end = pop->reply_begin;
-
-        if ((c->has_given_up || pop->is_blocking) && end >= output_begin(c)) {
-            undo_from(c, pop, true);
-            buffer_truncate(&c->out, end - output_begin(c));
-            c->n_output = end;
-            caller_finish(c, NULL);
-            return;
-        }
-    }
-}
-
-bool returns_postpone(struct caller *c, bool may_have_run)
-{
-    struct gateway *g = c->gateway;
-
-    if (caller_first(c) == NULL ||
-        gateway_now_ms(g) >= caller_first(c)->waiting_ms + PATIENCE_MS) {
+    if (c->output.buffer.failed) {
         return false;
     }
-    dispatch_detach(c, may_have_run);
-    c->retry_ms = gateway_now_ms(g) + RETRY_MS;
-    c->change = g->lease.n_changes;
-    g->lease.has_orphans |= c->n_in_doubt > 0;
-    return true;
-}
+    LIST_FOR_EACH (struct taken, t, &c->returns.taken, link) {
+        uint64_t end = t->reply_begin;
 
-bool returns_retry(struct caller *c, struct bytes reply)
-{
-    static const char *const passing[] = {"-OOM ", "-NOSPACE ", "-BUSY ",
-                                          "-READONLY "};
-    const struct call *call = caller_first(c);
-    struct gateway *g = c->gateway;
-
-    for (size_t i = 0; i < sizeof passing / sizeof *passing; i++) {
-        if (bytes_starts(reply, bytes_of(passing[i])) &&
-            call->state != CALL_IN_DOUBT && returns_postpone(c, false)) {
+        if ((!only_blocking || t->pop->is_blocking) && end >= output_begin(c)) {
+            undo_from(c, t, true);
+            output_truncate(c, end);
             return true;
         }
-    }
-    if (bytes_starts(reply, bytes_of("-"))) {
-        count_lost(g, call->n_elements, "refused");
-    } else {
-        g->stats.n_elements_returned += call->n_elements;
     }
     return false;
 }
 
+void returns_count_push(const struct caller *c, struct bytes reply)
+{
+    if (bytes_starts(reply, bytes_of("-"))) {
+        count_lost(c->gateway, caller_first(c)->n_elements, "refused");
+    } else {
+        c->gateway->stats.n_elements_returned += caller_first(c)->n_elements;
+    }
+}
+
 /* ---- pops in doubt ---- */
+
+void returns_await_renewal(struct caller *c)
+{
+    c->returns.change = c->gateway->lease.n_changes;
+    c->gateway->returns.has_orphans |= c->queue.n_in_doubt > 0;
+}
+
+void returns_note_renewal(struct gateway *g)
+{
+    g->returns.has_orphans = false;
+}
+
+/* A renewal follows the writes of all clients that had left the link when it
+ * was sent. A newer courier needs the next one. */
+bool returns_needs_renewal(struct caller *c)
+{
+    bool is_newer = c->is_courier && c->queue.n_in_doubt > 0 &&
+                    c->returns.change == c->gateway->lease.n_changes;
+
+    c->gateway->returns.has_orphans |= is_newer;
+    return is_newer;
+}
 
 void returns_count_unknown(const struct caller *c)
 {
@@ -289,24 +284,24 @@ void returns_count_unknown(const struct caller *c)
  */
 static bool hand_over(struct caller *c)
 {
-    struct caller *courier = courier_new(c, c->settings.db);
+    struct caller *courier = courier_new(c, c->settings.db, CLIENT_GAVE_UP);
     struct call *copy = courier != NULL ? call_copy(caller_first(c)) : NULL;
 
     if (copy == NULL) {
         return false;
     }
-    courier->has_given_up = true; /* so the copy is never sent */
-    caller_insert(courier, NULL, copy);
-    LIST_FOR_EACH (struct call, part, &c->batched, link) {
+    queue_insert(courier, NULL, copy, copy->queued.waiting_ms);
+    LIST_FOR_EACH (struct call, part, &c->queue.batched, link) {
         struct call *part_copy = call_copy(part);
 
         if (part_copy == NULL) {
             return false;
         }
-        batch_add_part(courier, part_copy);
+        queue_add_part(courier, part_copy);
     }
-    lease_move_slot(c->gateway, caller_first(c), copy);
-    caller_set_state(courier, copy, CALL_IN_DOUBT);
+    slots_move(c->gateway, caller_first(c), copy);
+    queue_set_state(courier, copy, CALL_IN_DOUBT);
+    returns_await_renewal(courier);
     return true;
 }
 
@@ -316,7 +311,7 @@ void returns_abandon(struct caller *c)
 
     if (call->role == CALL_RETURN) {
         count_lost(c->gateway, call->n_elements, "not_pushed");
-    } else if (call->state == CALL_IN_DOUBT && n_pops(c) > 0 &&
+    } else if (call->queued.state == CALL_IN_DOUBT && n_pops(c) > 0 &&
                (c->is_courier || call->role == CALL_EXEC || !hand_over(c))) {
         returns_count_unknown(c);
     }

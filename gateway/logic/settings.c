@@ -1,10 +1,9 @@
-/* Records the state that answered calls have given a connection, and restores
- * it on another node. */
-#include "gateway/logic/private.h"
+#include "gateway/logic/settings.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "gateway/logic/state.h"
 #include "node/command/channels.h"
 #include "util/checksum.h"
 
@@ -94,9 +93,9 @@ static struct list_link *restore_subscriptions(struct list_link *first,
         (void)call_next_arg(&names[n], &verb);
         size += names[n++].size;
     }
-    node_put(node, head, lead->call->argc + n, call_args(lead->call));
+    frames_put(node, head, lead->call->argc + n, call_args(lead->call));
     for (uint32_t i = 0; i < n; i++) {
-        node_put_more(node, names[i]);
+        frames_put_more(node, names[i]);
     }
     return at;
 }
@@ -410,29 +409,35 @@ bool settings_note(struct settings *s, struct call *call, struct bytes reply,
 
 /* ---- on another node ---- */
 
+void settings_break_watches(struct settings *s)
+{
+    s->watch_index = 0;
+}
+
 uint64_t settings_restore(struct caller *c, struct node *node,
                           uint64_t *n_optional)
 {
     const struct settings *s = &c->settings;
     const struct call *caching = s->calls[SETTING_CACHING];
     const struct bytes none = {NULL, 0};
-    struct link_head head = {.kind = LINK_REQUEST, .client = c->by_id.hash};
-    uint64_t first = node->n_frames, first_optional;
+    struct link_head head = {.kind = LINK_REQUEST,
+                             .client = c->attachment.by_id.hash};
+    uint64_t first = node->frames.n_frames, first_optional;
 
     for (unsigned i = SETTING_LOGIN + 1; i < SETTING_CACHING; i++) {
         if (s->calls[i] != NULL) {
-            node_put(node, &head, s->calls[i]->argc, call_args(s->calls[i]));
+            frames_put(node, &head, s->calls[i]->argc, call_args(s->calls[i]));
         }
     }
     for (struct list_link *at = s->subscribed.first; at != NULL;) {
         at = restore_subscriptions(at, node, &head);
     }
     if (!list_is_empty(&s->subscribed)) {
-        node_put_text(node,
-                      &(struct link_head){.kind = LINK_RESUME,
-                                          .client = head.client,
-                                          .number = c->position},
-                      none);
+        frames_put_text(node,
+                        &(struct link_head){.kind = LINK_RESUME,
+                                            .client = head.client,
+                                            .number = c->attachment.position},
+                        none);
     }
     LIST_FOR_EACH (struct call, call, &s->watches, link) {
         pieces_put(c, &head, call->argc, call_args(call));
@@ -451,7 +456,7 @@ uint64_t settings_restore(struct caller *c, struct node *node,
         pieces_put(c, &head, caching->argc, call_args(caching));
     }
     /* If the node refuses a part of the transaction, only its EXEC fails. */
-    first_optional = node->n_frames;
+    first_optional = node->frames.n_frames;
     LIST_FOR_EACH (struct call, call, &s->transaction, link) {
         head.flags = call->role == CALL_QUEUED ? LINK_QUEUED : 0;
         if (call->role == CALL_MULTI || !s->is_aborted) {
@@ -462,6 +467,34 @@ uint64_t settings_restore(struct caller *c, struct node *node,
         head.kind = LINK_REFUSE;
         pieces_put_text(c, &head, "ERR the transaction is aborted");
     }
-    *n_optional = node->n_frames - first_optional;
-    return node->n_frames - first;
+    *n_optional = node->frames.n_frames - first_optional;
+    return node->frames.n_frames - first;
+}
+
+/* The node has the queued commands, so only a failover needs their arguments.
+ * Those of settings and of commands about the node are also read after EXEC. */
+bool settings_trim(struct settings *s)
+{
+    uint64_t before = s->memory;
+
+    for (struct list_link *at = s->transaction.last; at != NULL;) {
+        struct call *old = LIST_ITEM(at, struct call, link), *call;
+
+        at = at->previous;
+        if (old->size == 0) {
+            break; /* the earlier calls are trimmed too */
+        }
+        if (old->role != CALL_QUEUED || old->is_setting ||
+            call_runs_after_exec(old) ||
+            (call = malloc(sizeof *call)) == NULL) {
+            continue;
+        }
+        *call = (struct call){.command = old->command, .role = CALL_QUEUED};
+        s->memory -= old->size;
+        s->is_aborted = true;
+        list_insert(&s->transaction, &old->link, &call->link);
+        list_remove(&s->transaction, &old->link);
+        call_free(old);
+    }
+    return s->memory < before;
 }

@@ -17,7 +17,7 @@ enum {
     ID_DIGITS = 16,
     ADDRESS_BYTES = 80,
     RECORD_BYTES = ID_BYTES + 8 + ADDRESS_BYTES,
-    SILENT_MS = 5000 /* an idle gateway pings every 2 s */
+    SILENT_MS = LINK_PING_IDLE_MS * 5 / 2 /* two pings are missing */
 };
 
 /* ---- links ---- */

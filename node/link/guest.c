@@ -11,9 +11,12 @@
 #include "node/session/holder.h"
 #include "node/session/queue.h"
 
-/* A gateway with clients sends a frame at least twice a second. Its silence is
- * counted in checks, so that a pause of this node does not count. */
-enum { CHECK_MS = 250, BLOCKED_CHECKS_MAX = 8, CHECKS_MAX = 240 };
+/* Silence is counted in checks, so that a pause of this node does not count. */
+enum {
+    CHECK_MS = LINK_PING_AGAIN_MS / 2,
+    BLOCKED_CHECKS_MAX = LINK_BLOCKED_SILENCE_MS / CHECK_MS,
+    CHECKS_MAX = LINK_SILENCE_MAX_MS / CHECK_MS
+};
 
 /* A frame that waits until the session of its client is ready. */
 struct waiting {

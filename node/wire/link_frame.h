@@ -32,6 +32,17 @@ enum {
     LINK_UNSETTLED = 1
 };
 
+/* The times on which both sides rely; gateway/logic/timing.h has the others. */
+enum {
+    LINK_PING_IDLE_MS = 2000, /* between two pings, at most */
+    /* The same on a link with clients, even if the last ping is unanswered. */
+    LINK_PING_AGAIN_MS = 500,
+    /* A node ends a link with clients after this silence. With blocked clients
+     * it does so sooner, because they would lose elements. */
+    LINK_SILENCE_MAX_MS = 60000,
+    LINK_BLOCKED_SILENCE_MS = 4 * LINK_PING_AGAIN_MS
+};
+
 enum link_up_kind {
     /* Is answered by LINK_STATUS. Flags: LINK_EXTENDED. Number: 1 plus the term
      * in which all subscribers of the gateway were last on a node;

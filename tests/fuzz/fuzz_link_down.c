@@ -16,10 +16,10 @@ static void send_all(unsigned node, struct bytes data)
         data = bytes_after(data, n);
         now_ms++;
         gateway_timer(gateway);
-        gateway_flush(gateway);
+        gateway_check_flush(gateway);
     }
     gateway_node_failed(gateway, node, "closed");
-    gateway_flush(gateway);
+    gateway_check_flush(gateway);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

@@ -25,7 +25,7 @@ add_library(sim STATIC sim.c sim_node.c sim_node_io.c sim_node_pause.c sim_net.c
             sim_gateway.c sim_cache.c sim_wire.c sim_user.c sim_user_plan.c
             sim_user_check.c sim_refusal.c)
 # sim_disk after the layers and before util: it implements util/file.h.
-target_link_libraries(sim PUBLIC bench_check cli_backup gateway_logic node_daemon
+target_link_libraries(sim PUBLIC bench_check cli_backup gateway_check node_daemon
                       cost_check sim_disk)
 # These bypass util/file.h and node_io; sim_NAME takes their place.
 foreach(name getrandom getentropy inspect_is_dir)

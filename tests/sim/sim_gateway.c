@@ -147,7 +147,7 @@ void sim_gateway_flush(struct sim_gateway *g)
 {
     uint64_t due_ms;
 
-    gateway_flush(g->gateway);
+    gateway_check_flush(g->gateway);
     due_ms = gateway_deadline_ms(g->gateway);
     if (due_ms != g->timer_ms) {
         g->timer_ms = due_ms;

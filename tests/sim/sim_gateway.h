@@ -6,7 +6,7 @@
 #ifndef TESTS_SIM_SIM_GATEWAY_H
 #define TESTS_SIM_SIM_GATEWAY_H
 
-#include "gateway/logic/gateway.h"
+#include "tests/lib/gateway_check.h"
 #include "node/resp/resp.h"
 #include "tests/sim/sim.h"
 #include "tests/sim/sim_user.h"

@@ -6,7 +6,7 @@
  */
 #include "tests/sim/sim_gateway.h"
 
-#include "gateway/logic/private.h"
+#include "gateway/logic/state.h"
 #include "node/leader/private.h"
 #include "node/session/forward_leader.h"
 
@@ -47,7 +47,7 @@ static void mark_write(const void *payload, uint32_t size)
         for (const struct call *call = caller_first(u->caller); call != NULL;
              call = call_after(call), step++) {
             step->was_refused |= p.kind != PROPOSAL_SESSION &&
-                                 call->sequence == p.stamp.sequence;
+                                 call->stamp.sequence == p.stamp.sequence;
         }
     }
     proposal_clear(&p);

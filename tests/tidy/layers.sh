@@ -70,28 +70,28 @@ awk '
         exit n_bad > 0 || n_files < 100 || n_includes < 500
     }' "$1/layers.txt" $files
 
-# Print "user used" for each symbol that one object file takes from another, and
-# for each header that includes another, since headers have inline functions.
-dependencies() { # build
-    for layer in session report client admin link service; do
-        nm -A -P -g "$(find "$1" -name "libnode_$layer.a" | head -n 1)"
+# Print "user used" for each symbol that one object file of these folders takes from another.
+uses() { # build, folders
+    build=$1
+    shift
+    for folder; do
+        nm -A -P -g "$build/lib$(echo "$folder" | tr / _).a" | sed "s|^.*\[|$folder/|; s|\.o\]:||"
     done | awk '
-        {
-            file = $1 # build/libnode_session.a[core.c.o]:
-            gsub(/.*libnode_|\.o\]:$/, "", file)
-            sub(/\.a\[/, "/", file)
-        }
-        $3 == "U" { users[$2] = users[$2] " " file }
-        $3 ~ /^[TDRB]$/ { defined[$2] = file }
+        $3 == "U" { users[$2] = users[$2] " " $1 }
+        $3 ~ /^[TDRB]$/ { defined[$2] = $1 }
         END {
             for (symbol in defined)
                 for (i = split(users[symbol], user, " "); i > 0; i--)
                     print user[i], defined[symbol]
-        }'
-    (cd node && grep '^#include "node/' session/*.h report/*.h client/*.h admin/*.h \
-        link/*.h service/*.h) | sed 's/:#include "node\// /; s/"$//'
+        }' | sort -u
 }
-pairs=$(dependencies "$1" | sort -u)
+# The same for each header that includes another, since headers have inline functions.
+includes() { # folders
+    grep -r --include '*.h' '^#include "' "$@" | sed 's/:#include "/ /; s/"$//'
+}
+service='node/session node/report node/client node/admin node/link node/service'
+# shellcheck disable=SC2086 # a list
+pairs=$(uses "$1" $service && includes $service gateway/logic)
 n_pairs=$(echo "$pairs" | grep -c '\.c$' || :)
 if ! echo "$pairs" | tsort >/dev/null; then
     echo "these files use each other in a circle: see node/service/README.md"
@@ -99,6 +99,24 @@ if ! echo "$pairs" | tsort >/dev/null; then
 fi
 echo "$n_pairs uses between the files of the service checked, no circle"
 [ "$n_pairs" -ge 100 ] # too little work is no pass
+
+# A file of the gateway's logic calls only files before it in the table of its README.
+uses "$1" gateway/logic | sed 's|gateway/logic/||g; s|\.c||g' | awk '
+    FNR == NR {
+        is_table = /^## / ? $2 == "Layers" : is_table
+        if (is_table && split($0, cell, "|") > 2)
+            for (i = 2; i <= split(cell[2], word, "`"); i += 2)
+                rank[word[i]] = ++n_files
+        next
+    }
+    !($2 in rank) || !($1 in rank) || rank[$1] <= rank[$2] {
+        printf "gateway/logic/%s.c calls %s.c, which gateway/README.md does not list before it\n", $1, $2
+        n_bad++
+    }
+    END {
+        printf "%d uses between the files of the gateway checked, %d wrong\n", FNR, n_bad
+        exit n_bad > 0 || FNR < 50 # too little work is no pass
+    }' gateway/README.md -
 
 # The code that orders requests reaches a command with a handler only through it.
 handled=$(grep -o '\[COMMAND_CODE_[A-Z_]*\]' node/service/submit.c | tr -d '[]')

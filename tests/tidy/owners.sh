@@ -53,13 +53,13 @@ fi
 check node/snapshots private.h
 check raftlog internal.h
 
-# In the layers of the service, a struct is changed only by the file that defines
-# it, or by the source of that header. Checked are all assignments, increments and
-# changes of a list through a pointer; the types come from the declarations. The
-# counters and options have a header without a source, and so no owner.
-set -- node/session/*.[ch] node/report/*.[ch] node/client/*.[ch] node/admin/*.[ch] \
-    node/link/*.[ch] node/service/*.[ch]
-awk -v files=" $* " '
+# In the layers of the service and in the gateway's logic, a struct is changed only by the
+# file that defines it, or by the source of that header. Checked are all assignments and
+# increments through a pointer, and the calls that change their first argument; the types
+# come from the declarations. The counters and options have a header without a source, and
+# so no owner. Nothing may change the members that state.h itself adds.
+# shellcheck disable=SC2016 # a program of awk
+program='
     function complain(problem) {
         printf "%s:%d: %s\n", FILENAME, FNR, problem
         n_bad++
@@ -86,11 +86,11 @@ awk -v files=" $* " '
             changed = type
             type = field[type " " part[i]]
         }
-        if (changed == "" || !index(files, " " owner[changed] ".c "))
+        if (changed == "" || !index(files "gateway/logic/state.c ", " " owner[changed] ".c "))
             return
         n_checked++
         if (owner[changed] != stem)
-            complain("only " owner[changed] ".c changes struct " changed)
+            complain("only the source of " owner[changed] ".h may change struct " changed)
     }
     FNR == 1 {
         stem = substr(FILENAME, 1, length(FILENAME) - 2)
@@ -117,11 +117,21 @@ awk -v files=" $* " '
             path = substr(line, RSTART, RLENGTH)
             line = substr(line, RSTART + RLENGTH)
             if (line ~ /^( [-+*\/|&]?=( |$)|\+\+|--)/ ||
-                before ~ /(\+\+|--|list_(insert|append|prepend|remove|pop)\(&)$/)
+                before ~ "([+][+]|--|(" changers ")[(]&)$")
                 check(path)
         }
     }
     END {
-        printf "the service: %d changes checked, %d wrong\n", n_checked, n_bad
+        printf "%s: %d changes checked, %d wrong\n", name, n_checked, n_bad
         exit n_bad > 0 || n_checked < 200 # too little work is no pass
-    }' pass=1 "$@" pass=2 "$@"
+    }'
+check_by_header() { # name, pattern of the functions that change, files
+    name=$1 changers=$2
+    shift 2
+    awk -v name="$name" -v changers="$changers" -v files=" $* " "$program" pass=1 "$@" pass=2 "$@"
+}
+lists='list_(insert|append|prepend|remove|pop)'
+check_by_header 'the service' "$lists" node/session/*.[ch] node/report/*.[ch] node/client/*.[ch] \
+    node/admin/*.[ch] node/link/*.[ch] node/service/*.[ch]
+check_by_header 'the gateway' "$lists|table_(add|remove)|resp_(array|bulk|parse)|\
+buffer_(append|clear|close|consume|init|move|printf|reserve|shrink|truncate)" gateway/logic/*.[ch]

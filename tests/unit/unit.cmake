@@ -10,6 +10,8 @@ add_library(cost_check STATIC lib/cost_check.c)
 target_link_libraries(cost_check PUBLIC node_leader)
 target_link_options(cost_check PUBLIC
                     LINKER:--wrap=bound_is_small,--wrap=bound_may_exceed)
+add_library(gateway_check STATIC lib/gateway_check.c)
+target_link_libraries(gateway_check PUBLIC gateway_logic)
 # The replica is a fake.
 add_library(service_fixture STATIC unit/node/service/fake_replica.c
             unit/node/service/service_fixture.c)
@@ -35,6 +37,7 @@ set(fixtures_node_admin service_fixture)
 set(fixtures_node_link service_fixture)
 set(fixtures_node_service service_fixture)
 set(fixtures_node_daemon harness)
+set(fixtures_gateway_logic gateway_check)
 
 file(GLOB_RECURSE unit_sources CONFIGURE_DEPENDS unit/test_*.c)
 foreach(source ${unit_sources})

@@ -3,7 +3,8 @@
 #ifndef TESTS_UNIT_GATEWAY_LOGIC_GATEWAY_FIXTURE_H
 #define TESTS_UNIT_GATEWAY_LOGIC_GATEWAY_FIXTURE_H
 
-#include "gateway/logic/private.h"
+#include "gateway/logic/state.h"
+#include "tests/lib/gateway_check.h"
 
 enum { WAIT_MS = 10000 };
 
@@ -63,7 +64,7 @@ static inline void open_gateway(void)
     gateway = gateway_new(&(struct gateway_options){WAIT_MS, 1 << 30}, &io);
     (void)gateway_add_endpoint(gateway, "n0:1");
     (void)gateway_add_endpoint(gateway, "n1:1");
-    gateway_flush(gateway);
+    gateway_check_flush(gateway);
 }
 
 /* Returns whether the closed clients have left no memory, slot or request. */
@@ -71,12 +72,14 @@ static inline bool close_gateway(void)
 {
     bool is_clean;
 
-    while (!list_is_empty(&gateway->callers)) {
-        caller_close(LIST_ITEM(gateway->callers.first, struct caller, link));
+    while (!list_is_empty(&gateway->callers.all)) {
+        caller_close(
+            LIST_ITEM(gateway->callers.all.first, struct caller, entry.link));
     }
-    is_clean = gateway->stats.memory == 0 && gateway->n_sent == 0 &&
-               gateway->sent_bytes == 0 && gateway->gather.n_waiting == 0 &&
-               gateway->lease.n_free == gateway->lease.n_used;
+    is_clean = gateway->memory.bytes == 0 && gateway->window.n_sent == 0 &&
+               gateway->window.sent_bytes == 0 &&
+               gateway->gather.n_waiting == 0 &&
+               gateway->slots.n_free == gateway->slots.n_used;
     gateway_free(gateway);
     return is_clean;
 }
@@ -85,7 +88,7 @@ static inline void tick(void)
 {
     now_ms = gateway_deadline_ms(gateway);
     gateway_timer(gateway);
-    gateway_flush(gateway);
+    gateway_check_flush(gateway);
 }
 
 static inline void wait_until(uint64_t end_ms)
@@ -101,7 +104,7 @@ static inline struct caller *open_client(const char *requests)
     struct caller *c = caller_open(gateway, "", NULL);
 
     caller_input(c, bytes_of(requests));
-    gateway_flush(gateway);
+    gateway_check_flush(gateway);
     return c;
 }
 

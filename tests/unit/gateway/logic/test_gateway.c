@@ -38,7 +38,7 @@ static void put(unsigned node, struct link_head head, struct bytes body)
     buffer_append(&received, body.data, body.size);
     gateway_node_input(gateway, node,
                        bytes_after(buffer_bytes(&received), from));
-    gateway_flush(gateway);
+    gateway_check_flush(gateway);
 }
 
 /* members: addresses, each followed by a space. */
@@ -68,16 +68,17 @@ static void put_status(unsigned node, uint8_t flags, uint64_t term)
 
 static unsigned active(void)
 {
-    assert_non_null(gateway->active);
-    return (unsigned)(gateway->active - gateway->nodes);
+    assert_non_null(gateway->choice.active);
+    return (unsigned)(gateway->choice.active - gateway->nodes);
 }
 
 static void put_to(const struct caller *c, enum link_down_kind kind,
                    const char *text)
 {
     put(active(),
-        (struct link_head){
-            .kind = (uint8_t)kind, .client = c->by_id.hash, .number = 1},
+        (struct link_head){.kind = (uint8_t)kind,
+                           .client = c->attachment.by_id.hash,
+                           .number = 1},
         bytes_of(text));
 }
 
@@ -144,7 +145,7 @@ static void test_gateway_write_without_a_free_slot_waits(void **state)
             caller_input(c, bytes_of("INCR n\n"));
         }
     }
-    gateway_flush(gateway);
+    gateway_check_flush(gateway);
     put_changed("+OK\r\n");
     assert_int_equal(take_requests("INCR"), HALF);
     /* The other slots serve the first write of each client. */
@@ -269,11 +270,11 @@ static void test_gateway_blocked_clients_keep_their_order(void **state)
     put_status(0, LEADS, 1);
     put_changed("+OK\r\n");
     caller_input(second, bytes_of("BLPOP q 0\n"));
-    gateway_flush(gateway);
+    gateway_check_flush(gateway);
     put_status(1, LEADS, 2);
     put_changed("+OK\r\n");
-    assert_in_range(caller_first(first)->sequence, 3,
-                    caller_first(second)->sequence - 1);
+    assert_in_range(caller_first(first)->stamp.sequence, 3,
+                    caller_first(second)->stamp.sequence - 1);
 }
 
 static void test_gateway_stop_ends_a_stream_after_its_transaction(void **state)
@@ -482,10 +483,10 @@ test_gateway_unsent_elements_are_pushed_back_or_counted(void **state)
     put_to(c, LINK_REPLY, "*2\r\n$1\r\nc\r\n$1\r\nd\r\n");
     buffer_consume(caller_output(c), strlen("$1\r\na\r\n$1"));
     caller_close(c);
-    gateway_flush(gateway);
+    gateway_check_flush(gateway);
     assert_int_equal(gateway->stats.n_elements_lost, 1);
     assert_int_equal(take_requests("RPUSH"), 1);
-    courier = LIST_ITEM(gateway->callers.first, struct caller, link);
+    courier = LIST_ITEM(gateway->callers.all.first, struct caller, entry.link);
     put_to(courier, LINK_REPLY, "-NOSPACE \r\n");
     put_status(0, LEADS, 1);
     assert_int_equal(take_requests("RPUSH"), 0);
@@ -521,7 +522,7 @@ static void test_gateway_pop_that_an_old_node_undoes_is_not_pushed(void **state)
     put_status(0, LEADS, 1);
     put_changed("+OK\r\n");
     caller_end_input(c);
-    gateway_flush(gateway);
+    gateway_check_flush(gateway);
     put_status(1, LEADS, 2);
     put_stored(0, 1, "*2\r\n$1\r\nq\r\n$3\r\njob\r\n");
     put_changed("+OK\r\n");
@@ -608,7 +609,7 @@ static void test_gateway_unsent_call_above_the_limit_is_rejected(void **state)
     caller_input(c, (struct bytes){value, sizeof value});
     caller_input(c, bytes_of("\r\nGET"));
     gateway->options.memory_max = 1 << 20;
-    gateway_flush(gateway);
+    gateway_check_flush(gateway);
     assert_int_equal(caller_first(c)->role, CALL_REFUSED);
     assert_true(caller_first(c)->drops_reply);
     caller_input(c, bytes_of(" k\n"));
@@ -651,6 +652,8 @@ static void test_gateway_large_transactions_are_restored_in_turn(void **state)
     assert_int_equal(take_requests("MULTI"), 1);
     put_to(first, LINK_REPLY, "+OK\r\n");
     assert_int_equal(take_requests("MULTI"), 1);
+    first->settings.memory -= 128 << 20;
+    second->settings.memory -= 1 << 20;
 }
 
 /* ---- the choice of a node ---- */
@@ -664,7 +667,7 @@ static void test_gateway_cluster_with_another_name_is_ignored(void **state)
     cluster++;
     cluster_name++;
     put_status(1, LEADS, 1);
-    assert_null(gateway->active);
+    assert_null(gateway->choice.active);
     cluster_name--;
     put_status(1, LEADS, 1);
     assert_int_equal(active(), 1);
@@ -684,7 +687,7 @@ test_gateway_stays_while_an_endpoint_leads_to_its_cluster(void **state)
         cluster++;
         put_status(1, LEADS, 1);
         cluster--;
-        assert_null(gateway->active);
+        assert_null(gateway->choice.active);
     }
     assert_true(n_redials > 10);
 }
@@ -699,7 +702,8 @@ static uint64_t measure_patience_ms(uint64_t stall_ms)
     (void)open_client("GET k\n");
     put_status(0, LEADS, 1);
     put_status(0, LEADS, 1);
-    while (gateway->active != &gateway->nodes[1] && now_ms < begin_ms + 60000) {
+    while (gateway->choice.active != &gateway->nodes[1] &&
+           now_ms < begin_ms + 60000) {
         tick();
         if (gateway->nodes[1].is_asked) {
             put_status(
@@ -856,7 +860,7 @@ static unsigned n_gathered(struct caller **crowd, const char *request,
 
     do {
         caller_input(crowd[n++], bytes_of(request));
-        gateway_flush(gateway);
+        gateway_check_flush(gateway);
     } while (gathers(n * gap_us) && n < CROWD);
     for (unsigned i = 0; i < n; i++) {
         put_to(crowd[i], LINK_REPLY, "$-1\r\n");
@@ -894,7 +898,7 @@ test_gateway_request_does_not_wait_for_unanswered_clients(void **state)
     for (unsigned i = 1; i < CROWD; i++) {
         caller_input(crowd[i], bytes_of("GETDEL k\n"));
     }
-    gateway_flush(gateway);
+    gateway_check_flush(gateway);
     assert_false(gathers(0));
     assert_int_equal(n_gathered(crowd, "GET k\n", 1), 1);
 }

@@ -1,0 +1,125 @@
+#include "gateway/logic/answer.h"
+
+#include "gateway/logic/state.h"
+
+/* Whether a courier sends its push again later, after this reply. */
+static bool retries_push(struct caller *c, struct bytes reply)
+{
+    static const char *const passing[] = {"-OOM ", "-NOSPACE ", "-BUSY ",
+                                          "-READONLY "};
+    const struct call *call = caller_first(c);
+
+    for (size_t i = 0; i < sizeof passing / sizeof *passing; i++) {
+        if (bytes_starts(reply, bytes_of(passing[i])) &&
+            call->queued.state != CALL_IN_DOUBT && ending_postpone(c, false)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The first call must not be a batch. */
+static void answer_single(struct caller *c, struct bytes reply)
+{
+    struct call *call = caller_first(c);
+    uint64_t index =
+        call->queued.state == CALL_SENT ? c->attachment.position : 0;
+    bool is_final = call->role == CALL_FINAL;
+
+    if (call->role == CALL_RETURN) {
+        if (retries_push(c, reply)) {
+            return;
+        }
+        returns_count_push(c, reply);
+    }
+    call = queue_pop(c);
+    batch_note_answer(c);
+    if (call->drops_reply) {
+        ending_note_traffic(c);
+    } else {
+        returns_note(c, call, reply);
+        output_write_reply(c, reply, call->is_write);
+    }
+    if (!list_is_empty(&c->settings.tracking) && !caller_has_ended(c)) {
+        cached_note(c, call);
+    }
+    if (!settings_note(&c->settings, call, reply, index)) {
+        ending_finish(c, "memory");
+    } else if (is_final) {
+        ending_finish(c, NULL);
+    } else if (c->cached != NULL && list_is_empty(&c->settings.tracking)) {
+        cached_clear(c);
+    }
+    if (list_is_empty(&c->queue.calls)) {
+        call_correct_context(&c->input.context,
+                             !list_is_empty(&c->settings.transaction));
+    }
+    callers_wake(c);
+}
+
+/* ---- batches ---- */
+
+static void answer_exec(struct caller *c, size_t n, struct bytes replies)
+{
+    struct buffer reply = {0};
+
+    resp_array(&reply, n);
+    buffer_append(&reply, replies.data, replies.size);
+    if (reply.failed) {
+        ending_finish(c, "memory");
+    } else {
+        answer_single(c, buffer_bytes(&reply));
+    }
+    buffer_close(&reply);
+}
+
+/* Returns how many of the n calls have got no reply. */
+static unsigned answer_parts(struct caller *c, unsigned n, struct bytes rest)
+{
+    struct bytes queued = {NULL, 0};
+    size_t n_queued = 0;
+
+    for (; n > 0 && rest.size > 0 && !caller_has_ended(c); n--) {
+        struct bytes reply = {rest.data, resp_skip(rest, 1)};
+
+        rest = bytes_after(rest, reply.size);
+        if (caller_first(c)->role == CALL_QUEUED) {
+            queued.size += reply.size;
+            n_queued++;
+            answer_single(c, bytes_of("+QUEUED\r\n"));
+        } else if (caller_first(c)->role == CALL_EXEC) {
+            answer_exec(c, n_queued, queued);
+        } else {
+            queued = (struct bytes){rest.data, 0};
+            n_queued = 0;
+            answer_single(c, reply);
+        }
+    }
+    return n;
+}
+
+static void answer_batch(struct caller *c, struct bytes reply)
+{
+    unsigned n = queue_dissolve(c);
+
+    if (bytes_starts(reply, bytes_of("*"))) {
+        unsigned n_left = answer_parts(c, n, resp_elements(reply));
+
+        batch_note_result(c, n - n_left, n_left);
+    } else if (bytes_starts(reply, bytes_of("-UNKNOWN "))) {
+        for (; n > 0 && !caller_has_ended(c); n--) {
+            answer_single(c, reply);
+        }
+    } else {
+        batch_note_refusal(c, n, reply);
+    }
+}
+
+void answer_first(struct caller *c, struct bytes reply)
+{
+    if (caller_first(c)->role == CALL_BATCH) {
+        answer_batch(c, reply);
+    } else {
+        answer_single(c, reply);
+    }
+}

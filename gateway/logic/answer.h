@@ -1,0 +1,12 @@
+/* Gives a reply to the first call of a client, whether a node has sent it or
+ * the gateway has made it. Replies are borrowed. The client may be finished
+ * afterwards. */
+#ifndef GATEWAY_LOGIC_ANSWER_H
+#define GATEWAY_LOGIC_ANSWER_H
+
+#include "gateway/logic/gateway.h"
+
+/* Of a batch, this answers the parts that have run; the others wait again. */
+void answer_first(struct caller *c, struct bytes reply);
+
+#endif

@@ -1,0 +1,19 @@
+/* Keeps the names of the keys that a client with CLIENT TRACKING has read, and
+ * invalidates them when its node stops tracking them.
+ *
+ * The one message that invalidates all keys would need no names. But
+ * rueidisaside can deadlock when that message arrives on an open connection. */
+#ifndef GATEWAY_LOGIC_CACHED_H
+#define GATEWAY_LOGIC_CACHED_H
+
+#include "gateway/logic/call.h"
+#include "node/command/tracked.h"
+
+/* Record the keys of a call, after its reply and before settings_note. */
+void cached_note(struct caller *c, const struct call *call);
+/* Invalidate everything that the client may have cached. */
+void cached_invalidate(struct caller *c);
+/* Free the recorded keys, without a message. */
+void cached_clear(struct caller *c);
+
+#endif

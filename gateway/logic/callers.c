@@ -1,0 +1,87 @@
+#include "gateway/logic/callers.h"
+
+#include <assert.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "gateway/logic/state.h"
+
+struct caller *callers_add(const struct caller *initial, const char *address)
+{
+    struct gateway *g = initial->gateway;
+    struct caller *c = malloc(sizeof *c);
+
+    if (c == NULL) {
+        return NULL;
+    }
+    *c = *initial;
+    (void)snprintf(c->address, sizeof c->address, "%s", address);
+    if (c->is_courier) {
+        list_prepend(&g->callers.all, &c->entry.link);
+        g->stats.n_returning++;
+        callers_wake_all(g);
+    } else {
+        list_append(&g->callers.all, &c->entry.link);
+        g->stats.n_clients++;
+        g->stats.n_clients_total++;
+        callers_wake(c);
+    }
+    return c;
+}
+
+void callers_remove(struct caller *c)
+{
+    struct gateway *g = c->gateway;
+
+    assert(caller_has_ended(c) && c->memory.bytes == 0);
+    if (c->entry.is_dirty) {
+        list_remove(&g->callers.dirty, &c->entry.dirty_link);
+    }
+    list_remove(&g->callers.all, &c->entry.link);
+    g->stats.n_clients -= !c->is_courier;
+    g->stats.n_returning -= c->is_courier;
+    free(c);
+}
+
+void callers_move_last(struct caller *c)
+{
+    list_remove(&c->gateway->callers.all, &c->entry.link);
+    list_append(&c->gateway->callers.all, &c->entry.link);
+}
+
+void callers_wake(struct caller *c)
+{
+    if (!c->entry.is_dirty) {
+        c->entry.is_dirty = true;
+        list_append(&c->gateway->callers.dirty, &c->entry.dirty_link);
+    }
+}
+
+void callers_wake_all(struct gateway *g)
+{
+    g->callers.wakes_all = true;
+}
+
+void callers_collect(struct gateway *g)
+{
+    if (g->callers.wakes_all) {
+        g->callers.wakes_all = false;
+        g->callers.dirty = (struct list){NULL, NULL};
+        LIST_FOR_EACH (struct caller, c, &g->callers.all, entry.link) {
+            c->entry.is_dirty = false;
+            callers_wake(c);
+        }
+    }
+}
+
+struct caller *callers_pop_dirty(struct gateway *g)
+{
+    struct caller *c =
+        LIST_ITEM(g->callers.dirty.first, struct caller, entry.dirty_link);
+
+    if (c != NULL) {
+        list_remove(&g->callers.dirty, &c->entry.dirty_link);
+        c->entry.is_dirty = false;
+    }
+    return c;
+}

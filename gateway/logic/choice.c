@@ -1,0 +1,307 @@
+#include "gateway/logic/choice.h"
+
+#include <inttypes.h>
+
+#include "gateway/logic/recovery.h"
+#include "gateway/logic/state.h"
+#include "util/number.h"
+
+void choice_init(struct gateway *g)
+{
+    g->choice.served_ms = g->ticker.tick_ms;
+}
+
+/* ---- leaving a node ---- */
+
+void choice_drop(struct gateway *g, struct node *node, const char *reason)
+{
+    nodes_close(g, node, reason);
+    if (node != g->choice.active) {
+        return;
+    }
+    g->choice.active = NULL;
+    pieces_link_lost(g);
+    failover_begin(g);
+    lease_link_lost(g);
+    LIST_FOR_EACH (struct caller, c, &g->callers.all, entry.link) {
+        recovery_link_lost(c, number_min(node->heard_ms, g->choice.served_ms));
+    }
+}
+
+void choice_leave_unready(struct gateway *g)
+{
+    if (g->choice.active != NULL && gateway_serving(g) == NULL) {
+        choice_drop(g, g->choice.active, NULL);
+    }
+}
+
+/* ---- moving to another node ---- */
+
+/* The time that the active node gets for the bytes that it has not answered. */
+static uint64_t transfer_ms(const struct gateway *g)
+{
+    return g->window.sent_bytes / TRANSFER_BYTES_PER_MS +
+           (g->pieces.sent_bytes > 0 ? PIECE_MS : 0);
+}
+
+/* The silence after which the active node is left. This limit doubles with each
+ * move within CALM_MS, because one request may stall one node after another. */
+static uint64_t silence_limit_ms(const struct gateway *g, uint64_t now_ms)
+{
+    return now_ms < g->choice.silence_until_ms ? g->choice.silence_ms
+                                               : SILENCE_MIN_MS;
+}
+
+static bool is_of_cluster(const struct gateway *g, const struct node *node)
+{
+    return node->cluster == g->choice.cluster || g->choice.cluster == 0;
+}
+
+static bool leads(const struct node *node, uint64_t now_ms)
+{
+    return (node->flags & LINK_LEADS) != 0 &&
+           (node->term != node->record.avoided_term ||
+            now_ms >= node->record.avoided_ms);
+}
+
+static bool is_better(const struct gateway *g, const struct node *a,
+                      const struct node *b, uint64_t now_ms)
+{
+    if (is_of_cluster(g, a) != is_of_cluster(g, b)) {
+        return is_of_cluster(g, a);
+    }
+    if (a->term != b->term) {
+        return a->term > b->term;
+    }
+    if (leads(a, now_ms) != leads(b, now_ms)) {
+        return leads(a, now_ms);
+    }
+    return a->record.avoided_ms != b->record.avoided_ms
+               ? a->record.avoided_ms < b->record.avoided_ms
+               : a->heard_ms > b->heard_ms;
+}
+
+/* Whether a node of another cluster replaces the gateway's own, as after a
+ * restore: it is an endpoint and has the same name, and no endpoint leads to
+ * the own cluster. */
+static bool is_successor(const struct gateway *g, const struct node *node,
+                         uint64_t now_ms)
+{
+    for (const struct node *at = g->nodes; at->is_endpoint; at++) {
+        if (at->cluster == g->choice.cluster &&
+            now_ms - at->status_ms < SILENCE_MAX_MS) {
+            return false;
+        }
+    }
+    return node->is_endpoint && node->cluster != 0 &&
+           node->cluster_name == g->choice.cluster_name &&
+           g->choice.active == NULL &&
+           now_ms - g->choice.served_ms >= SILENCE_MAX_MS;
+}
+
+/* The best node besides the active one; NULL: none is ready. */
+static struct node *best_other(struct gateway *g, uint64_t now_ms)
+{
+    struct node *best = NULL;
+
+    for (struct node *node = g->nodes; node < g->nodes + GATEWAY_NODES_MAX;
+         node++) {
+        if (node != g->choice.active && (node->flags & LINK_READY) != 0 &&
+            !nodes_is_silent(g, node) &&
+            (is_of_cluster(g, node) || is_successor(g, node, now_ms)) &&
+            (best == NULL || is_better(g, node, best, now_ms))) {
+            best = node;
+        }
+    }
+    return best;
+}
+
+static void adopt_status(struct choice *x)
+{
+    x->cluster = x->active->cluster != 0 ? x->active->cluster : x->cluster;
+    x->request_max = x->active->request_max;
+}
+
+static void activate(struct gateway *g, struct node *node, const char *reason)
+{
+    if (g->choice.active != NULL) {
+        choice_drop(g, g->choice.active, NULL);
+    }
+    node_io_event(&g->io.base, EVENT_INFO,
+                  "node_chosen address=%s term=%" PRIu64 " leads=%s reason=%s",
+                  node->address, node->term,
+                  (node->flags & LINK_LEADS) != 0 ? "yes" : "no", reason);
+    if (!is_of_cluster(g, node)) {
+        node_io_event(&g->io.base, EVENT_WARN, "cluster_changed address=%s",
+                      node->address);
+        LIST_FOR_EACH (struct caller, c, &g->callers.all, entry.link) {
+            settings_break_watches(&c->settings);
+            if (!list_is_empty(&c->settings.subscribed)) {
+                ending_finish(c, "other_cluster");
+            }
+        }
+    }
+    g->stats.n_failovers += g->choice.request_max != 0;
+    g->choice.active = node;
+    g->choice.cluster_name = node->cluster_name;
+    adopt_status(&g->choice);
+    g->choice.served_ms = gateway_now_ms(g);
+    ending_note_service(g);
+    callers_wake_all(g);
+    nodes_ping(g, node); /* its answer lists the members */
+}
+
+/* Whether another node has answered after the active one was silent for too
+ * long. A leader's silence counts only while its followers hear from it.
+ * Otherwise they replace it, or wait for the long work that it has announced.
+ */
+static bool is_unreachable(const struct gateway *g, const struct node *other,
+                           uint64_t limit_ms)
+{
+    const struct node *active = g->choice.active;
+    uint64_t end_ms = other->status_ms;
+
+    limit_ms += transfer_ms(g);
+    return end_ms > active->heard_ms && end_ms > active->asked_ms &&
+           nodes_silent_ms(active, end_ms) >= limit_ms &&
+           end_ms >= active->record.excused_ms + limit_ms;
+}
+
+static void choose(struct gateway *g)
+{
+    uint64_t now_ms = gateway_now_ms(g);
+    struct node *active = g->choice.active, *best = best_other(g, now_ms);
+    uint64_t limit_ms = silence_limit_ms(g, now_ms);
+
+    if (gateway_serving(g) != NULL) {
+        g->choice.served_ms = now_ms;
+        ending_note_service(g);
+    }
+    if (best == NULL) {
+        return;
+    }
+    if (leads(best, now_ms) &&
+        (active == NULL || best->term > active->term ||
+         (best->term == active->term && (active->flags & LINK_LEADS) == 0))) {
+        activate(g, best, "leader");
+    } else if (now_ms - g->choice.served_ms >= FOLLOWER_MS) {
+        activate(g, best, "ready");
+    } else if (active != NULL && is_unreachable(g, best, limit_ms)) {
+        active->record.avoided_term = active->term;
+        active->record.avoided_ms = g->choice.silence_until_ms =
+            now_ms + CALM_MS;
+        g->choice.silence_ms =
+            limit_ms < SILENCE_MAX_MS ? 2 * limit_ms : limit_ms;
+        activate(g, best, "silence");
+    }
+}
+
+void choice_note_status(struct gateway *g, struct node *node)
+{
+    struct node *active = g->choice.active;
+
+    if (node == active) {
+        adopt_status(&g->choice);
+    }
+    if ((node->flags & LINK_LEADER_SILENT) != 0 && active != NULL &&
+        (active->flags & LINK_LEADS) != 0 && active->term == node->term) {
+        active->record.excused_ms = node->heard_ms;
+    }
+    choose(g);
+}
+
+void gateway_node_failed(struct gateway *g, unsigned node, const char *reason)
+{
+    choice_drop(g, &g->nodes[node], reason);
+    choose(g);
+}
+
+/* ---- watching the links ---- */
+
+static bool has_no_answer(const struct gateway *g, const struct node *node,
+                          uint64_t now_ms)
+{
+    uint64_t extra_ms = node == g->choice.active ? transfer_ms(g) : 0;
+
+    return nodes_silent_ms(node, now_ms) >= SILENCE_MAX_MS + extra_ms ||
+           (node->is_asked &&
+            now_ms - node->asked_ms >= STATUS_MAX_MS + extra_ms);
+}
+
+static bool has_calls(const struct gateway *g, const struct node *node)
+{
+    return node == g->choice.active && g->window.n_sent > 0;
+}
+
+static bool has_overdue_calls(const struct gateway *g, const struct node *node,
+                              uint64_t now_ms)
+{
+    return has_calls(g, node) &&
+           (now_ms - g->choice.served_ms >= g->options.wait_ms ||
+            nodes_silent_ms(node, now_ms) >=
+                g->options.wait_ms + transfer_ms(g));
+}
+
+/* A new connection has a new budget, and looks up the node's name again. */
+static bool needs_new_connection(const struct gateway *g,
+                                 const struct node *node, uint64_t now_ms)
+{
+    return (!frames_has_budget(node) && !has_calls(g, node)) ||
+           (node->state == NODE_UP && node->cluster != 0 &&
+            !is_of_cluster(g, node) &&
+            now_ms - node->opened_ms >= OTHER_CLUSTER_MS);
+}
+
+/* The time from a status to the next ping. */
+static uint64_t ping_interval_ms(const struct gateway *g,
+                                 const struct node *node, uint64_t now_ms)
+{
+    const struct node *active = g->choice.active;
+
+    if (active == NULL) {
+        return SILENCE_MIN_MS;
+    }
+    if (node != active) {
+        return nodes_silent_ms(active, now_ms) >= PROBE_MS ? PING_BUSY_MS
+                                                           : LINK_PING_IDLE_MS;
+    }
+    /* Before a login, each ping uses a part of the budget. */
+    return !list_is_empty(&g->callers.all) &&
+                   ((node->flags & LINK_TRUSTED) != 0 || has_calls(g, node))
+               ? PING_BUSY_MS
+               : LINK_PING_IDLE_MS;
+}
+
+static bool is_ping_due(const struct gateway *g, const struct node *node,
+                        uint64_t now_ms)
+{
+    if (!node->is_asked) {
+        return now_ms - node->status_ms >= ping_interval_ms(g, node, now_ms);
+    }
+    return node == g->choice.active && (node->flags & LINK_TRUSTED) != 0 &&
+           now_ms - node->ping_ms >= LINK_PING_AGAIN_MS;
+}
+
+static void check_node(struct gateway *g, struct node *node, uint64_t now_ms)
+{
+    if (has_no_answer(g, node, now_ms)) {
+        choice_drop(g, node, "no answer");
+    } else if (has_overdue_calls(g, node, now_ms) ||
+               needs_new_connection(g, node, now_ms)) {
+        choice_drop(g, node, NULL);
+    } else if (is_ping_due(g, node, now_ms)) {
+        nodes_ping(g, node);
+    }
+}
+
+void choice_timer(struct gateway *g)
+{
+    uint64_t now_ms = gateway_now_ms(g);
+
+    choose(g);
+    for (unsigned i = 0; i < GATEWAY_NODES_MAX; i++) {
+        if (g->nodes[i].state != NODE_DOWN) {
+            check_node(g, &g->nodes[i], now_ms);
+        }
+    }
+}

@@ -1,0 +1,60 @@
+/* Chooses the active node, whose link carries all clients.
+ *
+ * The gateway moves to another node for three reasons, which the event
+ * node_chosen names:
+ * - leader: that node reports that it leads, in a newer term or while the
+ *   active node follows. Nodes report this at once, so a frozen leader is left
+ *   when the cluster replaces it.
+ * - ready: no active node has served for FOLLOWER_MS, and that node has a
+ *   leader.
+ * - silence: the active node has not answered a ping for SILENCE_MIN_MS, but
+ *   that node has. Large requests and recent moves extend that time. A leader
+ *   is not left while its followers wait for it too.
+ *
+ * It also closes the active link without a successor, and then connects again:
+ * - The connection has failed, or the node has ended it or sent no valid frame.
+ * - The node has been silent for SILENCE_MAX_MS, or has sent no status for
+ *   STATUS_MAX_MS.
+ * - Calls have waited on the link for wait_ms without service. They can fail
+ *   only when they are off the link.
+ * - The node has no leader, and holds writes that their client has abandoned.
+ * - No client has logged in, and the node's budget for that is used up.
+ *
+ * Invariant: the active node is up. Leaving it closes its link, so its writes
+ * are in doubt until the session is renewed (recovery.h). */
+#ifndef GATEWAY_LOGIC_CHOICE_H
+#define GATEWAY_LOGIC_CHOICE_H
+
+#include "gateway/logic/gateway.h"
+
+struct node;
+
+struct choice {
+    struct node *active; /* or NULL */
+    uint64_t served_ms;  /* when the active node was last ready */
+    uint64_t silence_ms, silence_until_ms; /* see silence_limit_ms */
+    /* What the last active node has reported; 0: unknown. */
+    uint64_t cluster, request_max;
+    uint64_t cluster_name; /* its hash */
+};
+
+/* Of each node. */
+struct choice_record {
+    uint64_t excused_ms; /* when a follower last reported this leader silent */
+    /* The gateway has left this node because it was silent. As leader of that
+     * term, the node is not preferred before this time. */
+    uint64_t avoided_term, avoided_ms;
+};
+
+void choice_init(struct gateway *g);
+/* Close the link to any node. reason: as for nodes_close. */
+void choice_drop(struct gateway *g, struct node *node, const char *reason);
+/* Close the active link if its node does not serve, so that the node drops
+ * the requests that it has not begun. */
+void choice_leave_unready(struct gateway *g);
+/* Choose again, after nodes_note_status. */
+void choice_note_status(struct gateway *g, struct node *node);
+/* Choose again, close silent links, and send the pings that are due. */
+void choice_timer(struct gateway *g);
+
+#endif

@@ -1,0 +1,24 @@
+/* The time after a lost link, until all clients have their settings on the next
+ * node. */
+#ifndef GATEWAY_LOGIC_FAILOVER_H
+#define GATEWAY_LOGIC_FAILOVER_H
+
+#include "gateway/logic/gateway.h"
+
+struct failover {
+    /* Writes wait until all clients are restored, at most
+     * until this time. So the oldest write is sent first. 0: none waits. */
+    uint64_t resume_ms;
+    uint64_t settled; /* where the subscribers are; see LINK_PING */
+};
+
+/* The active link is lost. */
+void failover_begin(struct gateway *g);
+/* The session has a new epoch, so writes could be sent again. */
+void failover_hold_writes(struct gateway *g);
+/* A client is about to subscribe. */
+void failover_note_subscriber(struct gateway *g);
+/* Call it when each woken client has had its dispatch_run. */
+void failover_end_if_due(struct gateway *g);
+
+#endif

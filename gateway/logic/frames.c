@@ -1,0 +1,59 @@
+#include "gateway/logic/frames.h"
+
+#include "gateway/logic/state.h"
+
+/* Connect again after this much if no client of the link has logged in.
+ * The node would close the link at 100 requests or 64 KiB. */
+enum { BUDGET_FRAMES = 60, BUDGET_BYTES = 32 * 1024 };
+
+void frames_put_to(struct node *node, struct buffer *out,
+                   const struct link_head *head, uint32_t argc,
+                   struct bytes args)
+{
+    uint8_t encoded[LINK_UP_BYTES];
+
+    link_encode_up(head, encoded);
+    resp_array(out, argc + 1);
+    resp_bulk(out, encoded, sizeof encoded);
+    buffer_append(out, args.data, args.size);
+    node->frames.n_frames++;
+}
+
+void frames_put(struct node *node, const struct link_head *head, uint32_t argc,
+                struct bytes args)
+{
+    frames_put_to(node, &node->frames.out, head, argc, args);
+    node->frames.n_bytes += args.size + (size_t)2 * LINK_UP_BYTES;
+}
+
+void frames_put_more(struct node *node, struct bytes args)
+{
+    buffer_append(&node->frames.out, args.data, args.size);
+    node->frames.n_bytes += args.size;
+}
+
+void frames_put_text(struct node *node, const struct link_head *head,
+                     struct bytes text)
+{
+    frames_put(node, head, 1, (struct bytes){NULL, 0});
+    resp_bulk(&node->frames.out, text.data, text.size);
+    node->frames.n_bytes += text.size;
+}
+
+bool frames_has_budget(const struct node *node)
+{
+    return (node->flags & LINK_TRUSTED) != 0 ||
+           (node->frames.n_frames < BUDGET_FRAMES &&
+            node->frames.n_bytes < BUDGET_BYTES);
+}
+
+void frames_clear(struct node *node)
+{
+    buffer_close(&node->frames.out);
+    node->frames.n_frames = node->frames.n_bytes = 0;
+}
+
+struct buffer *gateway_node_output(struct gateway *g, unsigned node)
+{
+    return &g->nodes[node].frames.out;
+}

@@ -1,0 +1,123 @@
+#include "gateway/logic/input.h"
+
+#include <assert.h>
+#include <stdio.h>
+
+#include "gateway/logic/state.h"
+
+void input_init(struct caller *c)
+{
+    resp_parser_init(&c->input.parser, &resp_client_limits);
+    c->input.parser.limits.n_args_max--; /* for the head of its frame */
+}
+
+void input_drop(struct caller *c)
+{
+    assert(caller_has_ended(c));
+    buffer_close(&c->input.buffer);
+    resp_parser_close(&c->input.parser);
+    input_init(c);
+}
+
+static bool is_serving(const struct caller *c)
+{
+    return c->ending.gateway == ENDING_SERVING;
+}
+
+/* Takes ownership of the call; NULL: there was no memory for it. */
+static void add_call(struct caller *c, struct call *call, uint64_t now_ms)
+{
+    if (call == NULL) {
+        ending_finish(c, "memory");
+        return;
+    }
+    if (list_is_empty(&c->queue.calls)) {
+        callers_move_last(c);
+    }
+    queue_insert(c, LIST_ITEM(c->queue.calls.last, struct call, link), call,
+                 now_ms);
+    if (call->role == CALL_FINAL) {
+        ending_drain(c);
+    }
+    c->gateway->stats.n_requests++;
+}
+
+static void add_refusal(struct caller *c, const char *error)
+{
+    add_call(c, call_refuse_next(&c->input.context, error),
+             gateway_now_ms(c->gateway));
+}
+
+/* Returns the number of bytes consumed. */
+static size_t take_requests(struct caller *c, struct bytes data)
+{
+    const struct gateway *g = c->gateway;
+    uint64_t now_ms = gateway_now_ms(g);
+    char text[sizeof c->input.parser.error + 4];
+    const struct bytes *argv;
+    size_t done = 0, used;
+    uint32_t argc;
+
+    c->input.parser.limits.request_max = g->choice.request_max > 0
+                                             ? g->choice.request_max
+                                             : g->options.memory_max;
+    while (done < data.size && is_serving(c)) {
+        enum resp_status status =
+            resp_parse(&c->input.parser, data.data + done, data.size - done,
+                       &used, &argc, &argv);
+
+        if (status == RESP_MORE) {
+            break;
+        }
+        if (status == RESP_REFUSED) {
+            add_refusal(c, c->input.parser.error);
+        } else if (status == RESP_ERROR) {
+            (void)snprintf(text, sizeof text, "-%s\r\n", c->input.parser.error);
+            add_call(c, call_new_text(CALL_FINAL, bytes_of(text)), now_ms);
+        } else {
+            if (argc > 0) {
+                add_call(c, call_classify(&c->input.context, argc, argv),
+                         now_ms);
+            }
+            done += used;
+            if (g->ending.is_stopping && !c->input.context.is_in_multi) {
+                ending_drain(c);
+            }
+        }
+    }
+    resp_release(&c->input.parser);
+    return is_serving(c) ? done : data.size;
+}
+
+static void take_buffered(struct caller *c)
+{
+    buffer_consume(&c->input.buffer,
+                   take_requests(c, buffer_bytes(&c->input.buffer)));
+    buffer_shrink(&c->input.buffer);
+}
+
+void input_add(struct caller *c, struct bytes data)
+{
+    if (!ending_takes_requests(c)) {
+        ending_drain(c);
+    }
+    if (buffer_size(&c->input.buffer) == 0 && !c->input.buffer.failed) {
+        data = bytes_after(data, take_requests(c, data));
+        buffer_append(&c->input.buffer, data.data, data.size);
+    } else {
+        buffer_append(&c->input.buffer, data.data, data.size);
+        if (!c->input.buffer.failed) {
+            take_buffered(c);
+        }
+    }
+}
+
+bool input_refuse(struct caller *c, const char *error)
+{
+    if (!is_serving(c) || !resp_discard(&c->input.parser)) {
+        return false;
+    }
+    add_refusal(c, error);
+    take_buffered(c);
+    return true;
+}

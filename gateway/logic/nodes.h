@@ -1,0 +1,56 @@
+/* The known nodes, their links, and what each last reported. choice.h decides
+ * which link carries the clients, and when a link is closed.
+ *
+ * A link is down, connecting, up from its first status on, and down again.
+ * Invariants: a node that is down has no flags and no frames. The endpoints are
+ * the first entries of gateway.nodes, and are never removed. */
+#ifndef GATEWAY_LOGIC_NODES_H
+#define GATEWAY_LOGIC_NODES_H
+
+#include "gateway/logic/choice.h"
+#include "gateway/logic/frames.h"
+
+struct node {
+    char address[ADDRESS_TEXT_MAX + 1]; /* "": this entry is unused */
+    bool is_endpoint;
+    bool has_socket; /* the owner was told to connect, not yet to disconnect */
+    enum { NODE_DOWN, NODE_CONNECTING, NODE_UP } state;
+    struct buffer in; /* an incomplete frame */
+    struct frames frames;
+    /* From the node's last LINK_STATUS. */
+    uint8_t flags;
+    uint64_t term, cluster, cluster_name, request_max;
+    uint64_t heard_ms, status_ms; /* of its last bytes; of its last status */
+    bool is_asked;                /* a ping is unanswered, since asked_ms */
+    uint64_t asked_ms;
+    uint64_t ping_ms, settled; /* the time and number of the last ping */
+    uint64_t opened_ms;
+    uint64_t retry_ms, delay_ms;
+    bool has_complained; /* its present failure is in the server log */
+    struct choice_record record;
+};
+
+void nodes_ping(const struct gateway *g, struct node *node);
+/* For how long a node had left a ping unanswered at this time, without sending
+ * any bytes. */
+uint64_t nodes_silent_ms(const struct node *node, uint64_t now_ms);
+/* Whether the node has not answered for so long that it may have failed. */
+bool nodes_is_silent(const struct gateway *g, const struct node *node);
+/* Close a link; for the active one, call choice_drop instead. reason NULL: the
+ * node has not failed, so connect again at once and log nothing. */
+void nodes_close(struct gateway *g, struct node *node, const char *reason);
+/* Connect or disconnect a node if that is due, and send its frames. */
+void nodes_flush(struct gateway *g, struct node *node);
+void nodes_free(struct gateway *g);
+
+/* Return the incomplete frame of a node followed by new data. Pass the end that
+ * is still incomplete to nodes_end_input, which returns false without memory.
+ */
+struct bytes nodes_begin_input(const struct gateway *g, struct node *node,
+                               struct bytes data);
+bool nodes_end_input(struct node *node, struct bytes rest);
+/* Record a LINK_STATUS. That of the active node also updates the members. */
+void nodes_note_status(struct gateway *g, struct node *node,
+                       const struct link_head *head, struct bytes body);
+
+#endif

@@ -1,0 +1,62 @@
+#include "gateway/logic/output.h"
+
+#include <assert.h>
+
+#include "gateway/logic/state.h"
+
+enum { IDLE_BUFFER_BYTES = 2048 };
+
+void output_write(struct caller *c, struct bytes data)
+{
+    buffer_append(&c->output.buffer, data.data, data.size);
+    c->output.n_written += data.size;
+}
+
+void output_write_reply(struct caller *c, struct bytes reply, bool is_of_write)
+{
+    struct output *o = &c->output;
+
+    o->has_write_reply =
+        is_of_write || (o->has_write_reply && buffer_size(&o->buffer) > 0);
+    output_write(c, reply);
+}
+
+void output_write_bulk(struct caller *c, struct bytes text)
+{
+    struct output *o = &c->output;
+    size_t before = buffer_size(&o->buffer);
+
+    resp_bulk(&o->buffer, text.data, text.size);
+    o->n_written += buffer_size(&o->buffer) - before;
+}
+
+uint64_t output_begin(const struct caller *c)
+{
+    return c->output.n_written - buffer_size(&c->output.buffer);
+}
+
+void output_truncate(struct caller *c, uint64_t offset)
+{
+    assert(offset >= output_begin(c) && offset <= c->output.n_written);
+    buffer_truncate(&c->output.buffer, offset - output_begin(c));
+    c->output.n_written = offset;
+}
+
+void output_drop(struct caller *c)
+{
+    assert(list_is_empty(&c->returns.taken));
+    buffer_close(&c->output.buffer);
+}
+
+bool output_note_consumed(struct caller *c)
+{
+    struct output *o = &c->output;
+    bool has_moved = o->n_consumed != output_begin(c);
+
+    o->n_consumed = output_begin(c);
+    if (buffer_size(&o->buffer) == 0 &&
+        o->buffer.capacity > IDLE_BUFFER_BYTES) {
+        buffer_close(&o->buffer);
+    }
+    return has_moved;
+}

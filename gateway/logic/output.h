@@ -1,0 +1,30 @@
+/* The bytes for a client that its socket has not taken yet.
+ *
+ * Invariant: the buffer holds the end of the n_written bytes of all output,
+ * unless it has failed for lack of memory; memory_enforce then closes the
+ * client. */
+#ifndef GATEWAY_LOGIC_OUTPUT_H
+#define GATEWAY_LOGIC_OUTPUT_H
+
+#include "gateway/logic/gateway.h"
+
+struct output {
+    struct buffer buffer; /* the owner of the gateway consumes it */
+    uint64_t n_written, n_consumed;
+    bool has_write_reply; /* the buffer may contain the reply to a write */
+};
+
+void output_write(struct caller *c, struct bytes data);
+void output_write_reply(struct caller *c, struct bytes reply, bool is_of_write);
+void output_write_bulk(struct caller *c, struct bytes text);
+/* The offset of the buffer's first byte in all output. */
+uint64_t output_begin(const struct caller *c);
+/* Take back the bytes from this offset on, which must be in the buffer. */
+void output_truncate(struct caller *c, uint64_t offset);
+/* Free the buffer. Call returns_discard first. */
+void output_drop(struct caller *c);
+/* Return whether bytes were consumed since the last call. Frees a large, empty
+ * buffer. */
+bool output_note_consumed(struct caller *c);
+
+#endif

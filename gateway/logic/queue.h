@@ -1,0 +1,75 @@
+/* The unanswered calls of a client, in its order, and their states.
+ *
+ * Invariants:
+ * - The calls before `unsent` are CALL_SENT, and no others are.
+ * - A client never has calls on the link and in doubt at the same time.
+ * - Only the first call can be a CALL_BATCH; else `batched` is empty.
+ * - Each count is the sum over the calls.
+ *
+ * A function that adds a call takes ownership of it. */
+#ifndef GATEWAY_LOGIC_QUEUE_H
+#define GATEWAY_LOGIC_QUEUE_H
+
+#include "gateway/logic/gateway.h"
+#include "util/list.h"
+
+struct call;
+
+enum call_state {
+    CALL_WAITING, /* it has had no effect, and has no slot */
+    CALL_SENT,    /* on the active link */
+    CALL_IN_DOUBT /* it may have run, and no reply will arrive */
+};
+
+struct queue_entry {
+    enum call_state state;
+    bool was_sent;
+    uint64_t first_ms;   /* real time at which it began to block */
+    uint64_t waiting_ms; /* when its time limit of wait_ms began */
+};
+
+/* Time on a link counts as service, unless a client has lost this many links
+ * without a reply. So a call that ends every link does fail. */
+enum { QUEUE_LOST_LINKS_MAX = 3 };
+
+struct queue {
+    struct list calls;
+    struct list batched; /* the parts of the batch */
+    uint64_t bytes;      /* the memory of both lists */
+    struct call *unsent; /* the first call not on the link; or NULL */
+    unsigned n_in_doubt;
+    uint64_t n_sent, n_sent_writes, n_holding, sent_bytes;
+    uint64_t session;      /* of the sent writes */
+    uint64_t progress_ms;  /* when a node last served the client */
+    uint64_t retry_ms;     /* it sends nothing before this time; 0: no delay */
+    unsigned n_lost_links; /* since its last reply */
+};
+
+/* Insert a call after another, or else first. No later call may be on the link.
+ */
+void queue_insert(struct caller *c, struct call *after, struct call *call,
+                  uint64_t waiting_ms);
+/* Remove the first call, which the function's caller then owns. */
+struct call *queue_pop(struct caller *c);
+/* Change the state of a call, with its slot and all counts. */
+void queue_set_state(struct caller *c, struct call *call, enum call_state to);
+/* Replace a waiting call by a refusal. False: out of memory. */
+bool queue_refuse(struct caller *c, struct call *old, const char *error);
+/* Replace the first call, which is sent, by a result of call_copy_with. */
+void queue_rewrite(struct caller *c, struct call *call);
+void queue_add_part(struct caller *c, struct call *part);
+/* Replace the first call, a CALL_BATCH, by its parts. Returns their number. */
+unsigned queue_dissolve(struct caller *c);
+
+/* For how long the first call has had no service; 0: there is none. */
+uint64_t queue_waited_ms(const struct caller *c);
+/* A node has answered a call, directly or from its slot. */
+void queue_note_reply(struct caller *c);
+/* The node begins the first call only now, if that call blocks. */
+void queue_note_turn(struct caller *c);
+/* The active link is lost. served_ms: when its node was last known to serve. */
+void queue_note_lost_link(struct caller *c, uint64_t served_ms);
+/* Send nothing before this time; 0 ends the delay. */
+void queue_delay(struct caller *c, uint64_t until_ms);
+
+#endif

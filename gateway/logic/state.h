@@ -1,0 +1,129 @@
+/* The state of the gateway's logic. gateway/README.md explains the words, and
+ * lists the layers.
+ *
+ * Every file may read all of it. Each part is changed only by the source of the
+ * header that defines it. The other members never change.
+ *
+ * Thread: that of gateway.h, for all files of this folder. */
+#ifndef GATEWAY_LOGIC_STATE_H
+#define GATEWAY_LOGIC_STATE_H
+
+#include "gateway/logic/attachment.h"
+#include "gateway/logic/batch.h"
+#include "gateway/logic/cached.h"
+#include "gateway/logic/callers.h"
+#include "gateway/logic/ending.h"
+#include "gateway/logic/failover.h"
+#include "gateway/logic/gather.h"
+#include "gateway/logic/input.h"
+#include "gateway/logic/lease.h"
+#include "gateway/logic/memory.h"
+#include "gateway/logic/nodes.h"
+#include "gateway/logic/output.h"
+#include "gateway/logic/pieces.h"
+#include "gateway/logic/returns.h"
+#include "gateway/logic/settings.h"
+#include "gateway/logic/ticker.h"
+#include "gateway/logic/timeouts.h"
+#include "gateway/logic/timing.h"
+#include "gateway/logic/window.h"
+
+/* A client, or a courier (returns.h). */
+struct caller {
+    struct gateway *gateway;
+    void *ctx;
+    bool is_courier;
+    char address[64];
+    struct callers_entry entry;
+    struct ending ending;
+    struct input input;
+    struct queue queue;
+    struct batch batch;
+    struct gather_share gather;
+    struct attachment attachment;
+    struct pieces pieces;
+    struct output output;
+    struct returns returns;
+    struct settings settings;
+    struct memory_share memory;
+    struct tracked_set *cached; /* cached.c */
+};
+
+struct gateway {
+    struct gateway_options options;
+    bool closes_overdue; /* see gateway_options.wait_ms */
+    struct gateway_io io;
+    struct gateway_stats stats;
+    struct ticker ticker;
+    struct callers callers;
+    struct ending_total ending;
+    struct timeout timeouts[N_TIMEOUTS];
+    struct memory_total memory;
+    struct returns_total returns;
+    struct tracked_index cached; /* cached.c */
+    struct choice choice;
+    struct failover failover;
+    struct attachment_table attachments;
+    struct window window;
+    struct gather gather;
+    struct pieces_link pieces;
+    struct lease lease;
+    struct node nodes[GATEWAY_NODES_MAX];
+    struct slots slots;
+};
+
+static inline uint64_t gateway_real_ms(const struct gateway *g)
+{
+    return g->io.base.now_ms(g->io.base.ctx);
+}
+
+/* The clock of all time limits; see ticker.h. */
+static inline uint64_t gateway_now_ms(const struct gateway *g)
+{
+    uint64_t now_ms = gateway_real_ms(g) - g->ticker.paused_ms;
+
+    return now_ms < g->ticker.limit_ms ? now_ms : g->ticker.limit_ms;
+}
+
+/* The active node if it takes requests; else NULL. */
+static inline struct node *gateway_serving(const struct gateway *g)
+{
+    return g->choice.active != NULL &&
+                   (g->choice.active->flags & LINK_READY) != 0
+               ? g->choice.active
+               : NULL;
+}
+
+static inline struct call *caller_first(const struct caller *c)
+{
+    return LIST_ITEM(c->queue.calls.first, struct call, link);
+}
+
+/* The memory of its unanswered calls and undelivered pops. */
+static inline uint64_t caller_call_bytes(const struct caller *c)
+{
+    return c->queue.bytes + c->returns.bytes;
+}
+
+/* Whether it is finished or evicted. */
+static inline bool caller_has_ended(const struct caller *c)
+{
+    return c->ending.gateway >= ENDING_FINISHED;
+}
+
+/* Whether the node demands a login that the client has not made. */
+static inline bool caller_is_anonymous(const struct caller *c,
+                                       const struct node *node)
+{
+    return (node->flags & LINK_NEEDS_LOGIN) != 0 &&
+           c->settings.calls[SETTING_LOGIN] == NULL;
+}
+
+/* Whether the node has all its settings, so that calls can be sent. */
+static inline bool caller_is_attached(const struct caller *c)
+{
+    return c->attachment.stage == CALLER_RESTORED &&
+           c->attachment.n_restoring == 0;
+}
+
+#endif
