@@ -70,6 +70,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The clock of the node differs from that of a majority. Repair its time service before another clock fails.
+      - alert: ConcordKVClockDisputed
+        expr: concordkv_clock_dispute_seconds > 0.5
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: No majority agrees on the time, so keys live longer. Start all voters, and repair their time service.
       - alert: ConcordKVDiskFull
         expr: concordkv_log_no_space == 1
         for: 15s

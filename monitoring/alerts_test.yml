@@ -77,6 +77,14 @@ tests:
         exp_samples: [{labels: '{job="concordkv-bad"}', value: 1}]
   - interval: 15s
     input_series:
+      - {series: 'concordkv_clock_dispute_seconds{job="concordkv-bad"}', values: 900+0x80}
+      - {series: 'concordkv_clock_dispute_seconds{job="concordkv-good"}', values: 0+0x80}
+    promql_expr_test:
+      - expr: sum by (job) (ALERTS{alertname="ConcordKVClockDisputed",alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{job="concordkv-bad"}', value: 1}]
+  - interval: 15s
+    input_series:
       - {series: 'concordkv_log_no_space{job="concordkv-bad"}', values: 1+0x80}
       - {series: 'concordkv_log_no_space{job="concordkv-good"}', values: 0+0x80}
     promql_expr_test:

@@ -344,8 +344,15 @@ static void check_disk(struct doctor *d)
 
 static void check_clock(struct doctor *d)
 {
-    double ms;
+    char text[INFO_TEXT_MAX];
+    double ms = strtod(
+        info_text(d->info->str, "clock_dispute_ms", text, sizeof text), NULL);
 
+    if (ms > CLOCK_OFFSET_MS_MAX) {
+        report(d, "start all voters, and synchronize their clocks with NTP",
+               "no majority agrees on the time; the clocks differ by %.1f s",
+               ms / 1000);
+    }
     if (read_field(d, "clock_offset_ms", &ms) &&
         (ms > CLOCK_OFFSET_MS_MAX || ms < -CLOCK_OFFSET_MS_MAX)) {
         report(d, "synchronize the clocks of all machines with NTP",

@@ -326,6 +326,9 @@ static void json_proposal(struct json_writer *w, const struct proposal *p)
     json_uint(w, "origin", member_number(p->origin));
     json_uint(w, "request_id", p->request_id);
     json_uint(w, "clock_ms", p->clock_ms);
+    if (p->latest_ms != 0) {
+        json_uint(w, "latest_ms", p->latest_ms);
+    }
 }
 
 static void json_operation(struct json_writer *w, const struct entry *o)

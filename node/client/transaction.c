@@ -145,6 +145,13 @@ static bool prepare_trial(struct session *session,
     return true;
 }
 
+static bool has_expired_keys(const struct core *s)
+{
+    uint64_t next_ms = machine_next_expiry(s->machine);
+
+    return next_ms != 0 && next_ms <= s->io.clock_ms(s->io.ctx);
+}
+
 /* A follower leaves this to the leader, which decides at EXEC. So does the
  * leader while earlier requests wait, because they may delete data. */
 static bool lacks_memory(struct session *session, const struct command *c,
@@ -166,6 +173,10 @@ static bool lacks_memory(struct session *session, const struct command *c,
 
         q->actions |= worker_actions(memory.keys, c, argc, argv) |
                       job_ids_actions(memory.job_ids, &p);
+    }
+    /* If a sweep is due, EXEC waits for it and decides. */
+    if (oom_exceeds(&memory, 0) && has_expired_keys(session->core)) {
+        return false;
     }
     return oom_refuses(
         &memory,

@@ -187,12 +187,16 @@ struct command_env {
     /* Reads: the clock of the leader when the read was requested; 0 if unknown.
      * Times to live count from the later of both clocks. */
     uint64_t leader_ms;
-    uint64_t random;   /* a new number for each call, with COMMAND_RANDOM */
-    bool is_unlogged;  /* a read outside the log */
-    bool may_pause;    /* such a read has the limits of an entry */
-    bool is_of_source; /* in a batch of a move (source.h) */
+    uint64_t latest_ms; /* that of the entry; see command_grant_ms */
+    uint64_t time_us;   /* the reply to TIME; 0: now_ms */
+    uint64_t shown_us;  /* out: the last reply to TIME */
+    uint64_t random;    /* a new number for each call, with COMMAND_RANDOM */
+    bool is_unlogged;   /* a read outside the log */
+    bool may_pause;     /* such a read has the limits of an entry */
+    bool is_of_source;  /* in a batch of a move (source.h) */
     /* In a batch (transaction.h): the present request has had no effect yet. */
     bool begins_request;
+    bool ends_batch; /* in a trial: no further request of a batch runs */
     uint64_t n_work; /* see work_max. Added to. */
     /* Out: the work done, in steps of matching a byte. Added to. */
     uint64_t n_steps;
@@ -238,6 +242,13 @@ command_env_for(struct store *store, unsigned level, uint64_t now_ms)
 static inline bool command_since(const struct command_env *env, unsigned level)
 {
     return env->version->level >= level;
+}
+
+/* The time from which a new, positive time to live counts. While the clocks
+ * disagree, it is later than now_ms, so that their correction ends no key. */
+static inline uint64_t command_grant_ms(const struct command_env *env)
+{
+    return env->latest_ms > env->now_ms ? env->latest_ms : env->now_ms;
 }
 
 /* The type of an item in which this entry stores a reply. */

@@ -82,14 +82,16 @@ void command_time(struct command_env *env, uint32_t argc,
                   const struct bytes *argv, struct buffer *reply)
 {
     char text[NUMBER_TEXT_MAX];
-    size_t size = number_format(text, (int64_t)(env->now_ms / 1000));
+    uint64_t us = env->time_us != 0 ? env->time_us : env->now_ms * 1000;
+    size_t size = number_format(text, (int64_t)(us / 1000000));
 
     (void)argc;
     (void)argv;
     resp_array(reply, 2);
     resp_bulk(reply, text, size);
-    size = number_format(text, (int64_t)(env->now_ms % 1000 * 1000));
+    size = number_format(text, (int64_t)(us % 1000000));
     resp_bulk(reply, text, size);
+    env->shown_us = us;
 }
 
 /* In a transaction this has no effect, as EXEC ends all watches. */

@@ -407,7 +407,7 @@ void command_restore(struct command_env *env, uint32_t argc,
     }
     at_ms = (uint64_t)r.ttl_ms;
     if (at_ms > 0 && !r.absolute) {
-        at_ms += env->now_ms;
+        at_ms += command_grant_ms(env);
     }
     if (kind_of(argv[3]) != RDB_NONE) {
         restore_collection(env, argv, at_ms, reply);

@@ -1,8 +1,8 @@
 /* Expiry of keys: EXPIRE, PEXPIRE, EXPIREAT, PEXPIREAT, PERSIST, TTL, PTTL,
  * EXPIRETIME, PEXPIRETIME, and the expiry options of other commands.
  *
- * In a write, relative times count from the replicated clock, which is at least
- * that of the log entry. Reads use the clock of the leader if they have it: the
+ * In a write, relative times count from command_grant_ms, which is at least the
+ * clock of the entry. Reads use the clock of the leader if they have it: the
  * replicated clock does not advance while nothing is written. */
 #include "node/command/internal.h"
 #include "node/resp/number.h"
@@ -128,11 +128,11 @@ static int expire_options(uint32_t argc, const struct bytes *argv,
     return flags;
 }
 
-/* The flags and the time of expiry, which may have passed; now_ms 0: only
+/* The flags and the time of expiry, which may have passed; env NULL: only
  * validate. False after writing an error reply. */
 static bool expire_parse(uint32_t argc, const struct bytes *argv,
-                         uint64_t now_ms, int *flags, int64_t *at_ms,
-                         struct buffer *reply)
+                         const struct command_env *env, int *flags,
+                         int64_t *at_ms, struct buffer *reply)
 {
     bool milliseconds =
         command_is(argv[0], "PEXPIRE") || command_is(argv[0], "PEXPIREAT");
@@ -141,7 +141,7 @@ static bool expire_parse(uint32_t argc, const struct bytes *argv,
     const char *name = milliseconds ? absolute ? "pexpireat" : "pexpire"
                        : absolute   ? "expireat"
                                     : "expire";
-    int64_t base = absolute ? 0 : (int64_t)now_ms;
+    int64_t base = 0;
 
     *flags = expire_options(argc, argv, reply);
     if (*flags < 0) {
@@ -157,6 +157,9 @@ static bool expire_parse(uint32_t argc, const struct bytes *argv,
         return false;
     }
     *at_ms = milliseconds ? *at_ms : *at_ms * 1000;
+    if (env != NULL && !absolute) {
+        base = (int64_t)(*at_ms > 0 ? command_grant_ms(env) : env->now_ms);
+    }
     if (*at_ms > INT64_MAX - base) {
         reply_invalid(reply, name);
         return false;
@@ -171,7 +174,7 @@ bool command_check_expire(uint32_t argc, const struct bytes *argv,
     int64_t at_ms;
     int flags;
 
-    return expire_parse(argc, argv, 0, &flags, &at_ms, reply);
+    return expire_parse(argc, argv, NULL, &flags, &at_ms, reply);
 }
 
 bool command_expiry_allowed(int flags, uint64_t has_ms, int64_t at_ms)
@@ -192,7 +195,7 @@ void command_expire(struct command_env *env, uint32_t argc,
     int64_t at_ms = 0;
     int flags = 0;
 
-    if (!expire_parse(argc, argv, env->now_ms, &flags, &at_ms, reply)) {
+    if (!expire_parse(argc, argv, env, &flags, &at_ms, reply)) {
         return; /* the sum with the clock may overflow */
     }
     item = command_lookup(env, argv[1]);

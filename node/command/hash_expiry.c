@@ -49,6 +49,9 @@ static bool parse_time(const struct command_env *env,
     if (n < 0) {
         return command_accept("ERR invalid expire time, must be >= 0", reply);
     }
+    if (n > 0 && !e->absolute) {
+        base = command_grant_ms(env);
+    }
     if ((uint64_t)n <= number_excess(COLLECTION_EXPIRY_MAX, base) / unit) {
         call->at_ms = base + (uint64_t)n * unit;
         call->at_ms += call->at_ms == 0; /* which would mean no expiry */

@@ -110,7 +110,7 @@ void *proposal_encode(const struct proposal *p, uint32_t *size)
     struct byte_writer w;
     void *block;
 
-    n += body_size(p);
+    n += body_size(p) + (p->latest_ms != 0 ? 8 : 0);
     n += p->stamp.session != 0 ? stamp_size(&p->stamp) : 0;
     n += p->needs_trial ? trial_size(&p->trial) : 0;
     if (n > UINT32_MAX) {
@@ -128,6 +128,7 @@ void *proposal_encode(const struct proposal *p, uint32_t *size)
                             (p->needs_trial ? VERSION_FLAG_TRIAL : 0) |
                             (p->restores ? VERSION_FLAG_RESTORES : 0) |
                             (p->rewinds ? VERSION_FLAG_REWINDS : 0) |
+                            (p->latest_ms != 0 ? VERSION_FLAG_DISPUTED : 0) |
                             (p->holds_job ? VERSION_FLAG_HOLDS_JOB : 0) |
                             (p->transaction.is_batch ? VERSION_FLAG_BATCH : 0) |
                             (p->stamp.session != 0 ? VERSION_FLAG_STAMP : 0));
@@ -135,6 +136,10 @@ void *proposal_encode(const struct proposal *p, uint32_t *size)
     byte_put_varint(&w, p->origin);
     byte_put_u64(&w, p->request_id);
     byte_put_u64(&w, p->clock_ms);
+    if (p->latest_ms != 0) {
+        assert((version->flags & VERSION_FLAG_DISPUTED) != 0);
+        byte_put_u64(&w, p->latest_ms);
+    }
     if (p->stamp.session != 0) {
         stamp_encode(&p->stamp, &w);
     }
@@ -288,6 +293,10 @@ int proposal_decode(const void *data, size_t size, struct proposal *out)
     out->origin = byte_get_varint(&r);
     out->request_id = byte_get_u64(&r);
     out->clock_ms = byte_get_u64(&r);
+    if ((flags & VERSION_FLAG_DISPUTED) != 0) {
+        out->latest_ms = byte_get_u64(&r);
+        r.failed |= out->latest_ms == 0 || out->latest_ms > INT64_MAX;
+    }
     if ((flags & VERSION_FLAG_STAMP) != 0 && !proposal_decode_stamp(&r, out)) {
         return ERR_CORRUPT;
     }
@@ -654,6 +663,7 @@ void proposal_run(const struct proposal *p, struct command_env *env,
                   struct buffer *reply)
 {
     env->version = proposal_version(p);
+    env->latest_ms = p->latest_ms;
     if (env->runner == NULL) {
         env->limits = env->version->limits;
     }
@@ -736,7 +746,7 @@ bool proposal_first_key(const void *payload, size_t size, unsigned *db,
         return false;
     }
     *db = head[1] >> 4;
-    (void)byte_get_u64(&r);
+    (void)byte_get(&r, has_flag(payload, size, VERSION_FLAG_DISPUTED) ? 16 : 8);
     if (has_flag(payload, size, VERSION_FLAG_STAMP)) {
         (void)stamp_decode(&r, &stamp);
     }

@@ -3,6 +3,7 @@
  * Layout (little-endian integers, LEB128 varints):
  *   u8 version | u8 kind + 16 * database | from version 2: u8 flags |
  *   varint origin node id | u64 request id | u64 clock, ms |
+ *   with flag 128: u64 latest time, ms |
  *   with flag 8: a stamp (stamp.h) |
  *   with flag 2: varint size, name of the user | varint size, token |
  *   with a token: varint milliseconds | u64 fingerprint | then by kind:
@@ -35,7 +36,11 @@
  *
  * Flag 64, from version 4, makes a sweep a rewind. Its maximum is UINT64_MAX:
  * it deletes all keys that have expired, so that none returns. Then it sets the
- * replicated clock to its own, even if that is earlier. */
+ * replicated clock to its own, even if that is earlier.
+ *
+ * Flag 128, from version 5, marks an entry that was written while the clocks of
+ * the voters disagreed. Its clock is the earliest time that may be right. The
+ * times to live that it sets count from the latest. */
 #ifndef NODE_COMMAND_PROPOSAL_H
 #define NODE_COMMAND_PROPOSAL_H
 
@@ -82,6 +87,7 @@ struct proposal {
     uint64_t origin;
     uint64_t request_id;
     uint64_t clock_ms;
+    uint64_t latest_ms; /* flag 128; otherwise 0 */
     uint64_t sweep_max; /* SWEEP */
     uint16_t code;      /* COMMAND */
     uint32_t argc;      /* COMMAND: with the name; else 0 */
@@ -140,8 +146,7 @@ void proposal_run(const struct proposal *p, struct command_env *env,
                   struct buffer *reply);
 /* Whether it may run for long, and calls store_pace to allow pauses. */
 bool proposal_is_long(const struct proposal *p);
-/* Set the clock in an encoded proposal. The leader does this for proposals that
- * other nodes forward to it. */
+/* Set the clock in an encoded proposal. */
 void proposal_set_clock(void *payload, uint32_t size, uint64_t clock_ms);
 /* The replicated clock after an encoded entry, given the clock before it. An
  * entry that is too short leaves the clock unchanged. */

@@ -228,7 +228,7 @@ void command_set(struct command_env *env, uint32_t argc,
     (void)set_parse(argc, argv, true, &o);
     if (o.condition == SET_IFNE && !command_since(env, LEVEL_5)) {
         resp_error(reply, command_error_syntax);
-    } else if (set_time(&o, env->now_ms, "set", &at_ms, reply)) {
+    } else if (set_time(&o, command_grant_ms(env), "set", &at_ms, reply)) {
         set_key(env, argv[1], argv[2], &o, at_ms, reply);
     }
 }
@@ -270,7 +270,7 @@ void command_setex(struct command_env *env, uint32_t argc,
     uint64_t at_ms;
 
     (void)argc;
-    if (setex_time(argv, env->now_ms, &at_ms, reply)) {
+    if (setex_time(argv, command_grant_ms(env), &at_ms, reply)) {
         set_key(env, argv[1], argv[3], &o, at_ms, reply);
     }
 }
@@ -319,7 +319,8 @@ void command_msetex(struct command_env *env, uint32_t argc,
     uint32_t end = msetex_parse(argc, argv, &o, reply);
     uint64_t at_ms;
 
-    if (end == 0 || !set_time(&o, env->now_ms, "msetex", &at_ms, reply)) {
+    if (end == 0 ||
+        !set_time(&o, command_grant_ms(env), "msetex", &at_ms, reply)) {
         return;
     }
     for (uint32_t i = 2; o.condition != 0 && i < end; i += 2) {
@@ -375,7 +376,7 @@ void command_getex(struct command_env *env, uint32_t argc,
         resp_null(reply);
         return;
     }
-    if (!set_time(&o, env->now_ms, "getex", &at_ms, reply)) {
+    if (!set_time(&o, command_grant_ms(env), "getex", &at_ms, reply)) {
         return;
     }
     changes = o.expiry.time.data != NULL ||

@@ -320,7 +320,7 @@ static void renew_slots(const struct stamp *stamp,
 void stamp_change(const struct stamp *stamp, const struct stamp_change *change,
                   struct command_env *env, struct buffer *reply)
 {
-    uint64_t expire_ms = env->now_ms + STAMP_KEEP_MS;
+    uint64_t expire_ms = command_grant_ms(env) + STAMP_KEEP_MS;
     uint8_t space[KEY_MAX];
     struct bytes key = key_of(MARK_SESSION, stamp->session, 0, space);
     const struct store_item *session = find_session(env, stamp->session);

@@ -278,6 +278,21 @@ static void prefetch(struct byte_reader commands, const struct command_env *env,
     store_prefetch(env->store, env->db, keys, n);
 }
 
+/* Lower the length of the array that begins at `start` to n. */
+static void shorten_array(struct buffer *reply, size_t start, uint32_t n)
+{
+    struct bytes elements =
+        resp_elements(bytes_after(buffer_bytes(reply), start));
+    struct buffer copy = {0};
+
+    buffer_append(&copy, elements.data, elements.size);
+    buffer_truncate(reply, start);
+    resp_array(reply, n);
+    buffer_append(reply, buffer_data(&copy), buffer_size(&copy));
+    reply->failed |= copy.failed;
+    buffer_close(&copy);
+}
+
 void transaction_run(const struct transaction *t, struct command_env *env,
                      struct bytes *argv, struct buffer *reply)
 {
@@ -302,6 +317,10 @@ void transaction_run(const struct transaction *t, struct command_env *env,
     for (uint32_t i = 0; i < t->n_commands && env->error == 0; i++) {
         size_t from = buffer_size(reply);
         uint64_t used = from - start - env->n_local_bytes;
+        if (env->ends_batch && t->is_batch && !is_enclosed && !reply->failed) {
+            shorten_array(reply, start, i);
+            break;
+        }
         if (i % STORE_PREFETCH_MAX == 0) {
             prefetch(commands, env, argv);
         }

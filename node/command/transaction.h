@@ -18,7 +18,8 @@
  *    client saw.
  *
  * A "batch" has several requests of one client, each with its own revision.
- * MULTI and EXEC enclose the commands of one request, and get +OK.
+ * MULTI and EXEC enclose the commands of one request, and get +OK. A batch
+ * ends after a slow script, so that its other requests get a later time.
  *
  * A transaction that only reads is not logged. It runs after one read barrier,
  * unless it has more than COMMAND_SHORT_KEYS_MAX keys: then it runs in steps.

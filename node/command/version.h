@@ -18,7 +18,8 @@ enum version_flag {
     VERSION_FLAG_STAMP = 8,
     VERSION_FLAG_HOLDS_JOB = 16,
     VERSION_FLAG_BATCH = 32,
-    VERSION_FLAG_REWINDS = 64
+    VERSION_FLAG_REWINDS = 64,
+    VERSION_FLAG_DISPUTED = 128
 };
 
 struct version {
@@ -34,7 +35,8 @@ struct version {
     X(1, 2, 0x00, &command_limits_old, true)                                   \
     X(2, 3, 0x07, &command_limits_old, true)                                   \
     X(3, 4, 0x1f, &command_limits_none, true)                                  \
-    X(4, 5, 0x7f, &command_limits_none, false)
+    X(4, 5, 0x7f, &command_limits_none, false)                                 \
+    X(5, 6, 0xff, &command_limits_none, false)
 
 /* LEVEL_2, LEVEL_3 and so on. */
 #define VERSION_LEVEL(number, level, ...) LEVEL_##level = (level),

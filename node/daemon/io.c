@@ -19,13 +19,30 @@ static uint64_t io_now_us(void *ctx)
     return uv_hrtime() / 1000;
 }
 
-static uint64_t io_coarse_us(void *ctx)
+static uint64_t read_us(clockid_t clock)
 {
     struct timespec now;
 
-    (void)ctx;
-    clock_gettime(CLOCK_MONOTONIC_COARSE, &now);
+    clock_gettime(clock, &now);
     return (uint64_t)now.tv_sec * 1000000 + (uint64_t)now.tv_nsec / 1000;
+}
+
+static uint64_t io_coarse_us(void *ctx)
+{
+    (void)ctx;
+    return read_us(CLOCK_MONOTONIC_COARSE);
+}
+
+static uint64_t io_boot_us(void *ctx)
+{
+    (void)ctx;
+    return read_us(CLOCK_BOOTTIME);
+}
+
+static uint64_t io_clock_us(void *ctx)
+{
+    (void)ctx;
+    return read_us(CLOCK_REALTIME);
 }
 
 /* The time at which the loop iteration began: several calls for each request
@@ -39,11 +56,7 @@ static uint64_t io_now_ms(void *ctx)
 
 static uint64_t io_clock_ms(void *ctx)
 {
-    struct timespec now;
-
-    (void)ctx;
-    clock_gettime(CLOCK_REALTIME, &now);
-    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
+    return io_clock_us(ctx) / 1000;
 }
 
 /* xorshift64*, for election timeouts and cursors. */
@@ -159,6 +172,8 @@ int daemon_io_init(struct daemon *d)
     d->io.now_ms = io_now_ms;
     d->io.now_us = io_now_us;
     d->io.coarse_us = io_coarse_us;
+    d->io.boot_us = io_boot_us;
+    d->io.clock_us = io_clock_us;
     d->io.clock_ms = io_clock_ms;
     d->io.random = io_random;
     d->io.send = io_send;

@@ -40,6 +40,9 @@ struct eval_host {
     /* True if `pace` fails because the request was cancelled, and not because
      * its script was too slow. */
     const bool *is_cancelled;
+    /* True once the request has run so long that its clock is outdated. May be
+     * NULL. */
+    const bool *is_slow;
     /* Whether a script may use the memory that is free below memory.max to
      * exceed a limit (allowance.c): that of its writes and its reply
      * (entry_may_grow), or lua_bytes_max (lua_may_grow). */

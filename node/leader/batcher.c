@@ -11,6 +11,13 @@
 
 enum { BATCH_BYTES = 1024 * 1024 }; /* are submitted without a delay */
 
+/* Whether a long entry or read runs. No write can run before its end, so the
+ * keys of a write that is logged now would age in the log. */
+static bool awaits_work(const struct leader *l)
+{
+    return machine_work_us(l->machine) > LEADER_LONG_WORK_US;
+}
+
 static bool needs_trial(const struct leader *l)
 {
     return l->writes.n_in[WRITE_NEEDS_TRIAL] > 0;
@@ -40,6 +47,9 @@ static bool should_wait(struct leader *l)
 {
     if (awaits_trial(l)) {
         batch_delay_raise_peak(&l->delay, n_outstanding(l));
+        return true;
+    }
+    if (awaits_work(l)) {
         return true;
     }
     if (l->writes.bytes >= BATCH_BYTES) {
@@ -125,6 +135,10 @@ void batcher_submit(struct leader *l, bool force)
     if (l->writes.n == 0 || !may_submit(l) || (!force && should_wait(l))) {
         return;
     }
+    l->awaits_time = !force && cluster_time_checks_step(l->replica);
+    if (l->awaits_time) {
+        return;
+    }
     if (!force && (needs_trial(l) || (write_is_poll(writes_state(l, 0)) &&
                                       trial_is_possible(l)))) {
         trial_begin(l);
@@ -147,11 +161,14 @@ void batcher_submit(struct leader *l, bool force)
 
 static uint64_t writes_deadline_ms(const struct leader *l)
 {
-    if (l->writes.n == 0) {
+    if (l->writes.n == 0 || awaits_work(l)) {
         return UINT64_MAX;
     }
     if (awaits_trial(l)) {
         return l->trial.retry_ms != 0 ? l->trial.retry_ms : UINT64_MAX;
+    }
+    if (l->awaits_time) {
+        return replica_now(l->replica) + BATCH_DELAY_MS;
     }
     return batch_delay_waits(&l->delay) ? l->delay.check_ms
                                         : l->writes.since_ms + BATCH_DELAY_MS;

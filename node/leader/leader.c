@@ -31,12 +31,14 @@ static int check_limits(struct leader *l, const struct proposal *p,
     if (rv == ERR_BUSY || (rv == ERR_NOSPACE && proposal_changes_users(p))) {
         rv = leader_check_space(l, size, true);
     }
-    /* While a snapshot is loaded, the size of the data is not known. */
+    /* While a snapshot is loaded, the size of the data is not known. Sweeps
+     * have their own limit, so that clients cannot crowd them out. */
     if (rv == 0 &&
         (replica_is_loading(l->replica) || !cluster_time_is_known(l->replica) ||
-         !replica_has_window(l->replica,
-                             l->writes.n + u->batched.n + u->reads.n,
-                             l->writes.bytes + u->bytes))) {
+         (p->kind != PROPOSAL_SWEEP &&
+          !replica_has_window(l->replica,
+                              l->writes.n + u->batched.n + u->reads.n,
+                              l->writes.bytes + u->bytes)))) {
         return ERR_BUSY;
     }
     return rv;
@@ -102,6 +104,7 @@ static void on_tick(void *ctx)
 
 static void on_applying(void *ctx, uint64_t index, uint64_t term)
 {
+    expiry_applying(ctx, term);
     unlogged_applying(ctx, index, term);
 }
 
@@ -110,8 +113,8 @@ static void on_applied(void *ctx, uint64_t term, const struct proposal *p,
 {
     struct leader *l = ctx;
 
+    expiry_applied(l, term, p, outcome);
     if (p->kind == PROPOSAL_SWEEP) {
-        expiry_applied(l, term, p, outcome);
         return;
     }
     memory_applied(l, term, p);

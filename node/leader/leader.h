@@ -57,6 +57,7 @@ void leader_attach(struct leader *l, struct replica *r);
 void leader_free(struct leader *l);
 
 /* Queue a payload (proposal.h) for `term`, and take a reference to its block.
+ * The leader later sets the clock in that block, so no log may refer to it.
  * The outcome comes by replica_events.applied or leader_events.unlogged. It is
  * never applied if an entry of a higher term is applied first. Errors: those of
  * replica_check_term and replica_check_space; ERR_BUSY retry after

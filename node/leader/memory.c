@@ -425,6 +425,13 @@ int memory_admit(struct leader *l, const struct proposal *p,
         return 0;
     }
     memory = follow_limit(l);
+    /* A script is judged later, when earlier writes have added their data. */
+    if ((p->needs_trial ? oom_is_near(&memory)
+                        : oom_exceeds(&memory, size + w->growth.bytes) &&
+                              proposal_calls(p, OOM_GROWS)) &&
+        expiry_frees_memory(l)) {
+        return ERR_BUSY;
+    }
     /* Popped elements return above all steps, if the processes can hold them. A
      * gateway tries again; a node would not. */
     if (p->restores && p->stamp.session != 0 && memory.ceiling > 0 &&

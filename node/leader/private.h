@@ -15,6 +15,9 @@
 #include "node/replica/cluster_time.h"
 #include "node/replica/writer.h"
 
+/* A write that waits behind longer work gets its time after that work. */
+enum { LEADER_LONG_WORK_US = 100000 };
+
 struct leader {
     struct replica *replica;
     struct machine *machine;  /* of the replica */
@@ -24,6 +27,7 @@ struct leader {
     struct leader_events events;
     struct writes writes;
     struct batch_delay delay; /* batcher.c */
+    bool awaits_time;         /* likewise; see cluster_time_checks_step */
     struct trial trial;
     struct unlogged unlogged;
     struct receipts receipts;

@@ -34,7 +34,9 @@ static bool pace_script(void *ctx)
 {
     struct leader *l = ctx;
     struct trial *t = &l->trial;
-    bool is_late = machine_pace(l->machine) >= t->end_us;
+    uint64_t used_us = machine_pace(l->machine);
+    bool is_late = used_us >= t->end_us;
+    t->is_slow = used_us > LEADER_LONG_WORK_US;
     t->is_stopped = t->cancelled || t->is_killed;
     return !is_late && !t->is_stopped;
 }
@@ -97,6 +99,7 @@ static bool replace(struct leader *l, size_t i, const struct proposal *request,
                          .origin = request->origin,
                          .request_id = request->request_id,
                          .clock_ms = request->clock_ms,
+                         .latest_ms = request->latest_ms,
                          .effects = *effects};
     uint32_t size;
     void *block;
@@ -175,6 +178,7 @@ static bool try_and_replace(struct leader *l, size_t i,
         .token_bytes_max = l->options.token_memory_max,
         .latest_ms = cluster_time_latest(l->replica),
         .is_cancelled = &t->is_stopped,
+        .is_slow = &t->is_slow,
         .entry_may_grow = l->options.entry_may_grow,
         .lua_may_grow = l->options.lua_may_grow};
     const struct command_limits limits = memory_request_limits(l, &host.memory);
@@ -195,6 +199,9 @@ static bool try_and_replace(struct leader *l, size_t i,
         pass(l, i);
         return more;
     }
+    /* The next leader continues TIME from the clock in the log. */
+    env->shows_clock |= env->shown_us / 1000 > t->clock_ms;
+    expiry_time_shown(l, env->shown_us);
     skips_log = skips_log && effects.list.size == 0 && !env->shows_clock;
     more = env->error == 0 && !t->cancelled &&
            replace(l, i, p, &effects, skips_log) && more;
@@ -255,6 +262,7 @@ static bool try_request(struct leader *l, size_t i, const struct proposal *p)
     if (state == WRITE_NEEDS_TRIAL) {
         uint64_t before = store_memory(env.store);
 
+        env.time_us = expiry_time_us(l, env.now_ms);
         more = try_and_replace(l, i, p, &env, may_skip);
         if (!t->cancelled && writes_state(l, i) == WRITE_TRIED) {
             memory_tried(l, number_excess(store_memory(env.store), before));
@@ -309,8 +317,11 @@ static void try_queue(void *ctx)
     uint64_t bytes_max = queue->bytes + BATCH_BYTES;
     bool more = true;
     for (size_t i = 0; more && must_try(l, i); i++) {
-        void *block = block_ref(queue->all[i].block);
+        uint64_t clock_ms = expiry_trial_clock(l);
         struct proposal p;
+        void *block;
+        writes_set_time(l, i, clock_ms, cluster_time_latest(l->replica));
+        block = block_ref(queue->all[i].block);
         t->n_begun = i + 1;
         t->error = proposal_decode(block, queue->all[i].size, &p);
         more = t->error == 0;
@@ -365,7 +376,7 @@ void trial_begin(struct leader *l)
            replica_applied(l->replica) == replica_last_index(l->replica));
     assert(replica_applied_term(l->replica) == replica_term(l->replica));
     t->eval = t->eval != NULL ? t->eval : eval_new();
-    t->cancelled = false;
+    t->cancelled = t->is_slow = false;
     t->clock_ms = machine_clock(l->machine);
     if (t->eval != NULL) {
         machine_try(l->machine, &(struct machine_task){l, try_queue, tried});

@@ -50,6 +50,7 @@ struct trial {
     /* The running script was cancelled or killed, as opposed to reaching its
      * time limit. */
     bool is_stopped;
+    bool is_slow; /* the trial has run for LEADER_LONG_WORK_US */
     /* How many queued requests the trial has begun, including the running
      * request. */
     size_t n_begun;

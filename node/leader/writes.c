@@ -7,6 +7,7 @@
 
 #include "util/array.h"
 #include "util/block.h"
+#include "util/number.h"
 
 #define TO(state) (1U << WRITE_##state)
 
@@ -54,8 +55,10 @@ int writes_add(struct leader *l, const struct proposal *p, void *block,
                uint32_t size)
 {
     struct writes *q = &l->writes;
-    struct queued_write w = {
-        .size = size, .origin = p->origin, .request_id = p->request_id};
+    struct queued_write w = {.size = size,
+                             .rewinds = p->rewinds,
+                             .origin = p->origin,
+                             .request_id = p->request_id};
     int rv = array_reserve(&q->all, &q->capacity, q->n + 1, sizeof *q->all);
 
     rv = rv == 0 ? memory_admit(l, p, &w) : ERR_NOMEM;
@@ -109,6 +112,42 @@ static void release(struct leader *l, struct queued_write *w)
     block_unref(w->block);
 }
 
+static void set_latest(struct leader *l, struct queued_write *w,
+                       uint64_t latest_ms)
+{
+    struct proposal p;
+    void *block = NULL;
+    uint32_t size;
+
+    if (proposal_decode(w->block, w->size, &p) == 0) {
+        p.latest_ms = latest_ms;
+        block = proposal_encode(&p, &size);
+        proposal_clear(&p);
+    }
+    if (block == NULL) {
+        replica_fail(l->replica, ERR_NOMEM, "no memory to submit an entry");
+        return;
+    }
+    block_unref(w->block);
+    l->writes.bytes = l->writes.bytes - w->size + size;
+    w->block = block;
+    w->size = size;
+}
+
+void writes_set_time(struct leader *l, size_t i, uint64_t clock_ms,
+                     uint64_t latest_ms)
+{
+    struct queued_write *w = &l->writes.all[i];
+
+    if (l->writes.n_taken + i < l->writes.results_end) {
+        return;
+    }
+    proposal_set_clock(w->block, w->size, clock_ms);
+    if (latest_ms > clock_ms && proposal_level(w->block, w->size) >= LEVEL_6) {
+        set_latest(l, w, latest_ms);
+    }
+}
+
 void writes_tried(struct leader *l, size_t i, enum write_state to, void *block,
                   uint32_t size)
 {
@@ -120,6 +159,7 @@ void writes_tried(struct leader *l, size_t i, enum write_state to, void *block,
     assert(block != NULL ? write_is_result(to) : to == WRITE_TRIED);
     set_state(q, w, to);
     w->position = q->n_taken + i;
+    q->results_end = number_max(q->results_end, w->position + 1);
     if (block != NULL) {
         release(l, w);
         w->block = block;
@@ -131,10 +171,14 @@ void writes_tried(struct leader *l, size_t i, enum write_state to, void *block,
 void writes_take(struct leader *l, size_t n, writes_take_cb *take)
 {
     struct writes *q = &l->writes;
+    uint64_t clock_ms = leader_clock(l);
+    uint64_t latest_ms = cluster_time_latest(l->replica);
 
     assert(n > 0 && n <= q->n && !trial_is_active(l));
     check(q);
     for (struct queued_write *w = q->all; w < q->all + n; w++) {
+        clock_ms = w->rewinds ? expiry_rewind(l) : clock_ms;
+        writes_set_time(l, (size_t)(w - q->all), clock_ms, latest_ms);
         set_state(q, w, take(l, w));
         q->bytes -= w->size;
     }

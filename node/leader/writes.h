@@ -5,6 +5,9 @@
  * - The counters equal the contents.
  * - A result follows the state from which it was computed: no write before it
  *   is dropped, and none before it still needs a trial.
+ * - A write gets its time when it runs in a trial or leaves the queue. It keeps
+ *   that time only if a result depends on it. So times rise along the queue,
+ *   except at a rewind, and waiting in the queue shortens no time to live.
  *
  * Thread: the loop. */
 #ifndef NODE_LEADER_WRITES_H
@@ -40,6 +43,7 @@ struct queued_write {
     void *block; /* a reference to the encoded proposal */
     uint32_t size;
     enum write_state state;
+    bool rewinds;
     uint64_t origin, request_id;
     struct write_growth growth;
     uint64_t position; /* in its trial: writes.n_taken plus its index */
@@ -52,6 +56,7 @@ struct writes {
     uint64_t bytes;
     uint64_t since_ms; /* when the queue was last empty */
     uint64_t n_taken;
+    uint64_t results_end; /* the position after that of the last result */
 };
 
 static inline bool write_is_poll(enum write_state state)
@@ -72,6 +77,10 @@ enum write_state writes_state(const struct leader *l, size_t i);
 /* The same, but decide first if write i is undecided. No write before it may
  * need a trial. */
 enum write_state writes_decide(struct leader *l, size_t i);
+/* Give write i its time, unless a result depends on the time that it has.
+ * latest_ms is cluster_time_latest. This may replace its block. */
+void writes_set_time(struct leader *l, size_t i, uint64_t clock_ms,
+                     uint64_t latest_ms);
 /* Record the result of the trial of write i. Takes ownership of the block;
  * NULL: the write is logged as it is. */
 void writes_tried(struct leader *l, size_t i, enum write_state to, void *block,

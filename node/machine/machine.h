@@ -73,6 +73,8 @@ struct store *machine_store(struct machine *m);
 /* The replicated clock in ms: the latest time of all entries since the last
  * rewind. It decides which keys have expired. */
 uint64_t machine_clock(const struct machine *m);
+/* store_next_expiry of the last committed state. */
+uint64_t machine_next_expiry(const struct machine *m);
 /* Get the statistics of the last committed state. */
 void machine_get_stats(const struct machine *m, struct store_stats *out);
 /* Get only the sizes of the last committed state, which is cheap enough to do

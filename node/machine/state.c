@@ -46,6 +46,12 @@ uint64_t machine_clock(const struct machine *m)
     return m->clock_ms;
 }
 
+uint64_t machine_next_expiry(const struct machine *m)
+{
+    return m->state == MACHINE_COMMITTED ? store_next_expiry(m->store)
+                                         : m->committed.next_expiry_ms;
+}
+
 void machine_get_stats(const struct machine *m, struct store_stats *out)
 {
     /* Running work must not call this: m->committed is not updated for an entry

@@ -21,10 +21,11 @@ _Static_assert(AGREE_MS + ADOPT_TRIP_MS / 2 + NEAR_MS <
                    CLUSTER_TIME_TOLERANCE_MS,
                "the tolerance must cover the sum of all errors");
 
-/* replica_now would not do: it stands still during an iteration of the loop. */
+/* replica_now would not do: it stands still during an iteration of the loop,
+ * and while the machine is suspended. */
 static int64_t monotonic_ms(const struct replica *r)
 {
-    return (int64_t)(node_io_now_us(&r->io) / 1000);
+    return (int64_t)(node_io_boot_us(&r->io) / 1000);
 }
 
 static int64_t wall_ms(const struct replica *r)
@@ -140,6 +141,13 @@ uint64_t cluster_time_latest(const struct replica *r)
                : 0;
 }
 
+uint64_t cluster_time_dispute_ms(const struct replica *r)
+{
+    return r->time.source == CLUSTER_TIME_DISPUTED
+               ? (uint64_t)(r->time.latest_ms - r->time.base_ms)
+               : 0;
+}
+
 bool cluster_time_is_far_before(struct replica *r, uint64_t ms)
 {
     struct cluster_time_range range;
@@ -160,7 +168,7 @@ int64_t cluster_time_offset_ms(struct replica *r)
     struct cluster_time_range own;
     int64_t now_ms;
 
-    if (r->time.source == CLUSTER_TIME_UNKNOWN) {
+    if (r->time.source <= CLUSTER_TIME_DISPUTED) {
         return 0;
     }
     now_ms = monotonic_ms(r);
@@ -190,6 +198,32 @@ static void ask(struct replica *r, const struct replica_peer *peer)
         m.as.clock.asked_ms = (uint64_t)monotonic_ms(r);
         send_clock(r, peer->id, &m);
     }
+}
+
+static void ask_all(struct replica *r)
+{
+    r->time.asked_ms = replica_now(r);
+    for (unsigned i = 0; i < CLUSTER_MEMBERS_MAX; i++) {
+        ask(r, &r->peers[i]);
+    }
+}
+
+bool cluster_time_checks_step(struct replica *r)
+{
+    struct cluster_time *t = &r->time;
+    int64_t now_ms = monotonic_ms(r), own_ms = wall_ms(r) - now_ms;
+    struct cluster_time_range range;
+
+    if (t->own_ms != 0 && own_ms > t->own_ms + AGREE_MS) {
+        t->step_ms = now_ms;
+        ask_all(r);
+    }
+    t->own_ms = own_ms;
+    if (t->step_ms != 0 && (now_ms > t->step_ms + SAMPLE_MS ||
+                            find_majority(r, t->step_ms, &range))) {
+        t->step_ms = 0;
+    }
+    return t->step_ms != 0;
 }
 
 void replica_peer_supports(struct replica *r, uint64_t id, unsigned level)
@@ -278,14 +312,27 @@ static void log_offset(struct replica *r)
     r->time.is_wrong = is_wrong;
 }
 
+static void log_dispute(struct replica *r)
+{
+    uint64_t range_ms = cluster_time_dispute_ms(r);
+
+    if (range_ms > 0 && !r->time.is_disputed) {
+        node_io_event(&r->io, EVENT_WARN, "clock_disputed range_ms=%llu",
+                      (unsigned long long)range_ms);
+    } else if (range_ms == 0 && r->time.is_disputed) {
+        node_io_event(&r->io, EVENT_INFO, "clock_agreed offset_ms=%lld",
+                      (long long)cluster_time_offset_ms(r));
+    }
+    r->time.is_disputed = range_ms > 0;
+}
+
 void cluster_time_tick(struct replica *r)
 {
+    (void)cluster_time_checks_step(r);
     follow_majority(r);
+    log_dispute(r);
     log_offset(r);
     if (replica_now(r) >= r->time.asked_ms + ASK_MS) {
-        r->time.asked_ms = replica_now(r);
-        for (unsigned i = 0; i < CLUSTER_MEMBERS_MAX; i++) {
-            ask(r, &r->peers[i]);
-        }
+        ask_all(r);
     }
 }

@@ -46,18 +46,28 @@ struct cluster_time {
     /* When cluster_time_is_far_before was first called in this term. */
     uint64_t term;
     int64_t term_ms;
-    bool is_wrong; /* the clock of this node, as last logged */
+    int64_t own_ms; /* the wall clock minus the monotonic clock, as last read */
+    int64_t step_ms;  /* when own_ms rose; 0: a majority has answered since */
+    bool is_wrong;    /* the clock of this node, as last logged */
+    bool is_disputed; /* as last logged */
 };
 
 /* The time in ms since 1970; 0: unknown. It can decrease. */
 uint64_t cluster_time_now(struct replica *r);
 /* If the time is disputed, the latest time that may be right; otherwise 0. */
 uint64_t cluster_time_latest(const struct replica *r);
+/* The width of the disputed range; 0: there is no dispute. */
+uint64_t cluster_time_dispute_ms(const struct replica *r);
+/* Whether the wall clock of this node has just stepped ahead, and the voters
+ * are being asked whether theirs have too, as after the pause of a virtual
+ * machine. That takes a round trip, at most 1 s. Writes should wait for it. */
+bool cluster_time_checks_step(struct replica *r);
 /* Whether there is a time. A leader serves no request without one. */
 bool cluster_time_is_known(struct replica *r);
 /* Whether a majority of the clocks is now more than the tolerance before ms. */
 bool cluster_time_is_far_before(struct replica *r, uint64_t ms);
-/* How far the wall clock of this node is ahead of the time; 0 if unknown. */
+/* How far the wall clock of this node is ahead of the time; 0 if the time is
+ * unknown or disputed. */
 int64_t cluster_time_offset_ms(struct replica *r);
 
 /* Call when a peer has connected or disconnected. */

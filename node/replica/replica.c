@@ -502,6 +502,7 @@ void replica_status(struct replica *r, struct replica_status *out)
     out->divergence = divergence_state(r);
     out->clock_ms = machine_clock(r->machine);
     out->clock_offset_ms = cluster_time_offset_ms(r);
+    out->clock_dispute_ms = cluster_time_dispute_ms(r);
     out->n_expired = r->apply.n_expired;
     out->snapshot_index = snapshot.index;
     out->snapshot_ms = snapshot.taken_ms;

@@ -195,6 +195,9 @@ void info_put_replication(struct report *r, const struct info_facts *f)
     report_signed_ms(r, "clock_offset_ms", st->clock_offset_ms,
                      "clock_offset_seconds",
                      "Clock of this node minus that of a majority.");
+    report_signed_ms(r, "clock_dispute_ms", (int64_t)st->clock_dispute_ms,
+                     "clock_dispute_seconds",
+                     "Distance of the clocks while no majority agrees.");
     report_field(r, "raft_accepts_writes", st->accepts ? 1 : 0);
     report_field(r, "raft_election_timeout_ms", st->election_timeout_ms);
     report_number(r, "raft_elections_started", st->n_elections_started,

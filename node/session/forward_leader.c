@@ -166,8 +166,7 @@ int forward_propose(struct core *s, uint64_t term, void *payload, uint32_t size)
                : leader_propose(s->leader, term, payload, size);
 }
 
-/* Check the head of a forwarded payload, and propose a copy with the clock of
- * this leader. */
+/* Check the head of a forwarded payload, and propose a copy. */
 static int propose_forwarded(struct core *s, const struct wire_message *m)
 {
     struct bytes body = m->as.forward.body;
@@ -185,7 +184,6 @@ static int propose_forwarded(struct core *s, const struct wire_message *m)
         return ERR_BUSY;
     }
     memcpy(payload, body.data, body.size);
-    proposal_set_clock(payload, (uint32_t)body.size, leader_clock(s->leader));
     rv = forward_propose(s, m->as.forward.term, payload, (uint32_t)body.size);
     block_unref(payload);
     return rv == ERR_NOMEM ? ERR_BUSY : rv;

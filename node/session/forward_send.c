@@ -77,13 +77,13 @@ static void mark_sent(struct core *s, struct write *w)
 }
 
 /* Propose the write at next_id on this node. False: stop sending for now. */
-static bool propose_next(struct core *s, uint64_t clock_ms)
+static bool propose_next(struct core *s)
 {
     struct write *w = forward_slot(s, s->forward.next_id);
     int rv;
     if (w->shared) {
-        /* A queue or the log may still refer to this payload, so the clock is
-         * written to a copy. */
+        /* A queue or the log may still refer to this payload, so the leader
+         * gets a copy, in which it sets the clock. */
         void *copy = block_new(w->size);
         if (copy == NULL) {
             forward_hold(s);
@@ -93,7 +93,6 @@ static bool propose_next(struct core *s, uint64_t clock_ms)
         block_unref(w->payload);
         w->payload = copy;
     }
-    proposal_set_clock(w->payload, w->size, clock_ms);
     rv = forward_propose(s, s->forward.sent_term, w->payload, w->size);
     if (rv == 0) {
         mark_sent(s, w);
@@ -147,7 +146,7 @@ static void leave_to_gateway(struct core *s, uint64_t id)
 void forward_dispatch(struct core *s)
 {
     bool leading, more = true;
-    uint64_t term, clock_ms;
+    uint64_t term;
     if (s->replica == NULL || s->stopping ||
         s->forward.next_id == s->forward.end_id) {
         return;
@@ -172,7 +171,6 @@ void forward_dispatch(struct core *s)
         (!leading && s->forward.sent_to == s->self_id)) {
         return; /* resumed when the leader changes */
     }
-    clock_ms = leading ? leader_clock(s->leader) : 0;
     while (more && s->forward.next_id != s->forward.end_id) {
         const struct write *w = forward_slot(s, s->forward.next_id);
         if (w->request == NULL) {
@@ -182,7 +180,7 @@ void forward_dispatch(struct core *s)
         } else if (follows_gap(w)) {
             leave_to_gateway(s, s->forward.next_id);
         } else {
-            more = leading ? propose_next(s, clock_ms) : forward_next(s);
+            more = leading ? propose_next(s) : forward_next(s);
         }
     }
 }

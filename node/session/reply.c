@@ -55,7 +55,8 @@ static void run_command(struct core *s, const struct command *command,
                         const struct bytes *argv, struct buffer *reply)
 {
     if ((command->flags & COMMAND_LOCAL) != 0) {
-        env->now_ms = s->io.clock_ms(s->io.ctx);
+        env->time_us = node_io_clock_us(&s->io);
+        env->now_ms = env->time_us / 1000;
     }
     if ((command->flags & COMMAND_RANDOM) != 0) {
         env->random = s->io.random(s->io.ctx);

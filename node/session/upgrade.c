@@ -62,8 +62,7 @@ static bool may_raise(const struct core *s)
 static int propose(struct core *s)
 {
     const struct proposal p = {.kind = PROPOSAL_LEVEL,
-                               .level = (uint8_t)s->upgrade.limit.level,
-                               .clock_ms = leader_clock(s->leader)};
+                               .level = (uint8_t)s->upgrade.limit.level};
     uint64_t term = replica_term(s->replica);
     uint32_t size;
     void *payload = proposal_encode(&p, &size);

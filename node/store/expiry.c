@@ -7,6 +7,7 @@
 
 #include "node/store/fields.h"
 #include "node/store/internal.h"
+#include "node/store/place.h"
 #include "util/err.h"
 
 int expiry_index_add(struct store *s, struct store_db *db, struct bytes key,
@@ -14,6 +15,7 @@ int expiry_index_add(struct store *s, struct store_db *db, struct bytes key,
 {
     int rc;
 
+    s->counts.n_expiries += expire_ms != 0;
     if (expire_ms == 0 || db >= &s->dbs[STORE_ELEMENTS]) {
         return 0;
     }
@@ -126,6 +128,8 @@ int store_expire_each(struct store *s, uint64_t now_ms, size_t n_max, size_t *n,
         }
         store_item_ref(first);
         s->change.is_expiry = true;
+        s->change.expire_ms =
+            what == STORE_EXPIRED_KEY ? index_item_number(first) : 0;
         rc = what == STORE_EXPIRED_SOME_FIELDS
                  ? fields_expire(s, db, key, now_ms, n_max - *n, &n_deleted)
                  : store_delete(s, db, key);
@@ -153,6 +157,76 @@ static uint64_t first_ms_of(const struct store_item *item)
 
     (void)head_decode(store_item_type(item), store_item_value(item), &head);
     return head.first_ms;
+}
+
+bool store_has_overdue_fields(struct store *s, struct bytes key,
+                              uint64_t now_ms)
+{
+    for (unsigned db = 0; db < STORE_DATABASES && !store_is_copy(s); db++) {
+        const struct store_item *item =
+            s->dbs[db].timed.n_items > 0 ? store_get(s, db, key) : NULL;
+        uint64_t first_ms = item != NULL ? first_ms_of(item) : 0;
+
+        if (first_ms != 0 && first_ms <= now_ms) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void set_last(struct store_overdue *walk, struct store_item *item)
+{
+    if (walk->last != NULL) {
+        store_item_unref(walk->last);
+    }
+    walk->last = item != NULL ? store_item_ref(item) : NULL;
+}
+
+void store_overdue_clear(struct store_overdue *walk)
+{
+    set_last(walk, NULL);
+    *walk = (struct store_overdue){.last = NULL};
+}
+
+bool store_overdue_step(const struct store *s, struct store_overdue *walk,
+                        uint64_t now_ms, size_t n_max,
+                        void (*cb)(void *ctx, struct bytes key), void *ctx)
+{
+    uint8_t start[INDEX_KEY_HEAD];
+
+    if (now_ms < walk->end_ms) { /* the clock was set back */
+        store_overdue_clear(walk);
+    }
+    if (now_ms == walk->done_ms || store_is_copy(s)) {
+        return false;
+    }
+    if (walk->done_ms == walk->end_ms) {
+        walk->end_ms = now_ms;
+        walk->index = 0;
+    }
+    place_put_number(start, walk->done_ms + 1);
+    for (; walk->index < 2 * STORE_DATABASES; walk->index++) {
+        const struct store_db *db = &s->dbs[walk->index / 2];
+        struct bytes from = walk->last != NULL
+                                ? store_item_key(walk->last)
+                                : (struct bytes){start, sizeof start};
+        struct store_item *item;
+        struct tree_iter it;
+
+        tree_seek(&it, walk->index % 2 == 0 ? &db->expiry : &db->timed, &from,
+                  walk->last == NULL);
+        while ((item = tree_next(&it)) != NULL &&
+               index_item_number(item) <= walk->end_ms) {
+            cb(ctx, index_item_key(item));
+            if (--n_max == 0) {
+                set_last(walk, item);
+                return true;
+            }
+        }
+        set_last(walk, NULL);
+    }
+    walk->done_ms = walk->end_ms;
+    return walk->done_ms < now_ms;
 }
 
 void expiry_index_check(const struct store_db *db)

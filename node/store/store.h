@@ -169,6 +169,27 @@ typedef void (*store_expired_cb)(void *ctx, unsigned db, struct bytes key,
                                  enum store_expired what);
 int store_expire_each(struct store *s, uint64_t now_ms, size_t n_max, size_t *n,
                       store_expired_cb cb, void *ctx);
+/* A walk over the keys that have expired, or whose first field has, but that
+ * are not deleted yet. Zeroed at first; the store may change between its steps.
+ */
+struct store_overdue {
+    uint64_t done_ms; /* all expiries through this time are visited */
+    uint64_t end_ms;  /* of the present pass over the indexes */
+    unsigned index;   /* two for each database */
+    struct store_item
+        *last; /* a reference to an entry of that index, or NULL */
+};
+/* Continue the walk towards now_ms, with a call for each of at most n_max keys.
+ * key is borrowed. Returns whether the walk has more to do. */
+bool store_overdue_step(const struct store *s, struct store_overdue *walk,
+                        uint64_t now_ms, size_t n_max,
+                        void (*cb)(void *ctx, struct bytes key), void *ctx);
+/* Release the reference, and begin again. */
+void store_overdue_clear(struct store_overdue *walk);
+/* Whether a hash with this name, in any database, has fields that have expired
+ * at now_ms but are not deleted yet. */
+bool store_has_overdue_fields(struct store *s, struct bytes key,
+                              uint64_t now_ms);
 /* Delete all keys of one or of all databases in O(1). store_reclaim frees their
  * memory. Two cases take longer, and call store_pace: a trial deletes the keys
  * one by one, and store_clear drops movable collections one by one if another
@@ -208,8 +229,9 @@ int store_begin_revisions(struct store *s, uint64_t now_ms);
 /* The changes after this call share the next revision. */
 void store_next_change(struct store *s);
 struct store_change {
-    uint64_t revision; /* 0: none */
-    bool is_expiry;    /* it is made by store_expire */
+    uint64_t revision;  /* 0: none */
+    bool is_expiry;     /* it is made by store_expire */
+    uint64_t expire_ms; /* with is_expiry: that of the key; 0 for fields */
 };
 /* The present one, for a store_touch_cb. */
 struct store_change store_change(const struct store *s);
@@ -278,12 +300,13 @@ struct checksum128 store_digest_hash(const struct store_digest *d);
 int store_digest_check(const struct store_digest *d,
                        struct checksum128 recorded);
 struct store_counts {
-    uint64_t n_added;        /* new keys */
-    uint64_t n_replaced;     /* items replaced or deleted */
-    uint64_t n_changes;      /* of any item */
-    uint64_t n_cleared;      /* times that all keys were cleared */
-    uint64_t n_elements;     /* present, with those that await store_reclaim */
-    uint64_t data_bytes;     /* of all present keys, values and elements */
+    uint64_t n_added;    /* new keys */
+    uint64_t n_replaced; /* items replaced or deleted */
+    uint64_t n_changes;  /* of any item */
+    uint64_t n_expiries; /* times that a key, field or token got an expiry */
+    uint64_t n_cleared;  /* times that all keys were cleared */
+    uint64_t n_elements; /* present, with those that await store_reclaim */
+    uint64_t data_bytes; /* of all present keys, values and elements */
     uint64_t item_bytes_max; /* largest key with value that was ever present */
     uint64_t deleted_bytes;  /* of store_memory: only for views or reclaiming */
     bool has_held_queue;     /* a list or stream, since it was created */

@@ -14,6 +14,17 @@ uint64_t node_io_coarse_us(const struct node_io *io)
     return io->coarse_us != NULL ? io->coarse_us(io->ctx) : node_io_now_us(io);
 }
 
+uint64_t node_io_boot_us(const struct node_io *io)
+{
+    return io->boot_us != NULL ? io->boot_us(io->ctx) : node_io_now_us(io);
+}
+
+uint64_t node_io_clock_us(const struct node_io *io)
+{
+    return io->clock_us != NULL ? io->clock_us(io->ctx)
+                                : io->clock_ms(io->ctx) * 1000;
+}
+
 void node_io_event(const struct node_io *io, enum event_level level,
                    const char *format, ...)
 {

@@ -52,10 +52,17 @@ struct node_io {
     /* Like now_us, but five times cheaper; it lags by up to a tick of the
      * kernel. Compare it only with itself. NULL: now_us. */
     uint64_t (*coarse_us)(void *ctx);
+    /* Like now_us, but it also counts while the machine is suspended. Compare
+     * it only with itself. NULL: now_us. */
+    uint64_t (*boot_us)(void *ctx);
+    /* The wall clock in microseconds. NULL: clock_ms times 1000. */
+    uint64_t (*clock_us)(void *ctx);
 };
 
 uint64_t node_io_now_us(const struct node_io *io);
 uint64_t node_io_coarse_us(const struct node_io *io);
+uint64_t node_io_boot_us(const struct node_io *io);
+uint64_t node_io_clock_us(const struct node_io *io);
 /* Format an event line and pass it to event. */
 void node_io_event(const struct node_io *io, enum event_level level,
                    const char *format, ...)

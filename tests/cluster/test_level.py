@@ -8,7 +8,7 @@ from testbed import Cluster, Connection, Ctl, Gateway, Node, take_programs, unti
 
 CTL, PROGRAM = take_programs()
 CAP = '--feature-level-max', 3
-RISEN = '5', '0', 'none'
+RISEN = '6', '0', 'none'
 
 
 def level(node):
@@ -36,7 +36,7 @@ class Level(unittest.TestCase):
                 self.assertEqual(first_write(c.nodes[0]), RISEN)
                 c.nodes[0].stop()
                 log = Ctl(CTL)('inspect log', c.nodes[0].dir, '--entries')
-                self.assertLess(log.index('raise the feature level to 5'), log.index('"first"'))
+                self.assertLess(log.index('raise the feature level to 6'), log.index('"first"'))
 
     def test_level_with_a_capped_follower_rises_after_config_set(self):
         with Cluster(CTL, PROGRAM) as c:

@@ -145,9 +145,9 @@ static void on_diverged(void *ctx, const char *text)
 
 static void open_replica(struct harness *s)
 {
-    struct node_io io = {s,        io_now,      io_clock, io_random,
-                         io_send,  io_queued,   io_work,  io_fatal,
-                         io_event, EVENT_DEBUG, NULL,     NULL};
+    struct node_io io = {s,         io_now,  io_clock, io_random, io_send,
+                         io_queued, io_work, io_fatal, io_event,  EVENT_DEBUG,
+                         NULL,      NULL,    NULL,     NULL};
     struct replica_events events = {.ctx = s,
                                     .applying = on_applying,
                                     .applied = on_applied,

@@ -1,5 +1,6 @@
 /* For LD_PRELOAD: shifts the wall clock of one process. The variable
- * WRONG_CLOCK names a symbolic link, whose target is the offset in seconds. */
+ * WRONG_CLOCK names a symbolic link, whose target is the offset in seconds.
+ * If a word follows the offset, CLOCK_BOOTTIME moves too, as in a suspend. */
 #include <errno.h>
 #include <stdlib.h>
 #include <sys/syscall.h>
@@ -11,11 +12,14 @@ int clock_gettime(clockid_t clock_id, struct timespec *tp)
 {
     int rv = (int)syscall(SYS_clock_gettime, clock_id, tp), saved = errno;
     const char *link = getenv("WRONG_CLOCK");
-    char text[32] = "";
+    char text[32] = "", *word;
 
-    if ((clock_id == CLOCK_REALTIME || clock_id == CLOCK_REALTIME_COARSE) &&
+    if ((clock_id == CLOCK_REALTIME || clock_id == CLOCK_REALTIME_COARSE ||
+         clock_id == CLOCK_BOOTTIME) &&
         link != NULL && readlink(link, text, sizeof text - 1) > 0) {
-        tp->tv_sec += strtol(text, NULL, 10);
+        long seconds = strtol(text, &word, 10);
+
+        tp->tv_sec += clock_id != CLOCK_BOOTTIME || *word != '\0' ? seconds : 0;
     }
     errno = saved;
     return rv;

@@ -17,8 +17,8 @@ class ClockNode(Node):
             **os.environ, 'LD_PRELOAD': library, 'ASAN_OPTIONS': asan,
             'WRONG_CLOCK': self.dir.with_suffix('.clock')})
 
-    def shift(self, seconds):
-        """Set the clock this far ahead of the true time."""
+    def shift(self, seconds, asleep=False):
+        """Set the clock this far ahead of the true time; `asleep`: as a suspend does."""
         link = self.dir.with_suffix('.next')
-        link.symlink_to(str(seconds))
+        link.symlink_to(f'{seconds} asleep' if asleep else str(seconds))
         link.replace(self.dir.with_suffix('.clock'))

@@ -23,7 +23,7 @@ add_library(sim STATIC sim.c sim_node.c sim_node_io.c sim_node_pause.c sim_net.c
             sim_daemon.c sim_transport.c sim_restore.c sim_model.c
             sim_collection.c sim_collection_draw.c sim_queue.c sim_worker.c
             sim_gateway.c sim_cache.c sim_wire.c sim_user.c sim_user_plan.c
-            sim_user_check.c sim_refusal.c)
+            sim_user_check.c sim_refusal.c sim_time.c)
 # sim_disk after the layers and before util: it implements util/file.h.
 target_link_libraries(sim PUBLIC bench_check cli_backup gateway_check node_daemon
                       cost_check sim_disk)
@@ -32,8 +32,9 @@ foreach(name getrandom getentropy inspect_is_dir)
   target_link_options(sim PUBLIC
                       LINKER:--wrap=${name},--defsym=__wrap_${name}=sim_${name})
 endforeach()
-# sim_refusal.c and sim_ttl.c observe these.
-foreach(name cluster_time_now leader_propose writes_tried oom_refuses)
+# sim_refusal.c, sim_time.c and sim_ttl.c observe these.
+foreach(name cluster_time_now cluster_time_received replica_stage writes_set_time
+        leader_propose writes_tried oom_refuses)
   target_link_options(sim PUBLIC LINKER:--wrap=${name})
 endforeach()
 add_executable(sim_run sim_run.c)

@@ -73,6 +73,7 @@ void sim_close(struct sim *sim)
     sim_once_close(sim);
     sim_greetings_close(sim);
     sim_timestamps_close(sim);
+    buffer_close(&sim->clock_bound.tried);
     free(sim->written.at);
     sim_net_close(&sim->net);
     sim_check_close(&sim->check);

@@ -28,6 +28,7 @@
 #include "tests/sim/sim_once.h"
 #include "tests/sim/sim_random.h"
 #include "tests/sim/sim_script.h"
+#include "tests/sim/sim_time.h"
 
 enum { SIM_CLIENTS_MAX = 16, SIM_KEYS_MAX = 16, SIM_FAILURE_MAX = 1024 };
 
@@ -134,8 +135,10 @@ struct sim_node {
     uint64_t errors_before; /* injected ones before this lifetime */
     bool data_was_lost;     /* its disk was wiped */
     struct sim_corruption corruption;
-    bool is_corrupted; /* a scenario has changed its state */
-    bool was_damaged;  /* and has not started without a loss since */
+    bool had_power_failure; /* ever */
+    bool was_full;          /* a fault has ever limited its disk */
+    bool is_corrupted;      /* a scenario has changed its state */
+    bool was_damaged;       /* and has not started without a loss since */
     struct raftlog_sync_policy sync; /* of this lifetime and later ones */
     bool unsynced; /* down, with data that a power failure would lose */
     bool lossy;    /* lost data in a power failure and has not recovered it */
@@ -143,6 +146,11 @@ struct sim_node {
 
     int64_t clock_skew_ms; /* of the wall clock */
     int64_t wall_drift_permille;
+    /* The true time of the last quick answer of each peer's clock; whether a
+     * majority of good clocks has answered in this lifetime. */
+    uint64_t clock_heard_ms[SIM_NODES_MAX + 1];
+    bool has_heard_clocks;
+    uint64_t off_until_us;   /* its machine boots late */
     uint64_t monotonic_base; /* ms */
     uint64_t n_clock_reads;  /* each takes 1 us, so that work takes time */
     int64_t drift_ppm;
@@ -479,6 +487,8 @@ void sim_timestamps_close(struct sim *sim);
 
 /* No leader's clock is above this now. */
 uint64_t sim_clock_bound_ms(struct sim *sim);
+/* A leader uses this time now. */
+void sim_clock_bound_raise(struct sim *sim, uint64_t ms);
 /* Update the earliest and latest expiry of all TTLs. Call it before each new
  * timestamp of the histories. */
 void sim_ttls_update(struct sim *sim);
@@ -517,9 +527,12 @@ struct sim {
         uint64_t last_ms, last_us; /* the time that a leader last used */
         uint64_t low_ms;           /* the lower bound that the TTLs last got */
         int64_t skew_ms_min, skew_ms_max; /* of good clocks, ever */
-    } clock_bound;                        /* sim_ttl.c */
-    int64_t n_ttls;   /* each TTL that PEXPIRE sets is different */
-    int64_t n_values; /* each written value has a number of its own */
+        int64_t wrong_lag_ms; /* the most that a wrong clock has lagged */
+        struct buffer tried;  /* sim_time.c: the writes that trials ran */
+    } clock_bound;            /* sim_ttl.c */
+    uint64_t slept_ms;        /* in all suspends */
+    int64_t n_ttls;           /* each TTL that PEXPIRE sets is different */
+    int64_t n_values;         /* each written value has a number of its own */
     struct sim_timestamps {
         uint64_t last;
         struct sim_timestamp *at; /* in order of time */

@@ -642,7 +642,9 @@ void sim_check_started(struct sim_node *n)
         uint64_t last = raftlog_last_index(replica_inspect(r).log);
         /* A node that reports the loss of what it had not synced may lose it,
          * for example to a damaged page after a failed sync. */
-        uint64_t kept = replica_inspect(r).voting_suspended
+        bool has_cause =
+            n->had_power_failure || n->disk.stats.n_errors_injected > 0;
+        uint64_t kept = has_cause && replica_inspect(r).voting_suspended
                             ? n->durable_index
                             : n->persisted_index;
         if (last < kept) {

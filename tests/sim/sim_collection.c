@@ -171,7 +171,7 @@ static bool is_idle_before(struct sim *sim, const struct sim_op *op,
     const struct key_version *versions[MODEL_KEYS];
     struct bytes argv[SIM_COLLECTION_ARGS_MAX];
     struct sim_reply head;
-    struct model model;
+    struct model model = {.extra_ms = 0};
     uint64_t since = 0;
     size_t offset = 0;
     bool is_idle = op->n_commands == 1 || sim_reply_parse(&at, end, &head);
@@ -417,8 +417,11 @@ static bool run_proposal(struct sim_node *n, const struct proposal *p,
         byte_reader(p->transaction.commands.data, p->transaction.commands.size);
     struct sim_reply head;
     bool is_ours = p->kind == PROPOSAL_TRANSACTION;
+    uint64_t clock_ms = machine_clock(replica_machine(n->replica));
     uint32_t argc;
 
+    n->sim->collections.model.extra_ms =
+        sim_time_granted(p, clock_ms) - clock_ms;
     if (p->kind == PROPOSAL_COMMAND) {
         return run_command(n, p->argc, p->argv, &at, end, sum);
     }

@@ -86,6 +86,9 @@
     X(leader_clock_ahead) \
     X(leader_clock_outvoted) \
     X(clock_rewound) \
+    X(suspend) \
+    X(long_queue) \
+    X(written_in_dispute) \
     X(transaction_executed) \
     X(transaction_broken) \
     X(wait_answered) \

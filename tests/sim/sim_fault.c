@@ -32,6 +32,7 @@ enum fault_kind {
     FAULT_MEMBER,
     FAULT_SYNC,
     FAULT_MEMORY,
+    FAULT_TIME,
     FAULT_N
 };
 
@@ -83,7 +84,7 @@ static void restart_due(void *ctx, uint64_t unused_a, uint64_t unused_b)
 
     (void)unused_a;
     (void)unused_b;
-    if (n->up || n->sim->failed) {
+    if (n->up || n->sim->failed || n->sim->clock.now_us < n->off_until_us) {
         return;
     }
     /* Now and then the recovery itself is hit. */
@@ -350,6 +351,7 @@ static void fault_disk(struct sim *sim, struct sim_node *n,
         n->disk.write_us_max = sim_random_delay(random, 2000, 300000);
     } else if (kind == FAULT_DISK_FULL) {
         COVER(disk_full);
+        n->was_full = true;
         n->sim->faults.n_refusing++;
         n->disk.capacity_bytes =
             n->disk.used_bytes + sim_random_below(random, 100000);
@@ -440,6 +442,42 @@ static void fault_clock(struct sim *sim, struct sim_node *n)
         ms = ms * (1 << sim_random_below(random, 26)) - n->clock_skew_ms;
     }
     sim_node_set_wall(n, ms);
+}
+
+/* The wrong clocks stand still during an outage. Their machines boot first,
+ * with just enough others for a majority. */
+static void start_in_turn(struct sim *sim, uint64_t outage_ms)
+{
+    fault_crash_all(sim);
+    sim_time_suspend(sim, outage_ms);
+    for (unsigned id = 1; id <= sim->options.n_nodes; id++) {
+        struct sim_node *n = &sim->nodes[id];
+
+        if (id <= sim->options.n_wrong_clocks) {
+            sim_node_set_wall(n, -(int64_t)outage_ms - n->clock_skew_ms);
+        } else if (id > sim->options.n_nodes / 2 + 1) {
+            n->off_until_us =
+                sim->clock.now_us +
+                sim_random_range(&sim->faults.random, 2000000, 5000000);
+        }
+    }
+}
+
+static void fault_time(struct sim *sim)
+{
+    struct sim_random *random = &sim->faults.random;
+    uint64_t ms = sim_random_delay(random, 1000, 1800000);
+
+    if (sim->options.scripts && sim_random_chance(random, 500)) {
+        sim_trace(sim, "scripts are slow");
+        sim->faults.slow_until_us =
+            sim->clock.now_us + sim_random_range(random, 1000000, 3000000);
+    } else if (sim->options.n_wrong_clocks > 0 &&
+               sim_random_chance(random, 400)) {
+        start_in_turn(sim, ms);
+    } else {
+        sim_time_suspend(sim, ms);
+    }
 }
 
 /* A clean stop, sometimes interrupted by a crash. */
@@ -574,6 +612,9 @@ static void inject(struct sim *sim, enum fault_kind kind)
         break;
     case FAULT_CLOCK:
         fault_clock(sim, n);
+        break;
+    case FAULT_TIME:
+        fault_time(sim);
         break;
     case FAULT_MEMBER:
         fault_member(sim);
@@ -716,7 +757,7 @@ void sim_faults_start(struct sim *sim)
         f->weights = (1u << FAULT_N) - 1;
     }
     if (sim->options.n_wrong_clocks > 0) {
-        f->weights |= 1u << FAULT_CLOCK;
+        f->weights |= 1u << FAULT_CLOCK | 1u << FAULT_TIME;
     }
     f->changes_members =
         !sim->options.lives && sim->options.n_members < sim->options.n_nodes;
@@ -739,6 +780,7 @@ void sim_faults_start(struct sim *sim)
 void sim_faults_stop(struct sim *sim)
 {
     sim->faults.active = false;
+    sim->faults.ended_us = sim->clock.now_us;
     sim_trace(sim, "faults end");
     calm_due(sim, 0, 0);
     sim_net_heal(&sim->net);
@@ -752,7 +794,7 @@ void sim_faults_stop(struct sim *sim)
         n->disk.fail_reads = 0;
         n->disk.write_us_max = 2000;
         n->disk.sync_us = 0;
-        n->step_at_us = 0;
+        n->step_at_us = n->off_until_us = 0;
         memory_due(n, 0, 0);
         sim_node_unrot(n);
         sim_node_pause(n, false);

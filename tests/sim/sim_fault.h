@@ -38,7 +38,9 @@ struct sim_failpoint {
 struct sim_faults {
     struct sim_random random;
     bool active;
-    uint64_t round; /* counts the starts; events of earlier ones end */
+    uint64_t ended_us;      /* when `active` was last cleared */
+    uint64_t slow_until_us; /* scripts are slow until then */
+    uint64_t round;         /* counts the starts; events of earlier ones end */
     bool changes_members;
     unsigned weights; /* mask of the kinds this run uses */
     uint64_t mean_gap_us;

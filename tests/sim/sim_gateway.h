@@ -86,8 +86,8 @@ void sim_gateway_open(struct sim *sim);
 void sim_gateway_finish(struct sim *sim);
 void sim_gateway_node_down(struct sim_node *n);
 void sim_gateway_close(struct sim *sim);
-/* A leader uses a time this far behind the good clocks. A session that was
- * renewed at a disputed time can end when that time is corrected. */
+/* An injected fault has taken this much from the life of the session: a
+ * suspend, or a slow clock below feature level 6. */
 void sim_gateway_note_lag(struct sim *sim, int64_t lag_ms);
 
 /* Whether the process exists and is not frozen. Only then may it get input. */

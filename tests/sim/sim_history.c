@@ -374,6 +374,9 @@ static void note_error(struct sim_client *c, const struct sim_op *op,
     }
     if (strncmp(c->last_error, "OOM", 3) == 0) {
         COVER(memory_refused);
+        if (c->sim->faults.n_refusing == 0) {
+            sim_fail(c->sim, "a client gets -OOM without a memory limit");
+        }
     }
     if (strncmp(c->last_error, "EXECABORT", 9) == 0 &&
         strstr(c->last_error, "reply is longer") != NULL) {

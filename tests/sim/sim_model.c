@@ -210,7 +210,7 @@ void model_expire(struct model *m, uint64_t now_ms)
 struct call {
     struct model_key *key, *other; /* argv[1], and the other key of its type */
     uint8_t type;
-    uint64_t now_ms;
+    uint64_t now_ms, grant_ms;
     uint32_t argc;
     const struct bytes *argv;
     struct reader reply;
@@ -256,7 +256,7 @@ static void run_remove(struct call *c)
 /* HSETEX key PX time FIELDS n name value ... */
 static void run_hsetex(struct call *c)
 {
-    uint64_t at_ms = c->now_ms + (uint64_t)argument(c, 3);
+    uint64_t at_ms = c->grant_ms + (uint64_t)argument(c, 3);
 
     for (uint32_t i = 6; i < c->argc; i += 2) {
         (void)put(
@@ -281,7 +281,7 @@ static void run_hpexpire(struct call *c)
             if (e->name == name) {
                 reply = persists && e->expire_ms == 0 ? -1 : 1;
                 e->expire_ms =
-                    persists ? 0 : c->now_ms + (uint64_t)argument(c, 2);
+                    persists ? 0 : c->grant_ms + (uint64_t)argument(c, 2);
             }
         }
         expect(&c->reply, reply);
@@ -389,7 +389,7 @@ static void run_set(struct call *c)
 {
     clear(c->key);
     c->key->holds = MODEL_STRING;
-    c->key->expire_ms = c->now_ms + (uint64_t)argument(c, 4);
+    c->key->expire_ms = c->grant_ms + (uint64_t)argument(c, 4);
     expect(&c->reply, IS_OK);
 }
 
@@ -397,7 +397,7 @@ static void run_pexpire(struct call *c)
 {
     expect(&c->reply, c->key->holds != MODEL_ABSENT);
     if (c->key->holds != MODEL_ABSENT) {
-        c->key->expire_ms = c->now_ms + (uint64_t)argument(c, 2);
+        c->key->expire_ms = c->grant_ms + (uint64_t)argument(c, 2);
     }
 }
 
@@ -482,6 +482,7 @@ bool model_write(struct model *m, uint64_t now_ms, uint32_t argc,
                      .other = &m->keys[key ^ 1],
                      .type = model_key_type(key),
                      .now_ms = now_ms,
+                     .grant_ms = now_ms + m->extra_ms,
                      .argc = argc,
                      .argv = argv,
                      .reply = {*reply, end, 1, false}};

@@ -31,6 +31,7 @@ struct model_key {
 
 struct model {
     struct model_key keys[MODEL_KEYS];
+    uint64_t extra_ms; /* the present entry adds it to each time to live */
 };
 
 void model_close(struct model *m);

@@ -96,6 +96,8 @@ static void reset_lifetime(struct sim_node *n)
     n->segments_seen = 0;
     n->expired_seen = 0;
     n->was_leader = false;
+    n->has_heard_clocks = false;
+    memset(n->clock_heard_ms, 0, sizeof n->clock_heard_ms);
     n->errors_before = n->disk.stats.n_errors_injected;
     sim_random_fork(&n->sim->random, "node", n->lifetime << 8 | n->id,
                     &n->random);
@@ -110,7 +112,8 @@ static void start_failed(struct sim_node *n, int rv,
     bool corrupted =
         n->corruption.path[0] != '\0' &&
         (rv == ERR_CORRUPT || rv == ERR_VERSION || rv == ERR_CLUSTER);
-    bool explained = n->dying || rv == ERR_NOSPACE || hit || corrupted;
+    bool explained =
+        n->dying || (rv == ERR_NOSPACE && n->was_full) || hit || corrupted;
 
     sim_trace(n->sim, "n%u did not start: %s (%s)", n->id, info->message,
               err_name(rv));
@@ -310,6 +313,7 @@ void sim_node_crash(struct sim_node *n, bool power_failure, const char *why)
     }
     n->dying = true;
     n->dying_by_power = power_failure;
+    n->had_power_failure |= power_failure;
     sim_disk_freeze(&n->disk);
     if (!n->inside) {
         sim_node_take_down(n);
@@ -485,6 +489,7 @@ static void report_peer(struct sim_node *n, unsigned id, bool connected)
     if (connected && id != old && n->id != old) {
         replica_peer_supports(n->replica, id, LEVEL_MAX);
     }
+    n->clock_heard_ms[id] = 0;
     replica_peer(n->replica, id, connected);
 }
 

@@ -38,6 +38,13 @@ static uint64_t io_now_us(void *ctx)
            n->n_clock_reads++;
 }
 
+static uint64_t io_boot_us(void *ctx)
+{
+    struct sim_node *n = ctx;
+
+    return io_now_us(n) + n->sim->slept_ms * 1000;
+}
+
 /* With snapshot_work_us, applying seems slow: 1 ms for each reading. */
 static uint64_t io_coarse_us(void *ctx)
 {
@@ -50,7 +57,7 @@ static uint64_t io_coarse_us(void *ctx)
 
 uint64_t sim_true_ms(const struct sim *sim)
 {
-    return 1700000000000 + sim->clock.now_us / 1000;
+    return 1700000000000 + sim->slept_ms + sim->clock.now_us / 1000;
 }
 
 uint64_t sim_node_wall_ms(const struct sim_node *n)
@@ -63,7 +70,14 @@ uint64_t sim_node_wall_ms(const struct sim_node *n)
 
 static uint64_t io_clock_ms(void *ctx)
 {
-    return sim_node_wall_ms(ctx);
+    struct sim_node *n = ctx;
+    int64_t *most_ms = &n->sim->clock_bound.wrong_lag_ms;
+    int64_t lag_ms = (int64_t)(sim_true_ms(n->sim) - sim_node_wall_ms(n));
+
+    if (n->id <= n->sim->options.n_wrong_clocks && lag_ms > *most_ms) {
+        *most_ms = lag_ms;
+    }
+    return sim_node_wall_ms(n);
 }
 
 static uint64_t io_random(void *ctx)
@@ -130,7 +144,7 @@ static void io_fatal(void *ctx, const struct err_info *info)
      * that libraft has accepted cannot be adopted. */
     bool explained =
         n->disk.frozen ||
-        (info->code == ERR_NOSPACE &&
+        (info->code == ERR_NOSPACE && n->was_full &&
          strncmp(info->message, "installing", 10) == 0) ||
         n->disk.stats.n_errors_injected > n->errors_before ||
         (info->code == ERR_CORRUPT && n->corruption.path[0] != '\0') ||
@@ -219,6 +233,7 @@ void sim_node_make_io(struct sim_node *n, struct node_io *io)
         .event_level_max = n->sim->options.trace ? EVENT_DEBUG : EVENT_INFO,
         .now_us = io_now_us,
         .coarse_us = io_coarse_us,
+        .boot_us = io_boot_us,
     };
 }
 

@@ -15,7 +15,7 @@
 
 /* Less work than this counts as none, to save events. */
 enum { WORK_US_MIN = 200 };
-enum { TRIAL_STEP_US = 100 };
+enum { TRIAL_STEP_US = 100, SLOW_TRIAL_STEP_US = 20000 };
 
 void sim_node_defer(struct sim_node *n, uint64_t kind, uint64_t arg)
 {
@@ -104,10 +104,14 @@ void sim_node_stepped(struct sim_node *n)
         COVER(leader_changed_in_trial);
     }
     if (sim->faults.active && n->step_at_us <= sim->clock.now_us) {
+        uint64_t trial_us = sim->clock.now_us < sim->faults.slow_until_us
+                                ? SLOW_TRIAL_STEP_US
+                                : TRIAL_STEP_US;
+
         /* Even a short script pauses dozens of times. */
         n->step_at_us =
             sim->clock.now_us +
-            (trial_is_active(n->leader) ? TRIAL_STEP_US : sim->options.step_us);
+            (trial_is_active(n->leader) ? trial_us : sim->options.step_us);
         if (trial_is_active(n->leader) &&
             sim_random_chance(&sim->client_random, 2) &&
             leader_kill_script(n->leader) == 0) {

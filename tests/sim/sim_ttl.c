@@ -3,7 +3,7 @@
  * When the entry that sets a TTL is first applied on any node, the clock of the
  * state there gives its expiry. Two checks tie that expiry to the true time:
  *
- * 1. Each time that a leader uses is within the tolerance of the good clocks.
+ * 1. sim_time.h compares each time that a leader uses with the good clocks.
  *    Without n_wrong_clocks, all clocks count as good, wherever they jump.
  * 2. Clients see keys end by these times. A key may be gone once the highest
  *    time so far, continued at half speed, has reached its expiry. A read must
@@ -11,13 +11,11 @@
 #include "tests/sim/sim.h"
 
 #include <assert.h>
-#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "node/replica/state.h"
 #include "tests/sim/sim_cover.h"
-#include "tests/sim/sim_gateway.h"
 
 uint64_t sim_clock_bound_ms(struct sim *sim)
 {
@@ -74,35 +72,12 @@ void sim_node_set_wall(struct sim_node *n, int64_t by_ms)
     }
 }
 
-/* Without a good majority in reach, the time drifts with a monotonic clock: by
- * 0.1 % of the run, and by 1 us for each reading. A disputed time may be late,
- * but never early. */
-static void check_tolerance(struct sim_node *n, const struct replica *r,
-                            uint64_t ms)
+void sim_clock_bound_raise(struct sim *sim, uint64_t ms)
 {
-    struct sim *sim = n->sim;
-    uint64_t n_reads = 0;
-    int64_t error_ms = (int64_t)(ms - sim_true_ms(sim));
-    int64_t slack_ms =
-        CLUSTER_TIME_TOLERANCE_MS + (int64_t)(sim->clock.now_us / 1000000);
-
-    for (unsigned id = 1; id <= sim->options.n_nodes; id++) {
-        n_reads = sim->nodes[id].n_clock_reads > n_reads
-                      ? sim->nodes[id].n_clock_reads
-                      : n_reads;
+    if (ms + 1 >= sim_clock_bound_ms(sim)) {
+        sim->clock_bound.ms = ms;
+        sim->clock_bound.at_us = sim->clock.now_us;
     }
-    slack_ms += (int64_t)n_reads / 1000;
-    if (n->id <= sim->options.n_wrong_clocks && r->time.is_wrong) {
-        COVER(leader_clock_outvoted);
-    }
-    if (error_ms > sim->clock_bound.skew_ms_max + slack_ms ||
-        (error_ms < sim->clock_bound.skew_ms_min - slack_ms &&
-         r->time.source > CLUSTER_TIME_DISPUTED)) {
-        sim_fail(sim, "the time of leader %u is off by %" PRId64 " ms", n->id,
-                 error_ms);
-    }
-    sim_once_note_lag(sim, sim->clock_bound.skew_ms_min - error_ms);
-    sim_gateway_note_lag(sim, sim->clock_bound.skew_ms_min - error_ms);
 }
 
 uint64_t __real_cluster_time_now(struct replica *r);
@@ -117,13 +92,13 @@ uint64_t __wrap_cluster_time_now(struct replica *r)
     if (ms == 0) {
         return 0;
     }
-    check_tolerance(n, r, ms);
+    if (n->id <= n->sim->options.n_wrong_clocks && r->time.is_wrong) {
+        COVER(leader_clock_outvoted);
+    }
+    sim_time_check(n, ms);
     b->last_ms = ms;
     b->last_us = n->sim->clock.now_us;
-    if (ms + 1 >= sim_clock_bound_ms(n->sim)) {
-        b->ms = ms;
-        b->at_us = b->last_us;
-    }
+    sim_clock_bound_raise(n->sim, ms);
     if (ms < b->low_ms) {
         sim_ttls_update(n->sim);
     }
@@ -194,8 +169,8 @@ void sim_ttl_applied(struct sim *sim, const struct proposal *p,
                     key->ttls[k].may = LINEAR_NEVER;
                     key->ttls[k].must = LINEAR_NEVER;
                 }
-                fact->end_ms =
-                    clock_ms + (uint64_t)number_of(p->argv[set ? 4 : 2]);
+                fact->end_ms = sim_time_granted(p, clock_ms) +
+                               (uint64_t)number_of(p->argv[set ? 4 : 2]);
             }
         }
     }

@@ -101,10 +101,10 @@ static bool is_overdue(const struct sim_user *u, const struct sim_moment *since)
 /* A full disk, a limit and SCRIPT KILL refuse writes also without a gateway. */
 static bool is_refusal(const struct sim_gateway *g, struct bytes reply)
 {
-    return has_text(reply, "SCRIPT KILL") ||
-           (g->sim->faults.n_refusing > 0 &&
-            (has_text(reply, "NOSPACE") || has_text(reply, "OOM") ||
-             has_text(reply, "(limit ") || has_text(reply, "EXECABORT")));
+    return g->sim->faults.n_refusing > 0 &&
+           (has_text(reply, "SCRIPT KILL") || has_text(reply, "NOSPACE") ||
+            has_text(reply, "OOM") || has_text(reply, "(limit ") ||
+            has_text(reply, "EXECABORT"));
 }
 
 static bool may_get_error(const struct sim_user *u,
@@ -118,8 +118,9 @@ static bool may_get_error(const struct sim_user *u,
         return true;
     }
     if (has_text(reply, "a node refused the write")) {
-        return step->was_refused ||
-               (is_exec(step) && g->aborted_us >= u->steps[0].sent.us);
+        return g->sim->faults.n_refusing > 0 &&
+               (step->was_refused ||
+                (is_exec(step) && g->aborted_us >= u->steps[0].sent.us));
     }
     if (has_text(reply, "session")) {
         COVER(gateway_session_lost);

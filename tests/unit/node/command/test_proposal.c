@@ -180,7 +180,7 @@ static void test_proposal_invalid_fields_are_rejected(void **state)
     (void)state;
     assert_changed(0, 0, ERR_CORRUPT);
     assert_changed(0, version_of_level(LEVEL_MAX)->number + 1, ERR_VERSION);
-    assert_changed(0, version_of_level(LEVEL_MAX)->number,
+    assert_changed(0, version_of_level(LEVEL_5)->number,
                    ERR_VERSION); /* with unknown flags */
     assert_changed(1, 0, ERR_CORRUPT);
     assert_changed(1, PROPOSAL_SWEEP, ERR_CORRUPT);
@@ -504,6 +504,40 @@ static void test_proposal_rewind_sets_the_clock_back(void **state)
     block_unref(block);
 }
 
+static void test_proposal_latest_time_follows_the_clock(void **state)
+{
+    static const uint8_t entry[] = {5,   PROPOSAL_SWEEP,
+                                    128, 0,
+                                    0,   0,
+                                    0,   0,
+                                    0,   0,
+                                    0,   0,
+                                    7,   0,
+                                    0,   0,
+                                    0,   0,
+                                    0,   0,
+                                    9,   0,
+                                    0,   0,
+                                    0,   0,
+                                    0,   0,
+                                    3};
+    struct proposal p;
+    uint32_t size;
+    void *block;
+
+    (void)state;
+    assert_int_equal(proposal_decode(entry, sizeof entry, &p), 0);
+    assert_true(p.clock_ms == 7 && p.latest_ms == 9 && p.sweep_max == 3);
+    block = proposal_encode(&p, &size);
+    assert_int_equal(size, sizeof entry);
+    assert_memory_equal(block, entry, size);
+    block_unref(block);
+    assert_only_complete(entry, sizeof entry);
+    assert_int_equal(decode_changed(entry, size, 0, 4), ERR_VERSION);
+    assert_int_equal(decode_changed(entry, size, 20, 0), ERR_CORRUPT);
+    assert_int_equal(decode_changed(entry, size, 27, 128), ERR_CORRUPT);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -514,6 +548,7 @@ int main(void)
         cmocka_unit_test(test_proposal_command_without_arguments_succeeds),
         cmocka_unit_test(test_proposal_first_key_is_found_in_a_complete_head),
         cmocka_unit_test(test_proposal_clock_is_set_in_place),
+        cmocka_unit_test(test_proposal_latest_time_follows_the_clock),
         cmocka_unit_test(test_proposal_truncated_bytes_are_rejected),
         cmocka_unit_test(test_proposal_invalid_fields_are_rejected),
         cmocka_unit_test(test_proposal_sweep_encoding_is_stable),

@@ -12,10 +12,11 @@
 #include "node/command/command.h"
 #include "util/block.h"
 #include "tests/lib/harness.h"
+#include "tests/unit/node/leader/propose_line.h"
 
 static struct harness s;
 
-/* SET key v PXAT at_ms, stamped as the service does. */
+/* SET key v PXAT at_ms. */
 static void set_until(const char *key, uint64_t at_ms)
 {
     char number[32] = "";
@@ -32,7 +33,6 @@ static void set_until(const char *key, uint64_t at_ms)
 
     snprintf(number, sizeof number, "%llu", (unsigned long long)at_ms);
     argv[4] = bytes_of(number);
-    p.clock_ms = leader_clock(s.leader);
     payload = proposal_encode(&p, &size);
     assert_non_null(payload);
     assert_int_equal(leader_propose(s.leader, replica_term(s.r), payload, size),
@@ -349,6 +349,112 @@ static void test_expiry_settle_without_an_entry_ends(void **state)
     harness_close(&s);
 }
 
+/* ---- the time of a write ---- */
+
+static void propose(const char *line)
+{
+    assert_int_equal(propose_line(s.leader, line, 0), 0);
+}
+
+/* Commit the writes that are queued now, and no later sweep. */
+static void commit(void)
+{
+    harness_advance(&s, 5);
+    harness_settle(&s);
+    harness_ack(&s, 2, replica_term(s.r), last());
+    harness_iterate(&s);
+}
+
+static const struct store_item *item_of(const char *key)
+{
+    return store_get(machine_store(s.r->machine), 0, bytes_of(key));
+}
+
+static void test_expiry_counts_from_when_a_write_runs(void **state)
+{
+    uint64_t end_ms;
+    (void)state;
+    lead();
+    propose("SET before v PX 1000");
+    propose("EVAL \"redis.call('set','script',1,'px',1000)\" 0");
+    propose("SET after v PX 1000");
+    s.now_ms += 3000;
+    s.clock_ms += 3000;
+    end_ms = s.clock_ms + 1000;
+    harness_advance(&s, 10);
+    assert_int_equal(store_count(machine_store(s.r->machine)), 3);
+    assert_in_range(store_next_expiry(machine_store(s.r->machine)), end_ms,
+                    end_ms + 10);
+    harness_close(&s);
+}
+
+static void
+test_expiry_time_rises_under_a_leader_with_a_slow_clock(void **state)
+{
+    uint64_t shown_us;
+    (void)state;
+    harness_open(&s, 1, 3);
+    harness_connect_all(&s);
+    s.clock_ms += 60000;
+    shown_us = s.clock_ms * 1000 + 3999;
+    harness_append(&s, 2, 2, 1, 1, 1, "c", 2, 3);
+    harness_settle(&s);
+    s.clock_ms -= 60000;
+    harness_lead(&s);
+    assert_true(expiry_time_us(s.leader, expiry_trial_clock(s.leader)) >
+                shown_us);
+    harness_close(&s);
+}
+
+/* ---- load ---- */
+
+static void test_expiry_sweeps_keep_up_with_writes(void **state)
+{
+    enum { N = 3 * EXPIRY_KEYS_MAX };
+    (void)state;
+    harness_open(&s, 1, 3);
+    harness_lead(&s);
+    for (unsigned i = 1; i <= 20 * N; i++) {
+        char key[16];
+        snprintf(key, sizeof key, "k%u", i);
+        set_until(key, s.clock_ms + 8);
+        if (i % N == 0) {
+            commit();
+            expiry_tick(s.leader);
+            harness_clear_sent(&s);
+            assert_in_range(store_count(machine_store(s.r->machine)), 1, 6 * N);
+        }
+    }
+    harness_close(&s);
+}
+
+static void test_expiry_full_memory_refuses_only_for_live_data(void **state)
+{
+    (void)state;
+    lead();
+    propose("SETRANGE large 4000000 x");
+    propose("PEXPIRE large 50");
+    harness_settle(&s);
+    s.leader->options.memory_max = 3000000;
+    assert_int_equal(propose_line(s.leader, "SET k v", 0), ERR_MEMORY);
+    s.clock_ms += 50;
+    assert_int_equal(propose_line(s.leader, "SET k v", 0), ERR_BUSY);
+    harness_settle(&s);
+    assert_null(item_of("large"));
+    /* Keys that keep expiring do not delay a refusal forever. */
+    propose("SET a v PX 1");
+    propose("SET b v PX 2");
+    propose("SET c v");
+    harness_settle(&s);
+    s.leader->options.memory_max = 1;
+    s.clock_ms++;
+    assert_int_equal(propose_line(s.leader, "SET k v", 0), ERR_BUSY);
+    harness_settle(&s);
+    s.clock_ms++;
+    assert_int_equal(propose_line(s.leader, "SET k v", 0), ERR_MEMORY);
+    harness_close(&s);
+}
+
 #define TEST(name) cmocka_unit_test(test_expiry_##name)
 
 int main(void)
@@ -367,6 +473,10 @@ int main(void)
         TEST(settle_advances_the_clock),
         TEST(settle_of_many_reads_writes_one_entry),
         TEST(settle_without_an_entry_ends),
+        TEST(counts_from_when_a_write_runs),
+        TEST(time_rises_under_a_leader_with_a_slow_clock),
+        TEST(sweeps_keep_up_with_writes),
+        TEST(full_memory_refuses_only_for_live_data),
     };
     return cmocka_run_group_tests_name("expiry", tests, NULL, NULL);
 }

@@ -266,14 +266,16 @@ static void test_unlogged_is_not_for_an_expired_key(void **state)
     assert_int_equal(last_index(), last + 1);
 }
 
-static void test_unlogged_script_may_read_the_time(void **state)
+/* The next leader continues TIME from the clock in the log. */
+static void test_unlogged_script_may_read_only_a_logged_time(void **state)
 {
     uint64_t last = last_index();
     (void)state;
-    submit(TIME);
-    answer_round();
-    expect(":2\r\n");
-    assert_int_equal(last_index(), last);
+    s.clock_ms += 10;
+    propose(TIME);
+    propose(TIME);
+    harness_advance(&s, 3);
+    assert_int_equal(last_index(), last + 1);
 }
 
 /* ---- plain writes ---- */
@@ -585,7 +587,7 @@ int main(void)
         TEST(test_unlogged_results_count_as_uncommitted),
         TEST(test_unlogged_large_replies_delay_the_next_trial),
         TEST(test_unlogged_is_not_for_an_expired_key),
-        TEST(test_unlogged_script_may_read_the_time),
+        TEST(test_unlogged_script_may_read_only_a_logged_time),
         TEST(test_unlogged_poll_needs_one_entry_at_first),
         TEST(test_unlogged_poll_with_an_effect_is_logged_once),
         TEST(test_unlogged_poll_of_an_expired_key_is_logged),

@@ -159,6 +159,7 @@ static void test_cluster_time_rewind_keeps_the_order_of_writes(void **state)
     store = machine_store(s.r->machine);
     assert_int_equal(level_raise(store, LEVEL_5), 0);
     propose("SET expired v PX 1000");
+    harness_settle(&s);
     s.clock_ms += HOUR_MS;
     propose("SET before v PX 1000");
     harness_settle(&s);
@@ -190,6 +191,26 @@ static void test_cluster_time_rewind_waits_for_level_5(void **state)
     assert_true(machine_clock(s.r->machine) <= true_ms());
 }
 
+static void test_cluster_time_step_of_own_clock_delays_writes(void **state)
+{
+    uint64_t index;
+
+    (void)state;
+    open_node(3, 0);
+    harness_lead(&s);
+    answer(2, 0, 0);
+    harness_advance(&s, 1);
+    index = replica_last_index(s.r);
+    s.clock_ms += HOUR_MS;
+    propose("SET k v PX 1000");
+    harness_advance(&s, 10);
+    assert_int_equal(replica_last_index(s.r), index);
+    answer(2, HOUR_MS, 0);
+    harness_settle(&s);
+    harness_ack(&s, 2, replica_term(s.r), index + 1);
+    assert_int_equal(machine_next_expiry(s.r->machine), s.clock_ms + 1000);
+}
+
 #define TEST(name) cmocka_unit_test_teardown(name, close_node)
 
 int main(void)
@@ -205,6 +226,7 @@ int main(void)
         TEST(test_cluster_time_old_release_is_not_asked),
         TEST(test_cluster_time_rewind_keeps_the_order_of_writes),
         TEST(test_cluster_time_rewind_waits_for_level_5),
+        TEST(test_cluster_time_step_of_own_clock_delays_writes),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

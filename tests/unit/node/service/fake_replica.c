@@ -102,6 +102,7 @@ int leader_propose(struct leader *l, uint64_t term, void *payload,
     assert_true(r->n_entries < FAKE_MAX);
     assert_int_equal(block_size(payload), size);
     e->term = term;
+    proposal_set_clock(payload, size, leader_clock(l));
     e->block = block_ref(payload);
     e->size = size;
     r->n_entries++;
