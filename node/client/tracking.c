@@ -8,6 +8,9 @@
 #include "util/checksum.h"
 
 enum { COLLECTED_KEYS = 4096 }; /* in one loop iteration */
+/* Expired keys: those that share a message and a limit of work, and the number
+ * of such steps in one loop iteration. */
+enum { OVERDUE_KEYS = 256, OVERDUE_STEPS = 32 };
 
 /* An unanswered request whose reply the client may cache. */
 struct read {
@@ -116,6 +119,19 @@ static void evicted(void *session, const struct bytes *key)
     send_unsent(session);
 }
 
+/* The index of expiries has only the first field of a hash. So while that field
+ * awaits its sweep, the expiry of the next would go unnoticed. */
+static bool hides_next_expiry(const struct core *s, struct bytes key)
+{
+    uint64_t next_ms, now_ms = machine_clock(s->machine);
+
+    if (machine_is_committed(s->machine)) {
+        return store_has_overdue_fields(machine_store(s->machine), key, now_ms);
+    }
+    next_ms = machine_next_expiry(s->machine);
+    return next_ms != 0 && next_ms <= now_ms;
+}
+
 static void track(struct session *session, struct bytes key, uint64_t index)
 {
     struct core *s = session->core;
@@ -124,6 +140,7 @@ static void track(struct session *session, struct bytes key, uint64_t index)
 
     if (all->all_changed > index ||
         all->changed[hash % TRACKING_BUCKETS] > index ||
+        hides_next_expiry(s, key) ||
         (!has_flag(session, TRACKING_BCAST) &&
          !tracked_add(&all->index, &tracker_of(session)->keys, session, hash,
                       key))) {
@@ -288,6 +305,38 @@ static void broadcast(struct tracking *all, const struct bytes *key,
     }
 }
 
+/* Invalidate a key that the entry with this index has changed. */
+static void key_changed(struct tracking *all, struct bytes key, uint64_t index,
+                        const struct session *spared)
+{
+    uint64_t hash = checksum(key.data, key.size, all->seed);
+
+    all->changed[hash % TRACKING_BUCKETS] = index;
+    tracked_remove(&all->index, hash, spared, invalidate);
+    if (hash != all->last_hash && all->n_steps < GLOB_STEPS_MAX) {
+        broadcast(all, &key, spared);
+    }
+    all->last_hash = hash;
+}
+
+static void key_expired(void *ctx, struct bytes key)
+{
+    struct core *s = ctx;
+
+    key_changed(&s->clients->tracking, key, applied_index(s), NULL);
+}
+
+static void invalidate_overdue(struct core *s)
+{
+    struct tracking *all = &s->clients->tracking;
+
+    all->has_overdue =
+        all->n_clients > 0 &&
+        store_overdue_step(machine_store(s->machine), &all->overdue,
+                           machine_clock(s->machine), OVERDUE_KEYS, key_expired,
+                           s);
+}
+
 void tracking_touched(struct core *s, unsigned db, const struct bytes *key,
                       bool present)
 {
@@ -295,10 +344,12 @@ void tracking_touched(struct core *s, unsigned db, const struct bytes *key,
     const struct request *r = present_write(s);
     const struct session *spared =
         r != NULL && has_flag(r->session, TRACKING_NOLOOP) ? r->session : NULL;
-    uint64_t hash;
+    struct store_change change = store_change(machine_store(s->machine));
+    bool is_reported = change.is_expiry && change.expire_ms != 0 &&
+                       change.expire_ms <= all->overdue.done_ms;
 
     (void)present;
-    if (db >= STORE_DATABASES) {
+    if (db >= STORE_DATABASES || is_reported) {
         return;
     }
     if (key == NULL) {
@@ -307,13 +358,7 @@ void tracking_touched(struct core *s, unsigned db, const struct bytes *key,
         invalidate_each(&all->clients[1]);
         return;
     }
-    hash = checksum(key->data, key->size, all->seed);
-    all->changed[hash % TRACKING_BUCKETS] = applied_index(s) + 1;
-    tracked_remove(&all->index, hash, spared, invalidate);
-    if (hash != all->last_hash && all->n_steps < GLOB_STEPS_MAX) {
-        broadcast(all, key, spared);
-    }
-    all->last_hash = hash;
+    key_changed(all, *key, applied_index(s) + 1, spared);
 }
 
 /* A transaction may change a key after reading it. A script counts as reading
@@ -333,15 +378,9 @@ static void set_index(const struct request *r, uint64_t index)
     }
 }
 
-/* As in Redis, the writer gets its invalidations after its reply. */
-void tracking_applied(struct core *s)
+/* Send the queued invalidations of all clients except that of r, if any. */
+static void send_due(struct tracking *all, const struct request *r)
 {
-    struct tracking *all = &s->clients->tracking;
-    const struct request *r = present_write(s);
-
-    if (r != NULL) {
-        set_index(r, applied_index(s));
-    }
     if (all->n_steps >= GLOB_STEPS_MAX) {
         invalidate_each(&all->clients[1]);
     }
@@ -353,12 +392,29 @@ void tracking_applied(struct core *s)
             send_unsent(&c->session);
         }
     }
-    all->write_id = all->last_hash = all->n_steps = 0;
+    all->last_hash = all->n_steps = 0;
+}
+
+/* As in Redis, the writer gets its invalidations after its reply. */
+void tracking_applied(struct core *s)
+{
+    struct tracking *all = &s->clients->tracking;
+    const struct request *r = present_write(s);
+
+    if (r != NULL) {
+        set_index(r, applied_index(s));
+    }
+    if (!all->has_overdue) {
+        invalidate_overdue(s);
+    }
+    send_due(all, r);
+    all->write_id = 0;
 }
 
 void tracking_installed(struct core *s)
 {
     s->clients->tracking.all_changed = applied_index(s);
+    store_overdue_clear(&s->clients->tracking.overdue);
     tracking_lost_log(s);
 }
 
@@ -386,19 +442,30 @@ void tracking_rights_changed(struct session *session)
     }
 }
 
+static bool walks_overdue(const struct core *s)
+{
+    return s->clients->tracking.has_overdue && machine_is_committed(s->machine);
+}
+
 bool tracking_has_work(const struct core *s)
 {
-    return !list_is_empty(&s->clients->tracking.index.dropped);
+    return !list_is_empty(&s->clients->tracking.index.dropped) ||
+           walks_overdue(s);
 }
 
 void tracking_timer(struct core *s)
 {
     tracked_collect(&s->clients->tracking.index, COLLECTED_KEYS);
+    for (unsigned i = 0; i < OVERDUE_STEPS && walks_overdue(s); i++) {
+        invalidate_overdue(s);
+        send_due(&s->clients->tracking, NULL);
+    }
 }
 
 void tracking_close(struct core *s)
 {
     tracked_collect(&s->clients->tracking.index, UINT64_MAX);
+    store_overdue_clear(&s->clients->tracking.overdue);
 }
 
 /* ---- on and off ---- */
@@ -409,6 +476,7 @@ static void begin(struct session *session)
     struct tracking *all = &s->clients->tracking;
 
     if (all->n_clients++ == 0) {
+        store_overdue_clear(&all->overdue);
         all->seed = s->io.random(s->io.ctx);
         all->all_changed = applied_index(s);
         all->write_id = all->last_hash = all->n_steps = 0;

@@ -8,6 +8,9 @@
  * delivered. If the key may have changed since that reply was computed, an
  * invalidation follows at once.
  *
+ * A key changes when the replicated clock passes its expiry, however much later
+ * a sweep deletes it.
+ *
  * Where this node cannot know which keys have changed, it invalidates the whole
  * cache: after FLUSHDB, SWAPDB or a snapshot, and without a leader.
  *
@@ -45,6 +48,8 @@ struct tracking {
     struct list clients[2]; /* without and with BCAST */
     struct list due;        /* clients with unsent invalidations */
     struct tracked_index index;
+    struct store_overdue overdue;
+    bool has_overdue; /* the timer continues that walk */
     /* Of the entry that is being applied: the id of its write on this node, the
      * hash of its last key, and its work on prefixes. 0: none. */
     uint64_t write_id, last_hash, n_steps;

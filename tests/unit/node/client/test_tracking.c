@@ -188,6 +188,60 @@ static void test_tracking_refused_options_change_nothing(void **state)
         "$8\r\nredirect\r\n:0\r\n$8\r\nprefixes\r\n*1\r\n$1\r\nk\r\n");
 }
 
+static void test_tracking_expired_key_does_not_wait_for_a_sweep(void **state)
+{
+    struct node *n = open_tracking(state, "");
+
+    for (unsigned i = 0; i < 20000; i++) {
+        assert_int_equal(store_set(n->replica.machine->store, 0,
+                                   (struct bytes){(uint8_t *)&i, sizeof i},
+                                   bytes_of("v"), 0, CLOCK_MS + 20),
+                         0);
+    }
+    change(n, "SET j 1 PX 10", "");
+    change(n, "SET k 1 PX 21", "");
+    change(n, "SET l 1 PX 22", "");
+    run(n->a, "EXISTS j k l", ":3\r\n");
+    n->replica.leader_clock_ms = CLOCK_MS + 10;
+    change(n, "SET x 1", STALE("j"));
+    n->replica.leader_clock_ms = CLOCK_MS + 21;
+    run(n->b, "SET x 2", OK);
+    for (unsigned i = 0; i < 3; i++) {
+        pass(n, 0);
+    }
+    expect(n->a, STALE("k"));
+}
+
+static void test_tracking_sweep_does_not_repeat_an_invalidation(void **state)
+{
+    struct node *n = open_tracking(state, "BCAST PREFIX k");
+    size_t n_deleted;
+
+    change(n, "SET k 1 PX 10", STALE("k"));
+    n->replica.leader_clock_ms = CLOCK_MS + 10;
+    change(n, "SET x 1", STALE("k"));
+    assert_int_equal(
+        store_expire(n->replica.machine->store, CLOCK_MS + 10, 9, &n_deleted),
+        0);
+    assert_int_equal(n_deleted, 1);
+    change(n, "SET x 2", "");
+}
+
+static void test_tracking_hash_with_expired_field_is_not_cached(void **state)
+{
+    struct node *n = open_tracking(state, "");
+
+    service_set_level_limit(n->service,
+                            &(struct upgrade_limit){.level = LEVEL_MAX});
+    change(n, "SET x 0", "");
+    run(n->b, "HSETEX h PX 10 FIELDS 1 f v", ":1\r\n");
+    run(n->b, "HSETEX h PX 20 FIELDS 1 g v", ":1\r\n");
+    run(n->a, "HLEN h", ":2\r\n");
+    n->replica.leader_clock_ms = CLOCK_MS + 10;
+    change(n, "SET x 1", STALE("h"));
+    run(n->a, "HLEN h", ":1\r\n" STALE("h"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -201,6 +255,9 @@ int main(void)
         TEST(test_tracking_limit_evicts_the_oldest_key),
         TEST(test_tracking_many_invalidations_become_one),
         TEST(test_tracking_refused_options_change_nothing),
+        TEST(test_tracking_expired_key_does_not_wait_for_a_sweep),
+        TEST(test_tracking_sweep_does_not_repeat_an_invalidation),
+        TEST(test_tracking_hash_with_expired_field_is_not_cached),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
