@@ -129,17 +129,6 @@ static bool open_on(struct caller *c, struct node *node)
     return true;
 }
 
-static bool has_write_in_doubt(const struct caller *c)
-{
-    for (const struct call *call = caller_first(c);
-         call != NULL && c->queue.n_in_doubt > 0; call = call_after(call)) {
-        if (call->queued.state == CALL_IN_DOUBT && !call->is_single_try) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* Restoring copies an open transaction, so a large one needs the window of the
  * link. False: the client must wait. */
 static bool begin_restoring(struct caller *c)
@@ -175,7 +164,7 @@ const char *attachment_advance(struct caller *c, struct node *node)
         !open_on(c, node)) {
         return "memory";
     }
-    if (a->stage == CALLER_OPENED && !has_write_in_doubt(c) &&
+    if (a->stage == CALLER_OPENED && !queue_has_write_in_doubt(c) &&
         (is_trusted || is_anonymous) && begin_restoring(c)) {
         count_restoring(c, settings_restore(c, node, &a->n_optional));
         set_stage(c, CALLER_RESTORED);

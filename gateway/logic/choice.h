@@ -9,10 +9,12 @@
  *   leader.
  * - silence: the active node has not answered a ping for SILENCE_MIN_MS, but
  *   that node has. Large requests and recent moves extend that time. A leader
- *   is not left while its followers wait for it too.
+ *   is not left while its followers report it as silent too: they either
+ *   replace it, or know that it is busy.
  *
  * It also closes the active link without a successor, and then connects again:
  * - The connection has failed, or the node has ended it or sent no valid frame.
+ * - The gateway has no memory for a frame.
  * - The node has been silent for SILENCE_MAX_MS, or has sent no status for
  *   STATUS_MAX_MS.
  * - Calls have waited on the link for wait_ms without service. They can fail

@@ -55,8 +55,9 @@ static bool has_outage(const struct gateway *g)
     return gateway_serving(g) == NULL || nodes_is_silent(g, g->choice.active);
 }
 
-/* A connection that many tasks share sends until it closes, so only the outage
- * shows its wait. */
+/* The tasks of an application can share a connection, which then has traffic
+ * until it closes. So in an outage, the wait of its oldest request counts too.
+ */
 static bool waits_in_outage(const struct caller *c)
 {
     return queue_waited_ms(c) >= PATIENCE_MS && has_outage(c->gateway);
@@ -269,7 +270,9 @@ void ending_evict(struct caller *c)
     }
 }
 
-/* After LINK_END, a node that has lost no reply has run no unanswered call. */
+/* After LINK_END, the node answers each call that has run before it closes the
+ * client. So the other calls are not in doubt, unless it reports lost replies.
+ */
 void ending_note_closed(struct caller *c, bool has_lost_replies)
 {
     if (c->is_courier && ending_postpone(c, true)) {

@@ -5,15 +5,16 @@
  * its writes depends on how far that write has got:
  * - Not sent yet: it is never sent, and gets -CLUSTERDOWN.
  * - On the link: the node is asked to drop the write if it has not begun it. A
- *   write that has begun runs, once. Nothing can recall it.
+ *   write that has begun runs, once. A node of release 0.4 is not asked.
  * - In doubt, because the link was lost: it is never sent again. The first try
  *   may have run, or may still run until the failover is complete.
  * - A pop that has run: its elements are pushed back. Transactions and scripts
  *   are not undone.
  *
  * So a retry can double only a write that a node already had. If such a write
- * is abandoned in an outage, new requests close their connection until a node
- * serves again, as with a Redis that is down. --wait-ms turns that off.
+ * is abandoned in an outage, the gateway closes every client that sends a new
+ * request, as a Redis that is down would. That lasts until a node serves again.
+ * The option --wait-ms turns it off.
  *
  * A client that closes without having waited is a pipe. All its requests run,
  * up to the first one that would block.

@@ -1,5 +1,5 @@
 /* The time after a lost link, until all clients have their settings on the next
- * node. */
+ * node. choice.h says when the gateway leaves a node. */
 #ifndef GATEWAY_LOGIC_FAILOVER_H
 #define GATEWAY_LOGIC_FAILOVER_H
 

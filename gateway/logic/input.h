@@ -8,7 +8,6 @@
 #include "gateway/logic/call.h"
 #include "node/resp/resp.h"
 
-/* That of a courier stays zeroed. */
 struct input {
     struct resp_parser parser;
     struct call_context context;

@@ -73,6 +73,17 @@ void queue_set_state(struct caller *c, struct call *call, enum call_state to)
     }
 }
 
+bool queue_has_write_in_doubt(const struct caller *c)
+{
+    for (const struct call *call = caller_first(c);
+         call != NULL && c->queue.n_in_doubt > 0; call = call_after(call)) {
+        if (call->queued.state == CALL_IN_DOUBT && !call->is_single_try) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* ---- the order ---- */
 
 void queue_insert(struct caller *c, struct call *after, struct call *call,

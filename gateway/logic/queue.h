@@ -2,7 +2,7 @@
  *
  * Invariants:
  * - The calls before `unsent` are CALL_SENT, and no others are.
- * - A client never has calls on the link and in doubt at the same time.
+ * - While a write is in doubt, no call is on the link.
  * - Only the first call can be a CALL_BATCH; else `batched` is empty.
  * - Each count is the sum over the calls.
  *
@@ -53,6 +53,8 @@ void queue_insert(struct caller *c, struct call *after, struct call *call,
 struct call *queue_pop(struct caller *c);
 /* Change the state of a call, with its slot and all counts. */
 void queue_set_state(struct caller *c, struct call *call, enum call_state to);
+/* Unlike n_in_doubt, this omits the calls with is_single_try. */
+bool queue_has_write_in_doubt(const struct caller *c);
 /* Replace a waiting call by a refusal. False: out of memory. */
 bool queue_refuse(struct caller *c, struct call *old, const char *error);
 /* Replace the first call, which is sent, by a result of call_copy_with. */

@@ -104,7 +104,7 @@ void recovery_resolve(struct caller *c)
 {
     uint64_t n = 0, n_past = 0;
 
-    if (c->queue.n_in_doubt == 0) {
+    if (!queue_has_write_in_doubt(c)) {
         return;
     }
     assert(c->queue.n_sent == 0);

@@ -10,9 +10,9 @@ bool slots_take(struct gateway *g, struct call *call, bool is_pipelined)
 
     assert(g->lease.is_current && g->lease.session != 0 &&
            call->stamp.sequence == 0);
-    /* A node withholds the replies of a client that does not read, so that
-     * client keeps its slots. So pipelines may use only half of the slots, and
-     * the others serve one write of each client. */
+    /* A node sends no replies for a client that has much unread output, so its
+     * writes stay unanswered. Pipelines may therefore use only half of the
+     * slots, and the others serve one write of each client. */
     if (is_pipelined && s->n_used - s->n_free >= STAMP_SLOTS / 2) {
         return false;
     }
@@ -29,8 +29,9 @@ bool slots_take(struct gateway *g, struct call *call, bool is_pipelined)
     return true;
 }
 
-/* Another write may take the slot at once, even if this write may still run.
- * This write is then logged first, or it has an old epoch and cannot run. */
+/* A new write may take the slot at once, even if the old write may still run.
+ * The old one cannot overwrite the new reply: either it precedes the new write
+ * in the log, or its epoch has ended. */
 void slots_release(struct gateway *g, struct call *call)
 {
     struct slots *s = &g->slots;

@@ -2,7 +2,7 @@
  * lists the layers.
  *
  * Every file may read all of it. Each part is changed only by the source of the
- * header that defines it. The other members never change.
+ * header that defines it. Except for `stats`, the other members never change.
  *
  * Thread: that of gateway.h, for all files of this folder. */
 #ifndef GATEWAY_LOGIC_STATE_H

@@ -55,8 +55,7 @@ static void check_counts(const struct caller *c)
     assert(q->n_sent == sum.n_sent && q->sent_bytes == sum.sent_bytes);
     assert(q->n_sent_writes == sum.n_sent_writes &&
            q->n_holding == sum.n_holding);
-    assert(q->n_in_doubt == sum.n_in_doubt &&
-           (q->n_sent == 0 || q->n_in_doubt == 0));
+    assert(q->n_in_doubt == sum.n_in_doubt);
     assert(c->gather.n_prompt == n_prompt);
 }
 
@@ -96,6 +95,7 @@ static uint64_t check_stamps(const struct caller *c)
             assert(call->is_write && call->queued.state != CALL_WAITING);
             assert(s->calls[call->stamp.slot] == call &&
                    call->stamp.sequence <= s->last_sequence);
+            assert(call->queued.state == CALL_SENT || c->queue.n_sent == 0);
             n++;
         } else {
             assert(call->queued.state != CALL_IN_DOUBT || call->is_single_try);

@@ -456,6 +456,24 @@ static void test_gateway_pipe_that_ends_during_a_slow_commit_runs(void **state)
     assert_false(is_sent_after_silence("LLEN q\nRPUSH q job\nLPOP q\n", 150));
 }
 
+static void test_gateway_read_before_a_lost_admin_command_succeeds(void **state)
+{
+    struct caller *c = open_client("INCR n\n");
+
+    (void)state;
+    put_status(0, LEADS, 1);
+    put_changed("+OK\r\n");
+    put_to(c, LINK_REPLY, ":1\r\n");
+    caller_input(c, bytes_of("EXISTS n\nCONFIG SET max-clients 9\n"));
+    gateway_check_flush(gateway);
+    put_status(1, LEADS, 2);
+    put_changed("+OK\r\n");
+    put_to(c, LINK_REPLY, ":1\r\n");
+    expect(c, ":1\r\n:1\r\n-UNKNOWN the write may or may not have been "
+              "applied: the node failed before it replied\r\n");
+    assert_int_equal(take_requests("CONFIG"), 0);
+}
+
 static void test_gateway_silent_node_gets_no_request(void **state)
 {
     (void)state;
@@ -948,6 +966,7 @@ int main(void)
         TEST(test_gateway_pop_that_an_old_node_undoes_is_not_pushed),
         TEST(test_gateway_declined_batches_are_tried_less_often),
         TEST(test_gateway_pipe_that_ends_during_a_slow_commit_runs),
+        TEST(test_gateway_read_before_a_lost_admin_command_succeeds),
         TEST(test_gateway_silent_node_gets_no_request),
         TEST(test_gateway_unsent_elements_are_pushed_back_or_counted),
         TEST(test_gateway_stays_while_an_endpoint_leads_to_its_cluster),
