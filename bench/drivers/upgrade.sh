@@ -96,8 +96,8 @@ start_old_node() {
     touch "$BENCH_DIR/old3"
     drive 3 start 3
     await_exit 3
-    grep -q 'written by a newer version' "$BENCH_DIR/node3/log" ||
-        die "the old node does not name the version of its snapshot as the cause"
+    grep -qE 'written by a newer version|start a later release' "$BENCH_DIR/node3/log" ||
+        die "the old node does not name the version of its data as the cause"
     mv "$data" "$data.saved"
     drive 3 start 3
     for n in 1 3; do
