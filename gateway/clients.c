@@ -154,13 +154,25 @@ void clients_close_all(struct daemon *d)
 
 /* ---- new clients ---- */
 
+static void count_refusal(struct daemon *d)
+{
+    d->n_refused++;
+    if (uv_now(&d->loop) >= d->refusal_log_ms) {
+        d->refusal_log_ms = uv_now(&d->loop) + REFUSAL_LOG_MS;
+        server_log_event(EVENT_WARN,
+                         "clients_refused max_clients=%llu total=%llu",
+                         (unsigned long long)d->max_clients,
+                         (unsigned long long)d->n_refused);
+    }
+}
+
 /* Accept a client from the listener, or take ownership of ssl and its socket. A
  * client of the Unix socket gets a uv_tcp_t too, but no options of TCP. */
 static void accept_client(struct daemon *d, uv_stream_t *listener, SSL *ssl)
 {
     static const char full[] = "-ERR max number of clients reached\r\n";
     struct client *c = calloc(1, sizeof *c);
-    char name[LISTEN_NAME_MAX] = "";
+    char name[LISTEN_NAME_MAX] = "", own[LISTEN_NAME_MAX] = "";
     struct stream *stream;
 
     if (c == NULL) {
@@ -181,14 +193,15 @@ static void accept_client(struct daemon *d, uv_stream_t *listener, SSL *ssl)
     if (listener != (uv_stream_t *)&d->unix_socket) {
         listen_tune(&stream->tcp, KEEPALIVE_S, 0);
         listen_peer_name(&stream->tcp, name);
+        listen_own_name(&stream->tcp, own);
     }
     if (d->n_clients > d->max_clients) {
         uv_buf_t buf = uv_buf_init((char *)(uintptr_t)full, sizeof full - 1);
 
-        d->n_refused++;
+        count_refusal(d);
         (void)stream_try_write(stream, &buf, 1);
     } else {
-        c->caller = caller_open(d->gateway, name, c);
+        c->caller = caller_open(d->gateway, name, own, c);
     }
     if (c->caller == NULL) {
         client_close(c);

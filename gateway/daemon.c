@@ -210,7 +210,8 @@ int daemon_run(const struct options *options, struct err_info *info)
     d->options = options;
     if (uv_loop_init(&d->loop) != 0 ||
         (d->gateway = gateway_new(
-             &(struct gateway_options){options->wait_ms, options->memory_max},
+             &(struct gateway_options){options->wait_ms, options->memory_max,
+                                       options->stall_timeout_ms},
              &io)) == NULL) {
         return err_set(info, ERR_NOMEM, "cannot start: out of memory or files");
     }

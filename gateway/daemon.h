@@ -53,6 +53,7 @@ struct daemon {
     bool has_unix_socket, is_accepting;
     struct list clients;
     uint64_t n_clients, max_clients, n_refused;
+    uint64_t refusal_log_ms; /* no refusal is logged before this time */
     struct transfers transfers;
     /* uplink.c */
     struct tls *node_tls; /* or NULL */

@@ -35,6 +35,11 @@ static const struct flag rows[] = {
     NUMBER("max-clients", max_clients, "n", "10000", VALUE_NUMBER, 1,
            GATEWAY_CLIENTS_MAX,
            "Refuse new clients while this many are connected."),
+    NUMBER(
+        "client-stall-timeout-ms", stall_timeout_ms, "ms", "0", VALUE_MS, 0,
+        86400000,
+        "Close a client that has stopped in the middle of a command, or has\n"
+        "        read none of its replies, for this long. 0 disables."),
     NUMBER("memory-max", memory_max, "size", "0", VALUE_SIZE, 0,
            UINT64_C(1) << 40,
            "Limit the buffers of all clients. 0 selects half of the RAM."),

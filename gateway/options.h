@@ -17,7 +17,7 @@ struct options {
     char log_level[8];
     bool io_uring;
     bool tls; /* set by each of the options for TLS to nodes */
-    uint64_t wait_ms, stop_delay_ms, max_clients, memory_max;
+    uint64_t wait_ms, stop_delay_ms, stall_timeout_ms, max_clients, memory_max;
 };
 
 /* Returns an enum flag_request. Errors: ERR_INVALID. */

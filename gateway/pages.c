@@ -30,6 +30,8 @@ static void put_metrics(const struct daemon *d, struct buffer *out)
         {"ready", "1 if requests can be served",
          d->stop_ms == 0 && gateway_unready(d->gateway) == NULL},
         {"clients", "Open connections of clients", s.n_clients},
+        {"clients_max", "Limit of open connections; see --max-clients",
+         d->max_clients},
         {"nodes", "Known addresses of nodes", s.n_nodes},
         {"nodes_connected", "Nodes that answer", s.n_connected},
         {"buffered_bytes", "Bytes of requests and replies; see --memory-max",

@@ -99,7 +99,7 @@ groups:
         annotations:
           summary: Requests have reached a limit. Read request_refused in the server log.
       - alert: ConcordKVClientsNearLimit
-        expr: concordkv_clients > 0.8 * concordkv_clients_max
+        expr: concordkv_clients > 0.8 * concordkv_clients_max or increase(concordkv_gateway_connections_refused_total[10m]) > 0
         for: 5m
         labels: {severity: warning}
         annotations:

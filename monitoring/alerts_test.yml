@@ -125,10 +125,11 @@ tests:
       - {series: 'concordkv_clients{job="concordkv-good"}', values: 79+0x80}
       - {series: 'concordkv_clients_max{job="concordkv-bad"}', values: 100+0x80}
       - {series: 'concordkv_clients_max{job="concordkv-good"}', values: 100+0x80}
+      - {series: 'concordkv_gateway_connections_refused_total{instance="g",job="concordkv-bad"}', values: 0+1x80}
     promql_expr_test:
       - expr: sum by (job) (ALERTS{alertname="ConcordKVClientsNearLimit",alertstate="firing"})
         eval_time: 20m
-        exp_samples: [{labels: '{job="concordkv-bad"}', value: 1}]
+        exp_samples: [{labels: '{job="concordkv-bad"}', value: 2}]
   - interval: 15s
     input_series:
       - {series: 'concordkv_denied_requests_total{reason="login",job="concordkv-bad"}', values: 0+2x80}

@@ -120,7 +120,12 @@ static bool open_on(struct caller *c, struct node *node)
     }
     set_stage(c, CALLER_OPENED);
     c->attachment.node_undoes_pops = (node->flags & LINK_EXTENDED) == 0;
-    frames_put_text(node, &head, bytes_of(c->address));
+    if (node->is_detailed) {
+        head.number = gateway_real_ms(g) - c->opened_ms;
+    }
+    frames_put_texts(
+        node, &head, node->is_detailed ? 2 : 1,
+        (const struct bytes[]){bytes_of(c->address), bytes_of(c->local)});
     if (login != NULL) {
         head = (struct link_head){.kind = LINK_REQUEST, .client = head.client};
         frames_put(node, &head, login->argc, call_args(login));
@@ -178,7 +183,7 @@ bool attachment_note_restored(struct caller *c, struct bytes reply)
 
     release_restoring(c, 1);
     if (c->attachment.n_restoring == 0) {
-        cached_invalidate(c); /* BCAST has missed the changes until now */
+        cached_invalidate(c); /* the node may not have named all changes */
     }
     return is_optional || !bytes_starts(reply, bytes_of("-"));
 }

@@ -5,13 +5,17 @@
 
 enum { AHEAD_BYTES = 1024 * 1024 }; /* see caller_wants_input */
 
-struct caller *caller_open(struct gateway *g, const char *address, void *ctx)
+struct caller *caller_open(struct gateway *g, const char *address,
+                           const char *local, void *ctx)
 {
-    struct caller *c =
-        callers_add(&(struct caller){.gateway = g, .ctx = ctx}, address);
+    struct caller *c = callers_add(
+        &(struct caller){
+            .gateway = g, .ctx = ctx, .opened_ms = gateway_real_ms(g)},
+        address, local);
 
     if (c != NULL) {
         input_init(c);
+        ending_note_traffic(c);
     }
     return c;
 }

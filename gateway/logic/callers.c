@@ -6,7 +6,8 @@
 
 #include "gateway/logic/state.h"
 
-struct caller *callers_add(const struct caller *initial, const char *address)
+struct caller *callers_add(const struct caller *initial, const char *address,
+                           const char *local)
 {
     struct gateway *g = initial->gateway;
     struct caller *c = malloc(sizeof *c);
@@ -16,6 +17,7 @@ struct caller *callers_add(const struct caller *initial, const char *address)
     }
     *c = *initial;
     (void)snprintf(c->address, sizeof c->address, "%s", address);
+    (void)snprintf(c->local, sizeof c->local, "%s", local);
     if (c->is_courier) {
         list_prepend(&g->callers.all, &c->entry.link);
         g->stats.n_returning++;

@@ -22,7 +22,8 @@ struct callers_entry {
 
 /* Add a copy of a new caller, with this address, and wake it. NULL: out of
  * memory. */
-struct caller *callers_add(const struct caller *initial, const char *address);
+struct caller *callers_add(const struct caller *initial, const char *address,
+                           const char *local);
 /* Remove and free a caller whose parts hold nothing. */
 void callers_remove(struct caller *c);
 /* Move a client that begins to wait to the end of the list. */

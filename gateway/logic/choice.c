@@ -135,7 +135,7 @@ static void activate(struct gateway *g, struct node *node, const char *reason)
         node_io_event(&g->io.base, EVENT_WARN, "cluster_changed address=%s",
                       node->address);
         LIST_FOR_EACH (struct caller, c, &g->callers.all, entry.link) {
-            settings_break_watches(&c->settings);
+            settings_drop_indexes(&c->settings);
             if (!list_is_empty(&c->settings.subscribed)) {
                 ending_finish(c, "other_cluster");
             }

@@ -260,13 +260,35 @@ void ending_finish_overdue(struct caller *c)
     ending_finish(c, "not_served");
 }
 
-void ending_evict(struct caller *c)
+void ending_evict(struct caller *c, const char *reason)
 {
     returns_discard(c, false);
-    ending_finish(c, "memory");
+    ending_finish(c, reason);
     output_drop(c);
     if (c->ending.gateway != ENDING_EVICTED) {
         set_gateway(c, ENDING_EVICTED);
+    }
+}
+
+void ending_check_time(struct caller *c)
+{
+    const struct gateway *g = c->gateway;
+    uint64_t idle_ms =
+        g->choice.active != NULL ? g->choice.active->idle_timeout_ms : 0;
+    uint64_t stall_ms = g->options.stall_timeout_ms;
+    bool has_output = buffer_size(&c->output.buffer) > 0;
+
+    if (c->is_courier || c->entry.is_dirty ||
+        (caller_first(c) != NULL && !has_output)) {
+        return; /* it waits for the gateway */
+    }
+    if (stall_ms > 0 && caller_quiet_ms(c) > stall_ms &&
+        (has_output || buffer_size(&c->input.buffer) > 0)) {
+        ending_evict(c, "stalled");
+    } else if (idle_ms > 0 && caller_quiet_ms(c) > idle_ms &&
+               list_is_empty(&c->settings.subscribed) &&
+               !c->settings.is_monitor) {
+        ending_evict(c, has_output ? "stalled" : NULL);
     }
 }
 

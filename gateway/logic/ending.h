@@ -95,8 +95,11 @@ void ending_finish_if_due(struct caller *c);
 void ending_finish(struct caller *c, const char *reason);
 /* Finish a client that no node has served in time. */
 void ending_finish_overdue(struct caller *c);
-/* Finish a client, and drop its output too, to free memory. */
-void ending_evict(struct caller *c);
+/* Finish a client, and drop its output too. */
+void ending_evict(struct caller *c, const char *reason);
+/* Close a client that is idle for the timeout of the active node, or has
+ * stalled in a request or a reply for stall_timeout_ms. */
+void ending_check_time(struct caller *c);
 /* Handle LINK_CLOSED. */
 void ending_note_closed(struct caller *c, bool has_lost_replies);
 /* Detach a courier that a node has refused or closed, and let it try again

@@ -32,12 +32,20 @@ void frames_put_more(struct node *node, struct bytes args)
     node->frames.n_bytes += args.size;
 }
 
+void frames_put_texts(struct node *node, const struct link_head *head,
+                      uint32_t n, const struct bytes *texts)
+{
+    frames_put(node, head, n, (struct bytes){NULL, 0});
+    for (uint32_t i = 0; i < n; i++) {
+        resp_bulk(&node->frames.out, texts[i].data, texts[i].size);
+        node->frames.n_bytes += texts[i].size;
+    }
+}
+
 void frames_put_text(struct node *node, const struct link_head *head,
                      struct bytes text)
 {
-    frames_put(node, head, 1, (struct bytes){NULL, 0});
-    resp_bulk(&node->frames.out, text.data, text.size);
-    node->frames.n_bytes += text.size;
+    frames_put_texts(node, head, 1, &text);
 }
 
 bool frames_has_budget(const struct node *node)

@@ -19,6 +19,8 @@ void frames_put(struct node *node, const struct link_head *head, uint32_t argc,
 /* Queue a frame with one argument. */
 void frames_put_text(struct node *node, const struct link_head *head,
                      struct bytes text);
+void frames_put_texts(struct node *node, const struct link_head *head,
+                      uint32_t n, const struct bytes *texts);
 /* Append encoded arguments that the argc of the last frames_put has counted. */
 void frames_put_more(struct node *node, struct bytes args);
 /* Count a frame, but append it to a buffer that is sent later, in pieces. */

@@ -125,6 +125,7 @@ static void check_caller(struct caller *c)
         callers_wake(c);
     }
     recovery_answer(c);
+    ending_check_time(c);
 }
 
 void gateway_timer(struct gateway *g)

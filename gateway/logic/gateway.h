@@ -45,7 +45,8 @@ struct gateway_options {
     /* A request fails if no node serves it this long. 0: its client is closed
      * after WAIT_DEFAULT_MS (timing.h). */
     uint64_t wait_ms;
-    uint64_t memory_max; /* in bytes; see memory.h */
+    uint64_t memory_max;       /* in bytes; see memory.h */
+    uint64_t stall_timeout_ms; /* see ending_check_time; 0: none */
 };
 
 /* Both arguments are copied. NULL: out of memory. */
@@ -73,8 +74,10 @@ struct buffer *gateway_node_output(struct gateway *g, unsigned node);
 /* The connection has failed; `disconnect` follows. reason is borrowed. */
 void gateway_node_failed(struct gateway *g, unsigned node, const char *reason);
 
-/* ctx is retained; address is borrowed and may be "". NULL: out of memory. */
-struct caller *caller_open(struct gateway *g, const char *address, void *ctx);
+/* ctx is retained; the addresses of the client's end and of the gateway's end
+ * are borrowed, and "" for a Unix socket. NULL: out of memory. */
+struct caller *caller_open(struct gateway *g, const char *address,
+                           const char *local, void *ctx);
 void caller_close(struct caller *c);
 /* data is borrowed. */
 void caller_input(struct caller *c, struct bytes data);

@@ -20,6 +20,8 @@ struct node {
     /* From the node's last LINK_STATUS. */
     uint8_t flags;
     uint64_t term, cluster, cluster_name, request_max;
+    bool is_detailed; /* it has sent LINK_OPTIONS */
+    uint64_t idle_timeout_ms;
     uint64_t heard_ms, status_ms; /* of its last bytes; of its last status */
     bool is_asked;                /* a ping is unanswered, since asked_ms */
     uint64_t asked_ms;
@@ -49,6 +51,7 @@ void nodes_free(struct gateway *g);
 struct bytes nodes_begin_input(const struct gateway *g, struct node *node,
                                struct bytes data);
 bool nodes_end_input(struct node *node, struct bytes rest);
+void nodes_note_options(struct node *node, const struct link_head *head);
 /* Record a LINK_STATUS. That of the active node also updates the members. */
 void nodes_note_status(struct gateway *g, struct node *node,
                        const struct link_head *head, struct bytes body);

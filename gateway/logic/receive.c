@@ -55,6 +55,7 @@ static void take_frame(struct caller *c, const struct link_head *head,
     attachment_note_frame(c, head, body.size);
     if (head->kind == LINK_MESSAGES) {
         output_write(c, body);
+        settings_note_messages(c, head->number, body.size == 0);
     } else if (head->kind == LINK_REPLY && c->attachment.n_restoring > 0) {
         if (!attachment_note_restored(c, body)) {
             ending_finish(c, "settings");
@@ -142,7 +143,7 @@ static struct bytes take_frames(struct gateway *g, struct node *node,
         struct link_head head;
         struct bytes body;
 
-        if (rest.data[0] < LINK_STATUS || rest.data[0] > LINK_PIECE_TAKEN) {
+        if (rest.data[0] < LINK_STATUS || rest.data[0] > LINK_OPTIONS) {
             refused(g, node, rest);
             break;
         }
@@ -165,6 +166,8 @@ static struct bytes take_frames(struct gateway *g, struct node *node,
         if (head.kind == LINK_STATUS) {
             nodes_note_status(g, node, &head, body);
             choice_note_status(g, node);
+        } else if (head.kind == LINK_OPTIONS) {
+            nodes_note_options(node, &head);
         } else if (node == g->choice.active) {
             take_from_active(g, &head, body);
         }

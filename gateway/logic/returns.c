@@ -76,9 +76,10 @@ static struct caller *courier_new(const struct caller *client, unsigned db,
     struct caller *c = callers_add(
         &(struct caller){.gateway = client->gateway,
                          .is_courier = true,
+                         .opened_ms = client->opened_ms,
                          .ending = {.client = side, .gateway = ENDING_DRAINING},
                          .returns.change = client->gateway->lease.n_changes},
-        client->address);
+        client->address, client->local);
 
     /* A caller without calls ends at the next flush. */
     return c != NULL && settings_inherit(&c->settings, &client->settings, db)

@@ -401,6 +401,7 @@ bool settings_note(struct settings *s, struct call *call, struct bytes reply,
         note_watch(s, call, index);
         return true;
     } else if (call->is_setting) {
+        s->named_index = s->is_bcast ? s->named_index : index;
         is_done = apply(s, call);
     }
     call_free(call);
@@ -409,9 +410,33 @@ bool settings_note(struct settings *s, struct call *call, struct bytes reply,
 
 /* ---- on another node ---- */
 
-void settings_break_watches(struct settings *s)
+/* Invalidations may follow the published messages of their entry, and the reply
+ * to any call that is on the link. */
+void settings_note_messages(struct caller *c, uint64_t index, bool is_empty)
 {
-    s->watch_index = 0;
+    if (index != 0 && c->queue.n_sent == 0 && caller_is_attached(c)) {
+        c->settings.named_index = is_empty ? index : index - 1;
+    }
+}
+
+void settings_drop_indexes(struct settings *s)
+{
+    s->watch_index = s->named_index = 0;
+}
+
+static void put_moved(struct caller *c, const struct node *node)
+{
+    const struct link_head head = {
+        .kind = LINK_MOVED,
+        .client = c->attachment.by_id.hash,
+        .number = c->settings.named_index,
+        .small = caller_first(c) == NULL ? (uint32_t)(caller_quiet_ms(c) / 1000)
+                                         : 0};
+
+    if (node->is_detailed && !caller_is_anonymous(c, node) &&
+        (c->settings.is_bcast || head.small > 0)) {
+        pieces_put_text(c, &head, "");
+    }
 }
 
 uint64_t settings_restore(struct caller *c, struct node *node,
@@ -467,6 +492,7 @@ uint64_t settings_restore(struct caller *c, struct node *node,
         head.kind = LINK_REFUSE;
         pieces_put_text(c, &head, "ERR the transaction is aborted");
     }
+    put_moved(c, node);
     *n_optional = node->frames.n_frames - first_optional;
     return node->frames.n_frames - first;
 }

@@ -32,6 +32,7 @@ struct settings {
     uint64_t watch_index;    /* the log index of the first; 0: they are lost */
     struct list tracking;    /* the calls of CLIENT TRACKING ON */
     bool is_bcast, is_optin; /* options of the last of them */
+    uint64_t named_index; /* BCAST has named all changes through this entry */
     bool is_watching, is_monitor, resp3, has_written;
     uint8_t db;
     uint64_t memory;
@@ -44,6 +45,8 @@ struct node;
  */
 bool settings_note(struct settings *s, struct call *call, struct bytes reply,
                    uint64_t index);
+/* Record a LINK_MESSAGES with this log index. */
+void settings_note_messages(struct caller *c, uint64_t index, bool is_empty);
 /* Give new settings the login of `from`, and a database. False: out of memory.
  */
 bool settings_inherit(struct settings *s, const struct settings *from,
@@ -56,8 +59,9 @@ uint64_t settings_restore(struct caller *c, struct node *node,
 /* Free the arguments of an open transaction, so that a failover aborts it.
  * False: nothing was freed. */
 bool settings_trim(struct settings *s);
-/* Let the next EXEC return null, because the cluster has another log. */
-void settings_break_watches(struct settings *s);
+/* Drop the log indexes, because the cluster has another log. The next EXEC
+ * after a WATCH then returns null. */
+void settings_drop_indexes(struct settings *s);
 void settings_clear(struct settings *s);
 
 #endif

@@ -33,7 +33,8 @@ struct caller {
     struct gateway *gateway;
     void *ctx;
     bool is_courier;
-    char address[64];
+    char address[64], local[64]; /* its end and the gateway's end */
+    uint64_t opened_ms;          /* by gateway_real_ms */
     struct callers_entry entry;
     struct ending ending;
     struct input input;
@@ -103,6 +104,12 @@ static inline struct call *caller_first(const struct caller *c)
 static inline uint64_t caller_call_bytes(const struct caller *c)
 {
     return c->queue.bytes + c->returns.bytes;
+}
+
+/* For how long no bytes have moved in either direction. */
+static inline uint64_t caller_quiet_ms(const struct caller *c)
+{
+    return (c->gateway->ticker.n_ticks - c->ending.heard_tick) * TICK_MS;
 }
 
 /* Whether it is finished or evicted. */

@@ -165,6 +165,18 @@ static char *as_word(char *out, size_t out_size, struct bytes raw)
     return out;
 }
 
+/* The address for protected mode and the audit log. Anyone can act as a
+ * gateway, so the address that one reports counts only if it runs on this
+ * machine. */
+static const char *trusted_address(const struct session *session)
+{
+    const struct relay *relay = session->relay;
+
+    return relay != NULL && !address_is_loopback(relay->carrier->address)
+               ? relay->carrier->address
+               : session->address;
+}
+
 /* A long command takes several lines, so that nothing can hide at its end. */
 void access_audit(const struct session *session, uint32_t argc,
                   const struct bytes *argv)
@@ -183,7 +195,7 @@ void access_audit(const struct session *session, uint32_t argc,
         if (i + 1 == argc || size + sizeof word >= sizeof text) {
             node_io_event(&session->core->io, EVENT_AUDIT,
                           "admin_command user=%s address=%s %s=\"%s\"", name,
-                          session->address, field, text + 1);
+                          trusted_address(session), field, text + 1);
             field = "continued";
             size = 0;
         }
@@ -213,8 +225,8 @@ static void audit_refusal(const struct session *session, struct bytes user,
     }
     node_io_event(&s->io, EVENT_AUDIT,
                   "login_refused user=%s address=%s reason=%s skipped=%" PRIu64,
-                  as_word(name, sizeof name, user), session->address, reason,
-                  a->n_unlogged);
+                  as_word(name, sizeof name, user), trusted_address(session),
+                  reason, a->n_unlogged);
     a->logged_until_s++;
     a->n_unlogged = 0;
 }
@@ -227,7 +239,8 @@ void access_reset(struct session *session)
     const struct core *s = session->core;
     client_of(session)->login.denied =
         s->options.protected_mode && !s->clients->access.has_password &&
-        session->address[0] != '\0' && !address_is_loopback(session->address);
+        trusted_address(session)[0] != '\0' &&
+        !address_is_loopback(trusted_address(session));
     client_of(session)->login.as =
         s->clients->access.has_password || client_of(session)->login.denied
             ? ACCESS_NOBODY

@@ -100,7 +100,7 @@ static void select_db(struct session *session, struct bytes number,
     if (!command_parse_db(number, &db, reply)) {
         return;
     }
-    if (db > 0 && session->core->options.redirect) {
+    if (db > 0 && session->core->options.redirect && session->relay == NULL) {
         /* A client that follows -MOVED would use database 0 there. */
         resp_error(reply, "ERR SELECT is not allowed in cluster mode");
         return;
@@ -162,6 +162,13 @@ static const char *flags_of(const struct session *of)
                                                     : "N";
 }
 
+static uint64_t age_s(const struct session *of)
+{
+    return (core_now_ms(of->core) - of->opened_ms +
+            (of->relay != NULL ? of->relay->age_ms : 0)) /
+           1000;
+}
+
 static void put_client(struct buffer *b, const struct session *of)
 {
     uint64_t now = core_now_ms(of->core);
@@ -180,8 +187,7 @@ static void put_client(struct buffer *b, const struct session *of)
     }
     put_name(b, "name", of->labels[SESSION_NAME]);
     buffer_printf(b, " age=%" PRIu64 " idle=%" PRIu64 " flags=%s db=%u",
-                  (now - of->opened_ms) / 1000, (now - of->used_ms) / 1000,
-                  flags_of(of), of->db);
+                  age_s(of), (now - of->used_ms) / 1000, flags_of(of), of->db);
     buffer_printf(b,
                   " sub=%" PRIu64 " psub=%" PRIu64 " ssub=%" PRIu64
                   " multi=%" PRId64 " watch=%" PRIu32,
@@ -282,7 +288,9 @@ static bool is_meant(const struct session *at, const struct kill_filter *f)
     }
     return (f->id == 0 || (uint64_t)f->id == client_id(at)) &&
            (f->address.data == NULL || bytes_is(f->address, at->address)) &&
-           (f->local.data == NULL || bytes_is(f->local, at->local)) &&
+           (f->local.data == NULL || bytes_is(f->local, at->local) ||
+            (at->relay != NULL &&
+             bytes_is(f->local, at->relay->carrier->local))) &&
            (f->user.data == NULL ||
             bytes_compare(f->user, access_user_name(at)) == 0) &&
            (f->type.data == NULL || has_type(at, f->type));

@@ -6,11 +6,13 @@
 #include "node/command/glob.h"
 #include "node/resp/resp.h"
 #include "util/checksum.h"
+#include "util/number.h"
 
 enum { COLLECTED_KEYS = 4096 }; /* in one loop iteration */
 /* Expired keys: those that share a message and a limit of work, and the number
  * of such steps in one loop iteration. */
 enum { OVERDUE_KEYS = 256, OVERDUE_STEPS = 32 };
+enum { REPLAY_MESSAGE_BYTES = 16 * 1024, REPLAY_KEY_STEPS = 128 };
 
 /* An unanswered request whose reply the client may cache. */
 struct read {
@@ -280,24 +282,31 @@ static const struct request *present_write(const struct core *s)
     return w != NULL && w->request->session != NULL ? w->request : NULL;
 }
 
-/* A client gets only the names of keys that its user may read. This work cannot
- * pause, so an entry that needs too much of it invalidates all keys. */
+/* A client with BCAST gets only the names of keys that its user may read. */
+static void broadcast_to(struct tracking *all, struct session *session,
+                         const struct bytes *key)
+{
+    const struct tracking_mode *mode = &tracker_of(session)->mode;
+    const struct rights *rights = access_rights(session);
+
+    all->n_steps +=
+        COMMAND_VISIT_STEPS + buffer_size(&mode->prefixes) / COMMAND_STEP_BYTES;
+    if (tracking_mode_covers(mode, *key) &&
+        (rights == NULL || rights->all_keys ||
+         rights_allow_key(rights, *key, COMMAND_ACCESS_READ, &all->n_steps))) {
+        all->n_steps += key->size;
+        invalidate(session, key);
+    }
+}
+
+/* This work cannot pause, so an entry that needs too much of it invalidates all
+ * keys. */
 static void broadcast(struct tracking *all, const struct bytes *key,
                       const struct session *spared)
 {
     LIST_FOR_EACH (struct client, c, &all->clients[1], tracker.link) {
-        const struct rights *rights = access_rights(&c->session);
-
-        all->n_steps +=
-            COMMAND_VISIT_STEPS +
-            buffer_size(&c->tracker.mode.prefixes) / COMMAND_STEP_BYTES;
-        if (&c->session != spared &&
-            tracking_mode_covers(&c->tracker.mode, *key) &&
-            (rights == NULL || rights->all_keys ||
-             rights_allow_key(rights, *key, COMMAND_ACCESS_READ,
-                              &all->n_steps))) {
-            all->n_steps += key->size;
-            invalidate(&c->session, key);
+        if (&c->session != spared) {
+            broadcast_to(all, &c->session, key);
         }
         if (all->n_steps >= GLOB_STEPS_MAX) {
             return; /* see tracking_applied */
@@ -466,6 +475,39 @@ void tracking_close(struct core *s)
 {
     tracked_collect(&s->clients->tracking.index, UINT64_MAX);
     store_overdue_clear(&s->clients->tracking.overdue);
+}
+
+/* ---- clients from another node ---- */
+
+/* watch_change_cb */
+static bool replay_key(struct session *session, unsigned db, struct bytes key)
+{
+    struct tracking *all = &session->core->clients->tracking;
+
+    (void)db;
+    broadcast_to(all, session, &key);
+    if (buffer_size(&tracker_of(session)->unsent) >= REPLAY_MESSAGE_BYTES) {
+        send_unsent(session);
+    }
+    /* Only slow prefixes or rights end the replay before the history ends. */
+    all->n_steps = number_excess(all->n_steps, REPLAY_KEY_STEPS + key.size);
+    return all->n_steps < GLOB_STEPS_MAX / 2;
+}
+
+void tracking_replay(struct session *session, uint64_t index)
+{
+    struct tracking *all = &session->core->clients->tracking;
+
+    if (!has_flag(session, TRACKING_BCAST)) {
+        return;
+    }
+    (void)watch_visit_changes(session, index, replay_key);
+    send_unsent(session);
+    core_spend(session->core, all->n_steps);
+    all->n_steps = 0;
+    /* Expired keys that await their sweep were named without this client. */
+    store_overdue_clear(&all->overdue);
+    all->has_overdue = true;
 }
 
 /* ---- on and off ---- */

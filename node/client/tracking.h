@@ -67,6 +67,9 @@ void tracking_end(struct session *session);
  * advance. command is NULL if it was refused. */
 void tracking_submitted(struct session *session, const struct command *command,
                         uint32_t argc, const struct bytes *argv);
+/* If the client has BCAST, name the keys that have changed after this log
+ * index, as far as they are kept (watch.h). The store must be committed. */
+void tracking_replay(struct session *session, uint64_t index);
 /* The client may have lost the right to read some keys. */
 void tracking_rights_changed(struct session *session);
 

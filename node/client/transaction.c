@@ -213,7 +213,7 @@ static const char *queue_add(struct session *session,
     if (command->code == COMMAND_CODE_SELECT) {
         /* An invalid number gives an error when it is executed. */
         (void)command_parse_db(argv[1], &db, NULL);
-        if (db > 0 && s->options.redirect) {
+        if (db > 0 && s->options.redirect && session->relay == NULL) {
             return "ERR SELECT is not allowed in cluster mode";
         }
     }

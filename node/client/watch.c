@@ -24,12 +24,20 @@ enum {
     /* Limit for the watches of a session in a log entry. */
     WATCH_ENTRY_BYTES_MAX = 96 * 1024 * 1024,
     WATCH_ENTRY_OVERHEAD = 32,
-    CHANGES_MAX = 128 * 1024
+    CHANGES_MAX = 128 * 1024,
+    NAMES_BYTES = 8 * 1024 * 1024
 };
 
 struct watch_change {
-    uint64_t hash, index;
-    unsigned db;
+    uint64_t index;
+    uint64_t offset; /* of its name; see names_end */
+    uint32_t size, db;
+};
+
+/* Two rings. A name that begins near the end of its ring is not split. */
+struct watch_changes {
+    struct watch_change ring[CHANGES_MAX];
+    uint8_t names[NAMES_BYTES + STORE_KEY_MAX];
 };
 
 struct watch {
@@ -54,6 +62,21 @@ static bool same_key(struct bytes a, struct bytes b)
 static const struct list *chain_of(const struct core *s, uint64_t hash)
 {
     return table_chain(&s->clients->watches.by_key, hash);
+}
+
+static bool is_unwatched(struct session *session, unsigned db, struct bytes key)
+{
+    uint64_t hash = hash_of(db, key);
+    if (client_of(session)->watches.n == 0) {
+        return true;
+    }
+    LIST_FOR_EACH (struct watch, w, chain_of(session->core, hash), link.chain) {
+        if (w->session == session && w->link.hash == hash && w->was.db == db &&
+            same_key(w->was.key, key)) {
+            return false;
+        }
+    }
+    return true;
 }
 
 static uint64_t watch_bytes(const struct watch *w)
@@ -86,7 +109,7 @@ static void break_session(struct session *session)
     drop(session, 0);
 }
 
-/* ---- watches from another node ---- */
+/* ---- clients from another node ---- */
 
 void watch_keep_changes(struct core *s, bool is_on, bool has_gap)
 {
@@ -97,8 +120,8 @@ void watch_keep_changes(struct core *s, bool is_on, bool has_gap)
         t->changes = NULL;
     }
     if (is_on && t->changes == NULL) {
-        t->changes = malloc(CHANGES_MAX * sizeof *t->changes);
-        t->n_changes = 0;
+        t->changes = malloc(sizeof *t->changes);
+        t->n_changes = t->names_end = 0;
         t->after = replica_applied(s->replica);
     }
 }
@@ -106,7 +129,7 @@ void watch_keep_changes(struct core *s, bool is_on, bool has_gap)
 static void keep_change(struct core *s, unsigned db, const struct bytes *key)
 {
     struct watch_table *t = &s->clients->watches;
-    struct watch_change *place = &t->changes[t->n_changes % CHANGES_MAX];
+    struct watch_change *place = &t->changes->ring[t->n_changes % CHANGES_MAX];
     uint64_t index = replica_applied(s->replica) + 1;
 
     if (key == NULL) {
@@ -114,28 +137,49 @@ static void keep_change(struct core *s, unsigned db, const struct bytes *key)
         return;
     }
     t->after = t->n_changes++ >= CHANGES_MAX ? place->index : t->after;
-    *place = (struct watch_change){hash_of(db, *key), index, db};
+    *place =
+        (struct watch_change){index, t->names_end, (uint32_t)key->size, db};
+    if (key->size > 0) {
+        memcpy(t->changes->names + t->names_end % NAMES_BYTES, key->data,
+               key->size);
+    }
+    t->names_end += key->size;
 }
 
-static bool has_changed_since(const struct session *session, uint64_t index)
+bool watch_visit_changes(struct session *session, uint64_t index,
+                         watch_change_cb *cb)
 {
-    struct core *s = session->core;
-    const struct watch_table *t = &s->clients->watches;
+    const struct watch_table *t = &session->core->clients->watches;
 
+    if (t->changes == NULL) {
+        return false;
+    }
     for (uint64_t i = 1; i <= t->n_changes && i <= CHANGES_MAX; i++) {
         const struct watch_change *c =
-            &t->changes[(t->n_changes - i) % CHANGES_MAX];
+            &t->changes->ring[(t->n_changes - i) % CHANGES_MAX];
+        struct bytes key = {t->changes->names + c->offset % NAMES_BYTES,
+                            c->size};
 
         if (c->index <= index) {
             break;
         }
-        core_spend(s, COMMAND_VISIT_STEPS);
-        LIST_FOR_EACH (struct watch, w, chain_of(s, c->hash), link.chain) {
-            if (w->session == session && w->link.hash == c->hash &&
-                w->was.db == c->db) {
-                return true;
-            }
+        core_spend(session->core,
+                   COMMAND_VISIT_STEPS + key.size / COMMAND_STEP_BYTES);
+        if (t->names_end - c->offset > NAMES_BYTES ||
+            !cb(session, c->db, key)) {
+            return false;
         }
+    }
+    return index >= t->after;
+}
+
+static bool has_changed_since(struct session *session, uint64_t index)
+{
+    struct core *s = session->core;
+    const struct watch_table *t = &s->clients->watches;
+
+    if (!watch_visit_changes(session, index, is_unwatched)) {
+        return true;
     }
     /* A key or field that has expired may not be deleted yet. */
     LIST_FOR_EACH (struct watch, w, &client_of(session)->watches.list,
@@ -155,10 +199,7 @@ static bool has_changed_since(const struct session *session, uint64_t index)
 
 void watch_backdate(struct session *session, uint64_t index)
 {
-    const struct watch_table *t = &session->core->clients->watches;
-
-    if (index == 0 || t->changes == NULL || index < t->after ||
-        has_changed_since(session, index)) {
+    if (index == 0 || has_changed_since(session, index)) {
         break_session(session);
     }
 }
@@ -236,22 +277,6 @@ void watch_snapshot_installed(struct core *s)
 
 /* ---- watches of a session ---- */
 
-static bool is_watched(const struct session *session, unsigned db,
-                       struct bytes key)
-{
-    uint64_t hash = hash_of(db, key);
-    if (client_of(session)->watches.n == 0) {
-        return false;
-    }
-    LIST_FOR_EACH (struct watch, w, chain_of(session->core, hash), link.chain) {
-        if (w->session == session && w->link.hash == hash && w->was.db == db &&
-            same_key(w->was.key, key)) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* Watch a key. Returns NULL, or the error to reply. */
 static const char *add(struct session *session, struct command_env *env,
                        struct bytes key)
@@ -296,7 +321,7 @@ void watch_keys(struct session *session, struct command_env *env, uint32_t argc,
     for (uint32_t i = 1;
          i < argc && error == NULL && !client_of(session)->watches.broken;
          i++) {
-        if (!is_watched(session, env->db, argv[i])) {
+        if (is_unwatched(session, env->db, argv[i])) {
             error = add(session, env, argv[i]);
         }
     }

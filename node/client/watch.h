@@ -17,11 +17,11 @@
 struct watch_table {
     struct table by_key;
     uint64_t n_sessions; /* the sessions that watch a key */
-    /* A ring of the latest changes, for watches that a gateway brings from
-     * another node; NULL: none are kept. It is complete after the log index
-     * `after`. */
-    struct watch_change *changes;
-    uint64_t n_changes, after;
+    /* The latest changes, for the watches and caches that a gateway brings from
+     * another node; NULL: none are kept. */
+    struct watch_changes *changes;
+    uint64_t n_changes, names_end; /* changes and bytes of names ever added */
+    uint64_t after; /* changes through this log index may be missing */
     uint64_t flushed[STORE_DATABASES]; /* when all keys last changed */
 };
 
@@ -45,6 +45,12 @@ void watch_clear(struct session *session);
  * break unless the kept changes show that no key has changed since. 0: they
  * break. */
 void watch_backdate(struct session *session, uint64_t index);
+/* Visit the kept changes of single keys after a log index, newest first, while
+ * cb returns true. key is borrowed. False: some changes were not visited. */
+typedef bool watch_change_cb(struct session *session, unsigned db,
+                             struct bytes key);
+bool watch_visit_changes(struct session *session, uint64_t index,
+                         watch_change_cb *cb);
 /* Begin or stop keeping the latest changes. has_gap: some were not seen. */
 void watch_keep_changes(struct core *s, bool is_on, bool has_gap);
 /* Break the watches on a key that has changed. The arguments are those of

@@ -66,7 +66,6 @@ struct config {
     bool hide_learners;
     char redirect[8];
     uint64_t max_clients;
-    uint64_t client_idle_timeout_ms;
     uint64_t client_memory_bytes;
     char worker_record_keys[CONFIG_PATH_MAX];
     char worker_queue_keys[CONFIG_PATH_MAX];

@@ -270,9 +270,10 @@ const struct flag config_options[] = {
            1024, "Limit the entries of SLOWLOG. 0 disables.")},
     {COUNT(LIVE, "max-clients", max_clients, "connections", "10000", 1, 1000000,
            "Limit the client connections; further ones get an error.")},
-    {TIME(LIVE, "client-idle-timeout-ms", client_idle_timeout_ms, MS, "0", 0,
+    {TIME(LIVE, "client-idle-timeout-ms", service.idle_timeout_ms, MS, "0", 0,
           UINT64_C(86400000) * 365,
-          "Close a client that has sent nothing for this long. 0 disables.")},
+          "Close a client that has sent nothing for this long, also behind a "
+          "gateway. 0 disables.")},
     {TIME(LIVE, "client-stall-timeout-ms", service.stall_timeout_ms, MS,
           "60000", 100, 86400000,
           "Close a client that has stopped in the middle of a command, or has "

@@ -1,5 +1,6 @@
 #include "node/link/guest.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -266,8 +267,9 @@ static bool counts_subscribers(struct bytes name)
                          (c->flags & COMMAND_PUBLISHES) != 0);
 }
 
-/* Whether a frame may run. LINK_RESUME and LINK_LOSE_WATCH bypass the queue of
- * the session, so they wait until it is empty and the store is committed. */
+/* Whether a frame may run. LINK_RESUME, LINK_LOSE_WATCH and LINK_MOVED bypass
+ * the queue of the session, so they wait until it is empty and the store is
+ * committed. */
 static bool may_run(const struct guest *g, const struct link_head *h,
                     const struct bytes *argv)
 {
@@ -298,6 +300,11 @@ static bool run(struct guest *g, const struct link_head *h, size_t size,
         refuse(g, argv[0]);
     } else if (h->kind == LINK_RESUME) {
         resume(g, h->number);
+    } else if (h->kind == LINK_MOVED) {
+        session_used(g->session, NULL,
+                     core_now_ms(g->session->core) - h->small * UINT64_C(1000));
+        tracking_replay(g->session, h->number);
+        replied(g->session);
     } else {
         watch_backdate(g->session, h->number);
         replied(g->session);
@@ -413,27 +420,50 @@ void guests_work(struct core *s)
     core_set_held(s, false);
 }
 
-/* Use the client address that the gateway reports only if the gateway connects
- * over loopback; else use the address of the gateway. So protected mode admits
- * a client only if both connections are local. */
-static void set_address(struct session *session, const struct session *carrier,
-                        struct bytes reported)
+/* Convert an address that a gateway reports. One on the gateway's own machine
+ * gets the host of the link, so that the clients of two machines differ. As in
+ * Redis, a Unix socket has port 0. */
+static void locate(const struct session *carrier, struct bytes reported,
+                   char out[SESSION_ADDRESS_MAX])
 {
-    char address[SESSION_ADDRESS_MAX];
-    bool counts = reported.size > 0 && reported.size < sizeof address &&
-                  address_is_loopback(carrier->address);
+    const char *host_end = strrchr(carrier->address, ':'), *port = NULL;
+    char text[SESSION_ADDRESS_MAX] = "";
 
-    if (counts) {
-        memcpy(address, reported.data, reported.size);
-        address[reported.size] = '\0';
-        counts = strspn(address, "0123456789abcdef.:[]") == reported.size;
+    if (reported.size > 0 && reported.size < sizeof text) {
+        memcpy(text, reported.data, reported.size);
     }
-    host_of(session)->set_address(session, counts ? address : carrier->address,
-                                  carrier->local);
+    if (strspn(text, "0123456789abcdef.:[]") == reported.size) {
+        port = strrchr(text, ':');
+    }
+    if (port != NULL &&
+        (!address_is_loopback(text) || address_is_loopback(carrier->address))) {
+        memcpy(out, text, sizeof text);
+    } else if (host_end != NULL) {
+        (void)snprintf(out, SESSION_ADDRESS_MAX, "%.*s%s",
+                       (int)(host_end - carrier->address), carrier->address,
+                       port != NULL ? port : ":0");
+    } else {
+        out[0] = '\0';
+    }
+}
+
+static void set_addresses(struct session *session,
+                          const struct session *carrier, struct bytes reported,
+                          struct bytes reported_local)
+{
+    char address[SESSION_ADDRESS_MAX], local[SESSION_ADDRESS_MAX];
+
+    locate(carrier, reported, address);
+    /* The node's port decides the face, whichever port the gateway has. */
+    host_of(session)->set_address(session, address, carrier->local);
+    if (carrier->carried->is_detailed) {
+        locate(carrier, reported_local, local);
+        session_set_addresses(session, address, local);
+    }
 }
 
 static void guest_open(struct link *l, const struct link_head *h,
-                       struct bytes address)
+                       struct bytes address, struct bytes local)
 {
     struct core *s = l->carrier->core;
     struct guest *g = guests_of(s)->n_clients < LINK_CLIENTS_MAX
@@ -457,6 +487,7 @@ static void guest_open(struct link *l, const struct link_head *h,
     inbox_init(&g->inbox);
     outbox_init(&g->outbox, l, g->session, h->client);
     g->relay = (struct relay){.carrier = l->carrier,
+                              .age_ms = h->number,
                               .is_resuming = (h->flags & LINK_RESUMES) != 0,
                               .restores = (h->flags & LINK_RESTORES) != 0,
                               .replied = replied,
@@ -466,7 +497,7 @@ static void guest_open(struct link *l, const struct link_head *h,
     list_append(&guests_on(l)->guests, &g->guest_link);
     guests_of(s)->n_clients++;
     session_set_relay(g->session, &g->relay);
-    set_address(g->session, l->carrier, address);
+    set_addresses(g->session, l->carrier, address, local);
     if ((h->flags & LINK_WROTE) != 0) {
         request_set_wrote(g->session);
     }
@@ -477,19 +508,25 @@ static void guest_open(struct link *l, const struct link_head *h,
 
 /* ---- frames ---- */
 
-/* Send the status, and the applied index to each idle subscriber. Without that,
- * the next node might lack the history since the last message of a subscriber.
+/* Send the status, and the applied index to each idle subscriber or cache.
+ * Without that, the next node might lack the history since the last message of
+ * that client.
  */
 static void answer_ping(struct link *l, const struct link_head *h)
 {
     const struct core *s = l->carrier->core;
 
     link_ping(l, h);
-    if (s->replica == NULL || s->clients->channels.n_subscribers == 0) {
+    if (s->replica == NULL ||
+        s->clients->channels.n_subscribers + s->clients->tracking.n_clients ==
+            0) {
         return;
     }
     LIST_FOR_EACH (struct guest, g, &guests_on(l)->guests, guest_link) {
-        if (subscriber_count(&client_of(g->session)->subscriber) > 0 &&
+        const struct client *c = client_of(g->session);
+
+        if ((subscriber_count(&c->subscriber) > 0 ||
+             (c->tracker.mode.flags & TRACKING_BCAST) != 0) &&
             outbox_is_empty(&g->outbox) &&
             g->outbox.index != replica_applied(s->replica)) {
             outbox_frame(&g->outbox, LINK_MESSAGES);
@@ -518,6 +555,7 @@ static bool to_guest(struct guest *g, const struct link_head *h, uint32_t argc,
     case LINK_REFUSE:
     case LINK_LOSE_WATCH:
     case LINK_RESUME:
+    case LINK_MOVED:
         if (argc == 0 ||
             (h->kind == LINK_BATCH && !batch_is_valid(argc, argv))) {
             return false;
@@ -607,10 +645,10 @@ static bool handle(struct link *l, uint32_t argc, const struct bytes *argv)
     }
     g = find_guest(l, h.client);
     if (h.kind == LINK_OPEN) {
-        if (g != NULL || argc != 2) {
+        if (g != NULL || argc < 2 || argc > 2U + l->is_detailed) {
             return false;
         }
-        guest_open(l, &h, argv[1]);
+        guest_open(l, &h, argv[1], argc > 2 ? argv[2] : bytes_of(""));
         return true;
     }
     if (h.kind == LINK_PIECE_UP) {
@@ -621,11 +659,11 @@ static bool handle(struct link *l, uint32_t argc, const struct bytes *argv)
 }
 
 /* NULL: the session cannot be a carrier. */
-static struct link *open_link(struct session *carrier)
+static struct link *open_link(struct session *carrier, struct link_head first)
 {
     struct guest_link *l = calloc(1, sizeof *l);
 
-    if (l == NULL || !link_init(&l->link, carrier)) {
+    if (l == NULL || !link_init(&l->link, carrier, &first)) {
         free(l);
         return NULL;
     }
@@ -636,8 +674,9 @@ void guests_submit(const struct guest_host *host, struct session *carrier,
                    uint32_t argc, const struct bytes *argv)
 {
     struct core *s = carrier->core;
-    struct link *l =
-        carrier->carried != NULL ? carrier->carried : open_link(carrier);
+    struct link *l = carrier->carried != NULL
+                         ? carrier->carried
+                         : open_link(carrier, link_decode_up(argv[0].data));
     bool was_held = s->held;
 
     guests_of(s)->host = host;

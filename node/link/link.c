@@ -139,8 +139,22 @@ bool links_await_subscribers(const struct core *s)
     return false;
 }
 
+static void put_options(struct link *l, const struct link_head *h)
+{
+    uint64_t idle_ms = l->carrier->core->options.idle_timeout_ms;
+
+    if ((h->flags & LINK_DETAILED) != 0 &&
+        (!l->is_detailed || l->idle_timeout_ms != idle_ms)) {
+        l->is_detailed = true;
+        l->idle_timeout_ms = idle_ms;
+        link_put(l, (struct link_head){.kind = LINK_OPTIONS, .number = idle_ms},
+                 (struct bytes){NULL, 0});
+    }
+}
+
 void link_ping(struct link *l, const struct link_head *h)
 {
+    put_options(l, h);
     l->is_extended |= (h->flags & LINK_EXTENDED) != 0;
     l->settled = h->number;
     expect_subscribers(l);
@@ -293,7 +307,8 @@ bool link_change_session(struct link *l, const struct link_head *h,
 
 /* ---- life ---- */
 
-bool link_init(struct link *l, struct session *carrier)
+bool link_init(struct link *l, struct session *carrier,
+               const struct link_head *first)
 {
     if (carrier->face == FACE_SENTINEL || carrier->last_command != NULL ||
         session_first(carrier) != NULL) {
@@ -303,6 +318,7 @@ bool link_init(struct link *l, struct session *carrier)
     list_append(&carrier->core->links->all, &l->link);
     session_set_carried(carrier, l);
     (void)session_set_label(carrier, SESSION_NAME, bytes_of("gateway"));
+    put_options(l, first);
     link_trust(l, carrier);
     return true;
 }

@@ -39,7 +39,8 @@ enum {
 struct link {
     struct list_link link;
     struct session *carrier;
-    bool is_trusted, is_extended, has_ended;
+    bool is_trusted, is_extended, is_detailed, has_ended;
+    uint64_t idle_timeout_ms;        /* of the last LINK_OPTIONS */
     char user[USER_NAME_MAX + 1];    /* of the first login */
     struct stamp stamp;              /* the session and the epoch */
     struct request *change;          /* of the session, in progress; or NULL */
@@ -62,9 +63,11 @@ struct links {
     uint64_t ready_term, settle_ms; /* see links_await_subscribers */
 };
 
-/* Make a session the carrier of a zeroed link. False: the session has run a
- * command, or belongs to a Sentinel port. */
-bool link_init(struct link *l, struct session *carrier);
+/* Make a session the carrier of a zeroed link, before its first frame is
+ * handled. False: the session has run a command, or belongs to a Sentinel port.
+ */
+bool link_init(struct link *l, struct session *carrier,
+               const struct link_head *first);
 /* Close the clients of the link first. */
 void link_close(struct link *l);
 /* Run no more requests of the link's clients, and have its connection closed.

@@ -8,6 +8,7 @@
 
 #include "node/net/listen.h"
 #include "node/net/server_log.h"
+#include "node/wire/link_frame.h"
 
 static void closed(uv_handle_t *handle)
 {
@@ -178,6 +179,11 @@ void conn_check_time(struct conn *c, uint64_t now_ms)
         conn_fail(c, "ERR command incomplete for too long; see "
                      "--client-stall-timeout-ms");
         conn_count_input(c);
+        return;
+    }
+    /* A gateway applies the timeout to each of its clients instead. */
+    if (session_is_gateway(c->session) &&
+        now_ms - c->read_ms <= LINK_SILENCE_MAX_MS) {
         return;
     }
     if (o->idle_timeout_ms > 0 && !c->paused && c->chunk == NULL &&

@@ -24,9 +24,9 @@ static void put_server(struct report *r, const struct info_facts *f)
         return;
     }
     report_text(r, "redis_mode",
-                p->face == FACE_SENTINEL ? "sentinel"
-                : p->redirect            ? "cluster"
-                                         : "standalone");
+                p->face == FACE_SENTINEL                    ? "sentinel"
+                : p->redirect && p->face != FACE_STANDALONE ? "cluster"
+                                                            : "standalone");
     report_field(r, "arch_bits", sizeof(void *) * CHAR_BIT);
     report_text(r, "version", p->version);
     report_text(r, "build", p->build);

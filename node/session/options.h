@@ -53,6 +53,7 @@ struct service_options {
     uint64_t total_pending_bytes;
     /* The most bytes of all unsent replies; 0: no limit. */
     uint64_t total_output_bytes;
+    uint64_t idle_timeout_ms;  /* of clients; 0: none */
     uint64_t stall_timeout_ms; /* see reply_space.h */
     /* The largest reply of a read. */
     uint64_t reply_bytes_max;

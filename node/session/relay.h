@@ -18,6 +18,7 @@ struct relay {
     struct session *carrier; /* the connection of the gateway */
     enum link_input input;   /* see LINK_EOF */
     uint64_t unread_bytes;   /* sent, but not confirmed by LINK_READ */
+    uint64_t age_ms;         /* of its connection, when it came to this node */
     /* The next three describe the request that is being submitted. The stamp
      * identifies a write, so that it runs once even if the gateway repeats
      * it. */

@@ -10,7 +10,9 @@
  * A node that refuses the link sends an error of RESP instead of a frame.
  *
  * A link is "extended" if both sides are newer than release 0.4, which they
- * report by LINK_EXTENDED. Only then do they send the kinds marked so. */
+ * report by LINK_EXTENDED. Only then do they send the kinds marked so.
+ * A link is "detailed" if both are newer than release 0.5: the gateway reports
+ * LINK_DETAILED, and the node answers with LINK_OPTIONS. */
 #ifndef NODE_WIRE_LINK_FRAME_H
 #define NODE_WIRE_LINK_FRAME_H
 
@@ -44,12 +46,13 @@ enum {
 };
 
 enum link_up_kind {
-    /* Is answered by LINK_STATUS. Flags: LINK_EXTENDED. Number: 1 plus the term
-     * in which all subscribers of the gateway were last on a node;
-     * LINK_UNSETTLED: they are on none; 0: it has had none. */
+    /* Is answered by LINK_STATUS. Flags: LINK_EXTENDED, LINK_DETAILED. Number:
+     * 1 plus the term in which all subscribers of the gateway were last on a
+     * node; LINK_UNSETTLED: they are on none; 0: it has had none. */
     LINK_PING = 1,
     /* Open a client. Argument: its address. Flags: LINK_RESUMES, LINK_WROTE,
-     * LINK_NO_JOB, LINK_RESTORES. */
+     * LINK_NO_JOB, LINK_RESTORES. Detailed: the number is its age in ms, and a
+     * second argument is the address to which it has connected. */
     LINK_OPEN,
     /* Run the command in the arguments. Number and slot: those of its stamp;
      * number 0: it has no stamp. Small number: how many ms a blocking command
@@ -76,8 +79,13 @@ enum link_up_kind {
      * head is that of LINK_REQUEST. Arguments: a u16 argc for each request,
      * then the arguments of all. */
     LINK_BATCH,
-    LINK_PIECE_UP,  /* extended: the next bytes of the client's frames */
-    LINK_PIECE_READ /* extended: confirms number bytes of LINK_PIECE_DOWN */
+    LINK_PIECE_UP,   /* extended: the next bytes of the client's frames */
+    LINK_PIECE_READ, /* extended: confirms number bytes of LINK_PIECE_DOWN */
+    /* Detailed: the client's settings are restored. If it tracks with BCAST,
+     * name the keys that have changed after the log index in number. Small
+     * number: for how many seconds it has been idle. Needs an argument, and
+     * gets one LINK_REPLY. */
+    LINK_MOVED
 };
 
 enum link_input {
@@ -88,12 +96,13 @@ enum link_input {
 };
 
 enum link_up_flag {
-    LINK_LAST = 1,     /* see STAMP_LAST */
-    LINK_QUEUED = 2,   /* the command must not run outside a transaction */
-    LINK_RESUMES = 4,  /* in LINK_OPEN: send no messages before LINK_RESUME */
-    LINK_WROTE = 8,    /* the client has written on an earlier link; for WAIT */
-    LINK_NO_JOB = 16,  /* none of those writes can have taken a job */
-    LINK_RESTORES = 32 /* the client only pushes back popped elements */
+    LINK_LAST = 1,    /* see STAMP_LAST */
+    LINK_QUEUED = 2,  /* the command must not run outside a transaction */
+    LINK_RESUMES = 4, /* in LINK_OPEN: send no messages before LINK_RESUME */
+    LINK_WROTE = 8,   /* the client has written on an earlier link; for WAIT */
+    LINK_NO_JOB = 16, /* none of those writes can have taken a job */
+    LINK_RESTORES = 32, /* the client only pushes back popped elements */
+    LINK_DETAILED = 128
 };
 
 enum link_down_kind {
@@ -114,7 +123,10 @@ enum link_down_kind {
     /* Extended: bytes that precede those of the client's next frame. Number:
      * the bytes that remain, with these. */
     LINK_PIECE_DOWN,
-    LINK_PIECE_TAKEN /* extended: confirms number bytes of LINK_PIECE_UP */
+    LINK_PIECE_TAKEN, /* extended: confirms number bytes of LINK_PIECE_UP */
+    /* Detailed: precedes the first status, and answers a ping after a change.
+     * Number: the node's --client-idle-timeout-ms. */
+    LINK_OPTIONS
 };
 
 enum link_closed_flag { LINK_REPLIES_LOST = 1 };

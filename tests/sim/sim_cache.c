@@ -221,7 +221,7 @@ void sim_cache_act(void *gateway, uint64_t number, uint64_t unused)
     if (number == 0 && sim_gateway_is_awake(g) &&
         (c->caller != NULL || !g->is_stopping)) {
         if (c->caller == NULL) {
-            c->caller = caller_open(g->gateway, "127.0.0.3:1", NULL);
+            c->caller = caller_open(g->gateway, "127.0.0.3:1", "", NULL);
         }
         converse(g, c, caller_output(c->caller),
                  !caller_is_finished(c->caller));

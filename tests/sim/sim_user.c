@@ -200,7 +200,7 @@ static void act(struct sim_user *u)
         char address[32];
 
         (void)snprintf(address, sizeof address, "127.0.0.1:%u", u->id);
-        u->caller = caller_open(g->gateway, address, u);
+        u->caller = caller_open(g->gateway, address, "", u);
     }
     if (u->n_answered == u->n_steps) {
         sim_user_plan(u);

@@ -61,7 +61,7 @@ static inline void open_gateway(void)
                                   .serve = io_serve};
 
     now_ms = 100000;
-    gateway = gateway_new(&(struct gateway_options){WAIT_MS, 1 << 30}, &io);
+    gateway = gateway_new(&(struct gateway_options){WAIT_MS, 1 << 30, 0}, &io);
     (void)gateway_add_endpoint(gateway, "n0:1");
     (void)gateway_add_endpoint(gateway, "n1:1");
     gateway_check_flush(gateway);
@@ -101,7 +101,7 @@ static inline void wait_until(uint64_t end_ms)
 /* A new client that has sent these inline commands. */
 static inline struct caller *open_client(const char *requests)
 {
-    struct caller *c = caller_open(gateway, "", NULL);
+    struct caller *c = caller_open(gateway, "", "", NULL);
 
     caller_input(c, bytes_of(requests));
     gateway_check_flush(gateway);

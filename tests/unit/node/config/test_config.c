@@ -408,7 +408,7 @@ static void test_config_set_with_name_of_redis_succeeds(void **state)
     load(NULL);
     expect_config("SET maxclients 5 timeout 3", "+OK\r\n");
     assert_int_equal(config.max_clients, 5);
-    assert_int_equal(config.client_idle_timeout_ms, 3000);
+    assert_int_equal(config.service.idle_timeout_ms, 3000);
     expect_config("SET timeout -1",
                   "-ERR CONFIG SET failed (possibly related to argument "
                   "'timeout') - argument couldn't be parsed into an "
@@ -534,7 +534,7 @@ static void test_config_values_as_people_type_them_succeed(void **state)
     expect_config("SET slowlog-log-slower-than 5ms timeout 2m maxmemory 2MiB",
                   "+OK\r\n");
     assert_int_equal(config.service.slowlog_us, 5000);
-    assert_int_equal(config.client_idle_timeout_ms, 120000);
+    assert_int_equal(config.service.idle_timeout_ms, 120000);
     assert_int_equal(config.service.writes.memory_max, 2 << 20);
     assert_int_equal(load("--protected-mode", "true", NULL), FLAG_RUN);
     assert_true(config.service.protected_mode);

@@ -1,6 +1,7 @@
 /* The node's side of a link. Client `a` of the fixture is the gateway. */
 #include "tests/unit/node/service/service_fixture.h"
 
+#include "node/client/connection.h"
 #include "node/link/link.h"
 #include "tests/lib/golden.h"
 #include "tests/lib/line.h"
@@ -343,6 +344,70 @@ static void test_link_golden_extended_frames_are_answered(void **state)
                  buffer_size(&sent));
 }
 
+/* ---- detailed links ---- */
+
+/* Open a client with the age of 9 s, behind a gateway at this address. */
+static void open_detailed(struct node *n, const char *gateway,
+                          const char *addresses)
+{
+    session_set_address(n->a->session, gateway, "192.0.2.1:6379");
+    put(n->a,
+        (struct link_head){.kind = LINK_PING,
+                           .flags = LINK_EXTENDED | LINK_DETAILED},
+        "");
+    put_kind(n, LINK_CLOSE, 0, "");
+    put_kind(n, LINK_OPEN, 9000, addresses);
+}
+
+static void expect_listed(struct node *n, const char *fields)
+{
+    struct buffer text = {0};
+
+    connection_list(service_core(n->service), n->b->session, 2, NULL, &text);
+    assert_non_null(
+        memmem(buffer_data(&text), buffer_size(&text), fields, strlen(fields)));
+    buffer_close(&text);
+}
+
+static void test_link_golden_detailed_frames_describe_each_client(void **state)
+{
+    struct node *n = open_node(state, 1, OPTIONS(with.protected_mode = false));
+
+    buffer_close(&sent);
+    open_detailed(n, "192.0.2.2:1", "192.0.2.3:5 192.0.2.2:6");
+    assert_int_equal(buffer_data(session_output(n->a->session))[0],
+                     LINK_OPTIONS);
+    put(n->a,
+        (struct link_head){.kind = LINK_MOVED, .client = CLIENT, .small = 7},
+        "\"\"");
+    expect_frame(n->a, LINK_REPLY, "");
+    expect_listed(n, "addr=192.0.2.3:5 laddr=192.0.2.2:6 name= age=9 idle=7 ");
+    golden_check(__FILE__, "link_up-v1-detailed", buffer_data(&sent),
+                 buffer_size(&sent));
+    open_detailed(n, "[2001:db8::2]:1", "127.0.0.1:5 127.0.0.1:6");
+    expect_listed(n, "addr=[2001:db8::2]:5 laddr=[2001:db8::2]:6 ");
+    open_detailed(n, "192.0.2.2:1", "\"\" \"1:2 user=x\"");
+    expect_listed(n, "addr=192.0.2.2:0 laddr=192.0.2.2:0 ");
+}
+
+static void test_link_protected_mode_needs_two_local_connections(void **state)
+{
+    static const char *const cases[][3] = {
+        {"127.0.0.1:1", "127.0.0.1:5", "+PONG"},
+        {"127.0.0.1:1", "\"\"", "+PONG"},
+        {"127.0.0.1:1", "192.0.2.3:5", "-DENIED"},
+        {"192.0.2.2:1", "127.0.0.1:5", "-DENIED"},
+        {"192.0.2.2:1", "[::1]:5", "-DENIED"},
+        {"192.0.2.2:1", "\"\"", "-DENIED"}};
+    struct node *n = open_node(state, 1, OPTIONS(with.protected_mode = true));
+
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        open_detailed(n, cases[i][0], cases[i][1]);
+        put_kind(n, LINK_REQUEST, 0, "PING");
+        expect_frame(n->a, LINK_REPLY, cases[i][2]);
+    }
+}
+
 static void test_link_tracking_of_old_gateway_is_rejected(void **state)
 {
     struct node *n = open_link(open_leader(state));
@@ -387,6 +452,8 @@ int main(void)
         TEST(test_link_count_waits_for_the_subscribers_of_another_gateway),
         TEST(test_link_late_write_of_an_ended_session_is_not_run),
         TEST(test_link_golden_extended_frames_are_answered),
+        TEST(test_link_golden_detailed_frames_describe_each_client),
+        TEST(test_link_protected_mode_needs_two_local_connections),
         TEST(test_link_golden_frames_are_answered),
     };
     int n_failed = cmocka_run_group_tests(tests, NULL, NULL);

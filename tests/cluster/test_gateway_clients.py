@@ -1,0 +1,112 @@
+#!/usr/bin/env python3
+"""Options, commands and reports about a connection apply to each client of a gateway.
+
+Arguments: concordctl, concordkv. The gateway is in the folder of concordkv."""
+import re
+import unittest
+
+from test_gateway_rules import CTL, MIB, PROGRAM, Case, exchange
+from testbed import Cluster, Gateway, until
+
+
+def named_keys(cache):
+    """Return the keys that the unread invalidations name."""
+    cache.send(['ECHO', 'end'])
+    keys = set()
+    for line in cache.input:
+        if line == b'end\r\n':
+            return keys
+        if b':' in line[1:]:
+            keys.add(line.decode().strip())
+    raise ConnectionResetError('closed by the gateway')
+
+
+class Caches(Case):
+    def track(self, *login):
+        cache = self.connect()
+        cache.send(['HELLO', 3, *login], 'CLIENT TRACKING ON BCAST PREFIX file:'.split())
+        self.assertEqual(named_keys(cache), set())
+        return cache
+
+    def miss(self, keys):
+        """Write the keys while no invalidation reaches the gateway, and replace the link."""
+        self.relay.cut(is_down=True)
+        until(lambda: self.node.info()['tracking_clients'] == '0')
+        for i in range(0, len(keys), 100):
+            self.direct.call('MSET', *(word for key in keys[i:i + 100] for word in (key, 1)))
+        self.relay.cut()
+
+    def setUp(self):
+        self.writer, self.direct = self.start(), self.connect(self.node)
+
+    def test_failover_names_missed_keys_that_the_user_may_read(self):
+        self.writer.call('ACL', 'SETUSER', 'u', 'on', '>secret', '+@all', '~file:a*')
+        self.writer.call('SET', 'file:a-before', 1)
+        cache, limited = self.track(), self.track('AUTH', 'u', 'secret')
+        self.relay.passes = False
+        self.direct.call('SET', 'file:a-lost', 1)
+        self.miss(['file:a', 'file:b', 'other:a'])
+        self.assertEqual(named_keys(cache), {'file:a-lost', 'file:a', 'file:b'})
+        self.assertEqual(named_keys(limited), {'file:a-lost', 'file:a'})
+
+    def test_full_history_names_the_newest_keys_and_breaks_watches(self):
+        cache, keys = self.track(), [f'file:{i:09995}' for i in range(1000)]
+        self.writer.call('WATCH', keys[0])
+        self.miss(keys)
+        self.assertTrue(named_keys(cache) == set(keys[-(8 * MIB // 10000):]))
+        self.assertIsNone(exchange(self.writer, ['MULTI'], ['INCR', 'n'], ['EXEC'])[2])
+
+
+class Connections(Case):
+    def listed(self, c):
+        address = '%s:%d' % c.socket.getsockname()
+        line = re.search(f'.* addr={address} .*', self.node.call('CLIENT', 'LIST'))
+        return line and dict(field.split('=') for field in line[0].split())
+
+    def test_idle_timeout_frees_a_full_gateway(self):
+        idle = self.start('--max-clients', 4)
+        waiter, subscriber, partial = self.connect(), self.connect(), self.connect()
+        waiter.send(['BLPOP', 'jobs', 0])
+        subscriber.call('SUBSCRIBE', 'news')
+        partial.socket.sendall(b'*2\r\n')
+        self.until_blocked(1)
+        self.assertIn('max number of clients', str(self.connect().receive()))
+        self.gateway.until_logged('clients_refused max_clients=4')
+        self.assertEqual(self.gateway.metric('clients_max'), 4)
+        self.node.call('CONFIG', 'SET', 'client-idle-timeout-ms', 300)
+        self.assertEqual((idle.input.read(), partial.input.read()), (b'', b''))
+        until(lambda: self.gateway.call('RPUSH', 'jobs', 'a'))
+        until(lambda: self.gateway.call('PUBLISH', 'news', 'b'))
+        self.assertEqual((waiter.receive()[1], subscriber.receive()[2]), ('a', 'b'))
+
+    def test_stall_timeout_closes_only_stalled_clients(self):
+        idle = self.start('--client-stall-timeout-ms', 300)
+        idle.call('SETRANGE', 'large', MIB, 'x')
+        self.connect().send(*[['GET', 'large']] * 32)
+        self.connect().socket.sendall(b'*2\r\n')
+        self.gateway.until_logged('reason=stalled', 2)
+        until(lambda: self.gateway.metric('clients') == 1)
+        self.assertEqual(idle.call('PING'), 'PONG')
+
+    def test_addresses_and_times_survive_a_failover(self):
+        c = self.start()
+        c.call('CLIENT', 'SETNAME', 'shop')
+        until(lambda: int(self.listed(c)['idle']) >= 2)
+        old_id = self.listed(c)['id']
+        self.relay.cut()
+        moved = until(lambda: (now := self.listed(c)) and now['id'] != old_id and now)
+        self.assertGreaterEqual(int(moved['age']), 2)
+        self.assertEqual(moved['laddr'], self.gateway.address)
+        self.assertEqual(self.gateway.call('CLIENT', 'KILL', 'LADDR', self.gateway.address), 1)
+        self.assertEqual(c.input.read(), b'')
+
+    def test_redirecting_nodes_look_like_one_redis(self):
+        cluster = self.enterContext(Cluster(CTL, PROGRAM, 1, '--redirect', 'moved')).start()
+        self.gateway = Gateway(cluster)
+        self.assertEqual(exchange(self.connect(), ['SELECT', 1], ['MULTI'], ['SELECT', 2],
+                                  ['EXEC']), ['OK', 'OK', 'QUEUED', ['OK']])
+        self.assertEqual(self.gateway.info()['redis_mode'], 'standalone')
+
+
+if __name__ == '__main__':
+    unittest.main()
