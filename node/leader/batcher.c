@@ -11,11 +11,18 @@
 
 enum { BATCH_BYTES = 1024 * 1024 }; /* are submitted without a delay */
 
-/* Whether a long entry or read runs. No write can run before its end, so the
- * keys of a write that is logged now would age in the log. */
+/* Whether long work keeps all queued writes from running, so that their keys
+ * would age in the log. A long read delays only the clients of this node. */
 static bool awaits_work(const struct leader *l)
 {
-    return machine_work_us(l->machine) > LEADER_LONG_WORK_US;
+    bool waits = machine_work_us(l->machine) > LEADER_LONG_WORK_US;
+
+    if (waits && machine_state(l->machine) == MACHINE_READING) {
+        for (size_t i = 0; waits && i < l->writes.n; i++) {
+            waits = l->writes.all[i].origin == l->id;
+        }
+    }
+    return waits;
 }
 
 static bool needs_trial(const struct leader *l)

@@ -406,6 +406,38 @@ test_expiry_time_rises_under_a_leader_with_a_slow_clock(void **state)
     harness_close(&s);
 }
 
+static void read_for_a_second(void *ctx)
+{
+    (void)ctx;
+    stall_ms = 1000;
+    (void)machine_pause(s.r->machine);
+}
+
+static void read_ended(void *ctx, int error)
+{
+    (void)ctx;
+    assert_int_equal(error, 0);
+}
+
+static void test_expiry_long_read_keeps_only_own_writes_queued(void **state)
+{
+    uint64_t index;
+    (void)state;
+    lead();
+    index = last();
+    s.r->io.now_us = stalled_us;
+    machine_read(s.r->machine,
+                 &(struct machine_task){NULL, read_for_a_second, read_ended});
+    propose("SET own v PX 100");
+    replica_flush(s.r);
+    assert_int_equal(last(), index);
+    assert_int_equal(propose_line_of(s.leader, 2, 1, "SET other v", 0), 0);
+    replica_flush(s.r);
+    assert_int_equal(last(), index + 2);
+    harness_close(&s);
+    stall_ms = 0;
+}
+
 /* ---- load ---- */
 
 static void test_expiry_sweeps_keep_up_with_writes(void **state)
@@ -475,6 +507,7 @@ int main(void)
         TEST(settle_without_an_entry_ends),
         TEST(counts_from_when_a_write_runs),
         TEST(time_rises_under_a_leader_with_a_slow_clock),
+        TEST(long_read_keeps_only_own_writes_queued),
         TEST(sweeps_keep_up_with_writes),
         TEST(full_memory_refuses_only_for_live_data),
     };
