@@ -174,6 +174,18 @@ bool store_has_overdue_fields(struct store *s, struct bytes key,
     return false;
 }
 
+double store_overdue_share(const struct store *s, unsigned map, uint64_t now_ms)
+{
+    const struct tree *index = &s->dbs[map].expiry;
+    uint8_t end[INDEX_KEY_HEAD];
+
+    place_put_number(end, now_ms + 1);
+    return index->n_items == 0
+               ? 0
+               : (double)tree_rank(index, (struct bytes){end, sizeof end}) /
+                     (double)index->n_items;
+}
+
 static void set_last(struct store_overdue *walk, struct store_item *item)
 {
     if (walk->last != NULL) {

@@ -169,6 +169,10 @@ typedef void (*store_expired_cb)(void *ctx, unsigned db, struct bytes key,
                                  enum store_expired what);
 int store_expire_each(struct store *s, uint64_t now_ms, size_t n_max, size_t *n,
                       store_expired_cb cb, void *ctx);
+/* Among the items of a map that have an expiry, the share that has expired at
+ * now_ms, from 0 to 1. */
+double store_overdue_share(const struct store *s, unsigned map,
+                           uint64_t now_ms);
 /* A walk over the keys that have expired, or whose first field has, but that
  * are not deleted yet. Zeroed at first; the store may change between its steps.
  */

@@ -733,6 +733,9 @@ static void test_eval_full_tokens_refuse_only_new_tokens(void **state)
     check(f, "INCR n", ":1");
     f->token = "";
     check(f, "INCR n", ":2");
+    f->now_ms += 1000; /* the first has expired, but is not deleted */
+    f->token = "second";
+    check(f, "INCR n", ":3");
 }
 
 static void test_eval_user_who_cannot_write_stores_no_token(void **state)
