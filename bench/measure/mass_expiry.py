@@ -58,9 +58,12 @@ def main() -> int:
             return f'expired_keys:{KEYS}\r' not in connection.call('INFO', 'stats')
 
         before = probe(connection, 'before', lambda: time.time() < expiry - 0.5)
+        connection.call('CONFIG', 'RESETSTAT')
         during = probe(connection, 'during', has_keys)
         delay_ms = max(max(ms) - statistics.median(usual) for usual, ms in zip(before, during))
         print(f'deleted in {time.time() - expiry:.1f} s; longest delay {delay_ms:.1f} ms')
+        cpu_ms = int(cluster.leader().info()['loop_cpu_us_max']) / 1000
+        print(f'longest iteration of the event loop: {cpu_ms:.1f} ms of processor time')
     return int(delay_ms > DELAY_MS_MAX)
 
 
