@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "util/byte.h"
+
 void scan_init(struct scan *s, const char *match)
 {
     memset(s, 0, sizeof(*s));
@@ -73,6 +75,14 @@ static int save_last_key(struct scan *s, const redisReply *key)
     return 0;
 }
 
+static bool has_started_over(const struct scan *s, const redisReply *first)
+{
+    return s->is_ordered && !s->by_key && s->last != NULL &&
+           bytes_compare(
+               (struct bytes){(const uint8_t *)first->str, first->len},
+               (struct bytes){(const uint8_t *)s->last, s->last_size}) <= 0;
+}
+
 int scan_refused(struct scan *s, const struct err_info *info)
 {
     static const char words[] = "ERR unknown cursor";
@@ -96,6 +106,10 @@ int scan_take(struct scan *s, const redisReply *reply, const redisReply **keys,
         return err_set(info, ERR_PROTOCOL, "unexpected reply to SCAN");
     }
     const redisReply *page = reply->element[1];
+    if (page->elements > 0 && has_started_over(s, page->element[0])) {
+        s->by_key = true;
+        return 0;
+    }
     if (page->elements > 0 &&
         save_last_key(s, page->element[page->elements - 1]) != 0) {
         return err_set(info, ERR_NOMEM, "out of memory");

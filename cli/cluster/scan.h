@@ -5,8 +5,8 @@
  *         until s.done
  *   scan_close(&s)
  *
- * A SCAN cursor is valid on one node and for a limited time. If a node rejects
- * it, the scan continues with SCAN 0 AFTER <last key>, a ConcordKV extension:
+ * A SCAN cursor is valid for a limited time. If a node rejects it, or starts
+ * over, the scan continues with SCAN 0 AFTER <last key>, a ConcordKV extension:
  * every node lists keys in byte order. A key that exists during the whole scan
  * is therefore returned exactly once; one that is created or deleted during the
  * scan may be returned. A plain Redis may return a key twice. Pure. */
@@ -24,7 +24,8 @@ struct scan {
     char cursor[TEXT_NUMBER_MAX];
     char *last; /* the last key returned; NULL: none yet */
     size_t last_size;
-    bool by_key; /* the cursor is invalid: continue after `last` */
+    bool by_key;     /* the cursor is invalid: continue after `last` */
+    bool is_ordered; /* set by the caller: the server is ConcordKV */
     bool done;
     /* of the command that scan_command made */
     const char *args[SCAN_ARGS_MAX];

@@ -171,6 +171,7 @@ static void export_take_scan(struct export *ex, redisReply *reply)
         freeReplyObject(reply);
         return;
     }
+    ex->scan.is_ordered = ex->transfer.client.info.node_id != 0;
     int rc = scan_take(&ex->scan, reply, &keys, &ex->transfer.info);
     if (rc < 0) {
         export_end(ex, EXIT_CODE_REFUSED);

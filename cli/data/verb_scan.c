@@ -269,10 +269,11 @@ static int scan_page(struct scan_verb *s)
         return EXIT_CODE_OK;
     }
     if (code == EXIT_CODE_OK) {
-        code = scan_take(&s->scan, reply, &keys, &s->info) <= 0
-                   ? EXIT_CODE_REFUSED
-               : keys->elements > 0 ? s->take_page(s, keys)
-                                    : EXIT_CODE_OK;
+        s->scan.is_ordered = s->client.info.node_id != 0;
+        int rc = scan_take(&s->scan, reply, &keys, &s->info);
+        code = rc < 0                         ? EXIT_CODE_REFUSED
+               : rc > 0 && keys->elements > 0 ? s->take_page(s, keys)
+                                              : EXIT_CODE_OK;
     }
     freeReplyObject(reply);
     return code;

@@ -5,6 +5,9 @@
  * exists all the time exactly once. A page has at least COUNT keys, and about
  * 64 more.
  *
+ * From feature level 6 on, cursors are short. The level is that of the store,
+ * because any node may get the next call. Earlier cursors stay valid.
+ *
  * Only keys with the literal prefix of the pattern are visited.
  *
  * The option AFTER key, an extension, starts after any key.
@@ -15,6 +18,7 @@
 
 #include "node/command/elements.h"
 #include "node/command/glob.h"
+#include "node/command/level.h"
 #include "node/resp/number.h"
 #include "util/ascii.h"
 
@@ -28,6 +32,7 @@ enum {
 struct scan {
     struct command_env *env;
     uint64_t cursor;
+    unsigned shift; /* from the number of a mark to its cursor */
     uint64_t count;
     struct bytes pattern; /* data NULL: all */
     struct bytes after;   /* start after this key; data NULL: with the first */
@@ -118,7 +123,7 @@ bool command_check_scan(uint32_t argc, const struct bytes *argv,
  * one of them can end a page. */
 static void scan_passed(struct scan *s, struct bytes key)
 {
-    uint64_t number = store_mark_number(key);
+    uint64_t number = store_mark_number(key) >> s->shift;
     struct bytes found;
 
     s->last = key;
@@ -171,7 +176,7 @@ static bool scan_visit(void *ctx, struct store_item *item)
 static uint64_t scan_next(struct scan *s)
 {
     if (s->mark == 0) {
-        return store_keep_mark(s->env->store, s->last);
+        return store_keep_mark(s->env->store, s->last) >> s->shift;
     }
     s->n_keys = s->mark_keys;
     buffer_truncate(&s->keys, s->mark_bytes);
@@ -192,14 +197,30 @@ static void scan_reply(struct scan *s, uint64_t next, struct buffer *reply)
     buffer_append(reply, buffer_data(&s->keys), buffer_size(&s->keys));
 }
 
+/* Find the key after which the page begins. False: refuse the cursor.
+ *
+ * An unknown cursor starts the scan over, so that a job which stores its cursor
+ * goes on. Outside a script, it is first refused once: a client that must get
+ * no key twice, such as an export, then continues with AFTER. */
+static bool scan_find_start(struct scan *s)
+{
+    struct store *store = s->env->store;
+
+    if (s->after.data != NULL) {
+        store_clear_refusal(store, s->after); /* for the next such client */
+    }
+    return s->cursor == 0 ||
+           store_find_mark(store, s->env->db, s->cursor, &s->after) == 0 ||
+           s->env->runner != NULL || !store_refuse_cursor(store, s->cursor);
+}
+
 void command_scan(struct command_env *env, uint32_t argc,
                   const struct bytes *argv, struct buffer *reply)
 {
     struct scan s = {.env = env};
     const char *error = scan_parse(argc, argv, &s);
 
-    if (error == NULL && s.cursor != 0 &&
-        store_find_mark(env->store, env->db, s.cursor, &s.after) != 0) {
+    if (error == NULL && !scan_find_start(&s)) {
         error = "ERR unknown cursor: its key was deleted long ago; start again "
                 "from 0";
     }
@@ -208,6 +229,7 @@ void command_scan(struct command_env *env, uint32_t argc,
         return;
     }
     buffer_init(&s.keys);
+    s.shift = level_get(env->store) >= LEVEL_6 ? STORE_MARK_SHIFT : 0;
     s.bytes_max = env->reply_max > 0 ? env->reply_max : UINT64_MAX;
     store_visit_prefix(env->store, env->db, glob_prefix(s.pattern), s.after,
                        scan_visit, &s);
@@ -255,6 +277,14 @@ static uint64_t page_count(const struct scan *s, const struct collection *c)
     return s->count < fitting ? s->count : fitting;
 }
 
+/* An entry must have the same reply on a node of release 0.5. */
+static enum collection_cursors cursors_for(const struct command_env *env)
+{
+    return level_get(env->store) >= LEVEL_6 ? CURSORS_SHORT
+           : env->is_unlogged               ? CURSORS_UNTAGGED
+                                            : CURSORS_WIDE;
+}
+
 /* As in Redis, the options of an absent key are not checked. */
 void command_scan_elements(struct command_env *env, uint8_t type,
                            const struct element_form *form, uint32_t argc,
@@ -283,7 +313,8 @@ void command_scan_elements(struct command_env *env, uint8_t type,
     }
     buffer_init(&s.keys);
     env->resp3 = false; /* scores are strings here */
-    next = collection_scan(&c, s.cursor, page_count(&s, &c), visit_element, &s);
+    next = collection_scan(&c, cursors_for(env), s.cursor, page_count(&s, &c),
+                           visit_element, &s);
     env->resp3 = resp3;
     if (s.failed) {
         buffer_move(reply, &s.keys);

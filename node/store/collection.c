@@ -354,7 +354,8 @@ bool collection_remove(struct collection *c, struct bytes name)
     return c->count < before;
 }
 
-uint64_t collection_scan(const struct collection *c, uint64_t cursor,
+uint64_t collection_scan(const struct collection *c,
+                         enum collection_cursors form, uint64_t cursor,
                          uint64_t count, collection_visit_cb *cb, void *ctx)
 {
     struct packed_at at;
@@ -362,7 +363,7 @@ uint64_t collection_scan(const struct collection *c, uint64_t cursor,
 
     pace(c, 0);
     if (!is_packed(c)) {
-        return unpacked_scan(c, cursor, count, cb, ctx);
+        return unpacked_scan(c, form, cursor, count, cb, ctx);
     }
     more = packed_first(&c->packed, &at);
     while (more && cb(ctx, &at.element)) {

@@ -115,13 +115,21 @@ bool collection_put(struct collection *c, struct bytes name,
 /* Remove an element. True if it existed. */
 bool collection_remove(struct collection *c, struct bytes name);
 
+/* The cursors that a scan returns; see unpacked_scan. */
+enum collection_cursors {
+    CURSORS_WIDE,     /* 32 bits, exactly those of release 0.5 */
+    CURSORS_UNTAGGED, /* only those of them that no short cursor equals */
+    CURSORS_SHORT     /* 31 bits; wide cursors are still accepted */
+};
+
 /* Scan a hash, set or sorted set: visit at least `count` elements, or all that
  * are left, starting at a cursor (0: the start). Returns the next cursor, or 0
  * at the end or when cb has returned false. Cursors are valid on every node and
  * after any change. An element that exists during the whole scan is visited
  * once. */
 typedef bool collection_visit_cb(void *ctx, const struct element *e);
-uint64_t collection_scan(const struct collection *c, uint64_t cursor,
+uint64_t collection_scan(const struct collection *c,
+                         enum collection_cursors form, uint64_t cursor,
                          uint64_t count, collection_visit_cb *cb, void *ctx);
 
 /* ---- fields of a hash that expire (fields.h). An expiry of 0 is none. ---- */

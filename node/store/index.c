@@ -89,15 +89,20 @@ void index_remove(struct store *s, struct tree *index, struct bytes key,
     }
 }
 
-struct store_item *index_find(const struct tree *index, uint64_t number)
+struct store_item *index_find_from(const struct tree *index, uint64_t number)
 {
     uint8_t head[INDEX_KEY_HEAD];
     struct bytes from = {head, sizeof head};
     struct tree_iter it;
-    struct store_item *item;
 
     put_number(head, number);
     tree_seek(&it, index, &from, true);
-    item = tree_next(&it);
+    return tree_next(&it);
+}
+
+struct store_item *index_find(const struct tree *index, uint64_t number)
+{
+    struct store_item *item = index_find_from(index, number);
+
     return item != NULL && index_item_number(item) == number ? item : NULL;
 }

@@ -91,6 +91,7 @@ struct store {
         struct store_item *item; /* of the index; NULL: free */
     } old_marks[STORE_OLD_MARKS];
     unsigned next_old_mark;
+    uint64_t refused_cursors[STORE_REFUSED_CURSORS], n_refused_cursors;
     uint8_t index_key[INDEX_KEY_HEAD + STORE_KEY_MAX]; /* scratch */
     struct store_counts counts;
     store_touch_cb touch; /* may be NULL */
@@ -216,6 +217,8 @@ void index_remove(struct store *s, struct tree *index, struct bytes key,
                   uint64_t number);
 /* The first item with this number, borrowed; NULL if there is none. */
 struct store_item *index_find(const struct tree *index, uint64_t number);
+/* The first item with at least this number; or NULL. */
+struct store_item *index_find_from(const struct tree *index, uint64_t number);
 
 /* ---- mark.c. Keys that are no marks are ignored. ---- */
 

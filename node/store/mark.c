@@ -6,7 +6,10 @@
  *
  * A client may delete the keys that it has received before it continues its
  * scan. So the store keeps the last STORE_OLD_MARKS marks that were
- * deleted. */
+ * deleted.
+ *
+ * A cursor is the number of a mark, or its short form: the number without its
+ * lowest STORE_MARK_SHIFT bits. Release 0.5 knows only the first form. */
 #include <string.h>
 
 #include "node/store/internal.h"
@@ -70,17 +73,28 @@ void mark_free_old(struct store *s)
     }
 }
 
-int store_find_mark(struct store *s, unsigned db, uint64_t number,
+static bool stands_for(uint64_t cursor, uint64_t number)
+{
+    return cursor == number || cursor == number >> STORE_MARK_SHIFT;
+}
+
+int store_find_mark(struct store *s, unsigned db, uint64_t cursor,
                     struct bytes *key)
 {
-    const struct store_item *item = index_find(&s->dbs[db].marks, number);
+    const struct store_item *item = index_find(&s->dbs[db].marks, cursor);
 
+    if (item == NULL) {
+        item = index_find_from(&s->dbs[db].marks, cursor << STORE_MARK_SHIFT);
+        item = item != NULL && stands_for(cursor, index_item_number(item))
+                   ? item
+                   : NULL;
+    }
     /* The latest one first, as keys can have the same number. */
     for (unsigned i = 1; i <= STORE_OLD_MARKS && item == NULL; i++) {
         const struct old_mark *old =
             &s->old_marks[(s->next_old_mark + STORE_OLD_MARKS - i) %
                           STORE_OLD_MARKS];
-        item = old->number == number ? old->item : NULL;
+        item = stands_for(cursor, old->number) ? old->item : NULL;
     }
     if (item == NULL) {
         return ERR_NOTFOUND;
@@ -100,4 +114,27 @@ uint64_t store_keep_mark(struct store *s, struct bytes key)
     }
     keep(s, number, item);
     return number;
+}
+
+bool store_refuse_cursor(struct store *s, uint64_t cursor)
+{
+    for (unsigned i = 0; i < STORE_REFUSED_CURSORS; i++) {
+        if (s->refused_cursors[i] == cursor) {
+            return false;
+        }
+    }
+    s->refused_cursors[s->n_refused_cursors++ % STORE_REFUSED_CURSORS] = cursor;
+    return true;
+}
+
+void store_clear_refusal(struct store *s, struct bytes key)
+{
+    bool is_mark;
+    uint64_t number = number_of(key, &is_mark);
+
+    for (unsigned i = 0; i < STORE_REFUSED_CURSORS; i++) {
+        if (stands_for(s->refused_cursors[i], number)) {
+            s->refused_cursors[i] = 0;
+        }
+    }
 }

@@ -370,15 +370,25 @@ void store_visit_prefix(struct store *s, unsigned db, struct bytes prefix,
 /* ---- marks: positions for SCAN that are the same on all nodes (mark.c) ----
  */
 
+enum {
+    STORE_MARK_SHIFT = 7, /* leaves 46 bits, the 14 digits that Lua prints */
+    STORE_REFUSED_CURSORS = 1024
+};
+
 /* The number of a key that is a mark, below 2^53; 0 if it is none. */
 uint64_t store_mark_number(struct bytes key);
 /* The key of a mark of a database, or of one that was deleted lately; borrowed
  * until the next change. Errors: ERR_NOTFOUND. */
-int store_find_mark(struct store *s, unsigned db, uint64_t number,
+int store_find_mark(struct store *s, unsigned db, uint64_t cursor,
                     struct bytes *key);
 /* Keep any key for a while, on this node only. Returns its number; 0: out
  * of memory. */
 uint64_t store_keep_mark(struct store *s, struct bytes key);
+/* Record on this node that a cursor is refused. False: it is among the latest
+ * refused cursors already. */
+bool store_refuse_cursor(struct store *s, uint64_t cursor);
+/* Remove that record for the cursor of a key. */
+void store_clear_refusal(struct store *s, struct bytes key);
 
 /* Called after each change of a key: it was set (present) or deleted. key NULL:
  * all keys of the database were deleted, or replaced by others (present). key

@@ -199,36 +199,101 @@ static void element_of(const struct collection *c,
     e->value = store_item_value(item);
 }
 
-/* The cursor is the hash of the next name. One call returns all names with the
- * same hash, so the next cursor is always higher and never 0, which would mean
- * the end. */
-uint64_t unpacked_scan(const struct collection *c, uint64_t cursor,
-                       uint64_t count, collection_visit_cb *cb, void *ctx)
+/* ---- scans ----
+ *
+ * A wide cursor is the hash of the next name. A short cursor has the upper 23
+ * bits of that hash, its bucket, and then a tag of 8 bits. A page ends only
+ * between two cursors, so the next cursor is never 0, which means the end. */
+
+enum { BUCKET_SHIFT = 9, TAG_BITS = 8, TAG = 0xa5 };
+#define NO_HASH UINT64_MAX
+
+static void seek_hash(struct tree_iter *it, const struct collection *c,
+                      uint64_t hash)
 {
     uint8_t start[ELEMENTS_ID_SIZE + 8];
     struct bytes from = {start, ELEMENTS_ID_SIZE + ELEMENTS_HASH_SIZE};
-    const struct store_item *item;
+
+    place_put_number(start, c->head.id);
+    place_put_number(start + ELEMENTS_ID_SIZE, hash << 32);
+    tree_seek(it, &map_of(c)->tree, &from, true);
+}
+
+/* NO_HASH: the item is NULL, or of another collection. */
+static uint64_t hash_in(const struct collection *c,
+                        const struct store_item *item)
+{
+    uint32_t hash;
+
+    if (item == NULL ||
+        place_get_number(store_item_key(item).data) != c->head.id) {
+        return NO_HASH;
+    }
+    memcpy(&hash, store_item_key(item).data + ELEMENTS_ID_SIZE, sizeof hash);
+    return be32toh(hash);
+}
+
+static uint64_t first_hash_from(const struct collection *c, uint64_t hash)
+{
+    struct tree_iter it;
+
+    seek_hash(&it, c, hash);
+    return hash_in(c, tree_next(&it));
+}
+
+static bool has_tag(uint64_t cursor)
+{
+    return cursor <= INT32_MAX && (uint8_t)cursor == TAG;
+}
+
+/* The hash at which a cursor of either form continues. One in 512 cursors of
+ * release 0.5 has the tag by chance, so the form that names an element counts.
+ */
+static uint64_t hash_of_cursor(const struct collection *c, uint64_t cursor)
+{
+    uint64_t bucket = cursor >> TAG_BITS, start = bucket << BUCKET_SHIFT;
+
+    return has_tag(cursor) &&
+                   (first_hash_from(c, start) >> BUCKET_SHIFT == bucket ||
+                    first_hash_from(c, cursor) != cursor)
+               ? start
+               : cursor;
+}
+
+/* Whether a cursor cannot be mistaken for one of the other form. */
+static bool may_end_page(const struct collection *c,
+                         enum collection_cursors form, uint64_t cursor)
+{
+    return form == CURSORS_SHORT ? first_hash_from(c, cursor) != cursor
+                                 : form == CURSORS_WIDE || !has_tag(cursor);
+}
+
+uint64_t unpacked_scan(const struct collection *c, enum collection_cursors form,
+                       uint64_t cursor, uint64_t count, collection_visit_cb *cb,
+                       void *ctx)
+{
     struct tree_iter it;
 
     if (cursor > UINT32_MAX) {
         return 0;
     }
-    place_put_number(start, c->head.id);
-    place_put_number(start + ELEMENTS_ID_SIZE, cursor << 32);
-    tree_seek(&it, &map_of(c)->tree, &from, true);
-    for (uint64_t n = 0; (item = tree_next(&it)) != NULL; n++) {
-        const uint8_t *key = store_item_key(item).data;
+    seek_hash(&it, c,
+              form == CURSORS_SHORT ? hash_of_cursor(c, cursor) : cursor);
+    for (uint64_t n = 0;; n++) {
+        const struct store_item *item = tree_next(&it);
+        uint64_t hash = hash_in(c, item), previous = cursor;
         struct element e;
-        uint32_t hash;
 
-        if (place_get_number(key) != c->head.id) {
+        if (hash == NO_HASH) {
             break;
         }
-        memcpy(&hash, key + ELEMENTS_ID_SIZE, sizeof hash);
-        if (n > 0 && n >= count && be32toh(hash) != cursor) {
-            return be32toh(hash);
+        cursor = form == CURSORS_SHORT
+                     ? (hash >> BUCKET_SHIFT) << TAG_BITS | TAG
+                     : hash;
+        if (n > 0 && n >= count && cursor != previous &&
+            may_end_page(c, form, cursor)) {
+            return cursor;
         }
-        cursor = be32toh(hash);
         element_of(c, item, &e);
         store_pace(c->store, STORE_WORK_VISIT);
         if (!is_hidden(c, item) && !cb(ctx, &e)) {

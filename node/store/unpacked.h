@@ -35,8 +35,9 @@ bool unpacked_get(const struct collection *c, struct bytes name,
  * STORE_OWNED. */
 void unpacked_put(struct collection *c, const struct element *e, uint8_t type);
 void unpacked_remove(struct collection *c, struct bytes name);
-uint64_t unpacked_scan(const struct collection *c, uint64_t cursor,
-                       uint64_t count, collection_visit_cb *cb, void *ctx);
+uint64_t unpacked_scan(const struct collection *c, enum collection_cursors form,
+                       uint64_t cursor, uint64_t count, collection_visit_cb *cb,
+                       void *ctx);
 
 /* The caller has set `collection`, `reverse` and `by_number` of the
  * iterator. */

@@ -1,0 +1,51 @@
+#!/usr/bin/env python3
+"""Cursors fit the numbers in which applications keep them, and stop no job.
+tests/releases/scans.py has the cases with an older release. Arguments: concordctl concordkv."""
+import unittest
+
+from testbed import Cluster, Connection, Refusal, take_programs, until
+
+CTL, PROGRAM = take_programs()
+NAMES = sorted(f'name{i}' for i in range(5000))
+
+
+class Cursors(unittest.TestCase):
+    def setUp(self):
+        cluster = self.enterContext(Cluster(CTL, PROGRAM, 1, '--feature-level-max', 5)).start()
+        self.node = cluster.nodes[0]
+        self.c = self.enterContext(Connection(self.node.port))
+        self.c.call('SADD', NAMES[0], *NAMES)
+        self.c.call('MSET', *(word for name in NAMES[1:] for word in (name, 1)))
+
+    def pages(self, *command):
+        """Scan everything; return the names by the cursor that has led to them."""
+        pages, cursor = {}, 0
+        while cursor not in pages:
+            following, pages[cursor] = self.c.call(*command, cursor, 'COUNT', 1)
+            cursor = int(following)
+        self.assertTrue(sorted(name for page in pages.values() for name in page) == NAMES)
+        return pages
+
+    def test_cursors_become_short_and_earlier_ones_stay_valid(self):
+        bits = {('SCAN',): 46, ('SSCAN', NAMES[0]): 31}
+        earlier = {command: self.pages(*command) for command in bits}
+        self.c.call('CONFIG', 'SET', 'feature-level-max', 0)
+        until(lambda: int(self.node.info()['feature_level']) >= 6)
+        for command, pages in earlier.items():
+            self.assertGreater(max(pages).bit_length(), bits[command])
+            self.assertLessEqual(max(self.pages(*command)).bit_length(), bits[command])
+            for cursor, page in pages.items():
+                self.assertEqual(self.c.call(*command, cursor, 'COUNT', 1)[1][0], page[0])
+
+    def test_unknown_cursor_starts_over(self):
+        first = self.c.call('SCAN', 0)
+        for name in 'EVAL', 'EVAL_RO':
+            self.assertEqual(self.c.call(name, 'return redis.call("SCAN", 7)', 0), first)
+        for cursor in 7, 2 ** 64 - 1:
+            self.assertRaisesRegex(Refusal, 'unknown cursor', self.c.call, 'SCAN', cursor)
+        for cursor in 7, 2 ** 64 - 1:
+            self.assertEqual(self.c.call('SCAN', cursor), first)
+
+
+if __name__ == '__main__':
+    unittest.main()
