@@ -59,7 +59,7 @@ static void hello(struct session *session, uint32_t argc,
     resp_text(reply, "server");
     resp_text(reply, "redis");
     resp_text(reply, "version");
-    resp_text(reply, INFO_REDIS_VERSION);
+    resp_text(reply, info_redis_version(core_level(session->core)));
     resp_text(reply, "proto");
     resp_integer(reply, version);
     resp_text(reply, "id");
@@ -274,7 +274,7 @@ static void list(struct session *session, uint32_t argc,
 /* ---- CLIENT KILL ---- */
 
 struct kill_filter {
-    int64_t id;                              /* 0: any */
+    int64_t id, age_s;                       /* 0: any */
     struct bytes address, local, type, user; /* data NULL: any */
     bool skip_me;
 };
@@ -287,6 +287,7 @@ static bool is_meant(const struct session *at, const struct kill_filter *f)
         return false;
     }
     return (f->id == 0 || (uint64_t)f->id == client_id(at)) &&
+           age_s(at) >= (uint64_t)f->age_s &&
            (f->address.data == NULL || bytes_is(f->address, at->address)) &&
            (f->local.data == NULL || bytes_is(f->local, at->local) ||
             (at->relay != NULL &&
@@ -320,6 +321,8 @@ static void read_filter(uint32_t argc, const struct bytes *argv,
             f->user = argv[i + 1];
         } else if (command_is(argv[i], "ID")) {
             (void)number_parse(argv[i + 1], &f->id);
+        } else if (command_is(argv[i], "MAXAGE")) {
+            (void)number_parse(argv[i + 1], &f->age_s);
         }
     }
 }
@@ -414,7 +417,7 @@ static void client_help(struct buffer *reply)
         "    Kill connection made from <ip:port>.",
         "KILL <option> <value> [<option> <value> [...]]",
         ("    Kill connections. Options are: ADDR, LADDR, TYPE, USER, ID, "
-         "SKIPME (YES|NO)."),
+         "MAXAGE, SKIPME (YES|NO)."),
         "LIST [TYPE <type> | ID <id> ...]",
         "    Return information about client connections.",
         "NO-EVICT (ON|OFF)",

@@ -288,8 +288,15 @@ static bool check_client_list(uint32_t argc, const struct bytes *argv,
 static bool check_kill_filter(struct bytes name, struct bytes value,
                               struct buffer *reply)
 {
-    int64_t id;
+    int64_t id, age_s;
 
+    if (command_is(name, "MAXAGE")) {
+        if (!number_parse(value, &age_s) || age_s < 1) {
+            resp_error(reply, "ERR maxage should be greater than 0");
+            return false;
+        }
+        return true;
+    }
     if (command_is(name, "ID")) {
         if (!number_parse(value, &id) || id < 1) {
             resp_error(reply, "ERR client-id should be greater than 0");

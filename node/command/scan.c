@@ -38,6 +38,7 @@ struct scan {
     struct bytes after;   /* start after this key; data NULL: with the first */
     struct bytes type;    /* data NULL: all */
     const struct element_form *form; /* NULL: a scan of keys */
+    bool allows_novalues;
     /* Progress */
     uint64_t n_visited;
     uint64_t bytes_max;
@@ -99,9 +100,14 @@ static const char *scan_parse(uint32_t argc, const struct bytes *argv,
     if (!scan_parse_cursor(argv[1], &s->cursor)) {
         return "ERR invalid cursor";
     }
-    for (uint32_t i = 2; i < argc && error == NULL; i += 2) {
-        error = i + 1 < argc ? scan_option(s, argv[i], argv[i + 1])
-                             : command_error_syntax;
+    for (uint32_t i = 2; i < argc && error == NULL; i++) {
+        if (s->allows_novalues && command_is(argv[i], "NOVALUES")) {
+            s->form = &element_form_name;
+        } else if (++i < argc) {
+            error = scan_option(s, argv[i - 1], argv[i]);
+        } else {
+            error = command_error_syntax;
+        }
     }
     return error;
 }
@@ -300,6 +306,8 @@ void command_scan_elements(struct command_env *env, uint8_t type,
         return;
     }
     if (error == NULL && c.count > 0) {
+        s.allows_novalues =
+            type == STORE_HASH && level_get(env->store) >= LEVEL_6;
         error = scan_parse(argc - 1, argv + 1, &s);
     }
     if (error != NULL) {

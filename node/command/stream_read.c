@@ -1,6 +1,7 @@
 /* Reading entries: XLEN, XRANGE, XREVRANGE, XREAD and XREADGROUP. */
 #include "node/command/stream_read.h"
 
+#include "node/command/level.h"
 #include "node/command/stream_command.h"
 
 void command_xlen(struct command_env *env, uint32_t argc,
@@ -224,13 +225,15 @@ static bool open_source(struct command_env *env, const struct stream_read *r,
                         uint32_t i, struct source *out, struct buffer *reply)
 {
     struct stream *s = &out->s;
-    struct stream_id id;
+    struct stream_id id = STREAM_ID_MIN;
+    bool wants_last = !r->has_group && bytes_is(r->ids[i], "+") &&
+                      level_get(env->store) >= LEVEL_6;
 
     if (!(r->has_group ? command_open_group(env, r->keys[i], r->group,
                                             " in XREADGROUP with GROUP option",
                                             s, &out->group, reply)
                        : command_open_stream(env, r->keys[i], s, reply)) ||
-        !parse_position(r, r->ids[i], s, &id, reply) ||
+        (!wants_last && !parse_position(r, r->ids[i], s, &id, reply)) ||
         !command_may_work(env, 2ULL * COMMAND_WORK_SEARCH, reply)) {
         return false;
     }
@@ -249,7 +252,8 @@ static bool open_source(struct command_env *env, const struct stream_read *r,
         out->range = stream_pendings(s, &out->group, out->consumer.number, id,
                                      STREAM_ID_MAX);
     }
-    out->range = stream_limit(out->range, r->count, false);
+    out->range =
+        stream_limit(out->range, wants_last ? 1 : r->count, wants_last);
     return true;
 }
 

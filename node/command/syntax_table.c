@@ -53,7 +53,7 @@ static const struct syntax table[] = {
     {"CLIENT INFO", "", "Describe this connection"},
     {"CLIENT KILL",
      "<ip:port | filter value [filter value ...]>",
-     "Close connections, by ID, TYPE, USER, ADDR, LADDR and SKIPME"},
+     "Close connections, by ID, TYPE, USER, ADDR, LADDR, MAXAGE and SKIPME"},
     {"CLIENT LIST",
      "[TYPE type | ID client-id [client-id ...]]", "Describe connections"},
     {"CLIENT NO-EVICT", "<ON | OFF>", "Accepted without effect"},
@@ -211,7 +211,7 @@ static const struct syntax table[] = {
     {"HPEXPIRETIME", "key FIELDS numfields field [field ...]", NULL},
     {"HPTTL", "key FIELDS numfields field [field ...]", NULL},
     {"HRANDFIELD", "key [count [WITHVALUES]]", NULL},
-    {"HSCAN", "key cursor [MATCH pattern] [COUNT count]", NULL},
+    {"HSCAN", "key cursor [MATCH pattern] [COUNT count] [NOVALUES]", NULL},
     {"HSET", "key field value [field value ...]", NULL},
     {"HSETEX",
      "key [NX | XX] [FNX | FXX] [EX seconds | PX milliseconds | EXAT "

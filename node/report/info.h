@@ -17,8 +17,12 @@
 #include "node/session/upgrade.h"
 #include "util/checksum.h"
 
-/* The Redis version whose commands are supported, for tools that check it. */
-#define INFO_REDIS_VERSION "7.2.4"
+/* The Redis version whose commands a feature level has, for tools that check
+ * it. */
+static inline const char *info_redis_version(unsigned level)
+{
+    return level >= LEVEL_6 ? "7.4.0" : "7.2.4";
+}
 
 enum { INFO_RUN_ID_SIZE = 20 };
 

@@ -291,7 +291,7 @@ int lib_redis_open(lua_State *lua)
                      {"REPL_SLAVE", 2},
                      {"REPL_REPLICA", 2},
                      {"REPL_ALL", REPL_ALL},
-                     {"REDIS_VERSION_NUM", 0x070204}};
+                     {"REDIS_VERSION_NUM", 0x070400}};
 
     lua_createtable(lua, 0, 32);
     vm_set_functions(lua, functions);
@@ -299,7 +299,7 @@ int lib_redis_open(lua_State *lua)
         lua_pushinteger(lua, constants[i].value);
         lua_setfield(lua, -2, constants[i].name);
     }
-    lua_pushliteral(lua, "7.2.4");
+    lua_pushliteral(lua, "7.4.0");
     lua_setfield(lua, -2, "REDIS_VERSION");
     return 1;
 }

@@ -97,7 +97,9 @@ class Connections(Case):
         moved = until(lambda: (now := self.listed(c)) and now['id'] != old_id and now)
         self.assertGreaterEqual(int(moved['age']), 2)
         self.assertEqual(moved['laddr'], self.gateway.address)
-        self.assertEqual(self.gateway.call('CLIENT', 'KILL', 'LADDR', self.gateway.address), 1)
+        for age_s, n_killed in (3600, 0), (2, 1):
+            self.assertEqual(self.gateway.call('CLIENT', 'KILL', 'LADDR', self.gateway.address,
+                                               'MAXAGE', age_s), n_killed)
         self.assertEqual(c.input.read(), b'')
 
     def test_redirecting_nodes_look_like_one_redis(self):

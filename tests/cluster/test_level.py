@@ -4,7 +4,7 @@ down. scripts/upgrade-check has the cases with an older release.
 Arguments: concordctl concordkv."""
 import unittest
 
-from testbed import Cluster, Connection, Ctl, Gateway, Node, take_programs, until
+from testbed import Cluster, Connection, Ctl, Gateway, Node, Refusal, take_programs, until
 
 CTL, PROGRAM = take_programs()
 CAP = '--feature-level-max', 3
@@ -37,6 +37,36 @@ class Level(unittest.TestCase):
                 c.nodes[0].stop()
                 log = Ctl(CTL)('inspect log', c.nodes[0].dir, '--entries')
                 self.assertLess(log.index('raise the feature level to 6'), log.index('"first"'))
+
+    def test_level_6_reports_redis_7_4_and_has_its_options(self):
+        def versions():
+            return {c.call('HELLO')[3], node.info()['redis_version']}
+
+        cluster = self.enterContext(Cluster(CTL, PROGRAM, 1, '--feature-level-max', 5)).start()
+        node = cluster.nodes[0]
+        c = self.enterContext(Connection(Gateway(cluster).port))
+        c.call('HSET', 'h', 'novalues', 1)
+        for i in 1, 2, 3:
+            c.call('XADD', 's', i, 'f', i)
+        c.call('XDEL', 's', 3)
+        replies = {'HSCAN h 0 NOVALUES COUNT 5': ['0', ['novalues']],
+                   'XREAD COUNT 5 BLOCK 0 STREAMS s none + +': [['s', [['2-0', ['f', '2']]]]]}
+        self.assertEqual(versions(), {'7.2.4'})
+        for line in replies:
+            self.assertRaises(Refusal, c.call, *line.split())
+        node.call('CONFIG', 'SET', 'feature-level-max', 0)
+        until_level([node], RISEN)
+        self.assertEqual(versions(), {'7.4.0'})
+        for line, reply in replies.items():
+            self.assertEqual(c.call(*line.split()), reply)
+            c.send(['MULTI'], line.split(), ['INCR', 'n'], ['EXEC'])
+            self.assertEqual([c.receive() for _ in range(4)][3][0], reply)
+        self.assertEqual(c.call('HSCAN', 'h', 0, 'MATCH', 'novalues')[1], ['novalues', '1'])
+        c.send('XREAD BLOCK 0 STREAMS none +'.split())
+        until(lambda: node.info()['blocked_clients'] == '1')
+        node.call('XADD', 'none', 1, 'f', 1)
+        self.assertEqual(c.receive(), [['none', [['1-0', ['f', '1']]]]])
+        self.assertEqual(c.call('EVAL', 'return redis.REDIS_VERSION', 0), '7.4.0')
 
     def test_level_with_a_capped_follower_rises_after_config_set(self):
         with Cluster(CTL, PROGRAM) as c:
