@@ -29,6 +29,10 @@ enum {
     SCAN_STEPS_MAX = 4 * 1000 * 1000 /* about 10 ms */
 };
 
+/* The cursors of Redis are at most this. No page ends at a mark with such a
+ * cursor. */
+#define FOREIGN_CURSOR_MAX UINT32_MAX
+
 struct scan {
     struct command_env *env;
     uint64_t cursor;
@@ -133,7 +137,7 @@ static void scan_passed(struct scan *s, struct bytes key)
     struct bytes found;
 
     s->last = key;
-    if (number != 0 &&
+    if (number > FOREIGN_CURSOR_MAX &&
         store_find_mark(s->env->store, s->env->db, number, &found) == 0 &&
         bytes_compare(found, key) == 0) {
         s->mark = number;
@@ -206,8 +210,9 @@ static void scan_reply(struct scan *s, uint64_t next, struct buffer *reply)
 /* Find the key after which the page begins. False: refuse the cursor.
  *
  * An unknown cursor starts the scan over, so that a job which stores its cursor
- * goes on. Outside a script, it is first refused once: a client that must get
- * no key twice, such as an export, then continues with AFTER. */
+ * goes on. Outside a script, one of this cluster is first refused once: a
+ * client that must get no key twice, such as an export, then continues with
+ * AFTER. */
 static bool scan_find_start(struct scan *s)
 {
     struct store *store = s->env->store;
@@ -217,7 +222,8 @@ static bool scan_find_start(struct scan *s)
     }
     return s->cursor == 0 ||
            store_find_mark(store, s->env->db, s->cursor, &s->after) == 0 ||
-           s->env->runner != NULL || !store_refuse_cursor(store, s->cursor);
+           s->cursor <= FOREIGN_CURSOR_MAX || s->env->runner != NULL ||
+           !store_refuse_cursor(store, s->cursor);
 }
 
 void command_scan(struct command_env *env, uint32_t argc,

@@ -39,12 +39,22 @@ class Cursors(unittest.TestCase):
 
     def test_unknown_cursor_starts_over(self):
         first = self.c.call('SCAN', 0)
+        self.assertEqual(self.c.call('SCAN', 7), first)  # a cursor of Redis
         for name in 'EVAL', 'EVAL_RO':
-            self.assertEqual(self.c.call(name, 'return redis.call("SCAN", 7)', 0), first)
-        for cursor in 7, 2 ** 64 - 1:
+            self.assertEqual(self.c.call(name, 'return redis.call("SCAN", 2^40)', 0), first)
+        for cursor in 2 ** 40, 2 ** 64 - 1:
             self.assertRaisesRegex(Refusal, 'unknown cursor', self.c.call, 'SCAN', cursor)
-        for cursor in 7, 2 ** 64 - 1:
+        for cursor in 2 ** 40, 2 ** 64 - 1:
             self.assertEqual(self.c.call('SCAN', cursor), first)
+
+    def test_client_that_continues_with_after_leaves_the_error_for_the_next(self):
+        self.c.call('SELECT', 1)
+        self.c.call('MSET', *(word for name in NAMES for word in ('other' + name, 1)))
+        cursor, page = self.c.call('SCAN', 0)
+        self.c.call('SELECT', 0)  # which lacks the key of that cursor
+        for _ in range(2):
+            self.assertRaisesRegex(Refusal, 'unknown cursor', self.c.call, 'SCAN', cursor)
+            self.c.call('SCAN', 0, 'AFTER', page[-1])
 
 
 if __name__ == '__main__':

@@ -82,7 +82,7 @@ def check_export(new, tool):
             node = cluster.nodes[0]
             threading.Thread(target=relay, args=(listener, node, lost), daemon=True).start()
             fill(cluster.start().nodes[0])
-            for cursor, verb in enumerate(('export', 'scan'), 1):
+            for cursor, verb in enumerate(('export', 'scan'), 2 ** 40):
                 if tool == new:  # it also notices a scan that starts over
                     with contextlib.suppress(Refusal):
                         node.call('SCAN', cursor)

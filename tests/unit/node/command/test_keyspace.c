@@ -161,7 +161,7 @@ static void test_command_scan_after_a_key_continues(void **state)
 
 static void test_command_scan_unknown_cursor_is_rejected(void **state)
 {
-    check(*state, "SCAN 12345",
+    check(*state, "SCAN 12345678901",
           "-ERR unknown cursor: its key was deleted long ago; start again from "
           "0\r\n");
 }
