@@ -8,8 +8,10 @@ WORDS = {
     "ms": "1|2|3|4|5|6|7|8|9|12|255|256|300",
     "valid": "{ms}|{ms}|{ms}|{ms}-0|{ms}-1|0",
     "id": "{valid}|{valid}|{valid}|{valid}|{valid}|{valid}|{valid}|{odd}",
-    "odd": '-|+|$|>|x|""|1-|1-2-3|+02-03|(|(-|(0-0|1-*|18446744073709551616|'
-           "5-18446744073709551615|18446744073709551615-18446744073709551615",
+    "after": "{valid}|" * 7 + "{no_plus}",  # Redis 7.0 has no XREAD +
+    "odd": "{no_plus}|" * 15 + "+",
+    "no_plus": '-|$|>|x|""|1-|1-2-3|+02-03|(|(-|(0-0|1-*|18446744073709551616|'
+               "5-18446744073709551615|18446744073709551615-18446744073709551615",
     "from": "-|-|{id}|({id}",
     "to": "+|+|{id}|({id}",
     "n": "1|1|2|3|5|100|0|-1|x",
@@ -30,7 +32,7 @@ XSETID {key} {id} {||ENTRIESADDED {n}|MAXDELETEDID {id}|foo}
 {XLEN|TYPE|EXISTS|STRLEN|XINFO GROUPS|XINFO GROUPS|XINFO STREAM} {key}
 XRANGE {key} {from} {to} {||COUNT {n}|COUNT}
 XREVRANGE {key} {to} {from} {|COUNT {n}}
-XREAD {read} STREAMS {{key} {id}|{key} {key} {id} {id}|{key} {key} {id}}
+XREAD {read} STREAMS {{key} {after}|{key} {key} {after} {after}|{key} {key} {id}}
 XREADGROUP GROUP {group} {consumer} {read} STREAMS {key} {position}
 XREADGROUP GROUP g {consumer} COUNT {1|2} STREAMS s >
 XREADGROUP GROUP g {consumer} {read} STREAMS {key} {key} {position} {position}
