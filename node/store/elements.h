@@ -85,7 +85,5 @@ bool elements_reclaim(struct store *s, size_t n);
  * (internal.h). */
 bool elements_were_dropped(const struct tree *dropped,
                            const struct store_item *element, uint32_t epoch);
-/* Assert all invariants, for tests. */
-void elements_check(const struct store *s);
 
 #endif

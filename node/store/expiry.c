@@ -3,8 +3,6 @@
  *
  * An entry is added before the change that it belongs to, and removed after it,
  * because only adding can fail. */
-#include <assert.h>
-
 #include "node/store/fields.h"
 #include "node/store/internal.h"
 #include "node/store/place.h"
@@ -239,37 +237,4 @@ bool store_overdue_step(const struct store *s, struct store_overdue *walk,
     }
     walk->done_ms = walk->end_ms;
     return walk->done_ms < now_ms;
-}
-
-void expiry_index_check(const struct store_db *db)
-{
-    struct tree_iter it;
-    const struct store_item *item;
-    uint64_t n = 0, n_timed = 0;
-    uint64_t sum = 0;
-
-    tree_check(&db->expiry);
-    tree_seek(&it, &db->tree, NULL, false);
-    while ((item = tree_next(&it)) != NULL) {
-        n += store_item_expire_ms(item) != 0;
-        n_timed += first_ms_of(item) != 0;
-    }
-    assert(n == db->expiry.n_items);
-    tree_seek(&it, &db->expiry, NULL, false);
-    while ((item = tree_next(&it)) != NULL) {
-        struct store_item **slot =
-            tree_find(&db->tree, index_item_key(item), 0);
-        assert(slot != NULL);
-        assert(store_item_expire_ms(*slot) == index_item_number(item));
-        sum += index_item_number(item);
-    }
-    assert(sum == db->expiry_sum);
-    tree_check(&db->timed);
-    assert(n_timed == db->timed.n_items);
-    tree_seek(&it, &db->timed, NULL, false);
-    while ((item = tree_next(&it)) != NULL) {
-        struct store_item **slot =
-            tree_find(&db->tree, index_item_key(item), 0);
-        assert(slot != NULL && first_ms_of(*slot) == index_item_number(item));
-    }
 }

@@ -263,9 +263,5 @@ void expiry_index_remove(struct store *s, struct store_db *db, struct bytes key,
 int expiry_index_fields(struct store *s, struct store_db *db, struct bytes key,
                         uint64_t from_ms, uint64_t to_ms);
 void expiry_index_clear(struct store *s, struct store_db *db);
-void expiry_index_check(const struct store_db *db);
-
-/* Assert all invariants, for tests. */
-void store_check(const struct store *s);
 
 #endif

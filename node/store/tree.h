@@ -178,7 +178,4 @@ void tree_release(struct store_item *item, struct tree_garbage *g);
 /* Free about n small items, or fewer large ones. True if there are more. */
 bool tree_garbage_free(struct tree_garbage *g, size_t n);
 
-/* Assert all invariants, for tests. */
-void tree_check(const struct tree *t);
-
 #endif

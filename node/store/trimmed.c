@@ -109,22 +109,3 @@ bool trimmed_reclaim(struct store *s, size_t n)
     }
     return s->n_trimmed > 0;
 }
-
-void trimmed_check(const struct store *s)
-{
-    uint64_t n_elements = 0, n_bytes = 0;
-
-    for (unsigned i = 0; i < STORE_MAPS; i++) {
-        const struct tree_node *leaf = s->dbs[i].trimmed.first, *last = NULL;
-
-        for (; leaf != NULL; last = leaf, leaf = leaf->next) {
-            n_elements += node_total(leaf);
-            n_bytes += node_bytes(leaf);
-            for (unsigned k = 0; k < leaf->n; k++) {
-                n_bytes += store_item_bytes(leaf->keys[k]);
-            }
-        }
-        assert(last == s->dbs[i].trimmed.last);
-    }
-    assert(n_elements == s->n_trimmed && n_bytes == s->trimmed_bytes);
-}

@@ -19,7 +19,5 @@ int trimmed_cut(struct store *s, struct store_db *map, uint64_t rank,
                 uint64_t n_max);
 /* Free complete leaves with about n items. Returns true if more are left. */
 bool trimmed_reclaim(struct store *s, size_t n);
-/* Assert all invariants, for tests. */
-void trimmed_check(const struct store *s);
 
 #endif

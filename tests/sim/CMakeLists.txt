@@ -26,7 +26,7 @@ add_library(sim STATIC sim.c sim_node.c sim_node_io.c sim_node_pause.c sim_net.c
             sim_user_check.c sim_refusal.c sim_time.c)
 # sim_disk after the layers and before util: it implements util/file.h.
 target_link_libraries(sim PUBLIC bench_check cli_backup gateway_check node_daemon
-                      cost_check sim_disk)
+                      cost_check store_check sim_disk)
 # These bypass util/file.h and node_io; sim_NAME takes their place.
 foreach(name getrandom getentropy inspect_is_dir)
   target_link_options(sim PUBLIC

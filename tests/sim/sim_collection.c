@@ -21,7 +21,7 @@
 
 #include "node/replica/inspect.h"
 #include "node/store/collection.h"
-#include "node/store/internal.h"
+#include "tests/lib/store_check.h"
 
 struct key_version {
     uint64_t since; /* timestamp */

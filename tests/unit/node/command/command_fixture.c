@@ -2,8 +2,8 @@
 #include "tests/unit/node/command/command_fixture.h"
 
 #include "node/resp/resp.h"
-#include "node/store/internal.h"
 #include "tests/lib/line.h"
+#include "tests/lib/store_check.h"
 
 int setup(void **state)
 {

@@ -1,6 +1,6 @@
 /* Hashes, lists and sets in the tree form, and their limits. */
 #include "node/store/collection.h"
-#include "node/store/internal.h"
+#include "tests/lib/store_check.h"
 #include "tests/unit/node/command/command_fixture.h"
 
 /* Element i is 5 digits, of first + i % period. */

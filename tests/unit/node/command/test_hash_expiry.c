@@ -3,6 +3,7 @@
 #include "node/command/transaction.h"
 #include "node/store/collection.h"
 #include "node/store/internal.h"
+#include "tests/lib/store_check.h"
 #include "tests/unit/node/command/command_fixture.h"
 
 static int setup_level(void **state)

@@ -1,7 +1,7 @@
 /* SORT and the GEO searches on large collections, at limits and with expiry. */
 #include "tests/unit/node/command/command_fixture.h"
 
-#include "node/store/internal.h"
+#include "tests/lib/store_check.h"
 
 /* The list l has 0 to 299 in a mixed order; g has them along a meridian. */
 static void fill(struct fixture *f)

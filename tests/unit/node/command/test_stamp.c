@@ -8,8 +8,8 @@
 
 #include "node/command/proposal.h"
 #include "node/resp/resp.h"
-#include "node/store/internal.h"
 #include "tests/lib/golden.h"
+#include "tests/lib/store_check.h"
 #include "util/block.h"
 
 static struct store *store;

@@ -3,7 +3,7 @@
  * the same state, and give the same replies. */
 #include "tests/unit/node/command/command_fixture.h"
 
-#include "node/store/internal.h"
+#include "tests/lib/store_check.h"
 #include "util/err.h"
 
 enum {

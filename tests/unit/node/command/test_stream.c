@@ -2,8 +2,8 @@
  * are in tests/conformance/stream.txt. */
 #include "node/command/proposal.h"
 #include "node/command/stream.h"
-#include "node/store/internal.h"
 #include "tests/lib/line.h"
+#include "tests/lib/store_check.h"
 #include "tests/unit/node/command/command_fixture.h"
 #include "util/block.h"
 

@@ -1,8 +1,8 @@
 /* Sorted sets in the tree form, and their limits. */
 #include "node/command/score.h"
 #include "node/store/collection.h"
-#include "node/store/internal.h"
 #include "tests/lib/line.h"
+#include "tests/lib/store_check.h"
 #include "tests/unit/node/command/command_fixture.h"
 
 /* Member i is "m" and 7 digits, with the score i * step. */

@@ -10,9 +10,9 @@
 #include "node/store/replies.h"
 #include "node/snapshots/restore.h"
 #include "node/store/collection.h"
-#include "node/store/internal.h"
 #include "snapshot/format.h"
 #include "tests/lib/golden.h"
+#include "tests/lib/store_check.h"
 #include "tests/lib/temp_dir.h"
 
 enum { N_ELEMENTS = 200 };

@@ -12,6 +12,7 @@
 #include "node/store/collection.h"
 #include "node/store/internal.h"
 #include "node/store/place.h"
+#include "tests/lib/store_check.h"
 #include "util/err.h"
 
 enum { N_KEYS = 6, N_DBS = 2, N_NAMES = 400, N_LIST_MAX = 600, N_STATES = 4 };

@@ -9,6 +9,7 @@
 #include "node/store/collection.h"
 #include "node/store/defrag.h"
 #include "node/store/internal.h"
+#include "tests/lib/store_check.h"
 #include "util/slab.h"
 #include "tests/unit/node/store/address_limit.h"
 

@@ -10,6 +10,7 @@
 #include <cmocka.h>
 
 #include "node/store/internal.h"
+#include "tests/lib/store_check.h"
 #include "util/err.h"
 #include "tests/unit/node/store/store_model.h"
 

@@ -7,6 +7,7 @@
 #include <cmocka.h>
 
 #include "node/store/internal.h"
+#include "tests/lib/store_check.h"
 #include "tests/unit/node/store/store_model.h"
 
 enum { N_KEYS = 10000, KEY_BYTES = 128 };

@@ -40,6 +40,7 @@ static void *failing_calloc(size_t n, size_t size)
 #undef calloc
 
 #include "node/store/collection.h"
+#include "tests/lib/store_check.h"
 #include "tests/unit/node/store/store_model.h"
 
 static void arm(long n)

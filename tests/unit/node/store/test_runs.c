@@ -23,6 +23,7 @@ static void *failing_malloc(size_t size)
 #include "node/store/collection.h"
 #include "node/store/internal.h"
 #include "node/store/place.h"
+#include "tests/lib/store_check.h"
 #include "util/err.h"
 
 enum { N_MAX = 6000, SHORT_BYTES = 14, SLICE_MAX = 300 };

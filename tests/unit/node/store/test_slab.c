@@ -10,6 +10,7 @@
 #include <cmocka.h>
 
 #include "node/store/internal.h"
+#include "tests/lib/store_check.h"
 #include "util/slab.h"
 #include "tests/unit/node/store/address_limit.h"
 #include "tests/unit/node/store/store_model.h"

@@ -9,6 +9,7 @@
 #include <cmocka.h>
 
 #include "node/store/internal.h"
+#include "tests/lib/store_check.h"
 #include "util/err.h"
 
 enum { SIZE = 100 * 1000 };
