@@ -99,13 +99,6 @@ void script_sha(struct bytes source, char hex[SCRIPT_SHA_SIZE + 1])
 
 /* ---- the first line ---- */
 
-static bool starts_with(struct bytes text, const char *prefix)
-{
-    size_t size = strlen(prefix);
-
-    return text.size >= size && memcmp(text.data, prefix, size) == 0;
-}
-
 /* Return the text before the first separator, and remove both that text and the
  * separator from *text. */
 static struct bytes take_until(struct bytes *text, const char *separators)
@@ -162,7 +155,7 @@ bool script_flags(struct bytes source, unsigned *flags, struct buffer *reply)
     unsigned found = SCRIPT_SHEBANG;
     struct bytes line, word;
 
-    if (!starts_with(source, "#!")) {
+    if (!bytes_starts(source, bytes_of("#!"))) {
         *flags = 0;
         return true;
     }
@@ -177,7 +170,7 @@ bool script_flags(struct bytes source, unsigned *flags, struct buffer *reply)
     }
     while (line.size > 0) {
         word = take_until(&line, spaces);
-        if (starts_with(word, "flags=")) {
+        if (bytes_starts(word, bytes_of("flags="))) {
             if (!parse_flags(bytes_after(word, 6), &found, reply)) {
                 return false;
             }
@@ -250,7 +243,7 @@ static bool compile(struct vm *v, struct bytes source, struct buffer *reply)
         struct bytes rest = source;
         source = bytes_after(source, take_until(&rest, "\n").size);
     }
-    if (!starts_with(source, "\033")) {
+    if (!bytes_starts(source, bytes_of("\033"))) {
         vm_create(v);
         sandbox_open(v->main);
         lua_pushcfunction(v->main, locate_error);
