@@ -122,6 +122,7 @@ static const char *effect_name(const struct effect *e)
     return e->kind == EFFECT_KEEP_SCRIPT   ? "keep_script"
            : e->kind == EFFECT_DROP_SCRIPT ? "drop_script"
            : e->kind == EFFECT_KEEP_REPLY  ? "keep_reply"
+           : e->kind == EFFECT_READ        ? "read"
                                            : "keep_token";
 }
 

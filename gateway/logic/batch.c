@@ -17,6 +17,8 @@ static bool may_join(const struct call *call)
 {
     return call->command != NULL && call->size <= PART_BYTES_MAX &&
            !call->is_blocking &&
+           (call->role != CALL_QUEUED ||
+            (call->command->flags & COMMAND_TRIAL) == 0) &&
            (call->role == CALL_MULTI || call->role == CALL_EXEC ||
             transaction_may_batch(call->command));
 }
@@ -96,8 +98,9 @@ void batch_note_result(struct caller *c, unsigned n_run, unsigned n_left)
     }
 }
 
-/* A script that an operator has ended must not run again. The error does not
- * name it, so refuse all scripts among the first n calls. */
+/* A script that an operator has ended must not run again. A leader of release
+ * 0.5 refuses its whole batch, so refuse all scripts among the first n calls.
+ */
 static void refuse_scripts(struct caller *c, unsigned n)
 {
     for (struct call *call = caller_first(c); call != NULL && n > 0; n--) {

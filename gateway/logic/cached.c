@@ -28,9 +28,30 @@ static void invalidate(void *caller, const struct bytes *key)
 }
 
 /* False: out of memory. */
-static bool add_keys(struct caller *c, const struct call *call)
+static bool add_key(struct caller *c, struct bytes key)
 {
     struct gateway *g = c->gateway;
+    bool is_done = key.size > STORE_KEY_MAX ||
+                   tracked_add(&g->cached, &c->cached, c,
+                               checksum(key.data, key.size, 0), key);
+
+    (void)tracked_evict(
+        &g->cached,
+        number_min(g->options.memory_max / NAMES_SHARE, NAMES_BYTES_MAX),
+        invalidate);
+    return is_done;
+}
+
+void cached_note_key(struct caller *c, struct bytes key)
+{
+    if (!c->settings.is_bcast && !add_key(c, key)) {
+        invalidate(c, NULL);
+    }
+}
+
+/* False: out of memory. */
+static bool add_keys(struct caller *c, const struct call *call)
+{
     struct bytes *argv = malloc(call->argc * sizeof *argv),
                  rest = call_args(call);
     const struct command *command = argv != NULL ? call->command : NULL;
@@ -54,15 +75,7 @@ static bool add_keys(struct caller *c, const struct call *call)
                    .keys;
     }
     for (uint32_t i = 0; i < keys.n && is_done; i++) {
-        struct bytes key = argv[once.command_at + command_key_at(&keys, i)];
-
-        is_done = key.size > STORE_KEY_MAX ||
-                  tracked_add(&g->cached, &c->cached, c,
-                              checksum(key.data, key.size, 0), key);
-        (void)tracked_evict(
-            &g->cached,
-            number_min(g->options.memory_max / NAMES_SHARE, NAMES_BYTES_MAX),
-            invalidate);
+        is_done = add_key(c, argv[once.command_at + command_key_at(&keys, i)]);
     }
     buffer_close(&error);
     free(argv);

@@ -11,6 +11,8 @@
 
 /* Record the keys of a call, after its reply and before settings_note. */
 void cached_note(struct caller *c, const struct call *call);
+/* Record the key of a LINK_TRACKED. */
+void cached_note_key(struct caller *c, struct bytes key);
 /* Invalidate everything that the client may have cached. */
 void cached_invalidate(struct caller *c);
 /* Free the recorded keys, without a message. */

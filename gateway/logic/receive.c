@@ -64,6 +64,8 @@ static void take_frame(struct caller *c, const struct link_head *head,
         replied(c, body);
     } else if (head->kind == LINK_REWRITE && c->queue.n_sent > 0) {
         rewrite(c, body);
+    } else if (head->kind == LINK_TRACKED) {
+        cached_note_key(c, body);
     } else {
         ending_note_closed(c, head->flags == LINK_REPLIES_LOST);
     }
@@ -143,7 +145,7 @@ static struct bytes take_frames(struct gateway *g, struct node *node,
         struct link_head head;
         struct bytes body;
 
-        if (rest.data[0] < LINK_STATUS || rest.data[0] > LINK_OPTIONS) {
+        if (rest.data[0] < LINK_STATUS || rest.data[0] > LINK_TRACKED) {
             refused(g, node, rest);
             break;
         }

@@ -2,12 +2,124 @@
 
 #include "node/client/blocked_serve.h"
 #include "node/client/client.h"
+#include "node/command/category.h"
 #include "util/number.h"
 
+/* What one request means for the waiters. */
 struct scan {
     struct core *core;
-    unsigned db; /* STORE_DATABASES after a SELECT */
+    unsigned db;
+    /* How often its writes name the key of a waiter, and the last such key. */
+    unsigned n_awaited;
+    const struct waiter_key *key;
+    bool has_other_keys; /* it may also write other keys of waiters */
+    bool wakes;          /* see blocked_may_wake */
+    bool is_pipelined;   /* it follows a request of the same gateway's client */
+    bool is_foreseen;    /* each waiter that it wakes has an early attempt */
 };
+
+/* ---- writes that may wake a waiter ---- */
+
+static bool has_idle_waiter(struct core *s, const struct list *queues)
+{
+    LIST_FOR_EACH (struct waiter_queue, q, queues, link) {
+        LIST_FOR_EACH (struct waiter_place, place, &q->places, link) {
+            core_spend(s, BLOCKED_PLACE_STEPS);
+            if (blocked_may_attempt(place->waiter->ctx)) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+/* proposal_visit_cb: find the keys of waiters that a command writes. */
+static void examine(void *ctx, const struct command *c, uint32_t argc,
+                    const struct bytes *argv)
+{
+    struct scan *scan = ctx;
+    struct command_keys keys = {0};
+    bool adds =
+        (c->flags & (COMMAND_DENYOOM | COMMAND_MOVES | COMMAND_TRIAL)) != 0 ||
+        c->code == COMMAND_CODE_RENAME || c->code == COMMAND_CODE_RENAMENX;
+
+    /* These may reach another database, or have too many keys to check. */
+    if (c->code == COMMAND_CODE_SELECT || c->code == COMMAND_CODE_MOVE ||
+        c->code == COMMAND_CODE_SWAPDB ||
+        (c->code == COMMAND_CODE_COPY && argc > 4) ||
+        argc > COMMAND_SHORT_KEYS_MAX) {
+        scan->wakes = scan->has_other_keys = true;
+    } else if ((c->flags & COMMAND_WRITE) != 0 &&
+               (c->categories & (CATEGORY_STRING | CATEGORY_HASH)) == 0) {
+        keys = command_effects(c, argc, argv).keys;
+    }
+    for (uint32_t i = 0; i < keys.n; i++) {
+        const struct waiter_key *k = waiter_find_key(
+            waiters_of(scan->core), scan->db, argv[command_key_at(&keys, i)]);
+
+        if (k == NULL) {
+            continue;
+        }
+        scan->has_other_keys |= scan->n_awaited++ > 0 && k != scan->key;
+        scan->key = k;
+        if (adds && !scan->wakes) {
+            scan->wakes = has_idle_waiter(scan->core, &k->queues) ||
+                          has_idle_waiter(scan->core, &k->groups);
+        }
+    }
+}
+
+bool blocked_may_wake(struct core *s, unsigned db, const struct command *c,
+                      uint32_t argc, const struct bytes *argv)
+{
+    struct scan scan = {.core = s, .db = db};
+
+    examine(&scan, c, argc, argv);
+    return scan.wakes;
+}
+
+bool blocked_early_added(struct core *s, const struct write *w,
+                         const struct proposal *p)
+{
+    struct scan scan = {.core = s, .db = p->db};
+    /* No request follows a batch closely, so a wrong "yes" costs it little. */
+    size_t bytes_max =
+        p->transaction.is_batch ? SERVICE_SMALL_BYTES : 1024 * 1024;
+    struct proposal decoded;
+
+    if (waiters_of(s)->n == 0) {
+        return false;
+    }
+    if (p->kind != PROPOSAL_TRANSACTION) {
+        proposal_visit(p, examine, &scan);
+    } else if (w->size > bytes_max ||
+               proposal_decode(w->payload, w->size, &decoded) != 0) {
+        scan.wakes = true;
+    } else {
+        proposal_visit(&decoded, examine, &scan);
+        proposal_clear(&decoded);
+    }
+    if (scan.wakes) {
+        wake_begin(w->request);
+    }
+    return scan.wakes;
+}
+
+/* ---- early attempts ---- */
+
+/* Whether this write or an earlier one is unanswered. */
+static bool is_pending(const struct core *s, uint64_t id)
+{
+    return id >= s->forward.first_id && id < s->forward.end_id;
+}
+
+static bool may_be_early(const struct core *s, const struct blocked *b)
+{
+    return blocked_may_attempt(b) && !b->has_token &&
+           (b->waiter->n_places == 1 ||
+            !(is_pending(s, b->earlier_id) ||
+              is_pending(s, s->clients->blocked.unforeseen_id)));
+}
 
 /* The kind of the takers that a command supplies; BLOCKING_READ: none. */
 static enum blocking_kind supplied_by(const struct command *c)
@@ -20,35 +132,49 @@ static enum blocking_kind supplied_by(const struct command *c)
 }
 
 /* Send the attempts for n elements. These are not stored yet, so the size of a
- * reply is estimated from all writes in progress. */
-static void wake(struct core *s, struct waiter_queue *q, uint64_t n)
+ * reply is estimated from all writes in progress. Returns false if a waiter may
+ * have to be woken after the commit. */
+static bool wake(const struct scan *scan, struct waiter_queue *q, uint64_t n)
 {
+    struct core *s = scan->core;
     struct blocking_supply supply = blocked_supply_of(s, q);
     uint64_t bytes = s->forward.sent_bytes;
 
     if (supply.n > 0 || supply.state == BLOCKING_OTHER_TYPE) {
-        return;
+        return false;
     }
     LIST_FOR_EACH (struct waiter_place, place, &q->places, link) {
         struct blocked *b = place->waiter->ctx;
 
         core_spend(s, BLOCKED_PLACE_STEPS);
-        if (b->waiter->claim == q && b->call.count == 1 &&
-            attempt_is_unsent(b->attempt)) {
+        if ((scan->is_pipelined && b->is_early &&
+             !attempt_is_unsent(b->attempt)) ||
+            (b->waiter->claim == q && b->call.count == 1 &&
+             attempt_is_unsent(b->attempt))) {
             continue;
         }
-        if (n == 0 || !blocked_may_attempt(b) || b->has_token ||
+        if (n == 0 || !may_be_early(s, b) ||
             q->n_claims >= BLOCKED_CLAIMS_MAX || !reply_space_may_wake(s) ||
             !reply_space_admits(s, bytes)) {
-            return;
+            return n == 0;
         }
         if (!turn_has_come(s, &b->turn, q, 1)) {
             turn_rest(s, q);
-            return;
+            return false;
         }
         blocked_wake_early(place, bytes);
         n = number_excess(n, b->call.count);
     }
+    return true;
+}
+
+/* Whether an XADD has the id "*", and no option but a MAXLEN above 0. */
+static bool adds_new_id(uint32_t argc, const struct bytes *argv)
+{
+    uint32_t at =
+        command_is(argv[2], "MAXLEN") ? 4u + bytes_is(argv[3], "~") : 2;
+
+    return at < argc && bytes_is(argv[at], "*") && !bytes_is(argv[at - 1], "0");
 }
 
 /* proposal_visit_cb */
@@ -63,33 +189,56 @@ static void visit(void *ctx, const struct command *c, uint32_t argc,
             ? waiter_find_key(waiters_of(s), scan->db, argv[1])
             : NULL;
 
-    scan->db = c->code == COMMAND_CODE_SELECT ? STORE_DATABASES : scan->db;
     if (k == NULL) {
         return;
     }
+    /* Options or equal members may let ZADD and XADD add fewer elements. */
+    scan->is_foreseen =
+        scan->n_awaited == 1 &&
+        (kind == BLOCKING_LIST ||
+         (kind == BLOCKING_ZSET ? argc == 4 : adds_new_id(argc, argv)));
     LIST_FOR_EACH (struct waiter_queue, q,
                    kind == BLOCKING_GROUP ? &k->groups : &k->queues, link) {
         if (core_budget_spent(s)) {
+            scan->is_foreseen = false;
             return;
         }
         if (q->kind == kind) {
-            wake(s, q,
-                 kind == BLOCKING_LIST   ? argc - 2
-                 : kind == BLOCKING_ZSET ? (argc - 2) / 2
-                                         : 1);
+            scan->is_foreseen &= wake(scan, q,
+                                      kind == BLOCKING_LIST   ? argc - 2
+                                      : kind == BLOCKING_ZSET ? (argc - 2) / 2
+                                                              : 1);
         }
     }
 }
 
 void blocked_early_proposed(struct core *s, const struct write *w)
 {
-    const struct command *c = w->request->command;
+    const struct request *r = w->request;
+    struct scan scan = {.core = s,
+                        .is_pipelined = r->session != NULL &&
+                                        r->session->relay != NULL &&
+                                        session_first(r->session) != r};
     struct proposal p;
 
-    if ((c->code == COMMAND_CODE_EXEC || supplied_by(c) != BLOCKING_READ) &&
-        w->size <= SERVICE_SMALL_BYTES && blocked_may_serve(s) &&
+    if (!w->wakes && r->trial == NULL) {
+        return;
+    }
+    if (w->wakes && w->size <= SERVICE_SMALL_BYTES && blocked_may_serve(s) &&
         proposal_decode(w->payload, w->size, &p) == 0) {
-        proposal_visit(&p, visit, &(struct scan){s, p.db});
+        scan.db = p.db;
+        proposal_visit(&p, examine, &scan);
+        if (!scan.has_other_keys &&
+            (p.transaction.flags & COMMAND_TRIAL) == 0) {
+            proposal_visit(&p, visit, &scan);
+        }
+        /* With a used token or a broken watch, the push does not run. */
+        scan.is_foreseen &= !p.needs_trial && p.transaction.n_watches == 0;
         proposal_clear(&p);
+    }
+    if (scan.is_foreseen) {
+        wake_queued(r);
+    } else {
+        blocked_set_unforeseen(s, r->write_id);
     }
 }

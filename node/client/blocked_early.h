@@ -6,8 +6,14 @@
  * refused, the waiter keeps its place, and blocked_serve.c wakes it as usual.
  *
  * Any push can fail, so early attempts keep the order of waiters by two rules:
- * - The attempts of a queue follow all the pushes that they count on.
+ * - The attempts of a queue follow all the pushes that they count on. Only in
+ * the pipeline of a gateway's client does each directly follow its own push
+ * (node/session/wake.h).
  * - No attempt is early if another node has an older waiter.
+ *
+ * A waiter with several keys must take from the key that gets elements first.
+ * So it sends no early attempt while an "unforeseen" write is in progress: a
+ * script, or another write whose elements are unknown until it has run.
  *
  * A waiter with ONCE sends none, because its token could store an error.
  *
@@ -17,6 +23,13 @@
 
 #include "node/session/core.h"
 
+/* Whether a command may give elements to an idle waiter of this node. For a
+ * script, only the declared keys count. */
+bool blocked_may_wake(struct core *s, unsigned db, const struct command *c,
+                      uint32_t argc, const struct bytes *argv);
+/* forward_wakes_cb */
+bool blocked_early_added(struct core *s, const struct write *w,
+                         const struct proposal *p);
 /* forward_proposed_cb */
 void blocked_early_proposed(struct core *s, const struct write *w);
 

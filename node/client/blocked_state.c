@@ -148,6 +148,7 @@ static void wait_again(struct blocked *b)
 {
     struct core *s = b->request->core;
 
+    b->earlier_id = s->forward.end_id - 1;
     turn_announce(s, &b->turn);
     core_spend(s, (uint64_t)b->call.n_keys * BLOCKED_PLACE_STEPS);
     waiter_mark_own(waiters_of(s), b->waiter);
@@ -407,6 +408,11 @@ void blocked_wake_early(const struct waiter_place *place, uint64_t bytes)
     b->is_early = b->attempt != NULL;
 }
 
+void blocked_set_unforeseen(struct core *s, uint64_t write_id)
+{
+    s->clients->blocked.unforeseen_id = write_id;
+}
+
 bool blocked_wake_reader(const struct waiter_place *place)
 {
     struct request *r = ((struct blocked *)place->waiter->ctx)->request;
@@ -434,6 +440,7 @@ void blocked_start_waiting(struct blocked *b)
 
     assert(!b->is_counted && b->waiter != NULL);
     request_block(b->request);
+    b->earlier_id = s->forward.end_id - 1;
     b->is_counted = true;
     all->n++;
     if (b->due_ms != 0) {

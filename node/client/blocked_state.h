@@ -37,6 +37,9 @@ struct blocked_clients {
     uint64_t n_many_keys;
     /* The core.n_budgets by which the last blocked_give_notice has left. */
     uint64_t notice_budget;
+    /* The last write that may give elements to a waiter without an early
+     * attempt; see blocked_early.h. */
+    uint64_t unforeseen_id;
 };
 
 /* The state of one blocking command. It is freed with its request, not when the
@@ -48,6 +51,8 @@ struct blocked {
     struct attempt *attempt; /* or NULL */
     uint64_t reserved;       /* reply space reserved for that attempt */
     bool is_early;           /* that attempt; see blocked_early.h */
+    /* The last write of this node before the client became idle. */
+    uint64_t earlier_id;
     struct turn turn;
     struct table_link token_link;   /* while has_token */
     struct list_link answered_link; /* while is_answered */
@@ -114,6 +119,7 @@ void blocked_send_attempt(struct blocked *b, struct waiter_queue *q,
 void blocked_wake_taker(const struct waiter_place *place, uint64_t bytes);
 /* The same for elements that are only expected. */
 void blocked_wake_early(const struct waiter_place *place, uint64_t bytes);
+void blocked_set_unforeseen(struct core *s, uint64_t write_id);
 /* Answer a waiting XREAD from the local store. Returns false if there is no
  * memory for the reply; the client then keeps waiting. */
 bool blocked_wake_reader(const struct waiter_place *place);

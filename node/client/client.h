@@ -84,4 +84,12 @@ static inline uint64_t client_id(const struct session *session)
            session->id;
 }
 
+/* Whether the reads of the client's next command may be tracked. */
+static inline bool client_tracks_next(const struct session *session)
+{
+    return session->tracking != NULL &&
+           (client_of(session)->tracker.mode.flags &
+            (TRACKING_OPTIN | TRACKING_YES)) != TRACKING_OPTIN;
+}
+
 #endif

@@ -87,10 +87,11 @@ static void send_line(struct client *to, const struct buffer *line)
     session_output_added(session);
 }
 
-void monitor_show(const struct session *from, const struct command *command,
-                  uint32_t argc, const struct bytes *argv)
+/* `spared` gets no line; it may be NULL. */
+static void show(struct core *s, const struct session *spared, unsigned db,
+                 const char *source, const struct command *command,
+                 uint32_t argc, const struct bytes *argv)
 {
-    struct core *s = from->core;
     uint64_t flags = command_called_flags(command, argc, argv);
     uint64_t now_ms = s->io.clock_ms(s->io.ctx);
     struct buffer line;
@@ -100,7 +101,7 @@ void monitor_show(const struct session *from, const struct command *command,
     }
     buffer_init(&line);
     buffer_printf(&line, "+%" PRIu64 ".%03u000 [%u %s]", now_ms / 1000,
-                  (unsigned)(now_ms % 1000), from->db, from->address);
+                  (unsigned)(now_ms % 1000), db, source);
     if ((flags & COMMAND_SECRET) != 0 && argc > 1) {
         put_quoted(&line, argv[0]);
         put_quoted(&line, bytes_of("(redacted)"));
@@ -109,11 +110,23 @@ void monitor_show(const struct session *from, const struct command *command,
     }
     buffer_append(&line, "\r\n", 2);
     LIST_FOR_EACH (struct client, to, &s->clients->monitors.all, monitor.link) {
-        if (&to->session != from || command->code != COMMAND_CODE_RESET) {
+        if (&to->session != spared) {
             send_line(to, &line);
         }
     }
     buffer_close(&line);
+}
+
+void monitor_show(const struct session *from, const struct command *command,
+                  uint32_t argc, const struct bytes *argv)
+{
+    show(from->core, command->code == COMMAND_CODE_RESET ? from : NULL,
+         from->db, from->address, command, argc, argv);
+}
+
+void monitor_show_call(struct core *s, const struct eval_call *call)
+{
+    show(s, NULL, call->db, "lua", call->command, call->argc, call->argv);
 }
 
 void monitor_end(struct session *session)

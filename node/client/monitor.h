@@ -1,4 +1,5 @@
 /* MONITOR: shows the commands of this node's clients when they are accepted.
+ * The leader also shows the commands of all scripts, when they run.
  *
  * As in Redis, administrative commands are omitted. If a command may contain a
  * password, only its name is shown. A monitoring client is disconnected if it
@@ -9,6 +10,7 @@
 #ifndef NODE_CLIENT_MONITOR_H
 #define NODE_CLIENT_MONITOR_H
 
+#include "node/eval/eval.h"
 #include "node/session/request.h"
 
 /* The arguments in one line of output are truncated after this many bytes. */
@@ -29,10 +31,11 @@ struct monitor_list {
 
 extern const struct handler monitor_handler;
 
-/* Send a command that has passed all checks to the monitoring clients. Call it
+/* Send a command that its user may call to the monitoring clients. Call it
  * only if there are any. */
 void monitor_show(const struct session *from, const struct command *command,
                   uint32_t argc, const struct bytes *argv);
+void monitor_show_call(struct core *s, const struct eval_call *call);
 /* Stop monitoring, after RESET or when the session is closed. */
 void monitor_end(struct session *session);
 

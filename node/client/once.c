@@ -24,9 +24,9 @@ struct proposal_trial *once_trial_new(struct session *session,
     request_copy_args(copies, 2, texts);
     /* The fingerprint starts from the database and the protocol version,
      * because a stored reply is valid only for the same two. */
-    *t = (struct proposal_trial){copies[0], copies[1],
-                                 once != NULL ? once->keep_ms : 0,
-                                 2U * session->db + session->resp3};
+    *t = (struct proposal_trial){
+        copies[0], copies[1], once != NULL ? once->keep_ms : 0,
+        2U * session->db + session->resp3, client_tracks_next(session)};
     return t;
 }
 

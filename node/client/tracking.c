@@ -20,6 +20,7 @@ struct read {
     const struct request *request;
     uint64_t index;     /* the reply includes all changes through this entry */
     struct buffer keys; /* see tracking_put_name */
+    bool lacks_keys;    /* its scripts have read too many */
 };
 
 static struct tracker *tracker_of(const struct session *session)
@@ -169,6 +170,10 @@ static void delivered(const struct request *r, bool is_current)
     if (read != NULL && read->request == r) {
         struct bytes rest = buffer_bytes(&read->keys), key;
 
+        if (read->lacks_keys || read->keys.failed) {
+            invalidate(r->session, NULL);
+            rest.size = 0;
+        }
         for (unsigned n = 0; tracking_next_name(&rest, &key); n++) {
             if (n == COMMAND_SHORT_KEYS_MAX) { /* this loop cannot pause */
                 invalidate(r->session, NULL);
@@ -231,7 +236,7 @@ static void add_read(struct request *r, uint32_t argc, const struct bytes *argv)
     } else {
         put_keys(&t->mode, r->command, argc, argv, &keys);
     }
-    if (buffer_size(&keys) == 0 && !keys.failed) {
+    if (buffer_size(&keys) == 0 && !keys.failed && r->trial == NULL) {
         return;
     }
     read = keys.failed ? NULL : malloc(sizeof *read);
@@ -266,11 +271,47 @@ void tracking_submitted(struct session *session, const struct command *command,
     }
 }
 
+void tracking_script_read(struct core *s, uint64_t write_id, struct bytes key)
+{
+    const struct write *w = forward_find(s, write_id);
+    struct request *r = w != NULL ? w->request : NULL;
+
+    if (r == NULL || r->session == NULL ||
+        !tracking_mode_covers(&tracker_of(r->session)->mode, key)) {
+        return;
+    }
+    LIST_FOR_EACH (struct read, read, &tracker_of(r->session)->reads, link) {
+        if (read->request == r) {
+            read->lacks_keys |=
+                buffer_size(&read->keys) > TRACKING_UNSENT_BYTES_MAX;
+            if (read->lacks_keys) {
+                return;
+            }
+            tracking_put_name(&read->keys, key);
+            request_count(r, key.size);
+            if (r->session->relay != NULL) {
+                r->session->relay->tracked(r->session, key);
+            }
+            return;
+        }
+    }
+}
+
 /* ---- entries ---- */
 
 void tracking_applying(struct core *s, const struct proposal *p)
 {
     s->clients->tracking.write_id = p->origin == s->self_id ? p->request_id : 0;
+    if (p->origin == s->self_id && p->effects.has_reads) {
+        struct byte_reader r =
+            byte_reader(p->effects.list.data, p->effects.list.size);
+
+        for (struct effect e; effects_next(&r, NULL, &e);) {
+            if (e.kind == EFFECT_READ) {
+                tracking_script_read(s, p->request_id, e.key);
+            }
+        }
+    }
 }
 
 /* The request of the present entry, if its client is on this node; or NULL. */

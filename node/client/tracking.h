@@ -70,6 +70,8 @@ void tracking_submitted(struct session *session, const struct command *command,
 /* If the client has BCAST, name the keys that have changed after this log
  * index, as far as they are kept (watch.h). The store must be committed. */
 void tracking_replay(struct session *session, uint64_t index);
+/* A script of this node's write has read a key that it has not declared. */
+void tracking_script_read(struct core *s, uint64_t write_id, struct bytes key);
 /* The client may have lost the right to read some keys. */
 void tracking_rights_changed(struct session *session);
 

@@ -67,6 +67,7 @@ static void command_queue_free(struct command_queue *q)
     if (q != NULL) {
         queue_count(q, 0);
         buffer_close(&q->commands);
+        buffer_close(&q->codes);
         queued_locals_free(&q->locals);
         free(q->trial);
         free(q);
@@ -86,6 +87,7 @@ void session_abort_queue(struct session *session)
         q->aborted = true;
         queue_count(q, 0);
         buffer_close(&q->commands);
+        buffer_close(&q->codes);
         queued_locals_free(&q->locals);
     }
 }
@@ -239,7 +241,8 @@ static const char *queue_add(struct session *session,
     } else {
         transaction_put_command(&q->commands, command, argc, argv);
     }
-    if (q->commands.failed) {
+    buffer_append(&q->codes, &command->code, sizeof command->code);
+    if (q->commands.failed || q->codes.failed) {
         return "ERR out of memory";
     }
     q->db = (uint8_t)db;
@@ -345,6 +348,23 @@ static bool was_executed(const struct buffer *output, size_t from)
            buffer_data(output)[from + 1] != '-';
 }
 
+/* Count the commands whose replies are errors. */
+static void count_failures(const struct command_queue *q, struct bytes replies)
+{
+    const uint8_t *codes = buffer_data(&q->codes);
+    uint16_t code;
+
+    if (memchr(replies.data, '-', replies.size) == NULL) {
+        return;
+    }
+    for (uint32_t i = 0; i < q->n && replies.size > 0; i++) {
+        memcpy(&code, codes + i * sizeof code, sizeof code);
+        core_calls(q->core, command_by_code(code))->n_failed +=
+            replies.data[0] == '-';
+        replies = bytes_after(replies, resp_skip(replies, 1));
+    }
+}
+
 /* Run the local commands, and update the selected database and the watches. */
 static void exec_delivered(const struct request *r, size_t from)
 {
@@ -353,6 +373,10 @@ static void exec_delivered(const struct request *r, size_t from)
     if (!list_is_empty(&q->locals) && !session->failed &&
         was_executed(&session->output, from)) {
         queued_locals_run(&q->locals, r, from);
+    }
+    if (was_executed(&session->output, from)) {
+        count_failures(q, resp_elements(bytes_after(
+                              buffer_bytes(&session->output), from)));
     }
     if (q->selects) {
         unsigned db = was_executed(&session->output, from) ? session->next_db

@@ -13,6 +13,7 @@ struct command_queue {
     struct core *core;
     /* The queued commands, encoded by transaction_put_command. */
     struct buffer commands;
+    struct buffer codes; /* a uint16_t for each, for the statistics */
     /* Queued commands such as INFO, which are not logged but run on this node
      * when EXEC is answered (local.h). */
     struct list locals;

@@ -430,7 +430,11 @@ void command_run(const struct command *c, struct command_env *env,
          command_may_work(env, 0, reply)) &&
         ((c->flags & COMMAND_WRITE) == 0 ||
          source_admit(c, env, argc, argv, reply))) {
+        env->is_reading = (c->flags & (COMMAND_READ | COMMAND_BARE_READ |
+                                       COMMAND_MAY_STORE)) != 0 &&
+                          !command_call_writes(c, argc, argv);
         c->run(env, argc, argv, reply);
+        env->is_reading = false;
     }
     /* In an old entry, the size of an error counts for later commands. */
     if (!command_since(env, LEVEL_4) && env->runner == NULL) {
@@ -504,10 +508,10 @@ struct store_item *command_lookup(struct command_env *env, struct bytes key)
     struct store_item *item = store_get(env->store, env->db, key);
 
     if (item == NULL || !command_is_live(env, item)) {
-        env->n_misses++;
+        env->n_misses += env->is_reading;
         return NULL;
     }
-    env->n_hits++;
+    env->n_hits += env->is_reading;
     return item;
 }
 

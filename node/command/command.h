@@ -197,13 +197,19 @@ struct command_env {
     /* In a batch (transaction.h): the present request has had no effect yet. */
     bool begins_request;
     bool ends_batch; /* in a trial: no further request of a batch runs */
+    /* In a batch: the commands and bytes of reply before the present request.
+     */
+    uint32_t n_done;
+    size_t done_bytes;
     uint64_t n_work; /* see work_max. Added to. */
     /* Out: the work done, in steps of matching a byte. Added to. */
     uint64_t n_steps;
     /* Out: bytes of replies that differ between nodes. Added to. */
     uint64_t n_local_bytes;
-    uint64_t n_processed;      /* see processed_max. Added to. */
-    uint64_t n_hits, n_misses; /* out: keys looked up. Added to. */
+    uint64_t n_processed; /* see processed_max. Added to. */
+    /* Out: the keys that commands have looked up while is_reading. Added to. */
+    uint64_t n_hits, n_misses;
+    bool is_reading; /* a command runs that does not write */
     /* The reply may contain RESP3 maps, sets and doubles. Null is converted
      * when it is delivered (resp3_convert). Never set in an entry of version 1.
      */

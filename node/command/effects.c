@@ -111,8 +111,8 @@ static int get_effect(struct byte_reader *r, struct bytes *argv,
         out->kind = EFFECT_COMMAND;
         out->begins_request = true;
     }
-    if (out->kind > EFFECT_KEEP_REPLY) {
-        return ERR_VERSION;
+    if (out->kind == EFFECT_READ) {
+        return encoding_get_bytes(r, &out->key) ? 0 : ERR_CORRUPT;
     }
     if (out->kind == EFFECT_KEEP_REPLY) {
         return stamp_decode(r, &out->stamp) ? 0 : ERR_CORRUPT;
@@ -150,6 +150,7 @@ int effects_decode(struct byte_reader *r, struct effects *out)
         if (rc != 0) {
             return rc;
         }
+        out->has_reads |= e.kind == EFFECT_READ;
         out->argc_max = e.argc > out->argc_max ? e.argc : out->argc_max;
     }
     return 0;
@@ -199,6 +200,9 @@ void effect_run(const struct effect *e, uint64_t seed, uint64_t position,
 {
     if (e->kind == EFFECT_KEEP_REPLY) {
         stamp_keep(&e->stamp, env, e->value);
+        return;
+    }
+    if (e->kind == EFFECT_READ) {
         return;
     }
     if (e->kind != EFFECT_COMMAND) {

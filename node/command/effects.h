@@ -12,6 +12,8 @@
  *                u64 fingerprint; the value is that, and the reply
  *   KEEP_REPLY   a stamp (stamp.h), whose slot gets the reply; from version 3
  *   NEXT_COMMAND as COMMAND, but with the next revision; from version 4
+ *   READ         varint size, key that a script has read; from version 5. It
+ *                changes nothing; the client's node tracks the key.
  *
  * Each command gets fresh limits, as if it were a log entry of its own, and
  * random numbers that depend only on the entry's seed and its position in the
@@ -28,7 +30,8 @@ enum effect_kind {
     EFFECT_DROP_SCRIPT = 3,
     EFFECT_KEEP_TOKEN = 4,
     EFFECT_KEEP_REPLY = 5,
-    EFFECT_NEXT_COMMAND = 6 /* only in the log; see begins_request */
+    EFFECT_NEXT_COMMAND = 6, /* only in the log; see begins_request */
+    EFFECT_READ = 7
 };
 
 /* All pointers are borrowed. */
@@ -55,6 +58,7 @@ struct effects {
     /* The number of effects, and the largest argc among them; set by
      * effects_decode. */
     uint32_t n, argc_max;
+    bool has_reads; /* EFFECT_READ; set likewise */
 };
 
 /* Encode an effect and append it to `out`. Sets out->failed if out of
@@ -69,7 +73,7 @@ void effect_run(const struct effect *e, uint64_t seed, uint64_t position,
 uint64_t effects_size(const struct effects *e);
 void effects_encode(const struct effects *e, struct byte_writer *w);
 /* Decode and validate all bytes up to the end of r, from which *out borrows.
- * Errors: ERR_CORRUPT; ERR_VERSION unknown kind or command. */
+ * Errors: ERR_CORRUPT; ERR_VERSION unknown command. */
 int effects_decode(struct byte_reader *r, struct effects *out);
 /* Read the next effect. `r` must start as a reader of the `list` that
  * effects_decode has validated, and argv needs space for argc_max arguments.

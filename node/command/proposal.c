@@ -89,7 +89,8 @@ static void trial_encode(const struct proposal_trial *t, struct byte_writer *w)
     }
 }
 
-static bool trial_decode(struct byte_reader *r, struct proposal_trial *t)
+static bool trial_decode(struct byte_reader *r, unsigned level,
+                         struct proposal_trial *t)
 {
     if (!encoding_get_bytes(r, &t->user) || !encoding_get_bytes(r, &t->token)) {
         return false;
@@ -97,6 +98,12 @@ static bool trial_decode(struct byte_reader *r, struct proposal_trial *t)
     if (t->token.size > 0) {
         t->keep_ms = byte_get_varint(r);
         t->fingerprint = byte_get_u64(r);
+    }
+    if (level >= LEVEL_6) {
+        uint8_t is_tracked = byte_get_u8(r);
+
+        t->is_tracked = is_tracked == 1;
+        r->failed |= is_tracked > 1;
     }
     return !r->failed && t->user.size <= USER_NAME_MAX &&
            t->token.size <= ONCE_TOKEN_MAX && t->keep_ms <= ONCE_KEEP_MS_MAX;
@@ -112,7 +119,8 @@ void *proposal_encode(const struct proposal *p, uint32_t *size)
 
     n += body_size(p) + (p->latest_ms != 0 ? 8 : 0);
     n += p->stamp.session != 0 ? stamp_size(&p->stamp) : 0;
-    n += p->needs_trial ? trial_size(&p->trial) : 0;
+    n += p->needs_trial ? trial_size(&p->trial) + (version->level >= LEVEL_6)
+                        : 0;
     if (n > UINT32_MAX) {
         return NULL;
     }
@@ -145,6 +153,9 @@ void *proposal_encode(const struct proposal *p, uint32_t *size)
     }
     if (p->needs_trial) {
         trial_encode(&p->trial, &w);
+        if (version->level >= LEVEL_6) {
+            byte_put_u8(&w, p->trial.is_tracked);
+        }
     }
     if (p->kind == PROPOSAL_TRANSACTION) {
         transaction_encode(&p->transaction, &w);
@@ -229,6 +240,9 @@ static int proposal_decode_effects(struct byte_reader *r, struct proposal *p)
                  ? ERR_CORRUPT
                  : effects_decode(r, &p->effects);
 
+    if (p->effects.has_reads && proposal_version(p)->level < LEVEL_6) {
+        return ERR_VERSION;
+    }
     return rc != 0 ? rc : proposal_make_argv(p, p->effects.argc_max);
 }
 
@@ -300,8 +314,9 @@ int proposal_decode(const void *data, size_t size, struct proposal *out)
     if ((flags & VERSION_FLAG_STAMP) != 0 && !proposal_decode_stamp(&r, out)) {
         return ERR_CORRUPT;
     }
-    if (r.failed || (out->needs_trial && (out->kind == PROPOSAL_SWEEP ||
-                                          !trial_decode(&r, &out->trial)))) {
+    if (r.failed || (out->needs_trial &&
+                     (out->kind == PROPOSAL_SWEEP ||
+                      !trial_decode(&r, version->level, &out->trial)))) {
         return ERR_CORRUPT;
     }
     out->sweep_max = out->kind == PROPOSAL_SWEEP ? byte_get_varint(&r) : 0;

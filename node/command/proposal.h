@@ -6,7 +6,9 @@
  *   with flag 128: u64 latest time, ms |
  *   with flag 8: a stamp (stamp.h) |
  *   with flag 2: varint size, name of the user | varint size, token |
- *   with a token: varint milliseconds | u64 fingerprint | then by kind:
+ *   with a token: varint milliseconds | u64 fingerprint |
+ *   with flag 2, from version 5: u8 1 if reads are tracked, else 0 |
+ *   then by kind:
  *   COMMAND      encoding.h
  *   SWEEP        varint maximum number of keys
  *   TRANSACTION  transaction.h
@@ -67,6 +69,7 @@ struct proposal_trial {
     struct bytes token;   /* of ONCE; empty: none */
     uint64_t keep_ms;     /* of the token */
     uint64_t fingerprint; /* of the request as its client sent it */
+    bool is_tracked; /* the client may cache the reply; lost below version 5 */
 };
 
 struct proposal {

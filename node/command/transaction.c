@@ -278,8 +278,7 @@ static void prefetch(struct byte_reader commands, const struct command_env *env,
     store_prefetch(env->store, env->db, keys, n);
 }
 
-/* Lower the length of the array that begins at `start` to n. */
-static void shorten_array(struct buffer *reply, size_t start, uint32_t n)
+void transaction_shorten(struct buffer *reply, size_t start, uint32_t n)
 {
     struct bytes elements =
         resp_elements(bytes_after(buffer_bytes(reply), start));
@@ -318,7 +317,7 @@ void transaction_run(const struct transaction *t, struct command_env *env,
         size_t from = buffer_size(reply);
         uint64_t used = from - start - env->n_local_bytes;
         if (env->ends_batch && t->is_batch && !is_enclosed && !reply->failed) {
-            shorten_array(reply, start, i);
+            transaction_shorten(reply, start, i);
             break;
         }
         if (i % STORE_PREFETCH_MAX == 0) {
@@ -340,6 +339,8 @@ void transaction_run(const struct transaction *t, struct command_env *env,
         if (t->is_batch && !is_enclosed && !env->is_unlogged) {
             store_next_change(env->store);
             env->begins_request = true;
+            env->n_done = i;
+            env->done_bytes = from;
         }
         if (encloses(command)) {
             is_enclosed = command->code == COMMAND_CODE_MULTI;

@@ -19,7 +19,8 @@
  *
  * A "batch" has several requests of one client, each with its own revision.
  * MULTI and EXEC enclose the commands of one request, and get +OK. A batch
- * ends after a slow script, so that its other requests get a later time.
+ * ends after a slow script, so that its other requests get a later time. It
+ * also ends at a request that reaches a limit (node/eval/eval.h).
  *
  * A transaction that only reads is not logged. It runs after one read barrier,
  * unless it has more than COMMAND_SHORT_KEYS_MAX keys: then it runs in steps.
@@ -96,5 +97,7 @@ uint32_t transaction_next(struct byte_reader *r, struct bytes *argv);
  * between commands, and ends early if env->error is set. */
 void transaction_run(const struct transaction *t, struct command_env *env,
                      struct bytes *argv, struct buffer *reply);
+/* Lower the length of the array that begins at the offset `start` to n. */
+void transaction_shorten(struct buffer *reply, size_t start, uint32_t n);
 
 #endif

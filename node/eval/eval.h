@@ -3,6 +3,10 @@
  * its effects (effects.h) for the log. The caller begins a trial of the store
  * before, and undoes the changes afterwards.
  *
+ * A limit ends a batch (transaction.h), but the requests before it keep their
+ * results. A script that would have failed alone gets its error. Any other
+ * request gets no reply, so that the gateway sends it again.
+ *
  * Thread: one at a time. eval_run may be paused in `pace` or store_pace, and
  * needs a stack of SCRIPT_STACK_BYTES.
  */
@@ -18,6 +22,16 @@ enum {
     EVAL_ENTRY_MAX = 1024 * 1024 * 1024
 };
 
+/* A command that a script has run. All pointers are borrowed. */
+struct eval_call {
+    const struct proposal *request;
+    const struct command *command;
+    unsigned db;
+    uint32_t argc;
+    const struct bytes *argv;
+    bool has_failed;
+};
+
 struct eval_host {
     void *ctx;
     /* As in struct script_host. */
@@ -30,6 +44,12 @@ struct eval_host {
      * after redis.pcall. error is borrowed, and may be truncated. May be
      * NULL. */
     void (*caught)(void *ctx, struct bytes error);
+    void (*called)(void *ctx, const struct eval_call *call); /* may be NULL */
+    /* A script of a tracked request has read a key that it has not declared.
+     * Returns false if the entry must name the key, for another node. */
+    bool (*track)(void *ctx, const struct proposal *request, struct bytes key);
+    /* Start the time limit again, for the next script of a batch. */
+    void (*restart)(void *ctx);
     struct oom_memory memory; /* the use of memory before the request */
     /* The memory limit of Lua values; 0 selects 128 MiB. */
     uint64_t lua_bytes_max;
@@ -68,6 +88,10 @@ bool eval_run(struct eval *e, const struct proposal *p, struct command_env *env,
               const struct eval_host *host, struct effects *out);
 /* Whether the last request has reached a limit. */
 bool eval_has_refused(const struct eval *e);
+/* Whether the last request was a batch whose reply ends at a limit. */
+bool eval_has_cut(const struct eval *e);
+/* Whether a batch is paused outside its scripts. */
+bool eval_is_between_scripts(const struct eval *e);
 /* Free the memory of the last request. */
 void eval_end(struct eval *e);
 /* The size of the effects and the reply of the request so far. */

@@ -12,7 +12,9 @@
  * ctx. */
 struct call {
     struct eval *eval;
-    unsigned flags; /* enum script_flag */
+    unsigned flags;           /* enum script_flag */
+    const struct bytes *keys; /* the declared ones */
+    uint32_t n_keys;
     /* The first bytes of the last command's reply, if that reply is an
      * error. */
     uint8_t error[40];
@@ -160,6 +162,9 @@ static void run_command(struct eval *e, const struct command *c, bool resp3,
     struct command_env *env = e->request.env;
     const struct command_limits *limits = env->limits;
     uint64_t max = allowance_entry_max(e), used = buffer_size(&e->effects);
+    struct eval_call call = {
+        e->request.proposal, c, env->db, argc, argv, false};
+    size_t start = buffer_size(reply);
     struct command_limits wider;
 
     if (command_since(env, LEVEL_4) && max > used + limits->reply_max) {
@@ -169,6 +174,36 @@ static void run_command(struct eval *e, const struct command *c, bool resp3,
     }
     record_command(e, c, resp3, argc, argv, reply);
     env->limits = limits;
+    call.has_failed = is_error_at(reply, start);
+    if (e->request.host->called != NULL) {
+        e->request.host->called(e->request.host->ctx, &call);
+    }
+}
+
+/* Report the undeclared keys of a read. Above COMMAND_SHORT_KEYS_MAX, the
+ * client's node invalidates all keys, and needs no further names. */
+static void track(const struct call *call, const struct command *c,
+                  uint32_t argc, const struct bytes *argv)
+{
+    struct eval_request *q = &call->eval->request;
+    struct command_keys keys = command_effects(c, argc, argv).keys;
+
+    for (uint32_t i = 0; i < keys.n && q->n_tracked <= COMMAND_SHORT_KEYS_MAX;
+         i++) {
+        struct bytes key = argv[command_key_at(&keys, i)];
+        uint32_t k = 0;
+
+        while (k < call->n_keys && bytes_compare(call->keys[k], key) != 0) {
+            k++;
+        }
+        store_pace(q->env->store, k);
+        q->n_tracked += k == call->n_keys;
+        if (k == call->n_keys &&
+            !q->host->track(q->host->ctx, q->proposal, key)) {
+            record_item(call->eval,
+                        &(struct effect){.kind = EFFECT_READ, .key = key});
+        }
+    }
 }
 
 static void note_missing(struct eval *e, const struct bytes *argv)
@@ -199,6 +234,10 @@ static bool host_call(void *ctx, uint32_t argc, const struct bytes *argv,
     } else if ((error = refusal(ctx, c, argc, argv)) == NULL &&
                fits_level(e, argc, argv)) {
         run_command(e, c, resp3, argc, argv, reply);
+        if (e->request.proposal->trial.is_tracked &&
+            (c->flags & COMMAND_READ) != 0) {
+            track(ctx, c, argc, argv);
+        }
     }
     if (error != NULL) {
         resp_error(reply, error);
@@ -344,6 +383,8 @@ static void eval(struct eval *e, const struct command *c, uint32_t argc,
         return;
     }
     (void)number_parse(argv[2], &n_keys);
+    call.keys = argv + 3;
+    call.n_keys = (uint32_t)n_keys;
     e->is_late = false;
     if (take_flags(&call, source, is_read_only, reply) &&
         take_result(e,

@@ -9,6 +9,7 @@
 #ifndef NODE_LEADER_LEADER_H
 #define NODE_LEADER_LEADER_H
 
+#include "node/eval/eval.h"
 #include "node/machine/oom.h"
 #include "node/replica/replica.h"
 
@@ -46,6 +47,12 @@ struct leader_events {
     /* Like replica_events.listeners, but messages are only counted. */
     const struct command_events *(*listeners)(void *ctx);
     void (*caught)(void *ctx, struct bytes error); /* as in struct eval_host */
+    /* A script has run a command. The callback must not use the store. */
+    void (*called)(void *ctx, const struct eval_call *call);
+    /* A trial has run the reads of a request, which no entry will repeat. */
+    void (*looked_up)(void *ctx, const struct command_env *env);
+    /* eval_host.track, for a write of this node. */
+    void (*track)(void *ctx, uint64_t request_id, struct bytes key);
 };
 
 /* events is copied. NULL: out of memory. */

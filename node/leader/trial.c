@@ -49,6 +49,37 @@ static void caught(void *ctx, struct bytes error)
     }
 }
 
+static void called(void *ctx, const struct eval_call *call)
+{
+    struct leader *l = ctx;
+    if (l->events.called != NULL) {
+        l->events.called(l->events.ctx, call);
+    }
+}
+
+static bool track(void *ctx, const struct proposal *request, struct bytes key)
+{
+    struct leader *l = ctx;
+    if (request->origin == l->id && l->events.track != NULL) {
+        l->events.track(l->events.ctx, request->request_id, key);
+    }
+    return request->origin == l->id;
+}
+
+static void report_lookups(struct leader *l, const struct command_env *env)
+{
+    if (l->events.looked_up != NULL) {
+        l->events.looked_up(l->events.ctx, env);
+    }
+}
+
+static void start_time_limit(void *ctx)
+{
+    struct leader *l = ctx;
+    l->trial.end_us = machine_pace(l->machine) +
+                      (uint64_t)l->options.script_timeout_ms * 1000;
+}
+
 /* Warn the followers before a command that cannot pause for long. If they are
  * warned already, only extend the warning. Otherwise pause the trial, which
  * lets the event loop send the warning. */
@@ -144,14 +175,14 @@ static bool run_killable(struct leader *l, const struct proposal *p,
     struct trial *t = &l->trial;
     uint64_t from_us = node_io_now_us(l->io);
     bool more;
-    t->is_killed = false;
+    t->is_killed = t->is_stopped = false;
     t->runs_script = proposal_calls(p, COMMAND_TRIAL);
     more = eval_run(t->eval, p, env, host, effects);
     if (t->runs_script && l->events.tried != NULL) {
         l->events.tried(l->events.ctx, p, node_io_now_us(l->io) - from_us);
     }
     t->runs_script = false;
-    if (!t->is_killed) {
+    if (!t->is_killed || eval_has_cut(t->eval)) {
         return more;
     }
     *effects = (struct effects){
@@ -173,6 +204,9 @@ static bool try_and_replace(struct leader *l, size_t i,
         .log = log_script,
         .expect_stall = expect_stall,
         .caught = caught,
+        .called = called,
+        .track = track,
+        .restart = start_time_limit,
         .memory = memory_in_trial(l),
         .lua_bytes_max = l->options.script_memory_max,
         .token_bytes_max = l->options.token_memory_max,
@@ -187,8 +221,7 @@ static bool try_and_replace(struct leader *l, size_t i,
     env->limits = p->level > LEVEL_MIN ? &limits : env->version->limits;
     env->events =
         l->events.listeners != NULL ? l->events.listeners(l->events.ctx) : NULL;
-    t->end_us = machine_pace(l->machine) +
-                (uint64_t)l->options.script_timeout_ms * 1000;
+    start_time_limit(l);
     more = run_killable(l, p, env, &host, &effects);
     env->limits = env->version->limits;
     if (!p->needs_trial && !eval_has_refused(t->eval)) {
@@ -199,6 +232,7 @@ static bool try_and_replace(struct leader *l, size_t i,
         pass(l, i);
         return more;
     }
+    report_lookups(l, env);
     /* The next leader continues TIME from the clock in the log. */
     env->shows_clock |= env->shown_us / 1000 > t->clock_ms;
     expiry_time_shown(l, env->shown_us);
@@ -239,6 +273,7 @@ static bool try_poll(struct leader *l, size_t i, const struct proposal *p,
         more = replace(
             l, i, p, &(struct effects){.reply = buffer_bytes(&t->reply)}, true);
         polls_note(&l->polls, p, false);
+        report_lookups(l, env);
     }
     buffer_clear(&t->reply);
     return more;
@@ -415,10 +450,10 @@ void trial_cancel(struct leader *l)
 int leader_kill_script(struct leader *l)
 {
     struct trial *t = &l->trial;
-    if (!t->runs_script || t->cancelled) {
+    if (!t->runs_script || t->cancelled || eval_is_between_scripts(t->eval)) {
         return ERR_NOTFOUND;
     }
-    t->is_killed = true;
+    t->is_killed = t->is_stopped = true;
     return 0;
 }
 

@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "node/client/blocked_early.h"
 #include "node/client/client.h"
 #include "node/client/once.h"
 #include "node/command/category.h"
@@ -12,13 +13,20 @@
 #include "node/session/queue.h"
 #include "node/session/reads.h"
 
+/* A command that the batch has taken. */
+struct member {
+    const struct command *command;
+    bool is_read, is_write; /* it ends a valid request of this kind */
+};
+
 /* The ctx of the request. */
 struct batch {
     struct buffer encoded; /* until it is proposed */
     uint64_t flags;        /* of all commands */
     uint64_t cost;         /* of the replies that have values */
     unsigned n;
-    const struct command *commands[];
+    unsigned n_writes; /* its share of stats.n_batched_writes */
+    struct member members[];
 };
 
 /* One command of a batch. */
@@ -66,9 +74,7 @@ static bool takes_batches(const struct session *session)
         s->refusal[0] != '\0' || s->clients->pause.until_ms != 0 ||
         !access_is_authenticated(session) || session_first(session) != NULL ||
         c->transaction.queue != NULL || c->watches.n > 0 || c->watches.broken ||
-        (session->tracking != NULL &&
-         (c->tracker.mode.flags & (TRACKING_OPTIN | TRACKING_YES)) !=
-             TRACKING_OPTIN) ||
+        client_tracks_next(session) ||
         (subscriber_count(&c->subscriber) > 0 && !session->resp3)) {
         return false;
     }
@@ -99,6 +105,9 @@ static bool may_join(struct session *session, const struct command *c,
     }
     if (c->code == (is_in_multi ? COMMAND_CODE_EXEC : COMMAND_CODE_MULTI)) {
         return true;
+    }
+    if (is_in_multi && (c->flags & COMMAND_TRIAL) != 0) {
+        return false; /* the reply has no place for -EXECABORT */
     }
     /* Only a PUBLISH that is alone counts the receivers on other nodes. */
     return transaction_may_batch(c) && !command_may_stall(c) &&
@@ -150,19 +159,50 @@ static uint64_t written_bytes(const struct session *session,
     return max;
 }
 
-/* Set the commands that run. They end outside a transaction. */
-static void choose_parts(struct session *session, const struct bytes *argv,
+/* Whether the request with this command is the last of its batch. The pop of a
+ * waiter must directly follow its push. A script may end its batch, and MONITOR
+ * would show the rest twice. */
+static bool ends_batch(struct session *session, const struct command *c,
+                       const struct part *p)
+{
+    struct core *s = session->core;
+
+    return (waiters_of(s)->n > 0 &&
+            blocked_may_wake(s, session->db, c, p->argc, p->argv)) ||
+           ((c->flags & COMMAND_TRIAL) != 0 &&
+            !list_is_empty(&s->clients->monitors.all));
+}
+
+/* Without reads, single requests share a commit too. */
+static bool has_reads(struct part p)
+{
+    while (advance(&p)) {
+        const struct command *c = command_find(p.argv[0]);
+
+        if (c != NULL && (c->flags & COMMAND_READ) != 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Set the commands that run. They end outside a transaction. Returns false if
+ * the requests are faster singly. */
+static bool choose_parts(struct session *session, const struct bytes *argv,
                          struct batch *b)
 {
     struct core *s = session->core;
     uint64_t work = 0, cost = 0, written = 0, flags = 0;
-    bool is_in_multi = false;
+    bool is_in_multi = false, is_last = false;
     unsigned n = 0;
 
     for (struct part p = before_first(argv); advance(&p);) {
         const struct command *c =
             command_check_form(p.argc, p.argv, &s->scratch);
 
+        if (is_last && !is_in_multi) {
+            return has_reads(before_first(argv));
+        }
         if (c == NULL || !may_join(session, c, &p, is_in_multi, &work)) {
             break;
         }
@@ -177,13 +217,15 @@ static void choose_parts(struct session *session, const struct bytes *argv,
 
             written = size > written ? size : written;
         }
-        b->commands[n++] = c;
+        is_last = is_last || ends_batch(session, c, &p);
+        b->members[n++].command = c;
         flags |= c->flags;
         is_in_multi ^= (c->flags & COMMAND_TRANSACTION) != 0;
         if (!is_in_multi) {
             *b = (struct batch){.flags = flags, .cost = cost, .n = n};
         }
     }
+    return true;
 }
 
 /* ---- the request ---- */
@@ -210,7 +252,8 @@ static uint64_t reply_cost(const struct request *r, uint64_t written)
     return ((const struct batch *)r->ctx)->cost;
 }
 
-/* Give each command its time and its failure, as if it had run alone. */
+/* Count the commands that have run, as if each had run alone. The gateway sends
+ * the others again. */
 static void delivered(const struct request *r, size_t from)
 {
     const struct batch *b = r->ctx;
@@ -219,21 +262,36 @@ static void delivered(const struct request *r, size_t from)
         resp_elements(bytes_after(buffer_bytes(&r->session->output), from));
     uint64_t us =
         r->started_us != 0 ? node_io_now_us(&s->io) - r->started_us : 0;
+    unsigned n_reads = 0, n_writes = 0;
 
     for (unsigned i = 0;
          i < b->n && rest.size > 0 && !r->session->output.failed; i++) {
-        core_calls(s, b->commands[i])->us += us;
-        if (rest.data[0] == '-') {
-            errors_count_call(core_calls(s, b->commands[i]), rest);
+        const struct member *m = &b->members[i];
+        struct service_calls *calls = core_calls(s, m->command);
+        struct bytes reply = {rest.data, resp_skip(rest, 1)};
+
+        (void)core_count_command(s);
+        calls->n++;
+        calls->us += m->is_read || m->is_write ? us : 0;
+        n_reads += m->is_read;
+        n_writes += m->is_write;
+        if (reply.data[0] == '-') {
+            core_count_error(s, reply);
+            errors_count_call(calls, reply);
         }
-        rest = bytes_after(rest, resp_skip(rest, 1));
+        rest = bytes_after(rest, reply.size);
     }
+    s->stats.n_reads += n_reads;
+    s->stats.n_writes += n_writes;
+    histogram_record_n(&s->read_us, us, n_reads);
+    histogram_record_n(&s->write_us, us, n_writes);
 }
 
 static void release(struct request *r)
 {
     struct batch *b = r->ctx;
 
+    r->core->stats.n_batched_writes -= b->n_writes;
     buffer_close(&b->encoded);
     free(b);
 }
@@ -251,25 +309,29 @@ static void add_parts(struct session *session, const struct bytes *argv,
 {
     struct core *s = session->core;
     struct part p = before_first(argv);
-    uint64_t flags = 0; /* of one request */
-    bool is_in_multi = false;
+    bool is_in_multi = false, writes = false;
 
     for (unsigned i = 0; i < b->n && advance(&p); i++) {
-        const struct command *c = b->commands[i];
+        struct member *m = &b->members[i];
+        const struct command *c = m->command;
 
-        session_used(session, c, core_count_command(s));
-        core_calls(s, c)->n++;
-        flags = c->flags | (is_in_multi ? flags : 0);
+        writes = is_in_multi ? writes || (c->flags & COMMAND_WRITE) != 0
+                             : command_call_writes(c, p.argc, p.argv);
         is_in_multi ^= (c->flags & COMMAND_TRANSACTION) != 0;
-        s->stats.n_writes += !is_in_multi && (flags & COMMAND_WRITE) != 0;
-        s->stats.n_reads +=
-            !is_in_multi &&
-            (flags & (COMMAND_READ | COMMAND_WRITE)) == COMMAND_READ;
+        if (!is_in_multi && c->code != COMMAND_CODE_PING &&
+            (c->check == NULL || c->check(p.argc, p.argv, &s->scratch))) {
+            m->is_write = writes;
+            m->is_read = !writes;
+        }
+        b->n_writes += m->is_write;
         if (!list_is_empty(&s->clients->monitors.all)) {
             monitor_show(session, c, p.argc, p.argv);
         }
         transaction_put_command(&b->encoded, c, p.argc, p.argv);
     }
+    buffer_clear(&s->scratch);
+    s->stats.n_batched_writes += b->n_writes;
+    session_used(session, b->members[b->n - 1].command, core_now_ms(s));
 }
 
 /* Takes ownership of b. */
@@ -300,13 +362,13 @@ void batch_submit(struct session *session, const struct bytes *argv)
 {
     struct buffer *reply = &session->core->scratch;
     size_t n_max = argv[0].size / sizeof(uint16_t);
-    struct batch *b =
-        takes_batches(session)
-            ? calloc(1, sizeof *b + n_max * sizeof(const struct command *))
-            : NULL;
+    struct batch *b = takes_batches(session)
+                          ? calloc(1, sizeof *b + n_max * sizeof *b->members)
+                          : NULL;
 
-    if (b != NULL) {
-        choose_parts(session, argv, b);
+    if (b != NULL && !choose_parts(session, argv, b)) {
+        free(b);
+        b = NULL;
     }
     buffer_clear(reply);
     if (b != NULL && (b->flags & COMMAND_WRITE) != 0) {

@@ -2,7 +2,8 @@
  * share a stamp and a log entry, and the replies to their reads are stored too.
  *
  * The batch ends before the first request that would fail a check, has a large
- * reply, or needs more than its log entry. The reply is one of these:
+ * reply, or needs more than its log entry. It ends after a request that may
+ * wake a blocked client. The reply is one of these:
  * - An array with one element for each command that has run, possibly none.
  * MULTI and EXEC have +OK, and the commands between them their results.
  * - An error or +DECLINED. Nothing has run, and the gateway sends the requests

@@ -118,6 +118,18 @@ static void rewrite(struct session *session, struct bytes request)
     outbox_frame(&g->outbox, LINK_REWRITE);
 }
 
+static void tracked(struct session *session, struct bytes key)
+{
+    struct guest *g = guest_of(session);
+
+    if (g->link->is_detailed) {
+        outbox_frame_rest(&g->outbox);
+        buffer_append(&session->output, key.data, key.size);
+        outbox_frame(&g->outbox, LINK_TRACKED);
+        session_output_added(session);
+    }
+}
+
 static void pop_waiting(struct guest *g)
 {
     struct guests *all = guests_of(g->session->core);
@@ -493,7 +505,8 @@ static void guest_open(struct link *l, const struct link_head *h,
                               .replied = replied,
                               .pushed = l->is_extended ? pushed : NULL,
                               .messages = messages,
-                              .rewrite = rewrite};
+                              .rewrite = rewrite,
+                              .tracked = tracked};
     list_append(&guests_on(l)->guests, &g->guest_link);
     guests_of(s)->n_clients++;
     session_set_relay(g->session, &g->relay);

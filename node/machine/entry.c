@@ -114,3 +114,8 @@ void machine_apply(struct machine *m, const struct proposal *p,
         work_at_once(m, MACHINE_APPLYING, run, end);
     }
 }
+
+const struct command_env *machine_applied_env(const struct machine *m)
+{
+    return &m->entry.env;
+}

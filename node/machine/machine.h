@@ -153,6 +153,8 @@ void machine_advance_clock(struct machine *m, uint64_t clock_ms);
 void machine_apply(struct machine *m, const struct proposal *p,
                    const struct command_events *events,
                    machine_applied_cb *done, void *ctx);
+/* The environment of the entry that was applied last, for its counters. */
+const struct command_env *machine_applied_env(const struct machine *m);
 
 /* ---- tasks: long work outside the log ---- */
 

@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "node/admin/admin.h"
+#include "node/client/blocked_early.h"
 #include "node/client/client.h"
 #include "node/client/login.h"
 #include "node/report/cluster.h"
@@ -146,6 +147,29 @@ static void on_caught(void *ctx, struct bytes error)
     errors_count(&s->stats, error);
 }
 
+static void on_called(void *ctx, const struct eval_call *call)
+{
+    struct core *s = ctx;
+    s->stats.n_commands++;
+    core_calls(s, call->command)->n++;
+    core_calls(s, call->command)->n_failed += call->has_failed;
+    if (!list_is_empty(&s->clients->monitors.all)) {
+        monitor_show_call(s, call);
+    }
+}
+
+static void on_looked_up(void *ctx, const struct command_env *env)
+{
+    struct core *s = ctx;
+    s->stats.n_hits += env->n_hits;
+    s->stats.n_misses += env->n_misses;
+}
+
+static void on_track(void *ctx, uint64_t request_id, struct bytes key)
+{
+    tracking_script_read(ctx, request_id, key);
+}
+
 static const struct command_events *on_trial_listeners(void *ctx)
 {
     return publish_events(ctx, true);
@@ -162,7 +186,8 @@ int service_new(const struct service_options *options, const struct node_io *io,
         core_init(&service->core, io,
                   &(struct leader_events){&service->core, on_may_skip_log,
                                           on_unlogged, on_tried,
-                                          on_trial_listeners, on_caught},
+                                          on_trial_listeners, on_caught,
+                                          on_called, on_looked_up, on_track},
                   local, local_ctx) != 0) {
         free(service);
         return ERR_NOMEM;
@@ -174,7 +199,7 @@ int service_new(const struct service_options *options, const struct node_io *io,
     (void)access_set_passwords(s, &(const struct passwords){.first = ""});
     operation_init(s);
     features_init(s);
-    forward_init(s, tally_settle, features_proposed);
+    forward_init(s, tally_settle, features_proposed, blocked_early_added);
     *out = service;
     return 0;
 }
@@ -255,6 +280,10 @@ static void on_applied(void *ctx, uint64_t index, uint64_t term,
             upgrade_reached(s, p->level);
             p = NULL; /* it has no client */
         }
+        if (p != NULL && p->kind == PROPOSAL_TRANSACTION &&
+            p->origin == s->self_id) {
+            on_looked_up(s, machine_applied_env(s->machine));
+        }
         features_applied(s, index, p, reply);
         forward_applied(s, index, term, p, reply);
         upgrade_poll(s);
@@ -262,6 +291,11 @@ static void on_applied(void *ctx, uint64_t index, uint64_t term,
             login_users_changed(s, false);
         }
         session_store_returned(s);
+        /* Waiters see each entry alone, also if several are committed at once.
+         */
+        if (s->held && waiter_any_marked(waiters_of(s))) {
+            blocked_serve(s);
+        }
         advance_all(s);
     }
 }
@@ -420,7 +454,7 @@ uint64_t service_n_reads(const struct service *service)
 
 uint64_t service_n_writes(const struct service *service)
 {
-    return service->core.stats.n_writes;
+    return service->core.stats.n_writes + service->core.stats.n_batched_writes;
 }
 
 uint64_t service_pending_writes(const struct service *service)

@@ -231,6 +231,7 @@ static void submit_queued(struct session *session,
     bool now = write && session->requests.unstarted == NULL &&
                s->replica != NULL && !s->stopping && forward_has_ids(s) &&
                !reply_turn_may_delay(s, command) &&
+               !wake_delays(session, true) &&
                session_write_may_pass(session, returns_value);
     struct request *r =
         request_new(session, command, write ? REQUEST_WRITE : REQUEST_READ,
@@ -348,6 +349,9 @@ static const struct command *check(struct session *session, uint32_t argc,
         !c->check(argc, argv, reply)) {
         core_calls(s, c)->n++;
         core_calls(s, c)->n_failed++;
+        if (!list_is_empty(&s->clients->monitors.all)) {
+            monitor_show(session, c, argc, argv);
+        }
         core_note_missing(s, argc, argv);
         return NULL;
     }

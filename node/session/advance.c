@@ -53,7 +53,8 @@ bool session_start(struct session *session, struct request *r, uint32_t argc,
                    const struct bytes *argv)
 {
     struct core *s = session->core;
-    if (s->replica == NULL || s->stopping) {
+    if (s->replica == NULL || s->stopping ||
+        wake_delays(session, r->kind != REQUEST_READ)) {
         return false;
     }
     if (r->kind == REQUEST_READ) {

@@ -284,4 +284,5 @@ void core_reset_stats(struct core *s)
     s->stats.pending_bytes = old.pending_bytes;
     s->stats.transaction_bytes = old.transaction_bytes;
     s->stats.queued_bytes = old.queued_bytes;
+    s->stats.n_batched_writes = old.n_batched_writes;
 }

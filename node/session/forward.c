@@ -52,10 +52,11 @@ static void start_epoch(struct core *s)
 }
 
 void forward_init(struct core *s, forward_settle_cb *settle,
-                  forward_proposed_cb *proposed)
+                  forward_proposed_cb *proposed, forward_wakes_cb *wakes)
 {
     s->forward.settle = settle;
     s->forward.proposed = proposed;
+    s->forward.wakes = wakes;
     start_epoch(s);
     s->forward.window_bytes = FORWARD_WINDOW_MAX;
 }
@@ -215,6 +216,7 @@ int forward_add(struct core *s, struct request *request, struct proposal *p)
     w->follows_reads =
         request->session != NULL && request->session->requests.n_reads > 0;
     request_set_write_id(request, s->forward.end_id++);
+    w->wakes = s->n_listeners > 0 && s->forward.wakes(s, w, p);
     return 0;
 }
 
@@ -228,6 +230,7 @@ int forward_add_own(struct core *s, struct proposal *p,
     if (rv == 0) {
         request_count(r, forward_slot(s, r->write_id)->size);
         request_set_ctx(r, ctx, false);
+        s->forward.own_id = r->write_id;
         *out = r;
     } else if (r != NULL) {
         request_free(r);

@@ -38,6 +38,7 @@ struct write {
     bool recalled;
     /* Its session had unanswered reads when the write was added. */
     bool follows_reads;
+    bool wakes;  /* see forward_wakes_cb */
     bool shared; /* payload may have other references: do not modify it */
 };
 
@@ -48,6 +49,10 @@ typedef bool forward_settle_cb(struct request *r, bool may_wait);
 /* Called while there are listeners, when this node has accepted its own write
  * as the leader. It may add writes, which invalidates w. */
 typedef void forward_proposed_cb(struct core *s, const struct write *w);
+/* Called while there are listeners, for a new write and its proposal. Returns
+ * whether the write may give elements to a blocked client. */
+typedef bool forward_wakes_cb(struct core *s, const struct write *w,
+                              const struct proposal *p);
 
 /* The ring holds the writes first_id .. end_id - 1. Those below next_id were
  * sent in sent_term to the node sent_to; the others are not sent yet. */
@@ -62,6 +67,7 @@ struct forward {
     uint64_t write_hold_ms; /* send nothing before this time */
     uint64_t applied_term;  /* highest term of an applied entry */
     uint64_t stamped_id;    /* id of the latest write of a gateway; 0: none */
+    uint64_t own_id;        /* the same for forward_add_own */
     /* A write waits because the low 32 bits of the ids are used up. New ids
      * begin when the ring is empty. */
     bool id_wait;
@@ -70,10 +76,11 @@ struct forward {
     struct busy busy;
     forward_settle_cb *settle;
     forward_proposed_cb *proposed;
+    forward_wakes_cb *wakes;
 };
 
 void forward_init(struct core *s, forward_settle_cb *settle,
-                  forward_proposed_cb *proposed);
+                  forward_proposed_cb *proposed, forward_wakes_cb *wakes);
 void forward_close(struct core *s);
 /* Queue a write. p is borrowed; its origin and request_id are set. Sets
  * request->write_id. Errors: ERR_NOMEM; ERR_TOOBIG; ERR_AGAIN no ids are free,

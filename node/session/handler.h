@@ -80,8 +80,7 @@ struct handler {
     /* Run the command even while a script, a log entry or a long read is paused
      * halfway. The callbacks must then not use machine_store. */
     bool passes_work;
-    /* The request stands for several commands; `delivered` counts their time.
-     */
+    /* The request stands for several commands; `delivered` counts them. */
     bool has_parts;
     bool pushes; /* Send the command's replies even after CLIENT REPLY OFF. */
 };

@@ -44,6 +44,8 @@ struct relay {
     /* Give the gateway the command, in RESP, that it must send instead of the
      * session's first request if it repeats that request after a failover. */
     void (*rewrite)(struct session *session, struct bytes request);
+    /* Report a key that the client may cache, although no request names it. */
+    void (*tracked)(struct session *session, struct bytes key);
 };
 
 #endif

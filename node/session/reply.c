@@ -235,6 +235,9 @@ static bool passes_machine(const struct request *r)
 static void count_errors(const struct request *r, struct bytes reply)
 {
     struct core *s = r->core;
+    if (r->handler != NULL && r->handler->has_parts) {
+        return;
+    }
     if (reply.size > 0 && reply.data[0] == '-') {
         core_count_error(s, reply);
         if (r->command != NULL) {

@@ -421,8 +421,10 @@ static void count_time(const struct request *r)
     struct core *s = r->core;
     if (r->started_us != 0 && r->kind != REQUEST_LATER) {
         uint64_t us = s->io.now_us(s->io.ctx) - r->started_us;
-        histogram_record(r->kind == REQUEST_WRITE ? &s->write_us : &s->read_us,
-                         us);
+        if (r->handler == NULL || !r->handler->has_parts) {
+            histogram_record(
+                r->kind == REQUEST_WRITE ? &s->write_us : &s->read_us, us);
+        }
         request_took(r, us);
     }
 }

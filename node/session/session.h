@@ -16,6 +16,7 @@
 #include "node/session/relay.h"
 #include "node/session/reply_space.h"
 #include "node/session/request.h"
+#include "node/session/wake.h"
 #include "util/list.h"
 
 enum { SESSION_ADDRESS_MAX = 80 };
@@ -58,6 +59,7 @@ struct session {
     struct buffer output; /* any file may append to it */
     struct reply_progress reply_progress;
     struct request_queue requests;
+    struct wake wake;
     /* Size of the request that session_admit last refused, which the client's
      * connection still holds; or 0. */
     uint64_t next_bytes;

@@ -126,7 +126,9 @@ enum link_down_kind {
     LINK_PIECE_TAKEN, /* extended: confirms number bytes of LINK_PIECE_UP */
     /* Detailed: precedes the first status, and answers a ping after a change.
      * Number: the node's --client-idle-timeout-ms. */
-    LINK_OPTIONS
+    LINK_OPTIONS,
+    /* Detailed: an undeclared key that a script of the client has read. */
+    LINK_TRACKED
 };
 
 enum link_closed_flag { LINK_REPLIES_LOST = 1 };

@@ -102,6 +102,49 @@ class Batches(unittest.TestCase):
             self.send_batch(middle)
             self.assertEqual([w.call('EXEC') for w in watchers.values()], [None, ['OK']])
 
+    def test_script_at_its_time_limit_runs_once_and_fails_alone(self):
+        self.node.call('CONFIG', 'SET', 'script-timeout-ms', 50)
+        endless = 'redis.call("DEL", "a") while 1 do end'
+        self.client.send(['INCR', 'a'], ['GET', 'a'], ['EVAL', endless, 0], ['INCR', 'a'])
+        self.assertRegex(repr([self.client.receive() for _ in range(4)]),
+                         r"^\[1, '1', Refusal.*time limit.*, 2]$")
+        self.assertEqual(self.gateway.metric('batches_total'), 1)
+        self.node.stop()
+        self.assertEqual(self.node.logged().count('script_log'), 1)
+
+    def test_scripts_share_no_limit_of_size(self):
+        self.node.stop()
+        self.node.start('--request-bytes-max', '1m')
+        until(lambda: self.client.call('SET', 'old', 2))
+        append = 'return redis.call("APPEND", ARGV[1], string.rep("x", 400000))'
+        self.client.send(['GET', 'a'], *(['EVAL', append, 0, key] for key in 'abcde'))
+        self.assertEqual([self.client.receive() for _ in range(6)], [None] + 5 * [400000])
+        self.assertGreater(self.gateway.metric('batches_total'), 0)
+
+    def test_pipelined_pushes_share_a_log_write_with_their_pops(self):
+        workers = [self.connect() for _ in range(8)]
+        for i, worker in enumerate(workers):
+            worker.send(['BRPOP', 'urgent', 'jobs', 0])
+            until(lambda n=i + 1: int(self.node.info()['blocked_clients']) == n)
+        before = int(self.node.info()['log_frames'])
+        self.client.send(*(['LPUSH', 'jobs', i] for i in range(8)))
+        self.assertEqual([self.client.receive() for _ in workers], 8 * [1])
+        self.assertEqual([int(worker.receive()[1]) for worker in workers], [*range(8)])
+        self.assertLess(int(self.node.info()['log_frames']) - before, 8)
+
+    def test_waiter_takes_from_the_key_that_gets_a_job_first(self):
+        push = ['EVAL', 'return redis.call("LPUSH", "urgent", 1)', 0]
+        for port in self.gateway.port, self.node.port:
+            for first in ['LPUSH', 'urgent', 20000 * 'x'], push, ['RPOPLPUSH', 'bulk2', 'urgent']:
+                with Connection(port) as producer, Connection(port) as worker:
+                    producer.call('DEL', 'urgent', 'bulk')
+                    producer.call('LPUSH', 'bulk2', 1)
+                    worker.send(['BRPOP', 'urgent', 'bulk', 0])
+                    until(lambda: self.node.info()['blocked_clients'] == '1')
+                    producer.send(first, ['LPUSH', 'bulk', 1])
+                    self.assertEqual(worker.receive()[0], 'urgent')
+                    self.assertEqual([int(producer.receive()) for _ in range(2)], [1, 1])
+
 
 if __name__ == '__main__':
     unittest.main()

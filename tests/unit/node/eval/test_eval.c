@@ -129,7 +129,7 @@ static void execute(struct fixture *f, struct proposal *p)
     p->level = f->limits != NULL ? LEVEL_MAX : p->level;
     p->resp3 = f->resp3;
     p->trial = (struct proposal_trial){bytes_of(f->user), bytes_of(f->token),
-                                       1000, f->fingerprint};
+                                       1000, f->fingerprint, false};
     block = proposal_encode(p, &size);
     if (needs_trial) {
         void *request = block;
