@@ -163,6 +163,7 @@ endforeach()
 foreach(name btrfs command_cost engine kill large lives power transactions)
   set(options_test_${name} DISK)
 endforeach()
+node_test(cluster/grouping ${CMAKE_CURRENT_SOURCE_DIR}/grouping/grouping.py ${ctl} ${node})
 set(options_test_silent_leader DEFAULT_TIMEOUT)
 # Each cluster/test_<topic>.py takes the paths of concordctl and concordkv.
 file(GLOB cluster_scripts CONFIGURE_DEPENDS cluster/test_*.py)

@@ -1,0 +1,169 @@
+#!/usr/bin/python3
+"""Grouping changes only speed: random programs give the same results in three ways.
+
+Each runs in pipelines through a gateway, request by request at a node, and on Redis. The test
+compares replies, jobs of waiting workers, messages, invalidations, data, INFO and MONITOR."""
+import argparse
+import collections
+import itertools
+import random
+import sys
+import time
+from pathlib import Path
+
+from programs import CALL, LARGE, generate
+from redis_data import Redis
+from testbed import Cluster, Gateway, expect, until
+from ways import Client, Grouped, Singly
+
+# What the next three functions allow. The manual has the same sentences.
+ALLOWED = [
+    'The error after `SCRIPT KILL` has another text.',
+    '`INFO` counts a command, and `MONITOR` shows it, when it arrives: also if it then blocks, or '
+    'its transaction does not run.',
+    'A waiting `XREAD` counts a hit when it wakes.',
+    'A cache can get more invalidations, but gets none for an `LTRIM` that removes nothing.',
+    'After a failover, `PUBLISH` can return 0, and the counters are those of another node.']
+MANUAL = Path(__file__).resolve().parents[2] / 'docs' / 'DIFFERENCES.md'
+
+
+def needed_invalidations(seen, real):
+    """Return `seen` with only the invalidations that Redis has sent too."""
+    trimmed = {command[-3] for command, _ in real['replies'] if 'LTRIM' in command}
+    return seen | {'invalidated': [[key for key in keys if key in got or key in trimmed]
+                                   for got, keys in zip(seen['invalidated'], real['invalidated'])]}
+
+
+def beside_redis(round_, alone, real):
+    """Return both results without the differences that are allowed between them."""
+    alone, real = dict(alone), dict(real)
+    waits = [wait[0].lower() for part in round_.parts.values() for wait in part.waits]
+    hits, misses = alone['hits and misses']
+    hits -= sum(name == 'xread' and job is not None for name, job in zip(waits, alone['jobs']))
+    alone['hits and misses'] = [hits, misses]
+    real['calls'] = [row for row in real['calls'] if row[0] not in waits]
+    if any(command in (['EXEC'], ['DISCARD']) and not isinstance(reply, list)
+           for command, reply in real['replies']):
+        real = {aspect: real[aspect] for aspect in real.keys() - {'calls', 'monitor'}}
+    for seen in alone, real:
+        seen['replies'] = [(command, 'killed' if 'SCRIPT KILL' in str(reply) else reply)
+                           for command, reply in seen['replies']]
+    return {'alone': alone, 'Redis': real}
+
+
+def through_failover(seen, wanted):
+    """Return `seen` without the differences that a failover may cause."""
+    def counted(command, got, right):
+        return right if 'PUBLISH' in command and got == 0 else got
+
+    replies, queued = [], []
+    for (command, got), (_, right) in zip(seen['replies'], wanted['replies']):
+        is_run = command == ['EXEC'] and isinstance(got, list) and len(got) == len(right or [])
+        replies.append((command, [*map(counted, queued, got, right)] if is_run
+                        else counted(command, got, right)))
+        queued = [*queued, command] if got == 'QUEUED' else []
+    return seen | {'replies': replies}
+
+
+def differences(ways):
+    """Yield the first difference in each aspect that both ways have."""
+    (name, seen), (other, wanted) = ways.items()
+    for aspect in sorted(seen.keys() & wanted.keys()):
+        pairs = itertools.zip_longest(seen[aspect], wanted[aspect], fillvalue='nothing')
+        for got, right in itertools.islice((p for p in pairs if p[0] != p[1]), 1):
+            yield f'{aspect}: {name} {got}, but {other} {right}'
+
+
+class Test:
+    def __init__(self, cluster, single, failovers):
+        self.cluster, self.node, self.failovers = cluster, single.nodes[0], failovers
+        self.leader, self.done = cluster.leader(), collections.Counter()
+        until(lambda: all(int(n.info()['feature_level']) >= 6 for n in (self.leader, self.node)))
+        self.gateway = Gateway(cluster)
+        until(lambda: self.gateway.call('SET', 'session', 'open'))
+        self.redis = cluster.enter_context(
+            Redis(cluster.dir, 'logfile log', 'busy-reply-threshold 1'))
+        self.redis.log = self.redis.dir / 'log'
+
+    def check_follower(self):
+        """Programs use the leader, but a script's keys are also tracked for other nodes."""
+        follower = next(node for node in self.cluster.nodes if node is not self.leader)
+        until(lambda: int(follower.info()['feature_level']) >= 6)
+        with Client(follower.port, 'HELLO', 3) as cache:
+            cache.many([['CLIENT', 'TRACKING', 'ON'], ['EVAL_RO', CALL, 0, 'GET', 'computed']])
+            self.leader.call('SET', 'computed', 1)
+            cache.call('DBSIZE')
+            expect(cache.pushes == [['invalidate', ['computed']]], f'pushes: {cache.pushes}')
+
+    def check_failover(self):
+        """A gateway invalidates a script's keys by name when it loses its node."""
+        with Client(self.gateway.port, 'HELLO', 3) as cache:
+            cache.many([['CLIENT', 'TRACKING', 'ON'], ['EVAL_RO', CALL, 0, 'GET', 'computed']])
+            self.fail_over(0)
+            cache.call('DBSIZE')
+            expect(cache.pushes == [['invalidate', ['computed']]], f'pushes: {cache.pushes}')
+
+    def fail_over(self, delay_s):
+        time.sleep(delay_s)
+        old = self.leader
+        old.kill()
+        others = [node for node in self.cluster.nodes if node is not old]
+        until(lambda: others[0].call('SPUBLISH', 'nobody', '') == 0, 'another node leads')
+        self.leader = self.cluster.start().leader()
+        return self.leader
+
+    def check(self, seed):
+        """Return whether the program of this seed has shown no difference."""
+        dice = random.Random(seed)
+        with (Grouped(self.gateway.port, self.leader) as gateway,
+              Singly(self.node.port, self.node) as node,
+              Singly(self.redis.port, self.redis) as redis):
+            for round_ in generate(seed):
+                fails = self.failovers and round_.allows_failover() and dice.random() < 0.2
+                gateway.fault = fails and (lambda: self.fail_over(dice.random() ** 2 * 0.002))
+                grouped, alone, real = (way.run(round_) for way in (gateway, node, redis))
+                grouped, alone = (needed_invalidations(seen, real) for seen in (grouped, alone))
+                grouped = through_failover(grouped, alone) if fails else grouped
+                found = [*differences({'grouped': grouped, 'alone': alone}),
+                         *differences(beside_redis(round_, alone, real))]
+                self.done.update(requests=len(real['replies']), kills=round_.count_endless(),
+                                 jobs=sum(job is not None for job in real['jobs']),
+                                 failovers=int(fails))
+                if found:
+                    print('\n  '.join([f'seed {seed}: {round_}', *found]).replace(LARGE, '...'))
+                    return False
+        return True
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument('programs', nargs=2, type=Path, help='concordctl and concordkv')
+    parser.add_argument('--seed', type=int, default=1, help='the first seed')
+    parser.add_argument('--runs', type=int, default=30, help='the least number of seeds')
+    parser.add_argument('--seconds', type=int, default=0, help='the least duration')
+    parser.add_argument('--failovers', action='store_true', help='kill leaders during pipelines')
+    args = parser.parse_args()
+    expect(''.join(f'- {line}\n' for line in ALLOWED) in MANUAL.read_text(),
+           f'{MANUAL} has another list of differences')
+    programs = [str(path.resolve()) for path in args.programs]
+    options = ['--script-timeout-ms', '1m', '--request-timeout-ms', '1m',
+               '--election-timeout-min-ms', '1m']
+    with Cluster(*programs, 3, *options) as cluster, Cluster(*programs, 1, *options) as single:
+        test = Test(cluster.start(), single.start(), args.failovers)
+        end, done = time.monotonic() + args.seconds, test.done
+        while done['seeds'] < args.runs or (time.monotonic() < end and not done['failed']):
+            done.update(failed=int(not test.check(args.seed + done['seeds'])), seeds=1)
+            if done['seeds'] % 200 == 0:
+                print(dict(done), flush=True)
+        done['batches'] = test.gateway.metric('batches_total')
+        print(dict(done))
+        test.check_follower()
+        test.check_failover()
+    needed = ['batches', 'jobs', 'kills'] + ['failovers'] * args.failovers
+    expect(done['seeds'] < parser.get_default('runs') or all(done[name] for name in needed),
+           f'the run is invalid without {", ".join(needed)}')
+    return done['failed'] > 0
+
+
+if __name__ == '__main__':
+    sys.exit(main())

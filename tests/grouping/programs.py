@@ -1,0 +1,117 @@
+"""Random programs for grouping.py.
+
+A program is a list of rounds. In a round, each of two teams lets its workers wait, fills its cache,
+and sends one pipeline. The teams use different keys, so the result is the same in any order."""
+import dataclasses
+import random
+
+TEAMS = 'red', 'blue'
+N_ROUNDS, N_WORKERS = 6, 4
+LARGE = 'x' * 20000  # too large for an early pop
+ENDLESS = ['EVAL', 'redis.log(redis.LOG_WARNING, "endless begins") while true do end', 0]
+CALL = 'return redis.call(unpack(ARGV))'
+SCRIPTS = [CALL, CALL, 'return type(redis.pcall(unpack(ARGV)))',
+           'redis.call(unpack(ARGV)) return redis.error_reply("OWN failure")',
+           'redis.call(unpack(ARGV)) error("raised")']
+
+# L is a list, S a string, K either; Z, X and H are a sorted set, a stream and a hash. N is a new
+# number, and V a new value. No worker waits for the list D.
+PUSHES = ['LPUSH L V', 'RPUSH L V', 'RPUSH L V', 'LPUSH L V V V', 'ZADD Z N V', 'XADD X N f V',
+          'LMOVE D L LEFT RIGHT', 'RENAME D L', 'XADD X * f V']
+WRITES = ['SET S N', 'SET S V NX', 'INCR S', 'APPEND S V', 'DEL K', 'EXPIRE K 100000', 'LPOP L',
+          'LTRIM L 0 0', 'RPUSH D V V', 'ZPOPMAX Z', 'HSET H f V', 'HDEL H f', 'PUBLISH S V',
+          'MSET S N S N', 'SET S V EX never', 'HINCRBY H f 1']
+READS = ['GET S', 'GET K', 'MGET S S', 'EXISTS K K', 'LLEN L', 'LRANGE L 0 -1', 'ZCARD Z', 'XLEN X',
+         'HGETALL H', 'TYPE K', 'STRLEN S', 'LLEN D']
+ODD = ['PING', 'GET', 'ECHO V', 'EVALSHA ' + 40 * '0' + ' 0']
+WAITS = ['BRPOP L 0', 'BLPOP L L 0', 'BRPOP L L 0', 'BRPOP L L 0', 'BLMOVE L D LEFT RIGHT 0',
+         'BLMPOP 0 2 L L LEFT COUNT 2', 'BZPOPMIN Z 0', 'XREAD BLOCK 0 STREAMS X $',
+         'XREADGROUP GROUP g c COUNT 1 BLOCK 0 STREAMS X >']
+KEYS = {'L': ['urgent', 'bulk'], 'S': ['s1', 's2'], 'K': ['urgent', 'bulk', 's1', 's2'],
+        'D': ['done'], 'Z': ['z'], 'X': ['x'], 'H': ['h']}
+
+
+@dataclasses.dataclass
+class Part:
+    """What one team does in a round."""
+    before: list
+    waits: list
+    cached: list
+    sender: str  # resp2, resp3 or cache
+    pipeline: list
+
+
+@dataclasses.dataclass
+class Round:
+    parts: dict
+    is_monitored: bool
+    notifies: bool
+
+    def count_endless(self):
+        return sum(part.pipeline.count(ENDLESS) for part in self.parts.values())
+
+    def allows_failover(self):
+        """A failover can reorder waiters, restart a script, and lose its undeclared keys."""
+        return not self.count_endless() and not any(
+            part.waits or (part.sender == 'cache' and any(c[0] == 'EVAL' for c in part.pipeline))
+            for part in self.parts.values())
+
+
+class Team:
+    def __init__(self, name, dice):
+        self.name, self.dice, self.number = name, dice, 0
+
+    def word(self, word):
+        self.number += 1
+        if word in KEYS:
+            return f'{self.name}:{self.dice.choice(KEYS[word])}'
+        if word == 'V':
+            return f'v{self.number}' + LARGE * (self.dice.random() < 0.04)
+        return str(self.number) if word == 'N' else word
+
+    def command(self, forms):
+        return [self.word(word) for word in self.dice.choice(forms).split()]
+
+    def call(self, forms, share):
+        """Return a command, or with the probability `share` a script that runs it."""
+        form = self.dice.choice(forms)
+        words = self.command([form])
+        if form in ODD or self.dice.random() >= share:
+            return words
+        declares = form in PUSHES or self.dice.random() < 0.5
+        keys = [word for word in words if declares and word.startswith(self.name)]
+        return ['EVAL', self.dice.choice(SCRIPTS), len(keys), *keys, *words]
+
+    def pipeline(self):
+        dice, commands = self.dice, []
+        forms = dice.choice([PUSHES, PUSHES + WRITES, PUSHES + READS, WRITES + READS,
+                             2 * PUSHES + WRITES + READS + ODD])
+        share = dice.choice([0, 0, 0.2, 0.6])
+        for _ in range(dice.randint(2, 14)):
+            if dice.random() < 0.12:
+                queued = [self.call(forms, share) for _ in range(dice.randint(0, 4))]
+                commands += [self.command(['WATCH K'])] * (dice.random() < 0.15)
+                commands += ['MULTI'], *queued, [dice.choice(9 * ['EXEC'] + ['DISCARD'])]
+            elif dice.random() < 0.03 * share:
+                commands.append(ENDLESS)
+            else:
+                commands.append(self.call(forms, share))
+        return commands
+
+    def part(self, has_waits):
+        waits = [self.command(WAITS) for _ in range(has_waits * self.dice.randint(1, N_WORKERS))]
+        before = [['DEL', *(f'{self.name}:{key}' for key in ('urgent', 'bulk', 'z', 'x'))],
+                  self.command(['XGROUP CREATE X g $ MKSTREAM']), self.command(['RPUSH D V']),
+                  self.command(['XGROUP CREATECONSUMER X g c'])]
+        cached = [self.call(READS, 0.3) for _ in range(self.dice.randint(0, 3))]
+        sender = self.dice.choice(3 * ['resp2', 'resp3'] + ['cache'])
+        return Part(before * has_waits, waits, cached, sender, self.pipeline())
+
+
+def generate(seed):
+    dice = random.Random(seed)
+    teams = [Team(name, dice) for name in TEAMS]
+    for _ in range(N_ROUNDS):
+        has_waits = dice.random() < 0.5
+        yield Round({team.name: team.part(has_waits) for team in teams},
+                    is_monitored=dice.random() < 0.3, notifies=dice.random() < 0.7)

@@ -1,0 +1,195 @@
+"""Runs the rounds of programs.py on a server, and returns all that clients and operators see."""
+import contextlib
+import re
+import select
+import socket
+import time
+
+from programs import ENDLESS, N_WORKERS, TEAMS
+from testbed import WAIT_S, Connection, Failure, Refusal, until
+
+# The commands with which this file controls a round.
+OWN = 'info', 'config', 'client', 'script', 'spublish', 'time'
+CONTENTS = ['GET s1', 'GET s2', 'LRANGE urgent 0 -1', 'LRANGE bulk 0 -1', 'LRANGE done 0 -1',
+            'ZRANGE z 0 -1', 'XRANGE x - +', 'XPENDING x g', 'HGETALL h']
+
+
+def soon(condition, what):
+    """Like testbed.until, for waits that take microseconds."""
+    end = time.monotonic() + WAIT_S
+    while not condition():
+        if time.monotonic() > end:
+            raise Failure(f'waited {WAIT_S} s until {what}')
+        time.sleep(0.0003)
+
+
+class Client(Connection):
+    """Also reads RESP3, and collects its pushes. An error is a text that begins with '-'."""
+
+    def __init__(self, port, *first):
+        super().__init__(port)
+        self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        self.pushes = []
+        if first:
+            self.call(*first)
+
+    def receive(self):
+        kind = self.input.peek(1)[:1]
+        if kind not in (b'>', b'%', b'_', b','):
+            reply = super().receive()
+            if isinstance(reply, str) and re.fullmatch(r'\d{13}-\d+', reply):
+                return 'an id from the clock'
+            return f'-{reply}' if isinstance(reply, Refusal) else reply
+        text = self.input.readline()[1:-2].decode()
+        if kind == b'%':
+            return {self.receive(): self.receive() for _ in range(int(text))}
+        if kind == b'>':
+            self.pushes.append([self.receive() for _ in range(int(text))])
+            return self.receive()
+        return float(text) if text else None
+
+    def many(self, commands):
+        self.send(*commands)
+        return [self.receive() for _ in commands]
+
+
+def team_of(text):
+    return next((team for team in TEAMS if f'{team}:' in text), '')
+
+
+class Singly(contextlib.ExitStack):
+    """Sends each request when the one before it and the pops that it causes are complete.
+    Clients use `port`. The operator uses `server`, which has a port and a log."""
+
+    def __init__(self, port, server):
+        super().__init__()
+
+        def connect(*first):
+            return self.enter_context(Client(port, *first))
+
+        self.connect = connect
+        self.senders = {team: {'resp2': connect(), 'resp3': connect('HELLO', 3)} for team in TEAMS}
+        self.workers = {team: [connect() for _ in range(N_WORKERS)] for team in TEAMS}
+        self.subscriber = connect('PSUBSCRIBE', '*')
+        self.waiting = {}  # the id of each worker that has sent its command
+        self.use(server)
+        self.admin.call('FLUSHALL')
+
+    def use(self, server):
+        self.server, self.admin = server, self.enter_context(Client(server.port))
+        self.log = self.enter_context(server.log.open())
+        self.log.seek(0, 2)
+
+    def info(self, *sections):
+        lines = self.admin.call('INFO', *sections).splitlines()
+        return dict(line.split(':', 1) for line in lines if ':' in line)
+
+    def await_pops(self):
+        """This write follows the pops in the log."""
+        if self.waiting:
+            self.admin.call('SPUBLISH', 'nobody', '')
+
+    def kill_script(self):
+        soon(lambda: 'endless begins' in self.log.read(), 'the endless script runs')
+        self.admin.call('SCRIPT', 'KILL')
+
+    def send(self, pipelines):
+        replies = {client: [] for client in pipelines}
+        for client, commands in pipelines.items():
+            for command in commands:
+                client.send(command)
+                if command == ENDLESS:
+                    self.kill_script()
+                replies[client].append(client.receive())
+                self.await_pops()
+        return [*replies.values()]
+
+    def is_settled(self):
+        """Whether each worker is blocked or has its reply."""
+        answered = select.select([worker.socket for worker in self.waiting], [], [], 0)[0]
+        return len(answered) + int(self.info('clients')['blocked_clients']) == len(self.waiting)
+
+    def prepare(self, team, part):
+        self.admin.many(part.before)
+        for worker, command in zip(self.workers[team], part.waits):
+            self.waiting[worker] = worker.call('CLIENT', 'ID')
+            worker.send(command)
+            soon(self.is_settled, 'the worker waits')
+        cache = self.senders[team]['cache'] = self.connect('HELLO', 3)
+        return cache.many([['CLIENT', 'TRACKING', 'ON'], *part.cached])
+
+    def end_waits(self):
+        waiting, self.waiting = self.waiting, {}
+        self.admin.many([['CLIENT', 'UNBLOCK', number] for number in waiting.values()])
+        return [worker.receive() for worker in waiting]
+
+    def statistics(self):
+        info = self.info('stats', 'commandstats', 'errorstats')
+        return {
+            'hits and misses': [int(info['keyspace_hits']), int(info['keyspace_misses'])],
+            'errors': sorted(item for item in info.items() if item[0].startswith('errorstat_')),
+            'calls': sorted((name[8:], re.sub(r'usec\w*=[\d.]+,', '', counts))
+                            for name, counts in info.items() if name.startswith('cmdstat_')
+                            and not name[8:].startswith(OWN))}
+
+    def timed_requests(self):
+        """The numbers of reads and writes, and of their latencies, which Redis does not have."""
+        return re.findall(r'(?:requests_total|request_duration_seconds_count)\{kind=.*',
+                          self.server.page('/metrics')[2])
+
+    def monitored(self, monitor):
+        self.admin.call('TIME')
+        lines = []
+        while '"TIME"' not in (line := monitor.receive()):
+            source, name, rest = re.match(r'\S+ \[0 (\S+)] "(\w+)"(.*)', line).groups()
+            if name.lower() not in OWN:
+                lines.append((source == 'lua', team_of(rest) or name + rest, name + rest))
+        return sorted(lines, key=lambda line: line[:2])
+
+    def messages(self):
+        self.admin.call('PUBLISH', 'end', '')
+        messages = iter(lambda: ' '.join(self.subscriber.receive()[2:]), 'end ')
+        return sorted(messages, key=team_of)
+
+    def invalidated(self, team):
+        cache = self.senders[team]['cache']
+        cache.many([['DBSIZE'], ['CLIENT', 'TRACKING', 'OFF']])
+        return sorted({key for _, keys in cache.pushes for key in keys or ['all']})
+
+    def run(self, round_):
+        parts, server = round_.parts.items(), self.server
+        self.admin.call('CONFIG', 'SET', 'notify-keyspace-events', 'KA' * round_.notifies)
+        seen = {'cached': [self.prepare(team, part) for team, part in parts]}
+        with Client(server.port, 'MONITOR' if round_.is_monitored else 'PING') as monitor:
+            self.admin.call('CONFIG', 'RESETSTAT')
+            replies = self.send({self.senders[team][p.sender]: p.pipeline for team, p in parts})
+            seen['replies'] = [*zip((c for _, p in parts for c in p.pipeline),
+                                    (reply for team in replies for reply in team))]
+            if self.server is server:  # a failover loses what a node has counted
+                seen |= self.statistics()
+                if hasattr(server, 'page') and not self.waiting:
+                    seen['timed requests'] = self.timed_requests()
+                if round_.is_monitored:
+                    seen['monitor'] = self.monitored(monitor)
+        return seen | {
+            'jobs': self.end_waits(), 'messages': self.messages(),
+            'invalidated': [self.invalidated(team) for team in TEAMS],
+            'data': self.admin.many([line.replace(' ', f' {team}:', 1).split()
+                                     for team in TEAMS for line in CONTENTS])}
+
+
+class Grouped(Singly):
+    """Sends all pipelines at once. `fault` is then called, and returns the new leader."""
+    fault = None
+
+    def send(self, pipelines):
+        for client, commands in pipelines.items():
+            client.send(*commands)
+        for _ in range(sum(commands.count(ENDLESS) for commands in pipelines.values())):
+            self.kill_script()
+        if self.fault:
+            self.use(self.fault())
+            until(lambda: self.admin.call('PUBSUB', 'NUMPAT') == 1, 'the subscriber has moved')
+        replies = [[client.receive() for _ in commands] for client, commands in pipelines.items()]
+        self.await_pops()
+        return replies
