@@ -566,6 +566,19 @@ static void test_blocked_installed_snapshot_wakes(void **state)
     expect(n->b, POPPED("k", "y"));
 }
 
+static void test_blocked_reader_sees_each_entry_of_a_commit(void **state)
+{
+    struct node *n = open_leader(state);
+
+    block(n->a, "XREAD BLOCK 0 STREAMS s 0");
+    pipeline(n->b, "XADD s 1 f v", "DEL s");
+    service_hold(n->service);
+    apply(n, 2);
+    service_release(n->service);
+    expect(n->a, "*1\r\n*2\r\n$1\r\ns\r\n*1\r\n*2\r\n$3\r\n1-0\r\n*2\r\n$"
+                 "1\r\nf\r\n$1\r\nv\r\n");
+}
+
 static void test_blocked_store_is_not_read_during_an_entry(void **state)
 {
     struct node *n = open_leader(state);
@@ -573,7 +586,10 @@ static void test_blocked_store_is_not_read_during_an_entry(void **state)
     block(n->a, "BLPOP l 0");
     pipeline(n->b, "RPUSH o x", "RENAME o l");
     service_hold(n->service);
+    /* Without a budget, the waiter is not served after its entry. */
+    core_spend(service_core(n->service), 2 * SERVICE_STEP_BUDGET);
     apply(n, 2);
+    core_new_budget(service_core(n->service));
     submit(n->b, "RPUSH l y");
     fake_set_loading(&n->replica, true);
     service_release(n->service);
@@ -773,6 +789,7 @@ int main(void)
         TEST(test_blocked_follower_applies_an_empty_attempt),
         TEST(test_blocked_attempt_goes_to_the_next_leader),
         TEST(test_blocked_installed_snapshot_wakes),
+        TEST(test_blocked_reader_sees_each_entry_of_a_commit),
         TEST(test_blocked_store_is_not_read_during_an_entry),
         TEST(test_blocked_keys_above_the_memory_are_rejected),
         TEST(test_blocked_refused_pop_waits_for_memory),
