@@ -78,7 +78,12 @@ bool machine_awaits_snapshot(const struct machine *m, uint64_t held_bytes)
 
 bool machine_defragment(struct machine *m)
 {
-    enum { STEP_ITEMS = 1024, SLOW_US = 1000, URGENT_US = 5000 };
+    enum {
+        STEP_ITEMS = 256,
+        SLOW_US = 1000,
+        URGENT_US = 2000,
+        SHORT_US = 5000
+    };
     uint64_t fitting = m->space.fitting_bytes;
     bool is_short =
         fitting > 0 && machine_allocated_bytes(m) > fitting - fitting / 32;
@@ -88,8 +93,9 @@ bool machine_defragment(struct machine *m)
     if (need == DEFRAG_NONE) {
         return false;
     }
-    end_us = m->host.now_us(m->host.ctx) +
-             (need == DEFRAG_URGENT ? URGENT_US : SLOW_US);
+    end_us = m->host.now_us(m->host.ctx) + (need != DEFRAG_URGENT ? SLOW_US
+                                            : is_short            ? SHORT_US
+                                                                  : URGENT_US);
     while (defrag_step(&m->defrag, machine_store(m), STEP_ITEMS) &&
            m->host.now_us(m->host.ctx) < end_us) {
     }

@@ -158,15 +158,6 @@ static uint64_t move_leaf(struct step *step, struct store_db *db,
     return first + node_total(n);
 }
 
-static void move_old_marks(struct step *step, struct store *s)
-{
-    for (unsigned i = 0; i < STORE_OLD_MARKS; i++) {
-        if (s->old_marks[i].item != NULL) {
-            s->old_marks[i].item = move_item(step, s->old_marks[i].item);
-        }
-    }
-}
-
 bool defrag_step(struct defrag *d, struct store *s, size_t n)
 {
     struct step step = {0, d->n_moved};
@@ -184,11 +175,18 @@ bool defrag_step(struct defrag *d, struct store *s, size_t n)
             d->rank = 0;
         }
     }
-    if (d->tree < N_TREES) {
+    /* The old marks follow the last tree. */
+    for (; step.work < n && d->rank < STORE_OLD_MARKS; d->rank++) {
+        struct store_item **item = &s->old_marks[d->rank].item;
+
+        if (*item != NULL) {
+            *item = move_item(&step, *item);
+        }
+    }
+    if (d->tree < N_TREES || d->rank < STORE_OLD_MARKS) {
         d->n_moved = step.n_moved;
         return true;
     }
-    move_old_marks(&step, s);
     *d = (struct defrag){.n_rests = step.n_moved == 0 ? DEFRAG_REST_CHECKS : 0};
     return false;
 }

@@ -237,12 +237,23 @@ static void test_defrag_keeps_up_with_values_that_grow(void **state)
     }
 }
 
+static void test_defrag_moves_old_marks_in_steps(void **state)
+{
+    (void)state;
+    for (unsigned i = 0; i < 1000; i++) {
+        (void)store_keep_mark(s, key(i));
+    }
+    d.need = DEFRAG_SLOW;
+    assert_true(run_pass() >= 4);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(test_defrag_one_pass_frees_all_sparse_slabs),
+        TEST(test_defrag_moves_old_marks_in_steps),
         TEST(test_defrag_moves_elements_and_their_index),
         TEST(test_defrag_few_gaps_are_left_unless_memory_is_short),
         TEST(test_defrag_writes_between_steps_are_kept),
