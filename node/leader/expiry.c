@@ -6,7 +6,8 @@
 enum {
     ROUND_SWEEPS_MAX = 1024,
     URGENT_SWEEPS = 8, /* more in a round for which writes wait */
-    /* If a round leaves the memory full, writes wait for no other this long. */
+    /* If a round frees too little for a write, it waits for no other this long.
+     */
     FULL_MS = 2 * REPLICA_TICK_MS
 };
 
@@ -160,14 +161,23 @@ static void sweep_if_due(struct leader *l)
     e->n_in_round = e->n_sweeps;
 }
 
-bool expiry_frees_memory(struct leader *l)
+static bool is_reclaiming(struct leader *l)
+{
+    if (l->expiry.reclaims && machine_is_committed(l->machine)) {
+        l->expiry.reclaims = store_has_dropped(machine_store(l->machine));
+    }
+    return l->expiry.reclaims;
+}
+
+bool expiry_frees_memory(struct leader *l, uint64_t bytes)
 {
     struct expiry *e = &l->expiry;
-    bool frees =
-        (e->more || replica_now(l->replica) >= e->full_until_ms) && is_due(l);
+    bool may_fit = e->more || bytes <= e->free_bytes ||
+                   replica_now(l->replica) >= e->free_until_ms;
+    bool frees = may_fit && is_due(l);
 
     e->is_urgent |= frees;
-    return frees;
+    return frees || is_reclaiming(l);
 }
 
 /* A rewind deletes all expired keys in one entry. So it waits for the sweeps of
@@ -187,6 +197,7 @@ static void rewind_if_ahead(struct leader *l)
 
 void expiry_tick(struct leader *l)
 {
+    (void)is_reclaiming(l);
     rewind_if_ahead(l);
     sweep_if_due(l);
 }
@@ -206,10 +217,11 @@ static void sweep_applied(struct leader *l, bool has_left_keys)
     e->n_sweeps -= e->n_sweeps > 0;
     e->n_in_round -= e->n_in_round > 0;
     e->more = has_left_keys;
+    e->reclaims = store_has_dropped(machine_store(l->machine));
     if (!has_left_keys) {
         e->n_owed = 0;
-        e->full_until_ms =
-            oom_is_near(&memory) ? replica_now(l->replica) + FULL_MS : 0;
+        e->free_bytes = oom_is_near(&memory) ? 0 : memory.max - memory.used;
+        e->free_until_ms = replica_now(l->replica) + FULL_MS;
     }
 }
 

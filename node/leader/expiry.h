@@ -44,11 +44,13 @@ struct expiry {
     uint64_t n_sweeps, n_in_round;
     uint64_t sweep_clock_ms; /* the last of them has at least this clock */
     uint64_t n_owed;         /* keys that the next round deletes in addition */
-    uint64_t
-        full_until_ms; /* until then, live data count as filling the memory */
-    bool is_urgent;    /* a write waits for the memory of expired keys */
-    bool rewinding;    /* a rewind of this leader is not applied yet */
-    bool more;         /* the last sweep reached its limit */
+    /* The memory that live data left free after the last complete sweep, and
+     * until when that counts. */
+    uint64_t free_bytes, free_until_ms;
+    bool is_urgent; /* a write waits for the memory of expired keys */
+    bool reclaims;  /* the last sweep left elements that are not freed yet */
+    bool rewinding; /* a rewind of this leader is not applied yet */
+    bool more;      /* the last sweep reached its limit */
 };
 
 /* A rewind leaves the queue: set the leader's clock back, and return it. */
@@ -60,9 +62,9 @@ uint64_t expiry_trial_clock(struct leader *l);
 uint64_t expiry_time_us(const struct leader *l, uint64_t clock_ms);
 void expiry_time_shown(struct leader *l, uint64_t us);
 
-/* Whether a write that lacks memory should wait, because expired keys take
- * some. The next flush then begins a round. */
-bool expiry_frees_memory(struct leader *l);
+/* Whether a write that lacks memory for its bytes should wait, because expired
+ * keys take some. The next flush then begins a round. */
+bool expiry_frees_memory(struct leader *l, uint64_t bytes);
 /* As leader: bring the state's clock to clock_ms by an entry. False: one is on
  * its way. True: the clock is there, or no entry can be written now. */
 bool expiry_advance_clock(struct leader *l, uint64_t clock_ms);

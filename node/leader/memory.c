@@ -412,6 +412,7 @@ int memory_admit(struct leader *l, const struct proposal *p,
     bool is_small = bound_is_small(p, size, &growth);
     struct oom_memory memory;
     bool is_measured = false;
+    uint64_t bytes;
 
     growth = is_small ? growth : proposal_growth(p);
     w->growth = growth_of(p, &growth);
@@ -426,10 +427,10 @@ int memory_admit(struct leader *l, const struct proposal *p,
     }
     memory = follow_limit(l);
     /* A script is judged later, when earlier writes have added their data. */
-    if ((p->needs_trial ? oom_is_near(&memory)
-                        : oom_exceeds(&memory, size + w->growth.bytes) &&
-                              proposal_calls(p, OOM_GROWS)) &&
-        expiry_frees_memory(l)) {
+    bytes = size + (p->needs_trial ? oom_step_bytes(&memory) : w->growth.bytes);
+    if (oom_exceeds(&memory, bytes) &&
+        (p->needs_trial || proposal_calls(p, OOM_GROWS)) &&
+        expiry_frees_memory(l, bytes)) {
         return ERR_BUSY;
     }
     /* Popped elements return above all steps, if the processes can hold them. A

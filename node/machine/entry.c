@@ -5,6 +5,8 @@
 #include "node/machine/private.h"
 #include "util/err.h"
 
+enum { SWEEP_ELEMENTS = 2048 }; /* of deleted collections, freed at once */
+
 /* store_expired_cb */
 static void key_expires(void *ctx, unsigned db, struct bytes key,
                         enum store_expired what)
@@ -24,6 +26,7 @@ static void sweep(struct machine_entry *e)
 
     e->env.error = rv != 0 ? rv : e->env.error;
     e->outcome.n_expired = n;
+    store_reclaim_elements(e->env.store, SWEEP_ELEMENTS);
 }
 
 /* Free two elements of deleted collections for each element that the entry has
@@ -49,9 +52,9 @@ static void run(void *ctx)
 
     if (e->proposal->kind == PROPOSAL_SWEEP) {
         sweep(e);
-    } else {
-        proposal_run(e->proposal, &e->env, &e->reply);
+        return; /* it adds no data for clean_up to keep up with */
     }
+    proposal_run(e->proposal, &e->env, &e->reply);
     if (e->env.error == 0) {
         clean_up(m);
     }

@@ -469,3 +469,8 @@ bool elements_reclaim(struct store *s, size_t n)
     }
     return false;
 }
+
+bool store_has_dropped(struct store *s)
+{
+    return elements_reclaim(s, 0);
+}

@@ -208,6 +208,8 @@ void store_swap(struct store *s, unsigned a, unsigned b);
 bool store_reclaim(struct store *s, size_t n);
 /* Free about n elements of deleted or trimmed collections. Calls store_pace. */
 void store_reclaim_elements(struct store *s, size_t n);
+/* Whether elements of deleted collections wait for that. They count as data. */
+bool store_has_dropped(struct store *s);
 /* Has it ever held a collection, a script or a setting? Releases 0.1 and 0.2
  * cannot load it then. */
 bool store_has_collections(const struct store *s);

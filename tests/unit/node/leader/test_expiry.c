@@ -487,6 +487,42 @@ static void test_expiry_full_memory_refuses_only_for_live_data(void **state)
     harness_close(&s);
 }
 
+static void test_expiry_large_write_waits_for_one_round(void **state)
+{
+    const char *line = "SETRANGE large 8000000 x";
+    (void)state;
+    lead();
+    propose("SET a v PX 1");
+    propose("SET b v PX 2");
+    harness_settle(&s);
+    s.leader->options.memory_max = 7900000;
+    s.clock_ms++;
+    assert_int_equal(propose_line(s.leader, line, 0), ERR_BUSY);
+    harness_settle(&s);
+    assert_non_null(item_of("b"));
+    s.clock_ms++;
+    propose(line);
+    harness_close(&s);
+}
+
+static void test_expiry_write_waits_for_expired_elements(void **state)
+{
+    (void)state;
+    lead();
+    propose("EVAL \"for i=1,50000 do redis.call('sadd','s','m'..i) end\" 0");
+    propose("PEXPIRE s 1");
+    harness_settle(&s);
+    s.leader->options.memory_max = 500000;
+    s.clock_ms += 10;
+    expiry_tick(s.leader);
+    harness_settle(&s);
+    assert_null(item_of("s"));
+    assert_int_equal(propose_line(s.leader, "SET k v", 0), ERR_BUSY);
+    harness_advance(&s, 1000);
+    propose("SET k v");
+    harness_close(&s);
+}
+
 #define TEST(name) cmocka_unit_test(test_expiry_##name)
 
 int main(void)
@@ -510,6 +546,8 @@ int main(void)
         TEST(long_read_keeps_only_own_writes_queued),
         TEST(sweeps_keep_up_with_writes),
         TEST(full_memory_refuses_only_for_live_data),
+        TEST(large_write_waits_for_one_round),
+        TEST(write_waits_for_expired_elements),
     };
     return cmocka_run_group_tests_name("expiry", tests, NULL, NULL);
 }
