@@ -21,6 +21,12 @@ int leader_check_space(struct leader *l, uint64_t size, bool uses_reserve)
                                size);
 }
 
+bool leader_lacks_space(struct leader *l)
+{
+    return replica_is_leader(l->replica) &&
+           leader_check_space(l, RECORD_BYTES, false) == ERR_NOSPACE;
+}
+
 /* Errors: ERR_BUSY, ERR_NOSPACE. */
 static int check_limits(struct leader *l, const struct proposal *p,
                         uint32_t size)

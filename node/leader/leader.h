@@ -63,6 +63,8 @@ void leader_configure(struct leader *l, const struct leader_options *options);
 void leader_attach(struct leader *l, struct replica *r);
 void leader_free(struct leader *l);
 
+/* Whether this node leads, and full disks refuse even a small entry. */
+bool leader_lacks_space(struct leader *l);
 /* Queue a payload (proposal.h) for `term`, and take a reference to its block.
  * The leader later sets the clock in that block, so no log may refer to it.
  * The outcome comes by replica_events.applied or leader_events.unlogged. It is

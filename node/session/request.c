@@ -503,10 +503,14 @@ void request_expire(struct request *r)
                       "retry",
                       ms);
     } else if (r->advance_clock) {
+        /* After CLUSTERDOWN, a gateway would try the other nodes in vain. */
+        bool is_final = r->session != NULL && r->session->relay != NULL &&
+                        leader_lacks_space(s->leader);
+
         request_error(r,
-                      "CLUSTERDOWN a key has expired, and for %u ms the leader "
+                      "%s a key has expired, and for %u ms the leader "
                       "could not delete it; check its disk",
-                      ms);
+                      is_final ? "NOSPACE" : "CLUSTERDOWN", ms);
     } else {
         request_error(r,
                       "CLUSTERDOWN no leader could confirm a read for %u ms; "

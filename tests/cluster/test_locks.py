@@ -1,7 +1,11 @@
 #!/usr/bin/env python3
 """The life of keys, and TIME, on real nodes. Arguments: concordctl concordkv."""
+import contextlib
+import os
+import subprocess
 import time
 import unittest
+from pathlib import Path
 
 from testbed import Cluster, Connection, Ctl, Gateway, Refusal, take_programs, until
 from wrong_clock import ClockNode
@@ -26,6 +30,13 @@ def start(cluster):
     until(lambda: all(node.info()['feature_level'] == node.info()['feature_level_supported']
                       for node in cluster.nodes))
     return cluster
+
+
+class SmallDiskNode(ClockNode):
+    def command(self, *options):
+        self.dir.mkdir()
+        return ['unshare', '-rm', 'sh', '-c', 'mount -t tmpfs -o size=8m small "$0" && exec "$@"',
+                self.dir, *super().command(*options)]
 
 
 class Locks(unittest.TestCase):
@@ -73,6 +84,31 @@ class Locks(unittest.TestCase):
                 self.assertIsNone(client.call('GET', 'old'))
                 left_s = client.call('EXPIRETIME', 'lock') - time.time()
                 self.assertEqual(round(left_s / HOUR_S), 9)
+
+    def test_read_of_an_expired_lock_names_the_full_disk(self):
+        if subprocess.run(['unshare', '-rm', 'true']).returncode != 0:
+            self.skipTest('cannot mount a tmpfs')
+        with Cluster(CTL, PROGRAM, 1, kind=SmallDiskNode) as c:
+            gateway, node = Gateway(start(c)), c.nodes[0]
+            gateway.call('SET', 'lock', 1, 'EX', HOUR_S)
+            node.call('SET', 'early', 1, 'EX', HOUR_S // 2)
+            filler = Path(f'/proc/{node.process.pid}/root{node.dir}/filler')
+
+            def is_full(size):
+                with contextlib.suppress(OSError), filler.open('ab', 0) as file:
+                    file.write(bytes(8 << 20))
+                writes = [('SET', os.urandom(size), '') for _ in range(50)]
+                return all('NOSPACE' in str(reply) for reply in pipeline(node, *writes))
+            for size in 1000, 1:
+                until(lambda: is_full(size))
+            node.call('CONFIG', 'SET', 'request-timeout-ms', 500)
+            node.shift(HOUR_S - 600)
+            node.inline('GET early')  # its sweep takes the last bytes, if it fits
+            self.assertEqual(gateway.call('GET', 'lock'), '1')
+            node.shift(2 * HOUR_S)
+            self.assertRaisesRegex(Refusal, '^NOSPACE a key', gateway.call, 'GET', 'lock')
+            filler.unlink()
+            until(lambda: gateway.call('GET', 'lock') is None)
 
     def test_keys_of_a_dispute_survive_its_end(self):
         writes = ['SET a 1 EX 600', 'SETEX b 600 1', 'MSETEX 1 c 1 EX 600', 'EXPIRE d 600',

@@ -83,6 +83,12 @@ void leader_free(struct leader *l)
     free(l);
 }
 
+bool leader_lacks_space(struct leader *l)
+{
+    (void)l;
+    return false;
+}
+
 int leader_propose(struct leader *l, uint64_t term, void *payload,
                    uint32_t size)
 {
