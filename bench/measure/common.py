@@ -202,6 +202,12 @@ def answers(server: Server) -> bool:
     return False
 
 
+def redis_program() -> str:
+    """Return the program to run as redis-server. redis-tools has it under another name."""
+    return (shutil.which('redis-server') or shutil.which('redis-check-rdb') or
+            sys.exit('redis-server is missing: run scripts/install-deps bench'))
+
+
 class Redis(Server):
     """A process of redis-server that syncs each write."""
 
@@ -211,10 +217,7 @@ class Redis(Server):
         self.start()
 
     def start(self) -> None:
-        # The package redis-tools has the same program under another name.
-        program = shutil.which('redis-server') or shutil.which('redis-check-rdb')
-        if program is None:
-            sys.exit('redis-server is missing: run scripts/install-deps bench')
+        program = redis_program()
         self.process = subprocess.Popen(
             ['redis-server', '--bind', self.host, '--port', self.port, '--dir', self.folder,
              '--appendonly', 'yes', '--appendfsync', 'always', '--save', '',

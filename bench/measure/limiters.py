@@ -121,7 +121,8 @@ def main() -> int:
     programs = parser.parse_args().bin
     print('', 'server', 'pipeline', 'requests to each', *SCRIPTS, 'lease', 'above the limit', '',
           sep=' | ')
-    with tempfile.TemporaryDirectory() as root, Redis('redis-server', root).start() as redis:
+    with tempfile.TemporaryDirectory() as root, Redis('redis-server', root) as redis:
+        redis.start(executable=common.redis_program())
         until(lambda: redis.call('PING'), 'Redis answers')
         for depth in DEPTHS:
             measure('Redis', redis.port, depth, lambda: None)
