@@ -168,6 +168,10 @@ void link_trust(struct link *l, const struct session *session)
     if (l->user[0] == '\0' && access_is_authenticated(session)) {
         memcpy(l->user, name.data, name.size);
         l->is_trusted = true;
+        /* A full disk can refuse the session, but watches must still hold. */
+        if (l->carrier->core->replica != NULL) {
+            watch_keep_changes(l->carrier->core, true, false);
+        }
         expect_subscribers(l);
         link_put_status(l);
     }
