@@ -74,7 +74,7 @@ void sim_node_set_wall(struct sim_node *n, int64_t by_ms)
 
 void sim_clock_bound_raise(struct sim *sim, uint64_t ms)
 {
-    if (ms + 1 >= sim_clock_bound_ms(sim)) {
+    if (ms >= sim_clock_bound_ms(sim)) {
         sim->clock_bound.ms = ms;
         sim->clock_bound.at_us = sim->clock.now_us;
     }
