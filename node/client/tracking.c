@@ -530,6 +530,7 @@ static bool replay_key(struct session *session, unsigned db, struct bytes key)
     if (buffer_size(&tracker_of(session)->unsent) >= REPLAY_MESSAGE_BYTES) {
         send_unsent(session);
     }
+    core_spend(session->core, REPLAY_KEY_STEPS + key.size);
     /* Only slow prefixes or rights end the replay before the history ends. */
     all->n_steps = number_excess(all->n_steps, REPLAY_KEY_STEPS + key.size);
     return all->n_steps < GLOB_STEPS_MAX / 2;

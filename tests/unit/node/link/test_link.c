@@ -408,6 +408,26 @@ static void test_link_protected_mode_needs_two_local_connections(void **state)
     }
 }
 
+/* Otherwise many caches stall a new leader until it is replaced. */
+static void test_link_long_replay_ends_the_loop_iteration(void **state)
+{
+    static const uint8_t key[STORE_KEY_MAX];
+    const struct bytes incr[] = {bytes_of("INCR"), {key, sizeof key}};
+    struct node *n = open_link(open_leader(state));
+    struct core *s = service_core(n->service);
+
+    for (size_t i = 0; i <= SERVICE_STEP_BUDGET / sizeof key; i++) {
+        (void)session_submit(n->b->session, 2, incr);
+        settle(n);
+    }
+    open_detailed(n, "127.0.0.1:1", "127.0.0.1:5");
+    put_kind(n, LINK_REQUEST, 0, "HELLO 3");
+    put_kind(n, LINK_REQUEST, 0, "CLIENT TRACKING ON BCAST");
+    core_new_budget(s);
+    put(n->a, (struct link_head){.kind = LINK_MOVED, .client = CLIENT}, "\"\"");
+    assert_true(core_budget_spent(s));
+}
+
 static void test_link_tracking_of_old_gateway_is_rejected(void **state)
 {
     struct node *n = open_link(open_leader(state));
@@ -454,6 +474,7 @@ int main(void)
         TEST(test_link_golden_extended_frames_are_answered),
         TEST(test_link_golden_detailed_frames_describe_each_client),
         TEST(test_link_protected_mode_needs_two_local_connections),
+        TEST(test_link_long_replay_ends_the_loop_iteration),
         TEST(test_link_golden_frames_are_answered),
     };
     int n_failed = cmocka_run_group_tests(tests, NULL, NULL);
