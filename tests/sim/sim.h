@@ -153,6 +153,7 @@ struct sim_node {
     uint64_t off_until_us;   /* its machine boots late */
     uint64_t monotonic_base; /* ms */
     uint64_t n_clock_reads;  /* each takes 1 us, so that work takes time */
+    uint64_t work_us; /* what slow applying has added to its coarse clock */
     int64_t drift_ppm;
     uint64_t timer_at_us; /* scheduled; UINT64_MAX: none */
     uint64_t health_ms;   /* when it was last sent */

@@ -369,6 +369,8 @@ static void run_lone_fault(struct sim_gateway *g)
     if (g->may_lose_session) {
         sim_advance(g->sim, CLOCKS_SETTLE_US);
     }
+    /* Slow applying is a fault too: a batch can outlast the request timeout. */
+    g->sim->options.snapshot_work_us = 0;
     n_elections = g->sim->check.n_elections;
     g->lone_fault = (enum sim_lone_fault)sim_random_range(
         &g->random, SIM_LONE_SLOW_LINK, SIM_LONE_SILENT_DEATH);

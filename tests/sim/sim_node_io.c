@@ -34,6 +34,9 @@ static uint64_t io_now_us(void *ctx)
 {
     struct sim_node *n = ctx;
 
+    if (n->sim->options.snapshot_work_us != 0) {
+        n->work_us += 999;
+    }
     return n->monotonic_base * 1000 + local_us(n, n->sim->clock.now_us) +
            n->n_clock_reads++;
 }
@@ -51,8 +54,7 @@ static uint64_t io_coarse_us(void *ctx)
     struct sim_node *n = ctx;
     uint64_t us = io_now_us(n);
 
-    return us +
-           (n->sim->options.snapshot_work_us != 0 ? 999 * n->n_clock_reads : 0);
+    return us + n->work_us;
 }
 
 uint64_t sim_true_ms(const struct sim *sim)
