@@ -102,13 +102,14 @@ find_library(RAFT_LIBRARY libraft.a REQUIRED NO_DEFAULT_PATH
              PATHS ${RAFT_LIBRARY_DIRS} ${RAFT_LIBDIR})
 
 # A request passes through many small functions in different files, so link-time
-# optimization saves the server about a tenth of its time. The objects of node/ also
+# optimization saves the server about a tenth of its time. The objects also
 # keep their machine code, which the other programs and the tests link much faster.
-cmake_dependent_option(CONCORDKV_LTO "Optimize the server at link time" ON
+cmake_dependent_option(CONCORDKV_LTO "Optimize the server and the gateway at link time" ON
   "CMAKE_C_COMPILER_ID STREQUAL GNU;CMAKE_BUILD_TYPE MATCHES ^Rel|^None;NOT CONCORDKV_SANITIZE"
   OFF)
 if(CONCORDKV_LTO)
-  add_link_options($<IF:$<STREQUAL:$<TARGET_PROPERTY:NAME>,concordkv>,-flto=auto,-fno-lto>)
+  set(optimized concordkv$<SEMICOLON>concordkv-gateway)
+  add_link_options($<IF:$<IN_LIST:$<TARGET_PROPERTY:NAME>,${optimized}>,-flto=auto,-fno-lto>)
 endif()
 
 # layer(<folder> <folder it uses>...): a library of all C files of a folder. A
@@ -119,7 +120,7 @@ function(layer folder)
   file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/${folder}/*.c)
   list(FILTER sources EXCLUDE REGEX "/main\\.c$")
   add_library(${name} STATIC ${sources})
-  if(CONCORDKV_LTO AND folder MATCHES "^node/")
+  if(CONCORDKV_LTO AND folder MATCHES "^(node|gateway)/")
     # Without strict aliasing, inlining across files cannot change what a cast means.
     target_compile_options(${name} PRIVATE -flto -ffat-lto-objects -fno-strict-aliasing)
   endif()
