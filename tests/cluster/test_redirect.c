@@ -109,8 +109,9 @@ test_redirect_isolated_node_serves_reads_for_a_limited_time(void **state)
     cluster_expect(
         &cluster,
         cluster_ask(&cluster, r, "CONFIG SET request-timeout-ms 1000"), "OK");
-    cluster_node_kill(&cluster, leader);
+    /* In the other order, the last node could become the leader. */
     cluster_node_kill(&cluster, (leader + 2) % 3);
+    cluster_node_kill(&cluster, leader);
     /* Each of these waits a second for a leader once the bound has passed. */
     for (unsigned i = 0; i < 3000 && !refused; i++) {
         redisReply *reply = cluster_ask(&cluster, r, "GET {t}k");
