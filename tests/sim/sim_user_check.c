@@ -101,6 +101,10 @@ static bool is_overdue(const struct sim_user *u, const struct sim_moment *since)
 /* A full disk, a limit and SCRIPT KILL refuse writes also without a gateway. */
 static bool is_refusal(const struct sim_gateway *g, struct bytes reply)
 {
+    if (g->sim->faults.slow_until_us != 0 &&
+        bytes_starts(reply, bytes_of("-BUSY "))) {
+        return true; /* the simulator has made scripts slow */
+    }
     return g->sim->faults.n_refusing > 0 &&
            (has_text(reply, "SCRIPT KILL") || has_text(reply, "NOSPACE") ||
             has_text(reply, "OOM") || has_text(reply, "(limit ") ||
