@@ -446,6 +446,50 @@ static void test_link_long_replay_ends_the_loop_iteration(void **state)
     assert_true(core_budget_spent(s));
 }
 
+/* Otherwise the gateways that move to a new leader cause the next election. */
+static void test_link_new_leader_of_many_gateways_warns_followers(void **state)
+{
+    struct node *n = open_link(open_follower(state));
+    struct client crowd[100];
+
+    elect(n, 2);
+    assert_int_equal(n->replica.n_stalls, 0);
+    for (size_t i = 0; i < sizeof crowd / sizeof *crowd; i++) {
+        connect_client(n, &crowd[i]);
+        put_ping(&crowd[i], 0);
+    }
+    elect(n, 1);
+    assert_int_equal(n->replica.n_stalls, 0);
+    elect(n, 2);
+    assert_int_equal(n->replica.n_stalls, 1);
+    for (size_t i = 0; i < sizeof crowd / sizeof *crowd; i++) {
+        hang_up(&crowd[i]);
+    }
+}
+
+/* Otherwise a failover closes it, because the history has passed its index. */
+static void test_link_idle_subscriber_gets_index_without_a_ping(void **state)
+{
+    static const uint8_t text[MIB];
+    const struct bytes publish[] = {
+        bytes_of("PUBLISH"), bytes_of("other"), {text, sizeof text}};
+    struct node *n = open_link(open_leader(state));
+    struct buffer *output = session_output(n->a->session);
+
+    put_kind(n, LINK_REQUEST, 0, "SUBSCRIBE quiet");
+    settle(n);
+    expect_frame(n->a, LINK_REPLY, "*3\r\n");
+    for (unsigned i = 0; i < 3; i++) {
+        (void)session_submit(n->b->session, 3, publish);
+        settle(n);
+    }
+    assert_int_equal(buffer_size(output), 0);
+    pass(n, LINK_PING_AGAIN_MS);
+    assert_int_equal(buffer_size(output), LINK_DOWN_BYTES);
+    assert_int_equal(link_decode_down(buffer_data(output)).number,
+                     replica_applied(&n->replica));
+}
+
 static void test_link_tracking_of_old_gateway_is_rejected(void **state)
 {
     struct node *n = open_link(open_leader(state));
@@ -494,6 +538,8 @@ int main(void)
         TEST(test_link_protected_mode_needs_two_local_connections),
         TEST(test_link_watch_without_a_session_is_restored),
         TEST(test_link_long_replay_ends_the_loop_iteration),
+        TEST(test_link_new_leader_of_many_gateways_warns_followers),
+        TEST(test_link_idle_subscriber_gets_index_without_a_ping),
         TEST(test_link_golden_frames_are_answered),
     };
     int n_failed = cmocka_run_group_tests(tests, NULL, NULL);

@@ -165,7 +165,7 @@ void replica_listen(struct replica *r, bool listening)
 
 void replica_expect_stall(struct replica *r)
 {
-    (void)r;
+    r->n_stalls++;
 }
 
 void replica_expect_bytes(struct replica *r, uint64_t size)

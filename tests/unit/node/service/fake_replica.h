@@ -46,6 +46,7 @@ struct replica {
     uint64_t leader_clock_ms; /* for proposals */
     uint64_t grace_ms, memory_max;
     bool leading, over_memory, behind, listening;
+    unsigned n_stalls; /* calls of replica_expect_stall */
     int propose_rv, read_rv;
     unsigned n_accepted_max; /* proposals taken before propose_rv is given */
     uint64_t cut;            /* bit of each peer to whom no frame can be sent */
