@@ -7,6 +7,8 @@
 #include "node/command/channels.h"
 #include "util/checksum.h"
 
+enum { KEPT_BYTES_MAX = 1024 * 1024 }; /* above it, watches are lost */
+
 struct subscription {
     struct table_link link;
     struct list_link order;
@@ -190,8 +192,6 @@ static void lose_watches(struct settings *s)
 /* Takes ownership of the call. */
 static void note_watch(struct settings *s, struct call *call, uint64_t index)
 {
-    enum { KEPT_BYTES_MAX = 1024 * 1024 };
-
     s->watch_index = s->is_watching ? s->watch_index : index;
     s->is_watching = call->role == CALL_WATCH;
     keep_call(s, &s->watches, call);
@@ -207,14 +207,36 @@ static void end_transaction(struct settings *s)
     s->is_aborted = s->is_watching = false;
 }
 
-/* Watches are restored in the selected database, so a change loses them. */
+/* Add a SELECT to one end of the watches. */
+static void keep_select(struct settings *s, unsigned db,
+                        void (*add)(struct list *, struct list_link *))
+{
+    struct call *call;
+    char number[16];
+
+    (void)snprintf(number, sizeof number, "%u", db);
+    call = call_new(2, (struct bytes[]){bytes_of("SELECT"), bytes_of(number)});
+    if (call != NULL) {
+        add(&s->watches, &call->link);
+        s->memory += call_memory(call);
+    }
+    if (call == NULL || s->memory > KEPT_BYTES_MAX) {
+        lose_watches(s);
+    }
+}
+
+/* Watches are restored in their databases, and end in the selected one. */
 static bool note_select(struct settings *s, const struct bytes *argv)
 {
+    const struct call *first = LIST_ITEM(s->watches.first, struct call, link);
     unsigned db = 0;
 
     (void)command_parse_db(argv[1], &db, NULL);
-    if (db != s->db) {
-        lose_watches(s);
+    if (first != NULL && db != s->db) {
+        if (first->role == CALL_WATCH) {
+            keep_select(s, s->db, list_prepend);
+        }
+        keep_select(s, db, list_append);
     }
     s->db = (uint8_t)db;
     return set(s, SETTING_DATABASE, 2, argv);

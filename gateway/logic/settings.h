@@ -28,7 +28,7 @@ struct settings {
     struct list subscribed;  /* oldest first */
     struct list transaction; /* MULTI, and the calls that it has queued */
     bool is_aborted;         /* on the next link; see settings_trim */
-    struct list watches;     /* the calls of WATCH */
+    struct list watches;     /* the calls of WATCH, and their SELECTs */
     uint64_t watch_index;    /* the log index of the first; 0: they are lost */
     struct list tracking;    /* the calls of CLIENT TRACKING ON */
     bool is_bcast, is_optin; /* options of the last of them */

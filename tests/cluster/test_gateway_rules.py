@@ -363,6 +363,16 @@ class Outages(Case):
         self.relay.cut()
         self.assertEqual([w.call('EXEC') for w in watchers.values()], [[1], None, None, None])
 
+    def test_gateway_watch_before_a_select_survives_a_failover(self):
+        c = self.start()
+        watchers = {key: self.connect() for key in ('kept', 'first', 'second')}
+        for key, watcher in watchers.items():
+            exchange(watcher, ['WATCH', key], ['SELECT', 1], ['WATCH', key], ['SELECT', 2],
+                     ['SET', key, 1], ['MULTI'], ['DEL', key])
+        exchange(c, ['SET', 'first', 1], ['SELECT', 1], ['SET', 'second', 1])
+        self.relay.cut()
+        self.assertEqual([w.call('EXEC') for w in watchers.values()], [[1], None, None])
+
     def test_gateway_subscriber_with_a_pipelined_login_survives_a_failover(self):
         self.cluster = self.enterContext(Cluster(CTL, PROGRAM, 1))
         node = self.cluster.nodes[0]
