@@ -145,6 +145,8 @@ static bool confirmed(struct request *r)
         r->core->stats.n_reads++;
         read_at_once(b);
     } else if (!attempt_at_once(b)) {
+        r->core->stats.n_hits += /* as command_xread would count */
+            b->call.kind == BLOCKING_GROUP ? 2 * b->call.n_keys : 0;
         blocked_start_waiting(b);
     }
     blocked_end_if_due(b);
@@ -195,6 +197,7 @@ const struct handler blocked_handler = {
     .confirmed = confirmed,
     .read = read_again,
     .release = blocked_release,
+    .counts_at_reply = true,
 };
 
 bool blocked_may_wait(const struct command *command, uint32_t argc,

@@ -322,6 +322,10 @@ static void attempted(void *ctx, struct buffer *reply)
         !is_empty && bytes_starts(text, bytes_of("-" COMMAND_ERROR_MEMORY));
 
     assert(b->attempt != NULL);
+    if (b->has_waited && b->call.kind == BLOCKING_GROUP && r->trial == NULL &&
+        attempt_is_empty(text) && s->stats.n_hits >= 2) {
+        s->stats.n_hits -= 2; /* an attempt that wakes no client is no read */
+    }
     end_attempt(b);
     if (!is_empty && !is_refused) {
         turn_leave(s, &b->turn, attempt_has_elements(text));

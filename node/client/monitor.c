@@ -68,7 +68,8 @@ static bool is_allowed(const struct client *client)
                                          &n_steps) == RIGHTS_ALLOWED;
 }
 
-static void send_line(struct client *to, const struct buffer *line)
+/* An empty line is one that had no memory. */
+static void send_line(struct client *to, uint64_t now_ms, struct bytes line)
 {
     struct session *session = &to->session;
     bool is_slow = buffer_size(&session->output) > PUBLISH_OUTPUT_MAX;
@@ -76,32 +77,54 @@ static void send_line(struct client *to, const struct buffer *line)
     if (session->failed || session->ending) {
         return;
     }
-    if (is_slow || line->failed || !is_allowed(to)) {
+    if (is_slow || line.size == 0 || !is_allowed(to)) {
         node_io_event(&session->core->io, EVENT_WARN,
                       "monitor_closed address=%s reason=%s", session->address,
-                      is_slow || line->failed ? "slow" : "rights");
+                      is_slow || line.size == 0 ? "slow" : "rights");
         session_kill(session);
         return;
     }
-    buffer_append(&session->output, buffer_data(line), buffer_size(line));
+    buffer_printf(&session->output, "+%" PRIu64 ".%03u000 ", now_ms / 1000,
+                  (unsigned)(now_ms % 1000));
+    buffer_append(&session->output, line.data, line.size);
     session_output_added(session);
 }
 
-/* `spared` gets no line; it may be NULL. */
-static void show(struct core *s, const struct session *spared, unsigned db,
+static void send_to_all(struct core *s, const struct session *spared,
+                        struct bytes line)
+{
+    LIST_FOR_EACH (struct client, to, &s->clients->monitors.all, monitor.link) {
+        if (&to->session != spared) {
+            send_line(to, s->io.clock_ms(s->io.ctx), line);
+        }
+    }
+}
+
+void monitor_send(struct core *s, struct bytes lines)
+{
+    for (size_t start = 0, i = 0; i < lines.size; i++) {
+        if (lines.data[i] == '\n') {
+            send_to_all(s, NULL,
+                        (struct bytes){lines.data + start, i + 1 - start});
+            start = i + 1;
+        }
+    }
+}
+
+static void show(struct core *s, const struct session *from, unsigned db,
                  const char *source, const struct command *command,
                  uint32_t argc, const struct bytes *argv)
 {
     uint64_t flags = command_called_flags(command, argc, argv);
-    uint64_t now_ms = s->io.clock_ms(s->io.ctx);
+    const struct command_queue *q =
+        from != NULL ? client_of(from)->transaction.queue : NULL;
     struct buffer line;
 
     if ((flags & COMMAND_ADMIN) != 0) {
         return;
     }
     buffer_init(&line);
-    buffer_printf(&line, "+%" PRIu64 ".%03u000 [%u %s]", now_ms / 1000,
-                  (unsigned)(now_ms % 1000), db, source);
+    buffer_printf(&line, "[%u %s]", db, source);
     if ((flags & COMMAND_SECRET) != 0 && argc > 1) {
         put_quoted(&line, argv[0]);
         put_quoted(&line, bytes_of("(redacted)"));
@@ -109,10 +132,10 @@ static void show(struct core *s, const struct session *spared, unsigned db,
         put_arguments(&line, argc, argv);
     }
     buffer_append(&line, "\r\n", 2);
-    LIST_FOR_EACH (struct client, to, &s->clients->monitors.all, monitor.link) {
-        if (&to->session != spared) {
-            send_line(to, &line);
-        }
+    if (line.failed || q == NULL ||
+        !q->hold(from, command, buffer_bytes(&line))) {
+        send_to_all(s, command->code == COMMAND_CODE_RESET ? from : NULL,
+                    line.failed ? bytes_of("") : buffer_bytes(&line));
     }
     buffer_close(&line);
 }
@@ -120,8 +143,7 @@ static void show(struct core *s, const struct session *spared, unsigned db,
 void monitor_show(const struct session *from, const struct command *command,
                   uint32_t argc, const struct bytes *argv)
 {
-    show(from->core, command->code == COMMAND_CODE_RESET ? from : NULL,
-         from->db, from->address, command, argc, argv);
+    show(from->core, from, from->db, from->address, command, argc, argv);
 }
 
 void monitor_show_call(struct core *s, const struct eval_call *call)

@@ -1,5 +1,6 @@
 /* MONITOR: shows the commands of this node's clients when they are accepted.
- * The leader also shows the commands of all scripts, when they run.
+ * Queued commands are shown with their EXEC. The leader also shows the commands
+ * of all scripts, when they run.
  *
  * As in Redis, administrative commands are omitted. If a command may contain a
  * password, only its name is shown. A monitoring client is disconnected if it
@@ -36,6 +37,8 @@ extern const struct handler monitor_handler;
 void monitor_show(const struct session *from, const struct command *command,
                   uint32_t argc, const struct bytes *argv);
 void monitor_show_call(struct core *s, const struct eval_call *call);
+/* Send the lines that a transaction has kept. */
+void monitor_send(struct core *s, struct bytes lines);
 /* Stop monitoring, after RESET or when the session is closed. */
 void monitor_end(struct session *session);
 

@@ -69,6 +69,7 @@ static void command_queue_free(struct command_queue *q)
         buffer_close(&q->commands);
         buffer_close(&q->codes);
         queued_locals_free(&q->locals);
+        buffer_close(&q->lines);
         free(q->trial);
         free(q);
     }
@@ -89,6 +90,7 @@ void session_abort_queue(struct session *session)
         buffer_close(&q->commands);
         buffer_close(&q->codes);
         queued_locals_free(&q->locals);
+        buffer_close(&q->lines);
     }
 }
 
@@ -287,6 +289,7 @@ void session_queue(struct session *session, const struct command *command,
         resp_error(&session->core->scratch, error);
     } else {
         resp_simple(&session->core->scratch, "QUEUED");
+        core_defer_call(session->core, command);
     }
     session_reply_scratch(session);
 }
@@ -341,6 +344,26 @@ void session_discard_queue(struct session *session)
 
 /* ---- EXEC ---- */
 
+static bool hold_line(const struct session *session,
+                      const struct command *command, struct bytes line)
+{
+    struct command_queue *q = client_of(session)->transaction.queue;
+    bool is_exec = command->code == COMMAND_CODE_EXEC;
+    bool is_queued = session_takes_for_queue(session, command);
+
+    if (q->aborted || !(is_queued || is_exec)) {
+        return is_queued;
+    }
+    if (is_exec && !is_watching(session)) {
+        monitor_send(q->core, buffer_bytes(&q->lines));
+        return false;
+    }
+    q->exec_bytes = is_exec ? line.size : 0;
+    buffer_append(&q->lines, line.data, line.size);
+    queue_count(q, q->counted + line.size);
+    return true;
+}
+
 /* Whether the reply of EXEC at this offset is an array. */
 static bool was_executed(const struct buffer *output, size_t from)
 {
@@ -348,20 +371,21 @@ static bool was_executed(const struct buffer *output, size_t from)
            buffer_data(output)[from + 1] != '-';
 }
 
-/* Count the commands whose replies are errors. */
-static void count_failures(const struct command_queue *q, struct bytes replies)
+/* Count the commands, and those whose replies are errors. */
+static void count_calls(const struct command_queue *q, struct bytes replies)
 {
+    bool may_have_error = memchr(replies.data, '-', replies.size) != NULL;
     const uint8_t *codes = buffer_data(&q->codes);
     uint16_t code;
 
-    if (memchr(replies.data, '-', replies.size) == NULL) {
-        return;
-    }
-    for (uint32_t i = 0; i < q->n && replies.size > 0; i++) {
+    for (uint32_t i = 0; i < q->n; i++) {
         memcpy(&code, codes + i * sizeof code, sizeof code);
-        core_calls(q->core, command_by_code(code))->n_failed +=
-            replies.data[0] == '-';
-        replies = bytes_after(replies, resp_skip(replies, 1));
+        core_count_call(q->core, command_by_code(code));
+        if (may_have_error && replies.size > 0) {
+            core_calls(q->core, command_by_code(code))->n_failed +=
+                replies.data[0] == '-';
+            replies = bytes_after(replies, resp_skip(replies, 1));
+        }
     }
 }
 
@@ -370,21 +394,24 @@ static void exec_delivered(const struct request *r, size_t from)
 {
     struct session *session = r->session;
     const struct command_queue *q = r->ctx;
-    if (!list_is_empty(&q->locals) && !session->failed &&
-        was_executed(&session->output, from)) {
+    bool has_run = was_executed(&session->output, from);
+    if (!list_is_empty(&q->locals) && !session->failed && has_run) {
         queued_locals_run(&q->locals, r, from);
     }
     if (was_executed(&session->output, from)) {
-        count_failures(q, resp_elements(bytes_after(
-                              buffer_bytes(&session->output), from)));
+        count_calls(q, resp_elements(
+                           bytes_after(buffer_bytes(&session->output), from)));
     }
     if (q->selects) {
-        unsigned db = was_executed(&session->output, from) ? session->next_db
-                                                           : session->db;
+        unsigned db = has_run ? session->next_db : session->db;
         session_select(session, db, db);
     }
     if (q->changes_watches) {
         unwatch_delivered(r, from);
+    }
+    if (q->exec_bytes > 0 && !q->lines.failed) {
+        size_t n_skipped = has_run ? 0 : buffer_size(&q->lines) - q->exec_bytes;
+        monitor_send(q->core, bytes_after(buffer_bytes(&q->lines), n_skipped));
     }
 }
 
@@ -541,6 +568,9 @@ static void submit_exec(struct session *session, const struct command *command)
     }
     client_of(session)->transaction.queue = NULL;
     request_set_ctx(r, q, !list_is_empty(&q->locals));
+    if (q->exec_bytes > 0) {
+        request_set_gate(r); /* MONITOR shows later commands after it */
+    }
     request_set_trial(r, q->trial);
     q->trial = NULL;
     q->selects = q->db != session->db;
@@ -614,6 +644,7 @@ static void submit(struct session *session, const struct command *command,
         if (open) {
             resp_error(reply, "ERR MULTI calls can not be nested");
         } else if (queue_open(session)) {
+            client_of(session)->transaction.queue->hold = hold_line;
             resp_simple(reply, "OK");
         } else {
             resp_error(reply, "ERR out of memory");

@@ -14,6 +14,10 @@ struct command_queue {
     /* The queued commands, encoded by transaction_put_command. */
     struct buffer commands;
     struct buffer codes; /* a uint16_t for each, for the statistics */
+    /* Keeps a MONITOR line until the transaction runs. False: show it now. */
+    bool (*hold)(const struct session *, const struct command *, struct bytes);
+    struct buffer lines; /* for monitor_send */
+    size_t exec_bytes;   /* of the last line, if it is that of EXEC */
     /* Queued commands such as INFO, which are not logged but run on this node
      * when EXEC is answered (local.h). */
     struct list locals;

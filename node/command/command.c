@@ -255,6 +255,7 @@ struct command_effects command_effects(const struct command *c, uint32_t argc,
                    (c->flags & COMMAND_COPIES) != 0,
                    (c->flags & COMMAND_ADDS_ELEMENTS) != 0 ? argc - 2 : 0},
         .is_new = c->level >= LEVEL_3,
+        .hits = (c->flags & COMMAND_HITS) != 0,
         .is_long = (c->flags & COMMAND_LONG) != 0};
 
     if (c->effects != NULL) {
@@ -431,38 +432,25 @@ static bool fits_level_5(const struct command *c, uint32_t argc,
     return command_check_no_rule(c, argc, argv, reply);
 }
 
-/* Whether a write counts as a read of a key that it also changes. */
-static bool reads_changed_key(const struct command *c,
-                              const struct command_effects *e)
+/* Only optional arguments and movable keys add to the access of a row. */
+static bool may_have_sources(const struct command *c, uint32_t argc)
 {
-    switch (c->code) {
-    case COMMAND_CODE_GETDEL:
-    case COMMAND_CODE_GETEX:
-    case COMMAND_CODE_GETSET:
-    case COMMAND_CODE_PFMERGE:
-    case COMMAND_CODE_XACK:
-    case COMMAND_CODE_XAUTOCLAIM:
-    case COMMAND_CODE_XCLAIM:
-        return true;
-    default:
-        return c->code == COMMAND_CODE_SET && e->reply == COMMAND_REPLY_VALUES;
-    }
+    return (c->flags & (COMMAND_HITS | COMMAND_MOVABLE_KEYS)) != 0 ||
+           c->first_access == R || c->other_access == R ||
+           (c->effects != NULL && argc > (uint32_t)-c->arity);
 }
 
 /* Count the hits and misses of a write as Redis does: for the keys that it only
- * reads, and for reads_changed_key. Changes nothing else in env. */
+ * reads, and for COMMAND_HITS. Changes nothing else in env. */
 static void count_sources(const struct command *c, struct command_env *env,
                           uint32_t argc, const struct bytes *argv)
 {
-    if (c->code == COMMAND_CODE_SET && argc == 3) {
-        return; /* it reads nothing; this saves 1% of a pipelined SET */
-    }
     struct command_effects e = command_effects(c, argc, argv);
 
     for (uint32_t i = 0; i < e.keys.n; i++) {
         uint8_t access = i == 0 ? e.keys.first_access : e.keys.other_access;
 
-        if (access == COMMAND_ACCESS_READ || reads_changed_key(c, &e)) {
+        if (access == COMMAND_ACCESS_READ || e.hits) {
             const struct store_item *item = store_get(
                 env->store, env->db, argv[command_key_at(&e.keys, i)]);
             bool is_hit = item != NULL &&
@@ -492,7 +480,8 @@ void command_run(const struct command *c, struct command_env *env,
                                        COMMAND_MAY_STORE)) != 0 &&
                           !command_call_writes(c, argc, argv);
         if (!env->is_reading &&
-            (c->flags & (COMMAND_WRITE | COMMAND_TRIAL)) == COMMAND_WRITE) {
+            (c->flags & (COMMAND_WRITE | COMMAND_TRIAL)) == COMMAND_WRITE &&
+            may_have_sources(c, argc)) {
             count_sources(c, env, argc, argv);
         }
         c->run(env, argc, argv, reply);

@@ -83,6 +83,8 @@
 #define COMMAND_IMPORTS COMMAND_FLAG(33)
 /* Is no COMMAND_READ, but only reports, so it is safe to repeat. */
 #define COMMAND_REPORTS COMMAND_FLAG(34)
+/* A write that counts a hit or miss also for the key that it changes. */
+#define COMMAND_HITS COMMAND_FLAG(35)
 
 /* What a command does with a key. 0: it reads only facts about the value. */
 enum command_access { COMMAND_ACCESS_READ = 1, COMMAND_ACCESS_WRITE = 2 };
@@ -209,7 +211,7 @@ struct command_env {
     uint64_t n_processed; /* see processed_max. Added to. */
     /* Out: the keys that commands have looked up while is_reading. Added to. */
     uint64_t n_hits, n_misses;
-    bool is_reading; /* a command runs that does not write */
+    bool is_reading; /* a command, or a part of it, that only reads */
     /* The reply may contain RESP3 maps, sets and doubles. Null is converted
      * when it is delivered (resp3_convert). Never set in an entry of version 1.
      */
@@ -291,6 +293,7 @@ struct command_effects {
     uint64_t n_elements; /* default: one for each argument after the first */
     struct command_growth growth;
     bool is_new, is_long; /* see command_is_new, COMMAND_LONG */
+    bool hits;            /* see COMMAND_HITS */
     /* SORT: the values that it finds for each element of its first key, and
      * whether they may be in keys that no argument names. */
     uint32_t n_patterns;

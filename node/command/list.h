@@ -259,17 +259,19 @@ COMMAND(11, GET, 2, ANY, COMMAND_READ, CATEGORY_STRING | CATEGORY_FAST,
 COMMAND(60, GETBIT, 3, ANY, COMMAND_READ, CATEGORY_BITMAP | CATEGORY_FAST,
         KEY(R), SMALL, NOTHING, getbit, getbit, "bitmap", "2.2.0",
         "Read one bit of a string")
-COMMAND(27, GETDEL, 2, ANY, COMMAND_WRITE, CATEGORY_STRING | CATEGORY_FAST,
+COMMAND(27, GETDEL, 2, ANY, COMMAND_WRITE | COMMAND_HITS,
+        CATEGORY_STRING | CATEGORY_FAST,
         KEY(RW), VALUES, NOTHING, none, getdel, "string", "6.2.0",
         "Read a string and delete its key")
-COMMAND(47, GETEX, -2, ANY, COMMAND_WRITE | COMMAND_BARE_READ,
+COMMAND(47, GETEX, -2, ANY, COMMAND_WRITE | COMMAND_BARE_READ | COMMAND_HITS,
         CATEGORY_STRING | CATEGORY_FAST,
         KEY(RW), VALUES, NOTHING, getex, getex, "string", "6.2.0",
         "Read a string, and change or remove its expiry")
 COMMAND(29, GETRANGE, 4, ANY, COMMAND_READ, CATEGORY_STRING,
         KEY(R), VALUES, NOTHING, getrange, getrange, "string", "2.4.0",
         "Read a range of bytes of a string")
-COMMAND(25, GETSET, 3, ANY, COMMAND_WRITE, CATEGORY_STRING | CATEGORY_FAST,
+COMMAND(25, GETSET, 3, ANY, COMMAND_WRITE | COMMAND_HITS,
+        CATEGORY_STRING | CATEGORY_FAST,
         KEY(RW), VALUES, ARGS, none, getset, "string", "1.0.0",
         "Replace a string, and reply with the previous one")
 COMMAND(74, HDEL, -3, LEVEL_3, COLL_WRITE | COMMAND_TAKES,
@@ -526,7 +528,7 @@ COMMAND(238, PFDEBUG, 3, LEVEL_4, COLL_WRITE,
         "2.8.9",
         "Show the encoding or the registers of a HyperLogLog, or make it dense",
         .effects = command_effects_pfadd)
-COMMAND(239, PFMERGE, -2, LEVEL_4, COLL_WRITE | COMMAND_LONG,
+COMMAND(239, PFMERGE, -2, LEVEL_4, COLL_WRITE | COMMAND_LONG | COMMAND_HITS,
         CATEGORY_HYPERLOGLOG,
         KEYS(1, -1, 1, RW, R), SMALL, ARGS, none, pfmerge, "hyperloglog",
         "2.8.9",
@@ -801,7 +803,7 @@ COMMAND(213, WATCH, -2, ANY, COMMAND_LOCAL | COMMAND_TRANSACTION, CATEGORY_FAST,
         KEYS(1, -1, 1, META, META), SMALL, NOTHING, none, none, "transactions",
         "2.2.0",
         "Make the next EXEC fail if one of these keys changes")
-COMMAND(156, XACK, -4, LEVEL_3, COLL_WRITE | COMMAND_TAKES,
+COMMAND(156, XACK, -4, LEVEL_3, COLL_WRITE | COMMAND_TAKES | COMMAND_HITS,
         CATEGORY_STREAM | CATEGORY_FAST,
         KEY(W), SMALL, NOTHING, none, xack, "stream", "5.0.0",
         "Confirm that a group has processed entries")
@@ -814,11 +816,12 @@ COMMAND(157, XADD, -5, LEVEL_3, COLL_WRITE, CATEGORY_STREAM | CATEGORY_FAST,
         "Add an entry to the end of a stream, and optionally trim it",
         .effects = command_effects_xadd)
 COMMAND(158, XAUTOCLAIM, -6, LEVEL_3,
-        COLL_WRITE | COMMAND_LONG | COMMAND_DRAINS,
+        COLL_WRITE | COMMAND_LONG | COMMAND_DRAINS | COMMAND_HITS,
         CATEGORY_STREAM | CATEGORY_FAST,
         KEY(RW), VALUES, NOTHING, xautoclaim, xautoclaim, "stream", "6.2.0",
         "Find idle pending entries and give them to a consumer")
-COMMAND(159, XCLAIM, -6, LEVEL_3, COLL_WRITE | COMMAND_LONG | COMMAND_DRAINS,
+COMMAND(159, XCLAIM, -6, LEVEL_3,
+        COLL_WRITE | COMMAND_LONG | COMMAND_DRAINS | COMMAND_HITS,
         CATEGORY_STREAM | CATEGORY_FAST,
         KEY(RW), ELEMENTS, NOTHING, none, xclaim, "stream", "5.0.0",
         "Give the named pending entries to a consumer")

@@ -210,6 +210,7 @@ void command_effects_set(uint32_t argc, const struct bytes *argv,
     for (uint32_t i = 3; i < argc; i++) {
         if (command_is(argv[i], "GET")) {
             effects->reply = COMMAND_REPLY_VALUES;
+            effects->hits = true;
             effects->keys.first_access |= COMMAND_ACCESS_READ;
         } else if (command_is(argv[i], "IFEQ") || command_is(argv[i], "IFNE")) {
             effects->keys.first_access |= COMMAND_ACCESS_READ;

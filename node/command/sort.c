@@ -128,6 +128,8 @@ static struct bytes read_key(struct command_env *env, struct bytes key,
     struct bytes value = {NULL, 0};
     struct collection hash;
 
+    env->n_hits += !env->is_reading && item != NULL; /* also with STORE */
+    env->n_misses += !env->is_reading && item == NULL;
     if (item == NULL ||
         store_item_kind(item) != (field.size > 0 ? STORE_HASH : STORE_STRING)) {
         return value;

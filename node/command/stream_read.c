@@ -601,10 +601,18 @@ static bool read_sources(struct command_env *env, const struct stream_read *r,
 void command_xread(struct command_env *env, uint32_t argc,
                    const struct bytes *argv, struct buffer *reply)
 {
+    uint64_t n_hits = env->n_hits, n_misses = env->n_misses;
+    size_t start = buffer_size(reply);
     struct stream_read r;
 
+    env->is_reading = true;
     if (stream_read_parse(argc, argv, &r, reply) &&
         !read_sources(env, &r, reply)) {
         resp_null_array(reply);
+    }
+    /* Redis counts each key when it checks it, and again when it reads it. */
+    if (buffer_size(reply) > start && buffer_data(reply)[start] != '-') {
+        env->n_hits += env->n_hits - n_hits;
+        env->n_misses += env->n_misses - n_misses;
     }
 }

@@ -265,6 +265,19 @@ uint64_t core_count_command(struct core *s)
     return now_ms;
 }
 
+void core_defer_call(struct core *s, const struct command *command)
+{
+    core_calls(s, command)->n--;
+    s->stats.n_commands--;
+    s->rate_from -= s->rate_from > s->stats.n_commands;
+}
+
+void core_count_call(struct core *s, const struct command *command)
+{
+    core_calls(s, command)->n++;
+    s->stats.n_commands++;
+}
+
 void core_reset_stats(struct core *s)
 {
     struct service_stats old = s->stats;

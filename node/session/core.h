@@ -255,6 +255,10 @@ static inline void core_count_reply(struct core *s, struct bytes reply)
 
 /* Count a command that has arrived. Returns core_now_ms. */
 uint64_t core_count_command(struct core *s);
+/* Take the command that has just arrived out of the statistics. Call
+ * core_count_call when it has run. */
+void core_defer_call(struct core *s, const struct command *command);
+void core_count_call(struct core *s, const struct command *command);
 
 static inline struct service_calls *core_calls(struct core *s,
                                                const struct command *command)

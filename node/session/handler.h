@@ -82,6 +82,7 @@ struct handler {
     bool passes_work;
     /* The request stands for several commands; `delivered` counts them. */
     bool has_parts;
+    bool counts_at_reply; /* in INFO, instead of at its arrival */
     bool pushes; /* Send the command's replies even after CLIENT REPLY OFF. */
 };
 

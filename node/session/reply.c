@@ -288,6 +288,9 @@ bool session_emit_first(struct session *session)
         r->handler->delivered(r, from);
     }
     reply = bytes_after(buffer_bytes(&session->output), from);
+    if (r->handler != NULL && r->handler->counts_at_reply) {
+        core_count_call(s, r->command);
+    }
     count_errors(r, reply);
     holder_delivered(r, reply);
     if (r->drops_reply && (r->handler == NULL || !r->handler->pushes)) {

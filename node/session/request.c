@@ -177,6 +177,9 @@ struct request *request_new(struct session *session,
     list_append(&session->requests.list, &r->link);
     session->requests.n++;
     s->requests.n++;
+    if (handler != NULL && handler->counts_at_reply) {
+        core_defer_call(session->core, command);
+    }
     return r;
 }
 

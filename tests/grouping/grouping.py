@@ -20,9 +20,6 @@ from ways import Client, Grouped, Singly
 # What the next three functions allow. The manual has the same sentences.
 ALLOWED = [
     'The error after `SCRIPT KILL` has another text.',
-    '`INFO` counts a command, and `MONITOR` shows it, when it arrives: also if it then blocks, or '
-    'its transaction does not run.',
-    'A waiting `XREAD` counts a hit when it wakes.',
     'A cache can get more invalidations, but gets none for an `LTRIM` that removes nothing.',
     'In a transaction or script, `PUBLISH` counts only the subscribers of one node.',
     'After a failover, `PUBLISH` can return 0, and the counters are those of another node.']
@@ -40,13 +37,12 @@ def beside_redis(round_, alone, real):
     """Return both results without the differences that are allowed between them."""
     alone, real = dict(alone), dict(real)
     waits = [wait[0].lower() for part in round_.parts.values() for wait in part.waits]
-    hits, misses = alone['hits and misses']
-    hits -= sum(name == 'xread' and job is not None for name, job in zip(waits, alone['jobs']))
-    alone['hits and misses'] = [hits, misses]
-    real['calls'] = [row for row in real['calls'] if row[0] not in waits]
-    if any(command in (['EXEC'], ['DISCARD']) and not isinstance(reply, list)
-           for command, reply in real['replies']):
-        real = {aspect: real[aspect] for aspect in real.keys() - {'calls', 'monitor'}}
+    # Redis 7.2 and later run a woken command again, and count it only then. Redis 7.0 does neither.
+    woken = collections.Counter(name for name, job in zip(waits, real['jobs']) if job is not None)
+    hits, misses = real['hits and misses']
+    real['hits and misses'] = [hits + 2 * (woken['xread'] + woken['xreadgroup']), misses]
+    calls = dict.fromkeys(woken, (0, 0, 0)) | dict(real['calls'])
+    real['calls'] = sorted((name, (n + woken[name], *rest)) for name, (n, *rest) in calls.items())
     for seen in alone, real:
         seen['replies'] = [(command, 'killed' if 'SCRIPT KILL' in str(reply) else reply)
                            for command, reply in seen['replies']]

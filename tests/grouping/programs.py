@@ -20,9 +20,11 @@ PUSHES = ['LPUSH L V', 'RPUSH L V', 'RPUSH L V', 'LPUSH L V V V', 'ZADD Z N V', 
           'LMOVE D L LEFT RIGHT', 'RENAME D L', 'XADD X * f V']
 WRITES = ['SET S N', 'SET S V NX', 'INCR S', 'APPEND S V', 'DEL K', 'EXPIRE K 100000', 'LPOP L',
           'LTRIM L 0 0', 'RPUSH D V V', 'ZPOPMAX Z', 'HSET H f V', 'HDEL H f', 'PUBLISH S V',
-          'MSET S N S N', 'SET S V EX never', 'HINCRBY H f 1', 'LPOP C']
+          'MSET S N S N', 'SET S V EX never', 'HINCRBY H f 1', 'LPOP C',
+          'SET S N GET', 'GETDEL S', 'SORT D BY nosort GET * STORE D',
+          'XREADGROUP GROUP g c STREAMS X 0']
 READS = ['GET S', 'GET K', 'MGET S S', 'EXISTS K K', 'LLEN L', 'LRANGE L 0 -1', 'ZCARD Z', 'XLEN X',
-         'HGETALL H', 'TYPE K', 'STRLEN S', 'LLEN D', 'LLEN C']
+         'HGETALL H', 'TYPE K', 'STRLEN S', 'LLEN D', 'LLEN C', 'XREAD STREAMS X X 0 $']
 ODD = ['PING', 'GET', 'ECHO V', 'EVALSHA ' + 40 * '0' + ' 0']
 WAITS = ['BRPOP L 0', 'BLPOP L L 0', 'BRPOP L L 0', 'BRPOP L L 0', 'BLMOVE L D LEFT RIGHT 0',
          'BLMPOP 0 2 L L LEFT COUNT 2', 'BZPOPMIN Z 0', 'XREAD BLOCK 0 STREAMS X $',

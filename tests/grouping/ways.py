@@ -135,7 +135,7 @@ class Singly(contextlib.ExitStack):
         return {
             'hits and misses': [int(info['keyspace_hits']), int(info['keyspace_misses'])],
             'errors': sorted(item for item in info.items() if item[0].startswith('errorstat_')),
-            'calls': sorted((name[8:], re.sub(r'usec\w*=[\d.]+,', '', counts))
+            'calls': sorted((name[8:], tuple(map(int, re.findall(r'calls=(\d+)', counts))))
                             for name, counts in info.items() if name.startswith('cmdstat_')
                             and not name[8:].startswith(OWN))}
 
