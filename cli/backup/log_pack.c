@@ -1,7 +1,6 @@
 /* Writes and lists packs; see log_pack.h. */
 #include "cli/backup/log_pack.h"
 
-#include <stdlib.h>
 #include <string.h>
 
 #include "cli/output/clock.h"

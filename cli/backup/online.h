@@ -33,10 +33,9 @@ bool online_put_key(struct online *o, const struct store_item *item,
                     struct buffer *out);
 /* Put a collection into o->parcel. */
 int online_pack(struct online *o, const struct store_item *item);
-/* Append the start of a command that has argc words, or a number as a word. */
+/* Append the start of a command that has argc words. */
 void online_put(struct buffer *out, unsigned argc, const char *name,
                 struct bytes key);
-void online_put_number(struct buffer *out, uint64_t n);
 /* Append a command that gives `key` the expiry of the item. */
 void online_put_expiry(struct buffer *out, struct bytes key,
                        const struct store_item *item);

@@ -11,7 +11,6 @@
 #include "cli/verb/moment.h"
 #include "node/command/notify.h"
 #include "node/command/user.h"
-#include "node/resp/number.h"
 #include "node/resp/resp.h"
 
 /* Send a command that is safe to repeat. The caller frees *out; NULL: none. */
@@ -150,7 +149,7 @@ static int add_item(struct online *o, struct batch *b,
     batch_begin(b, o->db);
     online_put(&b->text, 6, "IMPORT", bytes_of("KEEP"));
     resp_text(&b->text, o->db == STORE_TOKENS ? "TOKEN" : "SCRIPT");
-    online_put_number(&b->text, store_item_expire_ms(item));
+    batch_put_number(&b->text, store_item_expire_ms(item));
     resp_bulk(&b->text, key.data, key.size);
     resp_bulk(&b->text, value.data, value.size);
     return end_part(o, b, 1);
@@ -173,15 +172,7 @@ static int send_items(struct online *o, uint64_t run)
     code = code == EXIT_CODE_OK ? batch_send(&b, &(struct position){"", 0, 0})
                                 : code;
     batch_close(&b);
-    /* The remedy for a key above a limit is worded for a move. */
-    char *remedy = strstr(o->move.transfer.info.message, "; remove the cause");
-    if (remedy != NULL) {
-        *remedy = '\0';
-    }
-    return code == EXIT_CODE_UNREACHABLE &&
-                   strstr(o->move.transfer.info.message, "OOM ") != NULL
-               ? EXIT_CODE_REFUSED
-               : code;
+    return code;
 }
 
 /* An existing user stays: this program or a backup may be logged in as it. */
@@ -248,26 +239,20 @@ static int fill(struct online *o, uint64_t run, const redisReply *users)
 static int begin(struct online *o, uint64_t run)
 {
     struct store *store = o->state.store;
-    char words[4][NUMBER_TEXT_MAX];
-    const char *args[] = {"IMPORT", "RESTORE", words[0],
-                          words[1], words[2],  words[3]};
 
     /* Clients may hold the revisions of writes that the backup lacks. */
     if (store_revision(store) != 0 &&
         store_begin_revisions(store, moment_now_ms()) != 0) {
         return move_fail(&o->move, EXIT_CODE_REFUSED, "out of memory");
     }
-    (void)number_format(words[0], (int64_t)o->move.state.run);
-    (void)number_format(words[1], (int64_t)run);
-    (void)number_format(words[2], (int64_t)o->n_missing);
-    (void)number_format(words[3],
-                        (int64_t)(store_revision(store) + 999) / 1000);
-    return call(o, (struct request){6, args, NULL}, NULL);
+    const uint64_t numbers[] = {o->move.state.run, run, o->n_missing,
+                                (store_revision(store) + 999) / 1000};
+    return move_call(&o->move, "RESTORE", 4, numbers, NULL);
 }
 
 int online_all(struct online *o)
 {
-    uint64_t run = move_random();
+    uint64_t run = transfer_random();
     struct request list = {2, (const char *[]){"ACL", "USERS"}, NULL};
     redisReply *users = NULL;
 

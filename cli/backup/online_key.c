@@ -1,9 +1,8 @@
 /* Turns a key of a backup into commands; see online.h. */
 #include "cli/backup/online.h"
 
+#include "cli/move/batch.h"
 #include "node/command/dumped.h"
-#include "node/command/score.h"
-#include "node/resp/number.h"
 #include "node/resp/resp.h"
 
 void online_put(struct buffer *out, unsigned argc, const char *name,
@@ -14,12 +13,6 @@ void online_put(struct buffer *out, unsigned argc, const char *name,
     resp_bulk(out, key.data, key.size);
 }
 
-void online_put_number(struct buffer *out, uint64_t n)
-{
-    char text[NUMBER_TEXT_MAX];
-    resp_bulk(out, text, number_format(text, (int64_t)n));
-}
-
 void online_put_expiry(struct buffer *out, struct bytes key,
                        const struct store_item *item)
 {
@@ -27,7 +20,7 @@ void online_put_expiry(struct buffer *out, struct bytes key,
         online_put(out, 2, "PERSIST", key);
     } else {
         online_put(out, 3, "PEXPIREAT", key);
-        online_put_number(out, store_item_expire_ms(item));
+        batch_put_number(out, store_item_expire_ms(item));
     }
 }
 
@@ -44,7 +37,7 @@ bool online_put_key(struct online *o, const struct store_item *item,
         resp_bulk(out, value.data, value.size);
         if (expire_ms != 0) {
             resp_text(out, "PXAT");
-            online_put_number(out, expire_ms);
+            batch_put_number(out, expire_ms);
         }
         if (!replaces) {
             resp_text(out, "NX");
@@ -62,7 +55,7 @@ bool online_put_key(struct online *o, const struct store_item *item,
     struct command_env env = command_env_for(o->state.store, LEVEL_MAX, 0);
     env.db = o->db;
     online_put(out, 5U + replaces, "RESTORE", key);
-    online_put_number(out, expire_ms);
+    batch_put_number(out, expire_ms);
     command_run(command_by_code(COMMAND_CODE_DUMP), &env, 2,
                 (struct bytes[]){bytes_of("DUMP"), key}, out);
     out->failed |= env.error != 0;
@@ -70,12 +63,6 @@ bool online_put_key(struct online *o, const struct store_item *item,
     if (replaces) {
         resp_text(out, "REPLACE");
     }
-    return true;
-}
-
-static bool add_part(void *parcel, const struct rdb_part *part)
-{
-    parcel_add(parcel, part);
     return true;
 }
 
@@ -90,8 +77,8 @@ int online_pack(struct online *o, const struct store_item *item)
     struct byte_reader from =
         byte_reader(buffer_data(&dump), buffer_size(&dump));
     struct rdb_reader reader = rdb_reader_of(&from);
-    struct rdb_value value = {&reader,  UINT32_MAX, UINT32_MAX,
-                              add_part, &o->parcel, NULL};
+    struct rdb_value value = {&reader,    UINT32_MAX, UINT32_MAX,
+                              parcel_add, &o->parcel, NULL};
     parcel_begin(&o->parcel, store_item_key(item), (enum rdb_kind)c.type);
     int rv =
         dump.failed ? ERR_NOMEM : rdb_value_read(&value, byte_get_u8(&from));

@@ -12,9 +12,8 @@
 #include "cli/verb/moment.h"
 #include "node/command/glob.h"
 #include "node/resp/resp.h"
-#include "util/number.h"
 
-enum { GROUP_KEYS_MAX = 512, SUFFIX_MAX = 64, CLEAN_MS = 2000 };
+enum { GROUP_KEYS_MAX = 512 };
 
 /* The keys of the next transaction. Each has the same number of commands. */
 struct group {
@@ -66,42 +65,27 @@ static int flush(struct online *o, struct group *g)
     return code;
 }
 
-/* Build o->parcel under the key `staging`, which expires. */
-static int upload(struct online *o, struct bytes staging)
+/* Build o->parcel under the key u->temporary, which expires. */
+static int upload(struct online *o, struct upload *u)
 {
     const size_t multi = strlen("*1\r\n$5\r\nMULTI\r\n"),
                  exec = strlen("*1\r\n$4\r\nEXEC\r\n");
-    struct transfer *t = &o->move.transfer;
-    struct upload u = {.keep_ms = t->timeout_ms + UPLOAD_KEEP_MS,
-                       .staging = staging};
     struct record collection = {.parcel = &o->parcel}, piece;
     int code;
 
     do {
         redisReply *reply = NULL;
-        code = upload_next(&u, &collection, &piece, &t->info) != 0
+        code = upload_next(u, &collection, &piece) != 0
                    ? EXIT_CODE_REFUSED
                    : transact(o,
-                              (struct bytes){buffer_data(&u.text) + multi,
+                              (struct bytes){buffer_data(&u->text) + multi,
                                              piece.command_size - multi - exec},
                               piece.n_replies - 2, &reply);
         if (code == EXIT_CODE_OK) {
-            (void)upload_take_reply(&u, reply);
+            (void)upload_take_reply(u, reply);
         }
         freeReplyObject(reply);
-    } while (code == EXIT_CODE_OK && u.is_active);
-    if (u.is_active) {
-        const char *args[] = {"DEL", (const char *)buffer_data(&u.temporary)};
-        size_t sizes[] = {strlen(args[0]), buffer_size(&u.temporary)};
-        struct err_info ignored = {0, ""}; /* the key then expires */
-        redisReply *reply = NULL;
-        (void)clock_take_interrupt();
-        (void)client_call(&t->client, CLIENT_READ,
-                          &(struct request){2, args, sizes},
-                          clock_now_ms() + CLEAN_MS, &reply, &ignored);
-        freeReplyObject(reply);
-    }
-    upload_close(&u);
+    } while (code == EXIT_CODE_OK && u->is_active);
     return code;
 }
 
@@ -110,26 +94,24 @@ static int send_large(struct online *o, struct group *g,
                       const struct store_item *item)
 {
     bool replaces = o->move.in->options.replace;
+    struct upload u = {&o->move.transfer, .is_staged = true};
     struct bytes key = store_item_key(item);
-    struct buffer staging = {0};
+    int code = online_pack(o, item);
 
-    buffer_append(&staging, key.data,
-                  number_min(key.size, STORE_KEY_MAX - SUFFIX_MAX));
-    buffer_printf(&staging, UPLOAD_SUFFIX "-%" PRIx64, move_random());
-    int code = staging.failed
-                   ? move_fail(&o->move, EXIT_CODE_REFUSED, "out of memory")
-                   : online_pack(o, item);
-    code = code == EXIT_CODE_OK ? upload(o, buffer_bytes(&staging)) : code;
-    online_put(&g->text, 2, "EXISTS", key);
-    online_put_expiry(&g->text, buffer_bytes(&staging), item);
-    online_put(&g->text, 3, replaces ? "RENAME" : "RENAMENX",
-               buffer_bytes(&staging));
-    resp_bulk(&g->text, key.data, key.size);
-    online_put(&g->text, 2, "DEL", buffer_bytes(&staging));
-    g->n_keys = 1;
-    g->n_commands = 4;
-    buffer_close(&staging);
-    return code == EXIT_CODE_OK ? flush(o, g) : code;
+    code = code == EXIT_CODE_OK ? upload(o, &u) : code;
+    if (code == EXIT_CODE_OK) {
+        struct bytes staged = buffer_bytes(&u.temporary);
+        online_put(&g->text, 2, "EXISTS", key);
+        online_put_expiry(&g->text, staged, item);
+        online_put(&g->text, 3, replaces ? "RENAME" : "RENAMENX", staged);
+        resp_bulk(&g->text, key.data, key.size);
+        online_put(&g->text, 2, "DEL", staged);
+        g->n_keys = 1;
+        g->n_commands = 4;
+        code = flush(o, g);
+    }
+    upload_close(&u);
+    return code;
 }
 
 static int add_key(struct online *o, struct group *g,
@@ -183,6 +165,13 @@ static int send_database(struct online *o)
         } else if (matches) {
             code = add_key(o, &g, item);
         }
+    }
+    if (code != EXIT_CODE_OK) {
+        struct bytes key = store_item_key(item);
+        char shown[80];
+        move_fail(&o->move, code, "at key '%s': %.300s",
+                  err_escape(shown, sizeof shown, key.data, key.size),
+                  o->move.transfer.info.message);
     }
     code = code == EXIT_CODE_OK ? flush(o, &g) : code;
     buffer_close(&g.text);

@@ -1,6 +1,5 @@
 /* The verb inspect log for a continuous backup: list its entries with their
  * times. Other directories are left to cli/inspect/log.c. */
-#include <string.h>
 
 #include "cli/backup/history.h"
 #include "cli/backup/state.h"

@@ -3,7 +3,6 @@
 #include <inttypes.h>
 #include <string.h>
 #include <sys/random.h>
-#include <time.h>
 
 #include "cli/backup/load.h"
 #include "cli/backup/new_node.h"
@@ -56,7 +55,6 @@ static int parse_node(const struct invocation *in, struct new_node *out,
 /* No node of the old cluster can join, whatever its name and addresses are. */
 static int make_ids(struct new_node *node, struct err_info *info)
 {
-    struct timespec now;
     uint32_t tag;
     if (getentropy(node->cluster_id, sizeof node->cluster_id) != 0 ||
         getentropy(&tag, sizeof tag) != 0) {
@@ -64,9 +62,7 @@ static int make_ids(struct new_node *node, struct err_info *info)
                        "cannot get random numbers from the kernel");
     }
     node->member.id = member_id_new(node->member.id, tag);
-    clock_gettime(CLOCK_REALTIME, &now);
-    node->restored_ms =
-        (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
+    node->restored_ms = moment_now_ms();
     return 0;
 }
 

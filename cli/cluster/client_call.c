@@ -17,7 +17,8 @@ enum {
     TRY_PLAINLY = -2,
     /* A blocking write without a timeout is sent again after this time. Its
      * token can then have a finite lifetime. */
-    ENDLESS_TRY_MS = 30000
+    ENDLESS_TRY_MS = 30000,
+    BYTES_PER_MS = 256 /* a try lasts long enough for a link of this speed */
 };
 
 struct call {
@@ -73,7 +74,8 @@ static bool may_repeat(const struct call *k)
 static int64_t try_deadline_ms(const struct call *k)
 {
     int64_t now = clock_now_ms();
-    int64_t limit = now + CLIENT_READ_TRY_MS;
+    int64_t limit =
+        now + CLIENT_READ_TRY_MS + (int64_t)(k->queued.size / BYTES_PER_MS);
 
     if (k->traits.wait_ms == TRAITS_FOREVER_MS && k->wrapped != NULL) {
         return now + ENDLESS_TRY_MS;

@@ -1,7 +1,6 @@
 #include "cli/cluster/traits.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 #include "node/command/blocking.h"
 #include "node/command/category.h"

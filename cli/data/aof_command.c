@@ -79,6 +79,26 @@ static uint32_t simplify_trim(uint32_t argc, struct bytes *argv,
                                   : argc;
 }
 
+/* Redis sends "MINID ~" as "MINID =" with the first id of its first listpack,
+ * even if that entry is deleted. ACKED and DELREF delete entries after it. */
+bool aof_command_hides_trim(uint32_t argc, const struct bytes *argv)
+{
+    bool has_rule = false, has_id = false;
+    for (uint32_t i = 2; i < argc && command_is_among(argv[0], "XADD XTRIM");
+         i++) {
+        if (i + 1 < argc && command_is(argv[i], "MINID") &&
+            bytes_is(argv[i + 1], "=")) {
+            has_id = true;
+            i += 2;
+        } else if (command_is_among(argv[i], "ACKED DELREF")) {
+            has_rule = true;
+        } else if (!command_is(argv[i], "NOMKSTREAM")) {
+            break;
+        }
+    }
+    return has_rule && has_id;
+}
+
 /* Rewrite HSETEX without an expiry as HSET; Redis 8 logs HINCRBYFLOAT in that
  * form. The conditions FNX and FXX can be dropped, because Redis logs the
  * command only if they held. */

@@ -22,6 +22,8 @@ uint32_t aof_command_written_key(uint32_t argc, const struct bytes *argv);
  * nodes lack; else NULL. */
 uint32_t aof_command_simplify(uint32_t argc, struct bytes *argv,
                               bool fields_expire, const char **lacking);
+/* Whether Redis may have trimmed more than this simplified command says. */
+bool aof_command_hides_trim(uint32_t argc, const struct bytes *argv);
 /* Whether the command is a RESTORE of a type that nodes do not support, such as
  * a module's. */
 bool aof_command_restores_module(uint32_t argc, const struct bytes *argv);

@@ -1,6 +1,5 @@
 #include "cli/data/fetch.h"
 
-#include <inttypes.h>
 #include <stdlib.h>
 
 #include "cli/output/clock.h"

@@ -137,7 +137,7 @@ static bool import_push(struct import *im)
         im->first_expired = import_line(im);
     }
     if (record.parcel != NULL) {
-        rc = upload_next(&im->upload, &im->record, &record, &im->transfer.info);
+        rc = upload_next(&im->upload, &im->record, &record);
     }
     if (rc == 0 && window_push(&im->window, &record, import_line(im),
                                im->redis != NULL ? import_line(im)
@@ -336,7 +336,11 @@ static void import_take_one(struct import *im, const redisReply *reply)
         im->draining = true;
         return;
     case REPLY_REFUSED:
-        import_take_refusal(im, reply);
+        if (upload_take_refusal(&im->upload, &im->record, reply)) {
+            (void)window_acknowledge(&im->window);
+        } else {
+            import_take_refusal(im, reply);
+        }
         return;
     }
 }
@@ -532,35 +536,12 @@ static bool import_is_done(const struct import *im)
            im->window.n_items == 0;
 }
 
-/* Delete the temporary key of an incomplete collection, if a node answers. */
-static void import_abandon_upload(struct import *im)
-{
-    const struct buffer *key = &im->upload.temporary;
-    const char *args[] = {"DEL", (const char *)buffer_data(key)};
-    size_t sizes[] = {3, buffer_size(key)};
-    struct request command = {2, args, sizes};
-    struct err_info info = {0, ""};
-    redisReply *reply = NULL;
-    char shown[120];
-    client_disconnect(&im->transfer.client);
-    (void)clock_take_interrupt();
-    if (client_call(&im->transfer.client, CLIENT_READ, &command,
-                    clock_now_ms() + IMPORT_DRAIN_MS, &reply,
-                    &info) != EXIT_CODE_OK) {
-        progress_note(&im->transfer.progress,
-                      "import: the temporary key '%s' may exist until it "
-                      "expires, or the import is resumed",
-                      err_escape(shown, sizeof(shown), args[1], sizes[1]));
-    }
-    freeReplyObject(reply);
-}
-
 int import_run(struct import *im)
 {
     im->acknowledged_ms = clock_now_ms();
     im->heard_ms = im->acknowledged_ms;
     im->default_db = im->transfer.client.db;
-    im->upload.keep_ms = im->transfer.timeout_ms + UPLOAD_KEEP_MS;
+    im->upload.transfer = &im->transfer;
     im->window.is_staging = im->transfer.client.uses_once;
     while (!import_is_done(im)) {
         if (!conn_is_open(&im->transfer.client.conn)) {
@@ -586,9 +567,6 @@ int import_run(struct import *im)
         }
         import_check_limits(im);
         progress_update(&im->transfer.progress, clock_now_ms());
-    }
-    if (im->upload.is_active) {
-        import_abandon_upload(im);
     }
     upload_close(&im->upload);
     import_forget_queued(im);

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "node/resp/resp.h"
+#include "util/checksum.h"
 
 enum { KEY_FRAME_MAX = 12 /* bytes around a key in a command */ };
 
@@ -66,6 +67,7 @@ void parcel_begin(struct parcel *p, struct bytes key, enum rdb_kind kind)
     buffer_append(&p->key, key.data, key.size);
     p->kind = kind;
     p->size = 0;
+    p->sum = checksum(key.data, key.size, kind);
     p->error = p->key.failed ? ENOMEM : 0;
     part_commands_begin(&p->commands, kind, parcel_add_command, p);
 }
@@ -77,9 +79,10 @@ struct bytes parcel_key(const struct parcel *p)
     return size > 0 ? (struct bytes){buffer_data(&p->key), size} : bytes_of("");
 }
 
-void parcel_add(struct parcel *p, const struct rdb_part *part)
+bool parcel_add(void *parcel, const struct rdb_part *part)
 {
-    part_commands_add(&p->commands, part);
+    part_commands_add(&((struct parcel *)parcel)->commands, part);
+    return true;
 }
 
 static void spill(struct parcel *p, struct parcel_spool *s)
@@ -112,6 +115,7 @@ void parcel_add_command(void *parcel, const struct keyless_command *command)
     if (p->discards || p->error != 0) {
         return;
     }
+    p->sum = checksum(command->after.data, sizes[1], p->sum);
     buffer_append(&s->memory, sizes, sizeof sizes);
     buffer_append(&s->memory, command->before.data, sizes[0]);
     buffer_append(&s->memory, command->after.data, sizes[1]);

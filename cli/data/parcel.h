@@ -34,6 +34,7 @@ struct parcel {
     struct buffer key;
     /* Bytes of all commands, including their key; 0: there are none. */
     uint64_t size;
+    uint64_t sum; /* the checksum of the key and the stored commands */
     struct part_commands commands;
     /* The commands marked `early`, which run first, and all others. */
     struct parcel_spool spools[2];
@@ -43,7 +44,7 @@ struct parcel {
 /* Begin a new collection. The key is copied. */
 void parcel_begin(struct parcel *p, struct bytes key, enum rdb_kind kind);
 struct bytes parcel_key(const struct parcel *p);
-void parcel_add(struct parcel *p, const struct rdb_part *part);
+bool parcel_add(void *parcel, const struct rdb_part *part); /* an rdb_part_cb */
 /* A part_command_cb. */
 void parcel_add_command(void *parcel, const struct keyless_command *command);
 /* Finish the collection. Errors: ERR_IO, ERR_NOMEM; failures of the calls since

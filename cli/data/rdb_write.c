@@ -30,15 +30,10 @@ static void put(struct writer *w, const void *data, size_t size)
     }
 }
 
-static void put_length(struct writer *w, uint64_t n)
-{
-    uint8_t data[RDB_LENGTH_MAX];
-    put(w, data, rdb_put_length(data, n));
-}
-
 static void put_string(struct writer *w, struct bytes text)
 {
-    put_length(w, text.size);
+    uint8_t length[RDB_LENGTH_MAX];
+    put(w, length, rdb_put_length(length, text.size));
     put(w, text.data, text.size);
 }
 
@@ -139,8 +134,8 @@ int rdb_write(FILE *out, struct store *store, uint64_t clock_ms,
     for (w.db = 0; w.db < STORE_DATABASES && w.status == 0; w.db++) {
         /* A Redis with fewer databases refuses even an empty one. */
         if (w.n_keys[w.db] > 0) {
-            put(&w, &(uint8_t){RDB_OP_SELECT}, 1);
-            put_length(&w, w.db);
+            /* RDB encodes a number below 64 as that byte. */
+            put(&w, (uint8_t[]){RDB_OP_SELECT, (uint8_t)w.db}, 2);
             store_visit(store, w.db, (struct bytes){NULL, 0}, put_key, &w);
         }
     }

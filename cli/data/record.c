@@ -119,17 +119,12 @@ int record_parse_tsv(struct record *r, char *line, size_t size,
     if (size == 3 && memcmp(line, "\\e\t", 3) == 0) {
         r->key_size = 0; /* the empty key with an empty value */
     }
-    if (text_unescape(r->key, &r->key_size, &bad) != 0) {
+    bool has_key = text_unescape(r->key, &r->key_size, &bad) == 0;
+    if (!has_key || text_unescape(r->value, &r->value_size, &bad) != 0) {
         return err_set(info, ERR_INVALID,
                        "column %zu: invalid escape; use \\t \\n \\r \\\\ or "
                        "\\xNN, or --format csv for text without escapes",
-                       bad + 1);
-    }
-    if (text_unescape(r->value, &r->value_size, &bad) != 0) {
-        return err_set(info, ERR_INVALID,
-                       "column %zu: invalid escape; use \\t \\n \\r \\\\ or "
-                       "\\xNN, or --format csv for text without escapes",
-                       (size_t)(tab + 1 - line) + bad + 1);
+                       (has_key ? (size_t)(tab + 1 - line) : 0) + bad + 1);
     }
     return 0;
 }

@@ -3,6 +3,8 @@
 
 #include <inttypes.h>
 #include <string.h>
+#include <sys/random.h>
+#include <unistd.h>
 
 #include "cli/output/clock.h"
 #include "cli/output/json_write.h"
@@ -104,4 +106,14 @@ void transfer_print(const struct transfer *t, FILE *out, bool json,
                 text_duration(time, t->outage_ms));
     }
     putc('\n', out);
+}
+
+uint64_t transfer_random(void)
+{
+    uint64_t n;
+
+    if (getrandom(&n, sizeof(n), 0) != (ssize_t)sizeof(n)) {
+        n = (uint64_t)clock_now_us() * (uint64_t)getpid();
+    }
+    return n >> 1 | 1;
 }

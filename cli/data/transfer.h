@@ -38,5 +38,7 @@ const char *transfer_printable(struct err_info *info);
 /* Print the summary. resume_line is set after an incomplete import. */
 void transfer_print(const struct transfer *t, FILE *out, bool json,
                     uint64_t resume_line);
+/* Return a random number from 1 to INT64_MAX. */
+uint64_t transfer_random(void);
 
 #endif

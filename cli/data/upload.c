@@ -1,141 +1,156 @@
 #include "cli/data/upload.h"
 
+#include <inttypes.h>
 #include <stdlib.h>
 
+#include "cli/output/clock.h"
 #include "node/resp/number.h"
 #include "node/resp/resp.h"
 #include "node/store/store.h"
+#include "util/number.h"
 
-static const struct bytes none = {NULL, 0};
+#define SUFFIX ":concordctl-import"
+enum { SUFFIX_MAX = 40, KEEP_MS = 10 * 60 * 1000, CLEAN_MS = 2000 };
+enum { ATTEMPTS_MAX = 20, SHARED_ATTEMPTS_MAX = 2 };
 
-/* Append a command with up to two arguments. An argument whose `data` is NULL
- * is left out. */
-static void add(struct upload *u, struct record *out, const char *name,
-                struct bytes a, struct bytes b)
+/* Append a command; its arguments are of the type struct bytes. */
+#define ADD(u, name, ...)                                                      \
+    add(u, name, (struct bytes[]){__VA_ARGS__},                                \
+        sizeof((struct bytes[]){__VA_ARGS__}) / sizeof(struct bytes))
+
+static void add(struct upload *u, const char *name, const struct bytes *args,
+                size_t n_args)
 {
-    resp_array(&u->text, 1u + (a.data != NULL) + (b.data != NULL));
-    resp_bulk(&u->text, name, strlen(name));
-    if (a.data != NULL) {
-        resp_bulk(&u->text, a.data, a.size);
+    resp_array(&u->text, 1 + n_args);
+    resp_text(&u->text, name);
+    for (size_t i = 0; i < n_args; i++) {
+        resp_bulk(&u->text, args[i].data, args[i].size);
     }
-    if (b.data != NULL) {
-        resp_bulk(&u->text, b.data, b.size);
-    }
-    out->n_replies++;
+    u->n_commands++;
 }
 
-static void count_piece(struct upload *u, struct record *out, struct bytes key)
-{
-    resp_array(&u->text, 4);
-    resp_text(&u->text, "HINCRBY");
-    resp_bulk(&u->text, key.data, key.size);
-    resp_bulk(&u->text, key.data, key.size);
-    resp_text(&u->text, "1");
-    out->n_replies++;
-}
-
-static void add_expiry(struct upload *u, const struct record *collection,
-                       struct record *out)
+static void add_time(struct upload *u, const char *name, struct bytes key,
+                     int64_t ms)
 {
     char time[NUMBER_TEXT_MAX];
 
-    if (collection->expire_at_ms != 0) {
-        (void)number_format(time, (int64_t)collection->expire_at_ms);
-        add(u, out, "PEXPIREAT", parcel_key(collection->parcel),
-            bytes_of(time));
-    } else if (u->is_active) {
-        /* RENAME has carried over the expiry of the temporary key, so remove
-         * it. */
-        add(u, out, "PERSIST", parcel_key(collection->parcel), none);
-    }
+    (void)number_format(time, ms);
+    ADD(u, name, key, bytes_of(time));
 }
 
-/* Begin an upload in pieces. The temporary key starts with the real key, so
+/* Name the temporary key; tag 0: none. The name starts with the real key, so
  * that an access rule for a prefix covers both. */
-static void start_pieces(struct upload *u, struct bytes key)
+static void set_name(struct upload *u, const struct parcel *p, uint64_t tag)
 {
-    size_t size_max = STORE_KEY_MAX - strlen(UPLOAD_SUFFIX) - 1;
+    struct bytes key = parcel_key(p);
 
     buffer_clear(&u->temporary);
     buffer_append(&u->temporary, key.data,
-                  key.size < size_max ? key.size : size_max);
-    buffer_append(&u->temporary, UPLOAD_SUFFIX, strlen(UPLOAD_SUFFIX));
-    u->is_active = u->is_first = true;
-    u->n_attempts = 0;
+                  number_min(key.size, STORE_KEY_MAX - SUFFIX_MAX));
+    buffer_printf(&u->temporary, tag != 0 ? SUFFIX "-%" PRIx64 : SUFFIX, tag);
+    u->is_shared = tag == p->sum;
+}
+
+/* Rename the temporary key to a name that no other import uses. */
+static void make_private(struct upload *u, const struct parcel *p)
+{
+    struct buffer shared = u->temporary;
+
+    u->temporary = (struct buffer){0};
+    set_name(u, p, transfer_random());
+    ADD(u, "RENAME", buffer_bytes(&shared), buffer_bytes(&u->temporary));
+    if (p->commands.has_expiry) {
+        ADD(u, "HDEL", buffer_bytes(&u->temporary), buffer_bytes(&shared));
+    }
+    buffer_close(&shared);
+}
+
+static void add_ending(struct upload *u, const struct record *collection,
+                       struct bytes key)
+{
+    struct bytes target = u->is_staged ? key : parcel_key(collection->parcel);
+
+    if (u->is_active) {
+        ADD(u, "RENAME", key, target);
+    }
+    if (u->is_active && collection->parcel->commands.has_expiry) {
+        ADD(u, "HDEL", target, key);
+    }
+    if (collection->expire_at_ms != 0) {
+        add_time(u, "PEXPIREAT", target, (int64_t)collection->expire_at_ms);
+    } else if (u->is_active && !u->is_staged) {
+        ADD(u, "PERSIST", target); /* RENAME has kept the expiry */
+    }
 }
 
 int upload_next(struct upload *u, const struct record *collection,
-                struct record *out, struct err_info *info)
+                struct record *out)
 {
     static const char *const counts[] = {[RDB_HASH] = "HLEN",
                                          [RDB_LIST] = "LLEN",
                                          [RDB_SET] = "SCARD",
                                          [RDB_ZSET] = "ZCARD",
                                          [RDB_STREAM] = "XLEN"};
+    struct err_info *info = &u->transfer->info;
     struct parcel *p = collection->parcel;
-    struct bytes key = parcel_key(p);
-    size_t key_end;
-    int n;
 
-    if ((upload_has_pieces(collection) || u->staging.size > 0) &&
-        !u->is_active) {
-        start_pieces(u, u->staging.size > 0 ? u->staging : key);
+    if ((upload_has_pieces(collection) || u->is_staged) && !u->is_active) {
+        /* The length of a stream does not show which pieces it has. */
+        bool is_private = u->is_staged || p->kind == RDB_STREAM;
+        set_name(u, p, is_private ? transfer_random() : p->sum);
+        u->is_active = u->is_first = true;
+        u->n_attempts = 0;
     }
-    if (u->is_active) {
-        key = buffer_bytes(&u->temporary);
-    }
-    if (u->is_active && u->is_first && ++u->n_attempts > UPLOAD_ATTEMPTS_MAX) {
+    if (u->is_active && u->is_first && ++u->n_attempts > ATTEMPTS_MAX) {
         return err_set(info, ERR_AGAIN,
                        "a large collection was started %d times; the cluster "
                        "keeps failing, or another import writes the same key",
-                       UPLOAD_ATTEMPTS_MAX);
+                       ATTEMPTS_MAX);
     }
-    bool starts = !u->is_active || u->is_first;
+    struct bytes key =
+        u->is_active ? buffer_bytes(&u->temporary) : parcel_key(p);
     bool counts_pieces = u->is_active && p->commands.has_expiry;
-    if (starts) {
+    buffer_truncate(&u->text, 0);
+    u->n_commands = 0;
+    add(u, "MULTI", NULL, 0);
+    if (!u->is_active || u->is_first) {
         parcel_rewind(p);
+        ADD(u, "DEL", key);
+    } else if (counts_pieces) {
+        ADD(u, "HGET", key, key);
+    } else {
+        ADD(u, counts[p->kind], key);
     }
     *out = (struct record){.key_size = key.size};
-    buffer_truncate(&u->text, 0);
-    add(u, out, "MULTI", none, none);
-    if (counts_pieces && !starts) {
-        add(u, out, "HGET", key, key);
-    } else {
-        add(u, out, starts ? "DEL" : counts[p->kind], key, none);
-    }
-    key_end = buffer_size(&u->text) - 2;
-    n = parcel_take(p, key, &u->text, info);
+    size_t key_start = buffer_size(&u->text) - 2 - key.size;
+    int n = parcel_take(p, key, &u->text, info);
     if (n < 0) {
         return n;
     }
-    out->n_replies += (uint32_t)n;
-    u->is_last = n == 0;
-    if (u->is_active && !u->is_last) {
-        char time[NUMBER_TEXT_MAX];
-        (void)number_format(time, u->keep_ms);
+    u->is_last = !u->is_active || (n == 0 && !u->is_shared);
+    /* Two imports of the same data would keep restarting each other. */
+    if (u->is_shared && (n == 0 || u->n_attempts > SHARED_ATTEMPTS_MAX)) {
+        make_private(u, p);
+        key = buffer_bytes(&u->temporary);
+    }
+    if (!u->is_last) {
         if (counts_pieces) {
-            count_piece(u, out, key);
+            ADD(u, "HINCRBY", key, key, bytes_of("1"));
         } else {
-            add(u, out, counts[p->kind], key, none);
+            ADD(u, counts[p->kind], key);
         }
-        add(u, out, "PEXPIRE", key, bytes_of(time));
-    } else if (u->is_active) {
-        struct bytes target = u->staging.size > 0 ? u->staging : parcel_key(p);
-        add(u, out, "RENAME", key, target);
-        if (counts_pieces) {
-            add(u, out, "HDEL", target, key);
-        }
+        add_time(u, "PEXPIRE", key, u->transfer->timeout_ms + KEEP_MS);
+    } else {
+        add_ending(u, collection, key);
     }
-    if (!u->is_active || (u->is_last && u->staging.size == 0)) {
-        add_expiry(u, collection, out);
-    }
-    add(u, out, "EXEC", none, none);
+    add(u, "EXEC", NULL, 0);
     if (u->text.failed || u->temporary.failed) {
         return err_set(info, ERR_NOMEM, "out of memory");
     }
+    out->n_replies = u->n_commands + (uint32_t)n;
     out->command = (const char *)buffer_data(&u->text);
     out->command_size = buffer_size(&u->text);
-    out->key = (char *)u->text.base + u->text.start + key_end - key.size;
+    out->key = (char *)u->text.base + u->text.start + key_start;
     u->is_doubtful = false;
     return 0;
 }
@@ -162,8 +177,45 @@ bool upload_take_reply(struct upload *u, const redisReply *reply)
     return !is_disturbed;
 }
 
+/* The rights of a user may name exactly the temporary key without a tag. */
+bool upload_take_refusal(struct upload *u, const struct record *collection,
+                         const redisReply *reply)
+{
+    if (!u->is_active || !u->is_first || u->n_attempts > 1 ||
+        strstr(reply->str, "NOPERM ") == NULL) {
+        return false;
+    }
+    set_name(u, collection->parcel, 0);
+    return true;
+}
+
+static void abandon(struct upload *u)
+{
+    struct transfer *t = u->transfer;
+    const char *args[] = {"DEL", (const char *)buffer_data(&u->temporary)};
+    size_t sizes[] = {strlen(args[0]), buffer_size(&u->temporary)};
+    struct err_info ignored = {0, ""};
+    redisReply *reply = NULL;
+    char shown[120];
+
+    client_disconnect(&t->client);
+    (void)clock_take_interrupt();
+    if (client_call(&t->client, CLIENT_READ, &(struct request){2, args, sizes},
+                    clock_now_ms() + CLEAN_MS, &reply,
+                    &ignored) != EXIT_CODE_OK) {
+        progress_note(&t->progress,
+                      "%s: the temporary key '%s' may exist until it expires",
+                      t->name,
+                      err_escape(shown, sizeof(shown), args[1], sizes[1]));
+    }
+    freeReplyObject(reply);
+}
+
 void upload_close(struct upload *u)
 {
+    if (u->is_active) {
+        abandon(u);
+    }
     buffer_close(&u->text);
     buffer_close(&u->temporary);
 }

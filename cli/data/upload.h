@@ -10,9 +10,11 @@
  * piece may have run twice. A hash whose fields expire can shrink at any time,
  * so it counts its pieces instead, in a field with the temporary key's name.
  *
- * Each piece renews the expiry time of the temporary key, so the key expires if
- * the import is killed. A new import of the same collection deletes it at
- * once. */
+ * Each piece renews the expiry time of the temporary key. Its name has the
+ * checksum of the collection, so different data never mix, and a repeated
+ * import deletes the key of a killed one. Another import of the same data can
+ * restart that key at any time, so the last count is checked under a random
+ * name, before the real key is replaced. */
 #ifndef CLI_DATA_UPLOAD_H
 #define CLI_DATA_UPLOAD_H
 
@@ -20,21 +22,18 @@
 
 #include "cli/data/parcel.h"
 #include "cli/data/record.h"
+#include "cli/data/transfer.h"
 
-#define UPLOAD_SUFFIX ":concordctl-import"
-enum { UPLOAD_ATTEMPTS_MAX = 20, UPLOAD_KEEP_MS = 10 * 60 * 1000 };
-
-/* The caller zeroes this struct. */
+/* The caller zeroes this struct, and sets the first two fields. */
 struct upload {
-    int64_t keep_ms; /* set by the caller: the lifetime of the temporary key */
-    /* Set by the caller, and borrowed: the key to build instead of the real
-     * one. It keeps the lifetime of the temporary key. Size 0: none. */
-    struct bytes staging;
+    struct transfer *transfer; /* retained; gets the cause of a failure */
+    bool is_staged; /* leave the collection in `temporary`, for the caller */
+    bool is_shared; /* `temporary` has the checksum in its name */
     bool is_active; /* an upload in pieces is in progress */
     /* Set by the caller: the piece sent most recently may have run twice. */
     bool is_doubtful;
     bool is_first, is_last;
-    unsigned n_attempts;
+    unsigned n_attempts, n_commands;
     /* The count of elements or pieces after the most recent piece. */
     long long n_elements;
     struct buffer text, temporary;
@@ -49,11 +48,15 @@ static inline bool upload_has_pieces(const struct record *collection)
  * one. *out is valid until the next call. Errors: those of parcel_take;
  * ERR_AGAIN the upload was started too often. */
 int upload_next(struct upload *u, const struct record *collection,
-                struct record *out, struct err_info *info);
+                struct record *out);
 /* Check the array that EXEC of a piece has returned. Returns false if the
  * upload must start again; the caller then ignores the reply, including its
  * errors. */
 bool upload_take_reply(struct upload *u, const redisReply *reply);
+/* Return true if the upload can start again after this error reply. */
+bool upload_take_refusal(struct upload *u, const struct record *collection,
+                         const redisReply *reply);
+/* Also deletes the temporary key of an active upload, if a node answers. */
 void upload_close(struct upload *u);
 
 #endif

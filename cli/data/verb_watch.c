@@ -3,7 +3,6 @@
  * Each page of CHANGES names the revision to ask for next, and any node can
  * continue from it. So a failure can neither skip nor repeat a change. */
 #include <inttypes.h>
-#include <string.h>
 
 #include "cli/cluster/client.h"
 #include "cli/cluster/view.h"

@@ -20,7 +20,7 @@ enum {
     TRY_SMALLER = -2
 };
 
-static void put_number(struct buffer *out, uint64_t n)
+void batch_put_number(struct buffer *out, uint64_t n)
 {
     char text[NUMBER_TEXT_MAX];
 
@@ -34,7 +34,7 @@ static void put_select(struct buffer *out, uint64_t db)
 {
     resp_array(out, 2);
     resp_text(out, "SELECT");
-    put_number(out, db < STORE_DATABASES ? db : 0);
+    batch_put_number(out, db < STORE_DATABASES ? db : 0);
 }
 
 void batch_begin(struct batch *b, uint64_t db)
@@ -95,8 +95,8 @@ void batch_name(struct move *m, uint32_t argc, const struct bytes *argv,
         struct command_keys keys = command_effects(c, argc, argv).keys;
         key = keys.n > 0 ? argv[keys.first] : key;
     }
-    move_fail(m, 0,
-              "cannot move %s on key '%s' of database %" PRIu64 ": %.200s",
+    move_fail(m, 0, "cannot %s %s on key '%s' of database %" PRIu64 ": %.200s",
+              m->in->options.online ? "run" : "move",
               err_escape(name, sizeof(name), argv[0].data, argv[0].size),
               err_escape(shown, sizeof(shown), key.data, key.size), db, why);
 }
@@ -128,8 +128,8 @@ static size_t encode(struct batch *b, size_t first, size_t n,
     resp_array(out, 5);
     resp_text(out, "IMPORT");
     resp_text(out, "AT");
-    put_number(out, b->run);
-    put_number(out, b->step + 1);
+    batch_put_number(out, b->run);
+    batch_put_number(out, b->step + 1);
     resp_text(out, position_format(end, text));
     put_select(out, n > 0 ? b->parts[first].db : 0);
     buffer_append(out, commands.data, commands.size);
@@ -172,7 +172,10 @@ static int try_request(struct batch *b, size_t n_replies, int64_t try_ms,
     int code = client_connect(&t->client, deadline_ms, &t->info);
 
     if (code != EXIT_CODE_OK) {
-        return code;
+        /* The deadline has passed; send_parts reports the last cause. */
+        return code == EXIT_CODE_UNREACHABLE && t->info.code == ERR_NOSPACE
+                   ? TRY_AGAIN
+                   : code;
     }
     if (conn_call_all(&t->client.conn, buffer_bytes(&b->request), n_replies,
                       clock_now_ms() + try_ms, &reply, &t->info) != 0) {
@@ -254,7 +257,8 @@ static int fail_part(struct batch *b, size_t at)
         text = bytes_after(text, used);
     }
     resp_parser_close(&parser);
-    return move_diverge(b->move, b->run);
+    return b->move->in->options.online ? EXIT_CODE_REFUSED
+                                       : move_diverge(b->move, b->run);
 }
 
 int batch_send(struct batch *b, const struct position *end)

@@ -303,11 +303,9 @@ static void compare_key(struct compare *c, unsigned db, struct comparison *out)
 static void compare_random_key(struct compare *c, unsigned db,
                                struct comparison *out)
 {
-    char select[16];
-
-    (void)snprintf(select, sizeof(select), "SELECT %u", db);
+    (void)snprintf(c->words, sizeof(c->words), "SELECT %u", db);
     if (c->move->transfer.client.db != db || out->n_sampled == 0) {
-        (void)agree_on(c, select);
+        (void)agree_on(c, c->words);
     }
     redisReply *key = ask_source(c, "RANDOMKEY");
     if (key != NULL && key->type == REDIS_REPLY_STRING) {

@@ -102,13 +102,6 @@ int copy_check(struct move *m, int fd, uint64_t *n_keys)
                            n_refused);
 }
 
-/* rdb_part_cb */
-static bool add_part(void *parcel, const struct rdb_part *part)
-{
-    parcel_add(parcel, part);
-    return true;
-}
-
 /* Add a collection to the batch, and send the batch whenever it is full. */
 static int add_collection(struct copy *c, struct batch *b,
                           const struct position *at)
@@ -117,7 +110,7 @@ static int add_collection(struct copy *c, struct batch *b,
     int code = EXIT_CODE_OK, n;
 
     parcel_begin(&c->parcel, c->key.key, c->key.kind);
-    rdb_file_parts(&c->rdb, &c->key, add_part, &c->parcel);
+    rdb_file_parts(&c->rdb, &c->key, parcel_add, &c->parcel);
     n = parcel_end(&c->parcel, info) == 0 ? 1 : -1;
     b->move->needs_level_5 |= c->parcel.commands.has_expiry;
     parcel_rewind(&c->parcel);
@@ -145,10 +138,7 @@ static int add_key(struct copy *c, struct batch *b)
         const struct bytes set[] = {bytes_of("SET"), c->key.key, c->key.value,
                                     bytes_of("PXAT"), time};
         batch_add(b, expires ? 5 : 3, set, &at);
-    } else {
-        code = add_collection(c, b, &at);
-    }
-    if (c->key.kind != RDB_NONE && expires) {
+    } else if ((code = add_collection(c, b, &at)) == EXIT_CODE_OK && expires) {
         const struct bytes expire[] = {bytes_of("PEXPIREAT"), c->key.key, time};
         batch_add(b, 3, expire, &at);
     }

@@ -183,8 +183,8 @@ static int undo(struct finish *f, int code)
 {
     struct move *m = f->move;
     struct transfer *t = &m->transfer;
-    const uint64_t fence[] = {f->finisher, move_random()};
-    const uint64_t clear[] = {fence[1], move_random()};
+    const uint64_t fence[] = {f->finisher, transfer_random()};
+    const uint64_t clear[] = {fence[1], transfer_random()};
     const struct err_info why = t->info;
 
     (void)clock_take_interrupt();
@@ -229,7 +229,7 @@ static int open_cluster(struct finish *f)
 {
     struct move *m = f->move;
     int code = come_near(f);
-    const uint64_t finishers[] = {m->state.finisher, move_random()};
+    const uint64_t finishers[] = {m->state.finisher, transfer_random()};
 
     if (code != EXIT_CODE_OK) {
         return code;

@@ -166,7 +166,7 @@ static int connect_and_copy(struct follower *f, bool may_copy)
  * record is dropped again. */
 int follower_start(struct follower *f, struct move *m, bool may_copy)
 {
-    const uint64_t runs[] = {m->state.run, move_random()};
+    const uint64_t runs[] = {m->state.run, transfer_random()};
     bool is_new = may_copy && m->state.phase <= STORE_SOURCE_DONE;
 
     f->move = f->batch.move = m;
@@ -239,27 +239,29 @@ static bool node_takes(struct follower *f, uint32_t argc,
 {
     struct buffer error = {0};
     const struct command *c = command_check(argc, argv, &error);
-    char text[200] = "";
+    const char *why = NULL;
+    char text[200];
 
     if (c == NULL && command_find(argv[0]) != NULL && buffer_size(&error) > 3) {
-        err_escape(text, sizeof(text), buffer_data(&error) + 1,
-                   buffer_size(&error) - 3);
+        why = err_escape(text, sizeof(text), buffer_data(&error) + 1,
+                         buffer_size(&error) - 3);
     } else if (c == NULL ||
                (c->flags & (COMMAND_TRIAL | COMMAND_IMPORTS)) != 0) {
-        (void)snprintf(text, sizeof(text),
-                       "ConcordKV does not support that command");
+        why = "ConcordKV does not support that command";
     } else if (f->parsed.db >= STORE_DATABASES &&
                c->code != COMMAND_CODE_FLUSHALL &&
                c->code != COMMAND_CODE_SWAPDB) {
-        (void)snprintf(text, sizeof(text),
-                       "ConcordKV has only the databases 0 to 15");
+        why = "ConcordKV has only the databases 0 to 15";
+    } else if (aof_command_hides_trim(argc, argv)) {
+        why = "Redis does not replicate which entries MINID ~ deletes with "
+              "ACKED or DELREF, so write MINID without ~ or =";
     }
     f->move->needs_level_5 |= c != NULL && c->level >= LEVEL_5;
     buffer_close(&error);
-    if (text[0] != '\0') {
-        batch_name(f->move, argc, argv, f->parsed.db, text);
+    if (why != NULL) {
+        batch_name(f->move, argc, argv, f->parsed.db, why);
     }
-    return text[0] == '\0';
+    return why == NULL;
 }
 
 /* Warn once about SORT BY ALPHA. Redis replicates the command instead of its

@@ -3,8 +3,6 @@
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdlib.h>
-#include <sys/random.h>
-#include <unistd.h>
 
 #include "cli/move/compare.h"
 #include "cli/output/clock.h"
@@ -75,11 +73,11 @@ int move_call(struct move *m, const char *verb, unsigned n_numbers,
               const uint64_t numbers[], const char *text)
 {
     struct transfer *t = &m->transfer;
-    const char *args[5] = {"IMPORT", verb};
+    const char *args[7] = {"IMPORT", verb};
     struct request command = {verb != NULL ? 2 : 1, args, NULL};
     struct err_info why = {0, ""};
     redisReply *reply = NULL;
-    char words[2][24];
+    char words[4][24];
 
     for (unsigned i = 0; i < n_numbers; i++) {
         (void)snprintf(words[i], sizeof(words[i]), "%" PRIu64, numbers[i]);
@@ -139,7 +137,7 @@ static uint64_t history_of(const char *id)
 uint64_t move_copy_run(const char *id)
 {
     return history_of(id) << RUN_RANDOM_BITS |
-           (move_random() & ((UINT64_C(1) << RUN_RANDOM_BITS) - 1));
+           (transfer_random() & ((UINT64_C(1) << RUN_RANDOM_BITS) - 1));
 }
 
 /* A Redis that restarts from its AOF has a new history, so only its keys show
@@ -219,14 +217,4 @@ int move_code_of(int error)
     return error == ERR_IO || error == ERR_AGAIN || error == ERR_BUSY
                ? EXIT_CODE_UNREACHABLE
                : EXIT_CODE_REFUSED;
-}
-
-uint64_t move_random(void)
-{
-    uint64_t n;
-
-    if (getrandom(&n, sizeof(n), 0) != (ssize_t)sizeof(n)) {
-        n = (uint64_t)clock_now_us() * (uint64_t)getpid();
-    }
-    return n >> 1 | 1;
 }

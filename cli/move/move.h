@@ -74,8 +74,6 @@ int move_fail(struct move *m, int code, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 /* The exit code for an error of the source or of this machine. */
 int move_code_of(int error);
-/* Return a random id for a run or a finisher; never 0. */
-uint64_t move_random(void);
 /* Return a random id for a run that copies the history with this replication
  * id. Its high bits identify that history while the copy has no position. */
 uint64_t move_copy_run(const char *id);

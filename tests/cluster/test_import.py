@@ -333,7 +333,7 @@ class Import(unittest.TestCase):
         with self.node.pubsub() as events:
             self.node.config_set('notify-keyspace-events', 'Kg')
             self.addCleanup(self.node.config_set, 'notify-keyspace-events', '')
-            events.subscribe('__keyspace@0__:q:concordctl-import')
+            events.psubscribe('__keyspace@0__:q:concordctl-import*')
             events.get_message(timeout=WAIT_S)
             self.ctl('import', data=data, env={'TMPDIR': '/proc'})
             self.assertEqual(events.get_message(timeout=WAIT_S)['data'], b'expire')

@@ -409,6 +409,16 @@ class NoHarm(Case):
         self.assertCountEqual(re.findall('lacks the command (.*?),', self.notes()),
                               ['fcall', 'function|load'])
 
+    def test_trim_whose_result_redis_hides_stops_the_move(self):
+        self.begin(1, 'enable-debug-command yes')
+        for line in 'XTRIM x MINID = 1-0 LIMIT 9 ACKED', 'XADD x DELREF MINID = 1-0 9-0 f v':
+            follow = self.catch_up(self.start('--follow'))
+            for exact in 'XADD y MINID = 1 1 ACKED v', 'XTRIM y MINID 1 ACKED':
+                self.redis.call('DEBUG', 'REPLICATE', *exact.split())
+            self.redis.call('DEBUG', 'REPLICATE', *line.split())
+            self.assertRegex(self.ctl.finish(follow, 3).stderr, "key 'x'.*without ~")
+            self.move('--abort')
+
     def test_advised_backlog_fits_into_maxmemory(self):
         self.begin(1, 'maxmemory 4mb', 'repl-backlog-size 16kb')
         follow = self.catch_up(self.start('--follow'))

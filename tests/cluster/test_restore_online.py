@@ -89,9 +89,9 @@ class Online(unittest.TestCase):
         result = self.cluster.ctl.finish(self.cluster.ctl.start(*words), 3)
         return result.stdout + result.stderr
 
-    def hold(self, node, marker, *words):
+    def hold(self, node, marker, *words, verb='restore --online'):
         tap = self.enterContext(Tap(node, marker))
-        tool = self.cluster.ctl.start('restore --online', self.backup, *words,
+        tool = self.cluster.ctl.start(verb, self.backup, *words,
                                       at=[tap, *(n for n in self.cluster.nodes if n != node)])
         self.enterContext(tool)
         self.addCleanup(tool.kill)
@@ -244,6 +244,24 @@ class Online(unittest.TestCase):
         self.assertIn('has no keys', self.restore(code=1))
         self.assertEqual(node.call('DBSIZE'), 0)
 
+    def test_value_above_the_request_limit_is_named(self):
+        self.start(1, '--request-bytes-max', '64m').call('SET', 'huge', bytes(33 << 20))
+        self.backup = self.cluster.dir / 'huge'
+        self.cluster.ctl('backup', self.backup)
+        self.start(1, '--request-bytes-max', '32m')
+        for words in ['--match', '*'], []:
+            self.assertRegex(self.restore(*words, code=3), "key 'huge'.*--request-bytes-max")
+
+    def test_full_cluster_is_a_refusal_and_a_repeat_succeeds(self):
+        node = self.start()
+        tap, tool = self.hold(node, b'\r\nRESTORE\r\n', '--timeout', 3)
+        node.call('CONFIG', 'SET', 'memory-max', '1m')
+        tap.go.set()
+        self.assertIn('OOM', self.cluster.ctl.finish(tool, 3).stderr)
+        node.call('CONFIG', 'SET', 'memory-max', '100m')
+        self.restore()
+        self.check_keys(node)
+
     def test_match_keeps_or_replaces_existing_keys(self):
         node = self.start()
         gateway = Gateway(self.cluster)
@@ -280,6 +298,45 @@ class Online(unittest.TestCase):
             self.cluster.ctl.finish(tool)
             self.assertTrue(node.call('LRANGE', 'list', 0, -1) == lists['a'])
         self.assertEqual(node.call('DBSIZE'), 1)
+
+    def write_list(self, letter):
+        elements = [f'{letter}{i:04}' * 20 for i in range(9000)]
+        self.backup = self.cluster.dir / f'{letter}.jsonl'
+        self.backup.write_text(json.dumps({'key': 'q', 'type': 'list', 'value': elements}))
+        return elements
+
+    def test_simultaneous_imports_show_only_complete_collections(self):
+        node = self.start()
+        for letters, marker in ('ab', b'a4000'), ('aa', b'RENAME'):
+            node.call('DEL', 'q')
+            first = self.write_list(letters[0])
+            runs = [(first, *self.hold(node, marker, verb='import'))]
+            second = self.write_list(letters[1])
+            runs += [(second, *self.hold(node, second[4000].encode(), verb='import'))]
+            node.call('CONFIG', 'SET', 'notify-keyspace-events', 'Kg')
+            with Connection(node.port) as events:
+                events.call('SUBSCRIBE', '__keyspace@0__:q')
+                for elements, tap, tool in runs:
+                    tap.go.set()
+                    self.cluster.ctl.finish(tool)
+                    self.assertTrue(node.call('LRANGE', 'q', 0, -1) == elements)
+                self.assertEqual(node.call('KEYS', '*'), ['q'])
+                node.call('DEL', 'q')
+                self.assertEqual([*iter(lambda: events.receive()[2], 'del')].count('rename_to'), 2)
+
+    def test_repeated_import_deletes_the_key_of_a_killed_one(self):
+        node = self.start()
+        self.write_list('a')
+        self.hold(node, b'a4000', verb='import')[1].kill()
+        self.cluster.ctl('import', self.backup)
+        self.assertEqual(node.call('KEYS', '*'), ['q'])
+
+    def test_import_with_rights_to_two_keys_succeeds(self):
+        node = self.start()
+        elements = self.write_list('a')
+        node.call(*'ACL SETUSER two on >secret ~q ~q:concordctl-import +@all'.split())
+        self.cluster.ctl('import --user two', self.backup, env={'CONCORDKV_PASSWORD': 'secret'})
+        self.assertTrue(node.call('LRANGE', 'q', 0, -1) == elements)
 
     def test_match_survives_a_killed_tool_and_leader(self):
         leader = self.start(3)

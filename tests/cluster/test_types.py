@@ -111,7 +111,6 @@ class Types(unittest.TestCase):
 
     def test_files_of_redis_import_to_its_contents(self):
         self.node('SET', 'list:big', 'replaced')
-        self.node('RPUSH', 'list:big:concordctl-import', 'of a killed run')
         for _ in range(2):
             self.ctl('import', 'dump.rdb')
             self.assert_equal(contents(self.node), self.wanted)
