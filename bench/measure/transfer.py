@@ -1,10 +1,13 @@
 #!/usr/bin/env python3
 """Time and peak memory of concordctl import and export on one local node.
 Usage: transfer.py CONCORDCTL N_RECORDS...   Prints the rows of a table."""
+import shutil
 import subprocess
 import sys
 import tempfile
 from pathlib import Path
+
+import common
 
 PORT = 7951
 VALUE = b'v' * 32
@@ -45,17 +48,11 @@ def run(program: str, folder: Path, n: int) -> None:
 def main() -> None:
     if len(sys.argv) < 3:
         sys.exit(__doc__)
-    program = sys.argv[1]
+    program = shutil.which(sys.argv[1]) or sys.exit(f'cannot find {sys.argv[1]}')
     for n in map(int, sys.argv[2:]):
-        with tempfile.TemporaryDirectory() as folder:
-            local = ['--dir', f'{folder}/local']
-            try:
-                subprocess.run([program, 'local', 'up', '--nodes', '1', '--port', str(PORT),
-                                '--peer-port', str(PORT + 1), *local],
-                               stdout=subprocess.DEVNULL, check=True)
-                run(program, Path(folder), n)
-            finally:
-                subprocess.run([program, 'local', 'down', *local], capture_output=True)
+        with tempfile.TemporaryDirectory() as folder, \
+                common.cluster(PORT, programs=Path(program).resolve().parent, ids=(1,)):
+            run(program, Path(folder), n)
 
 
 if __name__ == '__main__':

@@ -1,8 +1,6 @@
 """The servers that the applications run against: a cluster, or one Redis as the reference."""
 import os
-import shutil
 import signal
-import subprocess
 import sys
 import time
 from pathlib import Path
@@ -12,7 +10,7 @@ from redis.backoff import NoBackoff
 from redis.retry import Retry
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / 'lib'))
-from testbed import HOST, Ctl, free_range  # noqa: E402
+from testbed import HOST, ConfiguredRedis, Ctl, free_range  # noqa: E402
 
 WAIT_S = 120
 
@@ -84,32 +82,23 @@ class Reference(Servers):
     """One Redis that syncs each write, and its Sentinel. It restarts at once after a kill."""
 
     def __init__(self, folder):
-        self.dir, self.processes = folder, []
+        self.dir = folder
         self.port = free_range(2)
         self.ports = [self.port + 1]
-
-    def spawn(self, *words):
-        # redis-check-rdb is the same program as redis-server, whose package starts a service.
-        with open(self.dir / 'redis.log', 'a') as log:
-            self.processes.append(subprocess.Popen(
-                ['redis-server', *map(str, words), '--bind', HOST], cwd=self.dir, stdout=log,
-                executable=shutil.which('redis-check-rdb')))
-
-    def start_redis(self):
-        self.spawn('--port', self.port, '--save', '', '--appendonly', 'yes',
-                   '--appendfsync', 'always')
+        self.server = ConfiguredRedis(folder, 'appendonly yes', 'appendfsync always',
+                                      port=self.port)
+        self.sentinel = ConfiguredRedis(folder, f'sentinel monitor concordkv {HOST} {self.port} 1',
+                                        port=self.ports[0])
 
     def start(self):
-        (self.dir / 'sentinel.conf').write_text(
-            f'sentinel monitor concordkv {HOST} {self.port} 1\n')
-        self.spawn('sentinel.conf', '--sentinel', '--port', self.ports[0])
-        self.start_redis()
+        self.sentinel.start('--sentinel')
+        self.server.start()
         self.verify()
 
     def kill_leader(self, announce):
         super().kill_leader(announce)
-        self.processes.pop().wait()
-        self.start_redis()
+        self.server.kill()
+        self.server.start()
 
     def repair(self):
         pass
@@ -118,6 +107,5 @@ class Reference(Servers):
         self.call(0, 'DBSIZE')
 
     def stop(self):
-        for process in self.processes:
-            process.kill()
-            process.wait()
+        self.sentinel.kill()
+        self.server.kill()

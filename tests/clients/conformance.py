@@ -20,6 +20,9 @@ import socket
 import sys
 from collections import Counter
 
+sys.path.append(os.path.join(os.path.dirname(__file__), "..", "lib"))
+from testbed import read_item
+
 HERE = os.path.dirname(os.path.abspath(__file__))
 ROOT = os.path.dirname(os.path.dirname(HERE))
 RECORDED_VERSION = "7.0.15"
@@ -310,23 +313,18 @@ class Client:
             self.command("HELLO 3")
 
     def reply(self):
-        line = self.file.readline()
-        if not line.endswith(b"\r\n"):
-            raise SystemExit("connection lost")
-        kind, rest = chr(line[0]), line[1:-2]
-        if kind == "_":
-            return "null"
-        if kind not in "$=*~%" or rest == b"-1" and self.version == 3:
-            text = kind + escaped(rest)
-            return text[:-1] + "\\x20" if text.endswith(" ") else text
-        if rest == b"-1":
-            return "null" if kind == "$" else "null-array"
+        kind, value = read_item(self.file)
+        if value is None and kind != "_" and self.version == 3:
+            return kind + "-1"
+        if value is None:
+            return "null-array" if kind == "*" else "null"
         if kind in "$=":
-            return '%s"%s"' % (kind.strip("$"), escaped(
-                self.file.read(int(rest) + 2)[:-2], '"\\'))
-        n = int(rest) * (2 if kind == "%" else 1)
-        return "%s[%s]" % (kind.strip("*"),
-                           ", ".join(self.reply() for _ in range(n)))
+            return '%s"%s"' % (kind.strip("$"), escaped(value, '"\\'))
+        if isinstance(value, int):
+            return "%s[%s]" % (kind.strip("*"),
+                               ", ".join(self.reply() for _ in range(value)))
+        text = kind + escaped(value)
+        return text[:-1] + "\\x20" if text.endswith(" ") else text
 
     def command(self, line):
         self.socket.sendall(line.encode("latin1") + b"\r\n")

@@ -15,8 +15,8 @@ from pathlib import Path
 
 import redis
 
-from redis_data import LATER, connect, contents, fill
-from testbed import Ctl, Node, free_port, take_programs, until
+from redis_data import LATER, Redis, connect, contents, fill
+from testbed import Ctl, Node, take_programs, until
 
 CTL, PROGRAM = take_programs()
 
@@ -67,14 +67,9 @@ class Types(unittest.TestCase):
         return cls.serving(node.start('--segment-bytes', '4m').port)
 
     @classmethod
-    def start_redis(cls, *options):
-        port = free_port()
-        server = cls.enterClassContext(subprocess.Popen(
-            ['./redis-server', '--bind', '127.0.0.1', '--port', str(port), '--save', '',
-             '--appendonly', 'yes', '--appendfsync', 'no', *options],
-            stdout=subprocess.DEVNULL, cwd=cls.dir))
-        cls.addClassCleanup(server.kill)
-        return cls.serving(port)
+    def start_redis(cls, folder):
+        return cls.enterClassContext(
+            Redis(cls.dir, f'dir "{folder}"', 'appendonly yes', 'appendfsync no')).port
 
     @classmethod
     def setUpClass(cls):
@@ -82,9 +77,7 @@ class Types(unittest.TestCase):
         cls.port = cls.start_node('node')
         cls.ctl = Ctl(CTL, cwd=cls.dir, text=False,
                       env={'CONCORDKV_ENDPOINTS': f'127.0.0.1:{cls.port}'})
-        # The same program, from a package that starts no service.
-        (cls.dir / 'redis-server').symlink_to(shutil.which('redis-check-rdb'))
-        cls.redis_port = cls.start_redis()
+        cls.redis_port = cls.start_redis(cls.dir)
         cls.at_redis = [f'127.0.0.1:{cls.redis_port}']
         cls.node, cls.redis = connect(cls.port), connect(cls.redis_port)
         fill(cls.redis)
@@ -116,7 +109,7 @@ class Types(unittest.TestCase):
             self.assert_equal(contents(self.node), self.wanted)
         # The log lacks the counts of entries read, so Redis must load it too.
         shutil.copytree(self.dir / 'appendonlydir', self.dir / 'copy' / 'appendonlydir')
-        port = self.start_redis('--dir', 'copy')
+        port = self.start_redis(self.dir / 'copy')
         self.ctl('import', 'copy/appendonlydir', '--db', 0)
         self.assert_equal(contents(self.node), contents(connect(port)))
         self.node('FLUSHALL')

@@ -1,13 +1,9 @@
 """A real Redis, keys of all types for it, and the contents of a server for comparisons."""
 import contextlib
-import os
-import shutil
-import subprocess
-from pathlib import Path
 
 import redis
 
-from testbed import HOST, free_port, until
+from testbed import ConfiguredRedis, until
 
 LATER = 4102444800000
 BIG = [b'%d' % i + b'x' * 200 for i in range(5000)]  # four pieces of an import
@@ -84,38 +80,22 @@ def contents(call, times=True, counts=True):
             for key in call('KEYS', '*')}
 
 
-class Redis(contextlib.AbstractContextManager):
-    """A Redis with a configuration file that has these lines. REDIS_PROGRAM names another program
-    than that of redis-tools, such as valkey-server."""
+class Redis(ConfiguredRedis):
+    """A running Redis whose `call` is that of `connect`."""
 
     def __init__(self, root, *lines):
-        self.port = free_port()
-        self.url = f'redis://{HOST}:{self.port}'
-        self.dir = Path(root, f'redis-{self.port}')
-        self.dir.mkdir()
-        (self.dir / 'redis.conf').write_text('\n'.join([
-            f'bind {HOST}', f'port {self.port}', 'save ""', 'repl-diskless-sync-delay 0', 'hz 100',
-            *lines, '']))
+        super().__init__(root, 'repl-diskless-sync-delay 0', 'hz 100', *lines)
+        self.url = f'redis://{self.address}'
         self.call = connect(self.port)
         self.start()
-
-    def __exit__(self, *_):
-        self.kill()
 
     def start(self):
         def answers():
             with contextlib.suppress(redis.RedisError):
                 return self.call('DBSIZE') is not None
 
-        # redis-check-rdb is the same program as redis-server, whose package starts a service.
-        self.process = subprocess.Popen(
-            ['redis-server', 'redis.conf'], cwd=self.dir, stdout=subprocess.DEVNULL,
-            executable=os.environ.get('REDIS_PROGRAM') or shutil.which('redis-check-rdb'))
+        super().start()
         until(answers, 'Redis answers')
-
-    def kill(self):
-        self.process.kill()
-        self.process.wait()
 
     def info(self):
         return dict(line.split(':', 1) for line in self.call('INFO').decode().splitlines()

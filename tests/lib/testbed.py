@@ -91,6 +91,25 @@ def encode(*words):
     return b'*%d\r\n' % len(words) + b''.join(b'$%d\r\n%b\r\n' % (len(w), w) for w in words)
 
 
+def read_item(stream):
+    """Read one item of RESP2 or RESP3, and return its type character and its value. The value is
+    None for a null, the number of items that follow for an aggregate, and otherwise bytes."""
+    line = stream.readline()
+    if not line.endswith(b'\r\n'):
+        raise ConnectionResetError('closed by the node')
+    kind, text = chr(line[0]), line[1:-2]
+    if kind == '_' or kind in '$*' and text == b'-1':
+        return kind, None
+    if kind in '*~>%':
+        return kind, int(text) * (2 if kind == '%' else 1)
+    if kind not in '$=':
+        return kind, text
+    data = stream.read(int(text) + 2)
+    if data[int(text):] != b'\r\n':
+        raise ConnectionResetError('closed by the node')
+    return kind, data[:-2]
+
+
 class Connection(contextlib.AbstractContextManager):
     """A Redis connection whose strings are text. Errors: OSError, also if the node closes it."""
     string = staticmethod(bytes.decode)  # a subclass can keep the bytes
@@ -109,22 +128,12 @@ class Connection(contextlib.AbstractContextManager):
 
     def receive(self):
         """Return the next reply. An error reply is returned as a Refusal."""
-        line = self.input.readline().decode()
-        if not line.endswith('\r\n'):
-            raise ConnectionResetError('closed by the node')
-        kind, text = line[0], line[1:-2]
-        if kind in '+-':
-            return self.string(text.encode()) if kind == '+' else Refusal(text)
-        if kind == ':':
-            return int(text)
-        if int(text) < 0:
-            return None
-        if kind == '*':
-            return [self.receive() for _ in range(int(text))]
-        data = self.input.read(int(text) + 2)
-        if len(data) < int(text) + 2:
-            raise ConnectionResetError('closed by the node')
-        return self.string(data[:-2])
+        kind, value = read_item(self.input)
+        if isinstance(value, int):
+            return [self.receive() for _ in range(value)]
+        if kind == '-':
+            return Refusal(value.decode())
+        return None if value is None else {':': int, ',': float}.get(kind, self.string)(value)
 
     def call(self, *words):
         """Return the reply to one command. Errors: Refusal."""
@@ -299,19 +308,34 @@ class Node(contextlib.AbstractContextManager):
 
 
 class Redis(Node):
-    """A real Redis in the place of a node. It saves nothing unless its options say so."""
+    """A real Redis in the place of a node. It saves nothing unless its options say so.
+    REDIS_PROGRAM names another program, such as valkey-server."""
 
     def __init__(self, root, *options, label='redis', **where):
         super().__init__(Path(root, label, 'redis-server'), root, 1, *options, label=label, **where)
         # Under this name, the program of the package redis-tools is the server.
-        found = shutil.which('redis-server') or shutil.which('redis-check-rdb')
+        found = (shutil.which(os.environ['REDIS_PROGRAM']) if 'REDIS_PROGRAM' in os.environ else
+                 shutil.which('redis-server') or shutil.which('redis-check-rdb'))
         expect(found, 'redis-server is missing: run scripts/install-deps bench')
         self.dir.mkdir()
-        self.program.symlink_to(found)
+        self.program.symlink_to(os.path.abspath(found))
 
     def command(self, *options):
         return [*map(str, (self.program, '--bind', self.address.split(':')[0], '--port', self.port,
                            '--dir', self.dir, '--save', '', *self.options, *options))]
+
+
+class ConfiguredRedis(Redis):
+    """A Redis whose configuration file has these lines."""
+
+    def __init__(self, root, *lines, port=None):
+        port = port or free_port()
+        super().__init__(root, label=f'redis-{port}', addresses=(f'{HOST}:{port}', '', ''))
+        (self.dir / 'redis.conf').write_text(
+            '\n'.join([f'bind {HOST}', f'port {port}', f'dir "{self.dir}"', 'save ""', *lines, '']))
+
+    def command(self, *options):
+        return [self.program, self.dir / 'redis.conf', *options]
 
 
 def member_list(nodes):

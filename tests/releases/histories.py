@@ -8,7 +8,7 @@ import time
 import contents
 import writes
 from gateways import gateway
-from nodes import WAIT_S, Cluster, clock_at, inspect, until
+from nodes import Cluster, WAIT_S, clock_at, encode, inspect, until
 
 HOUR_S = 3600
 NET = 9
@@ -25,7 +25,7 @@ def send_pipelines(client, lines, prefix=''):
     for line in lines.strip().splitlines():
         requests = [shlex.split(writes.PREFIX.sub(prefix, command).strip(' !'))
                     for command in ['EXISTS Ka', *line.split(';')]]
-        client.link.sendall(b''.join(map(client.encode, requests)))
+        client.link.sendall(b''.join(encode(*words) for words in requests))
         for _ in requests:
             client.read()
 

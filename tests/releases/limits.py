@@ -4,7 +4,7 @@ The result of each stays visible in the state. So a release that applies stored 
 limits reads other contents. An entry has only the limits on values and names; the others below are
 those of the entries of release 0.3 (node/command/README.md), which these entries exceed."""
 from gateways import Link
-from nodes import Refused, until
+from nodes import Refusal, until
 from writes import LARGE_BYTES, send
 
 MIB = 1 << 20
@@ -18,7 +18,7 @@ OLD_WORK_MAX = 1 << 25
 
 def transact(client, commands):
     replies = send(client, f'MULTI; {commands}; EXEC')
-    assert not any(isinstance(reply, Refused) for reply in replies), commands
+    assert not any(isinstance(reply, Refusal) for reply in replies), commands
 
 
 def reach_stored_replies(client):

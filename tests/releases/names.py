@@ -6,7 +6,7 @@ import urllib.request
 from pathlib import Path
 
 import gateways
-from nodes import CC, EMULATOR, HTTP_PORT, WAIT_S, Refused, run
+from nodes import CC, EMULATOR, HTTP_PORT, WAIT_S, Refusal, run
 
 ROUTES = '/metrics', '/livez', '/readyz', '/', '/status.json'
 GATEWAY_ROUTES = '/metrics', '/livez', '/readyz', '/healthz'
@@ -73,7 +73,7 @@ def of_commands(client):
     for name in CONTAINERS:
         try:
             lines = client(name, 'HELP')[1:]
-        except Refused:
+        except Refusal:
             continue
         found |= {f'command {name} {match[0]}'.lower() for line in lines
                   if (match := re.match(r'[A-Z][A-Z-]+( [A-Z]+\b)?', line))}

@@ -3,25 +3,24 @@ import contextlib
 import hashlib
 import json
 import os
-import shutil
 import socket
 import subprocess
+import sys
+import tempfile
 import time
 from pathlib import Path
 
+sys.path.append(str(Path(__file__).resolve().parents[1] / 'lib'))
+from testbed import WAIT_S, Redis, Refusal, encode, read_item, until  # noqa: E402
+
 HERE = Path(__file__).resolve().parent
 RELEASES = sorted(path.parent for path in HERE.glob('*/names.txt'))
-WAIT_S = 60
 CLIENT_PORT, PEER_PORT, HTTP_PORT = 16379, 17379, 18379
 REDIS_PORT = 16378
 ENV = {k: v for k, v in os.environ.items()
        if not k.startswith('CONCORDKV_') or k == 'CONCORDKV_ELECTION_TIMEOUT_MIN_MS'}
 # For programs of another processor; see scripts/arm64-check.
 CC, EMULATOR = os.environ.get('CC', 'cc').split(), os.environ.get('EMULATOR', '').split()
-
-
-class Refused(Exception):
-    """An error reply."""
 
 
 def run(*words, env=None, check=True):
@@ -33,10 +32,10 @@ def run(*words, env=None, check=True):
 
 
 @contextlib.contextmanager
-def running(*words, env=None, **how):
+def running(*words, env=None):
     """Yield a process, and kill it afterwards."""
     with subprocess.Popen([str(word) for word in words], stdin=subprocess.DEVNULL,
-                          stdout=subprocess.DEVNULL, env={**ENV, **(env or {})}, **how) as process:
+                          stdout=subprocess.DEVNULL, env={**ENV, **(env or {})}) as process:
         try:
             yield process
         finally:
@@ -61,20 +60,6 @@ def clock_at(time_s, directory):
             'ASAN_OPTIONS': os.environ.get('ASAN_OPTIONS', '') + ':verify_asan_link_order=0'}
 
 
-def until(attempt):
-    """Repeat until the result is true."""
-    end = time.monotonic() + WAIT_S
-    while True:
-        try:
-            if result := attempt():
-                return result
-            why = 'false'
-        except (OSError, Refused) as error:
-            why = error
-        assert time.monotonic() < end, f'gave up: {why}'
-        time.sleep(0.02)
-
-
 class Client(contextlib.AbstractContextManager):
     def __init__(self, host, port=CLIENT_PORT):
         self.link = socket.create_connection((host, port), WAIT_S)
@@ -88,38 +73,23 @@ class Client(contextlib.AbstractContextManager):
     def another(self):
         return Client(*self.link.getpeername())
 
-    @staticmethod
-    def encode(words):
-        words = [word if isinstance(word, bytes) else str(word).encode() for word in words]
-        return b''.join([b'*%d\r\n' % len(words)] +
-                        [b'$%d\r\n%b\r\n' % (len(word), word) for word in words])
-
     def send(self, *words):
-        self.link.sendall(self.encode(words))
+        self.link.sendall(encode(*words))
 
     def __call__(self, *words):
         self.send(*words)
         reply = self.read()
-        if isinstance(reply, Refused):
+        if isinstance(reply, Refusal):
             raise reply
         return reply
 
     def read(self):
-        line = self.replies.readline()
-        if not line:
-            raise ConnectionError('closed')
-        kind, text = line[:1], line[1:-2].decode()
-        if kind in b'+-':
-            return text if kind == b'+' else Refused(text)
-        if kind == b':':
-            return int(text)
-        if kind == b',':
-            return float(text)
-        if kind == b'_' or int(text) < 0:
-            return None
-        if kind == b'$':
-            return self.replies.read(int(text) + 2)[:-2]
-        return [self.read() for _ in range(int(text) * (2 if kind == b'%' else 1))]
+        kind, value = read_item(self.replies)
+        if isinstance(value, int):
+            return [self.read() for _ in range(value)]
+        if kind in '+-':
+            return value.decode() if kind == '+' else Refusal(value.decode())
+        return None if value is None else {':': int, ',': float}.get(kind, bytes)(value)
 
     def info(self):
         lines = self('INFO', 'everything').decode().splitlines()
@@ -208,11 +178,10 @@ class Cluster(contextlib.AbstractContextManager):
     def redis(self):
         """Yield the URL and a client of a Redis whose file is in the directory of the cluster."""
         host = self.host(9)
-        # Under the name redis-server, the program of the package redis-tools is the server.
-        with running('redis-server', '--bind', host, '--port', REDIS_PORT, '--dir', self.dir,
-                     '--protected-mode', 'no', '--repl-diskless-sync-delay', 0,
-                     '--repl-ping-replica-period', 3600,
-                     executable=shutil.which('redis-check-rdb')), \
+        with tempfile.TemporaryDirectory() as root, \
+                Redis(root, '--dir', self.dir, '--protected-mode', 'no',
+                      '--repl-diskless-sync-delay', 0, '--repl-ping-replica-period', 3600,
+                      addresses=(f'{host}:{REDIS_PORT}', '', '')).start(), \
                 until(lambda: Client(host, REDIS_PORT)) as client:
             until(lambda: client('PING'))
             yield f'redis://{host}:{REDIS_PORT}', client

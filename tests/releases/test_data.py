@@ -16,7 +16,7 @@ import histories
 import names
 import writes
 from gateways import Link, gateway
-from nodes import (PEER_PORT, RELEASES, Client, Cluster, Refused, clock_at, inspect, run,
+from nodes import (PEER_PORT, RELEASES, Client, Cluster, Refusal, clock_at, inspect, run,
                    state_hash, until)
 
 BUILD, EMBEDDED = (Path(sys.argv.pop(1)).resolve() for _ in range(2))
@@ -97,7 +97,7 @@ class Release:
                 local('up', '--server', PROGRAMS / 'concordkv')
                 with Client('127.0.0.1', LOCAL_PORT) as client:
                     self.assert_reads(client, self.expected['local'])
-                    with self.assertRaisesRegex(Refused, 'exceeds'):
+                    with self.assertRaisesRegex(Refusal, 'exceeds'):
                         client('SETRANGE', 'new', 65 * 1024 * 1024, 'x')
                     client('CONCORDKV', 'COMPACT')
                 local('restart', '--node', 1)
@@ -238,7 +238,7 @@ class ReleaseWithGateways(ReleaseWithTypes):
             with cluster.client(1) as node, gateway(PROGRAMS, node) as client:
                 self.assertLessEqual(expected['state'].items(), contents.read_move(node).items())
                 self.assertEqual(contents.read_exported(client, '*'), expected['keys'])
-                with self.assertRaisesRegex(Refused, 'READONLY'):
+                with self.assertRaisesRegex(Refusal, 'READONLY'):
                     client('INCR', 'n')
                 source('INCR', 'n')
                 cluster.ctl('import', url, '--finish', '--timeout', 60)

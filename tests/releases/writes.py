@@ -6,7 +6,7 @@ import hashlib
 import re
 import shlex
 
-from nodes import Refused, inspect
+from nodes import Refusal, inspect
 
 DAY_MS = 24 * 3600 * 1000
 LARGE_BYTES = 8 << 20
@@ -141,9 +141,9 @@ def send(client, commands, prefix=''):
         words = shlex.split(PREFIX.sub(prefix, command))
         try:
             reply = client(words[0].lstrip('!'), *words[1:])
-        except Refused as error:
+        except Refusal as error:
             reply = error
-        assert isinstance(reply, Refused) == words[0].startswith('!'), f'{words}: {reply}'
+        assert isinstance(reply, Refusal) == words[0].startswith('!'), f'{words}: {reply}'
     return reply
 
 
@@ -157,7 +157,7 @@ def seed(client, prefix, size, suffix=''):
     client('ZADD', f'{prefix}zset{suffix}', *[word for i in numbers for word in (i, f'e{i}')])
     for i in numbers:
         client('XADD', f'{prefix}stream{suffix}', f'{i}-1', 'n', i)
-    assert not any(isinstance(reply, Refused) for reply in client('EXEC'))
+    assert not any(isinstance(reply, Refusal) for reply in client('EXEC'))
 
 
 def write_collections(client, prefix):

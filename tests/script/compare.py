@@ -4,19 +4,20 @@
     compare.py SCRIPT_EVAL [SEED [N]]
 
 Runs N cases of each library in both protocols, and prints those whose replies
-differ. It starts its own redis-server, on a Unix socket.
+differ. It starts its own redis-server.
 """
 import contextlib
 import io
 import json
 import os
 import random
-import socket
 import struct
 import subprocess
 import sys
 import tempfile
-import time
+
+sys.path.append(os.path.join(os.path.dirname(__file__), '..', 'lib'))
+from testbed import Connection, Redis, encode, read_item, until  # noqa: E402
 
 # Shows any values as one text, whatever the order of their keys.
 SHOW = '''
@@ -185,55 +186,28 @@ def replies(r):
     return [f'redis.setresp({r.choice([2, 3])}) return {result}']
 
 
-def encode(words):
-    words = [w if isinstance(w, bytes) else w.encode() for w in words]
-    return b'*%d\r\n' % len(words) + b''.join(
-        b'$%d\r\n%s\r\n' % (len(w), w) for w in words)
-
-
 def read_reply(stream):
-    parts, missing = [], 1
-    while missing > 0:
-        line = stream.readline()
-        if not line:
-            raise EOFError('a reply is missing')
-        parts.append(line)
-        missing -= 1
-        if line[:1] in b'$=' and int(line[1:]) >= 0:
-            parts.append(stream.read(int(line[1:]) + 2))
-        elif line[:1] in b'*~%':
-            missing += max(int(line[1:]), 0) * (2 if line[:1] == b'%' else 1)
-    return b''.join(parts)
+    """Returns a text that has the type and the bytes of each item."""
+    kind, value = read_item(stream)
+    n_items = value if isinstance(value, int) else 0
+    return ' '.join([f'{kind}{value!r}', *(read_reply(stream) for _ in range(n_items))])
 
 
 @contextlib.contextmanager
 def redis_server(protocol):
-    """Yields a function that runs a command and returns its raw reply."""
-    with tempfile.TemporaryDirectory() as folder, \
-            socket.socket(socket.AF_UNIX) as s:
-        server = subprocess.Popen(
-            ['redis-server', '--port', '0', '--unixsocket', f'{folder}/s',
-             '--save', '', '--dir', folder], stdout=subprocess.DEVNULL)
-        try:
-            for _ in range(200):
-                if s.connect_ex(f'{folder}/s') == 0:
-                    break
-                time.sleep(0.05)
-            stream = s.makefile('rb')
-
-            def ask(words):
-                s.sendall(encode(words))
-                return read_reply(stream)
-            ask(['HELLO', protocol])
-            yield ask
-        finally:
-            server.kill()
-            server.wait()
+    """Yields a function that runs a command and returns its reply."""
+    with tempfile.TemporaryDirectory() as folder, Redis(folder).start() as server, \
+            until(lambda: Connection(server.port)) as connection:
+        def ask(words):
+            connection.send(words)
+            return read_reply(connection.input)
+        ask(['HELLO', protocol])
+        yield ask
 
 
 def count_differences(program, protocol, commands):
     ours = io.BytesIO(subprocess.run(
-        [program, protocol], input=b''.join(map(encode, commands)),
+        [program, protocol], input=b''.join(encode(*words) for words in commands),
         stdout=subprocess.PIPE, check=True).stdout)
     n = 0
     with redis_server(protocol) as ask:
