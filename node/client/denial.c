@@ -18,8 +18,7 @@ struct text {
 
 /* The fields that must match for two refusals to share an entry. */
 struct cause {
-    const char *reason;
-    bool is_in_multi;
+    const char *reason, *context;
     struct text object, user;
 };
 
@@ -56,7 +55,7 @@ static struct denial *find_equal(const struct denial_log *log,
             break;
         }
         if (strcmp(d->cause.reason, c->reason) == 0 &&
-            d->cause.is_in_multi == c->is_in_multi &&
+            strcmp(d->cause.context, c->context) == 0 &&
             is_same(&d->cause.object, &c->object) &&
             is_same(&d->cause.user, &c->user) &&
             now_ms - d->updated_ms <= GROUP_MS) {
@@ -73,15 +72,11 @@ static void drop(struct denial_log *log, struct list_link *link)
     free(LIST_ITEM(link, struct denial, link));
 }
 
-void denial_add(const struct session *session, const char *reason,
-                struct bytes object, struct bytes user)
+/* session NULL: the client has left, or uses another node. */
+static void add(struct core *s, const struct session *session,
+                struct cause cause)
 {
-    struct core *s = session->core;
     struct denial_log *log = &s->clients->denials;
-    const struct cause cause = {reason,
-                                client_of(session)->transaction.queue != NULL,
-                                text_of(object), text_of(user)};
-    struct text name = text_of(session->labels[SESSION_NAME]);
     uint64_t now_ms = s->io.clock_ms(s->io.ctx);
     struct denial *d = find_equal(log, &cause, now_ms);
 
@@ -99,13 +94,50 @@ void denial_add(const struct session *session, const char *reason,
     list_prepend(&log->entries, &d->link);
     d->count++;
     d->updated_ms = now_ms;
-    (void)snprintf(d->client, sizeof d->client,
-                   "id=%" PRIu64 " addr=%s laddr=%s name=%.*s db=%u",
-                   client_id(session), session->address, session->local,
-                   (int)name.size, (const char *)name.data, session->db);
+    if (session != NULL) {
+        struct text name = text_of(session->labels[SESSION_NAME]);
+
+        (void)snprintf(d->client, sizeof d->client,
+                       "id=%" PRIu64 " addr=%s laddr=%s name=%.*s db=%u",
+                       client_id(session), session->address, session->local,
+                       (int)name.size, (const char *)name.data, session->db);
+    }
     if (log->n > DENIALS_MAX) {
         drop(log, log->entries.last);
     }
+}
+
+void denial_add(const struct session *session, const char *reason,
+                struct bytes object, struct bytes user)
+{
+    bool is_in_multi = client_of(session)->transaction.queue != NULL;
+
+    add(session->core, session,
+        (struct cause){reason, is_in_multi ? "multi" : "toplevel",
+                       text_of(object), text_of(user)});
+}
+
+void denial_add_call(struct core *s, const struct eval_call *call)
+{
+    const struct proposal *p = call->request;
+    const struct write *w =
+        p->origin == s->self_id ? forward_find(s, p->request_id) : NULL;
+    struct cause cause = {"key", "lua", text_of(call->denied),
+                          text_of(p->trial.user)};
+    char name[COMMAND_FULL_NAME_MAX];
+
+    if (call->right == RIGHTS_NO_COMMAND) {
+        s->stats.n_denied_command++;
+        cause.reason = "command";
+        cause.object = text_of(bytes_of(
+            command_called_name(call->command, call->argc, call->argv, name)));
+    } else if (call->right == RIGHTS_NO_CHANNEL) {
+        s->stats.n_denied_channel++;
+        cause.reason = "channel";
+    } else {
+        s->stats.n_denied_key++;
+    }
+    add(s, w != NULL && w->request != NULL ? w->request->session : NULL, cause);
 }
 
 void denial_clear(struct core *s)
@@ -138,7 +170,7 @@ static void put_entry(struct request *r, const struct denial *d)
     resp_text(reply, "reason");
     resp_text(reply, d->cause.reason);
     resp_text(reply, "context");
-    resp_text(reply, d->cause.is_in_multi ? "multi" : "toplevel");
+    resp_text(reply, d->cause.context);
     resp_text(reply, "object");
     resp_bulk(reply, d->cause.object.data, d->cause.object.size);
     resp_text(reply, "username");

@@ -1,4 +1,5 @@
-/* ACL LOG: the last refused logins and commands of this node's clients.
+/* ACL LOG: the last refused logins and commands of this node's clients, and
+ * of the scripts that it runs as the leader.
  *
  * As in Redis, a refusal that equals one of the last DENIAL_GROUPED entries,
  * and comes within a minute of it, only updates that entry. Texts are
@@ -8,6 +9,7 @@
 #ifndef NODE_CLIENT_DENIAL_H
 #define NODE_CLIENT_DENIAL_H
 
+#include "node/eval/eval.h"
 #include "node/session/request.h"
 
 enum { DENIALS_MAX = 128, DENIAL_GROUPED = 10, DENIAL_TEXT_MAX = 128 };
@@ -22,6 +24,8 @@ struct denial_log {
  * retained. `object` (what was refused) and `user` are borrowed. */
 void denial_add(const struct session *session, const char *reason,
                 struct bytes object, struct bytes user);
+/* Record and count a command that a script was not allowed to run. */
+void denial_add_call(struct core *s, const struct eval_call *call);
 /* Execute ACL LOG. */
 void denial_command(struct request *r);
 void denial_clear(struct core *s);

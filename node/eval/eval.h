@@ -13,6 +13,7 @@
 #ifndef NODE_EVAL_EVAL_H
 #define NODE_EVAL_EVAL_H
 
+#include "node/command/rights.h"
 #include "node/machine/oom.h"
 #include "node/script/script.h"
 
@@ -22,7 +23,7 @@ enum {
     EVAL_ENTRY_MAX = 1024 * 1024 * 1024
 };
 
-/* A command that a script has run. All pointers are borrowed. */
+/* A command that a script has called. All pointers are borrowed. */
 struct eval_call {
     const struct proposal *request;
     const struct command *command;
@@ -30,6 +31,8 @@ struct eval_call {
     uint32_t argc;
     const struct bytes *argv;
     bool has_failed;
+    enum rights_result right; /* it has run only with RIGHTS_ALLOWED */
+    struct bytes denied;      /* the key or channel that was not allowed */
 };
 
 /* Whether a write that has run may wake a blocked client. Its request is then

@@ -33,17 +33,23 @@ static bool is_callable(const struct command *c)
     return (c->flags & (COMMAND_READ | COMMAND_WRITE | COMMAND_MULTI)) != 0;
 }
 
-/* Return the error for a command that the script's user may not run; NULL if
- * the user may run it. */
+/* Return the error for a command that the script's user may not run, and report
+ * the refusal to the host; NULL if the user may run it. */
 static const char *denial(const struct eval *e, const struct command *c,
                           uint32_t argc, const struct bytes *argv)
 {
+    const struct eval_request *q = &e->request;
+    struct eval_call call = {q->proposal, c, .argc = argc, .argv = argv};
     uint64_t n_steps = 0;
-    struct bytes key;
 
-    switch (e->request.rights == NULL ? RIGHTS_ALLOWED
-                                      : rights_check(e->request.rights, c, argc,
-                                                     argv, &key, &n_steps)) {
+    if (q->rights != NULL) {
+        call.right =
+            rights_check(q->rights, c, argc, argv, &call.denied, &n_steps);
+    }
+    if (call.right != RIGHTS_ALLOWED && q->host->called != NULL) {
+        q->host->called(q->host->ctx, &call);
+    }
+    switch (call.right) {
     case RIGHTS_ALLOWED:
         return NULL;
     case RIGHTS_NO_COMMAND:
@@ -169,8 +175,8 @@ static void run_command(struct eval *e, const struct command *c, bool resp3,
     struct command_env *env = e->request.env;
     const struct command_limits *limits = env->limits;
     uint64_t max = allowance_entry_max(e), used = buffer_size(&e->effects);
-    struct eval_call call = {
-        e->request.proposal, c, env->db, argc, argv, false};
+    struct eval_call call = {e->request.proposal,    c, env->db, argc, argv,
+                             .right = RIGHTS_ALLOWED};
     size_t start = buffer_size(reply);
     struct command_limits wider;
 

@@ -150,8 +150,11 @@ static void on_caught(void *ctx, struct bytes error)
 static void on_called(void *ctx, const struct eval_call *call)
 {
     struct core *s = ctx;
-    s->stats.n_commands++;
-    core_calls(s, call->command)->n++;
+    if (call->right != RIGHTS_ALLOWED) {
+        denial_add_call(s, call);
+        return;
+    }
+    core_count_call(s, call->command);
     core_calls(s, call->command)->n_failed += call->has_failed;
     if (!list_is_empty(&s->clients->monitors.all)) {
         monitor_show_call(s, call);

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Writes count the hits and misses that Redis counts. Arguments: concordctl concordkv."""
+"""Hits, misses and refusals are counted as in Redis. Arguments: concordctl concordkv."""
 import unittest
 
 from redis_data import Redis
@@ -46,6 +46,22 @@ class Hits(unittest.TestCase):
                 ours, theirs = counts(gateway.port, form), counts(redis.port, form)
                 self.assertIn('keyspace_misses:', theirs[0])
                 self.assertFalse([pair for pair in zip(ours, theirs) if pair[0] != pair[1]])
+
+    def test_refusals_in_scripts_are_logged_as_in_redis(self):
+        def refusals(server):
+            with Connection(server.port) as admin, Connection(server.port) as c:
+                admin.call(*'ACL SETUSER u on >p ~a +eval +get +publish'.split())
+                c.call('AUTH', 'u', 'p')
+                calls = 'get b', 'get a', 'del a', 'publish c x', 'get b'
+                c.send(*(['EVAL', 'redis.pcall(unpack(ARGV))', 0, *x.split()] for x in calls))
+                self.assertEqual([c.receive() for _ in calls], [None] * len(calls))
+                entries = admin.call('ACL', 'LOG')
+                self.assertIn(f':{c.socket.getsockname()[1]} ', entries[2][13])
+                return [entry[:10] for entry in entries]
+
+        cluster = self.enterContext(Cluster(CTL, PROGRAM, 1)).start()
+        self.assertEqual(refusals(Gateway(cluster)),
+                         refusals(self.enterContext(Redis(cluster.dir))))
 
 
 if __name__ == '__main__':
