@@ -304,21 +304,35 @@ static uint64_t next_ping_ms(const struct gateway *g, const struct node *node,
     return idle_ms;
 }
 
-uint64_t choice_idle_until_ms(const struct gateway *g)
+bool choice_is_idle(const struct gateway *g)
+{
+    return !awaits_answer(g) && gateway_serving(g) != NULL &&
+           !g->choice.active->is_asked;
+}
+
+uint64_t choice_deadline_ms(const struct gateway *g)
 {
     uint64_t until_ms = ticker_next_ms(g, g->ticker.tick_ms, IDLE_TICK_MS);
+    const struct node *active = g->choice.active;
+    uint64_t now_ms = gateway_now_ms(g);
 
-    if (awaits_answer(g) || gateway_serving(g) == NULL ||
-        g->choice.active->is_asked || g->ending.is_stopping) {
-        return 0;
+    if (gateway_serving(g) == NULL &&
+        now_ms < g->choice.served_ms + FOLLOWER_MS) {
+        until_ms = number_min(until_ms, g->choice.served_ms + FOLLOWER_MS);
+    }
+    if (active != NULL && active->is_asked) {
+        uint64_t ms = nodes_silent_ms(active, now_ms);
+
+        until_ms = number_min(until_ms,
+                              now_ms - ms +
+                                  (ms < PROBE_MS ? PROBE_MS : SILENCE_MAX_MS));
     }
     for (const struct node *n = g->nodes; n < g->nodes + GATEWAY_NODES_MAX;
          n++) {
         if (n->address[0] != '\0') {
-            until_ms = number_min(until_ms,
-                                  n->state == NODE_DOWN
-                                      ? n->retry_ms
-                                      : next_ping_ms(g, n, gateway_now_ms(g)));
+            until_ms = number_min(until_ms, n->state == NODE_DOWN
+                                                ? n->retry_ms
+                                                : next_ping_ms(g, n, now_ms));
         }
     }
     return until_ms;

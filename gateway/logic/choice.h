@@ -59,8 +59,10 @@ void choice_leave_unready(struct gateway *g);
 /* Update served_ms. Call it before nodes_note_status, as the timer may sleep.
  */
 void choice_note_time(struct gateway *g);
-/* Until when the timer may sleep; 0: it must tick. */
-uint64_t choice_idle_until_ms(const struct gateway *g);
+/* Whether a node serves, and nothing waits for its answer. */
+bool choice_is_idle(const struct gateway *g);
+/* When a link next needs the timer; at most IDLE_TICK_MS ahead. */
+uint64_t choice_deadline_ms(const struct gateway *g);
 /* Choose again, after nodes_note_status. */
 void choice_note_status(struct gateway *g, struct node *node);
 /* Choose again, close silent links, and send the pings that are due. */

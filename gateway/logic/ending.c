@@ -40,6 +40,7 @@ static bool has_given_up(const struct caller *c)
 void ending_note_traffic(struct caller *c)
 {
     c->ending.heard_tick = gateway_n_ticks(c->gateway);
+    c->gateway->ending.heard_tick = c->ending.heard_tick;
 }
 
 void ending_set_paused(struct caller *c, bool is_paused)

@@ -50,6 +50,7 @@ struct ending {
 struct ending_total {
     bool is_stopping;    /* the gateway drains all clients */
     uint64_t refuses_ms; /* later requests may be retries; 0: none is */
+    uint64_t heard_tick; /* the latest of all clients */
 };
 
 /* ---- the client's side ---- */

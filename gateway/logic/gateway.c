@@ -103,6 +103,22 @@ static void flush_once(struct gateway *g)
     }
 }
 
+/* Many gateways that all tick during a failover can starve the nodes. So each
+ * tick runs only after traffic, where ending.c counts the ticks. */
+static void skip_ticks(struct gateway *g)
+{
+    if (g->ending.is_stopping) {
+        return;
+    }
+    if (choice_is_idle(g)) {
+        ticker_sleep(g, choice_deadline_ms(g));
+    } else if (g->failover.resume_ms == 0 &&
+               g->ticker.n_ticks >=
+                   g->ending.heard_tick + SHORT_PATIENCE_MS / TICK_MS) {
+        ticker_skip(g, choice_deadline_ms(g));
+    }
+}
+
 void gateway_flush(struct gateway *g)
 {
     ticker_sleep(g, 0);
@@ -110,7 +126,7 @@ void gateway_flush(struct gateway *g)
         flush_once(g);
         flush_links(g);
     } while (g->callers.wakes_all || !list_is_empty(&g->callers.dirty));
-    ticker_sleep(g, choice_idle_until_ms(g));
+    skip_ticks(g);
 }
 
 static void check_caller(struct caller *c)

@@ -248,6 +248,18 @@ static void test_route_blocked_client_costs_one_tick_each_second(void **state)
     expect(FAR, 2);
 }
 
+static void test_route_client_in_an_outage_costs_few_ticks(void **state)
+{
+    const struct caller *c = settle("GET k\n");
+
+    (void)state;
+    nodes[NEAR].trip_ms = nodes[FAR].trip_ms = FROZEN;
+    n_ticks = 0;
+    run(10000);
+    assert_in_range(n_ticks, 100, 130);
+    assert_in_range(caller_quiet_ms(c), 11000, 11200);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -257,6 +269,7 @@ int main(void)
         TEST(test_route_follower_that_declines_is_not_used),
         TEST(test_route_loss_of_the_node_in_use_retries_the_others),
         TEST(test_route_old_leader_is_kept),
+        TEST(test_route_client_in_an_outage_costs_few_ticks),
         TEST(test_route_distance_at_the_threshold_causes_one_move),
         TEST(test_route_slow_follower_is_left_until_it_recovers),
         TEST(test_route_slow_cluster_causes_no_move),
