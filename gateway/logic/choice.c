@@ -199,6 +199,7 @@ static void choose(struct gateway *g)
                 (best->term == active->term &&
                  (active->flags & LINK_LEADS) == 0))) {
         activate(g, best, "leader");
+        nodes_delay_retries(g);
     } else if (!keeps && now_ms - g->choice.served_ms >= FOLLOWER_MS) {
         activate(g, best, "ready");
     } else if (active != NULL && is_unreachable(g, best, limit_ms)) {

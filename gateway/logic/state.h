@@ -83,7 +83,7 @@ static inline uint64_t gateway_real_ms(const struct gateway *g)
 static inline uint64_t gateway_now_ms(const struct gateway *g)
 {
     uint64_t now_ms = gateway_real_ms(g) - g->ticker.paused_ms;
-    uint64_t limit_ms = g->ticker.due_ms + LATE_MS;
+    uint64_t limit_ms = g->ticker.due_ms - g->ticker.skipped_ms + LATE_MS;
 
     return now_ms < limit_ms ? now_ms : limit_ms;
 }

@@ -25,7 +25,7 @@ void ticker_sleep(struct gateway *g, uint64_t until_ms)
     struct ticker *t = &g->ticker;
 
     if (until_ms > gateway_now_ms(g)) {
-        t->is_asleep = t->is_idle = true;
+        t->is_asleep = true;
         t->due_ms = until_ms;
     } else if (t->is_asleep) {
         uint64_t n_skipped = gateway_n_ticks(g) - t->n_ticks;
@@ -33,7 +33,8 @@ void ticker_sleep(struct gateway *g, uint64_t until_ms)
         t->is_asleep = false;
         t->n_ticks += n_skipped;
         t->tick_ms += n_skipped * TICK_MS;
-        t->woke_ms = t->is_idle ? t->tick_ms : t->woke_ms;
+        t->woke_ms = t->skipped_ms == 0 ? t->tick_ms : t->woke_ms;
+        t->skipped_ms = 0;
         t->due_ms = number_min(t->due_ms, t->tick_ms + TICK_MS);
     }
 }
@@ -44,7 +45,7 @@ void ticker_skip(struct gateway *g, uint64_t until_ms)
 
     while (t->due_ms < number_min(until_ms, t->scan_ms)) {
         t->is_asleep = true;
-        t->is_idle = false;
+        t->skipped_ms += TICK_MS;
         t->due_ms += TICK_MS;
     }
 }
@@ -58,6 +59,7 @@ bool ticker_advance(struct gateway *g)
     t->tick_ms = gateway_now_ms(g);
     t->paused_ms = gateway_real_ms(g) - t->tick_ms;
     t->due_ms = t->tick_ms + TICK_MS;
+    t->skipped_ms = 0;
     if (t->tick_ms < t->scan_ms) {
         return false;
     }

@@ -4,9 +4,9 @@
  * The timer ticks every TICK_MS, but sleeps while nothing is due. The ticks
  * that it skips still count.
  *
- * Invariant: the clock never passes due_ms + LATE_MS. So it stops while the
- * timer is overdue, and a pause of the gateway is not taken for a failure of
- * the nodes.
+ * Invariant: the clock never passes due_ms - skipped_ms + LATE_MS. So it stops
+ * while the timer is overdue, and a pause of the gateway is not taken for a
+ * failure of the nodes.
  */
 #ifndef GATEWAY_LOGIC_TICKER_H
 #define GATEWAY_LOGIC_TICKER_H
@@ -17,12 +17,12 @@ struct ticker {
     uint64_t start_ms;
     uint64_t tick_ms; /* of the last tick */
     uint64_t n_ticks;
-    uint64_t scan_ms;   /* of the next check of all clients */
-    uint64_t paused_ms; /* by how much the clock lags behind the real one */
-    uint64_t due_ms;    /* of the next tick */
-    uint64_t woke_ms;   /* when an event last ended an idle sleep */
+    uint64_t scan_ms;    /* of the next check of all clients */
+    uint64_t paused_ms;  /* by how much the clock lags behind the real one */
+    uint64_t due_ms;     /* of the next tick */
+    uint64_t woke_ms;    /* when an event last ended an idle sleep */
+    uint64_t skipped_ms; /* by how much ticker_skip has delayed due_ms */
     bool is_asleep;
-    bool is_idle; /* nothing waits for an answer during this sleep */
 };
 
 void ticker_init(struct gateway *g);

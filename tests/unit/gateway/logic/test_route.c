@@ -260,6 +260,36 @@ static void test_route_client_in_an_outage_costs_few_ticks(void **state)
     assert_in_range(caller_quiet_ms(c), 11000, 11200);
 }
 
+static void test_route_pause_during_skipped_ticks_is_no_silence(void **state)
+{
+    (void)state;
+    settle("GET k\n");
+    nodes[NEAR].trip_ms = nodes[FAR].trip_ms = FROZEN;
+    for (unsigned i = 0; i < 10; i++) {
+        uint64_t before_ms = gateway_now_ms(gateway);
+
+        now_ms += 5000;
+        run(1);
+        assert_true(gateway_now_ms(gateway) - before_ms < SILENCE_MIN_MS);
+    }
+}
+
+static void test_route_failover_connects_to_the_old_leader_later(void **state)
+{
+    (void)state;
+    nodes[NEAR].delay_us = 0;
+    run(1000);
+    gateway_node_failed(gateway, FAR, "end of file");
+    nodes[FAR].flags = LINK_READY;
+    nodes[NEAR].flags |= LINK_LEADS;
+    nodes_ping(gateway, &gateway->nodes[NEAR]);
+    run(CONNECT_MAX_MS);
+    expect(NEAR, 1);
+    assert_int_equal(gateway->nodes[FAR].state, NODE_DOWN);
+    run(IDLE_TICK_MS + 100);
+    assert_int_equal(gateway->nodes[FAR].state, NODE_UP);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -269,6 +299,8 @@ int main(void)
         TEST(test_route_follower_that_declines_is_not_used),
         TEST(test_route_loss_of_the_node_in_use_retries_the_others),
         TEST(test_route_old_leader_is_kept),
+        TEST(test_route_pause_during_skipped_ticks_is_no_silence),
+        TEST(test_route_failover_connects_to_the_old_leader_later),
         TEST(test_route_client_in_an_outage_costs_few_ticks),
         TEST(test_route_distance_at_the_threshold_causes_one_move),
         TEST(test_route_slow_follower_is_left_until_it_recovers),
