@@ -18,7 +18,7 @@ requireZones: false
 config: {}
 # The data may take 60% of the memory limit. A CPU limit would cause elections.
 resources:
-  requests: {cpu: 500m, memory: 2Gi}
+  requests: {cpu: 500m}  # The request for memory follows its limit.
   limits: {memory: 2Gi}
 # Kubernetes refuses a later change of these two.
 persistence: {size: 10Gi, storageClass: ""}

@@ -124,11 +124,15 @@ func TestRenderVariants(t *testing.T) {
 		"auth.existingSecret=own,auth.existingSecretPasswordKey=k": `key: "k"`,
 		"config.io-uring=false":      "--io-uring=no",
 		"persistence.storageClass=-": `storageClassName: ""`,
-		"nodeSelector.a=b,tolerations[0].key=c,imagePullSecrets[0].name=d":    `[{"name":"d"}]`,
-		"metrics.podMonitor.enabled=true,metrics.prometheusRule.enabled=true": "record: concordkv:gateway:up",
-		"nameOverride=" + strings.Repeat("n", 60):                             "n-gateway",
-		withTLS: "CONCORDKV_GATEWAY_TLS_NAME",
-		withBackup + ",restore.from=/backups/a,restore.at=12000000": `"12000000"`,
+		"nodeSelector.a=b,tolerations[0].key=c,imagePullSecrets[0].name=d":                    `[{"name":"d"}]`,
+		"metrics.podMonitor.enabled=true,metrics.prometheusRule.enabled=true":                 "record: concordkv:gateway:up",
+		"nameOverride=" + strings.Repeat("n", 60):                                             "n-gateway",
+		"podSecurityContext=null,podAnnotations=null,service.annotations=null,resources=null": "resources: null",
+		"restore.from=null,restore.at=null":                                                   `RESTORE_AT, value: ""`,
+		"config.sync=null,config.memory-max=0":                                                `args: ["--memory-max=0"]`,
+		"resources.limits.memory=1Gi":                                                         `"requests":{"cpu":"500m"}`,
+		withTLS:                                                                               "CONCORDKV_GATEWAY_TLS_NAME",
+		withBackup + ",restore.from=/backups/a,restore.at=12000000":                           `"12000000"`,
 	} {
 		output(t, os.Getenv("HELM"), "lint", "--strict", chart, "--set", values)
 		text := output(t, template(chart, values)...)
@@ -138,8 +142,10 @@ func TestRenderVariants(t *testing.T) {
 		}
 	}
 	chartSidecar(t, "tls.enabled=false")
-	text := output(t, template(chart, "", "--kube-version", "1.31.0", "--set-json", "config.memory-max=1000000000")...)
-	if !strings.Contains(text, "trafficDistribution: PreferClose") || !strings.Contains(text, "=1000000000") {
+	text := output(t, template(chart, withBackup, "--kube-version", "1.31.0",
+		"--set-json", "config.memory-max=1000000000,backup.keep=1000000")...)
+	if !strings.Contains(text, "trafficDistribution: PreferClose") || !strings.Contains(text, "=1000000000") ||
+		strings.Contains(text, "e+06") {
 		t.Error("the preference for a zone is missing, or a large number has changed")
 	}
 }
@@ -171,7 +177,8 @@ func TestRenderRejectsMistakes(t *testing.T) {
 		"tls.enabled=yes": "boolean", "tls.enabled=true": "tls.existingSecret",
 		"persistence.size=10GB": "size", "config.join=a:1": "manages the option join",
 		"backup.remote=a:b": "backup.enabled", "restore.from=/backups/a": "backup.enabled",
-		"auth.password=a,auth.existingSecret=b": "only one",
+		"auth.password=a,auth.existingSecret=b": "only one", "replicaCount=null": "replicaCount",
+		"config.max-client=1": "'max-client'", "gateway.config.sync=batch": "'sync'",
 	} {
 		_, err := run(template(chart, values)...)
 		if _, message, _ := strings.Cut(fmt.Sprint(err), "Error:"); !strings.Contains(message, cause) {

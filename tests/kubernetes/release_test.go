@@ -13,6 +13,8 @@ import (
 	"time"
 
 	core "k8s.io/api/core/v1"
+	meta "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
 )
 
 func (c *cluster) await(what string, holds func() bool) {
@@ -95,6 +97,26 @@ func (c *cluster) loseVolumes(names ...string) {
 	})
 }
 
+// reinstall is `helm uninstall`, a step, and `helm install`.
+func (c *cluster) reinstall(step func(), values ...string) {
+	c.without(sets.StringKeySet(c.wanted).List(), func() {
+		c.locked(func() {
+			for key, object := range c.objects {
+				if o := object.(meta.Object); o.GetName() != "" && o.GetAnnotations()["helm.sh/resource-policy"] != "keep" {
+					delete(c.objects, key)
+				}
+			}
+		})
+		step()
+		c.apply(values...)
+		c.locked(func() {
+			for _, p := range c.pods {
+				p.leaving = true
+			}
+		})
+	})
+}
+
 func (c *cluster) helmTest() error {
 	spec := &core.PodTemplateSpec{Spec: c.objects["pods/kv-test"].(*core.Pod).Spec}
 	_, err := run(c.command(&pod{PodTemplateSpec: spec, name: "kv-test"})...)
@@ -118,8 +140,8 @@ func TestChartUpgradeLosesNoJob(t *testing.T) {
 		output(t, "docker", "kill", c.id(leader))
 		c.await("the killed leader is back", func() bool { p := c.pod(leader); return p.exits > 0 && p.ready })
 	}, func() {
-		c.apply("config.max-client=1")
-		c.await("a mistyped option stops one node", func() bool { return c.pod("kv-2").exits > 3 })
+		c.apply("config.max-clients=many")
+		c.await("a wrong value stops one node", func() bool { return c.pod("kv-2").exits > 3 })
 		c.apply("config.max-clients=777")
 		c.settle()
 	}, func() {
@@ -157,7 +179,7 @@ func TestChartRestores(t *testing.T) {
 	disaster("first", func() { must(t, os.RemoveAll(c.dir+"/volumes/kv-backup")) })
 	refusesWrites()
 	c.reports("the restore has failed", func() { c.apply(values, "restore.from=offsite:mistyped") })
-	c.reports("the restore is incomplete", func() { c.apply(values) })
+	c.reports("the restore is incomplete", func() { c.reinstall(func() {}, values) })
 	refusesWrites()
 	c.apply(values, "restore.from=offsite:kv")
 	c.settle()
@@ -182,7 +204,12 @@ func TestChartRestores(t *testing.T) {
 	c.loseVolumes("kv-0")
 	c.apply(values, "restore.from=/backups/survivor")
 	c.settle()
+	c.reinstall(func() {}, values, "restore.from=/backups/survivor")
+	c.settle()
 	c.ctl("get key"+service, "third")
+	c.reinstall(func() { output(t, "sh", "-c", "rm -r $0/volumes/data-kv-?", c.dir) }, values)
+	c.settle()
+	c.ctl("exec DBSIZE", `\b0$`)
 }
 
 func TestChartGrowsAndAddsTLS(t *testing.T) {

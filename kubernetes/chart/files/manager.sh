@@ -8,7 +8,8 @@
 #   opening              the nodes that have that password are restarted
 #   open                 only a restore into empty nodes leaves this phase
 # So no client can write, and no backup can begin, before a restore is complete or
-# while a node could begin another cluster.
+# while a node could begin another cluster. `helm uninstall` keeps the state with the
+# volumes. It deletes NAME-install, so a new installation without volumes can begin.
 #
 # A rolling update of Kubernetes would stop a pod even while another one is down,
 # and it ignores the disruption budget.
@@ -144,12 +145,13 @@ is_open() { [[ $(log_in "$1") == *WRONGPASS* ]]; }
 
 round() {
     local -A specs
-    local state phase pod
+    local state install phase pod
     [ -z "$PASSWORD_SECRET" ] || secret "$PASSWORD_SECRET" password >/dev/null || return
     secret "$NAME-nodes" cluster-secret >/dev/null || return
     CONCORDKV_PASSWORD=$(secret "$NAME-nodes" setup-password) || return
     export CONCORDKV_PASSWORD
     state=$(api GET "$objects/configmaps/$NAME-state") || return
+    install=$(api GET "$objects/configmaps/$NAME-install") || return
     phase=$(field phase "$state")
     for pod in "${pods[@]}"; do
         specs[$pod]=$(api GET "$objects/pods/$pod") || return
@@ -159,6 +161,10 @@ round() {
         begin "$phase"
     elif [ "$phase" = opening ]; then
         open
+    elif ! field checked "$install" >/dev/null; then
+        all status >/dev/null || pending "waiting until $failed runs" || return
+        ! all is_empty || store "configmaps/$NAME-state" '"phase":"","restored":""' || return
+        store "configmaps/$NAME-install" '"checked":"yes"' && pending "all nodes run"
     elif [ "$RESTORE_ID" != "$(field restored "$state")" ]; then
         [ -n "$RESTORE_ID" ] || enter "$phase" '"restored":""' || return
         all is_empty || pending "the restore waits until $failed runs with an empty volume" || return
@@ -169,7 +175,7 @@ round() {
     elif ! all is_voter; then
         pending "waiting until $failed is a ready voter among $REPLICAS members"
     elif [ -z "$phase" ]; then
-        enter open # The volumes are from an earlier installation.
+        enter open # The volumes are older than the state.
     fi
 }
 

@@ -60,7 +60,7 @@ namespace: {{ quote (first .).Release.Namespace }}
 
 {{/* toString would print a large number of a file as 1e+06. */}}
 {{- define "concordkv.text" -}}
-{{ if kindIs "bool" . }}{{ ternary "yes" "no" . }}{{ else if kindIs "string" . }}{{ . }}{{ else }}{{ int64 . }}{{ end }}
+{{ if kindIs "bool" . }}{{ ternary "yes" "no" . }}{{ else if kindIs "string" . }}{{ . }}{{ else if ne . nil }}{{ int64 . }}{{ end }}
 {{- end }}
 
 {{- define "concordkv.options" -}}
@@ -69,7 +69,9 @@ namespace: {{ quote (first .).Release.Namespace }}
 {{- if regexMatch "^(id|data-dir|initial-cluster|join|endpoints|(http-)?listen|listen-(client|peer|http)|advertise-(client|peer)|.*-file)$" $name }}
 {{- fail (print "the chart manages the option " $name ": remove it from config") }}
 {{- end }}
+{{- if ne $value nil }}
 {{- $words = append $words (print "--" $name "=" (include "concordkv.text" $value)) }}
+{{- end }}
 {{- end }}
 {{- toJson $words }}
 {{- end }}
@@ -122,7 +124,7 @@ securityContext:
   allowPrivilegeEscalation: false
   readOnlyRootFilesystem: true
   capabilities: {drop: [ALL]}
-  {{- range $name, $value := pick (first .).Values.podSecurityContext "runAsNonRoot" "runAsUser" "runAsGroup" "seccompProfile" }}
+  {{- range $name, $value := pick ((first .).Values.podSecurityContext | default dict) "runAsNonRoot" "runAsUser" "runAsGroup" "seccompProfile" }}
   {{ $name }}: {{ toJson $value }}
   {{- end }}
 {{- end }}
@@ -171,7 +173,7 @@ securityContext:
 
 {{/* verify and restore need as much memory as a node. */}}
 {{- define "concordkv.toolResources" -}}
-{requests: {cpu: 20m, memory: 64Mi}, limits: {{ toJson .Values.resources.limits }}}
+{requests: {cpu: 20m, memory: 64Mi}, limits: {{ toJson (.Values.resources).limits }}}
 {{- end }}
 
 {{/* Ends inside env. */}}

@@ -26,7 +26,7 @@ spec:
               until [[ $(concordctl exec INFO) =~ cluster_id:(0*[1-9a-f][0-9a-f]*) ]]; do sleep 2; done
               exec concordctl backup "/backups/${BASH_REMATCH[1]}" --follow "$@"
             - backup
-            - --keep={{ .Values.backup.keep }}
+            - --keep={{ include "concordkv.text" .Values.backup.keep }}
             {{- with .Values.backup.remote }}
             - {{ print "--copy-to=" . | quote }}
             {{- end }}

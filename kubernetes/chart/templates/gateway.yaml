@@ -4,7 +4,7 @@
 apiVersion: v1
 kind: Service
 metadata: {{- include "concordkv.metadata" (list . "") | nindent 2 }}
-  annotations: {{ mergeOverwrite $hints .Values.service.annotations | toJson }}
+  annotations: {{ mergeOverwrite $hints (.Values.service.annotations | default dict) | toJson }}
 spec:
   type: {{ .Values.service.type }}
   {{- if $hasDistribution }}

@@ -2,7 +2,8 @@
 {{- $manager := list . "manager" }}
 {{- $secret := empty .Values.auth.existingSecret | ternary $name "" }}
 {{- $at := include "concordkv.text" .Values.restore.at }}
-{{- $fromVolume := hasPrefix "/" .Values.restore.from }}
+{{- $from := .Values.restore.from | default "" }}
+{{- $fromVolume := hasPrefix "/" $from }}
 {{- if and $fromVolume (not .Values.backup.enabled) }}
 {{- fail "restore.from names the backup's volume: set backup.enabled" }}
 {{- end }}
@@ -32,6 +33,11 @@ metadata: {{- include "concordkv.metadata" (list . "nodes") | nindent 2 }}
 apiVersion: v1
 kind: ConfigMap
 metadata: {{- include "concordkv.metadata" (list . "state") | nindent 2 }}
+  annotations: {helm.sh/resource-policy: keep}
+---
+apiVersion: v1
+kind: ConfigMap
+metadata: {{- include "concordkv.metadata" (list . "install") | nindent 2 }}
 ---
 apiVersion: v1
 kind: ConfigMap
@@ -52,7 +58,7 @@ rules:
   - {apiGroups: [""], resources: [pods], verbs: [get, delete], resourceNames: {{ toJson $pods }}}
   - {apiGroups: [""], resources: [pods/eviction], verbs: [create], resourceNames: {{ toJson $pods }}}
   - {apiGroups: [""], resources: [secrets], verbs: [get, patch], resourceNames: [{{ $name }}-nodes, {{ $secret }}]}
-  - {apiGroups: [""], resources: [configmaps], verbs: [get, patch], resourceNames: [{{ $name }}-state]}
+  - {apiGroups: [""], resources: [configmaps], verbs: [get, patch], resourceNames: [{{ $name }}-state, {{ $name }}-install]}
   - {apiGroups: [apps], resources: [statefulsets], verbs: [get], resourceNames: [{{ $name }}]}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -91,9 +97,9 @@ spec:
             - {name: DOMAIN, value: {{ include "concordkv.domain" . }}}
             - {name: REPLICAS, value: {{ quote .Values.replicaCount }}}
             - {name: PASSWORD_SECRET, value: {{ quote $secret }}}
-            - {name: RESTORE_FROM, value: {{ quote .Values.restore.from }}}
+            - {name: RESTORE_FROM, value: {{ quote $from }}}
             - {name: RESTORE_AT, value: {{ quote $at }}}
-            - {name: RESTORE_ID, value: "{{ with .Values.restore.from }}{{ print . " " $at | sha256sum }}{{ end }}"}
+            - {name: RESTORE_ID, value: "{{ with $from }}{{ print . " " $at | sha256sum }}{{ end }}"}
             - {name: RCLONE_CONFIG, value: /etc/concordkv/rclone.conf}
             - {name: TMPDIR, value: /var/tmp}
             {{- include "concordkv.client" (list . "CONCORDKV") | nindent 12 }}

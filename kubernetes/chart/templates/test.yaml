@@ -5,7 +5,7 @@
 apiVersion: v1
 kind: Pod
 metadata: {{- include "concordkv.metadata" $test | nindent 2 }}
-  annotations: {{ merge (dict "helm.sh/hook" "test") .Values.podAnnotations | toJson }}
+  annotations: {{ merge (dict "helm.sh/hook" "test") (.Values.podAnnotations | default dict) | toJson }}
 spec:
   {{- include "concordkv.pod" $test | nindent 2 }}
   restartPolicy: Never
