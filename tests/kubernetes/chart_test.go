@@ -169,6 +169,9 @@ func TestRenderIsRepeatable(t *testing.T) {
 		parse(t, output(t, template(chart, withBackup, "--is-upgrade")...))) {
 		t.Error("two renderings differ")
 	}
+	if strings.Contains(output(t, template(chart, withBackup, "--skip-tests")...), "\nkind: Pod\n") {
+		t.Error("a second apply could not change the pod")
+	}
 }
 
 func TestRenderRejectsMistakes(t *testing.T) {
