@@ -44,7 +44,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: backup
-          image: concordkv:0.6.0-dev
+          image: concordkv:0.6.0
           command: [concordctl, backup, /backups/concordkv, --follow, --keep, 7d]
           env:
             - name: NAMESPACE

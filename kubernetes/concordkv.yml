@@ -92,7 +92,7 @@ spec:
                 matchLabels: {app.kubernetes.io/name: concordkv}
       containers:
         - name: concordkv
-          image: concordkv:0.6.0-dev
+          image: concordkv:0.6.0
           env:
             - name: POD
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
