@@ -100,7 +100,7 @@ static void check_arguments(struct fixture *f, const char *text,
         }
     }
     buffer_append(&found, "", 1);
-    assert_string_equal(buffer_data(&found), want);
+    assert_string_equal((const char *)buffer_data(&found), want);
     buffer_close(&found);
 }
 
