@@ -20,6 +20,7 @@ from ways import Client, Grouped, Singly
 # What the next three functions allow. The manual has the same sentences.
 ALLOWED = [
     'The error after `SCRIPT KILL` has another text.',
+    'While `XREAD` or `XREADGROUP` waits, only the stream that answers it counts hits.',
     'A cache can get more invalidations, but gets none for an `LTRIM` that removes nothing.',
     'In a transaction or script, `PUBLISH` counts only the subscribers of one node.',
     'After a failover, `PUBLISH` can return 0, and the counters are those of another node.']
@@ -33,13 +34,16 @@ def needed_invalidations(seen, real):
                                    for got, keys in zip(seen['invalidated'], real['invalidated'])]}
 
 
-def beside_redis(round_, alone, real):
+def beside_redis(round_, alone, real, version):
     """Return both results without the differences that are allowed between them."""
     alone, real = dict(alone), dict(real)
     waits = [wait[0].lower() for part in round_.parts.values() for wait in part.waits]
     # Redis 7.2 and later run a woken command again, and count it only then. Redis 7.0 does neither.
-    woken = collections.Counter(name for name, job in zip(waits, real['jobs']) if job is not None)
+    woken = collections.Counter(name for name, job in zip(waits, real['jobs'])
+                                if job is not None and version.startswith('7.0.'))
     hits, misses = real['hits and misses']
+    if waits.count('xreadgroup') > 1 and not version.startswith('7.0.'):
+        hits = min(hits, alone['hits and misses'][0])  # a worker may have woken in vain
     real['hits and misses'] = [hits + 2 * (woken['xread'] + woken['xreadgroup']), misses]
     calls = dict.fromkeys(woken, (0, 0, 0)) | dict(real['calls'])
     real['calls'] = sorted((name, (n + woken[name], *rest)) for name, (n, *rest) in calls.items())
@@ -83,9 +87,8 @@ class Test:
         self.gateway = Gateway(cluster)
         for gateway in self.gateway, *self.gateways:
             until(lambda: gateway.call('SET', 'session', 'open'))
-        self.redis = cluster.enter_context(
-            Redis(cluster.dir, 'logfile log', 'busy-reply-threshold 1'))
-        self.redis.log = self.redis.dir / 'log'
+        self.redis = cluster.enter_context(Redis(cluster.dir, 'busy-reply-threshold 1'))
+        self.version = self.redis.info()['redis_version']
 
     def check_follower(self):
         """Programs use the leader, but a script's keys are also tracked for other nodes."""
@@ -109,12 +112,12 @@ class Test:
             client.call('SELECT', 1)
             before = self.count_syncs()
             client.many(50 * [['EVAL', CALL, 1, 'jobs', 'INCR', 'n'], ['MOVE', 'n', 2]])
-            n_syncs = self.count_syncs() - before
-            expect(0 < n_syncs < 25, f'100 requests took {n_syncs} syncs')
+            n_syncs = until(lambda: self.count_syncs() - before, 'the leader has synced too')
+            expect(n_syncs < 25, f'100 requests took {n_syncs} syncs')
             before = self.count_syncs()
             client.many(50 * [['MULTI'], ['EVAL', CALL, 1, 'jobs', 'INCR', 'n'], ['EXEC']])
-            n_syncs = self.count_syncs() - before
-            expect(0 < n_syncs < 25, f'50 transactions took {n_syncs} syncs')
+            n_syncs = until(lambda: self.count_syncs() - before, 'the leader has synced too')
+            expect(n_syncs < 25, f'50 transactions took {n_syncs} syncs')
             client.call('SELECT', 0)
             replies = client.many(2 * [['RPUSH', 'jobs', 'job'], ['MOVE', 'jobs', 1]])
             expect(replies == 4 * [1], f'a MOVE has passed the pop: {replies}')
@@ -152,7 +155,7 @@ class Test:
                 if fails or self.gateways:
                     grouped = with_all_receivers(grouped, alone, fails)
                 found = [*differences({'grouped': grouped, 'alone': alone}),
-                         *differences(beside_redis(round_, alone, real))]
+                         *differences(beside_redis(round_, alone, real, self.version))]
                 self.done.update(requests=len(real['replies']), kills=round_.count_endless(),
                                  jobs=sum(job is not None for job in real['jobs']),
                                  failovers=int(fails))

@@ -174,7 +174,7 @@ class Singly(contextlib.ExitStack):
                                     (reply for team in replies for reply in team))]
             if self.server is server and not self.nodes:  # a failover loses what a node has counted
                 seen |= self.statistics()
-                if hasattr(server, 'page') and not self.waiting:
+                if server.http and not self.waiting:
                     seen['timed requests'] = self.timed_requests()
                 if round_.is_monitored:
                     seen['monitor'] = self.monitored(monitor)
