@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Many clients whose requests arrive in one iteration of the loop, with and without io_uring.
 Arguments: concordctl concordkv."""
+import ctypes
 import os
 import socket
 import struct
@@ -11,6 +12,10 @@ from testbed import Cluster, Connection, Gateway, take_programs, until
 
 CTL, PROGRAM = take_programs()
 N_CLIENTS = 80  # more than two batches of node/net/conn_batch.c
+
+
+def open_files(pid):
+    return [os.readlink(fd) for fd in [*Path(f'/proc/{pid}/fd').iterdir()] if fd.is_symlink()]
 
 
 class WithRing(unittest.TestCase):
@@ -76,9 +81,11 @@ class WithoutRing(WithRing):
     IO_URING = 'no'
 
     def test_server_has_no_ring(self):
-        files = [os.readlink(fd) for fd in Path(f'/proc/{self.server.process.pid}/fd').iterdir()]
+        """Newer versions of libuv open a ring for each loop, so compare with an empty loop."""
+        ctypes.CDLL('libuv.so.1').uv_default_loop()
+        files, ring = open_files(self.server.process.pid), 'anon_inode:[io_uring]'
         self.assertIn('anon_inode:[eventpoll]', files)
-        self.assertNotIn('anon_inode:[io_uring]', files)
+        self.assertEqual(files.count(ring), open_files('self').count(ring))
 
 
 class GatewayWithRing(WithRing):
