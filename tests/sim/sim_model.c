@@ -130,8 +130,9 @@ static void insert(struct model_key *k, size_t rank, struct model_element e)
 {
     if (k->n == k->capacity) {
         k->capacity = k->capacity == 0 ? 64 : 2 * k->capacity;
-        k->at = realloc(k->at, k->capacity * sizeof *k->at);
-        assert(k->at != NULL);
+        void *grown = realloc(k->at, k->capacity * sizeof *k->at);
+        assert(grown != NULL);
+        k->at = grown;
     }
     memmove(k->at + rank + 1, k->at + rank, (k->n - rank) * sizeof *k->at);
     k->at[rank] = e;

@@ -371,7 +371,7 @@ static void open_detailed(struct node *n, const char *gateway,
     session_set_address(n->a->session, gateway, "192.0.2.1:6379");
     put(n->a,
         (struct link_head){.kind = LINK_PING,
-                           .flags = LINK_EXTENDED | LINK_DETAILED},
+                           .flags = (uint8_t)LINK_EXTENDED | LINK_DETAILED},
         "");
     put_kind(n, LINK_CLOSE, 0, "");
     put_kind(n, LINK_OPEN, 9000, addresses);
