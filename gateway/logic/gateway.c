@@ -103,8 +103,9 @@ static void flush_once(struct gateway *g)
     }
 }
 
-/* Many gateways that all tick during a failover can starve the nodes. So each
- * tick runs only after traffic, where ending.c counts the ticks. */
+/* Many gateways that all tick during a failover can starve the nodes. So skip
+ * the ticks that have no work, except right after a client's traffic: ending.c
+ * counts those to distinguish a pipe from a timeout. */
 static void skip_ticks(struct gateway *g)
 {
     if (g->ending.is_stopping) {
