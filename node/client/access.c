@@ -254,9 +254,7 @@ bool access_is_authenticated(const struct session *session)
 
 struct bytes access_user_name(const struct session *session)
 {
-    return client_of(session)->login.as == ACCESS_USER
-               ? store_item_key(client_of(session)->login.user->item)
-               : bytes_of(ACCESS_DEFAULT_USER);
+    return access_login_name(&client_of(session)->login);
 }
 
 const struct rights *access_rights(const struct session *session)

@@ -57,6 +57,13 @@ struct access_login {
     uint64_t budget, n_steps; /* of the last check; used in that budget */
 };
 
+/* See access_user_name. */
+static inline struct bytes access_login_name(const struct access_login *login)
+{
+    return login->as == ACCESS_USER ? store_item_key(login->user->item)
+                                    : bytes_of(ACCESS_DEFAULT_USER);
+}
+
 /* As service_set_passwords. */
 bool access_set_passwords(struct core *s, const struct passwords *p);
 void access_hash(struct bytes password, char out[ACCESS_HASH_SIZE + 1]);

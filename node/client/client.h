@@ -86,6 +86,18 @@ static inline uint64_t client_id(const struct session *session)
            session->id;
 }
 
+static inline uint64_t client_age_s(const struct session *of)
+{
+    return (core_now_ms(of->core) - of->opened_ms +
+            (of->relay != NULL ? of->relay->age_ms : 0)) /
+           1000;
+}
+
+static inline bool client_is_subscriber(const struct session *of)
+{
+    return subscriber_count(&client_of(of)->subscriber) > 0;
+}
+
 /* Whether the reads of the client's next command may be tracked. */
 static inline bool client_tracks_next(const struct session *session)
 {

@@ -11,13 +11,14 @@
 #include <string.h>
 
 #include "node/client/client.h"
+#include "node/client/description.h"
 #include "node/report/info.h"
 #include "node/resp/number.h"
 #include "node/resp/resp.h"
 #include "node/session/queue.h"
 
 /* The work for each client, see SERVICE_STEP_BUDGET. */
-enum { SEARCH_STEPS = 3, LINE_STEPS = 1400 };
+enum { SEARCH_STEPS = 3 };
 
 static void reply_set(struct buffer *reply, bool done)
 {
@@ -111,94 +112,15 @@ static void select_db(struct session *session, struct bytes number,
 
 /* ---- CLIENT ---- */
 
-static void put_name(struct buffer *b, const char *label, struct bytes name)
-{
-    buffer_printf(b, " %s=", label);
-    if (name.size > 0) {
-        buffer_append(b, name.data, name.size);
-    }
-}
-
-/* Client libraries require all of these fields. qbuf and obl, bytes that are
- * not parsed or not sent yet, are not known here. */
-static void put_memory(struct buffer *b, const struct session *of)
-{
-    const struct command_queue *q = client_of(of)->transaction.queue;
-    uint64_t multi = q != NULL ? q->counted : 0;
-    size_t output = buffer_size(&of->output);
-    buffer_printf(b,
-                  " qbuf=0 qbuf-free=0 argv-mem=%" PRIu64 " multi-mem=%" PRIu64
-                  " obl=0 oll=0 omem=%zu tot-mem=%" PRIu64,
-                  of->requests.bytes, multi, output,
-                  of->requests.bytes + multi + client_of(of)->watches.bytes +
-                      client_of(of)->subscriber.bytes + output);
-}
-
-static bool is_subscriber(const struct session *of)
-{
-    return subscriber_count(&client_of(of)->subscriber) > 0;
-}
-
 static bool has_type(const struct session *of, struct bytes type)
 {
-    return command_is(type, is_subscriber(of) ? "PUBSUB" : "NORMAL");
-}
-
-static const char *flags_of(const struct session *of)
-{
-    const struct request *r = session_first(of);
-    if (client_of(of)->monitor.command != NULL) {
-        return "O";
-    }
-    if (client_of(of)->hold.is_held ||
-        (r != NULL && r->command != NULL &&
-         r->command->code != COMMAND_CODE_CLIENT &&
-         (r->state == REQUEST_BLOCKED || r->state == REQUEST_OPERATING))) {
-        return "b";
-    }
-    return client_of(of)->transaction.queue != NULL ? "x"
-           : is_subscriber(of)                      ? "P"
-           : of->tracking != NULL                   ? "t"
-                                                    : "N";
-}
-
-static uint64_t age_s(const struct session *of)
-{
-    return (core_now_ms(of->core) - of->opened_ms +
-            (of->relay != NULL ? of->relay->age_ms : 0)) /
-           1000;
+    return command_is(type, client_is_subscriber(of) ? "PUBSUB" : "NORMAL");
 }
 
 static void put_client(struct buffer *b, const struct session *of)
 {
-    uint64_t now = core_now_ms(of->core);
-    const struct command_queue *q = client_of(of)->transaction.queue;
-    const uint64_t *n = client_of(of)->subscriber.n;
-    char command[COMMAND_NAME_MAX] = "NULL";
-    if (of->last_command != NULL) {
-        (void)command_name_lower(of->last_command->name, command);
-    }
-    buffer_printf(b, "id=%" PRIu64, client_id(of));
-    if (of->address[0] != '\0') {
-        buffer_printf(b, " addr=%s", of->address);
-    }
-    if (of->local[0] != '\0') {
-        buffer_printf(b, " laddr=%s", of->local);
-    }
-    put_name(b, "name", of->labels[SESSION_NAME]);
-    buffer_printf(b, " age=%" PRIu64 " idle=%" PRIu64 " flags=%s db=%u",
-                  age_s(of), (now - of->used_ms) / 1000, flags_of(of), of->db);
-    buffer_printf(b,
-                  " sub=%" PRIu64 " psub=%" PRIu64 " ssub=%" PRIu64
-                  " multi=%" PRId64 " watch=%" PRIu32,
-                  n[CHANNEL_PLAIN], n[CHANNEL_PATTERN], n[CHANNEL_SHARD],
-                  q != NULL ? (int64_t)q->n : -1, client_of(of)->watches.n);
-    put_memory(b, of);
-    buffer_printf(b, " cmd=%s", command);
-    put_name(b, "user", access_user_name(of));
-    put_name(b, "lib-name", of->labels[SESSION_LIB_NAME]);
-    put_name(b, "lib-ver", of->labels[SESSION_LIB_VERSION]);
-    buffer_printf(b, " resp=%d\n", of->resp3 ? 3 : 2);
+    description_put(b, of);
+    buffer_append(b, "\n", 1);
 }
 
 static bool is_listed(const struct session *at, uint32_t argc,
@@ -241,7 +163,7 @@ void connection_list(struct core *s, const struct session *caller,
         struct session *at = LIST_ITEM(link, struct session, link);
         core_spend(s, SEARCH_STEPS * argc);
         if (is_in_scope(at, caller) && is_listed(at, argc, argv)) {
-            core_spend(s, LINE_STEPS);
+            core_spend(s, DESCRIPTION_STEPS);
             put_client(text, at);
         }
     }
@@ -287,7 +209,7 @@ static bool is_meant(const struct session *at, const struct kill_filter *f)
         return false;
     }
     return (f->id == 0 || (uint64_t)f->id == client_id(at)) &&
-           age_s(at) >= (uint64_t)f->age_s &&
+           client_age_s(at) >= (uint64_t)f->age_s &&
            (f->address.data == NULL || bytes_is(f->address, at->address)) &&
            (f->local.data == NULL || bytes_is(f->local, at->local) ||
             (at->relay != NULL &&

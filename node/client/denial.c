@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "node/client/client.h"
+#include "node/client/description.h"
 #include "node/resp/number.h"
 #include "node/resp/resp.h"
 
@@ -27,7 +28,7 @@ struct denial {
     struct cause cause;
     uint64_t id, count;
     uint64_t created_ms, updated_ms; /* wall clock */
-    char client[2 * SESSION_ADDRESS_MAX + DENIAL_TEXT_MAX + 64];
+    struct buffer client;            /* of the last refusal; empty: unknown */
 };
 
 static struct text text_of(struct bytes b)
@@ -65,11 +66,12 @@ static struct denial *find_equal(const struct denial_log *log,
     return NULL;
 }
 
-static void drop(struct denial_log *log, struct list_link *link)
+static void free_entry(struct list_link *link)
 {
-    list_remove(&log->entries, link);
-    log->n--;
-    free(LIST_ITEM(link, struct denial, link));
+    struct denial *d = LIST_ITEM(link, struct denial, link);
+
+    buffer_close(&d->client);
+    free(d);
 }
 
 /* session NULL: the client has left, or uses another node. */
@@ -94,16 +96,17 @@ static void add(struct core *s, const struct session *session,
     list_prepend(&log->entries, &d->link);
     d->count++;
     d->updated_ms = now_ms;
+    buffer_close(&d->client);
     if (session != NULL) {
-        struct text name = text_of(session->labels[SESSION_NAME]);
-
-        (void)snprintf(d->client, sizeof d->client,
-                       "id=%" PRIu64 " addr=%s laddr=%s name=%.*s db=%u",
-                       client_id(session), session->address, session->local,
-                       (int)name.size, (const char *)name.data, session->db);
+        core_spend(s, DESCRIPTION_STEPS);
+        description_put(&d->client, session);
     }
     if (log->n > DENIALS_MAX) {
-        drop(log, log->entries.last);
+        struct list_link *oldest = log->entries.last;
+
+        list_remove(&log->entries, oldest);
+        log->n--;
+        free_entry(oldest);
     }
 }
 
@@ -145,7 +148,7 @@ void denial_clear(struct core *s)
     struct denial_log *log = &s->clients->denials;
 
     while (!list_is_empty(&log->entries)) {
-        free(LIST_ITEM(list_pop(&log->entries), struct denial, link));
+        free_entry(list_pop(&log->entries));
     }
     log->n = 0;
 }
@@ -178,7 +181,11 @@ static void put_entry(struct request *r, const struct denial *d)
     resp_text(reply, "age-seconds");
     resp_double(reply, r->resp3, bytes_of(age));
     resp_text(reply, "client-info");
-    resp_text(reply, d->client);
+    if (d->client.failed || buffer_size(&d->client) == 0) {
+        resp_text(reply, description_unknown);
+    } else {
+        resp_bulk(reply, buffer_data(&d->client), buffer_size(&d->client));
+    }
     put_number(reply, "entry-id", d->id);
     put_number(reply, "timestamp-created", d->created_ms);
     put_number(reply, "timestamp-last-updated", d->updated_ms);

@@ -2,8 +2,8 @@
  * of the scripts that it runs as the leader.
  *
  * As in Redis, a refusal that equals one of the last DENIAL_GROUPED entries,
- * and comes within a minute of it, only updates that entry. Texts are
- * truncated, so every entry has the same size.
+ * and comes within a minute of it, only updates that entry. The names of
+ * keys and channels are truncated, so an entry takes only a few KiB.
  *
  * Thread: the loop. */
 #ifndef NODE_CLIENT_DENIAL_H

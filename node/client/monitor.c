@@ -93,9 +93,11 @@ static void send_line(struct client *to, uint64_t now_ms, struct bytes line)
 static void send_to_all(struct core *s, const struct session *spared,
                         struct bytes line)
 {
+    uint64_t now_ms = s->io.clock_ms(s->io.ctx);
+
     LIST_FOR_EACH (struct client, to, &s->clients->monitors.all, monitor.link) {
         if (&to->session != spared) {
-            send_line(to, s->io.clock_ms(s->io.ctx), line);
+            send_line(to, now_ms, line);
         }
     }
 }

@@ -64,6 +64,24 @@ class Access(unittest.TestCase):
         with self.assertRaisesRegex(redis.RedisError, 'invalid username'):
             client(node, 'former').ping()
 
+    def test_redis_py_parses_the_log_of_refusals(self):
+        add_user('logged', '~own +@all')
+        leader = int(ctl('leader --address').rpartition(':')[2]) - PORT + 1
+        near, far = client(leader, 'logged'), client(leader % 3 + 1, 'logged')
+        fields = near.client_info().keys()
+        script = 'EVAL', 'return redis.call("SET", ARGV[1], 1)', 0
+        for caller, words, context, client_id in ((near, ['GET'], 'toplevel', near.client_id()),
+                                                  (near, script, 'lua', near.client_id()),
+                                                  (far, script, 'lua', 0)):
+            with self.assertRaises(redis.ResponseError):
+                caller.execute_command(*words, 'other')
+            entry, = client(leader).acl_log(1)
+            self.assertEqual((entry['username'], entry['object'], entry['context']),
+                             ('logged', 'other', context))
+            self.assertEqual(entry['client-info']['id'], client_id)
+            self.assertEqual(entry['client-info'].keys(), fields)
+        client(leader).acl_deluser('logged')
+
     def test_users_survive_snapshot_restart_and_restore(self):
         add_user('former', '+@all')
         ctl('local kill 3 --dir c')
