@@ -287,15 +287,17 @@ static void host_log(void *ctx, enum script_log_level level, struct bytes text)
 
 static struct script_host host_of(struct call *call)
 {
-    return (struct script_host){.ctx = call,
-                                .call = host_call,
-                                .may_call = host_may_call,
-                                .pace = host_pace,
-                                .now_us = host_now_us,
-                                .log = host_log,
-                                .reply_max = allowance_entry_max(call->eval),
-                                .heap_max = allowance_lua_max(call->eval),
-                                .random = call->eval->request.seed};
+    return (struct script_host){
+        .ctx = call,
+        .call = host_call,
+        .may_call = host_may_call,
+        .pace = host_pace,
+        .now_us = host_now_us,
+        .log = host_log,
+        .reply_max = allowance_entry_max(call->eval),
+        .heap_max = allowance_lua_max(call->eval),
+        .random = call->eval->request.seed,
+        .is_redis_7_2 = !command_since(call->eval->request.env, LEVEL_6)};
 }
 
 /* Return whether the script was run or compiled successfully. If it has reached

@@ -263,6 +263,14 @@ static int redis_debug(lua_State *lua)
     return 0;
 }
 
+static void set_version(lua_State *lua, const char *text, int number)
+{
+    lua_pushstring(lua, text);
+    lua_setfield(lua, -2, "REDIS_VERSION");
+    lua_pushinteger(lua, number);
+    lua_setfield(lua, -2, "REDIS_VERSION_NUM");
+}
+
 int lib_redis_open(lua_State *lua)
 {
     static const luaL_Reg functions[] = {
@@ -290,8 +298,7 @@ int lib_redis_open(lua_State *lua)
                      {"REPL_AOF", 1},
                      {"REPL_SLAVE", 2},
                      {"REPL_REPLICA", 2},
-                     {"REPL_ALL", REPL_ALL},
-                     {"REDIS_VERSION_NUM", 0x070400}};
+                     {"REPL_ALL", REPL_ALL}};
 
     lua_createtable(lua, 0, 32);
     vm_set_functions(lua, functions);
@@ -299,7 +306,14 @@ int lib_redis_open(lua_State *lua)
         lua_pushinteger(lua, constants[i].value);
         lua_setfield(lua, -2, constants[i].name);
     }
-    lua_pushliteral(lua, "7.4.0");
-    lua_setfield(lua, -2, "REDIS_VERSION");
+    set_version(lua, "7.4.0", 0x070400);
     return 1;
+}
+
+void lib_redis_report_7_2(lua_State *lua, int globals)
+{
+    lua_getfield(lua, globals, "redis");
+    (void)luaL_getmetafield(lua, -1, "__index"); /* the table of this guard */
+    set_version(lua, "7.2.4", 0x070204);
+    lua_pop(lua, 2);
 }

@@ -40,7 +40,9 @@ class Level(unittest.TestCase):
 
     def test_level_6_reports_redis_7_4_and_has_its_options(self):
         def versions():
-            return {c.call('HELLO')[3], node.info()['redis_version']}
+            return {c.call('HELLO')[3], node.info()['redis_version'],
+                    *(c.call(name, 'return redis.REDIS_VERSION', 0)
+                      for name in ('EVAL', 'EVAL_RO'))}
 
         cluster = self.enterContext(Cluster(CTL, PROGRAM, 1, '--feature-level-max', 5)).start()
         node = cluster.nodes[0]
@@ -66,7 +68,6 @@ class Level(unittest.TestCase):
         until(lambda: node.info()['blocked_clients'] == '1')
         node.call('XADD', 'none', 1, 'f', 1)
         self.assertEqual(c.receive(), [['none', [['1-0', ['f', '1']]]]])
-        self.assertEqual(c.call('EVAL', 'return redis.REDIS_VERSION', 0), '7.4.0')
 
     def test_level_with_a_capped_follower_rises_after_config_set(self):
         with Cluster(CTL, PROGRAM) as c:
