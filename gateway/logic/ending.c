@@ -260,9 +260,9 @@ void ending_finish_overdue(struct caller *c)
     ending_finish(c, "not_served");
 }
 
-void ending_evict(struct caller *c, const char *reason)
+void ending_evict(struct caller *c, const char *reason, bool has_memory)
 {
-    returns_discard(c, false);
+    returns_discard(c, has_memory && !c->output.buffer.failed);
     ending_finish(c, reason);
     output_drop(c);
     if (c->ending.gateway != ENDING_EVICTED) {
@@ -284,11 +284,11 @@ void ending_check_time(struct caller *c)
     }
     if (stall_ms > 0 && caller_quiet_ms(c) > stall_ms &&
         (has_output || buffer_size(&c->input.buffer) > 0)) {
-        ending_evict(c, "stalled");
+        ending_evict(c, "stalled", true);
     } else if (idle_ms > 0 && caller_quiet_ms(c) > idle_ms &&
                list_is_empty(&c->settings.subscribed) &&
                !c->settings.is_monitor) {
-        ending_evict(c, has_output ? "stalled" : NULL);
+        ending_evict(c, has_output ? "stalled" : NULL, true);
     }
 }
 

@@ -96,8 +96,9 @@ void ending_finish_if_due(struct caller *c);
 void ending_finish(struct caller *c, const char *reason);
 /* Finish a client that no node has served in time. */
 void ending_finish_overdue(struct caller *c);
-/* Finish a client, and drop its output too. */
-void ending_evict(struct caller *c, const char *reason);
+/* Finish a client, and drop its output too. With has_memory, the popped
+ * elements in that output are pushed back; otherwise they count as lost. */
+void ending_evict(struct caller *c, const char *reason, bool has_memory);
 /* Close a client that is idle for the timeout of the active node, or has
  * stalled in a request or a reply for stall_timeout_ms. */
 void ending_check_time(struct caller *c);

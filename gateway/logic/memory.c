@@ -115,7 +115,7 @@ static void evict(struct caller *c)
     count_refusal(c->gateway);
     if (caller_has_ended(c) || c->output.buffer.failed ||
         buffer_size(&c->output.buffer) > c->memory.bytes / 2) {
-        ending_evict(c, "memory");
+        ending_evict(c, "memory", false);
     } else {
         ending_finish(c, "memory");
         if (!has_effect) {

@@ -88,6 +88,30 @@ class Connections(Case):
         until(lambda: self.gateway.metric('clients') == 1)
         self.assertEqual(idle.call('PING'), 'PONG')
 
+    def assert_unsent_jobs_return(self):
+        """A worker pops more than its socket holds, and reads only after it was closed."""
+        n_jobs, worker = 160, self.connect()
+        worker.send(['BLPOP', 'go', 0], *[['LPOP', 'jobs']] * n_jobs)
+        for n in range(n_jobs):
+            self.node.call('RPUSH', 'jobs', f'{n:<100000}')
+        self.node.call('RPUSH', 'go', 1)
+        self.gateway.until_logged('reason=stalled')
+        got = re.findall(rb'\n(\d+) +\r\n', worker.input.read())
+        # The unfinished write to the socket can hold parts of two replies.
+        until(lambda: len(got) + self.node.call('LLEN', 'jobs') >= n_jobs - 2, 'the jobs are back')
+        jobs = [int(job) for job in got + self.node.call('LRANGE', 'jobs', 0, -1)]
+        self.assertEqual(len(jobs), len(set(jobs)))
+        self.assertNotIn('reason=memory', self.gateway.logged())
+
+    def test_stall_timeout_returns_unsent_jobs(self):
+        self.start('--client-stall-timeout-ms', 1000)
+        self.assert_unsent_jobs_return()
+
+    def test_idle_timeout_returns_unsent_jobs(self):
+        self.start()
+        self.node.call('CONFIG', 'SET', 'client-idle-timeout-ms', 3000)
+        self.assert_unsent_jobs_return()
+
     def test_addresses_and_times_survive_a_failover(self):
         c = self.start()
         c.call('CLIENT', 'SETNAME', 'shop')
