@@ -84,17 +84,20 @@ static redisReply *ask_source(struct compare *c, const char *words)
     return ask(c, true);
 }
 
-/* Compare scores with a small tolerance. Versions of Redis print scores
- * differently, and round GEO distances differently. */
-static bool is_same_score(const char *a, const char *b)
+/* Scores are compared as numbers, because versions of Redis print them
+ * differently. SCORES_NEAR also allows for the rounding of GEO distances. */
+enum scores { SCORES_NONE, SCORES_NEAR, SCORES_EXACT };
+
+static bool is_same_score(const char *a, const char *b, enum scores scores)
 {
     double x = strtod(a, NULL), y = strtod(b, NULL);
-    double margin = (x < 0 ? -x : x) * 1e-9;
+    double margin = scores == SCORES_NEAR ? (x < 0 ? -x : x) * 1e-9 : 0;
 
-    return (x <= y && x >= y) || (x - y <= margin && y - x <= margin);
+    return (x <= y && x >= y) || (x - y < margin && y - x < margin);
 }
 
-static bool is_same(const redisReply *a, const redisReply *b, bool has_scores)
+static bool is_same(const redisReply *a, const redisReply *b,
+                    enum scores scores)
 {
     if (a->type != b->type || a->elements != b->elements) {
         return false;
@@ -102,9 +105,10 @@ static bool is_same(const redisReply *a, const redisReply *b, bool has_scores)
     for (size_t i = 0; i < a->elements; i++) {
         const redisReply *x = a->element[i], *y = b->element[i];
 
-        if (has_scores && i % 2 == 1 && x->str != NULL && y->str != NULL
-                ? !is_same_score(x->str, y->str)
-                : !is_same(x, y, false)) {
+        if (scores != SCORES_NONE && i % 2 == 1 && x->str != NULL &&
+                    y->str != NULL
+                ? !is_same_score(x->str, y->str, scores)
+                : !is_same(x, y, SCORES_NONE)) {
             return false;
         }
     }
@@ -116,10 +120,10 @@ static bool is_same(const redisReply *a, const redisReply *b, bool has_scores)
 
 /* Return true if the source and the cluster give the same reply to the request.
  * Also returns true after a failure, which c->code reports. */
-static bool agree(struct compare *c, bool has_scores)
+static bool agree(struct compare *c, enum scores scores)
 {
     redisReply *theirs = ask(c, true), *ours = ask(c, false);
-    bool same = ours == NULL || is_same(theirs, ours, has_scores);
+    bool same = ours == NULL || is_same(theirs, ours, scores);
 
     freeReplyObject(theirs);
     freeReplyObject(ours);
@@ -129,7 +133,7 @@ static bool agree(struct compare *c, bool has_scores)
 static bool agree_on(struct compare *c, const char *words)
 {
     set_request(c, words);
-    return agree(c, false);
+    return agree(c, SCORES_NONE);
 }
 
 /* ---- values ---- */
@@ -154,11 +158,11 @@ static bool agree_on_name(struct compare *c, bool is_hash)
         return true;
     }
     set_lookup(c, is_hash ? "HMGET @" : "SMISMEMBER @", name);
-    bool same = agree(c, false);
+    bool same = agree(c, SCORES_NONE);
     if (same && is_hash && c->before->counts.has_field_expiry &&
         c->move->transfer.client.info.level >= LEVEL_5) {
         set_lookup(c, "HPEXPIRETIME @ FIELDS 1", name);
-        same = agree(c, false);
+        same = agree(c, SCORES_NONE);
     }
     if (!same && is_hash) { /* the field may have expired since the draw */
         set_lookup(c, "HMGET @", name);
@@ -228,7 +232,7 @@ static bool agree_on_groups(struct compare *c)
         for (size_t i = 0; same && i < COMPARED; i++) {
             /* Skip the number of consumers: Redis does not replicate a consumer
              * that has never read an entry. */
-            same = i == 3 || is_same(a->element[i], b->element[i], false);
+            same = i == 3 || is_same(a->element[i], b->element[i], SCORES_NONE);
         }
     }
     freeReplyObject(theirs);
@@ -251,7 +255,7 @@ static bool agree_on_element(struct compare *c, const char *type, int i)
                    is_sorted ? "ZRANGE @ %d %d WITHSCORES" : "LRANGE @ %d %d",
                    rank, rank);
     set_request(c, c->words);
-    return agree(c, is_sorted);
+    return agree(c, is_sorted ? SCORES_NEAR : SCORES_NONE);
 }
 
 static bool agree_on_value(struct compare *c, const char *type)
@@ -327,7 +331,8 @@ static bool agree_on_ranges(struct compare *c, const char *command, size_t n,
         (void)snprintf(c->words, sizeof(c->words), "%s @ %zu %zu%s", command,
                        at, at + n - 1, has_scores ? " WITHSCORES" : "");
         redisReply *theirs = ask_source(c, c->words), *ours = ask(c, false);
-        same = ours != NULL && is_same(theirs, ours, has_scores);
+        same = ours != NULL &&
+               is_same(theirs, ours, has_scores ? SCORES_EXACT : SCORES_NONE);
         has_more = same && ours->len + ours->elements >= n;
         freeReplyObject(theirs);
         freeReplyObject(ours);
@@ -343,7 +348,7 @@ static bool agree_on_entries(struct compare *c)
                    PAGE_ELEMENTS);
     while (has_more) {
         redisReply *theirs = ask_source(c, c->words), *ours = ask(c, false);
-        same = ours != NULL && is_same(theirs, ours, false);
+        same = ours != NULL && is_same(theirs, ours, SCORES_NONE);
         has_more = same && ours->elements == PAGE_ELEMENTS;
         if (has_more) {
             (void)snprintf(c->words, sizeof(c->words),
@@ -383,16 +388,32 @@ static bool agree_on_each(struct compare *c, const char *scan, size_t stride,
     return same;
 }
 
+/* A source without expiring fields may lack the command. */
+static bool agree_on_field_expiry(struct compare *c, const redisReply *name)
+{
+    set_lookup(c, "HPEXPIRETIME @ FIELDS 1", name);
+    if (c->before->counts.has_field_expiry) {
+        return agree(c, SCORES_NONE);
+    }
+    redisReply *times = ask(c, false);
+    bool lasts = times != NULL && times->elements == 1 &&
+                 times->element[0]->integer == -1;
+    freeReplyObject(times);
+    return lasts;
+}
+
 static bool agree_on_field(struct compare *c, const redisReply *name)
 {
     set_lookup(c, "HMGET @", name);
-    return agree(c, false);
+    return agree(c, SCORES_NONE) &&
+           (c->move->transfer.client.info.level < LEVEL_5 ||
+            agree_on_field_expiry(c, name));
 }
 
 static bool agree_on_member(struct compare *c, const redisReply *name)
 {
     set_lookup(c, "SMISMEMBER @", name);
-    return agree(c, false);
+    return agree(c, SCORES_NONE);
 }
 
 static bool agree_completely(struct compare *c, const char *type)
@@ -435,7 +456,7 @@ static bool agree_on_key(struct compare *c, const redisReply *name)
 
     c->key = (struct bytes){(const uint8_t *)name->str, name->len};
     redisReply *theirs = ask_source(c, "TYPE @"), *ours = ask(c, false);
-    bool same = ours != NULL && is_same(theirs, ours, false) &&
+    bool same = ours != NULL && is_same(theirs, ours, SCORES_NONE) &&
                 agree_on(c, "PEXPIRETIME @") && agree_completely(c, ours->str);
     freeReplyObject(theirs);
     freeReplyObject(ours);

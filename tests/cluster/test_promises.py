@@ -145,6 +145,7 @@ class RestartedSource(Case):
         self.copy_and_restart()
         for changes in (['SETRANGE string 1500000 y'], ['LSET list 70 y'], ['HSET hash 70 y'],
                         ['SPOP set', 'SADD set y'], ['ZADD zset 70.5 70'], ['XDEL stream 20'],
+                        ['ZADD zset 70.00000000001 70'], ['ZADD zset inf 100'],
                         ['DEL list'], [f'PEXPIREAT list {LATER}']):
             key = changes[0].split()[1]
             saved = call('DUMP', key)
