@@ -93,7 +93,8 @@ int client_call(struct client *c, enum client_kind kind,
                 const struct request *command, int64_t deadline_ms,
                 redisReply **reply, struct err_info *info);
 /* The same for MULTI, the encoded commands and EXEC, whose array is the reply.
- * They are at least one, and do not change the state of the connection. */
+ * They are at least one, and do not change the state of the connection. The
+ * time to send them over a slow link extends the deadline. */
 int client_call_transaction(struct client *c, struct bytes commands,
                             size_t n_commands, int64_t deadline_ms,
                             redisReply **reply, struct err_info *info);

@@ -70,12 +70,16 @@ static bool may_repeat(const struct call *k)
     return k->kind == CLIENT_READ || k->wrapped != NULL;
 }
 
+static int64_t upload_ms(struct bytes commands)
+{
+    return (int64_t)(commands.size / BYTES_PER_MS);
+}
+
 /* Return the time at which to give up a try that begins now. */
 static int64_t try_deadline_ms(const struct call *k)
 {
     int64_t now = clock_now_ms();
-    int64_t limit =
-        now + CLIENT_READ_TRY_MS + (int64_t)(k->queued.size / BYTES_PER_MS);
+    int64_t limit = now + CLIENT_READ_TRY_MS + upload_ms(k->queued);
 
     if (k->traits.wait_ms == TRAITS_FOREVER_MS && k->wrapped != NULL) {
         return now + ENDLESS_TRY_MS;
@@ -290,7 +294,7 @@ int client_call_transaction(struct client *c, struct bytes commands,
                      .command = &exec,
                      .queued = commands,
                      .n_queued = n_commands,
-                     .deadline_ms = deadline_ms};
+                     .deadline_ms = deadline_ms + upload_ms(commands)};
 
     return run_call(&k, reply, info);
 }

@@ -425,8 +425,8 @@ static void fake_serve(struct fake_conn *conn)
 {
     char in[16384];
     void *command = NULL;
-    ssize_t n_read = read(conn->fd, in, sizeof(in));
-    if (n_read > 0) {
+    ssize_t n_read;
+    while ((n_read = read(conn->fd, in, sizeof(in))) > 0) {
         redisReaderFeed(conn->reader, in, (size_t)n_read);
     }
     while (redisReaderGetReply(conn->reader, &command) == REDIS_OK &&

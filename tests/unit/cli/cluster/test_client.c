@@ -303,6 +303,24 @@ static void test_client_transaction_with_token_takes_effect_once(void **state)
     freeReplyObject(reply);
 }
 
+static void test_client_large_transaction_leaves_a_hung_node(void **state)
+{
+    static char text[2000100];
+    redisReply *reply = NULL;
+    (void)state;
+    (void)snprintf(
+        text, sizeof text,
+        "*3\r\n$6\r\nINCRBY\r\n$2\r\nk0\r\n$2000000\r\n%02000000d\r\n", 5);
+    client.uses_once = true;
+    fake_add_fault(1, FAKE_HANG);
+    assert_int_equal(client_call_transaction(&client, bytes_of(text), 1,
+                                             clock_now_ms() + 10000, &reply,
+                                             &info),
+                     0);
+    assert_int_equal(fake.number, 5);
+    freeReplyObject(reply);
+}
+
 static void test_client_stored_error_is_final(void **state)
 {
     (void)state;
@@ -441,6 +459,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(
             test_client_refusal_after_a_doubtful_try_decides_nothing, setup,
             teardown),
+        cmocka_unit_test_setup_teardown(
+            test_client_large_transaction_leaves_a_hung_node, setup, teardown),
         cmocka_unit_test_setup_teardown(test_client_stored_error_is_final,
                                         setup, teardown),
         cmocka_unit_test_setup_teardown(
