@@ -51,6 +51,7 @@ static int find_endpoints(struct invocation *in, struct endpoint_login *url)
     if (url->db != 0 && !in->options.seen.has[OPTION_DB]) {
         in->options.db = url->db;
         in->options.seen.has[OPTION_DB] = true;
+        in->db_inherited = true;
     }
     return EXIT_CODE_OK;
 }

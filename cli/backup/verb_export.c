@@ -115,8 +115,10 @@ static void write_rdb(const struct invocation *in, struct export *ex)
     }
     progress_init(&t->progress, stderr, "export", "records", clock_now_ms());
     t->progress.quiet = o->quiet;
+    struct options wanted = *o;
+    wanted.all_dbs |= !o->seen.has[OPTION_DB] || in->db_inherited;
     int version =
-        t->code == 0 ? rdb_write(ex->out, s.store, s.clock_ms, o, t) : 0;
+        t->code == 0 ? rdb_write(ex->out, s.store, s.clock_ms, &wanted, t) : 0;
     if (version <= 0) {
         t->code = clock_interrupted() ? EXIT_CODE_INTERRUPTED
                   : version < 0       ? EXIT_CODE_REFUSED

@@ -118,21 +118,30 @@ static void report(const struct invocation *in, struct state_limit limit,
            o->data_dir, o->cluster_name, o->initial_cluster);
 }
 
-static int check_options(const struct options *o)
+static int check_options(const struct invocation *in)
 {
+    const struct options *o = &in->options;
     static const struct option_set offline = {
         OPTION(DATA_DIR), OPTION(CLUSTER_NAME), OPTION(INITIAL_CLUSTER)};
     static const struct option_set online = {OPTION(ENDPOINTS), OPTION(DB),
                                              OPTION(MATCH), OPTION(REPLACE),
                                              OPTION(DRY_RUN)};
+    if (o->online && in->db_inherited) {
+        return verb_fail(EXIT_CODE_USAGE,
+                         "the URL or the shell selects a database: select 0 "
+                         "to restore all databases, or give --db and --match");
+    }
     for (int id = 0; id < OPTION_N; id++) {
-        if (o->seen.has[id] && (o->online ? &offline : &online)->has[id]) {
+        bool is_given =
+            o->seen.has[id] && !(id == OPTION_DB && in->db_inherited);
+        if (is_given && (o->online ? &offline : &online)->has[id]) {
             return verb_fail(EXIT_CODE_USAGE, "--%s %s --online",
                              option_name((enum option_id)id),
                              o->online ? "cannot be used with" : "needs");
         }
     }
-    if (o->match == NULL && (o->replace || o->seen.has[OPTION_DB])) {
+    if (o->online && o->match == NULL &&
+        (o->replace || o->seen.has[OPTION_DB])) {
         return verb_fail(
             EXIT_CODE_USAGE,
             "--replace and a database need --match; '*' matches all keys");
@@ -146,7 +155,7 @@ int verb_restore(const struct invocation *in)
     struct state_limit limit;
     struct new_node node;
     struct state s;
-    if (check_options(&in->options) != EXIT_CODE_OK) {
+    if (check_options(in) != EXIT_CODE_OK) {
         return EXIT_CODE_USAGE;
     }
     if (in->options.online) {

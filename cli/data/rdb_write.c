@@ -122,8 +122,7 @@ int rdb_write(FILE *out, struct store *store, uint64_t clock_ms,
     struct writer w = {out, store, clock_ms, o, t, .version = RDB_VERSION_MIN};
     char head[2 * RDB_FILE_HEAD_BYTES];
     for (w.db = 0; w.db < STORE_DATABASES; w.db++) {
-        if (o->all_dbs || w.db == o->db ||
-            (o->db == 0 && !o->seen.has[OPTION_DB])) {
+        if (o->all_dbs || w.db == o->db) {
             store_visit(store, w.db, (struct bytes){NULL, 0}, count_key, &w);
         }
     }

@@ -7,7 +7,8 @@
 #include "cli/data/transfer.h"
 #include "node/store/store.h"
 
-/* Write the keys and fields that exist at clock_ms, as --db, --match and
+/* Write the keys and fields that exist at clock_ms, as --db, --all-dbs, --match
+ * and
  * --field-expiry ask. Counts them in t, and returns the version of the file.
  * All arguments are borrowed. Errors, with t->info: ERR_IO, ERR_NOMEM,
  * ERR_STOPPED, ERR_INVALID the pattern is too complex. */

@@ -379,6 +379,7 @@ static int inherit(const struct shell *p, struct invocation *in,
     if (!o->seen.has[OPTION_DB] && p->client.db != 0) {
         o->db = p->client.db;
         o->seen.has[OPTION_DB] = true;
+        in->db_inherited = true;
     }
     if (!o->seen.has[OPTION_DIRECT]) {
         o->direct = p->in->options.direct;

@@ -21,7 +21,8 @@ struct invocation {
     struct options options;
     struct endpoint_list endpoints;
     bool endpoints_guessed; /* neither an option nor the environment set them */
-    char **args;            /* after the verb, without options */
+    bool db_inherited; /* options.db is from a URL or the shell, not --db */
+    char **args;       /* after the verb, without options */
     int n_args;
     char **
         extra; /* after "--", for a verb whose usage has "--"; ends with NULL */

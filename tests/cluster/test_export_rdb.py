@@ -55,6 +55,13 @@ class Export(unittest.TestCase):
         self.assertEqual(list(self.loaded()), [b'h'])
         self.assertNotIn('db1', self.redis.info())
 
+    def test_database_of_a_url_does_not_narrow_the_file(self):
+        for db in 0, 1:
+            connect(self.node.port, db)('SET', 'k', db)
+        self.ctl('export', self.file, at=[f'redis://{self.node.address}/1'])
+        self.loaded()
+        self.assertLessEqual({'db0', 'db1'}, self.redis.info().keys())
+
     def test_field_expiry_is_written_for_each_server(self):
         self.call('HSET', 'h', 'a', 1, 'b', 2)
         self.call('HPEXPIREAT', 'h', LATER, 'FIELDS', 1, 'a')

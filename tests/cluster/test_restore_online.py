@@ -269,6 +269,8 @@ class Online(unittest.TestCase):
         for key in mine:
             node.call('SET', key, 'mine')
         self.assertEqual(self.counts('--match', 'list:*', '--dry-run', '--replace'), (4, 2))
+        self.assertIn('selects a database', self.cluster.ctl(
+            'restore --online --match * unread', at=[f'redis://{node.address}/1'], code=2))
         self.assertEqual(node.call('DBSIZE'), 3)
         self.assertEqual(self.counts('--match', '*', '--db', 0), (len(self.keys) - 3, 3))
         self.assertEqual(node.call('MGET', *mine), ['mine'] * 3)
