@@ -82,6 +82,27 @@ bool offsite_is_wanted(const struct invocation *in)
     return in->options.exec != NULL || in->options.copy_to != NULL;
 }
 
+static bool is_same_directory(const char *a, const char *b)
+{
+    struct stat x, y;
+    return strcmp(a, b) == 0 || (stat(a, &x) == 0 && stat(b, &y) == 0 &&
+                                 x.st_dev == y.st_dev && x.st_ino == y.st_ino);
+}
+
+int offsite_check(const struct invocation *in)
+{
+    const char *to = in->options.copy_to;
+    /* A remote without its colon would silently become a local folder. */
+    if (to != NULL && ((to[0] != '/' && !remote_is_named(to)) ||
+                       is_same_directory(to, in->args[0]))) {
+        return verb_fail(
+            EXIT_CODE_USAGE,
+            "--copy-to needs a remote of rclone, such as s3:bucket, or the "
+            "absolute path of another directory");
+    }
+    return EXIT_CODE_OK;
+}
+
 void offsite_init(struct offsite *o, const struct invocation *in,
                   const char *history)
 {

@@ -29,6 +29,9 @@ struct offsite {
 
 /* Whether the options ask for a copy. */
 bool offsite_is_wanted(const struct invocation *in);
+/* Check that --copy-to, if given, names another place than the backup. Returns
+ * an exit code, after reporting a failure on stderr. */
+int offsite_check(const struct invocation *in);
 /* in and history are retained. */
 void offsite_init(struct offsite *o, const struct invocation *in,
                   const char *history);

@@ -1,6 +1,7 @@
 /* The owner of new files; see owner.h. */
 #include "cli/backup/owner.h"
 
+#include <grp.h>
 #include <linux/capability.h>
 #include <sys/fsuid.h>
 #include <sys/prctl.h>
@@ -19,6 +20,16 @@ void owner_adopt(const char *dir)
         (void)setfsuid(st.st_uid); /* this drops root's rights on files */
         (void)syscall(SYS_capset, &self, rights);
     }
+}
+
+bool owner_become(const char *dir)
+{
+    /* With an invalid id, these calls only return the present one. */
+    uid_t user = (uid_t)setfsuid((uid_t)-1);
+    gid_t group = (gid_t)setfsgid((gid_t)-1);
+    struct stat st;
+    return user != geteuid() && stat(dir, &st) == 0 && st.st_uid == user &&
+           setgroups(0, NULL) == 0 && setgid(group) == 0 && setuid(user) == 0;
 }
 
 /* A change of the ids cancels the request, so it must not be left to exec. */

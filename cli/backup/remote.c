@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -20,8 +21,15 @@ enum { POLL_MS = 10, RCLONE_NO_DIRECTORY = 3, CANNOT_EXECUTE = 127 };
 #define RCLONE(...) ((const char *[]){"rclone", __VA_ARGS__, NULL})
 #define PROGRESS "--stats-one-line", "--stats-log-level=NOTICE"
 
-static int become_rclone(const char *const *args, int output)
+static int become_rclone(const char *remote, const char *const *args,
+                         int output)
 {
+    /* A copy on a mounted disk must stay writable for the backup's service. */
+    if (remote[0] == '/' && owner_become(remote)) {
+        (void)setenv("RCLONE_CONFIG", "/dev/null",
+                     1); /* root's is unreadable */
+    }
+    (void)umask(umask(0) | S_IWGRP | S_IRWXO); /* as private as the backup */
     owner_leave(SIGKILL);
     (void)dup2(output, STDOUT_FILENO);
     /* With its defaults, rclone tries a dead server for many minutes. */
@@ -35,13 +43,13 @@ static int become_rclone(const char *const *args, int output)
 }
 
 /* Returns the wait status, which is 0 after a success. */
-static int spawn(const char *const *args, int output)
+static int spawn(const char *remote, const char *const *args, int output)
 {
     int status = -1;
     (void)signal(SIGCHLD, SIG_DFL); /* else waitpid may get no status */
     pid_t pid = fork();
     if (pid == 0) {
-        _exit(become_rclone(args, output));
+        _exit(become_rclone(remote, args, output));
     }
     while (pid > 0 && waitpid(pid, &status, WNOHANG) == 0) {
         if (clock_interrupted()) {
@@ -52,19 +60,19 @@ static int spawn(const char *const *args, int output)
     return status;
 }
 
-static bool run(const char *const *args)
+static bool run(const char *remote, const char *const *args)
 {
-    return spawn(args, STDERR_FILENO) == 0;
+    return spawn(remote, args, STDERR_FILENO) == 0;
 }
 
 /* Return the output, which is empty for a missing directory; NULL: failed. */
-static FILE *capture(const char *const *args)
+static FILE *capture(const char *remote, const char *const *args)
 {
     int fd = memfd_create("rclone", MFD_CLOEXEC);
     if (fd < 0) {
         return NULL;
     }
-    int status = spawn(args, fd);
+    int status = spawn(remote, args, fd);
     if (status != 0 && status != W_EXITCODE(RCLONE_NO_DIRECTORY, 0)) {
         (void)close(fd);
         return NULL;
@@ -87,10 +95,10 @@ int remote_fetch(const char *source, const char **dir)
         return verb_fail(EXIT_CODE_REFUSED, "%s", info.message);
     }
     if (*dir == source ||
-        run(RCLONE("copy", "--filter=- /incoming/**",
-                   "--filter=+ {*.lz4,MANIFEST*,format-*,END*,LINKED}",
-                   "--filter=- *", "--stats=5s", PROGRESS, "--", source,
-                   *dir))) {
+        run(source, RCLONE("copy", "--filter=- /incoming/**",
+                           "--filter=+ {*.lz4,MANIFEST*,format-*,END*,LINKED}",
+                           "--filter=- *", "--stats=5s", PROGRESS, "--", source,
+                           *dir))) {
         return EXIT_CODE_OK;
     }
     return clock_interrupted()
@@ -115,10 +123,11 @@ static char *place(char out[FILE_PATH_MAX], const struct remote *r,
 bool remote_probe(struct remote *r)
 {
     char line[FILE_PATH_MAX];
-    FILE *features = r->is_probed
-                         ? NULL
-                         : capture(RCLONE("backend", "features", "--retries=1",
-                                          "--timeout=10s", "--", r->name));
+    FILE *features =
+        r->is_probed
+            ? NULL
+            : capture(r->name, RCLONE("backend", "features", "--retries=1",
+                                      "--timeout=10s", "--", r->name));
     if (features != NULL) {
         while (fgets(line, sizeof line, features) != NULL) {
             r->can_rename |= strstr(line, "\"Move\": true") != NULL;
@@ -132,12 +141,12 @@ bool remote_probe(struct remote *r)
 FILE *remote_list(const struct remote *r, const char *dir)
 {
     char path[FILE_PATH_MAX];
-    return run(RCLONE("copy", "--size-only", "--skip-links",
-                      "--include=/MANIFEST/format-*[0-9]", "--", dir,
-                      r->name)) &&
-                   run(RCLONE("mkdir", "-q", "--", place(path, r, "")))
-               ? capture(RCLONE("lsf", "-R", "--files-only", "--format=sp",
-                                "--", path))
+    return run(r->name, RCLONE("copy", "--size-only", "--skip-links",
+                               "--include=/MANIFEST/format-*[0-9]", "--", dir,
+                               r->name)) &&
+                   run(r->name, RCLONE("mkdir", "-q", "--", place(path, r, "")))
+               ? capture(r->name, RCLONE("lsf", "-R", "--files-only",
+                                         "--format=sp", "--", path))
                : NULL;
 }
 
@@ -154,13 +163,15 @@ bool remote_put(struct remote *r, const char *history, const char *list)
         return false;
     }
     bool renames = r->can_rename && r->history[0] != '\0';
-    return run(RCLONE("copy", "--files-from", list, "--no-traverse",
+    return run(r->name,
+               RCLONE("copy", "--files-from", list, "--no-traverse",
                       "--size-only", "--multi-thread-streams=0",
                       "--order-by=name",
                       r->is_quiet ? "--stats=0" : "--stats=5s", PROGRESS, "--",
                       history, place(first, r, renames ? "incoming/" : ""))) &&
            (!renames ||
-            run(RCLONE("move", "--files-from", list, "--no-traverse",
+            run(r->name,
+                RCLONE("move", "--files-from", list, "--no-traverse",
                        "--size-only", "--order-by=name", "--check-first",
                        "--transfers=1", "--delete-empty-src-dirs", "--", first,
                        place(last, r, ""))));
@@ -169,6 +180,6 @@ bool remote_put(struct remote *r, const char *history, const char *list)
 bool remote_delete(const struct remote *r, const char *list)
 {
     char path[FILE_PATH_MAX];
-    return run(RCLONE("delete", "--files-from", list, "--no-traverse", "--",
-                      place(path, r, "")));
+    return run(r->name, RCLONE("delete", "--files-from", list, "--no-traverse",
+                               "--", place(path, r, "")));
 }

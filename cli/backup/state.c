@@ -144,8 +144,16 @@ static int load_last(const char *source, struct state *out,
 {
     struct archive_walk w;
     archive_walk_init(&w, source);
-    return archive_walk_next(&w) ? load_chain(w.path, STATE_NO_LIMIT, out, info)
-                                 : no_state(&w, UINT64_MAX, info);
+    if (!archive_walk_next(&w)) {
+        return no_state(&w, UINT64_MAX, info);
+    }
+    /* In a copy, the upload of the newest chain may have been interrupted. */
+    int rv = load_chain(w.path, STATE_NO_LIMIT, out, info);
+    if (rv == ERR_CORRUPT && archive_walk_next(&w)) {
+        err_add(info, "; for an earlier state, give --at an index that "
+                      "'concordctl verify' lists");
+    }
+    return rv;
 }
 
 /* The last file that ends at or before `at`; NULL: none. */

@@ -630,14 +630,8 @@ int verb_backup(const struct invocation *in)
                   "warning: %s is a local folder; for a remote, use --copy-to",
                   dir);
     }
-    /* A remote without its colon would silently become a local folder. */
-    if (o->copy_to != NULL &&
-        ((o->copy_to[0] != '/' && !remote_is_named(o->copy_to)) ||
-         strcmp(o->copy_to, dir) == 0)) {
-        return verb_fail(
-            EXIT_CODE_USAGE,
-            "--copy-to needs a remote of rclone, such as s3:bucket, or the "
-            "absolute path of another directory");
+    if (offsite_check(in) != EXIT_CODE_OK) {
+        return EXIT_CODE_USAGE;
     }
     if (state_is_node(dir) || archive_is_chain(dir)) {
         return verb_fail(EXIT_CODE_REFUSED,
@@ -657,6 +651,10 @@ int verb_backup(const struct invocation *in)
     owner_adopt(dir);
     int rv = history_continue(dir, history);
     owner_adopt(history);
+    /* Two names of a new directory can be compared only now that it exists. */
+    if (offsite_check(in) != EXIT_CODE_OK) {
+        return EXIT_CODE_USAGE;
+    }
     return rv != 0     ? refuse_directory(dir, rv)
            : o->follow ? follow_run(in, history, back_up_once)
                        : back_up_once(in, history);

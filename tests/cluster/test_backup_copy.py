@@ -142,10 +142,22 @@ class BackupCopy(unittest.TestCase):
             self.assertEqual(tool.wait(WAIT_S), code)
             until(lambda: not os.listdir(self.tmp), 'the download is deleted')
 
+    def test_advice_for_a_half_uploaded_chain_works(self):
+        self.ctl('backup', self.copy)
+        chain, = self.copy.glob('history-*/chain-0001')
+        shutil.copytree(chain, chain.with_name('chain-0002'),
+                        ignore=shutil.ignore_patterns('MANIFEST*'))
+        self.node.call('FLUSHALL')
+        self.assertIn('give --at an index', self.ctl('restore --online', self.remote, code=3))
+        index = self.drill(self.remote, code=3)['states'][-1]['index']
+        self.ctl('restore --online', self.remote, '--at', index)
+        self.assertEqual(self.node.call('STRLEN', 'first'), 300000)
+
     def test_unusable_remote_is_reported(self):
         for remote in '', 's3/bucket', self.dir:
             self.ctl('backup', self.dir, '--copy-to', remote, code=2)
         self.assertFalse(self.dir.exists())
+        self.ctl('backup', self.dir, '--copy-to', f'{self.dir}/', code=2)
         self.ctl('backup --copy-to missing:', self.dir, code=3)
         self.assertFalse(self.is_reported())
         self.assertIn('install the package rclone',
@@ -171,6 +183,12 @@ class BackupCopy(unittest.TestCase):
         self.stop_after_copy('test "$(id -u)" = 0')
         self.assertEqual({(p.lstat().st_uid, p.lstat().st_gid) for p in self.dir.glob('**/*')},
                          {(1234, 5678)})
+        self.c.dir.chmod(0o711)
+        os.chown(self.copy, 1234, 5678)
+        self.ctl('backup', self.dir, '--copy-to', self.copy, umask=0o022)
+        self.assert_copied()
+        self.assertEqual({(p.stat().st_uid, p.stat().st_mode & 7) for p in self.copy.glob('**/*')},
+                         {(1234, 0)})
 
     def test_doctor_notes_a_missing_service_and_restored_sessions(self):
         Gateway(self.c).call('SET', 'second', 1)
