@@ -7,7 +7,6 @@ import itertools
 import json
 import re
 import shutil
-import signal
 import sys
 import tarfile
 import tempfile
@@ -136,13 +135,13 @@ def put_back(cluster):
 
     with cluster.client(1) as client:
         client('RPUSH', 'returned', 'a', 'b')
-    cluster.running[2].send_signal(signal.SIGSTOP)
+    cluster.running[2].freeze()
     with cluster.client(1) as client:
         client.send('BLPOP', 'returned', 0)
         until(lambda: has_logged('BLPOP'))
     with cluster.client(1) as client:
         until(lambda: b'cmd=blpop' not in client('CLIENT', 'LIST'))
-    cluster.running[2].send_signal(signal.SIGCONT)
+    cluster.running[2].resume()
     until(lambda: has_logged('LPUSH'))
 
 

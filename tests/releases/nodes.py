@@ -11,7 +11,7 @@ import time
 from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / 'lib'))
-from testbed import WAIT_S, Redis, Refusal, encode, read_item, until  # noqa: E402
+from testbed import WAIT_S, Node, Redis, Refusal, encode, read_item, until  # noqa: E402
 
 HERE = Path(__file__).resolve().parent
 RELEASES = sorted(path.parent for path in HERE.glob('*/names.txt'))
@@ -111,6 +111,15 @@ class Client(contextlib.AbstractContextManager):
         return found
 
 
+class Member(Node):
+    """A node whose own options override those of a start, such as the defaults of a release."""
+    DEFAULTS = ()
+
+    def command(self, *options):
+        program, *own = super().command()
+        return [program, *options, *own]
+
+
 class Cluster(contextlib.AbstractContextManager):
     """Node N has the directory N and the host 127.83.<net>.N.
 
@@ -126,9 +135,8 @@ class Cluster(contextlib.AbstractContextManager):
         directory.mkdir(exist_ok=True)
 
     def __exit__(self, kind, *_):
-        for process in self.running.values():
-            process.kill()
-            process.wait()
+        for node in self.running.values():
+            node.close()
         self.lock.close()
         for log in sorted(self.dir.glob('*.log')) if kind else []:
             print(log, log.read_text()[-3000:], sep='\n')
@@ -141,25 +149,23 @@ class Cluster(contextlib.AbstractContextManager):
 
     def start(self, n, *flags, env=None):
         host = self.host(n)
-        with open(self.dir / f'{n}.log', 'a') as log:
-            self.running[n] = subprocess.Popen([self.programs / 'concordkv', *flags, *(
-                f'--id {n} --data-dir {self.dir}/{n} --initial-cluster {self.members()} '
-                f'--listen-client {host}:{CLIENT_PORT} --listen-peer {host}:{PEER_PORT} '
-                f'--segment-bytes {self.segment} --trailing-entries 1 '
-                '--request-timeout-ms 60000').split()],
-                stderr=log, env={**ENV, **(env or {})})
+        self.running[n] = Member(
+            self.programs / 'concordkv', self.dir, n, '--initial-cluster', self.members(),
+            '--segment-bytes', self.segment, '--trailing-entries', 1, '--request-timeout-ms', 60000,
+            label=str(n), addresses=(f'{host}:{CLIENT_PORT}', f'{host}:{PEER_PORT}', '')
+        ).start(*flags, env={**ENV, **(env or {})})
 
     def stop(self, n, kill=False):
-        process = self.running.pop(n)
-        process.kill() if kill else process.terminate()
-        assert process.wait(WAIT_S) == 0 or kill, self.log(n)
+        with self.running.pop(n) as node:
+            if not kill:
+                node.stop()
 
     def log(self, n):
         return (self.dir / f'{n}.log').read_text()
 
     def client(self, n):
         def connect():
-            assert self.running[n].poll() is None, f'node {n} has exited'
+            assert self.running[n].is_running(), f'node {n} has exited'
             return Client(self.host(n))
         return until(connect)
 
