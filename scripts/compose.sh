@@ -26,7 +26,7 @@ engine_missing() {
     if ! have docker; then
         printf 'docker is not installed\n'
     elif ! within 30 docker info; then
-        printf 'the docker daemon does not answer\n'
+        printf 'the docker daemon does not answer; start it, or use sudo or the group docker\n'
     fi
 }
 

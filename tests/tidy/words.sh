@@ -7,7 +7,7 @@ if git rev-parse --git-dir >/dev/null 2>&1; then
     files=$(git ls-files)
 else
     files=$(find . -type f -not -path './.git/*' -not -path './build*/*' |
-        sed 's#^\./##')
+        sed 's#^\./##' | grep -vE '^(demo-data|bench-results|secrets|backups[^/]*)/')
 fi
 n_bad=0
 check() { # pattern, what it is, then patterns of lines that may have it
