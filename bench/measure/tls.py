@@ -5,14 +5,17 @@ take turns; each result is the median of three runs. About 40 s.
 
     bench/measure/tls.py [FIRST_PORT]       after scripts/build; data goes to $TMPDIR
 """
+import argparse
 import contextlib
 import statistics
-import sys
 import tempfile
 
 import common
 
-PORT = int(sys.argv[1]) if len(sys.argv) > 1 else 7601
+parser = argparse.ArgumentParser(description=__doc__,
+                                 formatter_class=argparse.RawDescriptionHelpFormatter)
+parser.add_argument('FIRST_PORT', nargs='?', type=common.positive, default=7601)
+PORT = parser.parse_args().FIRST_PORT
 RUN_S = 0.75
 LOADS = {'SET': '-t set -d 100', 'GET': '-t get',
          'SET, pipelines of 16': '-t set -d 100 -P 16',
