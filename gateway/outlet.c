@@ -18,11 +18,14 @@ static void written(uv_write_t *request, int status)
     }
 }
 
-/* The buffer may move before the write completes, so this writes a copy. */
+/* The buffer may move before the write completes, so this writes a copy.
+ * Popped elements in the copy cannot be returned any more, and one byte
+ * suffices to wait for the socket. With TLS, a whole chunk may be encrypted
+ * already. */
 static int write_later(struct outlet *o, struct buffer *data)
 {
-    size_t size =
-        buffer_size(data) < CHUNK_BYTES ? buffer_size(data) : CHUNK_BYTES;
+    size_t max = o->stream.ssl != NULL ? CHUNK_BYTES : 1;
+    size_t size = buffer_size(data) < max ? buffer_size(data) : max;
     uv_buf_t buf;
     int rc;
 

@@ -90,15 +90,16 @@ class Connections(Case):
 
     def assert_unsent_jobs_return(self):
         """A worker pops more than its socket holds, and reads only after it was closed."""
-        n_jobs, worker = 160, self.connect()
-        worker.send(['BLPOP', 'go', 0], *[['LPOP', 'jobs']] * n_jobs)
-        for n in range(n_jobs):
-            self.node.call('RPUSH', 'jobs', f'{n:<100000}')
+        self.node.call(*'ACL SETUSER worker on >secret ~* +lpop +blpop'.split())
+        n_jobs, worker = 800, self.connect()
+        worker.send(['AUTH', 'worker', 'secret'], ['BLPOP', 'go', 0], *[['LPOP', 'jobs']] * n_jobs)
+        for first in range(0, n_jobs, 20):
+            self.node.call('RPUSH', 'jobs', *(f'{first + n:<20000}' for n in range(20)))
         self.node.call('RPUSH', 'go', 1)
         self.gateway.until_logged('reason=stalled')
         got = re.findall(rb'\n(\d+) +\r\n', worker.input.read())
-        # The unfinished write to the socket can hold parts of two replies.
-        until(lambda: len(got) + self.node.call('LLEN', 'jobs') >= n_jobs - 2, 'the jobs are back')
+        # The socket may have taken only a part of the last reply.
+        until(lambda: len(got) + self.node.call('LLEN', 'jobs') >= n_jobs - 1, 'the jobs are back')
         jobs = [int(job) for job in got + self.node.call('LRANGE', 'jobs', 0, -1)]
         self.assertEqual(len(jobs), len(set(jobs)))
         self.assertNotIn('reason=memory', self.gateway.logged())
