@@ -127,9 +127,10 @@ static int check_options(const struct invocation *in)
                                              OPTION(MATCH), OPTION(REPLACE),
                                              OPTION(DRY_RUN)};
     if (o->online && in->db_inherited) {
-        return verb_fail(EXIT_CODE_USAGE,
-                         "the URL or the shell selects a database: select 0 "
-                         "to restore all databases, or give --db and --match");
+        return verb_fail(
+            EXIT_CODE_USAGE,
+            "the URL or the shell selects a database: for all databases, end "
+            "the URL with /0 or run SELECT 0; for one, give --db and --match");
     }
     for (int id = 0; id < OPTION_N; id++) {
         bool is_given =
