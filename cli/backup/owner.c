@@ -3,6 +3,7 @@
 
 #include <grp.h>
 #include <linux/capability.h>
+#include <stdio.h>
 #include <sys/fsuid.h>
 #include <sys/prctl.h>
 #include <sys/stat.h>
@@ -22,14 +23,16 @@ void owner_adopt(const char *dir)
     }
 }
 
-bool owner_become(const char *dir)
+void owner_become(const char *dir)
 {
     /* With an invalid id, these calls only return the present one. */
     uid_t user = (uid_t)setfsuid((uid_t)-1);
     gid_t group = (gid_t)setfsgid((gid_t)-1);
     struct stat st;
-    return user != geteuid() && stat(dir, &st) == 0 && st.st_uid == user &&
-           setgroups(0, NULL) == 0 && setgid(group) == 0 && setuid(user) == 0;
+    if (user != geteuid() && stat(dir, &st) == 0 && st.st_uid == user &&
+        (setgroups(0, NULL) != 0 || setgid(group) != 0 || setuid(user) != 0)) {
+        perror("warning: cannot write the copy as the owner of its directory");
+    }
 }
 
 /* A change of the ids cancels the request, so it must not be left to exec. */

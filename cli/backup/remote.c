@@ -24,10 +24,11 @@ enum { POLL_MS = 10, RCLONE_NO_DIRECTORY = 3, CANNOT_EXECUTE = 127 };
 static int become_rclone(const char *remote, const char *const *args,
                          int output)
 {
-    /* A copy on a mounted disk must stay writable for the backup's service. */
-    if (remote[0] == '/' && owner_become(remote)) {
-        (void)setenv("RCLONE_CONFIG", "/dev/null",
-                     1); /* root's is unreadable */
+    if (remote[0] == '/') {
+        /* A mounted disk must stay writable for the backup's service. It needs
+         * no configuration, and rclone fails if it cannot read that file. */
+        owner_become(remote);
+        (void)setenv("RCLONE_CONFIG", "/dev/null", 1);
     }
     (void)umask(umask(0) | S_IWGRP | S_IRWXO); /* as private as the backup */
     owner_leave(SIGKILL);
