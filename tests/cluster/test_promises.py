@@ -143,10 +143,13 @@ class RestartedSource(Case):
             call('ZADD', 'zset', n, n)
             call('XADD', 'stream', n, 'f', item)
         self.copy_and_restart()
+        expiries = [[f'HPEXPIREAT hash {LATER} FIELDS 1 70']]
+        if call('COMMAND', 'INFO', 'HPEXPIREAT') == [None]:  # before Redis 7.4
+            expiries = []
         for changes in (['SETRANGE string 1500000 y'], ['LSET list 70 y'], ['HSET hash 70 y'],
                         ['SPOP set', 'SADD set y'], ['ZADD zset 70.5 70'], ['XDEL stream 20'],
                         ['ZADD zset 70.00000000001 70'], ['ZADD zset inf 100'],
-                        ['DEL list'], [f'PEXPIREAT list {LATER}']):
+                        ['DEL list'], [f'PEXPIREAT list {LATER}'], *expiries):
             key = changes[0].split()[1]
             saved = call('DUMP', key)
             for change in changes:
