@@ -99,7 +99,7 @@ def measure(args: argparse.Namespace, results: Results) -> None:
 
 
 def tables(r: Results) -> str:
-    return table(('gateways', '% CPU per idle gateway: leader', 'gateway',
+    return table(('gateways', "leader's % CPU per idle gateway", "an idle gateway's % CPU",
                   'longest wait, ms: leader killed', 'frozen', 'failed requests', 'elections'),
                  [(row + ', before' * (name == BEFORE),
                    *(arrow(r.values(row, field, name, pick=sum))
