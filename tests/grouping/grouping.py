@@ -20,7 +20,8 @@ from ways import Client, Grouped, Singly
 # What the next three functions allow. The manual has the same sentences.
 ALLOWED = [
     'The error after `SCRIPT KILL` has another text.',
-    'While `XREAD` or `XREADGROUP` waits, only the stream that answers it counts hits.',
+    'For a waiting `XREAD` or `XREADGROUP`, `keyspace_hits` counts only the stream that '
+    'returns entries.',
     'A cache can get more invalidations, but gets none for an `LTRIM` that removes nothing.',
     'In a transaction or script, `PUBLISH` counts only the subscribers of one node.',
     'After a failover, `PUBLISH` can return 0, and the counters are those of another node.']
