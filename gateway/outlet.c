@@ -24,7 +24,7 @@ static void written(uv_write_t *request, int status)
  * already. */
 static int write_later(struct outlet *o, struct buffer *data)
 {
-    size_t max = o->stream.ssl != NULL ? CHUNK_BYTES : 1;
+    size_t max = o->has_elements && o->stream.ssl == NULL ? 1 : CHUNK_BYTES;
     size_t size = buffer_size(data) < max ? buffer_size(data) : max;
     uv_buf_t buf;
     int rc;

@@ -87,6 +87,11 @@ void caller_consumed(struct caller *c)
     callers_count_busy(c);
 }
 
+bool caller_has_elements(const struct caller *c)
+{
+    return !list_is_empty(&c->returns.taken);
+}
+
 bool caller_is_evicted(const struct caller *c)
 {
     return c->ending.gateway == ENDING_EVICTED;

@@ -91,6 +91,8 @@ bool caller_wants_input(const struct caller *c);
  * caller_consumed. */
 struct buffer *caller_output(struct caller *c);
 void caller_consumed(struct caller *c);
+/* Whether that output has popped elements, which return if they stay unsent. */
+bool caller_has_elements(const struct caller *c);
 /* Whether to close the client when its output is sent. */
 bool caller_is_finished(const struct caller *c);
 /* Whether to close the client at once, because its output was dropped. */
