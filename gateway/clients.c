@@ -108,8 +108,8 @@ void clients_serve(void *client)
     struct client *c = client;
     struct buffer *output = caller_output(c->caller);
 
-    c->outlet.has_elements = caller_has_elements(c->caller);
-    if (c->is_broken || outlet_write(&c->outlet, output) != 0) {
+    if (c->is_broken ||
+        outlet_write(&c->outlet, output, caller_has_elements(c->caller)) != 0) {
         c->is_broken = true;
         caller_break(c->caller);
     }

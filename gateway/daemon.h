@@ -76,16 +76,16 @@ int daemon_run(const struct options *options, struct err_info *info);
 struct outlet {
     struct stream stream; /* first; tcp.data is the owner */
     uv_write_t write;
-    uint8_t *chunk;    /* being written; or NULL */
-    bool has_elements; /* the data to write contain popped elements */
+    uint8_t *chunk; /* being written; or NULL */
     /* Called when more can be written. status: 0, or the error of the stream.
      */
     void (*drained)(void *owner, int status);
 };
 
 /* Write and consume data until the socket is full, and then begin to write one
- * more chunk asynchronously. Returns 0 or an error code of libuv. */
-int outlet_write(struct outlet *o, struct buffer *data);
+ * more chunk asynchronously. has_elements: the data contain popped elements.
+ * Returns 0 or an error code of libuv. */
+int outlet_write(struct outlet *o, struct buffer *data, bool has_elements);
 
 /* ---- clients.c ---- */
 

@@ -22,9 +22,9 @@ static void written(uv_write_t *request, int status)
  * Popped elements in the copy cannot be returned any more, and one byte
  * suffices to wait for the socket. With TLS, a whole chunk may be encrypted
  * already. */
-static int write_later(struct outlet *o, struct buffer *data)
+static int write_later(struct outlet *o, struct buffer *data, bool has_elements)
 {
-    size_t max = o->has_elements && o->stream.ssl == NULL ? 1 : CHUNK_BYTES;
+    size_t max = has_elements && o->stream.ssl == NULL ? 1 : CHUNK_BYTES;
     size_t size = buffer_size(data) < max ? buffer_size(data) : max;
     uv_buf_t buf;
     int rc;
@@ -44,7 +44,7 @@ static int write_later(struct outlet *o, struct buffer *data)
     return rc;
 }
 
-int outlet_write(struct outlet *o, struct buffer *data)
+int outlet_write(struct outlet *o, struct buffer *data, bool has_elements)
 {
     size_t done = 0;
 
@@ -57,7 +57,7 @@ int outlet_write(struct outlet *o, struct buffer *data)
                                   : UV_EAGAIN;
 
         if (n < 0) {
-            return n == UV_EAGAIN ? write_later(o, data) : n;
+            return n == UV_EAGAIN ? write_later(o, data, has_elements) : n;
         }
         buffer_consume(data, (size_t)n);
         done += (size_t)n;

@@ -84,7 +84,7 @@ void uplink_send(void *daemon, unsigned node)
         (void)uv_fileno((uv_handle_t *)&u->outlet.stream.tcp, &d->held_fd);
         return;
     }
-    rc = outlet_write(&u->outlet, output);
+    rc = outlet_write(&u->outlet, output, false);
     if (rc != 0) {
         fail(u, uv_strerror(rc));
     } else if (buffer_size(output) == 0) {

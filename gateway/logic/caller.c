@@ -70,7 +70,7 @@ struct buffer *caller_output(struct caller *c)
 
 void caller_break(struct caller *c)
 {
-    returns_discard(c, !c->output.buffer.failed);
+    returns_discard(c, true);
     output_drop(c);
 }
 

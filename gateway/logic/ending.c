@@ -262,7 +262,7 @@ void ending_finish_overdue(struct caller *c)
 
 void ending_evict(struct caller *c, const char *reason, bool has_memory)
 {
-    returns_discard(c, has_memory && !c->output.buffer.failed);
+    returns_discard(c, has_memory);
     ending_finish(c, reason);
     output_drop(c);
     if (c->ending.gateway != ENDING_EVICTED) {

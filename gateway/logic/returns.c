@@ -221,7 +221,7 @@ void returns_discard(struct caller *c, bool has_memory)
     if (!c->output.buffer.failed) {
         returns_delivered(c);
     }
-    undo_from(c, first_taken(c), has_memory);
+    undo_from(c, first_taken(c), has_memory && !c->output.buffer.failed);
 }
 
 bool returns_intercept(struct caller *c, bool only_blocking)

@@ -42,7 +42,7 @@ void returns_note(struct caller *c, const struct call *call,
 /* Drop the records of the pops whose reply has left. */
 void returns_delivered(struct caller *c);
 /* Push back the elements in the output, which is about to be discarded. Without
- * memory, only count them. */
+ * memory, or if the output has failed, only count them. */
 void returns_discard(struct caller *c, bool has_memory);
 /* Cut the output before the first unsent reply of a pop, or only of a blocking
  * pop, and push back all elements from there on. False: there is no such reply.
