@@ -38,7 +38,7 @@ COPY --from=build /out/usr/ /usr/
 COPY LICENSE /usr/share/doc/concordkv/LICENSE
 
 # The images of scripts/build-release get the settings from here on, too.
-LABEL concordkv.image=node org.opencontainers.image.version=0.6.0
+LABEL concordkv.image=node org.opencontainers.image.version=0.7.0-dev
 ENV CONCORDKV_DATA_DIR=/var/lib/concordkv \
     CONCORDKV_LISTEN_CLIENT=0.0.0.0:6379 \
     CONCORDKV_LISTEN_PEER=0.0.0.0:7379 \

@@ -21,7 +21,7 @@ spec:
         - name: gateway
           # A sidecar: it starts before the application, and stops after it.
           restartPolicy: Always
-          image: concordkv:0.6.0
+          image: concordkv:0.7.0-dev
           command: [concordkv-gateway]
           env:
             - name: NAMESPACE

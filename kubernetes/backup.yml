@@ -44,7 +44,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: backup
-          image: concordkv:0.6.0
+          image: concordkv:0.7.0-dev
           command: [concordctl, backup, /backups/concordkv, --follow, --keep, 7d]
           env:
             - name: NAMESPACE

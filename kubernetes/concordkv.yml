@@ -92,7 +92,7 @@ spec:
                 matchLabels: {app.kubernetes.io/name: concordkv}
       containers:
         - name: concordkv
-          image: concordkv:0.6.0
+          image: concordkv:0.7.0-dev
           env:
             - name: POD
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
