@@ -36,7 +36,8 @@ struct version {
     X(2, 3, 0x07, &command_limits_old, true)                                   \
     X(3, 4, 0x1f, &command_limits_none, true)                                  \
     X(4, 5, 0x7f, &command_limits_none, false)                                 \
-    X(5, 6, 0xff, &command_limits_none, false)
+    X(5, 6, 0xff, &command_limits_none, false)                                 \
+    X(6, 7, 0xff, &command_limits_none, false)
 
 /* LEVEL_2, LEVEL_3 and so on. */
 #define VERSION_LEVEL(number, level, ...) LEVEL_##level = (level),

@@ -8,7 +8,7 @@ from testbed import Cluster, Connection, Ctl, Gateway, Node, Refusal, take_progr
 
 CTL, PROGRAM = take_programs()
 CAP = '--feature-level-max', 3
-RISEN = '6', '0', 'none'
+RISEN = '7', '0', 'none'
 
 
 def level(node):
@@ -36,7 +36,7 @@ class Level(unittest.TestCase):
                 self.assertEqual(first_write(c.nodes[0]), RISEN)
                 c.nodes[0].stop()
                 log = Ctl(CTL)('inspect log', c.nodes[0].dir, '--entries')
-                self.assertLess(log.index('raise the feature level to 6'), log.index('"first"'))
+                self.assertLess(log.index('raise the feature level to 7'), log.index('"first"'))
 
     def test_level_6_reports_redis_7_4_and_has_its_options(self):
         def versions():
