@@ -438,7 +438,9 @@ static void try_queue(void *ctx)
     struct trial *t = &l->trial;
     const struct writes *queue = &l->writes;
     uint64_t bytes_max = queue->bytes + BATCH_BYTES;
-    bool more = is_log_applied(l) || replay_log(l);
+    bool replays = !is_log_applied(l);
+    bool more = !replays || replay_log(l);
+    t->n_replayed += replays && more;
     t->awaits_log = !more;
     for (size_t i = 0; more && must_try(l, i); i++) {
         uint64_t clock_ms = expiry_trial_clock(l);
@@ -576,6 +578,11 @@ int leader_kill_script(struct leader *l)
     }
     t->is_killed = t->is_stopped = true;
     return 0;
+}
+
+uint64_t leader_n_replayed_trials(const struct leader *l)
+{
+    return l->trial.n_replayed;
 }
 
 void trial_close(struct leader *l)

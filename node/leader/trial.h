@@ -66,6 +66,7 @@ struct trial {
     uint64_t logged_until_ms;
     /* The next trial waits until the whole log is applied. */
     bool awaits_log;
+    uint64_t n_replayed; /* see leader_n_replayed_trials */
     /* A ring with the last result of each trial; term 0: it was checked. */
     struct trial_result results[TRIAL_RESULTS_MAX];
     unsigned slot;     /* of the latest trial */

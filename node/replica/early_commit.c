@@ -98,7 +98,9 @@ void early_commit_offered(struct replica *r, uint64_t term, uint64_t index)
 void early_commit_persisted(struct replica *r)
 {
     uint64_t own = r->raft.last_stored;
+    uint64_t before = r->apply.commit;
 
     driver_learn_commit(r, r->early.term,
                         own < r->early.index ? own : r->early.index);
+    r->n_early_commits += r->apply.commit - before;
 }

@@ -518,6 +518,7 @@ void replica_status(struct replica *r, struct replica_status *out)
     out->election_timeout_ms = pulse_timeout_ms(r);
     out->n_elections_started = r->driver.n_elections_started;
     out->n_elections_won = r->driver.n_elections_won;
+    out->n_early_commits = r->n_early_commits;
     out->transfer_reason = leader_transfer_reason_name(r->transfer.reason);
     out->n_dropped_frames = r->n_dropped_frames;
     out->configuration_index = configuration_latest(&r->configurations)->index;

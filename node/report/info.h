@@ -90,6 +90,7 @@ struct info_facts {
     uint64_t n_pending;
     /* Of the replica; NULL before it is open. */
     const struct replica_status *status;
+    uint64_t n_replayed_trials;
     uint64_t memory_max;
     struct oom_status oom;
     const struct upgrade *upgrade;

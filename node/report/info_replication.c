@@ -205,6 +205,12 @@ void info_put_replication(struct report *r, const struct info_facts *f)
                   "Elections that this node started.");
     report_number(r, "raft_elections_won", st->n_elections_won,
                   "raft_elections_won_total", "Elections that this node won.");
+    report_number(r, "raft_early_commits", st->n_early_commits,
+                  "raft_early_commits_total",
+                  "Entries that this follower committed before the leader.");
+    report_number(r, "raft_replayed_trials", f->n_replayed_trials,
+                  "raft_replayed_trials_total",
+                  "Runs of scripts that did not wait for earlier commits.");
     report_text(r, "raft_leader_transfer_reason", st->transfer_reason);
     report_number(r, "raft_dropped_frames", st->n_dropped_frames,
                   "raft_invalid_frames_total", "Invalid messages of peers.");

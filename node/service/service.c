@@ -514,6 +514,7 @@ void service_describe(struct service *service,
         replica_status(s->replica, &status);
         replica_log_stats(s->replica, &log);
         facts.status = &status;
+        facts.n_replayed_trials = leader_n_replayed_trials(s->leader);
         facts.memory_max = leader_memory(s->leader).max;
         facts.oom = oom_status(leader_memory(s->leader));
         facts.upgrade = &s->upgrade;

@@ -124,6 +124,7 @@ static void test_trial_sees_unapplied_entries(void **state)
     submit(INCREMENT);
     assert_int_equal(last_index(), first + 4);
     assert_last_reply(":13\r\n");
+    assert_int_equal(leader_n_replayed_trials(s.leader), 2);
     assert_n(NULL);
     commit();
     assert_n("13");
@@ -163,6 +164,7 @@ static void test_trial_with_a_near_majority_waits(void **state)
     harness_receive(&s, 2, &m);
     submit("INCR n");
     assert_script_waits(":2\r\n");
+    assert_int_equal(leader_n_replayed_trials(s.leader), 0);
 }
 
 static void test_trial_after_a_flush_waits(void **state)

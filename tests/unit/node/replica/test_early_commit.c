@@ -237,6 +237,7 @@ static void test_early_commit_needs_both_disks(void **state)
     assert_int_equal(commit_index(), 5);
     receive_offer(WIRE_NOTICE_ID, 2, 9);
     assert_int_equal(commit_index(), 6);
+    assert_int_equal(harness_status(&s).n_early_commits, 3);
 }
 
 /* Raft paper, figure 8. */
@@ -265,6 +266,7 @@ static void test_early_commit_of_an_older_term_is_ignored(void **state)
     harness_append(&s, 3, 4, 4, 2, 3, "b", 4, 0);
     harness_settle(&s);
     assert_int_equal(commit_index(), 3);
+    assert_int_equal(harness_status(&s).n_early_commits, 0);
 }
 
 static void test_early_commit_completes_the_read_of_a_follower(void **state)

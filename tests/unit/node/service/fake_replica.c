@@ -353,6 +353,12 @@ struct oom_memory leader_memory(const struct leader *l)
                                .used = r->over_memory ? r->memory_max + 1 : 0};
 }
 
+uint64_t leader_n_replayed_trials(const struct leader *l)
+{
+    (void)l;
+    return 0;
+}
+
 uint64_t leader_clock(struct leader *l)
 {
     struct replica *r = l->replica;
