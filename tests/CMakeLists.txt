@@ -166,6 +166,8 @@ endforeach()
 node_test(cluster/grouping ${CMAKE_CURRENT_SOURCE_DIR}/grouping/grouping.py ${ctl} ${node})
 node_test(cluster/across ${CMAKE_CURRENT_SOURCE_DIR}/grouping/grouping.py ${ctl} ${node}
           --across --seed 33 --runs 8)
+node_test(cluster/nearest ${CMAKE_CURRENT_SOURCE_DIR}/grouping/grouping.py ${ctl} ${node}
+          --nearest --seed 41 --runs 8)
 set(options_test_silent_leader DEFAULT_TIMEOUT)
 # Sanitized nodes cannot keep up with the writer of the class Failures.
 if(CONCORDKV_SANITIZE)

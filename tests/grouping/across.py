@@ -1,9 +1,12 @@
 """What clients see of each other when their gateways use different nodes."""
+import collections
 import contextlib
 import itertools
+import threading
+from concurrent.futures import ThreadPoolExecutor
 
 from programs import CALL
-from testbed import expect, until
+from testbed import DelayedPort, expect, until
 from ways import Client
 
 
@@ -12,6 +15,17 @@ def hide_members(cluster):
     The addresses are those of the status pages, which the nodes then do not open."""
     for node in cluster.nodes:
         node.options += ['--advertise-client', node.http, '--listen-http', '']
+
+
+def make_zones(cluster):
+    """The nodes advertise delayed addresses, so only its endpoint is near a gateway."""
+    for node in cluster.nodes:
+        far = cluster.enter_context(DelayedPort(node.port))
+        node.options += ['--advertise-client', far.address]
+
+
+def uses(gateway, node):
+    return gateway.info()['process_id'] == str(node.process.pid)
 
 
 class Clients(contextlib.ExitStack):
@@ -77,7 +91,7 @@ def check_idle_waiters(clients, leader):
     for _ in range(25):
         client.call('EVAL', CALL, 1, 'idle', 'LPOP', 'idle')
     n_entries = int(leader.info()['raft_commit_index']) - before
-    leads = clients.gateways[0].info()['process_id'] == str(leader.process.pid)
+    leads = uses(clients.gateways[0], leader)
     expect(n_entries < 25 + 50 * leads, f'75 scripts took {n_entries} entries')
     for worker in workers:
         expect(client.call('CLIENT', 'UNBLOCK', worker.id) == 1, 'the worker was not found')
@@ -92,9 +106,41 @@ def check_frozen_waiter(clients, follower):
     expect(replies == 100 * [1, 'job'], f'beside a frozen node: {replies}')
 
 
+def check_counting(gateways, fail_over):
+    """Two clients of each gateway count at once, with INCR and with a script, before and after a
+    failover. So followers commit early, and scripts run behind entries that are not committed."""
+    def count(gateway, command, numbers):
+        with Client(gateway.port) as client:
+            while not ends.is_set():
+                numbers.append(client.call(*command))
+
+    def await_counts():
+        goals = [len(numbers) + 20 for numbers in counts]
+        until(lambda: any(client.done() for client in clients) or
+              all(len(numbers) >= goal for numbers, goal in zip(counts, goals)), 'all clients count')
+
+    commands = ['INCR', 'count'], ['EVAL', CALL, 0, 'INCR', 'count']
+    ends, counts = threading.Event(), [[] for _ in commands for _ in gateways]
+    with ThreadPoolExecutor(len(counts)) as pool:
+        clients = [pool.submit(count, *how, numbers)
+                   for how, numbers in zip(itertools.product(gateways, commands), counts)]
+        try:
+            await_counts()
+            fail_over()
+            await_counts()
+        finally:
+            ends.set()
+    for client in clients:
+        client.result()
+    total = int(gateways[0].call('GET', 'count'))
+    expect(collections.Counter(itertools.chain(*counts)) == dict.fromkeys(range(1, total + 1), 1),
+           f'the replies are not the numbers up to {total}: {counts}')
+    expect(all(numbers == sorted(numbers) for numbers in counts), f'a count has fallen: {counts}')
+
+
 def check(nodes, leader, gateways):
     for node, gateway in zip(nodes, gateways):
-        expect(gateway.info()['process_id'] == str(node.process.pid), f'{node} has no gateway')
+        expect(uses(gateway, node), f'{node} has no gateway')
     for order in itertools.permutations(gateways):
         with Clients(order) as clients:
             check_order(clients)

@@ -14,7 +14,7 @@ from pathlib import Path
 import across
 from programs import CALL, LARGE, TEAMS, generate
 from redis_data import Redis
-from testbed import Cluster, Gateway, expect, until
+from testbed import ZONE_S, Cluster, Gateway, expect, until
 from ways import Client, Grouped, Singly
 
 # What the next three functions allow. The manual has the same sentences.
@@ -26,6 +26,13 @@ ALLOWED = [
     'In a transaction or script, `PUBLISH` counts only the subscribers of one node.',
     'After a failover, `PUBLISH` can return 0, and the counters are those of another node.']
 MANUAL = Path(__file__).resolve().parents[2] / 'docs' / 'DIFFERENCES.md'
+RUNS_MIN = 6  # fewer seeds only repeat a failure, so they need not reach every path
+MODES = {'failovers': 'kill leaders during pipelines',
+         'across': 'delay the links between the nodes, and use a gateway on each node',
+         'nearest': 'kill leaders in three zones, each with a gateway that has --route nearest'}
+# The modes with delayed links, and the fields of INFO for the code that only they reach.
+FAR_MODES = 'across', 'nearest'
+FAR_PATHS = 'raft_early_commits', 'raft_replayed_trials'
 
 
 def needed_invalidations(seen, real):
@@ -78,16 +85,30 @@ def differences(ways):
             yield f'{aspect}: {name} {got}, but {other} {right}'
 
 
+def find_leader(cluster):
+    return until(lambda: next((n for n in cluster.nodes if n.call('ROLE')[0] == 'master'), None),
+                 'a node leads')
+
+
+def count_far_paths(nodes):
+    return {name: sum(int(node.info()[name]) for node in nodes) for name in FAR_PATHS}
+
+
 class Test:
-    def __init__(self, cluster, single, failovers, is_across):
-        self.cluster, self.node, self.failovers = cluster, single.nodes[0], failovers
-        self.leader = next(node for node in cluster.nodes if node.call('ROLE')[0] == 'master')
+    def __init__(self, cluster, single, mode):
+        self.cluster, self.node, self.leader = cluster, single.nodes[0], find_leader(cluster)
+        self.failovers = mode in ('failovers', 'nearest')
+        self.may_move = mode == 'nearest'  # a gateway can change its node at any time
+        self.pipeline_s = 0.002 + 6 * ZONE_S * self.may_move  # roughly
         self.done = collections.Counter()
         until(lambda: all(int(n.info()['feature_level']) >= 6 for n in (self.leader, self.node)))
-        self.gateways = [Gateway(cluster, at=[node]) for node in cluster.nodes if is_across]
+        self.gateways = [Gateway(cluster, '--route', 'nearest' if self.may_move else 'leader',
+                                 at=[node]) for node in cluster.nodes if mode in FAR_MODES]
         self.gateway = Gateway(cluster)
         for gateway in self.gateway, *self.gateways:
             until(lambda: gateway.call('SET', 'session', 'open'))
+        for gateway, node in zip(self.gateways, cluster.nodes):
+            until(lambda: across.uses(gateway, node), f'a gateway uses {node}')
         self.redis = cluster.enter_context(Redis(cluster.dir, 'busy-reply-threshold 1'))
         self.version = self.redis.info()['redis_version']
 
@@ -131,13 +152,18 @@ class Test:
             cache.call('DBSIZE')
             expect(cache.pushes == [['invalidate', ['computed']]], f'pushes: {cache.pushes}')
 
+    def plan_failover(self, delay_s):
+        """Return the fault. The restart of the leader will reset its counters, so add them now."""
+        self.done.update(count_far_paths([self.leader]), failovers=1)
+        return lambda: self.fail_over(delay_s)
+
     def fail_over(self, delay_s):
         time.sleep(delay_s)
         old = self.leader
         old.kill()
         others = [node for node in self.cluster.nodes if node is not old]
         until(lambda: others[0].call('SPUBLISH', 'nobody', '') == 0, 'another node leads')
-        self.leader = self.cluster.start().leader()
+        self.leader = find_leader(self.cluster.start())
         return self.leader
 
     def check(self, seed):
@@ -149,17 +175,18 @@ class Test:
               Singly(self.node.port, self.node) as node,
               Singly(self.redis.port, self.redis) as redis):
             for round_ in generate(seed):
+                if self.may_move and not round_.allows_failover():
+                    continue
                 fails = self.failovers and round_.allows_failover() and dice.random() < 0.2
-                gateway.fault = fails and (lambda: self.fail_over(dice.random() ** 2 * 0.002))
+                gateway.fault = fails and self.plan_failover(dice.random() ** 2 * self.pipeline_s)
                 grouped, alone, real = (way.run(round_) for way in (gateway, node, redis))
                 grouped, alone = (needed_invalidations(seen, real) for seen in (grouped, alone))
                 if fails or self.gateways:
-                    grouped = with_all_receivers(grouped, alone, fails)
+                    grouped = with_all_receivers(grouped, alone, fails or self.may_move)
                 found = [*differences({'grouped': grouped, 'alone': alone}),
                          *differences(beside_redis(round_, alone, real, self.version))]
                 self.done.update(requests=len(real['replies']), kills=round_.count_endless(),
-                                 jobs=sum(job is not None for job in real['jobs']),
-                                 failovers=int(fails))
+                                 jobs=sum(job is not None for job in real['jobs']))
                 if found:
                     print('\n  '.join([f'seed {seed}: {round_}', *found]).replace(LARGE, '...'))
                     return False
@@ -172,35 +199,43 @@ def main():
     parser.add_argument('--seed', type=int, default=1, help='the first seed')
     parser.add_argument('--runs', type=int, default=30, help='the least number of seeds')
     parser.add_argument('--seconds', type=int, default=0, help='the least duration')
-    mode = parser.add_mutually_exclusive_group()
-    mode.add_argument('--across', action='store_true', help='use a gateway on each node')
-    mode.add_argument('--failovers', action='store_true', help='kill leaders during pipelines')
+    modes = parser.add_mutually_exclusive_group()
+    for mode, text in MODES.items():
+        modes.add_argument(f'--{mode}', dest='mode', action='store_const', const=mode, help=text)
     args = parser.parse_args()
     expect(''.join(f'- {line}\n' for line in ALLOWED) in MANUAL.read_text(),
            f'{MANUAL} has another list of differences')
     programs = [str(path.resolve()) for path in args.programs]
     options = ['--script-timeout-ms', '1m', '--request-timeout-ms', '1m',
                '--election-timeout-min-ms', '1m']
-    with Cluster(*programs, 3, *options) as cluster, Cluster(*programs, 1, *options) as single:
-        if args.across:
+    with (Cluster(*programs, 3, *options, delay_s=ZONE_S * (args.mode in FAR_MODES)) as cluster,
+          Cluster(*programs, 1, *options) as single):
+        if args.mode == 'across':
             across.hide_members(cluster)
-        test = Test(cluster.start(), single.start(), args.failovers, args.across)
+        elif args.mode == 'nearest':
+            across.make_zones(cluster)
+        test = Test(cluster.start(), single.start(), args.mode)
+        if args.mode == 'nearest':
+            across.check_counting(test.gateways, lambda: test.plan_failover(0)())
         end, done = time.monotonic() + args.seconds, test.done
         while done['seeds'] < args.runs or (time.monotonic() < end and not done['failed']):
             done.update(failed=int(not test.check(args.seed + done['seeds'])), seeds=1)
             if done['seeds'] % 200 == 0:
                 print(dict(done), flush=True)
         done['batches'] = sum(g.metric('batches_total') for g in (test.gateway, *test.gateways))
+        done.update(count_far_paths(cluster.nodes))
         print(dict(done))
-        if args.across:
+        if args.mode == 'across':
             across.check(cluster.nodes, test.leader, test.gateways)
-        else:
+        elif args.mode != 'nearest':
             test.check_idle_waiter()
             test.check_follower()
             test.check_failover()
-    needed = ['batches', 'jobs', 'kills'] + ['failovers'] * args.failovers
-    expect(done['seeds'] < parser.get_default('runs') or all(done[name] for name in needed),
-           f'the run is invalid without {", ".join(needed)}')
+    needed = [*FAR_PATHS] * (args.mode in FAR_MODES) + ['batches'] + ['failovers'] * test.failovers
+    if done['seeds'] >= parser.get_default('runs') and not test.may_move:
+        needed += 'jobs', 'kills'
+    missing = [name for name in needed if not done[name]]
+    expect(done['seeds'] < RUNS_MIN or not missing, f'the run is invalid without {missing}')
     return done['failed'] > 0
 
 

@@ -196,7 +196,8 @@ class Grouped(Singly):
             self.kill_script()
         if self.fault:
             self.use(self.fault())
-            until(lambda: self.admin.call('PUBSUB', 'NUMPAT') == 1, 'the subscriber has moved')
+            until(lambda: (self.operator or self.admin).call('PUBSUB', 'NUMPAT') == 1,
+                  'the subscriber has moved')
         replies = [[client.receive() for _ in commands] for client, commands in pipelines.items()]
         for client in pipelines if self.nodes else ():
             client.call('DBSIZE')  # it follows the pops on all nodes

@@ -19,6 +19,7 @@ import socket
 import subprocess
 import sys
 import tempfile
+import threading
 import time
 from pathlib import Path
 
@@ -26,6 +27,7 @@ HOST = '127.0.0.1'
 WAIT_S = 60  # the limit of a wait
 PROGRAM_S = 4 * WAIT_S  # the limit of a program, which may have several waits
 RANGE_MAX = 20
+ZONE_S = 0.0005  # a delay in each direction at which nodes and gateways consider a node far away
 UNUSED = iter(random.sample(range(20000, 32000, RANGE_MAX), 12000 // RANGE_MAX))
 
 
@@ -150,6 +152,47 @@ def inline(port, *lines):
         s.sendall(''.join(line + '\r\n' for line in lines).encode())
         s.shutdown(socket.SHUT_WR)
         return b''.join(iter(lambda: s.recv(1 << 20), b'')).decode()
+
+
+class DelayedPort(contextlib.AbstractContextManager):
+    """An address that passes connections on to a port. Bytes and the end of a connection arrive
+    at least delay_s later, in both directions. While the port is closed, connections end at once."""
+
+    def __init__(self, port, delay_s=ZONE_S):
+        self.delay_s, self.listener = delay_s, socket.create_server((HOST, 0))
+        self.address = f'{HOST}:{self.listener.getsockname()[1]}'
+        self.spawn(self.accept, port)
+
+    def __exit__(self, *_):
+        self.listener.shutdown(socket.SHUT_RDWR)
+
+    @staticmethod
+    def spawn(function, *arguments):
+        thread = threading.Thread(target=function, args=arguments, daemon=True)
+        thread.start()
+        return thread
+
+    def accept(self, port):
+        with contextlib.suppress(OSError), self.listener:
+            while near := self.listener.accept()[0]:
+                self.spawn(self.connect, near, port)
+
+    def connect(self, near, port):
+        with contextlib.suppress(OSError), near, socket.create_connection((HOST, port)) as far:
+            for end in near, far:
+                end.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            back = self.spawn(self.copy, far, near)
+            self.copy(near, far)
+            back.join()
+
+    def copy(self, source, sink):
+        with contextlib.suppress(OSError):
+            while data := source.recv(1 << 20):
+                time.sleep(self.delay_s)
+                sink.sendall(data)
+        time.sleep(self.delay_s)
+        with contextlib.suppress(OSError):
+            sink.shutdown(socket.SHUT_RDWR)
 
 
 class Ctl:
@@ -345,15 +388,19 @@ def member_list(nodes):
 
 class Cluster(contextlib.ExitStack):
     """Nodes 1 to n with status pages, in a temporary directory. The exit kills and deletes them.
-    `ctl` has all nodes as its endpoints."""
+    `ctl` has all nodes as its endpoints. With delay_s, such as ZONE_S, all links between the nodes
+    are delayed; only then do followers commit early, and trials replay the log."""
 
-    def __init__(self, ctl, program, n=3, *options, kind=Node):
+    def __init__(self, ctl, program, n=3, *options, kind=Node, delay_s=0):
         super().__init__()
         self.dir = Path(self.enter_context(tempfile.TemporaryDirectory()))
         self.nodes = [self.enter_context(kind(program, self.dir, i + 1)) for i in range(n)]
+        members = member_list(self.nodes) if not delay_s else ','.join(
+            f'{node.number}={self.enter_context(DelayedPort(node.peer_port, delay_s)).address}'
+            for node in self.nodes)
         for node in self.nodes:
-            node.options = ['--initial-cluster', member_list(self.nodes), '--listen-http',
-                            node.http, '--bootstrap-wait-ms', 0, *options]
+            node.options = ['--initial-cluster', members, '--listen-http', node.http,
+                            '--bootstrap-wait-ms', 0, *options]
         self.ctl = Ctl(ctl, '--timeout', WAIT_S, at=self.nodes)
 
     def start(self):
