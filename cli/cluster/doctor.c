@@ -487,21 +487,22 @@ static void check_metrics(struct doctor *d)
                    "set it, and load the alerts; see docs/MONITORING.md");
 }
 
-/* Whether a session was last renewed before any of the nodes started. */
+/* Whether a session is from a backup, or was last renewed before any of the
+ * nodes started. */
 static bool is_inherited(const struct doctor *d, const char *line)
 {
     /* Both times are rounded, and the expiry is by the node's own clock. */
     uint64_t error_s =
         2 + (uint64_t)llabs(d->node->info.clock_offset_ms) / 1000;
     const char *field = strstr(line, " expires_in_s=");
-    bool is_older = field != NULL;
+    bool is_older = field != NULL && strstr(line, "id= ") != line;
 
     for (size_t i = 0; is_older && i < d->view.n_nodes; i++) {
         is_older = strtoull(strchr(field, '=') + 1, NULL, 10) +
                        d->view.nodes[i].info.uptime_s + error_s <
                    STAMP_KEEP_MS / 1000;
     }
-    return is_older;
+    return is_older || strstr(line, " restored=1 ") != NULL;
 }
 
 /* The ids of the sessions are secrets, so they are not printed. */
@@ -517,8 +518,7 @@ static void check_gateways(struct doctor *d)
 
         if (!is_connected && is_inherited(d, line)) {
             d->gateway_note = "gateway sessions from before the restore or "
-                              "restart expire within 10 minutes; a running "
-                              "gateway is listed after its next write";
+                              "restart expire within 10 minutes";
         } else {
             n += !is_connected;
         }
@@ -544,6 +544,16 @@ static void check_restore(struct doctor *d)
                "the cluster is closed until a restore has finished");
     }
     freeReplyObject(error);
+}
+
+static void check_move(struct doctor *d)
+{
+    if (strcmp(d->node->info.closed_by, "move") == 0) {
+        report(d,
+               "if 'concordctl import --follow' has stopped, run it again; end "
+               "the move with --finish or --abort",
+               "the cluster refuses writes during a move from Redis");
+    }
 }
 
 static void note_backup(struct doctor *d)
@@ -599,7 +609,7 @@ static const struct {
     {"gateways", check_gateways, false}, {"backup", note_backup, true},
     {"join", check_join, true},          {"files", check_files, true},
     {"address", check_address, true},    {"restore", check_restore, false},
-    {"machine", note_machine, true}};
+    {"machine", note_machine, true},     {"move", check_move, false}};
 
 static void check_node(struct doctor *d, const struct cluster_node *node)
 {

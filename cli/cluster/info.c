@@ -103,5 +103,6 @@ void info_parse(struct node_info *info, const char *reply)
     info_text(reply, "version", info->version, INFO_TEXT_MAX);
     info_text(reply, "feature_level_held_reason", info->level_held_reason,
               INFO_TEXT_MAX);
+    info_text(reply, "closed_by", info->closed_by, INFO_WORD_MAX);
     info_text(reply, "raft_refusal", info->refusal, sizeof info->refusal);
 }

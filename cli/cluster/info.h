@@ -55,7 +55,7 @@ enum info_divergence {
     INFO_DIVERGED   /* a majority has other data */
 };
 
-enum { INFO_TEXT_MAX = 280 };
+enum { INFO_TEXT_MAX = 280, INFO_WORD_MAX = 32 };
 
 struct node_info {
     uint32_t present; /* bit (1 << INFO_<field>) for each number found */
@@ -72,6 +72,7 @@ struct node_info {
     char data_address[INFO_TEXT_MAX];   /* if this is its Sentinel port */
     char version[INFO_TEXT_MAX];
     char level_held_reason[INFO_TEXT_MAX];
+    char closed_by[INFO_WORD_MAX];   /* "restore", "move", "none"; or "" */
     char refusal[2 * INFO_TEXT_MAX]; /* why it does not take part; or "" */
 };
 

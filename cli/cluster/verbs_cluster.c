@@ -1,6 +1,7 @@
 /* The verbs about the cluster as a whole: status, wait-healthy, leader, leader
  * transfer. */
 #include <inttypes.h>
+#include <string.h>
 
 #include "cli/cluster/client.h"
 #include "cli/cluster/wait.h"
@@ -24,6 +25,18 @@ static void report_held_level(const struct cluster_view *view)
                   "node %" PRIu64 " holds the feature level at %" PRIu64
                   " (%s); see docs/UPGRADING.md",
                   info->level_held_by, info->level, info->level_held_reason);
+    }
+}
+
+static void report_closed(const struct node_info *leader)
+{
+    if (strcmp(leader->closed_by, "restore") == 0) {
+        verb_fail(0, "reads and writes are refused until 'concordctl restore "
+                     "--online' has finished; if that has stopped, run it "
+                     "again");
+    } else if (strcmp(leader->closed_by, "move") == 0) {
+        verb_fail(0, "writes are refused during a move from Redis, until "
+                     "'concordctl import' ends it with --finish or --abort");
     }
 }
 
@@ -59,6 +72,9 @@ int verb_status(const struct invocation *in)
         }
     }
     report_held_level(&view);
+    if (view.leader >= 0) {
+        report_closed(&view.nodes[view.leader].info);
+    }
     if (!agree) {
         return verb_fail(EXIT_CODE_REFUSED, "%s", why.message);
     }

@@ -33,6 +33,7 @@ int verb_gateway_list(const struct invocation *in)
         {"replies", "REPLIES", COLUMN_NUMBER},
         {"bytes", "SIZE", COLUMN_BYTES},
         {"expires_in_s", "TTL", COLUMN_NUMBER},
+        {"restored", NULL, COLUMN_NUMBER},
         {0}};
     struct json_writer w = json_writer(stdout);
     struct listing l;

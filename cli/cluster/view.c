@@ -482,6 +482,7 @@ void cluster_view_print(const struct cluster_view *view,
         {"cluster_id", NULL, COLUMN_TEXT},
         {"version", NULL, COLUMN_TEXT},
         {"error", NULL, COLUMN_TEXT},
+        {"closed_by", NULL, COLUMN_TEXT},
         {0}};
     struct listing l;
     listing_open(&l, writer, NULL, json, columns);
@@ -524,6 +525,7 @@ void cluster_view_print(const struct cluster_view *view,
         list_text(&l, info->cluster_id);
         list_text(&l, info->version);
         list_text(&l, node->error.message);
+        list_text(&l, info->closed_by);
     }
     listing_close(&l);
 }

@@ -148,8 +148,7 @@ static void flush(uv_prepare_t *prepare)
         transport_flush(d->transport);
         again = server_flush(d->server);
     }
-    overview_set_leader(&d->overview, replica_leader(d->replica),
-                        replica_term(d->replica), uv_now(&d->loop));
+    daemon_status_note(d);
     arm_deadline(d, again);
     if (!nap_if_due(d, measure_iteration(d))) {
         yield_if_due(d);
@@ -171,6 +170,7 @@ static void frame_received(void *ctx, uint64_t from, void *block, uint32_t size)
 {
     struct daemon *d = ctx;
 
+    overview_hear(&d->overview, from, uv_now(&d->loop));
     service_hold(d->service);
     replica_receive(d->replica, from, block, size);
     service_release(d->service);

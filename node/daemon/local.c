@@ -121,6 +121,7 @@ static void fill_process(struct daemon *d, uint64_t leader,
     p->loop_stall_us_max = d->iteration_us_max;
     p->loop_cpu_us_max = d->iteration_cpu_us_max;
     p->loop_us = &d->iteration_us;
+    p->source = d->source;
     p->n_log_backups = snapshots_backup_readers(replica_snapshots(d->replica));
     p->log_backup_ms =
         snapshots_backup_stored_ms(replica_snapshots(d->replica));

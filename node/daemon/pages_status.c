@@ -112,6 +112,21 @@ static void update(struct daemon *d, struct buffer *json)
     service_describe(d->service, &process, updated, &u);
 }
 
+void daemon_status_note(struct daemon *d)
+{
+    struct machine *machine = replica_machine(d->replica);
+    uint64_t leader = replica_leader(d->replica), now_ms = uv_now(&d->loop);
+
+    overview_set_leader(&d->overview, leader, replica_term(d->replica), now_ms);
+    if (replica_is_leader(d->replica)) {
+        overview_hear(&d->overview, leader, now_ms);
+    }
+    if (machine_is_committed(machine)) {
+        d->source = store_source(machine_store(machine));
+    }
+    gateways_set_restored(service_core(d->service), d->self.restored_ms);
+}
+
 /* ---- peers ---- */
 
 void daemon_summary_send(struct daemon *d)

@@ -120,6 +120,7 @@ struct daemon {
     uint64_t peers_version; /* replica_members_version at the last one */
     struct overview overview;
     uint64_t summary_due_ms;
+    enum store_source source; /* when the store was last readable */
 };
 
 /* io.c */
@@ -174,6 +175,8 @@ const char *daemon_unready(struct daemon *d);
 /* Write the status page or its data. Returns false for another path. */
 bool daemon_status_page(struct daemon *d, const char *path,
                         struct http_page *page);
+/* Record the leader and the phase of a move. Call it in each iteration. */
+void daemon_status_note(struct daemon *d);
 /* Send the summary of this node to the peers, and set summary_due_ms. */
 void daemon_summary_send(struct daemon *d);
 /* replica_events.summary */

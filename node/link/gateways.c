@@ -44,7 +44,7 @@ static struct bytes update_own_note(struct core *s)
         uint8_t record[RECORD_BYTES] = {0};
         struct byte_writer w = byte_writer(record, sizeof record);
 
-        if (l->stamp.session != 0 && !l->has_ended) {
+        if ((l->stamp.session != 0 || l->has_served) && !l->has_ended) {
             byte_put_u64(&w, l->stamp.session);
             byte_put_u64(&w, core_now_ms(s) - l->carrier->used_ms);
             byte_put(&w, l->carrier->address, strlen(l->carrier->address));
@@ -56,6 +56,11 @@ static struct bytes update_own_note(struct core *s)
               buffer_size(body) / RECORD_BYTES, RECORD_BYTES, compare_ids);
     }
     return buffer_bytes(body);
+}
+
+void gateways_set_restored(struct core *s, uint64_t restored_ms)
+{
+    s->links->gateways.restored_ms = restored_ms;
 }
 
 void gateways_announce(struct core *s)
@@ -84,42 +89,84 @@ void gateways_close(struct core *s)
     }
 }
 
+/* The number of records in a note; 0 if it is out of date. */
+static size_t n_records(const struct core *s, const struct gateways_note *note)
+{
+    return core_now_ms(s) - note->at_ms < OVERVIEW_SILENT_MS
+               ? buffer_size(&note->body) / RECORD_BYTES
+               : 0;
+}
+
+/* Describe the link of a record in *g, and return when it was last used. */
+static uint64_t read_record(const struct gateways_note *note,
+                            const uint8_t *record, struct overview_gateway *g)
+{
+    struct byte_reader r =
+        byte_reader(record + ID_BYTES, RECORD_BYTES - ID_BYTES);
+    uint64_t idle_ms = byte_get_u64(&r);
+
+    g->state = idle_ms < SILENT_MS ? "connected" : "silent";
+    g->node = note->node;
+    g->address = record[RECORD_BYTES - 1] == '\0'
+                     ? (const char *)byte_get(&r, ADDRESS_BYTES)
+                     : "";
+    return number_excess(note->at_ms, idle_ms);
+}
+
 /* After a failover, two nodes may report a link. The one used last counts. */
 static struct overview_gateway describe(const struct core *s,
                                         const struct stamp_session *session)
 {
+    const struct gateways *all = &s->links->gateways;
     uint64_t left_ms =
         number_excess(session->expire_ms, s->io.clock_ms(s->io.ctx));
-    const char *state = "disconnected", *address = "";
+    struct overview_gateway best = {.session = *session,
+                                    .expires_in_s = left_ms / 1000,
+                                    .state = "disconnected",
+                                    .address = ""};
     uint8_t id[ID_BYTES];
     struct byte_writer w = byte_writer(id, sizeof id);
-    uint64_t best_ms = UINT64_MAX, node = 0;
+    uint64_t best_ms = 0;
 
     byte_put_u64(&w, session->id);
     for (unsigned slot = 0; slot <= PEERS_MAX; slot++) {
-        const struct gateways_note *note = &s->links->gateways.notes[slot];
-        uint64_t age_ms = core_now_ms(s) - note->at_ms, idle_ms;
-        size_t n = buffer_size(&note->body) / RECORD_BYTES;
-        const uint8_t *record = n > 0 && age_ms < OVERVIEW_SILENT_MS
-                                    ? bsearch(id, buffer_data(&note->body), n,
-                                              RECORD_BYTES, compare_ids)
-                                    : NULL;
-        struct byte_reader r;
+        const struct gateways_note *note = &all->notes[slot];
+        size_t n = n_records(s, note);
+        const uint8_t *record = n > 0 ? bsearch(id, buffer_data(&note->body), n,
+                                                RECORD_BYTES, compare_ids)
+                                      : NULL;
+        struct overview_gateway g = best;
+        uint64_t used_ms = record != NULL ? read_record(note, record, &g) : 0;
 
-        if (record == NULL || record[RECORD_BYTES - 1] != '\0') {
-            continue;
-        }
-        r = byte_reader(record + ID_BYTES, RECORD_BYTES - ID_BYTES);
-        idle_ms = byte_get_u64(&r);
-        if (idle_ms + age_ms < best_ms) {
-            best_ms = idle_ms + age_ms;
-            state = idle_ms < SILENT_MS ? "connected" : "silent";
-            node = note->node;
-            address = (const char *)byte_get(&r, ADDRESS_BYTES);
+        if (record != NULL && used_ms >= best_ms) {
+            best_ms = used_ms;
+            best = g;
         }
     }
-    return (struct overview_gateway){*session, left_ms / 1000, state, address,
-                                     node};
+    best.is_restored =
+        best.node == 0 && session->expire_ms < all->restored_ms + STAMP_KEEP_MS;
+    return best;
+}
+
+/* The records without a session are the first of their note. */
+static size_t list_readers(const struct core *s,
+                           const struct gateways_note *note,
+                           gateways_put_cb *put, struct buffer *out)
+{
+    static const uint8_t no_id[ID_BYTES];
+    size_t n = 0;
+
+    for (; n < n_records(s, note); n++) {
+        const uint8_t *record = buffer_data(&note->body) + n * RECORD_BYTES;
+        struct overview_gateway g = {.session.user = bytes_of("")};
+
+        if (compare_ids(record, no_id) != 0) {
+            break;
+        }
+        (void)read_record(note, record, &g);
+        put(out, &g);
+    }
+    return n;
 }
 
 size_t gateways_list(struct core *s, gateways_put_cb *put, struct buffer *out)
@@ -133,6 +180,9 @@ size_t gateways_list(struct core *s, gateways_put_cb *put, struct buffer *out)
 
         put(out, &g);
     }
+    for (unsigned slot = 0; slot <= PEERS_MAX; slot++) {
+        n += list_readers(s, &s->links->gateways.notes[slot], put, out);
+    }
     return n;
 }
 
@@ -142,14 +192,15 @@ static void put_line(struct buffer *out, const struct overview_gateway *g)
 {
     char line[256 + ADDRESS_BYTES + USER_NAME_MAX];
 
-    /* With the precision 0, the node 0 is an empty text. */
-    (void)snprintf(line, sizeof line,
-                   "id=%016" PRIx64
-                   " state=%s address=%s node_id=%.0llu replies=%" PRIu64
-                   " bytes=%" PRIu64 " expires_in_s=%" PRIu64 " user=%.*s",
-                   g->session.id, g->state, g->address, member_number(g->node),
-                   g->session.n_replies, g->session.bytes, g->expires_in_s,
-                   (int)g->session.user.size, g->session.user.data);
+    /* With the precision 0, the number 0 is an empty text. */
+    (void)snprintf(
+        line, sizeof line,
+        "id=%.*" PRIx64 " state=%s address=%s node_id=%.0llu replies=%" PRIu64
+        " bytes=%" PRIu64 " expires_in_s=%" PRIu64 " restored=%d user=%.*s",
+        g->session.id != 0 ? ID_DIGITS : 0, g->session.id, g->state, g->address,
+        member_number(g->node), g->session.n_replies, g->session.bytes,
+        g->expires_in_s, g->is_restored, (int)g->session.user.size,
+        g->session.user.data);
     resp_text(out, line);
 }
 

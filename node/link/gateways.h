@@ -5,6 +5,7 @@
  * each. So every node sends its links to its peers, in the note PEERS_GATEWAYS.
  * The body has one record for each link, in the order of memcmp:
  *   u64 session | u64 ms since its last frame | 80 bytes: address, then NULs
+ * The session is 0 if the clients of the link have only read.
  *
  * Thread: the loop. */
 #ifndef NODE_LINK_GATEWAYS_H
@@ -21,11 +22,14 @@ struct gateways {
         uint64_t node, at_ms;
         struct buffer body;
     } notes[PEERS_MAX + 1];
+    uint64_t restored_ms;
 };
 
 /* Takes CONCORDKV, and passes other subcommands to operator_handler. */
 extern const struct handler gateways_handler;
 
+/* Set when the cluster was restored, by the wall clock; 0: never. */
+void gateways_set_restored(struct core *s, uint64_t restored_ms);
 /* Send the note. Call it every OVERVIEW_SAMPLE_MS. */
 void gateways_announce(struct core *s);
 /* Keep a copy of a peer's note. */
@@ -36,8 +40,8 @@ void gateways_close(struct core *s);
 /* g is borrowed. */
 typedef void gateways_put_cb(struct buffer *out,
                              const struct overview_gateway *g);
-/* Call `put` for each session, and return their number. The machine must be
- * committed. Visits each stored reply. */
+/* Call `put` for each session and each gateway that has only read, and return
+ * their number. The machine must be committed. Visits each stored reply. */
 size_t gateways_list(struct core *s, gateways_put_cb *put, struct buffer *out);
 
 #endif

@@ -180,6 +180,8 @@ void link_trust(struct link *l, const struct session *session)
 {
     struct bytes name = access_user_name(session);
 
+    l->has_served = l->has_served ||
+                    (session != l->carrier && access_is_authenticated(session));
     if (l->user[0] == '\0' && access_is_authenticated(session)) {
         memcpy(l->user, name.data, name.size);
         l->is_trusted = true;

@@ -41,6 +41,7 @@ struct link {
     struct list_link link;
     struct session *carrier;
     bool is_trusted, is_extended, is_detailed, has_ended;
+    bool has_served; /* a client that has logged in; an idle spare has not */
     uint64_t idle_timeout_ms;        /* of the last LINK_OPTIONS */
     char user[USER_NAME_MAX + 1];    /* of the first login */
     struct stamp stamp;              /* the session and the epoch */

@@ -36,6 +36,10 @@ static void put_server(struct report *r, const struct info_facts *f)
              p->version != NULL ? p->version : "");
     report_number(r, NULL, 1, metric, "Always 1.");
     report_number(r, NULL, p->ready, "ready", "1 if /readyz succeeds.");
+    report_text(r, "closed_by", info_closed_by(p->source));
+    report_number(r, NULL, p->source >= STORE_SOURCE_COPYING, "closed",
+                  "1 while an online restore or a move from Redis makes the "
+                  "cluster refuse writes.");
     report_field(r, "process_id", p->pid);
     report_hex(r, "run_id", p->run_id, INFO_RUN_ID_SIZE);
     report_field(r, "tcp_port", p->port);

@@ -15,6 +15,7 @@
 #include "node/report/cluster.h"
 #include "node/session/stats.h"
 #include "node/session/upgrade.h"
+#include "node/store/source.h"
 #include "util/checksum.h"
 #include "util/file.h"
 
@@ -69,10 +70,11 @@ struct info_process {
     uint64_t disk_free_bytes; /* in data_dir; 0 also if it is unknown */
     uint64_t log_backup_ms;   /* see snapshots_backup_stored_ms */
     unsigned n_log_backups;
-    bool has_diverged;   /* it has halted for this reason */
-    bool has_joined;     /* it was added to an existing cluster */
-    bool is_replacement; /* its number had another data directory before */
-    unsigned n_waiting;  /* nodes that wait to be added */
+    enum store_source source; /* the phase of a move or an online restore */
+    bool has_diverged;        /* it has halted for this reason */
+    bool has_joined;          /* it was added to an existing cluster */
+    bool is_replacement;      /* its number had another data directory before */
+    unsigned n_waiting;       /* nodes that wait to be added */
     struct cluster_member waiting[CLUSTER_MEMBERS_MAX];
     bool connected[CLUSTER_MEMBERS_MAX]; /* of replica_status.servers */
     bool ready;                          /* see daemon_unready */
@@ -81,6 +83,15 @@ struct info_process {
     const struct cluster_facts *cluster;
     const char *data_address; /* of this node, if the face has no data */
 };
+
+/* Why the cluster refuses clients in a phase: "restore", which refuses reads
+ * too, "move", or "none". */
+static inline const char *info_closed_by(enum store_source phase)
+{
+    return phase == STORE_SOURCE_RESTORING ? "restore"
+           : phase >= STORE_SOURCE_COPYING ? "move"
+                                           : "none";
+}
 
 struct info_facts {
     const struct info_process *process;

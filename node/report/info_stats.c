@@ -88,7 +88,8 @@ void info_put_stats(struct report *r, const struct info_facts *f)
                   "Replies -UNKNOWN, -CLUSTERDOWN, and refusals such as -OOM.");
     report_number(r, "clusterdown_replies", s->n_clusterdown,
                   "request_errors_total{reason=\"clusterdown\"}", "");
-    report_number(r, "refused_requests", s->n_refused,
+    report_field(r, "refused_requests", s->n_refused);
+    report_number(r, "refusal_replies", s->n_refusal_replies,
                   "request_errors_total{reason=\"refused\"}", "");
     report_number(r, "total_error_replies", s->n_error_replies,
                   "error_replies_total", "Replies that are errors.");

@@ -53,8 +53,9 @@ static void measure_traffic(struct overview *o, const struct info_facts *f,
 
     n[SUMMARY_writes_per_s] = take_rate(&o->n_writes, s->n_writes, ms);
     n[SUMMARY_reads_per_s] = take_rate(&o->n_reads, s->n_reads, ms);
-    n[SUMMARY_failures_per_s] = take_rate(
-        &o->n_failures, s->n_unknown + s->n_clusterdown + s->n_refused, ms);
+    n[SUMMARY_failures_per_s] =
+        take_rate(&o->n_failures,
+                  s->n_unknown + s->n_clusterdown + s->n_refusal_replies, ms);
     subtract(&o->write_us, f->write_us);
     subtract(&o->read_us, f->read_us);
     n[SUMMARY_write_us_p50] = histogram_quantile(&o->write_us, 0.5);
@@ -193,6 +194,7 @@ void overview_update(struct overview *o, const struct overview_self *self,
 
     o->own.id = f->status->id;
     o->own.heard_ms = now_ms;
+    o->silence_ms_min = f->status->election_timeout_ms / 2;
     describe_state(s, f);
     describe_refusals(o, f, now_ms);
     describe_backup(o, f, SUMMARY_backup_time, f->service->backup_ms);
@@ -232,6 +234,28 @@ int overview_receive(struct overview *o, uint64_t id, struct bytes body,
     return 0;
 }
 
+void overview_hear(struct overview *o, uint64_t id, uint64_t now_ms)
+{
+    if (id != o->leader) {
+        return;
+    }
+    if (now_ms >= o->heard_ms + o->silence_ms_min) {
+        o->silence_begin_ms = o->heard_ms;
+        o->silence_end_ms = now_ms;
+    }
+    o->heard_ms = now_ms;
+}
+
+/* When the leader that is lost now has stopped serving. A silence counts also
+ * if it has just ended: a frozen leader runs for a moment before it learns of
+ * its successor. */
+static uint64_t outage_begin_ms(struct overview *o, uint64_t now_ms)
+{
+    overview_hear(o, o->leader, now_ms);
+    return now_ms < o->silence_end_ms + o->silence_ms_min ? o->silence_begin_ms
+                                                          : now_ms;
+}
+
 void overview_set_leader(struct overview *o, uint64_t leader, uint64_t term,
                          uint64_t now_ms)
 {
@@ -239,19 +263,24 @@ void overview_set_leader(struct overview *o, uint64_t leader, uint64_t term,
     const struct overview_change *last =
         o->n_changes > 0 ? &o->changes[(o->n_changes - 1) % OVERVIEW_CHANGES]
                          : &none;
+    bool is_change =
+        leader == 0 || leader != last->leader || term != last->term;
 
-    if (leader == 0) {
-        o->lost_ms = o->lost_ms != 0 ? o->lost_ms : now_ms;
+    if (is_change && o->lost_ms == 0) {
+        o->lost_ms = o->leader != 0 ? outage_begin_ms(o, now_ms) : now_ms;
+    }
+    o->leader = leader;
+    if (leader == 0 || o->lost_ms == 0) {
         return;
     }
-    if (leader != last->leader || term != last->term) {
+    if (is_change) {
         const struct overview_change change = {
-            now_ms, term, leader, last->leader,
-            o->lost_ms != 0 ? now_ms - o->lost_ms : 0};
+            now_ms, term, leader, last->leader, now_ms - o->lost_ms};
 
         o->changes[o->n_changes++ % OVERVIEW_CHANGES] = change;
     }
-    o->lost_ms = 0;
+    o->lost_ms = o->silence_end_ms = 0;
+    o->heard_ms = now_ms;
 }
 
 /* ---- JSON ---- */
@@ -413,7 +442,14 @@ static void put_history(struct buffer *b, const struct overview *o,
 
 void overview_put_gateway(struct buffer *b, const struct overview_gateway *g)
 {
-    buffer_printf(b, "{\"id_prefix\":\"%04" PRIx64 "\",", g->session.id >> 48);
+    char prefix[8] = "";
+
+    if (g->session.id != 0) {
+        snprintf(prefix, sizeof prefix, "%04" PRIx64, g->session.id >> 48);
+    }
+    buffer_printf(b, "{");
+    put_text(b, "id_prefix", prefix);
+    put_number(b, "restored", g->is_restored);
     put_text(b, "state", g->state);
     put_text(b, "address", g->address);
     put_id(b, "node", g->node);
@@ -433,6 +469,9 @@ void overview_json(const struct overview *o, const struct overview_self *self,
     put_text(text, "share", self->share);
     put_id(text, "node", st->id);
     put_text(text, "state", self->unready != NULL ? self->unready : "ready");
+    if (f->process->source >= STORE_SOURCE_COPYING) {
+        put_text(text, "closed_by", info_closed_by(f->process->source));
+    }
     put_id(text, "leader", st->leader_id);
     put_number(text, "term", st->term);
     if (o->lost_ms != 0) {

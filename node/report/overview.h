@@ -32,7 +32,8 @@ struct overview_change {
     /* The new and the previous leader; `before` is 0 for the first leader that
      * this node has seen. */
     uint64_t leader, before;
-    uint64_t gap_ms; /* how long this node knew no leader before the change */
+    /* How long this node had no leader before the change, or a silent one. */
+    uint64_t gap_ms;
 };
 
 struct overview {
@@ -53,13 +54,20 @@ struct overview {
     uint64_t n_samples;
     struct overview_change changes[OVERVIEW_CHANGES];
     uint64_t n_changes;
-    /* Since when this node knows no leader; 0: it knows a leader. */
+    /* Since when this node has no leader, with the silence before its loss; 0:
+     * it knows a leader. */
     uint64_t lost_ms;
+    /* The leader and when it was last heard, and its last silence of at least
+     * silence_ms_min. Shorter ones are the pauses between its heartbeats. */
+    uint64_t leader, heard_ms;
+    uint64_t silence_begin_ms, silence_end_ms, silence_ms_min;
 };
 
 struct overview_gateway {
-    struct stamp_session session;
+    struct stamp_session session; /* id 0: the gateway has only read */
     uint64_t expires_in_s;
+    /* The session is from a backup, and no gateway has used it since. */
+    bool is_restored;
     /* Of its link; without one, address is "" and node is 0. */
     const char *state, *address;
     uint64_t node;
@@ -87,6 +95,8 @@ void overview_update(struct overview *o, const struct overview_self *self,
 /* Keep the summary of a peer. Errors: ERR_PROTOCOL. */
 int overview_receive(struct overview *o, uint64_t id, struct bytes body,
                      uint64_t now_ms);
+/* Record a message of a node. A leader hears itself whenever it runs. */
+void overview_hear(struct overview *o, uint64_t id, uint64_t now_ms);
 /* Record the leader (0: none), if it or its term has changed. */
 void overview_set_leader(struct overview *o, uint64_t leader, uint64_t term,
                          uint64_t now_ms);

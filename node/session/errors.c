@@ -24,12 +24,36 @@ static void get_prefix(struct bytes error, char out[ERROR_PREFIX_MAX + 1])
     memcpy(out, "ERR", sizeof "ERR");
 }
 
+/* Whether the state of the cluster has caused an error, and not the request.
+ * Timeouts have counters of their own. */
+static bool is_refusal(struct bytes error)
+{
+    static const char *const starts[] = {
+        "-BUSY ",
+        "-LOADING ",
+        "-NOSPACE ",
+        "-OOM ",
+        "-READONLY ",
+        "-TRYAGAIN ",
+        "-EXECABORT Transaction discarded because of: OOM ",
+        "-CLUSTERDOWN the leader has not taken ",
+        "-ERR the write was refused"};
+
+    for (size_t i = 0; i < sizeof starts / sizeof *starts; i++) {
+        if (bytes_starts(error, bytes_of(starts[i]))) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void errors_count(struct service_stats *stats, struct bytes error)
 {
     char prefix[ERROR_PREFIX_MAX + 1] = "";
     unsigned i = 0;
 
     stats->n_error_replies++;
+    stats->n_refusal_replies += is_refusal(error);
     get_prefix(error, prefix);
     while (i < stats->n_error_kinds &&
            strcmp(stats->error_kinds[i].prefix, prefix) != 0) {
@@ -60,8 +84,9 @@ void errors_count_exec(struct service_stats *stats, struct bytes reply)
 
 void errors_count_call(struct service_calls *calls, struct bytes error)
 {
-    static const char *const refusals[] = {"BUSY",    "CLUSTERDOWN", "MOVED",
-                                           "NOSPACE", "OOM",         "STALE"};
+    static const char *const refusals[] = {"BUSY",     "CLUSTERDOWN", "LOADING",
+                                           "MOVED",    "NOSPACE",     "OOM",
+                                           "READONLY", "STALE"};
     char prefix[ERROR_PREFIX_MAX + 1];
 
     get_prefix(error, prefix);

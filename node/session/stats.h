@@ -33,6 +33,9 @@ struct service_stats {
     uint64_t n_commands, n_reads, n_writes, n_forwarded, n_retried;
     uint64_t n_unknown, n_clusterdown, n_refused;
     uint64_t n_error_replies;
+    /* Those that refuse a valid request, such as -OOM. Unlike n_refused, this
+     * counts only replies to clients of this node, and all of them. */
+    uint64_t n_refusal_replies;
     /* Error replies that report a reached limit, for each limit. */
     uint64_t n_limited[N_LIMITS];
     uint64_t n_denied_auth, n_denied_command, n_denied_key, n_denied_channel;

@@ -334,7 +334,8 @@ class Outages(Case):
         self.assertIsNone(c.call('GET', 'n'))
         self.relay.passes = False
         c.send(['INCR', 'n'])
-        until(lambda: len(self.node.call('CONCORDKV', 'GATEWAY', 'LIST')) == 2)
+        until(lambda: sum(not line.startswith('id= ')
+                          for line in self.node.call('CONCORDKV', 'GATEWAY', 'LIST')) == 2)
         self.relay.cut()
         self.assertEqual(c.receive(), 1)
         self.assertEqual(len(self.node.call('CONCORDKV', 'GATEWAY', 'LIST')), 2)

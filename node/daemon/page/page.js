@@ -8,6 +8,7 @@ const GAP_MS = 3000; // a line is interrupted where samples are further apart
 const SPAN_MS = 3e5; // of the charts
 const CHANGES_MAX = 12, GATEWAYS_MAX = 100;
 const RECENT_CHANGE_MS = 36e5, RECENT_REFUSAL_S = 60; // the banner mentions them
+const RECENT_SAMPLES = 5; // the banner mentions their failures
 const CLOCK_TOLERANCE_MS = 500;
 // By enum oom_stage.
 const REFUSED = ['', 'pushes to large queues', 'ordinary writes', 'writes after a pop too', 'to hand out jobs', 'all new data'];
@@ -142,19 +143,20 @@ function hashCell(m) {
 }
 
 // Those that need attention come first.
-function drawGateways(gateways) {
+function drawGateways(sessions) {
   const isUp = g => g.state === 'connected';
+  const gateways = sessions.filter(g => !g.restored); // those belong to the cluster of the backup
   const shown = [...gateways].sort((a, b) => isUp(a) - isUp(b)).slice(0, GATEWAYS_MAX);
   byId('gateways-card').hidden = !gateways.length;
   fill(byId('gateways-count'), [`${count(gateways.filter(isUp).length)} of ${count(gateways.length)} connected`]);
   table('gateways', shown, [
-    ['Session', '', g => `${g.id_prefix}…`],
+    ['Session', '', g => g.id_prefix ? `${g.id_prefix}…` : 'only reads'],
     ['State', '', g => badge(isUp(g) ? 'good' : 'warn', g.state)],
     ['Address', '', g => g.address || '–'],
     ['Uses', '', g => g.node ? `node ${g.node}` : '–'],
     ['Stored replies', 'number', g => count(g.replies)],
     ['Size', 'number', g => bytes(g.bytes)],
-    ['Expires in', 'number', g => isUp(g) ? '–' : duration(g.expires_in_s * 1000)]]);
+    ['Expires in', 'number', g => isUp(g) || !g.id_prefix ? '–' : duration(g.expires_in_s * 1000)]]);
 }
 
 function drawTables() {
@@ -270,8 +272,15 @@ function verdict() {
   if (hashTile()[1] === 'differ') {
     return ['bad', 'Members have different data.', 'See "Diverged nodes" in docs/MONITORING.md.'];
   }
+  if (data.closed_by === 'restore') {
+    return ['bad', 'Closed for a restore.', 'Reads and writes are refused until "concordctl restore --online" has finished. ',
+      `If it has stopped, run it again. ${away}`];
+  }
   if (full.length > 0) {
     return ['bad', 'A disk is full.', `${capital(names(full))} cannot append to the log. ${away}`];
+  }
+  if (data.closed_by === 'move') {
+    return ['warn', 'Moving from Redis.', `Writes are refused until "concordctl import" ends the move with --finish or --abort. ${away}`];
   }
   if (absent.some(m => m.id === change?.before)) {
     return ['warn', `Node ${data.leader} took over from node ${change.before} at ${clock(answeredAt - change.age_ms)}.`, away];
@@ -284,6 +293,9 @@ function verdict() {
   }
   if (refusal?.age_s < RECENT_REFUSAL_S) {
     return ['warn', 'Requests were refused.', `They reached the limit "${refusal.limit}"; see docs/LIMITS.md.`];
+  }
+  if (data.history.failures_per_s.slice(-RECENT_SAMPLES).some(Boolean)) {
+    return ['warn', 'Requests fail.', 'INFO errorstats names the errors; see "Clients get errors" in docs/TROUBLESHOOTING.md.'];
   }
   const isNew = change?.before && change.before !== change.leader && change.age_ms < RECENT_CHANGE_MS;
   return ['good', 'Healthy.', `All members are ready, and node ${data.leader} leads.`,

@@ -37,6 +37,7 @@ static int setup(void **state)
                                      .leader_id = 2,
                                      .commit_index = 100,
                                      .applied_index = 100,
+                                     .election_timeout_ms = 300,
                                      .n_servers = 3};
     process = (struct info_process){.version = "1", .connected = {false, true}};
     self = (struct overview_self){
@@ -130,12 +131,44 @@ static void test_overview_lag_is_the_leaders_if_it_knows(void **state)
     assert_true(shows("'state':'unreachable','lag':35"));
 }
 
+/* The heartbeats of a node. */
+static void hear(uint64_t id, uint64_t first_ms, uint64_t last_ms)
+{
+    for (uint64_t ms = first_ms; ms <= last_ms; ms += 100) {
+        overview_hear(&o, id, ms);
+    }
+}
+
+static void test_overview_change_includes_the_leaders_silence(void **state)
+{
+    (void)state;
+    overview_set_leader(&o, 2, 1, 1000);
+    hear(2, 1000, 1500);
+    hear(3, 1000, 1800);
+    overview_set_leader(&o, 0, 1, 1800);
+    overview_set_leader(&o, 3, 2, 1805);
+    assert_true(shows("'before':'2','gap_ms':305}"));
+    /* The successor may be known before the loss. */
+    overview_set_leader(&o, 1, 3, 2205);
+    assert_true(shows("'before':'3','gap_ms':400}"));
+    /* This node was frozen as leader, and runs once more. */
+    overview_hear(&o, 1, 3205);
+    overview_set_leader(&o, 2, 4, 3206);
+    assert_true(shows("'before':'1','gap_ms':1001}"));
+    /* A silence that is over is no part of a later change. */
+    hear(2, 4000, 4500);
+    overview_set_leader(&o, 3, 5, 4550);
+    assert_true(shows("'before':'2','gap_ms':0}"));
+}
+
 static void test_overview_change_has_the_time_without_leader(void **state)
 {
     (void)state;
     overview_set_leader(&o, 2, 1, 1000);
+    hear(2, 1000, 2000);
     overview_set_leader(&o, 0, 1, 2000);
     overview_set_leader(&o, 2, 1, 2500); /* no change */
+    hear(2, 2500, 2900);
     overview_set_leader(&o, 0, 1, 3000);
     overview_set_leader(&o, 0, 2, 3005);
     assert_true(shows("'leaderless_ms':2000"));
@@ -245,6 +278,7 @@ int main(void)
         TEST(test_overview_sample_has_only_present_members),
         TEST(test_overview_lag_is_the_leaders_if_it_knows),
         TEST(test_overview_change_has_the_time_without_leader),
+        TEST(test_overview_change_includes_the_leaders_silence),
         TEST(test_overview_when_full_drops_the_oldest),
         TEST(test_overview_texts_of_a_peer_are_escaped),
         TEST(test_summary_of_other_release_is_read),

@@ -1,0 +1,91 @@
+#!/usr/bin/env python3
+"""INFO, the metrics, the page's data, status and doctor report what a client experiences.
+Arguments: concordctl concordkv."""
+import json
+import re
+import unittest
+
+from testbed import Cluster, Ctl, Gateway, Refusal, take_programs, until
+
+CTL, PROGRAM = take_programs()
+
+
+def page(node):
+    return json.loads(node.page('/status.json')[2])
+
+
+def metric(node, name):
+    return float(re.search(f'^concordkv_{re.escape(name)} (.*)', node.page('/metrics')[2], re.M)[1])
+
+
+def findings(cluster, check):
+    report = json.loads(cluster.ctl.run('doctor -o json', code=3).stdout)
+    return [f'{f["problem"]}; {f["advice"]}' for f in report['findings'] if f['check'] == check]
+
+
+class Views(unittest.TestCase):
+    def start(self, n, *options):
+        return self.enterContext(Cluster(CTL, PROGRAM, n, *options)).start()
+
+    def assert_closed(self, c, cause, error):
+        node = c.nodes[0]
+        node.call('CONFIG', 'RESETSTAT')
+        for _ in range(3):
+            self.assertRaisesRegex(Refusal, f'^{error}', node.call, 'SET', 'k', 'v')
+        self.assertEqual(metric(node, 'request_errors_total{reason="refused"}'), 3)
+        self.assertEqual((page(node)['closed_by'], metric(node, 'closed')), (cause, 1))
+        status = c.ctl.run('status -o json')
+        self.assertEqual(json.loads(status.stdout)[0]['closed_by'], cause)
+        self.assertRegex(status.stderr, f'are refused .*{cause}')
+        self.assertEqual(len(findings(c, cause)), 1)
+        self.assertEqual(node.page('/readyz')[0], 200)  # the tool must still reach the node
+
+    def test_unfinished_restore_and_move_are_reported(self):
+        c = self.start(1)
+        node = c.nodes[0]
+        node.call('IMPORT', 'RESTORE', 0, 7, 1, 0)
+        self.assert_closed(c, 'restore', 'LOADING')
+        node.call('IMPORT', 'DROP', 7)
+        self.assertNotIn('closed_by', page(node))
+        self.assertEqual((c.ctl.run('status').stderr, metric(node, 'closed')), ('', 0))
+        node.call('IMPORT', 'BEGIN', 7, 8)
+        self.assert_closed(c, 'move', 'READONLY')
+        until(lambda: any(page(node)['history']['failures_per_s']) or
+              self.assertRaises(Refusal, node.call, 'DEL', 'k'), 'the chart has failures')
+
+    def test_refusal_counts_once_on_the_node_of_its_client(self):
+        c = self.start(2, '--election-timeout-ms', '2s')
+        leader = c.leader()
+        follower, = (node for node in c.nodes if node is not leader)
+        leader.call('SETRANGE', 'ballast', 4000000, 'x')
+        c.ctl('config set memory-max 1m')
+        for words in ['SET', 'k', 'v'], ['EVAL', 'return redis.call("SET", "k", "v")', 0]:
+            self.assertRaisesRegex(Refusal, '^OOM', follower.call, *words)
+        self.assertRaisesRegex(Refusal, '^WRONGTYPE', follower.call, 'LLEN', 'ballast')
+        self.assertEqual([metric(node, 'request_errors_total{reason="refused"}')
+                          for node in (leader, follower)], [0, 2])
+
+    def test_restored_session_is_no_finding_and_a_reader_is_listed(self):
+        old = self.start(1)
+        Gateway(old).call('SET', 'k', 'v')
+        old.ctl('backup', old.dir / 'backup')
+        c = self.enterContext(Cluster(CTL, PROGRAM, 1))
+        node = c.nodes[0]
+        Ctl(CTL)('restore --cluster-name concordkv', old.dir / 'backup', '--data-dir', node.dir,
+                 '--initial-cluster', f'1={node.peer}')
+        gateway = Gateway(c.start())
+
+        def listed():
+            return sorted((g['state'], g['restored'], g['id'] is not None)
+                          for g in json.loads(c.ctl('gateway list -o json')))
+        self.assertEqual(gateway.call('GET', 'k'), 'v')
+        self.assertEqual(listed(), [('connected', 0, False), ('disconnected', 1, True)])
+        self.assertEqual([g['restored'] for g in page(node)['gateways']], [1, 0])
+        self.assertEqual(findings(c, 'gateways'), [])
+        gateway.call('SET', 'k', 'w')
+        self.assertEqual(listed(), [('connected', 0, True), ('disconnected', 1, True)])
+        gateway.kill()
+        until(lambda: findings(c, 'gateways'), 'a gateway of this cluster has died')
+
+
+unittest.main()
