@@ -2,9 +2,16 @@
  * XSETID. */
 #include "node/command/stream_command.h"
 
+#include "util/number.h"
+
 /* The most entries that trimming with `~` removes if LIMIT is not given.
  * Removing this many is fast enough to need no pause for heartbeats. */
 enum { TRIM_DEFAULT_LIMIT = 10000 };
+/* With ACKED and a limit, trimming skips pending entries in at most LIMIT
+ * steps, or TRIM_SKIPS_MIN if that is more. The first TRIM_SINGLE_SKIPS steps
+ * skip one entry each, and the others a run; see count_run. These numbers are
+ * part of the meaning of log entries. */
+enum { TRIM_SKIPS_MIN = 1000, TRIM_SINGLE_SKIPS = 100 };
 
 /* The arguments of XADD or XTRIM. */
 struct add_args {
@@ -138,14 +145,15 @@ bool command_check_no_rule(const struct command *c, uint32_t argc,
            parse_options(argc, argv, c->code == COMMAND_CODE_XADD, &a, reply);
 }
 
-/* Apply the rule to all groups. Returns whether the entry may be deleted. */
+/* Apply the rule to all groups. Returns whether the entry may be deleted; if
+ * not, *g is a group that needs it. */
 static bool release_entry(struct command_env *env, struct stream *s,
-                          struct bytes rule, struct stream_id id)
+                          struct bytes rule, struct stream_id id,
+                          struct stream_group *g)
 {
     bool removes = command_is(rule, "DELREF");
     struct stream_pending pending;
     struct stream_iter it;
-    struct stream_group g;
 
     if (!removes && !command_is(rule, "ACKED")) {
         return true;
@@ -153,16 +161,58 @@ static bool release_entry(struct command_env *env, struct stream *s,
     /* A removal ends an iterator, but does not change the ranks of groups. */
     for (struct stream_range r = stream_groups(s); r.n > 0; r.rank++, r.n--) {
         stream_seek(&it, s, r, false);
-        (void)stream_next_group(&it, &g);
+        (void)stream_next_group(&it, g);
         command_did_work(env, COMMAND_WORK_SEARCH);
         if (removes) {
-            (void)stream_remove_pending(s, &g, id);
-        } else if (stream_id_compare(g.last_id, id) < 0 ||
-                   stream_get_pending(s, &g, id, &pending)) {
+            (void)stream_remove_pending(s, g, id);
+        } else if (stream_id_compare(g->last_id, id) < 0 ||
+                   stream_get_pending(s, g, id, &pending)) {
             return false;
         }
     }
     return true;
+}
+
+/* Whether both ranges have the same id at this offset. */
+static bool ids_match(struct stream *s, struct stream_range entries,
+                      struct stream_range pendings, uint64_t offset)
+{
+    struct stream_pending p;
+    struct stream_entry e;
+    struct stream_iter it;
+
+    if (offset >= entries.n || offset >= pendings.n) {
+        return false;
+    }
+    stream_seek(&it, s, (struct stream_range){pendings.rank + offset, 1, false},
+                false);
+    (void)stream_next_pending(&it, &p);
+    stream_seek(&it, s, (struct stream_range){entries.rank + offset, 1, false},
+                false);
+    return stream_next_entry(&it, &e) && stream_id_compare(e.id, p.id) == 0;
+}
+
+/* The number of entries at the start of a range that are all pending in g, as
+ * the first one is. This compares only O(log n) ids. So for each pending id
+ * whose entry is deleted, the run can include one entry that is not pending. */
+static uint64_t count_run(struct command_env *env, struct stream *s,
+                          const struct stream_group *g, struct stream_id first,
+                          struct stream_range entries)
+{
+    struct stream_range pendings =
+        stream_pendings(s, g, 0, first, STREAM_ID_MAX);
+    uint64_t last = 0;
+
+    for (uint64_t step = 1; step > 0;) {
+        command_did_work(env, COMMAND_WORK_SEARCH);
+        if (ids_match(s, entries, pendings, last + step)) {
+            last += step;
+            step *= 2;
+        } else {
+            step /= 2;
+        }
+    }
+    return last + 1;
 }
 
 /* Remove the n_max oldest entries that the rule releases. Returns their number.
@@ -174,7 +224,11 @@ static uint64_t trim_by_rule(struct command_env *env, struct stream *s,
     struct stream_iter it;
     struct stream_entry e;
     struct stream_group g;
-    uint64_t n = 0;
+    bool is_bounded = a->limit > 0 && command_since(env, LEVEL_7);
+    uint64_t n_skips_max = is_bounded
+                               ? number_max((uint64_t)a->limit, TRIM_SKIPS_MIN)
+                               : UINT64_MAX;
+    uint64_t n = 0, n_skips = 0;
 
     /* Stop where the slowest group is, instead of visiting its backlog. */
     stream_seek(&it, s, stream_groups(s), false);
@@ -182,17 +236,23 @@ static uint64_t trim_by_rule(struct command_env *env, struct stream *s,
         last = stream_id_compare(g.last_id, last) < 0 ? g.last_id : last;
     }
     for (struct stream_range r = stream_entries(s, STREAM_ID_MIN, last);
-         r.n > 0 && n < n_max; r.n--) {
+         r.n > 0 && n < n_max && n_skips < n_skips_max;) {
         stream_seek(&it, s, r, false);
         if (!stream_next_entry(&it, &e) ||
             (a->trim == TRIM_MINID &&
              stream_id_compare(e.id, a->id_min) >= 0)) {
             break;
         }
-        if (release_entry(env, s, a->rule, e.id)) {
+        if (release_entry(env, s, a->rule, e.id, &g)) {
             n += stream_delete(s, e.id);
+            r.n--;
         } else {
-            r.rank++;
+            uint64_t n_kept = ++n_skips > TRIM_SINGLE_SKIPS && is_bounded
+                                  ? count_run(env, s, &g, e.id, r)
+                                  : 1;
+
+            r.rank += n_kept;
+            r.n -= n_kept;
         }
     }
     s->max_deleted_id = max_deleted_id; /* as in Redis */
@@ -412,7 +472,7 @@ void command_xdelex(struct command_env *env, uint32_t argc,
 {
     bool acks = command_is(argv[0], "XACKDEL"), exists, has_deleted = false;
     size_t start = buffer_size(reply), end;
-    struct stream_group g;
+    struct stream_group g, holder;
     struct deletion d;
     struct stream s;
 
@@ -431,7 +491,7 @@ void command_xdelex(struct command_env *env, uint32_t argc,
         if (!exists || !stream_scan_id(d.ids[i], 0, &id) ||
             (acks && !stream_remove_pending(&s, &g, id))) {
             resp_integer(reply, NOT_FOUND);
-        } else if (!release_entry(env, &s, d.rule, id)) {
+        } else if (!release_entry(env, &s, d.rule, id, &holder)) {
             resp_integer(reply, STILL_NEEDED);
         } else {
             bool existed = stream_delete(&s, id);

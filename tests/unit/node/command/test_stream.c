@@ -1,5 +1,6 @@
 /* Streams: the stored form, the clock, limits, and long removals. Their replies
  * are in tests/conformance/stream.txt. */
+#include "node/command/elements.h"
 #include "node/command/proposal.h"
 #include "node/command/stream.h"
 #include "tests/lib/line.h"
@@ -267,6 +268,91 @@ static void test_stream_only_growth_is_refused_above_memory_limit(void **state)
     }
 }
 
+/* Make each of the entries first..last pending whose distance from the first is
+ * a multiple of `step`. The group has read all entries. */
+static void hold(struct fixture *f, const char *group, uint64_t first,
+                 uint64_t last, uint64_t step)
+{
+    struct stream_consumer consumer;
+    struct stream_group g;
+    struct stream s;
+
+    open_stream(f, &s);
+    (void)stream_get_group(&s, bytes_of(group), &g);
+    g.last_id = s.last_id;
+    stream_put_group(&s, &g);
+    (void)stream_get_consumer(&s, &g, bytes_of("c"), &consumer);
+    stream_put_consumer(&s, &g, &consumer);
+    for (uint64_t i = first; i <= last; i += step) {
+        (void)stream_put_pending(
+            &s, &g,
+            &(struct stream_pending){{i, 0}, consumer.number, NOW_MS, 1});
+    }
+    assert_int_equal(stream_save(&s), 0);
+}
+
+/* Returns the number of searches that the command has counted. */
+static uint64_t check_searches(struct fixture *f, const char *line,
+                               const char *want)
+{
+    f->env.n_work = 0;
+    check(f, line, want);
+    return f->env.n_work / COMMAND_WORK_SEARCH;
+}
+
+static void test_stream_limited_trim_skips_a_backlog_at_once(void **state)
+{
+    static const char trim[] = "XTRIM s MAXLEN ~ 0 LIMIT 2 ACKED";
+    struct fixture *f = *state;
+
+    fill(f, 20000);
+    hold(f, "g", 1, 20000, 1);
+    use_level(f, LEVEL_6);
+    assert_true(check_searches(f, trim, ":0\r\n") >= 20000);
+    use_level(f, LEVEL_7);
+    assert_in_range(check_searches(f, trim, ":0\r\n"), 1, 200);
+    check(f, "XACK s g 5000 17001 17002 20000", ":4\r\n");
+    assert_in_range(check_searches(f, trim, ":2\r\n"), 1, 300);
+    check(f, "XTRIM s MINID ~ 20000 ACKED", ":1\r\n");
+    check(f, "XADD s ACKED MAXLEN ~ 0 20001 f v", "$7\r\n20001-0\r\n");
+    check(f, "XRANGE s 20000 20000", "*0\r\n");
+    check(f, "XLEN s", ":19997\r\n");
+}
+
+/* No two neighbors are pending in the same group. */
+static void test_stream_limited_trim_stops_after_its_skips(void **state)
+{
+    struct fixture *f = *state;
+
+    fill(f, 1005);
+    hold(f, "g", 1, 1000, 2);
+    hold(f, "h", 2, 1000, 2);
+    use_level(f, LEVEL_6);
+    check(f, "XTRIM s MAXLEN ~ 0 LIMIT 1 ACKED", ":1\r\n");
+    use_level(f, LEVEL_7);
+    check(f, "XTRIM s MAXLEN ~ 0 LIMIT 1000 ACKED", ":0\r\n");
+    check(f, "XTRIM s MINID ~ 1003 LIMIT 1001 ACKED", ":1\r\n");
+    check(f, "XTRIM s MINID ~ 1004 LIMIT 0 ACKED", ":1\r\n");
+    check(f, "XTRIM s MINID 1005 ACKED", ":1\r\n");
+    check(f, "XACK s g 1", ":1\r\n");
+    check(f, "XTRIM s MAXLEN ~ 0 LIMIT 2 ACKED", ":2\r\n");
+}
+
+/* The pending id of a deleted entry shifts the ranks that a run compares. */
+static void test_stream_limited_trim_keeps_all_pending_entries(void **state)
+{
+    struct fixture *f = *state;
+
+    fill(f, 1000);
+    hold(f, "g", 1, 1000, 1);
+    use_level(f, LEVEL_7);
+    check(f, "XDEL s 3 300 700", ":3\r\n");
+    check(f, "XACK s g 2 301 500 999", ":4\r\n");
+    check(f, "XTRIM s MAXLEN ~ 0 ACKED", ":2\r\n"); /* 2 and 999 */
+    check(f, "XTRIM s MAXLEN 0 ACKED", ":2\r\n");
+    check(f, "XLEN s", ":993\r\n");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -278,6 +364,9 @@ int main(void)
         TEST(test_stream_repeated_key_above_limit_is_omitted),
         TEST(test_stream_large_name_or_entry_is_rejected),
         TEST(test_stream_long_removals_pause_and_leave_nothing),
+        TEST(test_stream_limited_trim_skips_a_backlog_at_once),
+        TEST(test_stream_limited_trim_stops_after_its_skips),
+        TEST(test_stream_limited_trim_keeps_all_pending_entries),
         TEST(test_stream_only_growth_is_refused_above_memory_limit),
     };
 
