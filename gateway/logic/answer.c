@@ -24,6 +24,7 @@ static void answer_single(struct caller *c, struct bytes reply)
     struct call *call = caller_first(c);
     uint64_t index =
         call->queued.state == CALL_SENT ? c->attachment.position : 0;
+    bool is_stored = call->queued.state == CALL_IN_DOUBT;
     bool is_final = call->role == CALL_FINAL;
 
     if (call->role == CALL_RETURN) {
@@ -41,7 +42,7 @@ static void answer_single(struct caller *c, struct bytes reply)
         output_write_reply(c, reply, call->is_write);
     }
     if (!list_is_empty(&c->settings.tracking) && !caller_has_ended(c)) {
-        cached_note(c, call);
+        cached_note(c, call, is_stored);
     }
     if (!settings_note(&c->settings, call, reply, index)) {
         ending_finish(c, "memory");

@@ -49,8 +49,8 @@ void cached_note_key(struct caller *c, struct bytes key)
     }
 }
 
-/* False: out of memory. */
-static bool add_keys(struct caller *c, const struct call *call)
+/* False: some keys are unknown, or there is no memory for them. */
+static bool add_keys(struct caller *c, const struct call *call, bool is_stored)
 {
     struct bytes *argv = malloc(call->argc * sizeof *argv),
                  rest = call_args(call);
@@ -79,10 +79,11 @@ static bool add_keys(struct caller *c, const struct call *call)
     }
     buffer_close(&error);
     free(argv);
-    return is_done;
+    return is_done && !(is_stored && command != NULL &&
+                        (command->flags & COMMAND_TRIAL) != 0);
 }
 
-void cached_note(struct caller *c, const struct call *call)
+void cached_note(struct caller *c, const struct call *call, bool is_stored)
 {
     const struct settings *s = &c->settings;
     bool is_done;
@@ -91,12 +92,12 @@ void cached_note(struct caller *c, const struct call *call)
         (call->role != CALL_PLAIN && call->role != CALL_EXEC)) {
         return;
     }
-    is_done = add_keys(c, call);
+    is_done = add_keys(c, call, is_stored);
     for (const struct call *queued =
              LIST_ITEM(s->transaction.first, struct call, link);
          queued != NULL && call->role == CALL_EXEC;
          queued = call_after(queued)) {
-        is_done &= add_keys(c, queued);
+        is_done &= add_keys(c, queued, is_stored);
     }
     if (!is_done) {
         invalidate(c, NULL);

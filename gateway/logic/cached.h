@@ -9,8 +9,10 @@
 #include "gateway/logic/call.h"
 #include "node/command/tracked.h"
 
-/* Record the keys of a call, after its reply and before settings_note. */
-void cached_note(struct caller *c, const struct call *call);
+/* Record the keys of a call, after its reply and before settings_note. A stored
+ * reply lacks the keys that a script has computed, so the reply to a script is
+ * then followed by the message that invalidates all keys. */
+void cached_note(struct caller *c, const struct call *call, bool is_stored);
 /* Record the key of a LINK_TRACKED. */
 void cached_note_key(struct caller *c, struct bytes key);
 /* Invalidate everything that the client may have cached. */

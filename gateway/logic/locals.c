@@ -9,12 +9,19 @@ static struct call *piece_new(struct bytes text)
     return call_new_text(CALL_LOCAL, text);
 }
 
+/* Whether the client could get a message between two pieces. Its pieces must
+ * therefore not wait for a node. */
+static bool gets_messages(const struct caller *c)
+{
+    return !list_is_empty(&c->settings.subscribed) ||
+           !list_is_empty(&c->settings.tracking);
+}
+
 /* The call for the place of a queued command. NULL: out of memory. */
 static struct call *substitute_new(const struct caller *c,
                                    const struct call *queued)
 {
-    /* A subscriber could get a message between two pieces. */
-    if (queued->administers || !list_is_empty(&c->settings.subscribed)) {
+    if (queued->administers || gets_messages(c)) {
         return piece_new(bytes_of("-UNKNOWN the transaction was applied, but "
                                   "the reply of this command is lost\r\n"));
     }
@@ -55,6 +62,19 @@ static bool split(const struct caller *c, struct bytes reply, struct list *out)
     return is_done && (list_is_empty(out) || add(out, piece_new(reply)));
 }
 
+/* Write and free the pieces. */
+static void write_pieces(struct caller *c, struct list *pieces)
+{
+    while (!list_is_empty(pieces)) {
+        struct call *piece = LIST_ITEM(list_pop(pieces), struct call, link);
+        struct bytes rest = call_args(piece), text;
+
+        (void)call_next_arg(&rest, &text);
+        output_write_reply(c, text, true);
+        call_free(piece);
+    }
+}
+
 void locals_answer(struct caller *c, struct bytes reply)
 {
     struct call *exec = caller_first(c);
@@ -63,6 +83,9 @@ void locals_answer(struct caller *c, struct bytes reply)
 
     if (!list_is_empty(&calls) || !is_done) {
         call_drop_reply(exec);
+    }
+    if (is_done && gets_messages(c)) {
+        write_pieces(c, &calls); /* before the invalidations of this reply */
     }
     answer_first(c, reply);
     while (!list_is_empty(&calls)) {

@@ -21,6 +21,9 @@ struct read {
     uint64_t index;     /* the reply includes all changes through this entry */
     struct buffer keys; /* see tracking_put_name */
     bool lacks_keys;    /* its scripts have read too many */
+    /* The reply may be one that ONCE has stored for a script. The keys that the
+     * script has computed are not stored with it. */
+    bool may_be_stored;
 };
 
 static struct tracker *tracker_of(const struct session *session)
@@ -170,7 +173,7 @@ static void delivered(const struct request *r, bool is_current)
     if (read != NULL && read->request == r) {
         struct bytes rest = buffer_bytes(&read->keys), key;
 
-        if (read->lacks_keys || read->keys.failed) {
+        if (read->lacks_keys || read->may_be_stored || read->keys.failed) {
             invalidate(r->session, NULL);
             rest.size = 0;
         }
@@ -225,6 +228,15 @@ static bool has_token(const struct request *r)
     return r->trial != NULL && r->trial->token.size > 0;
 }
 
+static bool has_script(const struct request *r)
+{
+    const struct command_queue *q = r->ctx;
+
+    return ((r->command->code == COMMAND_CODE_EXEC ? q->flags
+                                                   : r->command->flags) &
+            COMMAND_TRIAL) != 0;
+}
+
 static void add_read(struct request *r, uint32_t argc, const struct bytes *argv)
 {
     struct tracker *t = tracker_of(r->session);
@@ -247,7 +259,8 @@ static void add_read(struct request *r, uint32_t argc, const struct bytes *argv)
     }
     *read = (struct read){.request = r,
                           .index = has_token(r) ? 0 : applied_index(r->core),
-                          .keys = keys};
+                          .keys = keys,
+                          .may_be_stored = has_token(r) && has_script(r)};
     request_count(r, sizeof *read + keys.capacity);
     list_append(&t->reads, &read->link);
 }
@@ -299,21 +312,6 @@ void tracking_script_read(struct core *s, uint64_t write_id, struct bytes key)
 
 /* ---- entries ---- */
 
-void tracking_applying(struct core *s, const struct proposal *p)
-{
-    s->clients->tracking.write_id = p->origin == s->self_id ? p->request_id : 0;
-    if (p->origin == s->self_id && p->effects.has_reads) {
-        struct byte_reader r =
-            byte_reader(p->effects.list.data, p->effects.list.size);
-
-        for (struct effect e; effects_next(&r, NULL, &e);) {
-            if (e.kind == EFFECT_READ) {
-                tracking_script_read(s, p->request_id, e.key);
-            }
-        }
-    }
-}
-
 /* The request of the present entry, if its client is on this node; or NULL. */
 static const struct request *present_write(const struct core *s)
 {
@@ -321,6 +319,38 @@ static const struct request *present_write(const struct core *s)
     const struct write *w = id != 0 ? forward_find(s, id) : NULL;
 
     return w != NULL && w->request->session != NULL ? w->request : NULL;
+}
+
+/* The request stores its token now, so its scripts have run. */
+static void note_first_run(const struct request *r)
+{
+    LIST_FOR_EACH (struct read, read, &tracker_of(r->session)->reads, link) {
+        if (read->request == r) {
+            read->may_be_stored = false;
+            return;
+        }
+    }
+}
+
+void tracking_applying(struct core *s, const struct proposal *p)
+{
+    struct byte_reader effects =
+        byte_reader(p->effects.list.data, p->effects.list.size);
+    const struct request *r;
+
+    s->clients->tracking.write_id = p->origin == s->self_id ? p->request_id : 0;
+    r = present_write(s);
+    if (r == NULL || r->session->tracking == NULL ||
+        (!p->effects.has_reads && !has_token(r))) {
+        return;
+    }
+    for (struct effect e; effects_next(&effects, NULL, &e);) {
+        if (e.kind == EFFECT_READ) {
+            tracking_script_read(s, p->request_id, e.key);
+        } else if (e.kind == EFFECT_KEEP_TOKEN) {
+            note_first_run(r);
+        }
+    }
 }
 
 /* A client with BCAST gets only the names of keys that its user may read. */

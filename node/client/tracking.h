@@ -12,7 +12,8 @@
  * a sweep deletes it.
  *
  * Where this node cannot know which keys have changed, it invalidates the whole
- * cache: after FLUSHDB, SWAPDB or a snapshot, and without a leader.
+ * cache: after FLUSHDB, SWAPDB or a snapshot, and without a leader. It does the
+ * same after a reply that ONCE has stored for a script.
  *
  * Thread: the loop. All pointers are borrowed. */
 #ifndef NODE_CLIENT_TRACKING_H

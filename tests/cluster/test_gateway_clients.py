@@ -2,11 +2,19 @@
 """Options, commands and reports about a connection apply to each client of a gateway.
 
 Arguments: concordctl, concordkv. The gateway is in the folder of concordkv."""
+import contextlib
+import itertools
 import re
+import socket
+import ssl
+import subprocess
 import unittest
+from pathlib import Path
 
 from test_gateway_rules import CTL, MIB, PROGRAM, Case, exchange
-from testbed import Cluster, Gateway, until
+from testbed import HOST, WAIT_S, Cluster, Gateway, until
+
+CERTIFICATES = Path(__file__).resolve().parents[2] / 'scripts/certificates'
 
 
 def named_keys(cache):
@@ -48,6 +56,36 @@ class Caches(Case):
         self.miss(['file:a', 'file:b', 'other:a'])
         self.assertEqual(named_keys(cache), {'file:a-lost', 'file:a', 'file:b'})
         self.assertEqual(named_keys(limited), {'file:a-lost', 'file:a'})
+
+    def test_recovered_script_is_followed_by_an_invalidation_of_all_keys(self):
+        script = ['EVAL', 'redis.call("INCR", "n") return redis.call("GET", ARGV[1])', 0, 'k']
+        for requests in [script], [['MULTI'], script, ['EXEC']], [['INCR', 'n']] * 4 + [script]:
+            cache = self.connect()
+            cache.send(['HELLO', 3], ['CLIENT', 'TRACKING', 'ON'], ['MSET', 'k', 'old', 'n', 0])
+            named_keys(cache)
+            self.relay.passes = len(requests) > 3  # the node declines a batch that it must track
+            cache.send(*requests)
+            until(lambda: self.direct.call('GET', 'n') != '0')
+            self.relay.cut()
+            next(line for line in cache.input if line == b'old\r\n')
+            self.direct.call('SET', 'k', 'new')
+            next(line for line in cache.input if line in (b'_\r\n', b'k\r\n'))
+        self.assertGreaterEqual(int(self.gateway.metric('replies_recovered_total')), 2)
+
+    def test_only_a_repeated_script_is_followed_by_an_invalidation_of_all_keys(self):
+        def drops_all(cache, *requests):
+            cache.send(*requests, ['ECHO', 'end'])
+            return b'_\r\n' in list(itertools.takewhile(b'end\r\n'.__ne__, cache.input))
+
+        script = ['EVAL', 'return redis.call("EXISTS", ARGV[1])', 0, 'k']
+        until(lambda: int(self.node.info()['feature_level']) >= 6)
+        for name, cache in ('a', self.writer), ('b', self.direct):
+            drops_all(cache, ['HELLO', 3], ['CLIENT', 'TRACKING', 'ON'])
+            for requests, is_unknown in (([['ONCE', name + '1', *script]], True),
+                                         ([['MULTI'], ['ONCE', name + '2'], script, ['EXEC']], True),
+                                         ([['ONCE', name + '3', 'INCR', 'n']], False)):
+                self.assertFalse(drops_all(cache, *requests))
+                self.assertEqual(drops_all(cache, *requests), is_unknown)
 
     def test_full_history_names_the_newest_keys_and_breaks_watches(self):
         cache, keys = self.track(), [f'file:{i:09995}' for i in range(1000)]

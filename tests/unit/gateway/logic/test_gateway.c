@@ -834,6 +834,49 @@ static void test_gateway_failover_names_the_cached_keys(void **state)
     assert_true(caller_is_finished(c));
 }
 
+#define ALL_STALE ">2\r\n$10\r\ninvalidate\r\n_\r\n"
+
+/* A client with these settings sends a write, whose reply node 1 recovers. */
+static struct caller *recover_tracked(const char *settings, unsigned n_settings,
+                                      const char *requests, const char *reply)
+{
+    struct caller *c = open_client(settings);
+
+    put_status(0, LEADS, 1);
+    put_replies(c, n_settings);
+    caller_input(c, bytes_of(requests));
+    gateway_check_flush(gateway);
+    recover(reply);
+    return c;
+}
+
+static void test_gateway_recovered_script_invalidates_all(void **state)
+{
+    (void)state;
+    expect(recover_tracked("HELLO 3\nCLIENT TRACKING ON\n", 2,
+                           "ONCE t EVAL s 1 k\n", ":1\r\n"),
+           ":1\r\n" ALL_STALE STALE("k"));
+}
+
+static void test_gateway_recovered_uncached_script_keeps_the_cache(void **state)
+{
+    (void)state;
+    expect(recover_tracked("HELLO 3\nCLIENT TRACKING ON OPTIN\n", 2,
+                           "EVAL s 1 k\n", ":1\r\n"),
+           ":1\r\n");
+}
+
+static void test_gateway_recovered_exec_precedes_its_invalidations(void **state)
+{
+    (void)state;
+    expect(recover_tracked("HELLO 3\nCLIENT TRACKING ON\n", 2,
+                           "MULTI\nEVAL s 1 k\nINFO\nEXEC\n",
+                           "*2\r\n:1\r\n+PONG\r\n"),
+           "+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n:1\r\n-UNKNOWN the transaction "
+           "was applied, but the reply of this command is lost\r\n" ALL_STALE
+               STALE("k"));
+}
+
 static void test_gateway_oldest_cached_key_is_evicted(void **state)
 {
     struct caller *c =
@@ -935,6 +978,9 @@ int main(void)
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
     const struct CMUnitTest tests[] = {
         TEST(test_gateway_failover_names_the_cached_keys),
+        TEST(test_gateway_recovered_script_invalidates_all),
+        TEST(test_gateway_recovered_uncached_script_keeps_the_cache),
+        TEST(test_gateway_recovered_exec_precedes_its_invalidations),
         TEST(test_gateway_oldest_cached_key_is_evicted),
         TEST(test_gateway_write_without_a_free_slot_waits),
         TEST(test_gateway_refused_session_fails_only_writes),
