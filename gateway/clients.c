@@ -108,9 +108,11 @@ void clients_serve(void *client)
     struct client *c = client;
     struct buffer *output = caller_output(c->caller);
 
-    if (c->is_broken ||
-        outlet_write(&c->outlet, output, caller_has_elements(c->caller)) != 0) {
-        c->is_broken = true;
+    c->is_broken =
+        c->is_broken ||
+        outlet_write(&c->outlet, output, caller_has_elements(c->caller)) != 0;
+    caller_set_unsent(c->caller, c->outlet.n_unsent);
+    if (c->is_broken) {
         caller_break(c->caller);
     }
     caller_consumed(c->caller);

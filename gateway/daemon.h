@@ -76,7 +76,8 @@ int daemon_run(const struct options *options, struct err_info *info);
 struct outlet {
     struct stream stream; /* first; tcp.data is the owner */
     uv_write_t write;
-    uint8_t *chunk; /* being written; or NULL */
+    uint8_t *chunk;  /* being written; or NULL */
+    size_t n_unsent; /* the size of the last chunk, unless it was written */
     /* Called when more can be written. status: 0, or the error of the stream.
      */
     void (*drained)(void *owner, int status);

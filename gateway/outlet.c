@@ -5,7 +5,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { TURN_BYTES = 1024 * 1024, CHUNK_BYTES = STREAM_BATCH_BYTES };
+#include <openssl/ssl.h>
+
+enum {
+    TURN_BYTES = 1024 * 1024,
+    CHUNK_BYTES = STREAM_BATCH_BYTES,
+    RECORD_BYTES = SSL3_RT_MAX_PLAIN_LENGTH
+};
 
 static void written(uv_write_t *request, int status)
 {
@@ -13,6 +19,7 @@ static void written(uv_write_t *request, int status)
 
     free(o->chunk);
     o->chunk = NULL;
+    o->n_unsent = status == 0 ? 0 : o->n_unsent;
     if (!uv_is_closing((uv_handle_t *)&o->stream.tcp)) {
         o->drained(o->stream.tcp.data, status);
     }
@@ -20,11 +27,12 @@ static void written(uv_write_t *request, int status)
 
 /* The buffer may move before the write completes, so this writes a copy.
  * Popped elements in the copy cannot be returned any more, and one byte
- * suffices to wait for the socket. With TLS, a whole chunk may be encrypted
- * already. */
+ * suffices to wait for the socket. With TLS, a record is encrypted already. */
 static int write_later(struct outlet *o, struct buffer *data, bool has_elements)
 {
-    size_t max = has_elements && o->stream.ssl == NULL ? 1 : CHUNK_BYTES;
+    size_t max = !has_elements           ? CHUNK_BYTES
+                 : o->stream.ssl != NULL ? RECORD_BYTES
+                                         : 1;
     size_t size = buffer_size(data) < max ? buffer_size(data) : max;
     uv_buf_t buf;
     int rc;
@@ -35,6 +43,7 @@ static int write_later(struct outlet *o, struct buffer *data, bool has_elements)
     }
     memcpy(o->chunk, buffer_data(data), size);
     buffer_consume(data, size);
+    o->n_unsent = size;
     buf = uv_buf_init((char *)o->chunk, (unsigned)size);
     rc = stream_write(&o->stream, &o->write, &buf, 1, written);
     if (rc != 0) {
@@ -46,11 +55,14 @@ static int write_later(struct outlet *o, struct buffer *data, bool has_elements)
 
 int outlet_write(struct outlet *o, struct buffer *data, bool has_elements)
 {
+    /* A client can read no byte of an incomplete record. With one record at a
+     * time, it gets exactly the bytes that the socket has taken. */
+    size_t max =
+        has_elements && o->stream.ssl != NULL ? RECORD_BYTES : TURN_BYTES;
     size_t done = 0;
 
     while (o->chunk == NULL && buffer_size(data) > 0) {
-        size_t size =
-            buffer_size(data) < TURN_BYTES ? buffer_size(data) : TURN_BYTES;
+        size_t size = buffer_size(data) < max ? buffer_size(data) : max;
         uv_buf_t buf =
             uv_buf_init((char *)(uintptr_t)buffer_data(data), (unsigned)size);
         int n = done < TURN_BYTES ? stream_try_write(&o->stream, &buf, 1)

@@ -87,6 +87,11 @@ void caller_consumed(struct caller *c)
     callers_count_busy(c);
 }
 
+void caller_set_unsent(struct caller *c, size_t n_bytes)
+{
+    returns_set_unsent(c, n_bytes);
+}
+
 bool caller_has_elements(const struct caller *c)
 {
     return !list_is_empty(&c->returns.taken);

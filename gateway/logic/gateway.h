@@ -91,6 +91,9 @@ bool caller_wants_input(const struct caller *c);
  * caller_consumed. */
 struct buffer *caller_output(struct caller *c);
 void caller_consumed(struct caller *c);
+/* Report how many of the last consumed bytes have not reached the socket. Their
+ * popped elements count as lost if the client is closed. */
+void caller_set_unsent(struct caller *c, size_t n_bytes);
 /* Whether that output has popped elements, which return if they stay unsent. */
 bool caller_has_elements(const struct caller *c);
 /* Whether to close the client when its output is sent. */

@@ -184,11 +184,16 @@ static struct taken *free_taken(struct caller *c, struct taken *t)
     return next;
 }
 
+void returns_set_unsent(struct caller *c, size_t n_bytes)
+{
+    c->returns.n_unsent = n_bytes;
+}
+
 void returns_delivered(struct caller *c)
 {
     struct taken *t = first_taken(c);
 
-    while (t != NULL && t->reply_end <= output_begin(c)) {
+    while (t != NULL && t->reply_end + c->returns.n_unsent <= output_begin(c)) {
         t = free_taken(c, t);
     }
 }

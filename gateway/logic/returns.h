@@ -10,7 +10,8 @@
  * Failure cases, which n_elements_lost counts:
  * - The result of a pop or a push stays unknown.
  * - The pop was part of a transaction, which must not be undone in part.
- * - A part of the reply has left, or the gateway has no memory for it.
+ * - A part of the reply has left the output, or the gateway has no memory for
+ * it.
  * - The push is refused for its user or the type of its key, or for
  *   RETURN_MAX_MS. */
 #ifndef GATEWAY_LOGIC_RETURNS_H
@@ -21,10 +22,12 @@
 
 struct call;
 
-/* Invariant: the replies of `taken` are in the output, in this order. */
+/* Invariant: the replies of `taken` are in the output or among the n_unsent
+ * bytes before it, in this order. */
 struct returns {
     struct list taken; /* pops whose reply has not left completely */
     uint64_t bytes;    /* their memory */
+    size_t n_unsent;   /* see caller_set_unsent */
     uint64_t change;   /* of a courier: lease.n_changes when its doubt began */
 };
 
@@ -39,6 +42,7 @@ bool returns_awaits_elements(const struct caller *c);
 /* Note the elements in a reply that is about to be written. */
 void returns_note(struct caller *c, const struct call *call,
                   struct bytes reply);
+void returns_set_unsent(struct caller *c, size_t n_bytes);
 /* Drop the records of the pops whose reply has left. */
 void returns_delivered(struct caller *c);
 /* Push back the elements in the output, which is about to be discarded. Without

@@ -95,6 +95,36 @@ class Caches(Case):
         self.assertIsNone(exchange(self.writer, ['MULTI'], ['INCR', 'n'], ['EXEC'])[2])
 
 
+class StalledWorkers(Case):
+    def check_jobs(self, context, *options):
+        """A worker pipelines more pops than its socket holds, and reads when it is closed."""
+        n, self.gateway = 8000, Gateway(self.cluster, '--client-stall-timeout-ms', 500, *options)
+        self.node.call('DEL', 'jobs')
+        self.node.call('RPUSH', 'jobs', *['j' * 1000] * n)
+        with socket.create_connection((HOST, self.gateway.port), WAIT_S) as plain:
+            with context.wrap_socket(plain, server_hostname='localhost') if context else plain as s:
+                s.sendall(b'LPOP jobs\r\n' * n)
+                self.gateway.until_logged('reason=stalled')
+                data = bytearray()
+                with contextlib.suppress(ssl.SSLError):  # the last record is incomplete
+                    while part := s.recv(MIB):
+                        data += part
+        delivered = data.count(b'j\r\n')
+        until(lambda: self.gateway.metric('elements_returned_total') > 0)
+        until(lambda: delivered + self.node.call('LLEN', 'jobs')
+              + self.gateway.metric('elements_lost_total') == n, 'each job is accounted for')
+        self.assertLessEqual(self.gateway.metric('elements_lost_total'), 18 if context else 2)
+
+    def test_each_job_is_delivered_returned_or_counted(self):
+        self.cluster = self.enterContext(Cluster(CTL, PROGRAM, 1))
+        self.cluster.start()
+        self.node, files = self.cluster.nodes[0], self.cluster.dir / 'tls'
+        subprocess.run([CERTIFICATES, files], check=True, capture_output=True)
+        self.check_jobs(None)
+        self.check_jobs(ssl.create_default_context(cafile=files / 'ca.crt'),
+                        '--tls-cert-file', files / 'node.crt', '--tls-key-file', files / 'node.key')
+
+
 class Connections(Case):
     def listed(self, c):
         address = '%s:%d' % c.socket.getsockname()

@@ -515,6 +515,24 @@ test_gateway_unsent_elements_are_pushed_back_or_counted(void **state)
     assert_int_equal(gateway->stats.n_returning, 0);
 }
 
+static void test_gateway_element_that_awaits_the_socket_is_counted(void **state)
+{
+    struct caller *c = open_client("LPOP q\nLPOP q\n");
+
+    (void)state;
+    put_status(0, LEADS, 1);
+    put_changed("+OK\r\n");
+    put_to(c, LINK_REPLY, "$1\r\na\r\n");
+    put_to(c, LINK_REPLY, "$1\r\nb\r\n");
+    buffer_clear(caller_output(c));
+    caller_set_unsent(c, 1);
+    caller_consumed(c);
+    caller_close(c);
+    gateway_check_flush(gateway);
+    assert_int_equal(gateway->stats.n_elements_lost, 1);
+    assert_int_equal(take_requests("LPUSH"), 0);
+}
+
 static void
 test_gateway_busy_client_that_closes_in_an_outage_is_dropped(void **state)
 {
@@ -1015,6 +1033,7 @@ int main(void)
         TEST(test_gateway_read_before_a_lost_admin_command_succeeds),
         TEST(test_gateway_silent_node_gets_no_request),
         TEST(test_gateway_unsent_elements_are_pushed_back_or_counted),
+        TEST(test_gateway_element_that_awaits_the_socket_is_counted),
         TEST(test_gateway_stays_while_an_endpoint_leads_to_its_cluster),
         TEST(test_gateway_golden_frames_are_understood),
         TEST(test_gateway_golden_extended_frames_are_understood),
