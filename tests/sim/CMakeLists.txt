@@ -23,7 +23,8 @@ add_library(sim STATIC sim.c sim_node.c sim_node_io.c sim_node_pause.c sim_net.c
             sim_daemon.c sim_transport.c sim_restore.c sim_model.c
             sim_collection.c sim_collection_draw.c sim_queue.c sim_worker.c
             sim_gateway.c sim_cache.c sim_wire.c sim_user.c sim_user_plan.c
-            sim_user_check.c sim_refusal.c sim_time.c)
+            sim_user_check.c sim_refusal.c sim_time.c sim_path.c sim_sick.c
+            sim_witness.c)
 # sim_disk after the layers and before util: it implements util/file.h.
 target_link_libraries(sim PUBLIC bench_check cli_backup gateway_check node_daemon
                       cost_check store_check sim_disk)
@@ -40,7 +41,7 @@ endforeach()
 add_executable(sim_run sim_run.c)
 target_link_libraries(sim_run PRIVATE sim)
 add_executable(sim_scenario sim_scenario.c sim_scenario_ops.c
-               sim_scenario_damage.c)
+               sim_scenario_damage.c sim_scenario_sick.c)
 target_link_libraries(sim_scenario PRIVATE sim)
 
 file(GLOB scenarios CONFIGURE_DEPENDS scenarios/*.txt)

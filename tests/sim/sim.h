@@ -28,6 +28,7 @@
 #include "tests/sim/sim_once.h"
 #include "tests/sim/sim_random.h"
 #include "tests/sim/sim_script.h"
+#include "tests/sim/sim_sick.h"
 #include "tests/sim/sim_time.h"
 
 enum { SIM_CLIENTS_MAX = 16, SIM_KEYS_MAX = 16, SIM_FAILURE_MAX = 1024 };
@@ -117,9 +118,12 @@ struct sim_node {
     struct sim_life life;
     struct sim_subscriber subscriber;
     struct sim_once_sessions once;
+    struct sim_sick sick;
+    struct sim_client *witness; /* sim_witness.c; or NULL */
     bool up;
     bool paused;
-    bool busy;             /* its processor works until SIM_NODE_READY */
+    bool busy;             /* it works or starves until SIM_NODE_READY */
+    uint64_t processor_us; /* that it has worked */
     uint64_t written_seen; /* bytes of its log that were charged */
     uint64_t step_at_us;   /* its paused entry continues no earlier */
     bool was_in_entry;     /* after its last event */

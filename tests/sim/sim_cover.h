@@ -44,6 +44,12 @@
     X(pause) \
     X(pause_leader) \
     X(node_busy) \
+    X(node_starved) \
+    X(packet_too_large) \
+    X(packet_lost) \
+    X(connection_timed_out) \
+    X(link_thin) \
+    X(sickness_returned) \
     X(disk_stall) \
     X(memory_refused) \
     X(transaction_refused_at_limit) \
@@ -194,7 +200,9 @@
     X(gateway_died) \
     X(gateway_session_lost) \
     X(gateway_lone_fault) \
-    X(gateway_subscriber_closed)
+    X(gateway_subscriber_closed) \
+    X(sick_latency_checked) \
+    X(sick_leader_replaced)
 /* clang-format on */
 
 enum sim_cover_point {
@@ -204,7 +212,7 @@ enum sim_cover_point {
         SIM_COVER_N
 };
 
-enum sim_mode { SIM_FAULTS, SIM_LIVES, SIM_GATEWAY };
+enum sim_mode { SIM_FAULTS, SIM_LIVES, SIM_GATEWAY, SIM_SICK };
 
 #define COVER(name) (sim_cover_counts[SIM_COVER_##name]++)
 
@@ -214,7 +222,8 @@ extern uint64_t sim_cover_counts[SIM_COVER_N];
 const char *sim_cover_name(enum sim_cover_point point);
 /* Print the table, and on err the points that were missed; returns how many.
  * Lives need only the points named life_, runs with a gateway only those named
- * gateway_, and other runs only the others. */
+ * gateway_, runs with sick nodes those named sick_, and other runs the others.
+ */
 unsigned sim_cover_report(enum sim_mode mode, FILE *out, FILE *err);
 
 #endif

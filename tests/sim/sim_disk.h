@@ -91,6 +91,7 @@ struct sim_disk {
     size_t alignment;
     uint64_t capacity_bytes;
     uint64_t write_us_min, write_us_max;
+    uint64_t delay_us;       /* that a sickness adds to each queued write */
     uint64_t sync_us;        /* what a queued sync takes beyond that */
     uint64_t stall_until_us; /* nothing completes before */
     bool evicts_cache;       /* between two processes, at random */

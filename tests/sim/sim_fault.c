@@ -33,6 +33,7 @@ enum fault_kind {
     FAULT_SYNC,
     FAULT_MEMORY,
     FAULT_TIME,
+    FAULT_SICK,
     FAULT_N
 };
 
@@ -322,6 +323,26 @@ static void fault_slow_net(struct sim *sim)
                     calm_due, sim, 0, 0);
 }
 
+static void cure_due(void *ctx, uint64_t number, uint64_t unused)
+{
+    struct sim_node *n = ctx;
+
+    (void)unused;
+    if (n->sick.number == number) {
+        sim_sick_cure(n);
+    }
+}
+
+static void fault_sick(struct sim *sim, struct sim_node *n)
+{
+    struct sim_sickness sickness = sim_sick_draw(&sim->faults.random);
+
+    sim_sick_set(n, &sickness);
+    sim_clock_after(&sim->clock,
+                    sim_random_range(&sim->faults.random, 500000, 8000000),
+                    cure_due, n, n->sick.number, 0);
+}
+
 static void fault_failpoint(struct sim *sim, struct sim_node *n)
 {
     struct sim_random *random = &sim->faults.random;
@@ -607,6 +628,9 @@ static void inject(struct sim *sim, enum fault_kind kind)
     case FAULT_SLOW_NET:
         fault_slow_net(sim);
         break;
+    case FAULT_SICK:
+        fault_sick(sim, n);
+        break;
     case FAULT_MEMORY:
         fault_memory(sim, n);
         break;
@@ -797,6 +821,7 @@ void sim_faults_stop(struct sim *sim)
         n->step_at_us = n->off_until_us = 0;
         memory_due(n, 0, 0);
         sim_node_unrot(n);
+        sim_sick_cure(n);
         sim_node_pause(n, false);
         if (!n->up) {
             (void)sim_node_start(n);

@@ -13,6 +13,10 @@
 #include <string.h>
 
 #include "util/block.h"
+#include "util/number.h"
+
+/* The kernel takes this much from a sender whose packets do not arrive. */
+enum { SOCKET_BYTES = 64 * 1024 };
 
 struct sim_net_message {
     struct sim_net_message *next;
@@ -37,6 +41,20 @@ static void message_free(struct sim_net_message *m)
     free(m);
 }
 
+/* Drop the messages up to the end marker, if there is one. */
+static void stream_drop(struct sim_net_stream *s)
+{
+    while (s->first != NULL && s->first->block != NULL) {
+        struct sim_net_message *m = s->first;
+        s->first = m->next;
+        message_free(m);
+    }
+    if (s->first == NULL) {
+        s->last = NULL;
+    }
+    s->flow = (struct sim_path_flow){0};
+}
+
 static void stream_clear(struct sim_net_stream *s)
 {
     while (s->first != NULL) {
@@ -45,6 +63,7 @@ static void stream_clear(struct sim_net_stream *s)
         message_free(m);
     }
     s->last = NULL;
+    s->flow = (struct sim_path_flow){0};
 }
 
 static void stream_append(struct sim_net_stream *s, struct sim_net_message *m)
@@ -88,6 +107,56 @@ static void schedule_pump(struct sim_net *net, unsigned from, unsigned to,
                     stream_name(from, to, lane), s->epoch);
 }
 
+static void abandon(struct sim_net *net, unsigned from, unsigned to);
+
+/* The bytes that could arrive now, as far as they matter to the path. */
+static uint64_t due_bytes(const struct sim_net_stream *s, uint64_t now_us)
+{
+    uint64_t size = 0;
+
+    for (const struct sim_net_message *m = s->first;
+         m != NULL && m->at_us <= now_us &&
+         size < s->first->size + SIM_PATH_TURN_BYTES;
+         m = m->next) {
+        size += m->size;
+    }
+    return size;
+}
+
+/* Whether the first message gets through now. If not, a later event pumps the
+ * stream again. */
+static bool passes(struct sim_net *net, unsigned from, unsigned to,
+                   unsigned lane)
+{
+    struct sim_net_link *link = link_of(net, from, to);
+    struct sim_net_stream *s = &link->stream[side_of(link, from)][lane];
+    uint64_t now_us = net->clock->now_us;
+    const struct sim_path_try attempt = {.out = &net->out[from],
+                                         .in = &net->in[to],
+                                         .random = &net->random,
+                                         .now_us = now_us,
+                                         .silence_us = net->options.silence_us,
+                                         .size = s->first->size,
+                                         .due_bytes = due_bytes(s, now_us)};
+    enum sim_path_result result = sim_path_try(&s->flow, &attempt);
+
+    if (result == SIM_PATH_PASSES) {
+        return true;
+    }
+    if (!link->connected) {
+        stream_drop(s);
+        schedule_pump(net, from, to, lane, s);
+    } else if (result == SIM_PATH_TIMED_OUT && lane == WIRE_LANE_MAIN) {
+        abandon(net, from, to);
+    } else if (result == SIM_PATH_TIMED_OUT) {
+        stream_drop(s);
+    } else if (result == SIM_PATH_DELAYED) {
+        sim_clock_after(net->clock, s->flow.wait_until_us - now_us, pump_due,
+                        net, stream_name(from, to, lane), s->epoch);
+    }
+    return false;
+}
+
 /* Deliver what is due; each message has an event of its own at its time, so
  * this need not schedule the next. */
 static void pump(struct sim_net *net, unsigned from, unsigned to, unsigned lane)
@@ -97,7 +166,8 @@ static void pump(struct sim_net *net, unsigned from, unsigned to, unsigned lane)
 
     while (s->first != NULL && s->first->at_us <= net->clock->now_us &&
            net->up[to] && !net->paused[to] &&
-           (!net->cut[from][to] || s->first->block == NULL)) {
+           (s->first->block == NULL ||
+            (!net->cut[from][to] && passes(net, from, to, lane)))) {
         struct sim_net_message *m = s->first;
         s->first = m->next;
         if (s->first == NULL) {
@@ -175,6 +245,18 @@ static bool reachable(const struct sim_net *net, unsigned a, unsigned b)
     return net->up[a] && net->up[b] && !net->cut[a][b] && !net->cut[b][a];
 }
 
+/* The old connection must have been seen to end, or be replaced right now. */
+static bool can_connect(const struct sim_net *net,
+                        const struct sim_net_link *link, unsigned side)
+{
+    unsigned node = link->node[side];
+
+    if (link->notified[side]) {
+        return link->is_abandoned && !net->paused[node];
+    }
+    return !net->paused[node] || net->is_starved[node];
+}
+
 static void dial_due(void *ctx, uint64_t name, uint64_t epoch)
 {
     struct sim_net *net = ctx;
@@ -188,9 +270,8 @@ static void dial_due(void *ctx, uint64_t name, uint64_t epoch)
     if (net->needs_admission && !(net->admitted[a][b] && net->admitted[b][a])) {
         return;
     }
-    /* The old connection must have been seen to end on both sides. */
-    if (!reachable(net, a, b) || net->paused[a] || net->paused[b] ||
-        link->notified[0] || link->notified[1]) {
+    if (!reachable(net, a, b) || !can_connect(net, link, 0) ||
+        !can_connect(net, link, 1)) {
         dial_later(net, link);
         return;
     }
@@ -209,6 +290,13 @@ static void dial_due(void *ctx, uint64_t name, uint64_t epoch)
             notified_due, net,
             stream_name(link->node[side], link->node[1 - side], 0),
             link->epoch);
+    }
+    link->is_abandoned = false;
+    for (unsigned side = 0; side < 2; side++) {
+        if (link->notified[side]) {
+            notify(net, link, side, false);
+            notify(net, link, side, link->connected);
+        }
     }
 }
 
@@ -276,6 +364,7 @@ static void enqueue(struct sim_net *net, unsigned from, unsigned to,
     m->at_us = s->busy_until_us + sim_random_delay(&net->random,
                                                    net->options.latency_us_min,
                                                    net->options.latency_us_max);
+    m->at_us += number_max(net->out[from].delay_us, net->in[to].delay_us);
     if (m->at_us < s->delivers_at_us) {
         m->at_us = s->delivers_at_us;
     }
@@ -372,6 +461,9 @@ uint64_t sim_net_queued(const struct sim_net *net, unsigned from, unsigned to,
     for (const struct sim_net_message *m = s->first;
          m != NULL && m->at_us <= now; m = m->next) {
         bytes += m->size;
+    }
+    if (s->flow.wait_until_us != 0) {
+        bytes -= number_min(bytes, SOCKET_BYTES);
     }
     return bytes;
 }
@@ -476,6 +568,19 @@ static void end_link(struct sim_net *net, struct sim_net_link *link, bool all,
         }
     }
     dial_later(net, link);
+}
+
+static void abandon(struct sim_net *net, unsigned from, unsigned to)
+{
+    struct sim_net_link *link = link_of(net, from, to);
+
+    end_link(net, link, true, net->options.silence_us);
+    end_stream(net, to, from, WIRE_LANE_MAIN, true, 0);
+    /* An admission needs both sides to know of the break. */
+    if (net->needs_admission) {
+        end_stream(net, from, to, WIRE_LANE_MAIN, true, 0);
+    }
+    link->is_abandoned = !net->needs_admission;
 }
 
 void sim_net_break(struct sim_net *net, unsigned a, unsigned b)

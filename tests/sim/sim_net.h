@@ -15,7 +15,11 @@
  * tolerates. Forwarded writes are dropped and overtaken but never duplicated,
  * because their "at most once" relies on the ordered connection. A gateway
  * also relies on it for the order of a client's writes, so with
- * keeps_forward_order they are neither dropped nor overtaken. */
+ * keeps_forward_order they are neither dropped nor overtaken.
+ *
+ * sim_path.h has the faults of packets. A connection that times out loses its
+ * messages. If it is the main lane, the sender dials again, and the receiver
+ * learns of the break only from the new connection. */
 #ifndef TESTS_SIM_SIM_NET_H
 #define TESTS_SIM_SIM_NET_H
 
@@ -25,6 +29,7 @@
 
 #include "node/wire/wire.h"
 #include "tests/sim/sim_clock.h"
+#include "tests/sim/sim_path.h"
 #include "tests/sim/sim_random.h"
 
 enum { SIM_NODES_MAX = 9 };
@@ -69,14 +74,16 @@ struct sim_net_stream {
     uint64_t busy_until_us;  /* time at which the queue has been sent */
     uint64_t delivers_at_us; /* of the last message: order is kept */
     uint64_t epoch;          /* stale events are recognised by it */
+    struct sim_path_flow flow;
 };
 
 struct sim_net_link {
     unsigned node[2]; /* node[0] < node[1] */
     uint64_t
         bytes_per_second; /* if lower than that of the options; 0: is not */
-    bool connected;   /* streams exist; the sides may not have been notified */
-    bool notified[2]; /* that side was notified: up */
+    bool connected;    /* streams exist; the sides may not have been notified */
+    bool is_abandoned; /* it has timed out, which only the sender knows */
+    bool notified[2];  /* that side was notified: up */
     uint64_t epoch;
     /* [direction: the sending side][lane] */
     struct sim_net_stream stream[2][WIRE_N_LANES];
@@ -94,6 +101,9 @@ struct sim_net {
     uint64_t n_replays;
     bool up[SIM_NODES_MAX + 1];
     bool paused[SIM_NODES_MAX + 1];
+    bool
+        is_starved[SIM_NODES_MAX + 1]; /* its pauses are too short for a dial */
+    struct sim_path_end out[SIM_NODES_MAX + 1], in[SIM_NODES_MAX + 1];
     bool cut[SIM_NODES_MAX + 1][SIM_NODES_MAX + 1]; /* [from][to] */
     /* A link connects only after sim_net_admit in both directions. That lasts
      * until the link breaks or one of the nodes starts. */

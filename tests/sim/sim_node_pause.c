@@ -142,13 +142,23 @@ void sim_node_charge(struct sim_node *n)
     us = (log.written_bytes - n->written_seen) *
          n->sim->options.work_ns_per_byte / 1000;
     n->written_seen = log.written_bytes;
-    if (us < WORK_US_MIN || n->busy || n->paused) {
+    if (us >= WORK_US_MIN) {
+        sim_node_block(n, us, true);
+    }
+}
+
+void sim_node_block(struct sim_node *n, uint64_t us, bool is_work)
+{
+    if (n->busy || n->paused) {
         return;
     }
     n->busy = true;
     sim_net_pause(&n->sim->net, n->id, true);
     sim_node_schedule(n, us, SIM_NODE_READY, 0);
-    COVER(node_busy);
+    if (is_work) {
+        n->processor_us += us;
+        COVER(node_busy);
+    }
 }
 
 void sim_node_ready(struct sim_node *n)

@@ -28,6 +28,9 @@ void sim_node_stepped(struct sim_node *n);
 void sim_node_watch_entry(struct sim_node *n);
 /* Make the node busy for the processor time of what it has just written. */
 void sim_node_charge(struct sim_node *n);
+/* Keep the node from its events, unless it is busy or paused. is_work: the
+ * time counts as its processor time. */
+void sim_node_block(struct sim_node *n, uint64_t us, bool is_work);
 void sim_node_ready(struct sim_node *n);
 /* The process ends now, as `dying` defines. */
 void sim_node_take_down(struct sim_node *n);

@@ -126,6 +126,20 @@ static void draw_gateway_options(struct sim_options *o)
     o->queues = SIM_QUEUES_NONE;
 }
 
+/* The bounds of sim_witness.c hold for the default timeouts. */
+static void draw_sick_options(struct sim_options *o)
+{
+    struct sim_options drawn = *o;
+
+    sim_options_init(o, drawn.seed);
+    o->n_nodes = o->n_members = o->seed % 3 == 0 ? 5 : 3;
+    o->request_timeout_ms = 5000;
+    o->raises_level = true;
+    o->inflight_entries = 0;
+    o->flush_late = drawn.flush_late;
+    o->skew_ms_max = drawn.skew_ms_max;
+}
+
 static void run_until(struct sim *sim, uint64_t limit_us)
 {
     while (sim_step(sim, limit_us)) {
@@ -483,12 +497,16 @@ bool sim_plan_run(uint64_t seed, enum sim_mode mode, FILE *trace, FILE *history,
         draw_life_options(&options);
     } else if (mode == SIM_GATEWAY) {
         draw_gateway_options(&options);
+    } else if (mode == SIM_SICK) {
+        draw_sick_options(&options);
     }
     options.trace = trace != NULL;
     options.out = trace;
     sim_open(sim, &options);
     if (options.lives) {
         has_majority = sim_lives_run(sim);
+    } else if (mode == SIM_SICK) {
+        sim_sick_run(sim);
     } else {
         work_under_faults(sim);
     }

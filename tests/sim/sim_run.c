@@ -50,6 +50,7 @@ static int usage(FILE *out, int code)
           "Simulates clusters of real nodes. A seed replays exactly.\n"
           "  --lives       found, grow, shrink and repair the clusters\n"
           "  --gateway     add a gateway with its clients\n"
+          "  --sick        make nodes sick, and check the service\n"
           "  --trace       print every event of the run\n"
           "  --history F   write operations and results as JSON lines\n"
           "  --keep-going  continue after a failure\n"
@@ -85,6 +86,9 @@ static bool parse(int argc, char **argv, struct arguments *a)
         } else if (strcmp(argv[i], "--gateway") == 0) {
             a->mode = SIM_GATEWAY;
             running_mode = " --gateway";
+        } else if (strcmp(argv[i], "--sick") == 0) {
+            a->mode = SIM_SICK;
+            running_mode = " --sick";
         } else if (strcmp(argv[i], "--twice") == 0) {
             a->twice = true;
         } else if (strcmp(argv[i], "--seed") == 0) {

@@ -33,6 +33,8 @@ struct scenario {
 void scenario_fail(struct scenario *s, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 uint64_t scenario_number(struct scenario *s, const char *word);
+/* "500ms", "2s" */
+uint64_t scenario_duration_us(struct scenario *s, const char *word);
 /* The node a word means; fails and gives node 1 when there is none. */
 struct sim_node *scenario_node(struct scenario *s, const char *word);
 bool scenario_leader_ready(struct sim *sim);
@@ -49,6 +51,11 @@ void scenario_writes(struct scenario *s, unsigned n, char **w);
 void scenario_wait(struct scenario *s, unsigned n, char **w);
 void scenario_transfer(struct scenario *s, unsigned n, char **w);
 void scenario_expect(struct scenario *s, unsigned n, char **w);
+
+/* ---- sim_scenario_sick.c ---- */
+void scenario_sick(struct scenario *s, unsigned n, char **w);
+void scenario_cure(struct scenario *s, unsigned n, char **w);
+void scenario_observe(struct scenario *s, unsigned n, char **w);
 
 /* ---- sim_scenario_damage.c ---- */
 void scenario_damage(struct scenario *s, unsigned n, char **w);
