@@ -73,6 +73,7 @@ static struct access_user *user_ref(struct core *s, struct store_item *item)
     if (u == NULL) {
         return NULL;
     }
+    u->base.group = user_group(store_item_key(item));
     u->item = store_item_ref(item);
     rights_init(&u->rights, store_item_value(item));
     list_prepend(&s->clients->access.users, &u->link);
@@ -80,16 +81,35 @@ static struct access_user *user_ref(struct core *s, struct store_item *item)
     return u;
 }
 
+static void free_if_unused(struct core *s, struct access_user *u)
+{
+    if (u->n_sessions == 0 && u->base.n_requests == 0) {
+        list_remove(&s->clients->access.users, &u->link);
+        store_item_unref(u->item);
+        free(u);
+    }
+}
+
+void access_free_unused(struct core *s)
+{
+    struct list_link *next = s->clients->access.users.first;
+    while (next != NULL) {
+        struct access_user *u = LIST_ITEM(next, struct access_user, link);
+        next = next->next;
+        free_if_unused(s, u);
+    }
+}
+
 void access_close(struct session *session)
 {
-    struct access_user *u = client_of(session)->login.user;
-    client_of(session)->login.user = NULL;
-    if (u == NULL || --u->n_sessions > 0) {
-        return;
+    struct access_login *login = &client_of(session)->login;
+    if (login->user != NULL) {
+        login->user->n_sessions--;
+        free_if_unused(session->core, login->user);
     }
-    list_remove(&session->core->clients->access.users, &u->link);
-    store_item_unref(u->item);
-    free(u);
+    login->user = NULL;
+    login->as = ACCESS_NOBODY;
+    session_set_user(session, NULL);
 }
 
 /* Take the present rules of a user, and set u->change. */
@@ -113,32 +133,17 @@ static void user_update(struct core *s, struct access_user *u, bool replaced)
     }
 }
 
-static bool has_waiting_requests(const struct session *session)
-{
-    const struct request *r = session_first(session);
-    while (r != NULL && r->state == REQUEST_DONE) {
-        r = request_after(r);
-    }
-    return r != NULL;
-}
-
 bool access_revoke(struct session *session)
 {
     struct access_login *login = &client_of(session)->login;
     if (login->user == NULL || login->user->change == ACCESS_KEPT) {
         return false;
     }
-    if (has_waiting_requests(session)) {
-        session_kill(session);
-    }
     session_mark_dirty(session);
-    if (login->as == ACCESS_USER && login->user->change == ACCESS_NARROWED) {
+    if (login->user->change == ACCESS_NARROWED) {
         return true;
     }
-    if (login->as == ACCESS_USER) {
-        session_set_ending(session);
-        login->as = ACCESS_NOBODY;
-    }
+    session_set_ending(session);
     access_close(session);
     return false;
 }
@@ -146,6 +151,7 @@ bool access_revoke(struct session *session)
 bool access_update_users(struct core *s, bool replaced)
 {
     bool any = false;
+    access_free_unused(s);
     LIST_FOR_EACH (struct access_user, u, &s->clients->access.users, link) {
         user_update(s, u, replaced);
         any |= u->change != ACCESS_KEPT;
@@ -237,6 +243,7 @@ static void audit_refusal(const struct session *session, struct bytes user,
 void access_reset(struct session *session)
 {
     const struct core *s = session->core;
+    access_close(session);
     client_of(session)->login.denied =
         s->options.protected_mode && !s->clients->access.has_password &&
         trusted_address(session)[0] != '\0' &&
@@ -292,14 +299,14 @@ static bool needs_current_users(const struct command *c)
 
 static enum rights_result check_rights(struct session *session,
                                        const struct command *command,
-                                       uint32_t argc, const struct bytes *argv)
+                                       uint32_t argc, const struct bytes *argv,
+                                       struct bytes *denied)
 {
     struct core *s = session->core;
     struct access_login *login = &client_of(session)->login;
     uint64_t n = 0;
-    struct bytes key;
     enum rights_result result =
-        rights_check(&login->user->rights, command, argc, argv, &key, &n);
+        rights_check(&login->user->rights, command, argc, argv, denied, &n);
     core_spend(s, n);
     login->n_steps = login->budget == s->n_budgets ? login->n_steps + n : n;
     login->budget = s->n_budgets;
@@ -307,16 +314,12 @@ static enum rights_result check_rights(struct session *session,
         popped_allows(session, &login->user->rights, command, argc, argv)) {
         return RIGHTS_ALLOWED;
     }
-    if (result == RIGHTS_NO_COMMAND) {
-        char name[COMMAND_FULL_NAME_MAX];
-        denial_add(session, "command",
-                   bytes_of(command_called_name(command, argc, argv, name)),
-                   access_user_name(session));
-    } else if (result == RIGHTS_NO_KEY || result == RIGHTS_NO_CHANNEL) {
-        denial_add(session, result == RIGHTS_NO_KEY ? "key" : "channel", key,
-                   access_user_name(session));
-    }
     return result;
+}
+
+void access_set_confirmed(struct session *session, bool is_confirmed)
+{
+    client_of(session)->login.is_confirmed = is_confirmed;
 }
 
 bool access_must_wait(const struct session *session)
@@ -331,7 +334,8 @@ bool access_allows(struct session *session, const struct command *command,
                    struct buffer *reply)
 {
     struct core *s = session->core;
-    char name[COMMAND_FULL_NAME_MAX];
+    enum rights_result result;
+    struct bytes denied = {NULL, 0};
     if (client_of(session)->login.as != ACCESS_USER) {
         return client_of(session)->login.as == ACCESS_DEFAULT ||
                allows_nobody(session, command, reply);
@@ -342,32 +346,44 @@ bool access_allows(struct session *session, const struct command *command,
                           "rights of users; ask another node");
         return false;
     }
-    switch (check_rights(session, command, argc, argv)) {
-    case RIGHTS_ALLOWED:
-        return true;
-    case RIGHTS_NO_COMMAND:
+    result = check_rights(session, command, argc, argv, &denied);
+    if (result != RIGHTS_ALLOWED) {
+        access_refuse(s, session, result, command, argc, argv, denied, reply);
+    }
+    return result == RIGHTS_ALLOWED;
+}
+
+void access_refuse(struct core *s, const struct session *session,
+                   enum rights_result result, const struct command *command,
+                   uint32_t argc, const struct bytes *argv, struct bytes denied,
+                   struct buffer *reply)
+{
+    char name[COMMAND_FULL_NAME_MAX];
+    const char *reason = result == RIGHTS_NO_KEY ? "key" : "channel";
+    if (result == RIGHTS_TOO_SLOW) {
+        resp_error(reply, "ERR the keys take too long to match the patterns of "
+                          "this user; split the command" LIMIT_MARK_PATTERN);
+        return;
+    }
+    if (result == RIGHTS_NO_COMMAND) {
+        reason = "command";
+        denied = bytes_of(command_called_name(command, argc, argv, name));
         s->stats.n_denied_command++;
         resp_errorf(
             reply,
-            "NOPERM this user has no permissions to run the '%s' command",
-            command_called_name(command, argc, argv, name));
-        break;
-    case RIGHTS_NO_KEY:
-        s->stats.n_denied_key++;
-        resp_error(reply, "NOPERM this user has no permissions to access one "
-                          "of the keys used as arguments");
-        break;
-    case RIGHTS_NO_CHANNEL:
-        s->stats.n_denied_channel++;
-        resp_error(reply, "NOPERM this user has no permissions to access one "
-                          "of the channels used as arguments");
-        break;
-    case RIGHTS_TOO_SLOW:
-        resp_error(reply, "ERR the keys take too long to match the patterns of "
-                          "this user; split the command" LIMIT_MARK_PATTERN);
-        break;
+            "NOPERM this user has no permissions to run the '%.*s' command",
+            (int)denied.size, (const char *)denied.data);
+    } else {
+        s->stats.n_denied_key += result == RIGHTS_NO_KEY;
+        s->stats.n_denied_channel += result == RIGHTS_NO_CHANNEL;
+        resp_errorf(reply,
+                    "NOPERM this user has no permissions to access one "
+                    "of the %ss used as arguments",
+                    reason);
     }
-    return false;
+    if (session != NULL) {
+        denial_add(session, reason, denied, access_user_name(session));
+    }
 }
 
 /* ---- logins ---- */
@@ -412,6 +428,7 @@ static const char *log_in(struct session *session, struct bytes name,
         return "no_memory";
     }
     access_close(session);
+    session_set_user(session, user != NULL ? &user->base : NULL);
     client_of(session)->login.user = user;
     client_of(session)->login.as = user != NULL ? ACCESS_USER : ACCESS_DEFAULT;
     return NULL;

@@ -6,10 +6,14 @@
  *
  * A login as such a user passes the read barrier: it sees every acknowledged
  * change. A command is checked when it arrives, on the node of its client, also
- * if it is forwarded or queued by MULTI. When this node applies a change that
- * takes rights away, an open MULTI is aborted, and a session with waiting
- * requests is closed; only writes that were already sent may still run. A node
- * that is behind may lack such a change, so it accepts no writes of users. */
+ * if it is forwarded or queued by MULTI. That node may lack a change, so:
+ * - A change is acknowledged when the other nodes have applied it, or are late
+ *   (wait_settle).
+ * - Unanswered requests are checked again when the node applies it (revoke.h).
+ *   An open MULTI is aborted if any right is lost.
+ * - A follower passes the read barrier before it refuses a gateway's client, or
+ *   lets it administer (login_is_current).
+ * - A node that is far behind accepts no writes of users. */
 #ifndef NODE_CLIENT_ACCESS_H
 #define NODE_CLIENT_ACCESS_H
 
@@ -29,8 +33,9 @@ enum {
     ACCESS_SESSION_STEPS = 100 * 1000
 };
 
-/* A user of the store that sessions are logged in as. */
+/* A user of the store that sessions or requests refer to. */
 struct access_user {
+    struct request_user base; /* first: requests point to it */
     struct list_link link;
     struct store_item *item; /* a reference: name and rules */
     struct rights rights;
@@ -50,9 +55,9 @@ struct access {
 /* Of a session. */
 struct access_login {
     enum { ACCESS_NOBODY, ACCESS_DEFAULT, ACCESS_USER } as;
-    /* Of ACCESS_USER. Kept after RESET, as earlier requests may wait. */
-    struct access_user *user;
-    bool denied;                         /* by the protected mode */
+    struct access_user *user; /* of ACCESS_USER; else NULL */
+    bool is_confirmed; /* the read barrier was passed for the next request */
+    bool denied;       /* by the protected mode */
     char certificate[USER_NAME_MAX + 1]; /* a login to try; "": none */
     uint64_t budget, n_steps; /* of the last check; used in that budget */
 };
@@ -71,7 +76,8 @@ void access_hash(struct bytes password, char out[ACCESS_HASH_SIZE + 1]);
 bool access_find_rules(struct core *s, struct bytes name, struct bytes *rules);
 /* Take the present rules of all users that are logged in. replaced: by a
  * snapshot, so a user may have been deleted and created again. Returns whether
- * any has lost rights: then call access_revoke for each session. */
+ * any has lost rights: then call revoke_requests, and access_revoke for each
+ * session. */
 bool access_update_users(struct core *s, bool replaced);
 /* Apply a loss of rights, if there is one, to a session. Returns whether it
  * stays logged in with fewer rights. */
@@ -79,7 +85,10 @@ bool access_revoke(struct session *session);
 
 /* Set the login of a new connection, by the address of the session. */
 void access_reset(struct session *session);
+/* Log out. */
 void access_close(struct session *session);
+/* Free the users that only requests have kept, which have ended since. */
+void access_free_unused(struct core *s);
 /* Borrowed until the next event. As in Redis, "default" before a login. */
 struct bytes access_user_name(const struct session *session);
 /* Borrowed until the next event; NULL: the default user. */
@@ -89,6 +98,13 @@ const struct rights *access_rights(const struct session *session);
 bool access_allows(struct session *session, const struct command *command,
                    uint32_t argc, const struct bytes *argv,
                    struct buffer *reply);
+/* Count a refusal of rights_check, and write its error. session may be NULL. */
+void access_refuse(struct core *s, const struct session *session,
+                   enum rights_result result, const struct command *command,
+                   uint32_t argc, const struct bytes *argv, struct bytes denied,
+                   struct buffer *reply);
+/* Set access_login.is_confirmed. */
+void access_set_confirmed(struct session *session, bool is_confirmed);
 /* Whether the next check must wait for the next loop iteration. */
 bool access_must_wait(const struct session *session);
 

@@ -284,6 +284,7 @@ int attempt_send(const struct request *r, uint32_t argc,
         free(a);
         return rv;
     }
+    request_set_user(a->request, r->user);
     a->cb = cb;
     a->ctx = ctx;
     *out = a;

@@ -38,6 +38,7 @@ struct client {
     struct pubsub_progress pubsub;
     struct scope scope;
     struct pause_hold hold;
+    struct wait_change change;
     struct monitor monitor;
     struct tracker tracker;
 };

@@ -6,6 +6,8 @@
 #include "node/client/client.h"
 #include "node/client/connection.h"
 #include "node/client/pubsub.h"
+#include "node/client/revoke.h"
+#include "node/command/once.h"
 #include "node/resp/resp.h"
 #include "node/session/queue.h"
 
@@ -140,11 +142,70 @@ static void submit_reset(struct session *session, const struct command *command,
 
 const struct handler login_reset_handler = {.submit = submit_reset};
 
+/* ---- changes of users ---- */
+
+/* Whether a request would be refused, or administers. Any other request has a
+ * place in the log, or changes only its own connection. */
+static bool needs_barrier(struct session *session, uint32_t argc,
+                          const struct bytes *argv)
+{
+    struct buffer *error = &session->core->scratch;
+    const struct command *c = command_check_form(argc, argv, error);
+    struct once_call once;
+    struct bytes denied;
+    uint64_t n_steps = 0;
+    bool needs;
+    if (c != NULL && c->code == COMMAND_CODE_ONCE &&
+        once_parse(argc, argv, &once, error) && once.command_at < argc) {
+        argc -= once.command_at;
+        argv += once.command_at;
+        c = command_check_form(argc, argv, error);
+    }
+    buffer_clear(error);
+    needs = c != NULL &&
+            ((command_called_flags(c, argc, argv) & COMMAND_ADMIN) != 0 ||
+             rights_check(access_rights(session), c, argc, argv, &denied,
+                          &n_steps) != RIGHTS_ALLOWED);
+    core_spend(session->core, n_steps);
+    return needs;
+}
+
+static bool users_confirmed(struct request *r)
+{
+    access_set_confirmed(r->session, true);
+    request_done(r);
+    return true;
+}
+
+static const struct handler barrier_handler = {
+    .begin = request_ask,
+    .confirmed = users_confirmed,
+    .is_silent = true,
+};
+
+bool login_is_current(struct session *session, uint32_t argc,
+                      const struct bytes *argv)
+{
+    if (session->user == NULL || session->relay == NULL || argc == 0) {
+        return true;
+    }
+    if (client_of(session)->login.is_confirmed ||
+        replica_is_leader(session->core->replica) ||
+        !needs_barrier(session, argc, argv)) {
+        access_set_confirmed(session, false);
+        return true;
+    }
+    session_submit_gate(session, command_by_code(COMMAND_CODE_AUTH),
+                        REQUEST_LATER, &barrier_handler, 0, NULL);
+    return false;
+}
+
 void login_users_changed(struct core *s, bool replaced)
 {
     if (!access_update_users(s, replaced)) {
         return;
     }
+    revoke_requests(s);
     LIST_FOR_EACH (struct session, at, &s->sessions.all, link) {
         if (access_revoke(at)) {
             session_abort_queue(at);

@@ -607,8 +607,7 @@ static void exec(struct session *session, const struct command *command)
             "EXECABORT Transaction discarded because of: " WATCH_ERROR_BUSY);
         session_discard_queue(session);
     } else if (client_of(session)->transaction.queue->aborted) {
-        resp_error(reply, "EXECABORT Transaction discarded because of previous "
-                          "errors.");
+        resp_error(reply, TRANSACTION_ERROR_ABORTED);
         session_discard_queue(session);
     } else {
         submit_exec(session, command);

@@ -7,6 +7,9 @@
 #include "node/session/request.h"
 #include "util/list.h"
 
+#define TRANSACTION_ERROR_ABORTED                                              \
+    "EXECABORT Transaction discarded because of previous errors."
+
 /* The commands queued by MULTI. When EXEC arrives, the queue becomes the ctx of
  * the EXEC request. */
 struct command_queue {

@@ -17,7 +17,7 @@
  * node is asked for its own progress. A node that has not applied the target
  * requests a read barrier, through which it learns of the commit at once. The
  * `number` of the question is the target index; the body of the answer is a
- * struct wait_progress, as two u64.
+ * struct wait_progress, as three u64.
  *
  * As in Redis, WAIT does not count the leader. The count never decreases,
  * because persisted entries up to the target are not lost.
@@ -81,7 +81,8 @@ static struct wait_progress progress_in(const struct replica_status *status)
     uint64_t applied = status->applied_index;
     return (struct wait_progress){
         status->persisted_index < applied ? status->persisted_index : applied,
-        status->durable_index < applied ? status->durable_index : applied};
+        status->durable_index < applied ? status->durable_index : applied,
+        applied};
 }
 
 static void count_progress(struct wait *w)
@@ -99,7 +100,7 @@ static void count_progress(struct wait *w)
         unsigned slot = peers_find(s, id);
         struct wait_progress p = slot < PEERS_MAX
                                      ? s->clients->waits.progress[slot]
-                                     : (struct wait_progress){0, 0};
+                                     : (struct wait_progress){0};
         if (w->needs_sync) {
             n_reached += p.durable >= w->index;
         } else if (id != status.leader_id && status.leader_id != 0) {
@@ -115,11 +116,12 @@ static void count_progress(struct wait *w)
 static void send_progress(struct core *s, uint32_t peers)
 {
     struct replica_status status;
-    uint8_t body[2 * sizeof(uint64_t)];
+    uint8_t body[3 * sizeof(uint64_t)];
     struct byte_writer w = byte_writer(body, sizeof body);
     replica_status(s->replica, &status);
     byte_put_u64(&w, progress_in(&status).persisted);
     byte_put_u64(&w, progress_in(&status).durable);
+    byte_put_u64(&w, progress_in(&status).applied);
     for (unsigned slot = 0; slot < PEERS_MAX; slot++) {
         if ((peers & peers_bit(slot)) != 0) {
             (void)peers_send(s, slot, PEERS_PROGRESS, 0,
@@ -288,6 +290,46 @@ bool wait_unblock(struct session *session, bool with_error)
     return true;
 }
 
+/* ---- changes of users ---- */
+
+/* A session that waits is polled every SERVICE_RETRY_MS. */
+bool wait_settle(struct request *r, bool may_wait)
+{
+    struct core *s = r->core;
+    struct wait_list *list = &s->clients->waits;
+    struct wait_change *change = &client_of(r->session)->change;
+    uint64_t now = core_now_ms(s);
+    bool must_wait = false, asks;
+    if (buffer_size(&r->reply) > 0) {
+        return true; /* an error: the other replies are short */
+    }
+    if (change->index == 0) {
+        *change = (struct wait_change){.index = replica_applied(s->replica),
+                                       .until_ms = now + peers_patience_ms(s)};
+    }
+    asks = now >= change->asked_ms + WAIT_ASK_MS;
+    change->asked_ms = asks ? now : change->asked_ms;
+    for (unsigned slot = 0; slot < PEERS_MAX; slot++) {
+        uint64_t applied = list->progress[slot].applied;
+        if ((peers_all(s) & peers_bit(slot)) == 0 || applied >= change->index) {
+            continue;
+        }
+        if (asks) {
+            (void)peers_send(s, slot, PEERS_PROGRESS_WANTED, change->index,
+                             (struct bytes){NULL, 0});
+        }
+        if (now >= change->until_ms) {
+            list->missed_index[slot] = change->index;
+        }
+        must_wait |= applied >= list->missed_index[slot];
+    }
+    if (must_wait && may_wait && !s->drained) {
+        return false;
+    }
+    change->index = 0;
+    return true;
+}
+
 /* ---- messages ---- */
 
 static void receive_question(struct core *s, const struct wire_message *q)
@@ -360,6 +402,9 @@ void wait_note(struct core *s, unsigned slot, const struct wire_message *m)
     }
     list->progress[slot].persisted = byte_get_u64(&r);
     list->progress[slot].durable = byte_get_u64(&r);
+    list->progress[slot].applied =
+        byte_left(&r) > 0 ? byte_get_u64(&r) : list->progress[slot].persisted;
+    session_activate_stalled(s);
     for (struct operation *o = operation_find(s, NULL, wait_poll); o != NULL;
          o = next) {
         next = operation_find(s, o, wait_poll);
@@ -372,7 +417,8 @@ void wait_note(struct core *s, unsigned slot, const struct wire_message *m)
 
 void wait_peer(struct core *s, unsigned slot)
 {
-    s->clients->waits.progress[slot] = (struct wait_progress){0, 0};
+    s->clients->waits.progress[slot] = (struct wait_progress){0};
+    s->clients->waits.missed_index[slot] = 0;
 }
 
 void wait_message(struct core *s, const struct wire_message *m)

@@ -12,6 +12,7 @@
 #define NODE_COMMAND_USER_H
 
 #include "node/command/command.h"
+#include "util/checksum.h"
 
 /* Part of the replicated behavior. */
 enum {
@@ -31,6 +32,14 @@ enum user_rule_kind {
     USER_CHANNELS,  /* &pattern */
     USER_COMMANDS   /* +name, -name, +@category, +name|subcommand */
 };
+
+enum { USER_GROUPS = 64 };
+
+/* A small hash of a name. Nodes exchange it, so it must never change. */
+static inline uint8_t user_group(struct bytes name)
+{
+    return (uint8_t)(checksum(name.data, name.size, 0) % USER_GROUPS);
+}
 
 /* The kind of a stored rule. */
 enum user_rule_kind user_rule_kind(struct bytes rule);

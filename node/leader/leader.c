@@ -112,6 +112,7 @@ static void on_applying(void *ctx, uint64_t index, uint64_t term)
 {
     expiry_applying(ctx, term);
     unlogged_applying(ctx, index, term);
+    users_applying(ctx, index);
 }
 
 static void on_applied(void *ctx, uint64_t term, const struct proposal *p,
@@ -123,6 +124,7 @@ static void on_applied(void *ctx, uint64_t term, const struct proposal *p,
     if (p->kind == PROPOSAL_SWEEP) {
         return;
     }
+    users_applied(l, p);
     memory_applied(l, term, p);
     memory_count_jobs(l, p, outcome);
     polls_note(&l->polls, p,
@@ -138,6 +140,7 @@ static void on_reset(void *ctx)
 
     trial_cancel(l);
     writes_reset(l);
+    users_reset(l);
     receipts_reset(l);
     memory_reset(l);
     expiry_reset(l);

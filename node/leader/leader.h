@@ -77,6 +77,10 @@ bool leader_lacks_space(struct leader *l);
  * replica_events.room; ERR_MEMORY; ERR_INVALID; ERR_NOMEM. */
 int leader_propose(struct leader *l, uint64_t term, void *payload,
                    uint32_t size);
+/* As leader: whether a write that is proposed now finds the users of a group
+ * (user_group) as they were after the entry `index`. */
+bool leader_has_same_user(const struct leader *l, unsigned group,
+                          uint64_t index);
 /* Drop a write of `term` that is still queued, and that no trial has run.
  * False: there is no such write, so it may be applied. */
 bool leader_recall(struct leader *l, uint64_t term, uint64_t origin,

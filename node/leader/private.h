@@ -10,6 +10,7 @@
 #include "node/leader/receipts.h"
 #include "node/leader/trial.h"
 #include "node/leader/unlogged.h"
+#include "node/leader/users.h"
 #include "node/leader/writes.h"
 #include "node/replica/batch_delay.h"
 #include "node/replica/cluster_time.h"
@@ -34,6 +35,7 @@ struct leader {
     struct polls polls;
     struct memory memory;
     struct expiry expiry;
+    struct users users;
 };
 
 /* replica_check_space for one more write of this size, after those that wait.

@@ -58,7 +58,8 @@ int writes_add(struct leader *l, const struct proposal *p, void *block,
     struct queued_write w = {.size = size,
                              .rewinds = p->rewinds,
                              .origin = p->origin,
-                             .request_id = p->request_id};
+                             .request_id = p->request_id,
+                             .user_groups = users_changed_by(p)};
     int rv = array_reserve(&q->all, &q->capacity, q->n + 1, sizeof *q->all);
 
     rv = rv == 0 ? memory_admit(l, p, &w) : ERR_NOMEM;
@@ -75,6 +76,7 @@ int writes_add(struct leader *l, const struct proposal *p, void *block,
     w.block = block_ref(block);
     q->all[q->n++] = w;
     q->n_in[w.state]++;
+    users_queued(l, w.user_groups);
     q->bytes += size;
     return 0;
 }
@@ -180,6 +182,11 @@ void writes_take(struct leader *l, size_t n, writes_take_cb *take)
         clock_ms = w->rewinds ? expiry_rewind(l) : clock_ms;
         writes_set_time(l, (size_t)(w - q->all), clock_ms, latest_ms);
         set_state(q, w, take(l, w));
+        if (w->user_groups != 0) {
+            users_taken(l, w->user_groups,
+                        replica_last_index(l->replica) +
+                            replica_n_staged(l->replica));
+        }
         q->bytes -= w->size;
     }
     q->n -= n;
@@ -192,6 +199,7 @@ static void drop(struct leader *l, size_t i)
     struct writes *q = &l->writes;
 
     set_state(q, &q->all[i], WRITE_DROPPED);
+    users_taken(l, q->all[i].user_groups, 0);
     release(l, &q->all[i]);
     q->n--;
     memmove(q->all + i, q->all + i + 1, (q->n - i) * sizeof *q->all);

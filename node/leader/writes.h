@@ -45,6 +45,7 @@ struct queued_write {
     enum write_state state;
     bool rewinds;
     uint64_t origin, request_id;
+    uint64_t user_groups; /* see users_changed_by */
     struct write_growth growth;
     uint64_t position; /* in its trial: writes.n_taken plus its index */
 };

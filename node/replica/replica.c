@@ -176,7 +176,7 @@ static void receive_read_index(struct replica *r, const struct wire_message *m)
 static void receive_forward(struct replica *r, const struct wire_message *m,
                             void *block)
 {
-    if (m->type == WIRE_FORWARD) {
+    if (m->type != WIRE_FORWARD_RESULT) {
         replication_expedite(r, m->from);
         early_commit_forwarded(r, m->from);
         if (m->as.forward.body.size >= REPLICA_STALL_BYTES) {
@@ -219,6 +219,7 @@ static void dispatch(struct replica *r, struct wire_message *m, void *block)
         read_barrier_message(r->barrier, m);
         break;
     case WIRE_FORWARD:
+    case WIRE_FORWARD_AS_USER:
     case WIRE_FORWARD_RESULT:
         receive_forward(r, m, block);
         break;

@@ -6,7 +6,6 @@
 #include "node/client/census.h"
 #include "node/client/client.h"
 #include "node/client/groups.h"
-#include "node/client/login.h"
 #include "node/client/roster.h"
 #include "node/link/guest.h"
 #include "util/number.h"
@@ -57,11 +56,6 @@ static void watch_close(struct core *s)
 static void blocked_installed(struct core *s)
 {
     blocked_touched(s, 0, NULL, true);
-}
-
-static void login_installed(struct core *s)
-{
-    login_users_changed(s, true);
 }
 
 static void publish_installed(struct core *s)
@@ -160,7 +154,8 @@ static void answer_peers(struct core *s)
         .init = survey_init, .deadline_ms = survey_deadline_ms,                \
         .timer = answer_peers, .peer = survey_peer, .close = survey_close,     \
         .note = survey_note, .topics = {PEERS_QUESTION, PEERS_ANSWER})         \
-    ROW(e, x, false, .installed = login_installed, .close = denial_clear)      \
+    ROW(e, x, false, .close = denial_clear)                                    \
+    ROW(e, x, false, .close = access_free_unused)                              \
     ROW(e, x, has_closed_subscribers(s),                                       \
         .has_work = has_closed_subscribers, .timer = free_closed_subscriber,   \
         .installed = publish_installed, .lost_log = publish_give_up,           \

@@ -96,7 +96,7 @@ bool session_admit(struct session *session, size_t size, uint32_t argc,
         pause_check(session, argc, argv);
     }
     session_set_next_bytes(session, size);
-    ready = session_ready(session);
+    ready = session_ready(session) && login_is_current(session, argc, argv);
     if (ready) {
         session_set_next_bytes(session, 0);
     }

@@ -180,6 +180,13 @@ static const struct command_events *on_trial_listeners(void *ctx)
 
 /* ---- lifetime ---- */
 
+/* forward_settle_cb */
+static bool settle(struct request *r, bool may_wait)
+{
+    return (r->command->flags & COMMAND_USERS) != 0 ? wait_settle(r, may_wait)
+                                                    : tally_settle(r, may_wait);
+}
+
 int service_new(const struct service_options *options, const struct node_io *io,
                 service_local_cb local, void *local_ctx, struct service **out)
 {
@@ -202,7 +209,7 @@ int service_new(const struct service_options *options, const struct node_io *io,
     (void)access_set_passwords(s, &(const struct passwords){.first = ""});
     operation_init(s);
     features_init(s);
-    forward_init(s, tally_settle, features_proposed, blocked_early_added);
+    forward_init(s, settle, features_proposed, blocked_early_added);
     *out = service;
     return 0;
 }
@@ -233,6 +240,7 @@ void service_attach(struct service *service, struct replica *r)
     upgrade_reached(&service->core,
                     level_get(machine_store(service->core.machine)));
     machine_on_touch(service->core.machine, features_touched, &service->core);
+    forward_checked(&service->core, replica_applied(r), false);
     links_store_replaced(&service->core);
     session_activate_all(&service->core);
     advance_all(&service->core);
@@ -278,6 +286,7 @@ static void on_applied(void *ctx, uint64_t index, uint64_t term,
                        const struct proposal *p, struct buffer *reply)
 {
     struct core *s = ctx;
+    bool changes_users = p != NULL && proposal_changes_users(p);
     if (s->replica != NULL && !s->stopping) {
         if (p != NULL && p->kind == PROPOSAL_LEVEL) {
             upgrade_reached(s, p->level);
@@ -290,9 +299,10 @@ static void on_applied(void *ctx, uint64_t index, uint64_t term,
         features_applied(s, index, p, reply);
         forward_applied(s, index, term, p, reply);
         upgrade_poll(s);
-        if (p != NULL && proposal_changes_users(p)) {
+        if (changes_users) {
             login_users_changed(s, false);
         }
+        forward_checked(s, index, changes_users);
         session_store_returned(s);
         /* Waiters see each entry alone, also if several are committed at once.
          */
@@ -317,6 +327,8 @@ static void on_snapshot_installed(void *ctx, uint64_t index, uint64_t term)
     upgrade_reached(s, level_get(machine_store(s->machine)));
     features_installed(s);
     forward_snapshot_installed(s, index, term);
+    login_users_changed(s, true);
+    forward_checked(s, index, true);
     advance_all(s);
 }
 
@@ -347,7 +359,8 @@ static void on_message(void *ctx, const struct wire_message *m,
     if (m->type == WIRE_BUSY || m->type == WIRE_RECALL ||
         m->type == WIRE_RECALL_RESULT) {
         busy_message(s, m);
-    } else if (m->type == WIRE_FORWARD || m->type == WIRE_FORWARD_RESULT) {
+    } else if (m->type == WIRE_FORWARD || m->type == WIRE_FORWARD_AS_USER ||
+               m->type == WIRE_FORWARD_RESULT) {
         if (m->type == WIRE_FORWARD_RESULT && m->as.forward.status == 0 &&
             m->as.forward.index != 0) {
             turn_result(s, m->as.forward.index);

@@ -12,10 +12,10 @@
  *   This ends when an entry of a higher term is applied here: terms in a log
  *   never decrease, so writes not applied by then are never committed. They
  *   are sent again.
- * - Refusal (busy, not leader, no space): this sending is not executed. To
- *   keep the order, the leader refuses later writes too until a refused one is
- *   sent again. A write is known not to be executed only if n_out, the number
- *   of sendings that were not refused, is 0.
+ * - Refusal (busy, not leader, no space, changed user): this sending is not
+ * executed. To keep the order, the leader refuses later writes too until a
+ * refused one is sent again. A write is known not to be executed only if n_out,
+ * the number of sendings that were not refused, is 0.
  * - Permanent refusal lost with its connection: detected when the next write
  *   of this node is applied.
  * - Recall: the leader drops a write from its queue. It still ignores that id
@@ -166,6 +166,15 @@ void forward_resume(struct core *s)
     s->forward.write_hold_ms = 0;
 }
 
+void forward_checked(struct core *s, uint64_t index, bool has_changed)
+{
+    s->forward.checked_index = index;
+    if (has_changed) {
+        s->forward.users_index = index;
+        forward_resume(s);
+    }
+}
+
 int forward_add(struct core *s, struct request *request, struct proposal *p)
 {
     struct write *w;
@@ -213,6 +222,7 @@ int forward_add(struct core *s, struct request *request, struct proposal *p)
     w->request = request;
     w->payload = payload;
     w->size = size;
+    w->may_name_user = core_level(s) >= LEVEL_7 && !p->restores;
     w->follows_reads =
         request->session != NULL && request->session->requests.n_reads > 0;
     request_set_write_id(request, s->forward.end_id++);

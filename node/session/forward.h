@@ -33,6 +33,9 @@ struct write {
     uint32_t n_in_flight;
     /* While n_out > 0: the lowest log index that the write's entry can have. */
     uint64_t index_min;
+    uint64_t checked_index; /* that of struct forward, when it was last sent */
+    /* If it has a user, the leader refuses it after a change of that user. */
+    bool may_name_user;
     bool withdrawn; /* must never be sent again; see forward_withdraw */
     /* The leader was asked to drop the write since it was last sent. */
     bool recalled;
@@ -42,8 +45,8 @@ struct write {
     bool shared; /* payload may have other references: do not modify it */
 };
 
-/* Finish the reply of a PUBLISH before delivery, by adding the receivers that
- * other nodes report. Returns false if some reports are still missing and
+/* Finish the reply of an applied write that depends on other nodes: a PUBLISH,
+ * or a change of users. Returns false if some of their reports are missing and
  * may_wait is set; otherwise the reply is final. */
 typedef bool forward_settle_cb(struct request *r, bool may_wait);
 /* Called while there are listeners, when this node has accepted its own write
@@ -69,6 +72,9 @@ struct forward {
     uint64_t stamped_id;    /* id of the latest write of a gateway; 0: none */
     uint64_t own_id;        /* the same for forward_add_own */
     uint64_t waking_id;     /* the last of those that may wake a client */
+    /* The rights of all writes hold after the entry checked_index. The entry
+     * users_index has last changed a user. */
+    uint64_t checked_index, users_index;
     /* A write waits because the low 32 bits of the ids are used up. New ids
      * begin when the ring is empty. */
     bool id_wait;
@@ -105,6 +111,9 @@ bool forward_ids_returned(struct core *s);
 /* End the delay that follows a refusal by the leader, so that the queued writes
  * are sent at once. Call it when the cause of the refusal may be gone. */
 void forward_resume(struct core *s);
+/* Record that the rights of all writes hold after the entry `index`.
+ * has_changed: that entry or snapshot may have changed users. */
+void forward_checked(struct core *s, uint64_t index, bool has_changed);
 /* Remove a write. Returns whether it may have been or may yet be executed. */
 bool forward_remove(struct core *s, uint64_t id);
 /* Try to cancel a write. Returns true if the write can never be executed: it is
@@ -120,13 +129,12 @@ struct request *forward_recalled(struct core *s, const struct wire_message *m);
  * added. */
 struct write *forward_find(const struct core *s, uint64_t id);
 bool forward_may_run(const struct core *s, uint64_t id);
-/* False only if r is an applied PUBLISH whose reply still waits for other nodes
- * to report their numbers of receivers. */
+/* False only if r is an applied write whose reply waits for other nodes. */
 static inline bool forward_is_settled(const struct forward *f,
                                       struct request *r, bool may_wait)
 {
     return r->state != REQUEST_DONE || r->kind != REQUEST_WRITE ||
-           (r->command->flags & COMMAND_PUBLISHES) == 0 ||
+           (r->command->flags & (COMMAND_PUBLISHES | COMMAND_USERS)) == 0 ||
            f->settle(r, may_wait);
 }
 void forward_dispatch(struct core *s);

@@ -110,6 +110,7 @@ void forward_applied(struct core *s, uint64_t index, uint64_t term,
     }
     if (term > s->forward.applied_term) {
         s->forward.applied_term = term;
+        forward_resume(s); /* a new leader now knows the users */
         if (term > s->forward.sent_term && s->forward.n_live > 0) {
             abandon_term(s);
         }
@@ -240,8 +241,10 @@ static void receive_refusal(struct core *s, const struct wire_message *m)
         if (s->forward.window_bytes < FORWARD_WINDOW_MIN) {
             s->forward.window_bytes = FORWARD_WINDOW_MIN;
         }
-        if (replica_term(s->replica) == s->forward.sent_term) {
-            forward_hold(s); /* else the next leader gets them */
+        /* Do not wait if the leader or the users have changed since. */
+        if (replica_term(s->replica) == s->forward.sent_term &&
+            w->checked_index >= s->forward.users_index) {
+            forward_hold(s);
         }
     }
 }
@@ -297,9 +300,9 @@ void forward_message(struct core *s, const struct wire_message *m)
     if (s->replica == NULL || s->stopping) {
         return;
     }
-    if (m->type == WIRE_FORWARD) {
-        forward_receive(s, m);
-    } else if (m->type == WIRE_FORWARD_RESULT) {
+    if (m->type == WIRE_FORWARD_RESULT) {
         receive_result(s, m);
+    } else {
+        forward_receive(s, m);
     }
 }

@@ -27,19 +27,6 @@ bool forward_is_final(int status)
     }
 }
 
-bool forward_send(struct core *s, uint64_t to, enum wire_type type, uint64_t id,
-                  uint64_t term, int status, void *body, uint32_t body_size)
-{
-    struct wire_message m;
-    memset(&m, 0, sizeof m);
-    m.type = type;
-    m.from = s->self_id;
-    m.as.forward.request_id = id;
-    m.as.forward.term = term;
-    m.as.forward.status = status;
-    return core_send(s, to, &m, body, body_size);
-}
-
 static void send_reply(struct core *s, uint64_t index, uint64_t term,
                        const struct proposal *p, struct bytes reply)
 {
@@ -179,6 +166,11 @@ static int propose_forwarded(struct core *s, const struct wire_message *m)
     if (!proposal_is_request(body, m->from, m->as.forward.request_id)) {
         return ERR_INVALID;
     }
+    if (m->type == WIRE_FORWARD_AS_USER &&
+        !leader_has_same_user(s->leader, m->as.forward.user_group,
+                              m->as.forward.index)) {
+        return ERR_BUSY;
+    }
     payload = block_new(body.size);
     if (payload == NULL) {
         return ERR_BUSY;
@@ -193,15 +185,20 @@ static int propose_forwarded(struct core *s, const struct wire_message *m)
 static void send_refusal(struct core *s, const struct wire_message *m,
                          int status)
 {
+    const struct wire_message refusal = {
+        .type = WIRE_FORWARD_RESULT,
+        .from = s->self_id,
+        .as.forward = {.request_id = m->as.forward.request_id,
+                       .term = m->as.forward.term,
+                       .status = status}};
     struct err_info info;
     size_t size = status == ERR_VERSION ? strlen(upgrade_explain(s, &info)) : 0;
     void *body = size > 0 ? block_new(size) : NULL;
     if (body != NULL) {
         memcpy(body, info.message, size);
     }
-    (void)forward_send(s, m->from, WIRE_FORWARD_RESULT,
-                       m->as.forward.request_id, m->as.forward.term, status,
-                       body, body != NULL ? (uint32_t)size : 0);
+    (void)core_send(s, m->from, &refusal, body,
+                    body != NULL ? (uint32_t)size : 0);
     block_unref(body);
 }
 

@@ -67,9 +67,6 @@ bool forward_is_final(int status);
  * upgrade_admit. */
 int forward_propose(struct core *s, uint64_t term, void *payload,
                     uint32_t size);
-/* Send a message about the write `id`. body is a borrowed block, or NULL. */
-bool forward_send(struct core *s, uint64_t to, enum wire_type type, uint64_t id,
-                  uint64_t term, int status, void *body, uint32_t body_size);
 /* Send the result of an applied entry to the node that forwarded it. */
 void forward_send_result(struct core *s, uint64_t index, uint64_t term,
                          const struct proposal *p, const struct buffer *reply);

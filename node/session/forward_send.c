@@ -72,8 +72,14 @@ static void mark_sent(struct core *s, struct write *w)
     }
     w->shared = true;
     w->recalled = false;
+    w->checked_index = s->forward.checked_index;
     s->forward.sent_bytes += w->size;
     s->forward.next_id++;
+}
+
+static bool names_user(const struct write *w)
+{
+    return w->may_name_user && w->request->user != NULL;
 }
 
 /* Propose the write at next_id on this node. False: stop sending for now. */
@@ -81,6 +87,12 @@ static bool propose_next(struct core *s)
 {
     struct write *w = forward_slot(s, s->forward.next_id);
     int rv;
+    if (names_user(w) &&
+        !leader_has_same_user(s->leader, w->request->user->group,
+                              s->forward.checked_index)) {
+        forward_hold(s);
+        return false;
+    }
     if (w->shared) {
         /* A queue or the log may still refer to this payload, so the leader
          * gets a copy, in which it sets the clock. */
@@ -113,12 +125,20 @@ static bool propose_next(struct core *s)
 static bool forward_next(struct core *s)
 {
     struct write *w = forward_slot(s, s->forward.next_id);
+    struct wire_message m = {.type = WIRE_FORWARD,
+                             .from = s->self_id,
+                             .as.forward = {.request_id = s->forward.next_id,
+                                            .term = s->forward.sent_term}};
     if (s->forward.sent_bytes > 0 &&
         s->forward.sent_bytes + w->size > s->forward.window_bytes) {
         return false; /* resumed after an answer */
     }
-    if (!forward_send(s, s->forward.sent_to, WIRE_FORWARD, s->forward.next_id,
-                      s->forward.sent_term, 0, w->payload, w->size)) {
+    if (names_user(w)) {
+        m.type = WIRE_FORWARD_AS_USER;
+        m.as.forward.index = s->forward.checked_index;
+        m.as.forward.user_group = w->request->user->group;
+    }
+    if (!core_send(s, s->forward.sent_to, &m, w->payload, w->size)) {
         forward_hold(s);
         return false;
     }

@@ -284,6 +284,12 @@ bool session_emit_first(struct session *session)
     if (!put_reply(session, r)) {
         return false;
     }
+    if (r->handler != NULL && r->handler->is_silent) {
+        buffer_truncate(&session->output, from);
+        session_mark_dirty(session);
+        request_delivered(r);
+        return true;
+    }
     if (r->handler != NULL && r->handler->delivered != NULL) {
         r->handler->delivered(r, from);
     }

@@ -157,6 +157,7 @@ struct request *request_new(struct session *session,
     buffer_init(&r->reply);
     r->core = s;
     r->session = session;
+    request_set_user(r, session->user);
     r->command = command;
     r->kind = kind;
     r->handler = handler;
@@ -231,6 +232,14 @@ void request_set_trial(struct request *r, struct proposal_trial *trial)
     }
 }
 
+void request_set_user(struct request *r, struct request_user *user)
+{
+    r->user = user;
+    if (user != NULL) {
+        user->n_requests++;
+    }
+}
+
 void request_set_popped(struct request *r)
 {
     r->has_popped = true;
@@ -302,6 +311,9 @@ void request_free(struct request *r)
     assert(r->payload == NULL);
     if (r->ctx != NULL) {
         r->handler->release(r);
+    }
+    if (r->user != NULL) {
+        r->user->n_requests--;
     }
     free(r->trial);
     buffer_close(&r->reply);

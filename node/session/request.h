@@ -62,6 +62,12 @@ enum request_state {
     REQUEST_DONE     /* `reply` is complete */
 };
 
+/* The part of a stored user (node/client/access.h) that requests need. */
+struct request_user {
+    uint64_t n_requests; /* it must not be freed while there are any */
+    uint8_t group;       /* see user_group */
+};
+
 struct request {
     /* Links the request into its session's list, in request order, or else into
      * request_list.orphans or request_list.free. */
@@ -89,6 +95,8 @@ struct request {
     enum request_state state;
     struct core *core;
     struct session *session; /* NULL: no session, or a closed session */
+    struct request_user
+        *user; /* whose rights it needs; NULL: the default user */
     const struct command *command;
     /* The callbacks of a command with special handling, such as WAIT or BLPOP.
      * NULL for an ordinary read or write, and for a request that only carries a
@@ -223,6 +231,8 @@ static inline bool request_is_own(const struct request *r)
 void request_set_ctx(struct request *r, void *ctx, bool holds_later);
 /* Set r->trial. Takes ownership of `trial`, which is from malloc or NULL. */
 void request_set_trial(struct request *r, struct proposal_trial *trial);
+/* Set the user of a request that has none; it may be NULL. */
+void request_set_user(struct request *r, struct request_user *user);
 void request_set_popped(struct request *r);
 /* Accept no requests in the session until the reply of r is delivered. */
 void request_set_gate(struct request *r);

@@ -213,6 +213,11 @@ void session_set_relay(struct session *session, struct relay *relay)
     session->face = FACE_STANDALONE;
 }
 
+void session_set_user(struct session *session, struct request_user *user)
+{
+    session->user = user;
+}
+
 void session_set_tracking(struct session *session, session_tracking_cb cb)
 {
     session->tracking = cb;

@@ -52,8 +52,9 @@ struct session {
     bool external;
     /* The kind of server that the client's port appears to be. */
     enum face face;
-    struct relay *relay;  /* NULL unless its client is behind a gateway */
-    struct link *carried; /* NULL unless its client is a gateway */
+    struct relay *relay;       /* NULL unless its client is behind a gateway */
+    struct link *carried;      /* NULL unless its client is a gateway */
+    struct request_user *user; /* of its next request; NULL: not a stored one */
     session_tracking_cb tracking; /* NULL unless CLIENT TRACKING is on */
     session_output_cb output_cb;
     void *ctx;
@@ -175,6 +176,7 @@ void session_set_addresses(struct session *session, const char *address,
 /* Both pointers are retained. */
 void session_set_relay(struct session *session, struct relay *relay);
 void session_set_carried(struct session *session, struct link *link);
+void session_set_user(struct session *session, struct request_user *user);
 void session_set_tracking(struct session *session, session_tracking_cb cb);
 void session_set_holder_writes(struct session *session, uint32_t n);
 void session_mark_external(struct session *session);

@@ -286,6 +286,9 @@ static const struct field *const layouts[WIRE_TYPE_MAX + 1] = {
         FIELDS(U64(stop.request_id), NUMBER(stop.term), STATUS(stop.status)),
     [WIRE_CLOCK] = clock_fields,
     [WIRE_CLOCK_RESULT] = clock_fields,
+    [WIRE_FORWARD_AS_USER] = FIELDS(U64(forward.request_id),
+                                    NUMBER(forward.term), NUMBER(forward.index),
+                                    U8(forward.user_group), BODY(forward.body)),
 };
 
 /* ---- decoding ---- */

@@ -75,7 +75,9 @@ enum wire_type {
     /* Only to a peer that supports LEVEL_5: node/replica/cluster_time.h */
     WIRE_CLOCK = 40,
     WIRE_CLOCK_RESULT = 41,
-    WIRE_TYPE_MAX = 41
+    /* From LEVEL_7 on: FORWARD for a stored user; node/leader/users.h */
+    WIRE_FORWARD_AS_USER = 42,
+    WIRE_TYPE_MAX = 42
 };
 
 /* Order is kept within a lane. Each has its own connection: no other message
@@ -137,11 +139,14 @@ struct wire_message {
         } read_index;          /* also PERSISTED */
         struct {
             uint64_t request_id;
-            uint64_t term;  /* of the leader that it is for */
-            int status;     /* RESULT: 0 or ERR_ code */
-            uint64_t index; /* RESULT of status 0: of the entry; 0: none */
+            uint64_t term; /* of the leader that it is for */
+            int status;    /* RESULT: 0 or ERR_ code */
+            /* RESULT of status 0: of the entry; 0: none. AS_USER: through
+             * which the sender has checked the rights. */
+            uint64_t index;
+            uint8_t user_group; /* AS_USER */
             struct bytes body;
-        } forward; /* FORWARD, FORWARD_RESULT */
+        } forward; /* FORWARD, FORWARD_AS_USER, FORWARD_RESULT */
         struct {
             struct snapshot_range range;
             int status; /* CHUNK: 0 or ERR_ code */

@@ -166,8 +166,7 @@ static void test_access_waiting_read_after_lost_rights_fails(void **state)
     struct node *n = open_with_user(state);
     pipeline(n->b, "GET app:1", "RESET");
     run(n->a, "ACL SETUSER app -get", OK);
-    assert_true(session_failed(n->b->session));
-    expect(n->b, "");
+    expect(n->b, NO_COMMAND("get") "+RESET\r\n");
 }
 
 static void test_access_session_of_deleted_user_is_closed(void **state)

@@ -158,6 +158,72 @@ static void test_link_write_with_a_lost_refusal_is_repeated(void **state)
     }
 }
 
+/* ---- a follower answers as the leader would ---- */
+
+static void put_request(struct node *n, const char *command)
+{
+    put(n->a, (struct link_head){.kind = LINK_REQUEST, .client = CLIENT},
+        command);
+}
+
+/* Confirm the reads, and run the requests that have waited for them. */
+static void confirm_all(struct node *n)
+{
+    settle(n);
+    pass(n, 0);
+    settle(n);
+}
+
+/* The follower has applied the first of two changes of its client's user. */
+static struct node *open_behind(void **state, struct node *leader,
+                                const char *first, const char *second)
+{
+    struct node *n = open_link(open_follower(state));
+
+    run(leader->a, first, OK);
+    run(leader->a, second, OK);
+    apply_of(n, leader, 0);
+    put_request(n, "AUTH app abc");
+    confirm_all(n);
+    expect_frame(n->a, LINK_REPLY, OK);
+    return n;
+}
+
+static void test_link_right_that_the_follower_lacks_counts(void **state)
+{
+    struct node *leader = open_leader(state);
+    struct node *n = open_behind(state, leader, "ACL SETUSER app on >abc ~*",
+                                 "ACL SETUSER app +get");
+    unsigned n_reads;
+
+    put_request(n, "GET k");
+    expect(n->a, "");
+    apply_of(n, leader, 1);
+    confirm_all(n);
+    expect_frame(n->a, LINK_REPLY, NONE);
+    put_request(n, "ONCE t STRLEN k");
+    expect(n->a, "");
+    confirm_all(n);
+    expect_frame(n->a, LINK_REPLY, "-NOPERM");
+    n_reads = n->replica.n_reads;
+    put_request(n, "GET k");
+    confirm_all(n);
+    assert_int_equal(n->replica.n_reads, n_reads + 1); /* only its own */
+}
+
+static void test_link_administering_with_a_lost_right_fails(void **state)
+{
+    struct node *leader = open_leader(state);
+    struct node *n = open_behind(state, leader, "ACL SETUSER app on >abc +@all",
+                                 "ACL SETUSER app -client");
+
+    put_request(n, "CLIENT KILL TYPE normal");
+    apply_of(n, leader, 1);
+    confirm_all(n);
+    expect_frame(n->a, LINK_REPLY, "-NOPERM");
+    assert_false(session_failed(n->b->session));
+}
+
 /* ---- the memory of stored replies ---- */
 
 /* Store this many MiB of replies, in the slots from `slot` on. */
@@ -528,6 +594,8 @@ int main(void)
         TEST(test_link_write_after_a_snapshot_is_not_sent),
         TEST(test_link_write_of_a_closed_link_is_not_repeated),
         TEST(test_link_write_with_a_lost_refusal_is_repeated),
+        TEST(test_link_right_that_the_follower_lacks_counts),
+        TEST(test_link_administering_with_a_lost_right_fails),
         TEST(test_link_above_the_limit_stores_only_short_replies),
         TEST(test_link_replies_of_another_session_are_ignored),
         TEST(test_link_high_slot_far_above_the_limit_is_rejected),

@@ -83,6 +83,13 @@ void leader_free(struct leader *l)
     free(l);
 }
 
+bool leader_has_same_user(const struct leader *l, unsigned group,
+                          uint64_t index)
+{
+    (void)group;
+    return index >= l->replica->users_index;
+}
+
 bool leader_lacks_space(struct leader *l)
 {
     (void)l;

@@ -63,6 +63,7 @@ struct replica {
     struct fake_frame *frames;
     unsigned n_frames;
     uint64_t index, durable_index;
+    uint64_t users_index; /* as leader: of the last change of any user */
     uint64_t transfer_to; /* of the last replica_transfer taken */
     unsigned n_transfers;
     uint64_t compacted; /* index of the snapshot */

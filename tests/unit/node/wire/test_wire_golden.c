@@ -85,7 +85,15 @@ static void test_wire_forwarding_is_version_1(void **state)
     out = check(&m, "payload", 7);
     assert_int_equal(out.as.forward.body.size, 7);
 
+    m.type = WIRE_FORWARD_AS_USER;
+    m.as.forward.index = 9;
+    m.as.forward.user_group = user_group(bytes_of("app"));
+    out = check(&m, "payload", 7);
+    assert_int_equal(out.as.forward.index, 9);
+    assert_int_equal(out.as.forward.user_group, m.as.forward.user_group);
+
     m.type = WIRE_FORWARD_RESULT;
+    m.as.forward.index = 0;
     m.as.forward.status = ERR_NOTLEADER;
     out = check(&m, "reply", 5);
     assert_int_equal(out.as.forward.status, ERR_NOTLEADER);
