@@ -14,6 +14,7 @@ import time
 from pathlib import Path
 
 import contents
+import disputes
 import histories
 import limits
 import names
@@ -275,11 +276,14 @@ def check_files(top, expected):
     for name in filled:
         check_chain(top / name)
         check_log(top / name, set(expected['writes']) - only_in_limits)
-    check_chain(next(top.glob('backup/**/chain-0001')))
+    check_chain(next(top.glob('backup/history-*/chain-0001')))
+    assert any(top.glob('backup/MANIFEST/format-*')) and (top / 'backup/log/LINKED').exists()
+    assert (top / 'backup/log').is_symlink() and (top / 'backup/chain-0001').is_symlink()
     # These commands precede the entries at the limits, so no snapshot covers those either.
     assert only_in_limits <= writes.of_entries(writes.entries_after_snapshot(CTL, top / 'limits/1'))
     return {name: state_hash(CTL, top / name)
-            for name in (*filled, 'limits/1', 'stamped/1', 'move/1', 'rewound/1')}
+            for name in (*filled, 'limits/1', 'stamped/1', 'move/1', 'rewound/1',
+                         'disputed/1', 'restored/1')}
 
 
 def freeze_replaced(top):
@@ -313,6 +317,7 @@ def freeze_data(scratch):
     expected = {**freeze_local(top), **freeze_three(top), 'limits': freeze_limits(top),
                 'stamped': freeze_stamped(top), 'move': freeze_move(top),
                 'histories': histories.freeze(PROGRAMS, top, scratch),
+                'disputes': disputes.freeze(PROGRAMS, top, scratch),
                 'replaced': freeze_replaced(top), 'embedded': freeze_embedded(top, scratch)}
     expected['hashes'] = check_files(top, expected)
     (top / 'expected.json').write_text(json.dumps(expected, indent=1))

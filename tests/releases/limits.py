@@ -14,6 +14,7 @@ STORED_MAX = 16 * MIB  # all stored replies, on a node with little memory
 OLD_REPLY_MAX = 32 * MIB
 OLD_CREATED_MAX = 64 * MIB
 OLD_WORK_MAX = 1 << 25
+N_PENDING = 12000  # more than the default LIMIT of a trim
 
 
 def transact(client, commands):
@@ -53,7 +54,20 @@ def exceed_old_limits(client):
              f'SRANDMEMBER one {-(OLD_WORK_MAX // 17 + 1)}; SUNIONSTORE worked one')
 
 
+def trim_behind_pending(client):
+    """Each trim must pass all pending entries to reach one that is acknowledged."""
+    client('EVAL', "for i = 1, ARGV[1] do redis.call('xadd', KEYS[1], i, 'n', 1) end", 1, 'behind',
+           N_PENDING + 100)
+    send(client, f'''XGROUP CREATE behind g 0; XREADGROUP GROUP g c COUNT {N_PENDING} STREAMS behind >
+         XGROUP SETID behind g $; XTRIM behind MAXLEN ~ 0 LIMIT 1 ACKED
+         XADD behind ACKED MAXLEN ~ 0 LIMIT 10 * n 1; XTRIM behind MINID ~ {N_PENDING + 30} ACKED
+         MULTI; XADD behind ACKED MINID ~ {N_PENDING + 90} LIMIT 40 * n 2; EXEC
+         EVAL "redis.call('xtrim', KEYS[1], 'maxlen', '~', 0, 'limit', 5, 'acked')" 1 behind
+         XTRIM behind MINID {N_PENDING} DELREF''')
+
+
 def reach(client):
+    trim_behind_pending(client)
     reach_stored_replies(client)
     reach_values(client)
     exceed_old_limits(client)

@@ -12,6 +12,7 @@ import unittest
 from pathlib import Path
 
 import contents
+import disputes
 import histories
 import names
 import writes
@@ -259,6 +260,23 @@ class ReleaseWithHistories(ReleaseWithGateways):
             self.assert_restores(self.dir / 'bucket', restore['contents'], *restore['options'])
 
 
+class ReleaseWithDisputes(ReleaseWithHistories):
+    def test_entries_with_a_disputed_time_keep_their_results(self):
+        """Node 3 has missed these entries."""
+        expected = self.expected['disputes']
+        with Cluster(PROGRAMS, self.dir / 'disputed', disputes.NET) as cluster:
+            env = clock_at(expected['time'], self.dir)
+            for n in cluster.numbers:
+                cluster.start(n, env=env)
+            self.assert_holds(cluster, 3, expected['disputed'])
+
+    def test_online_restore_keeps_its_result(self):
+        expected = self.expected['disputes']
+        with Cluster(PROGRAMS, self.dir / 'restored', disputes.RESTORED_NET, n_nodes=1) as cluster:
+            cluster.start(1, env=clock_at(expected['time'], self.dir))
+            self.assert_holds(cluster, 1, expected['restored'])
+
+
 class NextRelease(unittest.TestCase):
     def test_writes_to_freeze_log_every_write_command_of_this_tree(self):
         directory = Path(self.enterContext(tempfile.TemporaryDirectory()))
@@ -278,9 +296,9 @@ class NextRelease(unittest.TestCase):
 def load_tests(loader, *_):
     assert RELEASES
     kinds = {'0.1': Release, '0.2': ReleaseWithRecovery, '0.3': ReleaseWithTypes,
-             '0.4': ReleaseWithGateways}
+             '0.4': ReleaseWithGateways, '0.5': ReleaseWithHistories}
     cases = [type(f'Release {release.name}',
-                  (kinds.get(release.name, ReleaseWithHistories), unittest.TestCase),
+                  (kinds.get(release.name, ReleaseWithDisputes), unittest.TestCase),
                   {'release': release}) for release in RELEASES]
     return unittest.TestSuite(map(loader.loadTestsFromTestCase, [*cases, NextRelease]))
 

@@ -28,6 +28,8 @@ SETBIT Kv 100 1; BITFIELD Kw SET u8 3 200 INCRBY i5 20 7; BITOP XOR Ky Kv Kw
 DELIFEQ Kt 1; DELEX Ku IFNE 2; COPY Ka Ka DB 3; MOVE Kq 4; MSETNX Kfresh 1
 RENAMENX Kfresh Kfresher; SET Kunequal 1 IFNE 1; SET Kunequal 2 IFNE 1
 MSETEX 2 Kfirst 1 Ksecond 2 NX EX 9000000000; MSETEX 1 Kfirst 3 XX KEEPTTL
+BITOP DIFF Kdiff Kg Kb Kv; BITOP DIFF1 Kdiff1 Kg Kb Kv; BITOP ANDOR Kandor Kg Kb Kv
+BITOP ONE Kone Kg Kb Kv
 '''
 # A delta cannot hold these: the next snapshot is a base.
 DATABASES = '''
@@ -93,6 +95,9 @@ XSETID Kstream 600-0 ENTRIESADDED 700 MAXDELETEDID 400-0; XADD Kstream * n clock
 XADD Kcapped 1-1 n 1; XADD Kcapped 2-1 n 2; XADD Kcapped MAXLEN ~ 2 3-1 n 3
 XADD Kabsent NOMKSTREAM * n 1; COPY Kstream Kacked; XACKDEL Kacked workers ACKED IDS 3 4-1 7-1 2-1
 XDELEX Kacked DELREF IDS 1 8-1; XDELEX Kacked IDS 2 5-1 3-1
+COPY Kstream Kruled; XGROUP SETID Kruled late $; XTRIM Kruled MAXLEN ~ 0 LIMIT 1 ACKED
+XADD Kruled ACKED MINID ~ 12 LIMIT 1 * n 1; XTRIM Kruled MINID 5 KEEPREF
+XADD Kruled DELREF MINID 6 * n 2; XTRIM Kruled MINID 8 DELREF; XADD Kruled KEEPREF * n 3
 COPY Khash Kcopy; RENAME Kcopy Krenamed; COPY Kstream Kstream DB 2; MOVE Kinter 15
 EXPIRE Khash 9000000000; PEXPIREAT Kstream 9000000000001; EXPIRE Kzunion 9000000000
 MULTI; HSET Khash multi 1; SADD Khash wrong; SPOP Kunion; SELECT 7; RPUSH Klist 7; SELECT 0; EXEC
@@ -109,6 +114,9 @@ XAUTOCLAIM Kstream workers round{n} 0 0 COUNT 1; PEXPIREAT Kzset 900000000000{n}
 HEXPIREAT Ktimed 900000000{n} FIELDS 2 e1 e1{m}; HPERSIST Ktimed FIELDS 1 b
 DEL Khash{n} Kzset{n}; UNLINK Kstream{n}; SET Klist{n} replaced; RENAME Kset{n} Kset{n}-renamed
 '''
+# A payload for RESTORE: an empty stream with a group and an idempotent producer.
+WITH_PRODUCER = bytes.fromhex(
+    '1a00000000000000000001016700000000000101010170010169010101010d00bb84913bacde28e0')
 # The log holds the effects of these commands, not their names. So the reply has the name.
 SCRIPT_CALLS = 'EVAL', 'EVALSHA', 'EVAL_RO', 'EVALSHA_RO'
 READING_SCRIPT = "redis.call('time') return 'by ' .. ARGV[1]"
@@ -168,6 +176,7 @@ def write_collections(client, prefix):
             key = prefix + name + kind
             client('RESTORE', f'{key}-restored', 0, client('DUMP', key))
     client('RESTORE-ASKING', f'{prefix}asked', 9000000000000, client('DUMP', f'{prefix}a'))
+    client('RESTORE', f'{prefix}produced', 0, WITH_PRODUCER)
     # Few elements, but too many bytes to be packed.
     client('HSET', f'{prefix}wide', b'\0\xff', bytes(range(256)) * 80, '', '')
 
