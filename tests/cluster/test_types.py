@@ -277,7 +277,7 @@ class Types(unittest.TestCase):
         text = self.ctl('inspect', 'snapshot', f'at{states[0][0]}', '--entries').decode()
         self.assertRegex(text, r'"hash:big"  hash of 5000  id \d+ ')
         self.assertRegex(text, r'key +id \d+  place "')
-        self.assertIn(b'v5 XREADGROUP', self.ctl('inspect', 'log', 'node', '--entries'))
+        self.assertIn(b'v6 XREADGROUP', self.ctl('inspect', 'log', 'node', '--entries'))
 
 
 if __name__ == '__main__':
