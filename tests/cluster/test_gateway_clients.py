@@ -81,9 +81,10 @@ class Caches(Case):
         until(lambda: int(self.node.info()['feature_level']) >= 6)
         for name, cache in ('a', self.writer), ('b', self.direct):
             drops_all(cache, ['HELLO', 3], ['CLIENT', 'TRACKING', 'ON'])
-            for requests, is_unknown in (([['ONCE', name + '1', *script]], True),
-                                         ([['MULTI'], ['ONCE', name + '2'], script, ['EXEC']], True),
-                                         ([['ONCE', name + '3', 'INCR', 'n']], False)):
+            for requests, is_unknown in (
+                    ([['ONCE', name + '1', *script]], True),
+                    ([['MULTI'], ['ONCE', name + '2'], script, ['EXEC']], True),
+                    ([['ONCE', name + '3', 'INCR', 'n']], False)):
                 self.assertFalse(drops_all(cache, *requests))
                 self.assertEqual(drops_all(cache, *requests), is_unknown)
 
