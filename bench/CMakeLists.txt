@@ -3,7 +3,9 @@
 file(APPEND ${CMAKE_BINARY_DIR}/layers.txt
      "bench/drivers\nbench/storage persist\n")
 add_executable(raw_sync storage/raw_sync.c)
-add_executable(delay drivers/delay.c)
+add_executable(delay drivers/delay.c drivers/packet_queue.c)
+add_executable(bad_link drivers/bad_link.c drivers/packet_queue.c)
+add_executable(starve drivers/starve.c)
 
 # Load and faults on a cluster; the sources are in cluster/.
 layer(bench/cluster cli/cluster)
@@ -12,11 +14,11 @@ add_executable(concordkv-bench cluster/main.c)
 target_link_libraries(concordkv-bench PRIVATE bench_cluster)
 add_library(sync_fault SHARED drivers/sync_fault.c)
 target_link_libraries(sync_fault PRIVATE ${CMAKE_DL_LIBS})
-set_target_properties(concordkv-bench sync_fault PROPERTIES
+set_target_properties(concordkv-bench sync_fault bad_link starve PROPERTIES
     RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin
     LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
 add_dependencies(concordkv-bench concordkv concordctl concordkv-check
-                 sync_fault)
+                 sync_fault bad_link starve)
 
 # The drivers are where cluster/paths.h says, in a build and when installed.
 file(MAKE_DIRECTORY ${CMAKE_BINARY_DIR}/libexec)
@@ -25,9 +27,10 @@ file(CREATE_LINK ${CMAKE_CURRENT_SOURCE_DIR}/drivers
 cmake_path(GET CMAKE_INSTALL_BINDIR PARENT_PATH drivers)
 cmake_path(APPEND drivers libexec/concordkv)
 install(PROGRAMS drivers/local.sh DESTINATION ${drivers} COMPONENT programs)
-install(FILES drivers/faults.sh drivers/network.sh DESTINATION ${drivers}
+install(FILES drivers/faults.sh drivers/network.sh drivers/sickness.sh
+        DESTINATION ${drivers} COMPONENT programs)
+install(TARGETS sync_fault bad_link starve DESTINATION ${drivers}
         COMPONENT programs)
-install(TARGETS sync_fault LIBRARY DESTINATION ${drivers} COMPONENT programs)
 # Not in the image, which cannot start containers.
 install(PROGRAMS drivers/compose.sh DESTINATION ${drivers})
 install(FILES drivers/compose.yml ${CMAKE_SOURCE_DIR}/docker-compose.yml

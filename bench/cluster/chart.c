@@ -4,11 +4,12 @@
  * Every fault has a label. Many faults get vertical labels, and the run is cut
  * into rows of at most ROW_FAULTS_MAX. Each point represents 1/POINTS of its
  * row, at least 10 ms. Colors have enough contrast on white and on black. */
+#include <inttypes.h>
 #include <math.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "bench/cluster/loop.h"
+#include "bench/cluster/recovery.h"
 #include "bench/cluster/report.h"
 
 /* Positions in a row count from the top of its rate panel. */
@@ -18,7 +19,7 @@ enum {
     LEFT = 76,
     RIGHT = 24,
     PLOT_WIDTH = WIDTH - LEFT - RIGHT,
-    HEAD_HEIGHT = 52, /* without the lines of the legend */
+    TITLE_HEIGHT = 22,
     LEGEND_HEIGHT = 19,
     RATE_BOTTOM = 130,
     LATENCY_TOP = 176,
@@ -74,6 +75,11 @@ static const struct {
              {"stall-sync", "leader's disk stalls"},
              {"fail-sync", "leader's disk fails"},
              {"full-disk", "leader's disk full"},
+             {"slow-cpu", "leader starved"},
+             {"drop-large", "leader loses large packets"},
+             {"drop-some", "leader loses packets"},
+             {"far", "leader far away"},
+             {"thin-link", "leader's link thin"},
              {"leader-lost", "leader lost"},
              {"leader-silent", "leader silent"},
              {"leader-changed", "leader changed"},
@@ -81,10 +87,18 @@ static const struct {
 
 static const char *text_of(const struct fault *f, char out[LABEL_MAX])
 {
+    static const char leader[] = "leader";
     for (size_t i = 0; i < sizeof texts / sizeof *texts; i++) {
-        if (strcmp(texts[i].fault, fault_cause(f)) == 0) {
-            return texts[i].text;
+        const char *text = texts[i].text;
+        if (strcmp(texts[i].fault, fault_cause(f)) != 0) {
+            continue;
         }
+        if (!f->is_at_follower ||
+            strncmp(text, leader, sizeof leader - 1) != 0) {
+            return text;
+        }
+        (void)snprintf(out, LABEL_MAX, "follower%s", text + sizeof leader - 1);
+        return out;
     }
     (void)snprintf(out, LABEL_MAX, "%s, node %u", fault_cause(f), f->node + 1);
     return out;
@@ -96,6 +110,24 @@ static const char *outage_of(const struct chart *c, unsigned fault,
     uint64_t ns = report_outages(c->report)->outage[fault];
     (void)snprintf(out, LABEL_MAX, "%.*f ms", ns < 10 * NS_PER_MS,
                    (double)ns / 1e6);
+    return out;
+}
+
+/* The outage, and the time of the recovery if a rate is known to compare with.
+ */
+static const char *times_of(const struct chart *c, unsigned fault,
+                            char out[LABEL_MAX])
+{
+    uint64_t ns = c->report->recovery_ns[fault];
+    size_t n = strlen(outage_of(c, fault, out));
+    if (ns != NEVER) {
+        bool is_long = ns >= NS_PER_S;
+        (void)snprintf(out + n, LABEL_MAX - n, " / %.*f %s", is_long,
+                       (double)ns / (is_long ? 1e9 : 1e6),
+                       is_long ? "s" : "ms");
+    } else if (c->report->healthy_rate > 0) {
+        (void)snprintf(out + n, LABEL_MAX - n, " / never");
+    }
     return out;
 }
 
@@ -179,8 +211,8 @@ static void make_rows(struct chart *c, const struct history *h)
     }
     /* The requests that waited in an outage end in a burst. An axis that held
      * the burst would flatten the other bars, so draw_cuts marks it instead. */
-    c->rate_max =
-        round_up(fmax(1.4 * (double)c->report->all.latency.n / from, 2));
+    double mean = (double)c->report->all.latency.n / from;
+    c->rate_max = round_up(fmax(1.4 * fmax(mean, c->report->healthy_rate), 2));
 }
 
 /* In letters. */
@@ -190,7 +222,7 @@ static int longest_label(const struct chart *c)
     size_t longest = 0;
     for (unsigned i = 0; i < faults_count(); i++) {
         size_t name = strlen(text_of(faults_at(i), text));
-        size_t outage = strlen(outage_of(c, i, text));
+        size_t outage = strlen(times_of(c, i, text));
         size_t size = c->is_vertical  ? name + 1 + outage
                       : name > outage ? name
                                       : outage;
@@ -274,7 +306,7 @@ static void draw_label(const struct chart *c, unsigned fault, double x,
     char name[LABEL_MAX], outage[LABEL_MAX];
     const char *text = text_of(faults_at(fault), name);
     int y = -POINTER_HEIGHT - 4;
-    outage_of(c, fault, outage);
+    times_of(c, fault, outage);
     if (c->is_vertical) {
         (void)fprintf(
             out,
@@ -329,6 +361,26 @@ static void draw_rate(const struct chart *c, const struct row *row, FILE *out)
     (void)fprintf(out, "V%dz\"/>\n", RATE_BOTTOM);
 }
 
+/* Draw the rate that counts as recovered, and a dot where each fault reaches
+ * it.
+ */
+static void draw_recoveries(const struct chart *c, const struct row *row,
+                            FILE *out)
+{
+    double y = y_of_rate(c, RECOVERY_SHARE * c->report->healthy_rate);
+    (void)fprintf(out, "<path class=\"level\" d=\"M%d %.1fH%d\"/>\n", LEFT, y,
+                  WIDTH - RIGHT);
+    for (unsigned i = row->first_fault; i < row->first_fault + row->n_faults;
+         i++) {
+        uint64_t ns = c->report->recovery_ns[i];
+        if (ns != NEVER) {
+            double x = x_of(row, seconds_of(c, faults_at(i)->begin + ns));
+            (void)fprintf(out, "<circle cx=\"%.1f\" cy=\"%.1f\" r=\"4\"/>\n",
+                          fmin(x, WIDTH - RIGHT), y);
+        }
+    }
+}
+
 /* A triangle whose base has its middle at x and y. */
 static void draw_cut(double x, int y, FILE *out)
 {
@@ -364,10 +416,8 @@ static void draw_latency(const struct chart *c, const struct row *row,
     (void)fputs("\"/>\n", out);
 }
 
-static void draw_head(const struct chart *c, int height, FILE *out)
+static void draw_start(int height, FILE *out)
 {
-    char name[LABEL_MAX], outage[LABEL_MAX];
-    const struct report *r = c->report;
     (void)fprintf(
         out,
         "<svg xmlns=\"http://www.w3.org/2000/svg\" viewBox=\"0 0 %d %d\" "
@@ -377,20 +427,60 @@ static void draw_head(const struct chart *c, int height, FILE *out)
         "stroke-width:.4}.fault{fill:#e5534b;fill-opacity:.18}"
         ".pointer{stroke:#e5534b;stroke-width:.6}"
         ".name{fill:#e5534b;font-weight:bold}.rate{fill:#2f81f7;fill-opacity:"
-        ".7}.cut{fill:#2f81f7}.p99{stroke:#2f81f7}.p50{stroke:#7a7f87}</"
-        "style>\n",
+        ".7}.cut{fill:#2f81f7}.p99{stroke:#2f81f7}.p50{stroke:#7a7f87}"
+        ".level{stroke:#c26a00;stroke-dasharray:4 3}circle,.warning{fill:"
+        "#c26a00}</style>\n",
         WIDTH, height);
+}
+
+/* Each of the following functions draws below *y, and moves it down. */
+
+static void draw_titles(const struct chart *c, int *y, FILE *out)
+{
+    char name[LABEL_MAX], outage[LABEL_MAX];
+    const struct report *r = c->report;
     (void)fprintf(out,
                   "<g font-size=\"18\" font-weight=\"bold\"><text x=\"%d\" "
-                  "y=\"18\">%s</text>\n",
-                  LEFT, report_verdict(r));
+                  "y=\"%d\">%s</text>\n",
+                  LEFT, *y += TITLE_HEIGHT, report_verdict(r));
     if (faults_count() > 0) {
         unsigned worst = report_worst_fault(r);
-        (void)fprintf(
-            out, "<text x=\"%d\" y=\"40\">Longest outage: %s (%s)</text>", LEFT,
-            outage_of(c, worst, outage), text_of(faults_at(worst), name));
+        (void)fprintf(out,
+                      "<text x=\"%d\" y=\"%d\">Longest outage: %s (%s)</text>",
+                      LEFT, *y += TITLE_HEIGHT, outage_of(c, worst, outage),
+                      text_of(faults_at(worst), name));
     }
     (void)fputs("</g>\n", out);
+}
+
+static void draw_results(const struct report *r, int *y, FILE *out)
+{
+    char line[REPORT_LINE_MAX];
+    uint64_t n_failed =
+        r->outcomes[OUTCOME_ERROR] + r->outcomes[OUTCOME_UNKNOWN];
+    (void)fprintf(out,
+                  "<text%s x=\"%d\" y=\"%d\">Failed requests: %" PRIu64
+                  " of %" PRIu64 "</text>\n",
+                  n_failed > 0 ? " class=\"warning\" font-weight=\"bold\"" : "",
+                  LEFT, *y += TITLE_HEIGHT, n_failed,
+                  n_failed + r->outcomes[OUTCOME_OK]);
+    if (report_recovery(r, line)) {
+        (void)fprintf(out, "<text x=\"%d\" y=\"%d\">%s</text>\n", LEFT,
+                      *y += LEGEND_HEIGHT, line);
+    }
+    if (report_backlog(r, line) != NULL) {
+        /* It is too long for one line, so it is split at a space. */
+        int n = (int)(strchr(line + strlen(line) / 2, ' ') - line);
+        (void)fprintf(
+            out,
+            "<g class=\"warning\" font-weight=\"bold\"><text x=\"%d\" "
+            "y=\"%d\">Warning: %.*s</text><text x=\"%d\" "
+            "y=\"%d\">%s</text></g>\n",
+            LEFT, *y + LEGEND_HEIGHT, n, line, LEFT, *y + 2 * LEGEND_HEIGHT,
+            line + n + 1);
+        *y += 2 * LEGEND_HEIGHT;
+    }
+    *y += 6;
 }
 
 /* Draw a square of this class, and begin the text to its right. */
@@ -402,27 +492,53 @@ static void begin_legend(const char *class_name, int y, FILE *out)
         class_name, LEFT, y + 1, LEFT + 20, y);
 }
 
-static void draw_legend(const struct chart *c, FILE *out)
+static void draw_legend(const struct chart *c, int *y, FILE *out)
 {
-    int y = HEAD_HEIGHT + 12;
-    begin_legend("rate", y, out);
+    begin_legend("rate", *y += LEGEND_HEIGHT, out);
     (void)fputs("Successful requests per second</text>\n", out);
     if (c->rate_peak > c->rate_max) {
-        y += LEGEND_HEIGHT;
-        draw_cut(LEFT + 6, y, out);
+        draw_cut(LEFT + 6, *y += LEGEND_HEIGHT, out);
         (void)fprintf(
             out,
             "<text x=\"%d\" y=\"%d\">The bar is higher than the axis; the "
             "highest is %.0f/s</text>\n",
-            LEFT + 20, y, c->rate_peak);
+            LEFT + 20, *y, c->rate_peak);
     }
     if (faults_count() > 0) {
-        begin_legend("fault", y + LEGEND_HEIGHT, out);
+        begin_legend("fault", *y += LEGEND_HEIGHT, out);
         (void)fprintf(out,
                       "A fault, until the node is back. Its label says how "
                       "long no %s succeeded</text>\n",
                       c->report->has_writes ? "write" : "read");
     }
+    if (c->report->healthy_rate > 0) {
+        *y += LEGEND_HEIGHT;
+        (void)fprintf(out,
+                      "<circle cx=\"%d\" cy=\"%d\" r=\"4\"/><text x=\"%d\" "
+                      "y=\"%d\">90%% of the rate before the faults is back; "
+                      "the label has that time after the slash</text>\n",
+                      LEFT + 6, *y - 5, LEFT + 20, *y);
+    }
+    *y += 8;
+}
+
+/* Return the text above the rows, which the caller frees, and its height. */
+static char *make_head(const struct chart *c, int *height)
+{
+    char *text = NULL;
+    size_t size;
+    FILE *out = open_memstream(&text, &size);
+    if (out == NULL) {
+        die("no memory for the chart");
+    }
+    *height = 0;
+    draw_titles(c, height, out);
+    draw_results(c->report, height, out);
+    draw_legend(c, height, out);
+    if (fclose(out) != 0) {
+        die("no memory for the chart");
+    }
+    return text;
 }
 
 void report_draw(const struct report *r, const struct history *h, FILE *out)
@@ -430,11 +546,11 @@ void report_draw(const struct report *r, const struct history *h, FILE *out)
     struct chart c = {.report = r, .latency_max_ms = 10};
     make_rows(&c, h);
     measure_labels(&c);
-    int row_height = c.label_height + 8 + ROW_BOTTOM;
-    int n_legends = 1 + (faults_count() > 0) + (c.rate_peak > c.rate_max);
-    int head_height = HEAD_HEIGHT + n_legends * LEGEND_HEIGHT;
-    draw_head(&c, head_height + (int)c.n_rows * row_height, out);
-    draw_legend(&c, out);
+    int row_height = c.label_height + 8 + ROW_BOTTOM, head_height;
+    char *head = make_head(&c, &head_height);
+    draw_start(head_height + (int)c.n_rows * row_height, out);
+    (void)fputs(head, out);
+    free(head);
     for (unsigned i = 0; i < c.n_rows; i++) {
         (void)fprintf(out, "<g transform=\"translate(0 %d)\">\n",
                       head_height + (int)(i + 1) * row_height - ROW_BOTTOM);
@@ -442,6 +558,9 @@ void report_draw(const struct report *r, const struct history *h, FILE *out)
         draw_axes(&c, &c.rows[i], out);
         draw_rate(&c, &c.rows[i], out);
         draw_cuts(&c, &c.rows[i], out);
+        if (r->healthy_rate > 0) {
+            draw_recoveries(&c, &c.rows[i], out);
+        }
         draw_latency(&c, &c.rows[i], false, out);
         draw_latency(&c, &c.rows[i], true, out);
         (void)fputs("</g>\n", out);

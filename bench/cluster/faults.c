@@ -10,7 +10,7 @@
 #include "bench/cluster/monitor.h"
 #include "util/value.h"
 
-static const uint64_t recovery_ns = 60 * NS_PER_S; /* limit */
+static const uint64_t patience_ns = 60 * NS_PER_S; /* for health */
 
 static struct {
     struct fault_options options;
@@ -96,12 +96,12 @@ static const char *begin_next(struct fault *f, uint64_t now)
     static char failure[FAULT_NAME_MAX + 64];
     bool has_driver = faults.options.has_driver;
     if (!(has_driver ? monitor_is_healthy(now) : monitor_has_leader(now))) {
-        if (now <= faults.healthy_at + recovery_ns) {
+        if (now <= faults.healthy_at + patience_ns) {
             return NULL;
         }
         (void)snprintf(failure, sizeof failure,
                        "%" PRIu64 " s after %s the cluster is not healthy",
-                       recovery_ns / NS_PER_S,
+                       patience_ns / NS_PER_S,
                        faults.current > 0 ? f[-1].name : "its start");
         return failure;
     }
@@ -113,10 +113,16 @@ static const char *begin_next(struct fault *f, uint64_t now)
     f->node = !has_driver     ? monitor_reign()->leader - 1
               : f->target < 0 ? (unsigned)monitor_leader()
                               : (unsigned)f->target;
+    if (faults.options.at_follower && f->target < 0 &&
+        strcmp(f->name, "transfer") != 0) {
+        f->is_at_follower = true;
+        f->node = (f->node + 1) % faults.n_nodes;
+    }
     f->begin = now;
     if (has_driver) {
         driver_start("begin", f->name, f->node + 1);
-        monitor_set_fast(true);
+        /* Fast questions would be a load on a sick node. */
+        monitor_set_fast(!fault_is_sickness(f));
     } else if (is_own_transfer(f)) {
         monitor_transfer_begin();
     }
@@ -295,6 +301,18 @@ const struct fault *faults_at(unsigned i)
 const char *fault_cause(const struct fault *f)
 {
     return f->cause[0] != '\0' ? f->cause : f->name;
+}
+
+bool fault_is_sickness(const struct fault *f)
+{
+    static const char *const kinds[] = {"drop-large", "drop-some", "far",
+                                        "thin-link", "slow-cpu"};
+    for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++) {
+        if (strncmp(f->name, kinds[i], strlen(kinds[i])) == 0) {
+            return true;
+        }
+    }
+    return false;
 }
 
 void fault_print(FILE *out, const struct fault *f)

@@ -23,7 +23,8 @@ struct fault {
     uint64_t leader_from, leader_at;
     uint64_t leader_ns; /* their distance, if both are exact; else 0 */
     unsigned successor; /* number of the new leader */
-    bool is_observed;   /* not caused by the benchmark; see changes.h */
+    bool is_at_follower;
+    bool is_observed; /* not caused by the benchmark; see changes.h */
 };
 
 struct fault_options {
@@ -31,6 +32,7 @@ struct fault_options {
     uint64_t gap_ns;  /* from the recovery to the next fault */
     uint64_t seed;
     bool has_driver;
+    bool at_follower; /* instead of at the leader */
 };
 
 /* Add "NAME[:COUNT][@SECONDS]". */
@@ -54,6 +56,9 @@ unsigned faults_count(void);
 const struct fault *faults_at(unsigned i);
 /* The name that people read: the cause, if it is known, else the name. */
 const char *fault_cause(const struct fault *f);
+/* Whether the fault leaves a node answering, but slows its link or processor.
+ */
+bool fault_is_sickness(const struct fault *f);
 void fault_print(FILE *out, const struct fault *f); /* a line of the history */
 
 #endif

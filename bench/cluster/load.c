@@ -375,6 +375,9 @@ static bool take_reply(struct connection *c, uint64_t now)
                 : op->kind == OP_SET || op->result > 0 ? op->value
                                                        : *last;
     }
+    if (load.phase == LOAD_MIX && load.options.pause_ns > 0) {
+        c->pause_until = now + pick_pause(load.options.pause_ns);
+    }
     finish(c, OUTCOME_OK, now);
     return true;
 }

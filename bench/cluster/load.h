@@ -4,7 +4,8 @@
  * With a rate (open loop) requests have intended start times at equal
  * distances, whether or not earlier ones have been answered. If no connection
  * is free they start late, and their latency counts from the intended start.
- * Without a rate (closed loop) a request starts when the previous one ends.
+ * Without a rate (closed loop) a request starts when the previous one ends, or
+ * a pause after that.
  *
  * A lost connection moves to the next node at once. Its writes in flight have
  * an unknown outcome. load_balance returns connections to their own node.
@@ -40,6 +41,7 @@ struct load_options {
     double skew; /* 0: uniform; below 1: exponent of a Zipf distribution */
     size_t value_bytes;
     uint64_t timeout_ns;
+    uint64_t pause_ns; /* mean, of a connection after each reply */
     uint64_t seed;
     enum load_retry retry;
     bool leader_only; /* connect to the leader, not to all nodes */

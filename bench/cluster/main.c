@@ -147,6 +147,7 @@ static void start_cluster(char **argv)
     setenv("BENCH_CLUSTER", options.cluster, 1);
     setenv("BENCH_DIR", options.out, 1);
     setenv("BENCH_FAULTS", options.fault_names, 1);
+    set_number("BENCH_NODES", options.n_nodes);
     set_number("BENCH_CLIENT_PORT", options.port);
     set_number("BENCH_PEER_PORT", options.peer_port);
     driver_open(options.cluster);
@@ -223,38 +224,19 @@ static void delete_keys(void)
     has_keys = false;
 }
 
-/* A backlog of over a second dominates the latencies, whether it remains at the
- * end or not. */
 static void warn_of_backlog(void)
 {
-    double rate = options.load.rate, n_ended = 0;
-    double seconds = (double)(report.end - report.begin) / (double)NS_PER_S;
-    for (int i = 0; i < OUTCOMES; i++) {
-        n_ended += (double)report.outcomes[i];
-    }
-    uint32_t wait_us = 0;
-    for (size_t i = 0; i < history.n_ops; i++) {
-        const struct op *op = history_at(&history, i);
-        if (op->end >= report.begin && op->end < report.end &&
-            op->wait_us > wait_us) {
-            wait_us = op->wait_us;
-        }
-    }
-    if (n_ended < rate * (seconds - 1)) {
-        live_note("warning: the run reached %.0f of %.0f requests per second, "
-                  "so the latencies include a backlog; lower --rate",
-                  n_ended / seconds, rate);
-    } else if (wait_us > 1000000) {
-        live_note("warning: the latencies include a backlog of up to %.1f s in "
-                  "the benchmark; unless an outage was as long, lower --rate "
-                  "or use an idle machine",
-                  wait_us / 1e6);
+    char warning[REPORT_LINE_MAX];
+    const char *remedy = report_backlog(&report, warning);
+    if (remedy != NULL) {
+        live_note("warning: %s; %s", warning, remedy);
     }
 }
 
 static int conclude(void)
 {
     const char *chart = NULL;
+    report.wanted_rate = options.load.rate;
     report_compute(&report, &history);
     report.has_retries = options.load.retry != LOAD_RETRY_NONE;
     report.must_be_exact = report.has_retries || options.load.has_gateway;

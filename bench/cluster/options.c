@@ -26,6 +26,7 @@ static const char help_target[] =
     "\n"
     "a new cluster, which is deleted after the run:\n"
     "  --cluster NAME         local, compose, or the path of a fault driver\n"
+    "  --voters N             nodes of local, 3 to 7; default 3\n"
     "  --port N               client port of node 1 on 127.0.0.1; the others follow\n"
     "  --peer-port N          likewise, for local; default: --port plus 100\n"
     "\n"
@@ -53,6 +54,8 @@ static const char help_run[] =
     "load:\n"
     "  --rate N               start N requests per second; default: each as soon\n"
     "                         as the previous one is answered\n"
+    "  --think-time TIME      without --rate: the mean wait of a connection after\n"
+    "                         each reply, as in an application; default 0\n"
     "  --connections N        default 16\n"
     "  --leader-only          connect to the leader, not to all nodes\n"
     "  --gateway HOST:PORT    send the load through this concordkv-gateway; with\n"
@@ -82,7 +85,11 @@ static const char help_run[] =
     "                         fail-sync, full-disk, unplug, drop-replies,\n"
     "                         replace (all of the leader), and rolling-restart;\n"
     "                         none shows the stalls of the machine itself.\n"
-    "                         stall-sync and full-disk need a longer --hold\n"
+    "                         stall-sync and full-disk need a longer --hold.\n"
+    "                         A sick leader: slow-cpu, drop-large, drop-some, far,\n"
+    "                         thin-link; the last four also with -in or -out for\n"
+    "                         one direction. Use --hold 15s\n"
+    "  --at-follower          cause the faults at a follower instead of the leader\n"
     "  --hold TIME            from the start of a fault to its repair; default 1s\n"
     "  --gap TIME             from the recovery to the next fault; default 1s\n"
     "  --seed N               of the order of faults and of the requests\n"
@@ -220,6 +227,7 @@ static int set_endpoints(const struct flag *f, void *target, struct bytes text,
 static const struct flag rows[] = {
     {"endpoints", "list", .set = set_endpoints, .letter = 'e'},
     {TEXT("cluster", cluster)},
+    {COUNT("voters", n_nodes, NULL, 3, 7)},
     {COUNT("port", port, NULL, 1, UINT16_MAX - 2)},
     {COUNT("peer-port", peer_port, NULL, 1, UINT16_MAX - 2)},
     {TEXT("prefix", prefix)},
@@ -234,6 +242,7 @@ static const struct flag rows[] = {
     {TEXT("key", login.key)},
     {TEXT("tls-name", login.tls_name)},
     {COUNT("rate", rate, NULL, 1, 10000000)},
+    {TIME("think-time", load.pause_ns, NULL)},
     {COUNT("connections", load.n_connections, "16", 1, LOAD_CONNECTIONS_MAX)},
     {SWITCH("leader-only", load.leader_only)},
     {"gateway", "host:port", .set = set_gateway},
@@ -249,6 +258,7 @@ static const struct flag rows[] = {
     {TIME("duration", duration_ns, NULL)},
     {SWITCH("until-stopped", until_stopped)},
     {"fault", "name", .set = add_fault},
+    {SWITCH("at-follower", faults.at_follower)},
     {TIME("hold", faults.hold_ns, "1s")},
     {TIME("gap", faults.gap_ns, "1s")},
     {COUNT("seed", load.seed, NULL, 0, UINT64_MAX)},
@@ -280,6 +290,9 @@ static void check_target(const struct run_options *o)
     if (o->cluster == NULL && o->port != 0) {
         die("--port needs --cluster; --endpoints has the ports of running "
             "nodes");
+    }
+    if (o->cluster == NULL && (o->n_nodes != 0 || o->faults.at_follower)) {
+        die("--voters and --at-follower need --cluster");
     }
     if (o->load.has_gateway &&
         (o->cluster != NULL) != (o->gateway.n_items == 0)) {
@@ -314,6 +327,9 @@ static void check_load(const struct run_options *o)
     }
     if (o->load.n_connections * o->load.pipeline > LOAD_CLIENTS_MAX) {
         die("connections times pipeline must not exceed %d", LOAD_CLIENTS_MAX);
+    }
+    if (o->rate > 0 && o->load.pause_ns > 0) {
+        die("--think-time cannot be used with --rate");
     }
     if (!(o->load.skew >= 0 && o->load.skew <= 0.99)) {
         die("--skew must be from 0 to 0.99");

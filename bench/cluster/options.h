@@ -22,6 +22,7 @@ struct run_options {
     const char *cause_file; /* see changes.h; NULL: none */
     uint64_t db;
     unsigned rate;            /* load.rate as an integer */
+    unsigned n_nodes;         /* for the driver; 0: its choice */
     unsigned port, peer_port; /* for the driver; 0: its choice */
     struct options login;     /* only those of option_credentials */
     struct endpoint_login url;

@@ -76,6 +76,11 @@ bool pick_counter(void)
     return writes > 0 && below(writes) < pick.mix[OP_INCR];
 }
 
+uint64_t pick_pause(uint64_t mean_ns)
+{
+    return mean_ns / 2 + mean_ns / 1024 * below(1024);
+}
+
 void pick_text(char *out, size_t size)
 {
     while (size-- > 0) {

@@ -9,6 +9,8 @@ enum op_kind pick_kind(void);
 uint32_t pick_key(void);
 /* Whether a read is for a counter: as often as a write is. */
 bool pick_counter(void);
+/* From half to one and a half of the mean, so that clients do not keep step. */
+uint64_t pick_pause(uint64_t mean_ns);
 /* Letters that cannot be compressed much. */
 void pick_text(char *out, size_t size);
 

@@ -1,10 +1,11 @@
 /* See report.h. */
 #include "bench/cluster/report.h"
 
+#include <math.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "bench/cluster/loop.h"
+#include "bench/cluster/recovery.h"
 
 /* Length of the parts before and after a fault. */
 static const uint64_t around_ns = NS_PER_S / 2;
@@ -128,6 +129,9 @@ static void summarize_faults(const struct report *r, struct report_groups *g)
         add_time(&of->writes, r->writes.outage[i]);
         add_time(&of->writes_other, r->writes.other[i]);
         add_time(&of->reads, r->reads.outage[i]);
+        if (r->recovery_ns[i] != NEVER) {
+            add_time(&of->recovery, r->recovery_ns[i]);
+        }
         of->n_changes += f->leader_at != 0;
         if (f->leader_ns != 0) {
             add_time(&of->leader, f->leader_ns);
@@ -138,6 +142,27 @@ static void summarize_faults(const struct report *r, struct report_groups *g)
         of->phases[PHASE_AFTER].ns += shorter(
             (i + 1 < faults_count() ? faults_at(i + 1)->begin : r->end) -
             f->ended);
+    }
+}
+
+/* Look first at the time until the repair, because a restart can cause a second
+ * drop of the rate. */
+static void find_recoveries(struct report *r, const struct history *h)
+{
+    unsigned n = faults_count();
+    r->healthy_rate =
+        n > 0 ? recovery_rate(h, r->begin, faults_at(0)->begin) : 0;
+    if (r->wanted_rate > 0 && r->healthy_rate > r->wanted_rate) {
+        r->healthy_rate = r->wanted_rate;
+    }
+    for (unsigned i = 0; i < n; i++) {
+        const struct fault *f = faults_at(i);
+        r->recovery_ns[i] = recovery_ns(h, r->healthy_rate, f->begin, f->end);
+        if (r->recovery_ns[i] == NEVER) {
+            r->recovery_ns[i] =
+                recovery_ns(h, r->healthy_rate, f->begin,
+                            i + 1 < n ? faults_at(i + 1)->begin : r->end);
+        }
     }
 }
 
@@ -168,6 +193,9 @@ void report_compute(struct report *r, const struct history *h)
             continue;
         }
         r->outcomes[op->outcome]++;
+        if (op->wait_us * UINT64_C(1000) > r->backlog_ns) {
+            r->backlog_ns = op->wait_us * UINT64_C(1000);
+        }
         r->has_writes |= op_is_write(op);
         has_reads |= !op_is_write(op);
         if (op->outcome == OUTCOME_OK) {
@@ -188,6 +216,7 @@ void report_compute(struct report *r, const struct history *h)
     if (has_reads) {
         close_gap(&r->reads, &last_read, current, r->end);
     }
+    find_recoveries(r, h);
     summarize_faults(r, &r->faults);
     summarize_faults(r, &r->causes);
 }
@@ -216,4 +245,54 @@ unsigned report_worst_fault(const struct report *r)
         worst = outages[i] > outages[worst] ? i : worst;
     }
     return worst;
+}
+
+bool report_recovery(const struct report *r, char out[REPORT_LINE_MAX])
+{
+    unsigned worst = 0;
+    if (r->healthy_rate <= 0) {
+        return false;
+    }
+    for (unsigned i = 1; i < faults_count(); i++) {
+        worst = r->recovery_ns[i] > r->recovery_ns[worst] ? i : worst;
+    }
+    const struct fault *f = faults_at(worst);
+    uint64_t ns = r->recovery_ns[worst];
+    if (ns == NEVER) {
+        (void)snprintf(out, REPORT_LINE_MAX,
+                       "90%% of the rate did not come back (%s, node %u)",
+                       fault_cause(f), f->node + 1);
+    } else {
+        bool is_late = !f->is_observed && f->end != 0 && f->begin + ns > f->end;
+        (void)snprintf(
+            out, REPORT_LINE_MAX,
+            "90%% of the rate was back within %.0f ms (%s, node %u%s)",
+            ceil((double)ns / 1e6), fault_cause(f), f->node + 1,
+            is_late ? ", after the repair" : "");
+    }
+    return true;
+}
+
+const char *report_backlog(const struct report *r, char out[REPORT_LINE_MAX])
+{
+    double n_ended = 0, seconds = (double)r->all.ns / (double)NS_PER_S;
+    for (int i = 0; i < OUTCOMES; i++) {
+        n_ended += (double)r->outcomes[i];
+    }
+    if (n_ended < r->wanted_rate * (seconds - 1)) {
+        (void)snprintf(out, REPORT_LINE_MAX,
+                       "the run reached %.0f of %.0f requests per second, so "
+                       "the latencies include a backlog",
+                       n_ended / seconds, r->wanted_rate);
+        return "lower --rate";
+    }
+    if (r->backlog_ns > NS_PER_S) {
+        (void)snprintf(out, REPORT_LINE_MAX,
+                       "the latencies include a backlog of up to %.1f s in the "
+                       "benchmark",
+                       (double)r->backlog_ns / (double)NS_PER_S);
+        return "unless an outage was as long, lower --rate or use an idle "
+               "machine";
+    }
+    return NULL;
 }

@@ -8,7 +8,7 @@
 #include "bench/cluster/history.h"
 #include "util/histogram.h"
 
-enum { REPORT_FAULTS_MAX = 24, REPORT_TEXT_MAX = 4096 };
+enum { REPORT_FAULTS_MAX = 24, REPORT_LINE_MAX = 128, REPORT_TEXT_MAX = 4096 };
 
 enum phase { PHASE_BEFORE, PHASE_DURING, PHASE_AFTER, PHASES };
 
@@ -37,8 +37,9 @@ struct report_fault {
     const char *name;
     struct report_times writes, reads; /* their outages */
     struct report_times writes_other;
-    struct report_times leader; /* time until another node led, if exact */
-    unsigned n_changes;         /* of leader */
+    struct report_times leader;   /* time until another node led, if exact */
+    struct report_times recovery; /* of those after which the rate was back */
+    unsigned n_changes;           /* of leader */
     struct report_part phases[PHASES];
     uint64_t outcomes[OUTCOMES];
 };
@@ -63,13 +64,18 @@ struct report {
     /* People read the causes. The two differ only with --cause-file. */
     struct report_groups faults, causes;
     struct report_gaps writes, reads;
-    char verdict[REPORT_TEXT_MAX]; /* of the checker; "": not checked */
-    int is_valid;                  /* its result */
-    bool is_undecided;             /* it took too many steps */
+    double wanted_rate; /* --rate; 0: none */
+    /* Before the first fault, and at most wanted_rate; 0: unknown. */
+    double healthy_rate;
+    uint64_t recovery_ns[FAULTS_MAX]; /* of each fault; see recovery.h */
+    uint64_t backlog_ns;              /* the longest that a request was late */
+    char verdict[REPORT_TEXT_MAX];    /* of the checker; "": not checked */
+    int is_valid;                     /* its result */
+    bool is_undecided;                /* it took too many steps */
     const char *failure; /* why the run is incomplete; NULL: it is not */
 };
 
-/* begin, end and is_watched are set. */
+/* begin, end, wanted_rate and is_watched are set. */
 void report_compute(struct report *r, const struct history *h);
 /* q from 0 to 1; 0 if there is no value. Sorts the values. */
 uint64_t report_quantile(struct report_times *t, double q);
@@ -80,6 +86,12 @@ const char *report_verdict(const struct report *r);
 const struct report_gaps *report_outages(const struct report *r);
 /* The fault with the longest outage. faults_count() must not be 0. */
 unsigned report_worst_fault(const struct report *r);
+/* Write the slowest recovery as a sentence without its period. Returns false if
+ * the run has no fault, or no rate before the first. */
+bool report_recovery(const struct report *r, char out[REPORT_LINE_MAX]);
+/* Write a warning in lower case if a backlog of over 1 s dominates the
+ * latencies, and return its remedy. Otherwise return NULL. */
+const char *report_backlog(const struct report *r, char out[REPORT_LINE_MAX]);
 
 void report_print_table(struct report *r, FILE *out);
 void report_print_json(struct report *r, FILE *out);

@@ -148,9 +148,29 @@ static void print_phases(struct report *r, FILE *out)
     }
 }
 
+static void print_recoveries(struct report *r, FILE *out)
+{
+    (void)fprintf(out,
+                  "\n%-16s | 90%% of %.0f requests/s back, ms\n"
+                  "%-16s | %8s %8s %8s\n",
+                  "", r->healthy_rate, "fault", "median", "max", "not back");
+    for (unsigned i = 0; i < r->causes.n; i++) {
+        struct report_fault *f = &r->causes.items[i];
+        if (f->recovery.n == 0) {
+            (void)fprintf(out, "%-16s | %8s %8s", f->name, "-", "-");
+        } else {
+            (void)fprintf(out, "%-16s | %8.1f %8.1f", f->name,
+                          ms(report_quantile(&f->recovery, 0.5)),
+                          ms(report_quantile(&f->recovery, 1)));
+        }
+        (void)fprintf(out, " %8u\n", f->writes.n - f->recovery.n);
+    }
+}
+
 /* The lines that are enough for most readers. */
 static void print_summary(const struct report *r, FILE *out)
 {
+    char recovery[REPORT_LINE_MAX];
     (void)fprintf(out, "%s.\n", report_verdict(r));
     if (faults_count() > 0) {
         unsigned worst = report_worst_fault(r);
@@ -168,6 +188,9 @@ static void print_summary(const struct report *r, FILE *out)
                   r->outcomes[OUTCOME_UNKNOWN]);
     (void)fprintf(out, "Latency: median %.2f ms, slowest request %.1f ms.\n",
                   quantile(&r->all, 0.5), ms(r->all.latency.max));
+    if (report_recovery(r, recovery)) {
+        (void)fprintf(out, "Recovery: %s.\n", recovery);
+    }
     if (r->has_retries) {
         (void)fprintf(out, "Retries of writes: %" PRIu64 ".\n", r->n_retries);
     }
@@ -178,6 +201,9 @@ void report_print_table(struct report *r, FILE *out)
     print_summary(r, out);
     if (r->causes.n > 0) {
         print_outages(r, out);
+    }
+    if (r->healthy_rate > 0) {
+        print_recoveries(r, out);
     }
     if (r->is_watched) {
         print_changes(r, out);
@@ -241,6 +267,7 @@ static void json_fault(struct json_writer *w, struct report_fault *f)
     json_times(w, "other_write_stall_ms", &f->writes_other);
     json_times(w, "read_outage_ms", &f->reads);
     json_times(w, "new_leader_ms", &f->leader);
+    json_times(w, "recovery_ms", &f->recovery);
     for (int p = 0; p < PHASES; p++) {
         json_part(w, names[p], &f->phases[p]);
     }
@@ -271,6 +298,12 @@ static void json_occurrence(struct json_writer *w, const struct report *r,
     } else {
         json_null(w, "new_leader");
     }
+    if (r->recovery_ns[i] != NEVER) {
+        json_real(w, "recovery_ms", ms(r->recovery_ns[i]));
+    } else {
+        json_null(w, "recovery_ms");
+    }
+    json_bool(w, "at_follower", f->is_at_follower);
     json_bool(w, "observed", f->is_observed);
     json_close(w, '}');
 }
@@ -292,6 +325,9 @@ void report_print_json(struct report *r, FILE *out)
     }
     if (r->is_watched) {
         json_uint(&w, "leader_changes", count_changes(r));
+    }
+    if (r->healthy_rate > 0) {
+        json_real(&w, "healthy_per_second", r->healthy_rate);
     }
     json_open(&w, "faults", '[');
     for (unsigned i = 0; i < r->faults.n; i++) {

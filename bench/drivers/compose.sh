@@ -26,7 +26,7 @@ find_compose() {
     case $BENCH_FAULTS in
     *-sync* | *full-disk*)
         COMPOSE="$COMPOSE -f $(realpath --relative-to . -- "$here/compose.yml")"
-        BENCH_SYNC_FAULT=$(sync_fault_library "$here")
+        BENCH_SYNC_FAULT=$(own_file libsync_fault.so)
         export BENCH_SYNC_FAULT
         for n in 1 2 3; do export "BENCH_DISK_$n=$(loop_device "$n")"; done
         ;;
@@ -66,6 +66,7 @@ case $1 in
 enter)
     shift
     [ "$(id -u)" = 0 ] || die 'the faults of containers need root'
+    [ "${BENCH_NODES:-3}" = 3 ] || die 'docker-compose.yml has three nodes; omit --voters'
     command -v docker >/dev/null || die 'docker is not installed'
     docker compose version >/dev/null 2>&1 ||
         need docker-compose docker-compose '--cluster compose'

@@ -9,6 +9,9 @@
 # drops the packets between a node and the others in its network namespace. Clients
 # still reach it. `unplug` drops their packets too, and `drop-replies` only the
 # packets to clients, so that requests are executed but not answered.
+drivers=${drivers:-$here} # this folder
+. "$drivers/sickness.sh"
+NODES=$(seq "${BENCH_NODES:-3}")
 
 pid() { cat "$BENCH_DIR/node$1/pid"; }
 ctl() { "$BENCH_BIN/concordctl" "$@" --endpoints "$(clients)" >/dev/null; }
@@ -21,20 +24,24 @@ need() { # program, package, purpose
 # Refuse at the start what would fail in the middle of a run.
 check_faults() {
     for fault in $BENCH_FAULTS; do
+        if is_link_fault "$fault"; then
+            check_link_fault "$fault"
+            continue
+        fi
         case $fault in
         partition | partition-in | partition-out | unplug | drop-replies)
             need nft nftables "$fault"
             ;;
         full-disk) need mkfs.ext4 e2fsprogs "$fault" ;;
         none | kill | terminate | rolling-restart | pause | transfer | replace) ;;
-        slow-sync | stall-sync | fail-sync) ;;
+        slow-cpu | slow-sync | stall-sync | fail-sync) ;;
         *) # A driver that calls this one can have faults of its own.
             [ "${BENCH_CLUSTER:-}.sh" != "${0##*/}" ] ||
                 die "there is no fault $fault; see concordkv-bench --help"
             ;;
         esac
     done
-    for n in 1 2 3; do
+    for n in $NODES; do
         [ ! -e "$BENCH_DIR/node$n" ] || [ -e "$BENCH_DIR/node$n/log" ] ||
             [ -e "$BENCH_DIR/node$n/container" ] ||
             die "$BENCH_DIR/node$n was not made by a benchmark; choose another --out"
@@ -47,10 +54,9 @@ unset_credentials() {
     unset CONCORDKV_USER CONCORDKV_CACERT CONCORDKV_CERT CONCORDKV_KEY CONCORDKV_TLS_NAME
 }
 
-# It is with the programs in a build, and with the drivers when installed.
-sync_fault_library() { # folder of the drivers
-    [ -e "$1/libsync_fault.so" ] || set -- "$BENCH_BIN"
-    echo "$1/libsync_fault.so"
+# A compiled file is with the programs in a build, and with the drivers when installed.
+own_file() { # name
+    if [ -e "$drivers/$1" ]; then echo "$drivers/$1"; else echo "$BENCH_BIN/$1"; fi
 }
 
 drop() { # node, chains, ports
@@ -78,7 +84,11 @@ begin_fault() { # fault, node
     stall-sync) echo stall >"$BENCH_DIR/node$2/sync" ;;
     fail-sync) echo fail >"$BENCH_DIR/node$2/sync" ;;
     full-disk) fill "$BENCH_DIR/node$2/disk" ;;
-    *) die "there is no fault $1" ;;
+    slow-cpu) starve "$2" ;;
+    *)
+        is_link_fault "$1" || die "there is no fault $1"
+        sicken_link "$1" "$2"
+        ;;
     esac
 }
 
@@ -103,8 +113,10 @@ end_fault() { # fault, node
         ;;
     *-sync) rm "$BENCH_DIR/node$2/sync" ;;
     full-disk) rm "$BENCH_DIR/node$2"/disk/ballast* ;;
+    slow-cpu) cure "$2" ;;
+    *) ! is_link_fault "$1" || cure_link "$2" ;;
     esac
-    ctl wait-healthy --nodes 3 --timeout 60
+    ctl wait-healthy --nodes "${BENCH_NODES:-3}" --timeout 60
 }
 
 # In a container, nothing may reap a process that has exited. The last of its
@@ -112,13 +124,14 @@ end_fault() { # fault, node
 process_runs() { grep -qsE '^State:.[^Z]|^Threads:.([2-9]|1.)' "/proc/$1/status"; }
 is_running() { process_runs "$(pid "$1")"; }
 
-await_exit() {
+await_process() { # number, name
     tries=3000
-    while is_running "$1"; do
-        [ $((tries -= 1)) -gt 0 ] || die "node $1 does not exit"
+    while process_runs "$1"; do
+        [ $((tries -= 1)) -gt 0 ] || die "$2 does not exit"
         sleep 0.01
     done
 }
+await_exit() { await_process "$(pid "$1")" "node $1"; }
 
 restart() { await_exit "$1" && start "$1"; }
 

@@ -1,33 +1,33 @@
 #!/bin/sh
-# Fault driver for three nodes on this machine; see "Fault drivers" in
+# Fault driver for nodes on this machine; see "Fault drivers" in
 # bench/cluster/README.md. Each node has a network namespace, so that its packets can be
 # dropped. All ends with the benchmark. With --port, or without the right to
 # create namespaces, the nodes use the loopback interface and cannot be
-# disconnected.
+# disconnected. BENCH_PROGRAM names another concordkv, with its gateway in the same folder.
 set -eu
 here=$(dirname -- "$(realpath -- "$0")")
 . "$here/faults.sh"
 . "$here/network.sh"
-NODES='1 2 3'
+program=${BENCH_PROGRAM:-$BENCH_BIN/concordkv} n_nodes=${BENCH_NODES:-3}
 # await_start needs the events of the level info.
 [ "${CONCORDKV_LOG_LEVEL:-}" = debug ] || export CONCORDKV_LOG_LEVEL=info
 
 client() { [ -n "${BENCH_PORT:-}" ] && echo "127.0.0.1:$((BENCH_PORT + $1 - 1))" || echo "10.99.0.$1:6379"; }
 peer() { [ -n "${BENCH_PORT:-}" ] && echo "127.0.0.1:$((${BENCH_PEER_PORT:-BENCH_PORT + 100} + $1 - 1))" || echo "10.99.0.$1:7379"; }
-clients() { echo "$(client 1),$(client 2),$(client 3)"; }
+clients() { for n in $NODES; do client "$n"; done | paste -s -d ,; }
+members() { for n in $NODES; do echo "$n=$(peer "$n")"; done | paste -s -d ,; }
 
 start() {
     dir=$BENCH_DIR/node$1 preload='' enter=''
     case $BENCH_FAULTS in
-    *-sync*) preload="LD_PRELOAD=$(sync_fault_library "$here") SYNC_FAULT=$dir/sync" ;;
+    *-sync*) preload="LD_PRELOAD=$(own_file libsync_fault.so) SYNC_FAULT=$dir/sync" ;;
     esac
     [ -n "${BENCH_PORT:-}" ] || enter="ip netns exec node$1"
     # shellcheck disable=SC2086 # words
     env CONCORDKV_PROTECTED_MODE=no $preload $enter \
-        "${BENCH_PROGRAM:-$BENCH_BIN/concordkv}" --id "$1" \
+        "$program" --id "$1" \
         --data-dir "$dir/disk/data" --listen-client "$(client "$1")" \
-        --listen-peer "$(peer "$1")" \
-        --initial-cluster "1=$(peer 1),2=$(peer 2),3=$(peer 3)" \
+        --listen-peer "$(peer "$1")" --initial-cluster "$(members)" \
         >>"$dir/log" 2>&1 &
     echo $! >"$dir/pid"
 }
@@ -58,11 +58,11 @@ await_start() {
 
 # The gateway runs beside the load, and its port follows those of the nodes.
 start_gateway() {
-    address=127.0.0.1:$((${BENCH_PORT:-6376} + 3)) log=$BENCH_DIR/gateway.log tries=1500
-    [ -x "$BENCH_BIN/concordkv-gateway" ] ||
-        die "$BENCH_BIN/concordkv-gateway is missing; install the package concordkv-gateway"
+    address=127.0.0.1:$((${BENCH_PORT:-6376} + n_nodes)) log=$BENCH_DIR/gateway.log tries=1500
+    gateway=${program%/*}/concordkv-gateway
+    [ -x "$gateway" ] || die "$gateway is missing; install the package concordkv-gateway"
     : >"$log"
-    "$BENCH_BIN/concordkv-gateway" --listen "$address" --endpoints "$(clients)" >>"$log" 2>&1 &
+    "$gateway" --listen "$address" --endpoints "$(clients)" >>"$log" 2>&1 &
     echo $! >"$BENCH_DIR/gateway.pid"
     until grep -q gateway_started "$log"; do
         process_runs $! && [ $((tries -= 1)) -gt 0 ] ||
@@ -75,8 +75,7 @@ start_gateway() {
 case $1 in
 enter)
     shift
-    [ -x "${BENCH_PROGRAM:-$BENCH_BIN/concordkv}" ] ||
-        die "$BENCH_BIN/concordkv is missing; install the package concordkv"
+    [ -x "$program" ] || die "$program is missing; install the package concordkv"
     check_faults
     [ -n "${CONCORDKV_TLS_CERT_FILE:-}" ] || unset_credentials
     namespaces='--net --mount --pid --fork --kill-child --mount-proc'
@@ -87,19 +86,19 @@ enter)
         exec unshare $namespaces sh -c '"$@"; exit $?' sh "$@"
     fi
     case $BENCH_FAULTS in
-    *partition* | *unplug* | *drop-replies* | *full-disk*)
-        die 'partitions, unplug, drop-replies and full-disk need the right to create namespaces,' \
-            'the package iproute2, and no --port'
+    *partition* | *unplug* | *drop-* | *far* | *thin-link* | *full-disk*)
+        die 'partitions, other faults of the network, and full-disk need the right to create' \
+            'namespaces, the package iproute2, and no --port'
         ;;
     esac
     BENCH_PORT=${BENCH_CLIENT_PORT:-$((20000 + $$ % 10000))} exec "$@"
     ;;
 up)
-    rm -f "$BENCH_DIR"/node[123]/pid "$BENCH_DIR/gateway.pid" # of a run that was killed
+    rm -f "$BENCH_DIR"/node[1-9]/pid "$BENCH_DIR/gateway.pid" # of a run that was killed
     [ -n "${BENCH_PORT:-}" ] || make_network
     for n in $NODES; do make_disk "$n" && start "$n"; done
     for n in $NODES; do await_start "$n"; done
-    ctl wait-healthy --nodes 3 --timeout 30
+    ctl wait-healthy --nodes "$n_nodes" --timeout 30
     clients
     ;;
 gateway) start_gateway ;;
@@ -115,7 +114,8 @@ down)
     done
     for n in $NODES; do
         umount "$BENCH_DIR/node$n/disk" 2>/dev/null || :
-        rm -rf "$BENCH_DIR/node$n/disk" "$BENCH_DIR/node$n/image" "$BENCH_DIR/node$n/pid"
+        rm -rf "$BENCH_DIR/node$n/disk" "$BENCH_DIR/node$n/image" "$BENCH_DIR/node$n/pid" \
+            "$BENCH_DIR/node$n/sickness"
     done
     ;;
 esac

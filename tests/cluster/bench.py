@@ -24,6 +24,11 @@ for options, cause in ((['--fault', 'a<b&"c:1'], 'is invalid'),
                        (['--cluster', 'local', '--fault', 'kil'], 'no fault kil'),
                        (['--cluster', 'local', '--port', '20001', '--fault', 'partition'],
                         'partition'),
+                       (['--cluster', 'local', '--port', '20001', '--fault', 'far'], ' need'),
+                       (['--cluster', 'local', '--fault', 'slow-cpu-in'], 'no fault slow-cpu-in'),
+                       (['-e', '127.0.0.1:1', '--at-follower'], 'need --cluster'),
+                       (['--cluster', 'local', '--rate', '5', '--think-time', '1ms'],
+                        'cannot be used with --rate'),
                        (['--url=redis://:sesame@127.0.0.1'], '--url is not an option'),
                        (['-psesame'], '-p is not an option'),
                        (['--c', '1'], '--c is not an option'),
@@ -63,7 +68,24 @@ with tempfile.TemporaryDirectory() as folder:
     assert fault['other_write_stall_ms']['n'] == 1
     assert fault['new_leader_ms']['n'] == 1
     assert report['valid'], report['verdict']
-    assert 'leader killed' in (out / 'chart.svg').read_text()
+    chart = (out / 'chart.svg').read_text()
+    assert 'leader killed' in chart
+    assert f"Failed requests: {counted - report['outcomes']['ok']} of {counted}<" in chart
+
+    done = subprocess.run(
+        [program, '--cluster', 'local', '--voters', '5', '--fault', 'slow-cpu', '--at-follower',
+         '--think-time', '20ms', '--connections', '5', '--keys', '5', '--warm-up', '0',
+         '--timeout', '60s', '--hold', '200ms', '--gap', '300ms', '--out', folder],
+        check=True, text=True, timeout=240, stdout=subprocess.PIPE)
+    print(done.stdout)
+    report, chart = json.loads((out / 'report.json').read_text()), (out / 'chart.svg').read_text()
+    fault, = report['occurrences']
+    assert fault['at_follower'] and 'follower starved' in chart
+    assert 'node_started' in (out / 'node5/log').read_text()
+    assert sum(report['outcomes'].values()) <= 5 * (report['seconds'] / 0.010 + 1)
+    if 'healthy_per_second' in report:  # unless the machine stalled until the fault
+        recovery = re.search(r'^Recovery: (90% .*)\.$', done.stdout, re.M)[1]
+        assert recovery in chart and ('not come back' in recovery) == (fault['recovery_ms'] is None)
 
     done = subprocess.run(
         [program, '--cluster', 'local', '--fault', 'kill', '--retry', 'once', '--json',

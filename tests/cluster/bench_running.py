@@ -76,12 +76,14 @@ class Running(unittest.TestCase):
         return changes
 
     def test_own_backlog_is_reported(self):
-        bench = self.begin('--duration', '3s')
+        bench = self.begin('--duration', '3s', '--out', self.out)
         self.await_line(bench, 'measuring')
         bench.send_signal(signal.SIGSTOP)
         time.sleep(1.5)
         bench.send_signal(signal.SIGCONT)
         self.finish(bench, 0, 'the latencies include a backlog')
+        texts = tree.parse(self.out / 'chart.svg').findall('.//*[@class="warning"]/*')
+        self.assertIn('the latencies include a backlog', ' '.join(text.text for text in texts))
 
     def test_leader_killed_and_frozen_by_hand_is_reported(self):
         cause = self.dir / 'cause'

@@ -32,6 +32,7 @@ var (
 	connections = flag.Int("connections", 16, "clients with one request in flight each")
 	shared      = flag.Int("shared", 1, "etcd clients that these share; each connects to every node")
 	rate        = flag.Float64("rate", 0, "requests per second; 0: as many as possible")
+	thinkTime   = flag.Duration("think-time", 0, "mean pause of a client after each reply")
 	mix         = flag.String("mix", "get=50,set=50", "shares of requests")
 	keys        = flag.Int("keys", 1000, "number of keys")
 	valueBytes  = flag.Int("value-bytes", 100, "size of a value")
@@ -39,6 +40,7 @@ var (
 	warmUp      = flag.Duration("warm-up", time.Second, "before the duration begins")
 	duration    = flag.Duration("duration", 0, "default: until the last fault has ended")
 	fault       = flag.String("fault", "", "NAME:COUNT")
+	atFollower  = flag.Bool("at-follower", false, "cause the fault at a follower")
 	hold        = flag.Duration("hold", time.Second, "from the begin of a fault to its repair")
 	gap         = flag.Duration("gap", time.Second, "from the recovery to the next fault")
 	out         = flag.String("out", "", "directory of history.jsonl")
@@ -133,6 +135,7 @@ func mixed(clients []*client, writes int, stop *atomic.Bool) {
 				due = due.Add(time.Duration(float64(len(clients)) / *rate * float64(time.Second)))
 			}
 			c.do(c.random.Intn(*keys), c.random.Intn(100) < writes)
+			time.Sleep(time.Duration((0.5 + c.random.Float64()) * float64(*thinkTime)))
 		}
 	})
 }
@@ -170,6 +173,9 @@ func causeFaults(etcd *clientv3.Client, endpoints []string) (lines []string) {
 	for i := 0; i < n; i++ {
 		time.Sleep(*gap)
 		node := leader(etcd, endpoints)
+		if *atFollower {
+			node = node%len(endpoints) + 1
+		}
 		start := now()
 		held := time.After(*hold)
 		drive("begin", name, strconv.Itoa(node))

@@ -7,6 +7,7 @@
 #   clients        print the addresses for clients
 #
 # and ends with: drive "$@"
+drivers=$here/..
 . "$here/../faults.sh"
 . "$here/../network.sh"
 

@@ -29,6 +29,9 @@ sentinel down-after-milliseconds main ${BENCH_DOWN_AFTER_MS:-5000}
 sentinel failover-timeout main ${BENCH_FAILOVER_TIMEOUT_MS:-60000}
 sentinel parallel-syncs main 1
 END
+    # Otherwise it takes 10 s to find them.
+    printf 'sentinel known-replica main %s 6379\n' "$(address 2)" "$(address 3)" \
+        >>"$(disk "$1")/sentinel.conf"
     ip netns exec "node$1" redis-server "$(disk "$1")/sentinel.conf" \
         --sentinel >>"$(disk "$1")/sentinel.log" 2>&1 &
 }
@@ -52,7 +55,7 @@ healthy() {
     for n in $NODES; do
         [ "$(master "$n")" = "$leader" ] || return 1
         sentinel "$n" ckquorum main | grep -q '^OK 3' || return 1
-        # A Sentinel finds replicas within 10 s, and cannot fail over before.
+        # A Sentinel cannot fail over before it has seen the replicas in sync.
         [ "$(sentinel "$n" replicas main | grep -cx ok)" = 2 ] || return 1
         redis-cli -h "$(address "$n")" info replication 2>/dev/null |
             grep -qE 'master_link_status:up|connected_slaves:2' || return 1
