@@ -14,14 +14,18 @@ from common import NODES
 PEERS = common.ROOT / 'build/peers'
 
 
-def build(load: str) -> None:
-    """Build the server, and a load of bench/drivers/peers."""
+def build_program(name: str, package: str) -> None:
     if shutil.which('go') is None:
         sys.exit('go is missing: etcd is built with Go 1.26 or newer')
-    for name, package in (('etcd', 'go.etcd.io/etcd/server/v3'), (load, f'./{load}')):
-        if subprocess.call(['go', 'build', '-buildvcs=false', '-o', PEERS / name, package],
-                           cwd=common.ROOT / 'bench/drivers/peers') != 0:
-            sys.exit(f'cannot build {name}')
+    if subprocess.call(['go', 'build', '-buildvcs=false', '-o', PEERS / name, package],
+                       cwd=common.ROOT / 'bench/drivers/peers') != 0:
+        sys.exit(f'cannot build {name}')
+
+
+def build(load: str) -> None:
+    """Build the server, and a load of bench/drivers/peers."""
+    build_program('etcd', 'go.etcd.io/etcd/server/v3')
+    build_program(load, f'./{load}')
 
 
 def ask(address: str, verb: str = 'status', **fields: str) -> Any:

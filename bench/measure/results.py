@@ -52,6 +52,10 @@ class Results:
         self.rows.setdefault(row, {}).setdefault(server, []).append(sample)
         self.save(False)
 
+    def replace(self, row: str, server: str, sample: Sample) -> None:
+        self.rows.setdefault(row, {})[server] = [sample]
+        self.save(False)
+
     def rounds(self, row: str, field: str, server: str) -> list[float]:
         return [s[field] for s in self.rows.get(row, {}).get(server, ()) if field in s]
 

@@ -3,6 +3,7 @@
 
   loopback  requests and jobs per second, beside one Redis with `appendfsync always`
   failover  the longest wait and the failed requests at each kind of fault
+  sick      the rate while the leader is slow or loses packets, beside etcd and Sentinel
   zones     latency in three zones, beside Redis, Redis with replicas, and etcd; a lost zone
   fleet     the cost of idle gateways, and failovers with up to 1,000 of them
 
@@ -21,10 +22,11 @@ or a group of loads on loopback, which by default runs the first three:
 
 The servers take turns. A ratio is the median, over the rounds, of a result divided by that of
 Redis in the same round. Samples and charts stay in build/speed until their setting runs again.
+Those of `sick` are replaced one by one, so --stores and --faults can divide its run.
 If a setting fails, the others still run, and the exit code is 1.
 
 Needs root, Go, `scripts/install-deps bench check` and `scripts/build`.
-All settings take about 9 minutes; with --before, 12.
+All settings take about 17 minutes; with --before, 24.
 """
 import argparse
 import os
@@ -40,12 +42,14 @@ import common
 import failover
 import fleet
 import loopback
+import sick
 import zones
 from results import BEFORE, NOW, Results, table
 
 # Each has prepare, measure, tables and summary.
-SETTINGS = {'loopback': loopback, 'failover': failover, 'zones': zones, 'fleet': fleet}
-CHARTS = {'loopback': 'gateway.svg', 'zones': 'zones.svg'}
+SETTINGS = {'loopback': loopback, 'failover': failover, 'sick': sick, 'zones': zones,
+            'fleet': fleet}
+CHARTS = {'loopback': 'gateway.svg', 'sick': 'sick.svg', 'zones': 'zones.svg'}
 OUT, PAGE = common.ROOT / 'build/speed', common.ROOT / 'docs/BENCHMARKS.md'
 
 
@@ -53,12 +57,18 @@ def parse() -> argparse.Namespace:
     parser = common.parts_parser(
         __doc__, 'all settings', ('rounds', 3, 'loopback and zones: turns of each server'),
         ('times', 3, 'failover: faults of each kind'), ('clients', 50, 'loopback: connections'),
+        ('seconds', 15, 'sick: length of each fault'),
         ('port', 17001, 'loopback and fleet: the first port'))
     add = parser.add_argument
     add('--requests', type=common.positive, metavar='N',
         help='loopback: requests of a turn (default: enough for about 1 s)')
     add('--gateways', type=common.positive, nargs='+', default=(300, 600, 1000), metavar='N',
         help='fleet: its sizes (default 300 600 1000)')
+    add('--stores', nargs='+', choices=sick.STORES, default=sick.STORES,
+        help='sick: ConcordKV with three or five voters, and its peers (default all)')
+    add('--faults', nargs='+', choices=sick.FAULTS, default=sick.FAULTS, help='sick (default all)')
+    add('--etcd', type=Path, default=sick.ETCD, metavar='FILE',
+        help="sick: the server of etcd (default Debian's, which is installed)")
     add('--before', type=Path, metavar='DIR',
         help='programs of an earlier build, which take turns too: `before → now`')
     add('--dir', type=Path, default=tempfile.gettempdir(), help='for the data (default $TMPDIR)')
@@ -94,7 +104,10 @@ def measure(args: argparse.Namespace, name: str) -> None:
 
 def run_child(args: argparse.Namespace, name: str) -> None:
     began = time.monotonic()
-    (OUT / f'{name}.json').unlink(missing_ok=True)
+    if name == 'sick':
+        Results(OUT / f'{name}.json').save(False)
+    else:
+        (OUT / f'{name}.json').unlink(missing_ok=True)
     args.dir.mkdir(parents=True, exist_ok=True)
     with tempfile.TemporaryDirectory(prefix='concordkv-bench-', dir=args.dir.resolve()) as folder:
         child = subprocess.Popen([sys.executable, __file__, '--child', name, *sys.argv[1:]],
@@ -117,7 +130,8 @@ def write_page(name: str) -> None:
     text = SETTINGS[name].tables(results)
     if name in CHARTS:
         PAGE.with_name(CHARTS[name]).write_text(SETTINGS[name].chart(results))
-        text = f'![The ratios to Redis in the following table]({CHARTS[name]})\n\n{text}'
+        shown = 'rates over time of' if name == 'sick' else 'ratios to Redis in'
+        text = f'![The {shown} the following table]({CHARTS[name]})\n\n{text}'
     PAGE.write_text(f'{head}{begin}\n{text}{end}{tail}')
 
 
