@@ -203,11 +203,13 @@ bool channel_subscribe(struct session *session, enum channel_kind kind,
     }
     if (s->is_for_sentinel && !is_for_sentinel) {
         s->is_for_sentinel = false;
+        s->channel->n_listening++;
         if (client_of(session)->subscriber.n_listening++ == 0) {
             index_of(session)->n_listeners++;
             core_add_listener(session->core);
         }
     }
+    s->channel->is_mirrored = mirror_changed(session->core, s->channel);
     return true;
 }
 
@@ -229,6 +231,8 @@ void channel_unsubscribe(struct subscription *s)
     list_remove(&own->subscriptions[c->kind], &s->session_link);
     c->n--;
     c->n_shared -= scope_is_shared(s->session);
+    c->n_listening -= !s->is_for_sentinel;
+    c->is_mirrored = mirror_changed(s->session->core, c);
     own->n[c->kind]--;
     x->n_subscribers -= subscriber_count(own) == 0;
     own->bytes -= memory_of(c->name);

@@ -28,7 +28,9 @@ struct channel {
     /* Subscriptions of clients that other nodes count too; see
      * scope_is_shared. */
     uint64_t n_shared;
-    struct bytes name; /* in the same allocation */
+    uint64_t n_listening; /* subscriptions without is_for_sentinel */
+    bool is_mirrored;     /* the peers get its counts; see mirror.h */
+    struct bytes name;    /* in the same allocation */
 };
 
 struct subscription {

@@ -13,6 +13,7 @@
 #include "node/client/channel.h"
 #include "node/client/denial.h"
 #include "node/client/freeze.h"
+#include "node/client/mirror.h"
 #include "node/client/monitor.h"
 #include "node/client/pause.h"
 #include "node/client/popped.h"
@@ -56,6 +57,7 @@ struct clients {
     struct peers peers;
     struct survey_list surveys;
     struct tally tally;
+    struct mirror mirror;
     struct turn_index turns;
     struct round round;
     struct pause pause;

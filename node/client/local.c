@@ -82,7 +82,7 @@ static void run(const struct request *r)
     } else if (r->command->code == COMMAND_CODE_SLOWLOG) {
         slowlog_command(s, r->argc, r->argv, output);
     } else if (r->command->code == COMMAND_CODE_PUBSUB) {
-        pubsub_describe(s, r->argc, r->argv, output);
+        pubsub_describe(session, r->argc, r->argv, output);
     } else if (r->command->code == COMMAND_CODE_MEMORY) {
         struct store_stats stats; /* the store may hold half an entry */
         machine_get_stats(s->machine, &stats);
@@ -166,7 +166,7 @@ bool queued_local_fits(struct session *session, const struct command *command,
     if ((command->check == NULL || command->check(argc, argv, error)) &&
         !core_budget_spent(s)) {
         if (command->code == COMMAND_CODE_PUBSUB) {
-            pubsub_describe(s, argc, argv, error);
+            pubsub_describe(session, argc, argv, error);
         } else if (command->code == COMMAND_CODE_CONFIG &&
                    command_is(argv[1], "GET")) {
             const struct request r = {.core = s,

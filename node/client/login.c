@@ -214,5 +214,9 @@ void login_users_changed(struct core *s, bool replaced)
                 session_kill(at);
             }
         }
+        if (at->failed || !access_is_authenticated(at)) {
+            (void)channel_unsubscribe_some(at); /* it may close much later */
+        }
     }
+    mirror_flush(s);
 }

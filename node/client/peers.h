@@ -38,7 +38,9 @@ enum peers_topic {
     PEERS_GATEWAYS = 8,
     /* The sender's woken clients have their elements (round.c). */
     PEERS_POPS = 9,
-    PEERS_POPS_WANTED = 10
+    PEERS_POPS_WANTED = 10,
+    /* How many subscribers the sender has on each channel (mirror.c). */
+    PEERS_MIRROR = 11
 };
 
 /* A set of peers is a uint32_t in which bit i stands for the peer in slot i. */

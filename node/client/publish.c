@@ -5,6 +5,7 @@
 #include "node/client/client.h"
 #include "node/command/glob.h"
 #include "node/resp/resp.h"
+#include "util/number.h"
 
 enum {
     /* Limit of the work to match one pattern against one message's channel. */
@@ -121,10 +122,9 @@ static uint64_t serve_patterns(struct core *s, const struct message *m)
     return n;
 }
 
-static uint64_t on_publish(void *ctx, struct bytes channel, struct bytes text,
-                           bool is_sharded)
+static uint64_t deliver(struct core *s, struct bytes channel, struct bytes text,
+                        bool is_sharded)
 {
-    struct core *s = ctx;
     struct channel_index *x = &s->clients->channels;
     const struct message m = {channel, text, is_sharded};
     struct publisher *p = &s->clients->publisher;
@@ -145,6 +145,39 @@ static uint64_t on_publish(void *ctx, struct bytes channel, struct bytes text,
     return n;
 }
 
+static uint64_t count_on_peers(struct core *s, struct bytes channel,
+                               bool is_sharded)
+{
+    uint64_t n =
+        mirror_count(s, is_sharded ? CHANNEL_SHARD : CHANNEL_PLAIN, channel)
+            .n_listening;
+
+    for (const struct mirror_channel *c =
+             is_sharded ? NULL : mirror_next_pattern(s, true);
+         c != NULL; c = mirror_next_pattern(s, false)) {
+        uint64_t n_steps = 0;
+
+        if (glob_match(c->name, channel, false, &n_steps) &&
+            n_steps <= MATCH_STEPS_MAX && tally_has_peer(s, c->slot)) {
+            n += c->n_listening;
+        }
+        pace(s, 1 + number_min(n_steps, GLOB_STEPS_MAX) / COMMAND_VISIT_STEPS);
+    }
+    return n;
+}
+
+static uint64_t on_publish(void *ctx, struct bytes channel, struct bytes text,
+                           bool is_sharded)
+{
+    struct core *s = ctx;
+    const struct publisher *p = &s->clients->publisher;
+    uint64_t n = deliver(s, channel, text, is_sharded);
+
+    return p->is_trial || p->is_own_transaction
+               ? n + count_on_peers(s, channel, is_sharded)
+               : n;
+}
+
 static void notify_on(struct core *s, const char *space, unsigned db,
                       struct bytes name, struct bytes text)
 {
@@ -157,7 +190,7 @@ static void notify_on(struct core *s, const char *space, unsigned db,
         publish_close_all(s, "memory");
         return;
     }
-    (void)on_publish(s, buffer_bytes(b), text, false);
+    (void)deliver(s, buffer_bytes(b), text, false);
 }
 
 static void on_notify(void *ctx, unsigned db, const char *event,
@@ -174,13 +207,22 @@ static void on_notify(void *ctx, unsigned db, const char *event,
     }
 }
 
+void publish_applying(struct core *s, const struct proposal *p)
+{
+    s->clients->publisher.is_own_transaction =
+        p->kind == PROPOSAL_TRANSACTION && p->origin == s->self_id;
+}
+
 const struct command_events *publish_events(struct core *s, bool is_trial)
 {
     struct publisher *p = &s->clients->publisher;
+    bool has_receivers =
+        s->clients->channels.n_listeners > 0 || p->history.is_on;
+    bool counts_peers = (is_trial || p->is_own_transaction) &&
+                        s->clients->mirror.channels.n > 0;
     unsigned flags;
 
-    if ((s->clients->channels.n_listeners == 0 && !p->history.is_on) ||
-        s->stopping) {
+    if (s->stopping || !(has_receivers || counts_peers)) {
         return NULL;
     }
     flags = is_trial ? 0 : machine_notify_flags(s->machine);

@@ -16,6 +16,7 @@
 #include "node/session/options.h"
 
 struct core;
+struct proposal;
 struct session;
 
 enum { PUBLISH_OUTPUT_MAX = 32 * 1024 * 1024 }; /* unread bytes, as in Redis */
@@ -24,13 +25,17 @@ enum { PUBLISH_OUTPUT_MAX = 32 * 1024 * 1024 }; /* unread bytes, as in Redis */
 struct publisher {
     struct command_events events;
     bool is_trial;
+    bool is_own_transaction; /* the entry that is being applied */
     struct history history;
     struct buffer channel; /* scratch space for a notification's channel name */
 };
 
+/* Call it before an entry is applied. */
+void publish_applying(struct core *s, const struct proposal *p);
 /* The callbacks through which the next applied command publishes messages and
  * notifications; NULL if nobody would receive them. With is_trial, receivers
- * are only counted. Implements replica_events.listeners. */
+ * are only counted. Trials and this node's transactions also count the
+ * receivers on other nodes (mirror.h). Implements replica_events.listeners. */
 const struct command_events *publish_events(struct core *s, bool is_trial);
 /* Publish a Sentinel event, such as +switch-master, to the subscribers whose
  * face and kind of addresses (internal or external) match `to`. to.resp3 is

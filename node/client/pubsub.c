@@ -8,6 +8,7 @@
 #include "node/resp/resp.h"
 #include "node/session/queue.h"
 #include "node/session/reply.h"
+#include "util/number.h"
 
 /* ---- subscribing ---- */
 
@@ -112,9 +113,14 @@ static void submit(struct session *session, const struct command *command,
                         argv);
 }
 
+/* A gateway's client gets the messages that were acknowledged before it
+ * unsubscribes, as it would on the leader. */
 static void begin(struct request *r)
 {
-    if (channels_subscribes(r->command) && !is_for_sentinel(r)) {
+    if (channels_subscribes(r->command)
+            ? !is_for_sentinel(r)
+            : r->session->relay != NULL &&
+                  !replica_is_leader(r->core->replica)) {
         request_ask(r);
     } else {
         request_skip_barrier(r);
@@ -142,6 +148,7 @@ static bool confirmed(struct request *r)
                                         : unsubscribe_all(r)) {
         own->n_changed = 0;
         tally_flush(r->core);
+        mirror_announce(session);
         request_done(r);
         return true;
     }
@@ -184,10 +191,14 @@ static const struct handler reset_handler = {
 
 void pubsub_reset(struct session *session)
 {
+    if (!client_is_subscriber(session)) {
+        return;
+    }
     if (!channel_unsubscribe_some(session)) {
         session_submit_gate(session, command_by_code(COMMAND_CODE_RESET),
                             REQUEST_LATER, &reset_handler, 0, NULL);
     }
+    mirror_announce(session);
 }
 
 bool session_subscribed(struct session *session, const struct command *command,
@@ -247,49 +258,101 @@ bool pubsub_is_allowed(const struct session *session)
 
 /* ---- PUBSUB ---- */
 
+struct listing {
+    const struct bytes *pattern; /* NULL: all names match */
+    struct buffer *names;        /* NULL: they are only counted */
+    uint64_t n, n_steps;
+};
+
+/* False: the work exceeds its limit. */
+static bool visit(struct listing *l, struct bytes name, bool is_listed)
+{
+    is_listed =
+        is_listed && (l->pattern == NULL ||
+                      glob_match(*l->pattern, name, false, &l->n_steps));
+    if (is_listed && l->names != NULL) {
+        resp_bulk(l->names, name.data, name.size);
+        l->n_steps += name.size;
+    }
+    l->n += is_listed;
+    l->n_steps += COMMAND_VISIT_STEPS;
+    return l->n_steps <= PUBSUB_LIST_STEPS_MAX;
+}
+
+/* Visit the channels that only the shared clients of other nodes have. */
+static void visit_peers(const struct session *session, enum channel_kind kind,
+                        struct listing *l)
+{
+    const struct core *s = session->core;
+
+    if (!scope_is_wide(session)) {
+        return;
+    }
+    LIST_FOR_EACH (struct mirror_channel, c, &s->clients->mirror.by_kind[kind],
+                   kind_link) {
+        const struct channel *own =
+            channel_find(&s->clients->channels, kind, c->name);
+
+        if (!visit(l, c->name,
+                   (own == NULL || own->n == 0) &&
+                       mirror_is_first_shared(s, c))) {
+            return;
+        }
+    }
+}
+
 /* Reply with the channels that have subscribers and match the pattern, or with
  * all of them if pattern is NULL. */
-static void list_channels(struct core *s, enum channel_kind kind,
+static void list_channels(const struct session *session, enum channel_kind kind,
                           const struct bytes *pattern, struct buffer *reply)
 {
-    struct buffer names;
-    uint64_t n = 0, n_steps = 0;
+    struct core *s = session->core;
+    struct buffer names = {0};
+    struct listing l = {pattern, &names, 0, 0};
 
-    buffer_init(&names);
     LIST_FOR_EACH (struct channel, c, &s->clients->channels.by_kind[kind],
                    kind_link) {
-        if (c->n > 0 && (pattern == NULL ||
-                         glob_match(*pattern, c->name, false, &n_steps))) {
-            resp_bulk(&names, c->name.data, c->name.size);
-            n_steps += c->name.size;
-            n++;
-        }
-        n_steps += COMMAND_VISIT_STEPS;
-        if (n_steps > PUBSUB_LIST_STEPS_MAX) {
+        if (!visit(&l, c->name, c->n > 0)) {
             break;
         }
     }
-    core_spend(s, n_steps < PUBSUB_LIST_STEPS_MAX ? n_steps
-                                                  : PUBSUB_LIST_STEPS_MAX);
-    if (n_steps > PUBSUB_LIST_STEPS_MAX) {
+    visit_peers(session, kind, &l);
+    core_spend(s, number_min(l.n_steps, PUBSUB_LIST_STEPS_MAX));
+    if (l.n_steps > PUBSUB_LIST_STEPS_MAX) {
         resp_error(reply, PUBSUB_ERROR_TOO_MANY);
     } else {
-        resp_array(reply, n);
+        resp_array(reply, l.n);
         buffer_move(reply, &names);
     }
     buffer_close(&names);
 }
 
-static void count_subscribers(const struct core *s, enum channel_kind kind,
-                              uint32_t n, const struct bytes *names,
-                              struct buffer *reply)
+static void count_patterns(const struct session *session, struct buffer *reply)
 {
+    struct listing l = {
+        .n = session->core->clients->channels.n[CHANNEL_PATTERN]};
+
+    visit_peers(session, CHANNEL_PATTERN, &l);
+    core_spend(session->core, l.n_steps);
+    resp_integer(reply, (int64_t)l.n);
+}
+
+static void count_subscribers(const struct session *session,
+                              enum channel_kind kind, uint32_t n,
+                              const struct bytes *names, struct buffer *reply)
+{
+    const struct core *s = session->core;
+
     resp_array(reply, (size_t)2 * n);
     for (uint32_t i = 0; i < n; i++) {
         const struct channel *c =
             channel_find(&s->clients->channels, kind, names[i]);
+        uint64_t n_others = scope_is_wide(session)
+                                ? mirror_count(s, kind, names[i]).n_shared
+                                : 0;
+
         resp_bulk(reply, names[i].data, names[i].size);
-        resp_integer(reply, c != NULL ? (int64_t)c->n : 0);
+        resp_integer(reply, (int64_t)((c != NULL ? c->n : 0) + n_others));
     }
 }
 
@@ -314,21 +377,21 @@ static void help(struct buffer *reply)
     resp_lines(reply, lines, sizeof lines / sizeof *lines);
 }
 
-void pubsub_describe(struct core *s, uint32_t argc, const struct bytes *argv,
-                     struct buffer *reply)
+void pubsub_describe(const struct session *session, uint32_t argc,
+                     const struct bytes *argv, struct buffer *reply)
 {
     const struct bytes *pattern = argc > 2 ? &argv[2] : NULL;
 
     if (command_is(argv[1], "CHANNELS")) {
-        list_channels(s, CHANNEL_PLAIN, pattern, reply);
+        list_channels(session, CHANNEL_PLAIN, pattern, reply);
     } else if (command_is(argv[1], "SHARDCHANNELS")) {
-        list_channels(s, CHANNEL_SHARD, pattern, reply);
+        list_channels(session, CHANNEL_SHARD, pattern, reply);
     } else if (command_is(argv[1], "NUMSUB")) {
-        count_subscribers(s, CHANNEL_PLAIN, argc - 2, argv + 2, reply);
+        count_subscribers(session, CHANNEL_PLAIN, argc - 2, argv + 2, reply);
     } else if (command_is(argv[1], "SHARDNUMSUB")) {
-        count_subscribers(s, CHANNEL_SHARD, argc - 2, argv + 2, reply);
+        count_subscribers(session, CHANNEL_SHARD, argc - 2, argv + 2, reply);
     } else if (command_is(argv[1], "NUMPAT")) {
-        resp_integer(reply, (int64_t)s->clients->channels.n[CHANNEL_PATTERN]);
+        count_patterns(session, reply);
     } else {
         help(reply);
     }

@@ -39,8 +39,9 @@ void pubsub_reset(struct session *session);
 /* Whether the session's user still has the rights to all channels that the
  * session subscribes to. */
 bool pubsub_is_allowed(const struct session *session);
-/* Execute PUBSUB, which describes the subscriptions on this node. */
-void pubsub_describe(struct core *s, uint32_t argc, const struct bytes *argv,
-                     struct buffer *reply);
+/* Execute PUBSUB, without asking other nodes. If the session's scope is wide,
+ * their channels come from mirror.h. */
+void pubsub_describe(const struct session *session, uint32_t argc,
+                     const struct bytes *argv, struct buffer *reply);
 
 #endif

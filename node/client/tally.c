@@ -22,12 +22,19 @@ static struct tally *tally_of(const struct core *s)
     return &s->clients->tally;
 }
 
-/* Whether this node has subscribers to report to its peers. With --redirect it
- * reports none: PUBLISH then counts only the receivers on its own node, as in
- * Redis Cluster. */
 static bool has_subscribers(const struct core *s)
 {
-    return s->clients->channels.n_listeners > 0 && !s->options.redirect;
+    return s->clients->channels.n_listeners > 0;
+}
+
+/* With --redirect, only a gateway's PUBLISH counts the receivers of other
+ * nodes. That of a direct client counts its own node, as in Redis Cluster. */
+static bool is_counted(const struct core *s, const struct proposal *p)
+{
+    return p != NULL && p->kind == PROPOSAL_COMMAND &&
+           (p->code == COMMAND_CODE_PUBLISH ||
+            p->code == COMMAND_CODE_SPUBLISH) &&
+           (!s->options.redirect || p->stamp.session != 0);
 }
 
 /* Find or create the record of a write. Records are in a ring, so a new record
@@ -62,8 +69,7 @@ void tally_applied(struct core *s, uint64_t index, const struct proposal *p,
     unsigned slot;
     uint64_t n;
 
-    if (p == NULL || p->kind != PROPOSAL_COMMAND ||
-        (p->code != COMMAND_CODE_PUBLISH && p->code != COMMAND_CODE_SPUBLISH)) {
+    if (!is_counted(s, p)) {
         return;
     }
     if (p->origin == s->self_id) {
@@ -130,10 +136,15 @@ static bool is_overdue(const struct core *s, const struct tally_peer *peer)
     return core_now_ms(s) >= peer->awaited_ms + peers_patience_ms(s);
 }
 
+bool tally_has_peer(const struct core *s, unsigned slot)
+{
+    return tally_of(s)->peers[slot].until_ms > core_now_ms(s);
+}
+
 bool tally_has_peers(const struct core *s)
 {
     for (unsigned i = 0; i < PEERS_MAX; i++) {
-        if (s->clients->tally.peers[i].until_ms > core_now_ms(s)) {
+        if (tally_has_peer(s, i)) {
             return true;
         }
     }
@@ -193,7 +204,7 @@ void tally_note(struct core *s, unsigned slot, const struct wire_message *m)
     struct byte_reader r =
         byte_reader(m->as.note.body.data, m->as.note.body.size);
 
-    if (t->writes == NULL && !s->options.redirect) {
+    if (t->writes == NULL) {
         t->writes = calloc(TALLY_WRITES, sizeof *t->writes);
     }
     if (t->writes == NULL) {

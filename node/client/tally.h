@@ -57,7 +57,9 @@ void tally_applied(struct core *s, uint64_t index, const struct proposal *p,
 /* Add the receivers on other nodes to the reply of the PUBLISH r. Returns false
  * if reports are missing and may_wait is set (a forward_settle_cb). */
 bool tally_settle(struct request *r, bool may_wait);
-/* Whether another node has subscribers. */
+/* Whether the peer in this slot, or any peer, has lately reported subscribers.
+ */
+bool tally_has_peer(const struct core *s, unsigned slot);
 bool tally_has_peers(const struct core *s);
 /* Send the reports that are due. Call it at tally_deadline_ms, and before
  * confirming a subscription, so that peers learn of the subscriber early. */

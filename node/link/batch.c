@@ -82,8 +82,8 @@ static bool takes_batches(const struct session *session)
     return !oom_is_near(&memory);
 }
 
-/* In a batch, PUBLISH counts the subscribers of one node: those of the leader
- * if the batch has a script, or else those of this node. */
+/* In a batch, PUBLISH does not wait for the reports of other nodes. It counts
+ * on the leader if the batch has a script, or else on this node. */
 static bool counts_all_receivers(struct core *s)
 {
     return !tally_has_peers(s) && !links_await_subscribers(s) &&

@@ -199,7 +199,7 @@ static void guest_output(void *ctx)
         return;
     }
     link_trust(l, session);
-    if (!session->failed) {
+    if (!session->failed && !mirror_holds_output(session)) {
         outbox_frame_rest(&g->outbox);
         outbox_send(&g->outbox);
     }

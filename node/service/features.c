@@ -141,6 +141,11 @@ static void answer_peers(struct core *s)
         .replied = tally_applied, .deadline_ms = tally_deadline_ms,            \
         .timer = tally_flush, .peer = tally_peer, .close = tally_close,        \
         .note = tally_note, .topics = {PEERS_RECEIVERS})                       \
+    ROW(e, x, c->mirror.informed != c->peers.connected ||                      \
+              buffer_size(&c->mirror.changes) > 0 || c->mirror.changes.failed, \
+        .deadline_ms = mirror_deadline_ms, .timer = mirror_flush,              \
+        .peer = mirror_peer, .close = mirror_close,                            \
+        .note = mirror_note, .topics = {PEERS_MIRROR})                         \
     ROW(e, x, store_change(machine_store(s->machine)).revision != 0,           \
         .touched = changes_touched, .installed = changes_installed,            \
         .close = changes_close)                                                \

@@ -276,6 +276,7 @@ static void on_applying(void *ctx, const struct proposal *p)
     struct core *s = ctx;
     if (s->replica != NULL && !s->stopping) {
         forward_applying(s, p);
+        publish_applying(s, p);
         if (s->clients->tracking.n_clients > 0) {
             tracking_applying(s, p);
         }

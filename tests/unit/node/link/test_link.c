@@ -224,6 +224,75 @@ static void test_link_administering_with_a_lost_right_fails(void **state)
     assert_false(session_failed(n->b->session));
 }
 
+static struct node *open_with_peer(void **state, struct node *leader)
+{
+    struct node *n = open_link(open_follower(state));
+
+    upgrade_reached(service_core(leader->service), LEVEL_7);
+    upgrade_reached(service_core(n->service), LEVEL_7);
+    meet(leader, n);
+    return n;
+}
+
+static void test_link_subscription_is_counted_before_its_reply(void **state)
+{
+    static const char *const steps[][3] = {
+        {"SUBSCRIBE c", "*3\r\n$9\r\nsubscribe", "*1\r\n:1\r\n"},
+        {"UNSUBSCRIBE c", "*3\r\n$11\r\nunsubscribe", "*1\r\n:0\r\n"},
+        {"PSUBSCRIBE *", "*3\r\n$10\r\npsubscribe", "*1\r\n:1\r\n"},
+        {"RESET", "+RESET", "*1\r\n:0\r\n"}};
+    struct node *leader = open_leader(state),
+                *n = open_with_peer(state, leader);
+
+    for (size_t i = 0; i < sizeof steps / sizeof *steps; i++) {
+        buffer_clear(session_output(n->a->session));
+        put_request(n, steps[i][0]);
+        settle(n);
+        expect(n->a, "");
+        exchange_notes(leader, n);
+        expect_frame(n->a, LINK_REPLY, steps[i][1]);
+        expect(n->a, "");
+        multi(leader->a, "PUBLISH c x");
+        run(leader->a, "EXEC", steps[i][2]);
+    }
+}
+
+static void test_link_counted_message_precedes_unsubscribe(void **state)
+{
+    struct node *leader = open_leader(state),
+                *n = open_with_peer(state, leader);
+
+    put_request(n, "SUBSCRIBE c");
+    settle(n);
+    exchange_notes(leader, n);
+    multi(leader->a, "PUBLISH c x");
+    run(leader->a, "EXEC", "*1\r\n:1\r\n");
+    put_request(n, "UNSUBSCRIBE c");
+    apply_of(n, leader, 0);
+    expect_frame(n->a, LINK_MESSAGES, "*3\r\n$7\r\nmessage");
+    settle(n);
+}
+
+static void test_link_publish_with_redirect_counts_all_nodes(void **state)
+{
+    struct node *leader =
+        open_link(open_node(state, 1, OPTIONS(with.redirect = true)));
+    struct node *n = open_node(state, 2, OPTIONS(with.redirect = true));
+
+    meet(leader, n);
+    apply_of(n, leader, 0);
+    submit(n->a, "SUBSCRIBE c");
+    settle(n);
+    exchange_notes(leader, n);
+    run(leader->b, "PUBLISH c x", ":0\r\n");
+    put_write(leader, 0, "PUBLISH c x");
+    settle(leader);
+    apply_of(n, leader, 1);
+    apply_of(n, leader, 2);
+    exchange_notes(leader, n);
+    expect_frame(leader->a, LINK_REPLY, ":1\r\n");
+}
+
 /* ---- the memory of stored replies ---- */
 
 /* Store this many MiB of replies, in the slots from `slot` on. */
@@ -596,6 +665,9 @@ int main(void)
         TEST(test_link_write_with_a_lost_refusal_is_repeated),
         TEST(test_link_right_that_the_follower_lacks_counts),
         TEST(test_link_administering_with_a_lost_right_fails),
+        TEST(test_link_subscription_is_counted_before_its_reply),
+        TEST(test_link_counted_message_precedes_unsubscribe),
+        TEST(test_link_publish_with_redirect_counts_all_nodes),
         TEST(test_link_above_the_limit_stores_only_short_replies),
         TEST(test_link_replies_of_another_session_are_ignored),
         TEST(test_link_high_slot_far_above_the_limit_is_rejected),
