@@ -5,9 +5,14 @@
 #include <signal.h>
 #include <stdlib.h>
 
+#include "node/net/run_clock.h"
 #include "node/net/server_log.h"
 #include "util/value.h"
 
+_Static_assert((int)IDLE_TICK_MS <= (int)RUN_CLOCK_READ_MS,
+               "an idle sleep must not count as a pause");
+
+/* The logic skips pauses itself (ticker.h), and its lease needs real time. */
 static uint64_t now_ms(void *daemon)
 {
     return uv_now(&((struct daemon *)daemon)->loop);
@@ -52,7 +57,8 @@ static void stop(struct daemon *d)
     uint64_t wait_ms =
         d->options->wait_ms != 0 ? d->options->wait_ms : STOP_WAIT_MS;
 
-    d->stop_ms = now_ms(d) + (d->stop_ms == 0 ? wait_ms + STOP_EXTRA_MS : 0);
+    d->stop_ms = run_clock_loop_ms(&d->loop) +
+                 (d->stop_ms == 0 ? wait_ms + STOP_EXTRA_MS : 0);
     clients_stop_accepting(d);
     d->n_lost = gateway_get_stats(d->gateway).n_elements_lost;
     gateway_stop(d->gateway);
@@ -79,13 +85,13 @@ static void nap_if_gathering(struct daemon *d)
 static void flush(uv_prepare_t *prepare)
 {
     struct daemon *d = prepare->data;
-    uint64_t due_ms;
+    uint64_t run_ms = run_clock_loop_ms(&d->loop), due_ms;
 
     if (d->n_clients > 0) {
-        d->used_ms = now_ms(d);
+        d->used_ms = run_ms;
     }
     if (d->delay_ms != 0 && d->stop_ms == 0 &&
-        (now_ms(d) >= d->delay_ms || now_ms(d) >= d->used_ms + UNUSED_MS)) {
+        (run_ms >= d->delay_ms || run_ms >= d->used_ms + UNUSED_MS)) {
         stop(d);
     }
     d->held_fd = -1;
@@ -101,7 +107,7 @@ static void flush(uv_prepare_t *prepare)
                        due_ms > now_ms(d) ? due_ms - now_ms(d) : 0, 0);
     }
     if (d->stop_ms != 0 &&
-        (now_ms(d) >= d->stop_ms ||
+        (run_ms >= d->stop_ms ||
          (gateway_has_stopped(d->gateway) && d->n_clients == 0))) {
         uv_stop(&d->loop);
     }
@@ -117,7 +123,7 @@ static void signaled(uv_signal_t *signal, int number)
         number != SIGTERM) {
         stop(d);
     }
-    d->delay_ms = now_ms(d) + d->options->stop_delay_ms;
+    d->delay_ms = run_clock_loop_ms(&d->loop) + d->options->stop_delay_ms;
 }
 
 static int add_endpoints(struct daemon *d, struct err_info *info)
@@ -169,6 +175,7 @@ static int serve(struct daemon *d, struct err_info *info)
     }
     uv_signal_start(&d->signals[0], signaled, SIGTERM);
     uv_signal_start(&d->signals[1], signaled, SIGINT);
+    run_clock_start(uv_hrtime() / 1000000);
     uv_prepare_start(&d->flush, flush);
     server_log_event(EVENT_INFO,
                      "gateway_started version=" CONCORDKV_VERSION

@@ -173,7 +173,8 @@ void blocked_serve(struct core *s)
 uint64_t blocked_deadline_ms(const struct core *s)
 {
     const struct blocked_clients *all = &s->clients->blocked;
-    uint64_t deadline = has_work(s) ? 0 : waiter_due_ms(&all->waiters);
+    uint64_t deadline =
+        has_work(s) ? 0 : core_due_ms(s, waiter_due_ms(&all->waiters));
 
     if (blocked_retry_ms(s) < deadline) {
         deadline = blocked_retry_ms(s);
@@ -227,7 +228,7 @@ static void time_out(struct core *s, struct blocked *b)
     for (uint32_t i = 0; i < b->waiter->n_places && blocked_may_attempt(b);
          i++) {
         if (is_about_to_wake(s, &b->waiter->places[i])) {
-            waiter_time(waiters_of(s), b->waiter, core_now_ms(s) + LATE_MS);
+            waiter_time(waiters_of(s), b->waiter, core_real_ms(s) + LATE_MS);
             return;
         }
     }
@@ -240,7 +241,7 @@ static void time_out(struct core *s, struct blocked *b)
 
 void blocked_timer(struct core *s)
 {
-    uint64_t now_ms = core_now_ms(s);
+    uint64_t now_ms = core_real_ms(s);
 
     /* Such a wait can end at any time. While a client waits, this runs every
      * SERVICE_FOLLOW_CHECK_MS. */

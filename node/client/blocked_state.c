@@ -483,7 +483,7 @@ struct blocked *blocked_new(struct request *r, const struct blocking_call *call)
         /* Add 1 ms, because the clock is rounded down and the timeout must not
          * end early. Subtract the time already waited on other nodes. */
         b->due_ms =
-            core_now_ms(s) + 1 +
+            core_real_ms(s) + 1 +
             (call->timeout_ms > r->waited_ms ? call->timeout_ms - r->waited_ms
                                              : 0);
     }

@@ -34,7 +34,7 @@ struct watcher {
     struct table_link link; /* used in the state WATCHER_WAITING */
     /* Used in the states WATCHER_WOKEN and WATCHER_DELAYED. */
     struct list_link woken_link;
-    uint64_t due_ms; /* 0: no timeout */
+    uint64_t due_ms; /* of core_real_ms; 0: no timeout */
 };
 
 static struct changes *changes_of(const struct core *s)
@@ -217,7 +217,7 @@ static bool is_due(const struct watcher *w)
     const struct request *r = w->operation.request;
 
     return r->core->drained || r->session->input_ended ||
-           (w->due_ms != 0 && core_now_ms(r->core) >= w->due_ms);
+           (w->due_ms != 0 && core_real_ms(r->core) >= w->due_ms);
 }
 
 /* Wake the watcher if its wait is over. Its position is taken from the feed,
@@ -234,7 +234,7 @@ static void poll_watcher(struct operation *o)
          * work on the store has ended. */
         operation_due(o, UINT64_MAX);
     } else if (w->due_ms != 0) {
-        operation_due(o, w->due_ms);
+        operation_due(o, core_due_ms(o->request->core, w->due_ms));
     }
 }
 
@@ -433,7 +433,7 @@ static bool confirmed(struct request *r)
     if (w != NULL) {
         w->call = call;
         if (call.block_ms > 0) {
-            w->due_ms = core_now_ms(r->core) + call.block_ms;
+            w->due_ms = core_real_ms(r->core) + call.block_ms;
             w->due_ms += TIMEOUT_GRAIN_MS - w->due_ms % TIMEOUT_GRAIN_MS;
         }
         core_add_listener(r->core);

@@ -27,8 +27,8 @@ void pause_command(struct core *s, uint32_t argc, const struct bytes *argv)
         return;
     }
     (void)number_parse(argv[2], &ms);
-    if (core_now_ms(s) + (uint64_t)ms >= p->until_ms) {
-        p->until_ms = core_now_ms(s) + (uint64_t)ms + 1;
+    if (core_real_ms(s) + (uint64_t)ms >= p->until_ms) {
+        p->until_ms = core_real_ms(s) + (uint64_t)ms + 1;
     }
     p->holds_reads |= argc == 3 || command_is(argv[3], "ALL");
 }
@@ -92,6 +92,7 @@ void pause_timer(struct core *s)
 
 uint64_t pause_deadline_ms(const struct core *s)
 {
-    return s->clients->pause.until_ms != 0 ? s->clients->pause.until_ms
-                                           : UINT64_MAX;
+    return s->clients->pause.until_ms != 0
+               ? core_due_ms(s, s->clients->pause.until_ms)
+               : UINT64_MAX;
 }

@@ -6,6 +6,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "node/net/run_clock.h"
 #include "node/net/server_log.h"
 
 uint64_t daemon_now_ms(void)
@@ -16,7 +17,7 @@ uint64_t daemon_now_ms(void)
 static uint64_t io_now_us(void *ctx)
 {
     (void)ctx;
-    return uv_hrtime() / 1000;
+    return run_clock_us(uv_hrtime() / 1000);
 }
 
 static uint64_t read_us(clockid_t clock)
@@ -30,7 +31,7 @@ static uint64_t read_us(clockid_t clock)
 static uint64_t io_coarse_us(void *ctx)
 {
     (void)ctx;
-    return read_us(CLOCK_MONOTONIC_COARSE);
+    return run_clock_us(read_us(CLOCK_MONOTONIC_COARSE));
 }
 
 static uint64_t io_boot_us(void *ctx)
@@ -51,7 +52,13 @@ static uint64_t io_now_ms(void *ctx)
 {
     struct daemon *d = ctx;
 
-    return uv_now(&d->loop);
+    return run_clock_loop_ms(&d->loop);
+}
+
+static uint64_t io_paused_ms(void *ctx)
+{
+    (void)io_now_ms(ctx); /* notices a pause that has just ended */
+    return run_clock_paused_ms();
 }
 
 static uint64_t io_clock_ms(void *ctx)
@@ -172,6 +179,7 @@ int daemon_io_init(struct daemon *d)
     d->io.now_ms = io_now_ms;
     d->io.now_us = io_now_us;
     d->io.coarse_us = io_coarse_us;
+    d->io.paused_ms = io_paused_ms;
     d->io.boot_us = io_boot_us;
     d->io.clock_us = io_clock_us;
     d->io.clock_ms = io_clock_ms;

@@ -13,12 +13,13 @@
 #include <openssl/err.h>
 #include <openssl/ssl.h>
 
+#include "node/net/run_clock.h"
 #include "node/net/server_log.h"
 
 enum {
     HANDSHAKE_MS = 10000,
     HANDSHAKE_AT_LIMIT_MS = 1000,
-    RELOAD_MS = 1000,
+    RELOAD_MS = RUN_CLOCK_READ_MS,
     RETRY_MS = 10, /* while no connection can be accepted */
     LOG_BURST = 10 /* tls_refused events; then one for each reload */
 };
@@ -50,7 +51,7 @@ struct acceptor {
 
 static uint64_t now_ms(void)
 {
-    return uv_hrtime() / 1000000;
+    return run_clock_ms(uv_hrtime() / 1000000);
 }
 
 static bool is_stopping(const struct acceptor *a)
@@ -207,6 +208,7 @@ static void *run(void *arg)
     uint64_t reload_ms = now_ms() + RELOAD_MS;
     bool accepting = true;
 
+    run_clock_start(now_ms());
     while (!is_stopping(a)) {
         unsigned n = a->n_attempts;
         uint64_t now = now_ms();

@@ -7,6 +7,7 @@
 #include <openssl/ssl.h>
 
 #include "node/net/listen.h"
+#include "node/net/run_clock.h"
 #include "node/net/server_log.h"
 #include "node/wire/link_frame.h"
 
@@ -92,7 +93,7 @@ void conn_accept(struct server *s, SSL *ssl)
         return;
     }
     c->server = s;
-    c->read_ms = uv_now(s->loop);
+    c->read_ms = run_clock_loop_ms(s->loop);
     c->progress_ms = c->read_ms;
     resp_parser_init(&c->parser, &resp_client_limits);
     buffer_init(&c->in);

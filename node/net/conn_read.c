@@ -5,6 +5,7 @@
 #include <netinet/tcp.h>
 #include <sys/socket.h>
 
+#include "node/net/run_clock.h"
 #include "node/resp/limit.h"
 
 /* The replies to some clients of a gateway must not stop the others, or hide
@@ -228,7 +229,7 @@ static void read_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *buf)
 static void half_closed(struct conn *c)
 {
     c->state = CONN_FINISHING;
-    c->read_ms = uv_now(c->server->loop);
+    c->read_ms = run_clock_loop_ms(c->server->loop);
     buffer_clear(&c->in);
     conn_count_input(c);
     session_end(c->session);
@@ -280,7 +281,7 @@ void conn_received(struct conn *c, const uint8_t *data, ssize_t n)
     }
     s->stats.input_bytes += (uint64_t)n;
     c->answered = false;
-    c->read_ms = uv_now(s->loop);
+    c->read_ms = run_clock_loop_ms(s->loop);
     c->sends_little = n < CONN_BULK_BYTES;
     if (buffer_size(&c->in) == 0) {
         take_from_scratch(c, data, (size_t)n);
@@ -324,7 +325,7 @@ static bool may_read_ahead(const struct conn *c)
            !c->anonymous &&
            s->stats.query_bytes < s->options.read_ahead_bytes &&
            (buffer_size(&c->in) < CONN_AHEAD_BYTES ||
-            uv_now(s->loop) - c->progress_ms >= CONN_SWEEP_MS);
+            run_clock_loop_ms(s->loop) - c->progress_ms >= CONN_SWEEP_MS);
 }
 
 void conn_update_reading(struct conn *c)

@@ -11,6 +11,7 @@
  */
 #include "node/net/conn.h"
 
+#include "node/net/run_clock.h"
 #include "util/number.h"
 
 enum {
@@ -51,7 +52,7 @@ void conn_queue_upload(struct conn *c, size_t n)
     struct server *s = c->server;
 
     if (TAILQ_FIRST(&s->uploads) == c) {
-        uint64_t max_ms = uv_now(s->loop) +
+        uint64_t max_ms = run_clock_loop_ms(s->loop) +
                           (buffer_size(&c->in) > 0 ? PAUSE_MS_MAX : TURN_MS);
 
         s->turn_end_ms += n / BYTES_PER_MS;
@@ -66,7 +67,7 @@ void conn_queue_upload(struct conn *c, size_t n)
         return;
     }
     if (TAILQ_EMPTY(&s->uploads)) {
-        s->turn_end_ms = uv_now(s->loop) + TURN_MS;
+        s->turn_end_ms = run_clock_loop_ms(s->loop) + TURN_MS;
     }
     c->uploads = true;
     TAILQ_INSERT_TAIL(&s->uploads, c, upload_entry);
@@ -80,7 +81,7 @@ void conn_unqueue_upload(struct conn *c)
         return;
     }
     if (TAILQ_FIRST(&s->uploads) == c) {
-        s->turn_end_ms = uv_now(s->loop) + TURN_MS;
+        s->turn_end_ms = run_clock_loop_ms(s->loop) + TURN_MS;
     }
     c->uploads = false;
     TAILQ_REMOVE(&s->uploads, c, upload_entry);
@@ -101,7 +102,7 @@ static bool needs_turn(const struct conn *c)
 void conn_pass_upload_turn(struct server *s)
 {
     for (struct conn *c; (c = TAILQ_FIRST(&s->uploads)) != NULL;) {
-        if (needs_turn(c) && uv_now(s->loop) < s->turn_end_ms) {
+        if (needs_turn(c) && run_clock_loop_ms(s->loop) < s->turn_end_ms) {
             conn_update_reading(c);
             return;
         }

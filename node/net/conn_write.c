@@ -8,12 +8,14 @@
 #include <sys/ioctl.h>
 #include <sys/socket.h>
 
+#include "node/net/run_clock.h"
+
 void conn_linger(struct conn *c)
 {
     uv_os_fd_t fd;
 
     c->state = CONN_LINGER;
-    c->progress_ms = uv_now(c->server->loop);
+    c->progress_ms = run_clock_loop_ms(c->server->loop);
     buffer_clear(&c->in);
     stream_end(&c->stream);
     if (uv_fileno((const uv_handle_t *)&c->stream.tcp, &fd) != 0 ||
@@ -52,7 +54,7 @@ static void written(uv_write_t *req, int status)
         conn_close(c);
         return;
     }
-    c->progress_ms = uv_now(c->server->loop);
+    c->progress_ms = run_clock_loop_ms(c->server->loop);
     conn_flush(c);
     conn_update_reading(c);
 }
@@ -99,7 +101,8 @@ static void end_if_idle(struct conn *c)
     uv_os_fd_t fd;
 
     if (session_is_idle(c->session) &&
-        (replies || uv_now(c->server->loop) - c->read_ms > CONN_REST_MS) &&
+        (replies ||
+         run_clock_loop_ms(c->server->loop) - c->read_ms > CONN_REST_MS) &&
         uv_fileno((const uv_handle_t *)&c->stream.tcp, &fd) == 0 &&
         ioctl(fd, FIONREAD, &unread) == 0 && unread == 0) {
         setsockopt(fd, IPPROTO_TCP, TCP_CORK, &on, sizeof on);
@@ -127,7 +130,7 @@ void conn_count_sent(struct conn *c, size_t n)
     buffer_consume(session_output(c->session), n);
     c->answered = true;
     c->server->stats.output_bytes += n;
-    c->progress_ms = uv_now(c->server->loop);
+    c->progress_ms = run_clock_loop_ms(c->server->loop);
 }
 
 void conn_flush(struct conn *c)

@@ -10,6 +10,7 @@
 #include <microhttpd.h>
 
 #include "node/net/listen.h"
+#include "node/net/run_clock.h"
 
 enum {
     REQUEST_BYTES_MAX = 16 * 1024,
@@ -132,7 +133,7 @@ static void notified(void *ctx, struct MHD_Connection *connection, void **state,
         }
         h->connections[h->n_connections].fd = fd;
         h->connections[h->n_connections++].deadline_ms =
-            uv_now(h->timer.loop) + h->options.timeout_ms;
+            run_clock_loop_ms(h->timer.loop) + h->options.timeout_ms;
         return;
     }
     for (unsigned i = 0; i < h->n_connections; i++) {
@@ -189,7 +190,7 @@ static uint64_t thread_time_us(void)
 /* Account for used time. Returns how long to pause, in ms. */
 static uint64_t charge(struct http *h, uint64_t used_us)
 {
-    uint64_t now_us = uv_now(h->timer.loop) * 1000;
+    uint64_t now_us = run_clock_loop_ms(h->timer.loop) * 1000;
 
     if (h->paid_us < now_us) {
         h->paid_us = now_us;
@@ -203,7 +204,7 @@ static uint64_t charge(struct http *h, uint64_t used_us)
 static void run(struct http *h)
 {
     uint64_t from_us = thread_time_us();
-    uint64_t now_ms = uv_now(h->timer.loop);
+    uint64_t now_ms = run_clock_loop_ms(h->timer.loop);
     MHD_UNSIGNED_LONG_LONG library_ms;
     uint64_t pause_ms;
 

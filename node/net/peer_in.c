@@ -14,6 +14,7 @@
 #include <openssl/ssl.h>
 
 #include "node/net/listen.h"
+#include "node/net/run_clock.h"
 #include "node/net/server_log.h"
 #include "util/block.h"
 
@@ -350,7 +351,7 @@ void peer_in_accept(struct transport *t, SSL *ssl)
         return; /* the peer tries again */
     }
     in->transport = t;
-    in->since_ms = uv_now(t->loop);
+    in->since_ms = run_clock_loop_ms(t->loop);
     frame_reader_init(&in->reader);
     uv_tcp_init(t->loop, &in->stream.tcp);
     in->stream.tcp.data = in;

@@ -7,6 +7,7 @@
 
 #include "node/net/conn.h"
 #include "node/net/listen.h"
+#include "node/net/run_clock.h"
 #include "util/number.h"
 
 void server_handle_closed(struct server *s)
@@ -99,7 +100,8 @@ struct replies {
 static bool has_stalled(const struct conn *c)
 {
     return c->chunk != NULL &&
-           uv_now(c->server->loop) - c->progress_ms >= CONN_SHORT_STALL_MS;
+           run_clock_loop_ms(c->server->loop) - c->progress_ms >=
+               CONN_SHORT_STALL_MS;
 }
 
 /* Stalled clients come first, then those with more replies. */
@@ -152,7 +154,7 @@ static void evict(struct server *s)
 static void sweep(uv_timer_t *timer)
 {
     struct server *s = timer->data;
-    uint64_t now_ms = uv_now(s->loop);
+    uint64_t now_ms = run_clock_loop_ms(s->loop);
     struct conn *next;
 
     for (struct conn *c = LIST_FIRST(&s->all); c != NULL; c = next) {

@@ -6,6 +6,7 @@
 
 #include "node/net/listen.h"
 #include "node/net/peer.h"
+#include "node/net/run_clock.h"
 #include "node/net/server_log.h"
 
 enum { PENDING_CHECK_MS = 500 };
@@ -83,7 +84,7 @@ static void close_silent(uv_timer_t *timer)
     struct peer_in *in;
 
     while ((in = LIST_ITEM(t->pending.first, struct peer_in, link)) != NULL &&
-           uv_now(t->loop) - in->since_ms > PEER_ATTEMPT_MS) {
+           run_clock_loop_ms(t->loop) - in->since_ms > PEER_ATTEMPT_MS) {
         peer_in_close(in);
     }
 }

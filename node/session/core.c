@@ -100,6 +100,18 @@ void core_set_stopping(struct core *s)
     s->stopping = true;
 }
 
+uint64_t core_real_ms(const struct core *s)
+{
+    return core_now_ms(s) + node_io_paused_ms(&s->io);
+}
+
+uint64_t core_due_ms(const struct core *s, uint64_t real_ms)
+{
+    return real_ms != UINT64_MAX
+               ? number_excess(real_ms, node_io_paused_ms(&s->io))
+               : UINT64_MAX;
+}
+
 bool core_can_serve(const struct core *s)
 {
     return s->replica != NULL && !replica_is_loading(s->replica) &&

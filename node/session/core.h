@@ -155,6 +155,13 @@ static inline uint64_t core_now_ms(const struct core *s)
     return s->io.now_ms(s->io.ctx);
 }
 
+/* Unlike core_now_ms, this counts the pauses of this process. Use it for the
+ * timeout that a client gives, and for a limit that protects data. */
+uint64_t core_real_ms(const struct core *s);
+/* The time of core_now_ms at which core_real_ms reaches real_ms, unless another
+ * pause comes first. UINT64_MAX stays unchanged. */
+uint64_t core_due_ms(const struct core *s, uint64_t real_ms);
+
 /* The feature level (node/command/level.h) of the entries applied on this node.
  * It may be called even while work on the store has paused. The value can be
  * lower than the cluster's level, for example after a restart, so the leader

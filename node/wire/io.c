@@ -25,6 +25,11 @@ uint64_t node_io_clock_us(const struct node_io *io)
                                 : io->clock_ms(io->ctx) * 1000;
 }
 
+uint64_t node_io_paused_ms(const struct node_io *io)
+{
+    return io->paused_ms != NULL ? io->paused_ms(io->ctx) : 0;
+}
+
 void node_io_event(const struct node_io *io, enum event_level level,
                    const char *format, ...)
 {

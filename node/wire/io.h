@@ -25,7 +25,8 @@ enum event_level {
 
 struct node_io {
     void *ctx;
-    /* Monotonic milliseconds; never decreases. */
+    /* Monotonic milliseconds; never decreases. Like now_us and coarse_us, it
+     * skips long pauses of this process (node/net/run_clock.h). */
     uint64_t (*now_ms)(void *ctx);
     /* Wall clock in ms since 1970; may jump. */
     uint64_t (*clock_ms)(void *ctx);
@@ -52,17 +53,20 @@ struct node_io {
     /* Like now_us, but five times cheaper; it lags by up to a tick of the
      * kernel. Compare it only with itself. NULL: now_us. */
     uint64_t (*coarse_us)(void *ctx);
-    /* Like now_us, but it also counts while the machine is suspended. Compare
-     * it only with itself. NULL: now_us. */
+    /* Like now_us, but it also counts pauses, and while the machine is
+     * suspended. Compare it only with itself. NULL: now_us. */
     uint64_t (*boot_us)(void *ctx);
     /* The wall clock in microseconds. NULL: clock_ms times 1000. */
     uint64_t (*clock_us)(void *ctx);
+    /* The sum of the pauses that now_ms has skipped. NULL: 0. */
+    uint64_t (*paused_ms)(void *ctx);
 };
 
 uint64_t node_io_now_us(const struct node_io *io);
 uint64_t node_io_coarse_us(const struct node_io *io);
 uint64_t node_io_boot_us(const struct node_io *io);
 uint64_t node_io_clock_us(const struct node_io *io);
+uint64_t node_io_paused_ms(const struct node_io *io);
 /* Format an event line and pass it to event. */
 void node_io_event(const struct node_io *io, enum event_level level,
                    const char *format, ...)

@@ -19,6 +19,11 @@ static uint64_t io_now_us(void *ctx)
     return io_now_ms(ctx) * 1000;
 }
 
+static uint64_t io_paused_ms(void *ctx)
+{
+    return ((struct node *)ctx)->paused_ms;
+}
+
 static uint64_t io_clock_ms(void *ctx)
 {
     return ((struct node *)ctx)->replica.leader_clock_ms;
@@ -93,6 +98,7 @@ struct node *open_detached(void **state, uint64_t id, uint64_t random,
     io.ctx = n;
     io.now_ms = io_now_ms;
     io.now_us = io_now_us;
+    io.paused_ms = io_paused_ms;
     io.clock_ms = io_clock_ms;
     io.random = io_random;
     io.queued_bytes = io_queued_bytes;

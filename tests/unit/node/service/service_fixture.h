@@ -41,6 +41,7 @@ struct node {
     struct service *service;
     struct replica_events events;
     uint64_t now_ms, random;
+    uint64_t paused_ms; /* see node_io */
     uint64_t leader_ms; /* the leader's clock, as confirmed reads receive it */
     uint64_t queued_bytes; /* to each peer */
     char audit[1024];      /* the last audit line */
