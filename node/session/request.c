@@ -164,7 +164,9 @@ struct request *request_new(struct session *session,
     r->db = session->db;
     r->resp3 = session->resp3;
     r->drops_reply = session_drops_reply(session);
-    r->readonly = session->readonly && handler == NULL;
+    /* A gateway is a master, on which READONLY changes nothing. */
+    r->readonly =
+        session->readonly && handler == NULL && session->relay == NULL;
     if (session->relay != NULL) {
         r->stamp = session->relay->stamp;
         r->waited_ms = session->relay->waited_ms;

@@ -224,6 +224,22 @@ static void test_link_administering_with_a_lost_right_fails(void **state)
     assert_false(session_failed(n->b->session));
 }
 
+static void test_link_readonly_is_ignored(void **state)
+{
+    struct node *n = open_link(
+        open_node(state, 2, OPTIONS(with.stale_read_max_ms = TIMEOUT_MS)));
+
+    run(n->b, "READONLY", OK);
+    run(n->b, "GET k", NONE);
+    say(n->b, "GET k", NONE); /* a direct client needs no barrier now */
+    put_request(n, "READONLY");
+    expect_frame(n->a, LINK_REPLY, OK);
+    put_request(n, "GET k");
+    expect(n->a, "");
+    confirm(n, 0);
+    expect_frame(n->a, LINK_REPLY, NONE);
+}
+
 static struct node *open_with_peer(void **state, struct node *leader)
 {
     struct node *n = open_link(open_follower(state));
@@ -665,6 +681,7 @@ int main(void)
         TEST(test_link_write_with_a_lost_refusal_is_repeated),
         TEST(test_link_right_that_the_follower_lacks_counts),
         TEST(test_link_administering_with_a_lost_right_fails),
+        TEST(test_link_readonly_is_ignored),
         TEST(test_link_subscription_is_counted_before_its_reply),
         TEST(test_link_counted_message_precedes_unsubscribe),
         TEST(test_link_publish_with_redirect_counts_all_nodes),
