@@ -142,12 +142,12 @@ static void submit_reset(struct session *session, const struct command *command,
 
 const struct handler login_reset_handler = {.submit = submit_reset};
 
-/* ---- changes of users ---- */
+/* ---- the read barrier before a request ---- */
 
 /* Whether a request would be refused, or administers. Any other request has a
  * place in the log, or changes only its own connection. */
-static bool needs_barrier(struct session *session, uint32_t argc,
-                          const struct bytes *argv)
+static bool depends_on_rights(struct session *session, uint32_t argc,
+                              const struct bytes *argv)
 {
     struct buffer *error = &session->core->scratch;
     const struct command *c = command_check_form(argc, argv, error);
@@ -170,7 +170,16 @@ static bool needs_barrier(struct session *session, uint32_t argc,
     return needs;
 }
 
-static bool users_confirmed(struct request *r)
+static bool needs_barrier(struct session *session, uint32_t argc,
+                          const struct bytes *argv)
+{
+    return (pubsub_must_catch_up(session) && command_is(argv[0], "RESET")) ||
+           (session->user != NULL &&
+            !replica_is_leader(session->core->replica) &&
+            depends_on_rights(session, argc, argv));
+}
+
+static bool barrier_confirmed(struct request *r)
 {
     access_set_confirmed(r->session, true);
     request_done(r);
@@ -179,18 +188,17 @@ static bool users_confirmed(struct request *r)
 
 static const struct handler barrier_handler = {
     .begin = request_ask,
-    .confirmed = users_confirmed,
+    .confirmed = barrier_confirmed,
     .is_silent = true,
 };
 
 bool login_is_current(struct session *session, uint32_t argc,
                       const struct bytes *argv)
 {
-    if (session->user == NULL || session->relay == NULL || argc == 0) {
+    if (session->relay == NULL || argc == 0) {
         return true;
     }
     if (client_of(session)->login.is_confirmed ||
-        replica_is_leader(session->core->replica) ||
         !needs_barrier(session, argc, argv)) {
         access_set_confirmed(session, false);
         return true;
@@ -199,6 +207,8 @@ bool login_is_current(struct session *session, uint32_t argc,
                         REQUEST_LATER, &barrier_handler, 0, NULL);
     return false;
 }
+
+/* ---- changes of users ---- */
 
 void login_users_changed(struct core *s, bool replaced)
 {

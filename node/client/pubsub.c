@@ -113,14 +113,16 @@ static void submit(struct session *session, const struct command *command,
                         argv);
 }
 
-/* A gateway's client gets the messages that were acknowledged before it
- * unsubscribes, as it would on the leader. */
+bool pubsub_must_catch_up(const struct session *session)
+{
+    return session->relay != NULL &&
+           client_of(session)->subscriber.n_listening > 0;
+}
+
 static void begin(struct request *r)
 {
-    if (channels_subscribes(r->command)
-            ? !is_for_sentinel(r)
-            : r->session->relay != NULL &&
-                  !replica_is_leader(r->core->replica)) {
+    if (channels_subscribes(r->command) ? !is_for_sentinel(r)
+                                        : pubsub_must_catch_up(r->session)) {
         request_ask(r);
     } else {
         request_skip_barrier(r);

@@ -36,6 +36,9 @@ bool session_subscribed(struct session *session, const struct command *command,
 /* End all subscriptions of the session, for RESET. The caller must queue the
  * reply to RESET next. */
 void pubsub_reset(struct session *session);
+/* Whether the session passes the read barrier before it ends a subscription. So
+ * a gateway's client gets each message that any node has acknowledged. */
+bool pubsub_must_catch_up(const struct session *session);
 /* Whether the session's user still has the rights to all channels that the
  * session subscribes to. */
 bool pubsub_is_allowed(const struct session *session);

@@ -263,7 +263,7 @@ static void test_link_subscription_is_counted_before_its_reply(void **state)
     for (size_t i = 0; i < sizeof steps / sizeof *steps; i++) {
         buffer_clear(session_output(n->a->session));
         put_request(n, steps[i][0]);
-        settle(n);
+        confirm_all(n);
         expect(n->a, "");
         exchange_notes(leader, n);
         expect_frame(n->a, LINK_REPLY, steps[i][1]);
@@ -273,20 +273,23 @@ static void test_link_subscription_is_counted_before_its_reply(void **state)
     }
 }
 
-static void test_link_counted_message_precedes_unsubscribe(void **state)
+/* With an early commit, even a leader can apply a message after its reply. */
+static void test_link_acknowledged_message_precedes_unsubscribe(void **state)
 {
-    struct node *leader = open_leader(state),
-                *n = open_with_peer(state, leader);
+    for (unsigned i = 0; i < 4; i++) {
+        struct node *other = open_leader(state);
+        struct node *n =
+            open_link(i < 2 ? open_follower(state) : open_leader(state));
 
-    put_request(n, "SUBSCRIBE c");
-    settle(n);
-    exchange_notes(leader, n);
-    multi(leader->a, "PUBLISH c x");
-    run(leader->a, "EXEC", "*1\r\n:1\r\n");
-    put_request(n, "UNSUBSCRIBE c");
-    apply_of(n, leader, 0);
-    expect_frame(n->a, LINK_MESSAGES, "*3\r\n$7\r\nmessage");
-    settle(n);
+        put_request(n, "SUBSCRIBE c");
+        settle(n);
+        run(other->a, "PUBLISH c x", ":0\r\n");
+        put_request(n, i % 2 == 0 ? "UNSUBSCRIBE c" : "RESET");
+        apply_of(n, other, 0);
+        expect_frame(n->a, LINK_MESSAGES, "*3\r\n$7\r\nmessage");
+        confirm_all(n);
+        expect_frame(n->a, LINK_REPLY, i % 2 == 0 ? "*3" : "+RESET");
+    }
 }
 
 static void test_link_publish_with_redirect_counts_all_nodes(void **state)
@@ -683,7 +686,7 @@ int main(void)
         TEST(test_link_administering_with_a_lost_right_fails),
         TEST(test_link_readonly_is_ignored),
         TEST(test_link_subscription_is_counted_before_its_reply),
-        TEST(test_link_counted_message_precedes_unsubscribe),
+        TEST(test_link_acknowledged_message_precedes_unsubscribe),
         TEST(test_link_publish_with_redirect_counts_all_nodes),
         TEST(test_link_above_the_limit_stores_only_short_replies),
         TEST(test_link_replies_of_another_session_are_ignored),
