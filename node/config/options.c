@@ -155,6 +155,13 @@ const struct flag config_options[] = {
         "Tolerate at least this time of silence; slow links and recent stalls "
         "add to it. 0 means 75 ms, or all of --election-timeout-ms if that is "
         "above 300 ms.")},
+    {BOOL(LIVE, "replace-sick-leader", replica.replaces_sick_leader, "yes",
+          "Give up the leadership when a majority without this node is more "
+          "than twice as fast, or when its entries reach no majority.")},
+    {COUNT(LIVE, "leader-priority", replica.leader_priority, "number", "100", 0,
+           1000000,
+           "Prefer the healthy voter with the highest priority as leader. A "
+           "leader that an operator has chosen stays.")},
     {CHOICE(LIVE, "sync", sync, "always|batch|interval", "always",
             "Set when a write counts as persisted on this node: always, after "
             "it is synced; batch and interval, before. Then a power failure "

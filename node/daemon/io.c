@@ -46,6 +46,12 @@ static uint64_t io_clock_us(void *ctx)
     return read_us(CLOCK_REALTIME);
 }
 
+static uint64_t io_cpu_us(void *ctx)
+{
+    (void)ctx;
+    return read_us(CLOCK_THREAD_CPUTIME_ID);
+}
+
 /* The time at which the loop iteration began: several calls for each request
  * would be slow. */
 static uint64_t io_now_ms(void *ctx)
@@ -90,6 +96,13 @@ static uint64_t io_queued_bytes(void *ctx, uint64_t to, enum wire_lane lane)
 
     return d->transport != NULL ? transport_queued_bytes(d->transport, to, lane)
                                 : 0;
+}
+
+static uint32_t io_packet_bytes(void *ctx, uint64_t to)
+{
+    struct daemon *d = ctx;
+
+    return d->transport != NULL ? transport_packet_bytes(d->transport, to) : 0;
 }
 
 struct work {
@@ -186,6 +199,8 @@ int daemon_io_init(struct daemon *d)
     d->io.random = io_random;
     d->io.send = io_send;
     d->io.queued_bytes = io_queued_bytes;
+    d->io.cpu_us = io_cpu_us;
+    d->io.packet_bytes = io_packet_bytes;
     d->io.work = io_work;
     d->io.fatal = io_fatal;
     d->io.event = io_event;

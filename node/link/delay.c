@@ -1,6 +1,7 @@
 #include "node/link/delay.h"
 
 #include "node/link/link.h"
+#include "node/replica/diagnosis.h"
 #include "util/number.h"
 
 enum { MEASURE_EVERY_US = 100 * 1000 };
@@ -27,6 +28,16 @@ static void read_ended(void *core, int status, uint64_t clock_ms)
     if (status == 0) {
         add_result(d->read_us, node_io_now_us(&s->io) - d->began_us);
     }
+}
+
+/* The lower of two results would hide a link that loses packets. */
+static uint64_t sick_us(const struct core *s)
+{
+    const struct diagnosis_voter *v = replica_diagnosis(s->replica, s->self_id);
+
+    return v->slow_ms >= DIAGNOSIS_CONFIRM_MS && !replica_is_leader(s->replica)
+               ? v->now.commit_us
+               : 0;
 }
 
 uint64_t delay_report_us(struct core *s)
@@ -57,5 +68,7 @@ uint64_t delay_report_us(struct core *s)
         return 0;
     }
     return 1 + estimate_us(d->write_us, log.oldest_write_ms * 1000) +
-           estimate_us(d->read_us, d->is_reading ? now_us - d->began_us : 0);
+           number_max(sick_us(s),
+                      estimate_us(d->read_us,
+                                  d->is_reading ? now_us - d->began_us : 0));
 }

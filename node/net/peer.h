@@ -191,6 +191,8 @@ void peer_out_dial_home(struct peer_out *o);
 void peer_out_expedite(struct peer_out *o);
 bool peer_out_send(struct peer_out *o, const struct wire_frame *frame);
 void peer_out_flush(struct peer_out *o);
+/* The maximum segment size of TCP; 0: it is not connected. */
+uint32_t peer_out_packet_bytes(const struct peer_out *o);
 
 /* peer_in.c */
 void peer_in_accept(struct transport *t, SSL *ssl); /* see stream_accept */

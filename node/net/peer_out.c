@@ -7,6 +7,7 @@
 #include "node/net/peer.h"
 
 #include <assert.h>
+#include <netinet/tcp.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -321,6 +322,20 @@ void peer_out_flush(struct peer_out *o)
         }
         o->n_writing = size;
     }
+}
+
+uint32_t peer_out_packet_bytes(const struct peer_out *o)
+{
+    int bytes = 0;
+    socklen_t size = sizeof bytes;
+    uv_os_fd_t fd;
+
+    if (o->state != OUT_UP ||
+        uv_fileno((const uv_handle_t *)&o->dial->stream.tcp, &fd) != 0 ||
+        getsockopt(fd, IPPROTO_TCP, TCP_MAXSEG, &bytes, &size) != 0) {
+        return 0;
+    }
+    return (uint32_t)bytes;
 }
 
 /* ---- connecting ---- */

@@ -307,6 +307,13 @@ uint64_t transport_queued_bytes(const struct transport *t, uint64_t to,
     return p != NULL ? p->out[lane].queued_bytes : 0;
 }
 
+uint32_t transport_packet_bytes(const struct transport *t, uint64_t to)
+{
+    const struct peer *p = transport_find(t, to);
+
+    return p != NULL ? peer_out_packet_bytes(&p->out[WIRE_LANE_BULK]) : 0;
+}
+
 unsigned transport_input_fds(const struct transport *t,
                              int fds[TRANSPORT_PEERS_MAX])
 {

@@ -90,6 +90,7 @@ bool transport_send(struct transport *t, uint64_t to,
                     const struct wire_frame *frame);
 uint64_t transport_queued_bytes(const struct transport *t, uint64_t to,
                                 enum wire_lane lane);
+uint32_t transport_packet_bytes(const struct transport *t, uint64_t to);
 /* Write queued frames: once, at the end of each loop iteration. */
 void transport_flush(struct transport *t);
 /* Get the sockets on which the main lanes of the peers arrive, only to poll

@@ -235,6 +235,7 @@ void replica_peer_supports(struct replica *r, uint64_t id, unsigned level)
     }
     peer = replica_find_peer(r, id);
     if (peer != NULL) {
+        peer->level = level;
         peer->time.can_answer = level >= LEVEL_5;
     }
 }

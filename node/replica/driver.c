@@ -75,7 +75,8 @@ bool replica_own_term_committed(const struct replica *r)
 
 bool replica_accepts(const struct replica *r)
 {
-    return r->raft.state == RAFT_LEADER && r->transfer.refuse_until_ms == 0 &&
+    return r->raft.state == RAFT_LEADER &&
+           !leader_transfer_refuses_proposals(r) &&
            replica_own_term_committed(r);
 }
 
@@ -471,6 +472,7 @@ uint64_t driver_deadline_ms(const struct replica *r)
     deadline = earlier(deadline, replication_deadline_ms(r));
     deadline = earlier(deadline, leader_transfer_deadline_ms(r));
     deadline = earlier(deadline, pulse_deadline_ms(r));
+    deadline = earlier(deadline, probe_deadline_ms(r));
     deadline = earlier(deadline, leader_loss_deadline_ms(r));
     return earlier(deadline, read_barrier_deadline_ms(r->barrier));
 }
@@ -527,7 +529,7 @@ static void tick(struct replica *r, uint64_t now)
     raftlog_tick(r->log);
     driver_log_progress(r);
     apply_committed(r);
-    leader_transfer_tick(r);
+    handover_tick(r);
     voting_tick(r);
     cluster_time_tick(r);
     r->writer.calls.tick(r->writer.calls.ctx);
@@ -563,6 +565,9 @@ void driver_timer(struct replica *r)
         return;
     }
     excuse_silence(r, now);
+    if (probe_timer(r)) {
+        diagnosis_update(r);
+    }
     if (has_large_entry(r)) {
         replica_expect_bytes(r, r->driver.large_bytes);
     }
@@ -613,6 +618,7 @@ void driver_report_change(struct replica *r)
     d->reported_term = term;
     d->reported_leader = leader;
     d->reported_accepts = accepts;
+    handover_note_leader(r);
     read_barrier_changed(r->barrier);
     r->events.changed(r->events.ctx);
 }

@@ -78,6 +78,10 @@ static bool filter_append_entries(struct replica *r,
                       (unsigned long long)ae->term);
         return false;
     }
+    if (ae->term == r->loss.resigned_term) {
+        /* Queued before the leader resigned; it would delay the election. */
+        return false;
+    }
     if (r->install.active) {
         return true;
     }

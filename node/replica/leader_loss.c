@@ -32,7 +32,7 @@ static void reported_log_end(const struct replica *r, uint64_t *index,
                              uint64_t *term)
 {
     replica_log_end(r, index, term);
-    *index -= r->loss.has_backlog && *index > 0;
+    *index -= r->loss.is_unfit && *index > 0;
 }
 
 /* Whether this node has the longest log of those that lost the leader. */
@@ -231,8 +231,9 @@ static void report_loss(struct replica *r, bool silent)
     r->loss.term = raft_current_term(&r->raft);
     r->loss.leader = replica_leader(r);
     r->loss.silent = silent;
-    r->loss.has_backlog =
-        replica_is_loading(r) || apply_is_far_from(r, r->apply.commit);
+    r->loss.is_unfit = replica_is_loading(r) ||
+                       apply_is_far_from(r, r->apply.commit) ||
+                       replica_diagnosis(r, r->options.id)->now.is_slow;
     send_report(r);
     consider_campaign(r);
 }
@@ -282,9 +283,17 @@ void leader_loss_peer_lost(struct replica *r, uint64_t id)
     }
 }
 
+void leader_loss_resigned(struct replica *r, uint64_t id)
+{
+    if (raft_state(&r->raft) == RAFT_FOLLOWER && replica_leader(r) == id) {
+        r->loss.resigned_term = replica_term(r);
+        report_loss(r, false);
+    }
+}
+
 void leader_loss_peer_found(struct replica *r, uint64_t id)
 {
-    if (r->loss.leader == id) {
+    if (r->loss.leader == id && r->loss.term != r->loss.resigned_term) {
         fast_election_end(r);
         withdraw_report(r);
     } else if (r->loss.term != 0 && !r->loss.silent &&

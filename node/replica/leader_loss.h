@@ -11,13 +11,14 @@
  * 0: at the next loss, the old end of its log would make a second voter
  * campaign.
  *
- * A voter that loads a snapshot, or has a long backlog to apply, reports one
- * entry less than it has. So of equal logs, an applied one is preferred.
+ * A voter that is slow, loads a snapshot, or has a long backlog to apply,
+ * reports one entry less than it has. So of equal logs, another is preferred.
  *
- * Connection closed: it steps the TimeoutNow that the leader can no longer
- * send. It may fail, or lose because a report was outdated. Therefore, for one
- * election timeout or until a leader is known, every voter uses a third of the
- * timeout and does not refuse votes for the sake of the lost leader.
+ * Connection closed, or the leader has resigned: it steps the TimeoutNow that
+ * the leader can no longer send. It may fail, or lose because a report was
+ * outdated. Therefore, for one election timeout or until a leader is known,
+ * every voter uses a third of the timeout and does not refuse votes for the
+ * sake of the lost leader.
  *
  * Silence: the leader may live, so the candidate asks by a pre-vote, which a
  * voter refuses if it has heard the leader (Raft thesis, 9.6). If a voter has
@@ -37,10 +38,11 @@
 struct replica;
 
 struct leader_loss {
-    uint64_t term, leader; /* lost by this node; 0: none */
-    bool silent;           /* lost by silence */
-    uint64_t silent_ms;    /* start of the silence that was reported last */
-    bool has_backlog;      /* when the loss was reported */
+    uint64_t term, leader;  /* lost by this node; 0: none */
+    bool silent;            /* lost by silence */
+    uint64_t silent_ms;     /* start of the silence that was reported last */
+    bool is_unfit;          /* to lead, when the loss was reported */
+    uint64_t resigned_term; /* the last one whose leader has resigned */
     bool campaigning;
     uint64_t next_ms, deadline_ms; /* of the campaign */
     uint64_t fast_until_ms;        /* shorter timeouts until then; 0: normal */
@@ -54,6 +56,8 @@ struct leader_loss_report {
 };
 
 void leader_loss_peer_lost(struct replica *r, uint64_t id);
+/* This node has given up the current term (leader_transfer.h). */
+void leader_loss_resigned(struct replica *r, uint64_t id);
 void leader_loss_peer_found(struct replica *r, uint64_t id);
 void leader_loss_reported(struct replica *r, const struct wire_message *m);
 /* After each step: a leader may be known. */

@@ -1,12 +1,74 @@
 #include "node/replica/state.h"
 
+#include <assert.h>
 #include <string.h>
 
-const char *leader_transfer_reason_name(enum leader_transfer_reason reason)
+#include "util/number.h"
+
+/* The time limits, in eighths of the election timeout. */
+enum span {
+    /* A target is close if it persists a round of entries within this time. */
+    SPAN_CLOSE = 1,
+    /* From this time on, any voter is a target, and SPAN_CLOSE_LATE suffices:
+     * a far node or a slow disk is never closer. */
+    SPAN_LATE = 16,
+    SPAN_CLOSE_LATE = 4,
+    SPAN_ELECTING = 4,
+    SPAN_RESTING = 8,
+    SPAN_TRANSFER = 32,
+    SPAN_FAILED = 80, /* until the next transfer that nobody has requested */
+    /* Twice the longest random timeout of the other voters. */
+    SPAN_ABSTAIN = 32
+};
+
+static uint64_t span_ms(const struct replica *r, enum span span)
 {
-    static const char *const names[] = {"none",       "request", "shutdown",
-                                        "disk_stall", "loading", "backlog"};
-    return names[reason];
+    return (uint64_t)r->options.election_timeout_ms * span / 8;
+}
+
+/* ---- phases ---- */
+
+static void enter(struct replica *r, enum leader_transfer_phase next)
+{
+    /* For each phase, the bits of those that may follow. */
+    static const unsigned allowed[] = {
+        [LEADER_TRANSFER_IDLE] = 1U << LEADER_TRANSFER_CATCHING_UP,
+        [LEADER_TRANSFER_CATCHING_UP] =
+            1U << LEADER_TRANSFER_ELECTING | 1U << LEADER_TRANSFER_IDLE,
+        [LEADER_TRANSFER_ELECTING] =
+            1U << LEADER_TRANSFER_RESTING | 1U << LEADER_TRANSFER_IDLE,
+        [LEADER_TRANSFER_RESTING] =
+            1U << LEADER_TRANSFER_CATCHING_UP | 1U << LEADER_TRANSFER_IDLE};
+    struct leader_transfer *t = &r->transfer;
+
+    assert((allowed[t->phase] & 1U << next) != 0);
+    if (t->phase == LEADER_TRANSFER_ELECTING && replica_is_leader(r)) {
+        /* TimeoutNow may still arrive: then this node loses leadership as to
+         * any candidate. */
+        libraft_cancel_transfer(&r->raft);
+    }
+    t->phase = next;
+    t->phase_ms = replica_now(r);
+}
+
+bool leader_transfer_is_active(const struct replica *r)
+{
+    return r->transfer.phase != LEADER_TRANSFER_IDLE;
+}
+
+bool leader_transfer_refuses_proposals(const struct replica *r)
+{
+    return r->transfer.phase == LEADER_TRANSFER_ELECTING;
+}
+
+bool leader_transfer_has_failed(const struct replica *r)
+{
+    return r->driver.now_ms < r->transfer.failed_until_ms;
+}
+
+bool leader_transfer_abstains(const struct replica *r)
+{
+    return r->driver.now_ms < r->transfer.abstain_until_ms;
 }
 
 static void begin_round(struct replica *r)
@@ -15,42 +77,50 @@ static void begin_round(struct replica *r)
     r->transfer.round_ms = replica_now(r);
 }
 
-static void begin(struct replica *r, uint64_t target,
-                  enum leader_transfer_reason reason)
+static void resign(struct replica *r)
 {
-    memset(&r->transfer, 0, sizeof r->transfer);
-    r->transfer.active = true;
-    r->transfer.reason = reason;
-    r->transfer.target = target;
-    r->transfer.deadline_ms =
-        replica_now(r) + 4 * (uint64_t)r->options.election_timeout_ms;
-    begin_round(r);
+    node_io_event(&r->io, EVENT_INFO, "leader_resigned term=%llu reason=%s",
+                  (unsigned long long)replica_term(r),
+                  handover_reason_name(r->transfer.reason));
+    r->transfer.abstain_until_ms = replica_now(r) + span_ms(r, SPAN_ABSTAIN);
+    handover_announce(r, r->transfer.reason, true);
+    voting_enter_term(r, replica_term(r) + 1, r->options.id);
 }
 
-/* Accept proposals again. TimeoutNow may still arrive: then this node loses
- * leadership as to any candidate. */
-static void stop_refusing(struct replica *r)
+void leader_transfer_begin(struct replica *r, uint64_t target,
+                           enum handover_reason reason)
 {
-    r->transfer.refuse_until_ms = 0;
-    if (raft_state(&r->raft) == RAFT_LEADER) {
-        libraft_cancel_transfer(&r->raft);
+    assert(!leader_transfer_is_active(r));
+    r->transfer = (struct leader_transfer){
+        .reason = reason, .target = target, .begin_ms = replica_now(r)};
+    if (reason == HANDOVER_STUCK) {
+        resign(r);
+        return;
     }
+    enter(r, LEADER_TRANSFER_CATCHING_UP);
+    begin_round(r);
 }
 
 static void end(struct replica *r, bool done)
 {
-    struct leader_transfer old = r->transfer;
-    stop_refusing(r);
+    struct leader_transfer *t = &r->transfer;
+    bool was_draining = t->draining, was_requested = t->requested;
+
+    enter(r, LEADER_TRANSFER_IDLE);
+    t->draining = t->requested = false;
     node_io_event(&r->io, EVENT_INFO, "leader_transfer_%s leader=%llu",
                   done ? "done" : "failed", member_number(replica_leader(r)));
-    memset(&r->transfer, 0, sizeof r->transfer);
-    r->transfer.reason = old.reason;
-    r->transfer.stall_retry_ms =
-        replica_now(r) + 10 * (uint64_t)r->options.election_timeout_ms;
-    if (old.draining) {
+    if (!done && t->reason == HANDOVER_SLOW &&
+        replica_diagnosis(r, r->options.id)->now.is_slow) {
+        resign(r);
+    } else if (!done) {
+        t->failed_until_ms = replica_now(r) + span_ms(r, SPAN_FAILED);
+        handover_announce(r, HANDOVER_NONE, false);
+    }
+    if (was_draining) {
         r->events.drained(r->events.ctx);
     }
-    if (old.requested) {
+    if (was_requested) {
         r->events.transferred(r->events.ctx, done);
     }
 }
@@ -73,8 +143,13 @@ static bool is_connected_voter(const struct replica *r,
 
 static bool is_late(const struct replica *r)
 {
-    return r->driver.now_ms + 2 * (uint64_t)r->options.election_timeout_ms >=
-           r->transfer.deadline_ms;
+    return r->driver.now_ms >= r->transfer.begin_ms + span_ms(r, SPAN_LATE);
+}
+
+/* A voter that is not ready may have a long backlog to apply. */
+static bool is_fit(const struct replica *r, const struct replica_peer *peer)
+{
+    return peer->health.ready && !replica_diagnosis(r, peer->id)->now.is_slow;
 }
 
 static bool is_wanted(const struct replica *r, const struct replica_peer *peer)
@@ -82,11 +157,11 @@ static bool is_wanted(const struct replica *r, const struct replica_peer *peer)
     if (r->transfer.target != 0) {
         return r->transfer.target == peer->id;
     }
-    if (peer->health.ready || !peer->health.known || is_late(r)) {
+    if (is_fit(r, peer) || !peer->health.known || is_late(r)) {
         return true;
     }
     for (unsigned i = 0; i < CLUSTER_MEMBERS_MAX; i++) {
-        if (r->peers[i].health.ready && is_connected_voter(r, &r->peers[i])) {
+        if (is_fit(r, &r->peers[i]) && is_connected_voter(r, &r->peers[i])) {
             return false;
         }
     }
@@ -113,11 +188,11 @@ static uint64_t find_target(struct replica *r, uint64_t last)
 static bool target_is_close(struct replica *r, uint64_t now)
 {
     struct leader_transfer *t = &r->transfer;
-    uint64_t timeout = r->options.election_timeout_ms;
-    if (now < t->retry_ms || find_target(r, t->round_index) == 0) {
+    if (find_target(r, t->round_index) == 0) {
         return false;
     }
-    if (now - t->round_ms > (is_late(r) ? timeout / 2 : timeout / 8)) {
+    if (now - t->round_ms >
+        span_ms(r, is_late(r) ? SPAN_CLOSE_LATE : SPAN_CLOSE)) {
         begin_round(r);
     }
     return find_target(r, t->round_index) != 0;
@@ -194,19 +269,19 @@ int replica_transfer(struct replica *r, uint64_t number, struct err_info *info)
     if (rv != 0) {
         return rv;
     }
-    if (r->transfer.active) {
+    if (leader_transfer_is_active(r)) {
         return err_set(info, ERR_BUSY,
                        "a leadership transfer is already in progress");
     }
-    begin(r, target, LEADER_TRANSFER_REQUEST);
+    leader_transfer_begin(r, target, HANDOVER_REQUEST);
     r->transfer.requested = true;
     return 0;
 }
 
 void replica_drain(struct replica *r, uint64_t target)
 {
-    if (!r->transfer.active) {
-        begin(r, target, LEADER_TRANSFER_SHUTDOWN);
+    if (!leader_transfer_is_active(r)) {
+        leader_transfer_begin(r, target, HANDOVER_SHUTDOWN);
     }
     r->transfer.draining = true;
     driver_report_change(r);
@@ -229,92 +304,63 @@ static void start_election(struct replica *r)
     }
     r->transfer.first_peer =
         (unsigned)(replica_find_peer(r, target) - r->peers) + 1;
+    handover_announce(r, r->transfer.reason, false);
     memset(&event, 0, sizeof event);
     event.type = RAFT_TRANSFER;
     event.transfer.server_id = target;
     if (driver_step(r, &event) == 0) {
-        node_io_event(&r->io, EVENT_INFO,
-                      "leader_transfer_started to=%llu reason=%s",
-                      member_number(target),
-                      leader_transfer_reason_name(r->transfer.reason));
+        node_io_event(
+            &r->io, EVENT_INFO, "leader_transfer_started to=%llu reason=%s",
+            member_number(target), handover_reason_name(r->transfer.reason));
+    }
+}
+
+/* UINT64_MAX: the phase ends only by an event, or with the transfer. */
+static uint64_t phase_end_ms(const struct replica *r)
+{
+    const struct leader_transfer *t = &r->transfer;
+
+    switch (t->phase) {
+    case LEADER_TRANSFER_ELECTING:
+        return t->phase_ms + span_ms(r, SPAN_ELECTING);
+    case LEADER_TRANSFER_RESTING:
+        return t->phase_ms + span_ms(r, SPAN_RESTING);
+    default:
+        return UINT64_MAX;
     }
 }
 
 void leader_transfer_poll(struct replica *r)
 {
     struct leader_transfer *t = &r->transfer;
-    uint64_t timeout = r->options.election_timeout_ms;
     uint64_t now;
-    if (!t->active || r->failed) {
+    if (!leader_transfer_is_active(r) || r->failed) {
         return;
     }
     now = replica_now(r);
-    if (raft_state(&r->raft) != RAFT_LEADER) {
-        end(r, true);
-    } else if (now >= t->deadline_ms || replica_n_voters(r) < 2 ||
-               (t->draining && replica_is_cut_off(r))) {
-        end(r, false);
-    } else if (t->refuse_until_ms != 0 && now >= t->refuse_until_ms) {
-        stop_refusing(r);
-        t->retry_ms = now + timeout;
-    } else if (t->refuse_until_ms != 0 || target_is_close(r, now)) {
-        if (t->refuse_until_ms == 0) {
-            t->refuse_until_ms = now + timeout / 2;
-        }
+    if (!replica_is_leader(r) ||
+        now >= t->begin_ms + span_ms(r, SPAN_TRANSFER) ||
+        replica_n_voters(r) < 2 || (t->draining && replica_is_cut_off(r))) {
+        end(r, !replica_is_leader(r));
+        return;
+    }
+    if (now >= phase_end_ms(r)) {
+        enter(r, t->phase == LEADER_TRANSFER_ELECTING
+                     ? LEADER_TRANSFER_RESTING
+                     : LEADER_TRANSFER_CATCHING_UP);
+    }
+    if (t->phase == LEADER_TRANSFER_CATCHING_UP && target_is_close(r, now)) {
+        enter(r, LEADER_TRANSFER_ELECTING);
+    }
+    if (t->phase == LEADER_TRANSFER_ELECTING) {
         start_election(r);
     }
 }
 
 uint64_t leader_transfer_deadline_ms(const struct replica *r)
 {
-    const struct leader_transfer *t = &r->transfer;
-    uint64_t next_ms =
-        t->refuse_until_ms != 0 ? t->refuse_until_ms : t->retry_ms;
-    if (!t->active) {
-        return UINT64_MAX;
-    }
-    return next_ms > r->driver.now_ms && next_ms < t->deadline_ms
-               ? next_ms
-               : t->deadline_ms;
-}
-
-/* The voter that has applied the most, if this node is far from that; else 0.
- * The other voter is ahead, so it does not give the leadership back. */
-static uint64_t find_voter_ahead(const struct replica *r)
-{
-    uint64_t id = 0, index = 0;
-    for (unsigned i = 0; i < CLUSTER_MEMBERS_MAX; i++) {
-        const struct replica_peer *peer = &r->peers[i];
-        if (peer->hashes.applied_index > index && is_connected_voter(r, peer)) {
-            id = peer->id;
-            index = peer->hashes.applied_index;
-        }
-    }
-    return apply_is_far_from(r, index) ? id : 0;
-}
-
-/* A leader whose disk stalls would stay leader: it sends heartbeats and commits
- * through the other nodes. So would one that loads a snapshot, or that has a
- * long backlog to apply before it can answer. */
-void leader_transfer_tick(struct replica *r)
-{
-    struct raftlog_stats stats;
-    uint64_t ahead;
-    if (raft_state(&r->raft) != RAFT_LEADER || r->transfer.active ||
-        replica_n_voters(r) < 2) {
-        return;
-    }
-    raftlog_get_stats(r->log, &stats);
-    ahead = find_voter_ahead(r);
-    if (replica_now(r) >= r->transfer.stall_retry_ms &&
-        stats.oldest_write_ms >
-            3 * (uint64_t)r->options.election_timeout_ms + pulse_grace_ms(r)) {
-        node_io_event(&r->io, EVENT_WARN, "disk_stalled write_ms=%llu",
-                      (unsigned long long)stats.oldest_write_ms);
-        begin(r, 0, LEADER_TRANSFER_DISK_STALL);
-    } else if (replica_is_loading(r)) {
-        begin(r, 0, LEADER_TRANSFER_LOADING);
-    } else if (ahead != 0 && replica_now(r) >= r->transfer.stall_retry_ms) {
-        begin(r, ahead, LEADER_TRANSFER_BACKLOG);
-    }
+    return leader_transfer_is_active(r)
+               ? number_min(phase_end_ms(r),
+                            r->transfer.begin_ms + span_ms(r, SPAN_TRANSFER))
+               : UINT64_MAX;
 }

@@ -1,60 +1,67 @@
-/* Leadership transfer (Raft thesis, 3.10): on request, before the process ends,
- * when the leader's disk stalls, and when it is far from having applied its
- * log.
+/* Carries out a handover; handover.h decides when. Normally that is a
+ * leadership transfer (Raft thesis, 3.10), in these phases:
  *
- * Proposals are accepted until a target is close: it has just persisted, within
- * an eighth of an election timeout, all that the log had (as in the rounds of
- * the Raft thesis, 4.2.1). After two timeouts, half a timeout suffices: a far
- * node or a slow disk is never closer. Then proposals are refused and the
- * pending ones submitted. When the log of the target is as long as the
- * leader's, RAFT_TRANSFER is stepped (B8: libraft sends TimeoutNow only once,
- * and the target ignores it unless the logs end equally).
+ * CATCHING_UP  Proposals are accepted until a target is close: it has just
+ *              persisted all that the log had a moment ago (as in the rounds of
+ *              the Raft thesis, 4.2.1). At first, a sick or unready voter is no
+ *              target if another one is healthy and ready.
+ * ELECTING     Proposals are refused, and the pending ones submitted. When the
+ *              target has the whole log, RAFT_TRANSFER is stepped (B8: libraft
+ *              sends TimeoutNow only once, and the target ignores it unless the
+ *              logs end equally).
+ * RESTING      This node still leads. It accepts proposals, and tries again.
  *
- * For the first two timeouts, a voter that reports that it is not ready is no
- * target if another one is ready: it may have a long backlog to apply.
+ * The transfer fails at its time limit; before a shutdown, also as soon as no
+ * majority is connected.
  *
- * If this node still leads after half an election timeout, it accepts proposals
- * for one timeout and tries again. After four timeouts the transfer fails;
- * before the process ends, also as soon as no majority is connected. */
+ * A transfer needs entries to arrive. So a stuck leader resigns instead, and so
+ * does a slow one whose transfer has failed. It enters the next term, and the
+ * voters elect another as if it had died (leader_loss.h). For a while it does
+ * not campaign, because its longer log would win. Thread: the loop. */
 #ifndef NODE_REPLICA_LEADER_TRANSFER_H
 #define NODE_REPLICA_LEADER_TRANSFER_H
 
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "node/replica/handover.h"
+
 struct replica;
 
-/* Why leadership was last transferred, or is now. */
-enum leader_transfer_reason {
-    LEADER_TRANSFER_NONE,
-    LEADER_TRANSFER_REQUEST,
-    LEADER_TRANSFER_SHUTDOWN,
-    LEADER_TRANSFER_DISK_STALL,
-    LEADER_TRANSFER_LOADING,
-    LEADER_TRANSFER_BACKLOG
+enum leader_transfer_phase {
+    LEADER_TRANSFER_IDLE,
+    LEADER_TRANSFER_CATCHING_UP,
+    LEADER_TRANSFER_ELECTING,
+    LEADER_TRANSFER_RESTING
 };
 
 struct leader_transfer {
-    bool active;
-    bool draining;  /* the process is about to end */
-    bool requested; /* by replica_transfer */
-    enum leader_transfer_reason reason;
-    uint64_t target;     /* 0: any */
-    unsigned first_peer; /* where the search for any target begins */
-    uint64_t deadline_ms;
-    /* Proposals are refused until then; 0: they are accepted. */
-    uint64_t refuse_until_ms;
-    uint64_t retry_ms; /* no attempt before */
+    enum leader_transfer_phase phase;
+    bool draining;               /* the process is about to end */
+    bool requested;              /* by replica_transfer */
+    enum handover_reason reason; /* of this or the last one */
+    uint64_t target;             /* 0: any */
+    unsigned first_peer;         /* where the search for any target begins */
+    uint64_t begin_ms, phase_ms; /* when it and its phase began */
     /* The last entry of the log at round_ms. */
     uint64_t round_index, round_ms;
-    uint64_t stall_retry_ms; /* none for a disk or backlog before */
+    /* After the last one: see leader_transfer_has_failed and _abstains. */
+    uint64_t failed_until_ms, abstain_until_ms;
 };
 
+/* As leader without a transfer in progress: hand over to the voter with this
+ * id, or to any if it is 0. */
+void leader_transfer_begin(struct replica *r, uint64_t target,
+                           enum handover_reason reason);
 /* Take the next step of a transfer. Called after each event. */
 void leader_transfer_poll(struct replica *r);
 uint64_t leader_transfer_deadline_ms(const struct replica *r);
-const char *leader_transfer_reason_name(enum leader_transfer_reason reason);
-/* Start one if another voter would serve better than the leader. */
-void leader_transfer_tick(struct replica *r);
+
+bool leader_transfer_is_active(const struct replica *r);
+bool leader_transfer_refuses_proposals(const struct replica *r);
+/* Whether a transfer has just failed, so that the next one should wait. */
+bool leader_transfer_has_failed(const struct replica *r);
+/* Whether this node has just resigned, and must not campaign. */
+bool leader_transfer_abstains(const struct replica *r);
 
 #endif

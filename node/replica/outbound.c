@@ -22,8 +22,8 @@ static bool transmit(struct replica *r, uint64_t to,
 /* Whether a frame says something about term, vote or log that a crash must not
  * revoke. Forwarded writes do not. Nor does the request of a voter for a read,
  * which is also its answer to the round (README.md): it excludes a vote in a
- * later term, and votes are durable. A pulse that waited would count as a
- * stall. */
+ * later term, and votes are durable. A pulse or probe that waited would count
+ * as a stall. */
 static bool needs_hard_state(const struct wire_frame *frame)
 {
     switch ((enum wire_type)frame->head[0]) {
@@ -34,6 +34,9 @@ static bool needs_hard_state(const struct wire_frame *frame)
     case WIRE_FORWARD_AS_USER:
     case WIRE_FORWARD_RESULT:
     case WIRE_PULSE:
+    case WIRE_PROBE:
+    case WIRE_PROBE_RESULT:
+    case WIRE_FITNESS:
     case WIRE_CLOCK:
     case WIRE_CLOCK_RESULT:
         return false;

@@ -254,6 +254,16 @@ static void dispatch(struct replica *r, struct wire_message *m, void *block)
     case WIRE_PULSE_RESULT:
         pulse_received(r, m);
         break;
+    case WIRE_PROBE:
+    case WIRE_PROBE_RESULT:
+        probe_received(r, m);
+        break;
+    case WIRE_FITNESS:
+        diagnosis_received(r, m);
+        break;
+    case WIRE_HANDOVER:
+        handover_received(r, m);
+        break;
     case WIRE_CLOCK:
     case WIRE_CLOCK_RESULT:
         cluster_time_received(r, m);
@@ -332,6 +342,7 @@ void replica_peer(struct replica *r, uint64_t id, bool connected)
     read_barrier_peer(r->barrier, id, connected);
     snapshots_peer(r->snapshots, id, connected);
     if (connected) {
+        probe_peer_found(r, peer);
         leader_loss_peer_found(r, id);
     } else {
         outbound_peer_lost(r, id);
@@ -381,6 +392,7 @@ void replica_flush(struct replica *r)
     replication_flush(r);
     notice_flush(r);
     early_commit_flush(r);
+    probe_flush(r);
     replica_sync_peers(r);
     driver_report_change(r);
 }
@@ -520,7 +532,7 @@ void replica_status(struct replica *r, struct replica_status *out)
     out->n_elections_started = r->driver.n_elections_started;
     out->n_elections_won = r->driver.n_elections_won;
     out->n_early_commits = r->n_early_commits;
-    out->transfer_reason = leader_transfer_reason_name(r->transfer.reason);
+    out->transfer_reason = handover_reason_name(r->transfer.reason);
     out->n_dropped_frames = r->n_dropped_frames;
     out->configuration_index = configuration_latest(&r->configurations)->index;
     out->configuration_committed = r->raft.configuration_uncommitted_index == 0;

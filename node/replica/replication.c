@@ -400,7 +400,7 @@ void replication_flush(struct replica *r)
         raft_index match;
         extend_first_range(r, peer);
         if (now >= range->delayed_until_ms || !range->spare ||
-            r->transfer.active) {
+            leader_transfer_is_active(r)) {
             send_unsent(r, peer);
         }
         if (raft_match_index(&r->raft, peer->id, &match) == 0 &&

@@ -113,6 +113,9 @@ static bool best_of_all(const struct replica *r, uint64_t *index,
 bool voting_may_campaign(const struct replica *r)
 {
     uint64_t best_index, best_term, index, term;
+    if (leader_transfer_abstains(r)) {
+        return false;
+    }
     if (!r->voting.suspended) {
         return true;
     }
@@ -162,9 +165,9 @@ void voting_tick(struct replica *r)
     }
 }
 
-/* Take over a later term, by a vote request that is never granted: it has an
- * empty log, or this node has no configuration. */
-static void enter_term(struct replica *r, uint64_t term, uint64_t from)
+/* By a vote request that is never granted: it has an empty log, or this node
+ * has no configuration. */
+void voting_enter_term(struct replica *r, uint64_t term, uint64_t from)
 {
     struct raft_message request;
     if (term <= raft_current_term(&r->raft) || r->install.active ||
@@ -186,7 +189,7 @@ static void enter_term(struct replica *r, uint64_t term, uint64_t from)
 void voting_log_end_request(struct replica *r, const struct wire_message *m)
 {
     if (replica_leader(r) == 0) {
-        enter_term(r, m->as.log_end.term, m->from);
+        voting_enter_term(r, m->as.log_end.term, m->from);
     }
     if (!r->failed) {
         send_log_end(r, m->from, WIRE_LOG_END_RESULT);
@@ -228,7 +231,7 @@ void voting_log_end_lost(struct replica *r, const struct wire_message *m)
                   (unsigned long long)term,
                   (unsigned long long)raftlog_last_index(r->log),
                   (unsigned long long)m->as.log_end.last_index);
-    enter_term(r, term + 1, m->from);
+    voting_enter_term(r, term + 1, m->from);
 }
 
 void voting_peer_lost(struct voting_log_end *log_end)

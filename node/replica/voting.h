@@ -52,6 +52,9 @@ int voting_open(struct replica *r, struct raftlog_report *report,
 void voting_check(struct replica *r);
 void voting_tick(struct replica *r);
 bool voting_may_campaign(const struct replica *r);
+/* Become a follower without a vote in this term, if it is a later one. `from`
+ * is the node that has reported the term. */
+void voting_enter_term(struct replica *r, uint64_t term, uint64_t from);
 /* Before a vote request is stepped: may change it to one that is refused.
  * False: drop it. */
 bool voting_filter_request(const struct replica *r,

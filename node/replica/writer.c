@@ -21,7 +21,7 @@ int replica_check_term(const struct replica *r, uint64_t term)
     if (r->failed || !replica_is_leader(r) || term != replica_term(r)) {
         return ERR_NOTLEADER;
     }
-    return r->transfer.refuse_until_ms != 0 ? ERR_AGAIN : 0;
+    return leader_transfer_refuses_proposals(r) ? ERR_AGAIN : 0;
 }
 
 int replica_check_space(struct replica *r, uint64_t bytes, uint64_t size)

@@ -60,6 +60,10 @@ struct node_io {
     uint64_t (*clock_us)(void *ctx);
     /* The sum of the pauses that now_ms has skipped. NULL: 0. */
     uint64_t (*paused_ms)(void *ctx);
+    /* The processor time that the loop's thread has used. NULL: always 0. */
+    uint64_t (*cpu_us)(void *ctx);
+    /* The bytes that fill a packet to this peer. NULL: those of Ethernet. */
+    uint32_t (*packet_bytes)(void *ctx, uint64_t to);
 };
 
 uint64_t node_io_now_us(const struct node_io *io);

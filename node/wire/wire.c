@@ -206,6 +206,8 @@ static const struct field recall_fields[] = {U64(stop.request_id),
 static const struct field clock_fields[] = {NUMBER(clock.asked_ms),
                                             NUMBER(clock.wall_ms),
                                             NUMBER(clock.agreed_ms), END};
+static const struct field probe_fields[] = {
+    U64(probe.sequence), U32(probe.trip_us), BODY(probe.padding), END};
 
 static const struct field *const layouts[WIRE_TYPE_MAX + 1] = {
     [WIRE_APPEND_ENTRIES] = FIELDS(NUMBER(raft.append_entries.term),
@@ -289,6 +291,15 @@ static const struct field *const layouts[WIRE_TYPE_MAX + 1] = {
     [WIRE_FORWARD_AS_USER] = FIELDS(U64(forward.request_id),
                                     NUMBER(forward.term), NUMBER(forward.index),
                                     U8(forward.user_group), BODY(forward.body)),
+    [WIRE_PROBE] = probe_fields,
+    [WIRE_PROBE_RESULT] = probe_fields,
+    [WIRE_FITNESS] =
+        FIELDS(BOOL(fitness.head.can_help), U32(fitness.head.work_us),
+               U32(fitness.head.stall_us), U32(fitness.head.disk_us),
+               U32(fitness.head.priority), BOOL(fitness.head.is_settled),
+               U32(fitness.head.threshold_us), BODY(fitness.links)),
+    [WIRE_HANDOVER] = FIELDS(NUMBER(handover.term), U8(handover.reason),
+                             U8(handover.cause), BOOL(handover.has_resigned)),
 };
 
 /* ---- decoding ---- */
@@ -508,12 +519,25 @@ static void put_field(struct byte_writer *w, enum field_kind kind,
     }
 }
 
+static enum wire_lane default_lane(enum wire_type type)
+{
+    switch (type) {
+    case WIRE_SNAPSHOT_CHUNK:
+    case WIRE_PROBE:
+    case WIRE_PROBE_RESULT:
+        return WIRE_LANE_BULK;
+    case WIRE_BUSY:
+    case WIRE_FITNESS:
+        return WIRE_LANE_URGENT;
+    default:
+        return WIRE_LANE_MAIN;
+    }
+}
+
 void wire_encode(const struct wire_message *m, struct wire_frame *out)
 {
     struct byte_writer w = byte_writer(out->head, sizeof out->head);
-    out->lane = m->type == WIRE_SNAPSHOT_CHUNK ? WIRE_LANE_BULK
-                : m->type == WIRE_BUSY         ? WIRE_LANE_URGENT
-                                               : WIRE_LANE_MAIN;
+    out->lane = default_lane(m->type);
     out->body = NULL;
     out->body_at = NULL;
     out->body_size = 0;

@@ -77,14 +77,19 @@ enum wire_type {
     WIRE_CLOCK_RESULT = 41,
     /* From LEVEL_7 on: FORWARD for a stored user; node/leader/users.h */
     WIRE_FORWARD_AS_USER = 42,
-    WIRE_TYPE_MAX = 42
+    /* Only to a peer that supports LEVEL_7. */
+    WIRE_PROBE = 43, /* node/replica/probe.h; body: padding */
+    WIRE_PROBE_RESULT = 44,
+    WIRE_FITNESS = 45,  /* node/replica/diagnosis.h; body: the links */
+    WIRE_HANDOVER = 46, /* from the leader: node/replica/handover.h */
+    WIRE_TYPE_MAX = 46
 };
 
 /* Order is kept within a lane. Each has its own connection: no other message
  * waits for a chunk of a snapshot, and nothing urgent for a large entry. */
 enum wire_lane {
     WIRE_LANE_MAIN = 0,
-    WIRE_LANE_BULK = 1,   /* WIRE_SNAPSHOT_CHUNK */
+    WIRE_LANE_BULK = 1,   /* WIRE_SNAPSHOT_CHUNK, and probes */
     WIRE_LANE_URGENT = 2, /* heartbeats; votes and reads if main is busy */
     WIRE_N_LANES = 3
 };
@@ -113,6 +118,17 @@ struct wire_question {
     uint8_t operation; /* MEMBER: enum member_operation */
     int status;        /* RESULT: 0 or ERR_ code */
     struct bytes text; /* the body, if the type has one */
+};
+
+/* What a voter reports of itself. */
+struct wire_fitness {
+    /* As in struct sickness_voter. */
+    bool can_help;
+    uint32_t work_us, stall_us, disk_us;
+    /* See node/replica/handover.h. */
+    uint32_t priority;
+    bool is_settled; /* it has been healthy so long that its priority counts */
+    uint32_t threshold_us;
 };
 
 /* A decoded message. Pointers borrow from the received block. */
@@ -204,6 +220,20 @@ struct wire_message {
             uint64_t wall_ms;   /* RESULT: of the sender */
             uint64_t agreed_ms; /* RESULT: the cluster's time; 0: unknown */
         } clock;                /* CLOCK, CLOCK_RESULT */
+        struct {
+            uint64_t sequence;
+            uint32_t trip_us; /* as measured by the sender of the probes */
+            struct bytes padding;
+        } probe; /* PROBE, PROBE_RESULT */
+        struct {
+            struct wire_fitness head;
+            struct bytes links;
+        } fitness;
+        struct {
+            uint64_t term;
+            uint8_t reason, cause; /* as in struct handover_move */
+            bool has_resigned;
+        } handover;
     } as;
     struct bytes manifest;
 };

@@ -145,9 +145,16 @@ static void on_diverged(void *ctx, const char *text)
 
 static void open_replica(struct harness *s)
 {
-    struct node_io io = {s,         io_now,  io_clock, io_random, io_send,
-                         io_queued, io_work, io_fatal, io_event,  EVENT_DEBUG,
-                         NULL,      NULL,    NULL,     NULL};
+    struct node_io io = {.ctx = s,
+                         .now_ms = io_now,
+                         .clock_ms = io_clock,
+                         .random = io_random,
+                         .send = io_send,
+                         .queued_bytes = io_queued,
+                         .work = io_work,
+                         .fatal = io_fatal,
+                         .event = io_event,
+                         .event_level_max = EVENT_DEBUG};
     struct replica_events events = {.ctx = s,
                                     .applying = on_applying,
                                     .applied = on_applied,

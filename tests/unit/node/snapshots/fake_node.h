@@ -230,9 +230,13 @@ static inline void fake_settle(struct fake_node *n)
 static inline void fake_start(struct fake_node *n)
 {
     static const uint8_t cluster_id[RAFTLOG_CLUSTER_ID_SIZE] = "fake-cluster";
-    struct node_io io = {
-        n,    fake_now,   fake_clock,  NULL, NULL, fake_queued, fake_work,
-        NULL, fake_event, EVENT_DEBUG, NULL, NULL, NULL,        NULL};
+    struct node_io io = {.ctx = n,
+                         .now_ms = fake_now,
+                         .clock_ms = fake_clock,
+                         .queued_bytes = fake_queued,
+                         .work = fake_work,
+                         .event = fake_event,
+                         .event_level_max = EVENT_DEBUG};
     struct snapshots_node node = {n,
                                   fake_view,
                                   fake_store_stats,

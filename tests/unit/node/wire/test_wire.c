@@ -553,6 +553,40 @@ static void test_wire_clock_round_trips(void **state)
     assert_int_equal(round_trip(&m).as.clock.agreed_ms, 9);
 }
 
+static void test_wire_handover_round_trips(void **state)
+{
+    struct wire_message m = {.type = WIRE_HANDOVER,
+                             .as.handover = {7, 6, 1, true}};
+    (void)state;
+    m = round_trip(&m);
+    assert_int_equal(m.as.handover.term, 7);
+    assert_int_equal(m.as.handover.reason, 6);
+    assert_int_equal(m.as.handover.cause, 1);
+    assert_true(m.as.handover.has_resigned);
+}
+
+static void test_wire_probe_and_fitness_round_trip(void **state)
+{
+    struct wire_message m = {.as.probe = {9, 250, {0}}}, out;
+    (void)state;
+    for (m.type = WIRE_PROBE; m.type <= WIRE_PROBE_RESULT; m.type++) {
+        encode(&m, "pad", 3);
+        check_golden(m.type);
+        assert_int_equal(decode(n_bytes, &out), 0);
+        assert_int_equal(out.as.probe.sequence, 9);
+        assert_int_equal(out.as.probe.trip_us, 250);
+    }
+    m = (struct wire_message){.type = WIRE_FITNESS,
+                              .as.fitness.head = {true, 1, 2, 3, 4, true, 5}};
+    encode(&m, "links", 5);
+    check_golden(m.type);
+    assert_int_equal(decode(n_bytes, &out), 0);
+    assert_int_equal(out.as.fitness.head.stall_us, 2);
+    assert_int_equal(out.as.fitness.head.priority, 4);
+    assert_int_equal(out.as.fitness.head.threshold_us, 5);
+    assert_int_equal(out.as.fitness.links.size, 5);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -570,6 +604,8 @@ int main(void)
         cmocka_unit_test(test_wire_unknown_type_and_flags_are_rejected),
         cmocka_unit_test(test_wire_memory_max_round_trips),
         cmocka_unit_test(test_wire_clock_round_trips),
+        cmocka_unit_test(test_wire_handover_round_trips),
+        cmocka_unit_test(test_wire_probe_and_fitness_round_trip),
         cmocka_unit_test(test_wire_health_round_trips),
         cmocka_unit_test(test_wire_summary_round_trips),
         cmocka_unit_test(test_wire_offer_and_pulse_round_trip),

@@ -1,0 +1,242 @@
+/* The body of a report has one item for each link: u64 id of the other voter,
+ * u32 trip_us, u32 wait_ms, u8 is_large. */
+#include "node/replica/diagnosis.h"
+
+#include <string.h>
+
+#include "node/replica/state.h"
+#include "util/block.h"
+#include "util/number.h"
+
+enum {
+    LINK_BYTES = 17,
+    REPORT_INTERVAL_MS = 1000,
+    REPORT_AGE_MS_MAX = 2500,
+    /* From a peer whose probe is overdue, and which reports in each round. */
+    FRESH_AGE_MS_MAX = 500,
+    /* Divides the election timeout: 10 ms by default. A longer timeout was
+     * chosen to tolerate pauses. */
+    MARGINS_PER_TIMEOUT = 30
+};
+
+const struct diagnosis_voter *replica_diagnosis(const struct replica *r,
+                                                uint64_t id)
+{
+    static const struct diagnosis_voter unknown;
+
+    for (unsigned i = 0; i < r->diagnosis.n_voters; i++) {
+        if (r->diagnosis.voters[i].id == id) {
+            return &r->diagnosis.voters[i];
+        }
+    }
+    return &unknown;
+}
+
+/* ---- reports ---- */
+
+/* Returns whether a probe of a connected peer is overdue. */
+static bool make_report(struct replica *r, struct diagnosis_report *out)
+{
+    struct wire_fitness *f = &out->fitness;
+    bool is_overdue = false;
+
+    *f = (struct wire_fitness){.can_help = !r->voting.suspended &&
+                                           !r->install.active &&
+                                           raftlog_space(r->log) == UINT64_MAX,
+                               .work_us = probe_result_us(&r->probe.work),
+                               .stall_us = probe_result_us(&r->probe.stall),
+                               .disk_us = probe_result_us(&r->probe.disk)};
+    handover_describe(r, f);
+    out->n_links = 0;
+    for (unsigned i = 0; i < CLUSTER_MEMBERS_MAX; i++) {
+        const struct replica_peer *peer = &r->peers[i];
+
+        if (replica_is_voter(r, peer->id)) {
+            struct sickness_link link = probe_link_result(r, peer);
+
+            is_overdue |= peer->connected && link.wait_ms > 0;
+            out->ids[out->n_links] = peer->id;
+            out->links[out->n_links++] = link;
+        }
+    }
+    return is_overdue;
+}
+
+static void send_report(struct replica *r, const struct diagnosis_report *own)
+{
+    struct wire_message m = {.type = WIRE_FITNESS};
+    uint32_t size = own->n_links * LINK_BYTES;
+    void *body = block_new(size);
+    struct byte_writer w = byte_writer(body, size);
+
+    if (body == NULL) {
+        return;
+    }
+    for (unsigned i = 0; i < own->n_links; i++) {
+        byte_put_u64(&w, own->ids[i]);
+        byte_put_u32(&w, own->links[i].trip_us);
+        byte_put_u32(&w, own->links[i].wait_ms);
+        byte_put_u8(&w, own->links[i].is_large);
+    }
+    m.as.fitness.head = own->fitness;
+    for (unsigned i = 0; i < CLUSTER_MEMBERS_MAX; i++) {
+        struct wire_frame frame;
+
+        if (r->peers[i].connected && probe_includes(r, &r->peers[i])) {
+            wire_encode(&m, &frame);
+            frame.body_at = frame.body = block_ref(body);
+            frame.body_size = size;
+            outbound_send(r, r->peers[i].id, &frame);
+        }
+    }
+    block_unref(body);
+}
+
+void diagnosis_received(struct replica *r, const struct wire_message *m)
+{
+    struct replica_peer *peer = replica_find_peer(r, m->from);
+    struct bytes body = m->as.fitness.links;
+    struct byte_reader in = byte_reader(body.data, body.size);
+    struct diagnosis_report *report;
+
+    if (peer == NULL) {
+        return;
+    }
+    report = &peer->report;
+    report->heard_ms = number_max(r->probe.awake_ms, 1);
+    report->fitness = m->as.fitness.head;
+    report->n_links =
+        (unsigned)number_min(body.size / LINK_BYTES, CLUSTER_MEMBERS_MAX);
+    for (unsigned i = 0; i < report->n_links; i++) {
+        report->ids[i] = byte_get_u64(&in);
+        report->links[i].trip_us = byte_get_u32(&in);
+        report->links[i].wait_ms = byte_get_u32(&in);
+        report->links[i].is_large = byte_get_u8(&in) != 0;
+    }
+}
+
+/* NULL: the peer has sent none recently. */
+static const struct diagnosis_report *report_of(struct replica *r, uint64_t id)
+{
+    const struct replica_peer *peer = replica_find_peer(r, id);
+
+    if (peer == NULL || peer->report.heard_ms == 0) {
+        return NULL;
+    }
+    return r->probe.awake_ms <= peer->report.heard_ms +
+                                    (probe_link_result(r, peer).wait_ms > 0
+                                         ? FRESH_AGE_MS_MAX
+                                         : REPORT_AGE_MS_MAX)
+               ? &peer->report
+               : NULL;
+}
+
+/* ---- judging ---- */
+
+static void describe_voter(const struct diagnosis *d,
+                           const struct diagnosis_report *report,
+                           struct sickness_voter *out)
+{
+    out->is_known = true;
+    out->can_help = report->fitness.can_help;
+    out->work_us = report->fitness.work_us;
+    out->stall_us = report->fitness.stall_us;
+    out->disk_us = report->fitness.disk_us;
+    for (unsigned to = 0; to < d->n_voters; to++) {
+        out->links[to] = (struct sickness_link){.trip_us = SICKNESS_UNKNOWN};
+        for (unsigned i = 0; i < report->n_links; i++) {
+            if (report->ids[i] == d->voters[to].id) {
+                out->links[to] = report->links[i];
+            }
+        }
+    }
+}
+
+/* Fill `next` with the current voters, and `c` with their reports. */
+static void collect(struct replica *r, const struct diagnosis_report *own,
+                    struct diagnosis *next, struct sickness_cluster *c)
+{
+    const struct raft_configuration *conf = &r->raft.configuration;
+
+    for (unsigned i = 0; i < conf->n && next->n_voters < CLUSTER_MEMBERS_MAX;
+         i++) {
+        if (conf->servers[i].role == RAFT_VOTER) {
+            next->voters[next->n_voters++].id = conf->servers[i].id;
+        }
+    }
+    c->n_voters = next->n_voters;
+    c->margin_us = r->options.election_timeout_ms * 1000 / MARGINS_PER_TIMEOUT;
+    for (unsigned i = 0; i < next->n_voters; i++) {
+        struct diagnosis_voter *v = &next->voters[i];
+        const struct diagnosis_report *report =
+            v->id == r->options.id ? own : report_of(r, v->id);
+
+        if (report != NULL) {
+            v->is_known = true;
+            v->report = report->fitness;
+            describe_voter(next, report, &c->voters[i]);
+        }
+    }
+}
+
+static void confirm(struct replica *r, struct diagnosis_voter *v,
+                    uint64_t passed_ms)
+{
+    const struct diagnosis_voter *old = replica_diagnosis(r, v->id);
+
+    if (v->now.cause != SICKNESS_NONE && old->now.cause != SICKNESS_NONE) {
+        v->cause_ms = old->cause_ms + passed_ms;
+    }
+    if (v->now.is_slow && old->now.is_slow) {
+        v->slow_ms = old->slow_ms + passed_ms;
+    }
+    v->cause =
+        v->cause_ms >= DIAGNOSIS_CONFIRM_MS ? v->now.cause : SICKNESS_NONE;
+    if (v->id != r->options.id ||
+        (v->cause == SICKNESS_NONE) == (old->cause == SICKNESS_NONE)) {
+        return;
+    }
+    if (v->cause == SICKNESS_NONE) {
+        node_io_event(&r->io, EVENT_INFO, "node_healthy");
+        return;
+    }
+    node_io_event(&r->io, EVENT_WARN,
+                  "node_sick reason=%s commit_us=%u others_us=%u stall_us=%u "
+                  "disk_us=%u",
+                  sickness_cause_name(v->cause), v->now.commit_us,
+                  v->now.others_us, v->report.stall_us, v->report.disk_us);
+}
+
+static void judge(struct replica *r, const struct diagnosis_report *own)
+{
+    struct diagnosis *d = &r->diagnosis, next = {0};
+    struct sickness_cluster c = {0};
+
+    if (probe_deadline_ms(r) != UINT64_MAX) {
+        collect(r, own, &next, &c);
+    }
+    for (unsigned i = 0; i < next.n_voters; i++) {
+        if (next.voters[i].is_known) {
+            next.voters[i].now = sickness_judge(&c, i);
+            confirm(r, &next.voters[i], r->probe.awake_ms - d->judged_ms);
+        }
+    }
+    d->judged_ms = r->probe.awake_ms;
+    d->n_voters = next.n_voters;
+    memcpy(d->voters, next.voters, sizeof d->voters);
+}
+
+void diagnosis_update(struct replica *r)
+{
+    struct diagnosis *d = &r->diagnosis;
+    struct diagnosis_report own;
+    bool is_overdue = make_report(r, &own);
+
+    if (is_overdue || d->was_overdue ||
+        r->probe.awake_ms >= d->reported_ms + REPORT_INTERVAL_MS) {
+        d->was_overdue = is_overdue;
+        d->reported_ms = r->probe.awake_ms;
+        send_report(r, &own);
+    }
+    judge(r, &own);
+}

@@ -1,0 +1,66 @@
+/*
+ * Exchanges the results of the probes between the voters, and keeps each
+ * voter's diagnosis (sickness.h) up to date.
+ *
+ * A voter reports once a second. While one of its probes is overdue, it reports
+ * in each round, and only such fresh reports count: a leader must not give up
+ * for peers that have just failed. Reports are small and use the urgent lane,
+ * so they reach a node that loses large packets.
+ *
+ * A report is a hint; no rule of Raft depends on it. Thread: the loop.
+ */
+#ifndef NODE_REPLICA_DIAGNOSIS_H
+#define NODE_REPLICA_DIAGNOSIS_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "node/replica/sickness.h"
+#include "node/wire/wire.h"
+
+struct replica;
+
+/* A voter is sick once it has had a cause for this long. Reports are up to a
+ * second old, so a fault of all nodes first looks like one of this node. */
+enum { DIAGNOSIS_CONFIRM_MS = 2000 };
+
+/* What this node knows of one voter, which may be the node itself. */
+struct diagnosis_voter {
+    uint64_t id;
+    bool is_known; /* it has reported recently; else the rest is 0 */
+    enum sickness_cause cause; /* SICKNESS_NONE unless the voter is sick */
+    /* How long `now` has had a cause, and how long it has been slow. */
+    uint64_t cause_ms, slow_ms;
+    struct sickness now;
+    struct wire_fitness report;
+};
+
+/* The last report of a peer. */
+struct diagnosis_report {
+    uint64_t heard_ms; /* by probe.awake_ms; 0: none */
+    struct wire_fitness fitness;
+    unsigned n_links;
+    uint64_t ids[CLUSTER_MEMBERS_MAX];
+    struct sickness_link links[CLUSTER_MEMBERS_MAX];
+};
+
+struct diagnosis {
+    /* By probe.awake_ms. */
+    uint64_t judged_ms, reported_ms;
+    bool was_overdue; /* a probe, at the last report */
+    unsigned n_voters;
+    struct diagnosis_voter voters[CLUSTER_MEMBERS_MAX];
+};
+
+/* Report and judge again. Call after each round of probes. */
+void diagnosis_update(struct replica *r);
+/* Handle WIRE_FITNESS. */
+void diagnosis_received(struct replica *r, const struct wire_message *m);
+
+/* The diagnosis of a voter, borrowed until the next event of the replica. Never
+ * NULL: any other id gives one that is not known. Only voters have diagnoses,
+ * and only of voters that run release 0.7 or later. */
+const struct diagnosis_voter *replica_diagnosis(const struct replica *r,
+                                                uint64_t id);
+
+#endif
