@@ -138,8 +138,14 @@ enum {
 #define COMMAND_ERROR_FULL                                                     \
     COMMAND_ERROR_MEMORY " The request had no effect." LIMIT_MARK_MEMORY
 
+#define COMMAND_ERROR_DISPUTED                                                 \
+    "TRYAGAIN the time is unknown, because the clocks of the voters "          \
+    "disagree; start all voters, or correct the clocks"
+
 #define COMMAND_ERROR_KILLED                                                   \
     "ERR script was ended by SCRIPT KILL and had no effect"
+
+enum { COMMAND_CLOCK_TOLERANCE_MS = 500 }; /* of the cluster's time */
 
 struct command;
 struct command_env;
@@ -183,13 +189,13 @@ struct command_env {
     command_runner_cb *runner;
     void *runner_ctx;
     unsigned db; /* selected; SELECT changes it */
-    /* The replicated clock, which decides what has expired. For local commands,
-     * which do not use the store, the clock of this node. */
+    /* The replicated clock, which decides what has expired. For TIME outside
+     * the log, the cluster's time. */
     uint64_t now_ms;
     /* Reads: the clock of the leader when the read was requested; 0 if unknown.
      * Times to live count from the later of both clocks. */
     uint64_t leader_ms;
-    uint64_t latest_ms; /* that of the entry; see command_grant_ms */
+    uint64_t latest_ms; /* of a disputed time, else 0; see command_grant_ms */
     uint64_t time_us;   /* the reply to TIME; 0: now_ms */
     uint64_t shown_us;  /* out: the last reply to TIME */
     uint64_t random;    /* a new number for each call, with COMMAND_RANDOM */
@@ -252,11 +258,32 @@ static inline bool command_since(const struct command_env *env, unsigned level)
     return env->version->level >= level;
 }
 
+/* The present time. For a read, now_ms is only that of the last entry. */
+static inline uint64_t command_present_ms(const struct command_env *env)
+{
+    return env->leader_ms > env->now_ms ? env->leader_ms : env->now_ms;
+}
+
 /* The time from which a new, positive time to live counts. While the clocks
  * disagree, it is later than now_ms, so that their correction ends no key. */
 static inline uint64_t command_grant_ms(const struct command_env *env)
 {
     return env->latest_ms > env->now_ms ? env->latest_ms : env->now_ms;
+}
+
+/* The time that a command records, such as that of a delivery. While the clocks
+ * disagree, it is the latest, so that nothing seems older than it is. */
+static inline uint64_t command_record_ms(const struct command_env *env)
+{
+    return command_since(env, LEVEL_7) ? command_grant_ms(env) : env->now_ms;
+}
+
+/* Whether the clocks disagree by more than their tolerance. No reply to TIME is
+ * safe then: a program uses it both to grant leases and to end them. */
+static inline bool command_time_is_disputed(const struct command_env *env)
+{
+    return command_record_ms(env) >
+           command_present_ms(env) + COMMAND_CLOCK_TOLERANCE_MS;
 }
 
 /* The type of an item in which this entry stores a reply. */

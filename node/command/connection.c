@@ -77,16 +77,20 @@ bool command_check_wait(uint32_t argc, const struct bytes *argv,
     return check_timeout(argv[argc - 1], reply);
 }
 
-/* In whole milliseconds. */
 void command_time(struct command_env *env, uint32_t argc,
                   const struct bytes *argv, struct buffer *reply)
 {
     char text[NUMBER_TEXT_MAX];
-    uint64_t us = env->time_us != 0 ? env->time_us : env->now_ms * 1000;
+    uint64_t us =
+        env->time_us != 0 ? env->time_us : command_present_ms(env) * 1000;
     size_t size = number_format(text, (int64_t)(us / 1000000));
 
     (void)argc;
     (void)argv;
+    if (command_time_is_disputed(env)) {
+        resp_error(reply, COMMAND_ERROR_DISPUTED);
+        return;
+    }
     resp_array(reply, 2);
     resp_bulk(reply, text, size);
     size = number_format(text, (int64_t)(us % 1000000));

@@ -6,6 +6,7 @@
  * replicated clock does not advance while nothing is written. */
 #include "node/command/internal.h"
 #include "node/resp/number.h"
+#include "util/number.h"
 
 static void reply_invalid(struct buffer *reply, const char *name)
 {
@@ -226,12 +227,18 @@ void command_persist(struct command_env *env, uint32_t argc,
 
 /* ---- TTL, PTTL, EXPIRETIME, PEXPIRETIME ---- */
 
+uint64_t command_time_left_ms(const struct command_env *env, uint64_t at_ms)
+{
+    uint64_t now_ms = command_present_ms(env);
+    uint64_t from_ms = number_max(now_ms, command_record_ms(env));
+
+    return at_ms > from_ms ? at_ms - from_ms : at_ms > now_ms;
+}
+
 /* In milliseconds; -2: no such key; -1: no expiry. */
 static int64_t ttl_of(struct command_env *env, struct bytes key, bool absolute)
 {
     const struct store_item *item = command_lookup(env, key);
-    uint64_t now_ms =
-        env->leader_ms > env->now_ms ? env->leader_ms : env->now_ms;
     uint64_t at_ms;
 
     if (item == NULL) {
@@ -241,7 +248,7 @@ static int64_t ttl_of(struct command_env *env, struct bytes key, bool absolute)
     if (at_ms == 0) {
         return -1;
     }
-    return (int64_t)(absolute ? at_ms : at_ms > now_ms ? at_ms - now_ms : 0);
+    return (int64_t)(absolute ? at_ms : command_time_left_ms(env, at_ms));
 }
 
 static void reply_seconds(struct buffer *reply, int64_t ms)

@@ -379,8 +379,6 @@ void command_httl(struct command_env *env, uint32_t argc,
                   const struct bytes *argv, struct buffer *reply)
 {
     struct command_expiry e = expiry_of_name(argv[0]);
-    uint64_t now_ms =
-        env->leader_ms > env->now_ms ? env->leader_ms : env->now_ms;
     size_t start = buffer_size(reply);
     struct call call = {0};
 
@@ -392,7 +390,8 @@ void command_httl(struct command_env *env, uint32_t argc,
     resp_array(reply, call.n);
     for (uint32_t i = 0; i < call.n; i++) {
         uint64_t at_ms = collection_field_expiry(&call.hash, call.names[i]);
-        int64_t ms = (int64_t)number_excess(at_ms, e.absolute ? 0 : now_ms);
+        int64_t ms =
+            (int64_t)(e.absolute ? at_ms : command_time_left_ms(env, at_ms));
 
         if (!command_get_field(env, &call.hash, call.names[i], NULL)) {
             resp_integer(reply, NO_FIELD);

@@ -154,6 +154,9 @@ struct command_expiry {
  * was given before. */
 int command_expiry_option(struct command_expiry *e, uint32_t argc,
                           const struct bytes *argv, uint32_t i);
+/* The time to live that a reply shows. While the clocks disagree, it counts
+ * from the latest, but is at least 1 ms until the expiry. */
+uint64_t command_time_left_ms(const struct command_env *env, uint64_t at_ms);
 /* Compute the time of expiry; now_ms 0: only validate. False after writing an
  * error reply, which contains the name in lower case. */
 bool command_expiry_at(const struct command_expiry *e, uint64_t now_ms,

@@ -769,7 +769,7 @@ COMMAND(58, SWAPDB, 3, ANY, COMMAND_WRITE | COMMAND_NO_TRIAL,
 COMMAND(7, TIME, 1, ANY, COMMAND_LOCAL | COMMAND_MULTI | COMMAND_REPORTS,
         CATEGORY_FAST,
         NO_KEYS, SMALL, NOTHING, none, time, "server", "2.6.0",
-        "Read the clock of this node")
+        "Read the time of the cluster")
 COMMAND(37, TOUCH, -2, ANY, COMMAND_READ, CATEGORY_KEYSPACE | CATEGORY_FAST,
         KEYS(1, -1, 1, META, META), SMALL, NOTHING, none, exists, "generic",
         "3.2.1",

@@ -99,7 +99,7 @@ static bool open_claim(struct command_env *env, const struct bytes *argv,
                             reply)) {
         return false;
     }
-    c->delivered_ms = env->now_ms;
+    c->delivered_ms = command_record_ms(env);
     c->n_deliveries = -1;
     c->part = PART_EMPTY;
     return stream_get_consumer(&c->s, &c->group, argv[3], &c->consumer) ||
@@ -124,15 +124,16 @@ static bool parse_time(const struct command_env *env, struct bytes option,
                        struct bytes text, struct claim *c, struct buffer *reply)
 {
     bool is_idle = command_is(option, "IDLE");
+    uint64_t now_ms = command_record_ms(env);
     int64_t ms;
 
     if (!parse_number(text, is_idle ? "IDLE option" : "TIME option", &ms,
                       reply)) {
         return false;
     }
-    c->delivered_ms = ms < 0 || (uint64_t)ms > env->now_ms ? env->now_ms
-                      : is_idle ? env->now_ms - (uint64_t)ms
-                                : (uint64_t)ms;
+    c->delivered_ms = ms < 0 || (uint64_t)ms > now_ms ? now_ms
+                      : is_idle                       ? now_ms - (uint64_t)ms
+                                                      : (uint64_t)ms;
     return true;
 }
 

@@ -176,17 +176,16 @@ void stream_touch_consumer(const struct command_env *env, struct stream *s,
     if (consumer->number == 0) {
         command_notify(env, NOTIFY_STREAM, "xgroup-createconsumer", s->c.key);
     }
-    consumer->seen_ms = env->now_ms;
+    consumer->seen_ms = command_record_ms(env);
     if (gets_entries) {
-        consumer->active_ms = env->now_ms;
+        consumer->active_ms = command_record_ms(env);
     }
     stream_put_consumer(s, g, consumer);
 }
 
 int64_t stream_idle_ms(const struct command_env *env, uint64_t since_ms)
 {
-    uint64_t now_ms =
-        env->leader_ms > env->now_ms ? env->leader_ms : env->now_ms;
+    uint64_t now_ms = command_present_ms(env);
 
     return now_ms > since_ms ? (int64_t)(now_ms - since_ms) : 0;
 }

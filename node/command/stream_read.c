@@ -405,7 +405,7 @@ static void deliver_again(const struct command_env *env, struct source *from)
         seek_one(&it, from, i);
         if (stream_next_pending(&it, &p) &&
             stream_get_entry(&from->s, p.id, NULL)) {
-            p.delivered_ms = env->now_ms;
+            p.delivered_ms = command_record_ms(env);
             p.n_deliveries++;
             (void)stream_put_pending(&from->s, &from->group, &p);
         }
@@ -439,7 +439,7 @@ static void deliver_new(const struct command_env *env, struct source *from,
             (void)stream_put_pending(
                 &from->s, g,
                 &(struct stream_pending){e.id, from->consumer.number,
-                                         env->now_ms, 1});
+                                         command_record_ms(env), 1});
         }
     }
     stream_put_group(&from->s, g);

@@ -342,8 +342,9 @@ static bool choose_id(const struct command_env *env, const struct stream *s,
                            "unable to add more items");
     }
     if (a->id_form == ID_AUTOMATIC) {
-        a->id = env->now_ms > s->last_id.ms ? (struct stream_id){env->now_ms, 0}
-                                            : next;
+        uint64_t ms = command_record_ms(env);
+
+        a->id = ms > s->last_id.ms ? (struct stream_id){ms, 0} : next;
     } else if (a->id_form == ID_WITHOUT_SEQ && a->id.ms == next.ms) {
         a->id = next;
     }

@@ -20,6 +20,9 @@ enum {
 _Static_assert(AGREE_MS + ADOPT_TRIP_MS / 2 + NEAR_MS <
                    CLUSTER_TIME_TOLERANCE_MS,
                "the tolerance must cover the sum of all errors");
+_Static_assert((int)CLUSTER_TIME_TOLERANCE_MS ==
+                   (int)COMMAND_CLOCK_TOLERANCE_MS,
+               "commands must use the same tolerance");
 
 /* replica_now would not do: it stands still during an iteration of the loop,
  * and while the machine is suspended. */
@@ -132,6 +135,16 @@ uint64_t cluster_time_now(struct replica *r)
     follow_majority(r);
     ms = monotonic_ms(r) + r->time.base_ms;
     return ms > 0 ? (uint64_t)ms : 0;
+}
+
+uint64_t cluster_time_shown_us(struct replica *r)
+{
+    uint64_t from_ms = (uint64_t)wall_ms(r), ms = cluster_time_now(r);
+    uint64_t own_us = node_io_clock_us(&r->io);
+    bool is_own = ms >= from_ms && ms <= own_us / 1000;
+
+    return is_own || ms == 0 || cluster_time_checks_step(r) ? own_us
+                                                            : ms * 1000;
 }
 
 uint64_t cluster_time_latest(const struct replica *r)

@@ -54,6 +54,9 @@ struct cluster_time {
 
 /* The time in ms since 1970; 0: unknown. It can decrease. */
 uint64_t cluster_time_now(struct replica *r);
+/* The time for TIME outside the log, in microseconds. It is the clock of this
+ * node while the time is unknown, or a step of that clock is being checked. */
+uint64_t cluster_time_shown_us(struct replica *r);
 /* If the time is disputed, the latest time that may be right; otherwise 0. */
 uint64_t cluster_time_latest(const struct replica *r);
 /* The width of the disputed range; 0: there is no dispute. */

@@ -6,6 +6,7 @@
 
 #include <string.h>
 
+#include "node/replica/cluster_time.h"
 #include "node/resp/resp.h"
 #include "node/session/core.h"
 #include "node/session/errors.h"
@@ -36,6 +37,7 @@ static void make_env(struct core *s, bool uses_store, unsigned db,
     env->db = db;
     env->is_unlogged = true;
     env->leader_ms = clock_ms;
+    env->latest_ms = s->replica != NULL ? cluster_time_latest(s->replica) : 0;
 }
 
 /* Add a command's steps to the budget, and its key hits and misses to the
@@ -54,8 +56,9 @@ static void run_command(struct core *s, const struct command *command,
                         struct command_env *env, uint32_t argc,
                         const struct bytes *argv, struct buffer *reply)
 {
-    if ((command->flags & COMMAND_LOCAL) != 0) {
-        env->time_us = node_io_clock_us(&s->io);
+    if (command->code == COMMAND_CODE_TIME) {
+        env->time_us = s->replica != NULL ? cluster_time_shown_us(s->replica)
+                                          : node_io_clock_us(&s->io);
         env->now_ms = env->time_us / 1000;
     }
     if ((command->flags & COMMAND_RANDOM) != 0) {

@@ -4,7 +4,7 @@ import json
 import time
 import unittest
 
-from testbed import Cluster, Ctl, Gateway, take_programs, until
+from testbed import Cluster, Ctl, Gateway, Refusal, take_programs, until
 from wrong_clock import ClockNode
 
 CTL, PROGRAM = take_programs()
@@ -29,6 +29,7 @@ class Clock(unittest.TestCase):
             for hours in 8, -8:
                 leader.shift(hours * HOUR_S)
                 self.assertEqual(hours_ahead(leader), 0)
+                until(lambda: abs(int(leader.call('TIME')[0]) - time.time()) < HOUR_S)
                 self.assertEqual(leader.call('GET', 'lock'), 'mine')
                 offsets = {row['node_id']: round(row['clock_offset_ms'] / 1000 / HOUR_S)
                            for row in json.loads(c.ctl('status -o json'))}
@@ -47,8 +48,11 @@ class Clock(unittest.TestCase):
                 node.shift(8 * HOUR_S)
             slow.start()
             good.start()
-            self.assertEqual(hours_ahead(good), 0)
+            good.until_logged('clock_disputed')
             self.assertEqual(until(lambda: good.call('ONCE', 'token', 'INCR', 'n')), 1)
+            for node in slow, good:
+                node.until_logged('clock_disputed')
+                self.assertRaisesRegex(Refusal, '^TRYAGAIN', node.call, 'TIME')
             late.start()
             until(lambda: hours_ahead(good) == 8)
             self.assertEqual(until(lambda: good.call('ONCE', 'token', 'INCR', 'n')), 1)

@@ -4,6 +4,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "node/replica/cluster_time.h"
+
 static uint64_t no_time(void *ctx)
 {
     (void)ctx;
@@ -370,6 +372,16 @@ uint64_t leader_clock(struct leader *l)
 {
     struct replica *r = l->replica;
     return r->leader_clock_ms;
+}
+
+uint64_t cluster_time_shown_us(struct replica *r)
+{
+    return r->leader_clock_ms * 1000;
+}
+
+uint64_t cluster_time_latest(const struct replica *r)
+{
+    return r->latest_ms;
 }
 
 void replica_log_stats(struct replica *r, struct raftlog_stats *out)

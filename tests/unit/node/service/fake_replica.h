@@ -44,6 +44,7 @@ struct fake_frame {
 struct replica {
     uint64_t id, term, leader_id;
     uint64_t leader_clock_ms; /* for proposals */
+    uint64_t latest_ms;       /* of a disputed time */
     uint64_t grace_ms, memory_max;
     bool leading, over_memory, behind, listening;
     unsigned n_stalls; /* calls of replica_expect_stall */
