@@ -12,6 +12,7 @@
 
 #include <openssl/ssl.h>
 
+#include "node/net/run_clock.h"
 #include "node/net/server_log.h"
 
 enum {
@@ -98,7 +99,7 @@ static void linger(struct client *c)
     }
     caller_close(c->caller);
     c->caller = NULL;
-    c->linger_ms = uv_now(&d->loop) + LINGER_MS;
+    c->linger_ms = run_clock_loop_ms(&d->loop) + LINGER_MS;
     list_remove(&d->clients, &c->link);
     list_prepend(&d->clients, &c->link);
 }
@@ -141,7 +142,7 @@ void clients_timer(struct daemon *d)
     while (c != NULL && c->caller == NULL) {
         struct client *next = LIST_ITEM(c->link.next, struct client, link);
 
-        if (uv_now(&d->loop) >= c->linger_ms) {
+        if (run_clock_loop_ms(&d->loop) >= c->linger_ms) {
             client_close(c);
         }
         c = next;

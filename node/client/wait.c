@@ -223,7 +223,7 @@ static void wait_poll(struct operation *o)
     struct core *s = o->request->core;
     uint64_t match[CLUSTER_MEMBERS_MAX];
     uint64_t now = core_now_ms(s), again = now + WAIT_POLL_MS;
-    uint64_t commit;
+    uint64_t due_ms = core_due_ms(s, w->deadline_ms), commit;
     unsigned n;
     if (replica_is_leader(s->replica)) {
         if (replica_match(s->replica, &commit, match, &n) == 0) {
@@ -233,12 +233,12 @@ static void wait_poll(struct operation *o)
         ask_leader(s, now);
     }
     count_progress(w);
-    if (is_reached(w) || now >= w->deadline_ms || s->drained) {
+    if (is_reached(w) || now >= due_ms || s->drained) {
         answer(o);
         return;
     }
     ask_peers(w, now);
-    operation_due(o, again < w->deadline_ms ? again : w->deadline_ms);
+    operation_due(o, again < due_ms ? again : due_ms);
 }
 
 void wait_init(struct core *s)
@@ -269,7 +269,7 @@ static void wait_begin(struct request *r)
         timeout_ms = s->options.request_timeout_ms; /* avoid an endless wait */
     }
     wait_of(o)->deadline_ms =
-        timeout_ms == 0 ? UINT64_MAX : core_now_ms(s) + (uint64_t)timeout_ms;
+        timeout_ms == 0 ? UINT64_MAX : core_real_ms(s) + (uint64_t)timeout_ms;
     wait_poll(o);
 }
 

@@ -14,6 +14,7 @@
 #include "node/daemon/file_system.h"
 #include "node/daemon/memory_holder.h"
 #include "node/daemon/protection.h"
+#include "node/net/run_clock.h"
 #include "node/net/server_log.h"
 
 /* ---- loop iteration ---- */
@@ -21,7 +22,7 @@
 static void deadline_over(uv_timer_t *timer)
 {
     struct daemon *d = timer->data;
-    uint64_t now = uv_now(&d->loop);
+    uint64_t now = run_clock_loop_ms(&d->loop);
 
     d->deadline_ms = UINT64_MAX;
     if (now >= replica_deadline_ms(d->replica)) {
@@ -51,7 +52,7 @@ static void arm_deadline(struct daemon *d, bool at_once)
         return;
     }
     uv_update_time(&d->loop); /* the delay counts from it */
-    now = uv_now(&d->loop);
+    now = run_clock_loop_ms(&d->loop);
     uv_timer_start(&d->deadline, deadline_over, due > now ? due - now : 0, 0);
 }
 
@@ -238,13 +239,14 @@ static void end_waiting(struct daemon *d)
         daemon_configure(d);
     }
     if (d->phase == DAEMON_DRAINING &&
-        (service_drained(d->service) || daemon_now_ms() >= d->end_ms)) {
+        (service_drained(d->service) ||
+         run_clock_loop_ms(&d->loop) >= d->end_ms)) {
         d->phase = DAEMON_ENDING;
     }
     if (d->phase == DAEMON_ENDING &&
         ((server_finish(d->server) && service_pending(d->service) == 0 &&
           !waits_for_snapshot(d)) ||
-         daemon_now_ms() >= d->end_ms)) {
+         run_clock_loop_ms(&d->loop) >= d->end_ms)) {
         server_log_event(EVENT_INFO, "node_stopping unanswered=%llu",
                          (unsigned long long)service_pending(d->service));
         close_handles(d);
@@ -261,7 +263,7 @@ static void begin_drain(struct daemon *d, int signal_number)
 {
     server_log_event(EVENT_INFO, "node_draining signal=%d", signal_number);
     d->phase = DAEMON_DRAINING;
-    d->end_ms = daemon_now_ms() + d->config->drain_timeout_ms;
+    d->end_ms = run_clock_loop_ms(&d->loop) + d->config->drain_timeout_ms;
     server_stop_accepting(d->server);
     daemon_peers_send_health(d);
     replica_drain(d->replica, 0);
@@ -565,6 +567,7 @@ static int start(struct daemon *d, struct config *config, struct err_info *info)
     if (rc != 0) {
         return rc;
     }
+    run_clock_start(daemon_now_ms());
     uv_prepare_start(&d->prepare, flush);
     uv_timer_start(&d->tick, tick, DAEMON_TICK_MS, DAEMON_TICK_MS);
     uv_signal_start(&d->signals[0], signalled, SIGTERM);

@@ -65,8 +65,7 @@ unsigned service_level(const struct service *service)
 
 void service_note_running(struct service *service)
 {
-    freeze_note_running(&service->core.clients->freeze,
-                        core_now_ms(&service->core));
+    freeze_note_running(&service->core.clients->freeze, &service->core.io);
 }
 
 void service_expect_input(struct service *service, size_t size)
@@ -449,9 +448,7 @@ void service_timer(struct service *service)
     busy_timer(s);
     request_expire_due(s);
     features_timer(s);
-    if (now >= s->operations.due_ms) {
-        operations_poll(s, false);
-    }
+    operations_timer(s);
     if (core_take_retry(s, now)) {
         request_retry_all(s);
         reply_turn_retry(s);

@@ -163,6 +163,28 @@ static void leave_to_gateway(struct core *s, uint64_t id)
     request_error(request, "UNKNOWN the link of the gateway has ended");
 }
 
+/* Whether pauses of this process have taken half of the lifetime of a token.
+ * The client may have repeated the write elsewhere, so it could run twice. */
+static bool may_outlive_token(const struct request *r)
+{
+    return r->trial != NULL && r->trial->token.size > 0 &&
+           node_io_paused_ms(&r->core->io) - r->paused_ms >
+               r->trial->keep_ms / 2;
+}
+
+static void give_up_token(struct core *s, uint64_t id)
+{
+    struct request *request = forward_slot(s, id)->request;
+    (void)forward_remove(s, id);
+    request_set_expired(request);
+    s->stats.n_unknown++;
+    if (request->session != NULL) {
+        session_refuse_reads_before(request);
+    }
+    request_error(request, "UNKNOWN this node was frozen, so the ONCE token "
+                           "of the request may have expired");
+}
+
 void forward_dispatch(struct core *s)
 {
     bool leading, more = true;
@@ -199,6 +221,8 @@ void forward_dispatch(struct core *s)
             forward_withdraw(s, s->forward.next_id);
         } else if (follows_gap(w)) {
             leave_to_gateway(s, s->forward.next_id);
+        } else if (may_outlive_token(w->request)) {
+            give_up_token(s, s->forward.next_id);
         } else {
             more = leading ? propose_next(s) : forward_next(s);
         }

@@ -97,3 +97,14 @@ void operations_poll(struct core *s, bool all)
         }
     }
 }
+
+void operations_timer(struct core *s)
+{
+    uint64_t paused_ms = node_io_paused_ms(&s->io);
+    bool has_paused = paused_ms != s->operations.paused_ms;
+
+    s->operations.paused_ms = paused_ms;
+    if (has_paused || core_now_ms(s) >= s->operations.due_ms) {
+        operations_poll(s, has_paused);
+    }
+}

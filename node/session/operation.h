@@ -28,7 +28,8 @@ struct operation {
 
 struct operation_list {
     struct list all;
-    uint64_t due_ms; /* earliest due_ms of all operations */
+    uint64_t due_ms;    /* earliest due_ms of all operations */
+    uint64_t paused_ms; /* node_io_paused_ms at the last operations_timer */
 };
 
 void operation_init(struct core *s);
@@ -52,5 +53,7 @@ struct operation *operation_find(const struct core *s,
 uint64_t operations_count(const struct core *s);
 /* Poll all operations, or only those that are due. */
 void operations_poll(struct core *s, bool all);
+/* Poll the operations that are due; after a pause of this process, all. */
+void operations_timer(struct core *s);
 
 #endif

@@ -230,6 +230,7 @@ void request_set_trial(struct request *r, struct proposal_trial *trial)
 {
     r->trial = trial;
     if (trial != NULL) {
+        r->paused_ms = node_io_paused_ms(&r->core->io);
         request_count(r, sizeof *trial + trial->user.size + trial->token.size);
     }
 }
@@ -500,7 +501,7 @@ void request_expire(struct request *r)
                           "STALE no leader has confirmed for %" PRIu64
                           " ms what this node has, and none did within %u ms; "
                           "ask another node, or raise --stale-read-max-ms",
-                          core_now_ms(s) - s->requests.fresh_ms, ms);
+                          core_real_ms(s) - s->requests.fresh_ms, ms);
         } else {
             request_error(r,
                           "STALE no leader could confirm within %u ms what "

@@ -106,6 +106,7 @@ struct request {
     /* Owned. Set for a script or a write with ONCE, which the leader runs
      * before it logs the effects; else NULL. */
     struct proposal_trial *trial;
+    uint64_t paused_ms; /* with trial: node_io_paused_ms at the arrival */
     /* What the request waits for in the state REQUEST_OPERATING; else NULL. */
     struct operation *operation;
     uint64_t arrived_ms; /* when the request arrived; 0 if it never times out */

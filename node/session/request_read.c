@@ -53,7 +53,7 @@ static void read_confirmed(void *ctx, int status, uint64_t clock_ms)
 void request_ask(struct request *r)
 {
     struct core *s = r->core;
-    r->asked_ms = core_now_ms(s);
+    r->asked_ms = core_real_ms(s);
     if (s->refusal[0] == '\0' &&
         (s->requests.n_orphan_logins < REQUEST_ORPHAN_LOGINS_MAX ||
          !request_is_login(r)) &&
@@ -72,7 +72,8 @@ static bool may_be_stale(const struct request *r)
 {
     const struct core *s = r->core;
     return r->readonly && s->requests.fresh && !replica_is_leader(s->replica) &&
-           core_now_ms(s) - s->requests.fresh_ms < s->options.stale_read_max_ms;
+           core_real_ms(s) - s->requests.fresh_ms <
+               s->options.stale_read_max_ms;
 }
 
 void session_start_read(struct request *r)

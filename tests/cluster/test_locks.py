@@ -8,7 +8,7 @@ import unittest
 from pathlib import Path
 
 from testbed import Cluster, Connection, Ctl, Gateway, Refusal, take_programs, until
-from wrong_clock import ClockNode
+from wrong_clock import ClockGateway, ClockNode
 
 CTL, PROGRAM = take_programs()
 HOUR_S = 3600
@@ -85,6 +85,38 @@ class Locks(unittest.TestCase):
                 left_s = client.call('EXPIRETIME', 'lock') - time.time()
                 self.assertEqual(round(left_s / HOUR_S), 9)
 
+    def test_sleep_on_the_monotonic_clock_fails_no_request(self):
+        with Cluster(CTL, PROGRAM, 3, '--election-timeout-ms', '5s', '--request-timeout-ms', '50s',
+                     '--client-idle-timeout-ms', '50s', kind=ClockNode) as c:
+            gateway, leader = ClockGateway(start(c)), c.leader()
+            servers, followers = (gateway, leader), [n for n in c.nodes if n is not leader]
+            writers, idlers, listeners, workers = (
+                [c.enter_context(Connection(s.port)) for s in servers] for _ in range(4))
+            for listener, worker in zip(listeners, workers):
+                listener.call('SUBSCRIBE', 'news')
+                worker.send(['BLPOP', 'jobs', HOUR_S])
+            gateway.call('SET', 'old', 1, 'EX', HOUR_S)
+            until(lambda: leader.info()['blocked_clients'] == '2')
+            for node in followers:
+                node.freeze()
+            for writer in writers:
+                before = leader.info()['raft_last_index']
+                writer.send(['INCR', 'n'])
+                until(lambda: leader.info()['raft_last_index'] != before)
+            for server in servers:
+                server.freeze()
+            for server in *servers, *followers:
+                server.shift(8 * HOUR_S, stopped=True)
+            leader.resume()
+            self.assertIsNone(workers[1].receive())  # so its timers have run
+            for server in gateway, *followers:
+                server.resume()
+            self.assertEqual([writer.receive() for writer in writers], [1, 2])
+            self.assertIsNone(workers[0].receive())
+            self.assertEqual([idler.call('GET', 'old') for idler in idlers], [None, None])
+            gateway.call('PUBLISH', 'news', 'awake')
+            self.assertEqual([listener.receive()[-1] for listener in listeners], ['awake'] * 2)
+
     def test_read_of_an_expired_lock_names_the_full_disk(self):
         if subprocess.run(['unshare', '-rm', 'true']).returncode != 0:
             self.skipTest('cannot mount a tmpfs')
@@ -131,10 +163,13 @@ class Locks(unittest.TestCase):
             replies = pipeline(gateway, *map(str.split, writes))
             self.assertEqual([r for r in replies if isinstance(r, Refusal)], [])
             self.assertEqual(gateway.call('EXISTS', 'y', 'z'), 0)
+            script = 'EVAL', "redis.call('incr', 'x') return redis.pcall('time')", 0
+            for request in script, ('ONCE', 'token', *script):
+                self.assertRaisesRegex(Refusal, '^TRYAGAIN', gateway.call, *request)
             ctl = Ctl(CTL, '--timeout', 1, at=[good])  # it waits that long for the third node
             until(lambda: 'no majority agrees' in ctl.run('doctor', code=None).stdout)
             late.start()
-            until(lambda: int(gateway.call(*TIME)[0]) > time.time() + 47 * HOUR_S)
+            self.assertGreater(int(until(lambda: gateway.call(*TIME))[0]), time.time() + 47 * HOUR_S)
             self.assertEqual(sorted(gateway.call('KEYS', '*')), [*'abcdefghi'])
             self.assertLess(gateway.call('TTL', 'a'), 610)
             slow.until_logged('clock_wrong')

@@ -1,8 +1,10 @@
 /* For LD_PRELOAD: shifts the wall clock of one process. The variable
  * WRONG_CLOCK names a symbolic link, whose target is the offset in seconds.
- * If a word follows the offset, CLOCK_BOOTTIME moves too, as in a suspend. */
+ * If " asleep" follows the offset, CLOCK_BOOTTIME moves too, as in a suspend.
+ * With " stopped", all of these clocks move, and the monotonic ones. */
 #include <errno.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/syscall.h>
 #include <sys/time.h>
 #include <time.h>
@@ -14,12 +16,16 @@ int clock_gettime(clockid_t clock_id, struct timespec *tp)
     const char *link = getenv("WRONG_CLOCK");
     char text[32] = "", *word;
 
-    if ((clock_id == CLOCK_REALTIME || clock_id == CLOCK_REALTIME_COARSE ||
-         clock_id == CLOCK_BOOTTIME) &&
-        link != NULL && readlink(link, text, sizeof text - 1) > 0) {
+    if (link != NULL && readlink(link, text, sizeof text - 1) > 0) {
         long seconds = strtol(text, &word, 10);
 
-        tp->tv_sec += clock_id != CLOCK_BOOTTIME || *word != '\0' ? seconds : 0;
+        if (clock_id == CLOCK_REALTIME || clock_id == CLOCK_REALTIME_COARSE ||
+            (clock_id == CLOCK_BOOTTIME && *word != '\0') ||
+            ((clock_id == CLOCK_MONOTONIC ||
+              clock_id == CLOCK_MONOTONIC_COARSE) &&
+             strcmp(word, " stopped") == 0)) {
+            tp->tv_sec += seconds;
+        }
     }
     errno = saved;
     return rv;

@@ -3,7 +3,7 @@ import os
 import subprocess
 from pathlib import Path
 
-from testbed import Node
+from testbed import Gateway, Node
 
 
 class ClockNode(Node):
@@ -17,8 +17,15 @@ class ClockNode(Node):
             **os.environ, 'LD_PRELOAD': library, 'ASAN_OPTIONS': asan,
             'WRONG_CLOCK': self.dir.with_suffix('.clock')})
 
-    def shift(self, seconds, asleep=False):
-        """Set the clock this far ahead of the true time; `asleep`: as a suspend does."""
+    def shift(self, seconds, asleep=False, stopped=False):
+        """Set the clock this far ahead of the true time.
+
+        asleep: as a suspend does. stopped: the monotonic clock too.
+        """
         link = self.dir.with_suffix('.next')
-        link.symlink_to(f'{seconds} asleep' if asleep else str(seconds))
+        link.symlink_to(str(seconds) + (' stopped' if stopped else ' asleep' if asleep else ''))
         link.replace(self.dir.with_suffix('.clock'))
+
+
+class ClockGateway(Gateway, ClockNode):
+    pass

@@ -124,6 +124,7 @@ struct sim_node {
     bool paused;
     bool busy;             /* it works or starves until SIM_NODE_READY */
     uint64_t processor_us; /* that it has worked */
+    uint64_t paused_at_us, skipped_ms; /* see sim_node_skipped_ms */
     uint64_t written_seen; /* bytes of its log that were charged */
     uint64_t step_at_us;   /* its paused entry continues no earlier */
     bool was_in_entry;     /* after its last event */
@@ -219,6 +220,7 @@ void sim_node_receive(struct sim_node *n, unsigned from, void *block,
                       size_t size);
 void sim_node_peer(struct sim_node *n, unsigned peer, bool connected);
 uint64_t sim_node_now_ms(const struct sim_node *n);
+uint64_t sim_node_skipped_ms(const struct sim_node *n);
 uint64_t sim_true_ms(const struct sim *sim);
 uint64_t sim_node_wall_ms(const struct sim_node *n);
 

@@ -43,6 +43,7 @@
     X(link_break) \
     X(pause) \
     X(pause_leader) \
+    X(pause_skipped) \
     X(node_busy) \
     X(node_starved) \
     X(packet_too_large) \

@@ -18,9 +18,21 @@ static uint64_t local_us(const struct sim_node *n, uint64_t us)
     return us + (uint64_t)((int64_t)(us / 1000) * n->drift_ppm / 1000);
 }
 
+/* Like node/net/run_clock.h, the clock skips long pauses. It still counts their
+ * beginning, because the checks read it before the length is known. */
+uint64_t sim_node_skipped_ms(const struct sim_node *n)
+{
+    enum { COUNTED_MS = 1500 };
+    uint64_t ms = local_us(n, n->sim->clock.now_us) / 1000 -
+                  local_us(n, n->paused_at_us) / 1000;
+
+    return n->skipped_ms + (n->paused && ms > COUNTED_MS ? ms - COUNTED_MS : 0);
+}
+
 uint64_t sim_node_now_ms(const struct sim_node *n)
 {
-    return n->monotonic_base + local_us(n, n->sim->clock.now_us) / 1000;
+    return n->monotonic_base + local_us(n, n->sim->clock.now_us) / 1000 -
+           sim_node_skipped_ms(n);
 }
 
 /* ---- struct node_io ---- */
@@ -38,14 +50,19 @@ static uint64_t io_now_us(void *ctx)
         n->work_us += 999;
     }
     return n->monotonic_base * 1000 + local_us(n, n->sim->clock.now_us) +
-           n->n_clock_reads++;
+           n->n_clock_reads++ - sim_node_skipped_ms(n) * 1000;
+}
+
+static uint64_t io_paused_ms(void *ctx)
+{
+    return sim_node_skipped_ms(ctx);
 }
 
 static uint64_t io_boot_us(void *ctx)
 {
     struct sim_node *n = ctx;
 
-    return io_now_us(n) + n->sim->slept_ms * 1000;
+    return io_now_us(n) + (n->sim->slept_ms + sim_node_skipped_ms(n)) * 1000;
 }
 
 /* With snapshot_work_us, applying seems slow: 1 ms for each reading. */
@@ -236,6 +253,7 @@ void sim_node_make_io(struct sim_node *n, struct node_io *io)
         .now_us = io_now_us,
         .coarse_us = io_coarse_us,
         .boot_us = io_boot_us,
+        .paused_ms = io_paused_ms,
     };
 }
 

@@ -68,6 +68,11 @@ void sim_node_pause(struct sim_node *n, bool paused)
     }
     sim_trace(n->sim, "n%u %s", n->id, paused ? "paused" : "resumed");
     n->at_risk.was_paused = true;
+    if (sim_node_skipped_ms(n) > n->skipped_ms) {
+        n->skipped_ms = sim_node_skipped_ms(n);
+        COVER(pause_skipped);
+    }
+    n->paused_at_us = n->sim->clock.now_us;
     n->paused = paused;
     if (paused) {
         sim_net_pause(&n->sim->net, n->id, true);
