@@ -139,6 +139,11 @@ static bool import_push(struct import *im)
     if (record.parcel != NULL) {
         rc = upload_next(&im->upload, &im->record, &record);
     }
+    if (rc == UPLOAD_DONE) {
+        im->has_record = false;
+        im->transfer.progress.n_items = ++im->transfer.n_records;
+        return true;
+    }
     if (rc == 0 && window_push(&im->window, &record, import_line(im),
                                im->redis != NULL ? import_line(im)
                                                  : im->reader.offset) != 0) {

@@ -11,7 +11,7 @@
 
 #define SUFFIX ":concordctl-import"
 enum { SUFFIX_MAX = 40, KEEP_MS = 10 * 60 * 1000, CLEAN_MS = 2000 };
-enum { ATTEMPTS_MAX = 20, SHARED_ATTEMPTS_MAX = 2 };
+enum { ATTEMPTS_MAX = 20 };
 
 /* Append a command; its arguments are of the type struct bytes. */
 #define ADD(u, name, ...)                                                      \
@@ -38,31 +38,99 @@ static void add_time(struct upload *u, const char *name, struct bytes key,
     ADD(u, name, key, bytes_of(time));
 }
 
-/* Name the temporary key; tag 0: none. The name starts with the real key, so
- * that an access rule for a prefix covers both. */
-static void set_name(struct upload *u, const struct parcel *p, uint64_t tag)
+/* Name a temporary key; tag 0: none. The name starts with the real key, so that
+ * an access rule for a prefix covers both. */
+static void set_name(struct buffer *name, const struct parcel *p, uint64_t tag)
 {
     struct bytes key = parcel_key(p);
 
-    buffer_clear(&u->temporary);
-    buffer_append(&u->temporary, key.data,
+    buffer_clear(name);
+    buffer_append(name, key.data,
                   number_min(key.size, STORE_KEY_MAX - SUFFIX_MAX));
-    buffer_printf(&u->temporary, tag != 0 ? SUFFIX "-%" PRIx64 : SUFFIX, tag);
-    u->is_shared = tag == p->sum;
+    buffer_printf(name, tag != 0 ? SUFFIX "-%" PRIx64 : SUFFIX, tag);
 }
 
-/* Rename the temporary key to a name that no other import uses. */
-static void make_private(struct upload *u, const struct parcel *p)
+static int64_t deadline_in(int64_t a_ms, int64_t b_ms)
 {
-    struct buffer shared = u->temporary;
+    return clock_now_ms() + (a_ms < b_ms ? a_ms : b_ms);
+}
 
-    u->temporary = (struct buffer){0};
-    set_name(u, p, transfer_random());
-    ADD(u, "RENAME", buffer_bytes(&shared), buffer_bytes(&u->temporary));
-    if (p->commands.has_expiry) {
-        ADD(u, "HDEL", buffer_bytes(&u->temporary), buffer_bytes(&shared));
+/* Send a command that only cleans up, so a failure is harmless. Returns its
+ * reply, which the caller frees, or NULL. */
+static redisReply *try_call(struct upload *u, struct request command)
+{
+    struct transfer *t = u->transfer;
+    struct err_info ignored = {0, ""};
+    redisReply *reply = NULL;
+
+    (void)client_call(&t->client, CLIENT_READ, &command,
+                      deadline_in(t->timeout_ms / 4, CLEAN_MS), &reply,
+                      &ignored);
+    return reply;
+}
+
+static bool try_delete(struct upload *u, const struct buffer *key)
+{
+    const char *args[] = {"DEL", (const char *)buffer_data(key)};
+    size_t sizes[] = {strlen(args[0]), buffer_size(key)};
+    redisReply *reply =
+        key->failed ? NULL : try_call(u, (struct request){2, args, sizes});
+    bool is_deleted = reply != NULL;
+
+    freeReplyObject(reply);
+    return is_deleted;
+}
+
+/* Store the tag in the note, and delete the key of the tag that it had. */
+static void replace_earlier(struct upload *u, const struct parcel *p,
+                            uint64_t tag)
+{
+    char text[NUMBER_TEXT_MAX], keep[NUMBER_TEXT_MAX];
+    const char *args[] = {"SET", NULL, text, "PX", keep, "GET"};
+    size_t sizes[sizeof args / sizeof *args];
+    int n = sizeof args / sizeof *args;
+    struct buffer earlier = {0};
+
+    /* Release 0.6 builds the collection under the plain checksum. */
+    set_name(&u->note, p, ~p->sum);
+    (void)number_format(text, (int64_t)tag);
+    (void)number_format(keep, u->transfer->timeout_ms + KEEP_MS);
+    args[1] = (const char *)buffer_data(&u->note);
+    for (int i = 0; i < n; i++) {
+        sizes[i] = i == 1 ? buffer_size(&u->note) : strlen(args[i]);
     }
-    buffer_close(&shared);
+    redisReply *reply =
+        u->note.failed ? NULL : try_call(u, (struct request){n, args, sizes});
+    u->has_note = reply != NULL;
+    if (reply != NULL && reply->type == REDIS_REPLY_STRING) {
+        set_name(&earlier, p, strtoull(reply->str, NULL, 10));
+        (void)try_delete(u, &earlier);
+    }
+    buffer_close(&earlier);
+    freeReplyObject(reply);
+}
+
+static void begin(struct upload *u, const struct parcel *p)
+{
+    uint64_t tag = transfer_random();
+
+    set_name(&u->temporary, p, tag);
+    u->guard = UPLOAD_OWN_NAME;
+    u->is_active = u->is_first = true;
+    u->has_note = false;
+    u->n_attempts = 0;
+    /* The length of a stream would not show that its key was deleted. */
+    if (!u->is_staged && p->kind != RDB_STREAM) {
+        replace_earlier(u, p, tag);
+    }
+}
+
+/* After a refusal, start again in the way that needs fewer rights. */
+static void lower_guard(struct upload *u, const struct parcel *p)
+{
+    set_name(&u->temporary, p, 0);
+    u->is_first = true;
+    u->guard = u->guard == UPLOAD_OWN_NAME ? UPLOAD_MARK : UPLOAD_COUNT_ONLY;
 }
 
 static void add_ending(struct upload *u, const struct record *collection,
@@ -70,6 +138,9 @@ static void add_ending(struct upload *u, const struct record *collection,
 {
     struct bytes target = u->is_staged ? key : parcel_key(collection->parcel);
 
+    if (u->is_active && u->has_note) {
+        ADD(u, "DEL", buffer_bytes(&u->note));
+    }
     if (u->is_active) {
         ADD(u, "RENAME", key, target);
     }
@@ -83,24 +154,49 @@ static void add_ending(struct upload *u, const struct record *collection,
     }
 }
 
-int upload_next(struct upload *u, const struct record *collection,
-                struct record *out)
+static void add_count(struct upload *u, const struct parcel *p, bool is_before)
 {
     static const char *const counts[] = {[RDB_HASH] = "HLEN",
                                          [RDB_LIST] = "LLEN",
                                          [RDB_SET] = "SCARD",
                                          [RDB_ZSET] = "ZCARD",
                                          [RDB_STREAM] = "XLEN"};
+    struct bytes key = buffer_bytes(&u->temporary);
+
+    if (!p->commands.has_expiry) {
+        ADD(u, counts[p->kind], key);
+    } else if (is_before) {
+        ADD(u, "HGET", key, key);
+    } else {
+        ADD(u, "HINCRBY", key, key, bytes_of("1"));
+    }
+}
+
+/* End a piece before the last. upload_take_reply reads its last replies. */
+static void add_renewal(struct upload *u, const struct parcel *p)
+{
+    struct bytes key = buffer_bytes(&u->temporary);
+    int64_t keep_ms = u->transfer->timeout_ms + KEEP_MS;
+
+    if (u->has_note) {
+        add_time(u, "PEXPIRE", buffer_bytes(&u->note), keep_ms);
+    }
+    add_count(u, p, false);
+    if (u->guard == UPLOAD_MARK) {
+        add_time(u, "PEXPIRE", key,
+                 keep_ms + (int64_t)(transfer_random() % KEEP_MS));
+        ADD(u, "PEXPIRETIME", key);
+    } else {
+        add_time(u, "PEXPIRE", key, keep_ms);
+    }
+}
+
+static int build(struct upload *u, const struct record *collection,
+                 struct record *out)
+{
     struct err_info *info = &u->transfer->info;
     struct parcel *p = collection->parcel;
 
-    if ((upload_has_pieces(collection) || u->is_staged) && !u->is_active) {
-        /* The length of a stream does not show which pieces it has. */
-        bool is_private = u->is_staged || p->kind == RDB_STREAM;
-        set_name(u, p, is_private ? transfer_random() : p->sum);
-        u->is_active = u->is_first = true;
-        u->n_attempts = 0;
-    }
     if (u->is_active && u->is_first && ++u->n_attempts > ATTEMPTS_MAX) {
         return err_set(info, ERR_AGAIN,
                        "a large collection was started %d times; the cluster "
@@ -109,39 +205,29 @@ int upload_next(struct upload *u, const struct record *collection,
     }
     struct bytes key =
         u->is_active ? buffer_bytes(&u->temporary) : parcel_key(p);
-    bool counts_pieces = u->is_active && p->commands.has_expiry;
     buffer_truncate(&u->text, 0);
     u->n_commands = 0;
     add(u, "MULTI", NULL, 0);
     if (!u->is_active || u->is_first) {
         parcel_rewind(p);
         ADD(u, "DEL", key);
-    } else if (counts_pieces) {
-        ADD(u, "HGET", key, key);
     } else {
-        ADD(u, counts[p->kind], key);
+        add_count(u, p, true);
     }
     *out = (struct record){.key_size = key.size};
     size_t key_start = buffer_size(&u->text) - 2 - key.size;
+    if (u->is_active && u->guard == UPLOAD_MARK) {
+        ADD(u, "PEXPIRETIME", key);
+    }
     int n = parcel_take(p, key, &u->text, info);
     if (n < 0) {
         return n;
     }
-    u->is_last = !u->is_active || (n == 0 && !u->is_shared);
-    /* Two imports of the same data would keep restarting each other. */
-    if (u->is_shared && (n == 0 || u->n_attempts > SHARED_ATTEMPTS_MAX)) {
-        make_private(u, p);
-        key = buffer_bytes(&u->temporary);
-    }
-    if (!u->is_last) {
-        if (counts_pieces) {
-            ADD(u, "HINCRBY", key, key, bytes_of("1"));
-        } else {
-            ADD(u, counts[p->kind], key);
-        }
-        add_time(u, "PEXPIRE", key, u->transfer->timeout_ms + KEEP_MS);
-    } else {
+    u->is_last = !u->is_active || n == 0;
+    if (u->is_last) {
         add_ending(u, collection, key);
+    } else {
+        add_renewal(u, p);
     }
     add(u, "EXEC", NULL, 0);
     if (u->text.failed || u->temporary.failed) {
@@ -155,6 +241,55 @@ int upload_next(struct upload *u, const struct record *collection,
     return 0;
 }
 
+/* Send the last piece so that it runs only while the key has this upload's
+ * mark. The caller of upload_next cannot do that: it repeats a piece on a new
+ * connection, which watches nothing. False: the upload must start again. */
+static bool send_watched(struct upload *u, const struct record *collection)
+{
+    struct transfer *t = u->transfer;
+    int64_t deadline_ms = deadline_in(t->timeout_ms, CLIENT_READ_TRY_MS);
+    struct upload check = {.n_commands = 0};
+    struct err_info ignored = {0, ""};
+    redisReply *reply = NULL;
+
+    ADD(&check, "WATCH", buffer_bytes(&u->temporary));
+    ADD(&check, "PEXPIRETIME", buffer_bytes(&u->temporary));
+    if (!check.text.failed && conn_is_open(&t->client.conn) &&
+        conn_call_all(&t->client.conn, buffer_bytes(&check.text),
+                      check.n_commands, deadline_ms, &reply, &ignored) == 0 &&
+        reply->type == REDIS_REPLY_INTEGER && reply->integer == u->mark) {
+        freeReplyObject(reply);
+        (void)conn_call_all(&t->client.conn, buffer_bytes(&u->text),
+                            u->n_commands, deadline_ms, &reply, &ignored);
+    }
+    bool is_done = reply != NULL && reply->type == REDIS_REPLY_ARRAY &&
+                   upload_take_reply(u, reply);
+    if (reply != NULL && client_classify(reply) == REPLY_REFUSED) {
+        lower_guard(u, collection->parcel);
+    }
+    if (!is_done) {
+        u->is_first = true;
+        conn_close(&t->client.conn);
+    }
+    freeReplyObject(reply);
+    buffer_close(&check.text);
+    return is_done;
+}
+
+int upload_next(struct upload *u, const struct record *collection,
+                struct record *out)
+{
+    if ((upload_has_pieces(collection) || u->is_staged) && !u->is_active) {
+        begin(u, collection->parcel);
+    }
+    int rc = build(u, collection, out);
+    if (rc == 0 && u->is_active && u->is_last && u->guard == UPLOAD_MARK) {
+        return send_watched(u, collection) ? UPLOAD_DONE
+                                           : build(u, collection, out);
+    }
+    return rc;
+}
+
 /* The number in a reply; -1 if it has none. */
 static long long count_of(const redisReply *reply)
 {
@@ -165,50 +300,52 @@ static long long count_of(const redisReply *reply)
 
 bool upload_take_reply(struct upload *u, const redisReply *reply)
 {
+    bool has_mark = u->guard == UPLOAD_MARK;
+    size_t n = reply->elements, n_ending = has_mark ? 3 : 2;
     bool is_disturbed =
-        u->is_doubtful || reply->elements < 2 ||
-        (!u->is_first && count_of(reply->element[0]) != u->n_elements);
+        u->is_doubtful || n < n_ending ||
+        (!u->is_first &&
+         (count_of(reply->element[0]) != u->n_elements ||
+          (has_mark && count_of(reply->element[1]) != u->mark)));
 
     u->is_first = is_disturbed;
     if (!is_disturbed) {
-        u->n_elements = reply->element[reply->elements - 2]->integer;
+        u->n_elements = reply->element[n - n_ending]->integer;
+        u->mark = reply->element[n - 1]->integer;
         u->is_active = !u->is_last;
     }
     return !is_disturbed;
 }
 
-/* The rights of a user may name exactly the temporary key without a tag. */
 bool upload_take_refusal(struct upload *u, const struct record *collection,
                          const redisReply *reply)
 {
-    if (!u->is_active || !u->is_first || u->n_attempts > 1 ||
-        strstr(reply->str, "NOPERM ") == NULL) {
+    /* A Redis before 7.0 does not know PEXPIRETIME. */
+    if (!u->is_active || !u->is_first || u->guard == UPLOAD_COUNT_ONLY ||
+        (strstr(reply->str, "NOPERM ") == NULL &&
+         strstr(reply->str, "unknown command") == NULL)) {
         return false;
     }
-    set_name(u, collection->parcel, 0);
+    lower_guard(u, collection->parcel);
     return true;
 }
 
 static void abandon(struct upload *u)
 {
     struct transfer *t = u->transfer;
-    const char *args[] = {"DEL", (const char *)buffer_data(&u->temporary)};
-    size_t sizes[] = {strlen(args[0]), buffer_size(&u->temporary)};
-    struct err_info ignored = {0, ""};
-    redisReply *reply = NULL;
     char shown[120];
 
     client_disconnect(&t->client);
     (void)clock_take_interrupt();
-    if (client_call(&t->client, CLIENT_READ, &(struct request){2, args, sizes},
-                    clock_now_ms() + CLEAN_MS, &reply,
-                    &ignored) != EXIT_CODE_OK) {
-        progress_note(&t->progress,
-                      "%s: the temporary key '%s' may exist until it expires",
-                      t->name,
-                      err_escape(shown, sizeof(shown), args[1], sizes[1]));
+    if (!try_delete(u, &u->temporary)) {
+        progress_note(
+            &t->progress,
+            "%s: the temporary key '%s' may exist until it expires", t->name,
+            err_escape(shown, sizeof(shown), buffer_data(&u->temporary),
+                       buffer_size(&u->temporary)));
+    } else if (u->has_note) {
+        (void)try_delete(u, &u->note);
     }
-    freeReplyObject(reply);
 }
 
 void upload_close(struct upload *u)
@@ -218,4 +355,5 @@ void upload_close(struct upload *u)
     }
     buffer_close(&u->text);
     buffer_close(&u->temporary);
+    buffer_close(&u->note);
 }

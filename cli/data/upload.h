@@ -10,11 +10,15 @@
  * piece may have run twice. A hash whose fields expire can shrink at any time,
  * so it counts its pieces instead, in a field with the temporary key's name.
  *
- * Each piece renews the expiry time of the temporary key. Its name has the
- * checksum of the collection, so different data never mix, and a repeated
- * import deletes the key of a killed one. Another import of the same data can
- * restart that key at any time, so the last count is checked under a random
- * name, before the real key is replaced. */
+ * The temporary key has a random tag in its name, so it has one writer. Each
+ * piece renews its expiry time. A string, the note, holds the tag under a name
+ * with the checksum of the collection. So a repeated import finds and deletes
+ * the key of a killed one; if that one still runs, it starts again.
+ *
+ * The rights of a user may allow only the name without a tag, which all imports
+ * share. Each piece then sets a random expiry time as its mark, and the upload
+ * starts again if it finds another. WATCH covers the time between the last
+ * check and the RENAME. */
 #ifndef CLI_DATA_UPLOAD_H
 #define CLI_DATA_UPLOAD_H
 
@@ -24,19 +28,29 @@
 #include "cli/data/record.h"
 #include "cli/data/transfer.h"
 
+/* What keeps other imports from the temporary key. */
+enum upload_guard {
+    UPLOAD_OWN_NAME,
+    UPLOAD_MARK,
+    UPLOAD_COUNT_ONLY /* the user may not call WATCH or PEXPIRETIME either */
+};
+
+enum { UPLOAD_DONE = 1 };
+
 /* The caller zeroes this struct, and sets the first two fields. */
 struct upload {
     struct transfer *transfer; /* retained; gets the cause of a failure */
     bool is_staged; /* leave the collection in `temporary`, for the caller */
-    bool is_shared; /* `temporary` has the checksum in its name */
     bool is_active; /* an upload in pieces is in progress */
     /* Set by the caller: the piece sent most recently may have run twice. */
     bool is_doubtful;
-    bool is_first, is_last;
+    bool is_first, is_last, has_note;
+    enum upload_guard guard;
     unsigned n_attempts, n_commands;
     /* The count of elements or pieces after the most recent piece. */
     long long n_elements;
-    struct buffer text, temporary;
+    long long mark; /* with UPLOAD_MARK: the expiry time after that piece */
+    struct buffer text, temporary, note;
 };
 
 static inline bool upload_has_pieces(const struct record *collection)
@@ -45,8 +59,10 @@ static inline bool upload_has_pieces(const struct record *collection)
 }
 
 /* Build the transaction of a small collection, or the next piece of a large
- * one. *out is valid until the next call. Errors: those of parcel_take;
- * ERR_AGAIN the upload was started too often. */
+ * one. *out is valid until the next call. For a large one, this may use or
+ * close the connection, so no reply may be outstanding. Returns UPLOAD_DONE if
+ * it has sent the last piece itself. Errors: those of parcel_take; ERR_AGAIN
+ * the upload was started too often. */
 int upload_next(struct upload *u, const struct record *collection,
                 struct record *out);
 /* Check the array that EXEC of a piece has returned. Returns false if the

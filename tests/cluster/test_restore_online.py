@@ -33,6 +33,10 @@ class Tap(contextlib.ExitStack):
             while True:
                 threading.Thread(target=self.relay, args=self.server.accept(), daemon=True).start()
 
+    def wait(self):
+        self.held.set()
+        self.go.wait()
+
     def relay(self, client, _):
         with client, contextlib.suppress(OSError), \
                 socket.create_connection((HOST, self.node.port)) as node:
@@ -40,10 +44,27 @@ class Tap(contextlib.ExitStack):
                 end.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             seen = b''
             while data := (ready := select.select([client, node], [], [])[0][0]).recv(1 << 16):
-                if ready is client and self.marker in (seen := seen[-100:] + data):
-                    self.held.set()
-                    self.go.wait()
+                if ready is client and self.marker in (
+                        seen := seen[1 - len(self.marker):] + data):
+                    self.wait()
                 (node if ready is client else client).sendall(data)
+
+
+class Turns(Tap):
+    """A proxy that holds each request with the marker until it gets a turn."""
+
+    def __init__(self, node, marker):
+        self.turns, self.n_held = threading.Semaphore(0), 0
+        super().__init__(node, marker)
+
+    def wait(self):
+        self.n_held += 1
+        self.turns.acquire(timeout=WAIT_S)
+
+    def step(self):
+        wanted = self.n_held + 1
+        self.turns.release()
+        until(lambda: self.n_held == wanted)
 
 
 def state_of(node):
@@ -302,7 +323,8 @@ class Online(unittest.TestCase):
         self.assertEqual(node.call('DBSIZE'), 1)
 
     def write_list(self, letter):
-        elements = [f'{letter}{i:04}' * 20 for i in range(9000)]
+        """The first three pieces have the same length."""
+        elements = [f'{letter}{i:04}' * 20 for i in range(10000)]
         self.backup = self.cluster.dir / f'{letter}.jsonl'
         self.backup.write_text(json.dumps({'key': 'q', 'type': 'list', 'value': elements}))
         return elements
@@ -326,6 +348,53 @@ class Online(unittest.TestCase):
                 node.call('DEL', 'q')
                 self.assertEqual([*iter(lambda: events.receive()[2], 'del')].count('rename_to'), 2)
 
+    def start_import(self, node, marker, *words):
+        """Return a proxy that holds the import at its first marker, and the process."""
+        tap = self.enterContext(Turns(node, marker))
+        tool = self.enterContext(self.cluster.ctl.start(
+            'import --direct', self.backup, *words, at=[tap], env={'CONCORDKV_PASSWORD': 'secret'}))
+        self.addCleanup(tool.kill)
+        until(lambda: tap.n_held)
+        return tap, tool
+
+    def finish_import(self, node, tap, tool, elements):
+        tap.turns.release(1000)
+        self.cluster.ctl.finish(tool)
+        self.assertTrue(node.call('LRANGE', 'q', 0, -1) == elements)
+
+    def test_three_imports_of_a_list_do_not_mix_their_pieces(self):
+        """In this order, a shared key has the expected length, but the wrong pieces."""
+        node = self.start()
+        elements = self.write_list('a')
+        for keys in '~*', '~q ~q:concordctl-import':
+            node.call('DEL', 'q')
+            node.call(*f'ACL SETUSER u reset on >secret {keys} +@all -@scripting'.split())
+            a, b, c = (self.start_import(node, b'\nMULTI\r', '--user', 'u') for _ in range(3))
+            for tap, _ in (a, b, c) if keys != '~*' else ():
+                while not node.call('EXISTS', 'q:concordctl-import'):  # past the refusals
+                    tap.step()
+                node.call('DEL', 'q:concordctl-import')
+                tap.step()  # its next piece starts again
+                node.call('DEL', 'q:concordctl-import')
+            for tap, _ in b, b, a, a, c, b:
+                tap.step()
+            for run in a, b, c:
+                self.finish_import(node, *run, elements)
+            self.assertEqual(node.call('KEYS', '*'), ['q'])
+
+    def test_import_never_renames_the_shared_key_of_another(self):
+        node = self.start()
+        node.call(*'ACL SETUSER u on >secret ~q ~q:concordctl-import +@all'.split())
+        for marker in b'\nWATCH\r', b'\nRENAME\r':
+            node.call('DEL', 'q')
+            elements = self.write_list('a')
+            tap, tool = self.start_import(node, marker, '--user', 'u')
+            node.call('LSET', 'q:concordctl-import', 0, 'of another import')
+            node.call('PEXPIRE', 'q:concordctl-import', 60000)
+            tap.step()
+            self.assertEqual(node.call('EXISTS', 'q'), 0)
+            self.finish_import(node, tap, tool, elements)
+
     def test_repeated_import_deletes_the_key_of_a_killed_one(self):
         node = self.start()
         self.write_list('a')
@@ -336,9 +405,13 @@ class Online(unittest.TestCase):
     def test_import_with_rights_to_two_keys_succeeds(self):
         node = self.start()
         elements = self.write_list('a')
-        node.call(*'ACL SETUSER two on >secret ~q ~q:concordctl-import +@all'.split())
-        self.cluster.ctl('import --user two', self.backup, env={'CONCORDKV_PASSWORD': 'secret'})
-        self.assertTrue(node.call('LRANGE', 'q', 0, -1) == elements)
+        for commands in '+@all', '+@all -watch', '+@all -pexpiretime', '+@all -set allkeys':
+            node.call('DEL', 'q')
+            node.call(*'ACL SETUSER two reset on >secret ~q ~q:concordctl-import'.split(),
+                      *commands.split())
+            self.cluster.ctl('import --user two', self.backup, env={'CONCORDKV_PASSWORD': 'secret'})
+            self.assertTrue(node.call('LRANGE', 'q', 0, -1) == elements)
+            self.assertEqual((node.call('KEYS', '*'), node.call('TTL', 'q')), (['q'], -1))
 
     def test_match_survives_a_killed_tool_and_leader(self):
         leader = self.start(3)
