@@ -297,6 +297,7 @@ int offsite_run(const void *offsite)
         return EXIT_CODE_OK;
     }
     owner_leave(SIGTERM);
+    remote_choose_config(true);
     if (setenv("BACKUP_DIR", o->dir, 1) != 0 ||
         !export_list(o, "BACKUP_NEW", is_new) ||
         !export_list(o, "BACKUP_PACKED", is_packed)) {

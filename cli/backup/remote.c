@@ -21,9 +21,38 @@ enum { POLL_MS = 10, RCLONE_NO_DIRECTORY = 3, CANNOT_EXECUTE = 127 };
 #define RCLONE(...) ((const char *[]){"rclone", __VA_ARGS__, NULL})
 #define PROGRESS "--stats-one-line", "--stats-log-level=NOTICE"
 
+static bool has_file(const char *variable, const char *name)
+{
+    const char *dir = getenv(variable);
+    char path[FILE_PATH_MAX];
+    return dir != NULL && file_path(path, dir, name) == 0 &&
+           access(path, R_OK) == 0;
+}
+
+void remote_choose_config(bool prefers_own)
+{
+    const char *config = getenv("RCLONE_CONFIG");
+    const char *fallback = getenv("CONCORDKV_RCLONE_DEFAULT");
+    const char *home = getenv("HOME");
+    bool has_own = has_file("XDG_CONFIG_HOME", "rclone/rclone.conf") ||
+                   has_file("HOME", ".config/rclone/rclone.conf") ||
+                   has_file("HOME", ".rclone.conf");
+    if (config == NULL || fallback == NULL || strcmp(config, fallback) != 0 ||
+        (access(config, F_OK) == 0 && !(prefers_own && has_own))) {
+        return;
+    }
+    (void)unsetenv("RCLONE_CONFIG");
+    /* The services hide the home of their user, and rclone fails if it may not
+     * search there. It needs no file for a remote that variables define. */
+    if (home != NULL && access(home, X_OK) != 0 && errno == EACCES) {
+        (void)setenv("HOME", "/nonexistent", 1);
+    }
+}
+
 static int become_rclone(const char *remote, const char *const *args,
                          int output)
 {
+    remote_choose_config(false);
     if (remote[0] == '/') {
         /* A mounted disk must stay writable for the backup's service. It needs
          * no configuration, and rclone fails if it cannot read that file. */

@@ -15,6 +15,12 @@ bool remote_is_named(const char *source);
  * Returns an exit code, after reporting a failure on stderr. */
 int remote_fetch(const char *source, const char **dir);
 
+/* Prepare the environment of a child process that may run rclone. If
+ * RCLONE_CONFIG is only the default of a service (CONCORDKV_RCLONE_DEFAULT),
+ * unset it when its file is missing. With prefers_own, also unset it when
+ * rclone would find a file in one of its own places. */
+void remote_choose_config(bool prefers_own);
+
 /* The copy of one history. The texts are retained. The
  * functions below return false after a failure. */
 struct remote {

@@ -3,6 +3,7 @@
 Arguments: concordctl, concordkv, names of tests. Needs rclone."""
 import json
 import os
+import re
 import shutil
 import signal
 import subprocess
@@ -166,6 +167,35 @@ class BackupCopy(unittest.TestCase):
     def test_list_of_exec_is_a_real_file_if_one_can_be_written(self):
         self.stop_after_copy('test -s "$(realpath "$BACKUP_NEW")"')
         self.stop_after_copy('grep -q . "$BACKUP_NEW"', env={'TMPDIR': '/missing'})
+
+    def test_configuration_of_the_services_hides_no_other(self):
+        units = [(Path(__file__).parents[2] / f'debian/concordkv.concordkv-{name}.service')
+                 .read_text().replace('/etc/concordkv', str(self.tmp))
+                 for name in ('follow', 'backup')]
+        service, timer = (dict(re.findall(r'^Environment=(\w+)=(.*)', unit, re.M))
+                          for unit in units)
+        self.assertEqual(service, timer)
+        service.update(HOME='/missing', XDG_CONFIG_HOME='')
+        packaged, seen = self.tmp / 'rclone.conf', self.tmp / 'seen'
+
+        def write(path):
+            path.parent.mkdir(parents=True, exist_ok=True)
+            path.write_text(f'[named]\ntype = alias\nremote = {self.copy}\n')
+            return path
+
+        def file_of_exec(**variables):
+            self.stop_after_copy(f'rclone config file >{seen}', env=service | variables)
+            return Path(seen.read_text().splitlines()[-1])
+
+        xdg, home = write(self.tmp / 'x/rclone/rclone.conf'), write(self.tmp / 'h/.rclone.conf')
+        self.assertEqual(file_of_exec(XDG_CONFIG_HOME=xdg.parents[1]), xdg)
+        write(packaged)
+        self.assertEqual(file_of_exec(HOME=home.parent), home)
+        self.assertEqual(file_of_exec(HOME=self.tmp), packaged)
+        self.assertEqual(file_of_exec(HOME=home.parent, RCLONE_CONFIG=packaged), packaged)
+        home.write_text('')
+        self.ctl('backup --copy-to named:', self.dir, env=service | {'HOME': home.parent})
+        self.assert_copied()
 
     def stop_after_copy(self, command, **how):
         tool = self.follow('--exec', command, **how)
