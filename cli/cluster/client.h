@@ -33,6 +33,8 @@ struct client {
     struct endpoint_list endpoints;
     bool direct;    /* use any endpoint, leader or not */
     bool uses_once; /* set by the owner: send writes with a token */
+    /* Set by the owner: the user has given the timeout, so it never grows. */
+    bool is_strict;
     uint64_t db;  /* selected on each connection; client_call follows SELECT */
     size_t first; /* where the next round begins */
     struct conn conn;
@@ -93,8 +95,8 @@ int client_call(struct client *c, enum client_kind kind,
                 const struct request *command, int64_t deadline_ms,
                 redisReply **reply, struct err_info *info);
 /* The same for MULTI, the encoded commands and EXEC, whose array is the reply.
- * They are at least one, and do not change the state of the connection. The
- * time to send them over a slow link extends the deadline. */
+ * They are at least one, and do not change the state of the connection. Unless
+ * is_strict, the time to send them over a slow link extends the deadline. */
 int client_call_transaction(struct client *c, struct bytes commands,
                             size_t n_commands, int64_t deadline_ms,
                             redisReply **reply, struct err_info *info);

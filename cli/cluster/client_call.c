@@ -294,7 +294,8 @@ int client_call_transaction(struct client *c, struct bytes commands,
                      .command = &exec,
                      .queued = commands,
                      .n_queued = n_commands,
-                     .deadline_ms = deadline_ms + upload_ms(commands)};
+                     .deadline_ms = deadline_ms};
 
+    k.deadline_ms += c->is_strict ? 0 : upload_ms(commands);
     return run_call(&k, reply, info);
 }

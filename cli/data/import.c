@@ -49,6 +49,9 @@ static void import_end_by_timeout(struct import *im)
     import_end(im, im->transfer.info.code == ERR_NOSPACE
                        ? EXIT_CODE_REFUSED
                        : EXIT_CODE_UNREACHABLE);
+    if (im->transfer.client.is_strict) {
+        im->end_ms = 0; /* do not wait for the outstanding replies */
+    }
 }
 
 /* Drop the connection; all commands in the window will be sent again. */

@@ -19,6 +19,7 @@ void transfer_init(struct transfer *t, const char *name,
     t->timeout_ms = verb_timeout_ms(in);
     client_init(&t->client, &in->endpoints, in->options.direct);
     t->client.db = in->options.db;
+    t->client.is_strict = in->options.timeout_ms > 0;
     t->client.uses_once = !in->options.no_once;
     progress_init(&t->progress, stderr, name, "records", t->begin_ms);
     t->progress.total = total;

@@ -333,6 +333,7 @@ int verb_lock(const struct invocation *in)
                    unique.token);
     client_init(&l.client, &in->endpoints, in->options.direct);
     l.client.db = in->options.db;
+    l.client.is_strict = in->options.timeout_ms > 0;
     int code = acquire(&l, &is_doubtful);
     if (code == EXIT_CODE_OK) {
         l.info = (struct err_info){0, ""};

@@ -292,6 +292,7 @@ static int walk(struct scan_verb *s, const char *prefix)
     s->n_left = in->options.limit > 0 ? in->options.limit : UINT64_MAX;
     client_init(&s->client, &in->endpoints, in->options.direct);
     s->client.db = in->options.db;
+    s->client.is_strict = in->options.timeout_ms > 0;
     s->client.uses_once = s->take_page == delete_page && !in->options.no_once;
     scan_init(&s->scan, prefix != NULL ? pattern : in->options.match);
     while (code == EXIT_CODE_OK && s->n_left > 0 && !s->scan.done &&

@@ -164,10 +164,12 @@ static int take_error(struct batch *b, const redisReply *reply)
                                                   : EXIT_CODE_REFUSED;
 }
 
+/* deadline_ms ends the search for a node, and end_ms also a try. */
 static int try_request(struct batch *b, size_t n_replies, int64_t try_ms,
-                       int64_t deadline_ms)
+                       int64_t deadline_ms, int64_t end_ms)
 {
     struct transfer *t = &b->move->transfer;
+    struct err_info why = {0, ""};
     redisReply *reply = NULL;
     int code = client_connect(&t->client, deadline_ms, &t->info);
 
@@ -177,8 +179,12 @@ static int try_request(struct batch *b, size_t n_replies, int64_t try_ms,
                    ? TRY_AGAIN
                    : code;
     }
+    int64_t limit_ms = clock_now_ms() + try_ms;
     if (conn_call_all(&t->client.conn, buffer_bytes(&b->request), n_replies,
-                      clock_now_ms() + try_ms, &reply, &t->info) != 0) {
+                      limit_ms < end_ms ? limit_ms : end_ms, &reply,
+                      &why) != 0) {
+        client_note_cause(&t->info, &why,
+                          t->info.code == ERR_NOSPACE ? end_ms : INT64_MAX);
         code = clock_interrupted() ? EXIT_CODE_INTERRUPTED : TRY_AGAIN;
     } else if (reply->type == REDIS_REPLY_ERROR) {
         code = take_error(b, reply);
@@ -210,6 +216,8 @@ static int send_parts(struct batch *b, size_t first, size_t n,
     int64_t begin_ms = clock_now_ms(), deadline_ms = begin_ms + t->timeout_ms;
     int64_t try_ms =
         CLIENT_READ_TRY_MS + (int64_t)(buffer_size(&b->request) / BYTES_PER_MS);
+    int64_t end_ms =
+        t->client.is_strict ? verb_deadline_ms(b->move->in) : INT64_MAX;
     bool is_doubtful = false;
 
     if (b->request.failed) {
@@ -217,7 +225,7 @@ static int send_parts(struct batch *b, size_t first, size_t n,
     }
     for (;;) {
         int64_t tried_ms = clock_now_ms();
-        int code = try_request(b, n_replies, try_ms, deadline_ms);
+        int code = try_request(b, n_replies, try_ms, deadline_ms, end_ms);
 
         if (code == EXIT_CODE_OK) {
             b->step++;
@@ -228,7 +236,7 @@ static int send_parts(struct batch *b, size_t first, size_t n,
         }
         is_doubtful |= t->info.code != ERR_NOSPACE;
         transfer_begin_outage(t, begin_ms, t->info.message);
-        if (clock_now_ms() >= deadline_ms) {
+        if (clock_now_ms() >= deadline_ms || clock_now_ms() >= end_ms) {
             return t->info.code == ERR_NOSPACE ? EXIT_CODE_REFUSED
                                                : EXIT_CODE_UNREACHABLE;
         }

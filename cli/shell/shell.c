@@ -17,6 +17,7 @@
 #include "cli/verb/command_line.h"
 #include "cli/output/reply_print.h"
 #include "node/command/command.h"
+#include "util/number.h"
 
 #define SHELL_ABORTED "the transaction is aborted; end it with DISCARD"
 
@@ -26,6 +27,7 @@ void shell_init(struct shell *p, const struct invocation *in)
     p->in = in;
     client_init(&p->client, &in->endpoints, in->options.direct);
     p->client.db = in->options.db;
+    p->client.is_strict = in->options.timeout_ms > 0;
     p->client.uses_once = !in->options.no_once;
 }
 
@@ -276,10 +278,13 @@ static int exec_with_token(struct shell *p, redisReply **reply,
     struct request discard = {1, args, NULL};
     struct bytes commands = {buffer_data(&p->queue.commands),
                              buffer_size(&p->queue.commands)};
+    int64_t deadline_ms = verb_deadline_ms(p->in);
+    /* Leave time for another node, if this one hangs. */
+    int64_t try_ms = (int64_t)number_min(CLIENT_READ_TRY_MS,
+                                         (uint64_t)verb_timeout_ms(p->in) / 2);
     bool sent;
-    if (conn_call(&p->client.conn, &discard,
-                  clock_now_ms() + CLIENT_READ_TRY_MS, reply, &sent,
-                  info) != 0 ||
+    if (conn_call(&p->client.conn, &discard, clock_now_ms() + try_ms, reply,
+                  &sent, info) != 0 ||
         (*reply)->type != REDIS_REPLY_STATUS) {
         client_disconnect(&p->client);
     }
@@ -287,7 +292,8 @@ static int exec_with_token(struct shell *p, redisReply **reply,
     *reply = NULL;
     int code = client_call_transaction(
         &p->client, commands, p->queue.n_commands,
-        clock_now_ms() + verb_timeout_ms(p->in), reply, info);
+        p->client.is_strict ? deadline_ms : verb_deadline_ms(p->in), reply,
+        info);
     end_transaction(p);
     return code;
 }

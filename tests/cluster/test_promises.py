@@ -9,7 +9,7 @@ import uuid
 from pathlib import Path
 
 from redis_data import BIG, LATER, Redis, connect, contents, fill
-from testbed import Cluster, Connection, Gateway, Refusal, take_programs, until
+from testbed import WAIT_S, Cluster, Connection, Gateway, Refusal, take_programs, until
 
 CTL, PROGRAM = take_programs()
 PAGE = 'x' * 20_000
@@ -216,6 +216,19 @@ class SetUp(unittest.TestCase):
             chosen = subprocess.check_output(['sh', '-euc', script, 'sh', running, wanted],
                                              cwd=Path(__file__).parents[2])
             self.assertEqual(int(chosen), port)
+
+
+class Timeout(Case):
+    def test_large_transaction_of_the_shell_ends_at_the_given_timeout(self):
+        """For these 20 MB, the default timeout grows by more than WAIT_S."""
+        self.start(1)
+        shell = self.enterContext(self.ctl.start('shell --timeout 2', stdout=subprocess.DEVNULL))
+        self.addCleanup(shell.kill)
+        print('MULTI\n' + f'SET k {"v" * 50_000}\n' * 400, file=shell.stdin, flush=True)
+        until(lambda: 'multi=400 ' in self.node.call('CLIENT', 'LIST'))
+        self.node.kill()
+        shell.communicate('EXEC\n', WAIT_S)
+        self.assertEqual(shell.returncode, 5)
 
 
 unittest.main()

@@ -321,6 +321,24 @@ static void test_client_large_transaction_leaves_a_hung_node(void **state)
     freeReplyObject(reply);
 }
 
+static void test_client_large_transaction_keeps_a_given_timeout(void **state)
+{
+    static char text[2000100];
+    redisReply *reply = NULL;
+    int64_t deadline_ms = clock_now_ms() + 2000;
+    (void)state;
+    (void)snprintf(
+        text, sizeof text,
+        "*3\r\n$6\r\nINCRBY\r\n$2\r\nk0\r\n$2000000\r\n%02000000d\r\n", 5);
+    client.uses_once = client.is_strict = true;
+    fake.lasting_fault = FAKE_CLUSTERDOWN;
+    assert_int_equal(client_call_transaction(&client, bytes_of(text), 1,
+                                             deadline_ms, &reply, &info),
+                     EXIT_CODE_UNREACHABLE);
+    assert_in_range(clock_now_ms(), deadline_ms - CLIENT_PAUSE_MS,
+                    deadline_ms + CLIENT_PAUSE_MS);
+}
+
 static void test_client_stored_error_is_final(void **state)
 {
     (void)state;
@@ -461,6 +479,9 @@ int main(void)
             teardown),
         cmocka_unit_test_setup_teardown(
             test_client_large_transaction_leaves_a_hung_node, setup, teardown),
+        cmocka_unit_test_setup_teardown(
+            test_client_large_transaction_keeps_a_given_timeout, setup,
+            teardown),
         cmocka_unit_test_setup_teardown(test_client_stored_error_is_final,
                                         setup, teardown),
         cmocka_unit_test_setup_teardown(

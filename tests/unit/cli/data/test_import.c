@@ -221,6 +221,20 @@ static void test_import_no_leader_for_too_long_ends(void **state)
     end();
 }
 
+static void test_import_hung_leader_ends_at_a_given_timeout(void **state)
+{
+    (void)state;
+    begin(300, 64);
+    fake_add_fault(100, FAKE_HANG);
+    im.transfer.timeout_ms = 300;
+    im.transfer.client.is_strict = true;
+    int64_t start = clock_now_ms();
+    assert_int_equal(import_run(&im), EXIT_CODE_UNREACHABLE);
+    assert_true(im.window.sent.n_items > 0);
+    assert_in_range(clock_now_ms() - start, 300, IMPORT_DRAIN_MS - 1);
+    end();
+}
+
 /* The deadline falls on each step of a retry. */
 static void test_import_full_disk_for_too_long_is_an_error(void **state)
 {
@@ -350,6 +364,7 @@ int main(void)
         cmocka_unit_test(test_import_invalid_line_ends_after_the_lines_before),
         cmocka_unit_test(test_import_from_line_skips_the_first),
         cmocka_unit_test(test_import_no_leader_for_too_long_ends),
+        cmocka_unit_test(test_import_hung_leader_ends_at_a_given_timeout),
         cmocka_unit_test(test_import_full_disk_for_too_long_is_an_error),
         cmocka_unit_test(
             test_import_disk_that_was_full_earlier_is_not_reported),
