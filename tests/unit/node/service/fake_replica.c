@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "node/replica/cluster_time.h"
+#include "node/replica/diagnosis.h"
 
 static uint64_t no_time(void *ctx)
 {
@@ -347,6 +348,15 @@ bool replica_is_cut_off(struct replica *r)
 uint64_t replica_grace_ms(const struct replica *r)
 {
     return r->grace_ms;
+}
+
+const struct diagnosis_voter *replica_diagnosis(const struct replica *r,
+                                                uint64_t id)
+{
+    static const struct diagnosis_voter unknown;
+    (void)r;
+    (void)id;
+    return &unknown;
 }
 
 uint64_t replica_leader_silence_ms(struct replica *r)
