@@ -1,0 +1,390 @@
+/* When a leader gives up: the rules as a table, and then node 1 with two played
+ * followers that answer its probes. The simulator tests whole clusters. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include <poll.h>
+#include <string.h>
+
+#include "tests/lib/harness.h"
+
+enum { TIMEOUT_MS = 300, SECOND = 1000, MINUTE = 60 * SECOND };
+
+/* ---- the rules ---- */
+
+#define LEADS .replaces_sick = true, .timeout_ms = TIMEOUT_MS, .voter_best = 2
+#define SLOW .sickness = {.commit_us = 30000, .is_slow = true}
+#define STUCK(ms)                                                              \
+    .sickness = {.commit_us = 900000, .stuck_ms = (ms), .is_slow = true}
+#define LONG .led_ms = MINUTE, .slow_ms = MINUTE
+
+static void test_handover_rules_give_their_verdicts(void **state)
+{
+    static const struct {
+        struct handover_facts facts;
+        enum handover_reason reason;
+        uint64_t target;
+    } rows[] = {
+        {{LEADS, LONG}, HANDOVER_NONE, 0},
+        {{LEADS, LONG, SLOW}, HANDOVER_SLOW, 2},
+        {{LEADS, LONG, SLOW, .is_placed = true}, HANDOVER_SLOW, 2},
+        {{LEADS, LONG, SLOW, .threshold_us = 29999}, HANDOVER_SLOW, 2},
+        {{LEADS, LONG, SLOW, .threshold_us = 30000}, HANDOVER_NONE, 0},
+        {{LEADS, LONG, SLOW, .grace_ms = 100}, HANDOVER_NONE, 0},
+        {{LEADS, LONG, SLOW, .has_failed = true}, HANDOVER_NONE, 0},
+        {{LEADS, SLOW, .led_ms = MINUTE, .slow_ms = 1999}, HANDOVER_NONE, 0},
+        {{LEADS, SLOW, .led_ms = 1999, .slow_ms = MINUTE}, HANDOVER_NONE, 0},
+        {{.timeout_ms = TIMEOUT_MS, LONG, STUCK(900)}, HANDOVER_NONE, 0},
+        {{LEADS, .led_ms = 900, STUCK(900)}, HANDOVER_STUCK, 0},
+        {{LEADS, .led_ms = 900, STUCK(899)}, HANDOVER_NONE, 0},
+        {{LEADS, .led_ms = 899, STUCK(900)}, HANDOVER_NONE, 0},
+        {{LEADS, LONG, STUCK(900), .grace_ms = 1}, HANDOVER_NONE, 0},
+        {{LEADS, LONG, STUCK(900), .threshold_us = UINT32_MAX,
+          .has_failed = true},
+         HANDOVER_STUCK,
+         0},
+        {{LEADS, LONG, .sickness = {.stuck_ms = 900}}, HANDOVER_NONE, 0},
+        {{LEADS, .write_ms = 900}, HANDOVER_NONE, 0},
+        {{LEADS, .write_ms = 901}, HANDOVER_DISK_STALL, 0},
+        {{LEADS, .write_ms = 901, .has_failed = true}, HANDOVER_NONE, 0},
+        {{LEADS, .is_loading = true, .has_failed = true}, HANDOVER_LOADING, 0},
+        {{LEADS, .voter_ahead = 3}, HANDOVER_BACKLOG, 3},
+        {{LEADS, LONG, .best_takes_priority = true}, HANDOVER_PRIORITY, 2},
+        {{LEADS, LONG, .best_takes_priority = true, .is_placed = true},
+         HANDOVER_NONE,
+         0},
+    };
+    (void)state;
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        struct handover_verdict v = handover_decide(&rows[i].facts);
+
+        if (v.reason != rows[i].reason || v.target != rows[i].target) {
+            fail_msg("row %zu gives %s", i, handover_reason_name(v.reason));
+        }
+    }
+}
+
+/* ---- with played followers ---- */
+
+static struct harness s;
+
+static struct follower {
+    uint64_t trip_ms;
+    bool loses_large, lags, is_mute;
+    struct wire_fitness fitness;
+    uint64_t sequence, answer_ms; /* of the probe on its way; 0: none */
+    unsigned n_probes, n_large;
+} followers[4];
+
+/* What node 1 has sent. */
+static struct wire_message announced;
+static uint64_t timeout_now_to;
+
+static void lead(unsigned level)
+{
+    memset(followers, 0, sizeof followers);
+    announced = harness_message(WIRE_HANDOVER);
+    timeout_now_to = 0;
+    harness_open(&s, 1, 3);
+    for (uint64_t id = 2; id <= 3; id++) {
+        replica_peer_supports(s.r, id, level);
+        followers[id].fitness = (struct wire_fitness){
+            .can_help = true, .priority = 100, .is_settled = true};
+    }
+    harness_lead(&s);
+}
+
+/* The two followers are 0.1 ms apart. */
+static void report(uint64_t id)
+{
+    struct wire_message m = harness_message(WIRE_HEALTH);
+    uint8_t links[2 * 17];
+    struct byte_writer w = byte_writer(links, sizeof links);
+
+    m.as.health.ready = true;
+    m.as.health.space_bytes = UINT64_MAX;
+    harness_receive(&s, id, &m);
+    for (uint64_t to = 2; to <= 3; to++) {
+        byte_put_u64(&w, to);
+        byte_put_u32(&w, 100);
+        byte_put_u32(&w, 0);
+        byte_put_u8(&w, 0);
+    }
+    m = harness_message(WIRE_FITNESS);
+    m.from = id;
+    m.as.fitness.head = followers[id].fitness;
+    m.as.fitness.links = (struct bytes){links, sizeof links};
+    diagnosis_received(s.r, &m);
+}
+
+static void take_sent(const struct harness_sent *sent)
+{
+    struct follower *f = &followers[sent->to];
+
+    if (sent->m.type == WIRE_HANDOVER) {
+        announced = sent->m;
+    } else if (sent->m.type == WIRE_TIMEOUT_NOW) {
+        timeout_now_to = sent->to;
+    } else if (sent->m.type == WIRE_PROBE) {
+        bool is_large = sent->m.as.probe.padding.size >= 1500;
+
+        assert_int_equal(sent->lane, WIRE_LANE_BULK);
+        f->n_probes++;
+        f->n_large += is_large;
+        if (!is_large || !f->loses_large) {
+            f->sequence = sent->m.as.probe.sequence;
+            f->answer_ms = s.now_ms + f->trip_ms;
+        }
+    }
+}
+
+static void play(uint64_t id)
+{
+    struct follower *f = &followers[id];
+    struct wire_message m = harness_message(WIRE_PROBE_RESULT);
+
+    if (f->answer_ms != 0 && s.now_ms >= f->answer_ms) {
+        f->answer_ms = 0;
+        m.as.probe.sequence = f->sequence;
+        harness_receive(&s, id, &m);
+    }
+    if (s.now_ms % 50 == 0 && replica_is_leader(s.r)) {
+        harness_ack(&s, id, replica_term(s.r),
+                    f->lags ? 2 : raftlog_last_index(s.r->log));
+    }
+    if (s.now_ms % 100 == 0 && !f->is_mute) {
+        report(id);
+    }
+}
+
+/* The disk is real, so a write would seem to stall in simulated time. */
+static void finish_write(void)
+{
+    struct raftlog_stats log;
+
+    for (int i = 0; i < 1000; i++) {
+        harness_iterate(&s);
+        replica_log_stats(s.r, &log);
+        if (log.oldest_write_ms == 0) {
+            return;
+        }
+        poll(&(struct pollfd){replica_fd(s.r), POLLIN, 0}, 1, 10);
+    }
+    fail_msg("a write does not end");
+}
+
+/* Run until node 1 announces a handover, but at most for ms. Returns the time
+ * that has passed. */
+static uint64_t run(uint64_t ms)
+{
+    uint64_t begin_ms = s.now_ms;
+
+    while (s.now_ms < begin_ms + ms && announced.as.handover.reason == 0) {
+        s.now_ms++;
+        s.clock_ms++;
+        finish_write();
+        for (size_t i = 0; i < s.n_sent; i++) {
+            take_sent(&s.sent[i]);
+        }
+        harness_clear_sent(&s);
+        play(2);
+        play(3);
+    }
+    return s.now_ms - begin_ms;
+}
+
+static void assert_stays(uint64_t ms)
+{
+    assert_int_equal(run(ms), ms);
+    assert_true(replica_is_leader(s.r));
+}
+
+static void assert_announced(enum handover_reason reason,
+                             enum sickness_cause cause, bool has_resigned)
+{
+    assert_int_equal(announced.as.handover.reason, reason);
+    assert_int_equal(announced.as.handover.cause, cause);
+    assert_int_equal(announced.as.handover.has_resigned, has_resigned);
+    assert_int_equal(replica_is_leader(s.r), !has_resigned);
+}
+
+static void test_handover_every_tenth_probe_fills_a_packet(void **state)
+{
+    (void)state;
+    lead(LEVEL_7);
+    assert_stays(10 * SECOND);
+    assert_in_range(followers[2].n_probes, 85, 115);
+    assert_in_range(followers[2].n_large, 9, 12);
+    harness_close(&s);
+}
+
+static void test_handover_peers_of_level_6_get_no_probes(void **state)
+{
+    (void)state;
+    lead(LEVEL_6);
+    assert_stays(5 * SECOND);
+    assert_int_equal(followers[2].n_probes + followers[3].n_probes, 0);
+    harness_close(&s);
+}
+
+static void
+test_handover_far_leader_transfers_to_the_highest_priority(void **state)
+{
+    (void)state;
+    lead(LEVEL_7);
+    followers[2].fitness.priority = 1;
+    followers[3].fitness.priority = 2;
+    assert_stays(8 * SECOND);
+    followers[2].trip_ms = followers[3].trip_ms = 30;
+    assert_in_range(run(MINUTE), 3 * SECOND, 6 * SECOND);
+    assert_announced(HANDOVER_SLOW, SICKNESS_LINK, false);
+    assert_int_equal(timeout_now_to, 3);
+    assert_in_range(replica_handover(s.r)->threshold_us, 30000, 62000);
+    harness_close(&s);
+}
+
+static void test_handover_one_slow_second_is_ignored(void **state)
+{
+    (void)state;
+    lead(LEVEL_7);
+    assert_stays(8 * SECOND);
+    followers[2].trip_ms = followers[3].trip_ms = 250;
+    assert_stays(SECOND / 2);
+    followers[2].trip_ms = followers[3].trip_ms = 0;
+    assert_stays(10 * SECOND);
+    harness_close(&s);
+}
+
+static void test_handover_below_the_threshold_of_a_follower_stays(void **state)
+{
+    (void)state;
+    lead(LEVEL_7);
+    followers[2].trip_ms = followers[3].trip_ms = 30;
+    followers[3].fitness.threshold_us = 60000;
+    assert_stays(10 * SECOND);
+    assert_int_equal(replica_diagnosis(s.r, 1)->cause, SICKNESS_LINK);
+    followers[3].fitness.threshold_us = 0;
+    assert_in_range(run(MINUTE), 1, SECOND);
+    harness_close(&s);
+}
+
+static void
+test_handover_slow_leader_resigns_if_the_transfer_fails(void **state)
+{
+    (void)state;
+    lead(LEVEL_7);
+    followers[2].trip_ms = followers[3].trip_ms = 30;
+    followers[2].lags = followers[3].lags = true;
+    driver_submit_barrier(s.r);
+    harness_settle(&s);
+    run(MINUTE);
+    assert_announced(HANDOVER_SLOW, SICKNESS_LINK, true);
+    assert_int_equal(timeout_now_to, 0);
+    harness_close(&s);
+}
+
+static void test_handover_stuck_leader_resigns_and_abstains(void **state)
+{
+    uint64_t term;
+    (void)state;
+    lead(LEVEL_7);
+    term = replica_term(s.r);
+    assert_stays(3 * SECOND);
+    followers[2].loses_large = followers[3].loses_large = true;
+    assert_in_range(run(MINUTE), 3 * TIMEOUT_MS, 2500);
+    assert_announced(HANDOVER_STUCK, SICKNESS_LARGE_PACKETS, true);
+    assert_int_equal(announced.as.handover.term, term);
+    harness_advance(&s, 4 * TIMEOUT_MS - 10);
+    assert_int_equal(harness_count(&s, 0, WIRE_REQUEST_VOTE), 0);
+    /* Nobody else was elected, so it is needed after all. */
+    harness_advance(&s, 2 * TIMEOUT_MS);
+    assert_true(harness_count(&s, 0, WIRE_REQUEST_VOTE) > 0);
+    harness_close(&s);
+}
+
+static void test_handover_stuck_leader_without_fresh_reports_stays(void **state)
+{
+    (void)state;
+    lead(LEVEL_7);
+    assert_stays(3 * SECOND);
+    followers[2].trip_ms = followers[3].trip_ms = MINUTE;
+    followers[3].is_mute = true;
+    assert_stays(5 * SECOND);
+    harness_close(&s);
+}
+
+static void test_handover_with_the_option_off_stays(void **state)
+{
+    (void)state;
+    lead(LEVEL_7);
+    s.options.replaces_sick_leader = false;
+    replica_configure(s.r, &s.options, EVENT_DEBUG);
+    followers[2].loses_large = followers[3].loses_large = true;
+    assert_stays(5 * SECOND);
+    assert_int_equal(replica_diagnosis(s.r, 1)->cause, SICKNESS_LARGE_PACKETS);
+    harness_close(&s);
+}
+
+static void
+test_handover_priority_waits_until_the_voter_has_settled(void **state)
+{
+    (void)state;
+    lead(LEVEL_7);
+    followers[3].fitness.priority = 101;
+    followers[3].fitness.is_settled = false;
+    assert_stays(5 * SECOND);
+    followers[3].fitness.is_settled = true;
+    assert_in_range(run(MINUTE), 1, SECOND);
+    assert_announced(HANDOVER_PRIORITY, SICKNESS_NONE, false);
+    assert_int_equal(timeout_now_to, 3);
+    harness_close(&s);
+}
+
+static void test_handover_follower_campaigns_after_a_resignation(void **state)
+{
+    struct wire_message m = harness_message(WIRE_HANDOVER);
+    (void)state;
+    harness_follow(&s, 3);
+    m.as.handover.term = 2;
+    m.as.handover.reason = HANDOVER_STUCK;
+    m.as.handover.has_resigned = true;
+    harness_receive(&s, 2, &m);
+    /* Entries that were still queued neither count nor delay the election. */
+    harness_append(&s, 2, 2, 3, 2, 3, "c", 2, 3);
+    assert_int_equal(raftlog_last_index(s.r->log), 3);
+    harness_leader_lost(&s, 3, 3);
+    harness_settle(&s);
+    harness_vote(&s, 3, 3, false);
+    harness_settle(&s);
+    assert_true(replica_is_leader(s.r));
+    assert_int_equal(replica_handover(s.r)->last.reason, HANDOVER_STUCK);
+    assert_int_equal(replica_handover(s.r)->last.from, 2);
+    harness_close(&s);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_handover_rules_give_their_verdicts),
+        cmocka_unit_test(test_handover_every_tenth_probe_fills_a_packet),
+        cmocka_unit_test(test_handover_peers_of_level_6_get_no_probes),
+        cmocka_unit_test(
+            test_handover_far_leader_transfers_to_the_highest_priority),
+        cmocka_unit_test(test_handover_one_slow_second_is_ignored),
+        cmocka_unit_test(test_handover_below_the_threshold_of_a_follower_stays),
+        cmocka_unit_test(
+            test_handover_slow_leader_resigns_if_the_transfer_fails),
+        cmocka_unit_test(test_handover_stuck_leader_resigns_and_abstains),
+        cmocka_unit_test(
+            test_handover_stuck_leader_without_fresh_reports_stays),
+        cmocka_unit_test(test_handover_with_the_option_off_stays),
+        cmocka_unit_test(
+            test_handover_priority_waits_until_the_voter_has_settled),
+        cmocka_unit_test(test_handover_follower_campaigns_after_a_resignation),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
