@@ -19,6 +19,8 @@ static const struct {
     {"replicaof,slaveof,cluster-enabled", "use --initial-cluster or --join"},
     {"replica-announce-ip,replica-announce-port,cluster-announce-ip",
      "use --advertise-client"},
+    {"replica-priority,slave-priority",
+     "use --leader-priority, where the highest number wins"},
     {"cluster-node-timeout", "use --election-timeout-ms"},
     {"sentinel", "use --listen-sentinel"},
     {"maxmemory", "use --memory-max"},
