@@ -7,9 +7,11 @@
 
 enum {
     STALL_TIMEOUTS = 3, /* for HANDOVER_STUCK and HANDOVER_DISK_STALL */
-    /* A threshold ends after this time without a slow leader. A node that was
-     * replaced for sickness gets no leadership by priority for as long. */
+    /* A threshold ends this long after the slowness. A leader that was replaced
+     * gets no leadership by priority for as long. */
     CALM_MS = 10 * 60 * 1000,
+    /* Slowness has ended if no leader was slow for this long. */
+    QUIET_MS = 60 * 1000,
     /* A priority counts after the node has been healthy for this long. */
     HEALTHY_MS = 10000,
     /* Then the probes of a former leader show only its time as a follower. */
@@ -164,7 +166,9 @@ static void update_threshold(struct replica *r, const struct sickness *own)
         h->needs_threshold = false;
         set_threshold(r, own->commit_us);
     }
-    if (replica_diagnosis(r, replica_leader(r))->now.is_slow) {
+    if ((replica_is_leader(r) && h->last.reason == HANDOVER_REQUEST) ||
+        (replica_diagnosis(r, replica_leader(r))->now.is_slow &&
+         now + CALM_MS < h->threshold_until_ms + QUIET_MS)) {
         h->threshold_until_ms = now + CALM_MS;
     }
     if (now >= h->threshold_until_ms ||
@@ -271,6 +275,12 @@ void handover_note_leader(struct replica *r)
                                          SICKNESS_NONE};
     }
     h->n_moves[h->last.reason] += h->last.reason != HANDOVER_NONE;
+    if (h->leader == r->options.id && h->last.reason == HANDOVER_FAILURE) {
+        delay_priority(r, CALM_MS);
+    }
+    if (replica_is_leader(r)) {
+        h->threshold_us = 0; /* it was meant for other leaders */
+    }
     h->term = replica_term(r);
     h->leader = replica_leader(r);
     h->since_ms = replica_now(r);

@@ -14,8 +14,8 @@
  *
  * Slowness can follow the role, as with a full network card. So a slow leader
  * leaves a threshold of twice its commit time, which later leaders must exceed.
- * It withdraws the threshold if it stays slow as a follower, or after ten
- * minutes without a slow leader. A leader that an operator has placed sets one
+ * It withdraws the threshold if it stays slow as a follower, or ten minutes
+ * after the slowness has ended. A leader that an operator has placed sets one
  * for itself, and ignores priorities.
  *
  * Safety depends on none of this. Thread: the loop.

@@ -77,12 +77,17 @@ static void begin_round(struct replica *r)
     r->transfer.round_ms = replica_now(r);
 }
 
+static void abstain(struct replica *r)
+{
+    r->transfer.abstain_until_ms = replica_now(r) + span_ms(r, SPAN_ABSTAIN);
+}
+
 static void resign(struct replica *r)
 {
     node_io_event(&r->io, EVENT_INFO, "leader_resigned term=%llu reason=%s",
                   (unsigned long long)replica_term(r),
                   handover_reason_name(r->transfer.reason));
-    r->transfer.abstain_until_ms = replica_now(r) + span_ms(r, SPAN_ABSTAIN);
+    abstain(r);
     handover_announce(r, r->transfer.reason, true);
     voting_enter_term(r, replica_term(r) + 1, r->options.id);
 }
@@ -116,6 +121,8 @@ static void end(struct replica *r, bool done)
     } else if (!done) {
         t->failed_until_ms = replica_now(r) + span_ms(r, SPAN_FAILED);
         handover_announce(r, HANDOVER_NONE, false);
+    } else if (t->reason == HANDOVER_SLOW) {
+        abstain(r); /* the target may still lose its election */
     }
     if (was_draining) {
         r->events.drained(r->events.ctx);

@@ -61,7 +61,8 @@ bool leader_transfer_is_active(const struct replica *r);
 bool leader_transfer_refuses_proposals(const struct replica *r);
 /* Whether a transfer has just failed, so that the next one should wait. */
 bool leader_transfer_has_failed(const struct replica *r);
-/* Whether this node has just resigned, and must not campaign. */
+/* Whether this node has just given up as a sick leader, and must not campaign.
+ */
 bool leader_transfer_abstains(const struct replica *r);
 
 #endif
