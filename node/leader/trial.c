@@ -16,6 +16,7 @@ enum {
     REPLAY_ENTRIES_MAX = 64,
     REPLAY_BYTES_MAX = 64 * 1024,
     REPLAY_US = 2000,
+    AGAIN_US = 2000, /* for the second run of a script; see try_logged_time */
     /* A write with a larger reply is logged, so that the leader need not keep
      * the reply until a majority confirms it. */
     POLL_REPLY_MAX = 64 * 1024,
@@ -208,6 +209,56 @@ static bool run_killable(struct leader *l, const struct proposal *p,
     return false;
 }
 
+static void start_short_limit(void *ctx)
+{
+    struct leader *l = ctx;
+    l->trial.end_us = machine_pace(l->machine) + AGAIN_US;
+}
+
+static void drop_log(void *ctx, enum script_log_level level, struct bytes text)
+{
+    (void)ctx;
+    (void)level;
+    (void)text;
+}
+
+/* A request has changed nothing, but its TIME needs an entry. Run it again with
+ * a TIME that the log covers. If the result is the same, the request counts as
+ * having got that TIME. Returns false if the second run has left changes. */
+static bool try_logged_time(struct leader *l, const struct proposal *p,
+                            struct command_env *env, struct eval_host host,
+                            struct effects *effects)
+{
+    struct trial *t = &l->trial;
+    struct command_env again =
+        command_env_for(env->store, env->version->level, env->now_ms);
+    struct effects other;
+    bool is_clean;
+
+    again.limits = env->limits;
+    again.events = env->events;
+    again.time_us = expiry_time_us(l, t->clock_ms);
+    buffer_append(&t->reply, effects->reply.data, effects->reply.size);
+    if (t->reply.failed || again.time_us / 1000 > t->clock_ms) {
+        return true;
+    }
+    *effects = (struct effects){.reply = buffer_bytes(&t->reply)};
+    eval_end(t->eval);
+    host.log = drop_log;
+    host.caught = NULL;
+    host.called = NULL;
+    host.restart = start_short_limit;
+    start_short_limit(l);
+    is_clean = eval_run(t->eval, p, &again, &host, &other) &&
+               other.list.size == 0 && again.error == 0;
+    if (is_clean && !again.shows_clock &&
+        bytes_compare(other.reply, effects->reply) == 0) {
+        env->shown_us = again.shown_us;
+    }
+    env->error = again.error;
+    return is_clean;
+}
+
 static bool try_and_replace(struct leader *l, size_t i,
                             const struct proposal *p, struct command_env *env,
                             bool skips_log)
@@ -241,6 +292,12 @@ static bool try_and_replace(struct leader *l, size_t i,
         l->events.listeners != NULL ? l->events.listeners(l->events.ctx) : NULL;
     start_time_limit(l);
     more = run_killable(l, p, env, &host, &effects);
+    skips_log = skips_log && effects.list.size == 0 && !env->shows_clock;
+    if (more && skips_log && env->shown_us / 1000 > t->clock_ms &&
+        p->needs_trial && !p->trial.is_tracked && !t->is_slow &&
+        env->error == 0 && effects.reply.size <= POLL_REPLY_MAX) {
+        more = try_logged_time(l, p, env, host, &effects);
+    }
     env->limits = env->version->limits;
     if (!p->needs_trial && !eval_has_refused(t->eval)) {
         eval_end(t->eval);
@@ -252,9 +309,8 @@ static bool try_and_replace(struct leader *l, size_t i,
     }
     report_lookups(l, env);
     /* The next leader continues TIME from the clock in the log. */
-    env->shows_clock |= env->shown_us / 1000 > t->clock_ms;
+    skips_log = skips_log && env->shown_us / 1000 <= t->clock_ms;
     expiry_time_shown(l, env->shown_us);
-    skips_log = skips_log && effects.list.size == 0 && !env->shows_clock;
     more = env->error == 0 && !t->cancelled &&
            replace(l, i, p, &effects, skips_log) && more;
     if (more && !skips_log) {
@@ -263,6 +319,7 @@ static bool try_and_replace(struct leader *l, size_t i,
                                   p->request_id, store_hash(env->store)};
     }
     eval_end(t->eval);
+    buffer_clear(&t->reply);
     return more;
 }
 

@@ -7,7 +7,12 @@
 
 #define READ "EVAL \"return redis.call('get', 'n')\" 0"
 #define CLAIM "EVAL \"return redis.call('setnx', 'n', 1)\" 0"
-#define TIME "EVAL \"return #redis.call('time')\" 0"
+#define TIME "EVAL \"return redis.call('time')[1]\" 0"
+/* Logs a line. Then it sets n if the time is before the second in `due`. */
+#define POLL                                                                   \
+    "EVAL \"redis.log(redis.LOG_WARNING, 'x') "                                \
+    "if redis.call('time')[1] < (redis.call('get', 'due') or '') then "        \
+    "redis.call('set', 'n', 1) end\" 0"
 #define SLOW "EVAL \"for i = 1, 9000 do end return redis.call('get', 'n')\" 0"
 #define LOG "EVAL \"redis.log(redis.LOG_WARNING, 'x') return 5\" 0"
 #define NONE "$-1\r\n"
@@ -106,7 +111,8 @@ static void expect(const char *want)
 /* The first run of a script stores it, which needs an entry. */
 static int lead(void **state)
 {
-    static const char *const lines[] = {READ, CLAIM, TIME, SLOW, LOG, "DEL n"};
+    static const char *const lines[] = {READ, CLAIM, TIME,   SLOW,
+                                        LOG,  POLL,  "DEL n"};
     (void)state;
     harness_open(&s, 1, 3);
     harness_lead(&s);
@@ -271,11 +277,44 @@ static void test_unlogged_script_may_read_only_a_logged_time(void **state)
 {
     uint64_t last = last_index();
     (void)state;
-    s.clock_ms += 10;
+    s.clock_ms += 1000;
     propose(TIME);
     propose(TIME);
     harness_advance(&s, 3);
     assert_int_equal(last_index(), last + 1);
+}
+
+static void test_unlogged_script_that_ignores_the_time_succeeds(void **state)
+{
+    uint64_t last = last_index();
+    (void)state;
+    for (unsigned i = 1; i <= 3; i++) {
+        s.clock_ms += 1000;
+        submit(POLL);
+        answer_round();
+        expect(NONE);
+        assert_int_equal(n_logged, i);
+    }
+    assert_int_equal(last_index(), last);
+}
+
+static void test_unlogged_write_at_the_logged_time_is_dropped(void **state)
+{
+    char line[64];
+    uint64_t last;
+    (void)state;
+    snprintf(line, sizeof line, "SET due %llu",
+             (unsigned long long)s.clock_ms / 1000 + 5);
+    submit(line);
+    commit();
+    last = last_index();
+    s.clock_ms += 10000;
+    propose(POLL);
+    submit(READ);
+    assert_int_equal(last_index(), last + 1);
+    commit();
+    answer_round();
+    expect(NONE);
 }
 
 /* ---- plain writes ---- */
@@ -616,6 +655,8 @@ int main(void)
         TEST(test_unlogged_large_replies_delay_the_next_trial),
         TEST(test_unlogged_is_not_for_an_expired_key),
         TEST(test_unlogged_script_may_read_only_a_logged_time),
+        TEST(test_unlogged_script_that_ignores_the_time_succeeds),
+        TEST(test_unlogged_write_at_the_logged_time_is_dropped),
         TEST(test_unlogged_poll_needs_one_entry_at_first),
         TEST(test_unlogged_poll_with_an_effect_is_logged_once),
         TEST(test_unlogged_poll_of_an_expired_key_is_logged),
