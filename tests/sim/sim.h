@@ -46,9 +46,11 @@ struct sim_options {
     bool trace;         /* print what happens to `out` */
     FILE *out;
     unsigned election_timeout_ms, election_timeout_min_ms;
-    bool raises_level; /* to LEVEL_MAX; in a life, the daemons do that */
-    bool holds_level;  /* at LEVEL_4, until the faults end */
-    unsigned old_node; /* must get no pulses and offers; 0: none */
+    bool raises_level;      /* to LEVEL_MAX; in a life, the daemons do that */
+    bool holds_level;       /* at LEVEL_4, until the faults end */
+    bool keeps_sick_leader; /* --replace-sick-leader no */
+    unsigned level_6_node;  /* must get no probes and reports; 0: none */
+    unsigned old_node;      /* must get no pulses and offers; 0: none */
     uint64_t segment_bytes, cache_bytes;
     uint64_t snapshot_log_bytes, snapshot_entries, trailing_entries;
     uint64_t compact_rate_bytes;
@@ -119,15 +121,16 @@ struct sim_node {
     struct sim_subscriber subscriber;
     struct sim_once_sessions once;
     struct sim_sick sick;
+    unsigned priority;          /* of this lifetime and later ones */
     struct sim_client *witness; /* sim_witness.c; or NULL */
     bool up;
     bool paused;
     bool busy;             /* it works or starves until SIM_NODE_READY */
     uint64_t processor_us; /* that it has worked */
     uint64_t paused_at_us, skipped_ms; /* see sim_node_skipped_ms */
-    uint64_t written_seen; /* bytes of its log that were charged */
-    uint64_t step_at_us;   /* its paused entry continues no earlier */
-    bool was_in_entry;     /* after its last event */
+    uint64_t written_seen;             /* bytes of its log that were charged */
+    uint64_t step_at_us; /* its paused entry continues no earlier */
+    bool was_in_entry;   /* after its last event */
     bool opening;
     bool inside; /* its code runs right now */
     uint64_t lifetime;
@@ -203,6 +206,7 @@ void sim_node_set_sync(struct sim_node *n,
                        const struct raftlog_sync_policy *policy);
 struct raftlog_sync_policy sim_sync_draw(const struct sim *sim,
                                          struct sim_random *random);
+void sim_node_set_priority(struct sim_node *n, unsigned priority);
 void sim_node_wipe(struct sim_node *n); /* of a node that is down */
 /* Damage a file of a node that is down; false: no such byte. */
 bool sim_node_rot(struct sim_node *n, const char *path, uint64_t offset,

@@ -285,8 +285,10 @@ void sim_check_sent(struct sim_node *n, unsigned to,
     bool durable = false; /* the term must be on disk before it leaves */
 
     cover_sent(frame, type, term);
-    if (to == n->sim->options.old_node &&
-        (type == WIRE_PERSISTED || type == WIRE_PULSE || type >= WIRE_CLOCK)) {
+    if ((to == n->sim->options.old_node &&
+         (type == WIRE_PERSISTED || type == WIRE_PULSE ||
+          type >= WIRE_CLOCK)) ||
+        (to == n->sim->options.level_6_node && type > WIRE_CLOCK_RESULT)) {
         sim_fail(n->sim, "node %u sends type %d to an old node", n->id,
                  (int)type);
     }

@@ -71,6 +71,8 @@
     X(leader_loss_confirmed) \
     X(leader_silence_confirmed) \
     X(leadership_transferred) \
+    X(leader_stuck) \
+    X(leader_slow) \
     X(log_truncated) \
     X(log_rotated) \
     X(log_released) \

@@ -337,6 +337,10 @@ static void fault_sick(struct sim *sim, struct sim_node *n)
 {
     struct sim_sickness sickness = sim_sick_draw(&sim->faults.random);
 
+    if (sim_random_chance(&sim->faults.random, 200)) {
+        sim_node_set_priority(
+            n, (unsigned)sim_random_below(&sim->faults.random, 300));
+    }
     sim_sick_set(n, &sickness);
     sim_clock_after(&sim->clock,
                     sim_random_range(&sim->faults.random, 500000, 8000000),

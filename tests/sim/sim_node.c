@@ -74,6 +74,8 @@ static void make_options(struct sim_node *n, struct replica_options *o,
     }
     o->transaction_step_us = 1; /* one command of a transaction */
     o->sync = n->sync;
+    o->leader_priority = n->priority;
+    o->replaces_sick_leader = !s->keeps_sick_leader;
 }
 
 static void reset_lifetime(struct sim_node *n)
@@ -485,9 +487,11 @@ static void flush(struct sim_node *n)
 static void report_peer(struct sim_node *n, unsigned id, bool connected)
 {
     unsigned old = n->sim->options.old_node;
+    unsigned six = n->sim->options.level_6_node;
 
     if (connected && id != old && n->id != old) {
-        replica_peer_supports(n->replica, id, LEVEL_MAX);
+        replica_peer_supports(n->replica, id,
+                              id == six || n->id == six ? LEVEL_6 : LEVEL_MAX);
     }
     n->clock_heard_ms[id] = 0;
     replica_peer(n->replica, id, connected);
@@ -735,6 +739,15 @@ void sim_node_set_sync(struct sim_node *n,
     }
 }
 
+void sim_node_set_priority(struct sim_node *n, unsigned priority)
+{
+    sim_trace(n->sim, "n%u has priority %u", n->id, priority);
+    n->priority = priority;
+    if (n->up) {
+        n->replica->options.leader_priority = priority;
+    }
+}
+
 /* ---- init and close ---- */
 
 void sim_node_init(struct sim_node *n, struct sim *sim, unsigned id)
@@ -745,6 +758,7 @@ void sim_node_init(struct sim_node *n, struct sim *sim, unsigned id)
     memset(n, 0, sizeof *n);
     n->sim = sim;
     n->id = id;
+    n->priority = defaults_replica().leader_priority;
     n->deferred_tail = &n->deferred;
     sim_node_make_hooks(n, &hooks);
     sim_disk_init(&n->disk, id, &sim->random, &sim->clock, &hooks);

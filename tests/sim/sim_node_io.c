@@ -65,6 +65,11 @@ static uint64_t io_boot_us(void *ctx)
     return io_now_us(n) + (n->sim->slept_ms + sim_node_skipped_ms(n)) * 1000;
 }
 
+static uint64_t io_cpu_us(void *ctx)
+{
+    return ((struct sim_node *)ctx)->processor_us;
+}
+
 /* With snapshot_work_us, applying seems slow: 1 ms for each reading. */
 static uint64_t io_coarse_us(void *ctx)
 {
@@ -190,6 +195,8 @@ static void cover_line(const char *line)
         {"leader_silence_confirmed", SIM_COVER_leader_silence_confirmed},
         {"leader_elected ", SIM_COVER_leader_elected},
         {"leader_transfer_done", SIM_COVER_leadership_transferred},
+        {"leader_stuck ", SIM_COVER_leader_stuck},
+        {"leader_slow ", SIM_COVER_leader_slow},
         {"snapshot_taken", SIM_COVER_snapshot_taken},
         {"snapshots_merged", SIM_COVER_snapshots_merged},
         {"snapshot_fetch_ended", SIM_COVER_snapshot_fetch_ended},
@@ -254,6 +261,7 @@ void sim_node_make_io(struct sim_node *n, struct node_io *io)
         .coarse_us = io_coarse_us,
         .boot_us = io_boot_us,
         .paused_ms = io_paused_ms,
+        .cpu_us = io_cpu_us,
     };
 }
 

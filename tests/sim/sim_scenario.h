@@ -55,6 +55,7 @@ void scenario_expect(struct scenario *s, unsigned n, char **w);
 /* ---- sim_scenario_sick.c ---- */
 void scenario_sick(struct scenario *s, unsigned n, char **w);
 void scenario_cure(struct scenario *s, unsigned n, char **w);
+void scenario_priority(struct scenario *s, unsigned n, char **w);
 void scenario_observe(struct scenario *s, unsigned n, char **w);
 
 /* ---- sim_scenario_damage.c ---- */

@@ -51,7 +51,15 @@ void scenario_cure(struct scenario *s, unsigned n, char **w)
     set_sickness(s, w[1], &(struct sim_sickness){.kind = SIM_SICK_NONE});
 }
 
-/* observe T [slow] [bytes N] [requested N] */
+/* priority NODE N */
+void scenario_priority(struct scenario *s, unsigned n, char **w)
+{
+    (void)n;
+    sim_node_set_priority(scenario_node(s, w[1]),
+                          (unsigned)scenario_number(s, w[2]));
+}
+
+/* observe T [slow] [bytes N] [extra N] */
 void scenario_observe(struct scenario *s, unsigned n, char **w)
 {
     struct sim_witness_options o;
@@ -62,8 +70,8 @@ void scenario_observe(struct scenario *s, unsigned n, char **w)
             o.may_be_slow = true;
         } else if (strcmp(w[i], "bytes") == 0 && i + 1 < n) {
             o.large_bytes = scenario_number(s, w[++i]);
-        } else if (strcmp(w[i], "requested") == 0 && i + 1 < n) {
-            o.n_requested = (unsigned)scenario_number(s, w[++i]);
+        } else if (strcmp(w[i], "extra") == 0 && i + 1 < n) {
+            o.n_extra = (unsigned)scenario_number(s, w[++i]);
         } else {
             scenario_fail(s, "observe: \"%s\"", w[i]);
         }

@@ -61,7 +61,7 @@ struct sim_witness_options {
     uint64_t duration_us;
     uint64_t large_bytes; /* of every third request */
     bool may_be_slow;     /* a slow leader may stay */
-    unsigned n_requested; /* changes of the leader that an operator causes */
+    unsigned n_extra;     /* changes of the leader that no sickness causes */
 };
 
 void sim_witness_options_init(struct sim_witness_options *o,

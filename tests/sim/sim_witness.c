@@ -85,7 +85,7 @@ static void set_bounds(struct observation *o, const struct sim_node *leader)
     } else {
         o->n_changes_max = n_voters - n_healthy; /* each sick voter once */
     }
-    o->n_changes_max += o->options->n_requested;
+    o->n_changes_max += o->options->n_extra;
 }
 
 /* The mean latency that the last leader must reach; UINT64_MAX: any. */
