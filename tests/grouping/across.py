@@ -66,7 +66,6 @@ def check_subscribers(clients):
     client = clients.all[0]
     for n, gateway in enumerate(clients.gateways, 1):
         clients.connect(gateway, 'SUBSCRIBE', 'news')
-        client.call('PUBSUB', 'NUMPAT')  # the answers follow the notes about subscribers
         replies = client.many([['GET', 'k'], ['PUBLISH', 'news', ''], ['EVAL', 'return 0', 0]])
         expect(replies == [None, n, 0], f'of {n} subscribers, before a script: {replies}')
     replies = client.many([['PUBSUB', 'NUMSUB', 'news'], ['PUBSUB', 'CHANNELS'],
@@ -106,9 +105,9 @@ def check_frozen_waiter(clients, follower):
     expect(replies == 100 * [1, 'job'], f'beside a frozen node: {replies}')
 
 
-def check_counting(gateways, fail_over):
+def check_counting(gateways, fault):
     """Two clients of each gateway count at once, with INCR and with a script, before and after a
-    failover. So followers commit early, and scripts run behind entries that are not committed."""
+    fault. So followers commit early, and scripts run behind entries that are not committed."""
     def count(gateway, command, numbers):
         with Client(gateway.port) as client:
             while not ends.is_set():
@@ -117,7 +116,7 @@ def check_counting(gateways, fail_over):
     def await_counts():
         goals = [len(numbers) + 20 for numbers in counts]
         until(lambda: any(client.done() for client in clients) or
-              all(len(numbers) >= goal for numbers, goal in zip(counts, goals)), 'all clients count')
+              all(len(numbers) >= goal for numbers, goal in zip(counts, goals)), 'all have counted')
 
     commands = ['INCR', 'count'], ['EVAL', CALL, 0, 'INCR', 'count']
     ends, counts = threading.Event(), [[] for _ in commands for _ in gateways]
@@ -126,7 +125,7 @@ def check_counting(gateways, fail_over):
                    for how, numbers in zip(itertools.product(gateways, commands), counts)]
         try:
             await_counts()
-            fail_over()
+            fault()
             await_counts()
         finally:
             ends.set()

@@ -2,30 +2,36 @@
 """Grouping changes only speed: random programs give the same results in three ways.
 
 Each runs in pipelines through a gateway, request by request at a node, and on Redis. The test
-compares replies, jobs of waiting workers, messages, invalidations, data, INFO and MONITOR."""
+compares replies, jobs of waiting workers, messages, invalidations, data, INFO and MONITOR.
+
+Each seed also has a dialog, in which clients take turns to change and use rights, settings of
+connections and subscriptions. It must have the same replies in the three ways."""
 import argparse
 import collections
 import itertools
 import random
 import sys
+import threading
 import time
 from pathlib import Path
 
 import across
+import dialogs
 from programs import CALL, LARGE, TEAMS, generate
 from redis_data import Redis
 from testbed import ZONE_S, Cluster, Gateway, expect, until
 from ways import Client, Grouped, Singly
 
-# What the next three functions allow. The manual has the same sentences.
+# What needed_invalidations, beside_redis and with_all_receivers allow.
+# The manual has the same sentences.
 ALLOWED = [
     'The error after `SCRIPT KILL` has another text.',
     'For a waiting `XREAD` or `XREADGROUP`, `keyspace_hits` counts only the stream that '
     'returns entries.',
     'A cache can get more invalidations, but gets none for an `LTRIM` that removes nothing.',
-    'In a transaction or script, `PUBLISH` counts only the subscribers of one node.',
     'After a failover, `PUBLISH` can return 0, and the counters are those of another node.']
 MANUAL = Path(__file__).resolve().parents[2] / 'docs' / 'DIFFERENCES.md'
+PAUSE_S, N_TRIES = 0.6, 3
 RUNS_MIN = 6  # fewer seeds only repeat a failure, so they need not reach every path
 MODES = {'failovers': 'kill leaders during pipelines',
          'across': 'delay the links between the nodes, and use a gateway on each node',
@@ -61,11 +67,10 @@ def beside_redis(round_, alone, real, version):
     return {'alone': alone, 'Redis': real}
 
 
-def with_all_receivers(seen, wanted, fails):
-    """Return `seen` without the differences that a failover or several nodes may cause."""
+def with_all_receivers(seen, wanted):
+    """Return `seen` without the differences that a failover may cause."""
     def counted(command, got, right):
-        may_miss = fails or queued or command[0] == 'EVAL'
-        return right if may_miss and 'PUBLISH' in command and got == 0 else got
+        return right if 'PUBLISH' in command and got == 0 else got
 
     replies, queued = [], []
     for (command, got), (_, right) in zip(seen['replies'], wanted['replies']):
@@ -74,6 +79,24 @@ def with_all_receivers(seen, wanted, fails):
                         else counted(command, got, right)))
         queued = [*queued, command] if got == 'QUEUED' else []
     return seen | {'replies': replies}
+
+
+def in_any_version(command, reply):
+    """Return the part of a reply in a dialog that does not depend on the version of Redis."""
+    if command[0] in ('READONLY', 'READWRITE') or command[1:2] in (['NO-TOUCH'], ['SETINFO']):
+        return 'OK'  # Redis 7.0 refuses them
+    if isinstance(reply, list):
+        items = [in_any_version(command, item) for item in reply]
+        return '-EXECABORT' if items == ['-NOPERM'] else items  # a right was lost after MULTI
+    return reply.split()[0] if isinstance(reply, str) and reply.startswith('-') else reply
+
+
+def as_allowed(command, got, right, may_move):
+    """Return a reply in a dialog without the differences that a gateway may cause."""
+    if command == ['invalidated']:
+        return right if 'all' in got or set(got) >= set(right) else got
+    lacks_reason = str(got).startswith('-CLUSTERDOWN') and str(right).startswith('-')
+    return right if may_move and lacks_reason else got
 
 
 def differences(ways):
@@ -94,13 +117,31 @@ def count_far_paths(nodes):
     return {name: sum(int(node.info()[name]) for node in nodes) for name in FAR_PATHS}
 
 
+class Pauses(threading.Thread):
+    """Counts the pauses of this process, during which the delayed links carry nothing. After 750 ms
+    of silence, a node may stop counting the subscribers of another."""
+
+    def __init__(self):
+        super().__init__(daemon=True)
+        self.n, self.awake_s = 0, time.monotonic()
+        self.start()
+
+    def count(self):
+        return self.n + (time.monotonic() - self.awake_s > PAUSE_S)
+
+    def run(self):
+        while True:
+            time.sleep(PAUSE_S / 10)
+            self.n, self.awake_s = self.count(), time.monotonic()
+
+
 class Test:
     def __init__(self, cluster, single, mode):
         self.cluster, self.node, self.leader = cluster, single.nodes[0], find_leader(cluster)
         self.failovers = mode in ('failovers', 'nearest')
         self.may_move = mode == 'nearest'  # a gateway can change its node at any time
         self.pipeline_s = 0.002 + 6 * ZONE_S * self.may_move  # roughly
-        self.done = collections.Counter()
+        self.done, self.pauses = collections.Counter(), Pauses()
         until(lambda: all(int(n.info()['feature_level']) >= 6 for n in (self.leader, self.node)))
         self.gateways = [Gateway(cluster, '--route', 'nearest' if self.may_move else 'leader',
                                  at=[node]) for node in cluster.nodes if mode in FAR_MODES]
@@ -166,7 +207,7 @@ class Test:
         self.leader = find_leader(self.cluster.start())
         return self.leader
 
-    def check(self, seed):
+    def check_program(self, seed):
         """Return whether the program of this seed has shown no difference."""
         dice = random.Random(seed)
         ports = {role: dice.choice(self.gateways).port if self.gateways else self.gateway.port
@@ -181,8 +222,8 @@ class Test:
                 gateway.fault = fails and self.plan_failover(dice.random() ** 2 * self.pipeline_s)
                 grouped, alone, real = (way.run(round_) for way in (gateway, node, redis))
                 grouped, alone = (needed_invalidations(seen, real) for seen in (grouped, alone))
-                if fails or self.gateways:
-                    grouped = with_all_receivers(grouped, alone, fails or self.may_move)
+                if fails or self.may_move:
+                    grouped = with_all_receivers(grouped, alone)
                 found = [*differences({'grouped': grouped, 'alone': alone}),
                          *differences(beside_redis(round_, alone, real, self.version))]
                 self.done.update(requests=len(real['replies']), kills=round_.count_endless(),
@@ -191,6 +232,54 @@ class Test:
                     print('\n  '.join([f'seed {seed}: {round_}', *found]).replace(LARGE, '...'))
                     return False
         return True
+
+    def check_dialog(self, seed):
+        """Return whether the dialog of this seed has shown no difference."""
+        def port_of(name):
+            if self.may_move and name == 'operator':
+                return self.leader.port  # a move would lose the reply to a change of users
+            gateway = dice.choice(self.gateways or [self.gateway])
+            lines.append(f'{name} connects to {gateway.label}')
+            return gateway.port
+
+        dice, lines = random.Random(seed), []
+        steps = dialogs.generate(seed, self.may_move)
+        failing = self.may_move and dice.choice([s for s in steps if s[0] in dialogs.APPS])
+        for server in self.node, self.redis, *self.cluster.nodes, self.gateway, *self.gateways:
+            until(lambda: server.call('PUBSUB', 'NUMPAT') == 0, 'the last subscriber has left')
+        with (dialogs.Stage(lambda _: self.node.port) as node,
+              dialogs.Stage(lambda _: self.redis.port) as redis):
+            wanted = [(node.run(*step), redis.run(*step)) for step in steps]
+        with dialogs.Stage(port_of, is_grouped=True) as gateways:
+            for step, (alone, real) in zip(steps, wanted):
+                fault = step is failing and self.plan_failover(dice.random() * self.pipeline_s)
+                grouped = gateways.run(*step, fault)
+                lines.append(f'{step[0]}: ' + '; '.join(map(' '.join, step[1])))
+                if fault:
+                    lines.append('the leader is killed')
+                    gateways.clients.pop('operator')
+                if len(grouped) == len(alone):
+                    grouped = [(command, as_allowed(command, got, right, self.may_move))
+                               for (command, got), (_, right) in zip(grouped, alone)]
+                old, real = ([(c, in_any_version(c, r)) for c, r in seen] for seen in (alone, real))
+                found = [*differences({'grouped': {'step': grouped}, 'alone': {'step': alone}}),
+                         *differences({'alone': {'step': old}, 'Redis': {'step': real}})]
+                self.done.update(steps=1)
+                if found:
+                    print('\n  '.join([f'seed {seed}, dialog:', *lines, *found]))
+                    return False
+        return True
+
+    def check_seed(self, seed):
+        """Run the seed again if it shows a difference after the delayed links have paused."""
+        for _ in range(N_TRIES):
+            n_pauses = self.pauses.count()
+            if self.check_program(seed) and self.check_dialog(seed):
+                return True
+            if not self.gateways or self.pauses.count() == n_pauses:
+                break
+            print(f'seed {seed}: the links have paused')
+        return False
 
 
 def main():
@@ -215,11 +304,11 @@ def main():
         elif args.mode == 'nearest':
             across.make_zones(cluster)
         test = Test(cluster.start(), single.start(), args.mode)
-        if args.mode == 'nearest':
-            across.check_counting(test.gateways, lambda: test.plan_failover(0)())
+        if args.mode in FAR_MODES:
+            across.check_counting(test.gateways, lambda: test.failovers and test.plan_failover(0)())
         end, done = time.monotonic() + args.seconds, test.done
         while done['seeds'] < args.runs or (time.monotonic() < end and not done['failed']):
-            done.update(failed=int(not test.check(args.seed + done['seeds'])), seeds=1)
+            done.update(failed=int(not test.check_seed(args.seed + done['seeds'])), seeds=1)
             if done['seeds'] % 200 == 0:
                 print(dict(done), flush=True)
         done['batches'] = sum(g.metric('batches_total') for g in (test.gateway, *test.gateways))

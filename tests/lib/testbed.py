@@ -156,7 +156,7 @@ def inline(port, *lines):
 
 class DelayedPort(contextlib.AbstractContextManager):
     """An address that passes connections on to a port. Bytes and the end of a connection arrive
-    at least delay_s later, in both directions. While the port is closed, connections end at once."""
+    at least delay_s later, in both directions. While the port is closed, connections just end."""
 
     def __init__(self, port, delay_s=ZONE_S):
         self.delay_s, self.listener = delay_s, socket.create_server((HOST, 0))
