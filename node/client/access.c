@@ -136,7 +136,7 @@ static void user_update(struct core *s, struct access_user *u, bool replaced)
 bool access_revoke(struct session *session)
 {
     struct access_login *login = &client_of(session)->login;
-    if (login->user == NULL || login->user->change == ACCESS_KEPT) {
+    if (login->as != ACCESS_USER || login->user->change == ACCESS_KEPT) {
         return false;
     }
     session_mark_dirty(session);
@@ -243,7 +243,7 @@ static void audit_refusal(const struct session *session, struct bytes user,
 void access_reset(struct session *session)
 {
     const struct core *s = session->core;
-    access_close(session);
+    session_set_user(session, NULL);
     client_of(session)->login.denied =
         s->options.protected_mode && !s->clients->access.has_password &&
         trusted_address(session)[0] != '\0' &&

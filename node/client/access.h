@@ -55,7 +55,8 @@ struct access {
 /* Of a session. */
 struct access_login {
     enum { ACCESS_NOBODY, ACCESS_DEFAULT, ACCESS_USER } as;
-    struct access_user *user; /* of ACCESS_USER; else NULL */
+    /* Of ACCESS_USER. Kept after RESET, as earlier requests may wait. */
+    struct access_user *user;
     bool is_confirmed; /* the read barrier was passed for the next request */
     bool denied;       /* by the protected mode */
     char certificate[USER_NAME_MAX + 1]; /* a login to try; "": none */
@@ -79,7 +80,7 @@ bool access_find_rules(struct core *s, struct bytes name, struct bytes *rules);
  * any has lost rights: then call revoke_requests, and access_revoke for each
  * session. */
 bool access_update_users(struct core *s, bool replaced);
-/* Apply a loss of rights, if there is one, to a session. Returns whether it
+/* Apply a loss of rights, if there is one, to a login. Returns whether it
  * stays logged in with fewer rights. */
 bool access_revoke(struct session *session);
 
