@@ -11,7 +11,7 @@
 
 #define SUFFIX ":concordctl-import"
 enum { SUFFIX_MAX = 40, KEEP_MS = 10 * 60 * 1000, CLEAN_MS = 2000 };
-enum { ATTEMPTS_MAX = 20 };
+enum { ATTEMPTS_MAX = 20, QUICK_ATTEMPTS = 3, PAUSE_MS = 16 };
 
 /* Append a command; its arguments are of the type struct bytes. */
 #define ADD(u, name, ...)                                                      \
@@ -202,6 +202,13 @@ static int build(struct upload *u, const struct record *collection,
                        "a large collection was started %d times; the cluster "
                        "keeps failing, or another import writes the same key",
                        ATTEMPTS_MAX);
+    }
+    /* Imports that share a key would keep restarting each other. */
+    if (u->is_active && u->is_first && u->guard != UPLOAD_OWN_NAME &&
+        u->n_attempts > QUICK_ATTEMPTS) {
+        uint64_t max_ms = number_min((uint64_t)PAUSE_MS << u->n_attempts,
+                                     (uint64_t)u->transfer->timeout_ms);
+        clock_pause((int64_t)(transfer_random() % max_ms), INT64_MAX);
     }
     struct bytes key =
         u->is_active ? buffer_bytes(&u->temporary) : parcel_key(p);

@@ -335,6 +335,34 @@ static void test_import_refused_batch_names_its_record(void **state)
     end();
 }
 
+static void test_import_restarts_of_a_shared_key_have_pauses(void **state)
+{
+    static const uint8_t element[PARCEL_PIECE_BYTES];
+    const redisReply refusal = {.str = (char[]){"NOPERM no such right"}};
+    struct parcel parcel = {.size = 0};
+    struct record collection = {.parcel = &parcel}, piece;
+    struct upload u = {.transfer = &im.transfer};
+    int n_starts = 0;
+    (void)state;
+    begin(0, 1);
+    parcel_begin(&parcel, bytes_of("k"), RDB_STREAM);
+    parcel_add_command(&parcel,
+                       &(struct keyless_command){
+                           bytes_of("x"), {element, sizeof element}, false});
+    assert_int_equal(upload_next(&u, &collection, &piece), 0);
+    assert_true(upload_take_refusal(&u, &collection, &refusal));
+    int64_t start = clock_now_ms();
+    while (n_starts < 100 && upload_next(&u, &collection, &piece) == 0) {
+        n_starts++;
+    }
+    assert_int_equal(n_starts, 19);
+    assert_in_range(clock_now_ms() - start, 1000, 19 * im.transfer.timeout_ms);
+    u.is_active = false;
+    upload_close(&u);
+    parcel_close(&parcel);
+    end();
+}
+
 /* Last, because the signal's flag remains set. */
 static void test_import_interrupted_reads_outstanding_replies(void **state)
 {
@@ -373,6 +401,7 @@ int main(void)
         cmocka_unit_test(test_import_many_records_share_a_token),
         cmocka_unit_test(test_import_refused_token_is_no_failure),
         cmocka_unit_test(test_import_refused_batch_names_its_record),
+        cmocka_unit_test(test_import_restarts_of_a_shared_key_have_pauses),
         cmocka_unit_test(test_import_interrupted_reads_outstanding_replies),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
