@@ -44,6 +44,22 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The node cannot reach a member. Run concordctl status.
+      # Each node reports all voters, because a sick one may fail its own scrape.
+      - alert: ConcordKVNodeSick
+        expr: max by (job, voter, cause) (max_over_time(concordkv_voter_sick[1m])) == 1
+        for: 3m
+        labels: {severity: warning}
+        annotations:
+          summary: Node {{ $labels.voter }} is sick ({{ $labels.cause }}). Run concordctl doctor for a remedy.
+      # By the leader: a node that is cut off sees no healthy voter but itself.
+      - alert: ConcordKVNoFailureTolerated
+        expr: >
+          max by (job) (concordkv_failures_tolerated == 0
+          and concordkv_voters_healthy < concordkv_voters and concordkv_raft_is_leader == 1)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: One more failure would stop the cluster. Run concordctl status, and repair the voters that it names.
       - alert: ConcordKVFrequentElections
         expr: max by (job) (delta(concordkv_raft_term[15m])) > 5
         for: 1m

@@ -244,3 +244,39 @@ tests:
         exp_samples:
           - {labels: '{alertname="ConcordKVGatewayDown",instance="dead"}', value: 3}
           - {labels: '{alertname="ConcordKVCertificateExpiring",instance="old"}', value: 1}
+  # A sickness counts also if it comes and goes, or if only another node reports it.
+  - interval: 15s
+    input_series:
+      - {series: 'concordkv_voter_sick{job="concordkv-bad",instance="b",voter="1",cause="link"}', values: 0+0x60 1 0 0 1 0 0 1 0 0 1 0 0 1 0 0 1 0 0 1 0}
+      - {series: 'concordkv_voter_sick{job="concordkv-bad",instance="c",voter="1",cause="link"}', values: 0+0x80}
+      - {series: 'concordkv_voter_sick{job="concordkv-bad",instance="b",voter="1",cause="disk"}', values: 0+0x80}
+      - {series: 'concordkv_voter_sick{job="concordkv-good",instance="b",voter="1",cause="disk"}', values: 0+0x75 1+0x4}
+    alert_rule_test:
+      - alertname: ConcordKVNodeSick
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {job: concordkv-bad, voter: 1, cause: link, severity: warning}
+            exp_annotations: {summary: Node 1 is sick (link). Run concordctl doctor for a remedy.}
+  # Neither a cluster of one voter nor the view of a follower that is cut off counts.
+  - interval: 15s
+    input_series:
+      - {series: 'concordkv_failures_tolerated{job="concordkv-bad"}', values: 0+0x80}
+      - {series: 'concordkv_voters_healthy{job="concordkv-bad"}', values: 2+0x80}
+      - {series: 'concordkv_voters{job="concordkv-bad"}', values: 3+0x80}
+      - {series: 'concordkv_raft_is_leader{job="concordkv-bad"}', values: 1+0x80}
+      - {series: 'concordkv_failures_tolerated{job="concordkv-single"}', values: 0+0x80}
+      - {series: 'concordkv_voters_healthy{job="concordkv-single"}', values: 1+0x80}
+      - {series: 'concordkv_voters{job="concordkv-single"}', values: 1+0x80}
+      - {series: 'concordkv_raft_is_leader{job="concordkv-single"}', values: 1+0x80}
+      - {series: 'concordkv_failures_tolerated{job="concordkv-five",instance="leader"}', values: 1+0x80}
+      - {series: 'concordkv_voters_healthy{job="concordkv-five",instance="leader"}', values: 4+0x80}
+      - {series: 'concordkv_voters{job="concordkv-five",instance="leader"}', values: 5+0x80}
+      - {series: 'concordkv_raft_is_leader{job="concordkv-five",instance="leader"}', values: 1+0x80}
+      - {series: 'concordkv_failures_tolerated{job="concordkv-five",instance="cut"}', values: 0+0x80}
+      - {series: 'concordkv_voters_healthy{job="concordkv-five",instance="cut"}', values: 1+0x80}
+      - {series: 'concordkv_voters{job="concordkv-five",instance="cut"}', values: 5+0x80}
+      - {series: 'concordkv_raft_is_leader{job="concordkv-five",instance="cut"}', values: 0+0x80}
+    promql_expr_test:
+      - expr: sum by (job) (ALERTS{alertname="ConcordKVNoFailureTolerated",alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{job="concordkv-bad"}', value: 1}]

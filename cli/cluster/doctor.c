@@ -9,6 +9,7 @@
 #include <time.h>
 
 #include "cli/cluster/client.h"
+#include "cli/cluster/explain.h"
 #include "cli/cluster/members.h"
 #include "cli/cluster/wait.h"
 #include "cli/output/clock.h"
@@ -47,6 +48,7 @@ struct doctor {
     bool has_log_backup; /* one has contacted a node in the last 10 minutes */
     /* Facts that may be intended, and so are no findings; NULL: none. */
     const char *backup_note, *gateway_note;
+    char link_notes[CLUSTER_MEMBERS_MAX][2 * EXPLAIN_MAX]; /* "": none */
     struct machine machines[ENDPOINT_LIST_MAX];
 };
 
@@ -250,6 +252,7 @@ static bool may_differ(const char *name)
                                         "bootstrap-wait-ms",
                                         "io-uring",
                                         "log-level",
+                                        "leader-priority",
                                         "sync",
                                         "appendfsync",
                                         "maxmemory",
@@ -641,6 +644,39 @@ static void check_node(struct doctor *d, const struct cluster_node *node)
     }
 }
 
+/* A sick node may not answer, so this check uses the report of another. */
+static void check_sickness(struct doctor *d)
+{
+    const struct node_info *witness = cluster_view_witness(&d->view);
+    char problem[EXPLAIN_MAX], advice[2 * EXPLAIN_MAX];
+
+    for (unsigned i = 0; i < witness->n_voters; i++) {
+        const struct info_voter *v = &witness->voters[i];
+
+        d->node = NULL;
+        for (size_t k = 0; k < d->view.n_nodes; k++) {
+            if (d->view.nodes[k].info.node_id == v->id) {
+                d->node = &d->view.nodes[k];
+            }
+        }
+        if (!explain_sickness(v, problem)) {
+            continue;
+        }
+        if (v->id == witness->leader_id) {
+            (void)snprintf(advice, sizeof advice,
+                           "run 'concordctl leader transfer'; then %s",
+                           explain_remedy(v));
+            report(d, advice, "%s, and it still leads", problem);
+        } else if (strcmp(v->sickness, "link") == 0) {
+            /* A follower may be far away by design. */
+            (void)snprintf(d->link_notes[i], sizeof d->link_notes[i], "%s; %s",
+                           problem, explain_remedy(v));
+        } else {
+            report(d, explain_remedy(v), "%s", problem);
+        }
+    }
+}
+
 /* Returns the exit code for the case of findings. */
 static int check_cluster(struct doctor *d)
 {
@@ -659,6 +695,8 @@ static int check_cluster(struct doctor *d)
         check_node(d, &d->view.nodes[(begin + i) % d->view.n_nodes]);
         code = d->node->reachable ? EXIT_CODE_REFUSED : code;
     }
+    d->check = "sick";
+    check_sickness(d);
     d->node = NULL;
     d->check = "backup";
     if (d->first != NULL) {
@@ -695,6 +733,7 @@ static void print_shared_machine(struct doctor *d, const struct machine *m)
 int verb_doctor(const struct invocation *in)
 {
     static struct doctor d; /* large */
+    char note[EXPLAIN_MAX];
 
     memset(&d, 0, sizeof d);
     d.in = in;
@@ -708,6 +747,15 @@ int verb_doctor(const struct invocation *in)
     if (verb_wants_json(in)) {
         json_close(&d.writer, ']');
         json_open(&d.writer, "notes", '[');
+    }
+    for (size_t i = 0; i < CLUSTER_MEMBERS_MAX; i++) {
+        print_note(&d, d.link_notes[i][0] != '\0' ? d.link_notes[i] : NULL);
+    }
+    if (explain_tolerance(cluster_view_witness(&d.view), note)) {
+        print_note(&d, note);
+    }
+    if (explain_change(cluster_view_witness(&d.view), note)) {
+        print_note(&d, note);
     }
     print_note(&d, d.backup_note);
     print_note(&d, d.gateway_note);

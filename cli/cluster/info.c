@@ -70,6 +70,45 @@ bool info_has_field_expiry(const char *reply, unsigned db)
     return at != NULL && strchr(at, '=')[1] != '0';
 }
 
+/* Find `name`, such as ",state=", in a line. Returns its value, or "". */
+static const char *item_of(const char *line, const char *name,
+                           char out[INFO_WORD_MAX])
+{
+    const char *at = strstr(line, name);
+
+    at = at != NULL ? at + strlen(name) : "";
+    (void)snprintf(out, INFO_WORD_MAX, "%.*s", (int)strcspn(at, ","), at);
+    return out;
+}
+
+static int64_t number_of(const char *line, const char *name)
+{
+    char text[INFO_WORD_MAX];
+    int64_t n;
+
+    return number_parse(bytes_of(item_of(line, name, text)), &n) ? n : -1;
+}
+
+static void parse_voters(struct node_info *info, const char *reply)
+{
+    char name[INFO_WORD_MAX], line[INFO_TEXT_MAX], id[INFO_WORD_MAX];
+
+    for (; info->n_voters < CLUSTER_MEMBERS_MAX; info->n_voters++) {
+        struct info_voter *v = &info->voters[info->n_voters];
+
+        (void)snprintf(name, sizeof name, "raft_voter%u", info->n_voters);
+        info_text(reply, name, line, sizeof line);
+        if (text_parse_count(item_of(line, "id=", id), 1, UINT64_MAX, &v->id) !=
+            0) {
+            return;
+        }
+        item_of(line, ",state=", v->state);
+        item_of(line, ",sickness=", v->sickness);
+        v->commit_us = number_of(line, ",commit_us=");
+        v->priority = number_of(line, ",priority=");
+    }
+}
+
 void info_parse(struct node_info *info, const char *reply)
 {
     char value[INFO_TEXT_MAX];
@@ -104,5 +143,10 @@ void info_parse(struct node_info *info, const char *reply)
     info_text(reply, "feature_level_held_reason", info->level_held_reason,
               INFO_TEXT_MAX);
     info_text(reply, "closed_by", info->closed_by, INFO_WORD_MAX);
+    info_text(reply, "raft_leader_change_reason", info->change_reason,
+              INFO_WORD_MAX);
+    info_text(reply, "raft_leader_change_sickness", info->change_sickness,
+              INFO_WORD_MAX);
+    parse_voters(info, reply);
     info_text(reply, "raft_refusal", info->refusal, sizeof info->refusal);
 }

@@ -9,6 +9,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "node/wire/address.h"
+
 /* X(field of the struct, name in INFO) */
 #define INFO_NUMBERS(X)                                                        \
     X(node_id, "node_id")                                                      \
@@ -29,6 +31,9 @@
     X(install_total, "snapshot_install_bytes_total")                           \
     X(keys, "keys")                                                            \
     X(memory_bytes, "used_memory_rss")                                         \
+    X(change_from, "raft_leader_change_from")                                  \
+    X(change_age_s, "raft_leader_change_age_s")                                \
+    X(failures_tolerated, "raft_failures_tolerated")                           \
     X(uptime_s, "uptime_in_seconds")
 
 enum info_number {
@@ -57,6 +62,13 @@ enum info_divergence {
 
 enum { INFO_TEXT_MAX = 280, INFO_WORD_MAX = 32 };
 
+/* A line raft_voter<n>. */
+struct info_voter {
+    uint64_t id;
+    int64_t commit_us, priority; /* -1: unknown */
+    char state[INFO_WORD_MAX], sickness[INFO_WORD_MAX];
+};
+
 struct node_info {
     uint32_t present; /* bit (1 << INFO_<field>) for each number found */
     enum info_role role;
@@ -72,7 +84,10 @@ struct node_info {
     char data_address[INFO_TEXT_MAX];   /* if this is its Sentinel port */
     char version[INFO_TEXT_MAX];
     char level_held_reason[INFO_TEXT_MAX];
-    char closed_by[INFO_WORD_MAX];   /* "restore", "move", "none"; or "" */
+    char closed_by[INFO_WORD_MAX]; /* "restore", "move", "none"; or "" */
+    char change_reason[INFO_WORD_MAX], change_sickness[INFO_WORD_MAX];
+    unsigned n_voters;
+    struct info_voter voters[CLUSTER_MEMBERS_MAX];
     char refusal[2 * INFO_TEXT_MAX]; /* why it does not take part; or "" */
 };
 

@@ -4,11 +4,14 @@
 #include <string.h>
 
 #include "cli/cluster/client.h"
+#include "cli/cluster/explain.h"
 #include "cli/cluster/wait.h"
 #include "cli/output/clock.h"
 #include "cli/output/listing.h"
 #include "cli/output/text.h"
 #include "cli/verb/verb.h"
+
+enum { RECENT_CHANGE_S = 3600 }; /* status explains such a change */
 
 /* The leader decides, but one of release 0.3 reports no level. */
 static void report_held_level(const struct cluster_view *view)
@@ -37,6 +40,22 @@ static void report_closed(const struct node_info *leader)
     } else if (strcmp(leader->closed_by, "move") == 0) {
         verb_fail(0, "writes are refused during a move from Redis, until "
                      "'concordctl import' ends it with --finish or --abort");
+    }
+}
+
+static void report_voters(const struct node_info *info)
+{
+    char text[EXPLAIN_MAX];
+    for (unsigned i = 0; i < info->n_voters; i++) {
+        if (explain_sickness(&info->voters[i], text)) {
+            verb_fail(0, "%s; see 'concordctl doctor'", text);
+        }
+    }
+    if (explain_tolerance(info, text)) {
+        verb_fail(0, "%s", text);
+    }
+    if (info->change_age_s < RECENT_CHANGE_S && explain_change(info, text)) {
+        verb_fail(0, "%s", text);
     }
 }
 
@@ -72,6 +91,7 @@ int verb_status(const struct invocation *in)
         }
     }
     report_held_level(&view);
+    report_voters(cluster_view_witness(&view));
     if (view.leader >= 0) {
         report_closed(&view.nodes[view.leader].info);
     }

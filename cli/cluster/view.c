@@ -263,6 +263,28 @@ bool cluster_view_refused(const struct cluster_view *view, struct err_info *why)
     return refusal != NULL;
 }
 
+static unsigned n_healthy(const struct node_info *info)
+{
+    unsigned n = 0;
+    for (unsigned i = 0; i < info->n_voters; i++) {
+        n += strcmp(info->voters[i].state, "healthy") == 0;
+    }
+    return n;
+}
+
+const struct node_info *cluster_view_witness(const struct cluster_view *view)
+{
+    const struct node_info *best = &view->nodes[0].info;
+    for (size_t i = 0; i < view->n_nodes; i++) {
+        const struct node_info *info = &view->nodes[i].info;
+        if ((int)i == view->leader && info->n_voters > 0) {
+            return info;
+        }
+        best = n_healthy(info) > n_healthy(best) ? info : best;
+    }
+    return best;
+}
+
 uint64_t cluster_view_commit(const struct cluster_view *view)
 {
     uint64_t commit = 0;
@@ -453,6 +475,29 @@ static void list_text(struct listing *l, const char *text)
     }
 }
 
+static void list_optional(struct listing *l, int64_t number)
+{
+    if (number >= 0) {
+        listing_number(l, (uint64_t)number);
+    } else {
+        listing_none(l);
+    }
+}
+
+/* A sick node may not answer, so all rows show the report of one node. */
+static void list_voter(struct listing *l, const struct node_info *witness,
+                       uint64_t id)
+{
+    struct info_voter voter = {.commit_us = -1, .priority = -1};
+    for (unsigned i = 0; i < witness->n_voters; i++) {
+        voter = witness->voters[i].id == id ? witness->voters[i] : voter;
+    }
+    list_text(l, voter.state);
+    list_text(l, voter.sickness);
+    list_optional(l, voter.commit_us);
+    list_optional(l, voter.priority);
+}
+
 void cluster_view_print(const struct cluster_view *view,
                         struct json_writer *writer, bool json, bool hash)
 {
@@ -483,6 +528,12 @@ void cluster_view_print(const struct cluster_view *view,
         {"version", NULL, COLUMN_TEXT},
         {"error", NULL, COLUMN_TEXT},
         {"closed_by", NULL, COLUMN_TEXT},
+        {"raft_leader_change_reason", NULL, COLUMN_TEXT},
+        {"raft_failures_tolerated", NULL, COLUMN_NUMBER},
+        {"condition", NULL, COLUMN_TEXT},
+        {"sickness", NULL, COLUMN_TEXT},
+        {"commit_us", NULL, COLUMN_NUMBER},
+        {"leader_priority", NULL, COLUMN_NUMBER},
         {0}};
     struct listing l;
     listing_open(&l, writer, NULL, json, columns);
@@ -526,6 +577,9 @@ void cluster_view_print(const struct cluster_view *view,
         list_text(&l, info->version);
         list_text(&l, node->error.message);
         list_text(&l, info->closed_by);
+        list_text(&l, info->change_reason);
+        list_number(&l, info, INFO_failures_tolerated);
+        list_voter(&l, cluster_view_witness(view), info->node_id);
     }
     listing_close(&l);
 }

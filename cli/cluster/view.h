@@ -38,6 +38,11 @@ bool cluster_view_refused(const struct cluster_view *view,
 /* Set view->leader. */
 void cluster_view_find_leader(struct cluster_view *view);
 
+/* The node whose report on the voters counts: the leader, or without one the
+ * node that sees the most healthy voters. Its n_voters is 0 if no node reports
+ * them. */
+const struct node_info *cluster_view_witness(const struct cluster_view *view);
+
 /* The highest commit index of all nodes. */
 uint64_t cluster_view_commit(const struct cluster_view *view);
 

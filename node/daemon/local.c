@@ -140,6 +140,7 @@ static void fill_membership(struct daemon *d, struct info_process *p)
                 status.servers[k].id == peer.id && peer.connected;
         }
     }
+    daemon_status_assess(d, &status, p);
     daemon_standing_sync(d, &status);
     p->standing = d->standing.name;
     p->has_diverged = daemon_has_diverged(d);

@@ -13,7 +13,8 @@ enum {
 };
 
 /* A full disk and the memory limit are no reasons: they tend to affect all
- * nodes at once, and reads continue. */
+ * nodes at once, and reads continue. Neither is an online restore, whose
+ * program must reach the nodes. */
 const char *daemon_unready(struct daemon *d)
 {
     struct replica_status status;
@@ -38,6 +39,10 @@ const char *daemon_unready(struct daemon *d)
     if (status.voting_suspended) {
         return "voting_suspended: the node may have lost entries, and waits "
                "for the other nodes";
+    }
+    if (condition_is_stuck(replica_diagnosis(d->replica, status.id))) {
+        return "sick: the node loses packets, and a majority works without "
+               "it; see 'concordctl doctor'";
     }
     if (status.leader_id == 0) {
         return "no_leader: the node is not connected to a majority, or an "

@@ -118,6 +118,10 @@ void daemon_status_note(struct daemon *d)
     uint64_t leader = replica_leader(d->replica), now_ms = uv_now(&d->loop);
 
     overview_set_leader(&d->overview, leader, replica_term(d->replica), now_ms);
+    overview_explain_change(&d->overview, replica_handover(d->replica));
+    overview_note_stuck(&d->overview,
+                        replica_diagnosis(d->replica, leader)->now.stuck_ms,
+                        now_ms);
     if (replica_is_leader(d->replica)) {
         overview_hear(&d->overview, leader, now_ms);
     }
@@ -125,6 +129,27 @@ void daemon_status_note(struct daemon *d)
         d->source = store_source(machine_store(machine));
     }
     gateways_set_restored(service_core(d->service), d->self.restored_ms);
+}
+
+void daemon_status_assess(struct daemon *d, const struct replica_status *st,
+                          struct info_process *p)
+{
+    uint64_t now_ms = daemon_now_ms();
+
+    for (unsigned i = 0; i < st->n_servers; i++) {
+        uint64_t id = st->servers[i].id;
+        struct condition_evidence e =
+            overview_evidence(&d->overview, id, now_ms);
+
+        e.is_leader = id == st->leader_id;
+        e.is_connected = id == st->id || p->connected[i];
+        e.diagnosis = replica_diagnosis(d->replica, id);
+        if (st->servers[i].role == RAFT_VOTER) {
+            condition_add(&p->condition, &e);
+        }
+    }
+    p->condition.handover = replica_handover(d->replica);
+    p->condition.led_ms = overview_led_ms(&d->overview, now_ms);
 }
 
 /* ---- peers ---- */

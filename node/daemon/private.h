@@ -177,6 +177,9 @@ bool daemon_status_page(struct daemon *d, const char *path,
                         struct http_page *page);
 /* Record the leader and the phase of a move. Call it in each iteration. */
 void daemon_status_note(struct daemon *d);
+/* Set p->condition; p->connected must be set. */
+void daemon_status_assess(struct daemon *d, const struct replica_status *st,
+                          struct info_process *p);
 /* Send the summary of this node to the peers, and set summary_due_ms. */
 void daemon_summary_send(struct daemon *d);
 /* replica_events.summary */

@@ -97,20 +97,24 @@ static size_t n_records(const struct core *s, const struct gateways_note *note)
                : 0;
 }
 
-/* Describe the link of a record in *g, and return when it was last used. */
-static uint64_t read_record(const struct gateways_note *note,
-                            const uint8_t *record, struct overview_gateway *g)
+static uint64_t idle_ms_of(const uint8_t *record)
 {
-    struct byte_reader r =
-        byte_reader(record + ID_BYTES, RECORD_BYTES - ID_BYTES);
-    uint64_t idle_ms = byte_get_u64(&r);
+    struct byte_reader r = byte_reader(record + ID_BYTES, sizeof(uint64_t));
 
-    g->state = idle_ms < SILENT_MS ? "connected" : "silent";
-    g->node = note->node;
-    g->address = record[RECORD_BYTES - 1] == '\0'
-                     ? (const char *)byte_get(&r, ADDRESS_BYTES)
-                     : "";
-    return number_excess(note->at_ms, idle_ms);
+    return byte_get_u64(&r);
+}
+
+/* Return g with the link of a record. */
+static struct overview_gateway with_link(struct overview_gateway g,
+                                         const struct gateways_note *note,
+                                         const uint8_t *record)
+{
+    g.state = idle_ms_of(record) < SILENT_MS ? "connected" : "silent";
+    g.node = note->node;
+    g.address = record[RECORD_BYTES - 1] == '\0'
+                    ? (const char *)record + RECORD_BYTES - ADDRESS_BYTES
+                    : "";
+    return g;
 }
 
 /* After a failover, two nodes may report a link. The one used last counts. */
@@ -120,13 +124,13 @@ static struct overview_gateway describe(const struct core *s,
     const struct gateways *all = &s->links->gateways;
     uint64_t left_ms =
         number_excess(session->expire_ms, s->io.clock_ms(s->io.ctx));
-    struct overview_gateway best = {.session = *session,
-                                    .expires_in_s = left_ms / 1000,
-                                    .state = "disconnected",
-                                    .address = ""};
+    struct overview_gateway g = {.session = *session,
+                                 .expires_in_s = left_ms / 1000,
+                                 .state = "disconnected",
+                                 .address = ""};
     uint8_t id[ID_BYTES];
     struct byte_writer w = byte_writer(id, sizeof id);
-    uint64_t best_ms = 0;
+    uint64_t used_ms = 0;
 
     byte_put_u64(&w, session->id);
     for (unsigned slot = 0; slot <= PEERS_MAX; slot++) {
@@ -135,17 +139,16 @@ static struct overview_gateway describe(const struct core *s,
         const uint8_t *record = n > 0 ? bsearch(id, buffer_data(&note->body), n,
                                                 RECORD_BYTES, compare_ids)
                                       : NULL;
-        struct overview_gateway g = best;
-        uint64_t used_ms = record != NULL ? read_record(note, record, &g) : 0;
 
-        if (record != NULL && used_ms >= best_ms) {
-            best_ms = used_ms;
-            best = g;
+        if (record != NULL &&
+            number_excess(note->at_ms, idle_ms_of(record)) >= used_ms) {
+            used_ms = number_excess(note->at_ms, idle_ms_of(record));
+            g = with_link(g, note, record);
         }
     }
-    best.is_restored =
-        best.node == 0 && session->expire_ms < all->restored_ms + STAMP_KEEP_MS;
-    return best;
+    g.is_restored =
+        g.node == 0 && session->expire_ms < all->restored_ms + STAMP_KEEP_MS;
+    return g;
 }
 
 /* The records without a session are the first of their note. */
@@ -163,7 +166,7 @@ static size_t list_readers(const struct core *s,
         if (compare_ids(record, no_id) != 0) {
             break;
         }
-        (void)read_record(note, record, &g);
+        g = with_link(g, note, record);
         put(out, &g);
     }
     return n;

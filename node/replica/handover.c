@@ -1,7 +1,5 @@
 #include "node/replica/handover.h"
 
-#include <assert.h>
-
 #include "node/replica/state.h"
 #include "util/number.h"
 
@@ -245,16 +243,6 @@ void handover_tick(struct replica *r)
 }
 
 /* ---- why leadership moved ---- */
-
-const char *handover_reason_name(enum handover_reason reason)
-{
-    static const char *const names[HANDOVER_N_REASONS] = {
-        "none",    "request", "shutdown", "disk_stall", "loading",
-        "backlog", "stuck",   "slow",     "priority",   "failure"};
-
-    assert(reason < HANDOVER_N_REASONS);
-    return names[reason];
-}
 
 const struct handover *replica_handover(const struct replica *r)
 {

@@ -23,6 +23,7 @@
 #ifndef NODE_REPLICA_HANDOVER_H
 #define NODE_REPLICA_HANDOVER_H
 
+#include <assert.h>
 #include <stdbool.h>
 #include <stdint.h>
 
@@ -106,7 +107,16 @@ void handover_received(struct replica *r, const struct wire_message *m);
 void handover_describe(const struct replica *r, struct wire_fitness *out);
 
 /* The name in the list above, or "none", "request", "shutdown" or "failure". */
-const char *handover_reason_name(enum handover_reason reason);
+static inline const char *handover_reason_name(enum handover_reason reason)
+{
+    static const char *const names[HANDOVER_N_REASONS] = {
+        "none",    "request", "shutdown", "disk_stall", "loading",
+        "backlog", "stuck",   "slow",     "priority",   "failure"};
+
+    assert(reason < HANDOVER_N_REASONS);
+    return names[reason];
+}
+
 /* Why leadership last moved, and how often this node has seen each reason;
  * borrowed. HANDOVER_NONE: it has seen no change since its start. */
 const struct handover *replica_handover(const struct replica *r);

@@ -13,6 +13,7 @@
 #include "node/command/command.h"
 #include "node/replica/replica.h"
 #include "node/report/cluster.h"
+#include "node/report/condition.h"
 #include "node/session/stats.h"
 #include "node/session/upgrade.h"
 #include "node/store/source.h"
@@ -78,6 +79,7 @@ struct info_process {
     struct cluster_member waiting[CLUSTER_MEMBERS_MAX];
     bool connected[CLUSTER_MEMBERS_MAX]; /* of replica_status.servers */
     bool ready;                          /* see daemon_unready */
+    struct condition condition;
     /* For INFO only, as its client sees them. */
     enum face face;
     const struct cluster_facts *cluster;

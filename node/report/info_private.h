@@ -22,6 +22,9 @@ void info_put_keyspace(struct report *r, const struct info_facts *f);
 /* info_replication.c */
 void info_put_replication(struct report *r, const struct info_facts *f);
 
+/* info_condition.c */
+void info_put_condition(struct report *r, const struct condition *c);
+
 /* info_stats.c */
 void info_put_stats(struct report *r, const struct info_facts *f);
 void info_put_calls(struct report *r, const struct info_facts *f);

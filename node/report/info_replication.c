@@ -225,5 +225,6 @@ void info_put_replication(struct report *r, const struct info_facts *f)
         put_waiting(r, f->process);
         put_client_addresses(r, f->process->cluster);
         put_peers(r, f);
+        info_put_condition(r, &f->process->condition);
     }
 }

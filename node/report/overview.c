@@ -110,6 +110,8 @@ static void take_sample(struct overview *o, const struct info_facts *f,
 static void describe_state(struct summary *s, const struct info_facts *f)
 {
     const struct replica_status *st = f->status;
+    const struct condition_voter *own =
+        condition_find(&f->process->condition, st->id);
     uint64_t *n = s->numbers;
 
     n[SUMMARY_term] = st->term;
@@ -138,6 +140,7 @@ static void describe_state(struct summary *s, const struct info_facts *f)
         st->clock_offset_ms > 0 ? (uint64_t)st->clock_offset_ms : 0;
     n[SUMMARY_clock_behind_ms] =
         st->clock_offset_ms < 0 ? (uint64_t)-st->clock_offset_ms : 0;
+    n[SUMMARY_sickness_code] = own != NULL ? own->cause : SICKNESS_NONE;
     summary_set_lags(s, st);
 }
 
@@ -234,14 +237,33 @@ int overview_receive(struct overview *o, uint64_t id, struct bytes body,
     return 0;
 }
 
+/* A silence that overlaps or closely follows another one continues it. */
+static void note_silence(struct overview *o, uint64_t begin_ms, uint64_t now_ms)
+{
+    if (begin_ms >= o->silence_end_ms + o->silence_ms_min ||
+        begin_ms < o->silence_begin_ms) {
+        o->silence_begin_ms = begin_ms;
+    }
+    o->silence_end_ms = now_ms;
+}
+
+void overview_note_stuck(struct overview *o, uint64_t stuck_ms, uint64_t now_ms)
+{
+    if (stuck_ms > 0) {
+        /* The time before its election belongs to the previous change. */
+        note_silence(o,
+                     now_ms - number_min(stuck_ms, overview_led_ms(o, now_ms)),
+                     now_ms);
+    }
+}
+
 void overview_hear(struct overview *o, uint64_t id, uint64_t now_ms)
 {
     if (id != o->leader) {
         return;
     }
     if (now_ms >= o->heard_ms + o->silence_ms_min) {
-        o->silence_begin_ms = o->heard_ms;
-        o->silence_end_ms = now_ms;
+        note_silence(o, o->heard_ms, now_ms);
     }
     o->heard_ms = now_ms;
 }
@@ -274,13 +296,49 @@ void overview_set_leader(struct overview *o, uint64_t leader, uint64_t term,
         return;
     }
     if (is_change) {
-        const struct overview_change change = {
-            now_ms, term, leader, last->leader, now_ms - o->lost_ms};
+        const struct overview_change change = {.at_ms = now_ms,
+                                               .term = term,
+                                               .leader = leader,
+                                               .before = last->leader,
+                                               .gap_ms = now_ms - o->lost_ms};
 
         o->changes[o->n_changes++ % OVERVIEW_CHANGES] = change;
     }
     o->lost_ms = o->silence_end_ms = 0;
     o->heard_ms = now_ms;
+}
+
+void overview_explain_change(struct overview *o, const struct handover *h)
+{
+    struct overview_change *last =
+        &o->changes[(o->n_changes + OVERVIEW_CHANGES - 1) % OVERVIEW_CHANGES];
+
+    if (last->term == h->term) {
+        last->reason = h->last.reason;
+        last->cause = h->last.cause;
+    }
+}
+
+/* ---- for the condition of the voters ---- */
+
+uint64_t overview_led_ms(const struct overview *o, uint64_t now_ms)
+{
+    return o->n_changes > 0
+               ? now_ms -
+                     o->changes[(o->n_changes - 1) % OVERVIEW_CHANGES].at_ms
+               : 0;
+}
+
+struct condition_evidence overview_evidence(const struct overview *o,
+                                            uint64_t id, uint64_t now_ms)
+{
+    const struct overview_member *m = find_member(o, id);
+
+    return (struct condition_evidence){
+        .id = id,
+        .is_self = m == &o->own,
+        .is_silent = m != NULL && m != &o->own && !is_recent(m, now_ms),
+        .summary = m != NULL ? &m->summary : NULL};
 }
 
 /* ---- JSON ---- */
@@ -362,6 +420,23 @@ static void put_lag(struct buffer *b, const struct overview *o,
     }
 }
 
+static void put_voter(struct buffer *b, const struct condition_voter *v)
+{
+    if (v == NULL) {
+        return;
+    }
+    put_text(b, "condition", condition_state_name(v->state));
+    if (v->cause != SICKNESS_NONE) {
+        put_text(b, "sickness", sickness_cause_name(v->cause));
+    }
+    if (v->commit_us != SICKNESS_UNKNOWN) {
+        put_number(b, "commit_us", v->commit_us);
+    }
+    if (v->has_priority) {
+        put_number(b, "priority", v->priority);
+    }
+}
+
 static void put_member(struct buffer *b, const struct overview *o,
                        const struct overview_self *self,
                        const struct info_facts *f, unsigned i)
@@ -385,6 +460,7 @@ static void put_member(struct buffer *b, const struct overview *o,
              : m != NULL  ? "silent"
                           : "connected");
     put_lag(b, o, st, id, present);
+    put_voter(b, condition_find(&f->process->condition, id));
     if (m != NULL) {
         put_number(b, "age_ms", self->now_ms - m->heard_ms);
         put_text(b, "version", m->summary.version);
@@ -413,6 +489,12 @@ static void put_changes(struct buffer *b, const struct overview *o,
         put_id(b, "leader", c->leader);
         put_id(b, "before", c->before);
         put_number(b, "gap_ms", c->gap_ms);
+        if (c->reason != HANDOVER_NONE) {
+            put_text(b, "reason", handover_reason_name(c->reason));
+        }
+        if (c->cause != SICKNESS_NONE) {
+            put_text(b, "sickness", sickness_cause_name(c->cause));
+        }
         put_end(b, "},");
     }
     put_end(b, "],");
@@ -477,6 +559,8 @@ void overview_json(const struct overview *o, const struct overview_self *self,
     if (o->lost_ms != 0) {
         put_number(text, "leaderless_ms", self->now_ms - o->lost_ms);
     }
+    put_number(text, "failures_tolerated",
+               condition_failures_tolerated(&f->process->condition));
     buffer_printf(text, "\"members\":[");
     for (unsigned i = 0; i < st->n_servers; i++) {
         put_member(text, o, self, f, i);

@@ -34,6 +34,8 @@ struct overview_change {
     uint64_t leader, before;
     /* How long this node had no leader before the change, or a silent one. */
     uint64_t gap_ms;
+    enum handover_reason reason;
+    enum sickness_cause cause;
 };
 
 struct overview {
@@ -100,6 +102,18 @@ void overview_hear(struct overview *o, uint64_t id, uint64_t now_ms);
 /* Record the leader (0: none), if it or its term has changed. */
 void overview_set_leader(struct overview *o, uint64_t leader, uint64_t term,
                          uint64_t now_ms);
+/* Record that the leader's entries have reached no majority for stuck_ms. To
+ * clients, that is the same as a silence. */
+void overview_note_stuck(struct overview *o, uint64_t stuck_ms,
+                         uint64_t now_ms);
+/* Record why the leader has changed, which may become known after the change.
+ */
+void overview_explain_change(struct overview *o, const struct handover *h);
+/* The evidence on a voter, with only its id and what its summary shows. */
+struct condition_evidence overview_evidence(const struct overview *o,
+                                            uint64_t id, uint64_t now_ms);
+/* The time since the last change of the leader; 0: there was none. */
+uint64_t overview_led_ms(const struct overview *o, uint64_t now_ms);
 /* Append all data of the status page to `text`, as JSON. Sets text->failed if
  * there is no memory. */
 void overview_json(const struct overview *o, const struct overview_self *self,

@@ -50,7 +50,8 @@
     X(memory_excess_bytes)                                                     \
     X(memory_stage) /* enum oom_stage */                                       \
     X(clock_ahead_ms)                                                          \
-    X(clock_behind_ms)
+    X(clock_behind_ms)                                                         \
+    X(sickness_code) /* enum sickness_cause */
 
 enum summary_number {
 #define SUMMARY_ENUM(name) SUMMARY_##name,

@@ -134,6 +134,20 @@ class Page(unittest.TestCase):
         self.tab.expect('#gateways', 'disconnected')
         self.assertIn('0 of 1 connected', self.tab.evaluate('document.body.innerText'))
 
+    def test_sick_node_and_closed_cluster_are_explained(self):
+        self.show(self.follower)
+        self.tab.expect('#tiles', 'tolerates 1 failure')
+
+        def banner_after(change):
+            return self.tab.evaluate(f'{change}; draw(); byId("banner").textContent')
+        self.assertIn('Node 1 loses large packets. "concordctl doctor" has a remedy.  '
+                      'One more failure would stop or slow the cluster.', banner_after(
+                          'data.changes = []; data.failures_tolerated = 0; Object.assign('
+                          'data.members[0], {condition: "sick", sickness: "large_packets"})'))
+        self.assertIn('Closed for a restore', banner_after('data.closed_by = "restore"'))
+        self.assertIn('Moving from Redis', banner_after(
+            'data.closed_by = "move"; delete data.members[0].sickness'))
+
     def test_names_stay_text(self):
         self.show(self.leader)
         self.assertEqual(self.tab.text('#cluster'), NAME)
@@ -177,8 +191,10 @@ class Page(unittest.TestCase):
         self.cluster.node(self.leader).kill()
         self.tab.expect('#source', f'as node {self.leader} does not answer')
         self.tab.expect('#banner', f'took over from node {self.leader}')
+        self.tab.expect('#banner', 'One more failure would stop the cluster')
         self.tab.expect(self.row(self.leader), 'unreachable')
         self.tab.expect('#changes tr:nth-child(2)', f'node {self.leader} →')
+        self.tab.expect('#changes tr:nth-child(2)', 'failure')
         self.cluster.heal()
         self.tab.expect('#source', f'Reported by node {self.leader}')
         for _ in 'as it is', 'opened again':

@@ -5,7 +5,7 @@ import json
 import re
 import unittest
 
-from testbed import Cluster, Ctl, Gateway, Refusal, take_programs, until
+from testbed import Cluster, Ctl, DelayedPort, Gateway, Refusal, take_programs, until
 
 CTL, PROGRAM = take_programs()
 
@@ -54,7 +54,7 @@ class Views(unittest.TestCase):
               self.assertRaises(Refusal, node.call, 'DEL', 'k'), 'the chart has failures')
 
     def test_refusal_counts_once_on_the_node_of_its_client(self):
-        c = self.start(2, '--election-timeout-ms', '2s')
+        c = self.start(2, '--election-timeout-ms', '1s')
         leader = c.leader()
         follower, = (node for node in c.nodes if node is not leader)
         leader.call('SETRANGE', 'ballast', 4000000, 'x')
@@ -64,6 +64,36 @@ class Views(unittest.TestCase):
         self.assertRaisesRegex(Refusal, '^WRONGTYPE', follower.call, 'LLEN', 'ballast')
         self.assertEqual([metric(node, 'request_errors_total{reason="refused"}')
                           for node in (leader, follower)], [0, 2])
+
+    def test_slow_leader_is_named_with_its_cause_and_stays_ready(self):
+        c = self.enterContext(Cluster(CTL, PROGRAM, 3, '--election-timeout-ms', '1s'))
+        near, other, far = c.nodes
+        link = c.enter_context(DelayedPort(far.peer_port, 0))
+        for node in c.nodes:
+            node.options += ['--initial-cluster', f'1={near.peer},2={other.peer},3={link.address}']
+        far.options += ['--replace-sick-leader', 'no']
+        c.start().ctl('leader transfer', far.number)
+        link.delay_s = 0.1
+        until(lambda: metric(far, 'voter_sick{voter="3",cause="link"}'))
+        self.assertRegex(findings(c, 'sick')[-1], '^node 3 .* still leads; .*leader transfer')
+        far.call('CONFIG', 'SET', 'replace-sick-leader', 'yes')
+        until(lambda: page(near)['changes'][-1].get('reason') == 'slow')
+        until(lambda: 'node 3 is sick: its link is slow' in c.ctl.run('status', code=None).stderr)
+        self.assertRegex(c.ctl.run('status').stderr, 'one more failure would stop or slow .*\n'
+                                                     '.*node 3 lost the leadership .* was faster')
+        self.assertEqual(page(near)['members'][2]['sickness'], 'link')
+        self.assertEqual([metric(near, name) for name in (
+            'voter_sick{voter="3",cause="link"}', 'leader_changes_total{reason="slow"}',
+            'failures_tolerated')], [1, 1, 0])
+        self.assertEqual(far.page('/readyz')[0], 200)
+        doctor = c.ctl('doctor', code=3)
+        self.assertRegex(doctor, 'note: node 3 is sick.* --leader-priority 0')
+        self.assertNotIn('sick (', doctor)  # a follower may be far away by design
+        far.call('CONFIG', 'SET', 'leader-priority', 0)
+        until(lambda: metric(near, 'failures_tolerated') == 1, 'the advice works')
+        self.assertEqual(findings(c, 'options'), [])
+        far.kill()
+        until(lambda: 'would stop the cluster: node 3 is absent' in c.ctl.run('status').stderr)
 
     def test_restored_session_is_no_finding_and_a_reader_is_listed(self):
         old = self.start(1)

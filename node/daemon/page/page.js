@@ -12,6 +12,15 @@ const RECENT_SAMPLES = 5; // the banner mentions their failures
 const CLOCK_TOLERANCE_MS = 500;
 // By enum oom_stage.
 const REFUSED = ['', 'pushes to large queues', 'ordinary writes', 'writes after a pop too', 'to hand out jobs', 'all new data'];
+const CAUSES = {
+  large_packets: 'loses large packets', link: 'has a slow or lossy link',
+  processor: 'waits for a processor', disk: 'has a slow disk',
+};
+const REASONS = { // complete "took over from node 1, ..."
+  failure: 'which failed or was silent', request: 'on request', shutdown: 'which was stopped',
+  disk_stall: 'whose disk stalled', loading: 'which had to load a snapshot', backlog: 'which had many entries left to apply',
+  stuck: 'whose entries reached no majority', slow: 'which was slow', priority: 'which has a lower priority',
+};
 const ABSENT = ['unreachable', 'silent'];
 const AGREES = 0, UNDECIDED = 1, DIVERGED = 2;
 
@@ -101,6 +110,7 @@ const isAbsent = m => ABSENT.includes(m.state);
 const reported = cell => m => 'age_ms' in m ? cell(m) : '–';
 const current = cell => m => isAbsent(m) ? '–' : reported(cell)(m);
 const names = members => `node${members.length > 1 ? 's' : ''} ${members.map(m => m.id).join(', ')}`;
+const words = token => token.replaceAll('_', ' ');
 const capital = text => text[0].toUpperCase() + text.slice(1);
 const withHash = divergence => data.members.filter(m => m.divergence === divergence &&
   (divergence === DIVERGED || !isAbsent(m)));
@@ -113,8 +123,11 @@ function nameCell(m) {
 }
 
 function stateCell(m) {
+  if (m.sickness) {
+    return [badge('warn', `sick: ${words(m.sickness)}`), element('small', '', m.state === 'ready' ? '' : 'not ready')];
+  }
   const tone = { ready: 'good', connected: '', halted: 'bad' }[m.state] ?? (isAbsent(m) ? 'bad' : 'warn');
-  const cell = [badge(tone, m.state.replaceAll('_', ' '))];
+  const cell = [badge(tone, words(m.state))];
   if (isAbsent(m) && 'age_ms' in m) {
     cell.push(element('small', '', `for ${duration(m.age_ms)}`));
   } else if (m.log_no_space) {
@@ -163,11 +176,14 @@ function drawTables() {
   if (data.gateways) { // a node omits them during a long command
     drawGateways(data.gateways);
   }
+  const hasPriorities = new Set(data.members.filter(m => 'priority' in m).map(m => m.priority)).size > 1;
   table('members', data.members, [
     ['Node', '', nameCell],
     ['Role', '', m => m.role === 'leader' ? badge('first', m.role) : isAbsent(m) ? '–' : m.role],
     ['State', '', stateCell],
     ['State hash', '', hashCell],
+    ...hasPriorities ? [['Priority', 'number', m => 'priority' in m ? count(m.priority) : '–']] : [],
+    ['To a majority', 'number', m => 'commit_us' in m ? micros(m.commit_us) : '–'],
     ['Lag', 'number', m => 'lag' in m ? count(m.lag) : '–'],
     ['Requests/s', 'number', current(m => count(m.writes_per_s + m.reads_per_s))],
     ['Clients', 'number', current(m => count(m.clients))],
@@ -188,6 +204,7 @@ function drawTables() {
   table('changes', [...data.changes].reverse(), [
     ['Time', '', c => c.age_ms < 864e5 ? clock(answeredAt - c.age_ms) : `${duration(c.age_ms)} ago`],
     ['Leader', '', c => `${c.before ? `node ${c.before} → ` : ''}node ${c.leader}`],
+    ['Reason', '', c => c.sickness ? `sick: ${words(c.sickness)}` : words(c.reason ?? '–')],
     ['Term', 'number', c => count(c.term)],
     ['Without leader', 'number', c => !c.before ? '–' : c.gap_ms ? micros(c.gap_ms * 1000) : '< 1 ms']]);
 }
@@ -240,7 +257,9 @@ function drawTiles() {
       ? ['', `node ${data.leader}`, `term ${count(data.term)}, for ${duration(data.changes.at(-1)?.age_ms ?? 0)}`]
       : ['bad', 'none', `for ${duration(data.leaderless_ms ?? 0)}`]],
     ['Members ready', ready === 0 ? 'bad' : ready < data.members.length ? 'warn' : 'good',
-      `${ready} of ${data.members.length}`, `majority: ${plural(Math.floor(voters / 2) + 1, 'voter')}`],
+      `${ready} of ${data.members.length}`,
+      `majority: ${plural(Math.floor(voters / 2) + 1, 'voter')}`
+      + ('failures_tolerated' in data ? `; tolerates ${plural(data.failures_tolerated, 'failure')}` : '')],
     ['Requests per second', '', count(last('writes_per_s') + last('reads_per_s')), plural(last('writes_per_s'), 'write')],
     ['Write latency, p99', '', measured(last('write_us_p99')), `median ${measured(last('write_us_p50'))}`],
     ['Keys', '', own ? count(own.keys) : '–', own ? `${bytes(own.data_bytes)} in memory` : ''],
@@ -251,12 +270,27 @@ function drawTiles() {
     element('span', 'label', label), element('b', tone, value), element('small', '', note))));
 }
 
+function takeover(change) {
+  const reason = REASONS[change.reason];
+  return `took over from node ${change.before}${reason ? `, ${reason},` : ''} at ${clock(answeredAt - change.age_ms)}.`;
+}
+
+// A sentence if voters are not healthy, and the others are at most a majority.
+function risk() {
+  const voters = data.members.filter(m => m.condition), unfit = voters.filter(m => m.condition !== 'healthy');
+  return unfit.length === 0 || data.failures_tolerated > 0 ? ''
+    : 2 * unfit.length >= voters.length ? ' No majority of the voters is healthy.'
+      : ` One more failure would stop${unfit.some(m => m.sickness) ? ' or slow' : ''} the cluster.`;
+}
+
 // Returns the tone, the headline and further content, for the worst condition.
 function verdict() {
-  const absent = data.members.filter(isAbsent);
+  const sick = data.members.filter(m => m.sickness);
+  const absent = data.members.filter(m => isAbsent(m) && !m.sickness);
   const unready = data.members.filter(m => !isAbsent(m) && !['ready', 'connected'].includes(m.state));
   const full = data.members.filter(m => m.log_no_space && !isAbsent(m));
   const away = absent.length > 0 ? `Node ${data.node} does not hear from ${names(absent)}.` : '';
+  const illness = sick.map(m => `Node ${m.id} ${CAUSES[m.sickness] ?? 'is slow'}. `).join('');
   const change = data.changes.at(-1), refusal = lastRefusal();
   if (isStale) {
     const others = data.members.filter(m => m.page && m.id !== data.node);
@@ -267,7 +301,7 @@ function verdict() {
     return ['bad', `Node ${data.node} is not part of a cluster.`, `${capital(data.state)}.`];
   }
   if (!data.leader) {
-    return ['bad', 'No leader.', `An election is in progress, or a majority is missing. ${away}`];
+    return ['bad', 'No leader.', `An election is in progress, or a majority is missing. ${illness}${away}`];
   }
   if (hashTile()[1] === 'differ') {
     return ['bad', 'Members have different data.', 'See "Diverged nodes" in docs/MONITORING.md.'];
@@ -277,16 +311,21 @@ function verdict() {
       `If it has stopped, run it again. ${away}`];
   }
   if (full.length > 0) {
-    return ['bad', 'A disk is full.', `${capital(names(full))} cannot append to the log. ${away}`];
+    return ['bad', 'A disk is full.', `${capital(names(full))} cannot append to the log. ${illness}${away}`, risk()];
+  }
+  if (sick.length > 0) {
+    return ['warn', `${capital(names(sick))} ${sick.length > 1 ? 'are' : 'is'} sick.`, illness,
+      sick.some(m => m.id === change?.before) ? `Node ${data.leader} ${takeover(change)} ` : '',
+      `"concordctl doctor" has a remedy. ${away}`, risk()];
   }
   if (data.closed_by === 'move') {
     return ['warn', 'Moving from Redis.', `Writes are refused until "concordctl import" ends the move with --finish or --abort. ${away}`];
   }
   if (absent.some(m => m.id === change?.before)) {
-    return ['warn', `Node ${data.leader} took over from node ${change.before} at ${clock(answeredAt - change.age_ms)}.`, away];
+    return ['warn', `Node ${data.leader} ${takeover(change)}`, away, risk()];
   }
   if (absent.length > 0 || unready.length > 0) {
-    return ['warn', 'Degraded.', unready.length > 0 ? `Not ready: ${names(unready)}. ` : '', away];
+    return ['warn', 'Degraded.', unready.length > 0 ? `Not ready: ${names(unready)}. ` : '', away, risk()];
   }
   if (data.members.some(hasWrongClock)) {
     return ['warn', 'A clock is wrong.', `Check the time service of ${names(data.members.filter(hasWrongClock))}.`];
@@ -299,7 +338,7 @@ function verdict() {
   }
   const isNew = change?.before && change.before !== change.leader && change.age_ms < RECENT_CHANGE_MS;
   return ['good', 'Healthy.', `All members are ready, and node ${data.leader} leads.`,
-    isNew ? ` It took over from node ${change.before} at ${clock(answeredAt - change.age_ms)}.` : ''];
+    isNew ? ` It ${takeover(change)}` : ''];
 }
 
 // ---- charts
@@ -395,7 +434,9 @@ function remember(answer, now) {
     const known = past.changes.get(c.term), at = now - c.age_ms;
     // A node that saw the change knows the leader before it. One that was frozen saw it late.
     if (!known || (c.before && !known.before) || (!c.before === !known.before && at < known.at - GAP_MS)) {
-      past.changes.set(c.term, { ...c, at });
+      past.changes.set(c.term, { ...known, ...c, at });
+    } else if (c.reason && (known.reason ?? 'failure') === 'failure') { // the reason can arrive late
+      Object.assign(known, { reason: c.reason, sickness: c.sickness });
     }
   }
   past.changes = new Map([...past.changes].sort(([a], [b]) => a - b).slice(-CHANGES_MAX));

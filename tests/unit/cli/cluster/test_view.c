@@ -185,18 +185,22 @@ static void test_cluster_view_json_has_the_names_of_info(void **state)
     (void)state;
     struct cluster_view *view = view_make();
     view->n_nodes = 1;
-    check_print(view, true, false,
-                "[{\"node_id\":1,\"address\":\"n1:7000\","
-                "\"raft_role\":\"follower\",\"raft_term\":5,"
-                "\"raft_applied_index\":100,\"lag\":0,"
-                "\"copied_percent\":null,\"keys\":1,"
-                "\"log_used_bytes\":2048,\"clock_offset_ms\":-1250,"
-                "\"state_hash\":\"aa\","
-                "\"raft_leader_id\":2,\"raft_commit_index\":100,"
-                "\"log_size_bytes\":null,"
-                "\"snapshot_index\":50,\"used_memory_rss\":null,"
-                "\"uptime_in_seconds\":null,\"cluster_id\":null,"
-                "\"version\":null,\"error\":null}]\n");
+    check_print(
+        view, true, false,
+        "[{\"node_id\":1,\"address\":\"n1:7000\","
+        "\"raft_role\":\"follower\",\"raft_term\":5,"
+        "\"raft_applied_index\":100,\"lag\":0,"
+        "\"copied_percent\":null,\"keys\":1,"
+        "\"log_used_bytes\":2048,\"clock_offset_ms\":-1250,"
+        "\"state_hash\":\"aa\","
+        "\"raft_leader_id\":2,\"raft_commit_index\":100,"
+        "\"log_size_bytes\":null,"
+        "\"snapshot_index\":50,\"used_memory_rss\":null,"
+        "\"uptime_in_seconds\":null,\"cluster_id\":null,"
+        "\"version\":null,\"error\":null,"
+        "\"closed_by\":null,\"raft_leader_change_reason\":null,"
+        "\"raft_failures_tolerated\":null,\"condition\":null,\"sickness\":null,"
+        "\"commit_us\":null,\"leader_priority\":null}]\n");
     free(view);
 }
 

@@ -161,6 +161,23 @@ static void test_overview_change_includes_the_leaders_silence(void **state)
     assert_true(shows("'before':'2','gap_ms':0}"));
 }
 
+static void test_overview_change_of_stuck_leader_is_explained(void **state)
+{
+    struct handover h = {.term = 1, .last.reason = HANDOVER_REQUEST};
+    (void)state;
+    overview_set_leader(&o, 2, 1, 1000);
+    hear(2, 1000, 3000);
+    overview_note_stuck(&o, 300, 2300);
+    overview_note_stuck(&o, 900, 2950);
+    overview_set_leader(&o, 3, 2, 3010);
+    overview_explain_change(&o, &h);
+    assert_true(shows("'before':'2','gap_ms':1010}"));
+    h.term = 2;
+    h.last = (struct handover_move){1, 2, HANDOVER_STUCK, SICKNESS_LINK};
+    overview_explain_change(&o, &h);
+    assert_true(shows("'gap_ms':1010,'reason':'stuck','sickness':'link'}"));
+}
+
 static void test_overview_change_has_the_time_without_leader(void **state)
 {
     (void)state;
@@ -245,8 +262,11 @@ static void test_summary_of_other_release_is_read(void **state)
     uint8_t golden[SUMMARY_BYTES_MAX];
     size_t size = summary_encode(&s, golden);
     (void)state;
-    golden_check(__FILE__, "summary-v3", golden, size);
+    golden_check(__FILE__, "summary-v4", golden, size);
     struct bytes old;
+    old.data = golden_read(__FILE__, "summary-v3", &old.size);
+    assert_int_equal(summary_decode(old, &s), 0);
+    assert_string_equal(s.limit, "key");
     old.data = golden_read(__FILE__, "summary-v2", &old.size);
     assert_int_equal(summary_decode(old, &s), 0);
     assert_string_equal(s.limit, "key");
@@ -279,6 +299,7 @@ int main(void)
         TEST(test_overview_lag_is_the_leaders_if_it_knows),
         TEST(test_overview_change_has_the_time_without_leader),
         TEST(test_overview_change_includes_the_leaders_silence),
+        TEST(test_overview_change_of_stuck_leader_is_explained),
         TEST(test_overview_when_full_drops_the_oldest),
         TEST(test_overview_texts_of_a_peer_are_escaped),
         TEST(test_summary_of_other_release_is_read),

@@ -1,0 +1,21 @@
+/* The sentences with which status and doctor describe the voters and the last
+ * change of the leader. Pure.
+ *
+ * The functions that return bool write `out` only if they return true, which
+ * means that there is something to report. Nodes before release 0.7 report
+ * nothing. */
+#ifndef CLI_CLUSTER_EXPLAIN_H
+#define CLI_CLUSTER_EXPLAIN_H
+
+#include "cli/cluster/info.h"
+
+enum { EXPLAIN_MAX = 240 };
+
+bool explain_sickness(const struct info_voter *voter, char out[EXPLAIN_MAX]);
+/* What an operator can do about a sick voter; static. */
+const char *explain_remedy(const struct info_voter *voter);
+/* Report that voters are not healthy, if the others are at most a majority. */
+bool explain_tolerance(const struct node_info *info, char out[EXPLAIN_MAX]);
+bool explain_change(const struct node_info *info, char out[EXPLAIN_MAX]);
+
+#endif
