@@ -3,9 +3,9 @@
 #include "node/client/client.h"
 #include "node/resp/number.h"
 
-static void end_pause(struct core *s)
+static void release_all(struct core *s)
 {
-    s->clients->pause = (struct pause){0};
+    s->clients->pause.retry_ms = 0;
     LIST_FOR_EACH (struct session, at, &s->sessions.all, link) {
         if (client_of(at)->hold.is_held) {
             client_of(at)->hold.is_held = false;
@@ -13,6 +13,12 @@ static void end_pause(struct core *s)
             session_mark_dirty(at);
         }
     }
+}
+
+static void end_pause(struct core *s)
+{
+    s->clients->pause = (struct pause){0};
+    release_all(s);
 }
 
 /* As in Redis, if two pauses overlap, the later end time applies, and ALL
@@ -60,22 +66,33 @@ static bool must_wait(const struct session *session, const struct command *c,
 void pause_check(struct session *session, uint32_t argc,
                  const struct bytes *argv)
 {
+    struct core *s = session->core;
+    struct pause *p = &s->clients->pause;
+    struct pause_hold *hold = &client_of(session)->hold;
+    bool is_disputed = dispute_is_open(s);
     const struct command *c;
 
-    if (session->core->clients->pause.until_ms == 0 || argc == 0 ||
+    if ((p->until_ms == 0 && !is_disputed) || argc == 0 ||
         session->face == FACE_SENTINEL || !access_is_authenticated(session)) {
         return;
     }
     c = command_find(argv[0]);
-    client_of(session)->hold.is_held =
-        c != NULL && must_wait(session, c, argc, argv);
+    hold->is_held =
+        c != NULL && p->until_ms != 0 && must_wait(session, c, argc, argv);
+    if (!hold->is_held && is_disputed &&
+        dispute_holds(&hold->dispute, s, argc, argv)) {
+        hold->is_held = true;
+        if (p->retry_ms == 0) {
+            p->retry_ms = core_now_ms(s) + REPLICA_TICK_MS;
+        }
+    }
 }
 
 uint64_t pause_count(const struct core *s)
 {
     uint64_t n = 0;
 
-    if (s->clients->pause.until_ms != 0) {
+    if (pause_deadline_ms(s) != UINT64_MAX) {
         LIST_FOR_EACH (struct session, at, &s->sessions.all, link) {
             n += client_of(at)->hold.is_held;
         }
@@ -83,16 +100,25 @@ uint64_t pause_count(const struct core *s)
     return n;
 }
 
+static uint64_t end_ms(const struct core *s)
+{
+    const struct pause *p = &s->clients->pause;
+
+    return p->until_ms != 0 ? core_due_ms(s, p->until_ms) : UINT64_MAX;
+}
+
 void pause_timer(struct core *s)
 {
-    if (pause_deadline_ms(s) <= core_now_ms(s)) {
+    if (end_ms(s) <= core_now_ms(s)) {
         end_pause(s);
+    } else if (pause_deadline_ms(s) <= core_now_ms(s)) {
+        release_all(s);
     }
 }
 
 uint64_t pause_deadline_ms(const struct core *s)
 {
-    return s->clients->pause.until_ms != 0
-               ? core_due_ms(s, s->clients->pause.until_ms)
-               : UINT64_MAX;
+    uint64_t retry_ms = s->clients->pause.retry_ms;
+
+    return retry_ms != 0 && retry_ms < end_ms(s) ? retry_ms : end_ms(s);
 }

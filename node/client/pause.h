@@ -7,21 +7,27 @@
  * KILL are never held. Commands that were accepted before the pause are
  * completed.
  *
+ * Commands that wait for the end of a disputed time (dispute.h) are held in the
+ * same way.
+ *
  * Thread: the loop. */
 #ifndef NODE_CLIENT_PAUSE_H
 #define NODE_CLIENT_PAUSE_H
 
+#include "node/client/dispute.h"
 #include "node/session/request.h"
 
 /* The pause that is in effect on this node. */
 struct pause {
     uint64_t until_ms; /* when CLIENT PAUSE ends; 0: there is no pause */
+    uint64_t retry_ms; /* when to check for the end of a dispute; 0: never */
     bool holds_reads;
 };
 
 /* Whether the pause holds back one session. */
 struct pause_hold {
     bool is_held; /* the session accepts no commands until the pause ends */
+    struct dispute_wait dispute;
 };
 
 /* Execute CLIENT PAUSE or UNPAUSE, already checked. */

@@ -72,9 +72,9 @@ static bool takes_batches(const struct session *session)
     if (stamp->session == 0 || (stamp->flags & STAMP_BRIEF) != 0 ||
         core_level(s) < LEVEL_5 || !core_can_serve(s) ||
         s->refusal[0] != '\0' || s->clients->pause.until_ms != 0 ||
-        !access_is_authenticated(session) || session_first(session) != NULL ||
-        c->transaction.queue != NULL || c->watches.n > 0 || c->watches.broken ||
-        client_tracks_next(session) ||
+        dispute_is_open(s) || !access_is_authenticated(session) ||
+        session_first(session) != NULL || c->transaction.queue != NULL ||
+        c->watches.n > 0 || c->watches.broken || client_tracks_next(session) ||
         (subscriber_count(&c->subscriber) > 0 && !session->resp3)) {
         return false;
     }

@@ -153,7 +153,7 @@ static void answer_peers(struct core *s)
               !list_is_empty(&c->changes.delayed),                             \
         .serve = changes_serve, .has_work = changes_have_work,                 \
         .lost_log = changes_give_up)                                           \
-    ROW(e, x, c->pause.until_ms != 0,                                          \
+    ROW(e, x, c->pause.until_ms != 0 || c->pause.retry_ms != 0,                \
         .deadline_ms = pause_deadline_ms, .timer = pause_timer)                \
     ROW(e, x, !list_is_empty(&c->surveys.questions),                           \
         .init = survey_init, .deadline_ms = survey_deadline_ms,                \

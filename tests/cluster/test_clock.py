@@ -4,7 +4,7 @@ import json
 import time
 import unittest
 
-from testbed import Cluster, Ctl, Gateway, Refusal, take_programs, until
+from testbed import Cluster, Ctl, Gateway, take_programs, until
 from wrong_clock import ClockNode
 
 CTL, PROGRAM = take_programs()
@@ -50,9 +50,6 @@ class Clock(unittest.TestCase):
             good.start()
             good.until_logged('clock_disputed')
             self.assertEqual(until(lambda: good.call('ONCE', 'token', 'INCR', 'n')), 1)
-            for node in slow, good:
-                node.until_logged('clock_disputed')
-                self.assertRaisesRegex(Refusal, '^TRYAGAIN', node.call, 'TIME')
             late.start()
             until(lambda: hours_ahead(good) == 8)
             self.assertEqual(until(lambda: good.call('ONCE', 'token', 'INCR', 'n')), 1)

@@ -163,13 +163,21 @@ class Locks(unittest.TestCase):
             replies = pipeline(gateway, *map(str.split, writes))
             self.assertEqual([r for r in replies if isinstance(r, Refusal)], [])
             self.assertEqual(gateway.call('EXISTS', 'y', 'z'), 0)
-            script = 'EVAL', "redis.call('incr', 'x') return redis.pcall('time')", 0
+            # No node can foresee that this script calls TIME, so it does not wait.
+            script = 'EVAL', "redis.call('incr', 'x') return redis.pcall(ARGV[1])", 0, 'time'
             for request in script, ('ONCE', 'token', *script):
                 self.assertRaisesRegex(Refusal, '^TRYAGAIN', gateway.call, *request)
             ctl = Ctl(CTL, '--timeout', 1, at=[good])  # it waits that long for the third node
             until(lambda: 'no majority agrees' in ctl.run('doctor', code=None).stdout)
+            for node in slow, good:
+                node.call('CONFIG', 'SET', 'request-timeout-ms', '50s')
+            waiting = c.enter_context(Connection(gateway.port))
+            waiting.send(['DEL', 'x'], TIME, ['TIME'])
+            until(lambda: '1' in [node.info()['blocked_clients'] for node in (slow, good)])
             late.start()
-            self.assertGreater(int(until(lambda: gateway.call(*TIME))[0]), time.time() + 47 * HOUR_S)
+            self.assertEqual(waiting.receive(), 0)
+            for reply in waiting.receive(), waiting.receive():
+                self.assertGreater(int(reply[0]), time.time() + 47 * HOUR_S)
             self.assertEqual(sorted(gateway.call('KEYS', '*')), [*'abcdefghi'])
             self.assertLess(gateway.call('TTL', 'a'), 610)
             slow.until_logged('clock_wrong')
