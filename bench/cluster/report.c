@@ -1,7 +1,6 @@
 /* See report.h. */
 #include "bench/cluster/report.h"
 
-#include <math.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -267,7 +266,7 @@ bool report_recovery(const struct report *r, char out[REPORT_LINE_MAX])
         (void)snprintf(
             out, REPORT_LINE_MAX,
             "90%% of the rate was back within %.0f ms (%s, node %u%s)",
-            ceil((double)ns / 1e6), fault_cause(f), f->node + 1,
+            (double)ns / 1e6, fault_cause(f), f->node + 1,
             is_late ? ", after the repair" : "");
     }
     return true;

@@ -1,3 +1,4 @@
+# shellcheck shell=sh
 # Sourced by faults.sh: the faults that make a node sick, but let it answer. Each
 # runs programs, whose numbers are in the file nodeN/sickness until the repair.
 #
@@ -20,7 +21,7 @@ in_network() { # node, command
 # Try in an empty namespace what sicken_link will need.
 check_link_fault() { # fault
     need tc iproute2 "$1"
-    [ -r /dev/net/tun ] && [ -w /dev/net/tun ] ||
+    [ -w /dev/net/tun ] ||
         die "$1 needs access to /dev/net/tun; run as root, and give a container that device"
     user=''
     [ "$(id -u)" = 0 ] || user=--map-root-user
@@ -67,7 +68,8 @@ sicken_link() { # fault, node
         )" = ready ] || die "cannot cause $1"
     done
     # Packets now arrive at another device than the one that sends the answers.
-    in_network "$2" sh -c 'for f in /proc/sys/net/ipv4/conf/*/rp_filter; do echo 0 >"$f"; done'
+    [ "$directions" = out ] || echo 0 | in_network "$2" tee \
+        /proc/sys/net/ipv4/conf/all/rp_filter /proc/sys/net/ipv4/conf/sick-in/rp_filter >/dev/null
     {
         echo 'qdisc add dev eth0 clsact'
         for direction in $directions; do redirections "$1" "$direction"; done

@@ -36,7 +36,8 @@ def draw(panels: dict[str, Lines]) -> str:
     parts = ['<svg xmlns="http://www.w3.org/2000/svg" '
              f'viewBox="0 0 {2 * STEP_X + 10} {TOP + (len(panels) + 1) // 2 * STEP_Y - 30}" '
              f'font-family="sans-serif" font-size="12" fill="{GRAY}" stroke-width="1.8">',
-             f'<title>{TITLE}</title>', f'<text x="{LEFT}" y="16" font-weight="bold">{TITLE}</text>']
+             f'<title>{TITLE}</title>',
+             f'<text x="{LEFT}" y="16" font-weight="bold">{TITLE}</text>']
     for i, (pen, store) in enumerate(zip(PENS, next(iter(panels.values())))):
         if any(lines[store] for lines in panels.values()):
             x, y = LEFT + i // 2 * 220, 38 + i % 2 * 18
