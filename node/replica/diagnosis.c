@@ -187,11 +187,17 @@ static void confirm(struct replica *r, struct diagnosis_voter *v,
     if (v->now.cause != SICKNESS_NONE && old->now.cause != SICKNESS_NONE) {
         v->cause_ms = old->cause_ms + passed_ms;
     }
+    if (v->now.cause == SICKNESS_NONE) {
+        v->healthy_ms = old->healthy_ms + passed_ms;
+    }
     if (v->now.is_slow && old->now.is_slow) {
         v->slow_ms = old->slow_ms + passed_ms;
     }
-    v->cause =
-        v->cause_ms >= DIAGNOSIS_CONFIRM_MS ? v->now.cause : SICKNESS_NONE;
+    if (v->cause_ms >= DIAGNOSIS_CONFIRM_MS) {
+        v->cause = v->now.cause;
+    } else if (v->healthy_ms < DIAGNOSIS_RECOVER_MS) {
+        v->cause = old->cause;
+    }
     if (v->id != r->options.id ||
         (v->cause == SICKNESS_NONE) == (old->cause == SICKNESS_NONE)) {
         return;

@@ -23,14 +23,17 @@ struct replica;
 /* A voter is sick once it has had a cause for this long. Reports are up to a
  * second old, so a fault of all nodes first looks like one of this node. */
 enum { DIAGNOSIS_CONFIRM_MS = 2000 };
+/* It is healthy again after this long without a cause, so that random loss does
+ * not switch the diagnosis back and forth. */
+enum { DIAGNOSIS_RECOVER_MS = 5000 };
 
 /* What this node knows of one voter, which may be the node itself. */
 struct diagnosis_voter {
     uint64_t id;
     bool is_known; /* it has reported recently; else the rest is 0 */
     enum sickness_cause cause; /* SICKNESS_NONE unless the voter is sick */
-    /* How long `now` has had a cause, and how long it has been slow. */
-    uint64_t cause_ms, slow_ms;
+    /* How long `now` has had a cause, has had none, and has been slow. */
+    uint64_t cause_ms, healthy_ms, slow_ms;
     struct sickness now;
     struct wire_fitness report;
 };

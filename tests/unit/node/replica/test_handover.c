@@ -323,9 +323,16 @@ static void test_handover_with_the_option_off_stays(void **state)
     lead(LEVEL_7);
     s.options.replaces_sick_leader = false;
     replica_configure(s.r, &s.options, EVENT_DEBUG);
+    assert_stays(3 * SECOND);
     followers[2].loses_large = followers[3].loses_large = true;
     assert_stays(5 * SECOND);
     assert_int_equal(replica_diagnosis(s.r, 1)->cause, SICKNESS_LARGE_PACKETS);
+    followers[2].loses_large = followers[3].loses_large = false;
+    assert_stays(3 * SECOND);
+    assert_false(replica_diagnosis(s.r, 1)->now.is_slow);
+    assert_int_equal(replica_diagnosis(s.r, 1)->cause, SICKNESS_LARGE_PACKETS);
+    assert_stays(3 * SECOND);
+    assert_int_equal(replica_diagnosis(s.r, 1)->cause, SICKNESS_NONE);
     harness_close(&s);
 }
 
