@@ -73,7 +73,7 @@ static struct access_user *user_ref(struct core *s, struct store_item *item)
     if (u == NULL) {
         return NULL;
     }
-    u->base.group = user_group(store_item_key(item));
+    request_user_init(&u->base, store_item_key(item));
     u->item = store_item_ref(item);
     rights_init(&u->rights, store_item_value(item));
     list_prepend(&s->clients->access.users, &u->link);

@@ -57,7 +57,7 @@ struct clients {
     struct peers peers;
     struct survey_list surveys;
     struct tally tally;
-    struct mirror mirror;
+    struct mirror remote;
     struct turn_index turns;
     struct round round;
     struct pause pause;

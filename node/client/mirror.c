@@ -21,7 +21,7 @@ enum note {
 
 static struct mirror *mirror_of(const struct core *s)
 {
-    return &s->clients->mirror;
+    return &s->clients->remote;
 }
 
 /* ---- the channels of this node ---- */

@@ -219,7 +219,7 @@ const struct command_events *publish_events(struct core *s, bool is_trial)
     bool has_receivers =
         s->clients->channels.n_listeners > 0 || p->history.is_on;
     bool counts_peers = (is_trial || p->is_own_transaction) &&
-                        s->clients->mirror.channels.n > 0;
+                        s->clients->remote.channels.n > 0;
     unsigned flags;
 
     if (s->stopping || !(has_receivers || counts_peers)) {

@@ -290,7 +290,7 @@ static void visit_peers(const struct session *session, enum channel_kind kind,
     if (!scope_is_wide(session)) {
         return;
     }
-    LIST_FOR_EACH (struct mirror_channel, c, &s->clients->mirror.by_kind[kind],
+    LIST_FOR_EACH (struct mirror_channel, c, &s->clients->remote.by_kind[kind],
                    kind_link) {
         const struct channel *own =
             channel_find(&s->clients->channels, kind, c->name);

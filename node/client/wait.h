@@ -1,5 +1,5 @@
-/* The commands WAIT and WAITAOF, the like wait after a change of users, and the
- * messages that they need.
+/* The commands WAIT and WAITAOF, the similar wait after a change of users, and
+ * the messages that they need.
  *
  * Thread: the loop. */
 #ifndef NODE_CLIENT_WAIT_H

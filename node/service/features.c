@@ -141,8 +141,8 @@ static void answer_peers(struct core *s)
         .replied = tally_applied, .deadline_ms = tally_deadline_ms,            \
         .timer = tally_flush, .peer = tally_peer, .close = tally_close,        \
         .note = tally_note, .topics = {PEERS_RECEIVERS})                       \
-    ROW(e, x, c->mirror.informed != c->peers.connected ||                      \
-              buffer_size(&c->mirror.changes) > 0 || c->mirror.changes.failed, \
+    ROW(e, x, c->remote.informed != c->peers.connected ||                      \
+              buffer_size(&c->remote.changes) > 0 || c->remote.changes.failed, \
         .deadline_ms = mirror_deadline_ms, .timer = mirror_flush,              \
         .peer = mirror_peer, .close = mirror_close,                            \
         .note = mirror_note, .topics = {PEERS_MIRROR})                         \

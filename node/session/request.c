@@ -16,6 +16,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/command/user.h"
 #include "node/resp/resp.h"
 #include "node/session/core.h"
 #include "util/block.h"
@@ -233,6 +234,11 @@ void request_set_trial(struct request *r, struct proposal_trial *trial)
         r->paused_ms = node_io_paused_ms(&r->core->io);
         request_count(r, sizeof *trial + trial->user.size + trial->token.size);
     }
+}
+
+void request_user_init(struct request_user *user, struct bytes name)
+{
+    *user = (struct request_user){.group = user_group(name)};
 }
 
 void request_set_user(struct request *r, struct request_user *user)

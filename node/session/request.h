@@ -83,7 +83,7 @@ struct request {
     bool passed;      /* read: must run now, before a later write is applied */
     bool prefetched;  /* read: its key was passed to store_prefetch */
     bool resp3;       /* protocol of the session when it arrived */
-    bool readonly;    /* READONLY was set when it arrived */
+    bool readonly;    /* a direct client had set READONLY before it */
     bool drops_reply; /* CLIENT REPLY OFF or SKIP applied when it arrived */
     uint8_t db;       /* database selected when the request arrived */
     bool holds_later; /* later requests begin after its reply is delivered */
@@ -232,6 +232,8 @@ static inline bool request_is_own(const struct request *r)
 void request_set_ctx(struct request *r, void *ctx, bool holds_later);
 /* Set r->trial. Takes ownership of `trial`, which is from malloc or NULL. */
 void request_set_trial(struct request *r, struct proposal_trial *trial);
+/* Initialize the user with this name, which is borrowed. */
+void request_user_init(struct request_user *user, struct bytes name);
 /* Set the user of a request that has none; it may be NULL. */
 void request_set_user(struct request *r, struct request_user *user);
 void request_set_popped(struct request *r);
