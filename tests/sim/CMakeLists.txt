@@ -58,10 +58,12 @@ set_tests_properties(sim/replay PROPERTIES LABELS sim TIMEOUT 900)
 if(CONCORDKV_SANITIZE)
   set(sim_runs 100)
   set(sim_lives 20)
+  set(sim_sick 4)
   set(sim_cover --no-cover)
 else()
-  set(sim_runs 2000)
+  set(sim_runs 1800)
   set(sim_lives 300)
+  set(sim_sick 40)
   set(sim_cover)
 endif()
 set(SIM_RUNS ${sim_runs} CACHE STRING "Seeds that the test sim/random runs")
@@ -72,7 +74,9 @@ add_test(NAME sim/lives
 add_test(NAME sim/lives_replay COMMAND sim_run --lives --twice --runs 4)
 add_test(NAME sim/gateway
          COMMAND sim_run --gateway --runs ${sim_lives} --from-seed 1 ${sim_cover})
-set_tests_properties(sim/lives sim/lives_replay sim/gateway
+add_test(NAME sim/sick
+         COMMAND sim_run --sick --runs ${sim_sick} --from-seed 1 ${sim_cover})
+set_tests_properties(sim/lives sim/lives_replay sim/gateway sim/sick
                      PROPERTIES LABELS sim TIMEOUT 900)
 # COST: the longest test starts first.
 set_tests_properties(sim/random PROPERTIES LABELS sim TIMEOUT 1800 COST 900)

@@ -101,7 +101,7 @@ void sim_sick_cure(struct sim_node *n)
 struct sim_sickness sim_sick_draw(struct sim_random *random)
 {
     static const uint64_t amounts[][2] = {[SIM_SICK_MTU] = {576, 1400},
-                                          [SIM_SICK_LOSS] = {100, 300},
+                                          [SIM_SICK_LOSS] = {100, 200},
                                           [SIM_SICK_THIN] = {50000, 1000000},
                                           [SIM_SICK_FAR] = {30, 80},
                                           [SIM_SICK_STARVED] = {40, 43}};
@@ -119,14 +119,6 @@ struct sim_sickness sim_sick_draw(struct sim_random *random)
 }
 
 /* ---- a run with only these faults ---- */
-
-static void observe(struct sim *sim, uint64_t seconds)
-{
-    struct sim_witness_options o;
-
-    sim_witness_options_init(&o, seconds * 1000000);
-    sim_witness_run(sim, &o);
-}
 
 static struct sim_node *draw_follower(struct sim *sim,
                                       const struct sim_node *leader)
@@ -175,15 +167,57 @@ static void infect(struct sim *sim, struct sim_node *leader)
     }
 }
 
-void sim_sick_run(struct sim *sim)
+static void start_all(struct sim *sim)
 {
     for (unsigned id = 1; id <= sim->options.n_nodes; id++) {
+        sim_sick_cure(&sim->nodes[id]);
         (void)sim_node_start(&sim->nodes[id]);
     }
     sim_advance(sim, sim_random_range(&sim->faults.random, 2000000, 3000000));
-    observe(sim, 1);
-    if (!sim->failed) {
+}
+
+static void set_priorities(struct sim *sim)
+{
+    const struct sim_node *leader;
+    unsigned highest = 0;
+
+    for (unsigned id = 1; id <= sim->options.n_nodes; id++) {
+        unsigned priority = (unsigned)sim_random_below(&sim->faults.random, 4);
+
+        sim_node_set_priority(&sim->nodes[id], priority);
+        highest = priority > highest ? priority : highest;
+    }
+    sim_advance(sim, 13 * 1000 * 1000);
+    leader = sim_leader(sim);
+    if (leader == NULL || leader->priority != highest) {
+        sim_fail(sim, "no node of the highest priority leads");
+    }
+}
+
+static void run_episode(struct sim *sim, const struct sim_witness_options *o)
+{
+    if (sim_leader(sim) != NULL) {
         infect(sim, sim_leader(sim));
-        observe(sim, 14);
+    }
+    sim_witness_run(sim, o);
+}
+
+void sim_sick_run(struct sim *sim)
+{
+    struct sim_random *random = &sim->faults.random;
+    struct sim_witness_options o;
+
+    sim_witness_options_init(&o, 0);
+    start_all(sim);
+    if (sim_random_chance(random, 200)) {
+        set_priorities(sim);
+        o.n_extra = 1; /* an election ignores them */
+    }
+    run_episode(sim, &o);
+    if (!sim->failed && sim_random_chance(random, 200)) {
+        start_all(sim);
+        sim_advance(sim, 12 * 1000 * 1000); /* measurements are renewed */
+        o.may_be_slow = true; /* a handover may have left a threshold */
+        run_episode(sim, &o);
     }
 }

@@ -58,7 +58,7 @@ void sim_sick_run(struct sim *sim);
 /* ---- sim_witness.c ---- */
 
 struct sim_witness_options {
-    uint64_t duration_us;
+    uint64_t duration_us; /* 0: until the latency has been checked */
     uint64_t large_bytes; /* of every third request */
     bool may_be_slow;     /* a slow leader may stay */
     unsigned n_extra;     /* changes of the leader that no sickness causes */

@@ -16,8 +16,9 @@ enum {
     STEP_US = 1000,
     THINK_US = 60 * 1000,
     WAIT_US_MAX = 3000 * 1000,      /* for one request, with its repetitions */
-    RECOVERY_US = 10 * 1000 * 1000, /* then the latency is healthy */
-    MEAN_US_MAX = 15 * 1000,        /* a healthy latency */
+    RECOVERY_US = 10 * 1000 * 1000, /* for each sick voter */
+    MEASURE_US = 4 * 1000 * 1000,
+    MEAN_US_MAX = 15 * 1000, /* a healthy latency */
     SAMPLES_MIN = 10
 };
 
@@ -37,6 +38,8 @@ struct observation {
     /* What the faults allow. */
     bool has_healthy_majority;
     uint64_t wait_us_max;
+    uint64_t recovered_us; /* from this time on, the mean latency is bounded */
+    uint64_t mean_us_max;  /* the most that a leader since then excuses */
     unsigned n_changes_max;
     /* What has happened. */
     unsigned leader, n_changes;
@@ -58,11 +61,27 @@ static bool is_same(const struct sim_sickness *a, const struct sim_sickness *b)
            a->on_us == b->on_us && a->off_us == b->off_us;
 }
 
+static uint64_t wait_us_max(const struct sim_sickness *s)
+{
+    /* The probes may pass while the entries wait for their retransmission. */
+    if (s->kind == SIM_SICK_MTU && s->off_us != 0) {
+        return RECOVERY_US;
+    }
+    /* The backoff of TCP alone can take 3 s. */
+    return s->kind == SIM_SICK_LOSS ? 2 * WAIT_US_MAX : WAIT_US_MAX;
+}
+
+/* Losses at random take longer to measure. */
+static uint64_t recovery_us_of(const struct sim_sickness *s)
+{
+    return s->kind == SIM_SICK_LOSS ? 2 * RECOVERY_US : RECOVERY_US;
+}
+
 static void set_bounds(struct observation *o, const struct sim_node *leader)
 {
     const struct sim *sim = o->sim;
     unsigned n_voters = 0, n_healthy = 0, n_like_leader = 0;
-    bool has_loss = false;
+    uint64_t recovery_us = 0;
 
     for (unsigned id = 1; id <= sim->options.n_nodes; id++) {
         const struct sim_node *n = &sim->nodes[id];
@@ -71,12 +90,16 @@ static void set_bounds(struct observation *o, const struct sim_node *leader)
             n_voters++;
             n_healthy += is_healthy(n);
             n_like_leader += is_same(&n->sick.is, &leader->sick.is);
-            has_loss |= n->sick.is.kind == SIM_SICK_LOSS;
+            o->wait_us_max =
+                number_max(o->wait_us_max, wait_us_max(&n->sick.is));
+            recovery_us += is_healthy(n) ? 0 : recovery_us_of(&n->sick.is);
         }
     }
     o->has_healthy_majority = n_healthy > n_voters / 2;
-    /* The backoff of TCP alone can take that long. */
-    o->wait_us_max = has_loss ? 2 * WAIT_US_MAX : WAIT_US_MAX;
+    if (is_healthy(leader) || !o->has_healthy_majority) {
+        recovery_us = RECOVERY_US;
+    }
+    o->recovered_us = sim->clock.now_us + recovery_us;
     if (o->has_healthy_majority &&
         (is_healthy(leader) || leader->sick.is.kind == SIM_SICK_DISK)) {
         o->n_changes_max = 0;
@@ -88,7 +111,7 @@ static void set_bounds(struct observation *o, const struct sim_node *leader)
     o->n_changes_max += o->options->n_extra;
 }
 
-/* The mean latency that the last leader must reach; UINT64_MAX: any. */
+/* The mean latency that the current leader must reach; UINT64_MAX: any. */
 static uint64_t mean_us_max(const struct observation *o)
 {
     const struct sim_sickness *s = &o->sim->nodes[o->leader].sick.is;
@@ -150,7 +173,7 @@ static void step_witness(struct observation *o, unsigned id)
         w->is_sent = false;
         w->next_us = now_us + sim_random_below(&sim->client_random, THINK_US);
         if (w->client->last_ok) {
-            if (is_judged && w->began_us >= o->began_us + RECOVERY_US) {
+            if (is_judged && w->began_us >= o->recovered_us) {
                 o->total_us += waited_us;
                 o->n_samples++;
             }
@@ -214,17 +237,17 @@ static void check_latency(const struct observation *o)
     sim_trace(o->sim,
               "witnesses: changes=%u longest_ms=%" PRIu64 " mean_us=%" PRIu64,
               o->n_changes, o->longest_us / 1000, mean_us);
-    if (!o->has_healthy_majority || o->options->duration_us <= RECOVERY_US ||
-        mean_us_max(o) == UINT64_MAX) {
+    if (!o->has_healthy_majority || o->mean_us_max == 0 ||
+        o->mean_us_max == UINT64_MAX) {
         return;
     }
     COVER(sick_latency_checked);
-    if (o->n_samples < SAMPLES_MIN || mean_us > mean_us_max(o)) {
+    if (o->n_samples < SAMPLES_MIN || mean_us > o->mean_us_max) {
         sim_fail(o->sim,
-                 "a healthy majority is slow after %d s: %" PRIu64
+                 "a healthy majority is slow after %" PRIu64 " s: %" PRIu64
                  " requests with a mean of %" PRIu64 " ms; node %u leads",
-                 RECOVERY_US / 1000000, o->n_samples, mean_us / 1000,
-                 o->leader);
+                 (o->recovered_us - o->began_us) / 1000000, o->n_samples,
+                 mean_us / 1000, o->leader);
     }
 }
 
@@ -240,6 +263,7 @@ void sim_witness_run(struct sim *sim, const struct sim_witness_options *options)
     struct observation o = {
         .sim = sim, .options = options, .began_us = sim->clock.now_us};
     const struct sim_node *leader = sim_leader(sim);
+    uint64_t end_us;
 
     if (leader == NULL) {
         sim_fail(sim, "no node leads at the start of an observation");
@@ -252,10 +276,14 @@ void sim_witness_run(struct sim *sim, const struct sim_witness_options *options)
             o.witnesses[id].client = find_client(sim, id);
         }
     }
-    while (!sim->failed &&
-           sim->clock.now_us < o.began_us + options->duration_us) {
+    end_us = options->duration_us != 0 ? o.began_us + options->duration_us
+                                       : o.recovered_us + MEASURE_US;
+    while (!sim->failed && sim->clock.now_us < end_us) {
         sim_advance(sim, STEP_US);
         watch_leader(&o);
+        if (sim->clock.now_us > o.recovered_us) {
+            o.mean_us_max = number_max(o.mean_us_max, mean_us_max(&o));
+        }
         for (unsigned id = 1; id <= sim->options.n_nodes; id++) {
             if (o.witnesses[id].client != NULL) {
                 step_witness(&o, id);
