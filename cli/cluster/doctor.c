@@ -619,7 +619,11 @@ static void check_node(struct doctor *d, const struct cluster_node *node)
     d->node = node;
     d->check = "health";
     if (!node->reachable) {
-        report(d, "start the node, or correct --endpoints and the login",
+        report(d,
+               node->is_up
+                   ? "the node runs: check its network, or correct --endpoints "
+                     "and the login"
+                   : "start the node, or correct --endpoints and the login",
                "not checked: %s", node->error.message);
         return;
     }

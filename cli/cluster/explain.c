@@ -45,18 +45,13 @@ static const struct meaning *look_up(const struct meaning *table,
     return table;
 }
 
-static bool is_sick(const struct info_voter *voter)
-{
-    return strcmp(voter->state, "sick") == 0;
-}
-
 bool explain_sickness(const struct info_voter *voter, char out[EXPLAIN_MAX])
 {
-    if (is_sick(voter)) {
+    if (info_is_sick(voter)) {
         (void)snprintf(out, EXPLAIN_MAX, "node %" PRIu64 " is sick: %s",
                        voter->id, look_up(causes, voter->sickness)->text);
     }
-    return is_sick(voter);
+    return info_is_sick(voter);
 }
 
 const char *explain_remedy(const struct info_voter *voter)
@@ -74,7 +69,7 @@ bool explain_tolerance(const struct node_info *info, char out[EXPLAIN_MAX])
         const struct info_voter *v = &info->voters[i];
         size_t at = strlen(list);
 
-        has_sick |= is_sick(v);
+        has_sick |= info_is_sick(v);
         if (strcmp(v->state, "healthy") == 0) {
             n_healthy++;
         } else {

@@ -38,6 +38,23 @@ uint64_t info_number_value(const struct node_info *info,
     return v;
 }
 
+const struct info_voter *info_voter(const struct node_info *info, uint64_t id)
+{
+    static const struct info_voter none = {.commit_us = -1, .priority = -1};
+
+    for (unsigned i = 0; i < info->n_voters; i++) {
+        if (info->voters[i].id == id) {
+            return &info->voters[i];
+        }
+    }
+    return &none;
+}
+
+bool info_is_sick(const struct info_voter *voter)
+{
+    return strcmp(voter->state, "sick") == 0;
+}
+
 char *info_text(const char *reply, const char *name, char *out, size_t size)
 {
     size_t name_size = strlen(name);

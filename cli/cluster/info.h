@@ -102,6 +102,9 @@ void info_parse(struct node_info *info, const char *reply);
 bool info_has(const struct node_info *info, enum info_number number);
 uint64_t info_number_value(const struct node_info *info,
                            enum info_number number);
+/* What a node reports of a voter, borrowed; for any other id, empty values. */
+const struct info_voter *info_voter(const struct node_info *info, uint64_t id);
+bool info_is_sick(const struct info_voter *voter);
 /* "-" for INFO_ROLE_NONE. */
 const char *info_role_name(enum info_role role);
 

@@ -222,6 +222,17 @@ void cluster_view_find_leader(struct cluster_view *view)
     }
 }
 
+/* A sick node runs, although its replies may be lost. */
+static void find_sick(struct cluster_view *view)
+{
+    const struct node_info *witness = cluster_view_witness(view);
+    for (size_t i = 0; i < view->n_nodes; i++) {
+        struct cluster_node *node = &view->nodes[i];
+        node->is_up |= !node->reachable &&
+                       info_is_sick(info_voter(witness, node->info.node_id));
+    }
+}
+
 void cluster_view_ask(struct cluster_view *view,
                       const struct endpoint_list *endpoints,
                       int64_t node_timeout_ms)
@@ -244,6 +255,7 @@ void cluster_view_ask(struct cluster_view *view,
         }
     }
     cluster_view_find_leader(view);
+    find_sick(view);
 }
 
 bool cluster_view_refused(const struct cluster_view *view, struct err_info *why)
@@ -484,18 +496,12 @@ static void list_optional(struct listing *l, int64_t number)
     }
 }
 
-/* A sick node may not answer, so all rows show the report of one node. */
-static void list_voter(struct listing *l, const struct node_info *witness,
-                       uint64_t id)
+static void list_voter(struct listing *l, const struct info_voter *voter)
 {
-    struct info_voter voter = {.commit_us = -1, .priority = -1};
-    for (unsigned i = 0; i < witness->n_voters; i++) {
-        voter = witness->voters[i].id == id ? witness->voters[i] : voter;
-    }
-    list_text(l, voter.state);
-    list_text(l, voter.sickness);
-    list_optional(l, voter.commit_us);
-    list_optional(l, voter.priority);
+    list_text(l, voter->state);
+    list_text(l, voter->sickness);
+    list_optional(l, voter->commit_us);
+    list_optional(l, voter->priority);
 }
 
 void cluster_view_print(const struct cluster_view *view,
@@ -579,7 +585,7 @@ void cluster_view_print(const struct cluster_view *view,
         list_text(&l, info->closed_by);
         list_text(&l, info->change_reason);
         list_number(&l, info, INFO_failures_tolerated);
-        list_voter(&l, cluster_view_witness(view), info->node_id);
+        list_voter(&l, info_voter(cluster_view_witness(view), info->node_id));
     }
     listing_close(&l);
 }

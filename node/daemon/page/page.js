@@ -124,7 +124,7 @@ function nameCell(m) {
 
 function stateCell(m) {
   if (m.sickness) {
-    return [badge('warn', `sick: ${words(m.sickness)}`), element('small', '', m.state === 'ready' ? '' : 'not ready')];
+    return badge(m.state === 'ready' ? 'warn' : 'bad', `sick: ${words(m.sickness)}`);
   }
   const tone = { ready: 'good', connected: '', halted: 'bad' }[m.state] ?? (isAbsent(m) ? 'bad' : 'warn');
   const cell = [badge(tone, words(m.state))];
@@ -204,7 +204,7 @@ function drawTables() {
   table('changes', [...data.changes].reverse(), [
     ['Time', '', c => c.age_ms < 864e5 ? clock(answeredAt - c.age_ms) : `${duration(c.age_ms)} ago`],
     ['Leader', '', c => `${c.before ? `node ${c.before} → ` : ''}node ${c.leader}`],
-    ['Reason', '', c => c.sickness ? `sick: ${words(c.sickness)}` : words(c.reason ?? '–')],
+    ['Reason', 'wraps', c => c.sickness ? `sick: ${words(c.sickness)}` : words(c.reason ?? '–')],
     ['Term', 'number', c => count(c.term)],
     ['Without leader', 'number', c => !c.before ? '–' : c.gap_ms ? micros(c.gap_ms * 1000) : '< 1 ms']]);
 }
@@ -314,7 +314,7 @@ function verdict() {
     return ['bad', 'A disk is full.', `${capital(names(full))} cannot append to the log. ${illness}${away}`, risk()];
   }
   if (sick.length > 0) {
-    return ['warn', `${capital(names(sick))} ${sick.length > 1 ? 'are' : 'is'} sick.`, illness,
+    return ['warn', sick.length > 1 ? 'Nodes are sick.' : 'A node is sick.', illness,
       sick.some(m => m.id === change?.before) ? `Node ${data.leader} ${takeover(change)} ` : '',
       `"concordctl doctor" has a remedy. ${away}`, risk()];
   }
