@@ -13,7 +13,8 @@ AHEAD_S = 8 * HOUR_S
 SEGMENT = '8m'  # too large for a snapshot
 
 BEFORE = f'''
-SET Kends 1 EX {HOUR_S}; HSETEX Kfields EX {HOUR_S} FIELDS 1 ends 1; XGROUP CREATE Kjobs g 0 MKSTREAM
+SET Kends 1 EX {HOUR_S}; HSETEX Kfields EX {HOUR_S} FIELDS 1 ends 1
+XGROUP CREATE Kjobs g 0 MKSTREAM
 XADD Kjobs 1 n 1; XADD Kjobs 2 n 2; XADD Kjobs 3 n 3; XADD Kjobs 4 n 4; XADD Kjobs 5 n 5
 XADD Kjobs 6 n 6; XREADGROUP GROUP g before COUNT 4 STREAMS Kjobs >
 '''

@@ -58,7 +58,8 @@ def trim_behind_pending(client):
     """Each trim must pass all pending entries to reach one that is acknowledged."""
     client('EVAL', "for i = 1, ARGV[1] do redis.call('xadd', KEYS[1], i, 'n', 1) end", 1, 'behind',
            N_PENDING + 100)
-    send(client, f'''XGROUP CREATE behind g 0; XREADGROUP GROUP g c COUNT {N_PENDING} STREAMS behind >
+    send(client, f'''XGROUP CREATE behind g 0
+         XREADGROUP GROUP g c COUNT {N_PENDING} STREAMS behind >
          XGROUP SETID behind g $; XTRIM behind MAXLEN ~ 0 LIMIT 1 ACKED
          XADD behind ACKED MAXLEN ~ 0 LIMIT 10 * n 1; XTRIM behind MINID ~ {N_PENDING + 30} ACKED
          MULTI; XADD behind ACKED MINID ~ {N_PENDING + 90} LIMIT 40 * n 2; EXEC
