@@ -216,7 +216,8 @@ void sim_sick_run(struct sim *sim)
     run_episode(sim, &o);
     if (!sim->failed && sim_random_chance(random, 200)) {
         start_all(sim);
-        sim_advance(sim, 12 * 1000 * 1000); /* measurements are renewed */
+        /* The cured nodes count as healthy, and their priorities apply. */
+        sim_advance(sim, 22 * 1000 * 1000);
         o.may_be_slow = true; /* a handover may have left a threshold */
         run_episode(sim, &o);
     }
