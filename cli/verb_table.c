@@ -328,7 +328,8 @@ static const struct verb verbs[] = {
      .summary = "list the sessions of gateways",
      .details = "A gateway has a session once it has written or subscribed, "
                 "and logs its ID.\nA session that stays silent or disconnected "
-                "expires after TTL seconds.",
+                "expires after TTL seconds.\nA gateway that has only read is "
+                "listed without an ID.",
      .example = "gateway list --output json",
      .options = {OPTION(ENDPOINTS)},
      .timeout_ms = 5000,
