@@ -37,6 +37,7 @@ static bool is_refusal(struct bytes error)
         "-TRYAGAIN ",
         "-EXECABORT Transaction discarded because of: OOM ",
         "-CLUSTERDOWN the leader has not taken ",
+        "-ERR the write needs a feature level ",
         "-ERR the write was refused"};
 
     for (size_t i = 0; i < sizeof starts / sizeof *starts; i++) {
