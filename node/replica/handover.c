@@ -320,9 +320,8 @@ void handover_received(struct replica *r, const struct wire_message *m)
         h->announced = move;
     } else if (move.term == h->last.term && move.reason != HANDOVER_NONE &&
                h->last.reason == HANDOVER_FAILURE) {
-        /* The new leader's messages were faster. */
-        h->n_moves[HANDOVER_FAILURE]--;
-        h->n_moves[move.reason]++;
+        /* The new leader's messages were faster. The counters must not fall,
+         * so they keep the failure. */
         h->last = move;
     }
     if (m->as.handover.has_resigned && move.term == replica_term(r)) {
