@@ -9,9 +9,9 @@ connections and subscriptions. It must have the same replies in the three ways."
 import argparse
 import collections
 import itertools
+import os
 import random
 import sys
-import threading
 import time
 from pathlib import Path
 
@@ -31,7 +31,6 @@ ALLOWED = [
     'A cache can get more invalidations, but gets none for an `LTRIM` that removes nothing.',
     'After a failover, `PUBLISH` can return 0, and the counters are those of another node.']
 MANUAL = Path(__file__).resolve().parents[2] / 'docs' / 'DIFFERENCES.md'
-PAUSE_S, N_TRIES = 0.6, 3
 RUNS_MIN = 6  # fewer seeds only repeat a failure, so they need not reach every path
 MODES = {'failovers': 'kill leaders during pipelines',
          'across': 'delay the links between the nodes, and use a gateway on each node',
@@ -117,31 +116,13 @@ def count_far_paths(nodes):
     return {name: sum(int(node.info()[name]) for node in nodes) for name in FAR_PATHS}
 
 
-class Pauses(threading.Thread):
-    """Counts the pauses of this process, during which the delayed links carry nothing. After 750 ms
-    of silence, a node may stop counting the subscribers of another."""
-
-    def __init__(self):
-        super().__init__(daemon=True)
-        self.n, self.awake_s = 0, time.monotonic()
-        self.start()
-
-    def count(self):
-        return self.n + (time.monotonic() - self.awake_s > PAUSE_S)
-
-    def run(self):
-        while True:
-            time.sleep(PAUSE_S / 10)
-            self.n, self.awake_s = self.count(), time.monotonic()
-
-
 class Test:
     def __init__(self, cluster, single, mode):
         self.cluster, self.node, self.leader = cluster, single.nodes[0], find_leader(cluster)
         self.failovers = mode in ('failovers', 'nearest')
         self.may_move = mode == 'nearest'  # a gateway can change its node at any time
         self.pipeline_s = 0.002 + 6 * ZONE_S * self.may_move  # roughly
-        self.done, self.pauses = collections.Counter(), Pauses()
+        self.done = collections.Counter()
         until(lambda: all(int(n.info()['feature_level']) >= 6 for n in (self.leader, self.node)))
         self.gateways = [Gateway(cluster, '--route', 'nearest' if self.may_move else 'leader',
                                  at=[node]) for node in cluster.nodes if mode in FAR_MODES]
@@ -270,17 +251,6 @@ class Test:
                     return False
         return True
 
-    def check_seed(self, seed):
-        """Run the seed again if it shows a difference after the delayed links have paused."""
-        for _ in range(N_TRIES):
-            n_pauses = self.pauses.count()
-            if self.check_program(seed) and self.check_dialog(seed):
-                return True
-            if not self.gateways or self.pauses.count() == n_pauses:
-                break
-            print(f'seed {seed}: the links have paused')
-        return False
-
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
@@ -295,8 +265,10 @@ def main():
     expect(''.join(f'- {line}\n' for line in ALLOWED) in MANUAL.read_text(),
            f'{MANUAL} has another list of differences')
     programs = [str(path.resolve()) for path in args.programs]
+    # On a busy machine too, only the test changes the leader.
     options = ['--script-timeout-ms', '1m', '--request-timeout-ms', '1m',
-               '--election-timeout-min-ms', '1m']
+               '--election-timeout-min-ms', '1m', '--election-timeout-ms', '2s']
+    os.environ['CONCORDKV_REPLACE_SICK_LEADER'] = 'no'  # a variable, which older nodes ignore
     with (Cluster(*programs, 3, *options, delay_s=ZONE_S * (args.mode in FAR_MODES)) as cluster,
           Cluster(*programs, 1, *options) as single):
         if args.mode == 'across':
@@ -308,7 +280,9 @@ def main():
             across.check_counting(test.gateways, lambda: test.failovers and test.plan_failover(0)())
         end, done = time.monotonic() + args.seconds, test.done
         while done['seeds'] < args.runs or (time.monotonic() < end and not done['failed']):
-            done.update(failed=int(not test.check_seed(args.seed + done['seeds'])), seeds=1)
+            seed = args.seed + done['seeds']
+            results = test.check_program(seed), test.check_dialog(seed)
+            done.update(failed=int(not all(results)), seeds=1)
             if done['seeds'] % 200 == 0:
                 print(dict(done), flush=True)
         done['batches'] = sum(g.metric('batches_total') for g in (test.gateway, *test.gateways))
