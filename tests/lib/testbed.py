@@ -389,7 +389,7 @@ def member_list(nodes):
 class Cluster(contextlib.ExitStack):
     """Nodes 1 to n with status pages, in a temporary directory. The exit kills and deletes them.
     `ctl` has all nodes as its endpoints. With delay_s, such as ZONE_S, all links between the nodes
-    are delayed; only then do followers commit early, and trials replay the log."""
+    are delayed, so that followers commit early and trials replay the log."""
 
     def __init__(self, ctl, program, n=3, *options, kind=Node, delay_s=0):
         super().__init__()
