@@ -158,6 +158,7 @@ struct sim_node {
      * majority of good clocks has answered in this lifetime. */
     uint64_t clock_heard_ms[SIM_NODES_MAX + 1];
     bool has_heard_clocks;
+    uint64_t clock_trip_ms;  /* of the slowest answer in this lifetime */
     uint64_t off_until_us;   /* its machine boots late */
     uint64_t monotonic_base; /* ms */
     uint64_t n_clock_reads;  /* each takes 1 us, so that work takes time */

@@ -71,8 +71,6 @@
     X(leader_loss_confirmed) \
     X(leader_silence_confirmed) \
     X(leadership_transferred) \
-    X(leader_stuck) \
-    X(leader_slow) \
     X(log_truncated) \
     X(log_rotated) \
     X(log_released) \
@@ -205,6 +203,8 @@
     X(gateway_lone_fault) \
     X(gateway_subscriber_closed) \
     X(sick_latency_checked) \
+    X(sick_leader_stuck) \
+    X(sick_leader_slow) \
     X(sick_leader_replaced)
 /* clang-format on */
 

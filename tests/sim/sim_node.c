@@ -99,6 +99,7 @@ static void reset_lifetime(struct sim_node *n)
     n->expired_seen = 0;
     n->was_leader = false;
     n->has_heard_clocks = false;
+    n->clock_trip_ms = 0;
     memset(n->clock_heard_ms, 0, sizeof n->clock_heard_ms);
     n->errors_before = n->disk.stats.n_errors_injected;
     sim_random_fork(&n->sim->random, "node", n->lifetime << 8 | n->id,

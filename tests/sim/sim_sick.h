@@ -66,7 +66,7 @@ struct sim_witness_options {
 
 void sim_witness_options_init(struct sim_witness_options *o,
                               uint64_t duration_us);
-/* Run a client at each member, and fail the run if the cluster serves worse or
+/* Run a client at each voter, and fail the run if the cluster serves worse or
  * changes its leader more often than the injected faults explain. README.md has
  * the bounds. Sicknesses must be the only faults, apart from nodes that are
  * down. */

@@ -39,10 +39,15 @@ void __wrap_cluster_time_received(struct replica *r,
                                   const struct wire_message *m)
 {
     struct sim_node *n = r->io.ctx;
+    uint64_t trip_ms;
 
     __real_cluster_time_received(r, m);
-    if (n->sim->options.n_wrong_clocks > 0 && m->type == WIRE_CLOCK_RESULT &&
-        node_io_boot_us(&r->io) / 1000 - m->as.clock.asked_ms < TRIP_MS) {
+    if (m->type != WIRE_CLOCK_RESULT) {
+        return;
+    }
+    trip_ms = node_io_boot_us(&r->io) / 1000 - m->as.clock.asked_ms;
+    n->clock_trip_ms = number_max(n->clock_trip_ms, trip_ms);
+    if (n->sim->options.n_wrong_clocks > 0 && trip_ms < TRIP_MS) {
         n->clock_heard_ms[m->from] = sim_true_ms(n->sim);
         n->has_heard_clocks |= has_good_majority(n);
     }
@@ -52,13 +57,17 @@ void __wrap_cluster_time_received(struct replica *r,
 static int64_t excused_lag_ms(const struct sim_node *n)
 {
     const struct sim *sim = n->sim;
+    /* A node that has only late answers takes the earliest time that fits. */
+    int64_t late_ms = n->replica->time.source == CLUSTER_TIME_DISPUTED
+                          ? (int64_t)n->clock_trip_ms
+                          : 0;
 
     if (n->has_heard_clocks ||
         (!sim->faults.active &&
          sim->clock.now_us > sim->faults.ended_us + SETTLE_US)) {
         return 0;
     }
-    return sim->clock_bound.wrong_lag_ms;
+    return sim->clock_bound.wrong_lag_ms + late_ms;
 }
 
 /* ---- checks ---- */

@@ -272,7 +272,7 @@ void sim_witness_run(struct sim *sim, const struct sim_witness_options *options)
     o.leader = leader->id;
     set_bounds(&o, leader);
     for (unsigned id = 1; id <= sim->options.n_nodes; id++) {
-        if (sim_check_is_member(sim, id)) {
+        if (replica_is_voter(leader->replica, id)) {
             o.witnesses[id].client = find_client(sim, id);
         }
     }
