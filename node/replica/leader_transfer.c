@@ -96,8 +96,10 @@ void leader_transfer_begin(struct replica *r, uint64_t target,
                            enum handover_reason reason)
 {
     assert(!leader_transfer_is_active(r));
-    r->transfer = (struct leader_transfer){
-        .reason = reason, .target = target, .begin_ms = replica_now(r)};
+    r->transfer = (struct leader_transfer){.reason = reason,
+                                           .target = target,
+                                           .term = replica_term(r),
+                                           .begin_ms = replica_now(r)};
     if (reason == HANDOVER_STUCK) {
         resign(r);
         return;
@@ -115,8 +117,10 @@ static void end(struct replica *r, bool done)
     t->draining = t->requested = false;
     node_io_event(&r->io, EVENT_INFO, "leader_transfer_%s leader=%llu",
                   done ? "done" : "failed", member_number(replica_leader(r)));
-    if (!done && t->reason == HANDOVER_SLOW &&
-        replica_diagnosis(r, r->options.id)->now.is_slow) {
+    /* A leader that has lost its majority steps down within its term, and its
+     * queued entries would delay the election. */
+    if (t->reason == HANDOVER_SLOW && replica_term(r) == t->term &&
+        (done || replica_diagnosis(r, r->options.id)->now.is_slow)) {
         resign(r);
     } else if (!done) {
         t->failed_until_ms = replica_now(r) + span_ms(r, SPAN_FAILED);

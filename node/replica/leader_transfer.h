@@ -40,6 +40,7 @@ struct leader_transfer {
     bool draining;               /* the process is about to end */
     bool requested;              /* by replica_transfer */
     enum handover_reason reason; /* of this or the last one */
+    uint64_t term;               /* in which it began */
     uint64_t target;             /* 0: any */
     unsigned first_peer;         /* where the search for any target begins */
     uint64_t begin_ms, phase_ms; /* when it and its phase began */

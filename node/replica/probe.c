@@ -12,6 +12,10 @@ enum {
     LARGE_EVERY = 10,
     PACKET_BYTES_DEFAULT = 1500,
     PACKET_BYTES_MAX = 9000, /* a jumbo frame; only loopback has larger ones */
+    /* How long a link counts as broken after it has reconnected, and for how
+     * long TCP has tried before it broke (node/daemon/daemon.c). */
+    BROKEN_MS = 700,
+    BROKEN_TIMEOUTS = 4,
     TIMER_RESOLUTION_US = 1000,
     SAMPLE_US_MAX = 60 * 1000 * 1000
 };
@@ -111,13 +115,16 @@ static void probe_peer(struct replica *r, struct replica_peer *peer,
 }
 
 /* The wait for an overdue probe continues: a link that loses large packets
- * reconnects again and again. */
+ * reconnects again and again. A probe can also pass while the entries in the
+ * main lane time out, so a broken link counts as overdue for a moment. */
 void probe_peer_found(struct replica *r, struct replica_peer *peer)
 {
     struct probe_link *link = &peer->probe;
 
     if (link->sequence == 0) {
         link->begun_ms = r->probe.awake_ms;
+    } else {
+        link->broken_until_ms = r->probe.awake_ms + BROKEN_MS;
     }
     link->due_us = 0;
     link->trip_us = SICKNESS_UNKNOWN;
@@ -163,10 +170,14 @@ struct sickness_link probe_link_result(const struct replica *r,
     if (peer->connected) {
         result.trip_us = link->trip_us;
     }
+    if (r->probe.awake_ms < link->broken_until_ms) {
+        result.wait_ms = BROKEN_TIMEOUTS * r->options.election_timeout_ms;
+    }
     if (ms >=
         PROBE_OVERDUE_MS +
             (result.trip_us != SICKNESS_UNKNOWN ? result.trip_us / 1000 : 0)) {
-        result.wait_ms = (uint32_t)number_min(ms, SAMPLE_US_MAX / 1000);
+        result.wait_ms = (uint32_t)number_max(
+            result.wait_ms, number_min(ms, SAMPLE_US_MAX / 1000));
         /* The other node cannot tell a lost answer from a lost next probe. */
         result.is_large =
             is_large(link->sequence) ||

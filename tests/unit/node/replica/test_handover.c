@@ -259,6 +259,29 @@ static void test_handover_one_slow_second_is_ignored(void **state)
     harness_close(&s);
 }
 
+static void reconnect(uint64_t id)
+{
+    replica_peer(s.r, id, false);
+    replica_peer(s.r, id, true);
+}
+
+static void
+test_handover_leader_whose_links_break_together_resigns(void **state)
+{
+    (void)state;
+    lead(LEVEL_7);
+    assert_stays(3 * SECOND);
+    reconnect(2);
+    assert_stays(SECOND);
+    reconnect(3);
+    assert_stays(SECOND);
+    reconnect(2);
+    reconnect(3);
+    run(SECOND);
+    assert_announced(HANDOVER_STUCK, SICKNESS_LINK, true);
+    harness_close(&s);
+}
+
 static void test_handover_below_the_threshold_of_a_follower_stays(void **state)
 {
     (void)state;
@@ -388,6 +411,8 @@ int main(void)
         cmocka_unit_test(test_handover_stuck_leader_resigns_and_abstains),
         cmocka_unit_test(
             test_handover_stuck_leader_without_fresh_reports_stays),
+        cmocka_unit_test(
+            test_handover_leader_whose_links_break_together_resigns),
         cmocka_unit_test(test_handover_with_the_option_off_stays),
         cmocka_unit_test(
             test_handover_priority_waits_until_the_voter_has_settled),
