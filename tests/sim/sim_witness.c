@@ -63,10 +63,6 @@ static bool is_same(const struct sim_sickness *a, const struct sim_sickness *b)
 
 static uint64_t wait_us_max(const struct sim_sickness *s)
 {
-    /* The probes may pass while the entries wait for their retransmission. */
-    if (s->kind == SIM_SICK_MTU && s->off_us != 0) {
-        return RECOVERY_US;
-    }
     /* The backoff of TCP alone can take 3 s. */
     return s->kind == SIM_SICK_LOSS ? 2 * WAIT_US_MAX : WAIT_US_MAX;
 }
