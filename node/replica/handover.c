@@ -169,7 +169,10 @@ static void update_threshold(struct replica *r, const struct sickness *own)
          now + CALM_MS < h->threshold_until_ms + QUIET_MS)) {
         h->threshold_until_ms = now + CALM_MS;
     }
+    /* Unless it was placed, a node's threshold is meant for other leaders. */
     if (now >= h->threshold_until_ms ||
+        (replica_is_leader(r) && !leader_transfer_is_active(r) &&
+         h->last.reason != HANDOVER_REQUEST) ||
         (own->is_slow && followed_ms >= FOLLOWER_MS &&
          followed_ms < 2 * (uint64_t)FOLLOWER_MS)) {
         h->threshold_us = 0;
@@ -265,9 +268,6 @@ void handover_note_leader(struct replica *r)
     h->n_moves[h->last.reason] += h->last.reason != HANDOVER_NONE;
     if (h->leader == r->options.id && h->last.reason == HANDOVER_FAILURE) {
         delay_priority(r, CALM_MS);
-    }
-    if (replica_is_leader(r)) {
-        h->threshold_us = 0; /* it was meant for other leaders */
     }
     h->term = replica_term(r);
     h->leader = replica_leader(r);

@@ -45,7 +45,7 @@ static uint32_t store_us(const struct sickness_cluster *c, unsigned leader,
 
 static uint32_t commit_us(const struct sickness_cluster *c, unsigned leader)
 {
-    uint32_t us[CLUSTER_MEMBERS_MAX], majority_us;
+    uint32_t us[CLUSTER_MEMBERS_MAX] = {0}, majority_us;
 
     for (unsigned i = 0; i < c->n_voters; i++) {
         us[i] = store_us(c, leader, i);
@@ -67,7 +67,7 @@ static bool can_help(const struct sickness_cluster *c, unsigned index,
 
 static uint32_t others_us(const struct sickness_cluster *c, unsigned excluded)
 {
-    uint32_t us[CLUSTER_MEMBERS_MAX], best_us = SICKNESS_UNKNOWN;
+    uint32_t us[CLUSTER_MEMBERS_MAX] = {0}, best_us = SICKNESS_UNKNOWN;
 
     for (unsigned leader = 0; leader < c->n_voters; leader++) {
         if (!can_help(c, leader, excluded)) {
@@ -86,7 +86,7 @@ static uint32_t others_us(const struct sickness_cluster *c, unsigned excluded)
 static uint32_t stuck_ms(const struct sickness_cluster *c, unsigned index,
                          bool only_large)
 {
-    uint32_t ms[CLUSTER_MEMBERS_MAX];
+    uint32_t ms[CLUSTER_MEMBERS_MAX] = {0};
 
     for (unsigned i = 0; i < c->n_voters; i++) {
         const struct sickness_link *link = &c->voters[index].links[i];
