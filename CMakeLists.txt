@@ -133,10 +133,10 @@ file(WRITE ${CMAKE_BINARY_DIR}/layers.txt "")
 
 # Lowest first.
 layer(util)
-target_link_libraries(util PUBLIC PkgConfig::CONCORDKV_XXHASH Threads::Threads)
+target_link_libraries(util PUBLIC PkgConfig::CONCORDKV_XXHASH
+                      PkgConfig::CONCORDKV_LZ4 Threads::Threads)
 layer(raftlog util)
 layer(snapshot util)
-target_link_libraries(snapshot PUBLIC PkgConfig::CONCORDKV_LZ4)
 layer(persist raftlog snapshot)
 include(node/layers.cmake)
 target_include_directories(node_wire SYSTEM PUBLIC ${RAFT_INCLUDE_DIRS})

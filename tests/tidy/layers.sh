@@ -21,7 +21,8 @@ awk '
         allowed["lua.h"] = allowed["lauxlib.h"] = allowed["lualib.h"] = \
             "node/script"
         allowed["xxhash.h"] = "util"
-        allowed["lz4.h"] = allowed["lz4frame.h"] = "snapshot"
+        allowed["lz4.h"] = "util"
+        allowed["lz4frame.h"] = "snapshot"
         allowed["uv.h"] = "node/net node/daemon gateway"
         allowed["hiredis/hiredis.h"] = allowed["histedit.h"] = "cli"
         allowed["zlib.h"] = allowed["csv.h"] = "cli"
