@@ -58,6 +58,7 @@ struct config {
     char tls_client_ca_file[CONFIG_PATH_MAX];
     /* Replication. */
     char sync[12];
+    char compression[8];
     uint64_t feature_level_max;
     /* Disk space. */
     uint64_t log_retention_s;

@@ -98,6 +98,13 @@ struct service_options config_service_options(const struct config *c,
     return o;
 }
 
+/* The sizes of compressed packets can reveal what TLS hides. */
+static bool compresses(const struct config *c, bool has_tls)
+{
+    return strcmp(c->compression, "yes") == 0 ||
+           (strcmp(c->compression, "auto") == 0 && !has_tls);
+}
+
 struct replica_options config_replica_options(const struct config *c,
                                               uint64_t memory)
 {
@@ -110,6 +117,9 @@ struct replica_options config_replica_options(const struct config *c,
         assert(o.sync.policy < RAFTLOG_SYNC_INTERVAL);
         o.sync.policy++;
     }
+    o.compresses_log = compresses(c, false);
+    o.compresses_links = compresses(c, c->cluster_secret_file[0] != '\0');
+    o.compresses_backups = compresses(c, c->tls_cert_file[0] != '\0');
     o.snapshots.log_retention_ms = c->log_retention_s * 1000;
     return o;
 }

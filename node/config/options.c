@@ -170,6 +170,10 @@ const struct flag config_options[] = {
           3600000,
           "Sync at least this often under the policies batch and interval; "
           "batch also syncs after 100 entries.")},
+    {CHOICE(LIVE, "compression", compression, "auto|yes|no", "auto",
+            "Compress the log, and the entries that are sent to peers and "
+            "backups. With auto, connections with TLS are not compressed. "
+            "Snapshots are always compressed.")},
     {RATE(LIVE, "snapshot-rate-bytes", replica.snapshots.snapshot_rate_bytes,
           "128m", 64 * KIB, 64 * GIB,
           "Limit the speed at which a snapshot is sent to a peer, and to "

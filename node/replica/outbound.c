@@ -3,6 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/wire/transport_frame.h"
+
 enum { DEFERRED_FRAMES_MAX = 4096, BUSY_LANE_BYTES = 64 * 1024 };
 
 struct deferred_frame {
@@ -16,7 +18,17 @@ struct deferred_frame {
 static bool transmit(struct replica *r, uint64_t to,
                      const struct wire_frame *frame)
 {
-    return !r->failed && r->io.send(r->io.ctx, to, frame);
+    struct replica_peer *peer = replica_find_peer(r, to);
+    uint64_t size =
+        (uint64_t)FRAME_HEADER_SIZE + frame->head_size + frame->body_size;
+    if (r->failed || !r->io.send(r->io.ctx, to, frame)) {
+        return false;
+    }
+    if (peer != NULL) {
+        peer->traffic.raw_bytes += size;
+        peer->traffic.sent_bytes += size;
+    }
+    return true;
 }
 
 /* Whether a frame says something about term, vote or log that a crash must not

@@ -15,6 +15,12 @@
 
 struct replica;
 
+/* Bytes of the messages to one peer, with the headers of their frames. */
+struct outbound_link {
+    uint64_t raw_bytes; /* before compression */
+    uint64_t sent_bytes;
+};
+
 struct outbound {
     struct deferred_frame *deferred, **deferred_tail;
     unsigned n_deferred;

@@ -541,7 +541,12 @@ void replica_status(struct replica *r, struct replica_status *out)
          i++) {
         const struct raft_server *s = &r->raft.configuration.servers[i];
         struct cluster_member *server = &out->servers[out->n_servers];
+        const struct replica_peer *peer = replica_find_peer(r, s->id);
         raft_index match = 0;
+        if (peer != NULL) {
+            out->link_raw_bytes[out->n_servers] = peer->traffic.raw_bytes;
+            out->link_sent_bytes[out->n_servers] = peer->traffic.sent_bytes;
+        }
         server->id = s->id;
         server->role = s->role;
         snprintf(server->address, sizeof server->address, "%s", s->address);

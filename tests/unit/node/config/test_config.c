@@ -217,6 +217,36 @@ static void test_config_layers_get_options_and_shares_of_memory(void **state)
     assert_int_equal(replica.sync.interval_ms, 7);
 }
 
+/* The digits tell whether the log, links and backups are compressed. */
+static void expect_compression(const char *value, const char *digits)
+{
+    struct replica_options o;
+
+    assert_int_equal(
+        config_set(&config, bytes_of("compression"), bytes_of(value), &info),
+        0);
+    o = config_replica_options(&config, 1 << 30);
+    assert_int_equal(o.compresses_log, digits[0] == '1');
+    assert_int_equal(o.compresses_links, digits[1] == '1');
+    assert_int_equal(o.compresses_backups, digits[2] == '1');
+}
+
+static void test_config_compression_under_tls_needs_yes(void **state)
+{
+    (void)state;
+    assert_int_equal(load(NULL), FLAG_RUN);
+    assert_string_equal(config.compression, "auto");
+    expect_compression("auto", "111");
+    expect_compression("no", "000");
+    assert_int_equal(load("--cluster-secret-file", "/s", NULL), FLAG_RUN);
+    expect_compression("auto", "101");
+    expect_compression("yes", "111");
+    assert_int_equal(
+        load("--tls-cert-file", "/c", "--tls-key-file", "/k", NULL), FLAG_RUN);
+    expect_compression("auto", "110");
+    expect_compression("yes", "111");
+}
+
 static void test_config_help_with_unknown_option_succeeds(void **state)
 {
     (void)state;
@@ -569,6 +599,7 @@ int main(void)
         T(test_config_missing_required_option_is_reported),
         T(test_config_text_over_its_limit_is_rejected),
         T(test_config_layers_get_options_and_shares_of_memory),
+        T(test_config_compression_under_tls_needs_yes),
         T(test_config_help_with_unknown_option_succeeds),
         T(test_config_help_lists_each_option_in_80_columns),
         T(test_config_complete_takes_own_address_from_members),
