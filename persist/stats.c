@@ -105,7 +105,7 @@ uint64_t wal_log_bytes(struct wal_private *w)
     uint64_t bytes;
 
     pthread_mutex_lock(&w->lock);
-    bytes = raftlog_frame_bytes(w->log, w->estimate.covered_seq + 1);
+    bytes = raftlog_plain_bytes(w->log, w->estimate.covered_seq + 1);
     pthread_mutex_unlock(&w->lock);
     return bytes;
 }

@@ -19,9 +19,15 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "raftlog/body.h"
+
 /* With their overhead, the smallest entries take several times their payload.
  */
 enum { BUFFER_BATCHES = 8 };
+enum {
+    COMPRESS_PAYLOAD_MAX = 1024 * 1024, /* bounds the pause of the loop */
+    COMPRESS_GOOD_PART = 8              /* a good result saves an eighth */
+};
 
 /* ---- hard state -----------------------------------------------------------*/
 
@@ -75,7 +81,8 @@ struct plan {
     bool durable; /* an entry requires a durable write */
 };
 
-/* Choose the pending entries for a frame of at most `space` bytes. */
+/* Choose the pending entries for a frame of at most `space` bytes before
+ * compression. So no promise of space depends on how well entries compress. */
 static struct plan plan_entries(const struct raftlog *log, uint64_t space)
 {
     struct plan p = {0, 0, 0, false};
@@ -142,7 +149,28 @@ static void describe(const struct raftlog *log, struct frame_header *h,
         log_index_term(&log->index, log->commit.unframed_first - 1);
     h->n_entries = n;
     h->body_bytes = (uint32_t)body_bytes;
+    h->raw_bytes = h->body_bytes;
     h->frame_bytes = (uint32_t)frame_size(body_bytes, log->align);
+}
+
+/* Whether to try to compress the frame of this plan. */
+static bool tries_compression(struct raftlog *log, const struct plan *p)
+{
+    return log->options.compresses && log->active->may_compress &&
+           frame_size(p->body_bytes, log->align) > log->align &&
+           p->payload <= COMPRESS_PAYLOAD_MAX &&
+           p->body_bytes <= FRAME_RAW_BYTES_MAX &&
+           lz4_policy_tries(&log->commit.compression);
+}
+
+/* Compress the frame in the buffer, which has twice its size. */
+static void compress(struct raftlog *log, struct frame_header *h)
+{
+    uint8_t *frame = log->commit.buffer;
+    body_compress(h, frame, log->align, frame + h->frame_bytes);
+    lz4_policy_record(&log->commit.compression,
+                      h->raw_bytes - h->body_bytes >=
+                          h->raw_bytes / COMPRESS_GOOD_PART);
 }
 
 /* Write the frame in the buffer. If not relaxed, it is durable when the write
@@ -174,6 +202,9 @@ static void frame_submit(struct raftlog *log, struct frame_header *h,
     log->commit.clean = false;
     log->stats.n_frames++;
     log->stats.written_bytes += h->frame_bytes;
+    log->stats.plain_bytes += frame_size(h->raw_bytes, log->align);
+    log->stats.raw_bytes += FRAME_HEADER_SIZE + h->raw_bytes;
+    log->stats.stored_bytes += FRAME_HEADER_SIZE + h->body_bytes;
 }
 
 /* Whether the next frame may be written without a sync. */
@@ -220,6 +251,7 @@ static void entries_submit(struct raftlog *log, const struct plan *p)
         (uint16_t)((log->commit.truncate_pending ? FRAME_TRUNCATE : 0) |
                    (log->commit.reset_pending ? FRAME_RESET : 0));
     bool relaxed = may_be_relaxed(log, p);
+    bool compresses;
     if (!leave_clean(log)) {
         return;
     }
@@ -231,7 +263,9 @@ static void entries_submit(struct raftlog *log, const struct plan *p)
         return;
     }
     describe(log, &h, flags, p->n, p->body_bytes);
-    if (buffer_reserve(log, h.frame_bytes) != 0) {
+    compresses = tries_compression(log, p);
+    if (buffer_reserve(log, (size_t)h.frame_bytes * (compresses ? 2 : 1)) !=
+        0) {
         return;
     }
     w = byte_writer(log->commit.buffer + FRAME_HEADER_SIZE, p->body_bytes);
@@ -240,6 +274,10 @@ static void entries_submit(struct raftlog *log, const struct plan *p)
                       cache_get(&log->cache, log->commit.unframed_first + i));
     }
     assert(!w.failed && w.at == w.end);
+    ref.plain_bytes = h.frame_bytes;
+    if (compresses) {
+        compress(log, &h);
+    }
     ref.first = log->commit.unframed_first;
     ref.last = log->commit.unframed_first + p->n - 1;
     ref.segment = log->active;

@@ -18,6 +18,7 @@
 
 #include "raftlog/cache.h"
 #include "util/file.h"
+#include "util/lz4_block.h"
 #include "raftlog/hardstate.h"
 #include "raftlog/job.h"
 #include "raftlog/log_index.h"
@@ -94,6 +95,7 @@ struct commit_queue {
     struct frame_write frame;
     uint8_t *buffer; /* of the frame */
     size_t buffer_bytes;
+    struct lz4_policy compression;
     uint64_t next_sequence;
     uint64_t chain;      /* checksum of the last frame */
     bool clean;          /* the last frame is the clean mark */
@@ -152,6 +154,7 @@ struct raftlog {
     bool rotating, releasing;
     bool no_space;
     uint64_t reserve_bytes;               /* of the disk; raftlog_set_reserve */
+    uint64_t cycle_bytes;                 /* raftlog_set_cycle */
     uint64_t prepare_at_ms, rotate_at_ms; /* time of the next attempt */
     unsigned n_reads;
 

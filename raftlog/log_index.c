@@ -97,6 +97,8 @@ void log_index_push_frame(struct log_index *x, const struct frame_ref *frame)
     assert(x->frames_head + x->n_frames < x->frames_capacity);
     assert(frame->first <= frame->last && frame->last <= x->last);
     *frame_at(x, x->n_frames) = *frame;
+    frame_at(x, x->n_frames)->saved_before = x->saved_bytes;
+    x->saved_bytes += frame->plain_bytes - frame->frame_bytes;
     x->n_frames++;
 }
 

@@ -25,6 +25,8 @@ struct frame_ref {
     struct segment *segment;
     uint64_t offset;
     uint32_t frame_bytes;
+    uint32_t plain_bytes;  /* frame_bytes without compression */
+    uint64_t saved_before; /* log_index.saved_bytes before this frame */
 };
 
 struct log_index {
@@ -34,6 +36,7 @@ struct log_index {
     size_t runs_head, n_runs, runs_capacity;
     struct frame_ref *frames;
     size_t frames_head, n_frames, frames_capacity;
+    uint64_t saved_bytes; /* by compression, in all frames ever added */
 };
 
 /* Errors: ERR_NOMEM. */
@@ -45,7 +48,8 @@ void log_index_reset(struct log_index *x, uint64_t base, uint64_t base_term);
 int log_index_reserve(struct log_index *x, size_t n_runs, size_t n_frames);
 /* Add an entry of this term. A run was reserved. */
 void log_index_push(struct log_index *x, uint64_t term);
-/* Add a frame with entries that were added before. A frame was reserved. */
+/* Add a frame with entries that were added before, and set its saved_before. A
+ * frame was reserved. */
 void log_index_push_frame(struct log_index *x, const struct frame_ref *frame);
 /* Delete the entries from `from` (> base) on. */
 void log_index_truncate(struct log_index *x, uint64_t from);

@@ -114,8 +114,8 @@ static int prepare(struct raftlog *log, const char *data_dir,
     log->data_dir = strdup(data_dir);
     log->log_dir = file_path_new(data_dir, "log");
     log->pool_dir = file_path_new(data_dir, "log/pool");
-    log->pool_capacity =
-        (size_t)log->options.n_pooled_max + log->options.n_prepared + 8;
+    log->pool_capacity = (size_t)log->options.n_pooled_max +
+                         log->options.n_prepared + RAFTLOG_CYCLE_FILES_MAX + 8;
     log->pool = calloc(log->pool_capacity, sizeof *log->pool);
     log->hard.block = file_buffer_new(log->align);
     if (log->data_dir == NULL || log->log_dir == NULL ||
@@ -315,6 +315,11 @@ bool raftlog_hard_state_durable(const struct raftlog *log)
     return log->hard.wanted.sequence == log->hard.durable_sequence;
 }
 
+void raftlog_set_compression(struct raftlog *log, bool compresses)
+{
+    log->options.compresses = compresses;
+}
+
 /* In portions: freeing a full cache of small entries takes 20 ms. */
 static void evict_released(struct raftlog *log)
 {
@@ -423,6 +428,16 @@ int raftlog_get(struct raftlog *log, uint64_t index, struct raftlog_entry *out)
     }
     *out = *e;
     return 0;
+}
+
+uint64_t raftlog_plain_bytes(const struct raftlog *log, uint64_t first)
+{
+    uint64_t bytes = raftlog_frame_bytes(log, first);
+    if (bytes == 0) {
+        return 0;
+    }
+    return bytes + log->index.saved_bytes -
+           log_index_frame(&log->index, first)->saved_before;
 }
 
 bool raftlog_has_space(const struct raftlog *log, size_t bytes)

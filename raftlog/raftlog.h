@@ -66,6 +66,7 @@ struct raftlog_options {
     /* Kinds (1 << kind, below 64) whose entries are durable before they are
      * persisted, under any policy. */
     uint64_t sync_kinds;
+    bool compresses; /* see raftlog_set_compression */
 };
 
 /* Largest payload of an entry. */
@@ -178,6 +179,10 @@ bool raftlog_hard_state_durable(const struct raftlog *log);
  * write. Errors: ERR_STOPPED. */
 int raftlog_set_sync(struct raftlog *log,
                      const struct raftlog_sync_policy *policy);
+/* Compress frames where that saves a block, from the next segment on at the
+ * latest; false stops it at once. Releases before 0.7 refuse a log that has a
+ * segment which was begun with compression. */
+void raftlog_set_compression(struct raftlog *log, bool compresses);
 /* Write and sync all entries without delay. raftlog_durable_index reports the
  * progress. */
 void raftlog_force_sync(struct raftlog *log);
@@ -258,6 +263,11 @@ uint64_t raftlog_space(const struct raftlog *log);
  * needs that space for the snapshot that will release segments. While less is
  * free, released segments are deleted, until 1 + n_prepared files remain. */
 void raftlog_set_reserve(struct raftlog *log, uint64_t bytes);
+/* The owner expects to write this much between two releases. Keep the released
+ * segments for it, also beyond n_pooled_max, so that no new ones are zeroed: up
+ * to RAFTLOG_CYCLE_FILES_MAX, and only while the disk has ample space. */
+enum { RAFTLOG_CYCLE_FILES_MAX = 16 };
+void raftlog_set_cycle(struct raftlog *log, uint64_t bytes);
 
 /* Bytes of entries that fit existing files in addition to those appended, so
  * that a full disk cannot prevent their writes. An entry counts as its payload,
@@ -289,6 +299,8 @@ struct raftlog_file {
 };
 /* Bytes of frames on disk from the one with entry `first` on; 0: none. */
 uint64_t raftlog_frame_bytes(const struct raftlog *log, uint64_t first);
+/* The same if no frame were compressed: a measure of the work of a replay. */
+uint64_t raftlog_plain_bytes(const struct raftlog *log, uint64_t first);
 /* Describe at most max files, oldest first. Returns the number of files. */
 size_t raftlog_files(const struct raftlog *log, struct raftlog_file *files,
                      size_t max);
@@ -315,6 +327,7 @@ struct raftlog_stats {
     uint64_t bytes_on_disk; /* segments and pool */
     uint64_t n_segments;    /* without the pool */
     uint64_t n_pooled;
+    uint64_t zeroed_bytes;  /* written to prepare new files, after the open */
     uint64_t pending_bytes; /* appended, not written */
     uint64_t cache_bytes;
     uint64_t n_appends; /* entries */
@@ -322,6 +335,9 @@ struct raftlog_stats {
     uint64_t n_truncations;
     uint64_t payload_bytes;
     uint64_t written_bytes; /* with padding */
+    uint64_t plain_bytes;   /* the same if no frame were compressed */
+    uint64_t raw_bytes;     /* frames before compression, without padding */
+    uint64_t stored_bytes;  /* frames after compression, without padding */
     uint64_t write_us_total;
     uint64_t write_us_max;
     uint64_t n_syncs; /* under a relaxed policy; excludes durable writes */

@@ -2,7 +2,8 @@
  *
  * A read takes complete frames of up to bytes_max, at least one, with one
  * system call for each segment. So consecutive reads access each frame once,
- * unless one frame has more than bytes_max.
+ * unless one frame has more than bytes_max. A compressed frame counts with its
+ * plain size, so only a read of a single frame can end inside a frame.
  *
  * A job has references to the segments, which keep the files open, and a copy
  * of the frames' positions. It reads only written frames; newer entries are in
@@ -16,6 +17,7 @@
 
 #include "util/array.h"
 #include "util/block.h"
+#include "raftlog/body.h"
 
 struct wanted_frame {
     struct segment *segment; /* holds a reference */
@@ -39,6 +41,7 @@ struct read_job {
     struct raftlog_entry *entries; /* each holds a reference to its block */
     size_t n_entries, capacity;
     size_t bytes;
+    struct body_buffer buffer;
     int status;
     struct err_info info;
 };
@@ -60,16 +63,15 @@ static bool fits(const struct read_job *r, size_t n, size_t bytes, size_t size)
 
 /* Copy the requested records of a frame to one block. */
 static int take_records(struct read_job *r, const struct wanted_frame *frame,
-                        const struct frame_header *h, const uint8_t *at)
+                        const struct frame_header *h, struct body *body)
 {
-    struct byte_reader reader =
-        byte_reader(at + FRAME_HEADER_SIZE, h->body_bytes);
     size_t n_before = r->n_entries;
     size_t payload = 0;
     uint8_t *block;
+    assert(frame->first == r->first + r->n_entries); /* none was skipped */
     for (uint64_t i = h->first_index; i <= frame->last; i++) {
         struct raftlog_entry e;
-        if (record_decode(&reader, &e) != 0) {
+        if (!body_next(body, &e)) {
             r->n_entries = n_before;
             return ERR_CORRUPT;
         }
@@ -111,6 +113,7 @@ static int take_frame(struct read_job *r, const struct wanted_frame *frame,
                       const uint8_t *at)
 {
     struct frame_header h;
+    struct body body;
     int rv = frame_header_decode(at, frame->frame_bytes, r->cluster_id, &h);
     if (rv != 0 || h.segment_id != frame->segment->id ||
         h.frame_bytes != frame->frame_bytes || h.first_index > frame->first ||
@@ -120,7 +123,8 @@ static int take_frame(struct read_job *r, const struct wanted_frame *frame,
     if (!frame_body_valid(&h, at)) {
         return fail(r, ERR_CORRUPT, frame, "has a wrong checksum");
     }
-    rv = take_records(r, frame, &h, at);
+    rv = body_open(&h, at, &r->buffer, &body);
+    rv = rv == 0 ? take_records(r, frame, &h, &body) : rv;
     return rv == ERR_CORRUPT ? fail(r, rv, frame, "has a damaged record") : rv;
 }
 
@@ -163,6 +167,7 @@ static void read_run(struct job *job)
         }
         r->status = read_frames(r, &r->frames[i], n);
     }
+    body_buffer_close(&r->buffer);
 }
 
 static void drop_segments(struct read_job *r)
@@ -227,7 +232,8 @@ static int collect_cached(const struct raftlog *log, struct read_job *r,
     return 0;
 }
 
-/* Collect the frames with first..last, up to bytes_max on disk. */
+/* Collect the frames with first..last, up to bytes_max on disk and after
+ * decompression. */
 static int collect_frames(const struct raftlog *log, struct read_job *r,
                           uint64_t first, uint64_t last)
 {
@@ -244,6 +250,7 @@ static int collect_frames(const struct raftlog *log, struct read_job *r,
             n > 0 && f->segment == f[-1].segment
                 ? f->offset + f->frame_bytes - f[-1].offset - f[-1].frame_bytes
                 : f->frame_bytes;
+        bytes += f->plain_bytes - f->frame_bytes;
         if (n > 0 && bytes > r->bytes_max) {
             break;
         }

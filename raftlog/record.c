@@ -20,7 +20,7 @@ void segment_header_encode(const struct segment_header *h, void *block,
     assert(size >= SEGMENT_HEADER_SIZE);
     memset(block, 0, size);
     byte_put(&w, segment_magic, sizeof segment_magic);
-    byte_put_u32(&w, RECORD_VERSION);
+    byte_put_u32(&w, h->may_compress ? RECORD_VERSION : RECORD_VERSION_PLAIN);
     byte_put_u32(&w, h->block_bytes);
     byte_put(&w, h->cluster_id, sizeof h->cluster_id);
     byte_put_u64(&w, h->node_id);
@@ -47,9 +47,12 @@ int segment_header_decode(const void *data, size_t size,
 {
     struct byte_reader r;
     struct segment_header h = {0};
-    int rv = checksum_open(
-        data, size < SEGMENT_HEADER_SIZE ? size : SEGMENT_HEADER_SIZE,
-        segment_magic, RECORD_VERSION, 0, &r);
+    size_t n = size < SEGMENT_HEADER_SIZE ? size : SEGMENT_HEADER_SIZE;
+    int rv = checksum_open(data, n, segment_magic, RECORD_VERSION_PLAIN, 0, &r);
+    if (rv == ERR_VERSION) {
+        h.may_compress = true;
+        rv = checksum_open(data, n, segment_magic, RECORD_VERSION, 0, &r);
+    }
     if (rv != 0 || size < SEGMENT_HEADER_SIZE) {
         return rv != 0 ? rv : ERR_CORRUPT;
     }
@@ -101,7 +104,7 @@ static void frame_header_encode(const struct frame_header *h, void *data)
     byte_put_u32(&w, h->n_entries);
     byte_put_u32(&w, h->body_bytes);
     byte_put_u32(&w, h->frame_bytes);
-    byte_put_u32(&w, 0);
+    byte_put_u32(&w, h->flags & FRAME_COMPRESSED ? h->raw_bytes : 0);
     byte_put_u64(&w, h->body_checksum);
     byte_put_u64(&w, h->checksum);
     assert(!w.failed && w.at == w.end);
@@ -129,7 +132,8 @@ void frame_seal(struct frame_header *h,
     byte_put_u64(&w, h->checksum);
 }
 
-/* Check limits that a valid checksum does not guarantee. */
+/* Check limits that a valid checksum does not guarantee. body_open checks those
+ * of a compressed body, so that it is refused and not taken for a torn tail. */
 static bool frame_header_plausible(const struct frame_header *h)
 {
     return h->frame_bytes <= FRAME_BYTES_MAX &&
@@ -137,8 +141,8 @@ static bool frame_header_plausible(const struct frame_header *h)
            h->frame_bytes >= FRAME_HEADER_SIZE &&
            h->body_bytes <= h->frame_bytes - FRAME_HEADER_SIZE &&
            (h->flags & ~FRAME_FLAGS_ALL) == 0 && h->first_index > 0 &&
-           h->n_entries <= h->body_bytes && h->sequence > 0 &&
-           h->durable_sequence < h->sequence &&
+           (h->n_entries <= h->body_bytes || (h->flags & FRAME_COMPRESSED)) &&
+           h->sequence > 0 && h->durable_sequence < h->sequence &&
            h->oldest_segment_id <= h->segment_id &&
            h->first_index <= UINT64_MAX - h->n_entries;
 }
@@ -167,7 +171,10 @@ int frame_header_decode(const void *data, size_t size,
     h.n_entries = byte_get_u32(&r);
     h.body_bytes = byte_get_u32(&r);
     h.frame_bytes = byte_get_u32(&r);
-    (void)byte_get_u32(&r);
+    h.raw_bytes = byte_get_u32(&r);
+    if ((h.flags & FRAME_COMPRESSED) == 0) {
+        h.raw_bytes = h.body_bytes;
+    }
     h.body_checksum = byte_get_u64(&r);
     h.checksum = byte_get_u64(&r);
     if (r.failed || header_size != FRAME_HEADER_SIZE ||

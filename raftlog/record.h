@@ -19,11 +19,13 @@
 #include "raftlog/raftlog.h"
 
 enum {
-    RECORD_VERSION = 2,
+    RECORD_VERSION_PLAIN = 2,
+    RECORD_VERSION = 3,      /* frames may be compressed */
     RECORD_BLOCK_MIN = 4096, /* frames are padded to at least this */
     SEGMENT_HEADER_SIZE = 128,
     FRAME_HEADER_SIZE = 112,
-    FRAME_BYTES_MAX = 0x7ffff000
+    FRAME_BYTES_MAX = 0x7ffff000,
+    FRAME_RAW_BYTES_MAX = 2 * 1024 * 1024 /* of a compressed body */
 };
 
 /* The first block of a segment file. */
@@ -41,13 +43,15 @@ struct segment_header {
      * it was sealed. 0: unknown. */
     uint64_t begun_ms;
     uint32_t block_bytes; /* alignment of the frames in this file */
+    bool may_compress;    /* RECORD_VERSION, else RECORD_VERSION_PLAIN */
 };
 
 enum frame_flag {
-    FRAME_TRUNCATE = 1, /* first delete the entries from first_index on */
-    FRAME_RESET = 2,    /* first delete all entries */
-    FRAME_CLEAN = 4,    /* clean close; body: the boot id */
-    FRAME_FLAGS_ALL = 7
+    FRAME_TRUNCATE = 1,   /* first delete the entries from first_index on */
+    FRAME_RESET = 2,      /* first delete all entries */
+    FRAME_CLEAN = 4,      /* clean close; body: the boot id */
+    FRAME_COMPRESSED = 8, /* body.h */
+    FRAME_FLAGS_ALL = 15
 };
 
 struct frame_header {
@@ -62,8 +66,9 @@ struct frame_header {
     uint64_t first_index;   /* of the first record; last + 1 if there is none */
     uint64_t previous_term; /* term of entry first_index - 1 */
     uint32_t n_entries;
-    uint32_t body_bytes;  /* without padding */
+    uint32_t body_bytes;  /* as stored, without padding */
     uint32_t frame_bytes; /* header, body and padding */
+    uint32_t raw_bytes;   /* of the body before compression */
     uint64_t body_checksum;
     uint64_t checksum; /* of the header: the chain value of this frame */
 };

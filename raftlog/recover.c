@@ -35,7 +35,7 @@ int recover_case_code(enum recover_case c)
 enum recover_case recover_classify_tail(const struct recover_tail *t)
 {
     if (t->header_valid && t->body_valid) {
-        return RECOVER_MISPLACED;
+        return t->undecodable ? RECOVER_UNDECODABLE : RECOVER_MISPLACED;
     }
     if (!t->last_segment) {
         return t->next_continues && !t->header_valid ? RECOVER_SEALED
@@ -225,6 +225,7 @@ struct segment *recover_segment_new(struct recovery *r, struct found *f)
     s->first_index = f->first_index;
     s->bytes = f->header.file_bytes;
     s->end = f->header.block_bytes;
+    s->may_compress = f->header.may_compress;
     memcpy(s->name, f->name, sizeof s->name);
     if (log->active == NULL) {
         log->segments = s;
@@ -242,11 +243,10 @@ struct segment *recover_segment_new(struct recovery *r, struct found *f)
 static int report_entries(struct recovery *r, const struct replay_frame *f)
 {
     const struct raftlog_io *io = &r->log->io;
-    struct byte_reader reader = byte_reader(f->body, f->header.body_bytes);
+    struct body body = f->body;
+    struct raftlog_entry e;
     int rv = 0;
-    for (uint32_t i = 0; rv == 0 && i < f->header.n_entries; i++) {
-        struct raftlog_entry e;
-        (void)record_decode(&reader, &e); /* succeeds, as in replay_next */
+    for (uint32_t i = 0; rv == 0 && body_next(&body, &e); i++) {
         rv = io->recovered(io->ctx, f->header.first_index + i, &e);
         if (rv != 0) {
             (void)err_set(r->info, rv,
@@ -264,8 +264,16 @@ static int take_frame(struct recovery *r, const struct replay_frame *f)
     const struct frame_header *h = &f->header;
     struct raftlog *log = r->log;
     struct segment *s = log->active;
-    struct frame_ref ref = {h->first_index, h->first_index + h->n_entries - 1,
-                            s, f->offset, h->frame_bytes};
+    struct frame_ref ref = {.first = h->first_index,
+                            .last = h->first_index + h->n_entries - 1,
+                            .segment = s,
+                            .offset = f->offset,
+                            .frame_bytes = h->frame_bytes,
+                            .plain_bytes = h->frame_bytes};
+    size_t plain = frame_size(h->raw_bytes, r->replay.header.block_bytes);
+    if (plain > ref.plain_bytes) {
+        ref.plain_bytes = (uint32_t)plain;
+    }
     segment_cut(log->segments, s, h);
     if (h->n_entries > 0) {
         log_index_push_frame(&log->index, &ref);
@@ -284,8 +292,9 @@ static int refuse_at(struct recovery *r, enum recover_case c,
                    ", which begins with entry %" PRIu64
                    " or replaces it, was durable and %s",
                    f->segment->end, r->replay.sequence, r->log->index.last + 1,
-                   c == RECOVER_MISPLACED ? "another one is there"
-                                          : "is broken or missing");
+                   c == RECOVER_MISPLACED     ? "another one is there"
+                   : c == RECOVER_UNDECODABLE ? "cannot be decompressed"
+                                              : "is broken or missing");
     return refuse(r, c, f->name, what);
 }
 

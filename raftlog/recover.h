@@ -73,7 +73,10 @@
       "durable: refuse")                                                       \
     X(MISPLACED, ERR_CORRUPT,                                                  \
       "a valid frame that does not continue the "                              \
-      "chain: refuse")
+      "chain: refuse")                                                         \
+    X(UNDECODABLE, ERR_CORRUPT,                                                \
+      "a frame with valid checksums whose compressed body is invalid, too "    \
+      "large, or in a plain segment: refuse")
 
 enum recover_case {
 #define RECOVER_ENUM(name, code, text) RECOVER_##name,
@@ -93,6 +96,7 @@ struct recover_tail {
     bool next_continues; /* the next segment continues from here */
     bool later;          /* newer frames follow */
     bool evidence;       /* the frame that should be here was durable */
+    bool undecodable;    /* the valid body cannot be decompressed */
 };
 /* Return the case of such data. */
 enum recover_case recover_classify_tail(const struct recover_tail *t);

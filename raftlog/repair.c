@@ -355,6 +355,7 @@ static int create_first(struct recovery *r)
     f->header.first_sequence = 1;
     f->header.file_bytes = log->pool[log->n_pool - 1].bytes;
     f->header.block_bytes = (uint32_t)log->align;
+    f->header.may_compress = log->options.compresses;
     f->header.begun_ms = raftlog_internal_clock_ms(log);
     if (recover_segment_new(r, f) == NULL) {
         return err_set(r->info, ERR_NOMEM, "out of memory");

@@ -44,6 +44,7 @@ void replay_free(struct replay *r)
     replay_close(r);
     free(r->window);
     r->window = NULL;
+    body_buffer_close(&r->buffer);
 }
 
 /* ---- reading --------------------------------------------------------------*/
@@ -135,10 +136,10 @@ static bool follows(const struct replay *r, const struct frame_header *h)
 /* Add the entries of a frame to the index. Errors: ERR_CORRUPT a record is
  * damaged; the index contains those before it. */
 static int apply(struct replay *r, const struct frame_header *h,
-                 const uint8_t *body)
+                 struct body body)
 {
-    struct byte_reader reader = byte_reader(body, h->body_bytes);
     struct log_index *x = r->index;
+    struct raftlog_entry e;
 
     /* The first index in the segment header is not used: a truncation after the
      * rotation can have changed it. */
@@ -148,17 +149,15 @@ static int apply(struct replay *r, const struct frame_header *h,
     } else if (h->first_index <= x->last) {
         log_index_truncate(x, h->first_index);
     }
-    for (uint32_t i = 0; i < h->n_entries; i++) {
-        struct raftlog_entry e;
-        int rv = record_decode(&reader, &e);
+    while (body_next(&body, &e)) {
+        int rv = log_index_reserve(x, 1, 1);
 
-        rv = rv == 0 ? log_index_reserve(x, 1, 1) : rv;
         if (rv != 0) {
             return rv;
         }
         log_index_push(x, e.term);
     }
-    return 0;
+    return body.n_left == 0 ? 0 : ERR_CORRUPT;
 }
 
 static uint64_t higher(uint64_t a, uint64_t b)
@@ -208,8 +207,11 @@ int replay_next(struct replay *r, struct replay_frame *f)
     if (!f->body_valid || !follows(r, h)) {
         return rv;
     }
-    f->body = at + FRAME_HEADER_SIZE;
-    rv = apply(r, h, f->body);
+    rv = (h->flags & FRAME_COMPRESSED) && !r->header.may_compress
+             ? ERR_CORRUPT
+             : body_open(h, at, &r->buffer, &f->body);
+    f->undecodable = rv == ERR_CORRUPT;
+    rv = rv == 0 ? apply(r, h, f->body) : rv;
     if (rv == 0) {
         f->continues = true;
         advance(r, h);
@@ -249,6 +251,7 @@ int replay_classify(struct replay *r, const struct replay_frame *f,
 {
     struct recover_tail t = {.header_valid = f->header_valid,
                              .body_valid = f->body_valid,
+                             .undecodable = f->undecodable,
                              .last_segment = next == NULL,
                              .evidence = r->watermark >= r->sequence};
     uint64_t tail_end = r->offset + f->header.frame_bytes;

@@ -1,7 +1,8 @@
 /* Reads the frames of segment files in order and decides where the log ends.
  *
  * Recovery and `concordctl inspect log` both use it, so they agree. Each byte
- * is read once; memory holds 1 MiB or one frame, whichever is larger.
+ * is read once; memory holds 1 MiB or one frame, whichever is larger, and one
+ * decompressed body.
  *
  *   replay_begin       before the oldest segment
  *   replay_open        for each segment:
@@ -20,6 +21,7 @@
 #include <stdint.h>
 
 #include "util/file.h"
+#include "raftlog/body.h"
 #include "raftlog/log_index.h"
 #include "raftlog/record.h"
 #include "raftlog/recover.h"
@@ -29,9 +31,10 @@ struct replay_frame {
     uint64_t offset;
     bool header_valid; /* it has a frame header of this segment */
     bool body_valid;   /* and a body with the right checksum */
-    bool continues;    /* and continues the log */
+    bool undecodable;  /* but that body cannot be decompressed */
+    bool continues;    /* it is valid and continues the log */
     struct frame_header header;
-    const uint8_t *body; /* borrowed until the next call */
+    struct body body; /* if it continues; borrowed until the next call */
 };
 
 struct replay {
@@ -59,6 +62,7 @@ struct replay {
     size_t window_capacity;
     size_t window_bytes;
     uint64_t window_offset;
+    struct body_buffer buffer;
 };
 
 /* Start with the segment that has this header. */

@@ -33,6 +33,7 @@ struct segment {
     /* When it became active, in io.now_ms. Negative if that was before the
      * clock started. */
     int64_t begun_ms;
+    bool may_compress; /* as in its header */
     struct file *file;
     unsigned refs; /* one of the list, one of each read */
     char name[SEGMENT_NAME_MAX];

@@ -301,6 +301,8 @@ static void rotate_describe(const struct raftlog *log, struct rotate_job *r,
     h->block_bytes = (uint32_t)log->align;
     h->begun_ms = raftlog_internal_clock_ms(log);
     r->segment->begun_ms = (int64_t)log->io.now_ms(log->io.ctx);
+    h->may_compress = log->options.compresses;
+    r->segment->may_compress = h->may_compress;
     r->segment->id = id;
     r->segment->first_index = h->first_index;
     r->segment->bytes = h->file_bytes;

@@ -98,6 +98,9 @@ static void list_segments(struct inspect *inspect, const struct log_walk *walk)
         {"entries", "ENTRIES", COLUMN_NUMBER},
         {"end", "END", COLUMN_NUMBER},
         {"state", "STATE", COLUMN_TEXT},
+        {"raw_bytes", "RAW", COLUMN_BYTES},
+        {"stored_bytes", "STORED", COLUMN_BYTES},
+        {"compressed_frames", NULL, COLUMN_NUMBER},
         {"frames", NULL, COLUMN_NUMBER},
         {"bytes", NULL, COLUMN_NUMBER},
         {"segment_id", NULL, COLUMN_NUMBER},
@@ -117,6 +120,9 @@ static void list_segments(struct inspect *inspect, const struct log_walk *walk)
         listing_number(&l, s->n_entries);
         listing_number(&l, s->end);
         listing_text(&l, state_name(s));
+        listing_number(&l, s->raw_bytes);
+        listing_number(&l, s->stored_bytes);
+        listing_number(&l, s->n_compressed);
         listing_number(&l, s->n_frames);
         listing_number(&l, s->file_bytes);
         listing_number(&l, s->id);

@@ -183,17 +183,18 @@ static void take_frame(struct log_walk *w, struct log_segment *s,
                        const struct replay_frame *f)
 {
     const struct frame_header *h = &f->header;
-    struct byte_reader reader = byte_reader(f->body, h->body_bytes);
+    struct body body = f->body;
+    struct raftlog_entry e;
+    uint64_t at = f->offset + FRAME_HEADER_SIZE;
     if (w->on_frame != NULL) {
         w->on_frame(w->ctx, s, f->offset, h);
     }
-    for (uint32_t i = 0; i < h->n_entries; i++) {
-        struct raftlog_entry e;
-        uint64_t at =
-            f->offset + FRAME_HEADER_SIZE + (uint64_t)(reader.at - f->body);
-        (void)record_decode(&reader, &e); /* replay.c has checked it */
+    for (uint32_t i = 0; body_next(&body, &e); i++) {
         if (w->on_entry != NULL) {
             w->on_entry(w->ctx, s, at, h->first_index + i, &e);
+        }
+        if ((h->flags & FRAME_COMPRESSED) == 0) {
+            at += record_size(&e);
         }
     }
     if (h->n_entries > 0) {
@@ -202,6 +203,9 @@ static void take_frame(struct log_walk *w, struct log_segment *s,
     }
     s->n_entries += h->n_entries;
     s->n_frames++;
+    s->n_compressed += (h->flags & FRAME_COMPRESSED) != 0;
+    s->raw_bytes += FRAME_HEADER_SIZE + h->raw_bytes;
+    s->stored_bytes += FRAME_HEADER_SIZE + h->body_bytes;
     s->end = f->offset + h->frame_bytes;
 }
 
@@ -211,6 +215,8 @@ static void add_damage(struct log_walk *w, const struct log_segment *s,
     const char *problem = "is missing";
     if (s->ending == RECOVER_MISPLACED) {
         problem = "is replaced by another valid frame";
+    } else if (s->ending == RECOVER_UNDECODABLE) {
+        problem = "cannot be decompressed";
     } else if (f->header_valid) {
         problem = "has a damaged body";
     }

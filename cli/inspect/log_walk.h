@@ -21,6 +21,9 @@ struct log_segment {
     bool header_valid;
     struct segment_header header;
     uint64_t n_frames;
+    uint64_t n_compressed; /* of these */
+    /* Of the frames before and after compression, without padding. */
+    uint64_t raw_bytes, stored_bytes;
     uint64_t n_entries;
     uint64_t first_index; /* of its entries, if there are any */
     uint64_t last_index;
@@ -33,7 +36,8 @@ struct log_walk {
     struct inspect_problems *problems;
     uint64_t watermark; /* last durable frame according to the hard state */
     /* Called for each segment, valid frame and entry; offset is that of the
-     * frame or record in its file. May be NULL. */
+     * frame or record in its file. All records of a compressed frame have the
+     * offset of its body. May be NULL. */
     void (*on_frame)(void *ctx, const struct log_segment *s, uint64_t offset,
                      const struct frame_header *h);
     void (*on_entry)(void *ctx, const struct log_segment *s, uint64_t offset,

@@ -15,6 +15,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/command/level.h"
 #include "util/block.h"
 
 enum { MIN_TIMER_MS = 5 };
@@ -523,9 +524,21 @@ static void fire_timeout(struct replica *r, uint64_t now)
     }
 }
 
+/* Release 0.6 refuses a compressed log. From level 7 on, which is committed and
+ * never falls, it cannot run this node anyway. */
+static void update_compression(struct replica *r)
+{
+    if (machine_is_committed(r->machine)) {
+        raftlog_set_compression(
+            r->log, r->options.compresses_log &&
+                        level_get(machine_store(r->machine)) >= LEVEL_7);
+    }
+}
+
 static void tick(struct replica *r, uint64_t now)
 {
     r->driver.tick_ms = now;
+    update_compression(r);
     raftlog_tick(r->log);
     driver_log_progress(r);
     apply_committed(r);

@@ -5,6 +5,7 @@
  * process or a power failure, between two calls or before any disk operation,
  * also during recovery. Unsynced writes are lost, kept or torn, and writes and
  * syncs fail (tests/sim/sim_disk.h).
+ * Compression is turned on and off, so compressed and plain frames are mixed.
  *
  * After each recovery:
  *  1. the log opens;
@@ -28,6 +29,7 @@
 #include "raftlog/raftlog.h"
 #include "tests/crash/seeded_disk.h"
 #include "tests/lib/log_owner.h"
+#include "tests/lib/noise.h"
 
 enum {
     INDEX_MAX = 1 << 15,
@@ -74,6 +76,8 @@ struct world {
     uint64_t hard_given, hard_durable;
 
     uint64_t n_crashes, n_entries, n_lost_resets, n_suspended, n_failed;
+    uint64_t n_mixed_runs,
+        n_plain_runs; /* with and without compressed frames */
 };
 
 /* ---- the owner of the log -------------------------------------------------*/
@@ -105,9 +109,10 @@ static uint32_t new_fact(struct world *w, uint32_t before, uint64_t index,
     return w->n_facts++;
 }
 
+/* Every other entry compresses. */
 static uint8_t payload_byte(uint32_t uid, uint32_t at)
 {
-    return (uint8_t)(uid * 2654435761u >> (at % 24));
+    return noise_byte(uid, uid % 2 == 0 ? at % 24 : at);
 }
 
 static struct raftlog_entry make_entry(const struct world *w, uint32_t uid)
@@ -277,6 +282,7 @@ static void step_sync(struct world *w)
     switch (below(&w->sim, 3)) {
     case 0:
         (void)raftlog_set_sync(w->owner.log, &policy);
+        raftlog_set_compression(w->owner.log, policy.interval_ms % 4 != 0);
         break;
     case 1:
         raftlog_force_sync(w->owner.log);
@@ -477,6 +483,7 @@ static void begin_run(struct world *w)
     struct raftlog_report report;
     struct raftlog_report again;
     w->owner.options.sync = draw_policy(w);
+    w->owner.options.compresses = w->owner.options.sync.interval_ms % 3 != 0;
     w->owner.options.sync_kinds =
         happens(&w->sim, 500) ? 1U << below(&w->sim, 5) : 0;
     while (happens(&w->sim, 300)) {
@@ -506,6 +513,11 @@ static void begin_run(struct world *w)
 
 static void end_run(struct world *w)
 {
+    struct raftlog_stats stats;
+    raftlog_get_stats(w->owner.log, &stats);
+    w->n_mixed_runs += stats.written_bytes < stats.plain_bytes;
+    w->n_plain_runs +=
+        stats.written_bytes == stats.plain_bytes && stats.n_frames > 1;
     observe(w);
     if (w->owner.n_fatal > 0 || w->sim.disk.frozen || happens(&w->sim, 700)) {
         crash(w);
@@ -567,6 +579,7 @@ static void test_crash_log_keeps_what_was_durable(void **state)
     uint64_t n_torn = 0;
     uint64_t n_suspended = 0;
     uint64_t n_failed = 0;
+    uint64_t n_mixed = 0; /* logs with runs of both kinds */
     (void)state;
     for (uint64_t i = 0; i < n_seeds; i++) {
         struct world *w = malloc(sizeof *w);
@@ -592,6 +605,7 @@ static void test_crash_log_keeps_what_was_durable(void **state)
         n_torn += w->sim.disk.stats.n_torn;
         n_suspended += w->n_suspended;
         n_failed += w->n_failed;
+        n_mixed += w->n_mixed_runs > 0 && w->n_plain_runs > 0;
         world_close(w);
         free(w);
         assert_int_equal(block_bytes_in_use(), 0);
@@ -606,9 +620,9 @@ static void test_crash_log_keeps_what_was_durable(void **state)
                   (unsigned long long)n_failed);
     /* A run that did too little is invalid. */
     assert_true(n_crashes >= 5 * n_seeds && n_entries >= 100 * n_seeds);
-    assert_true(n_seeds < 100 ||
-                (n_torn > n_seeds / 4 && n_lost_resets > 0 &&
-                 n_suspended > n_seeds / 10 && n_failed > n_seeds));
+    assert_true(n_seeds < 100 || (n_torn > n_seeds / 4 && n_lost_resets > 0 &&
+                                  n_suspended > n_seeds / 10 &&
+                                  n_failed > n_seeds && n_mixed > n_seeds / 2));
 }
 
 int main(int argc, char **argv)

@@ -16,9 +16,10 @@ static void on_entry(void *ctx, const struct log_segment *s, uint64_t offset,
                      uint64_t index, const struct raftlog_entry *e)
 {
     (void)ctx;
-    (void)s;
     (void)index;
-    assert(offset < file_bytes && e->size <= file_bytes - offset);
+    assert(offset < file_bytes);
+    assert(e->size <= file_bytes - offset ||
+           (s->header.may_compress && e->size <= FRAME_RAW_BYTES_MAX));
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

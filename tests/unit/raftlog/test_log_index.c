@@ -58,8 +58,9 @@ static void test_log_index_after_random_changes_equals_array(void **state)
     for (int round = 0; round < ROUNDS; round++) {
         uint64_t what = below(10);
         if (what < 5 && last < INDEX_MAX - 20) {
-            struct frame_ref f = {last + 1, last + 1 + below(10), NULL,
-                                  ++n_frames, 4096};
+            struct frame_ref f = {.first = last + 1,
+                                  .last = last + 1 + below(10),
+                                  .offset = ++n_frames};
             assert_int_equal(log_index_reserve(&x, 10, 1), 0);
             while (last < f.last) {
                 term += below(4) == 0;

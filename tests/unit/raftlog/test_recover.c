@@ -106,7 +106,7 @@ static void test_recover_newer_version(void **state)
     struct log_owner *x = *state;
     struct scene s;
     uint8_t version = RECORD_VERSION + 1;
-    uint8_t old = RECORD_VERSION;
+    uint8_t old = RECORD_VERSION_PLAIN;
     build(x, 3, &s);
     change(log_path(x, s.tail), 8, &version, 1);
     flip(log_path(x, s.tail), 20); /* not only the version differs */
@@ -260,9 +260,9 @@ static void
 test_recover_classify_tail_is_total_and_never_cuts_evidence(void **s)
 {
     (void)s;
-    for (unsigned bits = 0; bits < 64; bits++) {
-        struct recover_tail t = {bits & 1, bits & 2,  bits & 4,
-                                 bits & 8, bits & 16, bits & 32};
+    for (unsigned bits = 0; bits < 128; bits++) {
+        struct recover_tail t = {bits & 1,  bits & 2,  bits & 4, bits & 8,
+                                 bits & 16, bits & 32, bits & 64};
         enum recover_case c;
         if (t.body_valid && !t.header_valid) {
             continue; /* a body needs a header */
@@ -280,7 +280,8 @@ test_recover_classify_tail_is_total_and_never_cuts_evidence(void **s)
         }
         assert_true(c == RECOVER_SEALED || c == RECOVER_END ||
                     c == RECOVER_LOST || c == RECOVER_TORN ||
-                    c == RECOVER_CORRUPT || c == RECOVER_MISPLACED);
+                    c == RECOVER_CORRUPT || c == RECOVER_MISPLACED ||
+                    c == RECOVER_UNDECODABLE);
     }
 }
 
