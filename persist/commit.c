@@ -6,6 +6,11 @@
  * policies it returns at once, and the log syncs after a batch or an interval
  * (raftlog/sync.c).
  *
+ * Groups: a thread whose append returns often appends again at once. If the
+ * next write started without it, the threads would take turns in two halves. So
+ * appends wait outside the log for those threads, at most as long as a write
+ * takes. After a wait in vain, some writes start without a group.
+ *
  * Writes complete asynchronously. One thread at a time polls for completion: a
  * thread that waits for its entry, else the service thread (service.c).
  *
@@ -29,6 +34,8 @@ enum {
     LARGE_SPARE_BYTES = 1024 * 1024,
     WAIT_MS = 100,
     STUCK_MS = 5000,
+    GROUP_WAIT_US_MAX = 1000,
+    GROUP_PAUSE_MAX = 64,
     /* Under WAL_SYNC_ALWAYS all appends are measured, else one in SAMPLE. */
     SAMPLE = 16
 };
@@ -108,14 +115,36 @@ static void check_stuck(struct wal_private *w)
 
 /* ---- waiting --------------------------------------------------------------*/
 
+/* A write has completed: decide for how many appends the next one waits. */
+static void expect_group(struct wal_private *w)
+{
+    struct commit *c = &w->commit;
+    struct group *g = &c->group;
+    size_t n = c->n_appending[0] + c->n_appending[1];
+    uint64_t us = (uint64_t)histogram_mean(&raftlog_latency(w->log)->write_us);
+
+    if (g->pause_left > 0) {
+        g->pause_left--;
+        n = 0;
+    }
+    g->n_expected = n < WAL_GROUP_MAX ? n : WAL_GROUP_MAX;
+    g->until_ns = wal_environment_default.now_ns() +
+                  1000 * (us < GROUP_WAIT_US_MAX ? us : GROUP_WAIT_US_MAX);
+}
+
 static void poll_log(struct wal_private *w, int timeout_ms)
 {
+    uint64_t durable = raftlog_durable_index(w->log);
+
     w->commit.polling = true;
     pthread_mutex_unlock(&w->lock);
     (void)raftlog_wait(w->log, timeout_ms);
     pthread_mutex_lock(&w->lock);
     w->commit.polling = false;
     raftlog_poll(w->log);
+    if (raftlog_durable_index(w->log) > durable) {
+        expect_group(w);
+    }
     pthread_cond_broadcast(&w->commit.progress);
 }
 
@@ -307,6 +336,92 @@ static int append(struct wal_private *w, const struct entry *e, uint64_t *seq)
     return rv;
 }
 
+/* ---- groups: the caller holds `lock` --------------------------------------*/
+
+/* On the stack of a thread that appends. */
+struct group_member {
+    const struct entry *entry;
+    bool is_waiting;
+    uint64_t seq; /* 0: not appended */
+};
+
+/* Append the entries of all members with one call, so that they share a write.
+ * Returns false, with none appended, if that would have to wait or fails. */
+static bool append_members(struct wal_private *w)
+{
+    struct group *g = &w->commit.group;
+    struct raftlog_entry entries[WAL_GROUP_MAX];
+    uint64_t first = raftlog_last_index(w->log) + 1;
+    size_t size = 0;
+    size_t n = 0;
+    bool ok;
+
+    for (size_t i = 0; i < g->n_members; i++) {
+        size += entry_size(g->members[i]->entry) + RAFTLOG_ENTRY_OVERHEAD;
+    }
+    if (commit_failure(w, NULL) != 0 || w->commit.n_large > 0 ||
+        !has_space(w, size) || keep_spares(w) != 0) {
+        return false;
+    }
+    while (n < g->n_members &&
+           encode(&w->commit, g->members[n]->entry, &entries[n]) == 0) {
+        n++;
+    }
+    ok = n == g->n_members && raftlog_append(w->log, first, entries, n) == 0;
+    for (size_t i = 0; i < n; i++) {
+        block_unref(entries[i].block);
+        if (ok) {
+            estimate_append(&w->estimate, g->members[i]->entry);
+            g->members[i]->seq = first + i;
+        }
+    }
+    return ok;
+}
+
+/* Members that were appended sleep on until their write completes. The others
+ * wake up and append alone. */
+static void end_group(struct wal_private *w)
+{
+    struct group *g = &w->commit.group;
+
+    if (!append_members(w)) {
+        pthread_cond_broadcast(&w->commit.progress);
+    }
+    while (g->n_members > 0) {
+        g->members[--g->n_members]->is_waiting = false;
+    }
+}
+
+/* Returns the sequence of the entry, or 0 if the caller must append it. */
+static uint64_t append_in_group(struct wal_private *w, const struct entry *e)
+{
+    struct commit *c = &w->commit;
+    struct group *g = &c->group;
+    struct group_member me = {e, true, 0};
+
+    g->members[g->n_members++] = &me;
+    while (me.is_waiting) {
+        bool is_writing = raftlog_is_writing(w->log);
+
+        if (g->n_members >= g->n_expected) {
+            g->pause = g->n_expected > 0 ? 0 : g->pause;
+            end_group(w);
+        } else if (!is_writing &&
+                   wal_environment_default.now_ns() >= g->until_ns) {
+            g->pause = g->pause < GROUP_PAUSE_MAX ? 2 * g->pause + 1 : g->pause;
+            g->pause_left = g->pause;
+            end_group(w);
+        } else if (!is_writing && g->members[0] == &me) {
+            service_wait_until(&c->progress, &w->lock, g->until_ns);
+        } else {
+            commit_wait(w, WAIT_MS);
+        }
+    }
+    return me.seq;
+}
+
+/* ---- calls ----------------------------------------------------------------*/
+
 static int report(struct wal_private *w, int code, struct err_info *info)
 {
     if (code == 0 || commit_failure(w, info) == code) {
@@ -337,7 +452,15 @@ int commit_append(struct wal_private *w, const struct entry *e,
     c->n_appending[generation]++;
     is_sample = waits || w->counters.n_appends % SAMPLE == 0;
     started = is_sample ? wal_now_ns(w) : 0;
-    rv = append(w, e, &seq);
+    if (waits && c->group.n_expected > 1 && entry_size(e) <= CHUNK_BYTES / 4) {
+        seq = append_in_group(w, e);
+    } else if (c->group.n_members > 0) {
+        /* A series of such appends would starve the group. This thread may not
+         * wait for the write, so a member must. */
+        end_group(w);
+        pthread_cond_broadcast(&c->progress);
+    }
+    rv = seq > 0 ? 0 : append(w, e, &seq);
     if (rv == 0 && waits) {
         rv = make_durable(w, seq);
     } else {

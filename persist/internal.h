@@ -60,7 +60,19 @@ struct wal_environment {
 };
 extern const struct wal_environment wal_environment_default;
 
+/* Appends that wait to enter the log together; see commit.c. */
+enum { WAL_GROUP_MAX = 64 };
+struct group {
+    struct group_member *members[WAL_GROUP_MAX];
+    size_t n_members;
+    size_t n_expected; /* appends in progress when the last write completed */
+    uint64_t until_ns; /* do not wait for them after this time */
+    unsigned pause;    /* writes without a group after the last vain wait */
+    unsigned pause_left;
+};
+
 struct commit {
+    struct group group;
     uint8_t *chunk; /* block (util/block.h) that small entries share */
     size_t chunk_used;
     size_t entry_bytes_max; /* largest entry since all were written */

@@ -104,6 +104,123 @@ static void test_threads_syncs_are_shared(void **state)
     assert_true(stats.sync_ops <= THREADS * APPENDS);
 }
 
+static void *append_once_main(void *arg)
+{
+    struct worker *w = arg;
+    char key[32];
+    snprintf(key, sizeof key, "t%u", w->number);
+    w->n_ok = wal_append(&w->x->wal, WAL_OP_SET, key, "v") == 0;
+    return w;
+}
+
+/* Open a log in the state after a write that THREADS appends have shared. */
+static struct wal_private *open_expecting(struct fixture *x, uint64_t until_ns)
+{
+    struct wal_private *w;
+    fixture_open(x, 1);
+    w = x->wal.wal_private;
+    pthread_mutex_lock(&w->lock);
+    w->commit.group.n_expected = THREADS;
+    w->commit.group.until_ns = until_ns;
+    pthread_mutex_unlock(&w->lock);
+    return w;
+}
+
+static struct group group_of(struct fixture *x)
+{
+    struct wal_private *w = x->wal.wal_private;
+    struct group g;
+    pthread_mutex_lock(&w->lock);
+    g = w->commit.group;
+    pthread_mutex_unlock(&w->lock);
+    return g;
+}
+
+/* Start a group that lacks one member, and has an hour to wait for it. */
+static struct wal_private *start_group(struct fixture *x,
+                                       struct worker *workers)
+{
+    struct wal_private *w = open_expecting(x, wal_environment_default.now_ns() +
+                                                  UINT64_C(3600000000000));
+    for (unsigned i = 0; i < THREADS - 1; i++) {
+        workers[i] = (struct worker){.x = x, .number = i};
+        assert_int_equal(pthread_create(&workers[i].thread, NULL,
+                                        append_once_main, &workers[i]),
+                         0);
+    }
+    for (unsigned i = 0; i < 30000 && group_of(x).n_members < THREADS - 1;
+         i++) {
+        usleep(1000);
+    }
+    assert_int_equal(group_of(x).n_members, THREADS - 1);
+    assert_int_equal(wal_last_seq(&x->wal), 0);
+    return w;
+}
+
+static void join_group(struct worker *workers, unsigned n_ok_each)
+{
+    for (unsigned i = 0; i < THREADS - 1; i++) {
+        assert_int_equal(pthread_join(workers[i].thread, NULL), 0);
+        assert_int_equal(workers[i].n_ok, n_ok_each);
+    }
+}
+
+static void test_threads_expected_appends_share_one_write(void **state)
+{
+    struct fixture *x = *state;
+    struct worker workers[THREADS];
+    persist_stats_t stats;
+    start_group(x, workers);
+    fixture_set(x, "last", "v");
+    assert_int_equal(wal_durable_seq(&x->wal), THREADS);
+    join_group(workers, 1);
+    assert_int_equal(wal_get_stats(&x->wal, &stats), 0);
+    assert_int_equal(stats.batch_entries.count, 1);
+    assert_int_equal(group_of(x).n_expected, THREADS);
+    fixture_reopen(x, 1);
+    fixture_recover(x);
+    assert_int_equal(x->n_ops, THREADS);
+    assert_string_equal(x->ops[THREADS - 1].key, "last");
+}
+
+static void test_threads_vain_wait_pauses_groups(void **state)
+{
+    struct fixture *x = *state;
+    open_expecting(x, wal_environment_default.now_ns() + 1000000);
+    fixture_set(x, "alone", "v");
+    assert_int_equal(wal_durable_seq(&x->wal), 1);
+    assert_int_equal(group_of(x).pause, 1);
+    assert_int_equal(group_of(x).n_expected, 0);
+}
+
+static void test_threads_large_append_ends_a_group(void **state)
+{
+    static char large[32 * 1024];
+    struct fixture *x = *state;
+    struct worker workers[THREADS];
+    memset(large, 'v', sizeof large - 1);
+    start_group(x, workers);
+    fixture_set(x, "large", large);
+    join_group(workers, 1);
+    fixture_recover(x);
+    assert_int_equal(x->n_ops, THREADS);
+    assert_string_equal(x->ops[THREADS - 1].key, "large");
+}
+
+static void test_threads_failure_is_reported_to_a_group(void **state)
+{
+    const struct err_info failure = {ERR_IO, "injected"};
+    struct fixture *x = *state;
+    struct worker workers[THREADS];
+    struct wal_private *w = start_group(x, workers);
+    pthread_mutex_lock(&w->lock);
+    commit_fail(w, &failure);
+    pthread_mutex_unlock(&w->lock);
+    assert_int_equal(wal_append(&x->wal, WAL_OP_SET, "last", "v"), -1);
+    join_group(workers, 0);
+    assert_int_equal(wal_last_seq(&x->wal), 0);
+}
+
 static int no_keys(void *engine, char ***keys, int *count)
 {
     (void)engine;
@@ -186,6 +303,10 @@ int main(void)
     const struct CMUnitTest tests[] = {
         fixture_test(test_threads_appends_keep_their_order),
         fixture_test(test_threads_syncs_are_shared),
+        fixture_test(test_threads_expected_appends_share_one_write),
+        fixture_test(test_threads_vain_wait_pauses_groups),
+        fixture_test(test_threads_large_append_ends_a_group),
+        fixture_test(test_threads_failure_is_reported_to_a_group),
         fixture_test(test_threads_append_during_compaction_and_replay),
         fixture_test(test_threads_destroy_during_compaction_succeeds),
     };
