@@ -41,6 +41,10 @@ file(GLOB sources CONFIGURE_DEPENDS storage/persist_*.c)
 add_executable(persist_bench ${sources})
 target_link_libraries(persist_bench PRIVATE persist m)
 
+# The same next to RocksDB and LevelDB, which it loads at run time.
+add_executable(library_bench storage/library_bench.c)
+target_link_libraries(library_bench PRIVATE persist ${CMAKE_DL_LIBS})
+
 # Checks histories of clients: check/history.h has the format.
 add_executable(concordkv-check check/main.c)
 target_link_libraries(concordkv-check PRIVATE bench_check)

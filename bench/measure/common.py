@@ -14,7 +14,7 @@ import sys
 import tempfile
 import time
 from pathlib import Path
-from typing import Any, Callable, Iterable, Iterator, Optional, Sequence
+from typing import Any, Callable, ContextManager, Iterable, Iterator, Optional, Sequence
 
 ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / 'tests/lib'))
@@ -228,11 +228,13 @@ class Cluster:
 @contextlib.contextmanager
 def cluster(port: int, options: Words = (), client_options: Words = (), *,
             namespaces: bool = False, parent: Optional[Path] = None,
-            programs: Path = BIN, ids: Sequence[int] = NODES) -> Iterator[Cluster]:
+            programs: Path = BIN, ids: Sequence[int] = NODES,
+            disk: Callable[[Path], ContextManager[object]] = contextlib.nullcontext,
+            ) -> Iterator[Cluster]:
     """Run a healthy cluster with its data in `parent`, by default $TMPDIR.
 
     Each node uses two ports from `port` on. With `namespaces`, the nodes are spread over the
-    zones 1 to 3.
+    zones 1 to 3. `disk` is entered with the data directory of each node, before the node starts.
     """
     if not (programs / 'concordkv').exists():
         sys.exit(f'{programs}/concordkv is missing: run scripts/build')
@@ -245,6 +247,7 @@ def cluster(port: int, options: Words = (), client_options: Words = (), *,
         folder = stack.enter_context(
             tempfile.TemporaryDirectory(prefix='concordkv-bench-', dir=parent))
         for n in ids:
+            stack.enter_context(disk(Path(folder, f'n{n}')))
             made.nodes.append(stack.enter_context(Node(
                 address_in(zones[n], port - 1 + n), programs / 'concordkv', folder, n,
                 '--initial-cluster', members, *options, peer=peers[n], enter=inside(zones[n]))))

@@ -56,6 +56,16 @@ class Results:
         self.rows.setdefault(row, {})[server] = [sample]
         self.save(False)
 
+    def replace_rows(self, turns: Sequence[tuple[str, dict[str, Sample]]]) -> None:
+        """Each turn is a server with its sample of some rows. Drop the older samples of these
+        rows, so that a ratio never mixes two runs."""
+        rows: dict[str, dict[str, list[Sample]]] = {}
+        for server, samples in turns:
+            for row, sample in samples.items():
+                rows.setdefault(row, {}).setdefault(server, []).append(sample)
+        self.rows.update(rows)
+        self.save(False)
+
     def rounds(self, row: str, field: str, server: str) -> list[float]:
         return [s[field] for s in self.rows.get(row, {}).get(server, ()) if field in s]
 

@@ -6,6 +6,7 @@
   sick      the rate while the leader is slow or loses packets, beside etcd and Sentinel
   zones     latency in three zones, beside Redis, Redis with replicas, and etcd; a lost zone
   fleet     the cost of idle gateways, and failovers with up to 1,000 of them
+  storage   bytes on disks and links, slow volumes, deltas, and the embedded library; see --topics
 
 or a group of loads on loopback, which by default runs the first three:
 
@@ -22,11 +23,12 @@ or a group of loads on loopback, which by default runs the first three:
 
 The servers take turns. A ratio is the median, over the rounds, of a result divided by that of
 Redis in the same round. Samples and charts stay in build/speed until their setting runs again.
-Those of `sick` are replaced one by one, so --stores and --faults can divide its run.
+Those of `sick` and `storage` are replaced one by one, so their options can divide a run.
 If a setting fails, the others still run, and the exit code is 1.
 
 Needs root, Go, `scripts/install-deps bench check` and `scripts/build`.
-All settings take about 17 minutes; with --before, 24.
+`storage` runs only if it is named, and takes about 20 minutes; with --before, 30.
+The other settings together take about 17 minutes; with --before, 24.
 """
 import argparse
 import os
@@ -43,22 +45,27 @@ import failover
 import fleet
 import loopback
 import sick
+import storage
 import zones
 from results import BEFORE, NOW, Results, table
 
 # Each has prepare, measure, tables and summary.
 SETTINGS = {'loopback': loopback, 'failover': failover, 'sick': sick, 'zones': zones,
-            'fleet': fleet}
-CHARTS = {'loopback': 'gateway.svg', 'sick': 'sick.svg', 'zones': 'zones.svg'}
+            'fleet': fleet, 'storage': storage}
+CHARTS = {'loopback': 'gateway.svg', 'sick': 'sick.svg', 'zones': 'zones.svg',
+          'storage': storage.CHART}
 OUT, PAGE = common.ROOT / 'build/speed', common.ROOT / 'docs/BENCHMARKS.md'
 
 
 def parse() -> argparse.Namespace:
     parser = common.parts_parser(
-        __doc__, 'all settings', ('rounds', 3, 'loopback and zones: turns of each server'),
+        __doc__, 'all settings but storage',
+        ('rounds', 3, 'loopback, zones and the library: turns of each server'),
         ('times', 3, 'failover: faults of each kind'), ('clients', 50, 'loopback: connections'),
         ('seconds', 15, 'sick: length of each fault'),
-        ('port', 17001, 'loopback and fleet: the first port'))
+        ('keys', 1000000, 'storage: keys of a load; other sizes are in proportion'),
+        ('steady', 60, 'storage: seconds of the steady load on a volume'),
+        ('port', 17001, 'loopback, fleet and storage: the first port'))
     add = parser.add_argument
     add('--requests', type=common.positive, metavar='N',
         help='loopback: requests of a turn (default: enough for about 1 s)')
@@ -69,6 +76,12 @@ def parse() -> argparse.Namespace:
     add('--faults', nargs='+', choices=sick.FAULTS, default=sick.FAULTS, help='sick (default all)')
     add('--etcd', type=Path, default=sick.ETCD, metavar='FILE',
         help="sick: the server of etcd (default Debian's, which is installed)")
+    add('--topics', nargs='+', choices=storage.TOPICS, default=storage.TOPICS,
+        help='storage (default all)')
+    add('--values', nargs='+', choices=storage.VALUES, default=storage.VALUES,
+        help='storage: the values of the topic bytes (default all)')
+    add('--mb-s', type=common.positive, nargs='+', default=(40, 125), metavar='N',
+        help='storage: the speeds of the topic volume (default 40 125)')
     add('--before', type=Path, metavar='DIR',
         help='programs of an earlier build, which take turns too: `before → now`')
     add('--dir', type=Path, default=tempfile.gettempdir(), help='for the data (default $TMPDIR)')
@@ -76,7 +89,7 @@ def parse() -> argparse.Namespace:
     add('--saved', action='store_true', help='measure nothing; use the results of earlier runs')
     add('--child', help=argparse.SUPPRESS)
     args = common.parse_parts(parser, (*SETTINGS, *loopback.PARTS))
-    parts = args.parts or list(SETTINGS)
+    parts = args.parts or [name for name in SETTINGS if name != 'storage']
     args.settings = list(dict.fromkeys(p if p in SETTINGS else 'loopback' for p in parts))
     args.loads = [part for part in loopback.PARTS if part in parts or
                   part in loopback.DEFAULT_PARTS and (args.page or 'loopback' in parts)]
@@ -89,11 +102,11 @@ def parse() -> argparse.Namespace:
 
 
 def measure(args: argparse.Namespace, name: str) -> None:
-    """Run one setting in this process. Only the zones cannot do without namespaces."""
+    """Run one setting in this process. Only zones and storage cannot do without namespaces."""
     if 'CONCORDKV_ISOLATED' not in os.environ:
         SETTINGS[name].prepare(args)  # may need the network
-    if name == 'zones' or subprocess.call(['unshare', '--net', 'true'],
-                                          stderr=subprocess.DEVNULL) == 0:
+    if name in ('zones', 'storage') or subprocess.call(['unshare', '--net', 'true'],
+                                                       stderr=subprocess.DEVNULL) == 0:
         common.isolate()
     _, files_max = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (files_max, files_max))
@@ -104,7 +117,7 @@ def measure(args: argparse.Namespace, name: str) -> None:
 
 def run_child(args: argparse.Namespace, name: str) -> None:
     began = time.monotonic()
-    if name == 'sick':
+    if name in ('sick', 'storage'):
         Results(OUT / f'{name}.json').save(False)
     else:
         (OUT / f'{name}.json').unlink(missing_ok=True)
@@ -124,12 +137,15 @@ def run_child(args: argparse.Namespace, name: str) -> None:
 def write_page(name: str) -> None:
     results = Results(OUT / f'{name}.json', [NOW])
     head, begin, rest = PAGE.read_text().partition(f'<!-- written by run.py {name} -->\n')
-    _, end, tail = rest.partition('<!-- end -->\n')
+    old, end, tail = rest.partition('<!-- end -->\n')
     if not end:
         sys.exit(f'{PAGE} lacks the comments around the results of {name}')
     text = SETTINGS[name].tables(results)
-    if name in CHARTS:
-        PAGE.with_name(CHARTS[name]).write_text(SETTINGS[name].chart(results))
+    if name in CHARTS and (chart := SETTINGS[name].chart(results)):
+        PAGE.with_name(CHARTS[name]).write_text(chart)
+    if name == 'storage':
+        text = storage.section(results, old)
+    elif name in CHARTS:
         shown = 'rates over time of' if name == 'sick' else 'ratios to Redis in'
         text = f'![The {shown} the following table]({CHARTS[name]})\n\n{text}'
     PAGE.write_text(f'{head}{begin}\n{text}{end}{tail}')
@@ -152,8 +168,8 @@ def main() -> None:
             failed.append(name)
             continue
         rows += [row for row in setting.summary(results) if row[1]]
-        if name in CHARTS:
-            (OUT / CHARTS[name]).write_text(setting.chart(results))
+        if name in CHARTS and (chart := setting.chart(results)):
+            (OUT / CHARTS[name]).write_text(chart)
         if args.page:
             write_page(name)
     print(table(('through a gateway', 'before → now' if args.before else ''), rows), end='')
