@@ -169,8 +169,9 @@ enum wal_option {
                                      NULL handle before wal_init */
     WAL_OPTION_COMPACT_THRESHOLD, /* entries; default WAL_COMPACT_THRESHOLD */
     WAL_OPTION_COMPACT_RATIO,     /* percent; default 30 */
-    WAL_OPTION_COMPACT_LOG_BYTES, /* compact when the log exceeds this size;
-                                     default 512 MiB, 0 disables */
+    WAL_OPTION_COMPACT_LOG_BYTES, /* compact when the log exceeds this size
+                                     before compression; default 512 MiB, 0
+                                     disables */
     WAL_OPTION_COMPACT_RATE,      /* bytes that the automatic compaction reads
                                      and writes per second; default 32 MiB, with
                                      at most 25% of a core; 0 removes both
@@ -187,7 +188,10 @@ enum wal_option {
     WAL_OPTION_COMPACT_AGE_S,
     WAL_OPTION_COMPACT_PAUSE_MS,
     WAL_OPTION_COMPACT_CPU_PERCENT,
-    WAL_OPTION_COMPACT_MEMORY
+    WAL_OPTION_COMPACT_MEMORY,
+    /* 1: compress the log with LZ4, from the next segment file on; default 0.
+     * Releases before 0.7 cannot open such a log (ENOTSUP). */
+    WAL_OPTION_COMPRESSION
 };
 /* wal NULL: the default of handles that this process opens later. errno: EINVAL
  * unknown option or value out of range. */

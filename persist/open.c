@@ -106,6 +106,7 @@ static int open_log(struct wal_private *w, struct err_info *info)
     options.cache_bytes = CACHE_BYTES;
     options.n_pooled_max = POOLED_MAX;
     options.write_delay_ms = WAL_WRITE_DELAY_MS;
+    options.compresses = wal_option_get(w, WAL_OPTION_COMPRESSION) != 0;
     service_policy(w, &options.sync);
     w->service.policy = options.sync;
     service_io(w, &io);

@@ -203,6 +203,8 @@ void service_tick(struct wal_private *w)
         *present = wanted;
         (void)raftlog_set_sync(w->log, &wanted);
     }
+    raftlog_set_compression(w->log,
+                            wal_option_get(w, WAL_OPTION_COMPRESSION) != 0);
     raftlog_tick(w->log);
 }
 
