@@ -6,6 +6,8 @@
 #include <string.h>
 
 #include "cli/output/clock.h"
+#include "node/wire/compressed.h"
+#include "util/block.h"
 
 enum { COMPACT_MS = 3600 * 1000, NUMBER_TEXT_MAX = 24 };
 
@@ -146,24 +148,71 @@ int source_stored(struct source *s, uint64_t reader_id, uint64_t index,
     return s->has_no_log_command ? 0 : rv;
 }
 
-static int read_log(struct source *s, uint64_t first, size_t offset,
-                    struct source_log *out, struct err_info *info)
+/* Send BACKUP LOG with as many arguments as the node's release takes. */
+static int call_log(struct source *s, uint64_t first, size_t offset,
+                    redisReply **out, struct err_info *info)
 {
     char index[NUMBER_TEXT_MAX], from[NUMBER_TEXT_MAX];
-    const char *words[] = {"CONCORDKV", "BACKUP", "LOG", index, from};
-    struct request request = {first == 0 || s->has_no_pieces ? 4 : 5, words,
-                              NULL};
-    redisReply *reply = NULL;
+    const char *words[] = {"CONCORDKV", "BACKUP", "LOG", index, from, "LZ4"};
+    struct request request = {6, words, NULL};
     int rv;
     (void)snprintf(index, sizeof index, "%" PRIu64, first);
     (void)snprintf(from, sizeof from, "%zu", offset);
-    rv = call(s, &request, REDIS_REPLY_STRING, s->timeout_ms, &reply, info);
+    if (first == 0) {
+        s->has_no_lz4 = false; /* a new connection, perhaps after an upgrade */
+    } else if (!s->has_no_lz4 && !s->has_no_pieces) {
+        rv = call(s, &request, REDIS_REPLY_STRING, s->timeout_ms, out, info);
+        if (!s->has_no_pieces) {
+            return rv;
+        }
+        s->has_no_lz4 = true;
+        s->has_no_pieces = false; /* the next request finds that out */
+    }
+    request.n_args = first == 0 || s->has_no_pieces ? 4 : 5;
+    rv = call(s, &request, REDIS_REPLY_STRING, s->timeout_ms, out, info);
     if (rv == ERR_PROTOCOL && s->has_no_pieces && request.n_args == 5 &&
         offset == 0) {
         request.n_args = 4;
-        rv = call(s, &request, REDIS_REPLY_STRING, s->timeout_ms, &reply, info);
+        rv = call(s, &request, REDIS_REPLY_STRING, s->timeout_ms, out, info);
     }
+    return rv;
+}
+
+/* Replace the text of a compressed reply by the plain one. */
+static int expand(struct source *s, redisReply *reply, struct err_info *info)
+{
+    struct bytes message = {(const uint8_t *)reply->str, reply->len};
+    struct err_info cause;
+    void *block;
+    char *text;
+    int rv;
+    if (!compressed_is(message)) {
+        return 0;
+    }
+    rv = compressed_expand(message, &block, &cause);
+    if (rv != 0) {
+        return conn_fail(&s->conn, rv, failure, cause.message, info);
+    }
+    text = hi_realloc(reply->str, block_size(block));
+    if (text != NULL) {
+        reply->len = block_size(block);
+        reply->str = memcpy(text, block, reply->len);
+    }
+    block_unref(block);
+    return text != NULL ? 0 : err_set(info, ERR_NOMEM, "no memory for a reply");
+}
+
+static int read_log(struct source *s, uint64_t first, size_t offset,
+                    struct source_log *out, struct err_info *info)
+{
+    redisReply *reply = NULL;
+    int rv = call_log(s, first, offset, &reply, info);
     if (reply == NULL) {
+        return rv;
+    }
+    rv = expand(s, reply, info);
+    if (rv != 0) {
+        freeReplyObject(reply);
         return rv;
     }
     out->entries = byte_reader(reply->str, reply->len);

@@ -18,6 +18,7 @@ struct source {
     bool cannot_compact, has_no_log_command;
     /* The node runs release 0.3, whose BACKUP LOG takes no offset. */
     bool has_no_pieces;
+    bool has_no_lz4; /* it runs release 0.6 or an older one */
 };
 
 /* Return true if the view has working nodes of different clusters; info then

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "node/replica/compression.h"
 #include "node/resp/number.h"
 #include "node/resp/resp.h"
 #include "node/session/core.h"
@@ -19,6 +20,7 @@ struct backup_request {
     uint64_t first; /* for BACKUP_LOG: the index of the first entry */
     /* For BACKUP_LOG: the byte offset in that entry; -1: none was given. */
     int64_t offset;
+    bool accepts_lz4; /* for BACKUP_LOG */
 };
 
 static const char *const not_found[] = {
@@ -62,6 +64,22 @@ static int start_job(struct operation *o)
     }
 }
 
+static void reply_data(struct backup *b, struct bytes data)
+{
+    struct request *r = b->operation.request;
+    struct wire_frame f;
+    if (!b->asked.accepts_lz4 ||
+        !compression_for_backup(r->core->replica, data, &f)) {
+        resp_bulk(&r->reply, data.data, data.size);
+        return;
+    }
+    buffer_printf(&r->reply, "$%u\r\n", f.head_size + f.body_size);
+    buffer_append(&r->reply, f.head, f.head_size);
+    buffer_append(&r->reply, f.body_at, f.body_size);
+    buffer_append(&r->reply, "\r\n", 2);
+    wire_frame_clear(&f);
+}
+
 static void backup_poll(struct operation *o)
 {
     struct buffer *reply = &o->request->reply;
@@ -80,7 +98,7 @@ static void backup_poll(struct operation *o)
         return;
     }
     if (rv == 0) {
-        resp_bulk(reply, data.data, data.size);
+        reply_data(b, data);
     } else if (rv == ERR_NOTFOUND) {
         resp_error(reply, not_found[b->asked.kind]);
     } else if (rv == ERR_RANGE && b->asked.kind == BACKUP_LOG) {
@@ -154,6 +172,11 @@ void backup_log_begin(struct request *r, uint32_t argc,
         request_error(r, "ERR the offset must be an integer of at least 0");
         return;
     }
+    if (argc > 5 && !command_is(argv[5], "LZ4")) {
+        request_error(r, "ERR the only option after the offset is LZ4");
+        return;
+    }
+    asked.accepts_lz4 = argc > 5;
     asked.first = (uint64_t)first;
     begin(r, &asked);
 }

@@ -175,9 +175,11 @@ static const struct subcommand {
      "BACKUP READ <id> <offset> "
      "<size>",
      "A range of a listed file."},
-    {"BACKUP", "LOG", 4, 5, backup_log_begin, "BACKUP LOG <index> [<offset>]",
+    {"BACKUP", "LOG", 4, 6, backup_log_begin,
+     "BACKUP LOG <index> [<offset> [LZ4]]",
      "The applied index and state hash, and entries from this index on; 0: "
-     "none. With an offset, a large entry comes in pieces."},
+     "none. With an offset, a large entry comes in pieces. With LZ4, the reply "
+     "may be compressed."},
     {"BACKUP", "STORED", 5, 6, backup_stored,
      "BACKUP STORED <reader> <index> [<age-ms>]",
      "Retain the log from this index on for a continuous backup, for 10 "
@@ -241,7 +243,7 @@ static void operator_begin(struct request *r)
          * begins each connection with a BACKUP LOG that has no offset. */
         if (c->run != help && c->run != log_list &&
             c->run != backup_read_begin && c->run != backup_stored &&
-            !(c->run == backup_log_begin && argc == 5)) {
+            !(c->run == backup_log_begin && argc >= 5)) {
             access_audit(r->session, argc, argv);
         }
         c->run(r, argc, argv);

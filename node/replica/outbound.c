@@ -19,14 +19,14 @@ static bool transmit(struct replica *r, uint64_t to,
                      const struct wire_frame *frame)
 {
     struct replica_peer *peer = replica_find_peer(r, to);
-    uint64_t size =
-        (uint64_t)FRAME_HEADER_SIZE + frame->head_size + frame->body_size;
     if (r->failed || !r->io.send(r->io.ctx, to, frame)) {
         return false;
     }
     if (peer != NULL) {
-        peer->traffic.raw_bytes += size;
-        peer->traffic.sent_bytes += size;
+        peer->traffic.raw_bytes +=
+            FRAME_HEADER_SIZE + compressed_plain_size(frame);
+        peer->traffic.sent_bytes +=
+            (uint64_t)FRAME_HEADER_SIZE + frame->head_size + frame->body_size;
     }
     return true;
 }

@@ -290,8 +290,25 @@ static void dispatch(struct replica *r, struct wire_message *m, void *block)
     }
 }
 
+/* *plain is the block that m borrows from, or NULL; the caller drops it. */
+static int decode(uint64_t from, void *block, size_t size, void **plain,
+                  struct wire_message *m, struct err_info *info)
+{
+    struct bytes message = {block, size};
+    int rv;
+
+    if (!compressed_is(message)) {
+        *plain = block_ref(block);
+        return wire_decode(from, block, size, m, info);
+    }
+    rv = compressed_expand(message, plain, info);
+    return rv == 0 ? wire_decode(from, *plain, block_size(*plain), m, info)
+                   : rv;
+}
+
 void replica_receive(struct replica *r, uint64_t from, void *block, size_t size)
 {
+    void *plain = NULL;
     struct wire_message m;
     struct err_info info;
     uint64_t applied = r->apply.index;
@@ -302,16 +319,18 @@ void replica_receive(struct replica *r, uint64_t from, void *block, size_t size)
     }
     rv = from == r->options.id || from == 0
              ? err_set(&info, ERR_PROTOCOL, "it has the id of this node")
-             : wire_decode(from, block, size, &m, &info);
+             : decode(from, block, size, &plain, &m, &info);
     if (rv != 0) {
         r->n_dropped_frames++;
         node_io_event(&r->io, EVENT_WARN,
                       "frame_dropped from=%llu error=\"%s\"",
                       member_number(from), info.message);
+        block_unref(plain);
         return;
     }
-    dispatch(r, &m, block);
+    dispatch(r, &m, plain);
     wire_message_clear(&m);
+    block_unref(plain);
     driver_report_change(r);
     if (r->apply.index > applied && !r->failed) {
         writer_report_space(r);

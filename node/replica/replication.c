@@ -161,36 +161,82 @@ static bool has_unsent(const struct replica *r, const struct replica_peer *peer)
            range->term == raft_current_term(&r->raft);
 }
 
-/* Send the next n entries of the range. If a message is dropped, so is the
- * range: the follower would reject the rest. */
+/* Send a frame with the next n entries of the range. If it is dropped, so is
+ * the range: the follower would reject the rest. */
+static bool send_frame(struct replica *r, struct replica_peer *peer,
+                       struct wire_frame *frame, size_t n, uint64_t last_term,
+                       size_t bytes)
+{
+    struct replication_range *range = &peer->replication.range;
+    if (!outbound_send(r, peer->id, frame)) {
+        replication_reset(peer);
+        return false;
+    }
+    range->sent += n;
+    range->sent_term = last_term;
+    range->sent_ms = replica_now(r);
+    (void)replication_take_commit(r, peer);
+    window_add(range, bytes + n * sizeof(struct raftlog_entry));
+    return true;
+}
+
+static bool send_compressed(struct replica *r, struct replica_peer *peer,
+                            const struct compression_piece *piece)
+{
+    const struct replication_range *range = &peer->replication.range;
+    size_t n = (size_t)(piece->last - range->sent);
+    struct wire_frame frame;
+    encode_head(r, range->sent, range->sent_term, n, &frame);
+    compressed_attach(&frame, &piece->body);
+    return send_frame(r, peer, &frame, n, piece->last_term,
+                      piece->body.raw_size);
+}
+
+/* Send the next n entries of the range in one message. */
+static bool send_piece(struct replica *r, struct replica_peer *peer,
+                       const struct raftlog_entry *entries, size_t n,
+                       size_t bytes)
+{
+    const struct replication_range *range = &peer->replication.range;
+    const struct compression_piece *piece = NULL;
+    uint64_t last_term = entries[n - 1].term;
+    bool compresses = compression_is_due(r, peer, bytes);
+    struct wire_frame frame;
+
+    encode_head(r, range->sent, range->sent_term, n, &frame);
+    if (n == 1 && !compresses) {
+        replica_expect_bytes(r, entries->size);
+        wire_entry_share(&frame, entries->kind, entries->term, entries->block,
+                         entries->data, entries->size);
+        return send_frame(r, peer, &frame, n, last_term, bytes);
+    }
+    frame.body_at = frame.body = encode_entries(entries, n, bytes);
+    frame.body_size = (uint32_t)bytes;
+    if (frame.body == NULL) {
+        replication_reset(peer);
+        return false;
+    }
+    if (compresses) {
+        piece = compression_add(r, range->sent + 1, range->sent + n, last_term,
+                                (struct bytes){frame.body, bytes});
+    }
+    if (piece == NULL) {
+        return send_frame(r, peer, &frame, n, last_term, bytes);
+    }
+    wire_frame_clear(&frame);
+    return send_compressed(r, peer, piece);
+}
+
+/* Send the next n entries of the range, unless it is dropped. */
 static void send_entries(struct replica *r, struct replica_peer *peer,
                          const struct raftlog_entry *entries, size_t n)
 {
-    struct replication_range *range = &peer->replication.range;
     while (n > 0) {
-        struct wire_frame frame;
         size_t bytes;
         size_t count = piece_length(entries, n, &bytes);
-        encode_head(r, range->sent, range->sent_term, count, &frame);
-        if (count == 1) {
-            replica_expect_bytes(r, entries->size);
-            wire_entry_share(&frame, entries->kind, entries->term,
-                             entries->block, entries->data, entries->size);
-        } else {
-            frame.body = encode_entries(entries, count, bytes);
-            frame.body_at = frame.body;
-            frame.body_size = (uint32_t)bytes;
-        }
-        if ((count > 1 && frame.body == NULL) ||
-            !outbound_send(r, peer->id, &frame)) {
-            replication_reset(peer);
+        if (!send_piece(r, peer, entries, count, bytes)) {
             return;
         }
-        range->sent += count;
-        range->sent_term = entries[count - 1].term;
-        range->sent_ms = replica_now(r);
-        (void)replication_take_commit(r, peer);
-        window_add(range, bytes + count * sizeof *entries);
         entries += count;
         n -= count;
     }
@@ -201,9 +247,15 @@ static void send_entries(struct replica *r, struct replica_peer *peer,
 static size_t send_cached(struct replica *r, struct replica_peer *peer)
 {
     const struct replication_range *range = &peer->replication.range;
+    const struct compression_piece *piece =
+        compression_find(r, peer, range->sent + 1, range->end);
     struct raftlog_entry entries[PIECE_ENTRIES];
     size_t bytes = 0;
     size_t n = 0;
+    if (piece != NULL) {
+        (void)send_compressed(r, peer, piece);
+        return piece->body.raw_size;
+    }
     while (n < PIECE_ENTRIES && range->sent + n < range->end &&
            bytes < PIECE_BYTES &&
            raftlog_get(r->log, range->sent + n + 1, &entries[n]) == 0) {
@@ -248,12 +300,14 @@ static void start_read(struct replica *r, struct replica_peer *peer)
 
 static void send_unsent(struct replica *r, struct replica_peer *peer)
 {
+    uint64_t compressed_end = r->compression.n_bytes + COMPRESSED_RAW_MAX;
     size_t total = 0;
     peer->replication.range.delayed_until_ms = 0;
     while (has_unsent(r, peer) && !peer->replication.reading &&
            !peer->replication.range.paused && !window_is_full(r, peer)) {
-        size_t bytes =
-            total < REPLICATION_STEP_BYTES ? send_cached(r, peer) : 0;
+        bool has_time = total < REPLICATION_STEP_BYTES &&
+                        r->compression.n_bytes < compressed_end;
+        size_t bytes = has_time ? send_cached(r, peer) : 0;
         if (bytes == 0) {
             start_read(r, peer);
             return;
@@ -409,6 +463,7 @@ void replication_flush(struct replica *r)
         }
     }
     raftlog_evict(r->log, everywhere);
+    compression_evict(r, everywhere);
 }
 
 uint64_t replication_deadline_ms(const struct replica *r)

@@ -11,6 +11,8 @@
  * If the command has an offset, a large entry is sent alone and in pieces: the
  * size is that of the whole entry, and the data are a part from that offset on.
  *
+ * If it also has LZ4, the reply may have the form of node/wire/compressed.h.
+ *
  * The functions do no I/O.
  */
 #ifndef NODE_SNAPSHOTS_BACKUP_LOG_H

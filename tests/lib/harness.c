@@ -40,11 +40,20 @@ static bool io_send(void *ctx, uint64_t to, const struct wire_frame *f)
     if (f->body_size > 0) {
         memcpy(block + f->head_size, f->body_at, f->body_size);
     }
+    sent->is_compressed = f->head[0] == COMPRESSED_MARK;
+    if (sent->is_compressed) {
+        struct bytes message = {block, block_size(block)};
+        void *plain = NULL;
+        int rv = compressed_expand(message, &plain, NULL);
+        assert(rv == 0);
+        block_unref(block);
+        block = plain;
+    }
     sent->to = to;
     sent->lane = f->lane;
     sent->block = block;
-    if (wire_decode(s->options.id, block, f->head_size + f->body_size, &sent->m,
-                    &info) != 0) {
+    if (wire_decode(s->options.id, block, block_size(block), &sent->m, &info) !=
+        0) {
         fprintf(stderr, "own frame refused: %s\n", info.message);
         abort();
     }

@@ -17,6 +17,7 @@ enum { HARNESS_SENT_MAX = 4096 };
 struct harness_sent {
     uint64_t to;
     enum wire_lane lane;
+    bool is_compressed;
     struct wire_message m;
     void *block; /* that m's pointers are in */
 };

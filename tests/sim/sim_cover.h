@@ -82,6 +82,7 @@
     X(snapshot_installed) \
     X(snapshot_fetch_ended) \
     X(backlog_skipped) \
+    X(message_compressed) \
     X(write_forwarded) \
     X(write_retried) \
     X(read_on_follower) \

@@ -75,6 +75,7 @@ static void make_options(struct sim_node *n, struct replica_options *o,
     o->transaction_step_us = 1; /* one command of a transaction */
     o->sync = n->sync;
     o->leader_priority = n->priority;
+    o->compresses_links = (s->seed + n->id) % 3 != 0; /* leaders differ */
     o->replaces_sick_leader = !s->keeps_sick_leader;
 }
 

@@ -6,6 +6,7 @@
 #include "tests/sim/sim_node_private.h"
 
 #include "node/session/core.h"
+#include "node/wire/compressed.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -113,19 +114,30 @@ static bool io_send(void *ctx, uint64_t id, const struct wire_frame *frame)
 {
     struct sim_node *n = ctx;
     unsigned to = (unsigned)member_number(id);
+    struct wire_frame plain = *frame; /* the checks read only its head */
     bool sent;
 
     if (n->dying || n->stopping || !n->up) {
         return false;
     }
+    if (frame->head[0] == COMPRESSED_MARK) {
+        COVER(message_compressed);
+        if (to == n->sim->options.old_node ||
+            to == n->sim->options.level_6_node) {
+            sim_fail(n->sim, "node %u compresses for an old node", n->id);
+        }
+        plain.head_size -= COMPRESSED_PREFIX_SIZE;
+        memcpy(plain.head, frame->head + COMPRESSED_PREFIX_SIZE,
+               plain.head_size);
+    }
     if (!n->life.is_stray) {
-        sim_check_sent(n, to, frame);
+        sim_check_sent(n, to, &plain);
     }
     sent = (n->transport == NULL ||
             sim_transport_is_connected(n->transport, id)) &&
            sim_net_send(&n->sim->net, n->id, to, frame);
     if (sent) {
-        sim_failpoint_sent(n, frame);
+        sim_failpoint_sent(n, &plain);
     }
     return sent;
 }

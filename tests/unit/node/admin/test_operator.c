@@ -67,6 +67,8 @@ static void test_operator_backup_read_checks_its_arguments(void **state)
     say(n->a, "CONCORDKV BACKUP READ 1234567890123456 0 524289", error);
     say(n->a, "CONCORDKV BACKUP LOG -1",
         "-ERR the log index must be an integer of at least 0\r\n");
+    say(n->a, "CONCORDKV BACKUP LOG 1 0 GZIP",
+        "-ERR the only option after the offset is LZ4\r\n");
 }
 
 static void test_operator_log_list_names_each_file(void **state)

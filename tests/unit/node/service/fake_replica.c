@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "node/replica/cluster_time.h"
+#include "node/replica/compression.h"
 #include "node/replica/diagnosis.h"
 
 static uint64_t no_time(void *ctx)
@@ -428,6 +429,15 @@ int replica_compact(struct replica *r)
 struct snapshots *replica_snapshots(struct replica *r)
 {
     return r->snapshots;
+}
+
+bool compression_for_backup(struct replica *r, struct bytes reply,
+                            struct wire_frame *out)
+{
+    (void)r;
+    (void)reply;
+    (void)out;
+    return false;
 }
 
 void replica_compaction(struct replica *r, struct compaction_stats *out)

@@ -1,0 +1,224 @@
+/* Which followers get compressed entries, and how often LZ4 runs for them. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "node/command/version.h"
+#include "node/replica/spare.h"
+#include "tests/lib/harness.h"
+#include "util/block.h"
+
+enum { VALUE_BYTES = 4000 };
+
+static struct harness s;
+
+static uint64_t last_index(void)
+{
+    return raftlog_last_index(s.r->log);
+}
+
+static void acknowledge(uint64_t from)
+{
+    harness_ack(&s, from, replica_term(s.r), last_index());
+}
+
+/* Leader; all three logs are equal, and no follower is spare. */
+static void lead(unsigned level_of_3)
+{
+    harness_open(&s, 1, 3);
+    s.options.segment_bytes = 16 << 20;
+    harness_reopen(&s);
+    harness_lead(&s);
+    replica_peer_supports(s.r, 2, LEVEL_7);
+    replica_peer_supports(s.r, 3, level_of_3);
+    acknowledge(3);
+    replication_reset(replica_find_peer(s.r, 3));
+    harness_advance(&s, SPARE_DELAY_MS);
+    harness_clear_sent(&s);
+}
+
+static void propose(size_t size)
+{
+    static char value[COMPRESSED_RAW_MAX + 1];
+    memset(value, 'v', size);
+    value[size] = '\0';
+    harness_propose(&s, "k", value);
+    harness_settle(&s);
+}
+
+/* The peer must have got the log from `first` on. Returns the number of entries
+ * that were compressed. */
+static unsigned n_compressed_to(uint64_t to, uint64_t first)
+{
+    unsigned n = 0;
+    for (size_t i = 0; i < s.n_sent; i++) {
+        const struct raft_append_entries *ae =
+            &s.sent[i].m.as.raft.append_entries;
+        if (s.sent[i].to != to || s.sent[i].m.type != WIRE_APPEND_ENTRIES) {
+            continue;
+        }
+        for (unsigned k = 0; k < ae->n_entries; k++) {
+            struct raftlog_entry e;
+            assert_int_equal(ae->prev_log_index + 1 + k, first);
+            assert_int_equal(ae->prev_log_term,
+                             raftlog_term(s.r->log, ae->prev_log_index));
+            assert_int_equal(raftlog_get(s.r->log, first++, &e), 0);
+            assert_int_equal(ae->entries[k].buf.len, e.size);
+            assert_memory_equal(ae->entries[k].buf.base, e.data, e.size);
+            n += s.sent[i].is_compressed;
+        }
+    }
+    assert_int_equal(first, last_index() + 1);
+    return n;
+}
+
+static void expect_lz4_of_values(unsigned n)
+{
+    assert_int_equal(s.r->compression.n_bytes / VALUE_BYTES, n);
+}
+
+static void test_compression_runs_once_for_all_followers(void **state)
+{
+    (void)state;
+    lead(LEVEL_7);
+    propose(VALUE_BYTES);
+    assert_int_equal(n_compressed_to(2, last_index()), 1);
+    assert_int_equal(n_compressed_to(3, last_index()), 1);
+    expect_lz4_of_values(1);
+    acknowledge(2);
+    harness_settle(&s);
+    assert_int_equal(s.r->compression.n_pieces, 1);
+    acknowledge(3);
+    harness_settle(&s);
+    assert_int_equal(s.r->compression.n_pieces, 0);
+    harness_close(&s);
+}
+
+/* Node 3 is spare while n values are committed. */
+static void expect_spare_gets(unsigned n)
+{
+    lead(LEVEL_7);
+    propose(1);
+    acknowledge(2);
+    acknowledge(3);
+    harness_clear_sent(&s);
+    for (unsigned i = 0; i < n; i++) {
+        propose(VALUE_BYTES);
+        acknowledge(2);
+    }
+    assert_int_equal(harness_count(&s, 3, WIRE_APPEND_ENTRIES), 0);
+    harness_advance(&s, SPARE_DELAY_MS);
+    assert_int_equal(n_compressed_to(3, last_index() - n + 1), n);
+}
+
+static void test_compression_spare_follower_gets_the_same_pieces(void **state)
+{
+    (void)state;
+    expect_spare_gets(COMPRESSION_PIECES_MAX);
+    expect_lz4_of_values(COMPRESSION_PIECES_MAX);
+    harness_close(&s);
+}
+
+static void test_compression_late_follower_gets_its_own_piece(void **state)
+{
+    (void)state;
+    expect_spare_gets(COMPRESSION_PIECES_MAX + 1);
+    expect_lz4_of_values(2 * (COMPRESSION_PIECES_MAX + 1));
+    harness_close(&s);
+    assert_int_equal(block_bytes_in_use(), 0);
+}
+
+static void test_compression_older_release_gets_plain_entries(void **state)
+{
+    struct replica_status status;
+    (void)state;
+    lead(LEVEL_6);
+    propose(VALUE_BYTES);
+    assert_int_equal(n_compressed_to(2, last_index()), 1);
+    assert_int_equal(n_compressed_to(3, last_index()), 0);
+    status = harness_status(&s);
+    assert_true(status.link_raw_bytes[1] > VALUE_BYTES);
+    assert_in_range(status.link_raw_bytes[1] - status.link_sent_bytes[1],
+                    VALUE_BYTES - 100, VALUE_BYTES);
+    assert_true(status.link_sent_bytes[2] > VALUE_BYTES);
+    assert_int_equal(status.link_raw_bytes[2], status.link_sent_bytes[2]);
+    harness_close(&s);
+}
+
+static void test_compression_skips_small_and_large_entries(void **state)
+{
+    (void)state;
+    lead(LEVEL_7);
+    propose(COMPRESSED_RAW_MIN / 2);
+    propose(COMPRESSED_RAW_MAX);
+    assert_int_equal(n_compressed_to(2, last_index() - 1), 0);
+    expect_lz4_of_values(0);
+    harness_close(&s);
+}
+
+static void test_compression_option_applies_at_once(void **state)
+{
+    static const uint8_t zeros[VALUE_BYTES];
+    struct bytes reply = {zeros, sizeof zeros};
+    struct wire_frame f;
+    (void)state;
+    lead(LEVEL_7);
+    assert_true(compression_for_backup(s.r, reply, &f));
+    wire_frame_clear(&f);
+    s.options.compresses_links = s.options.compresses_backups = false;
+    replica_configure(s.r, &s.options, EVENT_INFO);
+    propose(VALUE_BYTES);
+    assert_int_equal(n_compressed_to(2, last_index()), 0);
+    assert_false(compression_for_backup(s.r, reply, &f));
+    harness_close(&s);
+}
+
+/* Another leader may have replaced the entries in between. */
+static void test_compression_piece_is_only_for_its_term_and_range(void **state)
+{
+    const struct replica_peer *peer;
+    uint64_t index;
+    (void)state;
+    lead(LEVEL_7);
+    peer = replica_find_peer(s.r, 2);
+    propose(VALUE_BYTES);
+    index = last_index();
+    assert_non_null(compression_find(s.r, peer, index, index));
+    assert_null(compression_find(s.r, peer, index, index - 1));
+    harness_append(&s, 3, replica_term(s.r) + 1, 0, 0, 0, "", 0, 0);
+    assert_int_equal(s.r->compression.n_pieces, 1);
+    assert_null(compression_find(s.r, peer, index, index));
+    harness_close(&s);
+}
+
+static void test_compression_damaged_message_is_dropped(void **state)
+{
+    static const uint8_t message[] = {COMPRESSED_MARK, 9, 0, 0, 0, 0, 0xf0};
+    void *block = memcpy(block_new(sizeof message), message, sizeof message);
+    (void)state;
+    harness_follow(&s, 3);
+    replica_receive(s.r, 2, block, sizeof message);
+    block_unref(block);
+    assert_int_equal(harness_status(&s).n_dropped_frames, 1);
+    assert_false(s.fatal);
+    harness_close(&s);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_compression_runs_once_for_all_followers),
+        cmocka_unit_test(test_compression_spare_follower_gets_the_same_pieces),
+        cmocka_unit_test(test_compression_late_follower_gets_its_own_piece),
+        cmocka_unit_test(test_compression_older_release_gets_plain_entries),
+        cmocka_unit_test(test_compression_skips_small_and_large_entries),
+        cmocka_unit_test(test_compression_option_applies_at_once),
+        cmocka_unit_test(test_compression_piece_is_only_for_its_term_and_range),
+        cmocka_unit_test(test_compression_damaged_message_is_dropped),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
