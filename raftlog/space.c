@@ -140,6 +140,7 @@ static void prepare_finish(struct job *job)
         return;
     }
     if (p->status == 0) {
+        log->stats.zeroed_bytes += p->written ? p->bytes : 0;
         space_pool_add(log, p->id, p->bytes);
         set_no_space(log, 0);
         log->changed = true;
@@ -354,7 +355,9 @@ struct release_job {
     char *pool_dir;
     struct segment *segments; /* oldest first, removed from the log's list */
     unsigned n_keep;          /* limit of files to move to the pool */
-    uint64_t keep_bytes_min;  /* files of other sizes are deleted */
+    unsigned n_keep_ample;    /* the limit if `ample` bytes are free */
+    uint64_t ample;
+    uint64_t keep_bytes_min; /* files of other sizes are deleted */
     uint64_t keep_bytes_max;
     uint64_t reserve;   /* files are deleted until this is free */
     unsigned n_surplus; /* limit of files to delete for the reserve */
@@ -378,6 +381,12 @@ static void release_run(struct job *job)
 {
     struct release_job *r = (struct release_job *)job;
     unsigned n_deleted = 0;
+    uint64_t available;
+    if (r->n_keep_ample > r->n_keep &&
+        file_free_bytes(r->pool_dir, &available) == 0 &&
+        available >= r->ample) {
+        r->n_keep = r->n_keep_ample;
+    }
     for (struct segment *s = r->segments; s != NULL && r->status == 0;
          s = s->next) {
         bool keep = r->n_kept < r->n_keep && s->bytes >= r->keep_bytes_min &&
@@ -455,10 +464,23 @@ static unsigned releasable(const struct raftlog *log)
     return n;
 }
 
-/* How many more files the pool may have, including that of a prepare job. */
-static unsigned pool_places(const struct raftlog *log)
+/* The files that the log takes from the pool between two releases, and the
+ * prepared ones that must remain. A cycle rarely ends with a segment, so it can
+ * take one more. */
+static size_t cycle_files(const struct raftlog *log)
 {
-    size_t max = log->options.n_pooled_max;
+    uint64_t n = log->cycle_bytes / log->options.segment_bytes;
+    if (log->cycle_bytes == 0) {
+        return 0;
+    }
+    n += 1 + (uint64_t)log->options.n_prepared;
+    return n < RAFTLOG_CYCLE_FILES_MAX ? (size_t)n : RAFTLOG_CYCLE_FILES_MAX;
+}
+
+/* How many more files fit a pool of `max`, which includes that of a prepare
+ * job. */
+static unsigned pool_places(const struct raftlog *log, size_t max)
+{
     size_t used = log->n_pool + (log->preparing ? 1 : 0);
     return used >= max ? 0 : (unsigned)(max - used);
 }
@@ -490,7 +512,10 @@ void space_release(struct raftlog *log)
     r->log_dir = strdup(log->log_dir);
     r->pool_dir = strdup(log->pool_dir);
     r->kept = calloc(n, sizeof *r->kept);
-    r->n_keep = pool_places(log);
+    r->n_keep = pool_places(log, log->options.n_pooled_max);
+    r->n_keep_ample = pool_places(log, cycle_files(log));
+    /* The next cycle can add its size to the snapshots, and to the reserve. */
+    r->ample = log->reserve_bytes + 2 * log->cycle_bytes;
     r->keep_bytes_min = log->options.segment_bytes_min;
     r->keep_bytes_max = log->options.segment_bytes;
     r->reserve = log->reserve_bytes;
@@ -519,6 +544,11 @@ void space_release(struct raftlog *log)
 void raftlog_set_reserve(struct raftlog *log, uint64_t bytes)
 {
     log->reserve_bytes = bytes;
+}
+
+void raftlog_set_cycle(struct raftlog *log, uint64_t bytes)
+{
+    log->cycle_bytes = bytes;
 }
 
 uint64_t space_left(const struct raftlog *log)

@@ -449,6 +449,50 @@ static void test_space_release_above_the_reserve_fills_the_pool(void **state)
     assert_int_equal(n_files, 1 + x->log->options.n_pooled_max);
 }
 
+/* Write and release about six segments in each of four cycles. Returns the
+ * bytes that the last two have zeroed. */
+static uint64_t zeroed_in_cycles(struct log_owner *x, uint64_t cycle_bytes)
+{
+    enum { N_ENTRIES = 84 };
+    struct raftlog_stats stats;
+    uint64_t before = 0;
+    fixture_open(x);
+    raftlog_set_cycle(x->log, cycle_bytes);
+    for (uint64_t i = 0; i < 4; i++) {
+        fixture_append_each(x, i * N_ENTRIES + 1, (i + 1) * N_ENTRIES, 1, 3000);
+        raftlog_release(x->log, (i + 1) * N_ENTRIES);
+        for (unsigned k = 0; k < 4; k++) {
+            fixture_tick(x);
+        }
+        raftlog_get_stats(x->log, &stats);
+        assert_int_equal(stats.n_segments, 1);
+        before = i == 1 ? stats.zeroed_bytes : before;
+    }
+    return stats.zeroed_bytes - before;
+}
+
+static void test_space_cycle_reuses_all_its_segments(void **state)
+{
+    struct log_owner *x = *state;
+    assert_int_equal(zeroed_in_cycles(x, 7 * FIXTURE_SEGMENT), 0);
+    assert_true(x->log->n_pool > x->log->options.n_pooled_max);
+    fixture_restart(x);
+    fixture_append_each(x, 4 * 84 + 1, 400, 1, 3000);
+}
+
+static void test_space_without_a_cycle_zeroes_new_segments(void **state)
+{
+    assert_true(zeroed_in_cycles(*state, 0) >= 6 * FIXTURE_SEGMENT);
+}
+
+/* No disk has twice this cycle free. */
+static void test_space_cycle_without_ample_space_keeps_no_more(void **state)
+{
+    struct log_owner *x = *state;
+    assert_true(zeroed_in_cycles(x, UINT64_C(1) << 60) > 0);
+    assert_int_equal(x->log->n_pool, x->log->options.n_pooled_max);
+}
+
 /* Reused files would never return the space that the next snapshot needs. */
 static void test_space_release_below_the_reserve_deletes_files(void **state)
 {
@@ -477,6 +521,9 @@ int main(void)
         fixture_test(test_space_segments_grow_with_the_log),
         fixture_test(test_space_reserve_of_owner_remains_free),
         fixture_test(test_space_release_above_the_reserve_fills_the_pool),
+        fixture_test(test_space_cycle_reuses_all_its_segments),
+        fixture_test(test_space_without_a_cycle_zeroes_new_segments),
+        fixture_test(test_space_cycle_without_ample_space_keeps_no_more),
         fixture_test(test_space_release_below_the_reserve_deletes_files),
         fixture_test(test_space_log_below_the_reserve_reuses_two_files),
         fixture_test(test_space_on_full_disk_recovers_automatically),
