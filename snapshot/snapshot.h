@@ -122,6 +122,8 @@ int snapshot_writer_add(struct snapshot_writer *w,
 int snapshot_writer_add_suffixed(struct snapshot_writer *w,
                                  const struct snapshot_record *record,
                                  struct bytes suffix);
+/* The size of the records added so far, before compression. */
+uint64_t snapshot_writer_raw_bytes(const struct snapshot_writer *w);
 /* Complete the file and describe it in *file. Frees the writer, also on
  * failure.
  */

@@ -367,6 +367,11 @@ static int give_name(struct snapshot_writer *w, const char *name)
     return rv;
 }
 
+uint64_t snapshot_writer_raw_bytes(const struct snapshot_writer *w)
+{
+    return w->footer.raw_bytes + w->raw.size;
+}
+
 int snapshot_writer_finish(struct snapshot_writer *w,
                            struct snapshot_file *file, struct err_info *info)
 {

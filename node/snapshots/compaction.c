@@ -3,9 +3,9 @@
  *   space      the disk has no space for another segment, and retention.c has
  *              nothing left to release
  *   requested  CONCORDKV COMPACT
- *   bytes      the log since the last one is as large as the live data, but at
- *              least a segment (the smallest unit of release), or
- *              snapshot_log_bytes; not while a start replays that log
+ *   bytes      the log since the last one, before compression, is as large as
+ *              snapshot_log_bytes; or as the live data, if it fills a segment
+ *              (the smallest unit of release); not while a start replays it
  *   entries    snapshot_entries were logged since the last one
  *   work       applying them again would take too long (replay.c)
  *   stop       the node stops, and a snapshot is quick (replay.c)
@@ -26,6 +26,7 @@
 #include <string.h>
 
 #include "util/file.h"
+#include "util/number.h"
 
 enum {
     RECORD_OVERHEAD = 64, /* in a snapshot file, with its share of index */
@@ -33,6 +34,8 @@ enum {
     RESERVE_STEP_BYTES = 256 * 1024,
     RETRY_MS = 5000,
     TICK_MS = 100,
+    /* A merge after less growth costs little. */
+    DOUBLED_BYTES_MIN = 16 * 1024 * 1024,
     /* Smaller files do not show how well the data compresses. */
     RATIO_BYTES_MIN = 64 * 1024
 };
@@ -82,8 +85,9 @@ static unsigned superseded_percent(const struct compaction *c)
                : (unsigned)(c->superseded_bytes * 100 / c->pending_bytes);
 }
 
-void compaction_started(struct compaction *c)
+void compaction_started(struct compaction *c, uint64_t data_bytes)
 {
+    c->data_at_start = data_bytes;
     c->pending_at_start = c->pending_bytes;
     c->superseded_at_start = c->superseded_bytes;
     c->requested = false;
@@ -98,10 +102,10 @@ void compaction_done(struct compaction *c, uint64_t us, uint64_t file_bytes,
         c->file_raw_bytes = raw_bytes;
     }
     c->has_failed = false;
+    c->data_at_last = c->data_at_start;
     c->stats.n_done++;
     c->stats.log_bytes += c->pending_at_start;
     c->stats.saved_bytes += c->superseded_at_start;
-    c->stats.written_bytes += file_bytes;
     c->stats.ms_total += ms;
     if (ms > c->stats.ms_max) {
         c->stats.ms_max = ms;
@@ -115,8 +119,11 @@ void compaction_done(struct compaction *c, uint64_t us, uint64_t file_bytes,
                                : c->superseded_bytes;
 }
 
-void compaction_merged(struct compaction *c, uint64_t file_bytes)
+void compaction_wrote(struct compaction *c, enum compaction_output output,
+                      uint64_t file_bytes, uint64_t raw_bytes)
 {
+    c->stats.stored_bytes[output] += file_bytes;
+    c->stats.raw_bytes[output] += raw_bytes;
     c->stats.written_bytes += file_bytes;
 }
 
@@ -131,6 +138,7 @@ void compaction_reset(struct compaction *c)
 {
     c->pending_bytes = 0;
     c->superseded_bytes = 0;
+    c->data_at_last = 0;
 }
 
 void compaction_reset_stats(struct compaction *c)
@@ -190,6 +198,20 @@ bool compaction_has_shrunk(const struct snapshots *s)
            file_free_bytes(s->dir, &available) == 0 && available >= base;
 }
 
+/* A base then writes the new data once instead of twice. A delta stays the
+ * choice whenever a base could fail, wait, abort a merge or delay a stop. */
+bool compaction_has_doubled(const struct snapshots *s)
+{
+    uint64_t last = s->compaction.data_at_last;
+    uint64_t data = snapshots_stats(s).size.counts.data_bytes;
+    uint64_t available;
+    return last > 0 && data >= 2 * last && data - last >= DOUBLED_BYTES_MIN &&
+           s->merger == NULL && !serve_is_active(s) &&
+           !s->compaction.has_failed && s->replay.stop_ms == 0 &&
+           file_free_bytes(s->dir, &available) == 0 &&
+           available >= live_bytes(s) + reserve_bytes(s);
+}
+
 bool compaction_needs_base(const struct snapshots *s)
 {
     uint64_t base = next_base_bytes(s);
@@ -244,13 +266,20 @@ uint64_t compaction_missing_bytes(const struct snapshots *s, uint64_t spare)
 
 /* ---- when ---- */
 
+/* The log between two snapshots that are taken for the reason "bytes". */
+static uint64_t cycle_bytes(const struct snapshots *s)
+{
+    return number_min(s->options->snapshot_log_bytes,
+                      snapshots_stats(s).size.counts.data_bytes);
+}
+
 /* NULL: none is due. */
 static const char *find_reason(const struct snapshots *s,
                                const struct snapshots_view *v,
                                const struct raftlog_stats *log)
 {
     const struct snapshots_options *o = s->options;
-    uint64_t bytes = log->written_bytes - s->log_written;
+    uint64_t bytes = log->plain_bytes - s->log_written;
     uint64_t entries = v->applied_index - s->index;
     struct store_stats stats = snapshots_stats(s);
     if (log->no_space && log->n_segments > 1 &&
@@ -263,9 +292,10 @@ static const char *find_reason(const struct snapshots *s,
     if (s->damaged) {
         return "damaged";
     }
-    if (!is_replaying(s) && (bytes >= o->snapshot_log_bytes ||
-                             (bytes >= o->segment_bytes &&
-                              bytes >= stats.size.counts.data_bytes))) {
+    if (!is_replaying(s) &&
+        (bytes >= o->snapshot_log_bytes ||
+         (bytes >= o->segment_bytes && bytes >= stats.size.counts.data_bytes &&
+          raftlog_frame_bytes(s->log, s->index + 1) >= o->segment_bytes))) {
         return "bytes";
     }
     if (entries >= o->snapshot_entries) {
@@ -301,7 +331,7 @@ bool compaction_must_wait(const struct snapshots *s)
     raftlog_get_stats(s->log, &log);
     return serve_is_active(s) && !log.no_space && !s->damaged &&
            !s->compaction.requested &&
-           log.written_bytes - s->log_written < serve_log_max(s);
+           log.plain_bytes - s->log_written < serve_log_max(s);
 }
 
 bool compaction_is_quick(const struct snapshots *s, uint64_t ms)
@@ -318,6 +348,7 @@ void compaction_tick(struct snapshots *s)
     const char *reason;
 
     update_reserve(s);
+    raftlog_set_cycle(s->log, cycle_bytes(s));
     s->compaction.is_due = false;
     if (s->snapshotter != NULL || snapshots_is_receiving(s) ||
         snapshots_now_ms(s) < s->compaction.retry_ms ||

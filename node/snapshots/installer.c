@@ -125,7 +125,7 @@ static void load_start(struct snapshots *s, struct installer *t)
     if (rv == 0) {
         merger_abort(s); /* its files are gone */
         raftlog_get_stats(s->log, &log);
-        snapshots_set_chain(s, &chain, t->meta.clock_ms, log.written_bytes);
+        snapshots_set_chain(s, &chain, t->meta.clock_ms, log.plain_bytes);
         s->damaged = false;
         compaction_reset(&s->compaction);
         retention_reset(&s->retention);

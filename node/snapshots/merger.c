@@ -40,6 +40,7 @@ struct merger {
     struct snapshot_merge *source;
     struct snapshot_writer *writer;
     struct snapshot_file file; /* the new one */
+    uint64_t file_raw_bytes;   /* its records before compression */
     char *path;                /* of it; NULL: none, or adopted */
     struct snapshot_reader *reader;
     struct store_digest digest;
@@ -92,6 +93,7 @@ static int end_writing(struct merger *m)
     int rv;
 
     m->writer = NULL;
+    m->file_raw_bytes = snapshot_writer_raw_bytes(writer);
     snapshot_merge_close(m->source);
     m->source = NULL;
     rv = snapshot_writer_finish(writer, &m->file, &m->info);
@@ -229,7 +231,8 @@ static void complete(struct snapshots *s, struct merger *m)
 {
     free(m->path);
     m->path = NULL; /* the file has moved */
-    compaction_merged(&s->compaction, m->file.size);
+    compaction_wrote(&s->compaction, COMPACTION_MERGE, m->file.size,
+                     m->file_raw_bytes);
     node_io_event(&s->io, EVENT_INFO,
                   "snapshots_merged files=%u index=%llu bytes=%llu ms=%llu",
                   m->end - m->first, (unsigned long long)m->file.to,

@@ -18,6 +18,8 @@ struct compaction {
      * the one being taken was started. */
     uint64_t pending_bytes, superseded_bytes;
     uint64_t pending_at_start, superseded_at_start;
+    /* The live data of that snapshot, and of the last one; 0: unknown. */
+    uint64_t data_at_start, data_at_last;
     uint64_t file_bytes, file_raw_bytes; /* of the last one that is not small */
     uint64_t reserved_data_bytes;        /* when the log's reserve was set */
     uint64_t retry_ms;                   /* none before */
@@ -101,7 +103,7 @@ struct snapshots {
     struct snapshot_manifest chain;
     uint64_t index; /* of its last file; 0: none */
     uint64_t taken_ms;
-    uint64_t log_written; /* raftlog_stats.written_bytes when it was begun */
+    uint64_t log_written; /* raftlog_stats.plain_bytes when it was begun */
     uint64_t found_index; /* last index of the log when the node started */
     bool damaged;         /* the next snapshot replaces all files */
 
@@ -135,12 +137,13 @@ void snapshots_dispose(const struct node_io *io, void (*destroy)(void *object),
                        void *object);
 
 /* ---- compaction.c ---- */
-void compaction_started(struct compaction *c);
+void compaction_started(struct compaction *c, uint64_t data_bytes);
 /* raw_bytes: live data before compression. */
 void compaction_done(struct compaction *c, uint64_t us, uint64_t file_bytes,
                      uint64_t raw_bytes);
-/* Files of snapshots were merged into one of this size. */
-void compaction_merged(struct compaction *c, uint64_t file_bytes);
+/* Count a file that is now part of the chain. */
+void compaction_wrote(struct compaction *c, enum compaction_output output,
+                      uint64_t file_bytes, uint64_t raw_bytes);
 void compaction_failed(struct compaction *c, uint64_t now_ms);
 /* Another state replaced the one that was counted. */
 void compaction_reset(struct compaction *c);
@@ -150,6 +153,8 @@ void compaction_reset_stats(struct compaction *c);
 bool compaction_has_space(struct snapshots *s);
 /* Whether the chain is far larger than a new base would be. */
 bool compaction_has_shrunk(const struct snapshots *s);
+/* Whether a delta would be so large that a merge with the base follows. */
+bool compaction_has_doubled(const struct snapshots *s);
 /* Whether a delta would take the space that the next base needs. */
 bool compaction_needs_base(const struct snapshots *s);
 /* Bytes that the disk lacks for the next base and `spare` bytes of log. */

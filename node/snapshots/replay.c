@@ -129,7 +129,7 @@ uint64_t snapshots_backlog_us(const struct snapshots *s, uint64_t index)
 uint64_t replay_restart_us(const struct snapshots *s)
 {
     uint64_t log_bytes =
-        raftlog_frame_bytes(s->log, raftlog_first_index(s->log));
+        raftlog_plain_bytes(s->log, raftlog_first_index(s->log));
 
     return load_us(&s->chain) + log_bytes / LOG_BYTES_PER_US +
            s->replay.pending_us +

@@ -5,7 +5,8 @@
  * log_retention_ms also the files sealed more recently than that; both limited
  * by log_retention_bytes; and what peers lacked when the snapshot was taken
  * (serve.c). The log records the age of a file, so it survives a restart. Each
- * tick releases what is no longer covered by these rules.
+ * tick releases what is no longer covered by these rules. All sizes are those
+ * on disk, after compression.
  *
  * Every node also retains what a continuous backup has not stored yet, within
  * log_retention_bytes, until READER_MS after its last report. A restart loses

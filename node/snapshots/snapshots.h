@@ -208,6 +208,14 @@ struct snapshots_status {
 void snapshots_get_status(const struct snapshots *s,
                           struct snapshots_status *out);
 
+/* How this node has made a snapshot file. */
+enum compaction_output {
+    COMPACTION_BASE,
+    COMPACTION_DELTA,
+    COMPACTION_MERGE,
+    COMPACTION_OUTPUTS
+};
+
 struct compaction_stats {
     uint64_t pending_entries, pending_bytes; /* since the last snapshot */
     unsigned superseded_percent;             /* of these bytes */
@@ -218,6 +226,8 @@ struct compaction_stats {
     uint64_t log_bytes;     /* of entries that were compacted */
     uint64_t saved_bytes;   /* of these, superseded */
     uint64_t written_bytes; /* of snapshot files */
+    /* Its parts, and their records before compression. */
+    uint64_t stored_bytes[COMPACTION_OUTPUTS], raw_bytes[COMPACTION_OUTPUTS];
     uint64_t ms_total, ms_max;
     uint64_t reserve_bytes;    /* of the disk, left free for the next one */
     uint64_t first_index;      /* of the log */

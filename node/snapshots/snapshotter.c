@@ -47,6 +47,8 @@ struct snapshotter {
     uint64_t raw_bytes;   /* keys and values collected so far */
     bool requested;       /* by an operator */
     bool working;         /* a pool thread has it */
+    /* The records of the complete file, before compression. */
+    uint64_t file_raw_bytes;
     /* For compact_rate_bytes, or before the end, while a peer fetches the chain
      * that this one replaces. The tick continues. */
     bool paused;
@@ -111,6 +113,7 @@ static void finish(struct snapshotter *t)
     struct snapshot_writer *writer = t->writer;
     struct snapshot_file file;
     t->writer = NULL;
+    t->file_raw_bytes = snapshot_writer_raw_bytes(writer);
     t->status = snapshot_writer_finish(writer, &file, &t->info);
     if (t->status == 0) {
         t->status = make_next(t, &file);
@@ -215,6 +218,9 @@ static void complete(struct snapshots *s, struct snapshotter *t)
     }
     retention_release(s);
     replay_snapshot_done(s, file->size, s->compaction.pending_at_start);
+    compaction_wrote(&s->compaction,
+                     file->from == 0 ? COMPACTION_BASE : COMPACTION_DELTA,
+                     file->size, t->file_raw_bytes);
     compaction_done(&s->compaction, node_io_now_us(&s->io) - t->started_us,
                     file->size,
                     t->raw_bytes + file->n_records * RECORD_OVERHEAD);
@@ -278,7 +284,7 @@ bool snapshotter_takes_changes(const struct snapshots *s)
     return !s->damaged && s->chain.n_files > 0 &&
            s->chain.n_files < SNAPSHOT_FILES_MAX &&
            snapshots_stats(s).knows_changes && !compaction_needs_base(s) &&
-           !compaction_has_shrunk(s);
+           !compaction_has_shrunk(s) && !compaction_has_doubled(s);
 }
 
 bool snapshotter_is_taking_base(const struct snapshots *s)
@@ -323,10 +329,11 @@ int snapshotter_start(struct snapshots *s, const char *reason, bool requested)
     t->requested = requested;
     t->started_ms = snapshots_now_ms(s);
     t->started_us = node_io_now_us(&s->io);
-    t->log_written = log.written_bytes;
+    t->log_written = log.plain_bytes;
     s->snapshotter = t;
     t->work_us = s->replay.total_us;
-    compaction_started(&s->compaction);
+    compaction_started(&s->compaction,
+                       snapshots_stats(s).size.counts.data_bytes);
     replay_snapshot_started(s);
     node_io_event(&s->io, EVENT_INFO,
                   "snapshot_started index=%llu keys=%llu reason=%s",

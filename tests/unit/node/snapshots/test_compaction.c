@@ -56,6 +56,69 @@ static void test_compaction_follows_a_log_as_large_as_the_data(void **state)
     fake_close(&n);
 }
 
+/* The entries are compressed to a small part of a segment. */
+static void test_compaction_of_a_compressed_log_counts_raw_bytes(void **state)
+{
+    (void)state;
+    open_node();
+    raftlog_set_compression(n.log, true);
+    write_keys(220, 3); /* the first segment was begun without compression */
+    assert_int_equal(snapshots_take(n.s), 0);
+    fake_settle(&n);
+    n.options.snapshot_log_bytes = 2 * SEGMENT;
+    write_keys(300, 3); /* more than the data, but no segment to release */
+    fake_advance(&n, FAKE_TICK_MS);
+    assert_int_equal(fake_stats(&n).n_done, 1);
+    assert_true(fake_stats(&n).frame_bytes < SEGMENT / 4);
+    assert_true(fake_stats(&n).restart_ms >= 6);
+    write_keys(130, 3);
+    fake_advance(&n, FAKE_TICK_MS);
+    assert_int_equal(fake_stats(&n).n_done, 2);
+    write_keys(300, 3);
+    fake_advance(&n, FAKE_TICK_MS);
+    assert_int_equal(fake_stats(&n).n_done, 2);
+    fake_close(&n);
+}
+
+static void test_compaction_cycle_of_the_log_follows_the_data(void **state)
+{
+    (void)state;
+    open_node();
+    write_keys(100, 100);
+    fake_advance(&n, FAKE_TICK_MS);
+    assert_in_range(n.log->cycle_bytes, 100 * VALUE, 101 * VALUE);
+    n.options.snapshot_log_bytes = 50 * VALUE;
+    fake_advance(&n, FAKE_TICK_MS);
+    assert_int_equal(n.log->cycle_bytes, 50 * VALUE);
+    fake_close(&n);
+}
+
+/* Add keys without a log, take a snapshot, and count the files of the chain. */
+static unsigned grow_and_take(uint32_t first, uint32_t end)
+{
+    struct bytes v = {(const uint8_t *)value, VALUE};
+    for (uint32_t i = first; i < end; i++) {
+        struct bytes key = {(const uint8_t *)&i, sizeof i};
+        assert_int_equal(store_set(n.view.store, 0, key, v, 0, 0), 0);
+    }
+    write_keys(1, 1);
+    assert_int_equal(snapshots_take(n.s), 0);
+    fake_settle(&n);
+    assert_int_equal(fake_status(&n).index, n.view.applied_index);
+    return n.s->chain.n_files;
+}
+
+static void test_compaction_after_the_data_doubled_takes_a_base(void **state)
+{
+    (void)state;
+    open_node();
+    assert_int_equal(grow_and_take(0, 10), 1);
+    assert_int_equal(grow_and_take(10, 100), 2); /* too small to matter */
+    assert_int_equal(grow_and_take(100, 950), 1);
+    assert_int_equal(grow_and_take(950, 1800), 2); /* less than doubled */
+    fake_close(&n);
+}
+
 static void test_compaction_during_a_replay_waits_for_its_end(void **state)
 {
     (void)state;
@@ -255,6 +318,9 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_compaction_counts_superseded_bytes),
         cmocka_unit_test(test_compaction_follows_a_log_as_large_as_the_data),
+        cmocka_unit_test(test_compaction_of_a_compressed_log_counts_raw_bytes),
+        cmocka_unit_test(test_compaction_cycle_of_the_log_follows_the_data),
+        cmocka_unit_test(test_compaction_after_the_data_doubled_takes_a_base),
         cmocka_unit_test(test_compaction_reserve_grows_with_the_data_at_once),
         cmocka_unit_test(test_compaction_during_a_replay_waits_for_its_end),
         cmocka_unit_test(test_compaction_after_deletions_shrinks_the_files),

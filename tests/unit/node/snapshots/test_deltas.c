@@ -3,6 +3,7 @@
 #include "tests/unit/node/snapshots/fake_node.h"
 
 #include <glob.h>
+#include <sys/stat.h>
 
 #include "node/store/internal.h"
 #include "tests/unit/node/store/store_model.h"
@@ -163,6 +164,56 @@ static void test_merge_of_many_deltas_bounds_the_chain(void **state)
     /* The base was not written again for so little. */
     assert_int_equal(n.s->chain.files[0].n_records, N_KEYS);
     restart();
+    fake_close(&n);
+}
+
+/* The size of a file of the chain, and that of its records. */
+static uint64_t measure_file(unsigned i, uint64_t *raw_bytes)
+{
+    char path[TEMP_DIR_MAX + 128];
+    struct snapshot_reader *reader;
+    struct snapshot_record record;
+    struct err_info info;
+    struct stat st;
+
+    snprintf(path, sizeof path, "%s/snapshots/%s", n.dir.path,
+             n.s->chain.files[i].name);
+    assert_int_equal(snapshot_reader_open(path, &reader, &info), 0);
+    *raw_bytes = 0;
+    while (snapshot_reader_next(reader, &record, &info) == 1) {
+        *raw_bytes +=
+            strlen("K 0 0 6 100\n\n\n") + record.key.size + record.value.size;
+    }
+    snapshot_reader_close(reader);
+    assert_int_equal(stat(path, &st), 0);
+    return (uint64_t)st.st_size;
+}
+
+static void check_counted(enum compaction_output output, unsigned file)
+{
+    uint64_t raw, stored = measure_file(file, &raw);
+
+    assert_int_equal(fake_stats(&n).stored_bytes[output], stored);
+    assert_int_equal(fake_stats(&n).raw_bytes[output], raw);
+}
+
+static void test_bases_deltas_and_merges_are_counted_apart(void **state)
+{
+    struct compaction_stats stats;
+    (void)state;
+    open_with_base();
+    check_counted(COMPACTION_BASE, 0);
+    set_keys(0, 4 * N_KEYS);
+    take();
+    check_counted(COMPACTION_DELTA, 1);
+    fake_advance(&n, 2 * FAKE_TICK_MS);
+    assert_int_equal(n.s->chain.n_files, 1);
+    check_counted(COMPACTION_MERGE, 0);
+    stats = fake_stats(&n);
+    assert_int_equal(stats.written_bytes,
+                     stats.stored_bytes[COMPACTION_BASE] +
+                         stats.stored_bytes[COMPACTION_DELTA] +
+                         stats.stored_bytes[COMPACTION_MERGE]);
     fake_close(&n);
 }
 
@@ -366,6 +417,7 @@ int main(void)
         cmocka_unit_test(test_delta_that_failed_is_repeated_with_later_changes),
         cmocka_unit_test(test_delta_after_clear_is_a_base),
         cmocka_unit_test(test_merge_of_many_deltas_bounds_the_chain),
+        cmocka_unit_test(test_bases_deltas_and_merges_are_counted_apart),
         cmocka_unit_test(test_merge_makes_a_base_when_deltas_are_as_large),
         cmocka_unit_test(test_merge_alongside_snapshots_keeps_both),
         cmocka_unit_test(test_merge_of_a_damaged_file_takes_a_new_base),
