@@ -193,7 +193,9 @@ static const struct verb verbs[] = {
      .details = "Rates and mean times are those of one --interval. Percentiles "
                 "and MAX cover the\ntime since the node started or CONFIG "
                 "RESETSTAT. BATCH is the number of entries\nin one log write, "
-                "and WAIT the time until that write begins.",
+                "and WAIT the time until that write begins. RAW counts\nthe "
+                "bytes since the start before compression, STORED and SENT "
+                "after it.",
      .example = "stats --watch",
      .options = {OPTION(ENDPOINTS), OPTION(WATCH), OPTION(INTERVAL)},
      .timeout_ms = 2000,

@@ -1,4 +1,4 @@
-/* The verb stats: throughput and latency of each endpoint.
+/* The verb stats: throughput, latency and written bytes of each endpoint.
  *
  * Rates and means cover the time between two samples of INFO. Percentiles are
  * those of the node: since it started, or since CONFIG RESETSTAT. */
@@ -17,8 +17,9 @@ enum { METRICS_MAX = 12, STATS_INTERVAL_MS = 1000 };
 enum metric_kind {
     METRIC_TEXT,
     METRIC_VALUE,
-    METRIC_RATE, /* per second */
-    METRIC_MEAN, /* of what a histogram counted between the samples */
+    METRIC_TOTAL, /* a value that nodes of older releases do not report */
+    METRIC_RATE,  /* per second */
+    METRIC_MEAN,  /* of what a histogram counted between the samples */
     METRIC_P50,
     METRIC_P99,
     METRIC_MAX
@@ -87,7 +88,39 @@ static const struct stats_table {
        "compaction_written_bytes"},
       {{"compaction_saved_bytes", "SAVED", COLUMN_BYTES},
        METRIC_VALUE,
-       "compaction_saved_bytes"}}}};
+       "compaction_saved_bytes"}}},
+    {"log_bytes",
+     "Bytes written to the log",
+     {{{"log_raw_bytes", "RAW", COLUMN_BYTES}, METRIC_TOTAL, "log_raw_bytes"},
+      {{"log_stored_bytes", "STORED", COLUMN_BYTES},
+       METRIC_TOTAL,
+       "log_stored_bytes"},
+      {{"log_padding_bytes", "PADDING", COLUMN_BYTES},
+       METRIC_TOTAL,
+       "log_padding_bytes"},
+      {{"log_zeroed_bytes", "ZEROED", COLUMN_BYTES},
+       METRIC_TOTAL,
+       "log_zeroed_bytes"}}},
+    {"snapshot_bytes",
+     "Bytes written to snapshots, raw and stored",
+     {{{"snapshot_base_raw_bytes", "BASES", COLUMN_BYTES},
+       METRIC_TOTAL,
+       "snapshot_base_raw_bytes"},
+      {{"snapshot_base_stored_bytes", "STORED", COLUMN_BYTES},
+       METRIC_TOTAL,
+       "snapshot_base_stored_bytes"},
+      {{"snapshot_delta_raw_bytes", "DELTAS", COLUMN_BYTES},
+       METRIC_TOTAL,
+       "snapshot_delta_raw_bytes"},
+      {{"snapshot_delta_stored_bytes", "STORED", COLUMN_BYTES},
+       METRIC_TOTAL,
+       "snapshot_delta_stored_bytes"},
+      {{"snapshot_merge_raw_bytes", "MERGES", COLUMN_BYTES},
+       METRIC_TOTAL,
+       "snapshot_merge_raw_bytes"},
+      {{"snapshot_merge_stored_bytes", "STORED", COLUMN_BYTES},
+       METRIC_TOTAL,
+       "snapshot_merge_stored_bytes"}}}};
 
 /* A number of a field: its value, or the part "p99=" of a histogram. */
 static double read_number(const struct answer *a, const char *field,
@@ -97,6 +130,12 @@ static double read_number(const struct answer *a, const char *field,
     info_text(a->reply->str, field, text, sizeof(text));
     const char *at = strstr(text, part);
     return at == NULL ? 0 : strtod(at + strlen(part), NULL);
+}
+
+static bool has_field(const struct answer *a, const char *field)
+{
+    char text[200];
+    return info_text(a->reply->str, field, text, sizeof(text))[0] != '\0';
 }
 
 /* The mean of the values that a histogram counted between two samples. */
@@ -116,11 +155,9 @@ static double mean_between(const struct answer *now, const struct answer *old,
 static double evaluate(const struct metric *m, const struct answer *now,
                        const struct answer *old)
 {
-    static const char *const parts[] = {[METRIC_VALUE] = "",
-                                        [METRIC_RATE] = "",
-                                        [METRIC_P50] = "p50=",
-                                        [METRIC_P99] = ",p99=",
-                                        [METRIC_MAX] = ",max="};
+    static const char *const parts[] = {
+        [METRIC_VALUE] = "",   [METRIC_TOTAL] = "",    [METRIC_RATE] = "",
+        [METRIC_P50] = "p50=", [METRIC_P99] = ",p99=", [METRIC_MAX] = ",max="};
     if (m->kind == METRIC_MEAN) {
         return mean_between(now, old, m->field);
     }
@@ -136,7 +173,8 @@ static void list_metric(struct listing *l, const struct metric *m,
                         const struct answer *now, const struct answer *old)
 {
     char text[100];
-    if (now->reply == NULL || old->reply == NULL) {
+    if (now->reply == NULL || old->reply == NULL ||
+        (m->kind == METRIC_TOTAL && !has_field(now, m->field))) {
         listing_none(l);
     } else if (m->kind == METRIC_TEXT) {
         listing_text(l,
@@ -169,6 +207,35 @@ static void print_table(const struct stats_table *table, struct json_writer *w,
     listing_close(&l);
 }
 
+/* A row for each member that a node sends messages to. */
+static void print_links(struct json_writer *w, bool json,
+                        const struct fanout *now)
+{
+    static const struct column columns[] = {
+        {"address", "NODE", COLUMN_TEXT},
+        {"peer_id", "TO", COLUMN_NUMBER},
+        {"raw_bytes", "RAW", COLUMN_BYTES},
+        {"sent_bytes", "SENT", COLUMN_BYTES},
+        {0}};
+    struct listing l;
+    char address[ENDPOINT_TEXT_MAX], field[32];
+    listing_open(&l, w, "links", json, columns);
+    for (size_t i = 0; i < now->n_answers; i++) {
+        const struct answer *a = &now->answers[i];
+        for (unsigned n = 0; a->reply != NULL; n++) {
+            snprintf(field, sizeof(field), "raft_link%u", n);
+            if (!has_field(a, field)) {
+                break;
+            }
+            listing_text(&l, endpoint_format(address, &a->endpoint));
+            listing_number(&l, (uint64_t)read_number(a, field, "id="));
+            listing_number(&l, (uint64_t)read_number(a, field, "raw_bytes="));
+            listing_number(&l, (uint64_t)read_number(a, field, "sent_bytes="));
+        }
+    }
+    listing_close(&l);
+}
+
 static void print_stats(const struct invocation *in, const struct fanout *now,
                         const struct fanout *old)
 {
@@ -185,6 +252,10 @@ static void print_stats(const struct invocation *in, const struct fanout *now,
         }
         print_table(&tables[i], &w, json, now, old);
     }
+    if (!json) {
+        printf("\nBytes sent to other members:\n");
+    }
+    print_links(&w, json, now);
     if (json) {
         json_close(&w, '}');
     }

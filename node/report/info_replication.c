@@ -74,6 +74,31 @@ static void put_peers(struct report *r, const struct info_facts *f)
     }
 }
 
+static void put_links(struct report *r, const struct replica_status *st)
+{
+    unsigned n = 0;
+    for (unsigned i = 0; i < st->n_servers; i++) {
+        if (st->servers[i].id != st->id) {
+            report_printf(r,
+                          "raft_link%u:id=%llu,raw_bytes=%" PRIu64
+                          ",sent_bytes=%" PRIu64,
+                          n++, member_number(st->servers[i].id),
+                          st->link_raw_bytes[i], st->link_sent_bytes[i]);
+            put_disk(r, st->servers[i].id);
+            put_peer(r, st->servers[i].id, st->link_raw_bytes[i],
+                     "peer_raw_bytes_total",
+                     "Messages to the member before compression.");
+        }
+    }
+    for (unsigned i = 0; i < st->n_servers; i++) {
+        if (st->servers[i].id != st->id) {
+            put_peer(r, st->servers[i].id, st->link_sent_bytes[i],
+                     "peer_sent_bytes_total",
+                     "Messages to the member as sent.");
+        }
+    }
+}
+
 static void put_waiting(struct report *r, const struct info_process *p)
 {
     for (unsigned i = 0; i < p->n_waiting; i++) {
@@ -225,6 +250,7 @@ void info_put_replication(struct report *r, const struct info_facts *f)
         put_waiting(r, f->process);
         put_client_addresses(r, f->process->cluster);
         put_peers(r, f);
+        put_links(r, st);
         info_put_condition(r, &f->process->condition);
     }
 }

@@ -2,6 +2,7 @@
 #include "node/report/info_private.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 
 /* Write a size as Redis does in its fields that end in _human, such as
  * 1.50M. */
@@ -83,6 +84,41 @@ void info_put_memory(struct report *r, const struct info_facts *f)
     }
 }
 
+/* Write a counter for each kind of snapshot file. */
+static void put_outputs(struct report *r, const char *form,
+                        const uint64_t bytes[COMPACTION_OUTPUTS],
+                        const char *help)
+{
+    static const char *const kinds[] = {[COMPACTION_BASE] = "base",
+                                        [COMPACTION_DELTA] = "delta",
+                                        [COMPACTION_MERGE] = "merge"};
+    for (unsigned i = 0; i < COMPACTION_OUTPUTS; i++) {
+        char field[REPORT_METRIC_MAX], metric[REPORT_METRIC_MAX];
+        snprintf(field, sizeof field, "snapshot_%s_%s_bytes", kinds[i], form);
+        snprintf(metric, sizeof metric, "snapshot_%s_bytes_total{kind=\"%s\"}",
+                 form, kinds[i]);
+        report_number(r, field, bytes[i], metric, help);
+    }
+}
+
+static void put_log_bytes(struct report *r, const struct raftlog_stats *l)
+{
+    report_number(r, "log_written_bytes", l->written_bytes,
+                  "log_written_bytes_total",
+                  "Bytes written to the log, with padding.");
+    report_number(r, "log_raw_bytes", l->raw_bytes, "log_raw_bytes_total",
+                  "Frames of the log before compression.");
+    report_number(r, "log_stored_bytes", l->stored_bytes,
+                  "log_stored_bytes_total",
+                  "Frames of the log as written, without padding.");
+    report_number(r, "log_padding_bytes", l->written_bytes - l->stored_bytes,
+                  "log_padding_bytes_total",
+                  "Bytes that fill the last block of each frame.");
+    report_number(r, "log_zeroed_bytes", l->zeroed_bytes,
+                  "log_zeroed_bytes_total",
+                  "Zeroes written to prepare new segments.");
+}
+
 static void put_compaction(struct report *r, const struct compaction_stats *c)
 {
     report_field(r, "compaction_pending_entries", c->pending_entries);
@@ -105,6 +141,10 @@ static void put_compaction(struct report *r, const struct compaction_stats *c)
     report_number(r, "compaction_written_bytes", c->written_bytes,
                   "snapshot_written_bytes_total",
                   "Bytes written to snapshot files.");
+    put_outputs(r, "raw", c->raw_bytes,
+                "Records of written snapshot files before compression.");
+    put_outputs(r, "stored", c->stored_bytes,
+                "Bytes written to snapshot files, by their kind.");
     report_field(r, "compaction_ms_mean",
                  c->n_done == 0 ? 0 : c->ms_total / c->n_done);
     report_field(r, "compaction_ms_max", c->ms_max);
@@ -164,9 +204,7 @@ void info_put_persistence(struct report *r, const struct info_facts *f)
                       "log_truncations_total",
                       "Times that a leader replaced uncommitted entries.");
         report_field(r, "log_payload_bytes", l->payload_bytes);
-        report_number(r, "log_written_bytes", l->written_bytes,
-                      "log_written_bytes_total",
-                      "Bytes written to the log, with padding.");
+        put_log_bytes(r, l);
         report_field(r, "log_write_us_mean",
                      l->n_frames == 0 ? 0 : l->write_us_total / l->n_frames);
         report_field(r, "log_write_us_max", l->write_us_max);
