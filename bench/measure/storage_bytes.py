@@ -89,8 +89,9 @@ def rows(r: Results) -> list[str]:
 def tables(r: Results) -> str:
     return table(('bytes for each byte of key and value', 'keys', 'disk', 'Redis', 'ratio',
                   'link', 'Redis', 'ratio'),
-                 [(row, arrow(r.values(row, 'keys', REDIS)), *(arrow(cell) for place in PLACES for cell in (
-                     r.values(row, place), r.values(row, place, REDIS), r.ratios(row, place))))
+                 [(row, arrow(r.values(row, 'keys', REDIS)),
+                   *(arrow(cell) for place in PLACES for cell in (
+                       r.values(row, place), r.values(row, place, REDIS), r.ratios(row, place))))
                   for row in rows(r)])
 
 

@@ -58,8 +58,8 @@ def measure(args: argparse.Namespace, results: Results) -> None:
 
 def ratio(r: Results, row: str) -> float:
     """To the faster of the other stores in each round."""
-    return median(ours / max(others) for ours, *others
-                  in zip(*(r.rounds(row, 'rate', store) for store in STORES)))
+    rounds = zip(*(r.rounds(row, 'rate', store) for store in STORES))
+    return float(median(ours / max(others) for ours, *others in rounds))
 
 
 def rates(r: Results) -> str:
