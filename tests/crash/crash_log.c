@@ -79,6 +79,7 @@ static void play(void *model, struct sim_clock *clock)
     play_appends(&o);
     play_truncations(&o);
     play_release(&o);
+    modeled_log_check_compressed(&o);
     modeled_log_close(&o);
     modeled_log_open(&o, m, clock, "/n1", &report);
     play_resets(&o);

@@ -10,7 +10,7 @@
 
 enum {
     N_ENTRIES = 26,
-    ENTRY_SIZE = 3000,
+    ENTRY_SIZE = 5000, /* one block after compression */
     SEGMENT = 16 * 4096,
     ROUNDS_MAX = 2000,
     TERM_OLD = 3,
@@ -64,6 +64,7 @@ static int open_log(struct owner *o, const char *dir)
     log_owner_init(owner, dir);
     owner->options.segment_bytes = SEGMENT;
     owner->options.cache_bytes = 1;
+    owner->options.compresses = true;
     return log_owner_open(owner);
 }
 

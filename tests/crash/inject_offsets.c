@@ -78,6 +78,7 @@ static void make_log(struct sim_clock *clock, struct modeled_log *o)
     modeled_log_append(o, 21, 1, 2); /* a truncation */
     modeled_log_hard_state(o);
     modeled_log_settle(o);
+    modeled_log_check_compressed(o);
     modeled_log_release(o, 8);
     for (unsigned i = 0; i < 6; i++) {
         modeled_log_tick(o);

@@ -6,8 +6,11 @@
 
 #include "util/block.h"
 #include "tests/crash/enumerate.h"
+#include "tests/lib/noise.h"
 
 enum { ROUNDS_MAX = 10000, TICK_US = 100000 };
+/* Only the bytes of a payload after these compress. */
+enum { NOISE_BYTES = 9000 };
 
 /* Payload bytes of an entry of the scripts, a function of index and term. */
 static uint32_t payload_size(uint64_t index, uint64_t term)
@@ -16,14 +19,16 @@ static uint32_t payload_size(uint64_t index, uint64_t term)
         return LOG_MODEL_SEGMENT + 5000; /* more than a segment holds */
     }
     if (index % 5 == 2) {
-        return 9000;
+        return index < 12 ? NOISE_BYTES : NOISE_BYTES + 5000;
     }
     return (uint32_t)(4 + (index * 37 + term * 11) % 3000);
 }
 
 static uint8_t payload_byte(uint64_t index, uint64_t term, uint32_t at)
 {
-    return (uint8_t)(index * 131 + term * 29 + at * 7 + at / 251);
+    return index % 5 == 2 && at >= NOISE_BYTES
+               ? (uint8_t)(index + term + at % 7)
+               : noise_byte(index * LOG_MODEL_TERMS_MAX + term, at);
 }
 
 /* ---- the owner ------------------------------------------------------------*/
@@ -46,6 +51,9 @@ int modeled_log_try_open(struct modeled_log *o, struct log_model *m,
     o->model = m;
     o->clock = clock;
     rv = log_owner_open(&o->owner);
+    if (rv == 0) { /* the first segment stays plain */
+        raftlog_set_compression(o->owner.log, true);
+    }
     *report = o->owner.report;
     *info = o->owner.info;
     return rv;
@@ -100,6 +108,14 @@ void modeled_log_tick(struct modeled_log *o)
     }
     raftlog_tick(o->owner.log);
     modeled_log_settle(o);
+}
+
+void modeled_log_check_compressed(const struct modeled_log *o)
+{
+    struct raftlog_stats stats;
+    raftlog_get_stats(o->owner.log, &stats);
+    crash_check(stats.written_bytes < stats.plain_bytes,
+                "the workload has compressed no frame");
 }
 
 void modeled_log_kill(struct modeled_log *o)

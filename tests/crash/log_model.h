@@ -50,6 +50,9 @@ int modeled_log_try_open(struct modeled_log *o, struct log_model *m,
 void modeled_log_open(struct modeled_log *o, struct log_model *m,
                       struct sim_clock *clock, const char *dir,
                       struct raftlog_report *report);
+/* Fail unless a frame was compressed since the log was opened. The frames of
+ * the first segment never are. */
+void modeled_log_check_compressed(const struct modeled_log *o);
 /* Abandon the log as a killed process does. */
 void modeled_log_kill(struct modeled_log *o);
 void modeled_log_close(struct modeled_log *o);

@@ -118,6 +118,7 @@ static void run_child(struct shared *s, const char *dir, uint64_t seed)
     c.seed = seed;
     c.policy = seed % 3 + WAL_SYNC_ALWAYS;
     check_api(s, wal_set_option(NULL, WAL_OPTION_FILE_SIZE, FILE_SIZE));
+    check_api(s, wal_set_option(NULL, WAL_OPTION_COMPRESSION, seed % 2));
     check_api(s, wal_init(&c.wal, dir, c.policy == WAL_SYNC_ALWAYS));
     check(s, persist_model_check(s->models, N_THREADS, &c.wal, false, &info),
           &info);

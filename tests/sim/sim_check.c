@@ -503,11 +503,35 @@ void sim_check_snapshot_installed(struct sim_node *n, uint64_t index,
 
 /* ---- after each event ---- */
 
+/* Release 0.6 must be able to open the log until the level is 7. */
+static void check_compression(struct sim_node *n)
+{
+    const struct raftlog *log = replica_inspect(n->replica).log;
+    const struct frame_write *w = &log->commit.frame;
+
+    if (!log->active->may_compress) {
+        return;
+    }
+    if (!n->sim->options.lives &&
+        (!n->sim->options.raises_level || n->sim->options.holds_level)) {
+        sim_fail(n->sim, "node %u compresses its log below level 7", n->id);
+    }
+    if (!log->segments->may_compress) {
+        COVER(log_segments_mixed);
+    }
+    if (w->active && (w->header.flags & FRAME_COMPRESSED)) {
+        COVER(log_frame_compressed);
+    } else if (w->active && w->header.frame_bytes > log->align) {
+        COVER(log_frame_left_plain);
+    }
+}
+
 static void cover_log(struct sim_node *n)
 {
     struct raftlog_stats stats;
     uint64_t first = raftlog_first_index(replica_inspect(n->replica).log);
 
+    check_compression(n);
     replica_log_stats(n->replica, &stats);
     if (stats.n_truncations > n->truncations_seen) {
         COVER(log_truncated);

@@ -73,6 +73,9 @@
     X(leadership_transferred) \
     X(log_truncated) \
     X(log_rotated) \
+    X(log_frame_compressed) \
+    X(log_frame_left_plain) \
+    X(log_segments_mixed) \
     X(log_released) \
     X(log_read_back) \
     X(log_reset) \

@@ -58,6 +58,7 @@ static void make_options(struct sim_node *n, struct replica_options *o,
     o->election_timeout_min_ms = s->election_timeout_min_ms;
     o->segment_bytes = s->segment_bytes;
     o->cache_bytes = s->cache_bytes;
+    o->compresses_log = (s->seed + n->id) % 3 != 0;
     o->snapshots.snapshot_log_bytes = s->snapshot_log_bytes;
     o->snapshots.snapshot_entries = s->snapshot_entries;
     if (s->snapshot_work_us > 0) {

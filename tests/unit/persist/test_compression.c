@@ -1,0 +1,68 @@
+/* WAL_OPTION_COMPRESSION. */
+#include "tests/unit/persist/wal_fixture.h"
+
+enum { VALUE_SIZE = 10000, BLOCK = 4096 };
+
+static char value[VALUE_SIZE + 1];
+
+/* Append one value with a sync. Returns the blocks that it takes. */
+static uint64_t append(struct fixture *x)
+{
+    struct wal_private *w = x->wal.wal_private;
+    uint64_t stored, plain;
+
+    memset(value, 'v', VALUE_SIZE);
+    fixture_set(x, "key", value);
+    pthread_mutex_lock(&w->lock);
+    stored = raftlog_frame_bytes(w->log, raftlog_last_index(w->log));
+    plain = raftlog_plain_bytes(w->log, raftlog_last_index(w->log));
+    pthread_mutex_unlock(&w->lock);
+    return 3 - (plain - stored) / BLOCK; /* a watermark may follow in both */
+}
+
+static void check_replay(struct fixture *x, size_t n)
+{
+    fixture_recover(x);
+    assert_int_equal(x->n_ops, n);
+    for (size_t i = 0; i < n; i++) {
+        fixture_check_op(x, i, WAL_OP_SET, "key", value);
+    }
+}
+
+static void test_compression_is_off_until_it_is_set(void **state)
+{
+    struct fixture *x = *state;
+    size_t n = 1;
+
+    fixture_open(x, 1);
+    assert_int_equal(append(x), 3);
+    assert_int_equal(wal_set_option(&x->wal, WAL_OPTION_COMPRESSION, 2), -1);
+    assert_int_equal(wal_set_option(&x->wal, WAL_OPTION_COMPRESSION, 1), 0);
+    do {
+        assert_true(n++ <= FIXTURE_FILE_SIZE / VALUE_SIZE + 1);
+    } while (append(x) != 1);
+    fixture_reopen(x, 1);
+    check_replay(x, n);
+}
+
+static void test_compression_as_default_is_read_without_the_option(void **state)
+{
+    struct fixture *x = *state;
+
+    assert_int_equal(wal_set_option(NULL, WAL_OPTION_COMPRESSION, 1), 0);
+    fixture_open(x, 1);
+    assert_int_equal(wal_set_option(NULL, WAL_OPTION_COMPRESSION, 0), 0);
+    assert_int_equal(append(x), 1);
+    fixture_reopen(x, 1);
+    assert_int_equal(append(x), 3);
+    check_replay(x, 2);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        fixture_test(test_compression_is_off_until_it_is_set),
+        fixture_test(test_compression_as_default_is_read_without_the_option),
+    };
+    return cmocka_run_group_tests_name("compression", tests, NULL, NULL);
+}
