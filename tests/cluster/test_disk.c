@@ -205,6 +205,8 @@ static void test_disk_full_releases_retained_segments(void **state)
     (void)state;
 
     start_on_small_disk(&c, &options, &disk, RETAINED_MB);
+    cluster_expect(&c, cluster_command(&c, 0, "CONFIG SET compression no"),
+                   "OK"); /* or the log fits */
     r = cluster_connect(&c, 0);
     for (unsigned n = 0; n * VALUE_BYTES < (RETAINED_MB * 3 / 2) << 20;
          n += 2) {

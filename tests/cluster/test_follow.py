@@ -176,7 +176,7 @@ class Follow(unittest.TestCase):
 
         def write_and_compact():
             for _ in range(3):
-                node.inline(*(f'SET key{i} {"x" * 30000}' for i in range(30)))
+                node.inline(*(f'SET key{i} {os.urandom(15000).hex()}' for i in range(30)))
                 self.c.ctl('compact')
 
         self.follow()
