@@ -73,7 +73,9 @@ class ByteCounts(unittest.TestCase):
         # Handshakes and the reports for the status page are not counted.
         until(lambda: 0.9 < sum(link(node)['sent_bytes'] for node in self.cluster.nodes) /
               sum(CountingPort.sizes) <= 1, 'the counters agree with the connections')
-        self.assertGreater(link(self.leader)['raw_bytes'], N_VALUES * VALUE)
+        sent = link(self.leader)
+        self.assertGreater(sent['raw_bytes'], N_VALUES * VALUE)
+        self.assertGreater(sent['raw_bytes'] - sent['sent_bytes'], N_VALUES * VALUE / 2)
 
     def test_stats_and_metrics_agree_with_info(self):
         def read_info():

@@ -25,16 +25,18 @@ static void set_all(const char *name, const char *value)
     }
 }
 
-/* n SETs of the same few keys with 1,000 bytes each, through one node. */
+/* n SETs of the same few keys, through one node. Each value has 1,000 bytes
+ * that do not compress, so that they fill segments. */
 static void overwrite(unsigned via, unsigned n)
 {
     redisContext *r = cluster_connect(&cluster, via);
-    char value[1001];
-    memset(value, 'v', 1000);
-    value[1000] = '\0';
+    char value[1000];
     for (unsigned at = 0; at < n; at += PIPELINE) {
         for (unsigned i = 0; i < PIPELINE; i++) {
-            redisAppendCommand(r, "SET key%u %s", i % 10, value);
+            for (size_t k = 0; k < sizeof value; k++) {
+                value[k] = (char)rand();
+            }
+            redisAppendCommand(r, "SET key%u %b", i % 10, value, sizeof value);
         }
         for (unsigned i = 0; i < PIPELINE; i++) {
             cluster_expect(&cluster, cluster_next_reply(&cluster, r), "OK");
