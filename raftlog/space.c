@@ -200,6 +200,10 @@ void space_maintain(struct raftlog *log)
     }
     if (n_ready < log->options.n_prepared && !log->closing) {
         prepare_start(log, space_file_bytes(log));
+    } else if (n_ready > 0 && log->commit.unframed_bytes == 0) {
+        /* A release can fill the pool before a prepare job reports its failure.
+         * No further job would then find that the disk has space again. */
+        set_no_space(log, 0);
     }
 }
 

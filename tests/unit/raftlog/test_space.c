@@ -135,6 +135,41 @@ static void test_space_release_while_idle_on_full_disk_succeeds(void **state)
     fixture_append_durable(x, n + 1, 1, 1, 3000);
 }
 
+static void test_space_failure_reported_after_a_release_is_cleared(void **state)
+{
+    struct log_owner *x = *state;
+    struct deferred_job prepare;
+    uint64_t n = 0;
+    fixture_open(x);
+    while (x->log->n_segments < 2 || x->log->n_pool > 0) {
+        disk_full();
+        fixture_append_durable(x, ++n, 1, 1, 3000);
+        assert_true(n < 100);
+        if (x->log->n_segments < 2) {
+            fault_file_disarm();
+            fixture_tick(x);
+        }
+    }
+    x->hold_jobs = true;
+    for (int i = 0; i < 12 && x->jobs.n == 0; i++) {
+        fixture_tick(x);
+    }
+    assert_non_null(x->log->preparing);
+    prepare = job_list_take(&x->jobs, 0);
+    disk_full();
+    prepare.work(prepare.arg);
+    x->hold_jobs = false;
+    raftlog_release(x->log, n);
+    for (int i = 0; i < 5; i++) {
+        fixture_tick(x);
+    }
+    assert_int_equal(x->log->n_pool, 1);
+    prepare.done(prepare.arg);
+    assert_true(x->log->no_space);
+    fixture_tick(x);
+    assert_false(x->log->no_space);
+}
+
 /* The watermark and the clean mark must leave a block for the release. */
 static void test_space_release_after_restart_on_full_disk_succeeds(void **state)
 {
@@ -530,6 +565,7 @@ int main(void)
         fixture_test(test_space_pending_entries_are_written_when_free),
         fixture_test(test_space_release_on_full_disk_frees_segments),
         fixture_test(test_space_release_while_idle_on_full_disk_succeeds),
+        fixture_test(test_space_failure_reported_after_a_release_is_cleared),
         fixture_test(test_space_release_after_restart_on_full_disk_succeeds),
         fixture_test(test_space_with_too_many_open_files_is_retried),
         fixture_test(test_space_failed_write_is_reported_once),
