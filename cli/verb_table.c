@@ -197,7 +197,8 @@ static const struct verb verbs[] = {
                 "bytes since the start before compression, STORED and SENT "
                 "after it.",
      .example = "stats --watch",
-     .options = {OPTION(ENDPOINTS), OPTION(WATCH), OPTION(INTERVAL)},
+     .options = {OPTION(ENDPOINTS), OPTION(WATCH), OPTION(INTERVAL),
+                 OPTION(BYTES)},
      .timeout_ms = 2000,
      .run = verb_stats},
     {.name = "wait-healthy",

@@ -14,6 +14,8 @@
 enum { METRICS_MAX = 12, STATS_INTERVAL_MS = 1000 };
 
 /* How a value is made of a field of INFO. */
+enum { N_USUAL_TABLES = 3 }; /* as text, the others need --bytes */
+
 enum metric_kind {
     METRIC_TEXT,
     METRIC_VALUE,
@@ -240,22 +242,27 @@ static void print_stats(const struct invocation *in, const struct fanout *now,
                         const struct fanout *old)
 {
     struct json_writer w = json_writer(stdout);
-    bool json = verb_wants_json(in);
+    bool json = verb_wants_json(in),
+         has_bytes = json || in->options.shows_bytes;
+    size_t n_tables =
+        has_bytes ? sizeof(tables) / sizeof(tables[0]) : N_USUAL_TABLES;
     if (json) {
         json_open(&w, NULL, '{');
     } else if (in->options.watch && isatty(STDOUT_FILENO)) {
         fputs("\033[H\033[J", stdout);
     }
-    for (size_t i = 0; i < sizeof(tables) / sizeof(tables[0]); i++) {
+    for (size_t i = 0; i < n_tables; i++) {
         if (!json) {
             printf("%s%s:\n", i > 0 ? "\n" : "", tables[i].title);
         }
         print_table(&tables[i], &w, json, now, old);
     }
-    if (!json) {
+    if (has_bytes && !json) {
         printf("\nBytes sent to other members:\n");
     }
-    print_links(&w, json, now);
+    if (has_bytes) {
+        print_links(&w, json, now);
+    }
     if (json) {
         json_close(&w, '}');
     }

@@ -45,6 +45,8 @@ enum output_format { OUTPUT_TABLE, OUTPUT_JSON };
     X(INTERVAL, "interval", TIME, interval_ms, "TIME", 0, 0,                   \
       "time between two samples; default 1s")                                  \
     X(WATCH, "watch", FLAG, watch, NULL, 0, 0, "repeat until Ctrl-C")          \
+    X(BYTES, "bytes", FLAG, shows_bytes, NULL, 0, 0,                           \
+      "also print the bytes written to the disk and sent to other members")    \
     X(LIMIT, "limit", COUNT, limit, "N", 1, UINT64_MAX,                        \
       "stop after N keys, messages, entries or records")                       \
     X(VALUES, "values", FLAG, values, NULL, 0, 0, "print the values too")      \

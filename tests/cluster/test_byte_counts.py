@@ -81,6 +81,8 @@ class ByteCounts(unittest.TestCase):
         def read_info():
             return {**numbers(self.leader), **link(self.leader)}
         before = read_info()
+        text = self.cluster.ctl('stats --interval 10ms --bytes', at=[self.leader])
+        self.assertEqual(text.count('\nBytes '), 3, text)
         stats = json.loads(self.cluster.ctl('stats --interval 10ms -o json', at=[self.leader]))
         metrics = dict(line.split(' ') for line in self.leader.page('/metrics')[2].splitlines()
                        if line[0] != '#')
