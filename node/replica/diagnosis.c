@@ -115,6 +115,16 @@ void diagnosis_received(struct replica *r, const struct wire_message *m)
     }
 }
 
+void diagnosis_peer_lost(struct replica *r, struct replica_peer *peer)
+{
+    peer->report.fitness.is_settled = false;
+    for (unsigned i = 0; i < r->diagnosis.n_voters; i++) {
+        if (r->diagnosis.voters[i].id == peer->id) {
+            r->diagnosis.voters[i].report.is_settled = false;
+        }
+    }
+}
+
 /* NULL: the peer has sent none recently. */
 static const struct diagnosis_report *report_of(struct replica *r, uint64_t id)
 {

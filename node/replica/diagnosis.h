@@ -19,6 +19,7 @@
 #include "node/wire/wire.h"
 
 struct replica;
+struct replica_peer;
 
 /* A voter is sick once it has had a cause for this long. Reports are up to a
  * second old, so a fault of all nodes first looks like one of this node. */
@@ -57,6 +58,8 @@ struct diagnosis {
 
 /* Report and judge again. Call after each round of probes. */
 void diagnosis_update(struct replica *r);
+/* The peer may return as a new process, whose priority does not count yet. */
+void diagnosis_peer_lost(struct replica *r, struct replica_peer *peer);
 /* Handle WIRE_FITNESS. */
 void diagnosis_received(struct replica *r, const struct wire_message *m);
 

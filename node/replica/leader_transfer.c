@@ -108,6 +108,22 @@ void leader_transfer_begin(struct replica *r, uint64_t target,
     begin_round(r);
 }
 
+/* Whether a transfer that has ended leaves a sick leader in its term. If that
+ * leader has lost its majority, it is a follower by now, but its queued entries
+ * would delay the election. */
+static bool must_resign(const struct replica *r)
+{
+    const struct leader_transfer *t = &r->transfer;
+    const struct sickness *s = &replica_diagnosis(r, r->options.id)->now;
+
+    if (replica_term(r) != t->term) {
+        return false;
+    }
+    return t->reason == HANDOVER_SLOW
+               ? s->is_slow || !replica_is_leader(r)
+               : t->reason == HANDOVER_REQUEST && s->is_slow && s->stuck_ms > 0;
+}
+
 static void end(struct replica *r, bool done)
 {
     struct leader_transfer *t = &r->transfer;
@@ -117,11 +133,9 @@ static void end(struct replica *r, bool done)
     t->draining = t->requested = false;
     node_io_event(&r->io, EVENT_INFO, "leader_transfer_%s leader=%llu",
                   done ? "done" : "failed", member_number(replica_leader(r)));
-    /* A leader that has lost its majority steps down within its term, and its
-     * queued entries would delay the election. */
-    if (t->reason == HANDOVER_SLOW && replica_term(r) == t->term &&
-        (done || replica_diagnosis(r, r->options.id)->now.is_slow)) {
+    if (must_resign(r)) {
         resign(r);
+        done = true;
     } else if (!done) {
         t->failed_until_ms = replica_now(r) + span_ms(r, SPAN_FAILED);
         handover_announce(r, HANDOVER_NONE, false);

@@ -368,6 +368,7 @@ void replica_peer(struct replica *r, uint64_t id, bool connected)
         replication_reset(peer);
         voting_peer_lost(&peer->log_end);
         divergence_peer_lost(&peer->hashes);
+        diagnosis_peer_lost(r, peer);
         leader_loss_peer_lost(r, id);
     }
     r->events.peer(r->events.ctx, id, connected);

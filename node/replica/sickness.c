@@ -97,6 +97,19 @@ static uint32_t stuck_ms(const struct sickness_cluster *c, unsigned index,
     return of_majority(c, ms);
 }
 
+/* The report of a known voter proves that its small packets arrive. */
+static bool loses_large_packets(const struct sickness_cluster *c,
+                                unsigned index)
+{
+    bool has_proof = false;
+
+    for (unsigned i = 0; i < c->n_voters; i++) {
+        has_proof |= i != index && c->voters[i].is_known &&
+                     c->voters[index].links[i].is_large;
+    }
+    return has_proof && stuck_ms(c, index, true) > 0;
+}
+
 static bool is_clearly_above(const struct sickness_cluster *c, uint32_t us,
                              uint32_t other_us)
 {
@@ -113,11 +126,11 @@ struct sickness sickness_judge(const struct sickness_cluster *c, unsigned index)
     s.others_us = others_us(c, index);
     s.stuck_ms = stuck_ms(c, index, false);
     s.is_slow = is_clearly_above(c, s.commit_us, s.others_us);
-    if (!s.is_slow) {
+    if (loses_large_packets(c, index)) {
+        s.cause = SICKNESS_LARGE_PACKETS;
+    } else if (!s.is_slow) {
         s.cause = is_clearly_above(c, v->disk_us, s.others_us) ? SICKNESS_DISK
                                                                : SICKNESS_NONE;
-    } else if (stuck_ms(c, index, true) > 0) {
-        s.cause = SICKNESS_LARGE_PACKETS;
     } else {
         s.cause = v->stall_us >= (s.commit_us - s.others_us) / 3
                       ? SICKNESS_PROCESSOR

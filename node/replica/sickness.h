@@ -61,8 +61,9 @@ struct sickness {
     uint32_t others_us; /* of the best majority without this voter */
     uint32_t stuck_ms;  /* since its probes have last reached a majority */
     bool is_slow;       /* others_us is clearly below commit_us */
-    /* SICKNESS_DISK also without is_slow: a leader commits through the disks of
-     * its followers. */
+    /* Two causes do not need is_slow. SICKNESS_DISK: a leader commits through
+     * the disks of its followers. SICKNESS_LARGE_PACKETS: the other voters may
+     * be no better majority. */
     enum sickness_cause cause;
 };
 

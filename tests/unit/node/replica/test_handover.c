@@ -359,6 +359,40 @@ static void test_handover_with_the_option_off_stays(void **state)
     harness_close(&s);
 }
 
+static void test_handover_stuck_leader_resigns_on_request(void **state)
+{
+    struct err_info info;
+    (void)state;
+    lead(LEVEL_7);
+    s.options.replaces_sick_leader = false;
+    replica_configure(s.r, &s.options, EVENT_DEBUG);
+    followers[2].loses_large = followers[3].loses_large = true;
+    followers[2].lags = followers[3].lags = true;
+    driver_submit_barrier(s.r);
+    assert_stays(3 * SECOND);
+    assert_int_equal(replica_transfer(s.r, 0, &info), 0);
+    run(MINUTE);
+    assert_announced(HANDOVER_REQUEST, SICKNESS_NONE, true);
+    assert_true(s.transferred);
+    harness_close(&s);
+}
+
+static void test_handover_priority_of_a_restarted_voter_is_ignored(void **state)
+{
+    (void)state;
+    lead(LEVEL_7);
+    assert_stays(3 * SECOND);
+    followers[3].fitness.priority = 101;
+    report(3);
+    reconnect(3);
+    followers[3].is_mute = true;
+    assert_false(replica_diagnosis(s.r, 3)->report.is_settled);
+    assert_stays(SECOND);
+    assert_true(replica_diagnosis(s.r, 3)->is_known);
+    assert_false(replica_diagnosis(s.r, 3)->report.is_settled);
+    harness_close(&s);
+}
+
 static void
 test_handover_priority_waits_until_the_voter_has_settled(void **state)
 {
@@ -413,6 +447,9 @@ int main(void)
             test_handover_stuck_leader_without_fresh_reports_stays),
         cmocka_unit_test(
             test_handover_leader_whose_links_break_together_resigns),
+        cmocka_unit_test(test_handover_stuck_leader_resigns_on_request),
+        cmocka_unit_test(
+            test_handover_priority_of_a_restarted_voter_is_ignored),
         cmocka_unit_test(test_handover_with_the_option_off_stays),
         cmocka_unit_test(
             test_handover_priority_waits_until_the_voter_has_settled),

@@ -142,6 +142,12 @@ static void test_sickness_with_overdue_probes_is_stuck(void **state)
     assert_judged(true, SICKNESS_LINK);
     set_link(0, 2, (struct sickness_link){MS, 400, true});
     assert_judged(true, SICKNESS_LARGE_PACKETS);
+    /* It is still named if no other majority is left, but not if all are dead.
+     */
+    c.voters[2].is_known = false;
+    assert_judged(false, SICKNESS_LARGE_PACKETS);
+    c.voters[1].is_known = false;
+    assert_judged(false, SICKNESS_NONE);
 }
 
 int main(void)
