@@ -74,8 +74,10 @@ static uint32_t others_us(const struct sickness_cluster *c, unsigned excluded)
             continue;
         }
         for (unsigned i = 0; i < c->n_voters; i++) {
-            us[i] = can_help(c, i, excluded) ? store_us(c, leader, i)
-                                             : SICKNESS_UNKNOWN;
+            bool works = can_help(c, i, excluded) &&
+                         c->voters[leader].links[i].wait_ms == 0;
+
+            us[i] = works ? store_us(c, leader, i) : SICKNESS_UNKNOWN;
         }
         best_us = (uint32_t)number_min(best_us, of_majority(c, us));
     }

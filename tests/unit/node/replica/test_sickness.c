@@ -90,7 +90,7 @@ static void test_sickness_of_all_voters_is_ignored(void **state)
 static void test_sickness_without_another_majority_is_ignored(void **state)
 {
     (void)state;
-    for (unsigned way = 0; way < 5; way++) {
+    for (unsigned way = 0; way < 6; way++) {
         make_healthy(way == 0 ? 2 : 3);
         set_links(0, trip(100));
         c.voters[2].is_known = way != 1;
@@ -98,6 +98,10 @@ static void test_sickness_without_another_majority_is_ignored(void **state)
         c.voters[2].disk_us = way == 3 ? 100 * MS : 0;
         if (way == 4) {
             set_link(1, 2, (struct sickness_link){.trip_us = SICKNESS_UNKNOWN});
+        }
+        if (way == 5) { /* a shorter wait is no better */
+            set_links(0, (struct sickness_link){MS, 1200, false});
+            set_link(1, 2, (struct sickness_link){MS, 300, false});
         }
         assert_judged(false, SICKNESS_NONE);
     }
