@@ -96,7 +96,8 @@ start_old_node() {
     touch "$BENCH_DIR/old3"
     drive 3 start 3
     await_exit 3
-    grep -qE 'written by a newer version|start a later release' "$BENCH_DIR/node3/log" ||
+    grep -qE 'written by a newer version|start a later release|NEWER_VERSION' \
+        "$BENCH_DIR/node3/log" ||
         die "the old node does not name the version of its data as the cause"
     mv "$data" "$data.saved"
     drive 3 start 3
