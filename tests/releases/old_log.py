@@ -23,8 +23,14 @@ def write(node, name):
         node.call('SET', f'{name}{i}', VALUE)
 
 
+def saves_bytes(node):
+    info = node.info()
+    return int(info['log_stored_bytes']) < int(info['log_raw_bytes'])
+
+
 def main(new, old):
-    with Cluster(f'{new}/concordctl', f'{new}/concordkv', 1, '--feature-level-max', 6) as c:
+    with Cluster(f'{new}/concordctl', f'{new}/concordkv', 1, '--feature-level-max', 6,
+                 '--segment-bytes', '1m') as c:
         node, = c.start().nodes
         write(node, 'capped')
         node.kill()
@@ -35,7 +41,7 @@ def main(new, old):
         node.program = f'{new}/concordkv'
         c.start().ctl('config set feature-level-max 0')
         until(lambda: node.info()['feature_level'] != '6', 'the level rises')
-        write(node, 'risen')
+        until(lambda: write(node, 'risen') or saves_bytes(node), 'a compressed segment begins')
         node.stop(signal.SIGKILL, (-signal.SIGKILL,))
         found = json.loads(Ctl(f'{new}/concordctl')('inspect log -o json', node.dir))
         expect(any(s['compressed_frames'] for s in found['segments']), 'nothing is compressed')
