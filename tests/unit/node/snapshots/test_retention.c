@@ -251,7 +251,10 @@ static void test_retention_on_a_full_disk_drops_trailing_entries(void **state)
     write_minutes();
     compact();
     assert_int_equal(n_files(), 6);
-    n.log->no_space = true;
+    fault_file_arm(FAULT_FILL, 1, ERR_NOSPACE, FAULT_ONCE);
+    write_files(7);
+    fake_settle(&n);
+    assert_true(fault_file_disarm());
     pass(0);
     assert_true(fake_stats(&n).n_early_releases > 0);
     assert_true(n_files() < 6);
