@@ -45,6 +45,8 @@ class Clients(contextlib.ExitStack):
         worker.send(line.split())
         until(lambda: all('flags=b' in c.call('CLIENT', 'LIST', 'ID', worker.id) for c in self.all),
               'each gateway lists the blocked client')
+        # It is listed before its read barrier has ended. A later read of its node ends after that.
+        self.all[self.gateways.index(gateway)].call('EXISTS', 'barrier')
         return worker
 
 
