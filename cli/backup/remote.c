@@ -2,6 +2,7 @@
 #include "cli/backup/remote.h"
 
 #include <errno.h>
+#include <inttypes.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
@@ -16,7 +17,12 @@
 #include "cli/verb/verb.h"
 #include "util/file.h"
 
-enum { POLL_MS = 10, RCLONE_NO_DIRECTORY = 3, CANNOT_EXECUTE = 127 };
+enum {
+    POLL_MS = 10,
+    RCLONE_NO_DIRECTORY = 3,
+    RCLONE_NO_FILE = 4,
+    CANNOT_EXECUTE = 127
+};
 
 #define RCLONE(...) ((const char *[]){"rclone", __VA_ARGS__, NULL})
 #define PROGRESS "--stats-one-line", "--stats-log-level=NOTICE"
@@ -95,20 +101,102 @@ static bool run(const char *remote, const char *const *args)
     return spawn(remote, args, STDERR_FILENO) == 0;
 }
 
-/* Return the output, which is empty for a missing directory; NULL: failed. */
-static FILE *capture(const char *remote, const char *const *args)
+/* Run rclone, and set *out to its output, which the caller closes. */
+static int capture(const char *remote, const char *const *args, FILE **out)
 {
-    int fd = memfd_create("rclone", MFD_CLOEXEC);
-    if (fd < 0) {
-        return NULL;
+    FILE *f = fdopen(memfd_create("rclone", MFD_CLOEXEC), "r");
+    if (f == NULL) {
+        return ERR_IO;
     }
-    int status = spawn(remote, args, fd);
-    if (status != 0 && status != W_EXITCODE(RCLONE_NO_DIRECTORY, 0)) {
-        (void)close(fd);
-        return NULL;
+    int status = spawn(remote, args, fileno(f));
+    if (status != 0) {
+        (void)fclose(f);
+        return status == W_EXITCODE(RCLONE_NO_DIRECTORY, 0) ||
+                       status == W_EXITCODE(RCLONE_NO_FILE, 0)
+                   ? ERR_NOTFOUND
+                   : ERR_IO;
     }
-    (void)lseek(fd, 0, SEEK_SET);
-    return fdopen(fd, "r");
+    rewind(f);
+    *out = f;
+    return 0;
+}
+
+/* A slash after the colon would lead from the home directory to the root. */
+static char *join(char out[FILE_PATH_MAX], const char *remote,
+                  const char *prefix, const char *path)
+{
+    (void)snprintf(out, FILE_PATH_MAX, "%s%s%s%s", remote,
+                   remote[strlen(remote) - 1] == ':' ? "" : "/", prefix, path);
+    return out;
+}
+
+/* Write paths to a file in memory, which also works with full disks. Returns
+ * its descriptor, or -1. */
+static int open_list(char name[FILE_PATH_MAX], const char *const *paths,
+                     size_t n_paths)
+{
+    int fd = memfd_create("list", 0);
+    for (size_t i = 0; fd >= 0 && i < n_paths; i++) {
+        if (dprintf(fd, "%s\n", paths[i]) < 0) {
+            (void)close(fd);
+            fd = -1;
+        }
+    }
+    (void)snprintf(name, FILE_PATH_MAX, "/dev/fd/%d", fd);
+    return fd;
+}
+
+int remote_list_all(const char *source, remote_file_cb *take, void *ctx)
+{
+    char line[FILE_PATH_MAX], *path;
+    FILE *lines;
+    int rv = capture(source,
+                     RCLONE("lsf", "-R", "--files-only", "--format=sp",
+                            "--exclude=/incoming/**", "--", source),
+                     &lines);
+    if (rv != 0) {
+        return rv;
+    }
+    while (rv == 0 && fgets(line, sizeof line, lines) != NULL) {
+        line[strcspn(line, "\n")] = '\0';
+        long long size = strtoll(line, &path, 10);
+        if (*path == ';' && size >= 0) {
+            rv = take(ctx, path + 1, (uint64_t)size);
+        }
+    }
+    (void)fclose(lines);
+    return rv;
+}
+
+int remote_get(const char *source, const char *const *paths, size_t n_paths,
+               const char *dir)
+{
+    char list[FILE_PATH_MAX];
+    int fd = open_list(list, paths, n_paths);
+    bool ok = fd >= 0 &&
+              (n_paths == 0 ||
+               run(source, RCLONE("copy", "--files-from-raw", list,
+                                  "--no-traverse", "--transfers=8",
+                                  "--stats=5s", PROGRESS, "--", source, dir)));
+    (void)close(fd);
+    return ok ? 0 : ERR_IO;
+}
+
+int remote_read(const char *source, const char *path, uint64_t offset,
+                void *out, size_t size)
+{
+    char file[FILE_PATH_MAX], from[40], count[40];
+    FILE *bytes;
+    (void)snprintf(from, sizeof from, "--offset=%" PRIu64, offset);
+    (void)snprintf(count, sizeof count, "--count=%zu", size);
+    int rv = capture(
+        source, RCLONE("cat", from, count, "--", join(file, source, "", path)),
+        &bytes);
+    if (rv == 0) {
+        rv = fread(out, 1, size, bytes) == size ? 0 : ERR_NOTFOUND;
+        (void)fclose(bytes);
+    }
+    return rv;
 }
 
 bool remote_is_named(const char *source)
@@ -140,25 +228,20 @@ int remote_fetch(const char *source, const char **dir)
                      *dir);
 }
 
-/* A slash after the colon would lead from the home directory to the root. */
 static char *place(char out[FILE_PATH_MAX], const struct remote *r,
                    const char *prefix)
 {
-    (void)snprintf(out, FILE_PATH_MAX, "%s%s%s%s", r->name,
-                   r->name[strlen(r->name) - 1] == ':' ? "" : "/", prefix,
-                   r->history);
-    return out;
+    return join(out, r->name, prefix, r->history);
 }
 
 bool remote_probe(struct remote *r)
 {
     char line[FILE_PATH_MAX];
-    FILE *features =
-        r->is_probed
-            ? NULL
-            : capture(r->name, RCLONE("backend", "features", "--retries=1",
-                                      "--timeout=10s", "--", r->name));
-    if (features != NULL) {
+    FILE *features;
+    if (!r->is_probed && capture(r->name,
+                                 RCLONE("backend", "features", "--retries=1",
+                                        "--timeout=10s", "--", r->name),
+                                 &features) == 0) {
         while (fgets(line, sizeof line, features) != NULL) {
             r->can_rename |= strstr(line, "\"Move\": true") != NULL;
         }
@@ -171,13 +254,17 @@ bool remote_probe(struct remote *r)
 FILE *remote_list(const struct remote *r, const char *dir)
 {
     char path[FILE_PATH_MAX];
-    return run(r->name, RCLONE("copy", "--size-only", "--skip-links",
-                               "--include=/MANIFEST/format-*[0-9]", "--", dir,
-                               r->name)) &&
-                   run(r->name, RCLONE("mkdir", "-q", "--", place(path, r, "")))
-               ? capture(r->name, RCLONE("lsf", "-R", "--files-only",
-                                         "--format=sp", "--", path))
-               : NULL;
+    FILE *lines = NULL;
+    if (run(r->name,
+            RCLONE("copy", "--size-only", "--skip-links",
+                   "--include=/MANIFEST/format-*[0-9]", "--", dir, r->name)) &&
+        run(r->name, RCLONE("mkdir", "-q", "--", place(path, r, ""))) &&
+        capture(r->name,
+                RCLONE("lsf", "-R", "--files-only", "--format=sp", "--", path),
+                &lines) == ERR_NOTFOUND) {
+        return fopen("/dev/null", "re");
+    }
+    return lines;
 }
 
 /* On a disk or a file server, rclone before 1.63 writes in place, so a reader

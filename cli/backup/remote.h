@@ -5,6 +5,7 @@
 #define CLI_BACKUP_REMOTE_H
 
 #include <stdbool.h>
+#include <stdint.h>
 #include <stdio.h>
 
 /* Whether source has a colon before any slash, and is no existing path. */
@@ -14,6 +15,23 @@ bool remote_is_named(const char *source);
  * of that remote, which is deleted however the process exits. Call it once.
  * Returns an exit code, after reporting a failure on stderr. */
 int remote_fetch(const char *source, const char **dir);
+
+/* Call `take` for each file below source, in no order, with its relative path.
+ * Uploads in progress (incoming/) are left out. A result other than 0 ends the
+ * listing and is returned. Errors: ERR_NOTFOUND: no such folder, which an
+ * object store may report as an empty one; ERR_IO. */
+typedef int remote_file_cb(void *ctx, const char *path, uint64_t size);
+int remote_list_all(const char *source, remote_file_cb *take, void *ctx);
+
+/* Download files to the same relative paths below dir, in one run. A file that
+ * the remote no longer has is skipped without an error. Errors: ERR_IO. */
+int remote_get(const char *source, const char *const *paths, size_t n_paths,
+               const char *dir);
+
+/* Read exactly `size` bytes of a file. Errors: ERR_NOTFOUND: the file is
+ * missing or shorter; ERR_IO. */
+int remote_read(const char *source, const char *path, uint64_t offset,
+                void *out, size_t size);
 
 /* Prepare the environment of a child process that may run rclone. If
  * RCLONE_CONFIG is only the default of a service (CONCORDKV_RCLONE_DEFAULT),
