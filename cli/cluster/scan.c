@@ -5,12 +5,13 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/command/glob.h"
 #include "util/byte.h"
 
-void scan_init(struct scan *s, const char *match)
+void scan_init(struct scan *s, const struct option_list *patterns)
 {
     memset(s, 0, sizeof(*s));
-    s->match = match;
+    s->patterns = patterns;
     s->count = "1000";
     strcpy(s->cursor, "0");
 }
@@ -21,6 +22,11 @@ void scan_close(struct scan *s)
     memset(s, 0, sizeof(*s));
 }
 
+static unsigned count_patterns(const struct scan *s)
+{
+    return s->patterns != NULL ? s->patterns->n_items : 0;
+}
+
 void scan_command(struct scan *s, struct request *command)
 {
     int n = 0;
@@ -28,9 +34,9 @@ void scan_command(struct scan *s, struct request *command)
     s->args[n++] = s->by_key ? "0" : s->cursor;
     s->args[n++] = "COUNT";
     s->args[n++] = s->count;
-    if (s->match != NULL) {
+    if (count_patterns(s) > 0) {
         s->args[n++] = "MATCH";
-        s->args[n++] = s->match;
+        s->args[n++] = s->patterns->items[s->pass];
     }
     for (int i = 0; i < n; i++) {
         s->sizes[i] = strlen(s->args[i]);
@@ -93,7 +99,28 @@ int scan_refused(struct scan *s, const struct err_info *info)
     return 0;
 }
 
-int scan_take(struct scan *s, const redisReply *reply, const redisReply **keys,
+/* Remove the keys that an earlier pass has covered. */
+static void drop_covered(const struct scan *s, redisReply *page)
+{
+    size_t n_kept = 0;
+    for (size_t i = 0; i < page->elements; i++) {
+        redisReply *key = page->element[i];
+        struct bytes name = {(const uint8_t *)key->str, key->len};
+        bool is_covered = false;
+        for (unsigned j = 0; j < s->pass && !is_covered; j++) {
+            is_covered =
+                glob_match(bytes_of(s->patterns->items[j]), name, false, NULL);
+        }
+        if (is_covered) {
+            freeReplyObject(key);
+        } else {
+            page->element[n_kept++] = key;
+        }
+    }
+    page->elements = n_kept;
+}
+
+int scan_take(struct scan *s, redisReply *reply, const redisReply **keys,
               struct err_info *info)
 {
     if (reply->type == REDIS_REPLY_ERROR) {
@@ -105,7 +132,7 @@ int scan_take(struct scan *s, const redisReply *reply, const redisReply **keys,
     if (!is_scan_reply(reply)) {
         return err_set(info, ERR_PROTOCOL, "unexpected reply to SCAN");
     }
-    const redisReply *page = reply->element[1];
+    redisReply *page = reply->element[1];
     if (page->elements > 0 && has_started_over(s, page->element[0])) {
         s->by_key = true;
         return 0;
@@ -117,6 +144,13 @@ int scan_take(struct scan *s, const redisReply *reply, const redisReply **keys,
     memcpy(s->cursor, reply->element[0]->str, reply->element[0]->len + 1);
     s->by_key = false;
     s->done = strcmp(s->cursor, "0") == 0;
+    drop_covered(s, page);
+    if (s->done && s->pass + 1 < count_patterns(s)) {
+        s->pass++;
+        s->done = false;
+        free(s->last);
+        s->last = NULL;
+    }
     *keys = page;
     return 1;
 }

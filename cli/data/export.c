@@ -392,9 +392,9 @@ static void export_check_limits(struct export *ex)
 
 void export_select(struct export *ex, uint64_t db)
 {
-    const char *match = ex->scan.match;
+    const struct option_list *patterns = ex->scan.patterns;
     scan_close(&ex->scan);
-    scan_init(&ex->scan, match);
+    scan_init(&ex->scan, patterns);
     client_close(&ex->second);
     client_close(&ex->transfer.client);
     ex->transfer.client.db = db;

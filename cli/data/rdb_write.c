@@ -7,7 +7,7 @@
 #include "cli/data/rdb_file.h"
 #include "cli/output/clock.h"
 #include "node/command/dumped.h"
-#include "node/command/glob.h"
+#include "cli/verb/match.h"
 
 struct writer {
     FILE *out;
@@ -42,13 +42,11 @@ static void put_string(struct writer *w, struct bytes text)
 static bool open_key(struct writer *w, const struct store_item *item,
                      struct collection *c)
 {
-    const char *match = w->options->match;
     uint64_t end_ms = store_item_end_ms(item), steps = 0;
     c->type = store_item_kind(item);
     c->key = store_item_key(item);
-    bool wanted =
-        (end_ms == 0 || end_ms > w->clock_ms) &&
-        (match == NULL || glob_match(bytes_of(match), c->key, false, &steps));
+    bool wanted = (end_ms == 0 || end_ms > w->clock_ms) &&
+                  match_key(&w->options->matches, c->key, &steps);
     if (steps >= GLOB_GAVE_UP) {
         w->status = err_set(&w->transfer->info, ERR_INVALID,
                             "the pattern of --match is too complex");

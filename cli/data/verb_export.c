@@ -249,7 +249,7 @@ int export_file(const struct invocation *in, export_write_cb *write_rdb)
         return verb_fail(EXIT_CODE_USAGE, "%s", terminal_refusal(ex.format));
     }
     transfer_init(&ex.transfer, "export", in, 0);
-    scan_init(&ex.scan, in->options.match);
+    scan_init(&ex.scan, &in->options.matches);
     ex.out = file.out;
     /* On one terminal the progress bar would overwrite the records. */
     ex.transfer.progress.quiet |=

@@ -294,7 +294,8 @@ static int walk(struct scan_verb *s, const char *prefix)
     s->client.db = in->options.db;
     s->client.is_strict = in->options.timeout_ms > 0;
     s->client.uses_once = s->take_page == delete_page && !in->options.no_once;
-    scan_init(&s->scan, prefix != NULL ? pattern : in->options.match);
+    const struct option_list of_prefix = {{pattern}, 1};
+    scan_init(&s->scan, prefix != NULL ? &of_prefix : &in->options.matches);
     while (code == EXIT_CODE_OK && s->n_left > 0 && !s->scan.done &&
            !ferror(stdout)) {
         code = clock_interrupted() ? EXIT_CODE_INTERRUPTED : scan_page(s);

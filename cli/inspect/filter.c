@@ -2,7 +2,7 @@
 #include "cli/inspect/filter.h"
 
 #include "cli/verb/moment.h"
-#include "node/command/glob.h"
+#include "cli/verb/match.h"
 #include "util/value.h"
 
 static int parse_time(const char *name, const char *text, uint64_t *out,
@@ -42,7 +42,7 @@ int inspect_filter_init(struct inspect_filter *f, const struct options *o,
 {
     *f = (struct inspect_filter){.from_index = o->from_index,
                                  .until_ms = UINT64_MAX,
-                                 .pattern = o->match};
+                                 .patterns = &o->matches};
     int rv = parse_time("since", o->since, &f->since_ms, info);
     rv = rv == 0 ? parse_time("until", o->until, &f->until_ms, info) : rv;
     if (rv == 0 && f->since_ms > f->until_ms) {
@@ -51,17 +51,18 @@ int inspect_filter_init(struct inspect_filter *f, const struct options *o,
                        moment_format(since, f->since_ms),
                        moment_format(until, f->until_ms));
     }
-    return rv == 0 && o->command != NULL ? parse_commands(f, o->command, info)
-                                         : rv;
+    for (unsigned i = 0; rv == 0 && i < o->commands.n_items; i++) {
+        rv = parse_commands(f, o->commands.items[i], info);
+    }
+    return rv;
 }
 
-static bool has_key(const char *pattern, const struct command *c, uint32_t argc,
-                    const struct bytes *argv)
+static bool has_key(const struct option_list *patterns, const struct command *c,
+                    uint32_t argc, const struct bytes *argv)
 {
     struct command_keys keys = command_effects(c, argc, argv).keys;
     for (uint32_t i = 0; i < keys.n; i++) {
-        if (glob_match(bytes_of(pattern), argv[command_key_at(&keys, i)], false,
-                       NULL)) {
+        if (match_key(patterns, argv[command_key_at(&keys, i)], NULL)) {
             return true;
         }
     }
@@ -86,8 +87,8 @@ static void visit(void *ctx, const struct command *c, uint32_t argc,
     for (unsigned i = 0; i < f->n_commands; i++) {
         is_named = is_named || f->commands[i] == c->code;
     }
-    s->found = s->found || (is_named && (f->pattern == NULL ||
-                                         has_key(f->pattern, c, argc, argv)));
+    s->found = s->found || (is_named && (f->patterns->n_items == 0 ||
+                                         has_key(f->patterns, c, argc, argv)));
 }
 
 bool inspect_filter_covers(const struct inspect_filter *f, uint64_t index,
@@ -100,7 +101,7 @@ bool inspect_filter_covers(const struct inspect_filter *f, uint64_t index,
 bool inspect_filter_takes(const struct inspect_filter *f,
                           const struct proposal *p)
 {
-    struct search s = {f, f->pattern == NULL && f->n_commands == 0};
+    struct search s = {f, f->patterns->n_items == 0 && f->n_commands == 0};
     if (!s.found && p != NULL) {
         proposal_visit(p, visit, &s);
     }

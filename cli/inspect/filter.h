@@ -17,8 +17,8 @@ enum { INSPECT_FILTER_COMMANDS_MAX = 32 };
 
 struct inspect_filter {
     uint64_t from_index;
-    uint64_t since_ms, until_ms; /* both included */
-    const char *pattern;         /* borrowed; NULL: any key */
+    uint64_t since_ms, until_ms;        /* both included */
+    const struct option_list *patterns; /* retained; empty: any key */
     uint16_t commands[INSPECT_FILTER_COMMANDS_MAX]; /* their codes */
     unsigned n_commands;                            /* 0: any */
 };

@@ -120,6 +120,43 @@ static int option_fail_unknown(const char *arg, size_t size,
     return err_set(info, ERR_INVALID, "unknown option '%s'", shown);
 }
 
+static bool has_same_value(const struct options *a, const struct options *b,
+                           const struct option_spec *spec)
+{
+    static const size_t sizes[] = {[FLAG] = sizeof(OPTION_TYPE_FLAG),
+                                   [COUNT] = sizeof(OPTION_TYPE_COUNT),
+                                   [TIME] = sizeof(OPTION_TYPE_TIME),
+                                   [CHOICE] = sizeof(OPTION_TYPE_CHOICE)};
+    const void *x = (const char *)a + spec->offset;
+    const void *y = (const char *)b + spec->offset;
+    return spec->type == TEXT
+               ? strcmp(*(const char *const *)x, *(const char *const *)y) == 0
+               : memcmp(x, y, sizes[spec->type]) == 0;
+}
+
+/* Set the value. Add it to the option's list, or note that it replaces another.
+ */
+static int add_value(struct options *o, int id, const char *value,
+                     struct err_info *info)
+{
+    const struct options before = *o;
+    struct option_list *list = id == OPTION_MATCH     ? &o->matches
+                               : id == OPTION_COMMAND ? &o->commands
+                                                      : NULL;
+    int rc = option_set_value(o, &specs[id], value, info);
+    o->seen.has[id] = true;
+    if (list == NULL) {
+        o->overridden.has[id] |=
+            before.seen.has[id] && !has_same_value(&before, o, &specs[id]);
+    } else if (list->n_items < OPTION_VALUES_MAX) {
+        list->items[list->n_items++] = value;
+    } else {
+        rc = err_set(info, ERR_INVALID, "--%s is given more than %d times",
+                     names[id], OPTION_VALUES_MAX);
+    }
+    return rc;
+}
+
 int option_take(struct options *o, char **args, int n_args, int at,
                 struct err_info *info)
 {
@@ -132,7 +169,6 @@ int option_take(struct options *o, char **args, int n_args, int at,
         return option_fail_unknown(arg, size, info);
     }
     const struct option_spec *spec = &specs[id];
-    o->seen.has[id] = true;
     if (value != NULL) {
         value++;
     } else if (spec->type == FLAG) {
@@ -144,7 +180,7 @@ int option_take(struct options *o, char **args, int n_args, int at,
         return err_set(info, ERR_INVALID, "--%s needs a value: %s", spec->name,
                        spec->value);
     }
-    int rc = option_set_value(o, spec, value, info);
+    int rc = add_value(o, id, value, info);
     return rc != 0 ? rc : used;
 }
 

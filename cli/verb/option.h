@@ -1,7 +1,9 @@
 /* Options of concordctl: one table for parsing, --help and completion.
  *
  * An option may precede or follow its verb. Each verb has the set of
- * options that it takes. */
+ * options that it takes. If an option is repeated, its last value counts, so
+ * that a user can override an alias. Only the filters of struct options that
+ * are lists keep all values. */
 #ifndef CLI_VERB_OPTION_H
 #define CLI_VERB_OPTION_H
 
@@ -41,7 +43,7 @@ enum output_format { OUTPUT_TABLE, OUTPUT_JSON };
     X(TTL, "ttl", TIME, ttl_ms, "TIME", 0, 0,                                  \
       "delete the key after this time: 30, 500ms, 10m, 1h, 7d")                \
     X(MATCH, "match", TEXT, match, "PATTERN", 0, 0,                            \
-      "only keys that match a glob pattern: * ? [a-z]")                        \
+      "only keys that match a glob pattern: * ? [a-z]; can be repeated")       \
     X(INTERVAL, "interval", TIME, interval_ms, "TIME", 0, 0,                   \
       "time between two samples; default 1s")                                  \
     X(WATCH, "watch", FLAG, watch, NULL, 0, 0, "repeat until Ctrl-C")          \
@@ -90,7 +92,7 @@ enum output_format { OUTPUT_TABLE, OUTPUT_JSON };
     X(UNTIL, "until", TEXT, until, "TIME", 0, 0,                               \
       "list entries up to this time")                                          \
     X(COMMAND, "command", TEXT, command, "NAME,...", 0, 0,                     \
-      "list entries that have one of these commands")                          \
+      "list entries that have one of these commands; can be repeated")         \
     X(HASH, "hash", FLAG, hash, NULL, 0, 0, "show the state hash")             \
     X(ADDRESS, "address", FLAG, address, NULL, 0, 0,                           \
       "print only the client address")                                         \
@@ -229,8 +231,18 @@ bool option_set_overlaps(const struct option_set *a,
 #define OPTION_TYPE_TIME int64_t
 #define OPTION_TYPE_CHOICE int
 
+enum { OPTION_VALUES_MAX = 100 };
+
+/* The values of a repeated option, in their order; borrowed. */
+struct option_list {
+    const char *items[OPTION_VALUES_MAX];
+    unsigned n_items;
+};
+
 struct options {
-    struct option_set seen; /* the options that were given */
+    struct option_set seen;       /* the options that were given */
+    struct option_set overridden; /* those that lost a different value */
+    struct option_list matches, commands; /* all of --match and --command */
 #define OPTION_FIELD(id, name, type, field, value, min, max, help)             \
     OPTION_TYPE_##type field;
     OPTION_LIST(OPTION_FIELD)
