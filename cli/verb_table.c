@@ -454,8 +454,8 @@ static const struct verb verbs[] = {
                 "zone is local:\n"
                 "'2026-12-26 12:41', 12:41:30, '10m ago' and "
                 "2026-12-26T12:41:00Z all work.",
-     .example = "restore /var/backups/concordkv --data-dir /var/lib/concordkv "
-                "--cluster-name concordkv --initial-cluster 1=10.0.0.1:7379",
+     .example = "restore /var/backups/concordkv --online --at '10m ago' "
+                "--match 'user:*'",
      .options = {CLIENT_OPTIONS, OPTION(ONLINE), OPTION(MATCH), OPTION(REPLACE),
                  OPTION(DRY_RUN), OPTION(QUIET), OPTION(DATA_DIR),
                  OPTION(CLUSTER_NAME), OPTION(INITIAL_CLUSTER), OPTION(AT),

@@ -32,7 +32,8 @@ enum output_format { OUTPUT_TABLE, OUTPUT_JSON };
       "how long to retry: 5, 2.5s, 300ms, 1m")                                 \
     X(DIRECT, "direct", FLAG, direct, NULL, 0, 0,                              \
       "use the first reachable endpoint, even if it is not the leader")        \
-    X(DB, "db", COUNT, db, "N", 0, 15, "database to use; default 0")           \
+    X(DB, "db", COUNT, db, "N", 0, 15,                                         \
+      "database to use; default: 0, but all for restore and for RDB files")    \
     X(NO_ONCE, "no-once", FLAG, no_once, NULL, 0, 0,                           \
       "send writes without ONCE, so that an upgraded cluster can still go "    \
       "back to 0.2; default: CONCORDKV_NO_ONCE")                               \
