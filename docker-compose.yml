@@ -119,6 +119,8 @@ services:
     environment:
       <<: *environment
       RCLONE_CONFIG: /files/secrets/rclone.conf
+      # `run --rm` deletes /tmp and /var/tmp, so refuse to write results there.
+      CONCORDCTL_EPHEMERAL: "yes"
     healthcheck: {disable: true}
 
 volumes:

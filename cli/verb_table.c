@@ -1,6 +1,8 @@
 /* The table of verbs; see verb_table.h. */
 #include "cli/verb_table.h"
 
+#include <string.h>
+
 #include "cli/backup/drill.h"
 #include "cli/cluster/doctor.h"
 
@@ -11,6 +13,36 @@
 static bool is_online(const struct invocation *in)
 {
     return in->options.online;
+}
+
+static bool exports_cluster(const struct invocation *in)
+{
+    return in->options.from_backup == NULL;
+}
+
+static const char *export_path(const struct invocation *in)
+{
+    return in->n_args > 0 && strcmp(in->args[0], "-") != 0 ? in->args[0] : NULL;
+}
+
+/* With a copy, DIR may be temporary. */
+static const char *backup_path(const struct invocation *in)
+{
+    const char *copy = in->options.copy_to;
+    if (copy != NULL) {
+        return copy[0] == '/' ? copy : NULL;
+    }
+    return in->options.exec == NULL ? in->args[0] : NULL;
+}
+
+static const char *restore_path(const struct invocation *in)
+{
+    return in->options.data_dir;
+}
+
+static const char *local_path(const struct invocation *in)
+{
+    return in->options.dir;
 }
 
 static const struct verb verbs[] = {
@@ -175,6 +207,8 @@ static const struct verb verbs[] = {
                  OPTION(ALL_DBS), OPTION(FROM_BACKUP), OPTION(AT),
                  OPTION(HISTORY), OPTION(FIELD_EXPIRY), OPTION(QUIET)},
      .timeout_ms = 60000,
+     .connects = exports_cluster,
+     .writes_to = export_path,
      .run = verb_export},
 
     {.name = "status",
@@ -361,6 +395,7 @@ static const struct verb verbs[] = {
                  OPTION(PEER_PORT), OPTION(HTTP_PORT), OPTION(SENTINEL_PORT),
                  OPTION(GATEWAY_PORT), OPTION(NO_WAIT)},
      .timeout_ms = 30000,
+     .writes_to = local_path,
      .run = verb_local_up},
     {.name = "local down",
      .group = "local cluster",
@@ -437,6 +472,7 @@ static const struct verb verbs[] = {
                  OPTION(EVERY), OPTION(EXEC), OPTION(EXEC_TIMEOUT),
                  OPTION(COPY_TO)},
      .timeout_ms = 30000,
+     .writes_to = backup_path,
      .run = verb_backup},
     {.name = "restore",
      .group = "backup",
@@ -454,14 +490,15 @@ static const struct verb verbs[] = {
                 "zone is local:\n"
                 "'2026-12-26 12:41', 12:41:30, '10m ago' and "
                 "2026-12-26T12:41:00Z all work.",
-     .example = "restore /var/backups/concordkv --online --at '10m ago' "
-                "--match 'user:*'",
+     .example = "restore /var/backups/concordkv --data-dir /var/lib/concordkv "
+                "--cluster-name concordkv --initial-cluster 1=10.0.0.1:7379",
      .options = {CLIENT_OPTIONS, OPTION(ONLINE), OPTION(MATCH), OPTION(REPLACE),
                  OPTION(DRY_RUN), OPTION(QUIET), OPTION(DATA_DIR),
                  OPTION(CLUSTER_NAME), OPTION(INITIAL_CLUSTER), OPTION(AT),
                  OPTION(HISTORY)},
      .timeout_ms = 60000,
      .connects = is_online,
+     .writes_to = restore_path,
      .run = verb_restore},
     {.name = "verify",
      .group = "backup",

@@ -50,6 +50,9 @@ struct verb {
     /* Whether this call needs the endpoints and the login, so that bad ones are
      * an error. NULL: always, if the verb has these options. */
     bool (*connects)(const struct invocation *in);
+    /* Return the local path that keeps the result of this call, or NULL; see
+     * lasting.h. NULL: the verb writes no files. */
+    const char *(*writes_to)(const struct invocation *in);
     verb_run_cb run;
 };
 
