@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "cli/output/clock.h"
+#include "cli/verb/source_kind.h"
 #include "node/rdb/rdb.h"
 
 enum { SELECT_BYTES = 16 /* see redis_file_may_be_aof */ };
@@ -185,6 +186,12 @@ int input_open(struct input *in, const char *path,
     struct stat st;
     bool is_stdin = strcmp(path, "-") == 0;
     *in = (struct input){.path = path, .options = *options, .reader = reader};
+    /* For a missing file, open gives the cause. */
+    if (!is_stdin &&
+        source_kind_check(path, SOURCE_KEYS | SOURCE_FILE | SOURCE_MISSING,
+                          info) != 0) {
+        return info->code = ERR_NOTFOUND;
+    }
     in->fd = is_stdin ? STDIN_FILENO : open(path, O_RDONLY | O_CLOEXEC);
     in->owns_fd = !is_stdin && in->fd >= 0;
     if (in->fd < 0 || fstat(in->fd, &st) != 0) {

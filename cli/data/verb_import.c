@@ -6,6 +6,7 @@
 #include "cli/data/import.h"
 #include "cli/data/input.h"
 #include "cli/output/clock.h"
+#include "cli/verb/effect.h"
 #include "cli/verb/moment.h"
 
 static bool has_db(const struct invocation *in)
@@ -124,11 +125,25 @@ static int refuse(const struct invocation *in, struct transfer *t)
     return t->code;
 }
 
+static void report_unused(const struct invocation *in, const struct import *im)
+{
+    static const struct option_set header = {OPTION(HEADER)};
+    static const struct option_set text = {OPTION(HEADER), OPTION(DELIMITER),
+                                           OPTION(ENCODING)};
+    enum record_format format = im->reader.detected.format;
+    if (im->redis != NULL) {
+        effect_warn(in, &text, "on an RDB file or AOF");
+    } else if (format == RECORD_JSONL || format == RECORD_RESP) {
+        effect_warn(in, &header, "on JSON or commands");
+    }
+}
+
 static int report(const struct invocation *in, struct import *im)
 {
     char db[32] = "";
     int code = im->transfer.code;
     uint64_t line = code == EXIT_CODE_OK ? 0 : import_resume_line(im);
+    report_unused(in, im);
     report_notes(im);
     transfer_print(&im->transfer, stdout, verb_wants_json(in), line);
     if (code == EXIT_CODE_OK) {

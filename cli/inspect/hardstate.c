@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "cli/inspect/inspect.h"
+#include "cli/verb/source_kind.h"
 #include "node/wire/member_id.h"
 #include "raftlog/hardstate.h"
 #include "util/file.h"
@@ -142,7 +143,10 @@ int verb_inspect_hardstate(const struct invocation *in)
     struct listing l;
     size_t n = inspect_is_dir(path) ? HARDSTATE_SLOTS : 1;
     size_t n_missing = 0;
-    int rc = 0;
+    int rc = inspect_check_source(path, SOURCE_HARDSTATE);
+    if (rc != EXIT_CODE_OK) {
+        return rc;
+    }
     memset(slots, 0, sizeof(slots));
     inspect_open(&inspect, in);
     for (size_t i = 0; rc == 0 && i < n; i++) {

@@ -8,6 +8,8 @@
 #include <sys/stat.h>
 
 #include "cli/output/text.h"
+#include "cli/verb/effect.h"
+#include "cli/verb/source_kind.h"
 #include "util/file.h"
 
 void inspect_problems_init(struct inspect_problems *p)
@@ -69,6 +71,10 @@ bool inspect_wants_entries(const struct inspect *i)
 
 void inspect_begin_entries(struct inspect *i)
 {
+    static const struct option_set range = {OPTION(FROM_INDEX), OPTION(LIMIT)};
+    if (!inspect_wants_entries(i)) {
+        effect_warn(i->in, &range, "without --entries");
+    }
     if (verb_wants_json(i->in) && inspect_wants_entries(i)) {
         json_open(&i->writer, NULL, '{');
         json_open(&i->writer, "entries", '[');
@@ -128,6 +134,17 @@ int inspect_finish(struct inspect *i)
     }
     inspect_problems_close(p);
     return verb_finish(code);
+}
+
+int inspect_check_source(const char *path, unsigned accepted)
+{
+    struct err_info info;
+    int rc =
+        source_kind_check(path, accepted | SOURCE_NODE | SOURCE_FILE, &info);
+    return rc == 0 ? EXIT_CODE_OK
+                   : verb_fail(rc == ERR_NOTFOUND ? EXIT_CODE_NOT_FOUND
+                                                  : EXIT_CODE_REFUSED,
+                               "%s", info.message);
 }
 
 int inspect_fail_open(struct inspect *i, const char *path, int code)

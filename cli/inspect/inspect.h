@@ -69,6 +69,10 @@ void inspect_begin_listing(struct inspect *i, struct listing *l,
                            const char *name, const struct column *columns);
 /* Report all problems. Returns an exit code. */
 int inspect_finish(struct inspect *i);
+/* Refuse the source of another verb (source_kind.h). A data directory and an
+ * unknown file, which may be a damaged one, are always accepted. Returns an
+ * exit code, after reporting a failure. */
+int inspect_check_source(const char *path, unsigned accepted);
 /* End without output. Returns an exit code after reporting that path cannot be
  * opened. */
 int inspect_fail_open(struct inspect *i, const char *path, int code);

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "cli/inspect/inspect.h"
+#include "cli/verb/source_kind.h"
 #include "node/store/head.h"
 #include "node/store/place.h"
 #include "snapshot/snapshot.h"
@@ -280,6 +281,10 @@ int verb_inspect_snapshot(const struct invocation *in)
     const char *path = in->args[0];
     char dir[INSPECT_PATH_MAX];
     struct inspect inspect;
+    int code = inspect_check_source(path, SOURCE_CHAIN | SOURCE_SNAPSHOT);
+    if (code != EXIT_CODE_OK) {
+        return code;
+    }
     inspect_open(&inspect, in);
     if (!inspect_is_dir(path)) {
         return inspect_one(&inspect, path);

@@ -184,7 +184,19 @@ static int configure_again(const struct invocation *in, struct local *l)
                          "; omit these options, or use another --dir",
                          l->dir, c->n_nodes, c->client_port, c->peer_port);
     }
-    return take_extra(in, &l->config);
+    const struct local_config before = *c;
+    struct node_set running = local_running(l);
+    int code = take_extra(in, &l->config);
+    bool differs =
+        strcmp(before.binary, c->binary) != 0 || before.n_extra != c->n_extra;
+    for (size_t i = 0; i < c->n_extra && !differs; i++) {
+        differs = strcmp(before.extra[i], c->extra[i]) != 0;
+    }
+    if (code == EXIT_CODE_OK && differs && !node_set_is_empty(&running)) {
+        verb_fail(0, "warning: running nodes keep their program and options "
+                     "until 'concordctl local restart'");
+    }
+    return code;
 }
 
 /* Start the stopped nodes. On failure, stop those that were started. */

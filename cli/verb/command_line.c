@@ -5,7 +5,9 @@
 #include <limits.h>
 #include <string.h>
 
+#include "cli/verb/effect.h"
 #include "cli/verb/former.h"
+#include "cli/verb/lasting.h"
 #include "cli/verb/suggest.h"
 
 enum { VERBS_MAX = 64 };
@@ -238,7 +240,8 @@ int command_line_check(const struct invocation *in, struct err_info *info)
                        "spaces; usage: concordctl %s %s",
                        shown, verb->name, usage);
     }
-    return 0;
+    effect_check(in);
+    return lasting_check(in, info);
 }
 
 /* Take the words after "--": arguments, or words to hand on. */

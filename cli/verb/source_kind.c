@@ -130,7 +130,8 @@ static const char *const explanations[] = {
     "is a backup; use 'concordctl restore' or 'concordctl verify'",
     "is a chain of snapshots; use 'concordctl restore' or 'concordctl inspect "
     "snapshot'",
-    "is only a log; use 'concordctl inspect log', or name the whole backup or "
+    "is only a log, without a MANIFEST; use 'concordctl inspect log', or name "
+    "the whole backup or "
     "data directory",
     "is one file of the log of a backup; name the directory of the backup",
     "is one snapshot file; use 'concordctl inspect snapshot', or give its "

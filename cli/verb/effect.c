@@ -1,0 +1,59 @@
+/* Options without effect; see effect.h. */
+#include "cli/verb/effect.h"
+
+#include <sys/stat.h>
+#include <unistd.h>
+
+/* After "2>&1 |", a program would read a warning as a part of the result. */
+static bool may_warn(void)
+{
+    struct stat out, err;
+    return fstat(STDOUT_FILENO, &out) != 0 || fstat(STDERR_FILENO, &err) != 0 ||
+           !S_ISFIFO(out.st_mode) || out.st_dev != err.st_dev ||
+           out.st_ino != err.st_ino;
+}
+
+void effect_warn(const struct invocation *in, const struct option_set *ignored,
+                 const char *reason)
+{
+    for (int id = 0; id < OPTION_N; id++) {
+        if (ignored->has[id] && in->options.seen.has[id] && may_warn()) {
+            verb_fail(0, "warning: --%s has no effect %s",
+                      option_name((enum option_id)id), reason);
+        }
+    }
+}
+
+/* The values are not printed, because a URL can have a password. */
+static void warn_overridden(const struct options *o)
+{
+    for (int id = 0; id < OPTION_N; id++) {
+        if (o->overridden.has[id] && may_warn()) {
+            verb_fail(0,
+                      "warning: --%s has different values, and only the last "
+                      "is used%s",
+                      option_name((enum option_id)id),
+                      id == OPTION_ENDPOINTS
+                          ? "; to use several nodes, separate them with commas"
+                          : "");
+        }
+    }
+}
+
+void effect_check(const struct invocation *in)
+{
+    static const struct option_set output = {OPTION(OUTPUT)};
+    static const struct option_set endpoints = {OPTION(ENDPOINTS)};
+    struct option_set connection = {OPTION(ENDPOINTS), OPTION(DIRECT)};
+    const struct options *o = &in->options;
+    warn_overridden(o);
+    if (in->verb->connects != NULL && !in->verb->connects(in)) {
+        option_set_add(&connection, &option_credentials);
+        effect_warn(in, &connection, "here, because no node is contacted");
+    } else if (o->endpoints != NULL && o->endpoints[0] == '\0') {
+        effect_warn(in, &endpoints, "when it is empty");
+    }
+    if (verb_wants_json(in) && (o->raw || o->address)) {
+        effect_warn(in, &output, o->raw ? "with --raw" : "with --address");
+    }
+}
