@@ -1,6 +1,7 @@
 # Each cluster is one job, whose name begins with "concordkv".
 # Gateways are the job "concordkv-gateway". In any other job, a target counts as a gateway
 # for a day after it has served the metrics of one.
+# Give the nodes the label backup="continuous" if `concordctl backup --follow` must run.
 # critical: clients are affected. warning: they will be if nobody acts.
 groups:
   - name: concordkv
@@ -166,15 +167,17 @@ groups:
         annotations:
           summary: The continuous backup runs, but has completed no copy. Read its output, and check its --copy-to or --exec (docs/BACKUP.md).
       # A cluster with scheduled backups needs no continuous one; BackupTooOld covers it.
+      # A manual backup looks the same, so none counts if the nodes have backup="continuous".
       - alert: ConcordKVLogBackupAbsent
         expr: >
           max by (job) (concordkv_log_backups) == 0
           and max by (job) (max_over_time(concordkv_log_backup_timestamp_seconds[1d])) == 0
           and on (job) concordkv_log_backups offset 10m
-          unless max by (job) (max_over_time(concordkv_backup_timestamp_seconds[26h])) > 0
+          unless (max by (job) (max_over_time(concordkv_backup_timestamp_seconds[26h])) > 0
+                  unless on (job) concordkv_log_backups{backup="continuous"})
         labels: {severity: warning}
         annotations:
-          summary: No continuous or scheduled backup runs. Start its service, or read why it fails (docs/BACKUP.md).
+          summary: The backup does not run. Start its service, or read why it fails (docs/BACKUP.md).
       - alert: ConcordKVGatewayDown
         expr: concordkv:gateway:up == 0
         for: 30s

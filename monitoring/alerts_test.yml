@@ -186,16 +186,21 @@ tests:
       - {series: 'concordkv_log_backup_timestamp_seconds{job="concordkv-never"}', values: 0+0x80}
       - {series: 'concordkv_log_backup_timestamp_seconds{job="concordkv-failing"}', values: 0+0x80}
       - {series: 'concordkv_log_backups{job="concordkv-failing"}', values: 1+0x80}
-      - {series: 'concordkv_log_backups{job="concordkv-good"}', values: 1+0x80}
+      - {series: 'concordkv_log_backups{job="concordkv-good",backup="continuous"}', values: 1+0x80}
       - {series: 'concordkv_log_backups{job="concordkv-never"}', values: 0+0x80}
       - {series: 'concordkv_backup_timestamp_seconds{job="concordkv-never"}', values: 0+0x80}
       - {series: 'concordkv_log_backups{job="concordkv-scheduled"}', values: 0+0x80}
       - {series: 'concordkv_log_backup_timestamp_seconds{job="concordkv-scheduled"}', values: 0+0x80}
       - {series: 'concordkv_backup_timestamp_seconds{job="concordkv-scheduled"}', values: 1+0x9 0+0x70}
+      - {series: 'concordkv_log_backups{job="concordkv-manual",backup="continuous"}', values: 0+0x80}
+      - {series: 'concordkv_log_backup_timestamp_seconds{job="concordkv-manual"}', values: 0+0x80}
+      - {series: 'concordkv_backup_timestamp_seconds{job="concordkv-manual"}', values: 1+0x80}
     promql_expr_test:
       - expr: sum by (job) (ALERTS{alertname="ConcordKVLogBackupAbsent",alertstate="firing"})
         eval_time: 14m
-        exp_samples: [{labels: '{job="concordkv-never"}', value: 1}]
+        exp_samples:
+          - {labels: '{job="concordkv-never"}', value: 1}
+          - {labels: '{job="concordkv-manual"}', value: 1}
       - expr: sum by (job) (ALERTS{alertname="ConcordKVLogBackupMissing",alertstate="firing"})
         eval_time: 14m
         exp_samples: [{labels: '{job="concordkv-failing"}', value: 1}]

@@ -97,6 +97,12 @@ class Monitoring(unittest.TestCase):
                             for name in re.findall(r'ConcordKV\w+', (FILES / f).read_text())}
                            for files in ('alerts.yml', tests)))
 
+    def test_configuration_for_a_backup_adds_only_its_label(self):
+        plain, backup = ((FILES / name).read_text().partition('global:')[2]
+                         for name in ('prometheus.yml', 'prometheus.backup.yml'))
+        self.assertEqual(backup, re.sub(r'instance: node\d', r'\g<0>, backup: continuous', plain))
+        self.assertNotEqual(backup, plain)
+
     def test_dashboard_queries_pass_promtool(self):
         text = (FILES / 'dashboard.json').read_text()
         panels = json.loads(text.replace('$__rate_interval', '1m'))['panels']

@@ -131,8 +131,9 @@ func TestRenderVariants(t *testing.T) {
 		"restore.from=null,restore.at=null":                                                   `RESTORE_AT, value: ""`,
 		"config.sync=null,config.memory-max=0":                                                `args: ["--memory-max=0"]`,
 		"resources.limits.memory=1Gi":                                                         `"requests":{"cpu":"500m"}`,
-		withTLS:                                                                               "CONCORDKV_GATEWAY_TLS_NAME",
-		withBackup + ",restore.from=/backups/a,restore.at=12000000":                           `"12000000"`,
+		withBackup + ",metrics.podMonitor.enabled=true":                                       "replacement: continuous",
+		withTLS: "CONCORDKV_GATEWAY_TLS_NAME",
+		withBackup + ",restore.from=/backups/a,restore.at=12000000": `"12000000"`,
 	} {
 		output(t, os.Getenv("HELM"), "lint", "--strict", chart, "--set", values)
 		text := output(t, template(chart, values)...)

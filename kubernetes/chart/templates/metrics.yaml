@@ -14,6 +14,10 @@ spec:
       relabelings:
         - {action: replace, targetLabel: job, replacement: {{ $job }}}
         - {action: replace, targetLabel: instance, sourceLabels: [__meta_kubernetes_pod_name]}
+      {{- if and $.Values.backup.enabled (eq $component "nodes") }}
+      metricRelabelings:  # For the alert LogBackupAbsent.
+        - {action: replace, sourceLabels: [__name__], regex: concordkv_log_backups, targetLabel: backup, replacement: continuous}
+      {{- end }}
 {{- end }}
 {{- end }}
 {{- if .Values.metrics.prometheusRule.enabled }}
