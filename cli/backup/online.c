@@ -47,7 +47,6 @@ int online_restore(const struct invocation *in)
     static struct online o; /* large */
     struct transfer *t = &o.move.transfer;
     bool is_all = in->options.match == NULL;
-    struct state_limit limit;
 
     o.move.in = in;
     transfer_init(t, "restore", in, 0);
@@ -59,17 +58,25 @@ int online_restore(const struct invocation *in)
     if (code != EXIT_CODE_OK) {
         return verb_fail_call(in, code, &t->info);
     }
-    code = load_moment(in->args[0], &in->options, &limit, &o.state);
+    code = load_moment(in->args[0], &in->options, &o.limit, &o.state);
     if (code == EXIT_CODE_OK) {
+        code = online_preview(&o);
         progress_init(&t->progress, stderr, "restore", "keys", clock_now_ms());
         t->progress.quiet = in->options.quiet;
         t->progress.total = store_count(o.state.store);
-        code = is_all ? online_all(&o) : online_match(&o);
+        if (code == EXIT_CODE_OK) {
+            code = is_all ? online_all(&o) : online_match(&o);
+        }
         progress_finish(&t->progress);
         if (code == EXIT_CODE_OK) {
             report(&o);
         } else {
             verb_fail(0, "%s", transfer_printable(&t->info));
+        }
+        if (code == EXIT_CODE_OK && !is_all && !in->options.replace &&
+            o.n_missing == 0 && o.n_existing > 0) {
+            verb_fail(0, "this state has no key that the cluster lacks; %s",
+                      online_advise_at(&o));
         }
     }
     client_close(&t->client);

@@ -14,13 +14,22 @@
 struct online {
     struct move move; /* has no origin */
     struct state state;
+    struct state_limit limit; /* of --at */
     struct parcel parcel;
     unsigned db; /* of the present key */
     uint64_t n_missing, n_existing, n_expired;
+    char advice[ERR_MESSAGE_MAX / 2];
 };
 
 /* Run the verb, and print its result or failure. */
 int online_restore(const struct invocation *in);
+
+/* Print source, target, moment and scope on stderr. If --match would mix two
+ * clusters, warn, and on a terminal ask the user. */
+int online_preview(struct online *o);
+/* Return advice for a state that lacks the wanted keys; it is borrowed from o.
+ * It names the index before the last flush, if the local log has one. */
+const char *online_advise_at(struct online *o);
 
 /* Check that the cluster can take a complete restore. */
 int online_all_check(struct online *o);

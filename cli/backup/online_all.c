@@ -36,12 +36,13 @@ int online_all_check(struct online *o)
     if (s->phase >= STORE_SOURCE_COPYING) {
         return move_fail(&o->move, EXIT_CODE_REFUSED,
                          "the cluster is in a move from Redis; end that with "
-                         "'import --abort'");
+                         "'concordctl import REDIS-URL --abort'");
     }
     if (s->n_keys > 0) {
         return move_fail(&o->move, EXIT_CODE_REFUSED,
                          "the cluster has %" PRIu64 " keys; use an empty "
-                         "cluster, or add the missing keys with --match '*'",
+                         "cluster, or add the missing keys, but no users, with "
+                         "--match '*' and, after a deletion, --at",
                          s->n_keys);
     }
     return EXIT_CODE_OK;
@@ -70,19 +71,20 @@ static int check_state(struct online *o)
     struct store_size size;
 
     if (level != 0 && level < LEVEL_6) {
-        return move_fail(
-            &o->move, EXIT_CODE_REFUSED,
-            "the cluster has feature level %" PRIu64
-            ", and needs 6; run all nodes with 0.6 and no --feature-level-max, "
-            "or restore only the keys with --match '*'",
-            level);
+        return move_fail(&o->move, EXIT_CODE_REFUSED,
+                         "the cluster has feature level %" PRIu64
+                         ", and needs 6; run all nodes with 0.6 or later and "
+                         "no --feature-level-max, "
+                         "or restore only the keys with --match '*'",
+                         level);
     }
     store_get_size(o->state.store, &size);
     /* The newest history may be the backup of the empty cluster itself. */
     if (o->n_missing == 0 && options->at == NULL && options->history == NULL) {
         return move_fail(&o->move, EXIT_CODE_NOT_FOUND,
                          "the newest state of the backup has no keys; choose "
-                         "another with --at or --history");
+                         "another --history, or %s",
+                         online_advise_at(o));
     }
     if (store_is_copy(o->state.store)) {
         return move_fail(

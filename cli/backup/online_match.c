@@ -9,8 +9,8 @@
 
 #include "cli/data/upload.h"
 #include "cli/output/clock.h"
+#include "cli/verb/match.h"
 #include "cli/verb/moment.h"
-#include "node/command/glob.h"
 #include "node/resp/resp.h"
 
 enum { GROUP_KEYS_MAX = 512 };
@@ -144,7 +144,7 @@ static int add_key(struct online *o, struct group *g,
 
 static int send_database(struct online *o)
 {
-    struct bytes pattern = bytes_of(o->move.in->options.match);
+    const struct option_list *patterns = &o->move.in->options.matches;
     struct progress *progress = &o->move.transfer.progress;
     struct group g = {.n_keys = 0};
     const struct store_item *item;
@@ -154,8 +154,7 @@ static int send_database(struct online *o)
                          (item = store_at(o->state.store, o->db, i)) != NULL;
          i++) {
         uint64_t end_ms = store_item_end_ms(item), n_steps = 0;
-        bool matches =
-            glob_match(pattern, store_item_key(item), false, &n_steps);
+        bool matches = match_key(patterns, store_item_key(item), &n_steps);
         progress->done = ++progress->n_items;
         if (n_steps >= GLOB_GAVE_UP) {
             code = move_fail(&o->move, EXIT_CODE_USAGE,
@@ -198,6 +197,6 @@ int online_match(struct online *o)
                ? EXIT_CODE_OK
                : move_fail(&o->move, EXIT_CODE_NOT_FOUND,
                            "no key matches in the state at index %" PRIu64
-                           "; give --at a time before the keys were deleted",
-                           o->state.index);
+                           "; %s",
+                           o->state.index, online_advise_at(o));
 }
