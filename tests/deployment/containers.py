@@ -58,7 +58,7 @@ class Containers(Installation):
         self.env['CONCORDKV_IMAGE'] = 'concordkv:test' if tree == ROOT else 'concordkv:test-old'
 
     def start_prometheus(self) -> None:
-        config = self.tree / 'monitoring/prometheus.yml'
+        config = self.tree / line(PRODUCTION, 'prometheus ').split('=')[1]
         config.write_text(self.moved(config.read_text()))
         with open(self.folder / 'prometheus.log', 'w') as log:
             process = self.enter_context(subprocess.Popen(
@@ -115,6 +115,7 @@ class Containers(Installation):
         if self.has_copy:
             self.admin(line('PRODUCTION#Checklist', 'verify'))
         self.admin(line('CONTAINERS#Restore', '--max-age'))
-        self.follow('CONTAINERS#Restore')
+        from_folder, from_remote = blocks('CONTAINERS#Restore')
+        self.admin(from_remote if self.has_copy else from_folder)
         self.admin('concordctl wait-healthy --nodes 3 --timeout 120\n'
                    'tar -tf backups-*/nodes.tar.gz ./{1,2,3}/identity')

@@ -146,7 +146,9 @@ class Packages(Installation):
                 line('DEPLOYMENT#5.', 'systemctl'))
 
     def restore(self) -> None:
-        self.follow('Restore')
+        stop, start, from_folder, _ = blocks('DEPLOYMENT#Restore')
+        for block in stop, start, from_folder:
+            self.run_block(block)
         self.set_join()
 
     def set_join(self) -> None:
@@ -155,17 +157,19 @@ class Packages(Installation):
 
     def restore_on_new_machines(self) -> None:
         """Only a copy of the backup and the secrets on admin survive."""
-        config = 'export ' + line('DEPLOYMENT#Restore', 'RCLONE_CONFIG')
+        login = line('DEPLOYMENT#Restore', 'RCLONE_CONFIG')
         option = line('BACKUP#Continuous', 'FOLLOW_OPTIONS="')
-        self.on('kv3', 'apt-get install -y rclone', config,
-                'rclone config create offsite alias remote=/var/backups/concordkv/offsite',
+        drop_in = '/etc/systemd/system/concordkv-follow.service.d'
+        self.on('kv3', 'apt-get install -y rclone', login,
+                f'install -d -o concordkv /mnt/copy; mkdir {drop_in}',
+                f"printf '[Service]\\nReadWritePaths=/mnt/copy\\n' >{drop_in}/copy.conf",
+                'rclone config create offsite alias remote=/mnt/copy',
                 f"echo '{option}' >>/etc/default/concordkv-backup",
-                'systemctl restart concordkv-follow')
-        eventually(lambda: self.on('kv3', config, line('DEPLOYMENT#Restore', '; set +a'),
-                                   line('PRODUCTION#Checklist', 'verify')))
-        self.on('kv3', config, 'systemctl stop concordkv-follow',
+                'systemctl daemon-reload', 'systemctl restart concordkv-follow')
+        eventually(lambda: self.on('kv3', login, line('PRODUCTION#Checklist', 'verify')))
+        self.on('kv3', login, 'systemctl stop concordkv-follow',
                 'tar -cf /results/saved.tar $RCLONE_CONFIG /etc/default/concordkv-backup '
-                '/var/backups/concordkv/offsite')
+                f'/mnt/copy {drop_in}')
         for node in self.nodes:
             self.remove(node)
         for node in self.nodes:
@@ -173,10 +177,8 @@ class Packages(Installation):
         self.copy_packages(ROOT, self.nodes)
         self.copy_archive()
         self.follow('3.')
-        restore = blocks('DEPLOYMENT#Restore')[-1].replace(
-            line('DEPLOYMENT#Restore', 'mv /var/backups'), '')
-        self.on('kv3', 'apt-get install -y rclone', 'tar -C / -xf /results/saved.tar', config,
-                restore.replace('/var/backups/concordkv', 'offsite:concordkv'))
+        self.on('kv3', 'tar -C / -xf /results/saved.tar', 'systemctl daemon-reload')
+        self.run_block(blocks('DEPLOYMENT#Restore')[-1])
         self.set_join()
 
     def continue_from_survivor(self) -> None:

@@ -187,6 +187,14 @@ func TestChartRestores(t *testing.T) {
 
 	fromVolume := "restore.from=/backups/" + c.ctl("exec INFO", `cluster_id:(\w+)`)
 	disaster("second", func() {})
+	manual, err := os.ReadFile("../../docs/KUBERNETES.md")
+	must(t, err)
+	_, lookup, _ := strings.Cut(string(manual), "from=$(kubectl exec deployment/concordkv-backup -- sh -c '")
+	lookup, _, _ = strings.Cut(lookup, "'")
+	found := output(t, "docker", "exec", c.id("kv-backup-0"), "sh", "-c", lookup)
+	if "restore.from="+strings.TrimSpace(found) != fromVolume {
+		t.Fatalf("the manual's command finds %q, not %s", found, fromVolume)
+	}
 	c.apply(values, fromVolume)
 	c.settle()
 	c.reports("the restore waits", func() { c.apply(values, "restore.from=offsite:kv") })
