@@ -82,7 +82,9 @@ static unsigned kind_of_file(const char *path)
         return SOURCE_FILE;
     }
     for (size_t n = fread(head, 1, sizeof head - 1, f); n-- > 0;) {
-        head[n] = head[n] == '\0' ? '.' : head[n];
+        if (head[n] == '\0') {
+            head[n] = '.';
+        }
     }
     (void)fclose(f);
     unsigned kind = find_marks(heads, head);
