@@ -3,7 +3,6 @@
 
 #include <string.h>
 
-#include "cli/backup/history.h"
 #include "cli/backup/remote.h"
 #include "cli/cluster/view.h"
 #include "cli/output/text.h"
@@ -15,11 +14,10 @@ bool drill_is_wanted(const struct invocation *in)
            in->options.max_age_ms != 0;
 }
 
-int drill_run(struct inspect *inspect, const char *history, uint64_t began_ms)
+int drill_run(struct inspect *inspect, struct log_mark end, uint64_t began_ms)
 {
     static struct cluster_view view; /* large */
     const struct invocation *in = inspect->in;
-    struct log_mark end = history_last_mark(history);
     char id[2 * sizeof end.cluster_id + 1], age[TEXT_NUMBER_MAX];
     if (end.index == 0) {
         return verb_fail(
@@ -41,10 +39,10 @@ int drill_run(struct inspect *inspect, const char *history, uint64_t began_ms)
         json_text(&inspect->writer, "cluster", cluster);
         json_uint(&inspect->writer, "age_ms", age_ms);
     } else {
-        printf(
-            "\nthe backup can be restored; it is of %s cluster, and %s old\n",
-            leader != NULL ? cluster : "an unknown",
-            text_duration(age, (int64_t)age_ms));
+        printf("\nthe %s can be restored; it is of %s cluster, and %s old\n",
+               inspect->problems.n_all == 0 ? "backup" : "newest moment",
+               leader != NULL ? cluster : "an unknown",
+               text_duration(age, (int64_t)age_ms));
     }
     if (leader == NULL) {
         struct err_info why = {0, "no leader answers; check --endpoints"};

@@ -2,7 +2,6 @@
 #include "cli/backup/history.h"
 
 #include <inttypes.h>
-#include <libgen.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/random.h>
@@ -10,13 +9,11 @@
 
 #include "cli/backup/archive.h"
 #include "cli/backup/layout.h"
-#include "cli/backup/log_dir.h"
 #include "cli/verb/moment.h"
-#include "cli/verb/verb.h"
 
-enum { NAME_SIZE = sizeof "history-2026-12-26T12-41-07.312Z-0123456789abcdef" };
+enum { NAME_SIZE = HISTORY_NAME_SIZE };
 
-static const char prefix[] = LAYOUT_HISTORY_PREFIX, top[] = "top";
+static const char prefix[] = LAYOUT_HISTORY_PREFIX, top[] = HISTORY_TOP;
 
 static void make_name(char out[NAME_SIZE], uint64_t ms, uint64_t tag)
 {
@@ -41,8 +38,7 @@ static bool is_older(const char *a, const char *b)
     return strlen(a) != strlen(b) ? strlen(a) < strlen(b) : strcmp(a, b) < 0;
 }
 
-/* Whether a history can have a folder of this name. */
-static bool is_part(const char *name)
+bool history_has_part(const char *name)
 {
     return strncmp(name, "chain-", strlen("chain-")) == 0 ||
            strcmp(name, "log") == 0 || strcmp(name, ARCHIVE_UNFINISHED) == 0;
@@ -51,7 +47,7 @@ static bool is_part(const char *name)
 static int take_name(void *ctx, const char *name)
 {
     struct walk *w = ctx;
-    if (is_part(name) && !layout_is_link(w->dir, name)) {
+    if (history_has_part(name) && !layout_is_link(w->dir, name)) {
         name = top;
     } else if (strncmp(name, prefix, strlen(prefix)) != 0 ||
                strlen(name) != NAME_SIZE - 1) {
@@ -87,106 +83,31 @@ static int path_of(char out[FILE_PATH_MAX], const char *dir, const char *name)
                : ERR_INVALID;
 }
 
-struct log_mark history_last_mark(const char *history)
+uint64_t history_began_ms(const char *name)
 {
-    struct snapshot_manifest m;
-    struct snapshot_reader *reader;
-    struct archive_walk w;
-    struct log_mark end, state = {.index = 0};
+    char time[NAME_SIZE];
+    struct err_info ignored;
+    uint64_t ms = 1; /* for a name that a user has changed */
+    if (strncmp(name, prefix, strlen(prefix)) != 0 ||
+        strlen(name) != NAME_SIZE - 1) {
+        return 0;
+    }
+    (void)snprintf(time, sizeof time, "%.24s", name + strlen(prefix));
+    time[strlen("2026-12-26T12")] = time[strlen("2026-12-26T12-41")] = ':';
+    (void)moment_parse(time, 0, &ms, &ignored);
+    return ms;
+}
+
+int history_list(const char *dir, history_cb *take, void *ctx)
+{
     char path[FILE_PATH_MAX];
-    archive_walk_init(&w, history);
-    if (archive_walk_next(&w) && archive_read_manifest(w.path, &m, NULL) == 0) {
-        if (m.n_files > 0 &&
-            file_path(path, w.path, m.files[m.n_files - 1].name) == 0 &&
-            snapshot_reader_open(path, &reader, NULL) == 0) {
-            memcpy(state.cluster_id, m.cluster_id, sizeof state.cluster_id);
-            state.index = m.files[m.n_files - 1].to;
-            state.clock_ms = snapshot_reader_meta(reader)->clock_ms;
-            state.complete_ms = state.clock_ms;
-            snapshot_reader_close(reader);
-        }
-        snapshot_manifest_clear(&m);
+    struct walk w = {.status = 0};
+    int rv = 0;
+    while (rv == 0 && walk_next(&w, dir)) {
+        rv = path_of(path, dir, w.name);
+        rv = rv == 0 ? take(ctx, w.name, path) : rv;
     }
-    return log_dir_read_end(history, &end) && end.clock_ms >= state.clock_ms
-               ? end
-               : state;
-}
-
-/* Whether release 0.4 has written to "top" after the history `name` at `path`.
- */
-static bool is_top_later(const char *dir, const char *name, const char *path)
-{
-    char limit[NAME_SIZE];
-    uint64_t ms = history_last_mark(dir).clock_ms;
-    make_name(limit, ms, 0);
-    return !layout_has_linked_log(dir) && is_older(name, limit) &&
-           ms > history_last_mark(path).clock_ms;
-}
-
-static int choose(const char *source, const char *name, uint64_t at_ms,
-                  char out[FILE_PATH_MAX], struct err_info *info)
-{
-    char chosen[NAME_SIZE] = "", limit[NAME_SIZE];
-    unsigned n = 0;
-    int rv = layout_check(source, info);
-    if (rv != 0) {
-        return rv;
-    }
-    make_name(limit, at_ms == UINT64_MAX ? 0 : at_ms, UINT64_MAX);
-    for (struct walk w = {.status = 0}; walk_next(&w, source); n++) {
-        if (name != NULL
-                ? strcmp(name, w.name) == 0
-                : n == 0 || at_ms == UINT64_MAX || is_older(w.name, limit)) {
-            memcpy(chosen, w.name, NAME_SIZE);
-        }
-    }
-    if (path_of(out, source, chosen) != 0) {
-        return err_set(info, ERR_INVALID, "the path is too long");
-    }
-    if (name == NULL && is_older(top, chosen) &&
-        is_top_later(source, chosen, out)) {
-        return err_set(info, ERR_EXISTS,
-                       "%.300s has later writes from an older concordctl: give "
-                       "--history top for those, or --history %s",
-                       source, chosen);
-    }
-    bool is_missing = name != NULL && chosen[0] == '\0';
-    for (struct walk w = {.status = 0};
-         (is_missing || (name == NULL && n > 1)) && walk_next(&w, source);) {
-        verb_fail(0, "%s --history %s",
-                  strcmp(w.name, chosen) == 0 ? "using" : "there is also",
-                  w.name);
-    }
-    if (is_missing) {
-        return err_set(info, ERR_NOTFOUND, "%.300s has no history '%.80s'",
-                       source, name);
-    }
-    return 0;
-}
-
-int history_choose(const char *source, const char *name, uint64_t at_ms,
-                   char out[FILE_PATH_MAX], struct err_info *info)
-{
-    char dir[FILE_PATH_MAX], part[FILE_PATH_MAX], history[FILE_PATH_MAX];
-    if (path_of(dir, source, top) != 0) {
-        return choose(source, name, at_ms, out, info);
-    }
-    const char *last = basename(memcpy(part, dir, strlen(dir) + 1));
-    const char *parent = dirname(dir);
-    int rv = strncmp(last, prefix, strlen(prefix)) == 0
-                 ? layout_check(parent, info)
-                 : 0;
-    if (rv != 0) {
-        return rv;
-    }
-    if (!is_part(last) ||
-        (access(source, F_OK) == 0 && !layout_is_link(parent, last))) {
-        return choose(source, name, at_ms, out, info);
-    }
-    rv = choose(parent, name, at_ms, history, info);
-    return rv == 0 && file_path(out, history, last) != 0
-               ? err_set(info, ERR_INVALID, "the path is too long")
-               : rv;
+    return w.name[0] == '\0' ? take(ctx, top, dir) : rv != 0 ? rv : w.status;
 }
 
 int history_continue(const char *dir, char out[FILE_PATH_MAX])

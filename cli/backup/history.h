@@ -7,23 +7,26 @@
 #ifndef CLI_BACKUP_HISTORY_H
 #define CLI_BACKUP_HISTORY_H
 
-#include "cli/backup/log_file.h"
 #include "util/err.h"
 #include "util/file.h"
 
-/* Get the path of the history `name`. If name is NULL, choose the newest that
- * began by at_ms, else the oldest, and list the others on stderr. A source
- * without histories gives its own path. If DIR/chain-0001 or DIR/log is missing
- * or a link of layout.h, it means that folder of the chosen history.
- * Errors: those of layout_check; ERR_NOTFOUND; ERR_INVALID;
- * ERR_EXISTS if name is NULL, and "top" has later writes than the choice. */
-int history_choose(const char *source, const char *name, uint64_t at_ms,
-                   char out[FILE_PATH_MAX], struct err_info *info);
+#define HISTORY_TOP "top"
+
+enum {
+    HISTORY_NAME_SIZE =
+        sizeof "history-2026-12-26T12-41-07.312Z-0123456789abcdef"
+};
+
+/* Call `take` for each history, in the order in which they began, until it
+ * returns an error. A directory without any is itself "top". */
+typedef int history_cb(void *ctx, const char *name, const char *path);
+int history_list(const char *dir, history_cb *take, void *ctx);
+/* Return the time in the name of a history; 0 for "top" and other names. */
+uint64_t history_began_ms(const char *name);
+/* Whether a history can have a folder of this name. */
+bool history_has_part(const char *name);
 /* Get the path of the newest history; create dir and a history if there is
  * none. Errors: those of file.h. */
 int history_continue(const char *dir, char out[FILE_PATH_MAX]);
-/* Return the cluster, index and times at which a history ends, in its log or in
- * its last state. All are 0 if it has neither. */
-struct log_mark history_last_mark(const char *history);
 
 #endif

@@ -1,15 +1,17 @@
+/* Executes plans; see load.h. */
 #include "cli/backup/load.h"
 
 #include <inttypes.h>
 #include <string.h>
 
-#include "cli/backup/archive.h"
-#include "cli/backup/history.h"
-#include "cli/backup/remote.h"
-#include "cli/backup/timeline.h"
+#include "cli/backup/explain.h"
+#include "cli/backup/lineage.h"
 #include "cli/verb/moment.h"
+#include "cli/verb/source_kind.h"
 #include "node/store/source.h"
 #include "util/value.h"
+
+/* ---- --at ---- */
 
 /* 1204/3, because 1204.0 is a number and 12:04 is a time. */
 static bool parse_position(const char *text, struct state_limit *out)
@@ -48,65 +50,268 @@ static int parse_limit(const char *text, struct state_limit *out,
                    : err_set(info, ERR_INVALID, "--at: %.300s", why.message);
 }
 
-static int load(const char *source, struct state_limit limit, struct state *s,
-                struct err_info *info)
+/* ---- plans ---- */
+
+/* Read a clock that the planner needs. Returns whether to plan again. */
+static bool learn_clock(struct catalog *c, struct plan_need *need)
 {
-    bool has_time = limit.clock_ms != UINT64_MAX, is_exact = true;
-    struct timeline t;
-    int rv;
-    if (state_is_node(source) || archive_is_chain(source)) {
-        rv = state_load_until(source, limit, s, info);
-        is_exact = !has_time || s->is_node;
-    } else {
-        rv = timeline_open(&t, source, info);
-        if (rv == 0 && !has_time && log_dir_is_empty(&t.log)) {
-            rv = state_load(source, limit.index, s, info);
-        } else if (rv == 0) {
-            rv = timeline_restore(&t, limit, s, &is_exact, info);
-            if (rv == 0 && t.damage.code != 0) {
-                verb_fail(0,
-                          "warning: the state comes from other files than this "
-                          "one: %s",
-                          t.damage.message);
-            }
-            if (rv == 0 &&
-                (t.time.is_disputed || s->clock_ms > limit.clock_ms)) {
-                verb_fail(0,
-                          "warning: the clock of the cluster differed from "
-                          "that of the backup's machine, which --at has used");
-            }
-            if (t.history.code != 0) {
-                verb_fail(0, "warning: %s", t.history.message);
-            }
-        }
-        timeline_close(&t);
+    if (need->fact != NEED_CLOCK) {
+        return false;
     }
-    if (rv == 0 && limit.n_requests > 0 && s->index <= limit.index) {
-        return err_set(info, ERR_NOTFOUND,
-                       "%.300s has no log for that position; --at %" PRIu64
-                       " uses the state before",
-                       source, s->index);
+    (void)catalog_clock(c, &c->histories[need->history - c->histories],
+                        need->state);
+    need->fact = NEED_NOTHING;
+    return true;
+}
+
+struct plan load_choose(struct catalog *c, const struct plan_request *r)
+{
+    struct plan_need need = {.fact = NEED_NOTHING};
+    struct plan p;
+    do {
+        plan_history(c, r, &p, &need);
+    } while (learn_clock(c, &need));
+    return p;
+}
+
+struct log_mark load_last_mark(struct catalog *c,
+                               const struct catalog_history *h)
+{
+    struct plan_need need = {.fact = NEED_NOTHING};
+    struct log_mark m;
+    do {
+        m = plan_last_mark(h, &need);
+    } while (learn_clock(c, &need));
+    return m;
+}
+
+struct plan_window load_window(struct catalog *c,
+                               const struct catalog_history *h,
+                               uint64_t since_ms)
+{
+    struct plan_need need = {.fact = NEED_NOTHING};
+    struct plan_window w;
+    do {
+        w = plan_window(h, since_ms, &need);
+    } while (learn_clock(c, &need));
+    return c->mirror.failure.code == 0 ? w : (struct plan_window){0, 0};
+}
+
+int load_check(const struct catalog *c, int rv, struct err_info *info)
+{
+    if (c->mirror.failure.code != 0) {
+        *info = c->mirror.failure;
+        return info->code;
     }
-    if (rv == 0 && !is_exact) {
-        verb_fail(0,
-                  "warning: %s has no log for that %s, so this is the last "
-                  "state before it",
-                  source, has_time ? "time" : "index");
+    if (rv != 0) {
+        mirror_name_source(&c->mirror, info->message, sizeof info->message);
     }
     return rv;
 }
 
-static void warn(const char *dir, const struct options *o,
-                 struct state_limit limit, const struct state *s)
+/* Choose a history, and lock it. */
+static int select_history(struct load *l, struct err_info *info)
 {
+    struct catalog *c = &l->catalog;
+    int rv = 0;
+    l->plan = load_choose(c, &l->request);
+    if (c->mirror.failure.code != 0) {
+        return c->mirror.failure.code;
+    }
+    explain_history(c, &l->request, &l->plan);
+    if (l->plan.verdict != PLAN_LOAD) {
+        return explain_verdict(c, &l->request, &l->plan, info);
+    }
+    l->history = &c->histories[l->plan.history];
+    file_close(l->lock);
+    l->lock = NULL;
+    if (l->locks) {
+        rv = state_lock(l->history->path, &l->lock, info);
+    }
+    if (rv == 0 && (l->lock != NULL || c->part[0] != '\0')) {
+        catalog_rescan(c, l->history);
+    }
+    return rv;
+}
+
+int load_open(struct load *l, const char *source, struct err_info *info)
+{
+    int rv = ERR_AGAIN;
+    for (int i = 0; i < LOAD_LISTINGS_MAX && rv == ERR_AGAIN; i++) {
+        load_close(l);
+        rv = catalog_open(&l->catalog, source, info);
+        rv = load_check(&l->catalog, rv == 0 ? select_history(l, info) : rv,
+                        info);
+    }
+    return rv;
+}
+
+void load_close(struct load *l)
+{
+    file_close(l->lock);
+    catalog_close(&l->catalog);
+    *l = (struct load){.request = l->request, .locks = l->locks};
+}
+
+/* Plan until a state is loaded. Each turn adds a fact to the catalog, or marks
+ * a state as damaged, so the loop ends. */
+static int load_start(struct load *l, struct state *out, struct err_info *info)
+{
+    struct catalog *c = &l->catalog;
+    struct catalog_history *h = l->history;
+    struct plan *p = &l->plan;
+    int rv = 0;
+    while (rv == 0 && c->mirror.failure.code == 0) {
+        struct plan_need need = {.fact = NEED_NOTHING};
+        plan_state(h, &l->request, p, &need);
+        if (learn_clock(c, &need)) {
+            continue;
+        }
+        if (need.fact == NEED_TIME) {
+            rv = catalog_find_time(c, h, l->request.limit.clock_ms, info);
+            continue;
+        }
+        if (p->verdict != PLAN_LOAD) {
+            return explain_verdict(c, &l->request, p, info);
+        }
+        catalog_want_state(c, h, p->state);
+        catalog_want_log(c, h, h->states[p->state].index, p->last_index);
+        (void)catalog_fetch(c, h);
+        if (need.fact == NEED_LINEAGE) {
+            h->states[p->state].lineage = lineage_of(c, h, p->state);
+        } else if ((rv = rebuild_state(c, h, p->state, out, info)) == 0) {
+            return 0;
+        }
+        rv = rv == ERR_CORRUPT ? 0 : rv;
+    }
+    return rv != 0 ? rv : c->mirror.failure.code;
+}
+
+static int load_entries(struct load *l, struct state *s, struct err_info *info)
+{
+    struct catalog *c = &l->catalog;
+    struct catalog_history *h = l->history;
+    struct state_limit limit = l->request.limit;
+    struct rebuild_replay r = {.limit = limit, .checked_index = s->index};
+    int rv = rebuild_replay(c, h, s, &r, info);
+    if (rv != 0 && rv != ERR_INVALID) {
+        explain_replay(c, h, s, &r, info);
+        rv = info->code = rv == ERR_NOTFOUND ? ERR_CORRUPT : rv;
+    }
+    if (rv != 0) {
+        return rv;
+    }
+    if (!r.is_at_limit && limit.index < log_dir_start(&h->log)) {
+        catalog_read_start(c, h);
+    }
+    enum plan_outcome outcome =
+        plan_judge(h, limit, s->index, r.complete_ms, r.is_at_limit);
+    s->precedes_batch = rebuild_precedes_batch(&h->log, limit.index);
+    l->is_exact = outcome == PLAN_EXACT;
+    return outcome == PLAN_SHORT ? explain_short(c, h, s, &r, info) : 0;
+}
+
+static int load_history(struct load *l, struct state *s, struct err_info *info)
+{
+    int rv = load_start(l, s, info);
+    l->is_exact = true;
+    rv = rv == 0 && l->plan.replays ? load_entries(l, s, info) : rv;
+    if (rv != 0) {
+        state_close(s);
+    }
+    return rv;
+}
+
+static int check_complete(const struct state *s, struct err_info *info)
+{
+    return store_source(s->store) != STORE_SOURCE_RESTORING
+               ? 0
+               : err_set(info, ERR_BUSY,
+                         "this state " STATE_INCOMPLETE
+                         "; choose another with --at or --history");
+}
+
+int load_state(struct load *l, struct state *out, struct err_info *info)
+{
+    struct catalog *c = &l->catalog;
+    struct catalog_history *h = l->history;
+    memset(out, 0, sizeof *out);
+    int rv = load_history(l, out, info);
+    if (rv == ERR_CORRUPT && l->plan.verdict == PLAN_LOAD) {
+        /* A remote can have a spare copy of a damaged round. */
+        catalog_want_range(c, h, h->states[l->plan.state].index + 1,
+                           l->plan.last_index);
+        rv = catalog_fetch(c, h) ? load_history(l, out, info) : rv;
+    }
+    if (rv == 0) {
+        (void)snprintf(out->history, sizeof out->history, "%s", h->name);
+        rv = check_complete(out, info);
+    }
+    return load_check(c, rv, info);
+}
+
+/* ---- a moment for a user ---- */
+
+/* After damage, another history can be as good as the chosen one. */
+static bool has_better_history(struct load *l)
+{
+    return l->catalog.part[0] == '\0' && !l->history->is_chain &&
+           load_choose(&l->catalog, &l->request).history != l->plan.history;
+}
+
+static int load_backup(struct load *l, const char *source, struct state *s,
+                       struct err_info *info)
+{
+    int rv = ERR_AGAIN;
+    for (int i = 0; i < LOAD_LISTINGS_MAX && rv == ERR_AGAIN; i++) {
+        state_close(s);
+        if ((rv = load_open(l, source, info)) != 0) {
+            return rv;
+        }
+        rv = load_state(l, s, info);
+    }
+    for (size_t i = 1; i < l->catalog.n_histories && rv == ERR_CORRUPT &&
+                       has_better_history(l);
+         i++) {
+        verb_fail(0, "warning: %s", info->message);
+        rv = load_check(&l->catalog, select_history(l, info), info);
+        rv = rv == 0 ? load_state(l, s, info) : rv;
+    }
+    if (rv == 0) {
+        explain_result(&l->catalog, &l->request, &l->plan, s);
+        l->catalog.mirror.is_kept = true; /* s->chain names a path in it */
+    }
+    if (l->catalog.mirror.failure.code == 0) {
+        explain_lineage(&l->catalog, l->history);
+    }
+    return rv;
+}
+
+static int load_node(struct load *l, const char *dir, struct state *s,
+                     struct err_info *info)
+{
+    if (l->request.history != NULL) {
+        return err_set(info, ERR_NOTFOUND, "%.300s has no history '%.80s'", dir,
+                       l->request.history);
+    }
+    int rv = state_lock(dir, &l->lock, info);
+    rv = rv == 0 ? state_load_until(dir, l->request.limit, s, info) : rv;
+    l->is_exact = true;
+    return rv == 0 ? check_complete(s, info) : rv;
+}
+
+static void warn(const char *dir, const struct options *o, const struct load *l,
+                 const struct state *s)
+{
+    struct state_limit limit = l->request.limit;
+    if (!l->is_exact) {
+        verb_fail(0,
+                  "warning: %s has no log for that %s, so this is the last "
+                  "state before it",
+                  dir, limit.clock_ms != UINT64_MAX ? "time" : "index");
+    }
     if (s->is_under_repair) {
         verb_fail(0, STATE_UNDER_REPAIR, dir);
-    }
-    if (s->is_ambiguous) {
-        verb_fail(0,
-                  "warning: %s has more than one history, and this state is "
-                  "from %s; to choose, name a chain as the source",
-                  dir, s->chain);
     }
     if (s->precedes_batch && strchr(o->at, '/') == NULL) {
         verb_fail(0,
@@ -121,6 +326,7 @@ int load_fail(const struct err_info *info)
 {
     return verb_fail(info->code == ERR_NOTFOUND  ? EXIT_CODE_NOT_FOUND
                      : info->code == ERR_INVALID ? EXIT_CODE_USAGE
+                     : info->code == ERR_STOPPED ? EXIT_CODE_INTERRUPTED
                                                  : EXIT_CODE_REFUSED,
                      "%s", info->message);
 }
@@ -128,36 +334,28 @@ int load_fail(const struct err_info *info)
 int load_moment(const char *dir, const struct options *o,
                 struct state_limit *limit, struct state *s)
 {
-    char source[FILE_PATH_MAX], at[MOMENT_TEXT_MAX];
+    char at[MOMENT_TEXT_MAX];
     struct err_info info = {0, ""};
-    struct file *lock = NULL;
     memset(s, 0, sizeof *s);
-    if (parse_limit(o->at, limit, &info) != 0) {
+    if (parse_limit(o->at, limit, &info) != 0 ||
+        source_kind_check(dir, SOURCE_RESTORABLE, &info) != 0) {
         return load_fail(&info);
     }
-    const char *local;
-    int code = remote_fetch(dir, &local);
-    if (code != EXIT_CODE_OK) {
-        return code;
-    }
-    int rv = history_choose(local, o->history, limit->clock_ms, source, &info);
-    rv = rv == 0 ? state_lock(source, &lock, &info) : rv;
-    if (rv == 0) {
-        state_show_progress(o->quiet);
-        rv = load(source, *limit, s, &info);
-        file_close(lock);
-    }
-    if (rv == 0 && store_source(s->store) == STORE_SOURCE_RESTORING) {
-        rv = err_set(&info, ERR_BUSY,
-                     "this state " STATE_INCOMPLETE
-                     "; choose another with --at or --history");
+    struct load l = {{o->history, *limit, moment_now_ms()}, .locks = true};
+    state_show_progress(o->quiet);
+    int rv = state_is_node(dir) ? load_node(&l, dir, s, &info)
+                                : load_backup(&l, dir, s, &info);
+    if (rv == 0 && limit->n_requests > 0 && s->index <= limit->index) {
+        rv = err_set(&info, ERR_NOTFOUND,
+                     "%.300s has no log for that position; --at %" PRIu64
+                     " uses the state before",
+                     dir, s->index);
     }
     if (rv == 0) {
-        warn(dir, o, *limit, s);
-        return EXIT_CODE_OK;
-    }
-    if (limit->clock_ms != UINT64_MAX) {
+        warn(dir, o, &l, s);
+    } else if (limit->clock_ms != UINT64_MAX) {
         verb_fail(0, "--at means %s", moment_format(at, limit->clock_ms));
     }
-    return load_fail(&info);
+    load_close(&l);
+    return rv == 0 ? EXIT_CODE_OK : load_fail(&info);
 }

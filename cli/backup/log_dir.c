@@ -67,11 +67,25 @@ int log_dir_add(struct log_dir *d, const struct log_dir_file *f)
     return 0;
 }
 
+/* Copy a name without the suffix of a stub, and return whether it had one. */
+static bool strip_stub(char out[NAME_SIZE], const char *name)
+{
+    (void)snprintf(out, NAME_SIZE, "%s", name);
+    char *suffix = strrchr(out, '.');
+    if (suffix == NULL || strcmp(suffix, LOG_DIR_STUB) != 0) {
+        return false;
+    }
+    *suffix = '\0';
+    return true;
+}
+
 static int take_file(void *ctx, const char *name)
 {
     struct search *s = ctx;
     struct log_dir_file *f = &s->file;
-    if (!log_name_parse(name, &f->name)) {
+    char plain[NAME_SIZE];
+    f->is_absent = strip_stub(plain, name);
+    if (!log_name_parse(plain, &f->name)) {
         return 0;
     }
     f->first = f->name.first;
@@ -134,8 +148,14 @@ static int take_mark(void *ctx, const char *name)
 {
     struct log_dir *d = ctx;
     struct log_mark m = {.index = 0};
-    if (strncmp(name, kept_end, strlen(kept_end)) != 0 ||
-        read_mark(d->path, name, &m, NULL) != 0) {
+    char plain[NAME_SIZE], *rest;
+    if (strncmp(name, kept_end, strlen(kept_end)) != 0) {
+        return 0;
+    }
+    if (strip_stub(plain, name)) {
+        m.index = strtoull(plain + strlen(kept_end), &rest, 10);
+        m.complete_ms = *rest == '-' ? strtoull(rest + 1, NULL, 10) : 0;
+    } else if (read_mark(d->path, name, &m, NULL) != 0) {
         return 0;
     }
     if (array_reserve(&d->marks, &d->marks_capacity, d->n_marks + 1,
@@ -177,9 +197,12 @@ int log_dir_open_file(const struct log_dir *d, size_t i,
     if (log_dir_path(path, d->path, f) != 0) {
         path[0] = '\0';
     }
+    size_t size = strlen(path);
+    (void)snprintf(path + size, FILE_PATH_MAX - size, "%s",
+                   f->is_absent ? LOG_DIR_STUB : "");
     int rv = log_reader_open_range(r, path, f->offset, f->size, info);
-    if (rv == 0 &&
-        (r->meta.first != f->first || r->meta.end.index != f->last)) {
+    if (rv == 0 && ((r->meta.first != f->first && !f->is_absent) ||
+                    r->meta.end.index != f->last)) {
         return err_set(info, ERR_CORRUPT,
                        "%.300s has other entries than its name says", path);
     }
@@ -244,6 +267,19 @@ void log_dir_close(struct log_dir *d)
 bool log_dir_is_empty(const struct log_dir *d)
 {
     return d->n_files == 0 && d->end.index == 0 && d->end_damage.code == 0;
+}
+
+uint64_t log_dir_start(const struct log_dir *d)
+{
+    return d->n_files > 0 ? d->files[0].first - 1 : d->end.index;
+}
+
+int log_dir_mark_prefix(char out[FILE_PATH_MAX], const struct log_dir *d,
+                        uint64_t index)
+{
+    char name[NAME_SIZE];
+    (void)snprintf(name, sizeof name, "%s%016" PRIu64 "-", kept_end, index);
+    return file_path(out, d->path, name);
 }
 
 uint64_t log_dir_last_gap(const struct log_dir *d)

@@ -18,6 +18,11 @@
 
 enum { LOG_DIR_HOUR_SIZE = sizeof "2026-12-26T12" };
 
+/* The suffix of a file that stands for one at a remote (mirror.h). It is empty,
+ * or has only the trailer. A mark that is a stub has only its index and time.
+ */
+#define LOG_DIR_STUB ".stub"
+
 /* <first>-<last>[-<since>-<until>][.pack].lz4; release 0.4 wrote no times. */
 struct log_name {
     uint64_t first, last, since_ms, until_ms;
@@ -33,6 +38,7 @@ struct log_dir_file {
     char hour[LOG_DIR_HOUR_SIZE];
     struct log_name name;
     uint64_t offset, size; /* in the pack */
+    bool is_absent;        /* it is a stub; a pack then counts as one file */
 };
 
 struct log_dir {
@@ -61,6 +67,12 @@ int log_dir_add(struct log_dir *d, const struct log_dir_file *f);
 int log_dir_open(struct log_dir *d, const char *backup, struct err_info *info);
 void log_dir_close(struct log_dir *d);
 bool log_dir_is_empty(const struct log_dir *d);
+/* Return the index before the first entry. */
+uint64_t log_dir_start(const struct log_dir *d);
+/* Get how the paths of the marks at an index begin. Errors: those of file_path.
+ */
+int log_dir_mark_prefix(char out[FILE_PATH_MAX], const struct log_dir *d,
+                        uint64_t index);
 /* Get the end as in struct log_dir. Returns false if there is no log. */
 bool log_dir_read_end(const char *backup, struct log_mark *out);
 /* Get the latest mark of END or END-* for this index. False: there is none. */

@@ -11,8 +11,8 @@ enum {
     BLOCK_BYTES = 256 * 1024,
     SKIP_SIZE = 8, /* magic and size of a skippable frame of LZ4 */
     BLOCK_HEAD_SIZE = SKIP_SIZE + 4 + 4 + 8,
-    TRAILER_BODY_SIZE = 8 + 4 + SNAPSHOT_CLUSTER_ID_SIZE + 12 * 8,
-    TRAILER_SIZE = SKIP_SIZE + TRAILER_BODY_SIZE
+    TRAILER_SIZE = LOG_FILE_TRAILER_SIZE,
+    TRAILER_BODY_SIZE = TRAILER_SIZE - SKIP_SIZE
 };
 
 static const uint32_t block_magic = 0x184D2A5A, trailer_magic = 0x184D2A5B;

@@ -12,6 +12,8 @@
 #include "snapshot/block.h"
 #include "util/file.h"
 
+enum { LOG_FILE_TRAILER_SIZE = 132 };
+
 /* A position in the log of a cluster. Fields that are not known are 0. */
 struct log_mark {
     uint8_t cluster_id[SNAPSHOT_CLUSTER_ID_SIZE];

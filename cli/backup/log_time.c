@@ -55,6 +55,10 @@ int log_time_find(const struct log_dir *log, uint64_t ms, struct log_time *out,
         if (f.last <= out->before) {
             continue;
         }
+        if (f.is_absent && !is_over(&f, ms)) {
+            out->absent = i;
+            return err_set(info, ERR_AGAIN, "a log file was not downloaded");
+        }
         bool is_open =
             !is_over(&f, ms) && log_dir_open_file(log, i, path, &r, NULL) == 0;
         if (is_open && f.until_ms == 0 &&

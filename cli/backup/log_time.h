@@ -14,10 +14,11 @@ struct log_time {
     uint64_t before;  /* the last index at or before the moment; 0: none */
     uint64_t after;   /* the first index after the moment; UINT64_MAX: none */
     bool is_disputed; /* the time of the entry `after` is before the moment */
+    size_t absent;    /* after ERR_AGAIN: the file that must be fetched */
 };
 
 /* Blocks. Skips unreadable files, which a replay reports. Errors: ERR_NOTFOUND
- * the clocks do not determine the place. */
+ * the clocks do not determine the place; ERR_AGAIN a file is a stub. */
 int log_time_find(const struct log_dir *log, uint64_t ms, struct log_time *out,
                   struct err_info *info);
 

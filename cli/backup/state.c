@@ -48,7 +48,7 @@ bool state_is_node(const char *source)
            file_exists(path, &exists) == 0 && exists;
 }
 
-/* ERR_NOTFOUND would select an older chain. */
+/* ERR_NOTFOUND would mean that the backup has no such moment. */
 static int missing_is_damage(int rv, struct err_info *info)
 {
     if (rv == ERR_NOTFOUND) {
@@ -119,130 +119,6 @@ static int load_chain(const char *dir, struct state_limit limit,
         (void)snprintf(out->chain, sizeof out->chain, "%s", dir);
     }
     snapshot_manifest_clear(&m);
-    return rv;
-}
-
-static int no_state(const struct archive_walk *w, uint64_t at,
-                    struct err_info *info)
-{
-    if (w->status != 0) {
-        return err_set(info, w->status, "cannot read %s: %s", w->dir,
-                       err_text(w->status));
-    }
-    return at == UINT64_MAX
-               ? err_set(info, ERR_NOTFOUND, "%s has no complete backup",
-                         w->dir)
-               : err_set(info, ERR_NOTFOUND,
-                         "%s has no state at or before index %" PRIu64
-                         "; 'concordctl verify' lists those of a backup",
-                         w->dir, at);
-}
-
-/* The state of the last backup, also if an earlier one has a higher index. */
-static int load_last(const char *source, struct state *out,
-                     struct err_info *info)
-{
-    struct archive_walk w;
-    archive_walk_init(&w, source);
-    if (!archive_walk_next(&w)) {
-        return no_state(&w, UINT64_MAX, info);
-    }
-    /* In a copy, the upload of the newest chain may have been interrupted. */
-    int rv = load_chain(w.path, STATE_NO_LIMIT, out, info);
-    if (rv == ERR_CORRUPT && archive_walk_next(&w)) {
-        err_add(info, "; for an earlier state, give --at an index that "
-                      "'concordctl verify' lists");
-    }
-    return rv;
-}
-
-/* The last file that ends at or before `at`; NULL: none. */
-static const struct snapshot_file *file_at(const struct snapshot_manifest *m,
-                                           uint64_t at)
-{
-    unsigned n = m->n_files;
-    while (n > 0 && m->files[n - 1].to > at) {
-        n--;
-    }
-    return n > 0 ? &m->files[n - 1] : NULL;
-}
-
-/* The state with the highest index in all chains. */
-struct choice {
-    struct snapshot_file file;
-    uint8_t cluster_id[SNAPSHOT_CLUSTER_ID_SIZE];
-    unsigned number; /* of the newest chain with this index; 0: none */
-};
-
-/* A chain begins with the base of a node, which can be older than the states in
- * earlier chains. So all of them are searched. */
-static int choose(const char *source, uint64_t at, struct choice *out,
-                  struct err_info *info)
-{
-    struct archive_walk w;
-    int damage = 0;
-    memset(out, 0, sizeof *out);
-    archive_walk_init(&w, source);
-    while (archive_walk_next(&w)) {
-        struct snapshot_manifest m = {.n_files = 0};
-        struct err_info why;
-        int rv = archive_read_manifest(w.path, &m, &why);
-        const struct snapshot_file *file = file_at(&m, at);
-        if (rv != 0) {
-            damage = err_set(info, rv == ERR_NOTFOUND ? ERR_CORRUPT : rv,
-                             "%.200s may have the state, but: %.200s", w.path,
-                             why.message);
-        } else if (file != NULL && file->to > out->file.to) {
-            out->file = *file;
-            out->number = w.number;
-            memcpy(out->cluster_id, m.cluster_id, sizeof out->cluster_id);
-        }
-        snapshot_manifest_clear(&m);
-    }
-    if (damage != 0 && out->file.to != at) {
-        err_add(info, "; give --at an index that 'concordctl verify' lists");
-        return damage;
-    }
-    return w.status != 0 || out->number == 0 ? no_state(&w, at, info) : 0;
-}
-
-static bool has_other_history(const struct snapshot_manifest *m,
-                              unsigned number, const struct choice *c)
-{
-    bool other =
-        memcmp(m->cluster_id, c->cluster_id, sizeof c->cluster_id) != 0 ||
-        (number > c->number && m->files[m->n_files - 1].to < c->file.to);
-    for (unsigned i = 0; i < m->n_files; i++) {
-        other = other || archive_contradicts(&m->files[i], &c->file);
-    }
-    return other;
-}
-
-/* If a chain is damaged, another one may have the same state. */
-static int load_at(const char *source, uint64_t at, struct state *out,
-                   struct err_info *info)
-{
-    struct archive_walk w;
-    struct choice c;
-    int rv = choose(source, at, &c, info);
-    if (rv != 0) {
-        return rv;
-    }
-    rv = err_set(info, ERR_CORRUPT, "cannot read %s again", source);
-    archive_walk_init(&w, source);
-    while (archive_walk_next(&w)) {
-        struct snapshot_manifest m = {.n_files = 0};
-        if (archive_read_manifest(w.path, &m, NULL) == 0 && m.n_files > 0) {
-            const struct snapshot_file *file = file_at(&m, at);
-            bool other = has_other_history(&m, w.number, &c);
-            out->is_ambiguous = out->is_ambiguous || other;
-            if (rv == ERR_CORRUPT && !other && file != NULL &&
-                file->to == c.file.to) {
-                rv = load_chain(w.path, limit_of(at), out, info);
-            }
-        }
-        snapshot_manifest_clear(&m);
-    }
     return rv;
 }
 
@@ -384,12 +260,9 @@ int state_load(const char *source, uint64_t at, struct state *out,
 int state_load_until(const char *source, struct state_limit limit,
                      struct state *out, struct err_info *info)
 {
-    uint64_t at = limit.index;
     memset(out, 0, sizeof *out);
-    int rv = state_is_node(source)      ? load_node(source, limit, out, info)
-             : archive_is_chain(source) ? load_chain(source, limit, out, info)
-             : at == UINT64_MAX         ? load_last(source, out, info)
-                                        : load_at(source, at, out, info);
+    int rv = state_is_node(source) ? load_node(source, limit, out, info)
+                                   : load_chain(source, limit, out, info);
     if (rv != 0) {
         state_close(out);
     }

@@ -1,7 +1,7 @@
-/* The state of a cluster at a log index, from a backup or from the data
- * directory of a stopped node. Nothing is changed there.
+/* The state of a cluster at a log index, from one chain of a backup or from the
+ * data directory of a stopped node. Nothing is changed there.
  *
- * A backup has the states at the ends of its snapshot files. A data directory
+ * A chain has the states at the ends of its snapshot files. A data directory
  * also has those after each entry of its log; entries that were never committed
  * count too, because one node cannot tell them from others. */
 #ifndef CLI_BACKUP_STATE_H
@@ -12,7 +12,7 @@
 #include "util/err.h"
 #include "util/file.h"
 
-enum { STATE_PROTECTION_MAX = 1024 };
+enum { STATE_PROTECTION_MAX = 1024, STATE_HISTORY_MAX = 64 };
 
 /* The last entry that a state may have, by index and by replicated clock. */
 struct state_limit {
@@ -37,7 +37,7 @@ struct state {
     char chain[FILE_PATH_MAX]; /* that was loaded; "": none */
     bool is_under_repair;      /* it has set damaged files aside */
     bool precedes_batch; /* the limit is an index, and a batch follows it */
-    bool is_ambiguous;   /* another chain has another history or cluster */
+    char history[STATE_HISTORY_MAX]; /* that load.h has chosen; "": none */
     /* The file of a data directory (node/daemon/protection.h); "": none. */
     char protection[STATE_PROTECTION_MAX + 1];
 };
@@ -45,13 +45,12 @@ struct state {
 /* Lock a directory until the caller closes *out, which may be NULL. Waits while
  * another concordctl uses a backup. Errors: ERR_LOCKED its node is running. */
 int state_lock(const char *source, struct file **out, struct err_info *info);
-/* Load the state with the highest index that is at most `at`; UINT64_MAX: that
- * of the last backup. source may also be one chain of a backup. Needs as much
+/* Load the state with the highest index that is at most `at`. Needs as much
  * memory as a node. The caller calls state_close. Errors: ERR_NOTFOUND there is
  * no such state; those of restore_chain. */
 int state_load(const char *source, uint64_t at, struct state *out,
                struct err_info *info);
-/* The same for a data directory or one chain, also limited by time. */
+/* The same, also limited by time. */
 int state_load_until(const char *source, struct state_limit limit,
                      struct state *out, struct err_info *info);
 void state_close(struct state *s);

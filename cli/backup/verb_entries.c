@@ -1,12 +1,13 @@
 /* The verb inspect log for a continuous backup: list its entries with their
  * times. Other directories are left to cli/inspect/log.c. */
 
-#include "cli/backup/history.h"
-#include "cli/backup/state.h"
+#include "cli/backup/load.h"
 #include "cli/backup/verify_log.h"
 #include "cli/inspect/entry.h"
 #include "cli/output/clock.h"
 #include "cli/verb/moment.h"
+#include "cli/verb/source_kind.h"
+#include "util/number.h"
 
 static void print_entry(struct inspect *inspect, const struct log_reader *r,
                         const struct inspect_row *row, bool is_first)
@@ -42,8 +43,8 @@ static bool is_done(const struct inspect *inspect)
 
 /* List the entries of file i that pass the filter. Files may overlap, so skip
  * the entries up to *last, the highest index read so far, and update it. */
-static void read_file(struct inspect *inspect, const struct log_dir *log,
-                      size_t i, uint64_t *last)
+static void read_file(struct inspect *inspect, const struct mirror *m,
+                      const struct log_dir *log, size_t i, uint64_t *last)
 {
     const struct inspect_filter *f = &inspect->filter;
     char path[FILE_PATH_MAX];
@@ -51,6 +52,7 @@ static void read_file(struct inspect *inspect, const struct log_dir *log,
     struct err_info info;
     struct log_reader r;
     int rv = log_dir_open_file(log, i, path, &r, &info);
+    mirror_name_source(m, path, sizeof path);
     /* After a rewind, a later file can have earlier times. */
     bool more = rv == 0 &&
                 (r.meta.previous_clock_ms <= f->until_ms ||
@@ -101,9 +103,32 @@ static void list_runs(struct inspect *inspect, const struct log_dir *log)
     listing_close(&l);
 }
 
-static int inspect_backup(const struct invocation *in,
-                          const struct log_dir *log)
+/* Fetch the files that can have entries for the filter. Their names have the
+ * times of the backup's clock, which may differ from those of the entries. */
+static int fetch_entries(struct load *l, const struct inspect_filter *f,
+                         struct err_info *info)
 {
+    enum { CLOCK_SLACK_MS = 3600 * 1000 };
+    const struct log_dir *log = &l->history->log;
+    uint64_t first = UINT64_MAX, last = 0;
+    for (size_t i = 0; i < log->n_files; i++) {
+        const struct log_dir_file *file = &log->files[i];
+        if (file->last >= f->from_index &&
+            (file->until_ms == 0 ||
+             file->until_ms + CLOCK_SLACK_MS >= f->since_ms) &&
+            number_excess(file->since_ms, CLOCK_SLACK_MS) <= f->until_ms) {
+            first = number_min(first, file->first);
+            last = number_max(last, file->last);
+        }
+    }
+    catalog_want_range(&l->catalog, l->history, first, last);
+    (void)catalog_fetch(&l->catalog, l->history);
+    return load_check(&l->catalog, 0, info);
+}
+
+static int inspect_backup(const struct invocation *in, struct load *l)
+{
+    const struct log_dir *log = &l->history->log;
     struct inspect inspect;
     struct err_info info;
     uint64_t last = 0;
@@ -112,11 +137,17 @@ static int inspect_backup(const struct invocation *in,
         inspect_problems_close(&inspect.problems);
         return verb_fail(EXIT_CODE_USAGE, "%s", info.message);
     }
+    if (fetch_entries(l, &inspect.filter, &info) != 0) {
+        inspect_problems_close(&inspect.problems);
+        return load_fail(&info);
+    }
     inspect.advice = "'concordctl verify' lists what can be restored";
-    verify_log_names(&inspect.problems, log);
+    verify_log_names(&inspect.problems, log, 0);
     inspect_begin_entries(&inspect);
     for (size_t i = 0; i < log->n_files && !is_done(&inspect); i++) {
-        read_file(&inspect, log, i, &last);
+        if (!log->files[i].is_absent) {
+            read_file(&inspect, &l->catalog.mirror, log, i, &last);
+        }
     }
     if (inspect.n_listed == 0 && log->end.complete_ms != 0 &&
         (in->options.command != NULL || in->options.match != NULL ||
@@ -126,36 +157,52 @@ static int inspect_backup(const struct invocation *in,
                   moment_format(time, log->end.complete_ms));
     }
     list_runs(&inspect, log);
+    verify_name_source(&inspect.problems, &l->catalog.mirror);
     int code = inspect_finish(&inspect);
     return clock_interrupted() ? EXIT_CODE_INTERRUPTED : code;
 }
 
-/* Open the log of a continuous backup. The path may name the backup directory
- * or its folder log/. */
-static bool open_backup(const char *path, struct log_dir *log)
+/* Whether the source has the log of a continuous backup. It may name the backup
+ * directory or its folder log/. */
+static bool has_log(struct catalog_history *h)
 {
     char end[FILE_PATH_MAX], parent[FILE_PATH_MAX];
     bool is_log = false;
-    if (file_path(end, path, "END") == 0 && file_exists(end, &is_log) == 0 &&
-        is_log && file_path(parent, path, "..") == 0) {
-        path = parent;
+    if (file_path(end, h->path, "END") == 0 && file_exists(end, &is_log) == 0 &&
+        is_log && file_path(parent, h->path, "..") == 0) {
+        log_dir_close(&h->log);
+        return log_dir_open(&h->log, parent, NULL) == 0 &&
+               !log_dir_is_empty(&h->log);
     }
-    return log_dir_open(log, path, NULL) == 0 && !log_dir_is_empty(log);
+    return !state_is_node(h->path) && !log_dir_is_empty(&h->log);
 }
 
 int verb_inspect_any_log(const struct invocation *in)
 {
-    char path[FILE_PATH_MAX];
+    struct load l = {{in->options.history, STATE_NO_LIMIT, moment_now_ms()},
+                     .locks = false};
     struct err_info info;
-    if (history_choose(in->args[0], in->options.history, UINT64_MAX, path,
-                       &info) != 0) {
-        return verb_fail(EXIT_CODE_REFUSED, "%s", info.message);
+    int code;
+    if (source_kind_check(in->args[0],
+                          SOURCE_NODE | SOURCE_BACKUP | SOURCE_LOG |
+                              SOURCE_FILE | SOURCE_REMOTE,
+                          &info) != 0) {
+        return load_fail(&info);
     }
-    struct log_dir log = {.n_files = 0};
-    int code =
-        inspect_is_dir(path) && !state_is_node(path) && open_backup(path, &log)
-            ? inspect_backup(in, &log)
-            : verb_inspect_log(in);
-    log_dir_close(&log);
+    if (load_open(&l, in->args[0], &info) != 0) {
+        code = verb_fail(info.code == ERR_STOPPED ? EXIT_CODE_INTERRUPTED
+                                                  : EXIT_CODE_REFUSED,
+                         "%s", info.message);
+    } else if (has_log(l.history)) {
+        code = inspect_backup(in, &l);
+    } else if (l.catalog.mirror.is_remote) {
+        code = verb_fail(EXIT_CODE_NOT_FOUND,
+                         "the remote %s has no log; only 'backup --follow' "
+                         "stores one",
+                         in->args[0]);
+    } else {
+        code = verb_inspect_log(in);
+    }
+    load_close(&l);
     return code;
 }

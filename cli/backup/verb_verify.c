@@ -5,13 +5,12 @@
 
 #include "cli/backup/archive.h"
 #include "cli/backup/drill.h"
-#include "cli/backup/history.h"
-#include "cli/backup/remote.h"
-#include "cli/backup/state.h"
+#include "cli/backup/load.h"
 #include "cli/backup/utc.h"
 #include "cli/backup/verify_log.h"
 #include "cli/inspect/inspect.h"
 #include "cli/verb/moment.h"
+#include "cli/verb/source_kind.h"
 #include "node/snapshots/restore.h"
 
 static const struct column columns[] = {
@@ -113,27 +112,10 @@ static void verify_chain(struct inspect *inspect, struct listing *l,
     snapshot_manifest_clear(&m);
 }
 
-/* ---- sources ---- */
+/* ---- a node ---- */
 
-static int verify_backup(struct inspect *inspect, struct listing *l,
-                         const char *source)
-{
-    struct archive_walk w;
-    int rv = ERR_NOTFOUND;
-    if (archive_is_chain(source)) {
-        verify_chain(inspect, l, source);
-        return 0;
-    }
-    archive_walk_init(&w, source);
-    while (archive_walk_next(&w)) {
-        verify_chain(inspect, l, w.path);
-        rv = 0;
-    }
-    return w.status != 0 ? w.status : rv;
-}
-
-static void verify_node(struct inspect *inspect, struct listing *l,
-                        const char *source)
+static void verify_node_files(struct inspect *inspect, struct listing *l,
+                              const char *source)
 {
     struct row row = {"log", 0, 0, 0, 0, {0, 0}, "valid"};
     struct err_info info = {0, ""};
@@ -159,53 +141,199 @@ static void verify_node(struct inspect *inspect, struct listing *l,
     state_close(&s);
 }
 
-int verb_verify(const struct invocation *in)
+static void check_newest_is_complete(struct inspect *inspect, const char *dir)
 {
-    char source[FILE_PATH_MAX];
-    struct inspect inspect;
-    struct listing l;
-    struct err_info info;
-    struct file *lock;
-    const char *dir;
-    uint64_t began_ms = moment_now_ms();
-    int rv = 0, code = remote_fetch(in->args[0], &dir);
-    if (code != EXIT_CODE_OK) {
-        return code;
-    }
-    if (history_choose(dir, in->options.history, UINT64_MAX, source, &info) !=
-            0 ||
-        state_lock(source, &lock, &info) != 0) {
-        return verb_fail(EXIT_CODE_REFUSED, "%s", info.message);
-    }
-    state_show_progress(in->options.quiet);
-    inspect_open(&inspect, in);
-    inspect_begin_listing(&inspect, &l, "states", columns);
-    if (state_is_node(source)) {
-        verify_node(&inspect, &l, source);
-    } else {
-        inspect.advice = "use an earlier state, or another directory";
-        rv = verify_backup(&inspect, &l, source);
-    }
-    listing_close(&l);
-    if (!state_is_node(source) && (rv == 0 || rv == ERR_NOTFOUND) &&
-        inspect_is_dir(source)) {
-        verify_log(&inspect, source);
-    }
-    file_close(lock);
-    if (rv == ERR_NOTFOUND) {
-        inspect_problem_add(
-            &inspect.problems, source, 0,
-            "neither a complete backup nor the data directory of a "
-            "node");
-    } else if (rv != 0) {
-        inspect_problem_add(&inspect.problems, source, 0, "%s", err_text(rv));
-    } else if (inspect.incomplete_index > inspect.complete_index) {
-        inspect_problem_add(&inspect.problems, source, 0,
+    if (inspect->incomplete_index > inspect->complete_index) {
+        inspect_problem_add(&inspect->problems, dir, 0,
                             "the newest state " STATE_INCOMPLETE);
     }
-    if (inspect.problems.n_all == 0 && drill_is_wanted(in)) {
-        code = drill_run(&inspect, source, began_ms);
+}
+
+static int verify_node(const struct invocation *in)
+{
+    const char *dir = in->args[0];
+    struct inspect inspect;
+    struct err_info info;
+    struct listing l;
+    struct file *lock;
+    int code = EXIT_CODE_OK;
+    if (in->options.history != NULL || in->options.since != NULL) {
+        return verb_fail(in->options.since != NULL ? EXIT_CODE_USAGE
+                                                   : EXIT_CODE_REFUSED,
+                         "--history and --since need a backup, but %s is the "
+                         "data directory of a node",
+                         dir);
     }
-    rv = inspect_finish(&inspect);
-    return rv != EXIT_CODE_OK ? rv : code;
+    if (state_lock(dir, &lock, &info) != 0) {
+        return verb_fail(EXIT_CODE_REFUSED, "%s", info.message);
+    }
+    inspect_open(&inspect, in);
+    inspect_begin_listing(&inspect, &l, "states", columns);
+    verify_node_files(&inspect, &l, dir);
+    listing_close(&l);
+    file_close(lock);
+    check_newest_is_complete(&inspect, dir);
+    if (inspect.problems.n_all == 0 && drill_is_wanted(in)) {
+        code = drill_run(&inspect, (struct log_mark){.index = 0}, 0);
+    }
+    int found = inspect_finish(&inspect);
+    return found != EXIT_CODE_OK ? found : code;
+}
+
+/* ---- a backup ---- */
+
+/* Choose the history as a restore does, and fetch the files of the window. */
+static int open_window(struct load *l, const char *source, uint64_t since_ms,
+                       struct plan_window *w, struct err_info *info)
+{
+    struct catalog *c = &l->catalog;
+    int rv = load_open(l, source, info);
+    if (rv != 0) {
+        return rv;
+    }
+    struct catalog_history *h = l->history;
+    *w = since_ms != 0 ? load_window(c, h, since_ms)
+                       : (struct plan_window){0, 0};
+    for (size_t i = 0; i < h->n_states; i++) {
+        if (h->chains[h->states[i].chain].number >= w->first_chain) {
+            catalog_want_state(c, h, i);
+        }
+    }
+    catalog_want_range(c, h, w->index + 1, UINT64_MAX);
+    (void)catalog_fetch(c, h);
+    return load_check(c, 0, info);
+}
+
+/* Run the restore of the newest moment, and return whether it succeeds. */
+static bool try_restore(struct inspect *inspect, struct load *l)
+{
+    struct json_writer *w = &inspect->writer;
+    char time[UTC_TEXT_MAX];
+    struct err_info info;
+    struct state s;
+    bool works = load_state(l, &s, &info) == 0;
+    if (!works && inspect->problems.n_all == 0) {
+        inspect_problem_report(&inspect->problems, l->history->path, &info);
+    } else if (!works) {
+        verb_fail(0, "the newest moment cannot be restored: %s", info.message);
+    } else if (inspect->problems.n_all > 0) {
+        verb_fail(0,
+                  "the newest moment can be restored: index %" PRIu64
+                  ", last write %s",
+                  s.index, utc_format(time, s.clock_ms));
+    }
+    if (verb_wants_json(inspect->in)) {
+        json_text(w, "history", l->history->name);
+        json_bool(w, "restorable", works);
+        json_uint(w, "restorable_index", works ? s.index : 0);
+    }
+    state_close(&s);
+    return works;
+}
+
+/* An old gap is in the local backup too, so a repair cannot fill it. */
+static void advise(char out[ERR_MESSAGE_MAX], const struct inspect *inspect,
+                   const struct load *l, bool is_restorable)
+{
+    const struct inspect_problems *p = &inspect->problems;
+    const char *source = l->catalog.mirror.name;
+    bool has_damage = false;
+    for (size_t i = 0; i < p->n_items; i++) {
+        has_damage |= strncmp(p->items[i].what, "a gap", strlen("a gap")) != 0;
+    }
+    const char *other =
+        is_restorable ? "to check only recent moments, give --since"
+                      : "'concordctl inspect backup' lists what else can be "
+                        "restored";
+    if (l->catalog.mirror.is_remote && (has_damage || !is_restorable)) {
+        (void)snprintf(out, ERR_MESSAGE_MAX,
+                       "repair the copy with 'concordctl backup DIR --copy-to "
+                       "%.200s --repair'; %s",
+                       source, other);
+    } else {
+        (void)snprintf(out, ERR_MESSAGE_MAX, "%s", other);
+    }
+}
+
+static int verify_history(const struct invocation *in, struct load *l,
+                          struct plan_window w)
+{
+    struct catalog_history *h = l->history;
+    char advice[ERR_MESSAGE_MAX];
+    struct inspect inspect;
+    struct listing listing;
+    int code = EXIT_CODE_OK;
+    inspect_open(&inspect, in);
+    inspect_begin_listing(&inspect, &listing, "states", columns);
+    for (size_t i = 0; i < h->n_chains; i++) {
+        if (h->chains[i].number >= w.first_chain) {
+            verify_chain(&inspect, &listing, h->chains[i].path);
+        }
+    }
+    listing_close(&listing);
+    verify_log(&inspect, &l->catalog, h, w.index);
+    if (h->unreadable.code != 0) {
+        inspect_problem_report(&inspect.problems, h->path, &h->unreadable);
+    } else if (h->n_chains == 0) {
+        inspect_problem_add(
+            &inspect.problems, h->path, 0,
+            "neither a complete backup nor the data directory of a node");
+    }
+    check_newest_is_complete(&inspect, h->path);
+    bool is_restorable = try_restore(&inspect, l);
+    if (is_restorable && drill_is_wanted(in)) {
+        code = drill_run(&inspect,
+                         h->is_chain ? (struct log_mark){.index = 0}
+                                     : load_last_mark(&l->catalog, h),
+                         l->request.now_ms);
+    }
+    advise(advice, &inspect, l, is_restorable);
+    inspect.advice = h->n_chains > 0 ? advice : "check the path";
+    verify_name_source(&inspect.problems, &l->catalog.mirror);
+    int found = inspect_finish(&inspect);
+    return found != EXIT_CODE_OK ? found : code;
+}
+
+/* Report a source of the wrong kind like any other problem. */
+static int fail_source(const struct invocation *in, const struct err_info *info)
+{
+    struct inspect inspect;
+    struct listing l;
+    inspect_open(&inspect, in);
+    inspect.advice = "nothing was checked";
+    inspect_begin_listing(&inspect, &l, "states", columns);
+    listing_close(&l);
+    inspect_problem_report(&inspect.problems, in->args[0], info);
+    return inspect_finish(&inspect);
+}
+
+int verb_verify(const struct invocation *in)
+{
+    const struct options *o = &in->options;
+    struct load l = {{o->history, STATE_NO_LIMIT, moment_now_ms()},
+                     .locks = true};
+    struct plan_window w = {0, 0};
+    struct err_info info;
+    uint64_t since_ms = 0;
+    if (o->since != NULL &&
+        moment_parse(o->since, l.request.now_ms, &since_ms, &info) != 0) {
+        return verb_fail(EXIT_CODE_USAGE, "--since: %s", info.message);
+    }
+    if (source_kind_check(in->args[0], SOURCE_RESTORABLE, &info) != 0) {
+        return fail_source(in, &info);
+    }
+    state_show_progress(o->quiet);
+    if (state_is_node(in->args[0])) {
+        return verify_node(in);
+    }
+    int rv = ERR_AGAIN;
+    for (int i = 0; i < LOAD_LISTINGS_MAX && rv == ERR_AGAIN; i++) {
+        rv = open_window(&l, in->args[0], since_ms, &w, &info);
+    }
+    int code = rv == 0 ? verify_history(in, &l, w)
+                       : verb_fail(rv == ERR_STOPPED ? EXIT_CODE_INTERRUPTED
+                                                     : EXIT_CODE_REFUSED,
+                                   "%s", info.message);
+    load_close(&l);
+    return code;
 }
