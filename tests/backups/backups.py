@@ -1,0 +1,77 @@
+#!/usr/bin/env python3
+"""Run backups through random lives, and compare each restore with a model; see README.md."""
+import argparse
+import collections
+import itertools
+import os
+import random
+import shutil
+import sys
+import tempfile
+import time
+import traceback
+from pathlib import Path
+
+sys.dont_write_bytecode = True
+sys.path.append(str(Path(__file__).resolve().parents[1] / 'lib'))
+
+import checks  # noqa: E402
+from fake_time import FakeTime  # noqa: E402
+from life import STEPS, Life  # noqa: E402
+
+N_STEPS = 10
+START_S = 1767225600  # 2026-01-01
+EVENTS = (*STEPS, 'gap', 'cut upload', 'changed file', 'cut file', 'deleted file',
+          'trimmed directory', 'trimmed copy', 'lost directory', 'online restore',
+          'offline restore', 'download', 'exact restore', 'earlier state', 'refusal',
+          'later writes in an older folder', 'verify passes', 'verify fails',
+          'gap outside the period')
+
+
+def live(programs, folder, seed, kinds, reached):
+    rng = random.Random(seed)
+    with Life(programs, folder, FakeTime(folder, START_S), rng, reached) as life:
+        for _ in range(N_STEPS):
+            name, = rng.choices(kinds, [STEPS[kind][1] for kind in kinds])
+            life.note(f'\n#### {name}')
+            # Timing can change the files, and so what a step draws; later steps stay the same.
+            life.rng = random.Random(rng.random())
+            STEPS[name][0](life)
+            reached[name] += 1
+            checks.check(life, life.copy if life.rng.random() < 0.7 else life.dir)
+
+
+def main(words):
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument('programs', nargs=2, type=os.path.abspath, help='concordctl, concordkv')
+    parser.add_argument('--seed', type=int, nargs='+', default=[1], help='the lives to run')
+    parser.add_argument('--seconds', type=int, default=0, help='go on with the next seeds')
+    parser.add_argument('--without', nargs='+', default=[], choices=STEPS, help='steps to omit')
+    parser.add_argument('--cover', action='store_true', help='fail unless each event occurs')
+    parser.add_argument('--keep-going', action='store_true', help='continue after a failure')
+    args = parser.parse_args(words)
+    reached, end, n_lives, n_failed = collections.Counter(), time.monotonic() + args.seconds, 0, 0
+    later = itertools.takewhile(lambda _: time.monotonic() < end,
+                                itertools.count(args.seed[-1] + 1))
+    for seed in itertools.chain(args.seed, later):
+        folder = Path(tempfile.mkdtemp(prefix=f'backups-{seed}-'))
+        n_lives += 1
+        try:
+            live(args.programs, folder, seed, [k for k in STEPS if k not in args.without], reached)
+            shutil.rmtree(folder)
+        except Exception as error:
+            n_failed += 1
+            print(error if isinstance(error, AssertionError) else traceback.format_exc(),
+                  f'\n  see {folder}/commands.log; repeat it with:', __file__, *args.programs,
+                  '--seed', seed, *['--without'] * bool(args.without), *args.without, flush=True)
+            if not args.keep_going:
+                return 1
+    print(f'{n_lives} lives, {n_failed} failed:', ', '.join(f'{reached[e]} {e}' for e in EVENTS))
+    if args.cover and (missing := [event for event in EVENTS if not reached[event]]):
+        print('the run is invalid, because it lacks:', ', '.join(missing))
+        return 1
+    return int(n_failed > 0)
+
+
+if __name__ == '__main__':
+    sys.exit(main(sys.argv[1:]))

@@ -1,0 +1,315 @@
+"""The life of a backup: a cluster of one node, its directories and their copy, and the steps."""
+import contextlib
+import os
+import shutil
+import signal
+
+from fake_time import DAY_S, HOUR_S
+from model import Moment, Place, numbers
+from testbed import WAIT_S, Connection, Ctl, Node, expect, until
+
+STEP_S = 10  # between two writes, far more than the tolerance of --at
+NODE_OPTIONS = ('--bootstrap-wait-ms', 0, '--trailing-entries', 1, '--log-retention-bytes', '1m')
+STEPS = {}
+
+
+def step(weight):
+    def register(function):
+        STEPS[function.__name__] = function, weight
+        return function
+    return register
+
+
+class Life(contextlib.ExitStack):
+    def __init__(self, programs, folder, clock, rng, reached):
+        super().__init__()
+        self.programs, self.folder, self.clock, self.rng = programs, folder, clock, rng
+        self.reached = reached  # counts the kinds of events
+        self.diary = self.enter_context(open(folder / 'commands.log', 'w', buffering=1))
+        self.copy = folder / 'copy'
+        self.copy.mkdir()
+        self.env = {**clock.env, 'RCLONE_CONFIG': os.devnull, 'TMPDIR': str(folder)}
+        self.moments, self.cluster_of, self.manifests = [], {}, {}
+        self.spoiled = {}  # the contents that damage has left in each file
+        self.n_nodes = self.n_dirs = self.cluster = 0
+        self.reader = self.start(self.new_node())  # receives the restores of the checks
+        self.begin_cluster(self.start(self.new_node()), {})
+        self.write()
+
+    def note(self, text):
+        print(text, file=self.diary)
+
+    def ctl(self, *words, code=0, **how):
+        done = Ctl(self.programs[0], env=self.env).run(*words, code=None, **how)
+        self.note(f'$ {" ".join(done.args[1:])}\n{done.stdout}{done.stderr}exit {done.returncode}')
+        expect(code in (None, done.returncode), f'{words} exited with {done.returncode}: '
+                                                f'{done.stderr}')
+        return done
+
+    def new_node(self):
+        self.n_nodes += 1
+        node = self.enter_context(Node(self.programs[1], self.folder, 1, *NODE_OPTIONS,
+                                       label=f'node{self.n_nodes}'))
+        node.options += ['--initial-cluster', f'1={node.peer}']
+        return node
+
+    def start(self, node):
+        node.start(env={**os.environ, **self.env})
+        until(lambda: node.call('DBSIZE') >= 0, 'the node serves')
+        return node
+
+    def new_dir(self):
+        self.n_dirs += 1
+        return self.folder / f'backup{self.n_dirs}'
+
+    def begin_cluster(self, node, keys):
+        self.node, self.dir = node, self.new_dir()
+        self.cluster += 1
+        self.record(keys)
+
+    def record(self, keys):
+        index = int(self.node.info()['raft_applied_index'])
+        moment = Moment(len(self.moments), self.cluster, index, self.clock.now(), keys)
+        if self.moments and self.moments[-1].cluster == self.cluster:
+            self.moments[-1].next = moment
+        self.moments.append(moment)
+        self.note(f'# {moment} at @{moment.time:.3f}')
+        self.clock.advance(STEP_S)
+
+    def write(self, padding=0):
+        """Write one entry. A lost or repeated APPEND stays visible, and FLUSHALL begins a chain."""
+        keys, mark = dict(self.moments[-1].keys), f'{len(self.moments)},'
+        name, commands = f'k{self.rng.randrange(4)}', []
+        if self.rng.random() < 0.15:
+            keys.clear()
+            commands.append(['FLUSHALL'])
+        if self.rng.random() < 0.2:
+            keys.pop(name, None)
+            commands.append(['DEL', name])
+        for key in 'all', f'k{self.rng.randrange(4)}':
+            keys[key] = keys.get(key, '') + mark
+            commands.append(['APPEND', key, mark])
+        if padding:
+            commands += ['SET', 'padding', self.rng.randbytes(padding)], ['DEL', 'padding']
+        with Connection(self.node.port) as c:
+            c.send(['MULTI'], *commands, ['EXEC'])
+            replies = [c.receive() for _ in range(len(commands) + 2)]
+        expect(isinstance(replies[-1], list), f'a write failed: {replies}')
+        self.record(keys)
+
+    def damaged(self, place):
+        found = {place / name for name, contents in self.spoiled.items()
+                 if (place / name).exists() and (place / name).read_bytes() in contents}
+        for name in self.spoiled:  # a pack takes over the damage of a round
+            for pack in (place / name).parent.glob('*.pack.lz4') if 'log' in name.parts else ():
+                if any(data in pack.read_bytes() for data in self.spoiled[name]) and (
+                        pack.name != name.name):
+                    found.add(pack)
+        return found
+
+    def place(self, path):
+        for folder in path.glob('history-*'):
+            self.cluster_of.setdefault(folder.name, self.cluster)
+        return Place(path, self)
+
+    def expect_stored(self, path, moments):
+        """A command has reported success for these moments."""
+        place = self.place(path)
+        missing = [str(m) for m in moments if m not in place.restorable]
+        expect(not missing or self.spoiled, f'{path} lacks {missing}')
+
+    def back_up(self, path, *words):
+        self.ctl('backup', path, *words, at=[self.node])
+        expect(self.moments[-1] in self.place(path).restorable or self.spoiled,
+               f'{path} lacks the last write')
+        if '--copy-to' in words:
+            self.expect_stored(self.copy, self.moments[-1:])
+
+    def upload(self, path, is_cut=False):
+        """Copy new files as an --exec does, which is far cheaper than rclone: first the data."""
+        self.place(path)
+        names = [file.relative_to(path) for pattern in (
+            'MANIFEST/*', 'history-*/chain-*/*.lz4', 'history-*/log/*/*.lz4',
+            'history-*/chain-*/MANIFEST*', 'history-*/log/END-*')
+            for file in sorted(path.glob(pattern))]
+        names = [name for name in names if not (self.copy / name).exists() or
+                 (self.copy / name).stat().st_size < (path / name).stat().st_size]
+        if is_cut and len(names) > 1:
+            names = names[:self.rng.randrange(1, len(names))]
+            self.reached['cut upload'] += 1
+        for name in names:
+            (self.copy / name).parent.mkdir(parents=True, exist_ok=True)
+            shutil.copy2(path / name, self.copy / name)
+        self.note(f'# uploaded {" ".join(map(str, names))}')
+
+    @contextlib.contextmanager
+    def following(self, *words):
+        """Run a continuous backup, and yield a function that makes a write and a round."""
+        def has_stored():
+            expect(tool.poll() is None, 'the continuous backup has exited')
+            return any(numbers(file)[1] >= self.moments[-1].index
+                       for file in self.dir.glob('history-*/log/*/*.lz4'))
+
+        def write_round():
+            for _ in range(self.rng.randint(1, 2)):
+                self.write()
+            until(has_stored, 'the round is stored')
+        output = self.folder / 'follow.log'
+        self.note(f'$ backup --follow {self.dir} {" ".join(map(str, words))}')
+        with open(output, 'w') as log:
+            tool = Ctl(self.programs[0], env=self.env, at=[self.node]).start(
+                'backup --follow --every 10ms', self.dir, *words, stdout=log, stderr=log)
+        with tool:
+            try:
+                until(lambda: 'following' in output.read_text(), 'the backup runs')
+                # The first state must precede the writes, or they cannot be restored.
+                until(lambda: self.moments[-1] in self.place(self.dir).restorable or self.spoiled,
+                      'the backup has a state')
+                first = len(self.moments) - 1
+                yield write_round
+                tool.send_signal(signal.SIGTERM)
+                expect(tool.wait(WAIT_S) == 130, 'the continuous backup did not stop normally')
+            finally:
+                tool.kill()
+                self.note(output.read_text())
+        self.reached['gap'] += 'a gap' in output.read_text()
+        self.expect_stored(self.dir, self.moments[first:])
+        if '--copy-to' in words:
+            self.expect_stored(self.copy, self.moments[first:])
+
+    def pass_time(self):
+        self.clock.advance(self.rng.choice([HOUR_S + 1, 5 * HOUR_S, DAY_S]))
+
+
+@step(4)
+def follow(life):
+    uses_rclone = life.rng.random() < 0.05
+    with life.following(*['--copy-to', life.copy] * uses_rclone) as write_round:
+        for _ in range(life.rng.randint(1, 4)):
+            write_round()
+            if life.rng.random() < 0.2:
+                life.pass_time()
+    life.upload(life.dir, life.rng.random() < 0.3)
+
+
+@step(3)
+def back_up(life):
+    life.write()
+    life.pass_time()
+    life.back_up(life.dir)
+    life.upload(life.dir, life.rng.random() < 0.3)
+
+
+@step(2)
+def manual_run(life):
+    """Back up into another directory with the same copy, while the service runs or is stopped."""
+    def run():
+        life.back_up(other := life.new_dir())
+        life.upload(other, life.rng.random() < 0.2)
+    if life.rng.random() < 0.5:
+        life.write()
+        return run()
+    with life.following() as write_round:
+        write_round()
+        run()
+        write_round()
+    return life.upload(life.dir)
+
+
+@step(2)
+def outage(life):
+    """Let the node release entries that the backup lacks."""
+    if not any(life.dir.glob('history-*/log')):
+        follow(life)
+    life.write()
+    missed = life.moments[-1].index
+    for _ in range(3):
+        life.write(padding=900000)
+        life.node.call('CONCORDKV', 'COMPACT')
+    until(lambda: life.node.inline(f'CONCORDKV BACKUP LOG {missed}').startswith('-NOTFOUND'),
+          'the node has released the entry', 10)
+    follow(life)
+
+
+@step(2)
+def damage(life):
+    place = life.rng.choice([life.copy, life.copy, life.dir])
+    files = [file for pattern in ('chain-*/*.lz4', 'log/*/*.lz4', 'chain-*/MANIFEST-*')
+             for file in sorted(place.glob(f'history-*/{pattern}'))]
+    if not files:
+        return
+    file, how = life.rng.choice(files), life.rng.choice(['changed', 'cut', 'deleted'])
+    data = bytearray(file.read_bytes())
+    at = life.rng.randrange(len(data))
+    data[at] ^= 0x55
+    life.note(f'# {how} at {at}: {file}')
+    life.reached[f'{how} file'] += 1
+    contents = life.spoiled.setdefault(file.relative_to(place), set())
+    if how == 'deleted':
+        file.unlink()
+    else:
+        times = file.stat().st_atime, file.stat().st_mtime
+        file.write_bytes(data if how == 'changed' else data[:at])
+        os.utime(file, times)
+        contents.add(file.read_bytes())
+
+
+@step(1)
+def repair(life):
+    """Afterwards, the copy must restore all that the directory can."""
+    life.back_up(life.dir, '--copy-to', life.copy, '--repair')
+    local = life.place(life.dir)
+    if not local.is_damaged:
+        missing = set(local.restorable) - set(life.place(life.copy).restorable)
+        expect(not missing, f'after the repair, the copy lacks {[*map(str, missing)]}')
+
+
+@step(3)
+def trim(life):
+    """No moment of the kept period may be lost, in the directory or in the copy."""
+    hours, trims_copy = life.rng.choice([1, 6, 30]), life.rng.random() < 0.5
+    life.write()
+    life.pass_time()
+    before = [(life.place(path), set(path.glob('history-*/chain-*/base-*')))
+              for path in (life.dir, life.copy)]
+    limit = life.clock.now() - hours * HOUR_S
+    life.back_up(life.dir, '--keep', f'{hours}h',
+                 *['--copy-to', life.copy, '--trim-copy'] * trims_copy)
+    for (place, bases), name in zip(before, ('directory', 'copy')):
+        life.reached[f'trimmed {name}'] += not all(base.exists() for base in bases)
+        after = life.place(place.path).restorable
+        lost = [str(m) for m in place.restorable if m not in after and
+                (m.next.time if m.next else m.time) > limit + STEP_S]
+        expect(not lost, f'--keep {hours}h has deleted {lost} from the {name}')
+
+
+@step(1)
+def lose_directory(life):
+    life.reached['lost directory'] += life.dir.exists()
+    shutil.rmtree(life.dir, ignore_errors=True)
+    life.note('# the directory is lost')
+    life.rng.choice([trim, follow])(life)
+
+
+@step(1.5)
+def replace_cluster(life):
+    """Restore any moment into a new cluster, which may get a backup before its first write."""
+    choices = [(h, m) for h in life.place(life.copy).histories for m in life.moments
+               if m.cluster == h.cluster and m.index in h.indexes]
+    if not choices:
+        return
+    history, moment = life.rng.choice(choices)
+    life.node.kill()
+    life.clock.advance(STEP_S)
+    node, is_online = life.new_node(), life.rng.random() < 0.5
+    words = 'restore', life.copy, '--history', history.path.name, '--at', moment.index
+    if is_online:
+        life.ctl(*words, '--online', at=[life.start(node)])
+    else:
+        life.ctl(*words, '--data-dir', node.dir, '--cluster-name', 'concordkv', *node.options[-2:])
+        life.start(node)
+    life.reached['online restore' if is_online else 'offline restore'] += 1
+    life.begin_cluster(node, moment.keys)
+    if life.rng.random() < 0.5:
+        life.back_up(life.dir)
+        life.upload(life.dir)
