@@ -504,18 +504,32 @@ static const struct verb verbs[] = {
      .group = "backup",
      .usage = "DIR",
      .summary = "check a backup or a stopped node, and list its states",
-     .details = "Reads every file and compares the state with its hash. Needs "
-                "as much memory as a\nnode. Exit code 3 if anything is damaged "
-                "or missing. Never writes. Of a continuous\nbackup, it also "
-                "lists the ranges in which any moment can be restored. DIR can "
-                "be\na remote of rclone. For a remote, --endpoints or "
-                "--max-age, it also prints the age\nof the backup, and fails "
-                "unless the backup is of the running cluster.",
+     .details = "Reads every file of DIR or a remote of rclone, and restores "
+                "the newest moment in\n"
+                "as much memory as a node needs. Never writes. Exit code 3 if "
+                "anything is damaged\n"
+                "or missing. --since checks only the moments from then on: "
+                "'now' is the newest.\n"
+                "For a remote, --endpoints or --max-age, it also prints the "
+                "age of the backup,\n"
+                "and fails unless the backup is of the running cluster.",
      .example = "verify /var/backups/concordkv",
-     .options = {OPTION(HISTORY), OPTION(ENDPOINTS), OPTION(MAX_AGE)},
+     .options = {OPTION(HISTORY), OPTION(ENDPOINTS), OPTION(MAX_AGE),
+                 OPTION(SINCE)},
      .timeout_ms = 5000,
      .connects = drill_is_wanted,
      .run = verb_verify},
+    {.name = "inspect backup",
+     .group = "backup",
+     .usage = "DIR",
+     .summary = "list the clusters, periods and gaps of a backup",
+     .details = "DIR can be a remote of rclone. Reads only names, sizes and "
+                "small files, so it\n"
+                "does not find changed bytes; 'verify' does. Draws a time line "
+                "on a terminal.\n"
+                "Exit code 1 if nothing can be restored. Never writes.",
+     .example = "inspect backup /var/backups/concordkv",
+     .run = verb_inspect_backup},
 
     {.name = "inspect log",
      .group = "files of a node",

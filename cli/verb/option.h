@@ -89,7 +89,8 @@ enum output_format { OUTPUT_TABLE, OUTPUT_JSON };
     X(FROM_INDEX, "from-index", COUNT, from_index, "N", 1, UINT64_MAX,         \
       "list entries from this index on")                                       \
     X(SINCE, "since", TEXT, since, "TIME", 0, 0,                               \
-      "list entries from this time on: 12:40, '1h ago', 2026-12-26T12:40Z")    \
+      "ignore what is older than this time: 12:40, '1h ago', "                 \
+      "2026-12-26T12:40Z")                                                     \
     X(UNTIL, "until", TEXT, until, "TIME", 0, 0,                               \
       "list entries up to this time")                                          \
     X(COMMAND, "command", TEXT, command, "NAME,...", 0, 0,                     \
@@ -173,7 +174,7 @@ enum output_format { OUTPUT_TABLE, OUTPUT_JSON };
       "fail unless the backup is of the running cluster, and at most this "    \
       "old")                                                                   \
     X(HISTORY, "history", TEXT, history, "NAME", 0, 0,                         \
-      "use this history of a backup; default: the newest")                     \
+      "use this history of a backup; default: that of the last write")         \
     X(FINISH, "finish", FLAG, finish, NULL, 0, 0,                              \
       "end a move: stop writes on the source, wait, compare, and open the "    \
       "cluster")                                                               \

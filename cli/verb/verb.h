@@ -113,6 +113,7 @@ int verb_gateway_end(const struct invocation *in);
 int verb_backup(const struct invocation *in);
 int verb_restore(const struct invocation *in);
 int verb_verify(const struct invocation *in);
+int verb_inspect_backup(const struct invocation *in);
 int verb_inspect_log(const struct invocation *in);
 /* inspect log, also of a continuous backup */
 int verb_inspect_any_log(const struct invocation *in);
