@@ -114,9 +114,12 @@ struct log_mark plan_last_mark(const struct catalog_history *h,
         m.index = h->states[i].index;
         m.clock_ms = m.complete_ms = clock_of(h, i, need);
     }
-    return !log_dir_is_empty(&h->log) && h->log.end.clock_ms >= m.clock_ms
-               ? h->log.end
-               : m;
+    struct log_mark end = h->log.end;
+    if (end.clock_ms == 0 &&
+        end.index >= m.index) { /* no write since its start */
+        end.clock_ms = m.clock_ms;
+    }
+    return !log_dir_is_empty(&h->log) && end.clock_ms >= m.clock_ms ? end : m;
 }
 
 struct plan_period plan_period(const struct catalog_history *h, size_t state)
@@ -317,11 +320,17 @@ void plan_history(const struct catalog *catalog, const struct plan_request *r,
     }
     const struct catalog_history *cluster = choose_cluster(&c);
     for (size_t i = 0; i < n; i++) {
-        newest = is_candidate(&c, &all[i]) ? i : newest;
-        if (newest == i && is_same_cluster(&all[i], cluster) &&
-            is_candidate(&c, &all[i]) &&
-            (best == NULL || replaces(&c, &all[i], best))) {
-            best = &all[i];
+        const struct catalog_history *h = &all[i];
+        if (is_candidate(&c, h)) {
+            newest = i;
+            if (is_same_cluster(h, cluster) &&
+                (best == NULL || replaces(&c, h, best))) {
+                best = h;
+            }
+        } else if (best != NULL && h->began_ms > r->limit.clock_ms &&
+                   is_same_cluster(h, cluster) &&
+                   reach(&c, h) > reach(&c, best)) {
+            best = h; /* it began later, but with a state of that time */
         }
     }
     best = best != NULL ? best : cluster;

@@ -12,8 +12,6 @@
 #include "util/array.h"
 #include "util/number.h"
 
-int verb_inspect_backup(const struct invocation *in);
-
 enum { LINE_WIDTH = 64 };
 
 enum kind { KIND_GAP, KIND_STATES, KIND_LOG };
