@@ -189,7 +189,7 @@ enum wal_option {
     WAL_OPTION_COMPACT_PAUSE_MS,
     WAL_OPTION_COMPACT_CPU_PERCENT,
     WAL_OPTION_COMPACT_MEMORY,
-    /* 1: compress the log with LZ4, from the next segment file on; default 0.
+    /* 1: compress the log with LZ4; default 0.
      * Releases before 0.7 cannot open such a log (ENOTSUP). */
     WAL_OPTION_COMPRESSION
 };

@@ -4,7 +4,8 @@
  *   1. the write of a hard state that is not durable, to the older slot;
  *   2. else, if no frame is in flight, a frame with the pending truncation or
  *      reset and the entries that fit;
- *   3. if the active segment has no space for it, space_rotate.
+ *   3. if the active segment has no space for it, or its version prevents
+ *      compression, space_rotate.
  * No frame starts before the hard state is durable, so term and vote are
  * durable before the entries that follow them. Under a relaxed sync policy,
  * frames with only entries are written without a sync (sync.c); any other
@@ -156,21 +157,30 @@ static void describe(const struct raftlog *log, struct frame_header *h,
 /* Whether to try to compress the frame of this plan. */
 static bool tries_compression(struct raftlog *log, const struct plan *p)
 {
-    return log->options.compresses && log->active->may_compress &&
+    return log->options.compresses && !log->active->prevents_compression &&
            frame_size(p->body_bytes, log->align) > log->align &&
            p->payload <= COMPRESS_PAYLOAD_MAX &&
            p->body_bytes <= FRAME_RAW_BYTES_MAX &&
            lz4_policy_tries(&log->commit.compression);
 }
 
-/* Compress the frame in the buffer, which has twice its size. */
+/* Compress the frame in the buffer, which has twice its size. In a plain
+ * segment, only find out whether that would pay. */
 static void compress(struct raftlog *log, struct frame_header *h)
 {
     uint8_t *frame = log->commit.buffer;
-    body_compress(h, frame, log->align, frame + h->frame_bytes);
-    lz4_policy_record(&log->commit.compression,
-                      h->raw_bytes - h->body_bytes >=
-                          h->raw_bytes / COMPRESS_GOOD_PART);
+    uint8_t *scratch = frame + h->frame_bytes;
+    uint32_t good = h->raw_bytes / COMPRESS_GOOD_PART;
+    bool is_good;
+    if (log->active->may_compress) {
+        body_compress(h, frame, log->align, scratch);
+        is_good = h->raw_bytes - h->body_bytes >= good;
+    } else {
+        is_good = lz4_block_compress(frame + FRAME_HEADER_SIZE, h->raw_bytes,
+                                     good, scratch) > 0;
+        log->active->prevents_compression = is_good;
+    }
+    lz4_policy_record(&log->commit.compression, is_good);
 }
 
 /* Write the frame in the buffer. If not relaxed, it is durable when the write
@@ -318,6 +328,15 @@ static void idle_submit(struct raftlog *log, uint16_t flags)
     log->commit.clean_hard = h.hard_sequence;
 }
 
+/* Whether to begin a segment for compressed frames before the active one is
+ * full. No entry may wait for a file or lose its promised space because of
+ * that. */
+static bool rotates_early(const struct raftlog *log)
+{
+    return log->options.compresses && log->active->prevents_compression &&
+           !log->closing && space_has_spare(log);
+}
+
 void commit_pump(struct raftlog *log)
 {
     struct plan p;
@@ -337,7 +356,8 @@ void commit_pump(struct raftlog *log)
         return;
     }
     p = plan_entries(log, space_left(log));
-    if (entries ? p.n > 0 : space_left(log) >= log->align) {
+    if (entries ? p.n > 0 && !rotates_early(log)
+                : space_left(log) >= log->align) {
         entries_submit(log, &p);
         return;
     }

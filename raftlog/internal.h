@@ -240,6 +240,8 @@ void sync_note_failure(struct raftlog *log);
 uint64_t space_left(const struct raftlog *log);
 /* Start the switch to a segment with at least frame_bytes free. */
 void space_rotate(struct raftlog *log, uint64_t frame_bytes);
+/* Whether a switch can start now, to a file that holds all pending entries. */
+bool space_has_spare(const struct raftlog *log);
 /* Create pool files if there are too few. */
 void space_maintain(struct raftlog *log);
 /* Stop the creation of a pool file: pending entries that need one start the

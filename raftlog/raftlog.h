@@ -179,9 +179,9 @@ bool raftlog_hard_state_durable(const struct raftlog *log);
  * write. Errors: ERR_STOPPED. */
 int raftlog_set_sync(struct raftlog *log,
                      const struct raftlog_sync_policy *policy);
-/* Compress frames where that saves a block, from the next segment on at the
- * latest; false stops it at once. Releases before 0.7 refuse a log that has a
- * segment which was begun with compression. */
+/* Compress frames where that saves a block; false stops it at once. This needs
+ * a segment that was begun with compression, so a plain one may end early.
+ * Releases before 0.7 refuse a log that has such a segment. */
 void raftlog_set_compression(struct raftlog *log, bool compresses);
 /* Write and sync all entries without delay. raftlog_durable_index reports the
  * progress. */

@@ -34,6 +34,8 @@ struct segment {
      * clock started. */
     int64_t begun_ms;
     bool may_compress; /* as in its header */
+    /* A frame that compresses well had to be written plain. */
+    bool prevents_compression;
     struct file *file;
     unsigned refs; /* one of the list, one of each read */
     char name[SEGMENT_NAME_MAX];

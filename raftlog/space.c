@@ -327,6 +327,14 @@ static uint64_t file_bytes_for(const struct raftlog *log, uint64_t need)
     return need > bytes ? need : bytes;
 }
 
+bool space_has_spare(const struct raftlog *log)
+{
+    uint64_t need = 2 * log->commit.unframed_bytes +
+                    (2 + SPACE_RESERVED_BLOCKS) * log->align;
+    return !log->no_space && !waits_until(log, log->rotate_at_ms) &&
+           pool_find(log, need) < log->n_pool;
+}
+
 void space_rotate(struct raftlog *log, uint64_t frame_bytes)
 {
     uint64_t need = frame_bytes + (1 + SPACE_RESERVED_BLOCKS) * log->align;

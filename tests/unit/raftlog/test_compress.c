@@ -60,9 +60,7 @@ static void test_compress_begins_with_a_new_segment_version(void **state)
     struct log_owner *x = *state;
     fixture_open(x);
     raftlog_set_compression(x->log, true);
-    for (int i = 0; i < 4; i++) {
-        assert_int_equal(append(x, LARGE), 3);
-    }
+    assert_int_equal(append(x, LARGE), 3);
     assert_int_equal(append(x, LARGE), 1);
     assert_int_equal(version_of(x, x->log->segments), 2);
     assert_int_equal(version_of(x, x->log->active), 3);
@@ -74,7 +72,47 @@ static void test_compress_begins_with_a_new_segment_version(void **state)
     log_owner_kill(x);
     open_compressing(x);
     assert_int_equal(append(x, LARGE), 3);
-    fixture_check_range(x, 1, 10, 1, LARGE);
+    fixture_check_range(x, 1, 7, 1, LARGE);
+}
+
+static void test_compress_without_a_gain_ends_no_segment(void **state)
+{
+    struct log_owner *x = *state;
+    fixture_open(x);
+    raftlog_set_compression(x->log, true);
+    assert_int_equal(append(x, 3000), 1);
+    for (int i = 0; i < 4; i++) {
+        assert_false(append_noise(x, 5000, 5000));
+    }
+    assert_int_equal(x->log->n_segments, 1);
+}
+
+/* Going back to a release without compression must remain possible. */
+static void test_compress_while_off_ends_no_segment(void **state)
+{
+    struct log_owner *x = *state;
+    fixture_open(x);
+    assert_int_equal(append(x, LARGE), 3);
+    raftlog_set_compression(x->log, true);
+    assert_int_equal(append(x, LARGE), 3);
+    raftlog_set_compression(x->log, false);
+    assert_int_equal(append(x, LARGE), 3);
+    assert_int_equal(x->log->n_segments, 1);
+}
+
+static void test_compress_on_a_full_disk_uses_up_the_segment(void **state)
+{
+    struct log_owner *x = *state;
+    fixture_open(x);
+    fixture_settle(x);
+    raftlog_set_reserve(x->log, UINT64_C(1) << 60);
+    while (x->log->n_segments == 1) {
+        assert_int_equal(append(x, LARGE), 3);
+    }
+    assert_true(x->log->no_space);
+    raftlog_set_compression(x->log, true);
+    assert_int_equal(append(x, LARGE), 3);
+    assert_int_equal(append(x, LARGE), 3);
 }
 
 static void test_compress_after_poor_results_is_skipped(void **state)
@@ -341,6 +379,9 @@ int main(void)
     const struct CMUnitTest tests[] = {
         fixture_test(test_compress_only_if_a_block_is_saved),
         fixture_test(test_compress_begins_with_a_new_segment_version),
+        fixture_test(test_compress_without_a_gain_ends_no_segment),
+        fixture_test(test_compress_while_off_ends_no_segment),
+        fixture_test(test_compress_on_a_full_disk_uses_up_the_segment),
         fixture_test(test_compress_after_poor_results_is_skipped),
         fixture_test(test_compress_of_more_than_1_mib_is_skipped),
         fixture_test(test_compress_of_too_many_empty_entries_is_skipped),
