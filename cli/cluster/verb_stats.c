@@ -122,7 +122,15 @@ static const struct stats_table {
        "snapshot_merge_raw_bytes"},
       {{"snapshot_merge_stored_bytes", "STORED", COLUMN_BYTES},
        METRIC_TOTAL,
-       "snapshot_merge_stored_bytes"}}}};
+       "snapshot_merge_stored_bytes"}}},
+    {"backup_bytes",
+     "Bytes sent to backups",
+     {{{"backup_raw_bytes", "RAW", COLUMN_BYTES},
+       METRIC_TOTAL,
+       "backup_raw_bytes"},
+      {{"backup_sent_bytes", "SENT", COLUMN_BYTES},
+       METRIC_TOTAL,
+       "backup_sent_bytes"}}}};
 
 /* A number of a field: its value, or the part "p99=" of a histogram. */
 static double read_number(const struct answer *a, const char *field,

@@ -67,12 +67,16 @@ static int start_job(struct operation *o)
 static void reply_data(struct backup *b, struct bytes data)
 {
     struct request *r = b->operation.request;
+    struct service_stats *stats = &r->core->stats;
     struct wire_frame f;
+    stats->backup_raw_bytes += data.size;
     if (!b->asked.accepts_lz4 ||
         !compression_for_backup(r->core->replica, data, &f)) {
+        stats->backup_sent_bytes += data.size;
         resp_bulk(&r->reply, data.data, data.size);
         return;
     }
+    stats->backup_sent_bytes += f.head_size + f.body_size;
     buffer_printf(&r->reply, "$%u\r\n", f.head_size + f.body_size);
     buffer_append(&r->reply, f.head, f.head_size);
     buffer_append(&r->reply, f.body_at, f.body_size);

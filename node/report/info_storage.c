@@ -255,6 +255,11 @@ void info_put_persistence(struct report *r, const struct info_facts *f)
         report_number(r, "last_backup_time", f->service->backup_ms / 1000,
                       "backup_timestamp_seconds",
                       "Time of the last backup; 0: none since the start.");
+        report_number(r, "backup_raw_bytes", f->service->backup_raw_bytes,
+                      "backup_raw_bytes_total",
+                      "Data for backups before compression.");
+        report_number(r, "backup_sent_bytes", f->service->backup_sent_bytes,
+                      "backup_sent_bytes_total", "Data for backups as sent.");
     }
     if (f->process != NULL) {
         report_field(r, "disk_free_bytes", f->process->disk_free_bytes);

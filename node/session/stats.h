@@ -63,6 +63,8 @@ struct service_stats {
     /* Subscribers that were disconnected because they would have missed a
      * message. */
     uint64_t n_subscribers_closed;
+    /* The data in replies to BACKUP, before and after compression. */
+    uint64_t backup_raw_bytes, backup_sent_bytes;
     uint64_t backup_ms; /* wall clock at the last BACKUP DONE; 0: none */
     uint64_t saved_ms;  /* wall clock at the last completed SAVE; 0: none */
     unsigned n_error_kinds;

@@ -106,11 +106,18 @@ class Backup(unittest.TestCase):
             return ranges and ranges[-1]['last_index'] >= index
 
         until(lambda: int(node.info()['last_log_backup_time']) > 0, 'the backup follows')
+        before = node.info()
         relay.sizes.clear()
         write(node)
         index = int(node.info()['raft_applied_index'])
         until(lambda: is_stored(index), 'the backup has the writes')
         n_bytes = sum(relay.sizes)
+        stats = json.loads(c.ctl('stats --interval 10ms -o json', at=[node]))['backup_bytes'][0]
+        raw, sent = (stats[name] - int(before[name])
+                     for name in ('backup_raw_bytes', 'backup_sent_bytes'))
+        self.assertGreater(raw, RAW_BYTES)
+        self.assertEqual(sent < raw / 2, n_bytes < RAW_BYTES / 2)
+        self.assertTrue(0 < sent <= raw)
         c.ctl('restore', folder, '--data-dir', c.dir / 'restored', '--cluster-name', 'new',
               '--initial-cluster', '1=127.0.0.1:1', at=())
         states = json.loads(c.ctl('verify -o json', c.dir / 'restored', at=()))['states']
