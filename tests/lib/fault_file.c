@@ -17,7 +17,13 @@ static unsigned long n_counted;         /* Atomic. */
 static bool struck;                     /* Atomic. */
 static unsigned long long n_bytes_read; /* Atomic. */
 static char trace[4001];
-static unsigned long n_traced; /* Atomic. */
+static unsigned long n_traced;               /* Atomic. */
+static uint64_t free_bytes_max = UINT64_MAX; /* Atomic. */
+
+void fault_file_limit_free(uint64_t bytes)
+{
+    __atomic_store_n(&free_bytes_max, bytes, __ATOMIC_SEQ_CST);
+}
 
 void fault_file_arm(unsigned ops, unsigned long nth, int code,
                     enum fault_mode mode)
@@ -130,11 +136,22 @@ WRAP(FAULT_MAKE_DIR, file_make_dir, (const char *path), (path))
 WRAP(FAULT_SYNC_DIR, file_sync_dir, (const char *path), (path))
 WRAP(FAULT_SIZE, file_size, (struct file * f, uint64_t *size), (f, size))
 WRAP(FAULT_SIZE, file_exists, (const char *path, bool *out), (path, out))
-WRAP(FAULT_SIZE, file_free_bytes, (const char *path, uint64_t *out),
-     (path, out))
 WRAP(FAULT_LIST, file_list, (const char *path, file_list_cb cb, void *ctx),
      (path, cb, ctx))
 WRAP(FAULT_OPEN, file_lock, (const char *path, struct file **out), (path, out))
+
+int __real_file_free_bytes(const char *path, uint64_t *out);
+int __wrap_file_free_bytes(const char *path, uint64_t *out);
+int __wrap_file_free_bytes(const char *path, uint64_t *out)
+{
+    uint64_t max = __atomic_load_n(&free_bytes_max, __ATOMIC_SEQ_CST);
+    int rv = strikes(FAULT_SIZE);
+    rv = rv != 0 ? rv : __real_file_free_bytes(path, out);
+    if (rv == 0 && *out > max) {
+        *out = max;
+    }
+    return rv;
+}
 
 int __real_file_read_at(struct file *f, void *buf, size_t size, uint64_t offset,
                         size_t *n);

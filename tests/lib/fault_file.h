@@ -26,6 +26,7 @@
 #define TESTS_LIB_FAULT_FILE_H
 
 #include <stdbool.h>
+#include <stdint.h>
 
 enum fault_op {
     FAULT_OPEN = 1, /* file_open, file_lock */
@@ -55,6 +56,8 @@ void fault_file_arm(unsigned ops, unsigned long nth, int code,
                     enum fault_mode mode);
 /* Disarm. Returns whether the fault has occurred since arm. */
 bool fault_file_disarm(void);
+/* file_free_bytes reports at most this much; UINT64_MAX ends that. */
+void fault_file_limit_free(uint64_t bytes);
 /* Operations among ops since arm. */
 unsigned long fault_file_count(void);
 /* Bytes that file_read_at has returned since arm. */

@@ -1,6 +1,8 @@
 /* When the log is compacted, and what that costs. */
 #include "tests/unit/node/snapshots/fake_node.h"
 
+#include "tests/lib/fault_file.h"
+
 static struct fake_node n;
 
 enum { SEGMENT = 4 * 1024 * 1024, VALUE = 20000 };
@@ -78,6 +80,37 @@ static void test_compaction_of_a_compressed_log_counts_raw_bytes(void **state)
     fake_advance(&n, FAKE_TICK_MS);
     assert_int_equal(fake_stats(&n).n_done, 2);
     fake_close(&n);
+}
+
+/* Log 8 MB of new data, and start a snapshot with half of that free. No earlier
+ * snapshot is large enough to show how well the data compress. */
+static int take_with_little_space(bool compresses, bool has_base)
+{
+    int rv;
+    memset(value, 'v', VALUE);
+    fake_open(&n, 1, SEGMENT / 16);
+    raftlog_set_compression(n.log, compresses);
+    if (has_base) {
+        write_keys(1, 1);
+        assert_int_equal(snapshots_take(n.s), 0);
+    }
+    write_keys(400, 400);
+    fault_file_limit_free(200 * VALUE);
+    rv = snapshots_take(n.s);
+    fake_settle(&n);
+    fault_file_limit_free(UINT64_MAX);
+    assert_int_equal(fake_status(&n).index == n.view.applied_index, rv == 0);
+    fake_close(&n);
+    return rv;
+}
+
+static void test_compaction_of_more_data_than_free_space_succeeds(void **state)
+{
+    (void)state;
+    assert_int_equal(take_with_little_space(true, false), 0);
+    assert_int_equal(take_with_little_space(true, true), 0);
+    assert_int_equal(take_with_little_space(false, false), ERR_NOSPACE);
+    assert_int_equal(take_with_little_space(false, true), ERR_NOSPACE);
 }
 
 static void test_compaction_cycle_of_the_log_follows_the_data(void **state)
@@ -319,6 +352,7 @@ int main(void)
         cmocka_unit_test(test_compaction_counts_superseded_bytes),
         cmocka_unit_test(test_compaction_follows_a_log_as_large_as_the_data),
         cmocka_unit_test(test_compaction_of_a_compressed_log_counts_raw_bytes),
+        cmocka_unit_test(test_compaction_of_more_data_than_free_space_succeeds),
         cmocka_unit_test(test_compaction_cycle_of_the_log_follows_the_data),
         cmocka_unit_test(test_compaction_after_the_data_doubled_takes_a_base),
         cmocka_unit_test(test_compaction_reserve_grows_with_the_data_at_once),
