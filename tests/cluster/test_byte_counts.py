@@ -82,7 +82,7 @@ class ByteCounts(unittest.TestCase):
             return {**numbers(self.leader), **link(self.leader)}
         before = read_info()
         text = self.cluster.ctl('stats --interval 10ms --bytes', at=[self.leader])
-        self.assertEqual(text.count('\nBytes '), 3, text)
+        self.assertEqual(text.count('\nBytes '), 4, text)
         stats = json.loads(self.cluster.ctl('stats --interval 10ms -o json', at=[self.leader]))
         metrics = dict(line.split(' ') for line in self.leader.page('/metrics')[2].splitlines()
                        if line[0] != '#')
