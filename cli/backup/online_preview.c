@@ -67,7 +67,9 @@ int online_preview(struct online *o)
 
     inspect_hex(source, o->state.cluster_id, sizeof o->state.cluster_id);
     if (!in->options.quiet) {
-        verb_fail(0, "source: %s, cluster %s", in->args[0], source);
+        verb_fail(0, "source: %s, cluster %s%s%s", in->args[0], source,
+                  o->state.history[0] != '\0' ? ", --history " : "",
+                  o->state.history);
         verb_fail(0, "target: %s, cluster %s",
                   endpoint_format(address, &c->conn.peer),
                   target[0] != '\0' ? target : "unknown");

@@ -156,9 +156,10 @@ class Advice(Case):
         self.check_users()
         self.assertEqual(self.node.call('GET', 'heartbeat'), '2')
 
-    def test_flush_is_undone_in_the_empty_cluster(self):
+    def test_flush_is_undone_from_a_remote(self):
         with self.following():
             self.node.call('FLUSHALL')
+        self.dir = f':local:{self.dir}'
         self.restore(*self.advice(self.AT, self.restore(code=1)))
         self.check_users()
 
@@ -250,6 +251,29 @@ class Advice(Case):
         follow(self.restore(*match, *at, code=3))
         files[-2].unlink()
         follow(self.restore(*match, *at, code=1))
+        self.c.ctl('backup', self.dir)
+        done = self.c.ctl.run('verify', self.dir, code=3)
+        self.c.ctl('verify', self.dir, *self.advice('give (--since)', done.stdout + done.stderr),
+                   'now')
+
+    def test_cluster_that_went_back_gets_a_new_directory(self):
+        self.node.stop()
+        shutil.copytree(self.node.dir, self.c.dir / 'old')
+        self.c.start()
+        with self.following():
+            self.node.inline(*['INCR lost'] * 9)
+        self.node.stop()
+        shutil.rmtree(self.node.dir)
+        (self.c.dir / 'old').rename(self.node.dir)
+        self.c.start()
+        self.assertIn('keep that directory for the lost writes, and follow into a new one',
+                      self.c.ctl('backup --follow', self.dir, code=3))
+        self.restore('--match', 'lost')
+        self.assertEqual(self.node.call('GET', 'lost'), '9')
+        self.dir = self.c.dir / 'new'
+        with self.following():
+            pass
+        self.c.ctl('verify', self.dir)
 
     def test_wrong_options_are_corrected(self):
         self.c.ctl('backup', self.dir)
