@@ -9,6 +9,10 @@ Each case takes the advice from the message and follows it. These tests follow t
     --history top; name a chain as the source       test_follow.py
     --at an index that verify lists                 test_backup_copy.py, recovery.py
     run the backup again to continue                recovery.py
+    backup --repair                                 ../backups/life.py
+
+No test follows the advice to install rclone or a newer concordctl, to retry later, to free space,
+to correct --endpoints, to simplify --match, or to give an index when clocks have differed.
 """
 import contextlib
 import json
