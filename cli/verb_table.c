@@ -470,7 +470,7 @@ static const struct verb verbs[] = {
      .example = "backup /var/backups/concordkv --endpoints 10.0.0.1:6379",
      .options = {OPTION(ENDPOINTS), OPTION(QUIET), OPTION(KEEP), OPTION(FOLLOW),
                  OPTION(EVERY), OPTION(EXEC), OPTION(EXEC_TIMEOUT),
-                 OPTION(COPY_TO)},
+                 OPTION(COPY_TO), OPTION(TRIM_COPY), OPTION(REPAIR)},
      .timeout_ms = 30000,
      .writes_to = backup_path,
      .run = verb_backup},

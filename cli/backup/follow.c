@@ -413,6 +413,7 @@ static int finish(struct follow *f, struct err_info *info)
     int64_t deadline = verb_deadline_ms(f->in);
     int rv;
     (void)clock_take_interrupt();
+    f->offsite.trims = false;
     f->copy.has_new_members = true; /* the signal may have cut a call short */
     do {
         rv = run_round(f, info);

@@ -14,11 +14,17 @@
 #include <unistd.h>
 
 #include "cli/backup/follow_job.h"
+#include "cli/backup/intact.h"
 #include "cli/backup/layout.h"
 #include "cli/backup/log_dir.h"
 #include "cli/backup/owner.h"
+#include "cli/backup/trim.h"
+#include "cli/output/clock.h"
 #include "cli/output/scratch.h"
 #include "util/array.h"
+
+/* New writes wait for the trim of a continuous backup. */
+enum { TRIM_MS = 10 * 1000 };
 
 static const char *const folders[] = {"chain-*[0-9]", "log", "log/*T??", NULL};
 static const char *const files[] = {
@@ -92,6 +98,16 @@ static bool is_same_directory(const char *a, const char *b)
 int offsite_check(const struct invocation *in)
 {
     const char *to = in->options.copy_to;
+    const struct options *o = &in->options;
+    if (o->repair && (to == NULL || o->follow)) {
+        return verb_fail(EXIT_CODE_USAGE,
+                         "--repair needs --copy-to, and no --follow; a "
+                         "continuous backup can keep running during it");
+    }
+    if (o->trim_copy && (to == NULL || o->keep == NULL)) {
+        return verb_fail(EXIT_CODE_USAGE,
+                         "--trim-copy needs --copy-to and --keep");
+    }
     /* A remote without its colon would silently become a local folder. */
     if (to != NULL && ((to[0] != '/' && !remote_is_named(to)) ||
                        is_same_directory(to, in->args[0]))) {
@@ -113,6 +129,8 @@ void offsite_init(struct offsite *o, const struct invocation *in,
     o->remote.name = in->options.copy_to;
     o->remote.history = below(o->dir, history);
     o->remote.is_quiet = in->options.quiet || in->options.follow;
+    o->trims = in->options.trim_copy && in->options.follow &&
+               retention_parse(in->options.keep, &o->keep, NULL) == 0;
     o->lists = o->command != NULL ? scratch_dir("/tmp", NULL) : NULL;
 }
 
@@ -230,24 +248,33 @@ static bool export_list(const struct offsite *o, const char *variable,
            setenv(variable, path, 1) == 0;
 }
 
-/* Set o->copied to the files of the remote, except those that are cut. A longer
- * one stays, because then the local file is the damaged one. */
+static int take_equal(void *offsite, const char *name, uint64_t size)
+{
+    struct offsite *o = offsite;
+    char path[FILE_PATH_MAX];
+    (void)size;
+    return file_path(path, o->history, name) == 0 ? add(&o->copied, path) : 0;
+}
+
+/* A file of the remote counts as copied, unless it is cut. If it is the local
+ * file that has the wrong size, that must not replace the copy. */
+static int take_listed(void *offsite, const char *name, uint64_t size)
+{
+    const struct offsite *o = offsite;
+    char path[FILE_PATH_MAX];
+    struct stat st;
+    bool is_cut = file_path(path, o->history, name) == 0 &&
+                  stat(path, &st) == 0 && size < (uint64_t)st.st_size &&
+                  intact_file(o->history, name);
+    return is_cut ? 0 : take_equal(offsite, name, size);
+}
+
+/* Set o->copied to the files of the remote. */
 static bool compare(struct offsite *o)
 {
-    char line[FILE_PATH_MAX], path[FILE_PATH_MAX], *name;
-    FILE *lines = remote_list(&o->remote, o->dir);
-    struct stat st;
-    bool ok = lines != NULL;
-    while (ok && fgets(line, sizeof line, lines) != NULL) {
-        line[strcspn(line, "\n")] = '\0';
-        long long size = strtoll(line, &name, 10);
-        if (*name == ';' && file_path(path, o->history, name + 1) == 0 &&
-            (stat(path, &st) != 0 || size >= st.st_size)) {
-            ok = add(&o->copied, path) == 0;
-        }
-    }
+    bool ok = remote_prepare(&o->remote, o->dir, take_listed, o);
     sort(&o->copied);
-    return lines != NULL && fclose(lines) == 0 && ok;
+    return ok;
 }
 
 static bool is_new_data(const struct offsite *o, const char *path)
@@ -255,11 +282,16 @@ static bool is_new_data(const struct offsite *o, const char *path)
     return is_new(o, path) && fnmatch("*.lz4", path, 0) == 0;
 }
 
+static bool is_new_in_history(const struct offsite *o, const char *path)
+{
+    return is_new(o, path) &&
+           strcmp(below(o->dir, path), LAYOUT_FORMAT_FILE) != 0;
+}
+
 /* A MANIFEST or an END refers to data, so it is copied after them. */
 static bool is_new_reference(const struct offsite *o, const char *path)
 {
-    return is_new(o, path) && !is_new_data(o, path) &&
-           strcmp(below(o->dir, path), LAYOUT_FORMAT_FILE) != 0;
+    return is_new_in_history(o, path) && !is_new_data(o, path);
 }
 
 static bool put(struct offsite *o, takes_cb *takes)
@@ -293,6 +325,11 @@ int offsite_run(const void *offsite)
     if (o->remote.name != NULL && !copy_to_remote(*o)) {
         return EXIT_CODE_REFUSED;
     }
+    if (o->trims && o->compares) {
+        /* A failure must not make the copied writes count as missing. */
+        (void)trim_copy(&o->remote, o->history, &o->keep,
+                        clock_now_ms() + TRIM_MS);
+    }
     if (o->command == NULL) {
         return EXIT_CODE_OK;
     }
@@ -305,6 +342,77 @@ int offsite_run(const void *offsite)
                          strerror(errno));
     }
     return follow_job_shell(o->command);
+}
+
+/* A continuous backup may have replaced the file by a later one. */
+static bool may_differ(const struct offsite *o, const char *path)
+{
+    return is_new_in_history(o, path) && access(path, F_OK) == 0;
+}
+
+/* Count the files whose copy has the same bytes as copied. Returns the number
+ * of the others, or -1 after a failure. */
+static int compare_bytes(struct offsite *o)
+{
+    char list[FILE_PATH_MAX];
+    int n = write_list(o, open_in_memory(list), o->history, may_differ);
+    if (n < 0 || (n > 0 && !remote_compare(&o->remote, o->history, list,
+                                           take_equal, o))) {
+        return -1;
+    }
+    sort(&o->copied);
+    return write_list(o, open_in_memory(list), o->history, may_differ);
+}
+
+/* Ends a listing at the first file of data that the local history lacks. */
+static int is_unchecked(void *offsite, const char *name, uint64_t size)
+{
+    const struct offsite *o = offsite;
+    char path[FILE_PATH_MAX];
+    (void)size;
+    return fnmatch("*.lz4", name, 0) == 0 &&
+           file_path(path, o->dir, name) == 0 &&
+           (strncmp(path, o->history, strlen(o->history)) != 0 ||
+            access(path, F_OK) != 0);
+}
+
+int offsite_repair(struct offsite *o)
+{
+    int code = EXIT_CODE_OK;
+    for (size_t i = 0; i < o->found.n && !clock_interrupted(); i++) {
+        const char *path = o->found.items[i];
+        if (may_differ(o, path) &&
+            !intact_file(o->history, below(o->history, path)) &&
+            may_differ(o, path)) {
+            code = verb_fail(EXIT_CODE_REFUSED,
+                             "%s is damaged, so it cannot repair its copy; "
+                             "check the copy with 'concordctl verify %s'",
+                             path, o->remote.name);
+            if (add(&o->copied, path) != 0) { /* stays sorted, like o->found */
+                return code;
+            }
+        }
+    }
+    o->remote.replaces = true;
+    int n = compare_bytes(o);
+    if (n < 0 || !put(o, is_new_data) || !put(o, is_new_reference) ||
+        compare_bytes(o) != 0) {
+        return verb_fail(clock_interrupted() ? EXIT_CODE_INTERRUPTED
+                                             : EXIT_CODE_REFUSED,
+                         "cannot repair %s; check that its files can be read "
+                         "and replaced, and run it again",
+                         o->remote.name);
+    }
+    verb_fail(0, "replaced %d file%s of %s", n, n == 1 ? "" : "s",
+              o->remote.name);
+    if (remote_list_all(o->remote.name, is_unchecked, o) > 0) {
+        verb_fail(
+            0,
+            "warning: the copy also has files that %s lacks, and those "
+            "cannot be repaired; --trim-copy deletes them when they expire",
+            o->history);
+    }
+    return code;
 }
 
 bool offsite_confirm(struct offsite *o)

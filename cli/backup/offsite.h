@@ -11,6 +11,7 @@
 #include <stddef.h>
 
 #include "cli/backup/remote.h"
+#include "cli/backup/retention.h"
 #include "cli/verb/verb.h"
 
 struct offsite_paths {
@@ -23,14 +24,16 @@ struct offsite {
     const char *lists;    /* the folder for its lists; NULL: none */
     struct remote remote; /* its name is NULL without --copy-to */
     bool compares;        /* the next run asks the remote which files it has */
+    bool trims;           /* such a run also begins to apply `keep` there */
+    struct retention keep;
     const char *dir, *history; /* the second path begins with the first */
     struct offsite_paths found, copied;
 };
 
 /* Whether the options ask for a copy. */
 bool offsite_is_wanted(const struct invocation *in);
-/* Check that --copy-to, if given, names another place than the backup. Returns
- * an exit code, after reporting a failure on stderr. */
+/* Check the options of the copy, which must be in another place than the
+ * backup. Returns an exit code, after reporting a failure on stderr. */
 int offsite_check(const struct invocation *in);
 /* in and history are retained. */
 void offsite_init(struct offsite *o, const struct invocation *in,
@@ -41,6 +44,10 @@ int offsite_scan(struct offsite *o);
 /* A follow_job_cb that copies to the remote, and executes the command, with
  * BACKUP_DIR, BACKUP_NEW and BACKUP_PACKED of docs/BACKUP.md. */
 int offsite_run(const void *offsite);
+/* --repair, after offsite_run and instead of offsite_confirm: replace each file
+ * of the copy that differs from an intact local file. Returns an exit code,
+ * after reporting the result on stderr. */
+int offsite_repair(struct offsite *o);
 /* Count the listed files as copied. Returns false if a new one was deleted
  * during the run, so that the command may have skipped it. */
 bool offsite_confirm(struct offsite *o);

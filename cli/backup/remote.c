@@ -2,7 +2,9 @@
 #include "cli/backup/remote.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
+#include <libgen.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
@@ -15,10 +17,14 @@
 #include "cli/output/clock.h"
 #include "cli/output/scratch.h"
 #include "cli/verb/verb.h"
+#include "util/checksum.h"
 #include "util/file.h"
 
 enum {
     POLL_MS = 10,
+    CONFIG_BYTES_MAX = 1024 * 1024,
+    LISTINGS_MAX = 3,
+    HELD_BYTES = 4096,
     RCLONE_NO_DIRECTORY = 3,
     RCLONE_NO_FILE = 4,
     CANNOT_EXECUTE = 127
@@ -27,24 +33,36 @@ enum {
 #define RCLONE(...) ((const char *[]){"rclone", __VA_ARGS__, NULL})
 #define PROGRESS "--stats-one-line", "--stats-log-level=NOTICE"
 
-static bool has_file(const char *variable, const char *name)
+static bool has_file(char path[FILE_PATH_MAX], const char *variable,
+                     const char *name)
 {
     const char *dir = getenv(variable);
-    char path[FILE_PATH_MAX];
     return dir != NULL && file_path(path, dir, name) == 0 &&
            access(path, R_OK) == 0;
 }
 
-void remote_choose_config(bool prefers_own)
+/* Find a configuration in the usual places of rclone, in its order. */
+static bool has_own_config(char path[FILE_PATH_MAX])
+{
+    return has_file(path, "XDG_CONFIG_HOME", "rclone/rclone.conf") ||
+           has_file(path, "HOME", ".config/rclone/rclone.conf") ||
+           has_file(path, "HOME", ".rclone.conf");
+}
+
+static bool ignores_variable(bool prefers_own)
 {
     const char *config = getenv("RCLONE_CONFIG");
     const char *fallback = getenv("CONCORDKV_RCLONE_DEFAULT");
+    char own[FILE_PATH_MAX];
+    return config != NULL && fallback != NULL &&
+           strcmp(config, fallback) == 0 &&
+           (access(config, F_OK) != 0 || (prefers_own && has_own_config(own)));
+}
+
+void remote_choose_config(bool prefers_own)
+{
     const char *home = getenv("HOME");
-    bool has_own = has_file("XDG_CONFIG_HOME", "rclone/rclone.conf") ||
-                   has_file("HOME", ".config/rclone/rclone.conf") ||
-                   has_file("HOME", ".rclone.conf");
-    if (config == NULL || fallback == NULL || strcmp(config, fallback) != 0 ||
-        (access(config, F_OK) == 0 && !(prefers_own && has_own))) {
+    if (!ignores_variable(prefers_own)) {
         return;
     }
     (void)unsetenv("RCLONE_CONFIG");
@@ -55,15 +73,53 @@ void remote_choose_config(bool prefers_own)
     }
 }
 
+/* rclone saves tokens and facts about a server in its configuration, by a
+ * rename. If that folder is read-only, get a private copy instead. Its name
+ * depends on the original's text, so a new key takes effect at once. */
+static bool copy_config(char copy[FILE_PATH_MAX])
+{
+    const char *config =
+        ignores_variable(false) ? NULL : getenv("RCLONE_CONFIG");
+    char own[FILE_PATH_MAX], name[40];
+    struct stat st;
+    void *text;
+    size_t size;
+    config = config == NULL && has_own_config(own) ? own : config;
+    if (config == NULL || stat(config, &st) != 0 || !S_ISREG(st.st_mode) ||
+        snprintf(copy, FILE_PATH_MAX, "%s", config) >= FILE_PATH_MAX ||
+        access(dirname(copy), W_OK) == 0 ||
+        file_read_all(config, CONFIG_BYTES_MAX, &text, &size) != 0) {
+        return false;
+    }
+    (void)snprintf(name, sizeof name, "rclone-%016" PRIx64 ".conf",
+                   checksum(text, size, 0));
+    /* ${RCLONE_CONFIG_DIR} must keep its meaning, and RCLONE_ENCRYPT can hide
+     * it. */
+    const char *dir = memmem(text, size, "RCLONE_", strlen("RCLONE_")) == NULL
+                          ? scratch_dir("/var/tmp", NULL)
+                          : NULL;
+    bool ok = dir != NULL && file_path(copy, dir, name) == 0 &&
+              (access(copy, F_OK) == 0 || file_replace(copy, text, size) == 0);
+    free(text);
+    return ok;
+}
+
 static int become_rclone(const char *remote, const char *const *args,
-                         int output)
+                         int output, const char *config)
 {
     remote_choose_config(false);
     if (remote[0] == '/') {
         /* A mounted disk must stay writable for the backup's service. It needs
          * no configuration, and rclone fails if it cannot read that file. */
         owner_become(remote);
-        (void)setenv("RCLONE_CONFIG", "/dev/null", 1);
+        config = "/dev/null";
+    }
+    if (config != NULL) {
+        (void)setenv("RCLONE_CONFIG", config, 1);
+    }
+    if (strcmp(args[1], "mkdir") != 0) {
+        /* Else each upload tries to create the bucket, which few keys may. */
+        (void)setenv("RCLONE_S3_NO_CHECK_BUCKET", "true", 0);
     }
     (void)umask(umask(0) | S_IWGRP | S_IRWXO); /* as private as the backup */
     owner_leave(SIGKILL);
@@ -78,22 +134,57 @@ static int become_rclone(const char *remote, const char *const *args,
                      strerror(errno));
 }
 
-/* Returns the wait status, which is 0 after a success. */
+/* Pass rclone's messages on. It also reports a missing configuration or folder
+ * when that is harmless, and the progress of even the shortest run. So hold
+ * such lines back until its result is known. */
+static void relay(FILE *messages, char held[HELD_BYTES])
+{
+    char line[FILE_PATH_MAX];
+    for (clearerr(messages); fgets(line, sizeof line, messages) != NULL;) {
+        size_t n = strlen(held);
+        if (strstr(line, " not found") != NULL ||
+            strstr(line, ", 100%, ") != NULL) {
+            (void)snprintf(held + n, HELD_BYTES - n, "%s", line);
+        } else {
+            (void)fputs(line, stderr);
+        }
+    }
+}
+
+/* Run rclone. Errors: ERR_NOTFOUND, which is reported only if the output goes
+ * to stderr too; ERR_IO. */
 static int spawn(const char *remote, const char *const *args, int output)
 {
-    int status = -1;
+    char config[FILE_PATH_MAX], held[HELD_BYTES] = "";
+    bool has_copy = remote[0] != '/' && copy_config(config);
+    int status = -1, ends[2];
+    FILE *messages = pipe2(ends, O_CLOEXEC) == 0 ? fdopen(ends[0], "r") : NULL;
+    if (messages == NULL) {
+        return ERR_IO;
+    }
+    (void)fcntl(ends[0], F_SETFL, O_NONBLOCK);
     (void)signal(SIGCHLD, SIG_DFL); /* else waitpid may get no status */
     pid_t pid = fork();
     if (pid == 0) {
-        _exit(become_rclone(remote, args, output));
+        (void)dup2(ends[1], STDERR_FILENO);
+        _exit(become_rclone(remote, args, output, has_copy ? config : NULL));
     }
+    (void)close(ends[1]);
     while (pid > 0 && waitpid(pid, &status, WNOHANG) == 0) {
         if (clock_interrupted()) {
             (void)kill(pid, SIGKILL);
         }
+        relay(messages, held);
         (void)usleep(POLL_MS * 1000);
     }
-    return status;
+    relay(messages, held);
+    (void)fclose(messages);
+    bool is_missing = status == W_EXITCODE(RCLONE_NO_DIRECTORY, 0) ||
+                      status == W_EXITCODE(RCLONE_NO_FILE, 0);
+    if (status != 0 && !(is_missing && output != STDERR_FILENO)) {
+        (void)fputs(held, stderr);
+    }
+    return status == 0 ? 0 : is_missing ? ERR_NOTFOUND : ERR_IO;
 }
 
 static bool run(const char *remote, const char *const *args)
@@ -101,22 +192,21 @@ static bool run(const char *remote, const char *const *args)
     return spawn(remote, args, STDERR_FILENO) == 0;
 }
 
-/* Run rclone, and set *out to its output, which the caller closes. */
+/* Run rclone, and set *out to its output, which the caller closes. Errors:
+ * those of spawn; ERR_AGAIN: something vanished after the output had begun. */
 static int capture(const char *remote, const char *const *args, FILE **out)
 {
     FILE *f = fdopen(memfd_create("rclone", MFD_CLOEXEC), "r");
     if (f == NULL) {
         return ERR_IO;
     }
-    int status = spawn(remote, args, fileno(f));
-    if (status != 0) {
-        (void)fclose(f);
-        return status == W_EXITCODE(RCLONE_NO_DIRECTORY, 0) ||
-                       status == W_EXITCODE(RCLONE_NO_FILE, 0)
-                   ? ERR_NOTFOUND
-                   : ERR_IO;
-    }
+    int rv = spawn(remote, args, fileno(f));
     rewind(f);
+    if (rv != 0) {
+        rv = rv == ERR_NOTFOUND && getc(f) != EOF ? ERR_AGAIN : rv;
+        (void)fclose(f);
+        return rv;
+    }
     *out = f;
     return 0;
 }
@@ -146,26 +236,44 @@ static int open_list(char name[FILE_PATH_MAX], const char *const *paths,
     return fd;
 }
 
-int remote_list_all(const char *source, remote_file_cb *take, void *ctx)
+/* Pass on lines "size;path", or "= path" with size 0, and close the file. */
+static int take_lines(FILE *lines, remote_file_cb *take, void *ctx)
 {
     char line[FILE_PATH_MAX], *path;
-    FILE *lines;
-    int rv = capture(source,
-                     RCLONE("lsf", "-R", "--files-only", "--format=sp",
-                            "--exclude=/incoming/**", "--", source),
-                     &lines);
-    if (rv != 0) {
-        return rv;
-    }
+    int rv = 0;
     while (rv == 0 && fgets(line, sizeof line, lines) != NULL) {
         line[strcspn(line, "\n")] = '\0';
         long long size = strtoll(line, &path, 10);
         if (*path == ';' && size >= 0) {
             rv = take(ctx, path + 1, (uint64_t)size);
+        } else if (strncmp(line, "= ", 2) == 0) {
+            rv = take(ctx, line + 2, 0);
         }
     }
     (void)fclose(lines);
     return rv;
+}
+
+static int list_folder(const char *remote, const char *folder,
+                       remote_file_cb *take, void *ctx)
+{
+    FILE *lines = NULL;
+    int rv = ERR_AGAIN;
+    /* --trim-copy can delete a folder during the listing. */
+    for (int i = 0; i < LISTINGS_MAX && rv == ERR_AGAIN; i++) {
+        rv = capture(remote,
+                     RCLONE("lsf", "-R", "--files-only", "--format=sp",
+                            "--exclude=/incoming/**", "--", folder),
+                     &lines);
+    }
+    return rv == 0           ? take_lines(lines, take, ctx)
+           : rv == ERR_AGAIN ? ERR_IO
+                             : rv;
+}
+
+int remote_list_all(const char *source, remote_file_cb *take, void *ctx)
+{
+    return list_folder(source, source, take, ctx);
 }
 
 int remote_get(const char *source, const char *const *paths, size_t n_paths,
@@ -204,30 +312,6 @@ bool remote_is_named(const char *source)
     return source[strcspn(source, ":/")] == ':' && access(source, F_OK) != 0;
 }
 
-int remote_fetch(const char *source, const char **dir)
-{
-    struct err_info info;
-    /* /tmp is often in memory, which the loaded backup needs. */
-    *dir = remote_is_named(source) ? scratch_dir("/var/tmp", &info) : source;
-    if (*dir == NULL) {
-        return verb_fail(EXIT_CODE_REFUSED, "%s", info.message);
-    }
-    if (*dir == source ||
-        run(source, RCLONE("copy", "--filter=- /incoming/**",
-                           "--filter=+ {*.lz4,MANIFEST*,format-*,END*,LINKED}",
-                           "--filter=- *", "--stats=5s", PROGRESS, "--", source,
-                           *dir))) {
-        return EXIT_CODE_OK;
-    }
-    return clock_interrupted()
-               ? verb_fail(EXIT_CODE_INTERRUPTED, "the download was stopped")
-               : verb_fail(
-                     EXIT_CODE_REFUSED,
-                     "cannot download the copy to %s: check the remote and "
-                     "RCLONE_CONFIG, or set TMPDIR for more space",
-                     *dir);
-}
-
 static char *place(char out[FILE_PATH_MAX], const struct remote *r,
                    const char *prefix)
 {
@@ -251,20 +335,36 @@ bool remote_probe(struct remote *r)
     return r->is_probed;
 }
 
-FILE *remote_list(const struct remote *r, const char *dir)
+bool remote_prepare(const struct remote *r, const char *dir,
+                    remote_file_cb *take, void *ctx)
 {
     char path[FILE_PATH_MAX];
-    FILE *lines = NULL;
-    if (run(r->name,
-            RCLONE("copy", "--size-only", "--skip-links",
-                   "--include=/MANIFEST/format-*[0-9]", "--", dir, r->name)) &&
-        run(r->name, RCLONE("mkdir", "-q", "--", place(path, r, ""))) &&
-        capture(r->name,
-                RCLONE("lsf", "-R", "--files-only", "--format=sp", "--", path),
-                &lines) == ERR_NOTFOUND) {
-        return fopen("/dev/null", "re");
+    int rv = list_folder(r->name, place(path, r, ""), take, ctx);
+    /* An object store lacks a folder only if it lacks the bucket. */
+    return (rv == 0 || (rv == ERR_NOTFOUND &&
+                        run(r->name, RCLONE("mkdir", "-q", "--", path)))) &&
+           run(r->name,
+               RCLONE("copy", "--size-only", "--skip-links",
+                      "--include=/MANIFEST/format-*[0-9]", "--", dir, r->name));
+}
+
+bool remote_compare(const struct remote *r, const char *history,
+                    const char *list, remote_file_cb *take, void *ctx)
+{
+    char path[FILE_PATH_MAX];
+    FILE *lines = fdopen(memfd_create("rclone", MFD_CLOEXEC), "r");
+    if (lines == NULL) {
+        return false;
     }
-    return lines;
+    /* It fails for each difference, so only its output counts. A stored hash
+     * would not show bytes that have changed after the upload. */
+    (void)spawn(r->name,
+                RCLONE("check", "--download", "--one-way", "--files-from", list,
+                       "--combined=-", "--log-file=/dev/null", "--", history,
+                       place(path, r, "")),
+                fileno(lines));
+    rewind(lines);
+    return take_lines(lines, take, ctx) == 0 && !clock_interrupted();
 }
 
 /* On a disk or a file server, rclone before 1.63 writes in place, so a reader
@@ -279,19 +379,18 @@ bool remote_put(struct remote *r, const char *history, const char *list)
     if (!remote_probe(r)) {
         return false;
     }
+    const char *skip = r->replaces ? "--ignore-times" : "--size-only";
     bool renames = r->can_rename && r->history[0] != '\0';
     return run(r->name,
-               RCLONE("copy", "--files-from", list, "--no-traverse",
-                      "--size-only", "--multi-thread-streams=0",
-                      "--order-by=name",
+               RCLONE("copy", "--files-from", list, "--no-traverse", skip,
+                      "--multi-thread-streams=0", "--order-by=name",
                       r->is_quiet ? "--stats=0" : "--stats=5s", PROGRESS, "--",
                       history, place(first, r, renames ? "incoming/" : ""))) &&
            (!renames ||
-            run(r->name,
-                RCLONE("move", "--files-from", list, "--no-traverse",
-                       "--size-only", "--order-by=name", "--check-first",
-                       "--transfers=1", "--delete-empty-src-dirs", "--", first,
-                       place(last, r, ""))));
+            run(r->name, RCLONE("move", "--files-from", list, "--no-traverse",
+                                skip, "--order-by=name", "--check-first",
+                                "--transfers=1", "--delete-empty-src-dirs",
+                                "--", first, place(last, r, ""))));
 }
 
 bool remote_delete(const struct remote *r, const char *list)
@@ -299,4 +398,23 @@ bool remote_delete(const struct remote *r, const char *list)
     char path[FILE_PATH_MAX];
     return run(r->name, RCLONE("delete", "--files-from", list, "--no-traverse",
                                "--", place(path, r, "")));
+}
+
+bool remote_delete_paths(const char *name, const char *const *paths,
+                         size_t n_paths)
+{
+    char list[FILE_PATH_MAX];
+    int fd = open_list(list, paths, n_paths);
+    bool ok =
+        fd >= 0 &&
+        remote_delete(&(struct remote){.name = name, .history = ""}, list);
+    (void)close(fd);
+    return ok;
+}
+
+void remote_prune(const struct remote *r, const char *history)
+{
+    char path[FILE_PATH_MAX];
+    (void)run(r->name, RCLONE("rmdirs", "--log-file=/dev/null", "--",
+                              join(path, r->name, "", history)));
 }

@@ -11,11 +11,6 @@
 /* Whether source has a colon before any slash, and is no existing path. */
 bool remote_is_named(const char *source);
 
-/* Set *dir to a local directory with the backup: source itself, or a download
- * of that remote, which is deleted however the process exits. Call it once.
- * Returns an exit code, after reporting a failure on stderr. */
-int remote_fetch(const char *source, const char **dir);
-
 /* Call `take` for each file below source, in no order, with its relative path.
  * Uploads in progress (incoming/) are left out. A result other than 0 ends the
  * listing and is returned. Errors: ERR_NOTFOUND: no such folder, which an
@@ -45,17 +40,28 @@ struct remote {
     const char *name;
     const char *history; /* its folder; "" for the history "top" */
     bool is_quiet;       /* show no progress */
+    bool replaces;       /* also upload a file that has its size there */
     bool is_probed, can_rename;
 };
 
 /* Find out what the remote can do, unless that is known. */
 bool remote_probe(struct remote *r);
-/* Copy the format number of the backup directory dir, and return the files of
- * the history as lines "size;path". The caller closes the result, or gets NULL.
+/* Call `take` for each file of the history there. Create its folder or bucket
+ * if that is missing, and copy the format number of the backup directory dir.
  */
-FILE *remote_list(const struct remote *r, const char *dir);
+bool remote_prepare(const struct remote *r, const char *dir,
+                    remote_file_cb *take, void *ctx);
+/* Download the files that the file `list` names, and call `take` for each that
+ * has the same bytes as in the local history. */
+bool remote_compare(const struct remote *r, const char *history,
+                    const char *list, remote_file_cb *take, void *ctx);
 /* Copy the files of the local history that the file `list` names. */
 bool remote_put(struct remote *r, const char *history, const char *list);
 bool remote_delete(const struct remote *r, const char *list);
+/* Delete files by their paths below the remote `name`, in any order. */
+bool remote_delete_paths(const char *name, const char *const *paths,
+                         size_t n_paths);
+/* Delete the empty folders of a history, if the remote has folders. */
+void remote_prune(const struct remote *r, const char *history);
 
 #endif

@@ -35,8 +35,9 @@ int retention_parse(const char *text, struct retention *out,
 }
 
 /* Advance the walk, which goes from new to old, to the oldest chain that is
- * kept. */
-static void skip_kept(const struct retention *r, struct archive_walk *w)
+ * kept. Returns false if the chains end before that; else sets the times. */
+static bool skip_kept(const struct retention *r, struct archive_walk *w,
+                      struct retention_cover *out)
 {
     struct log_mark end;
     /* With a log, keep at least an hour: a FLUSHALL begins a new chain, and
@@ -49,9 +50,13 @@ static void skip_kept(const struct retention *r, struct archive_walk *w)
     while (archive_walk_next(w)) {
         if (archive_is_complete(w->path, &begun) && ++n_kept >= r->n_chains &&
             (age_ms == 0 || begun < limit)) {
-            return;
+            out->since_ms =
+                (uint64_t)(r->age_ms != 0 ? limit : begun + 1) * 1000;
+            out->begun_ms = (uint64_t)begun * 1000;
+            return true;
         }
     }
+    return false;
 }
 
 /* Return the index of the oldest state in all chains; 0: unknown. */
@@ -71,6 +76,21 @@ static uint64_t oldest_state(const char *dir)
     return w.status != 0 || oldest == UINT64_MAX ? 0 : oldest;
 }
 
+bool retention_is_covered(const struct retention *r, const char *dir,
+                          struct retention_cover *out)
+{
+    struct archive_walk w;
+    archive_walk_init(&w, dir);
+    if (!skip_kept(r, &w, out)) {
+        return false;
+    }
+    do {
+        out->first_chain = w.number;
+    } while (archive_walk_next(&w));
+    out->index = oldest_state(dir);
+    return w.status == 0;
+}
+
 int retention_apply(const struct retention *r, const char *dir,
                     unsigned *n_deleted, struct err_info *info)
 {
@@ -82,7 +102,7 @@ int retention_apply(const struct retention *r, const char *dir,
     }
     rv = rv == 0 ? scratch_delete_tree(expired, info) : rv;
     archive_walk_init(&w, dir);
-    skip_kept(r, &w);
+    (void)skip_kept(r, &w, &(struct retention_cover){.index = 0});
     while (rv == 0 && w.status == 0 && archive_walk_next(&w)) {
         rv = file_rename(w.path, expired);
         rv = rv == 0 ? file_sync_dir(dir) : rv;

@@ -6,6 +6,7 @@
 #ifndef CLI_BACKUP_RETENTION_H
 #define CLI_BACKUP_RETENTION_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 #include "util/err.h"
@@ -28,5 +29,17 @@ int retention_parse(const char *text, struct retention *out,
  * Errors: those of the file system. */
 int retention_apply(const struct retention *r, const char *dir,
                     unsigned *n_deleted, struct err_info *info);
+
+/* What a history holds, if it reaches back as far as a retention asks. */
+struct retention_cover {
+    uint64_t since_ms;    /* all moments from then on are kept */
+    uint64_t begun_ms;    /* when the oldest chain that must be kept began */
+    unsigned first_chain; /* the number of the oldest chain that exists */
+    uint64_t index;       /* of the oldest state; 0: unknown */
+};
+/* Returns false if dir has too few complete chains, or none that is old enough.
+ */
+bool retention_is_covered(const struct retention *r, const char *dir,
+                          struct retention_cover *out);
 
 #endif

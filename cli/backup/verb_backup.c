@@ -25,6 +25,7 @@
 #include "cli/backup/owner.h"
 #include "cli/backup/retention.h"
 #include "cli/backup/state.h"
+#include "cli/backup/trim.h"
 #include "cli/cluster/view.h"
 #include "cli/output/clock.h"
 #include "cli/output/progress.h"
@@ -500,20 +501,29 @@ static int report(const struct backup_run *b)
 }
 
 /* --copy-to without --follow. Returns an exit code. */
-static int copy_once(const struct backup_run *b)
+static int copy_once(const struct backup_run *b, const struct retention *keep)
 {
     struct offsite o;
     offsite_init(&o, b->in, b->dir);
     bool ok = offsite_scan(&o) >= 0 && offsite_run(&o) == EXIT_CODE_OK;
-    offsite_close(&o);
-    if (!ok) {
-        return verb_fail(clock_interrupted() ? EXIT_CODE_INTERRUPTED
-                                             : EXIT_CODE_REFUSED,
-                         "the backup is complete, but its copy is not; check "
-                         "the remote and RCLONE_CONFIG, and run it again");
+    int code =
+        ok ? EXIT_CODE_OK
+           : verb_fail(clock_interrupted() ? EXIT_CODE_INTERRUPTED
+                                           : EXIT_CODE_REFUSED,
+                       "the backup is complete, but its copy is not; check "
+                       "the remote and RCLONE_CONFIG, and run it again");
+    if (ok && b->in->options.repair) {
+        code = offsite_repair(&o);
     }
-    announce(b);
-    return EXIT_CODE_OK;
+    if (code == EXIT_CODE_OK) {
+        announce(b);
+    }
+    if (code == EXIT_CODE_OK && b->in->options.trim_copy && !b->went_back &&
+        !b->lacks_log && !trim_copy(&o.remote, b->dir, keep, INT64_MAX)) {
+        code = clock_interrupted() ? EXIT_CODE_INTERRUPTED : EXIT_CODE_REFUSED;
+    }
+    offsite_close(&o);
+    return code;
 }
 
 /* After the files were received. Returns an exit code. */
@@ -539,7 +549,7 @@ static int conclude(struct backup_run *b, const struct retention *keep)
     int code = verb_finish(report(b));
     if (code == EXIT_CODE_OK && b->in->options.copy_to != NULL &&
         !b->in->options.follow) {
-        code = copy_once(b);
+        code = copy_once(b, keep);
     }
     return rv == 0 ? code
                    : verb_fail(EXIT_CODE_REFUSED,
@@ -608,6 +618,34 @@ static int back_up_once(const struct invocation *in, const char *history)
     return code;
 }
 
+/* DIR is always a local folder, also if it looks like a remote or a subcommand.
+ * Warn each time, because the first warning may have gone unread. */
+static void warn_of_name(const char *dir)
+{
+    static const char *const words[][2] = {
+        {"list", "inspect backup DIR"}, {"ls", "inspect backup DIR"},
+        {"show", "inspect backup DIR"}, {"info", "inspect backup DIR"},
+        {"status", "doctor"},           {"verify", "verify DIR"},
+        {"check", "verify DIR"},        {"restore", "restore DIR"},
+        {"help", "backup --help"}};
+    if (dir[strcspn(dir, ":/")] == ':') {
+        verb_fail(
+            0,
+            "warning: backing up into the local folder ./%s, not to a "
+            "remote; for a remote, run 'concordctl backup DIR --copy-to %s'",
+            dir, dir);
+    }
+    for (size_t i = 0; i < sizeof words / sizeof *words; i++) {
+        if (strcmp(dir, words[i][0]) == 0) {
+            verb_fail(
+                0,
+                "warning: backing up into the folder ./%s, because backup "
+                "has no subcommands; did you mean 'concordctl %s'?",
+                dir, words[i][1]);
+        }
+    }
+}
+
 int verb_backup(const struct invocation *in)
 {
     const struct options *o = &in->options;
@@ -625,11 +663,6 @@ int verb_backup(const struct invocation *in)
             EXIT_CODE_USAGE,
             "--exec-timeout needs --exec, or --follow with --copy-to");
     }
-    if (remote_is_named(dir) && o->copy_to == NULL) {
-        verb_fail(0,
-                  "warning: %s is a local folder; for a remote, use --copy-to",
-                  dir);
-    }
     if (offsite_check(in) != EXIT_CODE_OK) {
         return EXIT_CODE_USAGE;
     }
@@ -643,9 +676,11 @@ int verb_backup(const struct invocation *in)
         return verb_fail(EXIT_CODE_REFUSED, "%s", info.message);
     }
     static char history[FILE_PATH_MAX];
-    /* Create the folder for the lists while new files still belong to the user
-     * of --exec. A container may have a read-only /tmp. */
-    if (o->exec != NULL && scratch_dir("/tmp", NULL) == NULL) {
+    warn_of_name(dir);
+    /* Create the folder for the lists and for rclone.conf while new files still
+     * belong to the user of the copy. A container may have a read-only /tmp. */
+    if (offsite_is_wanted(in) &&
+        scratch_dir(o->exec != NULL ? "/tmp" : "/var/tmp", NULL) == NULL) {
         (void)scratch_dir("/dev/shm", NULL);
     }
     owner_adopt(dir);

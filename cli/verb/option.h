@@ -170,6 +170,10 @@ enum output_format { OUTPUT_TABLE, OUTPUT_JSON };
       "which doubles after each kill")                                         \
     X(COPY_TO, "copy-to", TEXT, copy_to, "REMOTE", 0, 0,                       \
       "also copy the backup to this remote of rclone, or absolute path")       \
+    X(TRIM_COPY, "trim-copy", FLAG, trim_copy, NULL, 0, 0,                     \
+      "apply --keep to the copy of --copy-to too")                             \
+    X(REPAIR, "repair", FLAG, repair, NULL, 0, 0,                              \
+      "read the copy of --copy-to, and replace the files that differ")         \
     X(MAX_AGE, "max-age", TIME, max_age_ms, "TIME", 0, 0,                      \
       "fail unless the backup is of the running cluster, and at most this "    \
       "old")                                                                   \

@@ -60,6 +60,7 @@ backup:
   enabled: false
   keep: 7d
   remote: ""  # such as offsite:concordkv
+  trimCopy: false  # apply keep to the remote too
   existingSecret: ""  # has rclone.conf; also for a restore
   persistence: {size: 50Gi, storageClass: ""}
 # A restore runs once, and only when all nodes are empty.

@@ -80,6 +80,67 @@ class BackupCopy(unittest.TestCase):
         self.ctl(*words)
         self.assertTrue(base.read_bytes() == whole)
 
+    def test_repair_replaces_changed_bytes_but_never_spreads_damage(self):
+        def flip(path):
+            data = bytearray(path.read_bytes())
+            data[len(data) // 2] ^= 1
+            path.write_bytes(data)
+
+        tool = self.follow()
+        until(self.is_reported, 'the backup runs')
+        self.node.call('SET', 'second', os.urandom(1000))
+        self.stop(tool)
+        words = 'backup', self.dir, '--copy-to', self.remote
+        self.ctl(*words)
+        copies = [next(self.copy.glob(f'history-*/{kind}')) for kind in
+                  ('chain-*/base-*', 'chain-*/MANIFEST-*', 'log/*/*.lz4', 'log/END-*')]
+        good = [path.read_bytes() for path in copies]
+        for path in copies:
+            flip(path)
+        self.assertIn('--repair', self.ctl('verify', self.remote, code=3))
+        self.assertIn('replaced 4 files', self.ctl.run(*words, '--repair').stderr)
+        self.assertTrue([path.read_bytes() for path in copies] == good)
+        originals = [self.dir / path.relative_to(self.copy) for path in copies]
+        for path in originals:
+            flip(path)
+        with open(originals[0], 'ab') as base:
+            base.write(b'a longer file looks as if its copy were cut')
+        self.assertEqual(self.ctl(*words, '--repair', code=3).count('cannot repair its copy'), 4)
+        self.assertTrue([path.read_bytes() for path in copies] == good)
+
+    def test_missing_configuration_is_named_only_after_a_failure(self):
+        env = {'RCLONE_CONFIG': self.tmp / 'absent'}
+        self.assertEqual(self.ctl.run('backup --quiet', self.dir, '--copy-to', self.remote,
+                                      env=env).stderr, '')
+        self.assertIn('absent" not found',
+                      self.ctl('backup --copy-to missing:', self.dir, env=env, code=3))
+
+    def test_folder_with_a_misleading_name_gets_a_warning_each_time(self):
+        for name, advice in [('far:kv', '--copy-to far:kv')] * 2 + [('list', 'inspect backup')]:
+            self.assertIn(advice, self.ctl.run('backup', name, cwd=self.copy).stderr)
+            self.assertTrue((self.copy / name / 'MANIFEST').is_dir())
+
+    def test_read_only_configuration_causes_no_errors(self):
+        port, config = free_port(), self.c.dir / 'etc/rclone.conf'
+        config.parent.mkdir()
+        config.write_text(f'[far]\ntype = sftp\nhost = 127.0.0.1\nport = {port}\nuser = u\npass = '
+                          + subprocess.check_output(['rclone', 'obscure', 'p'], text=True))
+        key = self.tmp / 'key'
+        subprocess.run(['openssl', 'genpkey', '-algorithm', 'ed25519', '-out', key], check=True)
+        with open(self.log, 'w') as log:
+            self.keep(subprocess.Popen(['rclone', 'serve', 'sftp', self.copy, '--key', key,
+                                        f'--addr=127.0.0.1:{port}', '--user=u', '--pass=p'],
+                                       stderr=log))
+        until(lambda: 'listening' in self.log.read_text(), 'the server listens')
+        # Without one capability, root too obeys the mode of a folder.
+        config.parent.chmod(0o500)
+        self.addCleanup(config.parent.chmod, 0o700)
+        self.ctl('backup', self.copy)
+        user = Ctl('setpriv', '--bounding-set=-dac_override', CTL) if os.geteuid() == 0 else Ctl(CTL)
+        errors = user.run('verify far: --endpoints', self.node.address,
+                          env={'RCLONE_CONFIG': config}).stderr
+        self.assertNotIn('ERROR', errors)
+
     def test_continuous_copy_reaches_a_server_that_starts_late(self):
         port = free_port()
         env = {'RCLONE_CONFIG_FAR_TYPE': 'webdav', 'RCLONE_LOW_LEVEL_RETRIES': '1',
@@ -157,6 +218,9 @@ class BackupCopy(unittest.TestCase):
     def test_unusable_remote_is_reported(self):
         for remote in '', 's3/bucket', self.dir:
             self.ctl('backup', self.dir, '--copy-to', remote, code=2)
+        for words in ('--repair', f'--repair --follow --copy-to {self.remote}',
+                      '--trim-copy --keep 1', f'--trim-copy --copy-to {self.remote}'):
+            self.ctl(f'backup {words}', self.dir, code=2)
         self.assertFalse(self.dir.exists())
         self.ctl('backup', self.dir, '--copy-to', f'{self.dir}/', code=2)
         self.ctl('backup --copy-to missing:', self.dir, code=3)

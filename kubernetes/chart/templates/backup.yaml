@@ -30,6 +30,10 @@ spec:
             {{- with .Values.backup.remote }}
             - {{ print "--copy-to=" . | quote }}
             {{- end }}
+            {{- if .Values.backup.trimCopy }}
+            {{- $_ := required "backup.trimCopy needs backup.remote" .Values.backup.remote }}
+            - --trim-copy
+            {{- end }}
           env:
             - {name: CONCORDKV_PASSWORD_FILE, value: /etc/concordkv/password}
             - {name: RCLONE_CONFIG, value: /etc/concordkv/rclone.conf}

@@ -1,0 +1,116 @@
+#!/usr/bin/env python3
+"""--trim-copy, with a clock that the test moves. Arguments: concordctl, concordkv, names of
+tests. Needs rclone."""
+import os
+import shutil
+import subprocess
+import time
+import unittest
+
+from fake_time import DAY_S, FakeTime
+from testbed import WAIT_S, Cluster, take_programs, until
+
+CTL, SERVER = take_programs()
+
+
+class Trim(unittest.TestCase):
+    def setUp(self):
+        self.c = self.enterContext(Cluster(CTL, SERVER, 1))
+        self.clock = FakeTime(self.c.dir, time.time() - 100 * DAY_S)
+        self.node = self.c.nodes[0].start(env=os.environ | self.clock.env)
+        self.c.start()
+        self.dir, self.copy = self.c.dir / 'backup', self.c.dir / 'copy'
+        self.remote = f':local:{self.copy}'
+        self.trim = '--copy-to', self.remote, '--keep', '3d', '--trim-copy'
+        os.environ.update(RCLONE_CONFIG=os.devnull)
+
+    def ctl(self, *words, env=None, **how):
+        return self.c.ctl(*words, env=self.clock.env | (env or {}), **how)
+
+    def add_chain(self, after_days=0, folder=None):
+        """FLUSHALL begins a chain. Returns a time at which its state is the newest."""
+        self.clock.advance(after_days * DAY_S)
+        self.node.call('FLUSHALL')
+        self.node.call('SET', 'k', self.clock.now())
+        self.ctl('backup', folder or self.dir)
+        # This takes less processor time than rclone.
+        shutil.copytree(folder or self.dir, self.copy, dirs_exist_ok=True,
+                        ignore=shutil.ignore_patterns('LOCK', 'incoming'))
+        return f'@{int(self.clock.now()) + 60}'
+
+    def trim_leaves(self, chains, *words):
+        self.ctl('backup', self.dir, *(words or self.trim))
+        self.assertEqual(self.chains(), chains)
+
+    def chains(self):
+        """The numbers of the chains in the copy, for each history."""
+        return [sorted(int(chain.name[-4:]) for chain in history.glob('chain-*'))
+                for history in sorted(self.copy.glob('history-*'))]
+
+    def test_lost_files_delete_nothing_and_old_histories_expire(self):
+        for days in 0, 4, 2:
+            self.add_chain(days)
+        shutil.rmtree(next(self.dir.glob('history-*/chain-0001')))
+        self.trim_leaves([[1, 2, 3]])
+        shutil.rmtree(self.dir)
+        self.add_chain(10)
+        self.trim_leaves([[1, 2, 3], [1]], '--copy-to', self.remote, '--keep', 1, '--trim-copy')
+        self.add_chain(2)
+        self.trim_leaves([[1, 2, 3], [1, 2]])
+        (note := min(self.copy.glob('history-*')) / 'notes.txt').write_text('not ours')
+        self.clock.advance(2 * DAY_S)
+        self.trim_leaves([[], [1, 2]])
+        self.assertTrue(note.exists())
+
+    def test_history_that_began_early_but_ended_late_stays(self):
+        other = self.c.dir / 'other'
+        for days, folder in (0, other), (1, self.dir), (3, other), (1, self.dir):
+            self.add_chain(days, folder)
+        self.trim_leaves([[1, 2], [1, 2]])
+
+    def test_chain_stays_while_its_successor_is_damaged_in_the_copy(self):
+        for days in 0, 1, 4:
+            self.add_chain(days)
+        # No ordinary upload replaces a file that is too long.
+        with open(next(self.copy.glob('history-*/chain-0002/base-*')), 'ab') as base:
+            base.write(b'x')
+        self.trim_leaves([[1, 2, 3]])
+
+    def test_each_interruption_leaves_a_valid_copy(self):
+        _, _, kept, _ = [self.add_chain(days) for days in (0, 1, 1, 4)]
+        # This rclone fails at each second deletion.
+        (wrapper := self.c.dir / 'bin/rclone').parent.mkdir()
+        wrapper.write_text(f'#!/bin/sh\nif [ "$1" = delete ]; then mkdir {wrapper}.ran || exit 1; fi\n'
+                           f'exec {shutil.which("rclone")} "$@"\n')
+        wrapper.chmod(0o755)
+        env = {'PATH': f'{wrapper.parent}:{os.environ["PATH"]}'}
+        for code in 3, 3, 0:
+            self.ctl('backup', self.dir, *self.trim, env=env, code=code)
+            os.rmdir(f'{wrapper}.ran')
+            self.ctl('verify --since', kept, self.copy)
+        self.ctl('verify', self.copy)
+        self.assertEqual(self.chains(), [[3, 4]])
+        self.ctl('export', self.c.dir / 'kept.rdb', '--from-backup', self.copy, '--at', kept)
+
+    def test_continuous_backup_trims_chains_and_log(self):
+        def follow(is_done):
+            tool = self.enterContext(self.c.ctl.start(
+                'backup --follow --every 50ms', self.dir, *self.trim, env=self.clock.env,
+                stdout=subprocess.DEVNULL, stderr=None))
+            self.addCleanup(tool.kill)
+            until(is_done, 'the copy has the expected chains')
+            self.node.call('FLUSHALL')
+            tool.terminate()
+            self.assertEqual(tool.wait(WAIT_S), 130)
+
+        follow(lambda: self.chains() == [[1]])
+        first = {*self.copy.glob('history-*/log/*/*')}
+        for chains in [1, 2], [2, 3]:
+            self.clock.advance(4 * DAY_S)
+            self.node.call('SET', 'k', 1)
+            follow(lambda chains=chains: self.chains() == [chains])
+        self.assertTrue(first and not any(path.exists() for path in first))
+        self.ctl('verify', self.copy)
+
+
+unittest.main()
