@@ -1,0 +1,18 @@
+#!/bin/sh
+# Build the S3 server into a build folder, and run test_s3.py without a network.
+#
+#   check.sh BUILD [-k TEST]
+#
+# The server's modules come from the module proxy. Later versions of gofakes3
+# need a newer Go than Debian 12 has.
+set -eu
+here=$(CDPATH='' cd -- "$(dirname -- "$0")" && pwd) build=$(CDPATH='' cd -- "$1" && pwd)
+shift
+command -v go >/dev/null ||
+    { echo 'go is missing: scripts/install-deps check' && exit 1; }
+# Keep both caches for the next build. HOME may not exist.
+[ -n "${HOME:-}" ] || export GOCACHE="$build/tests/go-cache" GOPATH="$build/tests/go"
+(cd "$here" && GOTOOLCHAIN=local GOFLAGS=-mod=readonly CGO_ENABLED=0 \
+    go build -o "$build/tests/s3_server" .)
+PYTHONPATH=$here/../lib exec "$build/tests/isolate" --memory "$here/test_s3.py" \
+    "$build/bin/concordctl" "$build/bin/concordkv" "$build/tests/s3_server" "$@"
