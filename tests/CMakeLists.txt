@@ -122,7 +122,7 @@ function(node_test name)
     list(APPEND variables CONCORDKV_ELECTION_TIMEOUT_MIN_MS=1m)
   endif()
   # No other cluster can call these nodes, so they need not wait.
-  if(name MATCHES "^cluster/" AND NOT name MATCHES "lives|members")
+  if(name MATCHES "^(cluster|quick)/" AND NOT name MATCHES "lives|members")
     list(APPEND variables CONCORDKV_BOOTSTRAP_WAIT_MS=0)
   endif()
   if(NOT test_DISK)
@@ -189,8 +189,7 @@ foreach(source ${cluster_sources})
   add_dependencies(cluster_${name} concordkv)
   node_test(cluster/${name} ${options_${name}} $<TARGET_FILE:cluster_${name}>)
 endforeach()
-set_tests_properties(cluster/recovery cluster/test_command_cost
-                     cluster/test_members cluster/ctl PROPERTIES COST 150)
+set_tests_properties(cluster/recovery cluster/test_members cluster/ctl PROPERTIES COST 150)
 target_link_libraries(cluster_test_power PRIVATE power_disk)
 target_link_libraries(cluster_test_later_release PRIVATE node_snapshots node_command)
 
@@ -211,14 +210,20 @@ node_test(releases/names ${CMAKE_CURRENT_SOURCE_DIR}/releases/test_names.py
           ${CMAKE_BINARY_DIR} $<TARGET_FILE:concordkv-bench>
           $<TARGET_FILE:concordkv-check>)
 
+set_tests_properties(releases/data cluster/test_command_cost PROPERTIES COST 800)
+
 # Two checkers of histories must agree.
 add_test(NAME porcupine
          COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/porcupine/porcupine.sh
                  $<TARGET_FILE:concordkv-check> 200)
 set_tests_properties(porcupine PROPERTIES LABELS check TIMEOUT 300)
 
-# The simulator and the layers of tests on it.
+# The simulator and the layers of tests on it. Simulated disks come and go; if malloc keeps
+# their memory, and in large pages, a run takes a fifth less time.
+string(JOIN : keep_memory GLIBC_TUNABLES=glibc.malloc.hugetlb=1
+       glibc.malloc.mmap_threshold=33554432 glibc.malloc.trim_threshold=1073741824)
 add_subdirectory(sim)
 add_subdirectory(crash)
 add_subdirectory(clients)
 add_subdirectory(apps)
+include(quick.cmake)

@@ -15,7 +15,7 @@ jobs:
       matrix:
         suite: [bookworm, trixie]
     runs-on: ubuntu-latest
-    timeout-minutes: 45
+    timeout-minutes: 50
     steps:
       - uses: actions/checkout@v6
         with:

@@ -97,3 +97,7 @@ set_tests_properties(crash/persist_full_disk PROPERTIES LABELS crash TIMEOUT 300
 set_tests_properties(crash/states/log crash/states/persist crash/inject/persist
                      crash/persist crash/persist_full_disk PROPERTIES COST 50
                      TIMEOUT 600)
+
+get_directory_property(tests TESTS)
+list(FILTER tests INCLUDE REGEX "^crash/(raftlog|states/.*|offsets|persist)$")
+set_tests_properties(${tests} PROPERTIES ENVIRONMENT ${keep_memory})

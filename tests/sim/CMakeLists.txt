@@ -80,3 +80,6 @@ set_tests_properties(sim/lives sim/lives_replay sim/gateway sim/sick
                      PROPERTIES LABELS sim TIMEOUT 900)
 # COST: the longest test starts first.
 set_tests_properties(sim/random PROPERTIES LABELS sim TIMEOUT 1800 COST 900)
+
+get_directory_property(tests TESTS)
+set_tests_properties(${tests} PROPERTIES ENVIRONMENT ${keep_memory})

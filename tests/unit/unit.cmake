@@ -42,6 +42,18 @@ set(fixtures_node_service service_fixture)
 set(fixtures_node_daemon harness)
 set(fixtures_gateway_logic gateway_check)
 
+# These programs are many, and most run for less time than they take to build. So their own
+# file is hardly optimized, and mold links them; the layers are those of the product.
+find_program(MOLD_PROGRAM ld.mold)
+if(MOLD_PROGRAM AND NOT CMAKE_CROSSCOMPILING)
+  set(unit_linker -fuse-ld=mold)
+endif()
+set(unit_options -Og)
+if(CMAKE_C_COMPILER_ID STREQUAL GNU) # without the optimizer, these warnings can be false
+  list(APPEND unit_options -Wno-error=maybe-uninitialized -Wno-error=format-truncation
+       -Wno-error=format-overflow)
+endif()
+
 file(GLOB_RECURSE unit_sources CONFIGURE_DEPENDS unit/test_*.c)
 foreach(source ${unit_sources})
   file(RELATIVE_PATH name ${CMAKE_CURRENT_SOURCE_DIR}/unit ${source})
@@ -52,6 +64,8 @@ foreach(source ${unit_sources})
   add_executable(${target} ${source})
   target_link_libraries(${target} PRIVATE ${fixtures_${folder}} ${folder}
                         PkgConfig::CMOCKA)
+  target_compile_options(${target} PRIVATE "$<$<CONFIG:Release>:${unit_options}>")
+  target_link_options(${target} PRIVATE ${unit_linker})
   # The directory of the compiler: some tests find files by __FILE__, which a
   # compiler cache may have made relative to it.
   add_test(NAME ${name} COMMAND ${target} WORKING_DIRECTORY ${CMAKE_BINARY_DIR})
