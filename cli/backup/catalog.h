@@ -3,7 +3,7 @@
  * catalog_open reads only names, sizes, manifests and marks, so it is quick
  * also for a remote. The catalog makes no choice; plan.h does. Later findings,
  * such as damage, are added to it. A pointer to a log file is valid until the
- * next fetch. After any call, mirror.failure can be set. All functions block.
+ * next fetch. After any call, source.failure can be set. All functions block.
  */
 #ifndef CLI_BACKUP_CATALOG_H
 #define CLI_BACKUP_CATALOG_H
@@ -62,7 +62,7 @@ struct catalog_history {
 };
 
 struct catalog {
-    struct mirror mirror;
+    struct mirror source;
     /* The oldest first. A source without any is itself the history "top". */
     struct catalog_history *histories;
     size_t n_histories, capacity;

@@ -14,7 +14,7 @@ void explain_warn(const struct catalog *c, const char *format, ...)
     va_start(args, format);
     (void)vsnprintf(text, sizeof text, format, args);
     va_end(args);
-    mirror_name_source(&c->mirror, text, sizeof text);
+    mirror_name_source(&c->source, text, sizeof text);
     verb_fail(0, "warning: %s", text);
 }
 
@@ -81,7 +81,7 @@ int explain_verdict(struct catalog *c, const struct plan_request *r,
     switch (p->verdict) {
     case PLAN_NO_SUCH_HISTORY:
         return err_set(info, ERR_NOTFOUND, "%.300s has no history '%.80s'",
-                       c->mirror.dir, r->history);
+                       c->source.dir, r->history);
     case PLAN_TOP_IS_LATER:
         return err_set(info, ERR_EXISTS,
                        "%.300s has later writes from an older concordctl: give "
@@ -193,6 +193,6 @@ void explain_result(const struct catalog *c, const struct plan_request *r,
         explain_warn(c,
                      "%.300s has more than one history, and this state is from "
                      "%.300s; to choose, name a chain as the source",
-                     c->mirror.name, s->chain);
+                     c->source.name, s->chain);
     }
 }

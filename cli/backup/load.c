@@ -94,17 +94,17 @@ struct plan_window load_window(struct catalog *c,
     do {
         w = plan_window(h, since_ms, &need);
     } while (learn_clock(c, &need));
-    return c->mirror.failure.code == 0 ? w : (struct plan_window){0, 0};
+    return c->source.failure.code == 0 ? w : (struct plan_window){0, 0};
 }
 
 int load_check(const struct catalog *c, int rv, struct err_info *info)
 {
-    if (c->mirror.failure.code != 0) {
-        *info = c->mirror.failure;
+    if (c->source.failure.code != 0) {
+        *info = c->source.failure;
         return info->code;
     }
     if (rv != 0) {
-        mirror_name_source(&c->mirror, info->message, sizeof info->message);
+        mirror_name_source(&c->source, info->message, sizeof info->message);
     }
     return rv;
 }
@@ -115,8 +115,8 @@ static int select_history(struct load *l, struct err_info *info)
     struct catalog *c = &l->catalog;
     int rv = 0;
     l->plan = load_choose(c, &l->request);
-    if (c->mirror.failure.code != 0) {
-        return c->mirror.failure.code;
+    if (c->source.failure.code != 0) {
+        return c->source.failure.code;
     }
     explain_history(c, &l->request, &l->plan);
     if (l->plan.verdict != PLAN_LOAD) {
@@ -161,7 +161,7 @@ static int load_start(struct load *l, struct state *out, struct err_info *info)
     struct catalog_history *h = l->history;
     struct plan *p = &l->plan;
     int rv = 0;
-    while (rv == 0 && c->mirror.failure.code == 0) {
+    while (rv == 0 && c->source.failure.code == 0) {
         struct plan_need need = {.fact = NEED_NOTHING};
         plan_state(h, &l->request, p, &need);
         if (learn_clock(c, &need)) {
@@ -184,7 +184,7 @@ static int load_start(struct load *l, struct state *out, struct err_info *info)
         }
         rv = rv == ERR_CORRUPT ? 0 : rv;
     }
-    return rv != 0 ? rv : c->mirror.failure.code;
+    return rv != 0 ? rv : c->source.failure.code;
 }
 
 static int load_entries(struct load *l, struct state *s, struct err_info *info)
@@ -279,9 +279,9 @@ static int load_backup(struct load *l, const char *source, struct state *s,
     }
     if (rv == 0) {
         explain_result(&l->catalog, &l->request, &l->plan, s);
-        l->catalog.mirror.is_kept = true; /* s->chain names a path in it */
+        l->catalog.source.is_kept = true; /* s->chain names a path in it */
     }
-    if (l->catalog.mirror.failure.code == 0) {
+    if (l->catalog.source.failure.code == 0) {
         explain_lineage(&l->catalog, l->history);
     }
     return rv;

@@ -146,7 +146,7 @@ static int inspect_backup(const struct invocation *in, struct load *l)
     inspect_begin_entries(&inspect);
     for (size_t i = 0; i < log->n_files && !is_done(&inspect); i++) {
         if (!log->files[i].is_absent) {
-            read_file(&inspect, &l->catalog.mirror, log, i, &last);
+            read_file(&inspect, &l->catalog.source, log, i, &last);
         }
     }
     if (inspect.n_listed == 0 && log->end.complete_ms != 0 &&
@@ -157,7 +157,7 @@ static int inspect_backup(const struct invocation *in, struct load *l)
                   moment_format(time, log->end.complete_ms));
     }
     list_runs(&inspect, log);
-    verify_name_source(&inspect.problems, &l->catalog.mirror);
+    verify_name_source(&inspect.problems, &l->catalog.source);
     int code = inspect_finish(&inspect);
     return clock_interrupted() ? EXIT_CODE_INTERRUPTED : code;
 }
@@ -185,8 +185,8 @@ int verb_inspect_any_log(const struct invocation *in)
     struct err_info info;
     int code;
     if (source_kind_check(in->args[0],
-                          SOURCE_NODE | SOURCE_BACKUP | SOURCE_LOG |
-                              SOURCE_FILE | SOURCE_REMOTE,
+                          SOURCE_NODE | SOURCE_BACKUP | SOURCE_CHAIN |
+                              SOURCE_LOG | SOURCE_FILE | SOURCE_REMOTE,
                           &info) != 0) {
         return load_fail(&info);
     }
@@ -196,7 +196,7 @@ int verb_inspect_any_log(const struct invocation *in)
                          "%s", info.message);
     } else if (has_log(l.history)) {
         code = inspect_backup(in, &l);
-    } else if (l.catalog.mirror.is_remote) {
+    } else if (l.catalog.source.is_remote) {
         code = verb_fail(EXIT_CODE_NOT_FOUND,
                          "the remote %s has no log; only 'backup --follow' "
                          "stores one",

@@ -236,7 +236,7 @@ static void advise(char out[ERR_MESSAGE_MAX], const struct inspect *inspect,
                    const struct load *l, bool is_restorable)
 {
     const struct inspect_problems *p = &inspect->problems;
-    const char *source = l->catalog.mirror.name;
+    const char *source = l->catalog.source.name;
     bool has_damage = false;
     for (size_t i = 0; i < p->n_items; i++) {
         has_damage |= strncmp(p->items[i].what, "a gap", strlen("a gap")) != 0;
@@ -245,7 +245,7 @@ static void advise(char out[ERR_MESSAGE_MAX], const struct inspect *inspect,
         is_restorable ? "to check only recent moments, give --since"
                       : "'concordctl inspect backup' lists what else can be "
                         "restored";
-    if (l->catalog.mirror.is_remote && (has_damage || !is_restorable)) {
+    if (l->catalog.source.is_remote && (has_damage || !is_restorable)) {
         (void)snprintf(out, ERR_MESSAGE_MAX,
                        "repair the copy with 'concordctl backup DIR --copy-to "
                        "%.200s --repair'; %s",
@@ -289,7 +289,7 @@ static int verify_history(const struct invocation *in, struct load *l,
     }
     advise(advice, &inspect, l, is_restorable);
     inspect.advice = h->n_chains > 0 ? advice : "check the path";
-    verify_name_source(&inspect.problems, &l->catalog.mirror);
+    verify_name_source(&inspect.problems, &l->catalog.source);
     int found = inspect_finish(&inspect);
     return found != EXIT_CODE_OK ? found : code;
 }
