@@ -132,8 +132,9 @@ func TestRenderVariants(t *testing.T) {
 		"config.sync=null,config.memory-max=0":                                                `args: ["--memory-max=0"]`,
 		"resources.limits.memory=1Gi":                                                         `"requests":{"cpu":"500m"}`,
 		withBackup + ",metrics.podMonitor.enabled=true":                                       "replacement: continuous",
-		withTLS: "CONCORDKV_GATEWAY_TLS_NAME",
-		withBackup + ",restore.from=/backups/a,restore.at=12000000": `"12000000"`,
+		withBackup + ",backup.trimCopy=true":                                                  "- --trim-copy",
+		withTLS:                                                                               "CONCORDKV_GATEWAY_TLS_NAME",
+		withBackup + ",restore.from=/backups/a,restore.at=12000000":                           `"12000000"`,
 	} {
 		output(t, os.Getenv("HELM"), "lint", "--strict", chart, "--set", values)
 		text := output(t, template(chart, values)...)
