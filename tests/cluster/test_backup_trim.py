@@ -3,7 +3,6 @@
 tests. Needs rclone."""
 import os
 import shutil
-import subprocess
 import time
 import unittest
 
@@ -22,7 +21,7 @@ class Trim(unittest.TestCase):
         self.dir, self.copy = self.c.dir / 'backup', self.c.dir / 'copy'
         self.remote = f':local:{self.copy}'
         self.trim = '--copy-to', self.remote, '--keep', '3d', '--trim-copy'
-        os.environ.update(RCLONE_CONFIG=os.devnull)
+        os.environ.update(RCLONE_CONFIG=os.devnull, RCLONE_DISABLE='Move')  # like a bucket
 
     def ctl(self, *words, env=None, **how):
         return self.c.ctl(*words, env=self.clock.env | (env or {}), **how)
@@ -80,7 +79,7 @@ class Trim(unittest.TestCase):
         _, _, kept, _ = [self.add_chain(days) for days in (0, 1, 1, 4)]
         # This rclone fails at each second deletion.
         (wrapper := self.c.dir / 'bin/rclone').parent.mkdir()
-        wrapper.write_text(f'#!/bin/sh\nif [ "$1" = delete ]; then mkdir {wrapper}.ran || exit 1; fi\n'
+        wrapper.write_text(f'#!/bin/sh\n[ "$1" != delete ] || mkdir {wrapper}.ran || exit 1\n'
                            f'exec {shutil.which("rclone")} "$@"\n')
         wrapper.chmod(0o755)
         env = {'PATH': f'{wrapper.parent}:{os.environ["PATH"]}'}
@@ -94,9 +93,10 @@ class Trim(unittest.TestCase):
 
     def test_continuous_backup_trims_chains_and_log(self):
         def follow(is_done):
+            self.node.call('SET', 'k', 1)
             tool = self.enterContext(self.c.ctl.start(
                 'backup --follow --every 50ms', self.dir, *self.trim, env=self.clock.env,
-                stdout=subprocess.DEVNULL, stderr=None))
+                stdout=None, stderr=None))
             self.addCleanup(tool.kill)
             until(is_done, 'the copy has the expected chains')
             self.node.call('FLUSHALL')
@@ -107,7 +107,6 @@ class Trim(unittest.TestCase):
         first = {*self.copy.glob('history-*/log/*/*')}
         for chains in [1, 2], [2, 3]:
             self.clock.advance(4 * DAY_S)
-            self.node.call('SET', 'k', 1)
             follow(lambda chains=chains: self.chains() == [chains])
         self.assertTrue(first and not any(path.exists() for path in first))
         self.ctl('verify', self.copy)
