@@ -186,7 +186,8 @@ int verb_inspect_any_log(const struct invocation *in)
     int code;
     if (source_kind_check(in->args[0],
                           SOURCE_NODE | SOURCE_BACKUP | SOURCE_CHAIN |
-                              SOURCE_LOG | SOURCE_FILE | SOURCE_REMOTE,
+                              SOURCE_LOG | SOURCE_FILE | SOURCE_MISSING |
+                              SOURCE_REMOTE,
                           &info) != 0) {
         return load_fail(&info);
     }
