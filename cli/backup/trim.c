@@ -99,7 +99,7 @@ static int take_expired(void *ctx, const char *path, uint64_t size)
 static bool supply(struct catalog *c, struct catalog_history *h,
                    struct plan_need *need)
 {
-    bool lacks = need->fact == NEED_CLOCK && c->mirror.failure.code == 0;
+    bool lacks = need->fact == NEED_CLOCK && c->source.failure.code == 0;
     if (lacks) {
         (void)catalog_clock(c, h, need->state);
     }
@@ -161,8 +161,8 @@ static int spare_needed(struct trim *t, struct err_info *info)
         }
     }
     t->n_paths = n;
-    if (rv == 0 && c.mirror.failure.code != 0) {
-        rv = err_set(info, ERR_IO, "%s", c.mirror.failure.message);
+    if (rv == 0 && c.source.failure.code != 0) {
+        rv = err_set(info, ERR_IO, "%s", c.source.failure.message);
     }
     catalog_close(&c);
     return rv;
