@@ -140,7 +140,11 @@ int mirror_open(struct mirror *m, const char *name)
     }
     m->is_remote =
         file_path(m->dir, scratch, "XXXXXX") == 0 && mkdtemp(m->dir) != NULL;
-    if (!m->is_remote || remote_list_all(name, take_file, m) != 0) {
+    int rv = m->is_remote ? remote_list_all(name, take_file, m) : ERR_IO;
+    if (rv == ERR_NOTFOUND) {
+        err_set(&m->failure, ERR_IO, "%.300s does not exist at the remote",
+                name);
+    } else if (rv != 0) {
         fail(m, ERR_IO);
     } else if (m->n_files > 0) {
         qsort(m->files, m->n_files, sizeof *m->files, by_path);

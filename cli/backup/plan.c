@@ -284,6 +284,22 @@ static const struct catalog_history *choose_cluster(const struct contest *c)
     return best;
 }
 
+/* Whether h, which began after the time of the limit, has a better state for it
+ * than `best`. Another cluster needs a write after the last one of `best`,
+ * because a restored cluster begins with the clock of its old state. */
+static bool has_that_time(const struct contest *c,
+                          const struct catalog_history *h,
+                          const struct catalog_history *best)
+{
+    if (is_same_cluster(h, best)) {
+        return reach(c, h) > reach(c, best);
+    }
+    size_t i = state_by(h, c->request->limit, c->need);
+    struct last_write w = last_write(c, best);
+    return i != none &&
+           clock_of(h, i, c->need) > number_max(w.clock_ms, w.complete_ms);
+}
+
 /* Whether the user must be told that `other` may have later writes. */
 static bool is_rival(const struct contest *c,
                      const struct catalog_history *other,
@@ -328,9 +344,8 @@ void plan_history(const struct catalog *catalog, const struct plan_request *r,
                 best = h;
             }
         } else if (best != NULL && h->began_ms > r->limit.clock_ms &&
-                   is_same_cluster(h, cluster) &&
-                   reach(&c, h) > reach(&c, best)) {
-            best = h; /* it began later, but with a state of that time */
+                   has_that_time(&c, h, best)) {
+            best = h;
         }
     }
     best = best != NULL ? best : cluster;

@@ -1,7 +1,7 @@
 /* Decides what a restore loads. These are pure functions of a catalog.
  *
  * 1. The cluster: the one that wrote last, or whose first backup began last.
- *    With a time, only histories that had begun by then count here.
+ *    With a time, only what had been written by then counts.
  * 2. The history of that cluster that gets nearest to the limit. Among equals,
  *    and without a limit, it is the one with the last write. The time at which
  *    a folder began only breaks a tie.

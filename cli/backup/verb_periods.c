@@ -150,6 +150,8 @@ static void list_histories(struct json_writer *w, bool json,
     listing_close(&l);
     if (json) {
         json_text(w, "chosen", chosen);
+    } else if (all->catalog.n_histories == 1) {
+        putchar('\n');
     } else if (chosen[0] != '\0') {
         printf("a restore without --at uses %s\n\n", chosen);
     } else {
