@@ -214,8 +214,9 @@ bool mirror_fetch(struct mirror *m)
         if (is_due(f) && place(m, f, path) == 0) {
             (void)unlink(path);
             f->is_here = true;
-            (void)place(m, f, path);
-            fail(m, access(path, F_OK) == 0 ? 0 : ERR_NOTFOUND);
+            if (place(m, f, path) != 0 || access(path, F_OK) != 0) {
+                fail(m, ERR_NOTFOUND);
+            }
         }
     }
     return n > 0 && m->failure.code == 0;
