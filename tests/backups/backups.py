@@ -23,21 +23,23 @@ N_STEPS = 10
 START_S = 1767225600  # 2026-01-01
 EVENTS = (*STEPS, 'gap', 'cut upload', 'changed file', 'cut file', 'deleted file',
           'trimmed directory', 'trimmed copy', 'lost directory', 'online restore',
-          'offline restore', 'download', 'exact restore', 'earlier state', 'refusal',
+          'offline restore', 'download', 'exact restore', 'refusal',
           'later writes in an older folder', 'verify passes', 'verify fails',
           'gap outside the period')
+RARE_EVENTS = ('earlier state',)  # expected only of a run with --seconds
 
 
 def live(programs, folder, seed, kinds, reached):
     rng = random.Random(seed)
+    names = rng.choices(kinds, [STEPS[kind][1] for kind in kinds], k=N_STEPS)
     with Life(programs, folder, FakeTime(folder, START_S), rng, reached) as life:
-        for _ in range(N_STEPS):
-            name, = rng.choices(kinds, [STEPS[kind][1] for kind in kinds])
+        for n, name in enumerate(names):
             life.note(f'\n#### {name}')
             # Timing can change the files, and so what a step draws; later steps stay the same.
-            life.rng = random.Random(rng.random())
+            life.rng = random.Random(f'{seed} step {n}')
             STEPS[name][0](life)
             reached[name] += 1
+            life.rng = random.Random(f'{seed} check {n}')
             checks.check(life, life.copy if life.rng.random() < 0.7 else life.dir)
 
 
@@ -66,8 +68,9 @@ def main(words):
                   '--seed', seed, *['--without'] * bool(args.without), *args.without, flush=True)
             if not args.keep_going:
                 return 1
-    print(f'{n_lives} lives, {n_failed} failed:', ', '.join(f'{reached[e]} {e}' for e in EVENTS))
-    if args.cover and (missing := [event for event in EVENTS if not reached[event]]):
+    events = EVENTS + RARE_EVENTS * (args.seconds > 0)
+    print(f'{n_lives} lives, {n_failed} failed:', ', '.join(f'{reached[e]} {e}' for e in events))
+    if args.cover and (missing := [event for event in events if not reached[event]]):
         print('the run is invalid, because it lacks:', ', '.join(missing))
         return 1
     return int(n_failed > 0)

@@ -84,8 +84,9 @@ def check_verify(life, place, newest):
            'verify rejects a complete backup')
     expect(not passes or not history.has_damaged_data, 'verify misses a damaged file')
     if last in place.restorable:
-        expect(verify(life, place, '--since', 'now')[0] or history.is_damaged,
-               'verify --since now fails, although the last write can be restored')
+        passes, _ = verify(life, place, '--since', 'now')
+        expect(passes or history.is_damaged, 'verify --since now fails for a stored last write')
+        life.reached['gap outside the period'] += passes and history.has_gap
 
     since = life.rng.choice([m for m in life.moments if m.cluster == last.cluster])
     if since.index > history.last_named or not history.entries:
@@ -123,10 +124,11 @@ def check(life, path):
     place = life.place(path)
     if not place.histories:
         return
+    downloads = life.rng.random() < 0.1  # rarely, because each start of rclone takes long
     check_verify(life, place, check_newest(life, place, path))
     for function in check_index, check_time, check_time, check_listing:
         function(life, place, path)
-    if life.rng.random() < 0.1:  # rarely, because each start of rclone takes long
+    if downloads:
         life.reached['download'] += 1
         function = life.rng.choice([check_newest, check_index, check_time, check_listing])
         function(life, place, f':local:{path}')

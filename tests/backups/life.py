@@ -1,4 +1,5 @@
 """The life of a backup: a cluster of one node, its directories and their copy, and the steps."""
+import collections
 import contextlib
 import os
 import shutil
@@ -31,10 +32,16 @@ class Life(contextlib.ExitStack):
         self.env = {**clock.env, 'RCLONE_CONFIG': os.devnull, 'TMPDIR': str(folder)}
         self.moments, self.cluster_of, self.manifests = [], {}, {}
         self.spoiled = {}  # the contents that damage has left in each file
+        self.turns = collections.defaultdict(lambda first=rng.randrange(6): first)
         self.n_nodes = self.n_dirs = self.cluster = 0
         self.reader = self.start(self.new_node())  # receives the restores of the checks
         self.begin_cluster(self.start(self.new_node()), {})
         self.write()
+
+    def in_turn(self, *variants):
+        """Return the next variant, so that a short life has each of them."""
+        self.turns[variants] += 1
+        return variants[self.turns[variants] % len(variants)]
 
     def note(self, text):
         print(text, file=self.diary)
@@ -206,7 +213,7 @@ def manual_run(life):
     def run():
         life.back_up(other := life.new_dir())
         life.upload(other, life.rng.random() < 0.2)
-    if life.rng.random() < 0.5:
+    if life.in_turn('stopped', 'runs') == 'stopped':
         life.write()
         return run()
     with life.following() as write_round:
@@ -238,7 +245,7 @@ def damage(life):
              for file in sorted(place.glob(f'history-*/{pattern}'))]
     if not files:
         return
-    file, how = life.rng.choice(files), life.rng.choice(['changed', 'cut', 'deleted'])
+    file, how = life.rng.choice(files), life.in_turn('changed', 'cut', 'deleted')
     data = bytearray(file.read_bytes())
     at = life.rng.randrange(len(data))
     data[at] ^= 0x55
@@ -259,7 +266,7 @@ def repair(life):
     """Afterwards, the copy must restore all that the directory can."""
     life.back_up(life.dir, '--copy-to', life.copy, '--repair')
     local = life.place(life.dir)
-    if not local.is_damaged:
+    if not any(history.is_damaged for history in local.histories):
         missing = set(local.restorable) - set(life.place(life.copy).restorable)
         expect(not missing, f'after the repair, the copy lacks {[*map(str, missing)]}')
 
@@ -298,10 +305,11 @@ def replace_cluster(life):
                if m.cluster == h.cluster and m.index in h.indexes]
     if not choices:
         return
+    backs_up = life.rng.random() < 0.5
     history, moment = life.rng.choice(choices)
     life.node.kill()
     life.clock.advance(STEP_S)
-    node, is_online = life.new_node(), life.rng.random() < 0.5
+    node, is_online = life.new_node(), life.in_turn('online', 'offline') == 'online'
     words = 'restore', life.copy, '--history', history.path.name, '--at', moment.index
     if is_online:
         life.ctl(*words, '--online', at=[life.start(node)])
@@ -310,6 +318,6 @@ def replace_cluster(life):
         life.start(node)
     life.reached['online restore' if is_online else 'offline restore'] += 1
     life.begin_cluster(node, moment.keys)
-    if life.rng.random() < 0.5:
+    if backs_up:
         life.back_up(life.dir)
         life.upload(life.dir)

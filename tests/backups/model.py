@@ -67,7 +67,8 @@ class History:
         links = {}
         for file in chain.glob('*.lz4'):
             start, end = ([0] * file.name.startswith('base') + numbers(file))[:2]
-            self.last_named = max(self.last_named, end, listed)
+            # A delta that no manifest lists is part of an upload that has not ended.
+            self.last_named = max(self.last_named, listed or end)
             self.is_damaged |= end > listed
             self.has_damaged_data |= file in damaged and end <= listed
             if file not in damaged and end <= listed:
