@@ -12,8 +12,7 @@
  * takes. After a wait in vain, some writes start without a group.
  *
  * Writes complete asynchronously. One thread at a time polls for completion: a
- * thread that waits for its entry, else the service thread (service.c). A
- * thread that starts a write and then waits for it executes that write itself.
+ * thread that waits for its entry, else the service thread (service.c).
  *
  * Back-pressure: an append waits while WAL_PENDING_BYTES_MAX are not written,
  * or until a segment file has been prepared.
@@ -314,21 +313,8 @@ static int encode(struct commit *c, const struct entry *e,
     return 0;
 }
 
-/* waits: the caller continues with make_durable, without releasing `lock`. */
-static int submit(struct wal_private *w, const struct raftlog_entry *entries,
-                  size_t n, bool waits)
-{
-    int rv;
-
-    raftlog_hold_writes(w->log, waits && !w->commit.polling);
-    rv = raftlog_append(w->log, raftlog_last_index(w->log) + 1, entries, n);
-    raftlog_hold_writes(w->log, false);
-    return rv;
-}
-
 /* Append an entry; *seq is its sequence. The caller holds `lock`. */
-static int append(struct wal_private *w, const struct entry *e, bool waits,
-                  uint64_t *seq)
+static int append(struct wal_private *w, const struct entry *e, uint64_t *seq)
 {
     struct raftlog_entry entry;
     int rv = commit_failure(w, NULL);
@@ -342,7 +328,7 @@ static int append(struct wal_private *w, const struct entry *e, bool waits,
         return rv;
     }
     *seq = raftlog_last_index(w->log) + 1;
-    rv = submit(w, &entry, 1, waits);
+    rv = raftlog_append(w->log, *seq, &entry, 1);
     block_unref(entry.block);
     if (rv == 0) {
         estimate_append(&w->estimate, e);
@@ -361,7 +347,7 @@ struct group_member {
 
 /* Append the entries of all members with one call, so that they share a write.
  * Returns false, with none appended, if that would have to wait or fails. */
-static bool append_members(struct wal_private *w, bool waits)
+static bool append_members(struct wal_private *w)
 {
     struct group *g = &w->commit.group;
     struct raftlog_entry entries[WAL_GROUP_MAX];
@@ -381,7 +367,7 @@ static bool append_members(struct wal_private *w, bool waits)
            encode(&w->commit, g->members[n]->entry, &entries[n]) == 0) {
         n++;
     }
-    ok = n == g->n_members && submit(w, entries, n, waits) == 0;
+    ok = n == g->n_members && raftlog_append(w->log, first, entries, n) == 0;
     for (size_t i = 0; i < n; i++) {
         block_unref(entries[i].block);
         if (ok) {
@@ -394,11 +380,11 @@ static bool append_members(struct wal_private *w, bool waits)
 
 /* Members that were appended sleep on until their write completes. The others
  * wake up and append alone. */
-static void end_group(struct wal_private *w, bool by_member)
+static void end_group(struct wal_private *w)
 {
     struct group *g = &w->commit.group;
 
-    if (!append_members(w, by_member)) {
+    if (!append_members(w)) {
         pthread_cond_broadcast(&w->commit.progress);
     }
     while (g->n_members > 0) {
@@ -419,12 +405,12 @@ static uint64_t append_in_group(struct wal_private *w, const struct entry *e)
 
         if (g->n_members >= g->n_expected) {
             g->pause = g->n_expected > 0 ? 0 : g->pause;
-            end_group(w, true);
+            end_group(w);
         } else if (!is_writing &&
                    wal_environment_default.now_ns() >= g->until_ns) {
             g->pause = g->pause < GROUP_PAUSE_MAX ? 2 * g->pause + 1 : g->pause;
             g->pause_left = g->pause;
-            end_group(w, true);
+            end_group(w);
         } else if (!is_writing && g->members[0] == &me) {
             service_wait_until(&c->progress, &w->lock, g->until_ns);
         } else {
@@ -471,10 +457,10 @@ int commit_append(struct wal_private *w, const struct entry *e,
     } else if (c->group.n_members > 0) {
         /* A series of such appends would starve the group. This thread may not
          * wait for the write, so a member must. */
-        end_group(w, false);
+        end_group(w);
         pthread_cond_broadcast(&c->progress);
     }
-    rv = seq > 0 ? 0 : append(w, e, waits, &seq);
+    rv = seq > 0 ? 0 : append(w, e, &seq);
     if (rv == 0 && waits) {
         rv = make_durable(w, seq);
     } else {
@@ -502,7 +488,7 @@ int commit_noop(struct wal_private *w, struct err_info *info)
     int rv;
 
     pthread_mutex_lock(&w->lock);
-    rv = raftlog_last_index(w->log) == 0 ? append(w, &e, false, &seq) : 0;
+    rv = raftlog_last_index(w->log) == 0 ? append(w, &e, &seq) : 0;
     pthread_mutex_unlock(&w->lock);
     return report(w, rv, info);
 }

@@ -282,9 +282,6 @@ bool raftlog_fits_segment(const struct raftlog *log, size_t entry_bytes);
 /* Wait until raftlog_poll has something to do, for owners without a loop. May
  * run during other calls. Errors: ERR_AGAIN after timeout_ms. */
 int raftlog_wait(const struct raftlog *log, int timeout_ms);
-/* While `holds` is set, new writes are left to the next raftlog_wait, which
- * executes them in its own thread. No raftlog_wait may be in progress. */
-void raftlog_hold_writes(struct raftlog *log, bool holds);
 /* Whether a write or sync is in flight. */
 bool raftlog_is_writing(const struct raftlog *log);
 /* Bytes of entries that are appended and not written. */

@@ -53,11 +53,6 @@ int raftlog_wait(const struct raftlog *log, int timeout_ms)
     return file_queue_wait(log->queue, timeout_ms);
 }
 
-void raftlog_hold_writes(struct raftlog *log, bool holds)
-{
-    file_queue_hold(log->queue, holds);
-}
-
 bool raftlog_is_writing(const struct raftlog *log)
 {
     return commit_busy(log);

@@ -137,11 +137,7 @@ void file_queue_write(struct file_queue *q, struct file *f, const void *buf,
 void file_queue_sync(struct file_queue *q, struct file *f, void *tag);
 /* Take the next completion; false: there is none. */
 bool file_queue_reap(struct file_queue *q, struct file_completion *out);
-/* While `holds` is set, new operations are left to the next file_queue_wait,
- * which saves two thread switches. No wait may be in progress. */
-void file_queue_hold(struct file_queue *q, bool holds);
-/* Execute the held operations, without a timeout; if there are none, wait until
- * file_queue_fd is readable. Errors: ERR_AGAIN after timeout_ms. */
-int file_queue_wait(struct file_queue *q, int timeout_ms);
+/* Wait until file_queue_fd is readable. Errors: ERR_AGAIN after timeout_ms. */
+int file_queue_wait(const struct file_queue *q, int timeout_ms);
 
 #endif

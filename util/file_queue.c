@@ -2,10 +2,7 @@
  *
  * The owner fills a slot of the ring and posts a semaphore; the thread executes
  * the slots in order and signals an eventfd after each. Two atomic counters
- * decide which of them may access a slot, so the owner needs no lock.
- *
- * A held operation is counted instead of posted, and file_queue_wait executes
- * the next slot for it. `turn` keeps the order between both threads.
+ * decide which of them may access a slot, so no lock is needed.
  *
  * After the first failure the thread accesses no file: a failed sync may have
  * dropped earlier pages, so a later success would prove nothing. */
@@ -38,13 +35,10 @@ struct operation {
 struct file_queue {
     struct operation ring[FILE_QUEUE_DEPTH_MAX];
     unsigned n_submitted; /* atomic, changed by the owner */
-    unsigned n_done;      /* atomic, changed with `turn` */
+    unsigned n_done;      /* atomic, changed by the thread */
     unsigned n_reaped;    /* owner only */
-    unsigned n_held;      /* atomic: operations that were not posted */
-    bool holds;           /* owner only */
-    int failed;           /* atomic: errno of the first failure */
-    pthread_mutex_t turn; /* locked while an operation is executed */
-    sem_t work;           /* posted for each other operation, and to stop */
+    int failed;           /* thread only: errno of the first failure */
+    sem_t work;           /* posted for each operation, and to stop */
     int event_fd;
     pthread_t thread;
 };
@@ -85,63 +79,25 @@ static int execute(const struct operation *op)
                                   op->durable ? RWF_DSYNC : 0);
 }
 
-/* Execute the oldest operation; false: there is none. */
-static bool execute_next(struct file_queue *q)
-{
-    bool found;
-
-    pthread_mutex_lock(&q->turn);
-    found = q->n_done != __atomic_load_n(&q->n_submitted, __ATOMIC_ACQUIRE);
-    if (found) {
-        struct operation *op = slot(q, q->n_done);
-
-        if (q->failed == 0) {
-            __atomic_store_n(&q->failed, execute(op), __ATOMIC_RELAXED);
-        }
-        op->result.os_error = q->failed;
-        op->result.status = err_from_errno(q->failed);
-        __atomic_store_n(&q->n_done, q->n_done + 1, __ATOMIC_RELEASE);
-    }
-    pthread_mutex_unlock(&q->turn);
-    return found;
-}
-
-/* Returns whether an operation was held. As in the thread, signals are blocked,
- * and a limit on file sizes is an error that does not end the process. */
-static bool execute_held(struct file_queue *q)
-{
-    unsigned n = __atomic_exchange_n(&q->n_held, 0, __ATOMIC_ACQ_REL);
-    sigset_t set;
-    sigset_t before;
-
-    if (n == 0) {
-        return false;
-    }
-    sigfillset(&set);
-    pthread_sigmask(SIG_SETMASK, &set, &before);
-    while (n-- > 0) {
-        (void)execute_next(q);
-    }
-    if (__atomic_load_n(&q->failed, __ATOMIC_RELAXED) == EFBIG) {
-        sigemptyset(&set);
-        sigaddset(&set, SIGXFSZ);
-        (void)sigtimedwait(&set, NULL, &(struct timespec){0, 0});
-    }
-    pthread_sigmask(SIG_SETMASK, &before, NULL);
-    return true;
-}
-
 static void *thread_main(void *arg)
 {
     struct file_queue *q = arg;
 
     for (;;) {
+        struct operation *op = slot(q, q->n_done);
+
         while (sem_wait(&q->work) != 0) {
             assert(errno == EINTR);
         }
-        if (!execute_next(q)) {
+        if (q->n_done == __atomic_load_n(&q->n_submitted, __ATOMIC_ACQUIRE)) {
             return NULL; /* posted by file_queue_free */
         }
+        if (q->failed == 0) {
+            q->failed = execute(op);
+        }
+        op->result.os_error = q->failed;
+        op->result.status = err_from_errno(q->failed);
+        __atomic_store_n(&q->n_done, q->n_done + 1, __ATOMIC_RELEASE);
         signal_event(q->event_fd);
     }
 }
@@ -174,7 +130,6 @@ int file_queue_new(struct file_queue **out)
         goto err_free;
     }
     (void)sem_init(&q->work, 0, 0); /* fails only for a count out of range */
-    (void)pthread_mutex_init(&q->turn, NULL);
     errno = start_thread(q);
     if (errno != 0) {
         rv = errno == EAGAIN ? ERR_NOMEM : err_from_errno(errno);
@@ -184,7 +139,6 @@ int file_queue_new(struct file_queue **out)
     return 0;
 
 err_event:
-    (void)pthread_mutex_destroy(&q->turn);
     (void)sem_destroy(&q->work);
     (void)close(q->event_fd);
 err_free:
@@ -197,10 +151,8 @@ void file_queue_free(struct file_queue *q)
     if (q == NULL) {
         return;
     }
-    (void)execute_held(q);
     (void)sem_post(&q->work);
     (void)pthread_join(q->thread, NULL);
-    (void)pthread_mutex_destroy(&q->turn);
     (void)sem_destroy(&q->work);
     (void)close(q->event_fd);
     free(q);
@@ -216,16 +168,7 @@ static void submit(struct file_queue *q, const struct operation *op)
     assert(q->n_submitted - q->n_reaped < FILE_QUEUE_DEPTH_MAX);
     *slot(q, q->n_submitted) = *op;
     __atomic_store_n(&q->n_submitted, q->n_submitted + 1, __ATOMIC_RELEASE);
-    if (q->holds) {
-        __atomic_add_fetch(&q->n_held, 1, __ATOMIC_RELEASE);
-    } else {
-        (void)sem_post(&q->work);
-    }
-}
-
-void file_queue_hold(struct file_queue *q, bool holds)
-{
-    q->holds = holds;
+    (void)sem_post(&q->work);
 }
 
 void file_queue_write(struct file_queue *q, struct file *f, const void *buf,
@@ -261,15 +204,12 @@ bool file_queue_reap(struct file_queue *q, struct file_completion *out)
     return take_done(q, out);
 }
 
-int file_queue_wait(struct file_queue *q, int timeout_ms)
+int file_queue_wait(const struct file_queue *q, int timeout_ms)
 {
     struct pollfd p = {q->event_fd, POLLIN, 0};
     struct timespec timeout = {timeout_ms / 1000, timeout_ms % 1000 * 1000000L};
     sigset_t all;
 
-    if (execute_held(q)) {
-        return 0;
-    }
     sigfillset(&all); /* a signal must not end the wait */
     return ppoll(&p, 1, &timeout, &all) > 0 ? 0 : ERR_AGAIN;
 }

@@ -621,14 +621,7 @@ bool file_queue_reap(struct file_queue *q, struct file_completion *out)
     return true;
 }
 
-/* A simulated disk has no thread to switch to. */
-void file_queue_hold(struct file_queue *q, bool holds)
-{
-    (void)q;
-    (void)holds;
-}
-
-int file_queue_wait(struct file_queue *q, int timeout_ms)
+int file_queue_wait(const struct file_queue *q, int timeout_ms)
 {
     struct sim_disk_transfer *t = transfer_of(q);
 

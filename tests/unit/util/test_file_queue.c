@@ -8,7 +8,6 @@
 
 #include <errno.h>
 #include <poll.h>
-#include <sys/resource.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -110,68 +109,6 @@ static void test_file_queue_when_full_completes_in_order(void **state)
     for (unsigned i = 0; i < 3 * FILE_QUEUE_DEPTH_MAX; i++) {
         assert_int_equal(byte_of(&fx, i), 'a' + i % FILE_QUEUE_DEPTH_MAX);
     }
-    close_fixture(&fx);
-}
-
-static void test_file_queue_held_write_is_executed_by_the_wait(void **state)
-{
-    struct fixture fx;
-    struct file_completion c;
-    struct pollfd p = {.events = POLLIN};
-
-    (void)state;
-    open_fixture(&fx);
-    p.fd = file_queue_fd(fx.queue);
-    file_queue_hold(fx.queue, true);
-    write_block(&fx, 0, 0, true);
-    assert_false(file_queue_reap(fx.queue, &c));
-    assert_int_equal(file_queue_wait(fx.queue, 0), 0);
-    assert_int_equal(poll(&p, 1, 0), 0);
-    assert_true(file_queue_reap(fx.queue, &c));
-    assert_int_equal(byte_of(&fx, 0), 'a');
-    close_fixture(&fx);
-}
-
-static void test_file_queue_held_and_other_writes_keep_order(void **state)
-{
-    struct fixture fx;
-
-    (void)state;
-    open_fixture(&fx);
-    for (unsigned held = 0; held < 1u << FILE_QUEUE_DEPTH_MAX; held++) {
-        for (unsigned i = 0; i < FILE_QUEUE_DEPTH_MAX; i++) {
-            file_queue_hold(fx.queue, held >> i & 1);
-            write_block(&fx, i, held, false);
-        }
-        for (unsigned i = 0; i < FILE_QUEUE_DEPTH_MAX; i++) {
-            assert_ptr_equal(reap(fx.queue).tag, fx.buf[i]);
-        }
-        assert_int_equal(byte_of(&fx, held), 'a' + FILE_QUEUE_DEPTH_MAX - 1);
-    }
-    write_block(&fx, 1, 0, true);
-    file_queue_free(fx.queue);
-    fx.queue = NULL;
-    assert_int_equal(byte_of(&fx, 0), 'b');
-    close_fixture(&fx);
-}
-
-/* By default, SIGXFSZ would end the process. */
-static void test_file_queue_held_write_above_size_limit_fails(void **state)
-{
-    struct fixture fx;
-    struct rlimit before, small;
-    struct file_completion c;
-
-    (void)state;
-    open_fixture(&fx);
-    assert_int_equal(getrlimit(RLIMIT_FSIZE, &before), 0);
-    small = (struct rlimit){SIZE, before.rlim_max};
-    assert_int_equal(setrlimit(RLIMIT_FSIZE, &small), 0);
-    file_queue_hold(fx.queue, true);
-    write_block(&fx, 0, 1, true);
-    c = reap(fx.queue);
-    assert_int_equal(setrlimit(RLIMIT_FSIZE, &before), 0);
-    assert_int_equal(c.os_error, EFBIG);
     close_fixture(&fx);
 }
 
@@ -359,9 +296,6 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_file_queue_when_full_completes_in_order),
-        cmocka_unit_test(test_file_queue_held_write_is_executed_by_the_wait),
-        cmocka_unit_test(test_file_queue_held_and_other_writes_keep_order),
-        cmocka_unit_test(test_file_queue_held_write_above_size_limit_fails),
         cmocka_unit_test(test_file_queue_wait_while_idle_times_out),
         cmocka_unit_test(test_file_queue_fd_after_reap_is_not_readable),
         cmocka_unit_test(test_file_queue_free_completes_operations),
