@@ -322,13 +322,15 @@ static bool copy_to_remote(struct offsite o)
 int offsite_run(const void *offsite)
 {
     const struct offsite *o = offsite;
-    if (o->remote.name != NULL && !copy_to_remote(*o)) {
-        return EXIT_CODE_REFUSED;
-    }
+    bool is_copied = o->remote.name == NULL || copy_to_remote(*o);
     if (o->trims && o->compares) {
-        /* A failure must not make the copied writes count as missing. */
+        /* Also after a failed upload, because the remote may be full. A failed
+         * trim must not make the copied writes count as missing. */
         (void)trim_copy(&o->remote, o->history, &o->keep,
                         clock_now_ms() + TRIM_MS);
+    }
+    if (!is_copied) {
+        return EXIT_CODE_REFUSED;
     }
     if (o->command == NULL) {
         return EXIT_CODE_OK;

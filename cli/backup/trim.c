@@ -226,8 +226,7 @@ bool trim_copy(const struct remote *r, const char *history,
     }
     ok = ok && (t.n_paths == 0 || delete_in_turn(&t, deadline_ms));
     if (!ok) {
-        verb_fail(0, "the copy is complete, but --trim-copy failed at %s: %s",
-                  r->name, info.message);
+        verb_fail(0, "--trim-copy failed at %s: %s", r->name, info.message);
     }
     while (t.n_paths > 0) {
         free(t.paths[--t.n_paths]);

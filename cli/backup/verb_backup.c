@@ -506,6 +506,12 @@ static int copy_once(const struct backup_run *b, const struct retention *keep)
     struct offsite o;
     offsite_init(&o, b->in, b->dir);
     bool ok = offsite_scan(&o) >= 0 && offsite_run(&o) == EXIT_CODE_OK;
+    bool trims = b->in->options.trim_copy && !b->went_back && !b->lacks_log;
+    if (!ok && trims && !clock_interrupted()) {
+        /* The remote may be full. */
+        ok = trim_copy(&o.remote, b->dir, keep, INT64_MAX) &&
+             offsite_scan(&o) >= 0 && offsite_run(&o) == EXIT_CODE_OK;
+    }
     int code =
         ok ? EXIT_CODE_OK
            : verb_fail(clock_interrupted() ? EXIT_CODE_INTERRUPTED
@@ -518,8 +524,8 @@ static int copy_once(const struct backup_run *b, const struct retention *keep)
     if (code == EXIT_CODE_OK) {
         announce(b);
     }
-    if (code == EXIT_CODE_OK && b->in->options.trim_copy && !b->went_back &&
-        !b->lacks_log && !trim_copy(&o.remote, b->dir, keep, INT64_MAX)) {
+    if (code == EXIT_CODE_OK && trims &&
+        !trim_copy(&o.remote, b->dir, keep, INT64_MAX)) {
         code = clock_interrupted() ? EXIT_CODE_INTERRUPTED : EXIT_CODE_REFUSED;
     }
     offsite_close(&o);

@@ -123,7 +123,8 @@ class BackupCopy(unittest.TestCase):
     def test_read_only_configuration_causes_no_errors(self):
         port, config = free_port(), self.c.dir / 'etc/rclone.conf'
         config.parent.mkdir()
-        config.write_text(f'[far]\ntype = sftp\nhost = 127.0.0.1\nport = {port}\nuser = u\npass = '
+        config.write_text(f'[far]\ntype = sftp\nhost = 127.0.0.1\nport = {port}\n'
+                          'user = u\npass = '
                           + subprocess.check_output(['rclone', 'obscure', 'p'], text=True))
         key = self.tmp / 'key'
         subprocess.run(['openssl', 'genpkey', '-algorithm', 'ed25519', '-out', key], check=True)
@@ -136,7 +137,8 @@ class BackupCopy(unittest.TestCase):
         config.parent.chmod(0o500)
         self.addCleanup(config.parent.chmod, 0o700)
         self.ctl('backup', self.copy)
-        user = Ctl('setpriv', '--bounding-set=-dac_override', CTL) if os.geteuid() == 0 else Ctl(CTL)
+        user = (Ctl('setpriv', '--bounding-set=-dac_override', CTL) if os.geteuid() == 0
+                else Ctl(CTL))
         errors = user.run('verify far: --endpoints', self.node.address,
                           env={'RCLONE_CONFIG': config}).stderr
         self.assertNotIn('ERROR', errors)

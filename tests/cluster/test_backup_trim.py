@@ -46,6 +46,22 @@ class Trim(unittest.TestCase):
         return [sorted(int(chain.name[-4:]) for chain in history.glob('chain-*'))
                 for history in sorted(self.copy.glob('history-*'))]
 
+    def rclone_fails_unless(self, condition):
+        (wrapper := self.c.dir / 'bin/rclone').parent.mkdir()
+        wrapper.write_text(f'#!/bin/sh\n{condition} || exit 1\n'
+                           f'exec {shutil.which("rclone")} "$@"\n')
+        wrapper.chmod(0o755)
+        return {'PATH': f'{wrapper.parent}:{os.environ["PATH"]}'}
+
+    def test_full_remote_is_trimmed_before_the_upload(self):
+        for days in 0, 1, 4:
+            self.add_chain(days)
+        self.node.call('FLUSHALL')
+        old, = self.copy.glob('history-*/chain-0001')
+        env = self.rclone_fails_unless(f'[ "$1$2" != copy--files-from ] || [ ! -e {old} ]')
+        self.ctl('backup', self.dir, *self.trim, env=env)
+        self.assertEqual(self.chains(), [[2, 3, 4]])
+
     def test_lost_files_delete_nothing_and_old_histories_expire(self):
         for days in 0, 4, 2:
             self.add_chain(days)
@@ -78,14 +94,11 @@ class Trim(unittest.TestCase):
     def test_each_interruption_leaves_a_valid_copy(self):
         _, _, kept, _ = [self.add_chain(days) for days in (0, 1, 1, 4)]
         # This rclone fails at each second deletion.
-        (wrapper := self.c.dir / 'bin/rclone').parent.mkdir()
-        wrapper.write_text(f'#!/bin/sh\n[ "$1" != delete ] || mkdir {wrapper}.ran || exit 1\n'
-                           f'exec {shutil.which("rclone")} "$@"\n')
-        wrapper.chmod(0o755)
-        env = {'PATH': f'{wrapper.parent}:{os.environ["PATH"]}'}
+        ran = self.c.dir / 'ran'
+        env = self.rclone_fails_unless(f'[ "$1" != delete ] || mkdir {ran}')
         for code in 3, 3, 0:
             self.ctl('backup', self.dir, *self.trim, env=env, code=code)
-            os.rmdir(f'{wrapper}.ran')
+            ran.rmdir()
             self.ctl('verify --since', kept, self.copy)
         self.ctl('verify', self.copy)
         self.assertEqual(self.chains(), [[3, 4]])
