@@ -301,12 +301,20 @@ static bool put(struct offsite *o, takes_cb *takes)
     return n == 0 || (n > 0 && remote_put(&o->remote, o->history, list));
 }
 
+/* One run must not rename a file that another is still uploading. The caller
+ * closes the result. */
+static int lock_uploads(const struct offsite *o)
+{
+    int fd = open(o->history, O_RDONLY | O_CLOEXEC);
+    (void)flock(fd, LOCK_EX);
+    return fd;
+}
+
 /* Works on a copy of the struct, so that the lists of --exec stay the same. */
 static bool copy_to_remote(struct offsite o)
 {
     char list[FILE_PATH_MAX];
-    /* One run must not rename a file that another is still uploading. */
-    (void)flock(open(o.history, O_RDONLY | O_CLOEXEC), LOCK_EX);
+    int lock = lock_uploads(&o);
     o.copied = o.compares ? (struct offsite_paths){.n = 0} : o.copied;
     bool ok = (!o.compares || compare(&o)) && put(&o, is_new_data) &&
               put(&o, is_new_reference);
@@ -316,6 +324,7 @@ static bool copy_to_remote(struct offsite o)
     if (o.compares) {
         clear(&o.copied);
     }
+    (void)close(lock);
     return ok;
 }
 
@@ -397,8 +406,10 @@ int offsite_repair(struct offsite *o)
     }
     o->remote.replaces = true;
     int n = compare_bytes(o);
-    if (n < 0 || !put(o, is_new_data) || !put(o, is_new_reference) ||
-        compare_bytes(o) != 0) {
+    int lock = lock_uploads(o);
+    bool ok = n >= 0 && put(o, is_new_data) && put(o, is_new_reference);
+    (void)close(lock);
+    if (!ok || compare_bytes(o) != 0) {
         return verb_fail(clock_interrupted() ? EXIT_CODE_INTERRUPTED
                                              : EXIT_CODE_REFUSED,
                          "cannot repair %s; check that its files can be read "
