@@ -74,10 +74,26 @@ static int explain_no_state(struct catalog *c, struct catalog_history *h,
     return ERR_NOTFOUND;
 }
 
+/* Whether the planner has taken a history without a manifest, as after an
+ * interrupted first upload, although the source has others. */
+static bool hides_others(const struct catalog *c, const struct plan_request *r,
+                         const struct plan *p)
+{
+    return r->history == NULL && c->n_histories > 1 &&
+           c->histories[p->history].n_states == 0 &&
+           (p->verdict == PLAN_DAMAGED || p->verdict == PLAN_MAY_BE_NEWER);
+}
+
 int explain_verdict(struct catalog *c, const struct plan_request *r,
                     const struct plan *p, struct err_info *info)
 {
     struct catalog_history *h = &c->histories[p->history];
+    if (hides_others(c, r, p)) {
+        return err_set(info, ERR_CORRUPT,
+                       "%.350s; that history is incomplete, so give --history "
+                       "another that 'concordctl inspect backup' lists",
+                       h->chains[p->chain].damage.message);
+    }
     switch (p->verdict) {
     case PLAN_NO_SUCH_HISTORY:
         return err_set(info, ERR_NOTFOUND, "%.300s has no history '%.80s'",

@@ -190,6 +190,20 @@ class Advice(Case):
         self.restore(*self.advice(r'choose another (--history)', said), old.name, into=new)
         self.check_users(new)
 
+    def test_interrupted_first_upload_is_passed_over(self):
+        index = json.loads(self.c.ctl('backup -o json', self.dir))['index']
+        old, = self.dir.glob('history-*')
+        self.node.call('SET', 'later', 1)
+        self.c.ctl('backup', self.c.dir / 'manual')
+        cut, = self.c.dir.glob('manual/history-*')
+        shutil.copytree(cut, self.dir / cut.name, ignore=shutil.ignore_patterns('MANIFEST*'))
+        self.node.call('FLUSHALL')
+        for words in [], ['--at', index]:
+            option = self.advice(r'give (--history) another', self.restore(*words, code=3))
+        self.assertIn(old.name, Ctl(CTL).run('inspect backup', self.dir, code=None).stdout)
+        self.restore(*option, old.name)
+        self.check_users()
+
     def test_unfit_cluster_is_made_fit(self):
         self.node.call('SET', 'large', bytes(3 << 20))
         self.c.ctl('backup', self.dir)
