@@ -113,21 +113,21 @@ def measure_restores(ctl: Any, now_s: float, remote: Path, n_days: int, n_keys: 
     moments.update({f'{h} h ago': now_s - h * HOUR_S
                     for h in (6, 46, 86, 126, 166) if h < 24 * n_days})
     with (common.running('rclone', 'serve', 'webdav', '-q', remote, f'--addr=127.0.0.1:{port}'),
-          CountingPort(port) as proxy):
+          CountingPort(port) as counter):
         testbed.until(lambda: socket.create_connection(('127.0.0.1', port))).close()
         for name, at in moments.items():
-            proxy.sent.clear()
+            counter.sent.clear()
             with tempfile.TemporaryDirectory() as target:
                 result = json.loads(ctl(
                     'restore far: -o json --cluster-name c --initial-cluster 1=127.0.0.1:1',
                     '--data-dir', f'{target}/n', *(('--at', f'@{at:.0f}') if at else ()), at=(),
                     env={**ctl.how['env'], 'RCLONE_CONFIG_FAR_TYPE': 'webdav',
-                         'RCLONE_CONFIG_FAR_URL': f'http://{proxy.address}'}))
+                         'RCLONE_CONFIG_FAR_URL': f'http://{counter.address}'}))
             if result['keys'] != n_keys:
                 sys.exit(f'the restore has {result["keys"]} of {n_keys} keys')
-            needed, files = needed_bytes(remote, result['index']), proxy.sent[b'GET']
+            needed, files = needed_bytes(remote, result['index']), counter.sent[b'GET']
             table.row(name, f'{needed / MIB:.2f}', f'{files / MIB:.2f}', f'{files / needed:.2f}',
-                      (proxy.sent.total() - files) // 1024)
+                      (counter.sent.total() - files) // 1024)
 
 
 def draw(sizes: Sizes) -> str:

@@ -6,7 +6,7 @@ from testbed import Connection, expect
 
 
 def restore(life, source, *words):
-    """Return the keys, or None after a refusal, and whether the command has warned."""
+    """Return the keys, or None after a refusal, and the messages."""
     with Connection(life.reader.port) as c:
         c.call('FLUSHALL')
         done = life.ctl('restore --online', source, *words, at=[life.reader], code=None)
@@ -14,13 +14,15 @@ def restore(life, source, *words):
     expect(done.returncode in (0, 1, 3), f'restore exited with {done.returncode}')
     expect(done.returncode == 0 or not keys, 'a refused restore has written keys')
     life.reached['refusal'] += done.returncode != 0
-    return None if done.returncode else keys, 'warning' in done.stderr
+    return None if done.returncode else keys, done.stderr
 
 
-def judge(life, result, wanted, is_stored, at_least):
+def judge(life, place, result, wanted, is_stored, at_least, must_warn=True):
     """A stored moment must be restored exactly. For any other, a refusal is valid, and so is a
     warning with an earlier moment, unless that is before one of `at_least`."""
-    keys, has_warned = result
+    keys, messages = result
+    if keys is None and place.hides() and 'give --history' in messages:
+        return
     if keys == wanted.keys:
         life.reached['exact restore'] += 1
         return
@@ -31,15 +33,16 @@ def judge(life, result, wanted, is_stored, at_least):
         first = max((m.number for m in at_least if m.number <= wanted.number), default=0)
         expect(any(first <= m.number < wanted.number for m in found),
                f'the restore gave {got} for {wanted}, although moment {first} is stored')
-        expect(has_warned, f'the restore gave {got} for {wanted}, without a warning')
+        expect('warning' in messages or not must_warn,
+               f'the restore gave {got} for {wanted}, without a warning')
         life.reached['earlier state'] += 1
 
 
 def check_newest(life, place, source):
     wanted, result = place.last_named(), restore(life, source)
     own = place.of(wanted.cluster)
-    judge(life, result, wanted, wanted in place.restorable and not any(h.lacks_end for h in own),
-          place.restorable)
+    judge(life, place, result, wanted,
+          wanted in place.restorable and not any(h.lacks_end for h in own), place.restorable)
     life.reached['later writes in an older folder'] += (
         result[0] is not None and own[-1].last_named < wanted.index)
     return result[0]
@@ -49,12 +52,12 @@ def check_index(life, place, source):
     """An index belongs to the newest cluster."""
     cluster = place.last_named().cluster
     wanted = life.rng.choice([m for m in life.moments if m.cluster == cluster])
-    keys, has_warned = restore(life, source, '--at', wanted.index)
     # Without a log, an index means the last state at or before it.
-    judge(life, (keys, has_warned or not all(h.entries for h in place.of(cluster))), wanted,
+    judge(life, place, restore(life, source, '--at', wanted.index), wanted,
           any(wanted.index in h.indexes for h in place.of(cluster)),
           [m for m in life.moments if m.cluster == cluster and
-           any(m.index in h.states for h in place.of(cluster))])
+           any(m.index in h.states for h in place.of(cluster))],
+          must_warn=all(h.entries for h in place.of(cluster)))
 
 
 def check_time(life, place, source):
@@ -62,9 +65,11 @@ def check_time(life, place, source):
     is_late = wanted.next and life.rng.random() < 0.5
     time = wanted.next.time - STEP_S / 2 if is_late else wanted.time + STEP_S / 2
     life.note(f'# the time of {wanted}')
-    judge(life, restore(life, source, '--at', f'@{time:.0f}'), wanted, place.has_period(wanted),
-          [m for m in life.moments if m.cluster == wanted.cluster and
-           any(m.index in h.states for h in place.of(m.cluster))])
+    is_known = place.shows_cluster(wanted.cluster, time - 1)
+    judge(life, place, restore(life, source, '--at', f'@{time:.0f}'), wanted,
+          is_known and place.has_period(wanted),
+          [m for m in life.moments if is_known and m.cluster == wanted.cluster and
+           any(m.index in h.states for h in place.of(m.cluster))], must_warn=is_known)
 
 
 def verify(life, place, *words):

@@ -32,6 +32,7 @@ class Life(contextlib.ExitStack):
         self.env = {**clock.env, 'RCLONE_CONFIG': os.devnull, 'TMPDIR': str(folder)}
         self.moments, self.cluster_of, self.manifests = [], {}, {}
         self.spoiled = {}  # the contents that damage has left in each file
+        self.spoiled_rounds = set()  # those of the files that a backup can still pack
         self.turns = collections.defaultdict(lambda first=rng.randrange(6): first)
         self.n_nodes = self.n_dirs = self.cluster = 0
         self.reader = self.start(self.new_node())  # receives the restores of the checks
@@ -107,11 +108,10 @@ class Life(contextlib.ExitStack):
     def damaged(self, place):
         found = {place / name for name, contents in self.spoiled.items()
                  if (place / name).exists() and (place / name).read_bytes() in contents}
-        for name in self.spoiled:  # a pack takes over the damage of a round
-            for pack in (place / name).parent.glob('*.pack.lz4') if 'log' in name.parts else ():
-                if any(data in pack.read_bytes() for data in self.spoiled[name]) and (
-                        pack.name != name.name):
-                    found.add(pack)
+        for name in self.spoiled_rounds:  # a later pack takes over their damage
+            found.update(pack for pack in (place / name).parent.glob('*.pack.lz4')
+                         if numbers(pack)[0] <= numbers(name)[0] <= numbers(pack)[1] and
+                         any(data in pack.read_bytes() for data in self.spoiled[name]))
         return found
 
     def place(self, path):
@@ -125,8 +125,8 @@ class Life(contextlib.ExitStack):
         missing = [str(m) for m in moments if m not in place.restorable]
         expect(not missing or self.spoiled, f'{path} lacks {missing}')
 
-    def back_up(self, path, *words):
-        self.ctl('backup', path, *words, at=[self.node])
+    def back_up(self, path, *words, code=0):
+        self.ctl('backup', path, *words, at=[self.node], code=code)
         expect(self.moments[-1] in self.place(path).restorable or self.spoiled,
                f'{path} lacks the last write')
         if '--copy-to' in words:
@@ -259,16 +259,21 @@ def damage(life):
         file.write_bytes(data if how == 'changed' else data[:at])
         os.utime(file, times)
         contents.add(file.read_bytes())
+        if place == life.dir and file.match('log/*/*[0-9].lz4'):
+            life.spoiled_rounds.add(file.relative_to(place))
 
 
 @step(1)
 def repair(life):
     """Afterwards, the copy must restore all that the directory can."""
-    life.back_up(life.dir, '--copy-to', life.copy, '--repair')
+    has_damage = bool(life.damaged(life.dir))  # which the command reports with exit code 3
+    life.back_up(life.dir, '--copy-to', life.copy, '--repair', code=None if has_damage else 0)
     local = life.place(life.dir)
     if not any(history.is_damaged for history in local.histories):
         missing = set(local.restorable) - set(life.place(life.copy).restorable)
         expect(not missing, f'after the repair, the copy lacks {[*map(str, missing)]}')
+        for file in life.damaged(life.copy):
+            expect(not (life.dir / file.relative_to(life.copy)).exists(), f'{file} stays damaged')
 
 
 @step(3)

@@ -2,6 +2,7 @@
 
 The model reads only the names of files. It shares no code with concordctl."""
 import dataclasses
+import datetime
 import math
 import re
 
@@ -33,7 +34,10 @@ class History:
 
     def __init__(self, path, cluster, damaged, manifests):
         self.path, self.cluster = path, cluster
+        self.began = datetime.datetime.strptime(path.name[8:32], '%Y-%m-%dT%H-%M-%S.%f%z')
+        self.has_manifest = any(path.glob('chain-*/MANIFEST*'))  # which names its cluster
         self.states, self.entries = set(), set()
+        unreadable = set()
         self.last_named = 0  # the highest index in the name of any file
         self.has_damaged_file = any(path in file.parents for file in damaged)
         self.has_damaged_data = False  # in a file that a manifest lists, or in the log
@@ -43,9 +47,8 @@ class History:
         for file in path.glob('log/*/*.lz4'):
             first, last = numbers(file)[:2]
             self.last_named = max(self.last_named, last)
-            self.has_damaged_data |= file in damaged
-            if file not in damaged:
-                self.entries.update(range(first, last + 1))
+            (unreadable if file in damaged else self.entries).update(range(first, last + 1))
+        self.has_damaged_data |= not unreadable <= self.entries  # a pack can replace a round
         marks = [numbers(file)[0] for file in path.glob('log/END-*')]
         self.last_named = max([self.last_named, *marks])
         # Without any END, nothing shows that the last file of the log has arrived.
@@ -91,6 +94,15 @@ class Place:
         self.histories = [h for h in self.histories if h.last_named]
         self.restorable = [m for m in life.moments
                            if any(m.is_among(h.indexes) for h in self.of(m.cluster))]
+
+    def hides(self):
+        """Whether a first upload is incomplete, so that a restore may demand --history."""
+        return len(self.histories) > 1 and not all(h.has_manifest for h in self.histories)
+
+    def shows_cluster(self, cluster, time):
+        """Whether the files show that this cluster, and no other, served at that time."""
+        own = self.of(cluster)
+        return own == self.histories or any(h.began.timestamp() <= time for h in own)
 
     def of(self, cluster):
         return [h for h in self.histories if h.cluster == cluster]
