@@ -224,8 +224,10 @@ static void execute_unknown(struct aof *a, uint32_t argc,
     char name[SKIPPED_NAME_SIZE];
     describe(name, "", argv[0]);
     uint32_t at = aof_command_written_key(argc, argv);
-    if (aof_command_is_ignored(argv[0])) {
+    if (command_is_among(argv[0], "SCRIPT PUBLISH SPUBLISH PFCOUNT REPLCONF")) {
         skipped_count(a->skipped, name);
+    } else if (aof_command_is_ignored(argv[0])) {
+        skipped_unsupported(a->skipped, name);
     } else if (at != 0 && !a->no_db) {
         lose_key(a, name, argv[at]);
     } else {
@@ -242,7 +244,7 @@ static void execute(struct aof *a, const struct pending *p,
     char name[SKIPPED_NAME_SIZE];
     a->offset = p->offset;
     if (aof_command_restores_module(p->argc, argv)) {
-        skipped_count(a->skipped, describe(name, "", argv[0]));
+        skipped_unsupported(a->skipped, describe(name, "", argv[0]));
         if (!a->no_db) {
             delete_key(a, a->env.db, key);
         }
@@ -479,6 +481,7 @@ void aof_execute(struct aof *a, struct redis_input *in, unsigned db, bool last)
             take_command(a, in);
         }
     }
+    a->skipped->is_cut_off = in->truncated || a->in_transaction;
     if (in->truncated && last) {
         in->failed = false;
         in->error->code = 0;

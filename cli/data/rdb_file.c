@@ -111,7 +111,7 @@ static void skip_foreign(struct rdb_file *r, uint8_t type,
     uint64_t offset = r->in->offset;
     char shown[80];
     if (type == MODULE_2) {
-        skipped_count(r->skipped, "module values");
+        skipped_unsupported(r->skipped, "module values");
         rdb_reader_skip(&r->reader, "lm");
         return;
     }
@@ -194,14 +194,14 @@ static bool take_operation(struct rdb_file *r, struct rdb_key *key)
         rdb_reader_skip(&r->reader, "(4m)");
         break;
     case OP_OLD_FUNCTION: /* name, engine, an optional description, code */
-        skipped_count(r->skipped, "functions");
+        skipped_unsupported(r->skipped, "functions");
         rdb_reader_skip(&r->reader, "ss(s)s");
         break;
     case OP_SLOT:
         rdb_reader_skip(&r->reader, "lll");
         break;
     case OP_FUNCTION:
-        skipped_count(r->skipped, "functions");
+        skipped_unsupported(r->skipped, "functions");
         rdb_reader_skip(&r->reader, "s");
         break;
     case OP_MODULE:

@@ -24,6 +24,8 @@ struct skipped {
         /* The last row, "other", counts all further names. */
     } rows[SKIPPED_NAMES_MAX];
     size_t n_rows;
+    char unsupported[SKIPPED_NAME_SIZE]; /* the first such name; "": none */
+    bool is_cut_off; /* an AOF ends inside a command or transaction */
     uint64_t n_losses;
     struct err_info first_loss;
     struct err_info unknown; /* the key whose type has ended the reading */
@@ -31,6 +33,8 @@ struct skipped {
 
 void skipped_add(struct skipped *s, const char *name, uint64_t n);
 void skipped_count(struct skipped *s, const char *name);
+/* Count data of a module or a function, which only --strict refuses. */
+void skipped_unsupported(struct skipped *s, const char *name);
 /* Count a key that cannot be imported, unless its database is not imported
  * anyway. db may be SKIPPED_ANY_DB if it is unknown, and key.data may be
  * NULL. */

@@ -174,6 +174,19 @@ static int import_input(const struct invocation *in, struct import *im,
         const struct skipped *s = &input->redis->skipped;
         report_part(input->path);
         report_skipped(s);
+        if (in->options.strict && s->unsupported[0] != '\0') {
+            err_set(
+                &t->info, ERR_RANGE,
+                "cannot import %s; delete that data in Redis, and save again",
+                s->unsupported);
+            return refuse(in, t);
+        }
+        if (in->options.whole_aof && s->is_cut_off) {
+            err_set(&t->info, ERR_CORRUPT,
+                    "the end of the AOF is cut off; repair it with "
+                    "redis-check-aof --fix");
+            return refuse(in, t);
+        }
         if (s->unknown.code != 0 && !in->options.partial) {
             t->info = s->unknown;
             err_add(&t->info, ", or import the keys before it with --partial");

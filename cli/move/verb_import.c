@@ -11,7 +11,8 @@ static const struct option_set move_options = {
     OPTION(SOURCE_CACERT), OPTION(SOURCE_CERT), OPTION(SOURCE_KEY)};
 static const struct option_set file_options = {
     OPTION(DB),        OPTION(FORMAT),   OPTION(FROM_LINE), OPTION(HEADER),
-    OPTION(DELIMITER), OPTION(ENCODING), OPTION(PARTIAL),   OPTION(LAST_WINS)};
+    OPTION(DELIMITER), OPTION(ENCODING), OPTION(PARTIAL),   OPTION(LAST_WINS),
+    OPTION(STRICT),    OPTION(WHOLE_AOF)};
 
 static bool is_url(const char *text)
 {

@@ -73,6 +73,10 @@ enum output_format { OUTPUT_TABLE, OUTPUT_JSON };
       "convert the text from this encoding, such as windows-1252, to UTF-8")   \
     X(PARTIAL, "partial", FLAG, partial, NULL, 0, 0,                           \
       "copy the other keys even if some cannot be imported or exported")       \
+    X(STRICT, "strict", FLAG, strict, NULL, 0, 0,                              \
+      "refuse a file of Redis that has functions or data of modules")          \
+    X(WHOLE_AOF, "whole-aof", FLAG, whole_aof, NULL, 0, 0,                     \
+      "refuse an AOF that ends inside a command or transaction")               \
     X(LAST_WINS, "last-wins", FLAG, last_wins, NULL, 0, 0,                     \
       "if a table repeats a key, import its last row instead of refusing")     \
     X(ALL_DBS, "all-dbs", FLAG, all_dbs, NULL, 0, 0,                           \
