@@ -250,6 +250,24 @@ static int open_empty(struct data_dir *dir, struct config *c,
     return rc;
 }
 
+/* The node may have got the volume of the Redis that it replaces. */
+static void warn_of_redis(const struct config *c)
+{
+    static const char *const names[] = {"dump.rdb", "appendonly.aof",
+                                        "appendonlydir"};
+    struct err_info ignored;
+    bool exists;
+
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
+        if (find(c, names[i], &exists, &ignored) == 0 && exists) {
+            server_log_event(EVENT_WARN,
+                             "redis_file_ignored name=%s error=\"load it with "
+                             "'concordctl import'\"",
+                             names[i]);
+        }
+    }
+}
+
 static int identify(struct data_dir *dir, struct config *c,
                     struct err_info *info)
 {
@@ -259,6 +277,7 @@ static int identify(struct data_dir *dir, struct config *c,
 
     rc = rc == 0 ? find(c, next_identity, &has_next, info) : rc;
     if (rc == 0 && !exists) {
+        warn_of_redis(c);
         rc = complete(c, id, info);
         rc = rc == 0 ? make_identity(c, id, info) : rc;
     }
