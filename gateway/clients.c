@@ -1,14 +1,9 @@
 /* The sockets of the clients. */
 #include "gateway/daemon.h"
 
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
-#include <sys/socket.h>
-#include <sys/stat.h>
-#include <sys/un.h>
-#include <unistd.h>
 
 #include <openssl/ssl.h>
 
@@ -16,7 +11,6 @@
 #include "node/net/server_log.h"
 
 enum {
-    BACKLOG = 4096,
     HANDSHAKES_MAX = 64,
     OTHER_FILES = 192 /* nodes, HTTP, handshakes and the loop */
 };
@@ -231,57 +225,6 @@ static void incoming_unix(uv_stream_t *listener, int status)
     }
 }
 
-/* Delete the socket that a killed gateway has left, but no other file. */
-static void delete_stale_socket(const struct sockaddr_un *address)
-{
-    struct stat status;
-    int fd;
-
-    if (lstat(address->sun_path, &status) != 0 || !S_ISSOCK(status.st_mode)) {
-        return;
-    }
-    fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-    if (fd < 0) {
-        return;
-    }
-    if (connect(fd, (const struct sockaddr *)address, sizeof *address) != 0 &&
-        errno == ECONNREFUSED) {
-        (void)unlink(address->sun_path);
-    }
-    (void)close(fd);
-}
-
-static int listen_unix(struct daemon *d, const char *path,
-                       struct err_info *info)
-{
-    struct sockaddr_un address = {.sun_family = AF_UNIX};
-    int rc;
-
-    if (strlen(path) >= sizeof address.sun_path) {
-        return err_set(info, ERR_INVALID,
-                       "--unix-socket: longer than %zu bytes",
-                       sizeof address.sun_path - 1);
-    }
-    memcpy(address.sun_path, path, strlen(path));
-    delete_stale_socket(&address);
-    uv_pipe_init(&d->loop, &d->unix_socket, 0);
-    d->unix_socket.data = d;
-    d->has_unix_socket = true;
-    rc = uv_pipe_bind(&d->unix_socket, path);
-    /* Allow all local users, as a port on loopback does. The permissions of the
-     * directory can restrict that. */
-    rc = rc != 0 ? rc
-                 : uv_pipe_chmod(&d->unix_socket, UV_READABLE | UV_WRITABLE);
-    rc = rc != 0 ? rc
-                 : uv_listen((uv_stream_t *)&d->unix_socket, BACKLOG,
-                             incoming_unix);
-    /* libuv reports a missing directory as UV_EACCES. */
-    return rc != 0 ? err_set(info, ERR_IO, "cannot listen on %s: %s%s", path,
-                             uv_strerror(rc),
-                             rc == UV_EACCES ? ", or no such directory" : "")
-                   : 0;
-}
-
 static int listen_tcp(struct daemon *d, struct err_info *info)
 {
     static const char plain[] = "-ERR this port requires TLS\r\n";
@@ -335,9 +278,14 @@ int clients_listen(struct daemon *d, struct err_info *info)
     listen_init(&d->listener, &d->loop, d);
     d->is_accepting = true;
     rc = o->listen[0] != '\0' ? listen_tcp(d, info) : 0;
-    return rc == 0 && o->unix_socket[0] != '\0'
-               ? listen_unix(d, o->unix_socket, info)
-               : rc;
+    if (rc != 0 || o->unix_socket[0] == '\0') {
+        return rc;
+    }
+    uv_pipe_init(&d->loop, &d->unix_socket, 0);
+    d->unix_socket.data = d;
+    d->has_unix_socket = true;
+    return listen_unix(&d->unix_socket, o->unix_socket, "666", incoming_unix,
+                       info);
 }
 
 static void listener_closed(void *daemon)

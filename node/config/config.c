@@ -170,9 +170,13 @@ static int check_together(struct config *c, struct err_info *info)
         return err_set(info, ERR_INVALID, "--initial-cluster: %.300s",
                        detail.message);
     }
-    if (c->listen_client[0] == '\0' || c->listen_peer[0] == '\0') {
-        return err_set(info, ERR_INVALID, "--listen-%s: must not be empty",
-                       c->listen_client[0] == '\0' ? "client" : "peer");
+    if (c->listen_client[0] == '\0' &&
+        (c->unix_socket[0] == '\0' || c->tls_cert_file[0] != '\0')) {
+        return err_set(info, ERR_INVALID, "--listen-client: must not be empty");
+    }
+    if (c->listen_peer[0] == '\0' && (c->advertise_peer[0] == '\0' ||
+                                      c->n_initial > 0 || c->join[0] != '\0')) {
+        return err_set(info, ERR_INVALID, "--listen-peer: must not be empty");
     }
     if ((c->tls_cert_file[0] == '\0') != (c->tls_key_file[0] == '\0') ||
         (c->tls_cert_file[0] == '\0' && c->tls_client_ca_file[0] != '\0')) {

@@ -37,6 +37,7 @@ struct config {
     char join[CONFIG_TEXT_MAX];
     uint64_t bootstrap_wait_ms;
     char listen_client[ADDRESS_TEXT_MAX + 1];
+    char unix_socket[CONFIG_TEXT_MAX + 1], unix_socket_mode[8];
     char listen_peer[ADDRESS_TEXT_MAX + 1];
     char listen_http[ADDRESS_TEXT_MAX + 1];
     char listen_external[ADDRESS_TEXT_MAX + 1];

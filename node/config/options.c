@@ -71,9 +71,17 @@ const struct flag config_options[] = {
           "Set the name of the cluster, which is its service name for Sentinel "
           "clients. An empty node joins only a cluster of its name.")},
     {ADDRESS(START, "listen-client", listen_client, "127.0.0.1:6379",
-             "Accept clients (Redis protocol) on this address.")},
+             "Accept clients (Redis protocol) on this address. With "
+             "--unix-socket and without TLS, empty disables.")},
+    {TEXT(START, "unix-socket", unix_socket, "path", "", 0,
+          "Also accept clients on this Unix socket, without TLS. Empty "
+          "disables.")},
+    {TEXT(START, "unix-socket-mode", unix_socket_mode, "octal", "666", 1,
+          "Set the permissions of that socket.")},
     {ADDRESS(START, "listen-peer", listen_peer, "127.0.0.1:7379",
-             "Accept the other nodes on this address.")},
+             "Accept the other nodes on this address. Empty disables, for a "
+             "node that stays alone: with advertise-peer, and without "
+             "initial-cluster and join.")},
     {ADDRESS(START, "listen-http", listen_http, "",
              "Serve the status page, /metrics, /livez and /readyz on this "
              "address, without authentication or TLS. Empty disables.")},

@@ -37,7 +37,8 @@ static const struct {
     {"logfile,daemonize,pidfile",
      "a node stays in the foreground and logs to stderr"},
     {"databases", "omit it, because there are always 16"},
-    {"unixsocket", "use --unix-socket of concordkv-gateway"}};
+    {"unixsocket", "use --unix-socket"},
+    {"unixsocketperm", "use --unix-socket-mode"}};
 
 const char *redis_names_advice(const char *name, size_t size)
 {

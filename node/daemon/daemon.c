@@ -572,6 +572,12 @@ static int start(struct daemon *d, struct config *config, struct err_info *info)
     uv_timer_start(&d->tick, tick, DAEMON_TICK_MS, DAEMON_TICK_MS);
     uv_signal_start(&d->signals[0], signalled, SIGTERM);
     uv_signal_start(&d->signals[1], signalled, SIGINT);
+    /* A parent may block them, so that process 1 does not lose an early one. */
+    sigset_t stops;
+    sigemptyset(&stops);
+    sigaddset(&stops, SIGTERM);
+    sigaddset(&stops, SIGINT);
+    pthread_sigmask(SIG_UNBLOCK, &stops, NULL);
     return 0;
 }
 

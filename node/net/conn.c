@@ -83,10 +83,13 @@ static bool is_external(const struct server *s, const char *own)
     return port != NULL && strcmp(port + 1, s->external.port) == 0;
 }
 
-void conn_accept(struct server *s, SSL *ssl)
+void conn_accept(struct server *s, uv_tcp_t *listener, SSL *ssl)
 {
     struct conn *c = calloc(1, sizeof *c);
-    char name[LISTEN_NAME_MAX], own[LISTEN_NAME_MAX], user[TLS_NAME_MAX];
+    bool is_tcp = listener != (uv_tcp_t *)&s->unix_socket;
+    /* A client of the Unix socket is local; as in Redis, it has port 0. */
+    char name[LISTEN_NAME_MAX] = "127.0.0.1:0";
+    char own[LISTEN_NAME_MAX] = "127.0.0.1:0", user[TLS_NAME_MAX];
 
     if (c == NULL) {
         SSL_free(ssl);
@@ -101,11 +104,15 @@ void conn_accept(struct server *s, SSL *ssl)
     c->stream.tcp.data = c;
     s->n_handles++;
     LIST_INSERT_HEAD(&s->all, c, all);
-    if (stream_accept(&c->stream, s->listener.ready, ssl) != 0) {
+    if (stream_accept(&c->stream, listener, ssl) != 0) {
         conn_close(c);
         return;
     }
-    listen_tune(&c->stream.tcp, 60, 0);
+    if (is_tcp) {
+        listen_tune(&c->stream.tcp, 60, 0);
+        listen_peer_name(&c->stream.tcp, name);
+        listen_own_name(&c->stream.tcp, own);
+    }
     conn_close_anonymous(s);
     if (s->stats.n_clients >= s->options.max_clients) {
         refuse(c);
@@ -117,8 +124,6 @@ void conn_accept(struct server *s, SSL *ssl)
         return;
     }
     s->stats.n_clients++;
-    listen_peer_name(&c->stream.tcp, name);
-    listen_own_name(&c->stream.tcp, own);
     session_set_address(c->session, name, own);
     if (is_external(s, own)) {
         session_set_external(c->session);

@@ -83,6 +83,7 @@ struct server {
     struct server_options options;
     struct service *service;
     struct listener listener;
+    uv_pipe_t unix_socket;
     struct address external;   /* its port is empty if there is none */
     struct acceptor *acceptor; /* NULL: no TLS */
     uv_timer_t sweep;
@@ -113,7 +114,7 @@ struct server {
 };
 
 /* ssl: as for stream_accept. */
-void conn_accept(struct server *s, SSL *ssl);
+void conn_accept(struct server *s, uv_tcp_t *listener, SSL *ssl);
 void conn_check_time(struct conn *c, uint64_t now_ms);
 void conn_close(struct conn *c);
 /* Close a client that accepts replies too slowly, and log it. */

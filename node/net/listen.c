@@ -7,11 +7,13 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/un.h>
 #include <unistd.h>
 
 #include "node/wire/address.h"
 
-enum { LISTEN_BACKLOG = 1024 };
+enum { LISTEN_BACKLOG = 1024, UNIX_BACKLOG = 4096 };
 
 static int refuse(struct err_info *info, const char *label, const char *address,
                   int uv_code)
@@ -133,6 +135,56 @@ int listen_start(struct listener *l, const char *address, const char *label,
         }
     }
     return listens ? 0 : refuse(info, label, address, rc);
+}
+
+/* Delete the socket that a killed server has left, but no other file. */
+static void delete_stale_socket(const struct sockaddr_un *address)
+{
+    struct stat status;
+    int fd;
+
+    if (lstat(address->sun_path, &status) != 0 || !S_ISSOCK(status.st_mode)) {
+        return;
+    }
+    fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    if (fd < 0) {
+        return;
+    }
+    if (connect(fd, (const struct sockaddr *)address, sizeof *address) != 0 &&
+        errno == ECONNREFUSED) {
+        (void)unlink(address->sun_path);
+    }
+    (void)close(fd);
+}
+
+int listen_unix(uv_pipe_t *pipe, const char *path, const char *mode,
+                uv_connection_cb incoming, struct err_info *info)
+{
+    struct sockaddr_un address = {.sun_family = AF_UNIX};
+    unsigned long bits = strtoul(mode, NULL, 8);
+    int rc;
+
+    if (strlen(path) >= sizeof address.sun_path) {
+        return err_set(info, ERR_INVALID,
+                       "--unix-socket: longer than %zu bytes",
+                       sizeof address.sun_path - 1);
+    }
+    if (mode[0] == '\0' || mode[strspn(mode, "01234567")] != '\0' ||
+        bits > 0777) {
+        return err_set(info, ERR_INVALID,
+                       "--unix-socket-mode: must be octal, from 0 to 777");
+    }
+    memcpy(address.sun_path, path, strlen(path));
+    delete_stale_socket(&address);
+    rc = uv_pipe_bind(pipe, path);
+    /* No client can connect before uv_listen. */
+    rc = rc == 0 && chmod(path, (mode_t)bits) != 0 ? -errno : rc;
+    rc = rc != 0 ? rc : uv_listen((uv_stream_t *)pipe, UNIX_BACKLOG, incoming);
+    /* libuv reports a missing directory as UV_EACCES. */
+    return rc != 0 ? err_set(info, ERR_IO, "cannot listen on %s: %s%s", path,
+                             uv_strerror(rc),
+                             rc == UV_EACCES ? ", or no such directory" : "")
+                   : 0;
 }
 
 static void socket_closed(uv_handle_t *socket)

@@ -35,6 +35,12 @@ void listen_close(struct listener *l, void (*closed)(void *ctx));
 /* The descriptor of socket i; -1 if it has none. */
 int listen_fd(const struct listener *l, unsigned i);
 
+/* Listen on a Unix socket with the octal permissions `mode`. The caller has
+ * initialized the pipe; closing it deletes the file. Errors: ERR_INVALID,
+ * ERR_IO. */
+int listen_unix(uv_pipe_t *pipe, const char *path, const char *mode,
+                uv_connection_cb incoming, struct err_info *info);
+
 /* Disable Nagle's algorithm, and detect a dead peer: by keepalive after idle_s
  * seconds, and by sent bytes that are unacknowledged for unacknowledged_ms (0:
  * no limit). */

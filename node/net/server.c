@@ -33,12 +33,21 @@ static void listener_closed(void *ctx)
 
 static void incoming(void *ctx)
 {
-    conn_accept(ctx, NULL);
+    struct server *s = ctx;
+
+    conn_accept(s, s->listener.ready, NULL);
+}
+
+static void incoming_unix(uv_stream_t *listener, int status)
+{
+    if (status == 0) {
+        conn_accept(listener->data, (uv_tcp_t *)listener, NULL);
+    }
 }
 
 static void incoming_tls(void *ctx, SSL *ssl)
 {
-    conn_accept(ctx, ssl);
+    conn_accept(ctx, NULL, ssl);
 }
 
 static int start_acceptor(struct server *s, struct err_info *info)
@@ -65,6 +74,7 @@ static bool is_set(const char *address)
 static void drop_addresses(struct server_options *o)
 {
     o->listen_address = o->external_address = NULL;
+    o->unix_socket = o->unix_socket_mode = NULL;
     o->sentinel_address = o->external_sentinel_address = NULL;
 }
 
@@ -72,9 +82,15 @@ static int start_listening(struct server *s, struct err_info *info)
 {
     const struct server_options *o = &s->options;
     void (*accept)(void *ctx) = o->tls == NULL ? incoming : NULL;
-    int rc = listen_start(&s->listener, o->listen_address, "listen-client",
-                          accept, info);
+    int rc = is_set(o->listen_address)
+                 ? listen_start(&s->listener, o->listen_address,
+                                "listen-client", accept, info)
+                 : 0;
 
+    if (rc == 0 && is_set(o->unix_socket)) {
+        rc = listen_unix(&s->unix_socket, o->unix_socket, o->unix_socket_mode,
+                         incoming_unix, info);
+    }
     if (rc == 0 && o->external_address != NULL &&
         address_parse(o->external_address, &s->external, NULL) == 0) {
         rc = listen_start(&s->listener, o->external_address, "listen-external",
@@ -191,7 +207,9 @@ int server_open(uv_loop_t *loop, const struct server_options *options,
     uv_check_init(loop, &s->batch);
     s->batch.data = s;
     s->ring = options->uses_io_uring ? ring_open() : NULL;
-    s->n_handles = 4;
+    uv_pipe_init(loop, &s->unix_socket, 0);
+    s->unix_socket.data = s;
+    s->n_handles = 5;
     rc = start_listening(s, info);
     drop_addresses(&s->options);
     if (rc != 0) {
@@ -251,6 +269,7 @@ void server_stop_accepting(struct server *s)
         s->stopped_accepting = true;
         acceptor_stop(s->acceptor);
         listen_close(&s->listener, listener_closed);
+        uv_close((uv_handle_t *)&s->unix_socket, own_handle_closed);
     }
 }
 

@@ -31,7 +31,9 @@
 struct server;
 
 struct server_options {
-    const char *listen_address; /* borrowed */
+    const char *listen_address; /* borrowed; "": none */
+    /* See listen_unix; borrowed. NULL or "": none. It never has TLS. */
+    const char *unix_socket, *unix_socket_mode;
     /* Of external sessions, with another port; borrowed. NULL or "": none. */
     const char *external_address;
     /* The same for the ports of service_options.sentinel. */

@@ -108,6 +108,10 @@ int transport_open(uv_loop_t *loop, const struct transport_options *options,
     uv_timer_init(loop, &t->pending_check);
     t->pending_check.data = t;
     t->n_handles = 2;
+    if (options->listen_address[0] == '\0') {
+        *out = t;
+        return 0;
+    }
     rc = listen_start(&t->listener, options->listen_address, "listen-peer",
                       t->tls == NULL ? incoming : NULL, info);
     if (rc == 0 && t->tls != NULL) {
