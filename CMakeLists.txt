@@ -142,6 +142,7 @@ include(node/layers.cmake)
 target_include_directories(node_wire SYSTEM PUBLIC ${RAFT_INCLUDE_DIRS})
 layer(gateway/logic node/command node/wire)
 layer(gateway gateway/logic node/net)
+layer(dropin node/net)
 layer(cli/output util)
 target_link_libraries(cli_output PUBLIC PkgConfig::HIREDIS)
 layer(cli/verb cli/output node/resp node/command)
@@ -163,15 +164,16 @@ target_link_libraries(bench_check PUBLIC PkgConfig::YAJL)
 add_subdirectory(persist)
 add_subdirectory(node)
 add_subdirectory(gateway)
+add_subdirectory(dropin)
 add_subdirectory(cli)
 add_subdirectory(bench)
 # Side by side, as when installed: concordctl finds concordkv in its own folder.
-set_target_properties(concordkv concordctl concordkv-gateway PROPERTIES
+set_target_properties(concordkv concordctl concordkv-gateway concordkv-dropin PROPERTIES
                       RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
 # Everything that `cmake --install` copies.
 add_custom_target(product)
 add_dependencies(product concordkv concordctl concordkv-bench concordkv-persist
-                 concordkv-persist-static concordkv-gateway pages)
+                 concordkv-persist-static concordkv-gateway concordkv-dropin pages)
 
 if(BUILD_TESTING)
   pkg_check_modules(CMOCKA REQUIRED IMPORTED_TARGET cmocka)

@@ -4,7 +4,7 @@
 # reach the outside world stay in the layers named here. Argument: the build.
 # The files of the layers of the service use each other without a circle.
 set -eu
-files=$(find util raftlog snapshot persist node gateway cli bench -name '*.[ch]' | sort)
+files=$(find util raftlog snapshot persist node gateway dropin cli bench -name '*.[ch]' | sort)
 # shellcheck disable=SC2086 # no file of the tree has a space in its name
 awk '
     BEGIN {
@@ -13,9 +13,9 @@ awk '
                   " dirent time sys/time sys/socket sys/random netinet/in" \
                   " poll pthread", world, " ")
         for (i = 1; i <= n; i++)
-            allowed[world[i] ".h"] = "util node/net node/daemon gateway cli bench"
+            allowed[world[i] ".h"] = "util node/net node/daemon gateway dropin cli bench"
         allowed["time.h"] = allowed["pthread.h"] = allowed["unistd.h"] = \
-            "util persist node/net node/daemon gateway cli bench"
+            "util persist node/net node/daemon gateway dropin cli bench"
         allowed["pthread.h"] = allowed["pthread.h"] " node/rdb" # pthread_once
         allowed["sys/mman.h"] = allowed["sys/mman.h"] " node/script"
         allowed["lua.h"] = allowed["lauxlib.h"] = allowed["lualib.h"] = \

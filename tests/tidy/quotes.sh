@@ -6,7 +6,7 @@ set -eu
 page=docs/TROUBLESHOOTING.md
 all=$(mktemp)
 trap 'rm -f "$all"' EXIT
-find util raftlog snapshot node gateway cli -name "*.[ch]" -exec cat {} + | tr '\n' ' ' |
+find util raftlog snapshot node gateway dropin cli -name "*.[ch]" -exec cat {} + | tr '\n' ' ' |
     LC_ALL=C sed 's/" *"//g; s/;     /;\n/g' >"$all"
 n=0 n_bad=0
 while IFS= read -r text; do

@@ -1,0 +1,39 @@
+/* The table of all directives of Redis and Valkey. Pure. */
+#ifndef DROPIN_DIRECTIVES_H
+#define DROPIN_DIRECTIVES_H
+
+#include <stdint.h>
+
+enum directive_effect {
+    DIRECTIVE_APPLIED,
+    DIRECTIVE_OF_NODE, /* applied by a node, ignored by a gateway */
+    DIRECTIVE_IGNORED,
+    DIRECTIVE_REFUSED,
+    DIRECTIVE_REFUSED_WITH_TLS
+};
+
+enum directive_form {
+    DIRECTIVE_WORDS, /* one or more values */
+    DIRECTIVE_TEXT,
+    DIRECTIVE_CHOICE,
+    DIRECTIVE_NUMBER, /* with an optional unit of size; up to `max` */
+    DIRECTIVE_OCTAL
+};
+
+struct directive {
+    const char *names; /* separated by spaces */
+    enum directive_effect effect;
+    enum directive_form form;
+    /* Separated by '|': those of a choice, or those that are not refused. */
+    const char *values;
+    uint64_t max;
+    const char *text; /* why it is ignored, or the remedy of a refusal */
+};
+
+/* Ends with a row without names. */
+extern const struct directive directives[];
+
+/* NULL: neither Redis nor Valkey has this name. */
+const struct directive *directives_find(const char *name);
+
+#endif

@@ -1,0 +1,29 @@
+/* Turns the settings of Redis into the command line of a node or gateway. */
+#ifndef DROPIN_LAUNCH_H
+#define DROPIN_LAUNCH_H
+
+#include "dropin/settings.h"
+
+enum { LAUNCH_WORDS_MAX = 48, LAUNCH_ADDRESS_MAX = 300 };
+
+/* The words point into the settings, the arguments and the struct itself. */
+struct launch {
+    const char *words[LAUNCH_WORDS_MAX]; /* the program's name first */
+    size_t n_words;
+    const char *password; /* for `password_variable`; may be "" */
+    const char *password_variable, *endpoints;
+    bool is_gateway, is_open; /* open: without a password */
+    char listen[LAUNCH_ADDRESS_MAX], timeout[24];
+};
+
+/* endpoints: of a cluster, or NULL for a node in data_dir. Changes nothing
+ * outside *out, but may log. Errors: ERR_INVALID. */
+int launch_plan(const struct settings *s, const char *endpoints,
+                const char *data_dir, struct launch *out,
+                struct err_info *info);
+
+/* Replace this process by the program, from its own folder or else from PATH.
+ * Returns only after a failure. */
+int launch_run(const struct launch *l, struct err_info *info);
+
+#endif

@@ -1,0 +1,107 @@
+/* concordkv-dropin: takes the arguments of redis-server, and becomes a node or
+ * a gateway. As in Redis, a refused configuration has the exit code 1. */
+#include <errno.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "dropin/launch.h"
+#include "dropin/reader.h"
+#include "node/net/server_log.h"
+#include "node/report/info.h"
+#include "util/file.h"
+
+static const char help[] =
+    "Usage: concordkv-dropin [redis.conf] [--directive value...]... [-]\n\n"
+    "Start ConcordKV with the arguments of redis-server; - reads directives "
+    "from stdin.\nIt runs one durable node in the folder concordkv of `dir`. "
+    "If CONCORDKV_ENDPOINTS\nnames a cluster, it runs a gateway instead. "
+    "docs/reference/REDIS-SERVER.md lists\nthe directives.\n";
+
+/* Process 1 ignores a signal for which it has no handler. */
+static void stop(int number)
+{
+    (void)number;
+    _exit(0);
+}
+
+/* As in Redis, `dir` applies at once, and so to a later `include`. */
+static int take(void *settings, size_t n_words, char **words,
+                struct err_info *info)
+{
+    int rc = settings_add(settings, n_words, words, info);
+    char name[200];
+
+    if (rc == 0 && strcmp(words[0], "dir") == 0 && chdir(words[1]) != 0) {
+        const char *cause = strerror(errno);
+
+        return err_set(
+            info, ERR_INVALID, "cannot use dir %s: %s; name the data volume",
+            err_escape(name, sizeof name, words[1], strlen(words[1])), cause);
+    }
+    return rc;
+}
+
+static int run(int argc, char **argv, struct err_info *info)
+{
+    static struct settings s;
+    static char dir[FILE_PATH_MAX], data[FILE_PATH_MAX];
+    const char *endpoints = getenv("CONCORDKV_ENDPOINTS");
+    struct reader reader = {take, &s, 0};
+    struct launch launch;
+    int rc = reader_read_arguments(&reader, argc, argv, info);
+
+    /* Every user can read the arguments, and an import may take long. */
+    for (int i = 1; i < argc; i++) {
+        explicit_bzero(argv[i], strlen(argv[i]));
+    }
+    if (rc != 0) {
+        return rc;
+    }
+    if (getcwd(dir, sizeof dir) == NULL ||
+        file_path(data, dir, "concordkv") != 0) {
+        return err_set(info, ERR_IO, "cannot use dir: %s", strerror(errno));
+    }
+    endpoints = endpoints != NULL && endpoints[0] != '\0' ? endpoints : NULL;
+    rc = launch_plan(&s, endpoints, data, &launch, info);
+    if (rc != 0) {
+        return rc;
+    }
+    settings_log_ignored(&s, launch.is_gateway);
+    if (launch.is_gateway &&
+        (access(data, F_OK) == 0 ||
+         access(settings_text(&s, "dbfilename", "dump.rdb"), F_OK) == 0 ||
+         access(settings_text(&s, "appenddirname", "appendonlydir"), F_OK) ==
+             0)) {
+        server_log_event(EVENT_WARN, "local_data_unused error=\"a gateway "
+                                     "serves only the data of its cluster\"");
+    }
+    return launch_run(&launch, info);
+}
+
+int main(int argc, char **argv)
+{
+    const char *first = argc > 1 ? argv[1] : "";
+    struct err_info info;
+
+    if (strcmp(first, "-v") == 0 || strcmp(first, "--version") == 0) {
+        printf("Redis server v=%s concordkv=" CONCORDKV_VERSION "\n",
+               info_redis_version(LEVEL_MAX));
+        return fflush(stdout) != 0;
+    }
+    if (strcmp(first, "-h") == 0 || strcmp(first, "--help") == 0) {
+        fputs(help, stdout);
+        return fflush(stdout) != 0;
+    }
+    (void)signal(SIGTERM, stop);
+    (void)signal(SIGINT, stop);
+    (void)signal(SIGHUP, SIG_IGN);
+    (void)signal(SIGPIPE, SIG_IGN);
+    server_log_open();
+    server_log_init(0, EVENT_INFO);
+    (void)run(argc, argv, &info);
+    fprintf(stderr, "concordkv-dropin: %s\n", info.message);
+    return 1;
+}

@@ -1,0 +1,216 @@
+#include "dropin/settings.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "dropin/directives.h"
+#include "node/net/server_log.h"
+#include "util/ascii.h"
+
+enum { LOG_NAMES_MAX = 600 }; /* bytes in a line */
+
+/* The position of `value` in a list such as "a|b", in any case; or -1. */
+static int position(const char *list, const char *value)
+{
+    for (int i = 0; list != NULL; i++) {
+        size_t size = strcspn(list, "|");
+
+        if (size == strlen(value) && strncasecmp(list, value, size) == 0) {
+            return i;
+        }
+        list = list[size] != '\0' ? list + size + 1 : NULL;
+    }
+    return -1;
+}
+
+/* Unlike in the options of a node, 1m is 1,000,000 and only 1mb is 1 MiB. */
+static bool parse_number(const struct directive *d, const char *text,
+                         uint64_t *out)
+{
+    static const uint64_t factors[] = {1,       1,       1000,       1 << 10,
+                                       1000000, 1 << 20, 1000000000, 1 << 30};
+    bool is_octal = d->form == DIRECTIVE_OCTAL;
+    char *end;
+    uint64_t number = strtoull(text, &end, is_octal ? 8 : 10);
+    int unit = position(d->max > UINT32_MAX ? "|b|k|kb|m|mb|g|gb" : "", end);
+
+    if (*text < '0' || *text > '9' || unit < 0 ||
+        number > d->max / factors[unit]) {
+        return false;
+    }
+    *out = number * factors[unit];
+    return true;
+}
+
+/* Write the value in the form of settings_text. */
+static int print_value(FILE *out, const struct directive *d, size_t n_words,
+                       char **words, struct err_info *info)
+{
+    bool is_octal = d->form == DIRECTIVE_OCTAL;
+    uint64_t number;
+
+    if (n_words < 2 || (n_words > 2 && d->form != DIRECTIVE_WORDS)) {
+        return err_set(info, ERR_INVALID,
+                       "%s needs %s value; check that its variable is set, "
+                       "quote spaces, and put comments on their own lines",
+                       words[0], n_words < 2 ? "a" : "exactly one");
+    }
+    if (d->form == DIRECTIVE_CHOICE && position(d->values, words[1]) < 0) {
+        return err_set(info, ERR_INVALID, "%s must be one of %s", words[0],
+                       d->values);
+    }
+    if (d->form == DIRECTIVE_NUMBER || is_octal) {
+        if (!parse_number(d, words[1], &number)) {
+            return err_set(info, ERR_INVALID,
+                           is_octal
+                               ? "%s must be octal, from 0 to %" PRIo64
+                               : "%s must be an integer from 0 to %" PRIu64,
+                           words[0], d->max);
+        }
+        fprintf(out, is_octal ? "%" PRIo64 : "%" PRIu64, number);
+        return 0;
+    }
+    for (size_t i = 1; i < n_words; i++) {
+        fputs(i > 1 ? " " : "", out);
+        for (const char *c = words[i]; *c != '\0'; c++) {
+            fputc(d->form == DIRECTIVE_CHOICE ? ascii_lower(*c) : *c, out);
+        }
+    }
+    return 0;
+}
+
+static size_t find(const struct settings *s, const char *name)
+{
+    size_t i = 0;
+
+    while (i < s->n_given && strcmp(s->given[i].name, name) != 0) {
+        i++;
+    }
+    return i;
+}
+
+static int refuse(const char *name, const struct directive *d,
+                  struct err_info *info)
+{
+    return err_set(info, ERR_INVALID, "%s is not supported: %s", name, d->text);
+}
+
+/* Quote only what can be a name: a word alone, or after '=', may be a
+ * password. */
+static int refuse_unknown(const char *word, size_t n_words,
+                          struct err_info *info)
+{
+    size_t size = strspn(word, "abcdefghijklmnopqrstuvwxyz0123456789-_.");
+    bool is_named = size > 0 && (n_words > 1 || word[size] == '=');
+
+    return err_set(info, ERR_INVALID, "%.*s%s is not a directive of Redis; %s",
+                   is_named ? (int)size : 0, word,
+                   !is_named            ? "a word"
+                   : word[size] != '\0' ? "..."
+                                        : "",
+                   word[size] != '\0' ? "write its name, a space and the value"
+                                      : "correct or remove it");
+}
+
+int settings_add(void *settings, size_t n_words, char **words,
+                 struct err_info *info)
+{
+    struct settings *s = settings;
+    const struct directive *d = directives_find(words[0]);
+    struct setting new = {d, NULL, NULL};
+    size_t i = find(s, words[0]), size;
+    FILE *out;
+    int rc;
+
+    if (d == NULL || i == SETTINGS_MAX) {
+        return refuse_unknown(words[0], n_words, info);
+    }
+    /* These add to earlier lines, so no later line can take them back. */
+    if (d->effect == DIRECTIVE_REFUSED && d->values == NULL) {
+        return refuse(words[0], d, info);
+    }
+    out = open_memstream(&new.value, &size);
+    rc = out != NULL ? print_value(out, d, n_words, words, info) : 0;
+    if (out == NULL || fclose(out) != 0 ||
+        (new.name = strdup(words[0])) == NULL) {
+        rc = err_set(info, ERR_NOMEM, "out of memory");
+    }
+    if (rc == 0) {
+        struct setting old = s->given[i];
+
+        s->given[i] = new;
+        s->n_given += i == s->n_given;
+        new = old;
+    }
+    free(new.name);
+    free(new.value);
+    return rc;
+}
+
+void settings_close(struct settings *s)
+{
+    for (size_t i = 0; i < s->n_given; i++) {
+        free(s->given[i].name);
+        free(s->given[i].value);
+    }
+}
+
+const char *settings_text(const struct settings *s, const char *name,
+                          const char *otherwise)
+{
+    size_t i = find(s, name);
+
+    return i < s->n_given ? s->given[i].value : otherwise;
+}
+
+bool settings_is(const struct settings *s, const char *name, const char *value)
+{
+    return strcmp(settings_text(s, name, ""), value) == 0;
+}
+
+int settings_check(const struct settings *s, struct err_info *info)
+{
+    const char *policy = settings_text(s, "maxmemory-policy", "noeviction");
+    bool has_tls = strcmp(settings_text(s, "tls-port", "0"), "0") != 0;
+
+    for (const struct setting *g = s->given; g < s->given + s->n_given; g++) {
+        if ((g->row->effect == DIRECTIVE_REFUSED ||
+             (g->row->effect == DIRECTIVE_REFUSED_WITH_TLS && has_tls)) &&
+            position(g->row->values, g->value) < 0) {
+            return refuse(g->name, g->row, info);
+        }
+    }
+    if (strcmp(settings_text(s, "maxmemory", "0"), "0") != 0 &&
+        strcmp(policy, "noeviction") != 0) {
+        return err_set(info, ERR_INVALID,
+                       "maxmemory-policy %s is not supported with maxmemory, "
+                       "because no key is evicted: set noeviction, and writes "
+                       "fail at the limit",
+                       policy);
+    }
+    return 0;
+}
+
+void settings_log_ignored(const struct settings *s, bool is_gateway)
+{
+    for (const struct directive *d = directives; d->names != NULL; d++) {
+        bool is_ignored = d->effect == DIRECTIVE_IGNORED ||
+                          (d->effect == DIRECTIVE_OF_NODE && is_gateway);
+        char names[2 * LOG_NAMES_MAX];
+        int used = 0;
+
+        for (size_t i = 0; is_ignored && i < s->n_given; i++) {
+            if (s->given[i].row == d) {
+                used += sprintf(names + used, ",%.64s", s->given[i].name);
+            }
+            if (used > (i + 1 < s->n_given ? LOG_NAMES_MAX : 0)) {
+                server_log_event(EVENT_INFO,
+                                 "settings_ignored names=%s why=\"%s\"",
+                                 names + 1, d->text);
+                used = 0;
+            }
+        }
+    }
+}
