@@ -49,6 +49,7 @@ static void tick(uv_timer_t *timer)
     gateway_timer(d->gateway);
     clients_timer(d);
     uplinks_timer(d);
+    secrets_timer(d);
 }
 
 /* Begin a clean stop. A second call stops the gateway at once. */
@@ -167,6 +168,7 @@ static int serve(struct daemon *d, struct err_info *info)
 {
     int rc = uplinks_open(d, info);
 
+    rc = rc != 0 ? rc : secrets_open(d, info);
     rc = rc != 0 ? rc : add_endpoints(d, info);
     rc = rc != 0 ? rc : clients_listen(d, info);
     rc = rc != 0 ? rc : pages_open(d, info);
@@ -222,15 +224,17 @@ int daemon_run(const struct options *options, struct err_info *info)
         .send = uplink_send,
         .serve = clients_serve,
         .write = transfers_write};
+    const struct gateway_options logic = {
+        .wait_ms = options->wait_ms,
+        .memory_max = options->memory_max,
+        .stall_timeout_ms = options->stall_timeout_ms,
+        .uses_nearest = strcmp(options->route, "nearest") == 0,
+        .passwords = options_has_password(options) ? &d->secrets.used : NULL};
     int rc;
 
     d->options = options;
     if (uv_loop_init(&d->loop) != 0 ||
-        (d->gateway = gateway_new(
-             &(struct gateway_options){options->wait_ms, options->memory_max,
-                                       options->stall_timeout_ms,
-                                       strcmp(options->route, "nearest") == 0},
-             &io)) == NULL) {
+        (d->gateway = gateway_new(&logic, &io)) == NULL) {
         return err_set(info, ERR_NOMEM, "cannot start: out of memory or files");
     }
     transfers_open(d);

@@ -31,6 +31,17 @@ struct transfers {
     uint8_t inputs[RING_TRANSFERS_MAX][TRANSFER_BYTES];
 };
 
+struct secrets {
+    struct gateway_passwords used;
+    bool has_failed; /* the last reload */
+    uint64_t due_ms; /* of the next reload; UINT64_MAX: none, or in progress */
+    uv_work_t work;
+    /* During a reload, these belong to its thread. */
+    struct gateway_passwords next;
+    struct err_info info;
+    int status;
+};
+
 struct daemon {
     const struct options *options;
     uv_loop_t loop;
@@ -45,6 +56,7 @@ struct daemon {
     uint64_t stop_ms;  /* the time limit of the stop; 0: running */
     uint64_t n_lost;   /* n_elements_lost when the stop began */
     struct http *http; /* or NULL */
+    struct secrets secrets;
     /* clients.c */
     struct listener listener;
     struct tls *tls;           /* or NULL */
@@ -134,6 +146,13 @@ void uplinks_timer(struct daemon *d);
 void uplink_connect(void *daemon, unsigned node, const char *address);
 void uplink_disconnect(void *daemon, unsigned node);
 void uplink_send(void *daemon, unsigned node);
+
+/* ---- secrets.c: the passwords ---- */
+
+/* Errors: ERR_INVALID. */
+int secrets_open(struct daemon *d, struct err_info *info);
+/* Read the files again, if that is due. */
+void secrets_timer(struct daemon *d);
 
 /* ---- pages.c ---- */
 

@@ -1,9 +1,13 @@
 #include "gateway/options.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #include "gateway/logic/gateway.h"
 #include "node/net/memory_limit.h"
+
+#define PASSWORD "CONCORDKV_GATEWAY_PASSWORD"
+#define CLUSTER_PASSWORD "CONCORDKV_GATEWAY_CLUSTER_PASSWORD"
 
 #define ROW(kind_, name_, field_, unit_, value_, ...)                          \
     {.kind = (kind_),                                                          \
@@ -24,6 +28,8 @@ static const struct flag rows[] = {
          "Accept clients on this address. Empty disables."),
     TEXT("unix-socket", unix_socket, "path", "",
          "Accept clients on this Unix socket, without TLS."),
+    TEXT("unix-socket-mode", unix_socket_mode, "octal", "666",
+         "Set the permissions of that socket."),
     TEXT("http-listen", http_listen, "host:port", "",
          "Serve /metrics, /livez and /readyz on this address."),
     ROW(FLAG_CHOICE, "route", route, "leader|nearest", "leader",
@@ -49,6 +55,14 @@ static const struct flag rows[] = {
         "Serve many clients with one system call, if the kernel allows it."),
     ROW(FLAG_CHOICE, "log-level", log_level, "error|warn|info|debug", "info",
         "Write the events of at least this level to stderr."),
+    TEXT("password-file", password_file, "path", "",
+         "Require the password in this file from clients, and accept no other\n"
+         "        login. " PASSWORD " gives the password itself."),
+    TEXT("cluster-user", cluster_user, "name", "",
+         "Log those clients in to the cluster as this user, not as default."),
+    TEXT("cluster-password-file", cluster_password_file, "path", "",
+         "Send this password to the cluster, not that of --password-file.\n"
+         "        " CLUSTER_PASSWORD " gives the password itself."),
     TEXT("tls-cert-file", tls_cert_file, "path", "",
          "Require TLS from clients, with this certificate chain (PEM)."),
     TEXT("tls-key-file", tls_key_file, "path", "",
@@ -77,7 +91,10 @@ int options_check_variable(const char *entry, struct err_info *info)
 {
     char name[FLAG_NAME_MAX];
 
-    return flag_is_unknown_variable(&table, entry, name)
+    return flag_is_unknown_variable(&table, entry, name) &&
+                   !bytes_starts(bytes_of(entry), bytes_of(PASSWORD "=")) &&
+                   !bytes_starts(bytes_of(entry),
+                                 bytes_of(CLUSTER_PASSWORD "="))
                ? flag_fail_variable(&table, entry, name, NULL, info)
                : 0;
 }
@@ -85,6 +102,23 @@ int options_check_variable(const char *entry, struct err_info *info)
 static const char *environment(const char *name)
 {
     return getenv(name);
+}
+
+bool options_has_password(const struct options *o)
+{
+    return o->password_file[0] != '\0' || o->password[0] != '\0';
+}
+
+static int take_password(const char *name, const char **out,
+                         struct err_info *info)
+{
+    const char *text = getenv(name);
+
+    *out = text != NULL ? text : "";
+    return strlen(*out) > PASSWORD_MAX
+               ? err_set(info, ERR_INVALID, "%s has more than %d bytes", name,
+                         PASSWORD_MAX)
+               : 0;
 }
 
 static int check(struct options *o, struct err_info *info)
@@ -100,6 +134,11 @@ static int check(struct options *o, struct err_info *info)
             ? "--tls-client-ca-file needs --tls-cert-file"
         : (o->cert[0] == '\0') != (o->key[0] == '\0')
             ? "--cert and --key need each other"
+        : !options_has_password(o) &&
+                (o->cluster_user[0] != '\0' || o->cluster_password[0] != '\0' ||
+                 o->cluster_password_file[0] != '\0')
+            ? "a login at the cluster needs --password-file or " PASSWORD
+              ": otherwise every client would have its rights"
         : o->memory_max > 0 && o->memory_max < MEMORY_MIN
             ? "--memory-max must be 0 or at least 1MiB"
             : NULL;
@@ -125,6 +164,10 @@ int options_parse(int argc, char **argv, struct options *out,
 
     *out = (struct options){0};
     rc = rc != 0 ? rc : flag_load(&table, out, argc, argv, environment, info);
+    rc = rc != 0 ? rc : take_password(PASSWORD, &out->password, info);
+    rc = rc != 0
+             ? rc
+             : take_password(CLUSTER_PASSWORD, &out->cluster_password, info);
     return rc != 0 ? rc : check(out, info);
 }
 

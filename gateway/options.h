@@ -11,9 +11,12 @@
 
 /* Texts borrow from the arguments or the environment; "": not set. */
 struct options {
-    const char *listen, *unix_socket, *endpoints, *http_listen;
+    const char *listen, *unix_socket, *unix_socket_mode;
+    const char *endpoints, *http_listen;
     const char *tls_cert_file, *tls_key_file, *tls_client_ca_file;
     const char *cacert, *cert, *key, *tls_name;
+    const char *password_file, *cluster_user, *cluster_password_file;
+    const char *password, *cluster_password; /* only from variables */
     char log_level[8], route[8];
     bool io_uring;
     bool tls; /* set by each of the options for TLS to nodes */
@@ -23,6 +26,8 @@ struct options {
 /* Returns an enum flag_request. Errors: ERR_INVALID. */
 int options_parse(int argc, char **argv, struct options *out,
                   struct err_info *info);
+/* Whether clients must send a password of the gateway. */
+bool options_has_password(const struct options *o);
 /* Check an entry "NAME=value" of the environment. Errors: ERR_INVALID. */
 int options_check_variable(const char *entry, struct err_info *info);
 void options_print_help(FILE *out);

@@ -26,6 +26,7 @@ static void answer_single(struct caller *c, struct bytes reply)
         call->queued.state == CALL_SENT ? c->attachment.position : 0;
     bool is_stored = call->queued.state == CALL_IN_DOUBT;
     bool is_final = call->role == CALL_FINAL;
+    bool lacks_login = gate_has_failed(c, &reply);
 
     if (call->role == CALL_RETURN) {
         if (retries_push(c, reply)) {
@@ -46,8 +47,8 @@ static void answer_single(struct caller *c, struct bytes reply)
     }
     if (!settings_note(&c->settings, call, reply, index)) {
         ending_finish(c, "memory");
-    } else if (is_final) {
-        ending_finish(c, NULL);
+    } else if (is_final || lacks_login) {
+        ending_finish(c, lacks_login ? "login" : NULL);
     } else if (c->cached != NULL && list_is_empty(&c->settings.tracking)) {
         cached_clear(c);
     }

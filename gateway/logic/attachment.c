@@ -128,7 +128,11 @@ static bool open_on(struct caller *c, struct node *node)
         (const struct bytes[]){bytes_of(c->address), bytes_of(c->local)});
     if (login != NULL) {
         head = (struct link_head){.kind = LINK_REQUEST, .client = head.client};
-        frames_put(node, &head, login->argc, call_args(login));
+        if (g->options.passwords != NULL) {
+            gate_put_login(c, node, &head);
+        } else {
+            frames_put(node, &head, login->argc, call_args(login));
+        }
         count_restoring(c, 1);
     }
     return true;

@@ -133,7 +133,8 @@ static bool send_next(struct caller *c, struct node *node)
 
     if (call_is_local(call) || call->queued.state == CALL_IN_DOUBT ||
         !has_window(c, call) || !frames_has_budget(node) ||
-        is_held(c, call, refusal != NULL) || batch_delays(c, node, call)) {
+        is_held(c, call, refusal != NULL) || gate_holds(c, call) ||
+        batch_delays(c, node, call)) {
         return false;
     }
     if (refusal == NULL &&

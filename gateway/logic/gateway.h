@@ -13,6 +13,7 @@
 #include "node/resp/buffer.h"
 #include "node/wire/address.h"
 #include "node/wire/io.h"
+#include "util/password.h"
 
 enum {
     GATEWAY_ENDPOINTS_MAX = 16,
@@ -41,6 +42,12 @@ struct gateway_io {
     void (*write)(void *const *caller_ctxs, unsigned n);
 };
 
+struct gateway_passwords {
+    struct passwords own;     /* that clients must send */
+    struct passwords cluster; /* for the nodes; first "": own.first */
+    const char *cluster_user;
+};
+
 struct gateway_options {
     /* A request fails if no node serves it this long. 0: its client is closed
      * after WAIT_DEFAULT_MS (timing.h). */
@@ -48,6 +55,8 @@ struct gateway_options {
     uint64_t memory_max;       /* in bytes; see memory.h */
     uint64_t stall_timeout_ms; /* see ending_check_time; 0: none */
     bool uses_nearest;         /* see route.h */
+    /* See gate.h; NULL: none. Retained; the owner may change the passwords. */
+    const struct gateway_passwords *passwords;
 };
 
 /* Both arguments are copied. NULL: out of memory. */

@@ -54,18 +54,19 @@ static size_t take_requests(struct caller *c, struct bytes data)
     const struct gateway *g = c->gateway;
     uint64_t now_ms = gateway_now_ms(g);
     char text[sizeof c->input.parser.error + 4];
+    struct resp_limits limits = c->input.parser.limits;
     const struct bytes *argv;
     size_t done = 0, used;
     uint32_t argc;
 
-    c->input.parser.limits.request_max = g->choice.request_max > 0
-                                             ? g->choice.request_max
-                                             : g->options.memory_max;
+    limits.request_max = g->choice.request_max > 0 ? g->choice.request_max
+                                                   : g->options.memory_max;
     while (done < data.size && is_serving(c)) {
-        enum resp_status status =
-            resp_parse(&c->input.parser, data.data + done, data.size - done,
-                       &used, &argc, &argv);
+        enum resp_status status;
 
+        c->input.parser.limits = gate_is_closed(c) ? resp_login_limits : limits;
+        status = resp_parse(&c->input.parser, data.data + done,
+                            data.size - done, &used, &argc, &argv);
         if (status == RESP_MORE) {
             break;
         }
@@ -76,7 +77,7 @@ static size_t take_requests(struct caller *c, struct bytes data)
             add_call(c, call_new_text(CALL_FINAL, bytes_of(text)), now_ms);
         } else {
             if (argc > 0) {
-                add_call(c, call_classify(&c->input.context, argc, argv),
+                add_call(c, gate_classify(c, &c->input.context, argc, argv),
                          now_ms);
             }
             done += used;
@@ -85,6 +86,7 @@ static size_t take_requests(struct caller *c, struct bytes data)
             }
         }
     }
+    c->input.parser.limits = limits;
     resp_release(&c->input.parser);
     return is_serving(c) ? done : data.size;
 }

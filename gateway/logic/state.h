@@ -14,6 +14,7 @@
 #include "gateway/logic/callers.h"
 #include "gateway/logic/ending.h"
 #include "gateway/logic/failover.h"
+#include "gateway/logic/gate.h"
 #include "gateway/logic/gather.h"
 #include "gateway/logic/input.h"
 #include "gateway/logic/lease.h"
@@ -38,6 +39,7 @@ struct caller {
     struct callers_entry entry;
     struct ending ending;
     struct input input;
+    struct gate gate;
     struct queue queue;
     struct batch batch;
     struct gather_share gather;
@@ -68,6 +70,7 @@ struct gateway {
     struct attachment_table attachments;
     struct window window;
     struct gather gather;
+    struct gate_log gate_log;
     struct pieces_link pieces;
     struct lease lease;
     struct node nodes[GATEWAY_NODES_MAX];
