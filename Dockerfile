@@ -1,5 +1,5 @@
 # An image with the programs: the node by default, the gateway, concordctl and the
-# benchmark.
+# benchmark. `--target dropin` builds the image that replaces that of Redis.
 # Written for the classic builder; BuildKit takes it too.
 #
 # BASE is any Debian from 12 on. Where no registry is reachable, scripts/cluster
@@ -15,7 +15,7 @@ COPY . .
 RUN cmake --preset release -B /build -DBUILD_TESTING=OFF \
         -DCMAKE_COMPILE_WARNING_AS_ERROR=OFF >/dev/null && \
     cmake --build /build --target concordkv concordkv-gateway concordctl \
-        concordkv-bench && \
+        concordkv-bench concordkv-dropin && \
     DESTDIR=/out cmake --install /build --prefix /usr --strip \
         --component programs >/dev/null
 # The packages of the libraries that the programs load: their names differ from
@@ -26,7 +26,7 @@ RUN ldd /out/usr/bin/* | awk '$2 == "=>" { print $3 }' | sort -u | \
 # By it scripts/cluster finds what earlier builds have left.
 LABEL concordkv.image=build
 
-FROM ${BASE}
+FROM ${BASE} AS programs
 COPY --from=build /out/packages /tmp/packages
 COPY scripts/image-user /tmp/
 RUN apt-get -q update && \
@@ -37,7 +37,9 @@ COPY scripts/image-cli scripts/image-health /usr/libexec/concordkv/
 COPY --from=build /out/usr/ /usr/
 COPY LICENSE /usr/share/doc/concordkv/LICENSE
 
-# The images of scripts/build-release get the settings from here on, too.
+# scripts/build-release takes the settings of an image from its LABEL to the next
+# empty line.
+FROM programs AS node
 LABEL concordkv.image=node org.opencontainers.image.version=0.7.0-dev
 ENV CONCORDKV_DATA_DIR=/var/lib/concordkv \
     CONCORDKV_LISTEN_CLIENT=0.0.0.0:6379 \
@@ -53,3 +55,21 @@ HEALTHCHECK --interval=5s --timeout=4s --start-period=30s --retries=3 \
 # The node is PID 1, so SIGTERM reaches it: it hands leadership over and ends.
 STOPSIGNAL SIGTERM
 ENTRYPOINT ["concordkv"]
+
+FROM programs AS dropin
+COPY scripts/image-dropin-* /tmp/
+# Debian 12 has no valkey-tools. The users come first, or these would add their own.
+RUN /tmp/image-dropin-setup && apt-get -q update && \
+    DEBIAN_FRONTEND=noninteractive apt-get -y -q install --no-install-recommends \
+        redis-tools '?exact-name(valkey-tools)' && \
+    { [ -e /usr/bin/valkey-cli ] || ln -s redis-cli /usr/bin/valkey-cli; } && \
+    apt-get clean && rm -rf /var/lib/apt/lists/* /tmp/*
+LABEL concordkv.image=dropin
+VOLUME /data
+WORKDIR /data
+EXPOSE 6379
+ENTRYPOINT ["docker-entrypoint.sh"]
+CMD ["redis-server"]
+
+# The last stage is the default target.
+FROM node

@@ -11,6 +11,7 @@ x-concordkv: &concordkv
   image: ${CONCORDKV_IMAGE:-concordkv:0.7.0-dev}
   build:
     context: .
+    target: node
     args:
       BASE: ${CONCORDKV_BASE:-debian:trixie-slim}
   read_only: true

@@ -26,6 +26,7 @@ chmod +x bin/gh && ln bin/gh bin/helm && ln bin/gh bin/docker
     cd build/dist
     for arch in amd64 arm64; do
         touch "concordkv-1.2.3-linux-$arch.tar.gz" "concordkv-1.2.3-image-$arch.tar.gz" \
+            "concordkv-1.2.3-dropin-$arch.tar.gz" \
             "concordkv_1.2.3+deb12_$arch.deb" "concordkv_1.2.3+deb13_$arch.deb"
     done
     sha256sum concord* >SHA256SUMS
@@ -51,12 +52,14 @@ expect 1 'published already' 0 IS_DRAFT=false
 expect 1 'cannot read the release' 0 IS_DRAFT='HTTP 502'
 expect 1 'leave out' 0 FAILS= --dryrun
 expect 0 'dry run is complete' 0 GH_TOKEN= --dry-run
-expect 1 retry 9 FAILS='helm push'
+expect 1 retry 15 FAILS='helm push'
 ! grep -q draft=false calls || fail 'a part of a release is published'
-expect 0 'is published' 10 IS_DRAFT=true
-expect 0 'is published' 11 FAILS=
+expect 0 'is published' 16 IS_DRAFT=true
+expect 0 'is published' 17 FAILS=
 image=registry.invalid/some/fork:1.2.3
-grep -qx "docker manifest create $image $image-amd64 $image-arm64" calls || fail 'wrong images'
+for name in $image $image-dropin; do
+    grep -qx "docker manifest create $name $name-amd64 $name-arm64" calls || fail 'wrong images'
+done
 grep -q tgz build/dist/SHA256SUMS || fail 'the chart has no checksum'
 echo damage >build/dist/concordkv-1.2.3-linux-arm64.tar.gz
 expect 1 'has changed' 0 FAILS=
