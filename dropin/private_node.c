@@ -3,11 +3,11 @@
 #include <arpa/inet.h>
 #include <errno.h>
 #include <inttypes.h>
+#include <libgen.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -17,9 +17,12 @@
 enum { TEXT_BYTES = 64 };
 
 /* Other variables could open a port, or name another password or cluster. */
-static const char *const inherited[] = {
-    "CONCORDKV_CLUSTER_NAME", "CONCORDKV_FEATURE_LEVEL_MAX",
-    "CONCORDKV_IO_URING", "CONCORDKV_MEMORY_MAX", "CONCORDKV_SEGMENT_BYTES"};
+static const char *const inherited[] = {"PATH",
+                                        "CONCORDKV_CLUSTER_NAME",
+                                        "CONCORDKV_FEATURE_LEVEL_MAX",
+                                        "CONCORDKV_IO_URING",
+                                        "CONCORDKV_MEMORY_MAX",
+                                        "CONCORDKV_SEGMENT_BYTES"};
 enum { N_INHERITED = sizeof inherited / sizeof *inherited };
 
 /* Return a socket that keeps a port for the node, which can bind it too. */
@@ -42,10 +45,11 @@ static int reserve_port(char address[TEXT_BYTES])
     return fd;
 }
 
-static pid_t start(const char *programs, const char *const *argv,
-                   const char *password)
+/* Start a program from the folder of this one, or else from PATH. */
+static pid_t start(const char *const *argv, const char *password)
 {
-    char path[FILE_PATH_MAX];
+    char *const *words = (char **)(uintptr_t)argv;
+    char self[FILE_PATH_MAX], path[FILE_PATH_MAX];
     const char *values[N_INHERITED];
     pid_t parent = getpid(), pid = fork();
 
@@ -61,8 +65,12 @@ static pid_t start(const char *programs, const char *const *argv,
     for (size_t i = 0; i < N_INHERITED; i++) {
         ok &= values[i] == NULL || setenv(inherited[i], values[i], 1) == 0;
     }
-    if (ok && file_path(path, programs, argv[0]) == 0) {
-        execv(path, (char **)(uintptr_t)argv);
+    if (ok && realpath("/proc/self/exe", self) != NULL &&
+        file_path(path, dirname(self), argv[0]) == 0) {
+        execv(path, words);
+    }
+    if (ok) {
+        execvp(argv[0], words);
     }
     fprintf(stderr, "cannot start %s: %s\n", argv[0], strerror(errno));
     _exit(127);
@@ -84,45 +92,40 @@ static int await(pid_t node, pid_t ctl)
     return first != 0 ? first : second;
 }
 
-int private_node_import(const char *programs, const char *data_dir,
-                        const char *path, const char *const *options,
-                        struct err_info *info)
+int private_node_import(const char *data_dir, const char *path,
+                        const char *const *options, struct err_info *info)
 {
-    char client[TEXT_BYTES], secret[TEXT_BYTES], password[TEXT_BYTES];
+    char client[TEXT_BYTES], password[TEXT_BYTES];
     uint64_t random[2];
     /* The directory keeps the advertised address, so it is that of launch.c. */
     const char *node[] = {"concordkv",
                           "--id=1",
                           "--log-level=warn",
-                          "--listen-peer=127.0.0.1:0",
+                          "--listen-peer=",
                           "--advertise-peer=127.0.0.1:7379",
                           "--data-dir",
                           data_dir,
                           "--listen-client",
                           client,
-                          "--cluster-secret-file",
-                          secret,
                           NULL};
     const char *ctl[] = {"concordctl",  "import",   path,
                          "--endpoints", client,     options[0],
                          options[1],    options[2], NULL};
-    int port = reserve_port(client), fd = memfd_create("secret", 0);
+    int port = reserve_port(client);
     pid_t node_pid = -1, ctl_pid = -1;
 
     (void)signal(SIGCHLD, SIG_DFL);
-    if (port < 0 || fd < 0 || getentropy(random, sizeof random) != 0 ||
+    if (port < 0 || getentropy(random, sizeof random) != 0 ||
         sprintf(password, "%016" PRIx64 "%016" PRIx64, random[0], random[1]) <
             0 ||
-        sprintf(secret, "/proc/self/fd/%d", fd) < 0 ||
-        dprintf(fd, "%s\n", password) < 0 ||
-        (node_pid = start(programs, node, password)) < 0 ||
-        (ctl_pid = start(programs, ctl, password)) < 0) {
+
+        (node_pid = start(node, password)) < 0 ||
+        (ctl_pid = start(ctl, password)) < 0) {
         return err_set(info, ERR_IO, "cannot start the import of %s: %s", path,
                        strerror(errno));
     }
     int status = await(node_pid, ctl_pid);
     close(port);
-    close(fd);
     if (status != 0) {
         return err_set(info, ERR_IO,
                        "cannot import %s: %s; to start without its "

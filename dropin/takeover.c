@@ -143,8 +143,7 @@ static int import(struct folder *f, const struct source *s,
         return err_set(info, ERR_IO, "cannot create %s: %s", f->importing,
                        strerror(errno));
     }
-    int rc =
-        private_node_import(t->programs, f->importing, s->path, options, info);
+    int rc = private_node_import(f->importing, s->path, options, info);
     rc = rc != 0 ? rc : identify(&after, t->appendonly ? "aof" : "rdb", info);
     if (rc == 0 && strcmp(after.line, s->line) != 0) {
         rc = err_set(info, ERR_LOCKED,

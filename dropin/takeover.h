@@ -20,7 +20,6 @@
 
 /* Settings of Redis. A NULL name means its default. */
 struct takeover {
-    const char *programs; /* the folder of concordkv and concordctl */
     const char *dir, *dbfilename, *appendfilename, *appenddirname;
     bool appendonly, aof_load_truncated;
     bool is_gateway; /* imports nothing */
