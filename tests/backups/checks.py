@@ -41,8 +41,9 @@ def judge(life, place, result, wanted, is_stored, at_least, must_warn=True):
 def check_newest(life, place, source):
     wanted, result = place.last_named(), restore(life, source)
     own = place.of(wanted.cluster)
-    judge(life, place, result, wanted,
-          wanted in place.restorable and not any(h.lacks_end for h in own), place.restorable)
+    may_refuse = any(h.lacks_end or h.last_unlisted > wanted.index for h in own)
+    judge(life, place, result, wanted, wanted in place.restorable and not may_refuse,
+          place.restorable)
     life.reached['later writes in an older folder'] += (
         result[0] is not None and own[-1].last_named < wanted.index)
     return result[0]

@@ -38,7 +38,8 @@ class History:
         self.has_manifest = any(path.glob('chain-*/MANIFEST*'))  # which names its cluster
         self.states, self.entries = set(), set()
         unreadable = set()
-        self.last_named = 0  # the highest index in the name of any file
+        self.last_named = 0  # the highest index in the name of a manifest or a log file
+        self.last_unlisted = 0  # the same in the chains without a manifest
         self.has_damaged_file = any(path in file.parents for file in damaged)
         self.has_damaged_data = False  # in a file that a manifest lists, or in the log
         self.is_damaged = self.has_damaged_file  # or a chain is incomplete
@@ -50,7 +51,7 @@ class History:
             (unreadable if file in damaged else self.entries).update(range(first, last + 1))
         self.has_damaged_data |= not unreadable <= self.entries  # a pack can replace a round
         marks = [numbers(file)[0] for file in path.glob('log/END-*')]
-        self.last_named = max([self.last_named, *marks])
+        self.last_named = max([self.last_named, *marks]) or self.last_unlisted
         # Without any END, nothing shows that the last file of the log has arrived.
         self.lacks_end = any(path.glob('log/*/*.lz4')) and not marks
         self.is_damaged |= self.lacks_end
@@ -70,8 +71,9 @@ class History:
         links = {}
         for file in chain.glob('*.lz4'):
             start, end = ([0] * file.name.startswith('base') + numbers(file))[:2]
-            # A delta that no manifest lists is part of an upload that has not ended.
-            self.last_named = max(self.last_named, listed or end)
+            # A file that no manifest lists is part of an upload that has not ended.
+            self.last_named = max(self.last_named, listed)
+            self.last_unlisted = max(self.last_unlisted, 0 if listed else end)
             self.is_damaged |= end > listed
             self.has_damaged_data |= file in damaged and end <= listed
             if file not in damaged and end <= listed:
