@@ -29,7 +29,7 @@ const struct directive directives[] = {
     ROW("port tls-port", APPLIED, NUMBER, .max = 65535),
     ROW("maxclients", APPLIED, NUMBER, .max = UINT32_MAX),
     ROW("unixsocketperm", APPLIED, OCTAL, .max = 0777),
-    CHOICE("protected-mode", "yes|no"),
+    CHOICE("protected-mode aof-load-truncated", "yes|no"),
     CHOICE("tls-auth-clients", "yes|no|optional"),
     CHOICE("loglevel", "debug|verbose|notice|warning|nothing"),
     OF_NODE("maxmemory", UINT64_C(1) << 40),
@@ -75,7 +75,7 @@ const struct directive directives[] = {
         .text = "no key is evicted"),
     IGNORED("save appendfsync no-appendfsync-on-rewrite rdbcompression "
             "rdbchecksum stop-writes-on-bgsave-error rdb-del-sync-files "
-            "rdb-save-incremental-fsync rdb-version-check aof-load-truncated "
+            "rdb-save-incremental-fsync rdb-version-check "
             "auto-aof-rewrite-percentage auto-aof-rewrite-min-size "
             "aof-use-rdb-preamble aof-timestamp-enabled aof-disable-auto-gc "
             "aof-rewrite-incremental-fsync shutdown-on-sigint "
