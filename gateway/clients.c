@@ -284,8 +284,8 @@ int clients_listen(struct daemon *d, struct err_info *info)
     uv_pipe_init(&d->loop, &d->unix_socket, 0);
     d->unix_socket.data = d;
     d->has_unix_socket = true;
-    return listen_unix(&d->unix_socket, o->unix_socket, "666", incoming_unix,
-                       info);
+    return listen_unix(&d->unix_socket, o->unix_socket, o->unix_socket_mode,
+                       incoming_unix, info);
 }
 
 static void listener_closed(void *daemon)

@@ -1,0 +1,207 @@
+#!/usr/bin/env python3
+"""concordkv-dropin with the arguments and files of redis-server. Arguments: concordctl concordkv."""
+import os
+import re
+import shlex
+import signal
+import socket
+import ssl
+import subprocess
+import tempfile
+import unittest
+from pathlib import Path
+
+from testbed import HOST, WAIT_S, Cluster, Connection, Node, encode, take_programs, until
+
+CTL, PROGRAM = take_programs()
+LAUNCHER = Path(PROGRAM).with_name('concordkv-dropin')
+ROOT = Path(__file__).resolve().parents[2]
+SECRET = 'hunter2'
+
+
+class Server(Node):
+    def command(self, *options):
+        return [*map(str, (self.program, *options))]
+
+
+def ask(link, *commands):
+    """Send commands with short replies on a connected socket, and close it."""
+    with link, link.makefile('rb') as replies:
+        link.settimeout(WAIT_S)
+        link.sendall(b''.join(encode(*command) for command in commands))
+        return [replies.readline().decode().split()[0] for _ in commands]
+
+
+class Launcher(unittest.TestCase):
+    def setUp(self):
+        self.dir = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.server = self.enterContext(Server(LAUNCHER, self.dir))
+        self.variables = {**os.environ}
+
+    def use_cluster(self):
+        cluster = self.enterContext(Cluster(CTL, PROGRAM, 1)).start()
+        self.variables['CONCORDKV_ENDPOINTS'] = cluster.nodes[0].address
+        return cluster.nodes[0]
+
+    def start(self, line, **how):
+        self.server.log.write_text('')
+        self.server.start(*shlex.split(line.format(port=self.server.port)), cwd=self.dir,
+                          env=self.variables, **how)
+        until(lambda: '_started ' in self.server.logged() or not self.server.is_running())
+        self.assertTrue(self.server.is_running(), self.server.logged())
+        return self.server
+
+    def tcp(self, host=HOST):
+        return socket.create_connection((host, self.server.port), WAIT_S)
+
+    def expect_password(self, password, connect=None):
+        self.assertEqual(ask((connect or self.tcp)(), ['GET', 'k'], ['AUTH', 'wrong'],
+                             ['AUTH', password], ['SET', 'k', 'v']),
+                         ['-NOAUTH', '-WRONGPASS', '+OK', '+OK'])
+
+    def test_node_is_durable_and_follows_its_password(self):
+        server = self.start(f'--port {{port}} --save --appendonly no --requirepass {SECRET}')
+        self.expect_password(SECRET)
+        self.assertNotIn(SECRET, Path(f'/proc/{server.process.pid}/cmdline').read_text())
+        self.assertNotIn(SECRET, server.logged())
+        self.assertIn('settings_ignored names=save ', server.logged())
+        server.kill()
+        self.start('"--port {port}" --save 60 1 --REQUIREPASS --other')
+        self.expect_password('--other')
+        server.stop(signal.SIGINT)
+        self.start('--port {port} --requirepass "" --save ""')
+        self.assertIn('password_missing', server.logged())
+        self.assertEqual(server.call('GET', 'k'), 'v')
+        self.assertEqual([server.info()[f] for f in ('role', 'cluster_enabled')], ['master', '0'])
+        self.assertEqual(server.call('CONFIG', 'GET', 'sync'), ['sync', 'always'])
+        self.assertRegex(server.logged(), r'listen_peer=\n')
+        server.stop()
+
+    def test_files_stdin_and_options_apply_in_order(self):
+        (self.dir / 'data').mkdir()
+        (self.dir / 'a.conf').write_bytes(
+            b'\xef\xbb\xbf# it\'s a comment\r\n\tDir data\r\ninclude none/*\r\ninclude b.*\r\n')
+        (self.dir / 'data/b.conf').write_text(
+            'requirepass "a\\x20\\"\\t#"\nmaxmemory 1\ntimeout 1\nslave-read-only yes\nmaxclients 50\n'
+            "cluster-enabled yes\nhash-max-ziplist-value 64\nbind '127.0.0.1 -::1'")
+        (self.dir / 'input').write_text('maxmemory 200m\ntimeout 2\ncluster-enabled NO')
+        with open(self.dir / 'input') as text:
+            self.start('a.conf --port {port} --timeout 900 -', stdin=text)
+        with Connection(self.server.port) as client:
+            client.call('AUTH', 'a "\t#')
+            names = 'memory-max', 'client-idle-timeout-ms', 'max-clients'
+            self.assertEqual([client.call('CONFIG', 'GET', name)[1] for name in names],
+                             ['200000000', '900000', '50'])
+        self.assertTrue((self.dir / 'data/concordkv').is_dir())
+        self.assertRaises(ConnectionRefusedError, self.tcp, '127.0.0.2')
+
+    def check_listeners(self):
+        def unix():
+            link = socket.socket(socket.AF_UNIX)
+            link.connect(str(self.dir / 's'))
+            return link
+
+        def tls():
+            context = ssl.create_default_context(cafile=self.dir / 'tls/ca.crt')
+            return context.wrap_socket(self.tcp(), server_hostname='localhost')
+
+        self.start('--port {port}')
+        self.assertEqual(ask(self.tcp('127.0.0.2'), ['PING']), ['+PONG'])
+        self.server.stop()
+        self.start('--port {port} --bind 0.0.0.0 --protected-mode yes --unixsocket s')
+        self.assertRaises(ConnectionRefusedError, self.tcp, '127.0.0.2')
+        self.assertEqual((self.dir / 's').stat().st_mode & 0o777, 0o700)
+        self.server.kill()  # leaves the socket
+        self.start(f'--port 0 --unixsocket s --unixsocketperm 770 --requirepass {SECRET}')
+        self.assertEqual((self.dir / 's').stat().st_mode & 0o777, 0o770)
+        self.expect_password(SECRET, unix)
+        self.server.stop()
+        self.assertFalse((self.dir / 's').exists())
+        subprocess.run([ROOT / 'scripts/certificates', self.dir / 'tls'], check=True,
+                       stdout=subprocess.DEVNULL)
+        line = ('--port 0 --tls-port {port} --tls-cert-file tls/node.crt --tls-key-file tls/node.key '
+                f'--tls-ca-cert-file tls/ca.crt --unixsocket s --requirepass {SECRET}')
+        self.start(line + ' --tls-auth-clients no')
+        self.expect_password(SECRET, tls)
+        self.expect_password(SECRET, unix)
+        self.server.stop()
+        self.start(line)
+        with self.assertRaises((OSError, IndexError)):  # no certificate
+            ask(tls(), ['PING'])
+        self.server.stop()
+
+    def test_node_listens_as_told(self):
+        self.check_listeners()
+
+    def test_gateway_listens_as_told(self):
+        node = self.use_cluster()
+        self.check_listeners()
+        self.assertEqual(node.call('GET', 'k'), 'v')
+        self.assertFalse((self.dir / 'concordkv').exists())
+
+    def test_gateway_keeps_the_password_of_a_node(self):
+        self.use_cluster()
+        (self.dir / 'password').write_text(SECRET)
+        for name, value in ('CONCORDKV_PASSWORD', SECRET), ('CONCORDKV_PASSWORD_FILE', 'password'):
+            self.variables[name] = value
+            self.start('--port {port} --maxmemory 1gb')
+            self.expect_password(SECRET)
+            self.assertIn('settings_ignored names=maxmemory ', self.server.logged())
+            self.server.stop()
+            del self.variables[name]
+
+    def test_process_1_stops_on_an_early_signal(self):
+        for name in 'concordkv-dropin', 'concordkv':  # while it reads stdin, and right after exec
+            self.server.enter = 'unshare', '-rpf', '--kill-child'
+            self.server.start('--port', self.server.port, '-', cwd=self.dir,
+                              stdin=subprocess.DEVNULL if name == 'concordkv' else subprocess.PIPE)
+            pid = self.server.process.pid
+            child = int(until(Path(f'/proc/{pid}/task/{pid}/children').read_text))
+            status = Path(f'/proc/{child}/status')
+            until(lambda: re.search(r'Name:\tconcordkv\n' if name == 'concordkv' else
+                                    r'(?s)Name:\tconcordkv-.*SigCgt:\t\w*4002\n', status.read_text()))
+            os.kill(child, signal.SIGTERM)
+            self.assertEqual(self.server.process.wait(WAIT_S), 0, self.server.logged())
+            self.server.process.communicate()
+
+    def test_unsafe_or_wrong_setting_is_rejected(self):
+        tls = '--port 0 --tls-port 1 --tls-cert-file c --tls-key-file k'
+        for name, text in {'loop': 'include loop', 'quote': f'\nrequirepass "{SECRET}', 'word': SECRET,
+                           'wide': 'p\0o\0', 'zero': r'requirepass "\x00"', 'long': 'save' + ' 1' * 256,
+                           'lines': r'requirepass "a\nb"'}.items():
+            (self.dir / name).write_text(text)
+        cases = {
+            '--requirepass': 'requirepass needs a value', '--requirepass --port 1': 'exactly one',
+            f'--requirepass={SECRET}': 'requirepass... is not', f'--requirepas {SECRET}': 'requirepas is',
+            f'--user default on >{SECRET}': 'ACL SETUSER', '--aclfile f': 'aclfile is not',
+            f'--rename-command CONFIG {SECRET}': 'rename-command is', '--slaveof a 1': 'slaveof is',
+            '--cluster-enabled yes': 'CONCORDKV_ENDPOINTS', '--loadmodule m': 'loadmodule is',
+            '--sentinel': 'sentinel is', '--min-replicas-to-write 1': 'majority',
+            '--maxmemory 1gb --maxmemory-policy Allkeys-LRU': 'set noeviction',
+            '--notify-keyspace-events Ex': 'CONFIG SET', '--unixsocketgroup g': 'unixsocketgroup is',
+            '--bind 127.0.0.1 127.0.0.2': 'bind supports', '--bind ::': 'bind supports',
+            '--port 0': 'no client', '--port 65536': 'port must', '--maxmemory 1.5gb': 'maxmemory must',
+            '--unixsocketperm 778': 'octal', '--protected-mode maybe': 'yes|no', '--dir none': 'dir none',
+            '--tls-port 1': 'set port 0', tls: 'needs tls-ca-cert-file', f'{tls} --tls-ciphers x': 'ciphers is',
+            f'{tls} --tls-protocols TLSv1.3': 'tls-protocols is', 'none': 'cannot read none',
+            'loop': 'include itself', 'quote': 'quote, line 2: unbalanced', 'word': 'word, line 1',
+            'wide': 'UTF-16', 'zero': 'zero byte', 'long': '256 words', 'lines': 'one line',
+            '/dev/zero': '4 MiB', '/dev/null other': 'argument 2'}
+        for endpoints in '', self.server.peer:
+            for line, message in cases.items():
+                with self.subTest(line=line, endpoints=endpoints):
+                    done = subprocess.run([LAUNCHER, *line.split()], cwd=self.dir, text=True,
+                                          env={'CONCORDKV_ENDPOINTS': endpoints},
+                                          capture_output=True, timeout=WAIT_S)
+                    self.assertEqual(done.returncode, 1)
+                    self.assertIn(message, done.stderr)
+                    self.assertNotIn(SECRET, done.stderr)
+        self.assertFalse((self.dir / 'concordkv').exists())
+
+    def test_version_is_that_of_the_node(self):
+        printed = subprocess.check_output([LAUNCHER, '--version'], text=True)
+        server = self.start('--port {port}')
+        until(lambda: printed.startswith(f'Redis server v={server.info()["redis_version"]} '))
+
+
+unittest.main()
