@@ -2,6 +2,7 @@
 
 #include <assert.h>
 #include <errno.h>
+#include <libgen.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -235,11 +236,10 @@ int launch_plan(const struct settings *s, const char *endpoints,
     return 0;
 }
 
-int launch_run(const struct launch *l, const char *programs,
-               struct err_info *info)
+int launch_run(const struct launch *l, struct err_info *info)
 {
     char *const *words = (char **)(uintptr_t)l->words;
-    char path[FILE_PATH_MAX];
+    char self[FILE_PATH_MAX], path[FILE_PATH_MAX];
     sigset_t stops;
 
     /* Process 1 would lose these signals while the node loads its data. */
@@ -252,9 +252,12 @@ int launch_run(const struct launch *l, const char *programs,
     /* Not as arguments: even the endpoints may be a URL with a password. */
     if (setenv(l->password_variable, l->password, 1) == 0 &&
         (!l->is_gateway ||
-         setenv("CONCORDKV_GATEWAY_ENDPOINTS", l->endpoints, 1) == 0) &&
-        file_path(path, programs, words[0]) == 0) {
-        execv(path, words);
+         setenv("CONCORDKV_GATEWAY_ENDPOINTS", l->endpoints, 1) == 0)) {
+        if (realpath("/proc/self/exe", self) != NULL &&
+            file_path(path, dirname(self), words[0]) == 0) {
+            execv(path, words);
+        }
+        execvp(words[0], words);
     }
     return err_set(info, ERR_IO, "cannot run %s: %s", words[0],
                    strerror(errno));

@@ -22,9 +22,8 @@ int launch_plan(const struct settings *s, const char *endpoints,
                 const char *data_dir, struct launch *out,
                 struct err_info *info);
 
-/* Replace this process by the program in the folder `programs`. Returns only
- * after a failure. */
-int launch_run(const struct launch *l, const char *programs,
-               struct err_info *info);
+/* Replace this process by the program, from its own folder or else from PATH.
+ * Returns only after a failure. */
+int launch_run(const struct launch *l, struct err_info *info);
 
 #endif

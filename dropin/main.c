@@ -1,7 +1,6 @@
 /* concordkv-dropin: takes the arguments of redis-server, and becomes a node or
  * a gateway. As in Redis, a refused configuration has the exit code 1. */
 #include <errno.h>
-#include <libgen.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -14,7 +13,6 @@
 #include "node/net/server_log.h"
 #include "node/report/info.h"
 #include "util/file.h"
-#include "util/value.h"
 
 static const char help[] =
     "Usage: concordkv-dropin [redis.conf] [--directive value...]... [-]\n\n"
@@ -47,34 +45,10 @@ static int take(void *settings, size_t n_words, char **words,
     return rc;
 }
 
-static bool has_programs(const char *folder)
-{
-    char path[FILE_PATH_MAX];
-
-    return folder[0] == '/' && file_path(path, folder, "concordkv") == 0 &&
-           access(path, X_OK) == 0;
-}
-
-static bool find_programs(char out[FILE_PATH_MAX])
-{
-    const char *path = getenv("PATH");
-    struct bytes rest = bytes_of(path != NULL ? path : "/usr/bin"), item;
-    bool found =
-        realpath("/proc/self/exe", out) != NULL && has_programs(dirname(out));
-
-    while (!found && value_next(&rest, ':', &item)) {
-        found = snprintf(out, FILE_PATH_MAX, "%.*s", (int)item.size,
-                         item.data) < FILE_PATH_MAX &&
-                has_programs(out);
-    }
-    return found;
-}
-
 static int run(int argc, char **argv, struct err_info *info)
 {
     static struct settings s;
-    static char dir[FILE_PATH_MAX], data[FILE_PATH_MAX],
-        programs[FILE_PATH_MAX];
+    static char dir[FILE_PATH_MAX], data[FILE_PATH_MAX];
     const char *endpoints = getenv("CONCORDKV_ENDPOINTS");
     struct reader reader = {take, &s, 0};
     struct launch launch;
@@ -91,10 +65,6 @@ static int run(int argc, char **argv, struct err_info *info)
         file_path(data, dir, "concordkv") != 0) {
         return err_set(info, ERR_IO, "cannot use dir: %s", strerror(errno));
     }
-    if (!find_programs(programs)) {
-        return err_set(info, ERR_NOTFOUND,
-                       "cannot find concordkv next to this program or in PATH");
-    }
     endpoints = endpoints != NULL && endpoints[0] != '\0' ? endpoints : NULL;
     rc = launch_plan(&s, endpoints, data, &launch, info);
     if (rc != 0) {
@@ -103,7 +73,6 @@ static int run(int argc, char **argv, struct err_info *info)
     settings_log_ignored(&s, launch.is_gateway);
     rc = takeover_run(
         &(struct takeover){
-            .programs = programs,
             .dir = dir,
             .dbfilename = settings_text(&s, "dbfilename", NULL),
             .appendfilename = settings_text(&s, "appendfilename", NULL),
@@ -112,7 +81,7 @@ static int run(int argc, char **argv, struct err_info *info)
             .aof_load_truncated = !settings_is(&s, "aof-load-truncated", "no"),
             .is_gateway = launch.is_gateway},
         info);
-    return rc != 0 ? rc : launch_run(&launch, programs, info);
+    return rc != 0 ? rc : launch_run(&launch, info);
 }
 
 int main(int argc, char **argv)
