@@ -10,7 +10,12 @@
 #include "cli/output/text.h"
 #include "node/wire/address.h"
 
-enum { REACH_MS = 10000, REACH_POLL_MS = 20, APPEND_MS = 2500 };
+enum {
+    REACH_MS = 120000, /* without --timeout; longer than common DNS caches */
+    REACH_SLOW_MS = 3000,
+    REACH_POLL_MS = 20,
+    APPEND_MS = 2500
+};
 
 void member_call_init(struct member_call *c, const struct invocation *in)
 {
@@ -111,26 +116,38 @@ int member_call_add(struct member_call *c, const struct member *node)
 {
     /* A copy, because member_call_ask replaces the list. */
     const struct member added = *node;
-    int64_t limit = clock_now_ms() + REACH_MS;
+    int64_t begin = clock_now_ms(), limit = c->deadline_ms;
+    bool is_slow = false;
+    if (c->in->options.timeout_ms == 0 && begin + REACH_MS < limit) {
+        limit = begin + REACH_MS;
+    }
     int code = member_call_change(c, "ADD", added.id, added.address);
-    while (code == EXIT_CODE_OK &&
-           (code = member_call_ask(c, NULL)) == EXIT_CODE_OK) {
+    code = code == EXIT_CODE_OK ? member_call_ask(c, NULL) : code;
+    while (code == EXIT_CODE_OK) {
         const struct member *now = members_find(&c->members, added.id);
         if (now != NULL && !member_is_unreached(now)) {
             break;
         }
-        if (clock_now_ms() >= limit || clock_now_ms() >= c->deadline_ms ||
-            clock_interrupted()) {
-            err_set(
-                &c->info, ERR_AGAIN,
-                "the leader finds no empty node %" PRIu64
-                " at %s; empty its data "
-                "directory, or remove it and add it with an address that works",
-                added.id, added.address);
-            return clock_interrupted() ? EXIT_CODE_INTERRUPTED
-                                       : EXIT_CODE_REFUSED;
+        if (!is_slow && clock_now_ms() - begin >= REACH_SLOW_MS) {
+            is_slow = true;
+            verb_fail(0,
+                      "waiting until the leader reaches %s; DNS may still "
+                      "give an old address",
+                      added.address);
         }
-        clock_pause(REACH_POLL_MS, limit);
+        clock_pause(is_slow ? CLUSTER_POLL_MS : REACH_POLL_MS, limit);
+        if (clock_now_ms() < limit && !clock_interrupted()) {
+            code = member_call_ask(c, NULL);
+            if (code == EXIT_CODE_OK || clock_now_ms() < limit) {
+                continue;
+            }
+        }
+        err_set(&c->info, ERR_AGAIN,
+                "the leader finds no empty node %" PRIu64
+                " at %s; check that address and retry, or remove the member "
+                "and add it with an address that works",
+                added.id, added.address);
+        return clock_interrupted() ? EXIT_CODE_INTERRUPTED : EXIT_CODE_REFUSED;
     }
     return code;
 }

@@ -34,7 +34,8 @@ const struct node_info *member_call_node(const struct member_call *c,
 /* Send CONCORDKV MEMBER <verb> <id> [<address>]. */
 int member_call_change(struct member_call *c, const char *verb, uint64_t id,
                        const char *address);
-/* Add an empty node, and wait until the leader has reached it. */
+/* Add an empty node, and wait until the leader has reached it. Without
+ * --timeout, wait at most 2 minutes. */
 int member_call_add(struct member_call *c, const struct member *node);
 /* Promote a learner once it has caught up, and show its progress until then. */
 int member_call_promote(struct member_call *c, uint64_t id);
