@@ -246,10 +246,11 @@ static void advise(char out[ERR_MESSAGE_MAX], const struct inspect *inspect,
                       : "'concordctl inspect backup' lists what else can be "
                         "restored";
     if (l->catalog.source.is_remote && (has_damage || !is_restorable)) {
+        const char *quote = strchr(source, ' ') != NULL ? "\"" : "";
         (void)snprintf(out, ERR_MESSAGE_MAX,
                        "repair the copy with 'concordctl backup DIR --copy-to "
-                       "%.200s --repair'; %s",
-                       source, other);
+                       "%s%.200s%s --repair'; %s",
+                       quote, source, quote, other);
     } else {
         (void)snprintf(out, ERR_MESSAGE_MAX, "%s", other);
     }
