@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
-"""concordkv-dropin with the arguments and files of redis-server. Arguments: concordctl concordkv."""
+"""concordkv-dropin with the arguments and files of redis-server.
+Arguments: concordctl concordkv."""
 import os
 import re
 import shlex
@@ -82,8 +83,8 @@ class Launcher(unittest.TestCase):
         (self.dir / 'a.conf').write_bytes(
             b'\xef\xbb\xbf# it\'s a comment\r\n\tDir data\r\ninclude none/*\r\ninclude b.*\r\n')
         (self.dir / 'data/b.conf').write_text(
-            'requirepass "a\\x20\\"\\t#"\nmaxmemory 1\ntimeout 1\nslave-read-only yes\nmaxclients 50\n'
-            "cluster-enabled yes\nhash-max-ziplist-value 64\nbind '127.0.0.1 -::1'")
+            'requirepass "a\\x20\\"\\t#"\nmaxmemory 1\ntimeout 1\nslave-read-only yes\n'
+            "maxclients 50\ncluster-enabled yes\nhash-max-ziplist-value 64\nbind '127.0.0.1 -::1'")
         (self.dir / 'input').write_text('maxmemory 200m\ntimeout 2\ncluster-enabled NO')
         with open(self.dir / 'input') as text:
             self.start('a.conf --port {port} --timeout 900 -', stdin=text)
@@ -119,8 +120,8 @@ class Launcher(unittest.TestCase):
         self.assertFalse((self.dir / 's').exists())
         subprocess.run([ROOT / 'scripts/certificates', self.dir / 'tls'], check=True,
                        stdout=subprocess.DEVNULL)
-        line = ('--port 0 --tls-port {port} --tls-cert-file tls/node.crt --tls-key-file tls/node.key '
-                f'--tls-ca-cert-file tls/ca.crt --unixsocket s --requirepass {SECRET}')
+        line = ('--port 0 --tls-port {port} --tls-cert-file tls/node.crt --unixsocket s '
+                f'--tls-key-file tls/node.key --tls-ca-cert-file tls/ca.crt --requirepass {SECRET}')
         self.start(line + ' --tls-auth-clients no')
         self.expect_password(SECRET, tls)
         self.expect_password(SECRET, unix)
@@ -158,31 +159,36 @@ class Launcher(unittest.TestCase):
             pid = self.server.process.pid
             child = int(until(Path(f'/proc/{pid}/task/{pid}/children').read_text))
             status = Path(f'/proc/{child}/status')
-            until(lambda: re.search(r'Name:\tconcordkv\n' if name == 'concordkv' else
-                                    r'(?s)Name:\tconcordkv-.*SigCgt:\t\w*4002\n', status.read_text()))
+            state = r'\n' if name == 'concordkv' else r'-.*SigCgt:\t\w*4002\n'
+            until(lambda: re.search(r'(?s)Name:\tconcordkv' + state, status.read_text()))
             os.kill(child, signal.SIGTERM)
             self.assertEqual(self.server.process.wait(WAIT_S), 0, self.server.logged())
             self.server.process.communicate()
 
     def test_unsafe_or_wrong_setting_is_rejected(self):
         tls = '--port 0 --tls-port 1 --tls-cert-file c --tls-key-file k'
-        for name, text in {'loop': 'include loop', 'quote': f'\nrequirepass "{SECRET}', 'word': SECRET,
-                           'wide': 'p\0o\0', 'zero': r'requirepass "\x00"', 'long': 'save' + ' 1' * 256,
-                           'lines': r'requirepass "a\nb"'}.items():
+        files = {'loop': 'include loop', 'quote': f'\nrequirepass "{SECRET}', 'word': SECRET,
+                 'wide': 'p\0o\0', 'zero': r'requirepass "\x00"', 'long': 'save' + ' 1' * 256,
+                 'lines': r'requirepass "a\nb"'}
+        for name, text in files.items():
             (self.dir / name).write_text(text)
         cases = {
             '--requirepass': 'requirepass needs a value', '--requirepass --port 1': 'exactly one',
-            f'--requirepass={SECRET}': 'requirepass... is not', f'--requirepas {SECRET}': 'requirepas is',
+            f'--requirepass={SECRET}': 'requirepass... is not',
+            f'--requirepas {SECRET}': 'requirepas is',
             f'--user default on >{SECRET}': 'ACL SETUSER', '--aclfile f': 'aclfile is not',
             f'--rename-command CONFIG {SECRET}': 'rename-command is', '--slaveof a 1': 'slaveof is',
             '--cluster-enabled yes': 'CONCORDKV_ENDPOINTS', '--loadmodule m': 'loadmodule is',
             '--sentinel': 'sentinel is', '--min-replicas-to-write 1': 'majority',
             '--maxmemory 1gb --maxmemory-policy Allkeys-LRU': 'set noeviction',
-            '--notify-keyspace-events Ex': 'CONFIG SET', '--unixsocketgroup g': 'unixsocketgroup is',
+            '--notify-keyspace-events Ex': 'CONFIG SET',
+            '--unixsocketgroup g': 'unixsocketgroup is',
             '--bind 127.0.0.1 127.0.0.2': 'bind supports', '--bind ::': 'bind supports',
-            '--port 0': 'no client', '--port 65536': 'port must', '--maxmemory 1.5gb': 'maxmemory must',
-            '--unixsocketperm 778': 'octal', '--protected-mode maybe': 'yes|no', '--dir none': 'dir none',
-            '--tls-port 1': 'set port 0', tls: 'needs tls-ca-cert-file', f'{tls} --tls-ciphers x': 'ciphers is',
+            '--port 0': 'no client', '--port 65536': 'port must',
+            '--maxmemory 1.5gb': 'maxmemory must', '--unixsocketperm 778': 'octal',
+            '--protected-mode maybe': 'yes|no', '--dir none': 'dir none',
+            '--tls-port 1': 'set port 0', tls: 'needs tls-ca-cert-file',
+            f'{tls} --tls-ciphers x': 'ciphers is',
             f'{tls} --tls-protocols TLSv1.3': 'tls-protocols is', 'none': 'cannot read none',
             'loop': 'include itself', 'quote': 'quote, line 2: unbalanced', 'word': 'word, line 1',
             'wide': 'UTF-16', 'zero': 'zero byte', 'long': '256 words', 'lines': 'one line',
