@@ -141,6 +141,14 @@ static void test_config_malformed_command_line_is_rejected(void **state)
     assert_non_null(strstr(info.message, "--initial-cluster: "));
     assert_int_equal(load("--data-dir", "", NULL), ERR_INVALID);
     assert_non_null(strstr(info.message, "--data-dir: must not be empty"));
+    /* Only a node that stays alone may have no port for peers. */
+    assert_int_equal(load("--data-dir=d", "--listen-peer=",
+                          "--advertise-peer=a:1", "--join=b:1", NULL),
+                     ERR_INVALID);
+    assert_non_null(strstr(info.message, "--listen-peer: must not be empty"));
+    assert_int_equal(load("--data-dir=d", "--listen-client=", NULL),
+                     ERR_INVALID);
+    assert_non_null(strstr(info.message, "--listen-client: must not be empty"));
 }
 
 static void test_config_unknown_variable_is_reported(void **state)
