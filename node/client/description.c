@@ -8,7 +8,8 @@
 const char description_unknown[] =
     "id=0 addr= laddr= name= age=0 idle=0 flags=N db=0 sub=0 psub=0 ssub=0 "
     "multi=-1 watch=0 qbuf=0 qbuf-free=0 argv-mem=0 multi-mem=0 obl=0 oll=0 "
-    "omem=0 tot-mem=0 cmd=NULL user= lib-name= lib-ver= resp=2";
+    "omem=0 tot-mem=0 cmd=NULL user= lib-name= lib-ver= resp=2 fd=-1 "
+    "events=";
 
 static void put_name(struct buffer *b, const char *label, struct bytes name)
 {
@@ -57,6 +58,7 @@ void description_put(struct buffer *b, const struct session *of)
     const struct command_queue *q = client_of(of)->transaction.queue;
     const uint64_t *n = client_of(of)->subscriber.n;
     char command[COMMAND_NAME_MAX] = "NULL";
+    bool fd_first = of->core->options.client_list_fd_first;
     if (of->last_command != NULL) {
         (void)command_name_lower(of->last_command->name, command);
     }
@@ -66,6 +68,9 @@ void description_put(struct buffer *b, const struct session *of)
     }
     if (of->local[0] != '\0') {
         buffer_printf(b, " laddr=%s", of->local);
+    }
+    if (fd_first) {
+        buffer_printf(b, " fd=%d", of->fd);
     }
     put_name(b, "name", of->labels[SESSION_NAME]);
     buffer_printf(b, " age=%" PRIu64 " idle=%" PRIu64 " flags=%s db=%u",
@@ -82,4 +87,10 @@ void description_put(struct buffer *b, const struct session *of)
     put_name(b, "lib-name", of->labels[SESSION_LIB_NAME]);
     put_name(b, "lib-ver", of->labels[SESSION_LIB_VERSION]);
     buffer_printf(b, " resp=%d", of->resp3 ? 3 : 2);
+    /* Programs read the line by position, so new fields go to its end. */
+    if (!fd_first) {
+        buffer_printf(b, " fd=%d", of->fd);
+    }
+    buffer_printf(b, " events=%s%s", of->ending || of->input_ended ? "" : "r",
+                  buffer_size(&of->output) > 0 ? "w" : "");
 }

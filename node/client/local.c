@@ -11,6 +11,7 @@
 #include "node/client/access.h"
 #include "node/client/connection.h"
 #include "node/client/face.h"
+#include "node/client/latency.h"
 #include "node/client/pubsub.h"
 #include "node/command/diagnostics.h"
 #include "node/command/notify.h"
@@ -34,6 +35,11 @@ static bool is_text(const struct request *r)
 static bool runs_here(const struct command *c)
 {
     return c->run != NULL && c->code != COMMAND_CODE_CONFIG;
+}
+
+static bool is_histogram(const struct command *c, const struct bytes *argv)
+{
+    return c->code == COMMAND_CODE_LATENCY && command_is(argv[1], "HISTOGRAM");
 }
 
 static void set_for_all_nodes(struct session *session,
@@ -81,6 +87,8 @@ static void run(const struct request *r)
         session_client(session, r->command, r->argc, r->argv, output);
     } else if (r->command->code == COMMAND_CODE_SLOWLOG) {
         slowlog_command(s, r->argc, r->argv, output);
+    } else if (is_histogram(r->command, r->argv)) {
+        latency_histogram(r, output);
     } else if (r->command->code == COMMAND_CODE_PUBSUB) {
         pubsub_describe(session, r->argc, r->argv, output);
     } else if (r->command->code == COMMAND_CODE_MEMORY) {
@@ -116,7 +124,8 @@ static void submit(struct session *session, const struct command *command,
     } else if (command->code == COMMAND_CODE_CONFIG &&
                notify_is_set_by(argc, argv)) {
         set_for_all_nodes(session, command, argc, argv);
-    } else if (runs_here(command) && command->code != COMMAND_CODE_COMMAND) {
+    } else if (runs_here(command) && command->code != COMMAND_CODE_COMMAND &&
+               !is_histogram(command, argv)) {
         (void)session_run_command(s, command, argc, argv, session->db, 0,
                                   session->resp3, &s->scratch);
         if (session->resp3) {

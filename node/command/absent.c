@@ -85,5 +85,8 @@ const char *absent_reason(struct bytes name)
     if (command_is_among(name, "fcall fcall_ro function ")) {
         return "functions are not supported; use EVAL";
     }
+    if (command_is(name, "MODULE")) {
+        return "modules are not supported";
+    }
     return NULL;
 }

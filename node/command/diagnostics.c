@@ -1,5 +1,5 @@
-/* FUNCTION, LATENCY, MEMORY and OBJECT, as far as tools use them, and the
- * arguments of SLOWLOG and SHUTDOWN. */
+/* FUNCTION, LATENCY, MEMORY, MODULE and OBJECT, as far as tools use them, and
+ * the arguments of SLOWLOG and SHUTDOWN. */
 #include "node/command/diagnostics.h"
 
 #include "node/command/elements.h"
@@ -39,12 +39,14 @@ void command_function(struct command_env *env, uint32_t argc,
 /* ---- LATENCY ---- */
 
 /* As in a Redis whose latency monitor is off, its default: there are no events.
- * INFO latencystats has latencies. */
+ * node/client/latency.c answers HISTOGRAM. */
 void command_latency(struct command_env *env, uint32_t argc,
                      const struct bytes *argv, struct buffer *reply)
 {
     static const char *const lines[] = {
         "LATENCY <subcommand> [<arg> [value] [opt] ...]. Subcommands are:",
+        "HISTOGRAM [<command> ...]",
+        "    Count the calls of each command by their time in microseconds.",
         "HISTORY <event>",
         "    Return an empty list: no events are recorded.",
         "LATEST",
@@ -165,6 +167,28 @@ void command_memory(struct command_env *env, uint32_t argc,
         diagnostics_reply_stats(&stats, env->resp3, reply);
     } else {
         resp_lines(reply, lines, sizeof lines / sizeof *lines);
+    }
+}
+
+/* ---- MODULE ---- */
+
+void command_module(struct command_env *env, uint32_t argc,
+                    const struct bytes *argv, struct buffer *reply)
+{
+    static const char *const lines[] = {
+        "MODULE <subcommand> [<arg> [value] [opt] ...]. Subcommands are:",
+        "LIST",
+        "    Return an empty list: modules cannot be loaded.",
+        "HELP",
+        "    Prints this help.",
+    };
+
+    (void)env;
+    (void)argc;
+    if (command_is(argv[1], "HELP")) {
+        resp_lines(reply, lines, sizeof lines / sizeof *lines);
+    } else {
+        resp_array(reply, 0);
     }
 }
 

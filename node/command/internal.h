@@ -60,7 +60,8 @@ extern const struct command_subcommand command_subcommands_acl[],
     command_subcommands_slowlog[];
 
 extern const struct command_subcommand command_subcommands_function[],
-    command_subcommands_object[], command_subcommands_pubsub[];
+    command_subcommands_module[], command_subcommands_object[],
+    command_subcommands_pubsub[];
 
 /* ---- the store ---- */
 

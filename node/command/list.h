@@ -7,7 +7,7 @@
  *           summary [, .effects = function] [, .subcommands = array])
  *
  * code    the command in log entries. Never change or reuse a code, even if its
- *         command is removed. Next: 271.
+ *         command is removed. Next: 272.
  * arity   the number of arguments with the name; negative: the minimum
  * level   the feature level that an entry with the command needs (version.h);
  *         ANY if release 0.2 had the command, or if it is never logged
@@ -403,7 +403,7 @@ COMMAND(201, LASTSAVE, 1, ANY,
         "its start")
 COMMAND(220, LATENCY, -2, ANY, COMMAND_LOCAL, 0,
         NO_KEYS, SMALL, NOTHING, subcommand, latency, "server", "2.8.13",
-        "Answer monitoring tools; no latency events are recorded",
+        "Report the times of commands; no latency events are recorded",
         .subcommands = command_subcommands_latency)
 COMMAND(68, LCS, -3, ANY, COMMAND_READ, CATEGORY_STRING,
         KEYS(1, 2, 1, R, R), VALUES, NOTHING, lcs, lcs, "string", "7.0.0",
@@ -464,6 +464,10 @@ COMMAND(72, MEMORY, -2, ANY, COMMAND_READ, 0,
 COMMAND(18, MGET, -2, ANY, COMMAND_READ, CATEGORY_STRING | CATEGORY_FAST,
         KEYS(1, -1, 1, R, R), VALUES, NOTHING, none, mget, "string", "1.0.0",
         "Read several strings at once")
+COMMAND(271, MODULE, -2, ANY, COMMAND_LOCAL, 0,
+        NO_KEYS, SMALL, NOTHING, subcommand, module, "server", "4.0.0",
+        "Answer LIST for tools; modules cannot be loaded",
+        .subcommands = command_subcommands_module)
 COMMAND(253, MONITOR, 1, ANY,
         COMMAND_LOCAL | COMMAND_ADMIN | COMMAND_READS_ALL |
             COMMAND_SETS_CONNECTION, 0,

@@ -39,10 +39,13 @@ const struct command_subcommand command_subcommands_config[] = {
 const struct command_subcommand command_subcommands_function[] = {
     {"FLUSH", -2, 0}, {"HELP", 2, REPORTS}, {"LIST", -2, REPORTS}, {0}};
 const struct command_subcommand command_subcommands_latency[] = {
-    {"HELP", 2, REPORTS}, {"HISTORY", 3, ADMIN | REPORTS},
-    {"LATEST", 2, ADMIN | REPORTS}, {"RESET", -2, ADMIN}, {0}};
+    {"HELP", 2, REPORTS}, {"HISTOGRAM", -2, ADMIN | REPORTS},
+    {"HISTORY", 3, ADMIN | REPORTS}, {"LATEST", 2, ADMIN | REPORTS},
+    {"RESET", -2, ADMIN}, {0}};
 const struct command_subcommand command_subcommands_memory[] = {
     {"HELP", 2, 0}, {"STATS", 2, COMMAND_AFTER_EXEC}, {"USAGE", -3, 0}, {0}};
+const struct command_subcommand command_subcommands_module[] = {
+    {"HELP", 2, REPORTS}, {"LIST", 2, ADMIN | REPORTS}, {0}};
 const struct command_subcommand command_subcommands_object[] = {
     {"ENCODING", 3, 0}, {"FREQ", 3, 0}, {"HELP", 2, 0}, {"IDLETIME", 3, 0},
     {"REFCOUNT", 3, 0}, {0}};

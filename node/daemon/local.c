@@ -51,6 +51,36 @@ static uint64_t allocated_bytes(struct daemon *d)
     return d->allocated_bytes;
 }
 
+void daemon_measure_traffic(struct daemon *d)
+{
+    uint64_t ms = daemon_now_ms() - d->traffic.at_ms;
+    struct server_stats now;
+
+    if (ms >= 1000) {
+        server_get_stats(d->server, &now);
+        d->traffic.in_per_s =
+            (now.input_bytes - d->traffic.in_bytes) * 1000 / ms;
+        d->traffic.out_per_s =
+            (now.output_bytes - d->traffic.out_bytes) * 1000 / ms;
+        d->traffic.in_bytes = now.input_bytes;
+        d->traffic.out_bytes = now.output_bytes;
+        d->traffic.at_ms += ms;
+    }
+}
+
+static const char *os_of(struct daemon *d)
+{
+    uv_utsname_t name;
+
+    if (d->os[0] == '\0' &&
+        (uv_os_uname(&name) != 0 ||
+         snprintf(d->os, sizeof d->os, "%s %s %s", name.sysname, name.release,
+                  name.machine) < 0)) {
+        return NULL;
+    }
+    return d->os;
+}
+
 static void describe_secrets(const struct daemon *d, struct info_process *p)
 {
     const struct tls_stats clients = tls_get_stats(d->client_tls);
@@ -77,6 +107,7 @@ static void fill_process(struct daemon *d, uint64_t leader,
     memset(p, 0, sizeof *p);
     p->version = CONCORDKV_VERSION;
     p->build = DAEMON_BUILD;
+    p->os = os_of(d);
     p->data_dir = c->data_dir;
     p->listen_client = c->listen_client;
     p->listen_peer = c->listen_peer;
@@ -100,6 +131,10 @@ static void fill_process(struct daemon *d, uint64_t leader,
         p->cpu_user_us = time_us(&usage.ru_utime);
         p->cpu_system_us = time_us(&usage.ru_stime);
     }
+    if (getrusage(RUSAGE_CHILDREN, &usage) == 0) {
+        p->children_user_us = time_us(&usage.ru_utime);
+        p->children_system_us = time_us(&usage.ru_stime);
+    }
     p->system_bytes = memory_limit();
     p->machine_bytes = uv_get_total_memory();
     (void)file_boot_id(p->boot_id);
@@ -118,6 +153,8 @@ static void fill_process(struct daemon *d, uint64_t leader,
     p->waiting_bytes = clients.waiting_bytes;
     p->net_in_bytes = clients.input_bytes;
     p->net_out_bytes = clients.output_bytes;
+    p->net_in_bytes_per_s = d->traffic.in_per_s;
+    p->net_out_bytes_per_s = d->traffic.out_per_s;
     p->loop_stall_us_max = d->iteration_us_max;
     p->loop_cpu_us_max = d->iteration_cpu_us_max;
     p->loop_us = &d->iteration_us;
@@ -165,6 +202,7 @@ static void reset_stats(void *ctx)
 
     service_reset_stats(d->service);
     server_reset_stats(d->server);
+    d->traffic.in_bytes = d->traffic.out_bytes = 0;
     d->iteration_us_max = 0;
     d->iteration_cpu_us_max = 0;
     histogram_reset(&d->iteration_us);

@@ -82,6 +82,11 @@ struct daemon {
     uint64_t checked_bytes; /* data and buffers, at daemon_check_memory */
     bool is_purging;        /* the thread pool returns the pages of jemalloc */
     uint64_t allocated_bytes, allocated_due_ms; /* as last read */
+    /* The traffic of clients in the last second; see daemon_measure_traffic. */
+    struct {
+        uint64_t at_ms, in_bytes, out_bytes, in_per_s, out_per_s;
+    } traffic;
+    char os[3 * sizeof(uv_utsname_t) / 4]; /* for INFO; empty until then */
     /* Busy time of loop iterations. */
     struct histogram iteration_us;
     uint64_t iteration_us_max;
@@ -156,6 +161,8 @@ void daemon_observe(struct daemon *d);
 
 /* Get the facts for INFO and metrics, valid in this loop callback. */
 void daemon_describe(struct daemon *d, struct info_process *out);
+/* Update the rates of traffic, if a second has passed. */
+void daemon_measure_traffic(struct daemon *d);
 
 /* level.c */
 /* The highest feature level that --feature-level-max allows. */

@@ -86,6 +86,8 @@ struct eval;
 struct eval *eval_new(void);
 /* NULL is allowed. */
 void eval_free(struct eval *e);
+/* The memory of Lua and of the compiled scripts. e may be NULL. */
+size_t eval_lua_bytes(const struct eval *e);
 
 /* Run a decoded request, and store its reply and effects in *out, which is
  * borrowed until eval_end. env has the store, the clock, the limits and the

@@ -90,6 +90,8 @@ bool leader_recall(struct leader *l, uint64_t term, uint64_t origin,
 int leader_kill_script(struct leader *l);
 /* How many trials have replayed unapplied entries instead of waiting. */
 uint64_t leader_n_replayed_trials(const struct leader *l);
+/* The memory of Lua; 0 until this node has run a script. */
+uint64_t leader_lua_bytes(const struct leader *l);
 /* The clock for the next write; in a term, only a rewind decreases it. */
 uint64_t leader_clock(struct leader *l);
 

@@ -642,6 +642,11 @@ uint64_t leader_n_replayed_trials(const struct leader *l)
     return l->trial.n_replayed;
 }
 
+uint64_t leader_lua_bytes(const struct leader *l)
+{
+    return eval_lua_bytes(l->trial.eval);
+}
+
 void trial_close(struct leader *l)
 {
     eval_free(l->trial.eval);

@@ -284,7 +284,9 @@ static void delivered(const struct request *r, size_t from)
 
         (void)core_count_command(s);
         calls->n++;
-        calls->us += m->is_read || m->is_write ? us : 0;
+        if (m->is_read || m->is_write) {
+            core_time_call(s, m->command, us);
+        }
         n_reads += m->is_read;
         n_writes += m->is_write;
         if (reply.data[0] == '-') {

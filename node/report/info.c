@@ -30,6 +30,7 @@ static void put_server(struct report *r, const struct info_facts *f)
                 : p->redirect && p->face != FACE_STANDALONE ? "cluster"
                                                             : "standalone");
     report_field(r, "arch_bits", sizeof(void *) * CHAR_BIT);
+    report_text(r, "os", p->os);
     report_text(r, "version", p->version);
     report_text(r, "build", p->build);
     snprintf(metric, sizeof metric, "build_info{version=\"%s\"}",
@@ -94,6 +95,10 @@ static void put_cpu(struct report *r, const struct info_facts *f)
                        "cpu_seconds_total{mode=\"system\"}", "");
         report_field(r, "used_cpu_user_ms", f->process->cpu_user_us / 1000);
         report_field(r, "used_cpu_sys_ms", f->process->cpu_system_us / 1000);
+        report_seconds(r, "used_cpu_user_children",
+                       f->process->children_user_us, NULL, NULL);
+        report_seconds(r, "used_cpu_sys_children",
+                       f->process->children_system_us, NULL, NULL);
     }
 }
 

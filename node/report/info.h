@@ -33,6 +33,7 @@ enum { INFO_RUN_ID_SIZE = 20 };
 struct info_process {
     const char *version;
     const char *build; /* "release", "debug", "address" ... */
+    const char *os;    /* name, release and processor */
     const char *data_dir;
     const char *listen_client; /* as configured */
     const char *listen_peer;
@@ -48,6 +49,7 @@ struct info_process {
     uint64_t allocated_bytes; /* in use, says the allocator; 0: unknown */
     uint64_t n_defrag_moves;
     uint64_t cpu_user_us, cpu_system_us;
+    uint64_t children_user_us, children_system_us;
     uint64_t system_bytes; /* memory of the machine or container */
     uint64_t machine_bytes;
     char boot_id[FILE_BOOT_ID_SIZE]; /* empty: unknown */
@@ -63,6 +65,7 @@ struct info_process {
     uint64_t n_server_log_dropped;       /* lines */
     uint64_t query_bytes, waiting_bytes; /* of all clients, current */
     uint64_t net_in_bytes, net_out_bytes;
+    uint64_t net_in_bytes_per_s, net_out_bytes_per_s;
     uint64_t loop_stall_us_max;      /* longest loop iteration */
     uint64_t loop_cpu_us_max;        /* most processor time of one */
     const struct histogram *loop_us; /* all iterations; borrowed */
@@ -116,6 +119,8 @@ struct info_facts {
     struct store_keyspace keyspace[STORE_DATABASES];
     uint64_t store_bytes;
     uint64_t n_scripts, scripts_bytes, n_tokens, tokens_bytes;
+    uint64_t lua_bytes;
+    uint64_t leader_silence_ms;
     struct checksum128 state_hash;
     bool loading; /* a snapshot: state_hash is not that of the applied index */
 };

@@ -132,6 +132,16 @@ static bool is_hidden(const struct info_facts *f, uint64_t id)
     return false;
 }
 
+static bool is_voter(const struct replica_status *st)
+{
+    for (unsigned i = 0; i < st->n_servers && i < CLUSTER_MEMBERS_MAX; i++) {
+        if (st->servers[i].id == st->id) {
+            return st->servers[i].role == RAFT_VOTER;
+        }
+    }
+    return false;
+}
+
 /* Write the node's role as master or slave, in the fields that Redis tools
  * expect. */
 static void put_redis_role(struct report *r, const struct info_facts *f)
@@ -151,6 +161,13 @@ static void put_redis_role(struct report *r, const struct info_facts *f)
         }
         report_text(r, "master_link_status",
                     st->leader_id != 0 ? "up" : "down");
+        /* A learner does not measure the silence of its leader. */
+        if (st->leader_id != 0 && is_voter(st)) {
+            report_field(r, "master_last_io_seconds_ago",
+                         f->leader_silence_ms / 1000);
+        }
+        report_field(r, "master_sync_in_progress", st->installing);
+        report_field(r, "slave_repl_offset", st->applied_index);
     }
     for (unsigned i = 0; i < st->n_servers && i < CLUSTER_MEMBERS_MAX; i++) {
         n_online += st->role == REPLICA_LEADER && st->match[i] > 0 &&

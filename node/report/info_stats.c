@@ -45,6 +45,10 @@ static void put_process_stats(struct report *r, const struct info_process *p)
                   "Bytes received from clients.");
     report_number(r, "total_net_output_bytes", p->net_out_bytes,
                   "client_sent_bytes_total", "Bytes sent to clients.");
+    report_printf(r, "instantaneous_input_kbps:%.2f\r\n",
+                  (double)p->net_in_bytes_per_s / 1024);
+    report_printf(r, "instantaneous_output_kbps:%.2f\r\n",
+                  (double)p->net_out_bytes_per_s / 1024);
     report_field(r, "loop_stall_us_max", p->loop_stall_us_max);
     report_field(r, "loop_cpu_us_max", p->loop_cpu_us_max);
 }
@@ -171,8 +175,28 @@ void info_put_errors(struct report *r, const struct info_facts *f)
     }
 }
 
-/* The lines have the format of Redis, but with whole microseconds, and with
- * ConcordKV's operations in place of command names. */
+/* These lines have only percentiles: redis_exporter drops any other line. */
+static void put_call_latencies(struct report *r, const struct info_facts *f)
+{
+    unsigned n;
+    const struct command *table = command_table(&n);
+    char name[COMMAND_NAME_MAX];
+    for (unsigned i = 0; i < n && f->calls != NULL && !r->metrics; i++) {
+        const struct histogram *h = f->calls[i].times_us;
+        if (h != NULL) {
+            (void)command_name_lower(table[i].name, name);
+            report_printf(r,
+                          "latency_percentiles_usec_%s:p50=%" PRIu64
+                          ",p99=%" PRIu64 ",p99.9=%" PRIu64 "\r\n",
+                          name, histogram_quantile(h, 0.5),
+                          histogram_quantile(h, 0.99),
+                          histogram_quantile(h, 0.999));
+        }
+    }
+}
+
+/* ConcordKV's operations come first, then the commands, as in Redis. All times
+ * are whole microseconds. */
 void info_put_latency(struct report *r, const struct info_facts *f)
 {
     report_histogram(r, "latency_percentiles_usec_write", f->write_us,
@@ -216,4 +240,5 @@ void info_put_latency(struct report *r, const struct info_facts *f)
         report_histogram(r, "compaction_bytes_saved",
                          &f->compactions->saved_bytes, NULL, NULL);
     }
+    put_call_latencies(r, f);
 }

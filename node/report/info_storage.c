@@ -34,6 +34,7 @@ void info_put_memory(struct report *r, const struct info_facts *f)
 {
     report_number(r, "maxmemory", f->memory_max, "memory_max_bytes",
                   "Size of the data at which writes fail with -OOM.");
+    put_human(r, "maxmemory_human", f->memory_max);
     report_text(r, "maxmemory_policy", "noeviction");
     report_text(r, "mem_allocator", "jemalloc");
     if (f->process != NULL) {
@@ -46,11 +47,13 @@ void info_put_memory(struct report *r, const struct info_facts *f)
         report_number(r, "total_system_memory", f->process->system_bytes,
                       "memory_system_bytes",
                       "Memory of the machine or container.");
+        put_human(r, "total_system_memory_human", f->process->system_bytes);
         report_field(r, "machine_memory", f->process->machine_bytes);
         report_text(r, "machine_boot_id", f->process->boot_id);
         report_number(r, "used_memory_rss", f->process->rss_bytes,
                       "memory_resident_bytes",
                       "Resident memory of the process.");
+        put_human(r, "used_memory_rss_human", f->process->rss_bytes);
         report_number(r, "active_defrag_hits", f->process->n_defrag_moves,
                       "memory_moved_objects_total",
                       "Keys, elements and tree nodes moved to close gaps.");
@@ -66,6 +69,9 @@ void info_put_memory(struct report *r, const struct info_facts *f)
     if (f->status != NULL) {
         report_field(r, "number_of_cached_scripts", f->n_scripts);
         report_field(r, "used_memory_scripts", f->scripts_bytes);
+        put_human(r, "used_memory_scripts_human", f->scripts_bytes);
+        report_field(r, "used_memory_lua", f->lua_bytes);
+        put_human(r, "used_memory_lua_human", f->lua_bytes);
         report_field(r, "once_tokens", f->n_tokens);
         report_field(r, "used_memory_tokens", f->tokens_bytes);
         report_number(r, "used_memory_dataset", f->store_bytes,
@@ -184,6 +190,21 @@ static void put_redis_files(struct report *r, const struct info_facts *f)
                      : 0);
     report_field(r, "rdb_bgsave_in_progress", st->snapshot_running);
     report_field(r, "rdb_last_save_time", info_last_save_s(f));
+    /* A snapshot also shortens the log, as a rewrite does. */
+    report_field(r, "aof_rewrite_in_progress", st->snapshot_running);
+    report_field(r, "aof_rewrite_scheduled", 0);
+    if (f->compaction != NULL) {
+        const char *status = f->compaction->has_last_failed ? "err" : "ok";
+        report_field(r, "rdb_saves", f->compaction->n_done);
+        report_text(r, "rdb_last_bgsave_status", status);
+        report_text(r, "aof_last_bgrewrite_status", status);
+    }
+    if (f->log != NULL) {
+        /* Any other failure of a write stops the node. */
+        report_text(r, "aof_last_write_status",
+                    f->log->no_space ? "err" : "ok");
+        report_field(r, "aof_current_size", f->log->bytes_on_disk);
+    }
 }
 
 void info_put_persistence(struct report *r, const struct info_facts *f)

@@ -103,11 +103,11 @@ void report_hex(struct report *r, const char *name, const uint8_t *bytes,
 void report_seconds(struct report *r, const char *field, uint64_t us,
                     const char *metric, const char *help)
 {
-    if (r->metrics) {
+    if (r->metrics && metric != NULL) {
         describe(r, metric, false, help);
         buffer_printf(r->text, "concordkv_%s " SECONDS "\n", metric,
                       SECONDS_OF(us));
-    } else if (field != NULL) {
+    } else if (!r->metrics && field != NULL) {
         buffer_printf(r->text, "%s:" SECONDS "\r\n", field, SECONDS_OF(us));
     }
 }

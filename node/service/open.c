@@ -40,6 +40,11 @@ void session_set_address(struct session *session, const char *address,
     access_reset(session);
 }
 
+void session_set_fd(struct session *session, int fd)
+{
+    session_store_fd(session, fd);
+}
+
 void session_set_external(struct session *session)
 {
     session_mark_external(session);

@@ -526,6 +526,8 @@ void service_describe(struct service *service,
         replica_log_stats(s->replica, &log);
         facts.status = &status;
         facts.n_replayed_trials = leader_n_replayed_trials(s->leader);
+        facts.lua_bytes = leader_lua_bytes(s->leader);
+        facts.leader_silence_ms = replica_leader_silence_ms(s->replica);
         facts.memory_max = leader_memory(s->leader).max;
         facts.oom = oom_status(leader_memory(s->leader));
         facts.upgrade = &s->upgrade;

@@ -102,6 +102,8 @@ int session_open(struct service *s, session_output_cb output, void *ctx,
  * the second shows whether the node is a Sentinel for this client. */
 void session_set_address(struct session *session, const char *address,
                          const char *local);
+/* Set the descriptor that CLIENT LIST shows. */
+void session_set_fd(struct session *session, int fd);
 /* Mark a client of --listen-external, before the first request. */
 void session_set_external(struct session *session);
 /* Report the name in the client's verified certificate, before the first

@@ -50,9 +50,20 @@ void core_bind(struct core *s, void (*advance)(struct core *s),
     s->links = links;
 }
 
+static void clear_calls(struct core *s)
+{
+    unsigned n;
+    (void)command_table(&n);
+    for (unsigned i = 0; s->calls != NULL && i < n; i++) {
+        free(s->calls[i].times_us);
+        s->calls[i] = (struct service_calls){0};
+    }
+}
+
 void core_close(struct core *s)
 {
     buffer_close(&s->scratch);
+    clear_calls(s);
     free(s->calls);
     leader_free(s->leader);
 }
@@ -290,13 +301,23 @@ void core_count_call(struct core *s, const struct command *command)
     s->stats.n_commands++;
 }
 
+void core_time_call(struct core *s, const struct command *command, uint64_t us)
+{
+    struct service_calls *calls = core_calls(s, command);
+    calls->us += us;
+    if (calls->times_us == NULL) {
+        calls->times_us = calloc(1, sizeof *calls->times_us);
+    }
+    if (calls->times_us != NULL) {
+        histogram_record(calls->times_us, us);
+    }
+}
+
 void core_reset_stats(struct core *s)
 {
     struct service_stats old = s->stats;
-    unsigned n;
-    (void)command_table(&n);
     memset(&s->stats, 0, sizeof s->stats);
-    memset(s->calls, 0, n * sizeof *s->calls);
+    clear_calls(s);
     memset(&s->read_us, 0, sizeof s->read_us);
     memset(&s->write_us, 0, sizeof s->write_us);
     if (s->replica != NULL) {

@@ -266,6 +266,8 @@ uint64_t core_count_command(struct core *s);
  * core_count_call when it has run. */
 void core_defer_call(struct core *s, const struct command *command);
 void core_count_call(struct core *s, const struct command *command);
+/* Record the time of a call from request to reply. */
+void core_time_call(struct core *s, const struct command *command, uint64_t us);
 
 static inline struct service_calls *core_calls(struct core *s,
                                                const struct command *command)

@@ -79,8 +79,9 @@ struct service_options {
     bool input_uses_free_memory; /* see core_input_max */
     /* The bytes of recent changes that are kept for the command CHANGES. */
     uint64_t changes_bytes;
-    uint64_t slowlog_us;  /* SLOWLOG records requests this slow */
-    uint64_t slowlog_max; /* entries that SLOWLOG keeps; 0: none */
+    uint64_t slowlog_us;       /* SLOWLOG records requests this slow */
+    uint64_t slowlog_max;      /* entries that SLOWLOG keeps; 0: none */
+    bool client_list_fd_first; /* fd= precedes name=, as in Redis */
 };
 
 /* Executes the COMMAND_LOCAL commands that need the process, such as CONFIG and

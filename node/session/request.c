@@ -433,7 +433,7 @@ void request_cancel(struct request *r)
 void request_took(const struct request *r, uint64_t us)
 {
     if (r->handler == NULL || !r->handler->has_parts) {
-        core_calls(r->core, r->command)->us += us;
+        core_time_call(r->core, r->command, us);
     }
     if (us >= r->core->options.slowlog_us) {
         slowlog_add(r, us);

@@ -15,6 +15,7 @@ void session_init(struct session *session, struct core *s,
     session->output_cb = output;
     session->ctx = ctx;
     session->face = s->options.face;
+    session->fd = -1;
     buffer_init(&session->output);
     list_prepend(&s->sessions.all, &session->link);
     s->stats.n_sessions++;
@@ -181,6 +182,11 @@ void session_kill(struct session *session)
 }
 
 /* ---- settings ---- */
+
+void session_store_fd(struct session *session, int fd)
+{
+    session->fd = fd;
+}
 
 void session_set_addresses(struct session *session, const char *address,
                            const char *local)

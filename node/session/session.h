@@ -66,6 +66,7 @@ struct session {
     /* Size of the request that session_admit last refused, which the client's
      * connection still holds; or 0. */
     uint64_t next_bytes;
+    int fd;     /* for CLIENT LIST; -1 if its client is behind a gateway */
     uint8_t db; /* the selected database */
     /* The database that a SELECT inside an unanswered EXEC will select;
      * otherwise equal to db. While the two differ, no requests are accepted,
@@ -171,6 +172,7 @@ void session_kill(struct session *session);
 
 /* ---- settings ---- */
 
+void session_store_fd(struct session *session, int fd);
 void session_set_addresses(struct session *session, const char *address,
                            const char *local);
 /* Both pointers are retained. */

@@ -8,6 +8,7 @@
 #include <stdint.h>
 
 #include "node/resp/limit.h"
+#include "util/histogram.h"
 
 struct service_calls {
     uint64_t n;
@@ -18,6 +19,9 @@ struct service_calls {
     /* Counted in n, but not executed: -BUSY, -CLUSTERDOWN and the like. */
     uint64_t n_refused;
     uint64_t n_failed; /* counted in n, and answered with another error */
+    /* The times that make up `us`; owned. NULL until a call was timed, because
+     * most commands are never used. */
+    struct histogram *times_us;
 };
 
 /* Errors are counted by their first word. The number and length of these words

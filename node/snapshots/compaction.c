@@ -103,6 +103,7 @@ void compaction_done(struct compaction *c, uint64_t us, uint64_t file_bytes,
     }
     c->has_failed = false;
     c->data_at_last = c->data_at_start;
+    c->stats.has_last_failed = false;
     c->stats.n_done++;
     c->stats.log_bytes += c->pending_at_start;
     c->stats.saved_bytes += c->superseded_at_start;
@@ -130,6 +131,7 @@ void compaction_wrote(struct compaction *c, enum compaction_output output,
 void compaction_failed(struct compaction *c, uint64_t now_ms)
 {
     c->stats.n_failed++;
+    c->stats.has_last_failed = true;
     c->has_failed = true;
     c->retry_ms = now_ms + RETRY_MS;
 }
@@ -143,7 +145,8 @@ void compaction_reset(struct compaction *c)
 
 void compaction_reset_stats(struct compaction *c)
 {
-    memset(&c->stats, 0, sizeof c->stats);
+    c->stats =
+        (struct compaction_stats){.has_last_failed = c->stats.has_last_failed};
     memset(&c->histograms, 0, sizeof c->histograms);
 }
 
@@ -255,6 +258,7 @@ bool compaction_has_space(struct snapshots *s)
         return true; /* if unknown, the write reports it */
     }
     s->compaction.stats.n_without_space++;
+    s->compaction.stats.has_last_failed = true;
     s->compaction.retry_ms = snapshots_now_ms(s) + RETRY_MS;
     node_io_event(&s->io, EVENT_WARN,
                   "snapshot_delayed reason=no_space need_bytes=%llu "

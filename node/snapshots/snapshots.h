@@ -223,6 +223,7 @@ struct compaction_stats {
     uint64_t
         restart_ms; /* estimated time to load the chain and apply the log */
     uint64_t n_done, n_failed, n_without_space;
+    bool has_last_failed;   /* or was delayed for lack of space */
     uint64_t log_bytes;     /* of entries that were compacted */
     uint64_t saved_bytes;   /* of these, superseded */
     uint64_t written_bytes; /* of snapshot files */

@@ -10,8 +10,8 @@ from nodes import CC, EMULATOR, HTTP_PORT, WAIT_S, Refusal, run
 
 ROUTES = '/metrics', '/livez', '/readyz', '/', '/status.json'
 GATEWAY_ROUTES = '/metrics', '/livez', '/readyz', '/healthz'
-CONTAINERS = ('ACL CLIENT CLUSTER COMMAND CONCORDKV CONFIG FUNCTION LATENCY MEMORY OBJECT PUBSUB '
-              'SCRIPT SENTINEL SLOWLOG XGROUP XINFO').split()
+CONTAINERS = ('ACL CLIENT CLUSTER COMMAND CONCORDKV CONFIG FUNCTION LATENCY MEMORY MODULE OBJECT '
+              'PUBSUB SCRIPT SENTINEL SLOWLOG XGROUP XINFO').split()
 # The verbs whose JSON is recorded, with their arguments.
 CALLS = {
     'put': 'k 1', 'get': 'k', 'mget': 'k none', 'incr': 'n', 'del': 'n', 'scan': '--values',

@@ -454,6 +454,7 @@ static void test_command_codes_never_change(void **state)
          "GEORADIUS_RO GEOSEARCH GEOSEARCHSTORE",
          236},
         {"MONITOR WAITAOF IMPORT", 253},
+        {"MODULE", 271},
     };
     unsigned n, n_found = sizeof codes / sizeof codes[0];
 

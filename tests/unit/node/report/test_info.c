@@ -328,6 +328,32 @@ static void test_info_master_host_has_no_brackets(void **state)
     assert_true(has_line("master_port:6380"));
 }
 
+static void test_info_failures_of_files_are_reported(void **state)
+{
+    struct compaction_stats compaction = {.has_last_failed = true};
+    (void)state;
+    facts.compaction = &compaction;
+    info("persistence");
+    assert_true(has_line("rdb_last_bgsave_status:err"));
+    assert_true(has_line("aof_last_bgrewrite_status:err"));
+    assert_true(has_line("aof_last_write_status:ok"));
+    log_stats.no_space = true;
+    info("persistence");
+    assert_true(has_line("aof_last_write_status:err"));
+}
+
+static void test_info_silence_of_leader_is_only_shown_by_voters(void **state)
+{
+    (void)state;
+    status.role = REPLICA_FOLLOWER;
+    facts.leader_silence_ms = 2500;
+    info("replication");
+    assert_true(has_line("master_last_io_seconds_ago:2"));
+    status.id = 3;
+    info("replication");
+    assert_false(has_field("master_last_io_seconds_ago"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -341,6 +367,8 @@ int main(void)
         TEST(calls_are_shown_when_asked_for),
         TEST(percentiles_of_waits_and_compactions),
         TEST(hash_while_loading_is_left_out),
+        TEST(failures_of_files_are_reported),
+        TEST(silence_of_leader_is_only_shown_by_voters),
     };
     return cmocka_run_group_tests_name("info", tests, NULL, NULL);
 }

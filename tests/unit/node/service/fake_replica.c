@@ -379,6 +379,12 @@ uint64_t leader_n_replayed_trials(const struct leader *l)
     return 0;
 }
 
+uint64_t leader_lua_bytes(const struct leader *l)
+{
+    (void)l;
+    return 0;
+}
+
 uint64_t leader_clock(struct leader *l)
 {
     struct replica *r = l->replica;
