@@ -287,6 +287,9 @@ const struct flag config_options[] = {
           "including the wait for a majority.")},
     {COUNT(LIVE, "slowlog-max-len", service.slowlog_max, "entries", "128", 0,
            1024, "Limit the entries of SLOWLOG. 0 disables.")},
+    {BOOL(LIVE, "client-list-fd-first", service.client_list_fd_first, "no",
+          "Put fd before name in CLIENT LIST and CLIENT INFO, as Redis does, "
+          "for clients that read these fields by position.")},
     {COUNT(LIVE, "max-clients", max_clients, "connections", "10000", 1, 1000000,
            "Limit the client connections; further ones get an error.")},
     {TIME(LIVE, "client-idle-timeout-ms", service.idle_timeout_ms, MS, "0", 0,

@@ -281,6 +281,7 @@ static void tick(uv_timer_t *timer)
         daemon_password_reload(d);
         daemon_peers_sync(d);
         daemon_observe(d);
+        daemon_measure_traffic(d);
         if (daemon_now_ms() >= d->summary_due_ms) {
             daemon_summary_send(d);
         }

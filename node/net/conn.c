@@ -90,6 +90,7 @@ void conn_accept(struct server *s, uv_tcp_t *listener, SSL *ssl)
     /* A client of the Unix socket is local; as in Redis, it has port 0. */
     char name[LISTEN_NAME_MAX] = "127.0.0.1:0";
     char own[LISTEN_NAME_MAX] = "127.0.0.1:0", user[TLS_NAME_MAX];
+    int fd;
 
     if (c == NULL) {
         SSL_free(ssl);
@@ -125,6 +126,9 @@ void conn_accept(struct server *s, uv_tcp_t *listener, SSL *ssl)
     }
     s->stats.n_clients++;
     session_set_address(c->session, name, own);
+    if (uv_fileno((const uv_handle_t *)&c->stream.tcp, &fd) == 0) {
+        session_set_fd(c->session, fd);
+    }
     if (is_external(s, own)) {
         session_set_external(c->session);
     }
