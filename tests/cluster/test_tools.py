@@ -9,8 +9,8 @@ import unittest
 from testbed import Cluster, Connection, Gateway, Refusal, take_programs, until
 
 CTL, PROGRAM = take_programs()
-RELEASED = ('id addr laddr name age idle flags db sub psub ssub multi watch qbuf qbuf-free argv-mem '
-            'multi-mem obl oll omem tot-mem cmd user lib-name lib-ver resp').split()
+RELEASED = ('id addr laddr name age idle flags db sub psub ssub multi watch qbuf qbuf-free '
+            'argv-mem multi-mem obl oll omem tot-mem cmd user lib-name lib-ver resp').split()
 
 
 def fields(line):
