@@ -1,5 +1,6 @@
 # An application with the gateway as its sidecar, for Kubernetes 1.29 or later and the
 # cluster of concordkv.yml. Copy the gateway into your own pods; see docs/KUBERNETES.md.
+# On OpenShift, delete runAsUser and runAsGroup.
 
 apiVersion: apps/v1
 kind: Deployment
@@ -22,8 +23,16 @@ spec:
           # A sidecar: it starts before the application, and stops after it.
           restartPolicy: Always
           image: concordkv:0.7.0-dev
-          command: [concordkv-gateway]
+          command:
+            - sh
+            - -c
+            - |
+              case $POD_IP in *:*) export CONCORDKV_GATEWAY_HTTP_LISTEN='[::]:8380' ;; esac
+              exec concordkv-gateway "$@"
+            - concordkv-gateway
           env:
+            - name: POD_IP
+              valueFrom: {fieldRef: {fieldPath: status.podIP}}
             - name: NAMESPACE
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
             - {name: DOMAIN, value: concordkv-nodes.$(NAMESPACE).svc}

@@ -5,6 +5,8 @@
 # For an off-site copy, add --copy-to and your remote to the command, and run:
 #
 #   kubectl create secret generic concordkv-rclone --from-file=rclone.conf
+#
+# On OpenShift, delete runAsUser, runAsGroup and fsGroup.
 
 # Choose a storage class that does not share a disk or a zone with the nodes.
 apiVersion: v1
@@ -31,6 +33,8 @@ spec:
   template:
     metadata:
       labels: {app.kubernetes.io/name: concordkv-backup}
+      # The emptyDir has only temporary files.
+      annotations: {cluster-autoscaler.kubernetes.io/safe-to-evict: "true"}
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
@@ -45,6 +49,7 @@ spec:
       containers:
         - name: backup
           image: concordkv:0.7.0-dev
+          workingDir: /  # Only the user 999 may enter that of the image.
           command: [concordctl, backup, /backups/concordkv, --follow, --keep, 7d]
           env:
             - name: NAMESPACE

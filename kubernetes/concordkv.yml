@@ -13,6 +13,8 @@
 #       kubectl delete pod $pod
 #       until kubectl wait --for condition=Ready pod/$pod --timeout 1m; do sleep 1; done
 #   done
+#
+# On OpenShift, delete runAsUser, runAsGroup and fsGroup.
 
 # Gives each pod a name, such as concordkv-0.concordkv-nodes.
 apiVersion: v1
@@ -25,11 +27,12 @@ spec:
   # A node becomes ready only after it has found the others.
   publishNotReadyAddresses: true
   selector: {app.kubernetes.io/name: concordkv}
+  # With tcp, the proxy of a service mesh passes the bytes unchanged.
   ports:
-    - {name: client, port: 6379, targetPort: client}
-    - {name: sentinel, port: 26379, targetPort: sentinel}
-    - {name: peer, port: 7379, targetPort: peer}
-    - {name: http, port: 8379, targetPort: http}
+    - {name: client, port: 6379, targetPort: client, appProtocol: tcp}
+    - {name: sentinel, port: 26379, targetPort: sentinel, appProtocol: tcp}
+    - {name: peer, port: 7379, targetPort: peer, appProtocol: tcp}
+    - {name: http, port: 8379, targetPort: http, appProtocol: tcp}
 ---
 # One address for plain clients, and one for Sentinel clients. They lead to any
 # node that is ready.
@@ -41,8 +44,8 @@ metadata:
 spec:
   selector: {app.kubernetes.io/name: concordkv}
   ports:
-    - {name: client, port: 6379, targetPort: client}
-    - {name: sentinel, port: 26379, targetPort: sentinel}
+    - {name: client, port: 6379, targetPort: client, appProtocol: tcp}
+    - {name: sentinel, port: 26379, targetPort: sentinel, appProtocol: tcp}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -93,7 +96,20 @@ spec:
       containers:
         - name: concordkv
           image: concordkv:0.7.0-dev
+          # Only a pod with IPv6 listens on [::], because some kernels lack IPv6.
+          command:
+            - sh
+            - -c
+            - |
+              case $POD_IP in *:*)
+                export CONCORDKV_LISTEN_CLIENT='[::]:6379' CONCORDKV_LISTEN_PEER='[::]:7379' \
+                  CONCORDKV_LISTEN_SENTINEL='[::]:26379' CONCORDKV_LISTEN_HTTP='[::]:8379'
+              esac
+              exec concordkv "$@"
+            - concordkv
           env:
+            - name: POD_IP
+              valueFrom: {fieldRef: {fieldPath: status.podIP}}
             - name: POD
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - name: NAMESPACE

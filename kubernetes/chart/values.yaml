@@ -35,6 +35,8 @@ podSecurityContext:
   fsGroup: 999
   fsGroupChangePolicy: OnRootMismatch
   seccompProfile: {type: RuntimeDefault}
+# Leave runAsUser, runAsGroup and fsGroup to OpenShift.
+openshift: false
 
 auth:
   password: ""  # empty: keep the present password, or create a random one
@@ -67,12 +69,15 @@ backup:
 restore:
   from: ""  # a remote, or /backups/CLUSTER-ID on the backup's volume
   at: ""  # a time or an index; empty: the last write
+  # Reserved while `from` is set, such as {memory: 2Gi, ephemeral-storage: 10Gi}.
+  requests: {}
 
 # These need the Prometheus Operator.
 metrics:
   podMonitor: {enabled: false, interval: 15s, labels: {}}
-  # The rules cover all clusters, so enable them in one release only.
-  prometheusRule: {enabled: false, labels: {}}
+  # Most rules cover all clusters, so set ownOnly in all releases but one.
+  # It keeps only the alerts for absent pods of this release.
+  prometheusRule: {enabled: false, ownOnly: false, labels: {}}
 
 test:
   # Checks of `concordctl doctor` whose findings do not fail `helm test`.

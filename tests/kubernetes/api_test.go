@@ -15,6 +15,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	apps "k8s.io/api/apps/v1"
 	core "k8s.io/api/core/v1"
@@ -36,6 +37,8 @@ type cluster struct {
 	wanted       map[string]*core.PodTemplateSpec
 	pods         map[string]*pod
 	held         map[string]bool // pods that find no machine
+	dead         map[string]bool // pods whose machine confirms no deletion
+	family       family
 	kubelets     sync.WaitGroup
 }
 
@@ -50,10 +53,10 @@ func (c *cluster) file(name string) []byte {
 	return data
 }
 
-func newCluster(t *testing.T) *cluster {
-	c := &cluster{t: t, dir: t.TempDir(), network: fmt.Sprintf("concordkv-%d-%s", os.Getpid(), t.Name()),
+func newCluster(t *testing.T, family family) *cluster {
+	c := &cluster{t: t, family: family, dead: map[string]bool{}, dir: t.TempDir(), network: fmt.Sprintf("concordkv-%d-%s", os.Getpid(), t.Name()),
 		pods: map[string]*pod{}, held: map[string]bool{}, wanted: map[string]*core.PodTemplateSpec{}}
-	output(t, "docker", "network", "create", "--internal", c.network)
+	output(t, append([]string{"docker"}, family.network(c.network)...)...)
 	t.Cleanup(c.remove)
 	bridge := output(t, "docker", "network", "inspect", "-f", "{{(index .IPAM.Config 0).Gateway}}", c.network)
 	output(t, "../../scripts/certificates", c.dir, bridge, "kv."+namespace+".svc")
@@ -135,8 +138,11 @@ func (p *pod) object() *core.Pod {
 	if p.ready {
 		o.Status.Conditions[0].Status = "True"
 	}
-	if now := meta.Now(); p.leaving {
-		o.DeletionTimestamp = &now
+	if end := meta.Now(); p.leaving {
+		if p.stuck {
+			end.Time = end.Add(-time.Hour)
+		}
+		o.DeletionTimestamp, o.Spec.NodeName = &end, "machine-of-"+p.name
 	}
 	return o
 }

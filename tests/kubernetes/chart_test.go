@@ -183,6 +183,8 @@ func TestRenderRejectsMistakes(t *testing.T) {
 		"persistence.size=10GB": "size", "config.join=a:1": "manages the option join",
 		"backup.remote=a:b": "backup.enabled", "restore.from=/backups/a": "backup.enabled",
 		"auth.password=a,auth.existingSecret=b": "only one", "replicaCount=null": "replicaCount",
+		"metrics.prometheusRule.enabled=true,metrics.prometheusRule.ownOnly=true": "podMonitor.enabled",
+		"backup.enabled=true,backup.trimCopy=true":                                "backup.remote", "restore.requests.memory=2GB": "memory",
 		"config.max-client=1": "'max-client'", "gateway.config.sync=batch": "'sync'",
 	} {
 		_, err := run(template(chart, values)...)

@@ -20,7 +20,7 @@ type files = map[string][]byte
 type pod struct {
 	*core.PodTemplateSpec
 	name, ip        string
-	leaving         bool
+	leaving, stuck  bool
 	ready, wasReady bool // of the present container
 	exits           int
 }
@@ -77,10 +77,20 @@ func (c *cluster) project(name string, items []core.KeyToPath, into files) bool 
 	return true
 }
 
+// assignedUser stands for the user and the group that OpenShift gives a namespace.
+const assignedUser = 1000680000
+
+func (p *pod) user() string {
+	if own := p.Spec.Containers[0].SecurityContext; own.RunAsUser != nil {
+		return fmt.Sprintf("%d:%d", *own.RunAsUser, *own.RunAsGroup)
+	}
+	return fmt.Sprint(assignedUser, ":0")
+}
+
 // mounts returns options of docker, and whether all secrets are complete.
 func (c *cluster) mounts(p *pod) ([]string, bool) {
-	group, ok := 0, true
-	if p.Spec.SecurityContext != nil {
+	group, ok := assignedUser, true
+	if p.Spec.SecurityContext != nil && p.Spec.SecurityContext.FSGroup != nil {
 		group = int(*p.Spec.SecurityContext.FSGroup)
 	}
 	sources := map[string]string{"data": c.volume("data-"+p.name, group, 0, nil)}
@@ -95,7 +105,7 @@ func (c *cluster) mounts(p *pod) ([]string, bool) {
 			}
 		case v.Secret != nil:
 			ok = ok && c.project(v.Secret.SecretName, v.Secret.Items, content)
-		case v.Projected != nil:
+		case v.Projected != nil && len(v.Projected.Sources) > 0:
 			mode = os.FileMode(*v.Projected.DefaultMode)
 			for _, s := range v.Projected.Sources {
 				ok = ok && c.project(s.Secret.Name, s.Secret.Items, content)
@@ -103,7 +113,8 @@ func (c *cluster) mounts(p *pod) ([]string, bool) {
 		}
 		sources[v.Name] = c.volume(name, group, mode, content)
 	}
-	words := []string{"-v", c.volume("offsite", 999, 0, nil) + ":/offsite"} // the remote of rclone
+	words := []string{"--group-add", fmt.Sprint(group),
+		"-v", c.volume("offsite", group, 0, nil) + ":/offsite"} // the remote of rclone
 	for _, m := range p.Spec.Containers[0].VolumeMounts {
 		words = append(words, "--mount", fmt.Sprintf("type=bind,src=%s,dst=%s,ro=%t", sources[m.Name], m.MountPath, m.ReadOnly))
 	}
@@ -133,7 +144,9 @@ func (c *cluster) command(p *pod) []string {
 	main, earlier := p.Spec.Containers[0], []string{"$$", "$"}
 	for _, v := range main.Env {
 		value := strings.NewReplacer(earlier...).Replace(v.Value)
-		if v.ValueFrom != nil {
+		if v.ValueFrom != nil && v.ValueFrom.FieldRef != nil {
+			value = c.family.fields()[v.ValueFrom.FieldRef.FieldPath]
+		} else if v.ValueFrom != nil {
 			ref := v.ValueFrom.ConfigMapKeyRef
 			value = c.objects["configmaps/"+ref.Name].(*core.ConfigMap).Data[ref.Key]
 		}
@@ -147,7 +160,7 @@ func (c *cluster) command(p *pod) []string {
 	user := main.SecurityContext
 	words = append(words, "--name", c.id(p.name), "--hostname", p.name, "--network", c.network,
 		"--dns", "127.0.0.1", "--no-healthcheck", "--memory", fmt.Sprint(main.Resources.Limits.Memory().Value()),
-		"--user", fmt.Sprintf("%d:%d", *user.RunAsUser, *user.RunAsGroup), "--cap-drop", string(user.Capabilities.Drop[0]),
+		"--user", p.user(), "--workdir", main.WorkingDir, "--cap-drop", string(user.Capabilities.Drop[0]),
 		fmt.Sprintf("--read-only=%t", *user.ReadOnlyRootFilesystem), "--entrypoint=", os.Getenv("CONCORDKV_IMAGE"))
 	for _, word := range append(append([]string{}, main.Command...), main.Args...) {
 		words = append(words, strings.NewReplacer(earlier...).Replace(word))
@@ -157,7 +170,7 @@ func (c *cluster) command(p *pod) []string {
 
 func (c *cluster) probe(p *pod) bool {
 	if p.ip == "" {
-		ip, _ := run("docker", "inspect", "-f", "{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}", c.id(p.name))
+		ip, _ := run("docker", "inspect", "-f", c.family.addressFormat(), c.id(p.name))
 		c.locked(func() { p.ip = ip })
 	}
 	main, ok := p.Spec.Containers[0], p.ip != ""
@@ -166,7 +179,7 @@ func (c *cluster) probe(p *pod) bool {
 			_, err := run(append([]string{"docker", "exec", c.id(p.name)}, probe.Exec.Command...)...)
 			ok = err == nil
 		} else if ok && probe != nil {
-			ok = isOK(fmt.Sprintf("http://%s:%d%s", p.ip, probe.HTTPGet.Port.IntVal, probe.HTTPGet.Path))
+			ok = isOK(probeURL(p.ip, probe.HTTPGet.Port.IntVal, probe.HTTPGet.Path))
 		}
 	}
 	return ok
@@ -217,6 +230,8 @@ func (c *cluster) keepRunning(p *pod) {
 		c.locked(func() {
 			if c.wanted == nil {
 				p = nil
+			} else if p.leaving && c.dead[p.name] {
+				p.stuck = true
 			} else if p.leaving {
 				c.check(os.RemoveAll(c.dir + "/volumes/" + p.name))
 				p = &pod{PodTemplateSpec: c.wanted[p.name], name: p.name}

@@ -94,7 +94,7 @@ func (p *pods) roll() {
 
 func TestLifeLosesNoWrite(t *testing.T) {
 	var acked []string
-	p := newPods(t)
+	p := newPods(t, ipv4)
 	p.during("first-start", 3, &acked, func() {
 		p.start(2)
 		p.start(0)

@@ -4,6 +4,7 @@ package kubernetes
 
 import (
 	"fmt"
+	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -21,10 +22,41 @@ const (
 	waitMax   = 90 * time.Second
 )
 
+// family is that of the pods' addresses. With ipv6, they also have one of IPv4 for the
+// API server, but probes use IPv6, and the pods see only that in status.podIP.
+type family int
+
+const (
+	ipv4 family = iota
+	ipv6
+)
+
+func (f family) network(name string) []string {
+	words := []string{"network", "create", "--internal", name}
+	if f == ipv6 {
+		words = append(words, "--ipv6", "--subnet", fmt.Sprintf("fd00:c0c0:%x::/64", os.Getpid()&0xffff))
+	}
+	return words
+}
+
+// Docker assigns the address after the variables are set, so only its family is right.
+func (f family) fields() map[string]string {
+	return map[string]string{"metadata.namespace": namespace, "status.podIP": []string{"192.0.2.1", "fd00::1"}[f]}
+}
+
+func (f family) addressFormat() string {
+	return "{{range .NetworkSettings.Networks}}{{." + []string{"IPAddress", "GlobalIPv6Address"}[f] + "}}{{end}}"
+}
+
+func probeURL(ip string, port int32, path string) string {
+	return "http://" + net.JoinHostPort(ip, fmt.Sprint(port)) + path
+}
+
 // pods runs the pod template of a manifest as containers, as a kubelet would.
 type pods struct {
 	*manifest
 	t       *testing.T
+	family  family
 	prefix  string         // of containers and volumes; also the network
 	claims  map[int]string // the volume of each ordinal
 	volumes []string       // all that were made
@@ -40,13 +72,13 @@ func (p *pods) docker(words ...string) string {
 	return strings.TrimSpace(string(out))
 }
 
-func newPods(t *testing.T) *pods {
+func newPods(t *testing.T, family family) *pods {
 	m, err := decode(text(t))
 	must(t, err)
 	m.container().Image = os.Getenv("CONCORDKV_IMAGE")
-	p := &pods{manifest: m, t: t, claims: map[int]string{},
+	p := &pods{manifest: m, t: t, family: family, claims: map[int]string{},
 		prefix: fmt.Sprintf("concordkv-pods-%d", os.Getpid())}
-	p.docker("network", "create", "--internal", p.prefix)
+	p.docker(family.network(p.prefix)...)
 	t.Cleanup(p.remove)
 	mode := *m.set.Spec.Template.Spec.Volumes[0].Secret.DefaultMode
 	p.volume(fmt.Sprintf("echo %s >password && echo %s >cluster-secret && chmod %o *",
@@ -85,7 +117,8 @@ func (p *pods) host(i int) string {
 
 // environment replaces $(NAME) by the value of an earlier variable.
 func (p *pods) environment(c *core.Container, i int) (words []string) {
-	fields := map[string]string{"metadata.name": p.name(i), "metadata.namespace": namespace}
+	fields := p.family.fields()
+	fields["metadata.name"] = p.name(i)
 	var earlier []string
 	for _, v := range c.Env {
 		value := strings.NewReplacer(earlier...).Replace(v.Value)
@@ -117,9 +150,9 @@ func (p *pods) start(i int) {
 		words = append(words, "--mount", fmt.Sprintf("src=%s,dst=%s,volume-nocopy,ro=%t",
 			sources[m.Name], m.MountPath, m.ReadOnly))
 	}
-	p.docker(append(append([]string{"run", "-d"}, words...), c.Image)...)
-	p.ips.Store(i, p.docker("inspect", "-f",
-		"{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}", p.id(i)))
+	words = append(append(words, "--entrypoint=", c.Image), c.Command...)
+	p.docker(append([]string{"run", "-d"}, words...)...)
+	p.ips.Store(i, p.docker("inspect", "-f", p.family.addressFormat(), p.id(i)))
 	p.await(c.StartupProbe, i)
 }
 
@@ -142,7 +175,7 @@ func (p *pods) delete(ordinals ...int) {
 
 func (p *pods) passes(probe *core.Probe, i int) bool {
 	ip, runs := p.ips.Load(i)
-	return runs && isOK(fmt.Sprintf("http://%s:%d%s", ip, p.port(probe.HTTPGet.Port), probe.HTTPGet.Path))
+	return runs && isOK(probeURL(ip.(string), p.port(probe.HTTPGet.Port), probe.HTTPGet.Path))
 }
 
 func isOK(url string) bool {

@@ -124,7 +124,7 @@ func (c *cluster) helmTest() error {
 }
 
 func TestChartUpgradeLosesNoJob(t *testing.T) {
-	c := newCluster(t)
+	c := newCluster(t, ipv4)
 	c.apply()
 	c.settle()
 	must(t, c.helmTest())
@@ -160,9 +160,9 @@ func TestChartUpgradeLosesNoJob(t *testing.T) {
 }
 
 func TestChartRestores(t *testing.T) {
-	const values = withTLS + "," + withBackup + ",gateway.replicaCount=1,auth.existingSecret=own"
+	const values = withTLS + "," + withBackup + ",gateway.replicaCount=1,auth.existingSecret=own,openshift=true"
 	const service = " --direct --endpoints kv.shop.svc:6379"
-	c := newCluster(t)
+	c := newCluster(t, ipv4)
 	disaster := func(value string, step func()) {
 		c.await("helm test passes", func() bool { return c.helmTest() == nil })
 		c.ctl("put key "+value+service, "")
@@ -222,7 +222,7 @@ func TestChartRestores(t *testing.T) {
 
 func TestChartGrowsAndAddsTLS(t *testing.T) {
 	const values = "fullnameOverride=kv,gateway.replicaCount=0,auth.password=" + password
-	c := newCluster(t)
+	c := newCluster(t, ipv4)
 	c.apply(values)
 	c.settle()
 	c.ctl("put key kept", "")

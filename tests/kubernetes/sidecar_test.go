@@ -45,11 +45,10 @@ func (p *pods) startSidecar() string {
 		"--no-healthcheck", "--memory", fmt.Sprint(c.Resources.Limits.Memory().Value()),
 		"--user", fmt.Sprintf("%d:%d", *user.RunAsUser, *user.RunAsGroup),
 		"--cap-drop", string(user.Capabilities.Drop[0]),
-		fmt.Sprintf("--read-only=%t", *user.ReadOnlyRootFilesystem), "--entrypoint", c.Command[0])
-	p.docker(append(append([]string{"run", "-d"}, words...), p.container().Image)...)
+		fmt.Sprintf("--read-only=%t", *user.ReadOnlyRootFilesystem), "--entrypoint=", p.container().Image)
+	p.docker(append(append([]string{"run", "-d"}, words...), c.Command...)...)
 	const ordinal = -1 // of no pod of the StatefulSet
-	p.ips.Store(ordinal, p.docker("inspect", "-f",
-		"{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}", id))
+	p.ips.Store(ordinal, p.docker("inspect", "-f", p.family.addressFormat(), id))
 	p.await(c.StartupProbe, ordinal)
 	return id
 }

@@ -18,11 +18,12 @@ account=/var/run/secrets/kubernetes.io/serviceaccount
 objects=/api/v1/namespaces/${NAMESPACE:?}
 mapfile -t pods < <(seq -f "${NAME:?}-%g" $((${REPLICAS:?} - 1)) -1 0)
 reported=
+advice=
 
 # End a round that has not reached its goal, and log each new reason.
 pending() {
-    [ "$*" = "$reported" ] || echo "$*"
-    reported=$*
+    [ "$*$advice" = "$reported" ] || echo "$*$advice"
+    reported=$*$advice
     return 1
 }
 
@@ -65,10 +66,12 @@ secret() {
 }
 
 # The status page needs no login, so it works while the password or TLS changes.
+# The proxy of a service mesh accepts the connection even if the node is down.
 status() {
+    local page request='GET /status.json HTTP/1.1\r\nHost: %s:8379\r\nConnection: close\r\n\r\n'
     # shellcheck disable=SC2016
-    timeout 5 bash -c 'exec 3<>"/dev/tcp/$0/8379" &&
-        printf "GET /status.json HTTP/1.0\r\n\r\n" >&3 && cat <&3' "$1.${DOMAIN:?}" 2>/dev/null
+    page=$(timeout 5 bash -c 'exec 3<>"/dev/tcp/$0/8379" && printf "$1" "$0" >&3 && cat <&3' \
+        "$1.${DOMAIN:?}" "$request" 2>/dev/null) && [[ $page == HTTP/1.?\ 200* ]] && echo "$page"
 }
 log_in() { concordctl exec --direct --timeout 2 --endpoints "$1.$DOMAIN:6379" PING 2>&1; }
 is_empty() { [[ $(status "$1") == *'"share":""'* ]]; }
@@ -76,7 +79,14 @@ is_ready() { [[ ${specs[$1]} =~ '"type":"Ready"'[^}]*'"status":"True"' ]]; }
 is_leaving() { [[ ${specs[$1]} == *'"deletionTimestamp":"'* ]]; }
 is_down() { ! is_ready "$1" && { ! status "$1" >/dev/null || is_empty "$1"; }; }
 is_outdated() { [ "$(field controller-revision-hash "${specs[$1]}")" != "$revision" ]; }
-runs_if_updated() { is_outdated "$1" || status "$1" >/dev/null; }
+runs_if_updated() { is_outdated "$1" || is_stuck "$1" || status "$1" >/dev/null; }
+
+# Whether a pod is still there a minute after its grace period, as on a dead machine.
+# The manager never forces the deletion: a machine that is only cut off still runs the node.
+is_stuck() {
+    local end
+    end=$(field deletionTimestamp "${specs[$1]}") && ((EPOCHSECONDS > $(date -d "$end" +%s) + 60))
+}
 
 # Whether a pod is an up-to-date voter, in a cluster with one member for each pod.
 is_voter() {
@@ -145,7 +155,8 @@ is_open() { [[ $(log_in "$1") == *WRONGPASS* ]]; }
 
 round() {
     local -A specs
-    local state install phase pod
+    local state install phase pod machine
+    advice=
     [ -z "$PASSWORD_SECRET" ] || secret "$PASSWORD_SECRET" password >/dev/null || return
     secret "$NAME-nodes" cluster-secret >/dev/null || return
     CONCORDKV_PASSWORD=$(secret "$NAME-nodes" setup-password) || return
@@ -155,6 +166,10 @@ round() {
     phase=$(field phase "$state")
     for pod in "${pods[@]}"; do
         specs[$pod]=$(api GET "$objects/pods/$pod") || return
+        is_stuck "$pod" || continue
+        machine=$(field nodeName "${specs[$pod]}")
+        advice+=$'\n'"$pod does not stop; if its machine is powered off, run: kubectl taint node"
+        advice+=" $machine node.kubernetes.io/out-of-service=nodeshutdown:NoExecute"
     done
     update || return
     if [[ $phase == founding || $phase == restoring ]]; then

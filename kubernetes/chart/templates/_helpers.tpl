@@ -33,7 +33,7 @@
   {{- if .Values.tls.enabled }}
   secret: {secretName: {{ quote .Values.tls.existingSecret }}, items: [{key: ca.crt, path: ca.crt}]}
   {{- else }}
-  emptyDir: {}
+  projected: {sources: []}  # An emptyDir would keep the autoscaler from removing the machine.
   {{- end }}
 {{- end }}
 
@@ -84,10 +84,17 @@ storageClassName: {{ eq . "-" | ternary "" . | quote }}
 {{- end }}
 {{- end }}
 
+{{/* OpenShift assigns the user and the groups, and rejects a pod that names others. */}}
+{{- define "concordkv.security" -}}
+{{- $all := .Values.podSecurityContext | default dict }}
+{{- if .Values.openshift }}{{ $all = omit $all "runAsUser" "runAsGroup" "fsGroup" }}{{ end }}
+{{- toJson $all }}
+{{- end }}
+
 {{- define "concordkv.pod" -}}
 enableServiceLinks: false
 automountServiceAccountToken: {{ eq (last .) "manager" }}
-securityContext: {{ toJson (first .).Values.podSecurityContext }}
+securityContext: {{ include "concordkv.security" (first .) }}
 {{- range $name, $value := pick (first .).Values "imagePullSecrets" "nodeSelector" "tolerations" "priorityClassName" }}
 {{- if $value }}
 {{ $name }}: {{ toJson $value }}
@@ -97,11 +104,16 @@ securityContext: {{ toJson (first .).Values.podSecurityContext }}
 
 {{/* Ends inside the spec of the pod. It has no version, which would restart pods. */}}
 {{- define "concordkv.workload" -}}
+{{- $annotations := (first .).Values.podAnnotations | default dict }}
+{{- /* The emptyDir of these pods has only temporary files, unless a restore is in progress. */}}
+{{- if or (eq (last .) "backup") (and (eq (last .) "manager") (not (first .).Values.restore.from)) }}
+{{- $annotations = merge dict $annotations (dict "cluster-autoscaler.kubernetes.io/safe-to-evict" "true") }}
+{{- end -}}
 selector: {matchLabels: {{ include "concordkv.labels" . }}}
 template:
   metadata:
     labels: {{ include "concordkv.labels" . }}
-    annotations: {{ toJson (first .).Values.podAnnotations }}
+    annotations: {{ toJson $annotations }}
   spec:
     {{- include "concordkv.pod" . | nindent 4 }}
 {{- end }}
@@ -120,11 +132,14 @@ topologySpreadConstraints:
 {{- $image := (first .).Values.image -}}
 image: "{{ $image.repository }}:{{ coalesce (last .) $image.tag (first .).Chart.AppVersion }}"
 imagePullPolicy: {{ $image.pullPolicy }}
+{{- if (first .).Values.openshift }}
+workingDir: /  # Only the user 999 may enter that of the image.
+{{- end }}
 securityContext:
   allowPrivilegeEscalation: false
   readOnlyRootFilesystem: true
   capabilities: {drop: [ALL]}
-  {{- range $name, $value := pick ((first .).Values.podSecurityContext | default dict) "runAsNonRoot" "runAsUser" "runAsGroup" "seccompProfile" }}
+  {{- range $name, $value := pick (include "concordkv.security" (first .) | fromYaml) "runAsNonRoot" "runAsUser" "runAsGroup" "seccompProfile" }}
   {{ $name }}: {{ toJson $value }}
   {{- end }}
 {{- end }}
@@ -179,7 +194,16 @@ securityContext:
 {{/* Ends inside env. */}}
 {{- define "concordkv.gateway" -}}
 {{ include "concordkv.container" (list . .Values.gateway.image.tag) }}
-command: [concordkv-gateway]
+command:
+  - sh
+  - -c
+  - |
+    case $POD_IP in *:*)
+      export CONCORDKV_GATEWAY_HTTP_LISTEN='[::]:8380'
+      [ "$CONCORDKV_GATEWAY_LISTEN" != 0.0.0.0:6379 ] || export CONCORDKV_GATEWAY_LISTEN='[::]:6379'
+    esac
+    exec concordkv-gateway "$@"
+  - concordkv-gateway
 args: {{ include "concordkv.options" .Values.gateway.config }}
 ports: [{name: gateway-http, containerPort: 8380}]
 startupProbe: {httpGet: {path: /livez, port: 8380}, periodSeconds: 1, failureThreshold: 30}
@@ -188,5 +212,6 @@ resources: {{ toJson .Values.gateway.resources }}
 volumeMounts: [{name: concordkv, mountPath: /etc/concordkv, readOnly: true}]
 env:
   {{- include "concordkv.client" (list . "CONCORDKV_GATEWAY") | nindent 2 }}
+  - {name: POD_IP, valueFrom: {fieldRef: {fieldPath: status.podIP}}}
   - {name: CONCORDKV_GATEWAY_HTTP_LISTEN, value: "0.0.0.0:8380"}
 {{- end }}

@@ -76,7 +76,9 @@ spec:
   progressDeadlineSeconds: 86400  # An update or a restore can take long.
   {{- include "concordkv.workload" $manager | nindent 2 }}
       serviceAccountName: {{ $name }}-manager
-      terminationGracePeriodSeconds: 1
+      # Recreate waits until the old pod is gone. With 0, that needs no reply from its
+      # machine, which may be dead. The pod's token for the API expires with the pod.
+      terminationGracePeriodSeconds: 0
       {{- if $fromVolume }}
       affinity:  # Only one machine can mount the backup's volume.
         podAffinity:
@@ -104,7 +106,9 @@ spec:
             - {name: TMPDIR, value: /var/tmp}
             {{- include "concordkv.client" (list . "CONCORDKV") | nindent 12 }}
           readinessProbe: {exec: {command: [test, -e, /var/tmp/ready]}, periodSeconds: 5, timeoutSeconds: 5}
-          resources: {{ include "concordkv.toolResources" . }}
+          {{- $resources := include "concordkv.toolResources" . | fromYaml }}
+          {{- if $from }}{{ $_ := mergeOverwrite $resources.requests (.Values.restore.requests | default dict) }}{{ end }}
+          resources: {{ toJson $resources }}
           volumeMounts:
             - {name: concordkv, mountPath: /etc/concordkv, readOnly: true}
             - {name: script, mountPath: /manager, readOnly: true}

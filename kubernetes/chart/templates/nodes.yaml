@@ -12,7 +12,10 @@ spec:
   # A node becomes ready only after it has found the others.
   publishNotReadyAddresses: true
   selector: {{ include "concordkv.labels" $nodes }}
-  ports: [{name: client, port: 6379}, {name: peer, port: 7379}, {name: http, port: 8379}]
+  ports:  # With tcp, the proxy of a service mesh passes the bytes unchanged.
+    - {name: client, port: 6379, appProtocol: tcp}
+    - {name: peer, port: 7379, appProtocol: tcp}
+    - {name: http, port: 8379, appProtocol: tcp}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -46,6 +49,10 @@ spec:
             - sh
             - -c
             - |
+              # Only a pod with IPv6 listens on [::], because some kernels lack IPv6.
+              case $POD_IP in *:*)
+                export CONCORDKV_LISTEN_CLIENT='[::]:6379' CONCORDKV_LISTEN_PEER='[::]:7379' CONCORDKV_LISTEN_HTTP='[::]:8379'
+              esac
               case $PHASE in founding | restoring)
                 export CONCORDKV_JOIN= CONCORDKV_PASSWORD_FILE=/etc/concordkv/setup-password
               esac
@@ -58,6 +65,7 @@ spec:
             - concordkv
           args: {{ include "concordkv.options" .Values.config }}
           env:
+            - {name: POD_IP, valueFrom: {fieldRef: {fieldPath: status.podIP}}}
             - name: PHASE  # see files/manager.sh
               valueFrom: {configMapKeyRef: {name: {{ $name }}-state, key: phase, optional: true}}
             - name: ATTEMPT
