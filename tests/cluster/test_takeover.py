@@ -160,23 +160,6 @@ class Takeover(unittest.TestCase):
         (node.dir / 'dump.rdb').touch()
         node.start().until_logged('redis_file_ignored name=dump.rdb')
 
-    def test_full_disk_stops_the_start_and_a_later_one_succeeds(self):
-        values = [os.urandom(1 << 19).hex() for _ in range(8)]
-        (self.dir / 'appendonly.aof').write_bytes(
-            PUSH + b''.join(encode('SET', i, value) for i, value in enumerate(values)))
-        small = self.root / 'small'
-        small.mkdir()
-        if subprocess.run(['mount', '-t', 'tmpfs', '-o', 'size=14m', 'none', small]).returncode:
-            self.skipTest('cannot mount')
-        self.addCleanup(subprocess.run, ['umount', '-l', small])
-        shutil.copy(self.dir / 'appendonly.aof', small)
-        self.dir = self.node.dir = small
-        self.refused('space', *AOF)
-        self.assertEqual(self.names(), [])
-        subprocess.run(['mount', '-o', 'remount,size=200m', small], check=True)
-        self.assertEqual(self.jobs(*AOF), ['a'])
-        self.assertEqual(self.node.call('GET', 7), values[7])
-
 
 if __name__ == '__main__':
     unittest.main()

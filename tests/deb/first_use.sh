@@ -17,6 +17,8 @@ expect() { # file, patterns
 if [ "$(id -u)" = 0 ]; then
     ls /usr/share/man/man1/concordkv-bench.1.gz \
         /usr/share/man/man1/concordkv-check.1.gz >/dev/null
+    ! dpkg -L concordkv concordctl concordkv-gateway | grep -E '/(redis|valkey)-[a-z-]*$' ||
+        fail 'a package has a program with a name of Redis'
     useradd --create-home tester
     exec runuser -u tester -- "$0"
 fi

@@ -13,6 +13,8 @@ cmake --install "$build" --prefix "$dir/prefix" >"$dir/log" || {
     cat "$dir/log"
     exit 1
 }
+! find "$dir/prefix" -name 'redis-*' -o -name 'valkey-*' | grep . ||
+    { echo 'a file is installed under a name of Redis' && exit 1; }
 lib=$(dirname "$(find "$dir/prefix" -name libconcordkv-persist.a)")
 export PKG_CONFIG_PATH="$lib/pkgconfig"
 

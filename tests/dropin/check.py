@@ -1,0 +1,172 @@
+#!/usr/bin/python3
+"""The image that replaces that of Redis. Arguments: its name, and those of unittest."""
+import os
+import shutil
+import subprocess
+import sys
+import tempfile
+import unittest
+from pathlib import Path
+
+HERE = Path(__file__).resolve().parent
+sys.path[:0] = [str(HERE.parent / 'lib'), str(HERE.parent / 'deployment')]
+sys.dont_write_bytecode = True
+import manual  # noqa: E402
+from testbed import expect, until  # noqa: E402
+
+IMAGE = sys.argv.pop(1)
+NAME = f'concordkv-dropin-{os.getpid()}'
+PLACE = 'CONTAINERS#Replace the image'
+LIMIT_S = 300
+N_KILLS = 5
+
+
+def sh(script, cwd=None, check=True):
+    """Return both outputs. `docker-compose` also works where only the plugin exists."""
+    plugin = '' if shutil.which('docker-compose') else 'docker-compose() { docker compose "$@"; }\n'
+    done = subprocess.run(['bash', '-ec', plugin + script], cwd=cwd, text=True, timeout=4 * LIMIT_S,
+                          stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+                          env={**os.environ, 'COMPOSE_PROJECT_NAME': NAME})
+    expect(not check or done.returncode == 0, f'{script} failed:\n{done.stdout}')
+    return done.stdout.strip()
+
+
+class Conventions(unittest.TestCase):
+    def setUp(self):
+        self.dir = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.dir.chmod(0o755)
+        (self.dir / 'redis.conf').write_text('requirepass sesame\n')
+        (self.dir / 'empty.conf').touch()
+        (self.dir / 'password').write_text('sesame\n')
+        self.run_ = f'docker run --network none -v {self.dir}:/given:ro'
+
+    def serves(self, options, command, uid):
+        """The server needs the password, writes as this user, and exits at SIGTERM."""
+        try:
+            sh(f'{self.run_} -d --name {NAME} {options} {IMAGE} {command}')
+            until(lambda: 'NOAUTH' in sh(f'docker exec {NAME} redis-cli ping', check=False),
+                  f'the password is required with {options} {command}')
+            self.assertEqual(sh(f'''docker exec {NAME} sh -c '
+                valkey-cli --no-auth-warning -a sesame set k v; stat -c %u /data/concordkv' ''').split(),
+                ['OK', str(uid)])
+            sh(f'docker stop -t {LIMIT_S} {NAME}')
+            self.assertEqual(sh(f'docker wait {NAME}'), '0')
+        except AssertionError:
+            print(sh(f'docker logs {NAME}', check=False))
+            raise
+        finally:
+            sh(f'docker rm -fv {NAME}', check=False)
+
+    def test_commands_users_and_passwords(self):
+        for case in (
+                ('--read-only --tmpfs /data:mode=700', '--requirepass sesame', 999),
+                ('--read-only --user 1234', '/given/redis.conf', 1234),
+                ('--user redis -e REDIS_PASSWORD=sesame', '', 999),
+                ('--cap-drop ALL -e VALKEY_EXTRA_FLAGS="--requirepass sesame"', 'valkey-server', 0),
+                ('-e REDIS_PASSWORD=other', "sh -c 'exec redis-server --requirepass sesame'", 0),
+                ('--entrypoint redis-server -e REDIS_ARGS="--requirepass sesame"', '', 0),
+                ('-e REDIS_PASSWORD_FILE=/given/password', 'redis-server /given/empty.conf', 999)):
+            with self.subTest(case):
+                self.serves(*case)
+
+    def test_version_ignores_the_variables(self):
+        self.assertIn('concordkv=', sh(f'{self.run_} --rm -e REDIS_PASSWORD=x {IMAGE} --version'))
+
+    def test_settings_without_effect_stop_the_start(self):
+        for options, cause in (('-e REDIS_PASSWORD_FILE=/given/empty.conf', 'cannot read a password'),
+                               ('-e REDIS_TLS_ENABLED=yes', 'REDIS_TLS_ENABLED'),
+                               ('--tmpfs /bitnami/redis/data', 'mount that volume at /data')):
+            self.assertIn(cause, sh(f'! {self.run_} --rm {options} {IMAGE}'))
+
+    def test_full_disk_stops_the_import_and_leaves_only_the_file(self):
+        with open(self.dir / 'appendonly.aof', 'w') as file:
+            for i in range(10, 40):
+                file.write(f'*3\r\n$3\r\nSET\r\n$2\r\n{i}\r\n$1000000\r\n{os.urandom(500000).hex()}\r\n')
+        out = sh(f'''{self.run_} --rm --tmpfs /data:size=48m -e CONCORDKV_SEGMENT_BYTES=1m {IMAGE} sh -c '
+            cp /given/appendonly.aof . && ! redis-server --appendonly yes && echo left: *' ''')
+        self.assertRegex(out, '(?is)space.*cannot import /data/appendonly.aof.*left: appendonly.aof$')
+
+
+class Sidekiq(unittest.TestCase):
+    def sh(self, script):
+        return sh(script, self.dir)
+
+    def events(self, kind):
+        """The numbers of the jobs with this event, which the programs write into a file."""
+        lines = (self.dir / 'journal').read_text().split('\n')[:-1]
+        return [int(line.split()[2]) for line in lines if line.startswith(kind + ' ')]
+
+    def enqueue(self, first, n):
+        self.sh('docker-compose run --rm -T worker ruby -r /app/sidekiq_app.rb '
+                f"-e '({first}...{first + n}).each {{ |n| Job.perform_async(n) }}'")
+        self.assertFalse(set(self.events('ran')) & set(range(first, first + n)))
+        return [*range(first, first + n)]
+
+    def until_ran(self, jobs):
+        until(lambda: set(self.events('ran')) >= set(jobs), 'all jobs have run', LIMIT_S)
+
+    def progress(self):
+        n = len(self.events('ran'))
+        until(lambda: len(self.events('ran')) > n + 20, 'more jobs have run', LIMIT_S)
+
+    def edit(self, old, new):
+        file = self.dir / 'docker-compose.yml'
+        self.assertIn(old, file.read_text())
+        file.write_text(file.read_text().replace(old, new, 1))
+
+    def ctl(self, line):
+        return self.sh(f'docker run --rm --network {NAME}_default {IMAGE} concordctl {line} '
+                       f'--endpoints kv1:6379,kv2:6379,kv3:6379 --timeout {LIMIT_S}')
+
+    def setUp(self):
+        sh('''sh -ec '. scripts/lib.sh; . scripts/compose.sh; compose_require
+            base=${CONCORDKV_BASE:-$(debian_image trixie)}
+            docker build -q --build-arg "BASE=$base" -t concordkv-test-sidekiq tests/dropin
+            ' scripts/check''', manual.ROOT)
+        self.dir = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        shutil.copy(HERE / 'docker-compose.yml', self.dir)
+        shutil.copy(HERE.parent / 'apps/programs/sidekiq_app.rb', self.dir)
+        (self.dir / 'state').symlink_to('run')
+        (self.dir / 'journal').touch()
+        self.addCleanup(self.sh, f'docker rm -fv {NAME}-kv{{1,2,3}} {NAME}-web || :; docker-compose down -v -t 1')
+
+    def test_no_job_is_lost_from_redis_to_a_cluster_whose_leaders_die(self):
+        start, move = (block for block in manual.blocks(PLACE) if 'docker-compose' in block)
+        self.sh('docker-compose up -d redis')
+        jobs = self.enqueue(0, 300)
+        self.assertNotIn('concordkv', self.sh('docker-compose exec -T redis redis-cli -a sesame info server'))
+        self.edit('image: concordkv-test-sidekiq',
+                  manual.line(PLACE, 'image:').replace('concordkv-dropin', IMAGE))
+        self.sh(start)
+        self.until_ran(jobs)
+
+        self.sh('docker-compose stop worker')
+        jobs += self.enqueue(1000, 300)
+        for i in 1, 2, 3:
+            self.sh(f'''docker run -d --name {NAME}-kv{i} --network {NAME}_default --network-alias kv{i} \
+                {IMAGE} concordkv --id {i} --data-dir /data --protected-mode no \
+                --initial-cluster 1=kv1:7379,2=kv2:7379,3=kv3:7379 --listen-peer 0.0.0.0:7379 \
+                --listen-client 0.0.0.0:6379 --advertise-client kv{i}:6379''')
+        self.ctl('wait-healthy --nodes 3')
+        self.edit('    restart:', f'    {manual.line(PLACE, "environment:")}\n    restart:')
+        self.sh(move)
+        self.sh(f'docker-compose run -d --name {NAME}-web -e APP_FIRST_JOB=2000 worker ruby /app/sidekiq_app.rb')
+        until(lambda: self.events('ok'), 'jobs are enqueued', LIMIT_S)
+        for _ in range(N_KILLS):
+            self.progress()
+            leader = f'{NAME}-{self.ctl("leader --address").split(":")[0]}'
+            self.sh(f'docker kill {leader}')
+            self.progress()
+            self.sh(f'docker start {leader}')
+            self.ctl('wait-healthy --nodes 3')
+        self.sh(f'docker kill {NAME}-web')
+        jobs += self.events('ok')
+        self.until_ran(jobs)
+        ran = self.events('ran')
+        self.assertEqual(len(ran), len(set(ran)), 'a job ran twice')
+        self.assertEqual(self.events('error') + self.events('no'), [])
+        print(f'{len(jobs)} jobs ran once, through {N_KILLS} kills of the leader')
+
+
+if __name__ == '__main__':
+    unittest.main(verbosity=2)
