@@ -10,9 +10,8 @@
 #include <sys/file.h>
 #include <unistd.h>
 
-#include <xxhash.h>
-
 #include "dropin/private_node.h"
+#include "util/checksum.h"
 #include "util/file.h"
 
 enum { LINE_BYTES = 32, CHUNK_BYTES = 256 * 1024, OPEN_DIRS_MAX = 8 };
@@ -61,7 +60,7 @@ static int locate(struct folder *f)
     return 0;
 }
 
-static uint64_t checksum; /* nftw has no context */
+static uint64_t total; /* nftw has no context */
 
 /* Only the contents count: a copy of the volume has other times and order. */
 static int add_file(const char *path, const struct stat *st, int type,
@@ -80,20 +79,20 @@ static int add_file(const char *path, const struct stat *st, int type,
         return -1;
     }
     while ((n = fread(chunk, 1, sizeof chunk, file)) > 0) {
-        sum = XXH3_64bits_withSeed(chunk, n, sum);
+        sum = checksum(chunk, n, sum);
     }
-    checksum += sum;
+    total += sum;
     int rc = ferror(file) ? -1 : 0;
     return fclose(file) != 0 ? -1 : rc;
 }
 
 static int identify(struct source *s, const char *kind, struct err_info *info)
 {
-    checksum = 0;
+    total = 0;
     s->line[0] = '\0';
     if (exists(s->path) && (nftw(s->files, add_file, OPEN_DIRS_MAX, 0) != 0 ||
                             snprintf(s->line, LINE_BYTES, "%s %016" PRIx64 "\n",
-                                     kind, checksum) < 0)) {
+                                     kind, total) < 0)) {
         return err_set(info, ERR_IO, "cannot read %s: %s", s->files,
                        strerror(errno));
     }

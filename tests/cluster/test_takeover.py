@@ -47,7 +47,8 @@ class Takeover(unittest.TestCase):
         """Start the node, and return its first reply in a list, which must be complete."""
         self.node.kill()
         self.start(*options)
-        first = until(lambda: not self.node.is_running() or [self.node.call('LRANGE', 'jobs', 0, -1)])
+        first = until(lambda: not self.node.is_running() or
+                      [self.node.call('LRANGE', 'jobs', 0, -1)])
         self.assertTrue(self.node.is_running(), self.node.logged())
         return first[0]
 
@@ -60,10 +61,12 @@ class Takeover(unittest.TestCase):
         return sorted(path.name for path in self.dir.glob('concordkv*'))
 
     def test_rdb_is_imported_once_and_a_later_run_of_redis_is_reported(self):
-        self.in_redis('RPUSH jobs a b', 'SET lease x EX 100000', 'COPY jobs other DB 3', 'SAVE')
+        self.in_redis('RPUSH jobs a b', 'SET lease x EX 100000', 'COPY jobs other DB 3',
+                      'XADD events * k v', 'SAVE')
         saved = (self.dir / 'dump.rdb').read_bytes()
         self.assertEqual(self.jobs(), ['a', 'b'])
         self.assertGreater(self.node.call('TTL', 'lease'), 0)
+        self.assertEqual(self.node.call('XLEN', 'events'), 1)
         self.assertIn('db3:keys=1', self.node.call('INFO', 'keyspace'))
         self.node.call('LPOP', 'jobs')
         self.assertEqual(self.jobs(), ['b'])

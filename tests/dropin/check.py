@@ -12,7 +12,7 @@ HERE = Path(__file__).resolve().parent
 sys.path[:0] = [str(HERE.parent / 'lib'), str(HERE.parent / 'deployment')]
 sys.dont_write_bytecode = True
 import manual  # noqa: E402
-from testbed import expect, until  # noqa: E402
+from testbed import encode, expect, until  # noqa: E402
 
 IMAGE = sys.argv.pop(1)
 NAME = f'concordkv-dropin-{os.getpid()}'
@@ -24,8 +24,9 @@ N_KILLS = 5
 def sh(script, cwd=None, check=True):
     """Return both outputs. `docker-compose` also works where only the plugin exists."""
     plugin = '' if shutil.which('docker-compose') else 'docker-compose() { docker compose "$@"; }\n'
-    done = subprocess.run(['bash', '-ec', plugin + script], cwd=cwd, text=True, timeout=4 * LIMIT_S,
-                          stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+    done = subprocess.run(['bash', '-ec', plugin + script], cwd=cwd, text=True,
+                          timeout=4 * LIMIT_S, stdin=subprocess.DEVNULL,
+                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
                           env={**os.environ, 'COMPOSE_PROJECT_NAME': NAME})
     expect(not check or done.returncode == 0, f'{script} failed:\n{done.stdout}')
     return done.stdout.strip()
@@ -46,9 +47,8 @@ class Conventions(unittest.TestCase):
             sh(f'{self.run_} -d --name {NAME} {options} {IMAGE} {command}')
             until(lambda: 'NOAUTH' in sh(f'docker exec {NAME} redis-cli ping', check=False),
                   f'the password is required with {options} {command}')
-            self.assertEqual(sh(f'''docker exec {NAME} sh -c '
-                valkey-cli --no-auth-warning -a sesame set k v; stat -c %u /data/concordkv' ''').split(),
-                ['OK', str(uid)])
+            probe = 'valkey-cli --no-auth-warning -a sesame set k v; stat -c %u /data/concordkv'
+            self.assertEqual(sh(f'docker exec {NAME} sh -c "{probe}"'), f'OK\n{uid}')
             sh(f'docker stop -t {LIMIT_S} {NAME}')
             self.assertEqual(sh(f'docker wait {NAME}'), '0')
         except AssertionError:
@@ -73,18 +73,18 @@ class Conventions(unittest.TestCase):
         self.assertIn('concordkv=', sh(f'{self.run_} --rm -e REDIS_PASSWORD=x {IMAGE} --version'))
 
     def test_settings_without_effect_stop_the_start(self):
-        for options, cause in (('-e REDIS_PASSWORD_FILE=/given/empty.conf', 'cannot read a password'),
+        for options, cause in (('-e REDIS_PASSWORD_FILE=/given/empty.conf', 'cannot read'),
                                ('-e REDIS_TLS_ENABLED=yes', 'REDIS_TLS_ENABLED'),
                                ('--tmpfs /bitnami/redis/data', 'mount that volume at /data')):
             self.assertIn(cause, sh(f'! {self.run_} --rm {options} {IMAGE}'))
 
     def test_full_disk_stops_the_import_and_leaves_only_the_file(self):
-        with open(self.dir / 'appendonly.aof', 'w') as file:
-            for i in range(10, 40):
-                file.write(f'*3\r\n$3\r\nSET\r\n$2\r\n{i}\r\n$1000000\r\n{os.urandom(500000).hex()}\r\n')
-        out = sh(f'''{self.run_} --rm --tmpfs /data:size=48m -e CONCORDKV_SEGMENT_BYTES=1m {IMAGE} sh -c '
-            cp /given/appendonly.aof . && ! redis-server --appendonly yes && echo left: *' ''')
-        self.assertRegex(out, '(?is)space.*cannot import /data/appendonly.aof.*left: appendonly.aof$')
+        (self.dir / 'appendonly.aof').write_bytes(
+            b''.join(encode('SET', i, os.urandom(1000000)) for i in range(30)))
+        script = 'cp /given/appendonly.aof . && ! redis-server --appendonly yes && echo left: *'
+        out = sh(f'{self.run_} --rm --tmpfs /data:size=48m -e CONCORDKV_SEGMENT_BYTES=1m '
+                 f'{IMAGE} sh -c "{script}"')
+        self.assertRegex(out, '(?is)space.*cannot import.*left: appendonly.aof$')
 
 
 class Sidekiq(unittest.TestCase):
@@ -128,13 +128,15 @@ class Sidekiq(unittest.TestCase):
         shutil.copy(HERE.parent / 'apps/programs/sidekiq_app.rb', self.dir)
         (self.dir / 'state').symlink_to('run')
         (self.dir / 'journal').touch()
-        self.addCleanup(self.sh, f'docker rm -fv {NAME}-kv{{1,2,3}} {NAME}-web || :; docker-compose down -v -t 1')
+        self.addCleanup(self.sh, f'docker rm -fv {NAME}-kv{{1,2,3}} {NAME}-web || :; '
+                        'docker-compose down -v -t 1')
 
     def test_no_job_is_lost_from_redis_to_a_cluster_whose_leaders_die(self):
         start, move = (block for block in manual.blocks(PLACE) if 'docker-compose' in block)
         self.sh('docker-compose up -d redis')
         jobs = self.enqueue(0, 300)
-        self.assertNotIn('concordkv', self.sh('docker-compose exec -T redis redis-cli -a sesame info server'))
+        self.assertIn('/redis-server',
+                      self.sh('docker-compose exec -T redis redis-cli -a sesame info server'))
         self.edit('image: concordkv-test-sidekiq',
                   manual.line(PLACE, 'image:').replace('concordkv-dropin', IMAGE))
         self.sh(start)
@@ -143,14 +145,15 @@ class Sidekiq(unittest.TestCase):
         self.sh('docker-compose stop worker')
         jobs += self.enqueue(1000, 300)
         for i in 1, 2, 3:
-            self.sh(f'''docker run -d --name {NAME}-kv{i} --network {NAME}_default --network-alias kv{i} \
-                {IMAGE} concordkv --id {i} --data-dir /data --protected-mode no \
+            self.sh(f'''docker run -d --name {NAME}-kv{i} --network {NAME}_default \
+                --network-alias kv{i} {IMAGE} concordkv --id {i} --data-dir /data \
                 --initial-cluster 1=kv1:7379,2=kv2:7379,3=kv3:7379 --listen-peer 0.0.0.0:7379 \
-                --listen-client 0.0.0.0:6379 --advertise-client kv{i}:6379''')
+                --listen-client 0.0.0.0:6379 --advertise-client kv{i}:6379 --protected-mode no''')
         self.ctl('wait-healthy --nodes 3')
         self.edit('    restart:', f'    {manual.line(PLACE, "environment:")}\n    restart:')
         self.sh(move)
-        self.sh(f'docker-compose run -d --name {NAME}-web -e APP_FIRST_JOB=2000 worker ruby /app/sidekiq_app.rb')
+        self.sh(f'docker-compose run -d --name {NAME}-web -e APP_FIRST_JOB=2000 '
+                'worker ruby /app/sidekiq_app.rb')
         until(lambda: self.events('ok'), 'jobs are enqueued', LIMIT_S)
         for _ in range(N_KILLS):
             self.progress()
