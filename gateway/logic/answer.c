@@ -27,6 +27,7 @@ static void answer_single(struct caller *c, struct bytes reply)
     bool is_stored = call->queued.state == CALL_IN_DOUBT;
     bool is_final = call->role == CALL_FINAL;
     bool lacks_login = gate_has_failed(c, &reply);
+    struct buffer space = {0};
 
     if (call->role == CALL_RETURN) {
         if (retries_push(c, reply)) {
@@ -36,6 +37,7 @@ static void answer_single(struct caller *c, struct bytes reply)
     }
     call = queue_pop(c);
     batch_note_answer(c);
+    reply = redirect_note_reply(c, call, reply, &space);
     if (call->drops_reply) {
         ending_note_traffic(c);
     } else {
@@ -52,6 +54,8 @@ static void answer_single(struct caller *c, struct bytes reply)
     } else if (c->cached != NULL && list_is_empty(&c->settings.tracking)) {
         cached_clear(c);
     }
+    buffer_close(&space);
+    redirect_update(c);
     if (list_is_empty(&c->queue.calls)) {
         call_correct_context(&c->input.context,
                              !list_is_empty(&c->settings.transaction));

@@ -14,17 +14,16 @@ enum { NAMES_BYTES_MAX = 128 * 1024 * 1024, NAMES_SHARE = 8 };
 /* tracked_cb; key NULL: all keys. */
 static void invalidate(void *caller, const struct bytes *key)
 {
-    struct caller *c = caller;
+    struct buffer message = {0};
 
-    if (!c->settings.resp3 || caller_has_ended(c)) {
-        return;
-    }
-    output_write(c, bytes_of(key != NULL ? TRACKING_MESSAGE "*1\r\n"
-                                         : TRACKING_DROP_ALL));
     if (key != NULL) {
-        output_write_bulk(c, *key);
+        buffer_printf(&message, TRACKING_MESSAGE "*1\r\n");
+        resp_bulk(&message, key->data, key->size);
     }
-    callers_wake(c);
+    redirect_invalidate(caller, key != NULL && !message.failed
+                                    ? buffer_bytes(&message)
+                                    : bytes_of(TRACKING_DROP_ALL));
+    buffer_close(&message);
 }
 
 /* False: out of memory. */

@@ -208,6 +208,9 @@ void ending_finish_if_due(struct caller *c)
 {
     const struct call *call = caller_first(c);
 
+    if (redirect_is_orphan(c)) {
+        ending_drain(c);
+    }
     if (ending_takes_requests(c) || caller_has_ended(c)) {
         return;
     }
@@ -232,6 +235,10 @@ void ending_finish(struct caller *c, const char *reason)
                           reason);
         }
     }
+    if (c->redirect.to != NULL) {
+        cached_invalidate(c); /* its cache may outlive this connection */
+    }
+    redirect_end(c);
     cached_clear(c);
     attachment_detach(c, true);
     while (!list_is_empty(&c->queue.calls)) {

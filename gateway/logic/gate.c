@@ -137,7 +137,7 @@ struct call *gate_classify(struct caller *c, struct call_context *context,
         }
     } else if (!gate_is_closed(c) || code == COMMAND_CODE_QUIT) {
         c->gate.is_open &= code != COMMAND_CODE_RESET || argc > 1;
-        return call_classify(context, argc, argv);
+        return redirect_classify(c, context, argc, argv);
     } else if (command_check_form(argc, argv, &reply) != NULL) {
         if (code == COMMAND_CODE_RESET) {
             resp_simple(&reply, "RESET");

@@ -14,7 +14,8 @@ static struct call *piece_new(struct bytes text)
 static bool gets_messages(const struct caller *c)
 {
     return !list_is_empty(&c->settings.subscribed) ||
-           !list_is_empty(&c->settings.tracking);
+           !list_is_empty(&c->settings.tracking) ||
+           !list_is_empty(&c->redirect.sources);
 }
 
 /* The call for the place of a queued command. NULL: out of memory. */

@@ -21,13 +21,11 @@ void output_write_reply(struct caller *c, struct bytes reply, bool is_of_write)
     output_write(c, reply);
 }
 
-void output_write_bulk(struct caller *c, struct bytes text)
+void output_write_buffer(struct caller *c, struct buffer *text)
 {
-    struct output *o = &c->output;
-    size_t before = buffer_size(&o->buffer);
-
-    resp_bulk(&o->buffer, text.data, text.size);
-    o->n_written += buffer_size(&o->buffer) - before;
+    output_write(c, buffer_bytes(text));
+    c->output.buffer.failed |= text->failed;
+    buffer_close(text);
 }
 
 uint64_t output_begin(const struct caller *c)

@@ -16,7 +16,8 @@ struct output {
 
 void output_write(struct caller *c, struct bytes data);
 void output_write_reply(struct caller *c, struct bytes reply, bool is_of_write);
-void output_write_bulk(struct caller *c, struct bytes text);
+/* Write and close a buffer. If that has failed, the output fails too. */
+void output_write_buffer(struct caller *c, struct buffer *text);
 /* The offset of the buffer's first byte in all output. */
 uint64_t output_begin(const struct caller *c);
 /* Take back the bytes from this offset on, which must be in the buffer. */

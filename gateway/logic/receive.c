@@ -54,7 +54,7 @@ static void take_frame(struct caller *c, const struct link_head *head,
 {
     attachment_note_frame(c, head, body.size);
     if (head->kind == LINK_MESSAGES) {
-        output_write(c, body);
+        redirect_messages(c, body);
         settings_note_messages(c, head->number, body.size == 0);
     } else if (head->kind == LINK_REPLY && c->attachment.n_restoring > 0) {
         if (!attachment_note_restored(c, body)) {

@@ -5,6 +5,7 @@
 
 #include "gateway/logic/state.h"
 #include "node/command/channels.h"
+#include "node/command/tracking_mode.h"
 #include "util/checksum.h"
 
 enum { KEPT_BYTES_MAX = 1024 * 1024 }; /* above it, watches are lost */
@@ -250,9 +251,16 @@ static bool note_tracking(struct settings *s, const struct call *call,
     struct bytes rest = is_on ? call_args(call) : bytes_of(""), option;
 
     s->is_bcast = s->is_optin = false;
+    s->redirect = 0;
     while (call_next_arg(&rest, &option)) {
         s->is_bcast |= command_is(option, "BCAST");
         s->is_optin |= command_is(option, "OPTIN");
+        if (command_is(option, "PREFIX")) {
+            (void)call_next_arg(&rest, &option);
+        } else if (command_is(option, "REDIRECT") &&
+                   call_next_arg(&rest, &option)) {
+            (void)tracking_parse_id(option, &s->redirect);
+        }
     }
     if (!is_on) {
         free_calls(s, &s->tracking);

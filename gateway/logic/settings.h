@@ -32,6 +32,7 @@ struct settings {
     uint64_t watch_index;    /* the log index of the first; 0: they are lost */
     struct list tracking;    /* the calls of CLIENT TRACKING ON */
     bool is_bcast, is_optin; /* options of the last of them */
+    int64_t redirect;        /* likewise; 0: none */
     uint64_t named_index; /* BCAST has named all changes through this entry */
     bool is_watching, is_monitor, resp3, has_written;
     uint8_t db;

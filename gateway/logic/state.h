@@ -22,6 +22,7 @@
 #include "gateway/logic/nodes.h"
 #include "gateway/logic/output.h"
 #include "gateway/logic/pieces.h"
+#include "gateway/logic/redirect.h"
 #include "gateway/logic/returns.h"
 #include "gateway/logic/settings.h"
 #include "gateway/logic/ticker.h"
@@ -48,6 +49,7 @@ struct caller {
     struct output output;
     struct returns returns;
     struct settings settings;
+    struct redirect redirect;
     struct memory_share memory;
     struct tracked_set *cached; /* cached.c */
 };
@@ -64,6 +66,7 @@ struct gateway {
     struct memory_total memory;
     struct returns_total returns;
     struct tracked_index cached; /* cached.c */
+    struct redirect_table redirects;
     struct choice choice;
     struct route route;
     struct failover failover;

@@ -23,6 +23,7 @@
 #include "node/client/scope.h"
 #include "node/client/survey.h"
 #include "node/client/tally.h"
+#include "node/client/target.h"
 #include "node/client/tracking.h"
 #include "node/client/transaction.h"
 #include "node/client/turn.h"
@@ -42,6 +43,7 @@ struct client {
     struct wait_change change;
     struct monitor monitor;
     struct tracker tracker;
+    struct target target;
 };
 
 /* What all clients share; core.clients points to it. */

@@ -330,7 +330,7 @@ static void client_help(struct buffer *reply)
         "GETNAME",
         "    Return the name of the current connection.",
         "GETREDIR",
-        "    Return 0 if tracking is on, else -1.",
+        "    Return the ID of REDIRECT; 0 without one, -1 if tracking is off.",
         "ID",
         "    Return the ID of the current connection.",
         "INFO",
@@ -354,7 +354,8 @@ static void client_help(struct buffer *reply)
         "    Set the name or version of the client library.",
         "SETNAME <name>",
         "    Assign the name <name> to the current connection.",
-        "TRACKING (ON|OFF) [BCAST] [PREFIX <prefix>] [OPTIN|OPTOUT] [NOLOOP]",
+        ("TRACKING (ON|OFF) [REDIRECT <id>] [BCAST] [PREFIX <prefix>] "
+         "[OPTIN|OPTOUT] [NOLOOP]"),
         "    Send invalidations for the cache of the client.",
         "TRACKINGINFO",
         "    Return the options of tracking.",

@@ -149,6 +149,7 @@ static bool confirmed(struct request *r)
         : r->argc > 1                   ? unsubscribe(r, first)
                                         : unsubscribe_all(r)) {
         own->n_changed = 0;
+        target_subscribed(session, &r->reply);
         tally_flush(r->core);
         mirror_announce(session);
         request_done(r);

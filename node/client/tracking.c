@@ -69,27 +69,42 @@ static void invalidate_each(const struct list *clients)
 }
 
 /* As in Redis, only BCAST has several keys in a message. */
-static void put_messages(struct session *session)
+static void put_messages(const struct session *session, struct buffer *out)
 {
     const struct tracker *t = tracker_of(session);
     uint64_t n = has_flag(session, TRACKING_BCAST) ? t->n_unsent : 1;
     struct bytes rest = buffer_bytes(&t->unsent);
 
     if (t->drops_all) {
-        buffer_printf(&session->output, TRACKING_DROP_ALL);
+        buffer_printf(out, TRACKING_DROP_ALL);
     }
     while (!t->drops_all && rest.size > 0) {
         size_t size = resp_skip(rest, n);
 
-        buffer_printf(&session->output, TRACKING_MESSAGE);
-        resp_array(&session->output, n);
-        buffer_append(&session->output, rest.data, size);
+        buffer_printf(out, TRACKING_MESSAGE);
+        resp_array(out, n);
+        buffer_append(out, rest.data, size);
         rest = bytes_after(rest, size);
     }
-    if (session->relay != NULL) {
-        session->relay->pushed(session);
+}
+
+/* Whether this node, and no gateway, passes the invalidations to a target. */
+static bool redirects_here(const struct session *session)
+{
+    return tracker_of(session)->mode.redirect != 0 && session->relay == NULL;
+}
+
+static void send_to_target(struct session *session)
+{
+    struct tracker *t = tracker_of(session);
+    struct buffer messages = {0};
+
+    put_messages(session, &messages);
+    if (!target_send(session, messages.failed ? bytes_of(TRACKING_DROP_ALL)
+                                              : buffer_bytes(&messages))) {
+        t->mode.flags |= TRACKING_BROKEN;
     }
-    session_output_added(session);
+    buffer_close(&messages);
 }
 
 /* Send the queued invalidations. The output must end with a complete reply. */
@@ -101,11 +116,17 @@ static void send_unsent(struct session *session)
     if (!t->is_due) {
         return;
     }
-    if (has_flag(session, TRACKING_BCAST) &&
-        buffer_size(&session->output) > PUBLISH_OUTPUT_MAX) {
+    if (redirects_here(session)) {
+        send_to_target(session);
+    } else if (has_flag(session, TRACKING_BCAST) &&
+               buffer_size(&session->output) > PUBLISH_OUTPUT_MAX) {
         publish_disconnect(session, "slow");
-    } else if (session->resp3 && !session->failed) {
-        put_messages(session);
+    } else if ((session->resp3 || t->mode.redirect != 0) && !session->failed) {
+        put_messages(session, &session->output);
+        if (session->relay != NULL) {
+            session->relay->pushed(session);
+        }
+        session_output_added(session);
     }
     if (t->drops_all) {
         tracked_drop(&all->index, &t->keys);
@@ -499,16 +520,23 @@ void tracking_installed(struct core *s)
 }
 
 /* Name the keys if possible: rueidisaside can deadlock at TRACKING_DROP_ALL. */
+static void invalidate_cache(struct session *session)
+{
+    struct tracking *all = &session->core->clients->tracking;
+    const struct tracker *t = tracker_of(session);
+
+    if (has_flag(session, TRACKING_BCAST)) {
+        invalidate(session, NULL);
+    }
+    while (!t->drops_all && tracked_pop(&all->index, t->keys, invalidate)) {
+    }
+    send_unsent(session);
+}
+
 void tracking_lost_log(struct core *s)
 {
-    struct tracking *all = &s->clients->tracking;
-
-    invalidate_each(&all->clients[1]);
     LIST_FOR_EACH (struct session, at, &s->sessions.all, link) {
-        while (!tracker_of(at)->drops_all &&
-               tracked_pop(&all->index, tracker_of(at)->keys, invalidate)) {
-        }
-        send_unsent(at);
+        invalidate_cache(at);
     }
 }
 
@@ -609,7 +637,11 @@ void tracking_end(struct session *session)
     if (session->tracking == NULL) {
         return;
     }
+    if (session->failed && redirects_here(session)) {
+        invalidate_cache(session); /* it may outlive this connection */
+    }
     send_unsent(session);
+    target_set(session, NULL);
     while (!list_is_empty(&t->reads)) {
         pop_read(t);
     }
@@ -625,11 +657,12 @@ bool tracking_command(struct session *session, uint32_t argc,
                       const struct bytes *argv, struct buffer *reply)
 {
     struct tracking_mode *mode = &tracker_of(session)->mode;
+    struct session *target;
 
     if (command_is(argv[1], "CACHING")) {
         tracking_mode_set_caching(mode, argv[2], reply);
     } else if (command_is(argv[1], "GETREDIR")) {
-        resp_integer(reply, mode->flags != 0 ? 0 : -1);
+        resp_integer(reply, mode->flags != 0 ? mode->redirect : -1);
     } else if (command_is(argv[1], "TRACKINGINFO")) {
         tracking_mode_describe(mode, session->resp3, reply);
     } else if (!command_is(argv[1], "TRACKING")) {
@@ -641,9 +674,12 @@ bool tracking_command(struct session *session, uint32_t argc,
         /* rueidis recognizes the refusal by the word CLIENT. */
         resp_error(reply, "ERR CLIENT TRACKING needs a gateway newer than "
                           "release 0.4; upgrade the gateway");
-    } else if (tracking_mode_set(mode, argc, argv, reply) &&
-               session->tracking == NULL) {
-        begin(session);
+    } else if (target_find(session, argc, argv, &target, reply) &&
+               tracking_mode_set(mode, argc, argv, reply)) {
+        target_set(session, target);
+        if (session->tracking == NULL) {
+            begin(session);
+        }
     }
     return true;
 }

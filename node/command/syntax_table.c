@@ -49,7 +49,7 @@ static const struct syntax table[] = {
     {"CLIENT CACHING",
      "<YES | NO>", "Choose whether the keys of the next command are tracked"},
     {"CLIENT GETNAME", "", "Return the name of this connection"},
-    {"CLIENT GETREDIR", "", "Return 0 if tracking is on, else -1"},
+    {"CLIENT GETREDIR", "", "Return the id of REDIRECT; 0 without one, -1 if tracking is off"},
     {"CLIENT HELP", "", "List the subcommands"},
     {"CLIENT ID", "", "Return the id of this connection"},
     {"CLIENT INFO", "", "Describe this connection"},
@@ -70,7 +70,7 @@ static const struct syntax table[] = {
      "Record the library of this connection"},
     {"CLIENT SETNAME", "name", "Name this connection"},
     {"CLIENT TRACKING",
-     "<ON | OFF> [PREFIX prefix [PREFIX prefix ...]] [BCAST] [OPTIN] [OPTOUT] "
+     "<ON | OFF> [REDIRECT client-id] [PREFIX prefix [PREFIX prefix ...]] [BCAST] [OPTIN] [OPTOUT] "
      "[NOLOOP]",
      "Send invalidations for the cache of the client"},
     {"CLIENT TRACKINGINFO", "", "Return the options of tracking"},

@@ -1,6 +1,8 @@
 #include "node/command/tracking_mode.h"
 
 #include "node/resp/resp.h"
+#include "node/command/internal.h"
+#include "node/resp/number.h"
 
 enum { OPTS = TRACKING_OPTIN | TRACKING_OPTOUT };
 
@@ -23,6 +25,48 @@ bool tracking_next_name(struct bytes *list, struct bytes *name)
     *name = (struct bytes){list->data + sizeof size, size};
     *list = bytes_after(*list, sizeof size + size);
     return true;
+}
+
+uint32_t tracking_find_redirect(uint32_t argc, const struct bytes *argv)
+{
+    if (argc < 5 || !command_is(argv[0], "CLIENT") ||
+        !command_is(argv[1], "TRACKING") || !command_is(argv[2], "ON")) {
+        return 0;
+    }
+    for (uint32_t i = 3; i + 1 < argc;
+         i += command_is(argv[i], "PREFIX") ? 2 : 1) {
+        if (command_is(argv[i], "REDIRECT")) {
+            return i + 1;
+        }
+    }
+    return 0;
+}
+
+bool tracking_parse_id(struct bytes text, int64_t *id)
+{
+    bool is_marked = text.size > 0 && text.data[0] == TRACKING_KNOWN_MARK;
+
+    return number_parse(is_marked ? bytes_after(text, 1) : text, id);
+}
+
+void tracking_put_redirected(struct buffer *out, bool resp3,
+                             struct bytes messages)
+{
+    while (!resp3 && messages.size > 0) {
+        struct bytes keys = bytes_after(messages, strlen(TRACKING_MESSAGE));
+
+        keys.size = resp_skip(keys, 1);
+        messages = bytes_after(messages, strlen(TRACKING_MESSAGE) + keys.size);
+        resp_array(out, 3);
+        resp_text(out, "message");
+        resp_text(out, "__redis__:invalidate");
+        if (bytes_is(keys, "_\r\n")) {
+            resp_null(out);
+        } else {
+            buffer_append(out, keys.data, keys.size);
+        }
+    }
+    buffer_append(out, messages.data, messages.size);
 }
 
 /* old_size: the bytes from earlier commands. False after writing an error. */
@@ -67,10 +111,16 @@ static bool parse(struct tracking_mode *m, uint32_t argc,
             m->flags |= TRACKING_OPTOUT;
         } else if (command_is(argv[i], "NOLOOP")) {
             m->flags |= TRACKING_NOLOOP;
-        } else if (command_is(argv[i], "REDIRECT")) {
-            resp_error(reply, "ERR CLIENT TRACKING does not support REDIRECT; "
-                              "use RESP3 and one connection");
-            return false;
+        } else if (command_is(argv[i], "REDIRECT") && i + 1 < argc) {
+            if (m->redirect != 0) {
+                resp_error(reply, "ERR A client can only redirect to a single "
+                                  "other client");
+                return false;
+            }
+            if (!tracking_parse_id(argv[++i], &m->redirect)) {
+                resp_error(reply, command_error_integer);
+                return false;
+            }
         } else if (!command_is(argv[i], "PREFIX") || ++i == argc) {
             resp_error(reply, "ERR syntax error");
             return false;
@@ -150,8 +200,9 @@ void tracking_mode_set_caching(struct tracking_mode *m, struct bytes choice,
 void tracking_mode_describe(const struct tracking_mode *m, bool resp3,
                             struct buffer *reply)
 {
-    static const char *const names[] = {"bcast",       "optin",      "optout",
-                                        "caching-yes", "caching-no", "noloop"};
+    static const char *const names[] = {
+        "bcast",      "optin",  "optout",         "caching-yes",
+        "caching-no", "noloop", "broken_redirect"};
     struct bytes rest = buffer_bytes(&m->prefixes), prefix;
     size_t n = 0;
 
@@ -166,7 +217,7 @@ void tracking_mode_describe(const struct tracking_mode *m, bool resp3,
         }
     }
     resp_text(reply, "redirect");
-    resp_integer(reply, m->flags != 0 ? 0 : -1);
+    resp_integer(reply, m->flags != 0 ? m->redirect : -1);
     resp_text(reply, "prefixes");
     for (struct bytes at = rest; tracking_next_name(&at, &prefix);) {
         n++;
@@ -202,4 +253,5 @@ void tracking_mode_clear(struct tracking_mode *m)
 {
     buffer_close(&m->prefixes);
     m->flags = 0;
+    m->redirect = 0;
 }

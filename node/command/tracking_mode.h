@@ -8,6 +8,14 @@
 /* An invalidation without its array of keys; the invalidation of all keys. */
 #define TRACKING_MESSAGE ">2\r\n$10\r\ninvalidate\r\n"
 #define TRACKING_DROP_ALL TRACKING_MESSAGE "_\r\n"
+/* A format for the id of a target that has closed. */
+#define TRACKING_BROKEN_MESSAGE                                                \
+    ">2\r\n$21\r\ntracking-redir-broken\r\n:%" PRId64 "\r\n"
+/* Frappe recognizes these words of Redis. */
+#define TRACKING_NO_TARGET                                                     \
+    "ERR The client ID you want redirect to does not exist"
+/* A gateway puts it before the id of REDIRECT if it has that client. */
+#define TRACKING_KNOWN_MARK '@'
 /* The flags of the commands whose keys are tracked. Only the leader runs a
  * script, so its declared keys stand for its reads. */
 #define TRACKING_COMMANDS (COMMAND_READ | COMMAND_TRIAL)
@@ -21,17 +29,28 @@ enum tracking_flag {
     TRACKING_OPTOUT = 8,
     TRACKING_YES = 16, /* these two: CLIENT CACHING, for the next command */
     TRACKING_NO = 32,
-    TRACKING_NOLOOP = 64
+    TRACKING_NOLOOP = 64,
+    TRACKING_BROKEN = 128 /* an invalidation has found its target closed */
 };
 
 struct tracking_mode {
     unsigned flags;
+    int64_t redirect;       /* the id of the target; 0: none */
     struct buffer prefixes; /* see tracking_put_name */
 };
 
 /* Append to a list of names; take its first name. False: the list is empty. */
 void tracking_put_name(struct buffer *list, struct bytes name);
 bool tracking_next_name(struct bytes *list, struct bytes *name);
+
+/* The index of the id, if the request is CLIENT TRACKING ON with REDIRECT; else
+ * 0. */
+uint32_t tracking_find_redirect(uint32_t argc, const struct bytes *argv);
+/* Parse that id, with or without TRACKING_KNOWN_MARK. */
+bool tracking_parse_id(struct bytes text, int64_t *id);
+/* Append invalidations, which are in RESP3, in the protocol of their target. */
+void tracking_put_redirected(struct buffer *out, bool resp3,
+                             struct bytes messages);
 
 /* Run CLIENT TRACKING ON. False: the reply is an error, and m is unchanged. */
 bool tracking_mode_set(struct tracking_mode *m, uint32_t argc,

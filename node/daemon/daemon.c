@@ -362,6 +362,7 @@ static int open_service(struct daemon *d, struct err_info *info)
     struct service_options so;
 
     daemon_service_options(d->config, &so);
+    so.id_base = d->io.random(d) % 500000000000; /* see client_id */
     if (service_new(&so, &d->io, daemon_local, d, &d->service) != 0) {
         return err_set(info, ERR_NOMEM, "no memory for the service");
     }

@@ -143,7 +143,7 @@ void resp_double(struct buffer *b, bool resp3, struct bytes text)
 
 static bool is_aggregate(uint8_t mark)
 {
-    return mark == '*' || mark == '%' || mark == '~';
+    return mark == '*' || mark == '%' || mark == '~' || mark == '>';
 }
 
 /* The size of the first element: a line, and the bytes of a bulk string. *null:

@@ -188,6 +188,7 @@ void session_close(struct session *session)
     session_drop_requests(session);
     session_kill(session); /* so that no more messages are sent to it */
     tracking_end(session);
+    target_close(session);
     session_remove(session);
     monitor_end(session);
     access_close(session);

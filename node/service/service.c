@@ -209,6 +209,7 @@ int service_new(const struct service_options *options, const struct node_io *io,
     operation_init(s);
     features_init(s);
     forward_init(s, settle, features_proposed, blocked_early_added);
+    session_skip_ids(s, options->id_base);
     *out = service;
     return 0;
 }

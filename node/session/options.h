@@ -82,6 +82,9 @@ struct service_options {
     uint64_t slowlog_us;       /* SLOWLOG records requests this slow */
     uint64_t slowlog_max;      /* entries that SLOWLOG keeps; 0: none */
     bool client_list_fd_first; /* fd= precedes name=, as in Redis */
+    /* The ids of clients follow this number; only service_new reads it. It
+     * differs after a restart, so that an old id names no other client. */
+    uint64_t id_base;
 };
 
 /* Executes the COMMAND_LOCAL commands that need the process, such as CONFIG and

@@ -8,6 +8,11 @@
 
 #include "node/session/core.h"
 
+void session_skip_ids(struct core *s, uint64_t n)
+{
+    s->sessions.last_id += n;
+}
+
 void session_init(struct session *session, struct core *s,
                   session_output_cb output, void *ctx)
 {

@@ -101,6 +101,7 @@ struct session_list {
     uint64_t last_id;
 };
 
+void session_skip_ids(struct core *s, uint64_t n);
 /* Add a zeroed session to the core. ctx is retained. */
 void session_init(struct session *session, struct core *s,
                   session_output_cb output, void *ctx);

@@ -182,10 +182,8 @@ static void converse(struct sim_gateway *g, struct sim_cache *c,
                      struct buffer *output, bool is_open)
 {
     while (is_open && buffer_size(output) > 0) {
-        /* resp_skip takes the head of a push for a value. */
         struct bytes data = {buffer_data(output),
-                             resp_skip(buffer_bytes(output),
-                                       buffer_data(output)[0] == '>' ? 3 : 1)};
+                             resp_skip(buffer_bytes(output), 1)};
 
         if (g->sim->options.trace) {
             char text[ERR_MESSAGE_MAX];

@@ -908,6 +908,72 @@ static void test_gateway_oldest_cached_key_is_evicted(void **state)
     expect(c, "+OK\r\n" STALE("j"));
 }
 
+/* ---- REDIRECT ---- */
+
+#define REDIRECTED(keys)                                                       \
+    "*3\r\n$7\r\nmessage\r\n$20\r\n__redis__:invalidate\r\n" keys
+
+/* A subscriber with the id 7, and a source that has read k. */
+static struct caller *open_source(struct caller **target)
+{
+    struct caller *source;
+
+    put_status(0, LEADS, 1);
+    *target = open_client("CLIENT ID\n");
+    put_to(*target, LINK_REPLY, ":7\r\n");
+    caller_input(*target, bytes_of("SUBSCRIBE c\n"));
+    gateway_check_flush(gateway);
+    put_changed("+OK\r\n");
+    put_replies(*target, 1);
+    source = open_client("CLIENT TRACKING ON REDIRECT 7\nGET k\n");
+    put_replies(source, 2);
+    assert_ptr_equal(source->redirect.to, *target);
+    return source;
+}
+
+static void test_gateway_failover_names_cached_keys_to_the_target(void **state)
+{
+    struct caller *target, *source = open_source(&target);
+
+    (void)state;
+    put_status(1, LEADS, 2);
+    expect(source, "");
+    expect(target, REDIRECTED("*1\r\n$1\r\nk\r\n"));
+}
+
+static void test_gateway_slow_target_gets_one_invalidation_of_all(void **state)
+{
+    static const char all[] = REDIRECTED("$-1\r\n");
+    struct caller *target, *source = open_source(&target);
+    const struct buffer *output = caller_output(target);
+    size_t size;
+
+    (void)state;
+    do {
+        size = buffer_size(output);
+        assert_true(size < 2 * 1024 * 1024);
+        put_to(source, LINK_MESSAGES, STALE("k") STALE("j"));
+    } while (buffer_size(output) > size);
+    assert_true(
+        bytes_is(bytes_after(buffer_bytes(output), size - strlen(all)), all));
+    buffer_clear(caller_output(target));
+    put_to(source, LINK_MESSAGES, STALE("j"));
+    expect(target, REDIRECTED("*1\r\n$1\r\nj\r\n"));
+}
+
+static void test_gateway_old_node_refuses_redirect_as_unknown_id(void **state)
+{
+    struct caller *c = open_client("CLIENT TRACKING ON REDIRECT 7\n");
+
+    (void)state;
+    put_status(0, LEADS, 1);
+    put_to(c, LINK_REPLY,
+           "-ERR CLIENT TRACKING does not support REDIRECT; use RESP3 and one "
+           "connection\r\n");
+    expect(c, "-ERR The client ID you want redirect to does not exist; "
+              "REDIRECT needs nodes newer than release 0.6\r\n");
+}
+
 /* ---- gathering ---- */
 
 enum { CROWD = 40 };
@@ -1000,6 +1066,9 @@ int main(void)
         TEST(test_gateway_recovered_uncached_script_keeps_the_cache),
         TEST(test_gateway_recovered_exec_precedes_its_invalidations),
         TEST(test_gateway_oldest_cached_key_is_evicted),
+        TEST(test_gateway_failover_names_cached_keys_to_the_target),
+        TEST(test_gateway_slow_target_gets_one_invalidation_of_all),
+        TEST(test_gateway_old_node_refuses_redirect_as_unknown_id),
         TEST(test_gateway_write_without_a_free_slot_waits),
         TEST(test_gateway_refused_session_fails_only_writes),
         TEST(test_gateway_info_in_a_recovered_exec_is_repeated),

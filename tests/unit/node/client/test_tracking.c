@@ -164,7 +164,7 @@ static void test_tracking_many_invalidations_become_one(void **state)
 static void test_tracking_refused_options_change_nothing(void **state)
 {
     static const char *const refused[] = {"", "BCAST OPTIN", "BCAST PREFIX",
-                                          "BCAST REDIRECT 1",
+                                          "BCAST REDIRECT 99",
                                           "BCAST NOLOOP PREFIX j PREFIX kk"};
     struct node *n = open_tracking(state, "BCAST PREFIX k");
     static const uint8_t large[TRACKING_PREFIX_BYTES_MAX];
