@@ -9,7 +9,7 @@ const char description_unknown[] =
     "id=0 addr= laddr= name= age=0 idle=0 flags=N db=0 sub=0 psub=0 ssub=0 "
     "multi=-1 watch=0 qbuf=0 qbuf-free=0 argv-mem=0 multi-mem=0 obl=0 oll=0 "
     "omem=0 tot-mem=0 cmd=NULL user= lib-name= lib-ver= resp=2 fd=-1 "
-    "events=";
+    "events= redir=0";
 
 static void put_name(struct buffer *b, const char *label, struct bytes name)
 {
@@ -93,4 +93,7 @@ void description_put(struct buffer *b, const struct session *of)
     }
     buffer_printf(b, " events=%s%s", of->ending || of->input_ended ? "" : "r",
                   buffer_size(&of->output) > 0 ? "w" : "");
+    buffer_printf(b, " redir=%" PRId64,
+                  of->tracking != NULL ? client_of(of)->tracker.mode.redirect
+                                       : -1);
 }

@@ -61,15 +61,14 @@ class Redirect(unittest.TestCase):
         on = f'CLIENT TRACKING ON REDIRECT {number} {options}'
         caching = {'OPTIN': ['CLIENT CACHING YES'], 'OPTOUT': ['CLIENT CACHING NO']}
         for c, requests in (
-                (source, ['CLIENT TRACKING ON REDIRECT 999999999999', 'CLIENT TRACKING ON REDIRECT 0',
-                          'CLIENT TRACKING ON REDIRECT x', 'CLIENT TRACKING ON REDIRECT',
-                          f'{on} REDIRECT {number}', 'CLIENT GETREDIR']),
-                (source, ['CLIENT TRACKING ON REDIRECT -1', on, 'CLIENT GETREDIR']),
+                (source, [f'CLIENT TRACKING ON REDIRECT {n}' for n in (10**15, 0, -1, 'x', '')]),
+                (source, [f'{on} REDIRECT {number}', 'CLIENT GETREDIR']),
+                (source, [on, 'CLIENT GETREDIR']),
                 (source, ['CLIENT TRACKINGINFO', *caching.get(options, []), 'GET a1', 'GET b1',
                           'GET a2']),
                 (writer, ['SET a1 1']), (writer, ['SET b1 1']), (source, ['SET a2 1']),
-                (writer, ['SET a1 2']), (writer, ['FLUSHALL']), (source, ['MULTI', 'GET a1', 'EXEC']),
-                (writer, ['SET a1 4']), (source, ['GET a1']),
+                (writer, ['SET a1 2']), (writer, ['FLUSHALL']),
+                (source, ['MULTI', 'GET a1', 'EXEC']), (writer, ['SET a1 4']), (source, ['GET a1']),
                 (source, ['CLIENT TRACKING OFF', 'CLIENT GETREDIR']), (writer, ['SET a1 3'])):
             c.send(*map(str.split, requests))
             lines += [c.receive() for _ in requests]
