@@ -1,0 +1,75 @@
+/* Popped elements that do not reach their client. */
+#include "tests/unit/gateway/logic/link_fixture.h"
+
+static void
+test_gateway_unsent_elements_are_pushed_back_or_counted(void **state)
+{
+    struct caller *c = open_client("LPOP q\nLPOP q\nRPOP q 2\n"), *courier;
+
+    (void)state;
+    put_status(0, LEADS, 1);
+    put_changed("+OK\r\n");
+    put_to(c, LINK_REPLY, "$1\r\na\r\n");
+    put_to(c, LINK_REPLY, "$1\r\nb\r\n");
+    put_to(c, LINK_REPLY, "*2\r\n$1\r\nc\r\n$1\r\nd\r\n");
+    buffer_consume(caller_output(c), strlen("$1\r\na\r\n$1"));
+    caller_close(c);
+    gateway_check_flush(gateway);
+    assert_int_equal(gateway->stats.n_elements_lost, 1);
+    assert_int_equal(take_requests("RPUSH"), 1);
+    courier = LIST_ITEM(gateway->callers.all.first, struct caller, entry.link);
+    put_to(courier, LINK_REPLY, "-NOSPACE \r\n");
+    put_status(0, LEADS, 1);
+    assert_int_equal(take_requests("RPUSH"), 0);
+    wait_until(now_ms + 200);
+    assert_int_equal(take_requests("RPUSH"), 1);
+    put_to(courier, LINK_REPLY, ":2\r\n");
+    assert_int_equal(gateway->stats.n_elements_returned, 2);
+    assert_int_equal(gateway->stats.n_returning, 0);
+}
+
+static void test_gateway_element_that_awaits_the_socket_is_counted(void **state)
+{
+    struct caller *c = open_client("LPOP q\nLPOP q\n");
+
+    (void)state;
+    put_status(0, LEADS, 1);
+    put_changed("+OK\r\n");
+    put_to(c, LINK_REPLY, "$1\r\na\r\n");
+    put_to(c, LINK_REPLY, "$1\r\nb\r\n");
+    buffer_clear(caller_output(c));
+    caller_set_unsent(c, 1);
+    caller_consumed(c);
+    caller_close(c);
+    gateway_check_flush(gateway);
+    assert_int_equal(gateway->stats.n_elements_lost, 1);
+    assert_int_equal(take_requests("LPUSH"), 0);
+}
+
+static void test_gateway_pop_that_an_old_node_undoes_is_not_pushed(void **state)
+{
+    struct caller *c = open_client("BLPOP q 0\n");
+
+    (void)state;
+    put_status(0, LEADS, 1);
+    put_changed("+OK\r\n");
+    caller_end_input(c);
+    gateway_check_flush(gateway);
+    put_status(1, LEADS, 2);
+    put_stored(0, 1, "*2\r\n$1\r\nq\r\n$3\r\njob\r\n");
+    put_changed("+OK\r\n");
+    assert_int_equal(take_requests("LPUSH"), 0);
+    assert_true(caller_is_finished(c));
+    assert_int_equal(gateway->stats.n_elements_lost, 1);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(test_gateway_unsent_elements_are_pushed_back_or_counted),
+        TEST(test_gateway_element_that_awaits_the_socket_is_counted),
+        TEST(test_gateway_pop_that_an_old_node_undoes_is_not_pushed),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
