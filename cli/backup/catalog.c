@@ -54,14 +54,14 @@ uint64_t catalog_clock(struct catalog *c, struct catalog_history *h, size_t i)
         return s->clock_ms;
     }
     if (state_path(path, h, s->chain, s->file) != 0 ||
-        mirror_read_head(&c->source, path, head, size) != 0 ||
+        download_read_head(&c->source, path, head, size) != 0 ||
         snapshot_header_size(head, &size) != 0 || size > sizeof head ||
         snapshot_header_decode(head, size, &meta, &sum) != 0) {
         /* The reader takes any header, and describes the damage. */
         struct snapshot_manifest m = h->chains[s->chain].manifest;
         m.n_files = s->file + 1;
         catalog_want_state(c, h, i);
-        (void)mirror_fetch(&c->source);
+        (void)download_fetch(&c->source);
         if (restore_meta(h->chains[s->chain].path, &m, &meta, &why) != 0) {
             meta.clock_ms = 0;
             catalog_note_damage(h, s->chain, s->file, &why);
@@ -77,7 +77,7 @@ static int check_size(const struct catalog *c, const struct catalog_history *h,
     uint64_t size = 0, expected = h->chains[chain].manifest.files[file].size;
     char path[FILE_PATH_MAX] = "";
     int rv = state_path(path, h, chain, file);
-    rv = rv == 0 ? mirror_size(&c->source, path, &size) : rv;
+    rv = rv == 0 ? download_size(&c->source, path, &size) : rv;
     if (rv != 0) {
         return err_set(info, rv, "cannot read snapshot file %.300s: %s", path,
                        err_text(rv));
@@ -142,7 +142,7 @@ static void want_file(struct catalog *c, const struct log_dir *log, size_t i)
     char path[FILE_PATH_MAX];
     if (log->files[i].is_absent &&
         log_dir_path(path, log->path, &log->files[i]) == 0) {
-        mirror_want(&c->source, path);
+        download_want(&c->source, path);
     }
 }
 
@@ -154,7 +154,7 @@ void catalog_fetch_trailer(struct catalog *c, const struct catalog_history *h,
     if (h->log.files[i].is_absent &&
         log_dir_open_file(&h->log, i, path, &r, NULL) != 0 &&
         log_dir_path(path, h->log.path, &h->log.files[i]) == 0) {
-        mirror_fetch_tail(&c->source, path, LOG_FILE_TRAILER_SIZE);
+        download_fetch_tail(&c->source, path, LOG_FILE_TRAILER_SIZE);
     }
     log_reader_close(&r);
 }
@@ -165,7 +165,7 @@ void catalog_want_state(struct catalog *c, const struct catalog_history *h,
     char path[FILE_PATH_MAX];
     for (unsigned file = 0; file <= h->states[i].file; file++) {
         if (state_path(path, h, h->states[i].chain, file) == 0) {
-            mirror_want(&c->source, path);
+            download_want(&c->source, path);
         }
     }
 }
@@ -189,7 +189,7 @@ void catalog_want_log(struct catalog *c, const struct catalog_history *h,
         }
     }
     if (log_dir_mark_prefix(path, log, reached) == 0) {
-        mirror_want_all(&c->source, path);
+        download_want_all(&c->source, path);
     }
 }
 
@@ -205,7 +205,7 @@ void catalog_want_range(struct catalog *c, const struct catalog_history *h,
 
 bool catalog_fetch(struct catalog *c, struct catalog_history *h)
 {
-    bool has_fetched = mirror_fetch(&c->source);
+    bool has_fetched = download_fetch(&c->source);
     if (has_fetched) {
         list_log(h);
     }
@@ -332,7 +332,7 @@ int catalog_open(struct catalog *c, const char *source, struct err_info *info)
 {
     char copy[FILE_PATH_MAX], name[FILE_PATH_MAX];
     memset(c, 0, sizeof *c);
-    int rv = mirror_open(&c->source, source);
+    int rv = download_open(&c->source, source);
     const char *dir = c->source.dir;
     const char *last = basename(memcpy(name, dir, sizeof name));
     const char *parent = dirname(memcpy(copy, dir, sizeof copy));
@@ -362,6 +362,6 @@ void catalog_close(struct catalog *c)
         free(c->histories[i].states);
     }
     free(c->histories);
-    mirror_close(&c->source);
+    download_close(&c->source);
     memset(c, 0, sizeof *c);
 }

@@ -10,7 +10,7 @@
 
 #include "cli/backup/history.h"
 #include "cli/backup/log_time.h"
-#include "cli/backup/mirror.h"
+#include "cli/backup/download.h"
 
 /* Whether a state and the log are of one line of writes; see lineage.h. */
 enum lineage {
@@ -62,7 +62,7 @@ struct catalog_history {
 };
 
 struct catalog {
-    struct mirror source;
+    struct download source;
     /* The oldest first. A source without any is itself the history "top". */
     struct catalog_history *histories;
     size_t n_histories, capacity;
@@ -72,7 +72,7 @@ struct catalog {
 };
 
 /* source, a directory or a remote, is retained. The caller calls catalog_close,
- * also after an error. Errors: those of mirror.h and layout_check; ERR_NOMEM.
+ * also after an error. Errors: those of download.h and layout_check; ERR_NOMEM.
  */
 int catalog_open(struct catalog *c, const char *source, struct err_info *info);
 void catalog_close(struct catalog *c);

@@ -14,7 +14,7 @@ void explain_warn(const struct catalog *c, const char *format, ...)
     va_start(args, format);
     (void)vsnprintf(text, sizeof text, format, args);
     va_end(args);
-    mirror_name_source(&c->source, text, sizeof text);
+    download_name_source(&c->source, text, sizeof text);
     verb_fail(0, "warning: %s", text);
 }
 

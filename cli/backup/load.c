@@ -104,7 +104,7 @@ int load_check(const struct catalog *c, int rv, struct err_info *info)
         return info->code;
     }
     if (rv != 0) {
-        mirror_name_source(&c->source, info->message, sizeof info->message);
+        download_name_source(&c->source, info->message, sizeof info->message);
     }
     return rv;
 }

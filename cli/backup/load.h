@@ -34,7 +34,7 @@ struct load {
  * catalog_open, explain_verdict and state_lock. */
 int load_open(struct load *l, const char *source, struct err_info *info);
 /* Load the planned moment of that history. Errors: those of explain.h,
- * rebuild.h and mirror.h; ERR_BUSY the state is incomplete. */
+ * rebuild.h and download.h; ERR_BUSY the state is incomplete. */
 int load_state(struct load *l, struct state *out, struct err_info *info);
 void load_close(struct load *l);
 /* Replace an error by that of a failed download, if any, and name the remote

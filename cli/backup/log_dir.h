@@ -18,8 +18,9 @@
 
 enum { LOG_DIR_HOUR_SIZE = sizeof "2026-12-26T12" };
 
-/* The suffix of a file that stands for one at a remote (mirror.h). It is empty,
- * or has only the trailer. A mark that is a stub has only its index and time.
+/* The suffix of a file that stands for one at a remote (download.h). It is
+ * empty, or has only the trailer. A mark that is a stub has only its index and
+ * time.
  */
 #define LOG_DIR_STUB ".stub"
 

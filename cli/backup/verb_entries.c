@@ -43,7 +43,7 @@ static bool is_done(const struct inspect *inspect)
 
 /* List the entries of file i that pass the filter. Files may overlap, so skip
  * the entries up to *last, the highest index read so far, and update it. */
-static void read_file(struct inspect *inspect, const struct mirror *m,
+static void read_file(struct inspect *inspect, const struct download *d,
                       const struct log_dir *log, size_t i, uint64_t *last)
 {
     const struct inspect_filter *f = &inspect->filter;
@@ -52,7 +52,7 @@ static void read_file(struct inspect *inspect, const struct mirror *m,
     struct err_info info;
     struct log_reader r;
     int rv = log_dir_open_file(log, i, path, &r, &info);
-    mirror_name_source(m, path, sizeof path);
+    download_name_source(d, path, sizeof path);
     /* After a rewind, a later file can have earlier times. */
     bool more = rv == 0 &&
                 (r.meta.previous_clock_ms <= f->until_ms ||

@@ -54,7 +54,7 @@ static uint64_t log_bytes(const struct catalog *c, const struct log_dir *log,
         uint64_t size = 0;
         if (f->last == f->name.last && after < f->last && f->last <= last &&
             log_dir_path(path, log->path, f) == 0) {
-            (void)mirror_size(&c->source, path, &size);
+            (void)download_size(&c->source, path, &size);
         }
         bytes += size;
     }

@@ -24,11 +24,11 @@ static void add_gap(struct inspect_problems *p, const struct log_dir *log,
                         before + 1, last);
 }
 
-void verify_name_source(struct inspect_problems *p, const struct mirror *m)
+void verify_name_source(struct inspect_problems *p, const struct download *d)
 {
     for (size_t i = 0; i < p->n_items; i++) {
-        mirror_name_source(m, p->items[i].file, sizeof p->items[i].file);
-        mirror_name_source(m, p->items[i].what, sizeof p->items[i].what);
+        download_name_source(d, p->items[i].file, sizeof p->items[i].file);
+        download_name_source(d, p->items[i].what, sizeof p->items[i].what);
     }
 }
 

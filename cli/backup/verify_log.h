@@ -15,7 +15,7 @@ void verify_log(struct inspect *inspect, struct catalog *c,
 void verify_log_names(struct inspect_problems *p, const struct log_dir *log,
                       uint64_t after);
 /* Name the remote in all problems, instead of its temporary folder. */
-void verify_name_source(struct inspect_problems *p, const struct mirror *m);
+void verify_name_source(struct inspect_problems *p, const struct download *d);
 /* Record the newest state outside and inside an online restore. Returns the
  * word for the listing. */
 const char *verify_note_state(struct inspect *inspect, uint64_t index,
