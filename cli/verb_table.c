@@ -69,11 +69,14 @@ static const struct verb verbs[] = {
      .group = "keys",
      .usage = "KEY...",
      .summary = "delete keys and print how many existed",
-     .details = "--prefix deletes up to 1,000 keys at a time, so other clients "
-                "can see a part\nof the keys gone. A key that is created "
-                "during the deletion may remain.",
+     .details =
+         "--match selects the keys instead of KEY. It and --prefix delete "
+         "up to 1,000 keys\nat a time, so other clients can see a part "
+         "of the keys gone. A key that is\ncreated during the deletion "
+         "may remain. --dry-run lists the keys.",
      .example = "del greeting session:17",
-     .options = {WRITE_OPTIONS, OPTION(PREFIX)},
+     .options = {WRITE_OPTIONS, OPTION(PREFIX), OPTION(MATCH), OPTION(DRY_RUN)},
+     .match_replaces_args = true,
      .timeout_ms = 10000,
      .run = verb_del},
     {.name = "incr",
@@ -106,9 +109,12 @@ static const struct verb verbs[] = {
                 "until Ctrl-C or --limit. A failover neither skips nor repeats "
                 "a change; watch\n"
                 "fails after --timeout without a leader. A value is printed "
-                "only for a string\nthat has not changed again.",
+                "only for a string\nthat has not changed again. --match "
+                "selects the keys instead of PREFIX.",
      .example = "watch config: --values",
-     .options = {CLIENT_OPTIONS, OPTION(AFTER), OPTION(LIMIT), OPTION(VALUES)},
+     .options = {CLIENT_OPTIONS, OPTION(MATCH), OPTION(AFTER), OPTION(LIMIT),
+                 OPTION(VALUES)},
+     .match_replaces_args = true,
      .timeout_ms = 60000,
      .run = verb_watch},
     {.name = "subscribe",
@@ -185,6 +191,8 @@ static const struct verb verbs[] = {
      .example = "import packages.tsv",
      .options = {WRITE_OPTIONS,
                  OPTION(FORMAT),
+                 OPTION(MATCH),
+                 OPTION(DRY_RUN),
                  OPTION(FROM_LINE),
                  OPTION(HEADER),
                  OPTION(DELIMITER),
@@ -565,9 +573,9 @@ static const struct verb verbs[] = {
      .summary = "check a snapshot file or a whole chain",
      .details = "DIR is a data directory or its snapshots/. Reads every file "
                 "that MANIFEST names.\nExit code 3 if one is damaged or "
-                "missing. Never writes.",
+                "missing. Never writes. --match implies --entries.",
      .example = "inspect snapshot /var/lib/concordkv",
-     .options = {OPTION(ENTRIES), OPTION(LIMIT)},
+     .options = {OPTION(ENTRIES), OPTION(MATCH), OPTION(LIMIT)},
      .run = verb_inspect_snapshot},
     {.name = "inspect hardstate",
      .group = "files of a node",

@@ -141,7 +141,7 @@ enum output_format { OUTPUT_TABLE, OUTPUT_JSON };
     X(REPLACE, "replace", FLAG, replace, NULL, 0, 0,                           \
       "with --match: also replace the keys that exist")                        \
     X(DRY_RUN, "dry-run", FLAG, dry_run, NULL, 0, 0,                           \
-      "report what would be restored, and change nothing")                     \
+      "report what would be done, and change nothing")                         \
     X(KEEP, "keep", TEXT, keep, "TIME|N", 0, 0,                                \
       "then delete the chains that are not needed to go back this far (7d), "  \
       "or all but the newest N")                                               \
