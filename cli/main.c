@@ -104,6 +104,9 @@ int main(int argc, char **argv)
         find_no_once(&in.options) != EXIT_CODE_OK) {
         return EXIT_CODE_USAGE;
     }
+    if (in.password != NULL) { /* habit_finish has checked its length */
+        memcpy(url.password, in.password, strlen(in.password) + 1);
+    }
     struct option_set taken = command_line_options(in.verb);
     if (connects && option_set_overlaps(&taken, &option_credentials) &&
         credentials_load(&in.options, &url, &info) != 0) {

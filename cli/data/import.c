@@ -9,6 +9,7 @@
 #include "cli/cluster/once.h"
 #include "cli/cluster/view.h"
 #include "cli/output/text.h"
+#include "cli/verb/match.h"
 
 /* Stop reading and sending; wait for outstanding replies. */
 static void import_end(struct import *im, int code)
@@ -120,7 +121,7 @@ uint64_t import_resume_line(const struct import *im)
 static bool import_push(struct import *im)
 {
     struct client *client = &im->transfer.client;
-    if (im->db != client->db) {
+    if (im->db != client->db && !im->transfer.is_dry) {
         /* A connection works on one database. */
         if (im->window.n_items == 0) {
             client_disconnect(client);
@@ -139,13 +140,15 @@ static bool import_push(struct import *im)
         !im->upload.is_active && im->n_expired++ == 0) {
         im->first_expired = import_line(im);
     }
-    if (record.parcel != NULL) {
+    if (im->transfer.is_dry) {
+        rc = UPLOAD_DONE;
+    } else if (record.parcel != NULL) {
         rc = upload_next(&im->upload, &im->record, &record);
     }
     if (rc == UPLOAD_DONE) {
         im->has_record = false;
         im->transfer.progress.n_items = ++im->transfer.n_records;
-        return true;
+        return !im->transfer.is_dry; /* no full window ends its loop */
     }
     if (rc == 0 && window_push(&im->window, &record, import_line(im),
                                im->redis != NULL ? import_line(im)
@@ -198,6 +201,12 @@ static bool import_take_records(struct import *im)
             }
             if (im->has_one_db && im->db != im->default_db) {
                 im->n_elsewhere++;
+                continue;
+            }
+            struct bytes key = {(const uint8_t *)im->record.key,
+                                im->record.key_size};
+            if (im->patterns != NULL && !match_key(im->patterns, key, NULL)) {
+                im->n_unmatched++;
                 continue;
             }
             im->has_record = true;
@@ -514,7 +523,7 @@ static void import_wait(struct import *im, bool wants_data)
     bool ready = wants_data && im->reader.source.pending;
     bool unsent =
         im->draining ? im->window.part_sent > 0 : im->window.unsent.n_items > 0;
-    fds[0].fd = im->transfer.client.conn.redis->fd;
+    fds[0].fd = im->transfer.is_dry ? -1 : im->transfer.client.conn.redis->fd;
     fds[0].events = (short)(POLLIN | (unsent ? POLLOUT : 0));
     fds[0].revents = 0;
     if (wants_data) {
@@ -551,6 +560,12 @@ int import_run(struct import *im)
     im->default_db = im->transfer.client.db;
     im->upload.transfer = &im->transfer;
     im->window.is_staging = im->transfer.client.uses_once;
+    while (im->transfer.is_dry && !import_is_done(im)) {
+        if (import_take_records(im)) {
+            import_wait(im, true);
+        }
+        import_check_limits(im);
+    }
     while (!import_is_done(im)) {
         if (!conn_is_open(&im->transfer.client.conn)) {
             import_connect(im);

@@ -46,6 +46,8 @@ struct import {
     uint64_t first_expired;   /* its line */
     bool has_one_db;      /* skip records that name another than the client's */
     uint64_t n_elsewhere; /* records skipped for that reason */
+    const struct option_list *patterns; /* retained; NULL: all keys */
+    uint64_t n_unmatched; /* records skipped because none matches */
     uint64_t default_db;  /* of records that name none */
 
     struct record record; /* waits until its key is not in the window */

@@ -84,6 +84,9 @@ void transfer_print(const struct transfer *t, FILE *out, bool json,
         struct json_writer w = json_writer(out);
         json_open(&w, NULL, '{');
         json_bool(&w, "complete", t->code == EXIT_CODE_OK);
+        if (t->is_dry) {
+            json_bool(&w, "dry_run", true);
+        }
         json_uint(&w, "records", t->n_records);
         json_int(&w, "elapsed_ms", elapsed);
         json_uint(&w, "records_per_s", rate);
@@ -96,6 +99,11 @@ void transfer_print(const struct transfer *t, FILE *out, bool json,
             json_uint(&w, "resume_line", resume_line);
         }
         json_close(&w, '}');
+        return;
+    }
+    if (t->is_dry) {
+        fprintf(out, "would %s %s record%s\n", t->name,
+                text_count(count, t->n_records), t->n_records == 1 ? "" : "s");
         return;
     }
     fprintf(out, "%sed %s record%s in %s, %s/s", t->name,

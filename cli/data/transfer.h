@@ -8,6 +8,7 @@
 #include "cli/verb/verb.h"
 
 struct transfer {
+    bool is_dry;      /* count the records, and contact no node */
     const char *name; /* "import" or "export" */
     struct client client;
     struct progress progress;

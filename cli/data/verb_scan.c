@@ -1,4 +1,4 @@
-/* The verbs that walk over keys: scan, and del --prefix. */
+/* The verbs that walk over keys: scan, and del of many keys. */
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -9,7 +9,7 @@
 #include "cli/data/fetch.h"
 #include "cli/output/clock.h"
 #include "cli/output/json_write.h"
-#include "cli/verb/verb.h"
+#include "cli/verb/effect.h"
 #include "node/resp/resp.h"
 
 struct scan_verb {
@@ -21,12 +21,15 @@ struct scan_verb {
     uint64_t n_left;        /* until --limit */
     uint64_t n_collections; /* printed with their elements */
     uint64_t n_deleted;
+    bool is_exact; /* an argument is a whole key, not a prefix */
+    bool has_found;
     bool needs_header; /* --long on a terminal, until the first key */
     struct err_info info;
 };
 
-/* A glob pattern for all keys that begin with prefix (caller frees). */
-static char *prefix_pattern(const char *prefix)
+/* A glob pattern for all keys that begin with prefix, or for only that key
+ * (caller frees). */
+static char *prefix_pattern(const char *prefix, bool is_exact)
 {
     char *pattern = malloc(2 * strlen(prefix) + 2);
     char *to = pattern;
@@ -37,7 +40,7 @@ static char *prefix_pattern(const char *prefix)
         *to++ = *prefix;
     }
     if (pattern != NULL) {
-        memcpy(to, "*", 2);
+        strcpy(to, is_exact ? "" : "*");
     }
     return pattern;
 }
@@ -257,6 +260,12 @@ static int delete_page(struct scan_verb *s, const redisReply *keys)
     return code;
 }
 
+static int preview_page(struct scan_verb *s, const redisReply *keys)
+{
+    s->n_deleted += keys->elements;
+    return verb_wants_json(s->in) ? EXIT_CODE_OK : print_page(s, keys);
+}
+
 static int scan_page(struct scan_verb *s)
 {
     struct request command;
@@ -271,6 +280,7 @@ static int scan_page(struct scan_verb *s)
     if (code == EXIT_CODE_OK) {
         s->scan.is_ordered = s->client.info.node_id != 0;
         int rc = scan_take(&s->scan, reply, &keys, &s->info);
+        s->has_found |= rc > 0 && keys->elements > 0;
         code = rc < 0                         ? EXIT_CODE_REFUSED
                : rc > 0 && keys->elements > 0 ? s->take_page(s, keys)
                                               : EXIT_CODE_OK;
@@ -283,7 +293,7 @@ static int scan_page(struct scan_verb *s)
 static int walk(struct scan_verb *s, const char *prefix)
 {
     const struct invocation *in = s->in;
-    char *pattern = prefix != NULL ? prefix_pattern(prefix) : NULL;
+    char *pattern = prefix != NULL ? prefix_pattern(prefix, s->is_exact) : NULL;
     int code = EXIT_CODE_OK;
     if (prefix != NULL && pattern == NULL) {
         err_set(&s->info, ERR_NOMEM, "out of memory");
@@ -320,6 +330,9 @@ int verb_scan(const struct invocation *in)
     s.needs_header =
         in->options.is_long && !verb_wants_json(in) && isatty(STDOUT_FILENO);
     int code = walk(&s, in->n_args > 0 ? in->args[0] : NULL);
+    if (code == EXIT_CODE_OK && !s.has_found) {
+        effect_warn_literal(in);
+    }
     if (s.n_collections > 0 && !verb_wants_json(in) && !isatty(STDOUT_FILENO)) {
         verb_fail(0,
                   "%" PRIu64 " keys are collections, which 'import' cannot "
@@ -330,30 +343,72 @@ int verb_scan(const struct invocation *in)
                                 : verb_fail_call(in, code, &s.info);
 }
 
-int verb_del_prefix(const struct invocation *in)
+/* Whether another argument selects all keys of argument i. Of equal arguments,
+ * the first counts. */
+static bool is_covered(const struct scan_verb *s, int i)
 {
-    struct scan_verb s = {.in = in, .take_page = delete_page};
+    char **args = s->in->args;
+    for (int j = 0; j < s->in->n_args; j++) {
+        size_t size = strlen(args[j]);
+        if (strncmp(args[i], args[j], size) == 0 &&
+            (args[i][size] == '\0' ? j < i : !s->is_exact)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+int verb_del_walk(const struct invocation *in)
+{
+    const struct options *o = &in->options;
+    struct scan_verb s = {.in = in,
+                          .take_page = o->dry_run ? preview_page : delete_page,
+                          .is_exact = !o->prefix};
     struct json_writer w = json_writer(stdout);
     int code = EXIT_CODE_OK;
-    for (int i = 0; i < in->n_args; i++) {
+    if (o->prefix && o->match != NULL) {
+        return verb_fail(EXIT_CODE_USAGE, "use either --prefix or --match");
+    }
+    for (unsigned i = 0; i < o->matches.n_items; i++) {
+        const char *pattern = o->matches.items[i];
+        if (pattern[strspn(pattern, "*")] == '\0') { /* as from "$UNSET*" */
+            return verb_fail(EXIT_CODE_USAGE,
+                             "the pattern is empty or only *; to delete all "
+                             "keys, use 'concordctl flushdb'");
+        }
+    }
+    for (int i = 0; i < in->n_args && o->prefix; i++) {
         if (in->args[i][0] == '\0') { /* as from an unset variable */
             return verb_fail(EXIT_CODE_USAGE,
                              "the prefix is empty; to delete "
                              "all keys, use 'concordctl flushdb'");
         }
     }
+    if (o->match != NULL) {
+        code = walk(&s, NULL);
+    }
     for (int i = 0; i < in->n_args && code == EXIT_CODE_OK; i++) {
-        code = walk(&s, in->args[i]);
+        code = o->dry_run && is_covered(&s, i) ? code : walk(&s, in->args[i]);
     }
     if (code != EXIT_CODE_OK) {
-        return verb_fail(
-            code, "del stopped after %" PRIu64 " keys: %s", s.n_deleted,
-            code == EXIT_CODE_INTERRUPTED ? "interrupted" : s.info.message);
+        return verb_fail(code, "%s stopped after %" PRIu64 " keys: %s",
+                         o->dry_run ? "the dry run" : "del", s.n_deleted,
+                         code == EXIT_CODE_INTERRUPTED ? "interrupted"
+                                                       : s.info.message);
+    }
+    if (!s.has_found) {
+        effect_warn_literal(in);
     }
     if (verb_wants_json(in)) {
         json_open(&w, NULL, '{');
         json_uint(&w, "deleted", s.n_deleted);
+        if (o->dry_run) {
+            json_bool(&w, "dry_run", true);
+        }
         json_close(&w, '}');
+    } else if (o->dry_run) {
+        verb_fail(0, "would delete %" PRIu64 " key%s", s.n_deleted,
+                  s.n_deleted == 1 ? "" : "s");
     } else {
         printf("%" PRIu64 "\n", s.n_deleted);
     }

@@ -3,13 +3,15 @@
  * Each page of CHANGES names the revision to ask for next, and any node can
  * continue from it. So a failure can neither skip nor repeat a change. */
 #include <inttypes.h>
+#include <string.h>
 
 #include "cli/cluster/client.h"
 #include "cli/cluster/view.h"
 #include "cli/output/clock.h"
 #include "cli/output/json_write.h"
 #include "cli/output/text.h"
-#include "cli/verb/verb.h"
+#include "cli/verb/effect.h"
+#include "cli/verb/match.h"
 #include "util/byte.h"
 
 /* The BLOCK time of each CHANGES call. It is short, so that a hanging node is
@@ -19,6 +21,7 @@
 struct watch {
     const struct invocation *in;
     struct client client;
+    struct bytes prefix;
     uint64_t after;  /* all changes through this revision are printed */
     uint64_t n_left; /* the changes left until --limit */
     struct err_info info;
@@ -53,11 +56,17 @@ static int ask_page(struct watch *w, struct client *client, int64_t deadline_ms,
                     redisReply **reply)
 {
     char after[TEXT_NUMBER_MAX];
-    const char *args[] = {"CHANGES", w->in->args[0], "AFTER",     after,
-                          "BLOCK",   WATCH_BLOCK_MS, "WITHVALUES"};
-    struct request command = {w->in->options.values ? 7 : 6, args, NULL};
+    const char *args[] = {"CHANGES",   (const char *)w->prefix.data,
+                          "AFTER",     after,
+                          "BLOCK",     WATCH_BLOCK_MS,
+                          "WITHVALUES"};
+    size_t sizes[sizeof args / sizeof *args];
+    struct request command = {w->in->options.values ? 7 : 6, args, sizes};
 
     (void)snprintf(after, sizeof after, "%" PRIu64, w->after);
+    for (int i = 0; i < command.n_args; i++) {
+        sizes[i] = i == 1 ? w->prefix.size : strlen(args[i]);
+    }
     w->info = (struct err_info){0, ""};
     return client_call(client, CLIENT_READ, &command, deadline_ms, reply,
                        &w->info);
@@ -173,9 +182,15 @@ static void print_page(struct watch *w, const redisReply *page)
         if (w->n_left == 0 && revision != w->after) {
             return;
         }
-        print_change(change, verb_wants_json(w->in));
+        const redisReply *key = change->element[2];
+        if (strcmp(change->element[1]->str, "reset") == 0 ||
+            match_key(&w->in->options.matches,
+                      (struct bytes){(const uint8_t *)key->str, key->len},
+                      NULL)) {
+            print_change(change, verb_wants_json(w->in));
+            w->n_left -= w->n_left > 0;
+        }
         w->after = revision;
-        w->n_left -= w->n_left > 0;
     }
     w->after = (uint64_t)page->element[0]->integer;
 }
@@ -218,10 +233,28 @@ static int report(struct watch *w, int code)
                      w->after);
 }
 
+/* The literal text that all patterns begin with. The node sends only these
+ * keys, and the user needs rights only for them. */
+static struct bytes common_prefix(const struct option_list *patterns)
+{
+    const char *first = patterns->items[0];
+    size_t size = strcspn(first, "*?[\\");
+
+    for (unsigned i = 1; i < patterns->n_items; i++) {
+        while (strncmp(first, patterns->items[i], size) != 0) {
+            size--;
+        }
+    }
+    return (struct bytes){(const uint8_t *)first, size};
+}
+
 int verb_watch(const struct invocation *in)
 {
     struct watch w = {.in = in, .after = in->options.after};
 
+    w.prefix = in->n_args > 0 ? bytes_of(in->args[0])
+                              : common_prefix(&in->options.matches);
+    effect_warn_literal(in);
     w.n_left = in->options.limit > 0 ? in->options.limit : UINT64_MAX;
     client_init(&w.client, &in->endpoints, in->options.direct);
     w.client.db = in->options.db;

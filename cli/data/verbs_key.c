@@ -10,7 +10,7 @@
 #include "cli/data/fetch.h"
 #include "cli/output/reply_print.h"
 #include "cli/output/text.h"
-#include "cli/verb/verb.h"
+#include "cli/verb/effect.h"
 #include "node/command/command.h"
 #include "node/store/store.h"
 
@@ -185,8 +185,9 @@ int verb_put(const struct invocation *in)
 
 int verb_del(const struct invocation *in)
 {
-    if (in->options.prefix) {
-        return verb_del_prefix(in);
+    if (in->options.prefix || in->options.match != NULL ||
+        in->options.dry_run) {
+        return verb_del_walk(in);
     }
     redisReply *reply;
     const char **args = calloc((size_t)in->n_args + 1, sizeof(*args));
@@ -201,7 +202,10 @@ int verb_del(const struct invocation *in)
     if (code != EXIT_CODE_OK) {
         return code;
     }
-    code = reply->integer == 0 ? EXIT_CODE_NOT_FOUND : EXIT_CODE_OK;
+    if (reply->integer == 0) {
+        effect_warn_literal(in);
+        code = EXIT_CODE_NOT_FOUND;
+    }
     return print_reply(in, "deleted", reply, code);
 }
 

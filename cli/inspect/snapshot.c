@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "cli/inspect/inspect.h"
+#include "cli/verb/match.h"
 #include "cli/verb/source_kind.h"
 #include "node/store/head.h"
 #include "node/store/place.h"
@@ -55,6 +56,15 @@ static struct role role_of(const struct snapshot_record *r)
         }
     }
     return role;
+}
+
+/* An element has only the id of its collection, so no pattern selects it. */
+static bool is_selected(const struct option_list *patterns,
+                        const struct snapshot_record *r)
+{
+    return patterns->n_items == 0 ||
+           (r->kind != SNAPSHOT_META && !role_of(r).is_element &&
+            match_key(patterns, r->key, NULL));
 }
 
 static void json_role(struct json_writer *w, const struct snapshot_record *r)
@@ -158,7 +168,7 @@ static const char *read_file(struct inspect *inspect, const char *path,
     struct snapshot_reader *reader = NULL;
     struct snapshot_record record;
     struct err_info info = {0, ""};
-    if (inspect->in->options.entries && !verb_wants_json(inspect->in)) {
+    if (inspect_wants_entries(inspect) && !verb_wants_json(inspect->in)) {
         printf("%s\n", path);
     }
     int rc = snapshot_reader_open(path, &reader, &info);
@@ -170,7 +180,8 @@ static const char *read_file(struct inspect *inspect, const char *path,
         file->state_hash = meta->state_hash;
         file->n_records = snapshot_reader_n_records(reader);
         while ((rc = snapshot_reader_next(reader, &record, &info)) == 1) {
-            if (inspect_take_entry(inspect)) {
+            if (is_selected(&inspect->in->options.matches, &record) &&
+                inspect_take_entry(inspect)) {
                 print_record(inspect, path, &record);
             }
         }

@@ -376,7 +376,8 @@ static int inherit(const struct shell *p, struct invocation *in,
                    struct err_info *info)
 {
     struct options *o = &in->options;
-    if (option_set_overlaps(&o->seen, &option_credentials)) {
+    if (option_set_overlaps(&o->seen, &option_credentials) ||
+        in->password != NULL) {
         return err_set(
             info, ERR_INVALID,
             "login and TLS are options of the shell itself; use AUTH "

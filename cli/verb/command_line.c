@@ -7,6 +7,7 @@
 
 #include "cli/verb/effect.h"
 #include "cli/verb/former.h"
+#include "cli/verb/habit.h"
 #include "cli/verb/lasting.h"
 #include "cli/verb/suggest.h"
 
@@ -14,32 +15,6 @@ enum { VERBS_MAX = 64 };
 
 /* Options that every verb takes. */
 static const struct option_set common_options = {OPTION(HELP), OPTION(OUTPUT)};
-
-/* Names that other tools use for these verbs. */
-static const char *const synonyms[][2] = {
-    {"delete", "del"},
-    {"rm", "del"},
-    {"remove", "del"},
-    {"ls", "scan"},
-    {"list", "scan"},
-    {"load", "import"},
-    {"nodes", "status"},
-    {"master", "leader"},
-    {"health", "wait-healthy"},
-    {"run", "exec"},
-    {"start", "local up"},
-    {"up", "local up"},
-    {"stop", "local down"},
-    {"down", "local down"},
-    {"kill", "local kill"},
-    {"restart", "local restart"},
-    {"destroy", "local delete"},
-    {"set-config", "config set"},
-    {"transfer", "leader transfer"},
-    {"stepdown", "leader transfer"},
-    {"pause", "local pause"},
-    {"resume", "local resume"},
-};
 
 struct option_set command_line_options(const struct verb *verb)
 {
@@ -53,17 +28,12 @@ struct option_set command_line_options(const struct verb *verb)
 }
 
 static int fail_verb(const struct verb_table *table, const char *name,
-                     struct err_info *info)
+                     const char *next, struct err_info *info)
 {
     const char *names[VERBS_MAX];
-    const char *guess = NULL;
+    const char *guess = habit_advice(name, next);
     size_t n = 0;
     char shown[80];
-    for (size_t i = 0; i < sizeof(synonyms) / sizeof(synonyms[0]); i++) {
-        if (strcmp(synonyms[i][0], name) == 0) {
-            guess = synonyms[i][1];
-        }
-    }
     for (size_t i = 0; i < table->n_rows && n < VERBS_MAX; i++) {
         names[n++] = table->rows[i].name;
     }
@@ -118,6 +88,8 @@ struct parse {
     char seconds[ERR_MESSAGE_MAX / 2];
     bool help;
     bool is_implied; /* the line names a Redis command instead of a verb */
+    bool has_h;      /* -h was taken as --help */
+    struct habits habits;
 };
 
 /* Select the verb that a Redis command implies. False if it is no command. */
@@ -144,7 +116,8 @@ static bool is_option_of_command(const char *word)
 /* Take the word as a verb or as its second word. Returns 1 if it is the first
  * argument of the verb instead. */
 static int take_verb_word(struct invocation *in, struct parse *p,
-                          const char *word, struct err_info *info)
+                          const char *word, const char *next,
+                          struct err_info *info)
 {
     char name[64];
     const char *first = p->first;
@@ -167,12 +140,16 @@ static int take_verb_word(struct invocation *in, struct parse *p,
         p->help = true;
         return 0;
     }
+    if (!second && strcmp(word, "version") == 0) {
+        in->options.version = true;
+        return 0;
+    }
     if (p->first != NULL) {
         return 0;
     }
     if (in->verb != NULL ||
         !take_command(in, p, second ? first : word, second ? word : NULL)) {
-        return fail_verb(&in->table, name, info);
+        return fail_verb(&in->table, name, next, info);
     }
     if (second) { /* as in "config resetstat" */
         in->args[in->n_args++] = (char *)first;
@@ -209,6 +186,22 @@ bool command_line_fits(const struct verb *verb, int n_args)
     return n_args >= min && n_args <= max;
 }
 
+static int fail_option(const struct verb *verb, enum option_id id,
+                       struct err_info *info)
+{
+    char option[64];
+    int size = snprintf(option, sizeof(option), "--%s", option_name(id));
+    const char *ours = habit_advice(verb->name, option);
+    return ours != NULL
+               ? err_set(
+                     info, ERR_INVALID,
+                     "'%s' has no option %.*s; did you mean 'concordctl %s'?",
+                     verb->name, size, option, ours)
+               : err_set(info, ERR_INVALID,
+                         "'%s' has no option %.*s; see 'concordctl %s --help'",
+                         verb->name, size, option, verb->name);
+}
+
 int command_line_check(const struct invocation *in, struct err_info *info)
 {
     const struct verb *verb = in->verb;
@@ -219,13 +212,16 @@ int command_line_check(const struct invocation *in, struct err_info *info)
     bool extra = read_usage(usage, &min, &max);
     for (int i = 0; i < OPTION_N; i++) {
         if (in->options.seen.has[i] && !taken.has[i]) {
-            return err_set(
-                info, ERR_INVALID,
-                "'%s' has no option --%s; see 'concordctl %s --help'",
-                verb->name, option_name((enum option_id)i), verb->name);
+            return fail_option(verb, (enum option_id)i, info);
         }
     }
-    if (in->n_args < min ||
+    bool has_match = verb->match_replaces_args && in->options.match != NULL;
+    if (has_match && in->n_args > 0) {
+        return err_set(info, ERR_INVALID,
+                       "use either %.*s or --match, and quote a pattern",
+                       (int)strcspn(usage, "."), usage);
+    }
+    if ((in->n_args < min && !has_match) ||
         (in->n_extra == 0 && strstr(usage, " -- ") != NULL)) {
         return err_set(info, ERR_INVALID,
                        "missing argument; usage: concordctl %s %s", verb->name,
@@ -287,11 +283,48 @@ static int check_verbatim(const struct verb *verb, char **argv, int argc,
         (int)strcspn(argv[at], "="), argv[at], verb->name);
 }
 
-static int finish_parse(const struct invocation *in, const struct parse *p,
+/* "-h WORD" names a host where it cannot ask for help: before the verb, if no
+ * verb or command begins with WORD. */
+static bool names_host(const struct invocation *in, const struct parse *p,
+                       const char *word)
+{
+    struct invocation trial = {.table = in->table};
+    struct parse fresh = {0};
+    struct err_info ignored;
+    return in->verb == NULL && p->first == NULL && !is_option(word) &&
+           take_verb_word(&trial, &fresh, word, NULL, &ignored) < 0;
+}
+
+/* Returns the number of words that the option at argv[at] uses. */
+static int take_option(struct invocation *in, struct parse *p, char **argv,
+                       int argc, int at, struct err_info *info)
+{
+    bool is_h = strcmp(argv[at], "-h") == 0;
+    bool is_foreign = is_h ? at + 1 < argc && names_host(in, p, argv[at + 1])
+                           : option_find(argv[at]) < 0;
+    int used = is_foreign
+                   ? habit_take(&p->habits, &in->options, argv, argc, at, info)
+                   : 0;
+    p->has_h |= is_h && !is_foreign && at + 1 < argc;
+    return used != 0 ? used : option_take(&in->options, argv, argc, at, info);
+}
+
+static int finish_parse(struct invocation *in, const struct parse *p,
                         struct err_info *info)
 {
+    static const char about_h[] =
+        "-h means --help here; for a host, use --endpoints HOST:PORT";
+    if (p->has_h && p->habits.is_used) {
+        return err_set(info, ERR_INVALID, "%s", about_h);
+    }
+    if (p->has_h && in->n_args > (p->is_implied ? 1 : 0)) {
+        verb_fail(0, "warning: %s", about_h);
+    }
     if (p->help || in->options.help || in->options.version) {
         return ERR_EXISTS;
+    }
+    if (habit_finish(&p->habits, in, info) != 0) {
+        return ERR_INVALID;
     }
     if (in->verb != NULL) {
         return command_line_check(in, info);
@@ -306,7 +339,7 @@ static int finish_parse(const struct invocation *in, const struct parse *p,
 int command_line_parse(struct invocation *in, int argc, char **argv,
                        struct err_info *info)
 {
-    struct parse p = {NULL, "", false, false};
+    struct parse p = {0};
     struct verb_table table = in->table;
     memset(in, 0, sizeof(*in));
     in->table = table;
@@ -314,6 +347,7 @@ int command_line_parse(struct invocation *in, int argc, char **argv,
     in->args = argv + 1;
     for (int at = 1; at < argc;) {
         const char *word = argv[at];
+        const char *next = at + 1 < argc ? argv[at + 1] : NULL;
         bool verbatim = in->verb != NULL && in->verb->verbatim &&
                         in->n_args > 0 && !p.is_implied;
         if (verbatim && check_verbatim(in->verb, argv, argc, at, info) != 0) {
@@ -325,7 +359,7 @@ int command_line_parse(struct invocation *in, int argc, char **argv,
         }
         if (!verbatim &&
             (p.is_implied ? is_option_of_command(word) : is_option(word))) {
-            int used = option_take(&in->options, argv, argc, at, info);
+            int used = take_option(in, &p, argv, argc, at, info);
             if (used < 0) {
                 return used;
             }
@@ -333,7 +367,7 @@ int command_line_parse(struct invocation *in, int argc, char **argv,
             continue;
         }
         int rc = in->verb == NULL || (p.first != NULL && in->n_args == 0)
-                     ? take_verb_word(in, &p, word, info)
+                     ? take_verb_word(in, &p, word, next, info)
                      : 1;
         if (rc < 0) {
             return rc;
@@ -372,6 +406,9 @@ static void print_verbs(FILE *out, const struct verb_table *table)
     option_print_help(out, &common);
     fputs("\nlogin and TLS:\n", out);
     option_print_help(out, &option_credentials);
+    fputs("\nAs in redis-cli, -h HOST, -p PORT, -u URL, -a PASSWORD and -n DB "
+          "can precede\nthe verb.\n",
+          out);
     fputs("\nexit codes:\n", out);
 #define EXIT_CODE_LINE(name, number, text)                                     \
     fprintf(out, "  %-4d  %s\n", number, text);

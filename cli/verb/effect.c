@@ -1,6 +1,7 @@
 /* Options without effect; see effect.h. */
 #include "cli/verb/effect.h"
 
+#include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -21,6 +22,24 @@ void effect_warn(const struct invocation *in, const struct option_set *ignored,
             verb_fail(0, "warning: --%s has no effect %s",
                       option_name((enum option_id)id), reason);
         }
+    }
+}
+
+void effect_warn_literal(const struct invocation *in)
+{
+    for (int i = 0; i < in->n_args; i++) {
+        if (strpbrk(in->args[i], "*?[") != NULL && may_warn()) {
+            verb_fail(0,
+                      "warning: '%s' is taken literally; for a pattern, use "
+                      "'concordctl %s --match PATTERN'",
+                      in->args[i], in->verb->name);
+            return;
+        }
+    }
+    if (in->n_args > 0 && strcmp(in->args[0], "0") == 0 &&
+        strcmp(in->verb->name, "scan") == 0 && may_warn()) {
+        verb_fail(0, "warning: '0' is a prefix, not a cursor; for all keys, "
+                     "use 'concordctl scan'");
     }
 }
 

@@ -13,4 +13,8 @@ void effect_check(const struct invocation *in);
 void effect_warn(const struct invocation *in, const struct option_set *ignored,
                  const char *reason);
 
+/* Warn if a key or prefix among the arguments looks like a pattern, or like the
+ * cursor of SCAN. */
+void effect_warn_literal(const struct invocation *in);
+
 #endif

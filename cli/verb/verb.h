@@ -20,6 +20,8 @@ struct invocation {
     const struct verb *verb;
     struct options options;
     struct endpoint_list endpoints;
+    char address[ENDPOINT_TEXT_MAX]; /* options.endpoints, if from -h and -p */
+    const char *password;            /* of -a; NULL: not given */
     bool endpoints_guessed; /* neither an option nor the environment set them */
     bool db_inherited; /* options.db is from a URL or the shell, not --db */
     char **args;       /* after the verb, without options */
@@ -44,6 +46,7 @@ struct verb {
     struct option_set options; /* besides those that every verb takes */
     int64_t timeout_ms;        /* default of --timeout; 0: no such option */
     bool verbatim; /* words after the first argument are never options */
+    bool match_replaces_args; /* --match can be given instead of them */
     /* Whether this verb can be left out before a command, as `exec` can. The
      * subcommand may be NULL. NULL: never. */
     bool (*is_implied_by)(const char *command, const char *subcommand);
@@ -82,7 +85,8 @@ int verb_finish(int code);
 int verb_get(const struct invocation *in);
 int verb_put(const struct invocation *in);
 int verb_del(const struct invocation *in);
-int verb_del_prefix(const struct invocation *in); /* del --prefix */
+/* del with --prefix, --match or --dry-run */
+int verb_del_walk(const struct invocation *in);
 int verb_incr(const struct invocation *in);
 int verb_scan(const struct invocation *in);
 int verb_watch(const struct invocation *in);

@@ -23,7 +23,8 @@ static void parse(const struct verb *verb, const char *name, const char *first,
     for (char *w = strtok(line, " "); w != NULL; w = strtok(NULL, " ")) {
         argv[argc++] = w;
     }
-    for (int n = 0; !command_line_fits(verb, n); n++) {
+    bool has_keys = verb->match_replaces_args && strcmp(name, "match") == 0;
+    for (int n = 0; !has_keys && !command_line_fits(verb, n); n++) {
         argv[argc++] = (char *)"x";
     }
     if (verb->usage != NULL && strstr(verb->usage, " -- ") != NULL) {
