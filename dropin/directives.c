@@ -24,7 +24,7 @@
 const struct directive directives[] = {
     ROW("bind", APPLIED, WORDS, .max = 0),
     ROW("dir dbfilename appendfilename appenddirname requirepass unixsocket "
-        "tls-cert-file tls-key-file tls-ca-cert-file",
+        "tls-cert-file tls-key-file tls-ca-cert-file notify-keyspace-events",
         APPLIED, TEXT, .max = 0),
     ROW("port tls-port", APPLIED, NUMBER, .max = 65535),
     ROW("maxclients", APPLIED, NUMBER, .max = UINT32_MAX),
@@ -51,9 +51,6 @@ const struct directive directives[] = {
             "remove it; with CONCORDKV_ENDPOINTS, a majority of the cluster "
             "has every write"),
     REFUSED("loadmodule", NULL, "remove it, if no client needs the module"),
-    REFUSED("notify-keyspace-events", "",
-            "remove it, and send CONFIG SET notify-keyspace-events once; the "
-            "setting is stored with the data"),
     REFUSED("unixsocketgroup", "",
             "remove it, and give the socket's directory that group and the "
             "set-group-ID bit"),

@@ -10,6 +10,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "node/command/notify.h"
 #include "node/net/server_log.h"
 #include "util/file.h"
 #include "util/password.h"
@@ -128,10 +129,9 @@ static int plan_tls(const struct settings *s, struct launch *l,
     if (cert[0] == '\0' || key[0] == '\0') {
         return REFUSE("tls-port needs tls-cert-file and tls-key-file");
     }
-    if (verifies && (ca[0] == '\0' || (l->is_open && !l->is_gateway))) {
-        return REFUSE("tls-auth-clients, which is yes by default, needs %s; "
-                      "set that, or tls-auth-clients no",
-                      ca[0] == '\0' ? "tls-ca-cert-file" : "requirepass");
+    if (verifies && ca[0] == '\0') {
+        return REFUSE("tls-auth-clients, which is yes by default, needs "
+                      "tls-ca-cert-file; set that, or tls-auth-clients no");
     }
     add(l, "--tls-cert-file", cert);
     add(l, "--tls-key-file", key);
@@ -193,6 +193,8 @@ static void plan_node(const struct settings *s, const char *data_dir,
     add(l, "--id", "1");
     add(l, "--present-as", "standalone");
     add(l, "--bootstrap-wait-ms", "0");
+    add(l, "--tls-client-login", "no");
+    add(l, "--users-need-password", "yes");
     add(l, "--protected-mode", "no");     /* plan_listen has applied it */
     add(l, "--allow-unprotected", "yes"); /* only the settings count */
     /* A peer needs no password, so there must be no port for peers. */
@@ -218,10 +220,12 @@ int launch_plan(const struct settings *s, const char *endpoints,
         .n_words = 1,
         .endpoints = endpoints,
         .is_gateway = endpoints != NULL};
-    if (settings_check(s, info) != 0 || plan_password(s, out, info) != 0 ||
+    if (notify_check_option(settings_text(s, NOTIFY_SETTING, ""), info) != 0 ||
+        settings_check(s, info) != 0 || plan_password(s, out, info) != 0 ||
         plan_listen(s, out, info) != 0) {
         return ERR_INVALID;
     }
+    add(out, "--keyspace-events", settings_text(s, NOTIFY_SETTING, NULL));
     add(out, "--max-clients",
         clients != NULL && atol(clients) > atol(most) ? most : clients);
     add(out, "--log-level",
@@ -242,11 +246,11 @@ int launch_run(const struct launch *l, struct err_info *info)
     char self[FILE_PATH_MAX], path[FILE_PATH_MAX];
     sigset_t stops;
 
-    /* Process 1 would lose these signals while the node loads its data. */
+    /* Process 1 would lose these signals until the program has its handlers. */
     sigemptyset(&stops);
     sigaddset(&stops, SIGTERM);
     sigaddset(&stops, SIGINT);
-    if (getpid() == 1 && !l->is_gateway) {
+    if (getpid() == 1) {
         sigprocmask(SIG_BLOCK, &stops, NULL);
     }
     /* Not as arguments: even the endpoints may be a URL with a password. */

@@ -4,7 +4,7 @@
 
 #include "dropin/settings.h"
 
-enum { LAUNCH_WORDS_MAX = 48, LAUNCH_ADDRESS_MAX = 300 };
+enum { LAUNCH_WORDS_MAX = 64, LAUNCH_ADDRESS_MAX = 300 };
 
 /* The words point into the settings, the arguments and the struct itself. */
 struct launch {

@@ -101,6 +101,10 @@ static void linger(struct client *c)
 void clients_serve(void *client)
 {
     struct client *c = client;
+
+    if (c == NULL) {
+        return; /* events_caller */
+    }
     struct buffer *output = caller_output(c->caller);
 
     c->is_broken =

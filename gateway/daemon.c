@@ -5,6 +5,7 @@
 #include <signal.h>
 #include <stdlib.h>
 
+#include "node/command/notify.h"
 #include "node/net/run_clock.h"
 #include "node/net/server_log.h"
 #include "util/value.h"
@@ -61,6 +62,7 @@ static void stop(struct daemon *d)
     d->stop_ms = run_clock_loop_ms(&d->loop) +
                  (d->stop_ms == 0 ? wait_ms + STOP_EXTRA_MS : 0);
     clients_stop_accepting(d);
+    keyspace_events_close(d);
     d->n_lost = gateway_get_stats(d->gateway).n_elements_lost;
     gateway_stop(d->gateway);
 }
@@ -96,6 +98,7 @@ static void flush(uv_prepare_t *prepare)
         stop(d);
     }
     d->held_fd = -1;
+    keyspace_events_sync(d);
     gateway_flush(d->gateway);
     nap_if_gathering(d);
     due_ms = gateway_deadline_ms(d->gateway);
@@ -168,6 +171,7 @@ static int serve(struct daemon *d, struct err_info *info)
 {
     int rc = uplinks_open(d, info);
 
+    rc = rc != 0 ? rc : notify_check_option(d->options->keyspace_events, info);
     rc = rc != 0 ? rc : secrets_open(d, info);
     rc = rc != 0 ? rc : add_endpoints(d, info);
     rc = rc != 0 ? rc : clients_listen(d, info);
@@ -177,6 +181,10 @@ static int serve(struct daemon *d, struct err_info *info)
     }
     uv_signal_start(&d->signals[0], signaled, SIGTERM);
     uv_signal_start(&d->signals[1], signaled, SIGINT);
+    /* A parent may block them, so that process 1 does not lose an early one. */
+    sigset_t none;
+    sigemptyset(&none);
+    pthread_sigmask(SIG_SETMASK, &none, NULL);
     run_clock_start(uv_hrtime() / 1000000);
     uv_prepare_start(&d->flush, flush);
     server_log_event(EVENT_INFO,

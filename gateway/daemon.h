@@ -57,6 +57,9 @@ struct daemon {
     uint64_t n_lost;   /* n_elements_lost when the stop began */
     struct http *http; /* or NULL */
     struct secrets secrets;
+    /* keyspace_events.c */
+    struct caller *events_caller; /* or NULL; its context is NULL */
+    uint64_t events_due_ms;       /* of the next try; UINT64_MAX: done */
     /* clients.c */
     struct listener listener;
     struct tls *tls;           /* or NULL */
@@ -153,6 +156,12 @@ void uplink_send(void *daemon, unsigned node);
 int secrets_open(struct daemon *d, struct err_info *info);
 /* Read the files again, if that is due. */
 void secrets_timer(struct daemon *d);
+
+/* ---- keyspace_events.c ---- */
+
+/* Call before each gateway_flush. */
+void keyspace_events_sync(struct daemon *d);
+void keyspace_events_close(struct daemon *d);
 
 /* ---- pages.c ---- */
 

@@ -32,6 +32,8 @@ static const struct flag rows[] = {
          "Set the permissions of that socket."),
     TEXT("http-listen", http_listen, "host:port", "",
          "Serve /metrics, /livez and /readyz on this address."),
+    TEXT("keyspace-events", keyspace_events, "letters", "",
+         "Set notify-keyspace-events of the cluster at each start."),
     ROW(FLAG_CHOICE, "route", route, "leader|nearest", "leader",
         "Send requests to the leader, or to the nearest up-to-date voter."),
     NUMBER("wait-ms", wait_ms, "ms", NULL, VALUE_MS, 100, 300000,

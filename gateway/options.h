@@ -12,7 +12,7 @@
 /* Texts borrow from the arguments or the environment; "": not set. */
 struct options {
     const char *listen, *unix_socket, *unix_socket_mode;
-    const char *endpoints, *http_listen;
+    const char *endpoints, *http_listen, *keyspace_events;
     const char *tls_cert_file, *tls_key_file, *tls_client_ca_file;
     const char *cacert, *cert, *key, *tls_name;
     const char *password_file, *cluster_user, *cluster_password_file;

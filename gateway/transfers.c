@@ -85,10 +85,11 @@ void transfers_write(void *const *clients, unsigned n_clients)
     assert(n_clients <= RING_TRANSFERS_MAX);
     for (unsigned i = 0; i < n_clients; i++) {
         struct client *c = clients[i];
-        const struct buffer *out = caller_output(c->caller);
+        const struct buffer *out = c != NULL ? caller_output(c->caller) : NULL;
 
-        if (is_plain(c) && !c->is_broken && c->outlet.chunk == NULL &&
-            !out->failed && buffer_size(out) < TRANSFER_BYTES) {
+        if (out != NULL && is_plain(c) && !c->is_broken &&
+            c->outlet.chunk == NULL && !out->failed &&
+            buffer_size(out) < TRANSFER_BYTES) {
             writes[n] = stream_transfer(&c->outlet.stream, buffer_data(out),
                                         buffer_size(out));
             writers[n++] = c;

@@ -393,7 +393,13 @@ static void acl_submit(struct session *session, const struct command *command,
 {
     struct buffer *reply = &session->core->scratch;
     bool queued = true;
-    if (command_is(argv[1], "SETUSER")) {
+    if (command_is(argv[1], "SETUSER") &&
+        session->core->options.users_need_password &&
+        !session->core->clients->access.has_password) {
+        resp_error(reply, "ERR users are stored, so creating one needs a "
+                          "password; set requirepass or --password-file");
+        queued = false;
+    } else if (command_is(argv[1], "SETUSER")) {
         queued = set_user(session, argc, argv, reply);
     } else if (command_is(argv[1], "DELUSER")) {
         queued = delete_users(session, argc, argv, reply);

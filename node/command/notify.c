@@ -29,6 +29,18 @@ bool notify_parse(struct bytes text, unsigned *flags)
     return true;
 }
 
+int notify_check_option(const char *text, struct err_info *info)
+{
+    unsigned flags;
+
+    return notify_parse(bytes_of(text), &flags)
+               ? 0
+               : err_set(info, ERR_INVALID,
+                         "--keyspace-events (" NOTIFY_SETTING ") must consist "
+                         "of the letters A%s",
+                         letters);
+}
+
 const char *notify_format(unsigned flags, char out[NOTIFY_TEXT_MAX])
 {
     size_t n = 0;

@@ -5,6 +5,7 @@
 #define NODE_COMMAND_NOTIFY_H
 
 #include "node/command/command.h"
+#include "util/err.h"
 
 /* One flag for each letter of notify-keyspace-events. The flags are stored on
  * disk, so their values must never change. */
@@ -83,6 +84,8 @@ bool notify_check(struct bytes text, struct buffer *reply);
 /* Convert letters such as "KEA" into flags. Returns false if a letter is
  * unknown. */
 bool notify_parse(struct bytes text, unsigned *flags);
+/* Validate the option --keyspace-events. Errors: ERR_INVALID. */
+int notify_check_option(const char *text, struct err_info *info);
 /* Write the flags as letters, as CONFIG GET of Redis shows them. Returns
  * out. */
 const char *notify_format(unsigned flags, char out[NOTIFY_TEXT_MAX]);

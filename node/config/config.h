@@ -57,6 +57,7 @@ struct config {
     char tls_cert_file[CONFIG_PATH_MAX];
     char tls_key_file[CONFIG_PATH_MAX];
     char tls_client_ca_file[CONFIG_PATH_MAX];
+    bool tls_client_login;
     /* Replication. */
     char sync[12];
     char compression[8];
@@ -67,6 +68,7 @@ struct config {
     char present_as[12];
     bool hide_learners;
     char redirect[8];
+    char keyspace_events[32];
     uint64_t max_clients;
     uint64_t client_memory_bytes;
     char worker_record_keys[CONFIG_PATH_MAX];

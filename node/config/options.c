@@ -133,6 +133,9 @@ const struct flag config_options[] = {
     {BOOL(START, "protected-mode", service.protected_mode, "yes",
           "Refuse other machines as clients without a password, and as peers "
           "without authentication. Set no only on a private network.")},
+    {BOOL(START, "users-need-password", service.users_need_password, "no",
+          "Refuse ACL SETUSER while the node has no password, because such a "
+          "user could still log in after a password is set.")},
     {BOOL(START, "allow-unprotected", allow_unprotected, "no",
           "Start although the data directory was last used with a password, "
           "TLS or a cluster secret that is missing now. Set yes for one "
@@ -150,6 +153,9 @@ const struct flag config_options[] = {
         START, "tls-client-ca-file", tls_client_ca_file, "path", "", 0,
         "Require a certificate of one of these CAs (PEM) from each client. If "
         "its common name is a user, the client is logged in. Empty disables.")},
+    {BOOL(START, "tls-client-login", tls_client_login, "yes",
+          "Log in a client by its certificate. With no, each client must also "
+          "send its password, if there is one.")},
 
     {.section = "Replication",
      TIME(START, "election-timeout-ms", replica.election_timeout_ms, MS, "300",
@@ -287,6 +293,9 @@ const struct flag config_options[] = {
           "including the wait for a majority.")},
     {COUNT(LIVE, "slowlog-max-len", service.slowlog_max, "entries", "128", 0,
            1024, "Limit the entries of SLOWLOG. 0 disables.")},
+    {TEXT(START, "keyspace-events", keyspace_events, "letters", "", 0,
+          "Set notify-keyspace-events of the cluster at each start. Empty "
+          "leaves it unchanged.")},
     {BOOL(LIVE, "client-list-fd-first", service.client_list_fd_first, "no",
           "Put fd before name in CLIENT LIST and CLIENT INFO, as Redis does, "
           "for clients that read these fields by position.")},

@@ -14,6 +14,7 @@
 #include "node/daemon/file_system.h"
 #include "node/daemon/memory_holder.h"
 #include "node/daemon/protection.h"
+#include "node/command/notify.h"
 #include "node/net/run_clock.h"
 #include "node/net/server_log.h"
 
@@ -215,6 +216,7 @@ static void close_handles(struct daemon *d)
         http_close(d->http);
         d->http = NULL;
     }
+    daemon_events_close(d);
     if (d->server != NULL) {
         server_close(d->server);
         d->server = NULL;
@@ -279,6 +281,7 @@ static void tick(uv_timer_t *timer)
     } else if (d->phase == DAEMON_RUNNING) {
         daemon_check_memory(d);
         daemon_password_reload(d);
+        daemon_events_sync(d);
         daemon_peers_sync(d);
         daemon_observe(d);
         daemon_measure_traffic(d);
@@ -525,8 +528,9 @@ static int open_server(struct daemon *d, struct err_info *info)
 static int open_all(struct daemon *d, struct config *config,
                     struct err_info *info)
 {
-    int rc = open_service(d, info);
+    int rc = notify_check_option(config->keyspace_events, info);
 
+    rc = rc == 0 ? open_service(d, info) : rc;
     if (rc == 0) {
         rc = open_tls(d, info);
     }
@@ -655,6 +659,7 @@ int daemon_run(struct config *config, struct err_info *info)
     if (status == DAEMON_EXIT_OK) {
         memory_holder_start();
         log_start(d);
+        daemon_events_sync(d);
         uv_run(&d->loop, UV_RUN_DEFAULT);
     } else {
         close_handles(d);

@@ -47,7 +47,8 @@ int daemon_password_load(struct daemon *d, struct err_info *info)
         server_log_event(EVENT_WARN, "password_comment_ignored error=\"%s\"",
                          note.message);
     }
-    if (passwords.first[0] == '\0' && c->tls_client_ca_file[0] != '\0') {
+    if (passwords.first[0] == '\0' && c->tls_client_ca_file[0] != '\0' &&
+        c->tls_client_login) {
         return err_set(info, ERR_INVALID,
                        "--tls-client-ca-file needs --password-file: without a "
                        "password, every certificate has all rights");

@@ -112,7 +112,9 @@ struct daemon {
     unsigned n_log_polls;
     uv_signal_t signals[2];
     struct peer_book book;
-    uint64_t password_due_ms; /* of the next reload; UINT64_MAX: none */
+    uint64_t password_due_ms;       /* of the next reload; UINT64_MAX: none */
+    struct session *events_session; /* sets --keyspace-events; or NULL */
+    bool has_set_events;
     bool has_password;
     bool password_failed;     /* the last reload */
     struct founding founding; /* of an empty node */
@@ -265,5 +267,10 @@ int daemon_waiting_search(struct daemon *d, struct bytes address,
                           struct err_info *info);
 /* That address as a seat, borrowed; NULL: none. */
 const struct cluster_member *daemon_waiting_searched(const struct daemon *d);
+
+/* ---- keyspace_events.c ---- */
+
+void daemon_events_sync(struct daemon *d); /* at the start, and regularly */
+void daemon_events_close(struct daemon *d);
 
 #endif

@@ -132,7 +132,8 @@ void conn_accept(struct server *s, uv_tcp_t *listener, SSL *ssl)
     if (is_external(s, own)) {
         session_set_external(c->session);
     }
-    if (ssl != NULL && tls_client_name(ssl, user)) {
+    if (ssl != NULL && !s->options.ignores_names &&
+        tls_client_name(ssl, user)) {
         session_login_certificate(c->session, user);
     }
     conn_set_anonymous(c, !session_is_authenticated(c->session));

@@ -39,6 +39,7 @@ struct server_options {
     /* The same for the ports of service_options.sentinel. */
     const char *sentinel_address, *external_sentinel_address;
     struct tls *tls;         /* retained; NULL: no TLS */
+    bool ignores_names;      /* a certificate is no login */
     unsigned handshakes_max; /* with TLS; see acceptor.h */
     bool uses_io_uring;      /* if the kernel allows it */
     uint64_t max_clients;

@@ -43,6 +43,7 @@ struct service_options {
     struct sentinel_port sentinel[2];
     enum face face; /* the kind of server that the client ports appear to be */
     bool protected_mode; /* without a password, accept only loopback clients */
+    bool users_need_password; /* without one, refuse ACL SETUSER */
     /* How long a request may wait for a leader and a majority. */
     unsigned request_timeout_ms;
     uint64_t session_pending_max; /* requests per session */

@@ -72,6 +72,7 @@ class Launcher(unittest.TestCase):
         server.stop(signal.SIGINT)
         self.start('--port {port} --requirepass "" --save ""')
         self.assertIn('password_missing', server.logged())
+        self.assertEqual(ask(self.tcp(), ['ACL', 'SETUSER', 'u', 'on', 'nopass']), ['-ERR'])
         self.assertEqual(server.call('GET', 'k'), 'v')
         self.assertEqual([server.info()[f] for f in ('role', 'cluster_enabled')], ['master', '0'])
         self.assertEqual(server.call('CONFIG', 'GET', 'sync'), ['sync', 'always'])
@@ -102,8 +103,11 @@ class Launcher(unittest.TestCase):
             link.connect(str(self.dir / 's'))
             return link
 
-        def tls():
+        def tls(user=None):
             context = ssl.create_default_context(cafile=self.dir / 'tls/ca.crt')
+            if user:
+                context.load_cert_chain(*(self.dir / f'tls/client-{user}.{end}'
+                                          for end in ('crt', 'key')))
             return context.wrap_socket(self.tcp(), server_hostname='localhost')
 
         self.start('--port {port}')
@@ -129,6 +133,11 @@ class Launcher(unittest.TestCase):
         self.start(line)
         with self.assertRaises((OSError, IndexError)):  # no certificate
             ask(tls(), ['PING'])
+        subprocess.run([ROOT / 'scripts/certificates', self.dir / 'tls', '--client', 'shop'],
+                       check=True, stdout=subprocess.DEVNULL)
+        user = 'ACL', 'SETUSER', 'shop', 'on', '>other', '~*', '+@all'
+        self.assertEqual(ask(unix(), ['AUTH', SECRET], user), ['+OK', '+OK'])
+        self.expect_password(SECRET, lambda: tls('shop'))
         self.server.stop()
 
     def test_node_listens_as_told(self):
@@ -151,15 +160,30 @@ class Launcher(unittest.TestCase):
             self.server.stop()
             del self.variables[name]
 
+    def test_keyspace_events_take_effect(self):
+        for is_gateway in False, True:
+            if is_gateway:
+                self.use_cluster()
+                (self.dir / 'concordkv').rename(self.dir / 'moved')
+            self.start(f'--port {{port}} --notify-keyspace-events E$ --requirepass {SECRET}')
+            with Connection(self.server.port) as client:
+                client.call('AUTH', SECRET)
+                until(lambda: client.call('CONFIG', 'GET', 'notify-keyspace-events')[1] == '$E')
+            self.server.stop()
+            self.assertNotIn('keyspace_events_not_set', self.server.logged())
+
     def test_process_1_stops_on_an_early_signal(self):
-        for name in 'concordkv-dropin', 'concordkv':  # while it reads stdin, and right after exec
+        # While it reads stdin, and right after exec. Linux cuts the gateway's name.
+        for name in 'concordkv-dropin', 'concordkv-gatew', 'concordkv':
+            is_launcher = name == 'concordkv-dropin'
+            self.variables['CONCORDKV_ENDPOINTS'] = self.server.peer if 'gate' in name else ''
             self.server.enter = 'unshare', '-rpf', '--kill-child'
-            self.server.start('--port', self.server.port, '-', cwd=self.dir,
-                              stdin=subprocess.DEVNULL if name == 'concordkv' else subprocess.PIPE)
+            self.server.start('--port', self.server.port, '-', cwd=self.dir, env=self.variables,
+                              stdin=subprocess.PIPE if is_launcher else subprocess.DEVNULL)
             pid = self.server.process.pid
             child = int(until(Path(f'/proc/{pid}/task/{pid}/children').read_text))
             status = Path(f'/proc/{child}/status')
-            state = r'\n' if name == 'concordkv' else r'-.*SigCgt:\t\w*4002\n'
+            state = r'-.*SigCgt:\t\w*4002\n' if is_launcher else name[len('concordkv'):] + r'\n'
             until(lambda: re.search(r'(?s)Name:\tconcordkv' + state, status.read_text()))
             os.kill(child, signal.SIGTERM)
             self.assertEqual(self.server.process.wait(WAIT_S), 0, self.server.logged())
@@ -181,7 +205,7 @@ class Launcher(unittest.TestCase):
             '--cluster-enabled yes': 'CONCORDKV_ENDPOINTS', '--loadmodule m': 'loadmodule is',
             '--sentinel': 'sentinel is', '--min-replicas-to-write 1': 'majority',
             '--maxmemory 1gb --maxmemory-policy Allkeys-LRU': 'set noeviction',
-            '--notify-keyspace-events Ex': 'CONFIG SET',
+            '--notify-keyspace-events E?': 'letters',
             '--unixsocketgroup g': 'unixsocketgroup is',
             '--bind 127.0.0.1 127.0.0.2': 'bind supports', '--bind ::': 'bind supports',
             '--port 0': 'no client', '--port 65536': 'port must',
