@@ -135,5 +135,10 @@ int private_node_import(const char *data_dir, const char *path,
                            ? "the import was killed, perhaps for lack of memory"
                            : "correct the cause above, and start again");
     }
+    /* The next start would warn that the random password is gone. */
+    char protection[FILE_PATH_MAX];
+    if (file_path(protection, data_dir, "protection") == 0) {
+        (void)file_unlink(protection);
+    }
     return 0;
 }

@@ -68,6 +68,7 @@ class Takeover(unittest.TestCase):
         self.assertGreater(self.node.call('TTL', 'lease'), 0)
         self.assertEqual(self.node.call('XLEN', 'events'), 1)
         self.assertIn('db3:keys=1', self.node.call('INFO', 'keyspace'))
+        self.assertNotIn('protection_dropped', self.node.logged())
         self.node.call('LPOP', 'jobs')
         self.assertEqual(self.jobs(), ['b'])
         self.assertEqual((self.dir / 'dump.rdb').read_bytes(), saved)
