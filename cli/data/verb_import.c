@@ -86,6 +86,11 @@ static void report_notes(const struct import *im)
         fprintf(stderr, "import skipped keys of other databases: %" PRIu64 "\n",
                 im->n_elsewhere);
     }
+    if (im->n_unmatched > 0) {
+        fprintf(stderr,
+                "import skipped records that do not match: %" PRIu64 "\n",
+                im->n_unmatched);
+    }
     if (im->n_expired == 1) {
         fprintf(stderr,
                 "import: 1 record expires in the past, so its key does not "
@@ -142,14 +147,15 @@ static int report(const struct invocation *in, struct import *im)
 {
     char db[32] = "";
     int code = im->transfer.code;
-    uint64_t line = code == EXIT_CODE_OK ? 0 : import_resume_line(im);
+    bool is_dry = im->transfer.is_dry;
+    uint64_t line = code == EXIT_CODE_OK || is_dry ? 0 : import_resume_line(im);
     report_unused(in, im);
     report_notes(im);
     transfer_print(&im->transfer, stdout, verb_wants_json(in), line);
     if (code == EXIT_CODE_OK) {
         return verb_finish(code);
     }
-    if (code == EXIT_CODE_USAGE && im->transfer.n_records == 0) {
+    if (is_dry || (code == EXIT_CODE_USAGE && im->transfer.n_records == 0)) {
         return verb_fail(code, "%s; nothing was imported",
                          cause_of(&im->transfer));
     }
@@ -207,6 +213,7 @@ static int import_input(const struct invocation *in, struct import *im,
         return refuse(in, t);
     }
     im->redis = input->redis;
+    im->patterns = &in->options.matches;
     im->has_one_db = has_db(in);
     im->from_line = in->options.from_line;
     im->now_ms = input->options.now_ms;
@@ -232,6 +239,7 @@ int import_file(const struct invocation *in)
     }
     memset(&im, 0, sizeof(im));
     transfer_init(&im.transfer, "import", in, 0);
+    im.transfer.is_dry = in->options.dry_run;
     code =
         input_open(&input, path, &options, &im.reader, &im.transfer.info) == 0
             ? import_input(in, &im, &input)
