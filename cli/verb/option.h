@@ -35,8 +35,7 @@ enum output_format { OUTPUT_TABLE, OUTPUT_JSON };
     X(DB, "db", COUNT, db, "N", 0, 15,                                         \
       "database to use; default: 0, but all for restore and for RDB files")    \
     X(NO_ONCE, "no-once", FLAG, no_once, NULL, 0, 0,                           \
-      "send writes without ONCE, so that an upgraded cluster can still go "    \
-      "back to 0.2; default: CONCORDKV_NO_ONCE")                               \
+      "send writes without a token of ONCE; default: CONCORDKV_NO_ONCE")       \
     X(RAW, "raw", FLAG, raw, NULL, 0, 0,                                       \
       "print the bytes of the value without a newline")                        \
     X(VALUE_FILE, "value-file", TEXT, value_file, "FILE", 0, 0,                \
