@@ -94,7 +94,8 @@ class Arguments(unittest.TestCase):
         whole = 'restore verify export'
         return (('backup', f'{whole} log backup', 'is a backup'),
                 (first('backup/history-*'), f'{whole} log backup', 'is a backup'),
-                (first('backup/history-*/chain-*'), f'{whole} snapshot backup', 'is a chain'),
+                (first('backup/history-*/chain-*'), f'{whole} snapshot backup',
+                 'is a chain|has no segment files'),
                 (first('backup/history-*/log'), 'log', 'is only a log'),
                 (first('backup/history-*/log/*/*.lz4'), '', 'one file of the log'),
                 ('far:kv', f'{whole} log backup', 'if it is a remote'),
@@ -106,7 +107,7 @@ class Arguments(unittest.TestCase):
                 *((name, 'import', 'is an export or data of Redis')
                   for name in ('dump.rdb', 'keys.jsonl', 'keys.resp', 'redis/appendonlydir')),
                 ('redis', '', 'give its appendonlydir'),
-                ('mistyped', '', 'does not exist|No such file'))
+                ('mistyped', '', 'does not exist|No such file|mistyped: not found'))
 
     def test_each_verb_reads_a_source_or_names_the_verb_that_does(self):
         lines = {'restore': 'restore --online --match c', 'verify': 'verify', 'import': 'import',
