@@ -190,5 +190,5 @@ install(DIRECTORY docs examples DESTINATION ${CMAKE_INSTALL_DOCDIR}
         USE_SOURCE_PERMISSIONS)
 install(CODE "
   cmake_path(APPEND CMAKE_INSTALL_PREFIX \"${CMAKE_INSTALL_DOCDIR}\" OUTPUT_VARIABLE pages)
-  execute_process(COMMAND \"${PROJECT_SOURCE_DIR}/scripts/unlink-docs\"
+  execute_process(COMMAND \"${PROJECT_SOURCE_DIR}/scripts/internal/unlink-docs\"
                           \"\$ENV{DESTDIR}\${pages}\" COMMAND_ERROR_IS_FATAL ANY)")

@@ -9,7 +9,8 @@ ARG BASE=debian:trixie-slim
 FROM ${BASE} AS build
 WORKDIR /src
 # On their own, so that a change of the sources does not install them again.
-COPY scripts/install-deps scripts/lib.sh scripts/
+COPY scripts/install-deps scripts/
+COPY scripts/internal/lib.sh scripts/internal/
 RUN scripts/install-deps build
 COPY . .
 RUN cmake --preset release -B /build -DBUILD_TESTING=OFF \
@@ -28,12 +29,12 @@ LABEL concordkv.image=build
 
 FROM ${BASE} AS programs
 COPY --from=build /out/packages /tmp/packages
-COPY scripts/image-user /tmp/
+COPY scripts/internal/image-user /tmp/
 RUN apt-get -q update && \
     DEBIAN_FRONTEND=noninteractive xargs apt-get -y -q install \
         --no-install-recommends ca-certificates rclone </tmp/packages && \
     apt-get clean && /tmp/image-user && rm -rf /var/lib/apt/lists/* /tmp/*
-COPY scripts/image-cli scripts/image-health /usr/libexec/concordkv/
+COPY scripts/internal/image-cli scripts/internal/image-health /usr/libexec/concordkv/
 COPY --from=build /out/usr/ /usr/
 COPY LICENSE /usr/share/doc/concordkv/LICENSE
 
@@ -57,7 +58,7 @@ STOPSIGNAL SIGTERM
 ENTRYPOINT ["concordkv"]
 
 FROM programs AS dropin
-COPY scripts/image-dropin-* /tmp/
+COPY scripts/internal/image-dropin-* /tmp/
 # Debian 12 has no valkey-tools. The users come first, or these would add their own.
 RUN /tmp/image-dropin-setup && apt-get -q update && \
     DEBIAN_FRONTEND=noninteractive apt-get -y -q install --no-install-recommends \

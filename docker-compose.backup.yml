@@ -13,7 +13,7 @@ services:
     depends_on: [node1, node2, node3]
     restart: unless-stopped
     stop_grace_period: 90s  # for the last round
-    # It runs concordctl as the owner of /files; see scripts/image-cli.
+    # It runs concordctl as the owner of /files; see scripts/internal/image-cli.
     entrypoint: [/usr/libexec/concordkv/image-cli]
     command: backup backups --follow --keep "${CONCORDKV_KEEP:-7d}" ${CONCORDKV_FOLLOW_OPTIONS:-}
     user: root

@@ -103,7 +103,7 @@ services:
   cli:
     <<: *concordkv
     profiles: [cli]
-    # It runs concordctl as the owner of /files; see scripts/image-cli.
+    # It runs concordctl as the owner of /files; see scripts/internal/image-cli.
     entrypoint: [/usr/libexec/concordkv/image-cli]
     command: [status]
     user: root

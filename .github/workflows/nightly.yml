@@ -55,7 +55,7 @@ jobs:
             suite: bookworm
             command: >
               apt-get -qq install --install-recommends docker-compose &&
-              . scripts/lib.sh && . scripts/compose.sh && engine_start &&
+              . scripts/internal/lib.sh && . scripts/internal/compose.sh && engine_start &&
               scripts/cluster build && monitoring/drill /tmp/dashboard.png
           - name: scripts
             suite: bookworm # has Redis 7.0
@@ -80,7 +80,7 @@ jobs:
       - uses: actions/checkout@v6
         with:
           persist-credentials: false
-      # The last word is the $0 by which scripts/lib.sh finds the tree.
+      # The last word is the $0 by which scripts/internal/lib.sh finds the tree.
       - run: >
           docker run --rm --init --privileged --cgroupns host --shm-size 1g -v /var/lib/docker
           -v "$PWD:/src" -w /src -e CI=true debian:${{ matrix.suite }}

@@ -3,8 +3,9 @@
  * A process cannot see whether its container is removed when it exits, and a
  * user of `docker exec` may copy a file out of any folder. So the check needs
  * two variables: a compose file sets CONCORDCTL_EPHEMERAL for a service that is
- * run with --rm, and scripts/image-cli sets CONCORDCTL_CONTAINER for the main
- * process. Then a tmpfs of the container and an anonymous volume are refused.
+ * run with --rm, and scripts/internal/image-cli sets CONCORDCTL_CONTAINER for
+ * the main process. Then a tmpfs of the container and an anonymous volume are
+ * refused.
  */
 #ifndef CLI_VERB_LASTING_H
 #define CLI_VERB_LASTING_H

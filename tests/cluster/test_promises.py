@@ -205,7 +205,7 @@ class SetUp(unittest.TestCase):
             self.gateway(*wrong).until_logged('hostname mismatch')
 
     def test_only_a_second_compose_project_leaves_port_8010(self):
-        script = '''docker() { echo "${RUNNING-}"; }; say() { :; }; . scripts/compose.sh
+        script = '''docker() { echo "${RUNNING-}"; }; say() { :; }; . scripts/internal/compose.sh
             compose() { if [ "$1" = ps ]; then echo own; else echo "127.0.0.1:$WANTED:8379"; fi; }
             RUNNING=$1 WANTED=$2 CONCORDKV_HTTP_PORT_GATEWAY=$2
             compose_avoid_taken_port; echo "$CONCORDKV_HTTP_PORT_GATEWAY"'''

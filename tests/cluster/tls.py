@@ -282,7 +282,7 @@ class Clients(Case):
         for is_up in True, False:
             for more in ({}, {'CONCORDKV_CACERT': 'inner-ca.crt'},
                          {'CONCORDKV_LISTEN_HTTP': http})[0 if is_up else 2:]:
-                done = run(CERTIFICATES.with_name('image-health'), env=common | more)
+                done = run(CERTIFICATES.parent / 'internal/image-health', env=common | more)
                 self.assertEqual(done.returncode, 0 if is_up else 1, done.stderr)
             stop(node)
 

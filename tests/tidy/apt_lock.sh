@@ -12,7 +12,7 @@ END
 expect() { # failures of the mock, its message, wanted exit code, wanted calls
     : >"$dir/mock.calls"
     code=0
-    PATH=$dir:$PATH sh -ec '. scripts/lib.sh; await_apt "$@"' scripts/install-deps \
+    PATH=$dir:$PATH sh -ec '. scripts/internal/lib.sh; await_apt "$@"' scripts/install-deps \
         sh "$dir/mock" "$1" "$2" || code=$?
     [ "$code $(wc -l <"$dir/mock.calls")" = "$3 $4" ]
 }

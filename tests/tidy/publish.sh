@@ -4,7 +4,7 @@
 set -eu
 tree=$(mktemp -d)
 trap 'rm -rf "$tree"' EXIT
-cp -RL --parents scripts/publish scripts/lib.sh kubernetes/chart "$tree"
+cp -RL --parents scripts/publish scripts/internal/lib.sh kubernetes/chart "$tree"
 cd "$tree"
 mkdir -p bin build/dist
 echo image.version=1.2.3 >Dockerfile

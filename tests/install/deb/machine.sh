@@ -1,4 +1,4 @@
-# Sourced after scripts/lib.sh: containers that stand for machines with a bare
+# Sourced after scripts/internal/lib.sh: containers that stand for machines with a bare
 # Debian and systemd. The packages are in /packages, their working directory.
 
 machine_require_packages() { # suite

@@ -35,7 +35,7 @@ func must(t *testing.T, err error) {
 }
 
 func text(t *testing.T) string {
-	data, err := os.ReadFile("../../kubernetes/concordkv.yml")
+	data, err := os.ReadFile("../../../kubernetes/concordkv.yml")
 	must(t, err)
 	return string(data)
 }
@@ -96,7 +96,7 @@ func (m *manifest) port(name intstr.IntOrString) int32 {
 
 // The services and the budget of the nodes must not select the backup.
 func TestBackupIsNoNode(t *testing.T) {
-	data, err := os.ReadFile("../../kubernetes/backup.yml")
+	data, err := os.ReadFile("../../../kubernetes/backup.yml")
 	must(t, err)
 	m, err := decode(text(t) + "\n---\n" + string(data))
 	must(t, err)

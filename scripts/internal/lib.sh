@@ -1,6 +1,6 @@
-# Sourced by the scripts of this folder. Changes to the root of the tree, ROOT, and
+# Sourced by scripts/* and scripts/internal/*. Changes to the root of the tree, ROOT, and
 # defines colored messages and numbered steps.
-ROOT=$(CDPATH='' cd -- "$(dirname -- "$0")/.." && pwd)
+ROOT=$(CDPATH='' cd -- "$(dirname -- "$0")" && cd "${PWD%/internal}/.." && pwd)
 cd "$ROOT" || exit 1
 
 if [ -t 1 ] && [ -z "${NO_COLOR:-}" ]; then

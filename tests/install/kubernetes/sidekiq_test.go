@@ -45,7 +45,7 @@ func (c *cluster) jobs(event string) (numbers []string) {
 
 // withSidekiq enqueues and runs jobs during the steps. Each accepted job must run.
 func (c *cluster) withSidekiq(steps ...func()) {
-	const program = "../apps/programs/sidekiq_app.rb"
+	const program = "../../apps/programs/sidekiq_app.rb"
 	service, err := net.Listen("tcp", "127.0.0.1:0")
 	must(c.t, err)
 	defer service.Close()

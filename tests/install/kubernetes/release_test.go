@@ -187,7 +187,7 @@ func TestChartRestores(t *testing.T) {
 
 	fromVolume := "restore.from=/backups/" + c.ctl("exec INFO", `cluster_id:(\w+)`)
 	disaster("second", func() {})
-	manual, err := os.ReadFile("../../docs/KUBERNETES.md")
+	manual, err := os.ReadFile("../../../docs/KUBERNETES.md")
 	must(t, err)
 	_, lookup, _ := strings.Cut(string(manual), "from=$(kubectl exec deployment/concordkv-backup -- sh -c '")
 	lookup, _, _ = strings.Cut(lookup, "'")

@@ -3,7 +3,7 @@ import re
 import textwrap
 from pathlib import Path
 
-ROOT = Path(__file__).resolve().parents[2]
+ROOT = Path(__file__).resolve().parents[3]
 CODE = re.compile(r'^```sh\n((?s:.*?))^```$|((?:^ {4}.*\n)+)|`([^`\n]+)`', re.M)
 
 

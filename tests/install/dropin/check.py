@@ -9,7 +9,7 @@ import unittest
 from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
-sys.path[:0] = [str(HERE.parent / 'lib'), str(HERE.parent / 'deployment')]
+sys.path[:0] = [str(HERE.parents[1] / 'lib'), str(HERE.parent / 'deployment')]
 sys.dont_write_bytecode = True
 import manual  # noqa: E402
 from testbed import encode, expect, until  # noqa: E402
@@ -119,13 +119,13 @@ class Sidekiq(unittest.TestCase):
                        f'--endpoints kv1:6379,kv2:6379,kv3:6379 --timeout {LIMIT_S}')
 
     def setUp(self):
-        sh('''sh -ec '. scripts/lib.sh; . scripts/compose.sh; compose_require
+        sh('''sh -ec '. scripts/internal/lib.sh; . scripts/internal/compose.sh; compose_require
             base=${CONCORDKV_BASE:-$(debian_image trixie)}
-            docker build -q --build-arg "BASE=$base" -t concordkv-test-sidekiq tests/dropin
+            docker build -q --build-arg "BASE=$base" -t concordkv-test-sidekiq tests/install/dropin
             ' scripts/check''', manual.ROOT)
         self.dir = Path(self.enterContext(tempfile.TemporaryDirectory()))
         shutil.copy(HERE / 'docker-compose.yml', self.dir)
-        shutil.copy(HERE.parent / 'apps/programs/sidekiq_app.rb', self.dir)
+        shutil.copy(HERE.parents[1] / 'apps/programs/sidekiq_app.rb', self.dir)
         (self.dir / 'state').symlink_to('run')
         (self.dir / 'journal').touch()
         self.addCleanup(self.sh, f'docker rm -fv {NAME}-kv{{1,2,3}} {NAME}-web || :; '

@@ -1,4 +1,4 @@
-module concordkv/tests/kubernetes
+module concordkv/tests/install/kubernetes
 
 go 1.19
 

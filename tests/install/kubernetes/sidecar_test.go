@@ -18,7 +18,7 @@ import (
 // the field that makes it a sidecar, so that line is checked as text.
 func sidecar(t *testing.T) *core.Container {
 	const field = "\n          restartPolicy: Always"
-	data, err := os.ReadFile("../../kubernetes/application.yml")
+	data, err := os.ReadFile("../../../kubernetes/application.yml")
 	must(t, err)
 	if strings.Count(string(data), field) != 1 {
 		t.Fatal("the gateway is no sidecar")

@@ -26,7 +26,7 @@ import termios
 import time
 from pathlib import Path
 
-ROOT = Path(__file__).resolve().parents[2]
+ROOT = Path(__file__).resolve().parents[3]
 PAGE = ROOT / 'docs/TUTORIAL.md'
 BLOCK = re.compile(r'(<!-- varies -->\n)?```console\n.*?```', re.S)
 STEP = re.compile(r'^\$ ((?:.*\\\n)*.*)\n((?:(?!\$ |```).*\n)*)', re.M)
@@ -39,12 +39,13 @@ VARYING = re.compile(r'(?<=and )[\d. ms]+(?= old)|\b[0-9a-f]{16,}\b|\d[\d.,]*|\b
 IMAGE = 'concordkv:tutorial'
 COMMAND_S = 1500  # the first command builds the image
 CONTROL = re.compile(r'\x1b\[[0-9;?]*[A-Za-z]')
-COMPOSE = '. scripts/compose.sh; docker-compose() { command $COMPOSE "$@"; }'
+COMPOSE = '. scripts/internal/compose.sh; docker-compose() { command $COMPOSE "$@"; }'
 UTILITIES = 'basename cat date dirname grep id mktemp rm sed sleep tail tee'.split()
 
 
 def make_path(folder):
-    subprocess.run(['sh', '-ec', '. scripts/lib.sh; . scripts/compose.sh; compose_require\n'
+    subprocess.run(['sh', '-ec', '. scripts/internal/lib.sh; . scripts/internal/compose.sh\n'
+                    'compose_require\n'
                     'have busybox || scripts/install-deps bundle\n'
                     '[ -n "${CONCORDKV_BASE:-}" ] || debian_image trixie', 'scripts/tutorial'],
                    cwd=ROOT, check=True)

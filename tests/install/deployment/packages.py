@@ -42,7 +42,7 @@ class Packages(Installation):
             self.run_block(block)
 
     def machine(self, *words: str) -> None:
-        self.run('sh', '-ec', '. scripts/lib.sh; . tests/deb/machine.sh; "$@"',
+        self.run('sh', '-ec', '. scripts/internal/lib.sh; . tests/install/deb/machine.sh; "$@"',
                  'scripts/deployment-check', *words)
 
     def remove(self, host: str) -> None:

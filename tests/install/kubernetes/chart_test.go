@@ -23,7 +23,7 @@ import (
 )
 
 const (
-	chart      = "../../kubernetes/chart"
+	chart      = "../../../kubernetes/chart"
 	withTLS    = "tls.enabled=true,tls.existingSecret=tls"
 	withBackup = "backup.enabled=true,backup.remote=offsite:kv,backup.existingSecret=rclone"
 )

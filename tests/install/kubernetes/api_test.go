@@ -59,7 +59,7 @@ func newCluster(t *testing.T, family family) *cluster {
 	output(t, append([]string{"docker"}, family.network(c.network)...)...)
 	t.Cleanup(c.remove)
 	bridge := output(t, "docker", "network", "inspect", "-f", "{{(index .IPAM.Config 0).Gateway}}", c.network)
-	output(t, "../../scripts/certificates", c.dir, bridge, "kv."+namespace+".svc")
+	output(t, "../../../scripts/certificates", c.dir, bridge, "kv."+namespace+".svc")
 	pair, err := tls.X509KeyPair(c.file("node.crt"), c.file("node.key"))
 	must(t, err)
 	listener, err := tls.Listen("tcp", bridge+":0", &tls.Config{Certificates: []tls.Certificate{pair}})

@@ -3,4 +3,4 @@ apiVersion: v2
 name: shop
 version: 1.0.0
 dependencies:
-  - {name: concordkv, version: ">=0.6.0-0", repository: "file://../../../kubernetes/chart", condition: concordkv.enabled}
+  - {name: concordkv, version: ">=0.6.0-0", repository: "file://../../../../kubernetes/chart", condition: concordkv.enabled}
