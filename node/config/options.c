@@ -194,7 +194,7 @@ const struct flag config_options[] = {
           "backups.")},
     {COUNT(LIVE, "feature-level-max", feature_level_max, "level", "0", 0, 255,
            "Keep the feature level of the cluster from rising above this one "
-           "while this node is a member: 3 allows a downgrade to release 0.3. "
+           "while this node is a member, so that you can still downgrade. "
            "A level that was reached stays. 0 disables.")},
 
     {.section = "Disk space",
