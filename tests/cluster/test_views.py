@@ -65,6 +65,11 @@ class Views(unittest.TestCase):
         self.assertEqual([metric(node, 'request_errors_total{reason="refused"}')
                           for node in (leader, follower)], [0, 2])
 
+    def is_ready_and_not_sick(self, node):
+        status, _, reason = node.page('/readyz')
+        self.assertNotIn('sick', reason)
+        return status == 200
+
     def test_slow_leader_is_named_with_its_cause_and_stays_ready(self):
         c = self.enterContext(Cluster(CTL, PROGRAM, 3, '--election-timeout-ms', '1s'))
         near, other, far = c.nodes
@@ -85,7 +90,7 @@ class Views(unittest.TestCase):
         self.assertEqual([metric(near, name) for name in (
             'voter_sick{voter="3",cause="link"}', 'leader_changes_total{reason="slow"}',
             'failures_tolerated')], [1, 1, 0])
-        self.assertEqual(far.page('/readyz')[0], 200)
+        until(lambda: self.is_ready_and_not_sick(far), 'the former leader follows')
         doctor = c.ctl('doctor', code=3)
         self.assertRegex(doctor, 'note: node 3 is sick.* --leader-priority 0')
         self.assertNotIn('sick (', doctor)  # a follower may be far away by design
