@@ -46,7 +46,8 @@ set(fixtures_gateway_logic gateway_check)
 # file is hardly optimized, and mold links them; the layers are those of the product.
 find_program(MOLD_PROGRAM ld.mold)
 if(MOLD_PROGRAM AND NOT CMAKE_CROSSCOMPILING)
-  set(unit_linker -fuse-ld=mold)
+  # mold 1.10 can leave a page of the RELRO segment unmapped; the program then fails to load.
+  set(unit_linker -fuse-ld=mold LINKER:-z,norelro)
 endif()
 set(unit_options -Og)
 if(CMAKE_C_COMPILER_ID STREQUAL GNU) # without the optimizer, these warnings can be false
