@@ -207,6 +207,31 @@ static void put_redis_files(struct report *r, const struct info_facts *f)
     }
 }
 
+static void put_backups_and_disk(struct report *r, const struct info_facts *f)
+{
+    if (f->service != NULL) {
+        report_number(r, "last_backup_time", f->service->backup_ms / 1000,
+                      "backup_timestamp_seconds",
+                      "Time of the last backup; 0: none since the start.");
+        report_number(r, "backup_raw_bytes", f->service->backup_raw_bytes,
+                      "backup_raw_bytes_total",
+                      "Data for backups before compression.");
+        report_number(r, "backup_sent_bytes", f->service->backup_sent_bytes,
+                      "backup_sent_bytes_total", "Data for backups as sent.");
+    }
+    if (f->process != NULL) {
+        report_field(r, "disk_free_bytes", f->process->disk_free_bytes);
+        report_number(r, "log_backups", f->process->n_log_backups,
+                      "log_backups",
+                      "Continuous backups that ran in the last 10 minutes.");
+        report_number(r, "last_log_backup_time",
+                      f->process->log_backup_ms / 1000,
+                      "log_backup_timestamp_seconds",
+                      "Last moment that a continuous backup can restore; 0: "
+                      "none since the start.");
+    }
+}
+
 void info_put_persistence(struct report *r, const struct info_facts *f)
 {
     const struct raftlog_stats *l = f->log;
@@ -272,27 +297,7 @@ void info_put_persistence(struct report *r, const struct info_facts *f)
         report_field(r, "snapshot_install_bytes_total",
                      st->install_bytes_total);
     }
-    if (f->service != NULL) {
-        report_number(r, "last_backup_time", f->service->backup_ms / 1000,
-                      "backup_timestamp_seconds",
-                      "Time of the last backup; 0: none since the start.");
-        report_number(r, "backup_raw_bytes", f->service->backup_raw_bytes,
-                      "backup_raw_bytes_total",
-                      "Data for backups before compression.");
-        report_number(r, "backup_sent_bytes", f->service->backup_sent_bytes,
-                      "backup_sent_bytes_total", "Data for backups as sent.");
-    }
-    if (f->process != NULL) {
-        report_field(r, "disk_free_bytes", f->process->disk_free_bytes);
-        report_number(r, "log_backups", f->process->n_log_backups,
-                      "log_backups",
-                      "Continuous backups that ran in the last 10 minutes.");
-        report_number(r, "last_log_backup_time",
-                      f->process->log_backup_ms / 1000,
-                      "log_backup_timestamp_seconds",
-                      "Last moment that a continuous backup can restore; 0: "
-                      "none since the start.");
-    }
+    put_backups_and_disk(r, f);
     if (f->compaction != NULL) {
         put_compaction(r, f->compaction);
     }
