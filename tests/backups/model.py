@@ -112,7 +112,9 @@ class Place:
     def last_named(self):
         """Return the latest moment of which the directory has any trace."""
         cluster, index = max((h.cluster, h.last_named) for h in self.histories)
-        return next(m for m in self.life.moments if m.cluster == cluster and m.is_among([index]))
+        moments = [m for m in self.life.moments if m.cluster == cluster]
+        # A cut upload can leave only a base that is older than the cluster's first moment.
+        return next((m for m in moments if m.is_among([index])), moments[0])
 
     def has_period(self, moment):
         """Whether one log has the moment and the next write, which proves the time between."""
