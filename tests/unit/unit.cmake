@@ -43,12 +43,7 @@ set(fixtures_node_daemon harness)
 set(fixtures_gateway_logic gateway_check)
 
 # These programs are many, and most run for less time than they take to build. So their own
-# file is hardly optimized, and mold links them; the layers are those of the product.
-find_program(MOLD_PROGRAM ld.mold)
-if(MOLD_PROGRAM AND NOT CMAKE_CROSSCOMPILING)
-  # mold 1.10 can leave a page of the RELRO segment unmapped; the program then fails to load.
-  set(unit_linker -fuse-ld=mold LINKER:-z,norelro)
-endif()
+# file is hardly optimized; the layers are those of the product.
 set(unit_options -Og)
 if(CMAKE_C_COMPILER_ID STREQUAL GNU) # without the optimizer, these warnings can be false
   list(APPEND unit_options -Wno-error=maybe-uninitialized -Wno-error=format-truncation
@@ -66,7 +61,6 @@ foreach(source ${unit_sources})
   target_link_libraries(${target} PRIVATE ${fixtures_${folder}} ${folder}
                         PkgConfig::CMOCKA)
   target_compile_options(${target} PRIVATE "$<$<CONFIG:Release>:${unit_options}>")
-  target_link_options(${target} PRIVATE ${unit_linker})
   # The directory of the compiler: some tests find files by __FILE__, which a
   # compiler cache may have made relative to it.
   add_test(NAME ${name} COMMAND ${target} WORKING_DIRECTORY ${CMAKE_BINARY_DIR})
