@@ -6,7 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "cli/backup/plan.h"
+#include "cli/backup/load.h"
 #include "cli/output/clock.h"
 #include "cli/verb/verb.h"
 #include "util/array.h"
@@ -95,46 +95,26 @@ static int take_expired(void *ctx, const char *path, uint64_t size)
     return 0;
 }
 
-/* Read the clock that a function of plan.h lacks. False: it lacked nothing. */
-static bool supply(struct catalog *c, struct catalog_history *h,
-                   struct plan_need *need)
-{
-    bool lacks = need->fact == NEED_CLOCK && c->source.failure.code == 0;
-    if (lacks) {
-        (void)catalog_clock(c, h, need->state);
-    }
-    need->fact = NEED_NOTHING;
-    return lacks;
-}
-
 static struct plan_window window_of_copy(const struct trim *t,
                                          struct catalog *c)
 {
-    struct plan_need need = {.fact = NEED_NOTHING};
-    struct plan_window w = {0, 0};
     for (size_t i = 0; i < c->n_histories; i++) {
-        struct catalog_history *h = &c->histories[i];
-        for (bool again = is_own(t, h->name); again;
-             again = supply(c, h, &need)) {
-            w = plan_window(h, t->local.since_ms, &need);
+        if (is_own(t, c->histories[i].name)) {
+            return load_window(c, &c->histories[i], t->local.since_ms);
         }
     }
-    return w;
+    return (struct plan_window){0, 0};
 }
 
 /* A history stays if it has states, but its end cannot be read. */
 static bool has_ended(struct catalog *c, const char *name, uint64_t by_ms)
 {
-    struct plan_need need = {.fact = NEED_NOTHING};
     for (size_t i = 0; i < c->n_histories; i++) {
-        struct catalog_history *h = &c->histories[i];
-        struct log_mark end;
+        const struct catalog_history *h = &c->histories[i];
         if (strcmp(h->name, name) != 0) {
             continue;
         }
-        do {
-            end = plan_last_mark(h, &need);
-        } while (supply(c, h, &need));
+        struct log_mark end = load_last_mark(c, h);
         return h->unreadable.code == 0 && end.complete_ms < by_ms &&
                end.clock_ms < by_ms && (end.clock_ms != 0 || h->n_states == 0);
     }
