@@ -499,12 +499,13 @@ static const struct verb verbs[] = {
      .group = "backup",
      .usage = "DIR",
      .summary = "restore a backup into a running cluster or a new node",
-     .details = "--online fills an empty cluster. With --match, it brings "
-                "missing keys back into a\n"
-                "cluster that is in use, in all databases unless --db names "
-                "one. Without --online,\n"
-                "it makes the first node of a new cluster, which the old nodes "
-                "cannot join.\n"
+     .details = "`concordctl restore DIR --online` fills a running, empty "
+                "cluster. With --match, it\n"
+                "brings missing keys back into a cluster that is in use, in "
+                "all databases unless\n"
+                "--db names one. Without --online, as in the example, it makes "
+                "the first node of\n"
+                "a new cluster, which the old nodes cannot join.\n"
                 "DIR can also be a remote of rclone, one chain of a backup, or "
                 "the data directory\n"
                 "of a stopped node. Nothing is changed there. A time without a "
