@@ -174,7 +174,7 @@ static bool has_log(struct catalog_history *h)
         return log_dir_open(&h->log, parent, NULL) == 0 &&
                !log_dir_is_empty(&h->log);
     }
-    return inspect_is_dir(h->path) && !state_is_node(h->path) &&
+    return inspect_is_dir(h->log.path) && !state_is_node(h->path) &&
            !log_dir_is_empty(&h->log);
 }
 
