@@ -406,7 +406,7 @@ int verb_del_walk(const struct invocation *in)
             json_bool(&w, "dry_run", true);
         }
         json_close(&w, '}');
-    } else if (o->dry_run) {
+    } else if (o->dry_run && !ferror(stdout)) { /* else the walk ended early */
         verb_fail(0, "would delete %" PRIu64 " key%s", s.n_deleted,
                   s.n_deleted == 1 ? "" : "s");
     } else {
