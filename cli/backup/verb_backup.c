@@ -31,6 +31,7 @@
 #include "cli/output/progress.h"
 #include "cli/output/scratch.h"
 #include "cli/output/text.h"
+#include "cli/verb/habit.h"
 #include "cli/verb/verb.h"
 #include "node/snapshots/restore.h"
 
@@ -628,12 +629,7 @@ static int back_up_once(const struct invocation *in, const char *history)
  * Warn each time, because the first warning may have gone unread. */
 static void warn_of_name(const char *dir)
 {
-    static const char *const words[][2] = {
-        {"list", "inspect backup DIR"}, {"ls", "inspect backup DIR"},
-        {"show", "inspect backup DIR"}, {"info", "inspect backup DIR"},
-        {"status", "doctor"},           {"verify", "verify DIR"},
-        {"check", "verify DIR"},        {"restore", "restore DIR"},
-        {"help", "backup --help"}};
+    const char *meant = habit_advice("backup", dir);
     if (dir[strcspn(dir, ":/")] == ':') {
         verb_fail(
             0,
@@ -641,14 +637,11 @@ static void warn_of_name(const char *dir)
             "remote; for a remote, run 'concordctl backup DIR --copy-to %s'",
             dir, dir);
     }
-    for (size_t i = 0; i < sizeof words / sizeof *words; i++) {
-        if (strcmp(dir, words[i][0]) == 0) {
-            verb_fail(
-                0,
-                "warning: backing up into the folder ./%s, because backup "
-                "has no subcommands; did you mean 'concordctl %s'?",
-                dir, words[i][1]);
-        }
+    if (meant != NULL) {
+        verb_fail(0,
+                  "warning: backing up into the folder ./%s, because backup "
+                  "has no subcommands; did you mean 'concordctl %s'?",
+                  dir, meant);
     }
 }
 

@@ -15,6 +15,7 @@
 #include "cli/output/text.h"
 #include "cli/output/clock.h"
 #include "cli/verb/command_line.h"
+#include "cli/verb/effect.h"
 #include "cli/output/reply_print.h"
 #include "node/command/command.h"
 #include "util/number.h"
@@ -331,6 +332,26 @@ static int call(struct shell *p, const struct words *w, redisReply **reply,
     return code;
 }
 
+/* Redis commands have no options. A person who types --dry-run expects no
+ * change; a line from a pipe is sent as it is. */
+static int check_arguments(struct shell *p, const struct words *w)
+{
+    for (int i = 1; i < w->n_words; i++) {
+        if (w->is_quoted[i]) {
+            continue;
+        }
+        if (option_find(w->words[i]) == OPTION_DRY_RUN &&
+            isatty(STDIN_FILENO)) {
+            return refuse_line(p,
+                               "nothing was sent: a Redis command has no "
+                               "--dry-run; use 'del KEY --dry-run', or quote "
+                               "the word to send it");
+        }
+        effect_warn_argument(w->words[i], "quote it to omit this warning");
+    }
+    return EXIT_CODE_OK;
+}
+
 static int run_command(struct shell *p, const struct words *w)
 {
     struct err_info info = {0, ""};
@@ -340,6 +361,9 @@ static int run_command(struct shell *p, const struct words *w)
     }
     if (verb_refuses(w->words[0], w->n_words > 1 ? w->words[1] : NULL)) {
         return p->multi ? refuse_line(p, "not queued") : EXIT_CODE_USAGE;
+    }
+    if (check_arguments(p, w) != EXIT_CODE_OK) {
+        return EXIT_CODE_USAGE;
     }
     bool pinned = in_transaction(p);
     int64_t begin = clock_now_ms();

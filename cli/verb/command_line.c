@@ -230,7 +230,15 @@ int command_line_check(const struct invocation *in, struct err_info *info)
     if (in->n_args > max || (in->n_extra > 0 && !extra)) {
         char shown[80];
         const char *arg = in->n_args > max ? in->args[max] : in->extra[0];
+        const char *meant =
+            in->n_args > 0 ? habit_advice(verb->name, in->args[0]) : NULL;
         err_escape(shown, sizeof(shown), arg, strlen(arg));
+        if (meant != NULL) {
+            return err_set(
+                info, ERR_INVALID,
+                "unexpected argument '%s'; did you mean 'concordctl %s'?",
+                shown, meant);
+        }
         return err_set(info, ERR_INVALID,
                        "unexpected argument '%s'; quote a value that has "
                        "spaces; usage: concordctl %s %s",
@@ -333,7 +341,9 @@ static int finish_parse(struct invocation *in, const struct parse *p,
         return err_set(info, ERR_INVALID, "'%s' must be followed by one of: %s",
                        p->first, p->seconds);
     }
-    return err_set(info, ERR_NOTFOUND, "missing verb; see 'concordctl --help'");
+    return err_set(info, ERR_NOTFOUND,
+                   "missing verb; see 'concordctl --help', or use 'concordctl "
+                   "shell' to run lines from stdin");
 }
 
 int command_line_parse(struct invocation *in, int argc, char **argv,
@@ -371,6 +381,10 @@ int command_line_parse(struct invocation *in, int argc, char **argv,
                      : 1;
         if (rc < 0) {
             return rc;
+        }
+        if (rc > 0 && p.is_implied) {
+            effect_warn_argument(
+                word, "put an option before the command, and data after --");
         }
         if (rc > 0) {
             in->args[in->n_args++] = argv[at];

@@ -5,6 +5,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "cli/verb/habit.h"
+
 /* After "2>&1 |", a program would read a warning as a part of the result. */
 static bool may_warn(void)
 {
@@ -40,6 +42,20 @@ void effect_warn_literal(const struct invocation *in)
         strcmp(in->verb->name, "scan") == 0 && may_warn()) {
         verb_fail(0, "warning: '0' is a prefix, not a cursor; for all keys, "
                      "use 'concordctl scan'");
+    }
+}
+
+/* What follows the name is not printed, because it can be a password. */
+void effect_warn_argument(const char *word, const char *advice)
+{
+    int size = (int)strspn(word, "-abcdefghijklmnopqrstuvwxyz");
+    bool is_long = strspn(word, "-") == 2 && size > 2 &&
+                   (word[size] == '\0' || word[size] == '=');
+    if ((is_long || habit_is_option(word) || option_find(word) >= 0) &&
+        may_warn()) {
+        verb_fail(0,
+                  "warning: '%.*s' is sent as data, not used as an option; %s",
+                  size, word, advice);
     }
 }
 

@@ -53,6 +53,16 @@ static const struct habit {
     {"--lease", ADVICE, "put KEY VALUE --ttl TIME"},
     {"txn", ADVICE, "shell"},
     /* others */
+    {"backup list", ADVICE, "inspect backup DIR"},
+    {"backup ls", ADVICE, "inspect backup DIR"},
+    {"backup show", ADVICE, "inspect backup DIR"},
+    {"backup info", ADVICE, "inspect backup DIR"},
+    {"backup status", ADVICE, "inspect backup DIR"},
+    {"backup verify", ADVICE, "verify DIR"},
+    {"backup check", ADVICE, "verify DIR"},
+    {"backup restore", ADVICE, "restore DIR --online"},
+    {"backup help", ADVICE, "backup --help"},
+    {"scan 0", ADVICE, "scan --match PATTERN"},
     {"get --match", ADVICE, "scan --match PATTERN --values"},
     {"delete", ADVICE, "del"},
     {"rm", ADVICE, "del"},
@@ -103,6 +113,11 @@ static const struct habit *find_option(const char *word)
         }
     }
     return NULL;
+}
+
+bool habit_is_option(const char *word)
+{
+    return word[0] == '-' && find_option(word) != NULL;
 }
 
 int habit_take(struct habits *h, struct options *o, char **args, int n_args,

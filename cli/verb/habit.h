@@ -16,6 +16,8 @@ struct habits {
  * "get --prefix"; NULL if there is none. second can be NULL. */
 const char *habit_advice(const char *first, const char *second);
 
+bool habit_is_option(const char *word);
+
 /* Like option_take, but returns 0 if args[at] is no option of another tool.
  * No message has a password. */
 int habit_take(struct habits *h, struct options *o, char **args, int n_args,

@@ -1,7 +1,6 @@
 /* Splitting a line into words; see words.h. */
 #include "cli/verb/words.h"
 
-#include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -52,6 +51,7 @@ int words_split(struct words *w, const char *line, struct err_info *info)
                            (int)WORDS_MAX);
         }
         char *begin = to;
+        w->is_quoted[w->n_words] = *line == '"' || *line == '\'';
         int rc = take_word(&line, end, &to, info);
         if (rc != 0) {
             words_close(w);

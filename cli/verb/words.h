@@ -6,6 +6,7 @@
 #ifndef CLI_VERB_WORDS_H
 #define CLI_VERB_WORDS_H
 
+#include <stdbool.h>
 #include <stddef.h>
 
 #include "util/err.h"
@@ -16,6 +17,7 @@ struct words {
     char *bytes; /* all words, each with a final NUL */
     char *words[WORDS_MAX + 1];
     size_t sizes[WORDS_MAX];
+    bool is_quoted[WORDS_MAX]; /* the word begins with a quote */
     int n_words;
 };
 

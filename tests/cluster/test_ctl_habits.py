@@ -72,6 +72,14 @@ class Habits(unittest.TestCase):
         self.assertIn('--endpoints', self.ctl('-h backup -p 1 set k v', code=2))
         self.assertIn('--endpoints', self.ctl.run('-h backup set k v').stderr)
 
+    def test_option_that_is_sent_as_data_is_reported(self):
+        done = self.ctl.run('rpush l -n 2 -a=sesame -inf')
+        self.assertEqual(re.findall("'(.*)' is sent as data", done.stderr), ['-n', '-a'])
+        self.assertEqual(self.ctl.run('rpush l -- -n').stderr, '')
+        done = self.ctl.run('shell', data='rpush l --dry-run --db 2 "-n" --- --x:y\n')
+        self.assertEqual(re.findall("'(.*)' is sent as data", done.stderr), ['--dry-run', '--db'])
+        self.assertEqual(self.ctl('llen l'), '11\n')
+
     def test_each_advice_works(self):
         self.ctl('export in.jsonl')
         self.ctl('backup saved')
@@ -89,10 +97,11 @@ class Habits(unittest.TestCase):
                 ('compaction 5', 'compact'), ('defrag', 'compact'), ('alarm list', 'doctor'),
                 ('lease grant 5', 'put'), ('put k v --lease 5', 'put'),
                 ('txn', 'shell'), ('snapshot restore f', 'restore'),
-                ('backup list', 'inspect backup'), ('backup status', 'doctor'),
+                ('backup list', 'inspect backup'), ('backup status', 'inspect backup'),
+                ('backup verify saved', 'verify'), ('scan 0 match o*', 'scan --match'),
                 ('move-leader 2', 'leader transfer')):
             with self.subTest(line):
-                ours = self.advice(line, 0 if line.startswith('backup') else 2)
+                ours = self.advice(line, 0 if line in ('backup list', 'backup status') else 2)
                 self.assertTrue(ours.startswith(start), ours)
                 ours = ' '.join(words.get(word, word) for word in ours.split())
                 if start == 'restore':
@@ -125,6 +134,21 @@ class Habits(unittest.TestCase):
             self.assertEqual(self.keys(), KEYS)
             self.assertEqual(self.ctl(f'del {line}'), f'{len(listed)}\n')
             self.assertEqual(sorted(listed + self.keys()), KEYS)
+
+    def test_dry_run_that_cannot_print_gives_no_count(self):
+        self.ctl('mset', *(word for i in range(3000) for word in (f'many:{i}', 'v')))
+        with open('/dev/full', 'w') as full:
+            done = subprocess.run([CTL, '-e', self.node.address, 'del', '--match', 'many:*',
+                                   '--dry-run'], stdout=full, stderr=subprocess.PIPE, text=True)
+        self.assertEqual(done.returncode, 3)
+        self.assertNotIn('would delete', done.stderr)
+
+    def test_file_named_log_is_no_damaged_backup(self):
+        (self.dir / 'node').mkdir()
+        (self.dir / 'node/log').write_text('text')
+        done = self.ctl.run('inspect log node', code=None)
+        self.assertNotEqual(done.returncode, 0)
+        self.assertNotIn('damaged', done.stdout + done.stderr)
 
     def test_doubtful_selection_changes_nothing(self):
         for line in ('del --match *', 'del --match other user:1', 'del --prefix --match o*',

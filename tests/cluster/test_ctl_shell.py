@@ -70,6 +70,17 @@ class Shell(unittest.TestCase):
             shown += os.read(ours, 1000)
         return shown[:-1]
 
+    def test_typed_dry_run_of_a_redis_command_is_not_sent(self):
+        self.ctl('put k 1')
+        ours, theirs = pty.openpty()
+        self.addCleanup(os.close, ours)
+        self.addCleanup(os.close, theirs)
+        os.write(ours, b'DEL k --dry-run\nunlink k --dry-run\nset q "--dry-run"\nexit\n')
+        done = subprocess.run([CTL, 'shell'], stdin=theirs, stdout=theirs, stderr=subprocess.PIPE,
+                              text=True, timeout=WAIT_S)
+        self.assertEqual(done.stderr.count('nothing was sent'), 2)
+        self.assertEqual((self.keys(), self.ctl('get q')), (['k', 'q'], '--dry-run\n'))
+
     def test_exec_info_has_lines_on_a_terminal(self):
         self.assertEqual(self.on_terminal('exec', 'info', 'cluster'),
                          b'# Cluster\r\ncluster_enabled:1\r\n')
