@@ -32,20 +32,31 @@ DIALOGS = (
 )
 
 
-def talk(address, dialog, family=socket.AF_INET):
-    """Send a pipeline and QUIT. Returns the lines of the replies, without the fields of HELLO."""
+def talk(address, dialog, family=socket.AF_INET, pause=None):
+    """Send a pipeline and QUIT. Returns the lines of the replies, without the fields of HELLO.
+    With `pause`, the requests are sent singly, and it is called after each."""
+    requests = [dialog] if isinstance(dialog, bytes) else [
+        encode(*request.split(' ')) for request in f'{dialog}, QUIT'.split(', ')]
     with socket.socket(family) as s:
         s.settimeout(WAIT_S)
         s.connect(address)
-        s.sendall(dialog if isinstance(dialog, bytes) else b''.join(
-            encode(*request.split(' ')) for request in f'{dialog}, QUIT'.split(', ')))
+        if pause is None:
+            s.sendall(b''.join(requests))
+        else:
+            s.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            for request in requests:
+                s.sendall(request)
+                pause()
         with s.makefile('rb') as replies:
             text = replies.read().decode()
-    return re.sub(r'(?s)\$7\r\nversion.*?modules\r\n\*0', 'HELLO', text).splitlines()
+    # Redis 8 words an error differently, and has a built-in module.
+    text = text.replace('HELLO <proto> AUTH', 'HELLO AUTH')
+    fields = r'(?s)\$7\r\nversion.*?modules\r\n(\*1\r\n.*?args\r\n)?\*0'
+    return re.sub(fields, 'HELLO', text).splitlines()
 
 
-def ask(node, dialog):
-    return talk((node.address.split(':')[0], node.port), dialog)
+def ask(node, dialog, pause=None):
+    return talk((node.address.split(':')[0], node.port), dialog, pause=pause)
 
 
 class Passwords(unittest.TestCase):
@@ -84,7 +95,10 @@ class Passwords(unittest.TestCase):
         with Redis(self.c.dir, '--requirepass', 'secret') as redis:
             redis.start().until_logged('Ready to accept')
             for dialog in DIALOGS:
-                self.assertEqual(ask(gateway, dialog), ask(redis, dialog), dialog)
+                # Redis 8 omits the error of AUTH while earlier replies are unsent. It has sent
+                # them by the time that it has served another connection.
+                expected = ask(redis, dialog, pause=lambda: ask(redis, 'PING'))
+                self.assertEqual(ask(gateway, dialog), expected, dialog)
         pages = [gateway.page(path)[2] for path in ('/metrics', '/readyz', '/livez', '/')]
         self.assertNotRegex(gateway.logged() + ''.join(pages), r'secret\b|other|unknown_variable')
         self.assertIn('login_refused address=', gateway.logged())
