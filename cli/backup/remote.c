@@ -201,7 +201,7 @@ static int capture(const char *remote, const char *const *args, FILE **out)
         return ERR_IO;
     }
     int rv = spawn(remote, args, fileno(f));
-    rewind(f);
+    rv = fseek(f, 0, SEEK_SET) == 0 ? rv : ERR_IO;
     if (rv != 0) {
         rv = rv == ERR_NOTFOUND && getc(f) != EOF ? ERR_AGAIN : rv;
         (void)fclose(f);
@@ -363,7 +363,10 @@ bool remote_compare(const struct remote *r, const char *history,
                        "--combined=-", "--log-file=/dev/null", "--", history,
                        place(path, r, "")),
                 fileno(lines));
-    rewind(lines);
+    if (fseek(lines, 0, SEEK_SET) != 0) {
+        (void)fclose(lines);
+        return false;
+    }
     return take_lines(lines, take, ctx) == 0 && !clock_interrupted();
 }
 
