@@ -45,17 +45,13 @@ void effect_warn_literal(const struct invocation *in)
     }
 }
 
-/* What follows the name is not printed, because it can be a password. */
+/* Only a known name is printed, because other text can be a password. */
 void effect_warn_argument(const char *word, const char *advice)
 {
-    int size = (int)strspn(word, "-abcdefghijklmnopqrstuvwxyz");
-    bool is_long = strspn(word, "-") == 2 && size > 2 &&
-                   (word[size] == '\0' || word[size] == '=');
-    if ((is_long || habit_is_option(word) || option_find(word) >= 0) &&
-        may_warn()) {
+    if ((habit_is_option(word) || option_find(word) >= 0) && may_warn()) {
         verb_fail(0,
                   "warning: '%.*s' is sent as data, not used as an option; %s",
-                  size, word, advice);
+                  (int)strcspn(word, "="), word, advice);
     }
 }
 

@@ -17,7 +17,7 @@ void effect_warn(const struct invocation *in, const struct option_set *ignored,
  * cursor of SCAN. */
 void effect_warn_literal(const struct invocation *in);
 
-/* Warn if an argument of a Redis command looks like an option. */
+/* Warn if an argument of a Redis command is the name of an option. */
 void effect_warn_argument(const char *word, const char *advice);
 
 #endif

@@ -80,6 +80,12 @@ class Habits(unittest.TestCase):
         self.assertEqual(re.findall("'(.*)' is sent as data", done.stderr), ['--dry-run', '--db'])
         self.assertEqual(self.ctl('llen l'), '11\n')
 
+    def test_password_that_looks_like_an_option_is_not_printed(self):
+        self.ctl('acl setuser dashed on >--sesame +@all')
+        done = self.ctl.run('shell', data='AUTH dashed --sesame\nACL WHOAMI\n')
+        self.assertIn('dashed', done.stdout)
+        self.assertNotIn('sesame', done.stdout + done.stderr)
+
     def test_each_advice_works(self):
         self.ctl('export in.jsonl')
         self.ctl('backup saved')
