@@ -60,7 +60,7 @@ static int check_state(struct move *m)
         return move_fail(
             m, EXIT_CODE_REFUSED,
             "the move is being given up; run --abort again, or if the source "
-            "is gone, `concordctl exec IMPORT RELEASE`");
+            "is gone, --keep-copy");
     }
     if (s->failure[0] != '\0') {
         return move_fail(m, EXIT_CODE_REFUSED,
@@ -307,7 +307,8 @@ int move_finish(struct move *m)
     f.move = m;
     if (was_finished && m->state.undo[0] == '\0') {
         return move_fail(m, EXIT_CODE_REFUSED,
-                         "the cluster was opened with IMPORT RELEASE; stop the "
+                         "the cluster was opened with --keep-copy or IMPORT "
+                         "RELEASE; stop the "
                          "source yourself");
     }
     if (code == EXIT_CODE_OK) {

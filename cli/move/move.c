@@ -190,8 +190,8 @@ int move_may_delete(struct move *m, const struct origin_facts *master)
         " keys; to keep them, %s; to delete them, add --discard-copy",
         m->transfer.info.message, s->n_keys,
         move_is_finished(m) ? "use the cluster"
-        : is_complete       ? "run `concordctl exec IMPORT RELEASE`"
-                            : "run `concordctl export --all-dbs FILE`");
+        : is_complete ? "stop the source and run --keep-copy (IMPORT RELEASE)"
+                      : "run `concordctl export --all-dbs FILE`");
 }
 
 int move_fail(struct move *m, int code, const char *format, ...)

@@ -1,8 +1,8 @@
-/* A move from a running Redis: the state that --follow, --finish and --abort
- * share, and their calls of the command IMPORT.
+/* A move from a running Redis: the state that the modes of import share,
+ * and their calls of the command IMPORT.
  *
  * The cluster stores the complete state of a move (node/command/source.h). So
- * each of the three can be killed and run again, also on another machine.
+ * each mode can be killed and run again, also on another machine.
  * Functions that return an exit code put the cause of a failure into
  * transfer.info. */
 #ifndef CLI_MOVE_MOVE_H
@@ -40,10 +40,12 @@ struct move {
     } compared;
 };
 
-/* Run import --follow, --finish or --abort. m->state must be up to date. */
+/* Run import --follow, --finish, --abort or --keep-copy. m->state must be up to
+ * date. */
 int move_follow(struct move *m);
 int move_finish(struct move *m);
 int move_abort(struct move *m);
+int move_keep(struct move *m);
 
 /* Send IMPORT <verb> <numbers> [<text>], and update m->state from the reply.
  * With verb NULL, only read the state. The call is retried until --timeout. */

@@ -8,7 +8,8 @@
 static const struct option_set move_options = {
     OPTION(FOLLOW),        OPTION(FINISH),      OPTION(ABORT),
     OPTION(DISCARD_COPY),  OPTION(SOURCE_USER), OPTION(SOURCE_PASSWORD_FILE),
-    OPTION(SOURCE_CACERT), OPTION(SOURCE_CERT), OPTION(SOURCE_KEY)};
+    OPTION(SOURCE_CACERT), OPTION(SOURCE_CERT), OPTION(SOURCE_KEY),
+    OPTION(KEEP_COPY)};
 static const struct option_set file_options = {
     OPTION(DB),        OPTION(FORMAT),    OPTION(FROM_LINE), OPTION(HEADER),
     OPTION(DELIMITER), OPTION(ENCODING),  OPTION(PARTIAL),   OPTION(LAST_WINS),
@@ -24,13 +25,14 @@ static int check_options(const struct invocation *in, const char *source)
 {
     const struct options *o = &in->options;
 
-    if (!is_url(source) || o->follow + o->finish + o->abort != 1) {
+    if (!is_url(source) ||
+        o->follow + o->finish + o->abort + o->keep_copy != 1) {
         return verb_fail(
             EXIT_CODE_USAGE,
             "a move needs redis://HOST:PORT or rediss://HOST:PORT, "
-            "and one of --follow, --finish and --abort");
+            "and one of --follow, --finish, --abort and --keep-copy");
     }
-    if (o->finish && o->discard_copy) {
+    if ((o->finish || o->keep_copy) && o->discard_copy) {
         return verb_fail(EXIT_CODE_USAGE,
                          "--discard-copy is for --follow and --abort");
     }
@@ -71,7 +73,8 @@ int verb_import(const struct invocation *in)
     if (code == EXIT_CODE_OK) {
         code = in->options.follow   ? move_follow(&m)
                : in->options.finish ? move_finish(&m)
-                                    : move_abort(&m);
+               : in->options.abort  ? move_abort(&m)
+                                    : move_keep(&m);
     }
     progress_finish(&t->progress);
     client_close(&t->client);

@@ -190,6 +190,8 @@ enum output_format { OUTPUT_TABLE, OUTPUT_JSON };
     X(DISCARD_COPY, "discard-copy", FLAG, discard_copy, NULL, 0, 0,            \
       "let --follow or --abort delete the cluster's keys, even if the "        \
       "source lacks them or is gone")                                          \
+    X(KEEP_COPY, "keep-copy", FLAG, keep_copy, NULL, 0, 0,                     \
+      "end a move whose source is gone: keep the keys, and open the cluster")  \
     X(SOURCE_USER, "source-user", TEXT, source_user, "NAME", 0, 0,             \
       "log in to the source as this user")                                     \
     X(SOURCE_PASSWORD_FILE, "source-password-file", TEXT,                      \

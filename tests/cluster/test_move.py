@@ -500,7 +500,7 @@ class NoHarm(Case):
             follow.kill()
         self.restart()
         self.redis.call('RPUSH', 'jobs', 'new')
-        for verb in '--follow', '--abort':
+        for verb in '--follow', '--abort', '--keep-copy':
             self.assertIn('concordctl export', self.move(verb, code=3))
         saved = self.ctl('export --all-dbs')
         self.move('--abort --discard-copy')
@@ -520,6 +520,29 @@ class NoHarm(Case):
         self.redis.kill()
         self.assertIn('if that server returns', self.move('--abort --discard-copy'))
         self.assertEqual((self.state()['phase'], self.node.call('DBSIZE')), ('none', 0))
+
+    def test_keep_copy_opens_the_cluster_only_without_the_source(self):
+        self.begin(1)
+        replica = self.enterContext(Redis(self.cluster.dir, f'replicaof {HOST} {self.redis.port}'))
+        self.source.append(replica.url)
+        self.assertIn('no copy', self.move('--keep-copy', code=3))
+        self.redis.call('SET', 'n', 1)
+        follow = self.catch_up(self.start('--follow'))
+        self.assertIn('run --finish', self.move('--keep-copy', code=3))
+        self.move('--keep-copy --discard-copy', code=2)
+
+        self.restart()
+        self.assertIn('--keep-copy', self.ctl.finish(follow, 3).stderr)
+        self.assertIn(f'{self.redis.port} still accepts', self.move('--keep-copy', code=3))
+        self.redis.kill()
+        replica.process.send_signal(signal.SIGSTOP)
+        self.assertIn(f'{replica.port} still accepts', self.move('--keep-copy', code=3))
+        self.assertEqual(self.state()['phase'], 'following')
+
+        replica.kill()
+        self.assertIn('kept 1 keys', self.move('--keep-copy'))
+        self.assertEqual(self.node.call('INCR', 'n'), 2)
+        self.assertIn('already', self.move('--keep-copy'))
 
     def test_foreign_or_repeated_replica_is_rejected(self):
         self.begin(1)

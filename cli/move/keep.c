@@ -1,0 +1,99 @@
+/* import --keep-copy: ends a move whose source is gone, and lets the cluster
+ * accept writes.
+ *
+ * No server of the source may be running. A master would accept writes that the
+ * cluster never gets, and a replica can have later writes or become a master.
+ */
+#include "cli/move/gate.h"
+#include "cli/move/move.h"
+#include "cli/output/clock.h"
+#include "cli/output/json_write.h"
+#include "cli/output/text.h"
+
+enum { CONNECT_MS = 5000 };
+
+static int check_copy(struct move *m)
+{
+    if (m->state.phase == STORE_SOURCE_NONE) {
+        return move_fail(m, EXIT_CODE_REFUSED,
+                         "the cluster has no copy of a source; check "
+                         "--endpoints");
+    }
+    if (m->state.position.id[0] == '\0') {
+        return move_fail(
+            m, EXIT_CODE_REFUSED,
+            "the copy is incomplete; to keep this part, run `concordctl export "
+            "--all-dbs FILE`, then --abort --discard-copy, then `concordctl "
+            "import FILE`");
+    }
+    return EXIT_CODE_OK;
+}
+
+/* Only connect: a server that is busy, or refuses the login, is not gone. */
+static int check_gone(struct move *m, const struct endpoint *address)
+{
+    static const struct credentials none;
+    struct transfer *t = &m->transfer;
+    char text[ENDPOINT_TEXT_MAX];
+    struct conn c;
+    int code = move_code_of(conn_open_as(
+        &c, address, &none, clock_now_ms() + CONNECT_MS, &t->info));
+
+    conn_close(&c);
+    if (code == EXIT_CODE_OK) {
+        return move_fail(m, EXIT_CODE_REFUSED,
+                         "%s still accepts connections; stop that server, or "
+                         "run --finish if it has all data",
+                         endpoint_format(text, address));
+    }
+    if (code != EXIT_CODE_UNREACHABLE) {
+        return code;
+    }
+    progress_note(&t->progress, "import: %s", t->info.message);
+    return EXIT_CODE_OK;
+}
+
+static int release(struct move *m)
+{
+    const struct endpoint_list *servers = &m->origin.addresses;
+    int code = check_copy(m);
+
+    if (code == EXIT_CODE_OK) {
+        code = move_code_of(
+            gate_check_note(&m->origin, m->state.undo, &m->transfer.info));
+    }
+    for (size_t i = 0; code == EXIT_CODE_OK && i < servers->n_items; i++) {
+        code = check_gone(m, &servers->items[i]);
+    }
+    return code == EXIT_CODE_OK ? move_call(m, "RELEASE", 0, NULL, NULL) : code;
+}
+
+int move_keep(struct move *m)
+{
+    bool was_finished = move_is_finished(m);
+    int code = was_finished ? EXIT_CODE_OK : release(m);
+    char keys[TEXT_NUMBER_MAX];
+
+    if (code != EXIT_CODE_OK) {
+        return code;
+    }
+    if (m->state.failure[0] != '\0') {
+        progress_note(&m->transfer.progress,
+                      "import: warning: the copy had diverged: %s",
+                      m->state.failure);
+    }
+    if (verb_wants_json(m->in)) {
+        struct json_writer w = json_writer(stdout);
+        json_open(&w, NULL, '{');
+        json_bool(&w, "finished", true);
+        json_uint(&w, "keys", m->state.n_keys);
+        json_close(&w, '}');
+    } else if (was_finished) {
+        puts("the cluster already accepts writes");
+    } else {
+        printf("kept %s keys; the last writes of the source may be missing\n"
+               "the cluster accepts writes; do not start the source again\n",
+               text_count(keys, m->state.n_keys));
+    }
+    return EXIT_CODE_OK;
+}
