@@ -524,7 +524,7 @@ class NoHarm(Case):
     def test_keep_copy_opens_the_cluster_only_without_the_source(self):
         self.begin(1)
         replica = self.enterContext(Redis(self.cluster.dir, f'replicaof {HOST} {self.redis.port}'))
-        self.source.append(replica.url)
+        self.source = [f'{self.redis.url},{replica.url}']
         self.assertIn('no copy', self.move('--keep-copy', code=3))
         self.redis.call('SET', 'n', 1)
         follow = self.catch_up(self.start('--follow'))
