@@ -74,6 +74,9 @@ foreach(source ${fuzz_sources})
   target_link_libraries(${target} PRIVATE ${fuzz_libs_${name}})
   add_test(NAME fuzz/${name} COMMAND ${target} 1 ${fuzz_runs} ${fuzz_seeds})
   set_tests_properties(fuzz/${name} PROPERTIES LABELS fuzz TIMEOUT 300)
+  # Each input allocates large tables; clearing their shadow is faster than mapping it again.
+  set_property(TEST fuzz/${name} PROPERTY ENVIRONMENT_MODIFICATION
+               ASAN_OPTIONS=path_list_append:clear_shadow_mmap_threshold=4194304)
 endforeach()
 
 # The tree itself: scripts that run in its root. Argument: the build.

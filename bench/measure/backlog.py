@@ -267,7 +267,7 @@ def listens(node: Node) -> bool:
 
 def build_asynq() -> None:
     GO.parent.mkdir(parents=True, exist_ok=True)
-    if subprocess.call([APPS / 'go_build.sh'], cwd=GO.parent) != 0:
+    if subprocess.call([APPS / 'go_build.sh', '-gcflags=all='], cwd=GO.parent) != 0:
         sys.exit('cannot build the program of asynq: run scripts/install-deps check')
 
 

@@ -194,7 +194,7 @@ def main() -> None:
     args = common.parse_parts(parser, PARTS)
     parts, worse = args.parts or PARTS, []
     Path(GO).parent.mkdir(parents=True, exist_ok=True)
-    subprocess.run([APPS / 'go_build.sh'], cwd=Path(GO).parent, check=True)
+    subprocess.run([APPS / 'go_build.sh', '-gcflags=all='], cwd=Path(GO).parent, check=True)
     table = common.Table('lost / doubled / failed', 'Redis that restarts',
                          *(f'gateway, {part} killed' for part in parts))
     for outage_s in args.seconds or OUTAGES_S:

@@ -61,6 +61,12 @@ build_commit() (
     cmake --build "$tree/build" -j "${JOBS:-$(nproc)}" "$@" -- --quiet
 )
 
+# Let malloc keep its memory, in large pages, in the programs that this script starts.
+# Page faults can otherwise take half of the time of a linker or linter.
+use_large_pages() {
+    export GLIBC_TUNABLES=glibc.malloc.hugetlb=1:glibc.malloc.top_pad=67108864
+}
+
 # Options of programs that are built with sanitizers.
 export ASAN_OPTIONS='detect_stack_use_after_return=1'
 export UBSAN_OPTIONS='print_stacktrace=1:halt_on_error=1'

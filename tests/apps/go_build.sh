@@ -1,8 +1,8 @@
 #!/bin/sh
 # Build apps_go into the current directory. Its modules come from the module proxy.
-# The settings are those of ../clients/go_build.sh, so that both share the cache.
+# Arguments are passed to `go build`; -gcflags=all= turns the optimizer on.
 set -eu
 program=$PWD/apps_go
-[ -n "${HOME:-}" ] || export GOCACHE="$PWD/go-cache" GOPATH="$PWD/go"
+. "$(dirname -- "$0")/../lib/go.sh"
 cd "$(dirname -- "$0")/programs/go"
-GOTOOLCHAIN=local GOFLAGS=-mod=readonly CGO_ENABLED=0 go build -o "$program" .
+GOTOOLCHAIN=local go_unoptimized build "$@" -o "$program" .

@@ -31,9 +31,8 @@ start_cluster plain
 check CONCORDKV_PASSWORD=wrong 'invalid username-password' "$c" "$python" "$go"
 "$CTL" local down --dir "$DIR/plain"
 
-[ -n "${HOME:-}" ] || export GOCACHE="$FOLDER/go-cache" GOPATH="$FOLDER/go"
-(cd "$root/examples/go" && GOTOOLCHAIN=local GOFLAGS=-mod=readonly CGO_ENABLED=0 \
-    go build -buildvcs=false -o "$FOLDER/examples/" ./mirror ./election)
+(cd "$FOLDER" && . "$root/tests/lib/go.sh" && cd "$root/examples/go" && GOTOOLCHAIN=local \
+    go_unoptimized build -buildvcs=false -o "$FOLDER/examples/" ./mirror ./election)
 start_cluster failover --changes-bytes 64k
 "$here/examples_failover.py" "$CTL" "$DIR/failover" "$ENDPOINTS" "$FOLDER/examples"
 "$CTL" local down --dir "$DIR/failover"

@@ -9,9 +9,7 @@ set -eu
 here=$(CDPATH='' cd -- "$(dirname -- "$0")" && pwd) folder=$PWD
 command -v go >/dev/null ||
     { echo 'go is missing: scripts/install-deps check' && exit 1; }
-# Keep both caches for the next build. HOME may not exist.
-[ -n "${HOME:-}" ] || export GOCACHE="$folder/go-cache" GOPATH="$folder/go"
-(cd "$here" && GOTOOLCHAIN=local GOFLAGS=-mod=readonly CGO_ENABLED=0 \
-    go build -o "$folder/porcupine" .) ||
+. "$here/../lib/go.sh"
+(cd "$here" && GOTOOLCHAIN=local go_unoptimized build -o "$folder/porcupine" .) ||
     { echo 'the program could not be built' && exit 1; }
 "$folder/porcupine" "$@"
