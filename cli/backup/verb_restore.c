@@ -72,10 +72,11 @@ static void report(const struct invocation *in, struct state_limit limit,
     const struct options *o = &in->options;
     char time[UTC_TEXT_MAX], at[MOMENT_TEXT_MAX];
     if (store_is_copy(s->store)) {
-        verb_fail(0, "warning: this state is in the middle of a move from "
-                     "Redis, and refuses writes; if that move was finished "
-                     "since, do not use 'import --abort' here, which can open "
-                     "the source again; see BACKUP.md");
+        verb_fail(
+            0, "warning: this state is in the middle of a move from "
+               "Redis, and refuses writes; if that move was finished "
+               "since, do not use 'import --abort' here, which can open "
+               "the source again; to accept writes, use 'import --keep-copy'");
     }
     if (verb_wants_json(in)) {
         struct json_writer w = json_writer(stdout);

@@ -358,7 +358,7 @@ static int give_up(struct move *m, bool *is_restored)
     if (m->state.phase == STORE_SOURCE_DONE) {
         return move_fail(
             m, EXIT_CODE_REFUSED,
-            "clients have written to the cluster since --finish, "
+            "clients have written to the cluster since it was opened, "
             "and the source lacks those writes; see \"Return to Redis\" "
             "in MIGRATION.md");
     }

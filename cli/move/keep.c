@@ -10,7 +10,12 @@
 #include "cli/output/json_write.h"
 #include "cli/output/text.h"
 
-enum { CONNECT_MS = 5000 };
+enum {
+    CONNECT_MS = 5000,
+    /* By default, an idle Redis sends PING to its replicas every 10 s. */
+    QUIET_MS = 12000,
+    POLL_MS = 100
+};
 
 static int check_copy(struct move *m)
 {
@@ -49,8 +54,38 @@ static int check_gone(struct move *m, const struct endpoint *address)
     if (code != EXIT_CODE_UNREACHABLE) {
         return code;
     }
-    progress_note(&t->progress, "import: %s", t->info.message);
+    progress_note(&t->progress, "import: %s%s", t->info.message,
+                  t->info.code == ERR_AGAIN
+                      ? "; it may only be frozen or cut off, so make sure that "
+                        "it stays down"
+                      : "");
     return EXIT_CODE_OK;
+}
+
+/* A --follow can use a server that the user has not named here, or still hold
+ * the last writes of the source. */
+static int check_quiet(struct move *m)
+{
+    const uint64_t run = m->state.run, step = m->state.step;
+    const int64_t end_ms = clock_now_ms() + QUIET_MS;
+    int code = EXIT_CODE_OK;
+
+    progress_note(&m->transfer.progress,
+                  "import: checking for %d s that nothing more arrives",
+                  QUIET_MS / 1000);
+    while (code == EXIT_CODE_OK && clock_now_ms() < end_ms) {
+        clock_pause(POLL_MS, end_ms);
+        code = clock_interrupted()
+                   ? move_fail(m, EXIT_CODE_INTERRUPTED, "interrupted")
+                   : move_read(m);
+        if (m->state.run != run || m->state.step != step) {
+            return move_fail(
+                m, EXIT_CODE_REFUSED,
+                "--follow is still copying; run --finish with its addresses, "
+                "or retry when it has passed on its last writes");
+        }
+    }
+    return code;
 }
 
 static int release(struct move *m)
@@ -65,6 +100,7 @@ static int release(struct move *m)
     for (size_t i = 0; code == EXIT_CODE_OK && i < servers->n_items; i++) {
         code = check_gone(m, &servers->items[i]);
     }
+    code = code == EXIT_CODE_OK ? check_quiet(m) : code;
     return code == EXIT_CODE_OK ? move_call(m, "RELEASE", 0, NULL, NULL) : code;
 }
 
@@ -87,6 +123,7 @@ int move_keep(struct move *m)
         json_open(&w, NULL, '{');
         json_bool(&w, "finished", true);
         json_uint(&w, "keys", m->state.n_keys);
+        json_bool(&w, "diverged", m->state.failure[0] != '\0');
         json_close(&w, '}');
     } else if (was_finished) {
         puts("the cluster already accepts writes");

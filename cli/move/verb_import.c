@@ -76,6 +76,11 @@ int verb_import(const struct invocation *in)
                : in->options.abort  ? move_abort(&m)
                                     : move_keep(&m);
     }
+    if (code == EXIT_CODE_UNREACHABLE &&
+        m.state.phase == STORE_SOURCE_FOLLOWING &&
+        (in->options.follow || in->options.finish)) {
+        err_add(&t->info, "; if the source is lost, use --keep-copy");
+    }
     progress_finish(&t->progress);
     client_close(&t->client);
     return code == EXIT_CODE_OK

@@ -530,6 +530,9 @@ class NoHarm(Case):
         follow = self.catch_up(self.start('--follow'))
         self.assertIn('run --finish', self.move('--keep-copy', code=3))
         self.move('--keep-copy --discard-copy', code=2)
+        self.redis.call('CONFIG', 'SET', 'repl-ping-replica-period', 1)
+        mistyped = self.ctl.run(f'import redis://{HOST}:{free_port()} --keep-copy', code=3)
+        self.assertIn('still copying', mistyped.stderr)
 
         self.restart()
         self.assertIn('--keep-copy', self.ctl.finish(follow, 3).stderr)
@@ -540,6 +543,7 @@ class NoHarm(Case):
         self.assertEqual(self.state()['phase'], 'following')
 
         replica.kill()
+        self.assertIn('use --keep-copy', self.move('--finish', code=5))
         self.assertIn('kept 1 keys', self.move('--keep-copy'))
         self.assertEqual(self.node.call('INCR', 'n'), 2)
         self.assertIn('already', self.move('--keep-copy'))
