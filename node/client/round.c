@@ -1,6 +1,7 @@
 /* In both notes, `number` is the log index of the question. The body of
  * PEERS_POPS is a u64: an index at or after the pops if those may wake further
- * clients, or else 0. */
+ * clients, or else 0. From feature level 7 on, the body of PEERS_POPS_WANTED is
+ * that of turn_relay. */
 #include "node/client/round.h"
 
 #include "node/client/client.h"
@@ -56,6 +57,23 @@ static void answer(struct core *s, struct round *x, unsigned slot)
     buffer_close(&body);
 }
 
+/* The peer must first learn which waiters earlier pushes have served. Otherwise
+ * it would leave the new element to one of them, and answer without a pop. */
+static bool ask_peer(struct core *s, unsigned slot, uint64_t index)
+{
+    struct buffer body = {0};
+    bool is_sent;
+
+    turn_timer(s);
+    if (core_level(s) >= LEVEL_7) {
+        turn_relay(s, slot, &body);
+    }
+    is_sent =
+        peers_send(s, slot, PEERS_POPS_WANTED, index, buffer_bytes(&body));
+    buffer_close(&body);
+    return is_sent;
+}
+
 static void ask(struct core *s, struct round *x, uint32_t peers, uint64_t index)
 {
     x->awaited = peers_bit(OWN);
@@ -64,8 +82,7 @@ static void ask(struct core *s, struct round *x, uint32_t peers, uint64_t index)
     x->due_ms = core_now_ms(s) + peers_patience_ms(s) / 2 + 1;
     take_question(x, OWN, index);
     for (unsigned slot = 0; slot < PEERS_MAX; slot++) {
-        if ((peers & peers_bit(slot)) != 0 &&
-            peers_send(s, slot, PEERS_POPS_WANTED, index, bytes_of(""))) {
+        if ((peers & peers_bit(slot)) != 0 && ask_peer(s, slot, index)) {
             x->awaited |= peers_bit(slot);
         }
     }
@@ -123,6 +140,7 @@ void round_note(struct core *s, unsigned slot, const struct wire_message *m)
         byte_reader(m->as.note.body.data, m->as.note.body.size);
 
     if (m->as.note.topic == PEERS_POPS_WANTED) {
+        turn_take_relayed(s, &r);
         take_question(&s->clients->round, slot, m->as.note.number);
     } else {
         take_answer(&s->clients->round, slot, m->as.note.number,

@@ -6,7 +6,8 @@
  *   the same hash, their waiters are only delayed. A waiter of a consumer
  *   group is also listed in the queue of XREAD, for turn_peers.
  * - PEERS_TURNS_WANTED asks for all places. `number` is the sender's applied
- *   index. */
+ *   index.
+ * - turn_relay writes the four u64 of struct turn_served for each place. */
 #include "node/client/turn.h"
 
 #include <stdlib.h>
@@ -18,6 +19,7 @@ enum {
     OWN = PEERS_MAX,
     CHANGE_BYTES = 4 * sizeof(uint64_t),
     CHANGES_BYTES_MAX = TURN_PLACES_MAX * CHANGE_BYTES,
+    SERVED_BYTES = 4 * sizeof(uint64_t),
     PLACE_STEPS = 4
 };
 
@@ -197,9 +199,12 @@ static void drop_place_at(struct core *s, struct place *p, uint64_t index)
     struct turn_index *x = turns_of(s);
     struct list_link *earlier = x->gone.last;
 
-    if (p->index != 0 || index <= replica_applied(s->replica)) {
+    if (index <= replica_applied(s->replica)) {
         drop_place(s, p);
         return;
+    }
+    if (p->index != 0) {
+        return; /* both its node and a relay have reported it */
     }
     untime(x, p);
     while (earlier != NULL && waiting_place(earlier)->index > index) {
@@ -512,6 +517,10 @@ static void take_change(struct core *s, unsigned slot, struct byte_reader *r)
     c.ticket = byte_get_u64(r);
     c.count = (uint32_t)byte_get_u64(r);
     c.index = byte_get_u64(r);
+    if (c.index != 0) {
+        x->served[x->n_served++ % TURN_SERVED_MAX] = (struct turn_served){
+            s->clients->peers.ids[slot], c.queue, c.ticket, c.index};
+    }
     p = find_place(x, slot, &c);
     if (p != NULL && c.count == 0) {
         drop_place_at(s, p, c.index);
@@ -541,6 +550,41 @@ void turn_note(struct core *s, unsigned slot, const struct wire_message *m)
     }
 }
 
+void turn_relay(struct core *s, unsigned slot, struct buffer *body)
+{
+    struct turn_index *x = turns_of(s);
+    uint64_t n = number_min(x->n_served - x->n_relayed[slot], TURN_SERVED_MAX);
+
+    for (uint64_t i = x->n_served - n; i < x->n_served; i++) {
+        const struct turn_served *e = &x->served[i % TURN_SERVED_MAX];
+
+        if (e->node_id != s->clients->peers.ids[slot]) {
+            peers_put(body, e->node_id);
+            peers_put(body, e->queue);
+            peers_put(body, e->ticket);
+            peers_put(body, e->index);
+        }
+    }
+    x->n_relayed[slot] = x->n_served;
+}
+
+void turn_take_relayed(struct core *s, struct byte_reader *r)
+{
+    while (byte_left(r) >= SERVED_BYTES) {
+        unsigned slot = peers_find(s, byte_get_u64(r));
+        struct change c = {0};
+        struct place *p;
+
+        c.queue = byte_get_u64(r);
+        c.ticket = byte_get_u64(r);
+        c.index = byte_get_u64(r);
+        p = slot < PEERS_MAX ? find_place(turns_of(s), slot, &c) : NULL;
+        if (p != NULL) {
+            drop_place_at(s, p, c.index);
+        }
+    }
+}
+
 void turn_peer(struct core *s, unsigned slot)
 {
     struct turn_index *x = turns_of(s);
@@ -549,6 +593,10 @@ void turn_peer(struct core *s, unsigned slot)
     x->outdated |= peers_bit(slot);
     x->wanted_index[slot] = 0;
     x->retry_ms = 0;
+    /* A node that has restarted uses its tickets again. */
+    for (unsigned i = 0; i < PEERS_MAX; i++) {
+        x->n_relayed[i] = x->n_served;
+    }
 }
 
 void turn_close(struct core *s)

@@ -30,7 +30,12 @@
 #include "node/client/peers.h"
 #include "node/client/waiter.h"
 
-enum { TURN_KEYS_MAX = 64, TURN_PLACES_MAX = 64 * 1024 };
+enum { TURN_KEYS_MAX = 64, TURN_PLACES_MAX = 64 * 1024, TURN_SERVED_MAX = 256 };
+
+/* A place of a peer whose waiter has left with elements. */
+struct turn_served {
+    uint64_t node_id, queue, ticket, index;
+};
 
 /* The position of one of this node's waiters in the cluster-wide order. */
 struct turn {
@@ -63,6 +68,10 @@ struct turn_index {
      * gets it once this node has applied wanted_index of that peer. */
     uint32_t outdated;
     uint64_t wanted_index[PEERS_MAX], retry_ms;
+    /* A ring of the latest served places, and how many of all n_served have
+     * been relayed to each peer. */
+    struct turn_served served[TURN_SERVED_MAX];
+    uint64_t n_served, n_relayed[PEERS_MAX];
 };
 
 /* Give a new waiter its ticket. w is retained until turn_leave. */
@@ -100,6 +109,11 @@ void turn_result(struct core *s, uint64_t index);
 void turn_applied(struct core *s);
 /* Handle a note with the topic PEERS_TURNS or PEERS_TURNS_WANTED. */
 void turn_note(struct core *s, unsigned slot, const struct wire_message *m);
+/* Encode for this peer the places that the other peers have served since the
+ * last call. Their own notes can reach it later than those of this node. */
+void turn_relay(struct core *s, unsigned slot, struct buffer *body);
+/* Drop the places that a peer has encoded with turn_relay. */
+void turn_take_relayed(struct core *s, struct byte_reader *r);
 /* Drop the places of the peer in this slot, and exchange complete lists with it
  * again, because its connection was opened or has closed. */
 void turn_peer(struct core *s, unsigned slot);

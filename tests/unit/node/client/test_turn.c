@@ -1,7 +1,9 @@
-/* The order of waiters on two nodes, and what happens if one of them fails. */
+/* The order of waiters on several nodes, and what happens if one of them fails.
+ */
 #include "tests/unit/node/service/service_fixture.h"
 
 #include "node/client/turn.h"
+#include "node/session/core.h"
 
 #define POPPED(element) "*2\r\n$1\r\nl\r\n$1\r\n" element "\r\n"
 
@@ -188,6 +190,41 @@ static void test_turn_older_release_gets_no_notes(void **state)
     assert_int_equal(n->replica.n_frames, 0);
 }
 
+/* The link from the older waiter's node to that of the younger is slow. */
+static void test_turn_round_relays_that_a_waiter_was_served(void **state)
+{
+    struct node *leader = open_leader(state), *older = open_follower(state);
+    struct node *younger = open_node(state, 3, defaults_service());
+
+    meet(leader, older);
+    meet(leader, younger);
+    meet(older, younger);
+    upgrade_reached(service_core(leader->service), LEVEL_7);
+    run(older->a, "BLPOP l 0", "");
+    exchange_notes(older, younger);
+    run(younger->a, "BLPOP l 0", "");
+
+    run(leader->b, "RPUSH l x", ":1\r\n");
+    apply_of(older, leader, 0);
+    deliver(older, older->replica.n_frames - 1, leader);
+    apply(leader, 1);
+    apply_of(older, leader, 1);
+    expect(older->a, POPPED("x"));
+    exchange_notes(older, leader);
+
+    run(leader->b, "RPUSH l y", ":1\r\n");
+    for (unsigned i = 0; i < 3; i++) {
+        apply_of(younger, leader, i);
+    }
+    assert_int_equal(stats_of(younger).n_forwarded, 0);
+    wake_await_round(leader->b->session,
+                     peers_all(service_core(leader->service)));
+    exchange_notes(leader, younger);
+    assert_int_equal(stats_of(younger).n_forwarded, 1);
+    exchange_notes(leader, older);
+    assert_int_equal(service_core(leader->service)->wakes.n_ended, 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -202,6 +239,7 @@ int main(void)
         TEST(test_turn_timeout_takes_the_element),
         TEST(test_turn_lost_note_is_repaired),
         TEST(test_turn_older_release_gets_no_notes),
+        TEST(test_turn_round_relays_that_a_waiter_was_served),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -389,10 +389,14 @@ void deliver(const struct node *from, unsigned i, struct node *to)
 static bool deliver_notes(struct node *from, struct node *to)
 {
     bool any = service_deadline_ms(from->service) <= from->now_ms;
+    uint64_t id = to->replica.id;
+    assert_true(id < sizeof from->n_exchanged / sizeof *from->n_exchanged);
     pass(from, 0);
-    for (; from->n_exchanged < from->replica.n_frames; from->n_exchanged++) {
-        if (from->replica.frames[from->n_exchanged].m.type == WIRE_NOTE) {
-            deliver(from, from->n_exchanged, to);
+    while (from->n_exchanged[id] < from->replica.n_frames) {
+        unsigned i = from->n_exchanged[id]++;
+        const struct fake_frame *f = &from->replica.frames[i];
+        if (f->m.type == WIRE_NOTE && f->to == id) {
+            deliver(from, i, to);
             any = true;
         }
     }

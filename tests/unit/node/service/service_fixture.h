@@ -46,7 +46,8 @@ struct node {
     uint64_t queued_bytes; /* to each peer */
     char audit[1024];      /* the last audit line */
     unsigned n_audit;
-    unsigned n_exchanged; /* frames that exchange_notes has seen */
+    /* By the id of a peer: the frames that exchange_notes has seen. */
+    unsigned n_exchanged[4];
     struct client *a, *b, clients[2];
 };
 
