@@ -308,8 +308,7 @@ int move_finish(struct move *m)
     if (was_finished && m->state.undo[0] == '\0') {
         return move_fail(m, EXIT_CODE_REFUSED,
                          "the cluster was opened with --keep-copy or IMPORT "
-                         "RELEASE; stop the "
-                         "source yourself");
+                         "RELEASE; stop the source yourself");
     }
     if (code == EXIT_CODE_OK) {
         int rc = gate_check_note(&m->origin, m->state.undo, info);
