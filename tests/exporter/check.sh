@@ -9,9 +9,7 @@ here=$(CDPATH='' cd -- "$(dirname -- "$0")" && pwd) build=$(CDPATH='' cd -- "$1"
 shift
 command -v go >/dev/null ||
     { echo 'go is missing: scripts/install-deps check' && exit 1; }
-# Keep both caches for the next build. HOME may not exist.
-[ -n "${HOME:-}" ] || export GOCACHE="$build/tests/go-cache" GOPATH="$build/tests/go"
-(cd "$here" && GOTOOLCHAIN=auto GOFLAGS=-mod=readonly \
-    go build -o "$build/tests/redis_exporter" github.com/oliver006/redis_exporter)
+(cd "$build/tests" && . "$here/../lib/go.sh" && cd "$here" && GOTOOLCHAIN=auto \
+    go_unoptimized build -o "$build/tests/redis_exporter" github.com/oliver006/redis_exporter)
 PYTHONPATH=$here/../lib exec "$build/tests/isolate" --memory "$here/test_exporter.py" \
     "$build/bin/concordctl" "$build/bin/concordkv" "$build/tests/redis_exporter" "$@"

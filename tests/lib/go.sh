@@ -1,7 +1,7 @@
 # shellcheck shell=sh
 # Sourced by the scripts that build or vet the Go programs of the tests.
 
-# Go keeps its caches in HOME, which may not exist.
+# Go keeps its caches in HOME, which may not exist. Then they go into the current directory.
 [ -n "${HOME:-}" ] || export GOCACHE="$PWD/go-cache" GOPATH="$PWD/go"
 
 # go_unoptimized build|vet ARGUMENT...: compiling takes longer than these programs run.

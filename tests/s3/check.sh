@@ -10,9 +10,7 @@ here=$(CDPATH='' cd -- "$(dirname -- "$0")" && pwd) build=$(CDPATH='' cd -- "$1"
 shift
 command -v go >/dev/null ||
     { echo 'go is missing: scripts/install-deps check' && exit 1; }
-# Keep both caches for the next build. HOME may not exist.
-[ -n "${HOME:-}" ] || export GOCACHE="$build/tests/go-cache" GOPATH="$build/tests/go"
-(cd "$here" && GOTOOLCHAIN=local GOFLAGS=-mod=readonly CGO_ENABLED=0 \
-    go build -o "$build/tests/s3_server" .)
+(cd "$build/tests" && . "$here/../lib/go.sh" && cd "$here" &&
+    GOTOOLCHAIN=local go_unoptimized build -o "$build/tests/s3_server" .)
 PYTHONPATH=$here/../lib exec "$build/tests/isolate" --memory "$here/test_s3.py" \
     "$build/bin/concordctl" "$build/bin/concordkv" "$build/tests/s3_server" "$@"
