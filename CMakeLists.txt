@@ -112,6 +112,10 @@ if(CONCORDKV_LTO)
   add_link_options($<IF:$<IN_LIST:$<TARGET_PROPERTY:NAME>,${optimized}>,-flto=auto,-fno-lto>)
 endif()
 
+# ar writes the index itself; ranlib would take as long again.
+set(CMAKE_C_ARCHIVE_CREATE "<CMAKE_AR> qcs <TARGET> <LINK_FLAGS> <OBJECTS>")
+set(CMAKE_C_ARCHIVE_FINISH "")
+
 # layer(<folder> <folder it uses>...): a library of all C files of a folder. A
 # file may include headers of its own folder and of the folders that its layer
 # uses, directly or not: tests/tidy/layers.sh checks it with build/*/layers.txt.
