@@ -45,6 +45,7 @@ ini_set('session.save_handler', 'redis');
 ini_set('redis.session.locking_enabled', '1');
 ini_set('redis.session.lock_expire', LEASE_S);
 ini_set('redis.session.lock_retries', '2');
+ini_set('session.gc_maxlifetime', LEASE_S); // the default of 24 minutes can end during a long run
 ini_set('session.use_cookies', '0');
 ini_set('session.cache_limiter', '');
 while (($child = pcntl_fork()) > 0) {
