@@ -58,13 +58,15 @@ class Crowds(unittest.TestCase):
         return clients
 
     def expect_in_turns(self, clients, reply):
-        waiting = {c.socket: c for c in clients}
-        while waiting:
-            ready = select.select(list(waiting), [], [], WAIT_S)[0]
-            self.assertIn(len(ready), range(1, N_CLIENTS))
-            self.assertEqual(self.node.call('SCAN', 0, 'MATCH', 'none')[1], [])
-            for s in ready:
-                self.assertTrue(waiting.pop(s).receive() == reply)
+        """Each client reads in its own thread: one that waits 2 s for another has stalled."""
+        waiting, reads = {c.socket: c for c in clients}, []
+        with concurrent.futures.ThreadPoolExecutor(N_CLIENTS) as pool:
+            while waiting:
+                ready = select.select(list(waiting), [], [], WAIT_S)[0]
+                self.assertIn(len(ready), range(1, N_CLIENTS))
+                self.assertEqual(self.node.call('SCAN', 0, 'MATCH', 'none')[1], [])
+                reads += [pool.submit(waiting.pop(s).receive) for s in ready]
+        self.assertTrue(all(read.result() == reply for read in reads))
         self.assertEqual(self.n_refusals(), 0)
 
     def test_reads_get_their_replies(self):
