@@ -48,8 +48,8 @@ class Batches(unittest.TestCase):
             node.start(*names)
             return ' '.join(sorted(until(lambda: node.call('KEYS', '*'))))
 
-    def check_restore(self, middle, n):
-        """The mistaken DEL is request n of its batch."""
+    def back_up_batch(self, middle):
+        """Return a continuous backup with the batch, and a plain one from before it."""
         backup, plain = self.cluster.dir / 'backup', self.cluster.dir / 'plain'
         self.cluster.ctl('backup', plain)
         tool = self.cluster.ctl.start('backup --follow --every 50ms', backup)
@@ -60,6 +60,17 @@ class Batches(unittest.TestCase):
         tool.send_signal(signal.SIGTERM)
         self.ctl.finish(tool, code=130)
         self.node.kill()
+        return backup, plain
+
+    def check_restore(self, middle, n):
+        """The mistaken DEL is request n of its batch."""
+        backup, plain = self.back_up_batch(middle)
+        # A slow script ends its batch, and on a busy machine any script can be slow.
+        for _ in range(3):
+            if middle != SCRIPT or '/' in self.positions(backup, '--command', 'del')[0]:
+                break
+            self.setUp()
+            backup, plain = self.back_up_batch(middle)
         for source in backup, self.node.dir:
             position, = self.positions(source, '--command', 'del')
             index = int(position.split('/')[0])
