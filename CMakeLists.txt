@@ -31,7 +31,9 @@ if(PROJECT_IS_TOP_LEVEL)
   set(CMAKE_C_FLAGS_RELEASE "-O2 -g")
   if(CONCORDKV_SANITIZE)
     # Compiles in half the time of -O2 -g.
-    set(CMAKE_C_FLAGS_RELEASE "-O1 -g1")
+    set(CMAKE_C_FLAGS_RELEASE "-O1 -g1 -fno-pie")
+    # Otherwise each process would relocate the sanitizer's tables when it starts.
+    set(CMAKE_EXE_LINKER_FLAGS_RELEASE -no-pie)
   endif()
   # Atomic: counters that threads update in a race can become negative, which
   # gcovr refuses.

@@ -1,3 +1,10 @@
+# The tests are over 300 programs, which gold links in half the time.
+include(CheckLinkerFlag)
+check_linker_flag(C -fuse-ld=gold CONCORDKV_HAS_GOLD)
+if(CONCORDKV_HAS_GOLD AND CMAKE_SYSTEM_PROCESSOR STREQUAL x86_64)
+  add_link_options(-fuse-ld=gold LINKER:--build-id=none)
+endif()
+
 # Fault injection (tests/lib/fault_file.h): the linker replaces the functions of
 # util/file.h by wrappers.
 add_library(fault_file OBJECT lib/fault_file.c)

@@ -43,8 +43,8 @@ set(fixtures_node_daemon harness)
 set(fixtures_gateway_logic gateway_check)
 
 # These programs are many, and most run for less time than they take to build. So their own
-# file is hardly optimized; the layers are those of the product.
-set(unit_options -Og)
+# file is not optimized; the layers are those of the product.
+set(unit_options -O0 -U_FORTIFY_SOURCE)
 if(CMAKE_C_COMPILER_ID STREQUAL GNU) # without the optimizer, these warnings can be false
   list(APPEND unit_options -Wno-error=maybe-uninitialized -Wno-error=format-truncation
        -Wno-error=format-overflow)
