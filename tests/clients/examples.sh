@@ -31,8 +31,8 @@ start_cluster plain
 check CONCORDKV_PASSWORD=wrong 'invalid username-password' "$c" "$python" "$go"
 "$CTL" local down --dir "$DIR/plain"
 
-(cd "$FOLDER" && . "$root/tests/lib/go.sh" && cd "$root/examples/go" && GOTOOLCHAIN=local \
-    go_unoptimized build -buildvcs=false -o "$FOLDER/examples/" ./mirror ./election)
+GOTOOLCHAIN=local "$root/tests/lib/go.sh" "$root/examples/go" \
+    build -buildvcs=false -o "$FOLDER/examples/" ./mirror ./election
 start_cluster failover --changes-bytes 64k
 "$here/examples_failover.py" "$CTL" "$DIR/failover" "$ENDPOINTS" "$FOLDER/examples"
 "$CTL" local down --dir "$DIR/failover"

@@ -9,7 +9,7 @@ here=$(CDPATH='' cd -- "$(dirname -- "$0")" && pwd) build=$(CDPATH='' cd -- "$1"
 shift
 command -v go >/dev/null ||
     { echo 'go is missing: scripts/install-deps check' && exit 1; }
-(cd "$build/tests" && . "$here/../lib/go.sh" && cd "$here" && GOTOOLCHAIN=auto \
-    go_unoptimized build -o "$build/tests/redis_exporter" github.com/oliver006/redis_exporter)
+GOTOOLCHAIN=auto "$here/../lib/go.sh" "$here" \
+    build -o "$build/tests/redis_exporter" github.com/oliver006/redis_exporter
 PYTHONPATH=$here/../lib exec "$build/tests/isolate" --memory "$here/test_exporter.py" \
     "$build/bin/concordctl" "$build/bin/concordkv" "$build/tests/redis_exporter" "$@"

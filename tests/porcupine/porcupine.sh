@@ -7,9 +7,6 @@
 # module proxy.
 set -eu
 here=$(CDPATH='' cd -- "$(dirname -- "$0")" && pwd) folder=$PWD
-command -v go >/dev/null ||
-    { echo 'go is missing: scripts/install-deps check' && exit 1; }
-. "$here/../lib/go.sh"
-(cd "$here" && GOTOOLCHAIN=local go_unoptimized build -o "$folder/porcupine" .) ||
+GOTOOLCHAIN=local "$here/../lib/go.sh" "$here" build -o "$folder/porcupine" . ||
     { echo 'the program could not be built' && exit 1; }
 "$folder/porcupine" "$@"

@@ -10,7 +10,6 @@ here=$(CDPATH='' cd -- "$(dirname -- "$0")" && pwd) build=$(CDPATH='' cd -- "$1"
 shift
 command -v go >/dev/null ||
     { echo 'go is missing: scripts/install-deps check' && exit 1; }
-(cd "$build/tests" && . "$here/../lib/go.sh" && cd "$here" &&
-    GOTOOLCHAIN=local go_unoptimized build -o "$build/tests/s3_server" .)
+GOTOOLCHAIN=local "$here/../lib/go.sh" "$here" build -o "$build/tests/s3_server" .
 PYTHONPATH=$here/../lib exec "$build/tests/isolate" --memory "$here/test_s3.py" \
     "$build/bin/concordctl" "$build/bin/concordkv" "$build/tests/s3_server" "$@"
