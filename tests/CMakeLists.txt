@@ -1,9 +1,4 @@
-# The tests are over 300 programs, which gold links in half the time.
-include(CheckLinkerFlag)
-check_linker_flag(C -fuse-ld=gold CONCORDKV_HAS_GOLD)
-if(CONCORDKV_HAS_GOLD AND CMAKE_SYSTEM_PROCESSOR STREQUAL x86_64)
-  add_link_options(-fuse-ld=gold LINKER:--build-id=none)
-endif()
+include(speed.cmake)
 
 # Fault injection (tests/lib/fault_file.h): the linker replaces the functions of
 # util/file.h by wrappers.
@@ -80,10 +75,8 @@ foreach(source ${fuzz_sources})
   add_executable(${target} ${source})
   target_link_libraries(${target} PRIVATE ${fuzz_libs_${name}})
   add_test(NAME fuzz/${name} COMMAND ${target} 1 ${fuzz_runs} ${fuzz_seeds})
-  set_tests_properties(fuzz/${name} PROPERTIES LABELS fuzz TIMEOUT 300)
-  # Each input allocates large tables; clearing their shadow is faster than mapping it again.
-  set_property(TEST fuzz/${name} PROPERTY ENVIRONMENT_MODIFICATION
-               ASAN_OPTIONS=path_list_append:clear_shadow_mmap_threshold=4194304)
+  set_tests_properties(fuzz/${name} PROPERTIES LABELS fuzz TIMEOUT 300
+                       ENVIRONMENT ${keep_memory})
 endforeach()
 
 # The tree itself: scripts that run in its root. Argument: the build.
@@ -135,6 +128,10 @@ function(node_test name)
   # No other cluster can call these nodes, so they need not wait.
   if(name MATCHES "^(cluster|quick)/" AND NOT name MATCHES "lives|members")
     list(APPEND variables CONCORDKV_BOOTSTRAP_WAIT_MS=0)
+  endif()
+  # They start rclone hundreds of times, which is faster with one thread.
+  if(name MATCHES "backup")
+    list(APPEND variables GOMAXPROCS=1 GOGC=400)
   endif()
   if(NOT test_DISK)
     set(memory --memory)
@@ -229,10 +226,7 @@ add_test(NAME porcupine
                  $<TARGET_FILE:concordkv-check> 200)
 set_tests_properties(porcupine PROPERTIES LABELS check TIMEOUT 300)
 
-# The simulator and the layers of tests on it. Simulated disks come and go; if malloc keeps
-# their memory, and in large pages, a run takes a fifth less time.
-string(JOIN : keep_memory GLIBC_TUNABLES=glibc.malloc.hugetlb=1
-       glibc.malloc.mmap_threshold=33554432 glibc.malloc.trim_threshold=1073741824)
+# The simulator and the layers of tests on it.
 add_subdirectory(sim)
 add_subdirectory(crash)
 add_subdirectory(clients)

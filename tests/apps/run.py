@@ -14,6 +14,8 @@ import checks  # noqa: E402
 from servers import WAIT_S, Cluster, Reference  # noqa: E402
 
 KILLS_EXTRA_MAX = 10  # until each application has had one within its work
+# Without the other extensions, a forked process takes half the time.
+LEAN_PHP = 'env PHP_INI_SCAN_DIR= php -d extension=igbinary -d extension=redis'.split()
 
 
 def applications(go):
@@ -33,7 +35,7 @@ def applications(go):
         checks.Lock('redis-py', ['python3', 'lock_app.py'], n_processes=3),
         checks.Lock('symfony', ['php', 'symfony_app.php'], n_processes=3),
         checks.Lock('redsync', [go, 'redsync']),
-        checks.Sessions('sessions', ['php', 'session_app.php'], n_processes=3),
+        checks.Sessions('sessions', [*LEAN_PHP, 'session_app.php'], n_processes=3),
         checks.Counter('django-redis', **roles('python3', 'django_app.py'), n_processes=3),
         checks.Limiter('limits', ['python3', 'limits_app.py'], n_processes=3),
         checks.Limiter('redis_rate', [go, 'redis_rate']),

@@ -99,5 +99,4 @@ set_tests_properties(crash/states/log crash/states/persist crash/inject/persist
                      TIMEOUT 600)
 
 get_directory_property(tests TESTS)
-list(FILTER tests INCLUDE REGEX "^crash/(raftlog|states/.*|offsets|persist)$")
 set_tests_properties(${tests} PROPERTIES ENVIRONMENT ${keep_memory})

@@ -2,6 +2,7 @@
 #include "tests/crash/inject.h"
 
 #include <dirent.h>
+#include <sched.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -177,6 +178,20 @@ static void run(const struct inject_case *c, unsigned long step)
     inject_check(all * step >= 20, "too little was done");
 }
 
+/* The threads of the work mostly wait for each other. On one core, that takes a
+ * third less processor time. */
+static void stay_on_one_core(void)
+{
+    int core = sched_getcpu();
+    cpu_set_t cores;
+
+    if (core >= 0) {
+        CPU_ZERO(&cores);
+        CPU_SET((size_t)core, &cores);
+        (void)sched_setaffinity(0, sizeof cores, &cores);
+    }
+}
+
 int main(int argc, char **argv)
 {
     size_t n_cases = sizeof cases / sizeof cases[0];
@@ -191,6 +206,7 @@ int main(int argc, char **argv)
         fprintf(stderr, "--step needs a number\n");
         return 2;
     }
+    stay_on_one_core();
     printf("columns: ");
     for (size_t i = 0; i < sizeof faults / sizeof faults[0]; i++) {
         printf("%s%s", i > 0 ? "; " : "", faults[i].name);

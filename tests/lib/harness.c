@@ -196,7 +196,7 @@ void harness_open(struct harness *s, uint64_t id, unsigned n)
     s->now_ms = 1000000;
     s->clock_ms = 1700000000000u;
     s->random = 42 + id;
-    temp_dir_make(&s->dir);
+    temp_dir_make_in(&s->dir, temp_dir_memory(256));
     s->options = defaults_replica();
     s->options.id = id;
     s->options.n_initial = n;
@@ -230,7 +230,7 @@ void harness_reopen_blank(struct harness *s)
     drain_jobs(s);
     harness_clear_sent(s);
     temp_dir_remove(&s->dir);
-    temp_dir_make(&s->dir);
+    temp_dir_make_in(&s->dir, temp_dir_memory(256));
     open_replica(s);
 }
 

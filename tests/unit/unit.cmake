@@ -49,6 +49,8 @@ if(CMAKE_C_COMPILER_ID STREQUAL GNU) # without the optimizer, these warnings can
   list(APPEND unit_options -Wno-error=maybe-uninitialized -Wno-error=format-truncation
        -Wno-error=format-overflow)
 endif()
+# These spend seconds in their own loops.
+set(long_units "^node/store/test_(changes|collection|defrag|runs)$|/test_(slots|zsets)$")
 
 file(GLOB_RECURSE unit_sources CONFIGURE_DEPENDS unit/test_*.c)
 foreach(source ${unit_sources})
@@ -60,12 +62,14 @@ foreach(source ${unit_sources})
   add_executable(${target} ${source})
   target_link_libraries(${target} PRIVATE ${fixtures_${folder}} ${folder}
                         PkgConfig::CMOCKA)
-  target_compile_options(${target} PRIVATE "$<$<CONFIG:Release>:${unit_options}>")
+  if(NOT name MATCHES ${long_units})
+    target_compile_options(${target} PRIVATE "$<$<CONFIG:Release>:${unit_options}>")
+  endif()
   # The directory of the compiler: some tests find files by __FILE__, which a
   # compiler cache may have made relative to it.
   add_test(NAME ${name} COMMAND ${target} WORKING_DIRECTORY ${CMAKE_BINARY_DIR})
   set_tests_properties(${name} PROPERTIES LABELS unit TIMEOUT 300
-                       SKIP_RETURN_CODE 77)
+                       SKIP_RETURN_CODE 77 ENVIRONMENT ${keep_memory})
   if(CMAKE_CROSSCOMPILING)
     set_tests_properties(${name} PROPERTIES TIMEOUT 1800)
   endif()
