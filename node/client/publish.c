@@ -48,6 +48,7 @@ static void send_to(const struct subscription *to, const struct message *m)
     struct session *session = to->session;
     struct buffer *out = &session->output;
     bool is_pattern = to->channel->kind == CHANNEL_PATTERN;
+    uint64_t max = PUBLISH_OUTPUT_MAX;
 
     if (session->failed || session->ending ||
         (session->relay != NULL && session->relay->is_resuming)) {
@@ -55,9 +56,10 @@ static void send_to(const struct subscription *to, const struct message *m)
     }
     if (session->relay != NULL) {
         out = session->relay->messages(session);
+        /* The client could not read these bytes any earlier. */
+        max += session->relay->part_bytes;
     }
-    if (buffer_size(out) > PUBLISH_OUTPUT_MAX ||
-        buffer_size(&session->output) > PUBLISH_OUTPUT_MAX) {
+    if (buffer_size(out) > max || buffer_size(&session->output) > max) {
         publish_disconnect(session, "slow");
         return;
     }

@@ -129,9 +129,9 @@ static void begin(struct request *r)
     }
 }
 
-/* Run one step of an (un)subscribe command. If more steps follow, move the
- * confirmations so far to the output, so that each precedes the first message
- * on its channel. */
+/* Run one step of an (un)subscribe command. If more steps follow, pass on the
+ * confirmations so far, so that each precedes the first message on its
+ * channel. */
 static bool confirmed(struct request *r)
 {
     struct session *session = r->session;
@@ -156,8 +156,12 @@ static bool confirmed(struct request *r)
         return true;
     }
     own->n_changed += CHANNEL_STEP;
-    buffer_move(&session->output, &r->reply);
-    session_output_added(session);
+    if (session->relay != NULL) {
+        session->relay->hold_part(session, &r->reply);
+    } else {
+        buffer_move(&session->output, &r->reply);
+        session_output_added(session);
+    }
     session_activate(session);
     return false;
 }
@@ -190,6 +194,7 @@ static const struct handler reset_handler = {
     .confirmed = continue_reset,
     .passes_snapshot = true,
     .passes_work = true,
+    .is_silent = true,
 };
 
 void pubsub_reset(struct session *session)

@@ -38,7 +38,6 @@ struct guest {
     struct list waiting;
     struct inbox inbox;
     struct outbox outbox;
-    struct buffer messages;
     bool is_messaged;
     uint64_t n_counted; /* its bytes in guests.unread_bytes */
     unsigned n_before_login;
@@ -85,6 +84,11 @@ static void pushed(struct session *session)
     outbox_frame(&guest_of(session)->outbox, LINK_MESSAGES);
 }
 
+static void hold_part(struct session *session, struct buffer *part)
+{
+    outbox_hold(&guest_of(session)->outbox, part);
+}
+
 static struct buffer *messages(struct session *session)
 {
     struct guest *g = guest_of(session);
@@ -93,7 +97,7 @@ static struct buffer *messages(struct session *session)
         g->is_messaged = true;
         list_append(&guests_of(session->core)->messaged, &g->messaged_link);
     }
-    return &g->messages;
+    return &g->outbox.messages;
 }
 
 /* The messages of an entry share a frame, so a gateway has all or none. */
@@ -104,8 +108,7 @@ static void frame_messages(struct guests *all)
             LIST_ITEM(list_pop(&all->messaged), struct guest, messaged_link);
 
         g->is_messaged = false;
-        buffer_move(&g->session->output, &g->messages);
-        outbox_frame(&g->outbox, LINK_MESSAGES);
+        outbox_frame_messages(&g->outbox);
     }
 }
 
@@ -160,7 +163,6 @@ static void guest_close(struct guest *g)
     list_remove(&guests_on(g->link)->guests, &g->guest_link);
     host_of(g->session)->close(g->session);
     outbox_close(&g->outbox);
-    buffer_close(&g->messages);
     free(g);
 }
 
@@ -535,6 +537,7 @@ static void guest_open(struct link *l, const struct link_head *h,
                               .restores = (h->flags & LINK_RESTORES) != 0,
                               .replied = replied,
                               .pushed = l->is_extended ? pushed : NULL,
+                              .hold_part = hold_part,
                               .messages = messages,
                               .rewrite = rewrite,
                               .tracked = tracked};

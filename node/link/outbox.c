@@ -13,19 +13,20 @@ void outbox_init(struct outbox *o, struct link *l, struct session *session,
 void outbox_close(struct outbox *o)
 {
     buffer_close(&o->heads);
+    buffer_close(&o->messages);
 }
 
-void outbox_frame(struct outbox *o, enum link_down_kind kind)
+static void add_head(struct outbox *o, enum link_down_kind kind)
 {
     const struct core *s = o->session->core;
+    bool has_all_messages =
+        s->replica != NULL && !o->session->relay->is_resuming && !o->is_holding;
     size_t size = buffer_size(&o->session->output);
     const struct link_head head = {
         .kind = (uint8_t)kind,
         .small = (uint32_t)(size - o->n_framed),
         .client = o->client,
-        .number = s->replica != NULL && !o->session->relay->is_resuming
-                      ? replica_applied(s->replica)
-                      : 0};
+        .number = has_all_messages ? replica_applied(s->replica) : 0};
 
     buffer_append(&o->heads, &head, sizeof head);
     if (o->heads.failed || size - o->n_framed > UINT32_MAX) {
@@ -34,6 +35,44 @@ void outbox_frame(struct outbox *o, enum link_down_kind kind)
     o->n_framed = size;
     o->index = head.number;
     session_output_added(o->session);
+}
+
+/* Insert the held bytes before the output that has no head yet. */
+static void release(struct outbox *o)
+{
+    struct buffer *output = &o->session->output;
+    struct bytes rest = bytes_after(buffer_bytes(output), o->n_framed);
+
+    buffer_append(&o->messages, rest.data, rest.size);
+    buffer_truncate(output, o->n_framed);
+    buffer_move(output, &o->messages);
+    o->is_holding = false;
+}
+
+void outbox_frame(struct outbox *o, enum link_down_kind kind)
+{
+    if (kind == LINK_REPLY && o->is_holding) {
+        release(o);
+    }
+    add_head(o, kind);
+}
+
+void outbox_frame_messages(struct outbox *o)
+{
+    if (!o->is_holding) {
+        buffer_move(&o->session->output, &o->messages);
+        add_head(o, LINK_MESSAGES);
+    }
+}
+
+void outbox_hold(struct outbox *o, struct buffer *part)
+{
+    struct relay *relay = o->session->relay;
+
+    relay->part_bytes =
+        (o->is_holding ? relay->part_bytes : 0) + buffer_size(part);
+    buffer_move(&o->messages, part);
+    o->is_holding = true;
 }
 
 void outbox_frame_rest(struct outbox *o)
@@ -89,6 +128,9 @@ void outbox_send(struct outbox *o)
     }
     if (buffer_size(&o->session->output) == 0) {
         buffer_clear(&o->session->output);
+        if (!o->is_holding) {
+            o->session->relay->part_bytes = 0;
+        }
     }
 }
 

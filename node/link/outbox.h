@@ -19,6 +19,8 @@ struct outbox {
     /* Of the first frame in `heads`, in bytes: sent in pieces; not confirmed;
      * not sent yet, after its first piece. */
     uint64_t n_pieces, n_unconfirmed, n_remaining;
+    struct buffer messages; /* published, and not in the output yet */
+    bool is_holding;        /* `messages` also has the beginning of a reply */
 };
 
 /* Both pointers are retained. */
@@ -31,6 +33,11 @@ void outbox_frame(struct outbox *o, enum link_down_kind kind);
 /* The same as LINK_MESSAGES, if there is such output, like the lines of
  * MONITOR. */
 void outbox_frame_rest(struct outbox *o);
+/* Make one frame of `messages`, unless they are held. */
+void outbox_frame_messages(struct outbox *o);
+/* Take the bytes of `part`. They and all later messages become the beginning of
+ * the next LINK_REPLY. */
+void outbox_hold(struct outbox *o, struct buffer *part);
 void outbox_send(struct outbox *o);
 /* Handle LINK_READ or LINK_PIECE_READ. */
 void outbox_confirm(struct outbox *o, const struct link_head *h);

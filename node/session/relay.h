@@ -18,6 +18,7 @@ struct relay {
     struct session *carrier; /* the connection of the gateway */
     enum link_input input;   /* see LINK_EOF */
     uint64_t unread_bytes;   /* sent, but not confirmed by LINK_READ */
+    uint64_t part_bytes;     /* given to hold_part, and perhaps not sent yet */
     uint64_t age_ms;         /* of its connection, when it came to this node */
     /* The next three describe the request that is being submitted. The stamp
      * identifies a write, so that it runs once even if the gateway repeats
@@ -38,6 +39,9 @@ struct relay {
     /* Likewise for invalidations. NULL: the gateway is of release 0.4, and
      * would lose the client's tracking in a failover. */
     void (*pushed)(struct session *session);
+    /* Take a leading part of a reply. It is held back with the messages that
+     * follow it, because a gateway repeats a request without a whole reply. */
+    void (*hold_part)(struct session *session, struct buffer *part);
     /* Return the buffer to which a published message for this client is
      * appended, while the message's log entry is applied. */
     struct buffer *(*messages)(struct session *session);

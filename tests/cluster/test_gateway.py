@@ -261,6 +261,22 @@ class Failovers(unittest.TestCase):
                 self.assertEqual(number(new, 'pubsub_patterns'), 3)
                 self.assertRegex(new.info()['cmdstat_subscribe'], r'^calls=\d{2,3},')
 
+    def test_gateway_confirms_each_of_many_channels_once(self) -> None:
+        # More confirmations than the sockets and the gateway hold for a client that pauses.
+        names = [f'{i:0400}' for i in range(20000)]
+        with running() as cluster:
+            gateway = Gateway(cluster)
+            with Connection(gateway.port) as c:
+                c.send(['SUBSCRIBE', *names])
+                self.assertEqual(c.receive(), ['subscribe', names[0], 1])
+                next(n for n in cluster.nodes if number(n, 'pubsub_channels') > 0).kill()
+                gateway.call('PUBLISH', names[0], 'm')
+                for count, name in enumerate(names[1:], 2):
+                    self.assertEqual(c.receive(), ['subscribe', name, count])
+                self.assertEqual(c.receive(), ['message', names[0], 'm'])
+                c.send(['RESET'], ['ECHO', 'next'])
+                self.assertEqual([c.receive(), c.receive()], ['RESET', 'next'])
+
     def test_gateway_keeps_its_link_for_a_request_above_the_memory_of_clients(self) -> None:
         with running(1, '--client-memory-bytes', '4m') as cluster:
             self.assertEqual(Gateway(cluster).call('APPEND', 'k', 'v' * 8 * MIB), 8 * MIB)

@@ -1,7 +1,9 @@
 /* The node's side of a link. Client `a` of the fixture is the gateway. */
 #include "tests/unit/node/service/service_fixture.h"
 
+#include "node/client/channel.h"
 #include "node/client/connection.h"
+#include "node/client/publish.h"
 #include "node/link/link.h"
 #include "tests/lib/golden.h"
 #include "tests/lib/line.h"
@@ -644,6 +646,53 @@ static void test_link_idle_subscriber_gets_index_without_a_ping(void **state)
                      replica_applied(&n->replica));
 }
 
+static void
+test_link_message_between_confirmations_joins_the_reply(void **state)
+{
+    /* The confirmations alone exceed the limit of a slow subscriber. */
+    enum { N = PUBLISH_OUTPUT_MAX / 25 };
+    static struct bytes argv[2 + N];
+    struct node *other = open_leader(state);
+    struct node *n = open_link(open_follower(state));
+    struct buffer *output = session_output(n->a->session);
+    struct link_head head = {.kind = LINK_REQUEST, .client = CLIENT};
+    uint8_t encoded[LINK_UP_BYTES];
+    unsigned n_messages = 1;
+
+    link_encode_up(&head, encoded);
+    argv[0] = (struct bytes){encoded, sizeof encoded};
+    for (unsigned i = 0; i <= N; i++) {
+        argv[1 + i] = bytes_of(i == 0 ? "SUBSCRIBE" : "c");
+    }
+    (void)session_submit(n->a->session, 2 + N, argv);
+    settle(n);
+    assert_int_equal(stats_of(n).n_channels, 1);
+    run(other->a, "PUBLISH c x", ":0\r\n");
+    apply_of(n, other, 0);
+    assert_int_equal(buffer_size(output), 0);
+
+    /* After a failover, an index would make the next node skip the message. */
+    put(n->a, (struct link_head){.kind = LINK_PING}, "");
+    expect_frame(n->a, LINK_STATUS, "");
+    assert_int_equal(buffer_size(output), LINK_DOWN_BYTES);
+    assert_int_equal(link_decode_down(buffer_data(output)).number, 0);
+    expect_frame(n->a, LINK_MESSAGES, "");
+
+    for (; buffer_size(output) == 0; n_messages++) {
+        assert_true(n_messages <= N / CHANNEL_STEP);
+        apply_of(n, other, 0);
+        confirm_all(n);
+    }
+    head = link_decode_down(buffer_data(output));
+    assert_int_equal(head.number, replica_applied(&n->replica));
+    assert_int_equal(
+        head.small,
+        N * strlen("*3\r\n$9\r\nsubscribe\r\n$1\r\nc\r\n:1\r\n") +
+            n_messages *
+                strlen("*3\r\n$7\r\nmessage\r\n$1\r\nc\r\n$1\r\nx\r\n"));
+    expect_frame(n->a, LINK_REPLY, "*3\r\n$9\r\nsubscribe");
+}
+
 static void test_link_tracking_of_old_gateway_is_rejected(void **state)
 {
     struct node *n = open_link(open_leader(state));
@@ -699,6 +748,7 @@ int main(void)
         TEST(test_link_watch_without_a_session_is_restored),
         TEST(test_link_long_replay_ends_the_loop_iteration),
         TEST(test_link_new_leader_of_many_gateways_warns_followers),
+        TEST(test_link_message_between_confirmations_joins_the_reply),
         TEST(test_link_idle_subscriber_gets_index_without_a_ping),
         TEST(test_link_golden_frames_are_answered),
     };
