@@ -283,7 +283,7 @@ static bool is_at_rest(const struct harness *s)
            raftlog_hard_state_durable(s->r->log) &&
            raftlog_persisted_index(s->r->log) ==
                raftlog_last_index(s->r->log) &&
-           !s->r->log->sync.running.active && !s->r->apply.more;
+           !commit_busy(s->r->log) && !s->r->apply.more;
 }
 
 void harness_settle(struct harness *s)
