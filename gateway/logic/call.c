@@ -212,9 +212,9 @@ bool call_next_arg(struct bytes *rest, struct bytes *arg)
 
 /* ---- classes ---- */
 
-static bool is_pubsub(const struct call *call)
+bool call_changes_subscriptions(const struct call *call)
 {
-    return call->command != NULL &&
+    return call->is_setting && call->command != NULL &&
            strstr(call->command->name, "SUBSCRIBE") != NULL;
 }
 
@@ -402,7 +402,7 @@ struct call *call_classify(struct call_context *context, uint32_t argc,
     }
     if (call != NULL) {
         call->drops_reply = (context->is_muted || is_skipped) &&
-                            !(call->is_setting && is_pubsub(call));
+                            !call_changes_subscriptions(call);
     }
     return call;
 }

@@ -11,6 +11,12 @@ enum {
     SHED_BYTES_MIN = 16 * 1024 /* of a request that is refused */
 };
 
+static bool awaits_write_reply(const struct caller *c)
+{
+    return c->queue.n_sent_writes > 0 ||
+           (c->queue.n_sent > 0 && call_changes_subscriptions(caller_first(c)));
+}
+
 void memory_count(struct caller *c)
 {
     struct gateway *g = c->gateway;
@@ -18,7 +24,7 @@ void memory_count(struct caller *c)
     uint64_t download = buffer_size(&c->pieces.download);
     uint64_t replies =
         (c->output.has_write_reply ? buffer_size(&c->output.buffer) : 0) +
-        (c->queue.n_sent_writes > 0 ? download : 0);
+        (download > 0 && awaits_write_reply(c) ? download : 0);
     uint64_t size = caller_call_bytes(c) + c->settings.memory +
                     buffer_size(&c->input.buffer) +
                     resp_memory(&c->input.parser) +

@@ -1,7 +1,9 @@
 /* Keeps the requests and replies of all clients within memory_max.
  *
  * The reply to a write can be the only copy of a job. So such replies may
- * exceed the limit by half, and their clients are closed last.
+ * exceed the limit by half, and their clients are closed last. Confirmations of
+ * subscriptions count as such replies, so that a full gateway can still end
+ * them.
  *
  * Invariant: the totals are the sums of the shares. A share is that of the
  * client's last memory_count. */

@@ -8,17 +8,15 @@ enum { IDLE_BUFFER_BYTES = 2048 };
 
 void output_write(struct caller *c, struct bytes data)
 {
+    c->output.has_write_reply &= buffer_size(&c->output.buffer) > 0;
     buffer_append(&c->output.buffer, data.data, data.size);
     c->output.n_written += data.size;
 }
 
 void output_write_reply(struct caller *c, struct bytes reply, bool is_of_write)
 {
-    struct output *o = &c->output;
-
-    o->has_write_reply =
-        is_of_write || (o->has_write_reply && buffer_size(&o->buffer) > 0);
     output_write(c, reply);
+    c->output.has_write_reply |= is_of_write;
 }
 
 void output_write_buffer(struct caller *c, struct buffer *text)

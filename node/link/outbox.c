@@ -144,6 +144,9 @@ void outbox_confirm(struct outbox *o, const struct link_head *h)
 
 uint64_t outbox_waiting_bytes(const struct outbox *o)
 {
-    return buffer_size(&o->session->output) + buffer_size(&o->heads) -
+    uint64_t held =
+        number_excess(buffer_size(&o->messages), o->session->relay->part_bytes);
+
+    return held + buffer_size(&o->session->output) + buffer_size(&o->heads) -
            (o->n_remaining > 0 ? o->n_remaining + sizeof(struct link_head) : 0);
 }

@@ -41,8 +41,8 @@ void outbox_hold(struct outbox *o, struct buffer *part);
 void outbox_send(struct outbox *o);
 /* Handle LINK_READ or LINK_PIECE_READ. */
 void outbox_confirm(struct outbox *o, const struct link_head *h);
-/* The bytes that wait until the client reads. A frame that has begun does not.
- */
+/* The bytes that wait until the client reads. A frame that has begun does not,
+ * nor do the parts of outbox_hold. */
 uint64_t outbox_waiting_bytes(const struct outbox *o);
 
 static inline bool outbox_is_empty(const struct outbox *o)

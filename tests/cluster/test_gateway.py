@@ -277,6 +277,15 @@ class Failovers(unittest.TestCase):
                 c.send(['RESET'], ['ECHO', 'next'])
                 self.assertEqual([c.receive(), c.receive()], ['RESET', 'next'])
 
+    def test_gateway_with_little_memory_ends_many_subscriptions(self) -> None:
+        with running(1) as cluster, Connection(Gateway(cluster, '--memory-max', '8m').port) as c:
+            for first in range(0, 5000, 250):
+                c.send(['SUBSCRIBE', *(f'{first + i:0800}' for i in range(250))])
+                self.assertEqual([c.receive() for _ in range(250)][-1][2], first + 250)
+            c.send(['UNSUBSCRIBE'])
+            for n_left in reversed(range(5000)):
+                self.assertEqual(c.receive()[2], n_left)
+
     def test_gateway_keeps_its_link_for_a_request_above_the_memory_of_clients(self) -> None:
         with running(1, '--client-memory-bytes', '4m') as cluster:
             self.assertEqual(Gateway(cluster).call('APPEND', 'k', 'v' * 8 * MIB), 8 * MIB)
