@@ -51,6 +51,7 @@ static void send_to(const struct subscription *to, const struct message *m)
     uint64_t max = PUBLISH_OUTPUT_MAX;
 
     if (session->failed || session->ending ||
+        client_of(session)->pubsub.is_resetting ||
         (session->relay != NULL && session->relay->is_resuming)) {
         return;
     }

@@ -183,6 +183,7 @@ static bool continue_reset(struct request *r)
         session_activate(r->session);
         return false;
     }
+    client_of(r->session)->pubsub.is_resetting = false;
     request_done(r);
     return true;
 }
@@ -203,6 +204,7 @@ void pubsub_reset(struct session *session)
         return;
     }
     if (!channel_unsubscribe_some(session)) {
+        client_of(session)->pubsub.is_resetting = true;
         session_submit_gate(session, command_by_code(COMMAND_CODE_RESET),
                             REQUEST_LATER, &reset_handler, 0, NULL);
     }

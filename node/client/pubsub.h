@@ -22,6 +22,7 @@ enum { PUBSUB_LIST_STEPS_MAX = 16 << 20 };
  * to handle at once. */
 struct pubsub_progress {
     uint32_t n_changed; /* channels handled so far */
+    bool is_resetting;  /* the remaining subscriptions get no messages */
 };
 
 /* Handles SUBSCRIBE, UNSUBSCRIBE and their variants with P and S. */

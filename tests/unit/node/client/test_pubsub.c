@@ -194,10 +194,12 @@ static void test_pubsub_subscriptions_count_as_memory(void **state)
     run(n->b, "SUBSCRIBE c", SUBSCRIBED(1));
 }
 
+enum { MANY = 16 * CHANNEL_STEP };
+
 static void subscribe_many(struct client *c, uint32_t n)
 {
-    static uint32_t names[3 * CHANNEL_STEP];
-    static struct bytes argv[1 + 3 * CHANNEL_STEP];
+    static uint32_t names[MANY];
+    static struct bytes argv[1 + MANY];
     argv[0] = bytes_of("SUBSCRIBE");
     for (uint32_t i = 0; i < n; i++) {
         names[i] = i;
@@ -231,6 +233,32 @@ static void test_pubsub_many_subscriptions_end_in_steps(void **state)
     service_timer(n->service);
     assert_int_equal(stats_of(n).transaction_bytes, 0);
     assert_false(n->replica.listening);
+}
+
+static void test_pubsub_no_message_arrives_during_reset(void **state)
+{
+    struct node *n = open_leader(state);
+
+    for (unsigned i = 0; i < 2; i++) {
+        subscribe_many(n->a, MANY);
+        for (unsigned k = 0; k < MANY / CHANNEL_STEP; k++) {
+            buffer_clear(session_output(n->a->session));
+            pass(n, 100);
+        }
+        submit(n->a, "PSUBSCRIBE *");
+        settle(n);
+        buffer_clear(session_output(n->a->session));
+        run(n->b, "PUBLISH c x", ":1\r\n");
+        expect_prefix(n->a, "*4\r\n$8\r\npmessage");
+        submit(n->b, "PUBLISH c y");
+        submit(n->a, "RESET");
+        settle(n);
+        for (unsigned k = 0; k < MANY / CHANNEL_STEP; k++) {
+            pass(n, 1);
+        }
+        expect(n->b, ":1\r\n"); /* the pattern has not ended before */
+        expect(n->a, "+RESET\r\n");
+    }
 }
 
 /* store_pace_cb: the pause in which all subscribers leave. */
@@ -345,6 +373,7 @@ int main(void)
         TEST(test_pubsub_slow_pattern_is_disconnected),
         TEST(test_pubsub_subscriptions_count_as_memory),
         TEST(test_pubsub_refused_command_subscribes_to_nothing),
+        TEST(test_pubsub_no_message_arrives_during_reset),
         TEST(test_pubsub_many_subscriptions_end_in_steps),
         TEST(test_pubsub_subscribers_may_leave_during_a_delivery),
         TEST(test_pubsub_notifications_follow_the_setting),
