@@ -14,6 +14,7 @@ if(CONCORDKV_SANITIZE STREQUAL address AND CMAKE_C_COMPILER_ID STREQUAL GNU)
   target_link_options(keep_shadow INTERFACE -static-libasan -static-libubsan
                       LINKER:--wrap=_ZN11__sanitizer22ReleaseMemoryPagesToOSEmm)
   link_libraries($<$<NOT:$<STREQUAL:$<TARGET_PROPERTY:NAME>,releases_embedded>>:keep_shadow>)
+  target_link_libraries(concordctl PRIVATE keep_shadow) # it also starts faster
 endif()
 
 # The environment of tests in which logs and simulated disks come and go. If malloc keeps

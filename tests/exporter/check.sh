@@ -7,8 +7,6 @@
 set -eu
 here=$(CDPATH='' cd -- "$(dirname -- "$0")" && pwd) build=$(CDPATH='' cd -- "$1" && pwd)
 shift
-command -v go >/dev/null ||
-    { echo 'go is missing: scripts/install-deps check' && exit 1; }
 GOTOOLCHAIN=auto "$here/../lib/go.sh" "$here" \
     build -o "$build/tests/redis_exporter" github.com/oliver006/redis_exporter
 PYTHONPATH=$here/../lib exec "$build/tests/isolate" --memory "$here/test_exporter.py" \

@@ -8,8 +8,6 @@
 set -eu
 here=$(CDPATH='' cd -- "$(dirname -- "$0")" && pwd) build=$(CDPATH='' cd -- "$1" && pwd)
 shift
-command -v go >/dev/null ||
-    { echo 'go is missing: scripts/install-deps check' && exit 1; }
 GOTOOLCHAIN=local "$here/../lib/go.sh" "$here" build -o "$build/tests/s3_server" .
 PYTHONPATH=$here/../lib exec "$build/tests/isolate" --memory "$here/test_s3.py" \
     "$build/bin/concordctl" "$build/bin/concordkv" "$build/tests/s3_server" "$@"
