@@ -7,14 +7,15 @@ if(CONCORDKV_HAS_GOLD AND CMAKE_SYSTEM_PROCESSOR STREQUAL x86_64)
   add_link_options(-fuse-ld=gold LINKER:--build-id=none)
 endif()
 
-# lib/keep_shadow.c needs the static runtime. releases_embedded loads the shared one with
-# the library.
+# lib/keep_shadow.c needs the static runtime. Tests with real nodes keep the shared one:
+# under lib/sanitized.sh, the static one hangs after it has reported undefined behavior.
 if(CONCORDKV_SANITIZE STREQUAL address AND CMAKE_C_COMPILER_ID STREQUAL GNU)
   add_library(keep_shadow STATIC lib/keep_shadow.c)
   target_link_options(keep_shadow INTERFACE -static-libasan -static-libubsan
                       LINKER:--wrap=_ZN11__sanitizer22ReleaseMemoryPagesToOSEmm)
-  link_libraries($<$<NOT:$<STREQUAL:$<TARGET_PROPERTY:NAME>,releases_embedded>>:keep_shadow>)
-  target_link_libraries(concordctl PRIVATE keep_shadow) # it also starts faster
+  set(without_nodes "^(unit|fuzz|sim|test)_|^(crash_enumerate|fault_injection)")
+  link_libraries(
+    $<$<BOOL:$<FILTER:$<TARGET_PROPERTY:NAME>,INCLUDE,${without_nodes}>>:keep_shadow>)
 endif()
 
 # The environment of tests in which logs and simulated disks come and go. If malloc keeps
