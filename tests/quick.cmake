@@ -16,3 +16,9 @@ node_test(quick/backup ${cluster}/recovery.py ${ctl} ${node}
           Recovery.test_restore_at_finds_each_valid_state_despite_damage)
 node_test(quick/follow ${cluster}/test_follow.py ${ctl} ${node}
           Follow.test_mistake_after_a_failover_is_undone)
+node_test(quick/backup_repair ${cluster}/test_backup_copy.py ${ctl} ${node}
+          BackupCopy.test_repair_replaces_changed_bytes_but_never_spreads_damage)
+node_test(quick/backup_trim ${cluster}/test_backup_trim.py ${ctl} ${node}
+          Trim.test_lost_files_delete_nothing_and_old_histories_expire
+          Trim.test_history_that_began_early_but_ended_late_stays
+          Trim.test_chain_stays_while_its_successor_is_damaged_in_the_copy)
