@@ -42,8 +42,10 @@ static void answer_single(struct caller *c, struct bytes reply)
         ending_note_traffic(c);
     } else {
         returns_note(c, call, reply);
-        output_write_reply(c, reply,
-                           call->is_write || call_changes_subscriptions(call));
+        output_write_reply(c, reply, call->is_write);
+        if (call_changes_subscriptions(call)) {
+            output_note_confirmations(c);
+        }
     }
     if (!list_is_empty(&c->settings.tracking) && !caller_has_ended(c)) {
         cached_note(c, call, is_stored);

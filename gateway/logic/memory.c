@@ -1,6 +1,7 @@
 #include "gateway/logic/memory.h"
 
 #include "gateway/logic/state.h"
+#include "util/number.h"
 
 #define REFUSAL                                                                \
     "ERR the clients of the gateway take too much memory; retry "              \
@@ -11,10 +12,15 @@ enum {
     SHED_BYTES_MIN = 16 * 1024 /* of a request that is refused */
 };
 
-static bool awaits_write_reply(const struct caller *c)
+/* The bytes of confirmations that do not count; see memory.h. */
+static uint64_t repeated_bytes(const struct caller *c, uint64_t download)
 {
-    return c->queue.n_sent_writes > 0 ||
-           (c->queue.n_sent > 0 && call_changes_subscriptions(caller_first(c)));
+    bool is_confirming = download > 0 && c->queue.n_sent > 0 &&
+                         call_changes_subscriptions(caller_first(c));
+
+    return number_min(
+        output_confirmation_bytes(c) + (is_confirming ? download : 0),
+        c->settings.memory + (is_confirming ? caller_first(c)->size : 0));
 }
 
 void memory_count(struct caller *c)
@@ -22,13 +28,14 @@ void memory_count(struct caller *c)
     struct gateway *g = c->gateway;
     struct memory_share *m = &c->memory;
     uint64_t download = buffer_size(&c->pieces.download);
+    uint64_t unsent = buffer_size(&c->output.buffer);
+    uint64_t output = unsent + download - repeated_bytes(c, download);
     uint64_t replies =
-        (c->output.has_write_reply ? buffer_size(&c->output.buffer) : 0) +
-        (download > 0 && awaits_write_reply(c) ? download : 0);
+        number_min(output, (c->output.has_write_reply ? unsent : 0) +
+                               (c->queue.n_sent_writes > 0 ? download : 0));
     uint64_t size = caller_call_bytes(c) + c->settings.memory +
                     buffer_size(&c->input.buffer) +
-                    resp_memory(&c->input.parser) +
-                    buffer_size(&c->output.buffer) + download;
+                    resp_memory(&c->input.parser) + output;
 
     g->memory.bytes += size - m->bytes;
     g->memory.write_reply_bytes += replies - m->write_reply_bytes;

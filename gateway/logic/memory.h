@@ -1,9 +1,11 @@
 /* Keeps the requests and replies of all clients within memory_max.
  *
  * The reply to a write can be the only copy of a job. So such replies may
- * exceed the limit by half, and their clients are closed last. Confirmations of
- * subscriptions count as such replies, so that a full gateway can still end
- * them.
+ * exceed the limit by half, and their clients are closed last.
+ *
+ * The confirmations of a SUBSCRIBE or UNSUBSCRIBE arrive all at once, and
+ * repeat the names in the request or the settings. Only their bytes beyond
+ * those count, so subscriptions that fit can always be made and ended.
  *
  * Invariant: the totals are the sums of the shares. A share is that of the
  * client's last memory_count. */

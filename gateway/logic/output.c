@@ -3,6 +3,7 @@
 #include <assert.h>
 
 #include "gateway/logic/state.h"
+#include "util/number.h"
 
 enum { IDLE_BUFFER_BYTES = 2048 };
 
@@ -17,6 +18,18 @@ void output_write_reply(struct caller *c, struct bytes reply, bool is_of_write)
 {
     output_write(c, reply);
     c->output.has_write_reply |= is_of_write;
+}
+
+void output_note_confirmations(struct caller *c)
+{
+    c->output.confirmations_end = c->output.n_written;
+}
+
+uint64_t output_confirmation_bytes(const struct caller *c)
+{
+    return number_min(
+        buffer_size(&c->output.buffer),
+        number_excess(c->output.confirmations_end, output_begin(c)));
 }
 
 void output_write_buffer(struct caller *c, struct buffer *text)

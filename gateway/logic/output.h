@@ -11,11 +11,17 @@
 struct output {
     struct buffer buffer; /* the owner of the gateway consumes it */
     uint64_t n_written, n_consumed;
+    /* The offset after the last confirmation of a subscription. */
+    uint64_t confirmations_end;
     bool has_write_reply; /* the buffer may contain the reply to a write */
 };
 
 void output_write(struct caller *c, struct bytes data);
 void output_write_reply(struct caller *c, struct bytes reply, bool is_of_write);
+/* Note that the last reply has confirmed changes of subscriptions. */
+void output_note_confirmations(struct caller *c);
+/* The bytes in the buffer through the last such reply. */
+uint64_t output_confirmation_bytes(const struct caller *c);
 /* Write and close a buffer. If that has failed, the output fails too. */
 void output_write_buffer(struct caller *c, struct buffer *text);
 /* The offset of the buffer's first byte in all output. */

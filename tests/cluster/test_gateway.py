@@ -279,9 +279,9 @@ class Failovers(unittest.TestCase):
 
     def test_gateway_with_little_memory_ends_many_subscriptions(self) -> None:
         with running(1) as cluster, Connection(Gateway(cluster, '--memory-max', '8m').port) as c:
-            for first in range(0, 5000, 250):
-                c.send(['SUBSCRIBE', *(f'{first + i:0800}' for i in range(250))])
-                self.assertEqual([c.receive() for _ in range(250)][-1][2], first + 250)
+            for first in range(0, 5000, 100):
+                c.send(['SUBSCRIBE', *(f'{first + i:01300}' for i in range(100))])
+                self.assertEqual([c.receive() for _ in range(100)][-1][2], first + 100)
             c.send(['UNSUBSCRIBE'])
             for n_left in reversed(range(5000)):
                 self.assertEqual(c.receive()[2], n_left)
