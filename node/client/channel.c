@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "node/client/client.h"
+#include "util/number.h"
 
 /* ---- channels ---- */
 
@@ -131,8 +132,21 @@ static bool may_hold(const struct session *session, uint64_t held,
            (used < total && own / 2 <= total - used);
 }
 
-bool channel_has_space(const struct session *session, enum channel_kind kind,
-                       uint32_t n, const struct bytes *names)
+static void set_reserved(struct session *session, uint64_t bytes)
+{
+    struct subscriber *own = &client_of(session)->subscriber;
+
+    session->core->stats.transaction_bytes += bytes - own->reserved_bytes;
+    own->reserved_bytes = bytes;
+}
+
+void channel_end_reservation(struct session *session)
+{
+    set_reserved(session, 0);
+}
+
+bool channel_reserve(struct session *session, enum channel_kind kind,
+                     uint32_t n, const struct bytes *names)
 {
     uint64_t bytes = 0;
 
@@ -140,6 +154,7 @@ bool channel_has_space(const struct session *session, enum channel_kind kind,
         bytes += memory_of(names[i]);
     }
     if (may_hold(session, bytes, 0)) {
+        set_reserved(session, bytes);
         return true;
     }
     bytes = 0;
@@ -152,6 +167,7 @@ bool channel_has_space(const struct session *session, enum channel_kind kind,
         }
         bytes += memory_of(names[i]);
     }
+    set_reserved(session, bytes);
     return true;
 }
 
@@ -167,8 +183,7 @@ static struct subscription *add(struct session *session, enum channel_kind kind,
     struct channel *c = channel_find(x, kind, name);
     struct subscription *s;
 
-    if (!may_hold(session, 0, memory_of(name)) ||
-        (c == NULL && (c = channel_new(x, kind, name)) == NULL)) {
+    if (c == NULL && (c = channel_new(x, kind, name)) == NULL) {
         return NULL;
     }
     s = malloc(sizeof *s);
@@ -190,6 +205,7 @@ static struct subscription *add(struct session *session, enum channel_kind kind,
     own->n[kind]++;
     own->bytes += memory_of(name);
     core->stats.transaction_bytes += memory_of(name);
+    set_reserved(session, number_excess(own->reserved_bytes, memory_of(name)));
     return s;
 }
 
@@ -260,6 +276,7 @@ bool channel_unsubscribe_some(struct session *session)
 
 void channel_free_client(struct session *session)
 {
+    channel_end_reservation(session);
     if (channel_unsubscribe_some(session)) {
         free(client_of(session));
     } else {

@@ -51,6 +51,7 @@ struct subscriber {
     /* The memory of these subscriptions, as counted in
      * stats.transaction_bytes. */
     uint64_t bytes;
+    uint64_t reserved_bytes; /* counted there too; see channel_reserve */
     struct list_link closed_link;
 };
 
@@ -77,13 +78,16 @@ struct channel *channel_find(const struct channel_index *x,
 struct subscription *channel_subscription(const struct session *session,
                                           enum channel_kind kind,
                                           struct bytes name);
-/* Whether the memory limit for clients lets the session subscribe to all n
- * names. */
-bool channel_has_space(const struct session *session, enum channel_kind kind,
-                       uint32_t n, const struct bytes *names);
+/* Set aside the memory for subscriptions to all n names, so that other clients
+ * cannot take it between the steps of a command. False: the memory limit for
+ * clients refuses them. */
+bool channel_reserve(struct session *session, enum channel_kind kind,
+                     uint32_t n, const struct bytes *names);
+/* Give back the reserved memory that channel_subscribe has not used. */
+void channel_end_reservation(struct session *session);
 /* Subscribe the session to a channel or pattern. If the subscription exists,
  * the only possible change is from a Sentinel subscription to a normal one.
- * Returns false if the memory for clients is used up. */
+ * Only channel_reserve checks the memory limit. False: out of memory. */
 bool channel_subscribe(struct session *session, enum channel_kind kind,
                        struct bytes name, bool is_for_sentinel);
 void channel_unsubscribe(struct subscription *subscription);

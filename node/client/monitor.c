@@ -72,7 +72,7 @@ static bool is_allowed(const struct client *client)
 static void send_line(struct client *to, uint64_t now_ms, struct bytes line)
 {
     struct session *session = &to->session;
-    bool is_slow = buffer_size(&session->output) > PUBLISH_OUTPUT_MAX;
+    bool is_slow = publish_is_slow(session);
 
     if (session->failed || session->ending) {
         return;

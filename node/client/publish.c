@@ -28,6 +28,18 @@ void publish_put_head(const struct session *session, size_t n,
     }
 }
 
+/* The client could not read the held parts of a reply any earlier. */
+static uint64_t unread_max(const struct session *session)
+{
+    return PUBLISH_OUTPUT_MAX +
+           (session->relay != NULL ? session->relay->part_bytes : 0);
+}
+
+bool publish_is_slow(const struct session *session)
+{
+    return buffer_size(&session->output) > unread_max(session);
+}
+
 void publish_disconnect(struct session *session, const char *reason)
 {
     if (!session->failed) {
@@ -48,7 +60,6 @@ static void send_to(const struct subscription *to, const struct message *m)
     struct session *session = to->session;
     struct buffer *out = &session->output;
     bool is_pattern = to->channel->kind == CHANNEL_PATTERN;
-    uint64_t max = PUBLISH_OUTPUT_MAX;
 
     if (session->failed || session->ending ||
         client_of(session)->pubsub.is_resetting ||
@@ -57,10 +68,8 @@ static void send_to(const struct subscription *to, const struct message *m)
     }
     if (session->relay != NULL) {
         out = session->relay->messages(session);
-        /* The client could not read these bytes any earlier. */
-        max += session->relay->part_bytes;
     }
-    if (buffer_size(out) > max || buffer_size(&session->output) > max) {
+    if (buffer_size(out) > unread_max(session) || publish_is_slow(session)) {
         publish_disconnect(session, "slow");
         return;
     }

@@ -50,6 +50,8 @@ void publish_keep_history(struct core *s, bool is_on, bool has_gap);
  * applied entries after `index`. If some are no longer kept, disconnect it and
  * return false. */
 bool publish_replay(struct session *session, uint64_t index);
+/* Whether a client has too much unread output to get another push. */
+bool publish_is_slow(const struct session *session);
 /* Disconnect one client that would miss a message, and log the reason. */
 void publish_disconnect(struct session *session, const char *reason);
 /* Disconnect all subscribers except those of Sentinel events, because they

@@ -10,9 +10,15 @@
 #include "node/session/reply.h"
 #include "util/number.h"
 
+enum {
+    STEP_BYTES = 256 * 1024, /* of confirmations, after which a step ends */
+    /* A name is copied to its channel, to the reply and to each peer. */
+    NAME_BYTE_STEPS = 4
+};
+
 /* ---- subscribing ---- */
 
-/* Write the confirmation of one (un)subscription, with the number of
+/* Count and write the confirmation of one (un)subscription, with the number of
  * subscriptions that remain. `left` of the present ones are about to end, and
  * are subtracted. If name.data is NULL, the channel is written as null. */
 static void put_change(struct request *r, struct bytes name, uint64_t left)
@@ -34,7 +40,15 @@ static void put_change(struct request *r, struct bytes name, uint64_t left)
         resp_null(&r->reply);
     }
     resp_integer(&r->reply, (int64_t)(n - left));
-    core_spend(r->core, (uint64_t)4 * SERVICE_ARGUMENT_STEPS);
+    core_spend(r->core, (uint64_t)4 * SERVICE_ARGUMENT_STEPS +
+                            NAME_BYTE_STEPS * name.size);
+    client_of(r->session)->pubsub.n_changed++;
+}
+
+/* Whether a step that has handled n names takes another. */
+static bool step_continues(const struct request *r, uint32_t n)
+{
+    return n < CHANNEL_STEP && buffer_size(&r->reply) < STEP_BYTES;
 }
 
 static bool is_for_sentinel(const struct request *r)
@@ -47,35 +61,36 @@ static bool is_for_sentinel(const struct request *r)
                                          rights->channels.size > 0);
 }
 
-/* The next three functions each handle up to CHANNEL_STEP subscriptions,
- * starting at argv[first] where given. They return true if the command is
- * complete. */
+/* The next three functions each run one step, starting at argv[first] where
+ * given. They return true if the command is complete. */
 static bool subscribe(struct request *r, uint32_t first)
 {
     enum channel_kind kind = channels_kind(r->command);
     bool for_sentinel = is_for_sentinel(r);
-    bool fits = first > 1 ||
-                channel_has_space(r->session, kind, r->argc - 1, r->argv + 1);
     uint32_t i = first;
 
-    for (; fits && i < r->argc && i < first + CHANNEL_STEP; i++) {
-        fits = channel_subscribe(r->session, kind, r->argv[i], for_sentinel);
-        if (fits) {
-            put_change(r, r->argv[i], 0);
-        }
-    }
-    if (!fits) {
+    if (first == 1 &&
+        !channel_reserve(r->session, kind, r->argc - 1, r->argv + 1)) {
         resp_error(&r->reply, "BUSY too many subscriptions in this node; "
                               "retry" LIMIT_MARK_CLIENTS);
+        return true;
     }
-    return !fits || i == r->argc;
+    for (; i < r->argc && step_continues(r, i - first); i++) {
+        if (!channel_subscribe(r->session, kind, r->argv[i], for_sentinel)) {
+            /* An error would claim that the command has changed nothing. */
+            publish_disconnect(r->session, "memory");
+            return true;
+        }
+        put_change(r, r->argv[i], 0);
+    }
+    return i == r->argc;
 }
 
 static bool unsubscribe(struct request *r, uint32_t first)
 {
     uint32_t i = first;
 
-    for (; i < r->argc && i < first + CHANNEL_STEP; i++) {
+    for (; i < r->argc && step_continues(r, i - first); i++) {
         struct subscription *s = channel_subscription(
             r->session, channels_kind(r->command), r->argv[i]);
         if (s != NULL) {
@@ -96,7 +111,7 @@ static bool unsubscribe_all(struct request *r)
     if (next == NULL) {
         put_change(r, (struct bytes){NULL, 0}, 0);
     }
-    for (unsigned n = 0; next != NULL && n < CHANNEL_STEP; n++) {
+    for (unsigned n = 0; next != NULL && step_continues(r, n); n++) {
         struct subscription *s =
             LIST_ITEM(next, struct subscription, session_link);
         next = next->next;
@@ -149,13 +164,13 @@ static bool confirmed(struct request *r)
         : r->argc > 1                   ? unsubscribe(r, first)
                                         : unsubscribe_all(r)) {
         own->n_changed = 0;
+        channel_end_reservation(session);
         target_subscribed(session, &r->reply);
         tally_flush(r->core);
         mirror_announce(session);
         request_done(r);
         return true;
     }
-    own->n_changed += CHANNEL_STEP;
     if (session->relay != NULL) {
         session->relay->hold_part(session, &r->reply);
     } else {

@@ -87,7 +87,7 @@ bool target_send(struct session *source, struct bytes messages)
                           client_of(source)->tracker.mode.redirect);
             session_output_added(source);
         }
-    } else if (buffer_size(&to->output) > PUBLISH_OUTPUT_MAX) {
+    } else if (publish_is_slow(to)) {
         publish_disconnect(to, "slow");
     } else if (!to->resp3 && !client_is_subscriber(to)) {
         target_of(to)->has_missed = true;

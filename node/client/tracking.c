@@ -118,8 +118,7 @@ static void send_unsent(struct session *session)
     }
     if (redirects_here(session)) {
         send_to_target(session);
-    } else if (has_flag(session, TRACKING_BCAST) &&
-               buffer_size(&session->output) > PUBLISH_OUTPUT_MAX) {
+    } else if (has_flag(session, TRACKING_BCAST) && publish_is_slow(session)) {
         publish_disconnect(session, "slow");
     } else if ((session->resp3 || t->mode.redirect != 0) && !session->failed) {
         put_messages(session, &session->output);

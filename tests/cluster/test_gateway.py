@@ -264,7 +264,7 @@ class Failovers(unittest.TestCase):
     def test_gateway_confirms_each_of_many_channels_once(self) -> None:
         # More confirmations than the sockets and the gateway hold for a client that pauses.
         names = [f'{i:0400}' for i in range(20000)]
-        with running() as cluster:
+        with running(3, '--election-timeout-ms', '3s') as cluster:
             gateway = Gateway(cluster)
             with Connection(gateway.port) as c:
                 c.send(['SUBSCRIBE', *names])

@@ -218,6 +218,56 @@ static void test_pubsub_refused_command_subscribes_to_nothing(void **state)
     assert_int_equal(stats_of(n).n_channels, 0);
 }
 
+/* Start a SUBSCRIBE that waits for its client to read. A second would not fit.
+ */
+static struct node *open_subscribing(void **state)
+{
+    struct node *n =
+        open_node(state, 1, OPTIONS(with.total_input_bytes = 28 << 20));
+
+    subscribe_many(n->a, MANY);
+    pass(n, 1);
+    assert_in_range(stats_of(n).n_channels, 1, MANY / 2);
+    return n;
+}
+
+static void read_confirmations(struct client *c)
+{
+    for (unsigned i = 0; i < MANY / CHANNEL_STEP; i++) {
+        buffer_clear(session_output(c->session));
+        pass(c->node, 100);
+    }
+}
+
+static void expect_hang_up_frees_all(struct node *n)
+{
+    hang_up(n->a);
+    for (unsigned i = 0; i < MANY / CHANNEL_STEP; i++) {
+        service_timer(n->service);
+    }
+    assert_int_equal(stats_of(n).transaction_bytes, 0);
+}
+
+static void test_pubsub_begun_command_keeps_its_memory(void **state)
+{
+    struct node *n = open_subscribing(state);
+    uint64_t reserved = stats_of(n).transaction_bytes;
+
+    subscribe_many(n->b, MANY / 4 * 3);
+    pass(n, 100);
+    expect_prefix(n->b, "-BUSY too many subscriptions");
+    read_confirmations(n->a);
+    assert_int_equal(stats_of(n).n_channels, MANY);
+    subscribe_many(n->a, 10);
+    assert_int_equal(stats_of(n).transaction_bytes, reserved);
+    expect_hang_up_frees_all(n);
+}
+
+static void test_pubsub_closed_client_frees_its_reservation(void **state)
+{
+    expect_hang_up_frees_all(open_subscribing(state));
+}
+
 static void test_pubsub_many_subscriptions_end_in_steps(void **state)
 {
     struct node *n = open_leader(state);
@@ -241,10 +291,7 @@ static void test_pubsub_no_message_arrives_during_reset(void **state)
 
     for (unsigned i = 0; i < 2; i++) {
         subscribe_many(n->a, MANY);
-        for (unsigned k = 0; k < MANY / CHANNEL_STEP; k++) {
-            buffer_clear(session_output(n->a->session));
-            pass(n, 100);
-        }
+        read_confirmations(n->a);
         submit(n->a, "PSUBSCRIBE *");
         settle(n);
         buffer_clear(session_output(n->a->session));
@@ -374,6 +421,8 @@ int main(void)
         TEST(test_pubsub_subscriptions_count_as_memory),
         TEST(test_pubsub_refused_command_subscribes_to_nothing),
         TEST(test_pubsub_no_message_arrives_during_reset),
+        TEST(test_pubsub_begun_command_keeps_its_memory),
+        TEST(test_pubsub_closed_client_frees_its_reservation),
         TEST(test_pubsub_many_subscriptions_end_in_steps),
         TEST(test_pubsub_subscribers_may_leave_during_a_delivery),
         TEST(test_pubsub_notifications_follow_the_setting),

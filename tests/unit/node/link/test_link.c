@@ -693,6 +693,32 @@ test_link_message_between_confirmations_joins_the_reply(void **state)
     expect_frame(n->a, LINK_REPLY, "*3\r\n$9\r\nsubscribe");
 }
 
+static void test_link_long_channel_names_end_the_loop_iteration(void **state)
+{
+    enum { N = 1024, NAME_BYTES = 8192 };
+    static uint32_t names[N + NAME_BYTES / 4];
+    static struct bytes argv[2 + N];
+    struct node *n = open_link(open_follower(state));
+    uint8_t encoded[LINK_UP_BYTES];
+
+    link_encode_up(&(struct link_head){.kind = LINK_REQUEST, .client = CLIENT},
+                   encoded);
+    argv[0] = (struct bytes){encoded, sizeof encoded};
+    argv[1] = bytes_of("SUBSCRIBE");
+    for (uint32_t i = 0; i < N; i++) {
+        names[i] = i;
+        argv[2 + i] = (struct bytes){(uint8_t *)&names[i], NAME_BYTES};
+    }
+    (void)session_submit(n->a->session, 2 + N, argv);
+    settle(n);
+    assert_in_range(stats_of(n).n_channels, 1, N / 2);
+    for (unsigned i = 0; i < 16; i++) {
+        confirm_all(n);
+    }
+    assert_int_equal(stats_of(n).n_channels, N);
+    expect_frame(n->a, LINK_REPLY, "*3\r\n$9\r\nsubscribe");
+}
+
 static void test_link_tracking_of_old_gateway_is_rejected(void **state)
 {
     struct node *n = open_link(open_leader(state));
@@ -725,6 +751,7 @@ static void test_link_unstamped_exec_with_a_write_is_rejected(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        TEST(test_link_long_channel_names_end_the_loop_iteration),
         TEST(test_link_tracking_of_old_gateway_is_rejected),
         TEST(test_link_unstamped_exec_with_a_write_is_rejected),
         TEST(test_link_overdue_write_stays_before_the_next),
