@@ -1,0 +1,114 @@
+#include "tests/unit/node/link/link_fixture.h"
+
+#include "tests/lib/line.h"
+
+enum { ARGS_MAX = 8 };
+
+struct buffer sent;
+uint64_t last_sequence;
+
+void put(struct client *c, struct link_head head, const char *words)
+{
+    uint8_t encoded[LINK_UP_BYTES];
+    struct bytes argv[ARGS_MAX] = {{encoded, sizeof encoded}};
+    struct line l;
+
+    line_parse(&l, words);
+    assert_true(l.argc < ARGS_MAX);
+    link_encode_up(&head, encoded);
+    resp_array(&sent, 1 + l.argc);
+    for (uint32_t i = 0; i <= l.argc; i++) {
+        argv[i] = i > 0 ? l.argv[i - 1] : argv[0];
+        resp_bulk(&sent, argv[i].data, argv[i].size);
+    }
+    (void)session_submit(c->session, 1 + l.argc, argv);
+    line_clear(&l);
+}
+
+void put_request(struct node *n, const char *command)
+{
+    put(n->a, (struct link_head){.kind = LINK_REQUEST, .client = CLIENT},
+        command);
+}
+
+void put_write(struct node *n, uint16_t slot, const char *command)
+{
+    put(n->a,
+        (struct link_head){.kind = LINK_REQUEST,
+                           .client = CLIENT,
+                           .slot = slot,
+                           .number = ++last_sequence},
+        command);
+}
+
+void put_kind(struct node *n, enum link_up_kind kind, uint64_t number,
+              const char *words)
+{
+    put(n->a,
+        (struct link_head){
+            .kind = (uint8_t)kind, .client = CLIENT, .number = number},
+        words);
+    settle(n);
+}
+
+void put_ping(struct client *c, uint64_t settled)
+{
+    put(c,
+        (struct link_head){
+            .kind = LINK_PING, .flags = LINK_EXTENDED, .number = settled},
+        "");
+}
+
+void put_change(struct client *c, uint64_t session, uint16_t change,
+                const char *slots)
+{
+    put(c,
+        (struct link_head){.kind = LINK_SESSION,
+                           .flags = LINK_RESUMES,
+                           .client = session,
+                           .slot = change,
+                           .small = 1,
+                           .number = last_sequence + 1},
+        slots);
+}
+
+void expect_frame(struct client *c, enum link_down_kind kind, const char *want)
+{
+    struct buffer *output = session_output(c->session);
+    struct link_head head;
+
+    do {
+        assert_true(buffer_size(output) >= LINK_DOWN_BYTES);
+        head = link_decode_down(buffer_data(output));
+        buffer_consume(output, LINK_DOWN_BYTES);
+        if (head.kind == kind) {
+            assert_true(head.small >= strlen(want));
+            assert_memory_equal(buffer_data(output), want, strlen(want));
+        }
+        buffer_consume(output, head.small);
+    } while (head.kind != kind);
+}
+
+void confirm_all(struct node *n)
+{
+    settle(n);
+    pass(n, 0);
+    settle(n);
+}
+
+struct node *open_link(struct node *n)
+{
+    buffer_close(&sent);
+    last_sequence = 0;
+    upgrade_reached(service_core(n->service), LEVEL_4);
+    put_change(n->a, SESSION, STAMP_OPEN, "\"\"");
+    if (n->replica.leading) {
+        apply(n, 1);
+    } else {
+        apply_forwarded(n, 0, 5);
+    }
+    expect_frame(n->a, LINK_CHANGED, OK);
+    put(n->a, (struct link_head){.kind = LINK_OPEN, .client = CLIENT},
+        "127.0.0.1:5000");
+    return n;
+}
