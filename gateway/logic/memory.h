@@ -5,7 +5,8 @@
  *
  * The confirmations of a SUBSCRIBE or UNSUBSCRIBE arrive all at once, and
  * repeat the names in the request or the settings. Only their bytes beyond
- * those count, so subscriptions that fit can always be made and ended.
+ * those count, so that a full gateway can still confirm the end of all
+ * subscriptions.
  *
  * Invariant: the totals are the sums of the shares. A share is that of the
  * client's last memory_count. */

@@ -148,18 +148,11 @@ void channel_end_reservation(struct session *session)
 bool channel_reserve(struct session *session, enum channel_kind kind,
                      uint32_t n, const struct bytes *names)
 {
+    bool has_some = client_of(session)->subscriber.n[kind] > 0;
     uint64_t bytes = 0;
 
     for (uint32_t i = 0; i < n; i++) {
-        bytes += memory_of(names[i]);
-    }
-    if (may_hold(session, bytes, 0)) {
-        set_reserved(session, bytes);
-        return true;
-    }
-    bytes = 0;
-    for (uint32_t i = 0; i < n; i++) {
-        if (channel_subscription(session, kind, names[i]) != NULL) {
+        if (has_some && channel_subscription(session, kind, names[i]) != NULL) {
             continue;
         }
         if (!may_hold(session, bytes, memory_of(names[i]))) {

@@ -258,8 +258,14 @@ static void test_pubsub_begun_command_keeps_its_memory(void **state)
     expect_prefix(n->b, "-BUSY too many subscriptions");
     read_confirmations(n->a);
     assert_int_equal(stats_of(n).n_channels, MANY);
-    subscribe_many(n->a, 10);
+    subscribe_many(n->a, MANY / 2); /* it has these already */
+    pass(n, 1);
+    expect_prefix(n->a, "*3\r\n$9\r\nsubscribe");
     assert_int_equal(stats_of(n).transaction_bytes, reserved);
+    read_confirmations(n->a);
+    submit(n->a, "SUBSCRIBE same same");
+    settle(n);
+    assert_int_equal(stats_of(n).transaction_bytes, reserved + reserved / MANY);
     expect_hang_up_frees_all(n);
 }
 
