@@ -281,8 +281,10 @@ uint64_t connection_kill(struct core *s, const struct session *caller,
             session_set_ending(at); /* closes after this reply */
         } else {
             session_kill(at);
+            (void)channel_unsubscribe_some(at); /* it closes after the reply */
         }
     }
+    mirror_flush(s);
     return n;
 }
 

@@ -151,6 +151,19 @@ static void test_mirror_subscriber_of_a_deleted_user_is_ignored(void **state)
     run(leader->a, "PUBLISH c x", ":0\r\n");
 }
 
+static void test_mirror_killed_subscriber_is_ignored(void **state)
+{
+    open_pair(state);
+    meet(leader, follower);
+    subscribe(follower->b, "SUBSCRIBE c");
+    assert_int_equal(count_in_trial("c", false), 1);
+    submit(leader->a, "CLIENT KILL TYPE pubsub");
+    settle(leader);
+    exchange_notes(leader, follower);
+    expect(leader->a, ":1\r\n");
+    assert_int_equal(count_in_trial("c", false), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -162,6 +175,7 @@ int main(void)
         TEST(test_mirror_frozen_peer_is_ignored),
         TEST(test_mirror_channels_above_the_limit_are_ignored),
         TEST(test_mirror_subscriber_of_a_deleted_user_is_ignored),
+        TEST(test_mirror_killed_subscriber_is_ignored),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
