@@ -9,6 +9,7 @@ import (
 	"log"
 	"math/rand"
 	"os"
+	"runtime/debug"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -25,7 +26,8 @@ const cachedKeys = 20
 func await(problem string, condition func() bool) {
 	for begin := time.Now(); !condition(); time.Sleep(time.Millisecond) {
 		if time.Since(begin) > time.Minute {
-			log.Fatal(problem)
+			debug.SetTraceback("all") // shows where each client waits
+			log.Panic(problem)
 		}
 	}
 }
