@@ -24,7 +24,7 @@ static void answer_single(struct caller *c, struct bytes reply)
     struct call *call = caller_first(c);
     uint64_t index =
         call->queued.state == CALL_SENT ? c->attachment.position : 0;
-    bool is_stored = call->queued.state == CALL_IN_DOUBT;
+    bool has_undeclared = call->stamp.has_undeclared;
     bool is_final = call->role == CALL_FINAL;
     bool lacks_login = gate_has_failed(c, &reply);
     struct buffer space = {0};
@@ -48,7 +48,7 @@ static void answer_single(struct caller *c, struct bytes reply)
         }
     }
     if (!list_is_empty(&c->settings.tracking) && !caller_has_ended(c)) {
-        cached_note(c, call, is_stored);
+        cached_note(c, call, has_undeclared);
     }
     if (!settings_note(&c->settings, call, reply, index)) {
         ending_finish(c, "memory");

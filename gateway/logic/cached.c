@@ -48,8 +48,8 @@ void cached_note_key(struct caller *c, struct bytes key)
     }
 }
 
-/* False: some keys are unknown, or there is no memory for them. */
-static bool add_keys(struct caller *c, const struct call *call, bool is_stored)
+/* False: out of memory. */
+static bool add_keys(struct caller *c, const struct call *call)
 {
     struct bytes *argv = malloc(call->argc * sizeof *argv),
                  rest = call_args(call);
@@ -78,11 +78,10 @@ static bool add_keys(struct caller *c, const struct call *call, bool is_stored)
     }
     buffer_close(&error);
     free(argv);
-    return is_done && !(is_stored && command != NULL &&
-                        (command->flags & COMMAND_TRIAL) != 0);
+    return is_done;
 }
 
-void cached_note(struct caller *c, const struct call *call, bool is_stored)
+void cached_note(struct caller *c, const struct call *call, bool has_undeclared)
 {
     const struct settings *s = &c->settings;
     bool is_done;
@@ -91,14 +90,14 @@ void cached_note(struct caller *c, const struct call *call, bool is_stored)
         (call->role != CALL_PLAIN && call->role != CALL_EXEC)) {
         return;
     }
-    is_done = add_keys(c, call, is_stored);
+    is_done = add_keys(c, call);
     for (const struct call *queued =
              LIST_ITEM(s->transaction.first, struct call, link);
          queued != NULL && call->role == CALL_EXEC;
          queued = call_after(queued)) {
-        is_done &= add_keys(c, queued, is_stored);
+        is_done &= add_keys(c, queued);
     }
-    if (!is_done) {
+    if (!is_done || has_undeclared) {
         invalidate(c, NULL);
     }
 }

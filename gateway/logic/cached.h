@@ -2,17 +2,19 @@
  * invalidates them when its node stops tracking them.
  *
  * The one message that invalidates all keys would need no names. But
- * rueidisaside can deadlock when that message arrives on an open connection. */
+ * rueidisaside and rueidislock can hang when that message arrives on an open
+ * connection. */
 #ifndef GATEWAY_LOGIC_CACHED_H
 #define GATEWAY_LOGIC_CACHED_H
 
 #include "gateway/logic/call.h"
 #include "node/command/tracked.h"
 
-/* Record the keys of a call, after its reply and before settings_note. A stored
- * reply lacks the keys that a script has computed, so the reply to a script is
- * then followed by the message that invalidates all keys. */
-void cached_note(struct caller *c, const struct call *call, bool is_stored);
+/* Record the keys of a call, after its reply and before settings_note.
+ * has_undeclared: it is a stored reply that depends on further keys, whose
+ * names are lost. All keys are then invalidated. */
+void cached_note(struct caller *c, const struct call *call,
+                 bool has_undeclared);
 /* Record the key of a LINK_TRACKED. */
 void cached_note_key(struct caller *c, struct bytes key);
 /* Invalidate everything that the client may have cached. */

@@ -109,7 +109,7 @@ static void take_from_active(struct gateway *g, const struct link_head *head,
     if (head->kind == LINK_PIECE_TAKEN) {
         pieces_taken(g, head->number);
     } else if (head->kind == LINK_STORED) {
-        slots_store(g, head->client, head->number, body);
+        slots_store(g, head, body);
     } else if (head->kind == LINK_CHANGED) {
         lease_changed(g, body);
     } else {

@@ -44,6 +44,7 @@ void slots_release(struct gateway *g, struct call *call)
     }
     assert(s->calls[call->stamp.slot] == call && s->n_free < s->n_used);
     call->stamp.sequence = 0;
+    call->stamp.has_undeclared = false;
     s->calls[call->stamp.slot] = NULL;
     s->free[s->n_free++] = call->stamp.slot;
     if (s->has_waiter) {
@@ -63,13 +64,15 @@ void slots_move(struct gateway *g, struct call *from, struct call *to)
     g->slots.calls[to->stamp.slot] = to;
 }
 
-void slots_store(struct gateway *g, uint64_t slot, uint64_t sequence,
+void slots_store(struct gateway *g, const struct link_head *head,
                  struct bytes reply)
 {
+    uint64_t slot = head->client;
     struct call *call = slot < STAMP_SLOTS ? g->slots.calls[slot] : NULL;
 
     if (call != NULL && call->queued.state == CALL_IN_DOUBT &&
-        call->stamp.sequence == sequence) {
+        call->stamp.sequence == head->number) {
+        call->stamp.has_undeclared = (head->flags & LINK_UNDECLARED) != 0;
         buffer_clear(&call->stamp.stored);
         buffer_append(&call->stamp.stored, reply.data, reply.size);
     }

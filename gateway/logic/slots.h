@@ -22,6 +22,7 @@
 
 #include "gateway/logic/gateway.h"
 #include "node/command/stamp.h"
+#include "node/wire/link_frame.h"
 
 struct call;
 
@@ -39,6 +40,7 @@ struct slots {
 struct slots_claim {
     uint64_t session, sequence; /* sequence 0: the call has no slot */
     uint16_t slot;
+    bool has_undeclared;  /* `stored` came with LINK_UNDECLARED */
     struct buffer stored; /* its reply from the slot; empty: none */
 };
 
@@ -49,9 +51,8 @@ bool slots_take(struct gateway *g, struct call *call, bool is_pipelined);
 void slots_release(struct gateway *g, struct call *call);
 /* Give the slot of a call to its copy. */
 void slots_move(struct gateway *g, struct call *from, struct call *to);
-/* Keep a reply that a node has read from a slot, if it is that of a call in
- * doubt. */
-void slots_store(struct gateway *g, uint64_t slot, uint64_t sequence,
+/* Keep the reply of a LINK_STORED, if it is that of a call in doubt. */
+void slots_store(struct gateway *g, const struct link_head *head,
                  struct bytes reply);
 /* Take the stored reply of a call; the caller closes the buffer. */
 struct buffer slots_take_stored(struct call *call);

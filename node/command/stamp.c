@@ -42,7 +42,8 @@ bool stamp_decode(struct byte_reader *r, struct stamp *out)
     *out = (struct stamp){session, sequence, (uint32_t)epoch, (uint16_t)slot,
                           flags};
     return !r->failed && session != 0 && epoch <= UINT32_MAX &&
-           slot < STAMP_SLOTS && flags <= (STAMP_LAST | STAMP_BRIEF);
+           slot < STAMP_SLOTS &&
+           flags <= (STAMP_LAST | STAMP_BRIEF | STAMP_UNDECLARED);
 }
 
 bool stamp_change_is_valid(const struct stamp_change *change)
@@ -207,6 +208,16 @@ bool stamp_find(struct store *store, uint64_t session, unsigned slot,
     return item != NULL;
 }
 
+bool stamp_has_undeclared(struct store *store, uint64_t session, unsigned slot,
+                          uint64_t sequence)
+{
+    uint64_t marked;
+    struct bytes empty;
+
+    return stamp_find(store, session, STAMP_SLOTS + slot, &marked, &empty) &&
+           marked == sequence;
+}
+
 /* ---- writes ---- */
 
 static void reply_ended(const struct stamp *stamp, struct buffer *reply)
@@ -234,16 +245,24 @@ void stamp_keep(const struct stamp *stamp, struct command_env *env,
                           ? STAMP_BRIEF_BYTES
                           : STORE_VALUE_MAX - sizeof(uint64_t);
     uint8_t space[KEY_MAX];
+    uint64_t expire_ms;
 
     assert(stamp->session != 0 && stamp->slot < STAMP_SLOTS);
     if (reply.size > size_max) {
         reply = bytes_of("-UNKNOWN the write was applied, but its reply was "
                          "too large to keep\r\n");
     }
-    if (session != NULL) {
-        put_item(env, key_of(MARK_SLOT, stamp->session, stamp->slot, space),
-                 command_reply_type(env), stamp->sequence, reply,
-                 store_item_expire_ms(session));
+    if (session == NULL) {
+        return;
+    }
+    expire_ms = store_item_expire_ms(session);
+    put_item(env, key_of(MARK_SLOT, stamp->session, stamp->slot, space),
+             command_reply_type(env), stamp->sequence, reply, expire_ms);
+    if ((stamp->flags & STAMP_UNDECLARED) != 0) {
+        put_item(
+            env,
+            key_of(MARK_SLOT, stamp->session, STAMP_SLOTS + stamp->slot, space),
+            command_reply_type(env), stamp->sequence, none, expire_ms);
     }
 }
 
@@ -310,7 +329,7 @@ static void renew_slots(const struct stamp *stamp,
         key = key_of(MARK_SLOT, stamp->session, slot, space);
         if (change->kind == STAMP_RENEW &&
             (number_in(item) >= stamp->sequence ||
-             stamp_bit_is_set(change->argument, slot))) {
+             stamp_bit_is_set(change->argument, slot % STAMP_SLOTS))) {
             put_item(env, key, store_item_type(item), number_in(item),
                      text_in(item), expire_ms);
         } else {
@@ -356,7 +375,7 @@ static bool count_reply(void *ctx, struct store_item *item)
 {
     struct stamp_session *session = ctx;
 
-    session->n_replies++;
+    session->n_replies += text_in(item).size > 0;
     return add_memory(&session->bytes, item);
 }
 

@@ -10,6 +10,8 @@
  * and all its slots expire together.
  *   0xff | u64 session              u64 epoch | name of the user who opened it
  *   0xfe | u64 session | u16 slot   u64 sequence number | reply
+ * A write with STAMP_UNDECLARED also stores its sequence number, without a
+ * reply, in the slot whose number is higher by STAMP_SLOTS.
  *
  * Each node stores the reply that it has computed. From level 5 on, a slot is a
  * STORE_REPLY: whether it exists, and its number, must not depend on the reply.
@@ -43,7 +45,10 @@ enum stamp_flag {
     STAMP_LAST = 1,
     /* Memory is short: store -UNKNOWN instead of a reply above
      * STAMP_BRIEF_BYTES. */
-    STAMP_BRIEF = 2
+    STAMP_BRIEF = 2,
+    /* The client may cache the reply, which may depend on keys that a script
+     * has not declared. The leader sets it in the effects, from level 7 on. */
+    STAMP_UNDECLARED = 4
 };
 
 struct stamp {
@@ -91,6 +96,9 @@ void stamp_change(const struct stamp *stamp, const struct stamp_change *change,
 /* Get the reply in a slot, borrowed until the store changes. False: none. */
 bool stamp_find(struct store *store, uint64_t session, unsigned slot,
                 uint64_t *sequence, struct bytes *reply);
+/* Whether the write that stamp_find has found had STAMP_UNDECLARED. */
+bool stamp_has_undeclared(struct store *store, uint64_t session, unsigned slot,
+                          uint64_t sequence);
 /* Estimate the bytes of all sessions and their replies. Visits each slot. */
 uint64_t stamp_memory(struct store *store);
 /* The same for the replies of one session. */

@@ -266,6 +266,10 @@ static void put_stored(struct link *l)
                              slot) &&
             stamp_find(store, l->stamp.session, slot, &head.number, &reply)) {
             head.client = slot;
+            head.flags =
+                stamp_has_undeclared(store, l->stamp.session, slot, head.number)
+                    ? LINK_UNDECLARED
+                    : 0;
             link_put(l, head, reply);
         }
     }

@@ -119,7 +119,9 @@ enum link_down_kind {
     LINK_MESSAGES,
     LINK_REWRITE, /* if the client's oldest request is repeated, send this */
     LINK_CLOSED,  /* the client is closed. Flags: LINK_REPLIES_LOST */
-    LINK_STORED,  /* a stored reply. Client: slot. Number: sequence number */
+    /* A stored reply. Client: slot. Number: sequence number. Flags:
+     * LINK_UNDECLARED. */
+    LINK_STORED,
     LINK_CHANGED, /* the reply to LINK_SESSION, after all LINK_STORED */
     /* Extended: bytes that precede those of the client's next frame. Number:
      * the bytes that remain, with these. */
@@ -137,6 +139,7 @@ enum link_down_kind {
 };
 
 enum link_closed_flag { LINK_REPLIES_LOST = 1 };
+enum link_stored_flag { LINK_UNDECLARED = 1 }; /* see STAMP_UNDECLARED */
 
 enum link_status_flag {
     LINK_READY = 1, /* the node has a leader and serves */

@@ -59,6 +59,7 @@ class Caches(Case):
 
     def test_recovered_script_is_followed_by_an_invalidation_of_all_keys(self):
         script = ['EVAL', 'redis.call("INCR", "n") return redis.call("GET", ARGV[1])', 0, 'k']
+        until(lambda: int(self.node.info()['feature_level']) >= 7)
         for requests in [script], [['MULTI'], script, ['EXEC']], [['INCR', 'n']] * 4 + [script]:
             cache = self.connect()
             cache.send(['HELLO', 3], ['CLIENT', 'TRACKING', 'ON'], ['MSET', 'k', 'old', 'n', 0])
@@ -71,6 +72,27 @@ class Caches(Case):
             self.direct.call('SET', 'k', 'new')
             next(line for line in cache.input if line in (b'_\r\n', b'k\r\n'))
         self.assertGreaterEqual(int(self.gateway.metric('replies_recovered_total')), 2)
+
+    def test_only_undeclared_keys_make_a_recovered_script_invalidate_all_keys(self):
+        text = 'redis.call("INCR", "n") return redis.call("GET", "k")'
+        declared, undeclared = ['EVAL', text, 1, 'k'], ['EVAL', text, 0]
+        cache = self.connect()
+        cache.send(['HELLO', 3], ['CLIENT', 'TRACKING', 'ON'], ['SET', 'k', 'old'])
+        until(lambda: int(self.node.info()['feature_level']) >= 7)
+        named_keys(cache)
+        for n, (requests, drops_all) in enumerate((
+                ([declared], False), ([undeclared], True), ([declared], False),
+                ([['MULTI'], undeclared, ['EXEC']], True),
+                ([['MULTI'], declared, ['EXEC']], False)), 1):
+            self.relay.passes = False
+            cache.send(*requests)
+            until(lambda: self.direct.call('GET', 'n') == str(n))
+            self.relay.cut()
+            next(line for line in cache.input if line == b'old\r\n')
+            cache.send(['ECHO', 'end'])
+            lines = list(itertools.takewhile(b'end\r\n'.__ne__, cache.input))
+            self.assertEqual((b'_\r\n' in lines, b'k\r\n' in lines), (drops_all, not drops_all))
+            self.assertEqual(int(self.gateway.metric('replies_recovered_total')), n)
 
     def test_only_a_repeated_script_is_followed_by_an_invalidation_of_all_keys(self):
         def drops_all(cache, *requests):

@@ -44,9 +44,22 @@ func repeat(step func(key int)) *int64 {
 	return n
 }
 
+// newLockClient fails at an invalidation of all keys, after which rueidislock sometimes hangs.
+func newLockClient(option rueidis.ClientOption) (rueidis.Client, error) {
+	wake := option.OnInvalidations
+	option.OnInvalidations = func(keys []rueidis.RedisMessage) {
+		if keys == nil {
+			log.Fatal("all keys of a lock's client were invalidated")
+		}
+		wake(keys)
+	}
+	return rueidis.NewClient(option)
+}
+
 // compete lets a client take the lock in turns with others. Waiters wake only by invalidations.
 func compete(option rueidis.ClientOption, holders *int64) *int64 {
-	locker := must(rueidislock.NewLocker(rueidislock.LockerOption{ClientOption: option}))
+	locker := must(rueidislock.NewLocker(
+		rueidislock.LockerOption{ClientOption: option, ClientBuilder: newLockClient}))
 	return repeat(func(int) {
 		_, release, err := locker.WithContext(context.Background(), "lock")
 		check(err)

@@ -30,9 +30,11 @@ static void test_gateway_failover_names_the_cached_keys(void **state)
 
 #define ALL_STALE ">2\r\n$10\r\ninvalidate\r\n_\r\n"
 
-/* A client with these settings sends a write, whose reply node 1 recovers. */
+/* A client with these settings sends a write, whose reply node 1 recovers with
+ * these flags. */
 static struct caller *recover_tracked(const char *settings, unsigned n_settings,
-                                      const char *requests, const char *reply)
+                                      const char *requests, const char *reply,
+                                      uint8_t flags)
 {
     struct caller *c = open_client(settings);
 
@@ -40,15 +42,28 @@ static struct caller *recover_tracked(const char *settings, unsigned n_settings,
     put_replies(c, n_settings);
     caller_input(c, bytes_of(requests));
     gateway_check_flush(gateway);
-    recover(reply);
+    put_changed("+OK\r\n");
+    put_status(1, LEADS, 2);
+    put(active(),
+        (struct link_head){.kind = LINK_STORED, .flags = flags, .number = 1},
+        bytes_of(reply));
+    put_changed("+OK\r\n");
     return c;
 }
 
-static void test_gateway_recovered_script_invalidates_all(void **state)
+static void test_gateway_recovered_script_names_its_keys(void **state)
+{
+    (void)state;
+    expect(recover_tracked("HELLO 3\nCLIENT TRACKING ON\n", 2, "EVAL t 1 k\n",
+                           ":1\r\n", 0),
+           ":1\r\n" STALE("k"));
+}
+
+static void test_gateway_undeclared_keys_invalidate_all(void **state)
 {
     (void)state;
     expect(recover_tracked("HELLO 3\nCLIENT TRACKING ON\n", 2,
-                           "ONCE t EVAL s 1 k\n", ":1\r\n"),
+                           "ONCE t EVAL s 1 k\n", ":1\r\n", LINK_UNDECLARED),
            ":1\r\n" ALL_STALE STALE("k"));
 }
 
@@ -56,7 +71,7 @@ static void test_gateway_recovered_uncached_script_keeps_the_cache(void **state)
 {
     (void)state;
     expect(recover_tracked("HELLO 3\nCLIENT TRACKING ON OPTIN\n", 2,
-                           "EVAL s 1 k\n", ":1\r\n"),
+                           "EVAL s 1 k\n", ":1\r\n", LINK_UNDECLARED),
            ":1\r\n");
 }
 
@@ -65,7 +80,7 @@ static void test_gateway_recovered_exec_precedes_its_invalidations(void **state)
     (void)state;
     expect(recover_tracked("HELLO 3\nCLIENT TRACKING ON\n", 2,
                            "MULTI\nEVAL s 1 k\nINFO\nEXEC\n",
-                           "*2\r\n:1\r\n+PONG\r\n"),
+                           "*2\r\n:1\r\n+PONG\r\n", LINK_UNDECLARED),
            "+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n:1\r\n-UNKNOWN the transaction "
            "was applied, but the reply of this command is lost\r\n" ALL_STALE
                STALE("k"));
@@ -154,7 +169,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(test_gateway_failover_names_the_cached_keys),
-        TEST(test_gateway_recovered_script_invalidates_all),
+        TEST(test_gateway_recovered_script_names_its_keys),
+        TEST(test_gateway_undeclared_keys_invalidate_all),
         TEST(test_gateway_recovered_uncached_script_keeps_the_cache),
         TEST(test_gateway_recovered_exec_precedes_its_invalidations),
         TEST(test_gateway_oldest_cached_key_is_evicted),

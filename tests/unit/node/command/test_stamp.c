@@ -95,6 +95,41 @@ static void test_stamp_of_an_old_epoch_is_rejected(void **state)
     increment(2, 2, ":3");
 }
 
+static void keep_reply(uint64_t sequence, uint16_t slot, uint8_t flags)
+{
+    struct buffer effects = {0};
+
+    effect_put(&effects,
+               &(struct effect){.kind = EFFECT_KEEP_REPLY,
+                                .stamp = {7, sequence, 1, slot, flags}});
+    apply((struct proposal){.kind = PROPOSAL_EFFECTS,
+                            .effects = {.reply = bytes_of(":5\r\n"),
+                                        .list = buffer_bytes(&effects)}},
+          ":5");
+    buffer_close(&effects);
+}
+
+static void test_stamp_undeclared_lasts_as_long_as_its_reply(void **state)
+{
+    struct stamp_session session = {0};
+
+    (void)state;
+    level = LEVEL_7;
+    open_as(7, "app", "+OK");
+    keep_reply(1, 1, STAMP_UNDECLARED);
+    keep_reply(2, STAMP_SLOTS - 1, STAMP_UNDECLARED);
+    assert_true(stamp_has_undeclared(store, 7, STAMP_SLOTS - 1, 2));
+    assert_true(stamp_next_session(store, &session));
+    assert_int_equal(session.n_replies, 2);
+    change(7, 1, (struct stamp_change){STAMP_RENEW, bytes_of("\2")}, "+OK");
+    assert_true(stamp_has_undeclared(store, 7, 1, 1));
+    assert_false(stamp_has_undeclared(store, 7, STAMP_SLOTS - 1, 2));
+    keep_reply(101, 1, 0);
+    assert_false(stamp_has_undeclared(store, 7, 1, 101));
+    change(7, 1, (struct stamp_change){.kind = STAMP_CLOSE}, "+OK");
+    assert_int_equal(stamp_memory(store), 0);
+}
+
 static void test_stamp_session_of_a_dead_gateway_expires(void **state)
 {
     size_t n;
@@ -283,6 +318,7 @@ int main(void)
         TEST(test_stamp_reply_is_hashed_only_below_level_5),
         TEST(test_stamp_slot_and_sequence_are_hashed_at_level_5),
         TEST(test_stamp_of_an_old_epoch_is_rejected),
+        TEST(test_stamp_undeclared_lasts_as_long_as_its_reply),
         TEST(test_stamp_session_of_a_dead_gateway_expires),
         TEST(test_stamp_sessions_above_the_limit_are_rejected),
         TEST(test_stamp_sessions_of_level_6_have_a_higher_limit),
