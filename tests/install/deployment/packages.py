@@ -5,7 +5,7 @@ from application import PROGRAMS
 from installation import Installation, eventually
 from manual import ROOT, blocks, line, lines
 
-UPGRADE = 'UPGRADING#From 0.6'
+UPGRADE = 'UPGRADING#From 0.7'
 # The operator is root, and answers the question of apt.
 SUDO = 'sudo() { "$@" -y; }'
 
@@ -131,15 +131,10 @@ class Packages(Installation):
 
     def upgrade_nodes(self) -> None:
         self.copy_packages(ROOT, ['admin', *self.nodes])
-        cap = line(UPGRADE, 'LEVEL_MAX')
-        login, install, release = blocks(UPGRADE)
+        login, install = blocks(UPGRADE)
         for node in self.nodes:
-            self.on(node, f'echo {cap} >>/etc/default/concordkv', SUDO, login, install)
+            self.on(node, SUDO, login, install)
         self.admin(line('DEPLOYMENT#2.', 'apt-get install'))
-        assert 'feature level is' in self.admin(f'! {self.doctor}'), 'the cap has no effect'
-        for node in self.nodes:
-            self.on(node, f'sed -i /{cap}/d /etc/default/concordkv')
-        self.admin(release)
 
     def upgrade_rest(self) -> None:
         self.on('admin', SUDO, line('UPGRADING#Gateways', 'apt install'),
