@@ -65,6 +65,8 @@ static const struct flag rows[] = {
     TEXT("cluster-password-file", cluster_password_file, "path", "",
          "Send this password to the cluster, not that of --password-file.\n"
          "        " CLUSTER_PASSWORD " gives the password itself."),
+    ROW(FLAG_BOOL, "other-users", other_users, "yes|no", "no",
+        "With a password, also let the users of the cluster log in."),
     TEXT("tls-cert-file", tls_cert_file, "path", "",
          "Require TLS from clients, with this certificate chain (PEM)."),
     TEXT("tls-key-file", tls_key_file, "path", "",

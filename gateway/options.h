@@ -16,6 +16,7 @@ struct options {
     const char *tls_cert_file, *tls_key_file, *tls_client_ca_file;
     const char *cacert, *cert, *key, *tls_name;
     const char *password_file, *cluster_user, *cluster_password_file;
+    bool other_users;
     const char *password, *cluster_password; /* only from variables */
     char log_level[8], route[8];
     bool io_uring;

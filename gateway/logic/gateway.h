@@ -46,6 +46,7 @@ struct gateway_passwords {
     struct passwords own;     /* that clients must send */
     struct passwords cluster; /* for the nodes; first "": own.first */
     const char *cluster_user;
+    bool has_other_users; /* the cluster checks every name but `default` */
 };
 
 struct gateway_options {
