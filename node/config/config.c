@@ -29,7 +29,7 @@ int config_check_variable(const char *entry, struct err_info *info)
     char name[FLAG_NAME_MAX];
 
     if (!flag_is_unknown_variable(&table, entry, name) ||
-        is_of_concordctl(name) ||
+        is_of_concordctl(name) || strcmp(name, "cluster-secret") == 0 ||
         strncmp(name, "gateway-", strlen("gateway-")) == 0) {
         return 0;
     }

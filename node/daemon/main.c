@@ -6,6 +6,7 @@
 
 #include "node/config/config.h"
 #include "node/daemon/daemon.h"
+#include "node/daemon/secret.h"
 #include "node/net/server_log.h"
 #include "util/slab.h"
 
@@ -58,6 +59,9 @@ static int run(int argc, char **argv)
         puts("concordkv " CONCORDKV_VERSION);
         return DAEMON_EXIT_OK;
     default:
+        return fail(DAEMON_EXIT_USAGE, &info);
+    }
+    if (secret_take_variable(&config, &info) != 0) {
         return fail(DAEMON_EXIT_USAGE, &info);
     }
     server_log_init(config.id, event_level_named(config.log_level));
