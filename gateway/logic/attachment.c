@@ -175,7 +175,11 @@ const char *attachment_advance(struct caller *c, struct node *node)
     }
     if (a->stage == CALLER_OPENED && !queue_has_write_in_doubt(c) &&
         (is_trusted || is_anonymous) && begin_restoring(c)) {
-        count_restoring(c, settings_restore(c, node, &a->n_optional));
+        bool asks_id = redirect_ask_id(c, node);
+        uint64_t n = asks_id + settings_restore(c, node, &a->n_optional);
+
+        a->n_from_id = asks_id ? n : 0;
+        count_restoring(c, n);
         set_stage(c, CALLER_RESTORED);
     }
     return NULL;
@@ -185,6 +189,10 @@ bool attachment_note_restored(struct caller *c, struct bytes reply)
 {
     bool is_optional = c->attachment.n_restoring <= c->attachment.n_optional;
 
+    if (c->attachment.n_restoring == c->attachment.n_from_id) {
+        redirect_note_id(c, reply);
+        is_optional = true;
+    }
     release_restoring(c, 1);
     if (c->attachment.n_restoring == 0) {
         cached_invalidate(c); /* the node may not have named all changes */
@@ -231,6 +239,7 @@ void attachment_detach(struct caller *c, bool may_have_run)
     release_restoring(c, c->attachment.n_restoring);
     set_stage(c, CALLER_DETACHED);
     c->attachment.n_optional = c->attachment.n_unreported = 0;
+    c->attachment.n_from_id = 0;
     c->attachment.sent_input = LINK_INPUT_OPEN;
     callers_wake(c);
 }

@@ -25,9 +25,10 @@ struct attachment {
     enum attachment_stage stage;
     struct table_link by_id;          /* the hash is its id */
     uint64_t n_restoring, n_optional; /* see settings_restore */
-    uint64_t restoring_bytes;         /* of its transaction; in the window */
-    uint64_t n_unreported;            /* bytes for LINK_READ */
-    enum link_input sent_input;       /* in the last LINK_EOF */
+    uint64_t n_from_id;       /* n_restoring at the reply to redirect_ask_id */
+    uint64_t restoring_bytes; /* of its transaction; in the window */
+    uint64_t n_unreported;    /* bytes for LINK_READ */
+    enum link_input sent_input; /* in the last LINK_EOF */
     /* These outlast the link. */
     uint64_t position; /* it has all messages through this log index */
     bool has_sent_end;

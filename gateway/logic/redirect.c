@@ -10,8 +10,9 @@
 
 /* From a node of release 0.6. Frappe would raise this error. */
 #define OLD_REFUSAL "-ERR CLIENT TRACKING does not support REDIRECT"
+#define HELLO_ID "\r\nid\r\n:"
 
-enum { FIRST_ID, LATEST_ID, USED_ID };
+enum { FIRST_ID, LATEST_ID, USED_ID, LISTED_ID };
 enum { UNREAD_BYTES_MAX = 1024 * 1024 }; /* above it, no key is named */
 
 /* ---- ids ---- */
@@ -50,8 +51,8 @@ static struct bytes from_word(struct bytes text, const char *word)
     return bytes_after(text, at != NULL ? (size_t)(at - text.data) : text.size);
 }
 
-/* Record the number after `label` as an id of the client. */
-static void note_id(struct caller *c, struct bytes reply, const char *label)
+/* The number after `label`, or 0. */
+static int64_t read_id(struct bytes reply, const char *label)
 {
     struct bytes rest = from_word(reply, label), digits;
     int64_t id;
@@ -61,9 +62,35 @@ static void note_id(struct caller *c, struct bytes reply, const char *label)
          digits.size < rest.size && rest.data[digits.size] > ' ';) {
         digits.size++;
     }
-    if (number_parse(digits, &id)) {
+    return number_parse(digits, &id) ? id : 0;
+}
+
+/* Record the number after `label` as an id of the client. */
+static void note_id(struct caller *c, struct bytes reply, const char *label)
+{
+    int64_t id = read_id(reply, label);
+
+    if (id != 0) {
         set_id(c, c->redirect.ids[FIRST_ID].owner ? LATEST_ID : FIRST_ID, id);
     }
+}
+
+/* Unlike CLIENT ID, HELLO needs no right. */
+bool redirect_ask_id(struct caller *c, struct node *node)
+{
+    const struct link_head head = {.kind = LINK_REQUEST,
+                                   .client = c->attachment.by_id.hash};
+
+    if (c->redirect.ids[FIRST_ID].owner == NULL) {
+        return false;
+    }
+    frames_put_text(node, &head, bytes_of("HELLO"));
+    return true;
+}
+
+void redirect_note_id(struct caller *c, struct bytes reply)
+{
+    set_id(c, LISTED_ID, read_id(reply, HELLO_ID));
 }
 
 /* ---- requests and replies ---- */
@@ -119,7 +146,7 @@ struct bytes redirect_note_reply(struct caller *c, const struct call *call,
     struct bytes rest = call_args(call), verb;
 
     if (code == COMMAND_CODE_HELLO) {
-        note_id(c, reply, "\r\nid\r\n:");
+        note_id(c, reply, HELLO_ID);
     }
     if (code != COMMAND_CODE_CLIENT || !call_next_arg(&rest, &verb) ||
         !call_next_arg(&rest, &verb)) {

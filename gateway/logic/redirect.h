@@ -4,7 +4,8 @@
  * A client has a new id after each failover, so only the gateway can find a
  * target. It records the ids that its clients learn about themselves, and marks
  * a known id in CLIENT TRACKING. A node refuses an id without that mark, and
- * otherwise sends the invalidations to the source, in RESP3.
+ * otherwise sends the invalidations to the source, in RESP3. For these clients,
+ * the gateway also asks each new node for the id that CLIENT LIST shows.
  *
  * Invariant: no invalidation is lost unnoticed. A target that reads slowly, or
  * has not subscribed yet, gets the invalidation of all keys instead. Once a
@@ -16,7 +17,7 @@
 #include "gateway/logic/call.h"
 #include "util/table.h"
 
-enum { REDIRECT_IDS = 3 };
+enum { REDIRECT_IDS = 4 };
 
 struct redirect_id {
     struct table_link link; /* the hash is the id */
@@ -29,7 +30,8 @@ struct redirect {
     struct caller *to; /* NULL: it has no target, or that has closed */
     struct list_link link;
     bool has_asked, is_broken;
-    /* As a target. Its ids: the first, the latest, and the last one used. */
+    /* As a target. Its ids: the first and the latest that it has read, the
+     * last one used, and the one in CLIENT LIST since the last failover. */
     struct redirect_id ids[REDIRECT_IDS];
     struct list sources;
     bool has_missed;
@@ -40,6 +42,12 @@ struct redirect_table {
     struct table by_id;
 };
 
+struct node;
+
+/* Ask a new node for the id of a client that has read an earlier one. Returns
+ * whether a request was sent; pass its reply to redirect_note_id. */
+bool redirect_ask_id(struct caller *c, struct node *node);
+void redirect_note_id(struct caller *c, struct bytes reply);
 /* call_classify, with the mark for a known id. */
 struct call *redirect_classify(struct caller *c, struct call_context *context,
                                uint32_t argc, const struct bytes *argv);

@@ -4,6 +4,7 @@
 Arguments: concordctl, concordkv. The gateway is in the folder of concordkv."""
 import contextlib
 import itertools
+import re
 import unittest
 
 from testbed import Cluster, Connection, Gateway, Redis, Refusal, take_programs, until
@@ -135,6 +136,10 @@ class Redirect(unittest.TestCase):
         gateways = [Gateway(cluster, '--route', route) for route in ('leader', 'nearest')]
         targets = [self.target(gateway, 3) for gateway in gateways]
         sources = [self.source(g, number) for g, (_, number) in zip(gateways, targets)]
+        subscriber = self.connect(gateways[0])
+        subscriber.call('CLIENT', 'SETNAME', 'subscriber')
+        first_id = subscriber.call('CLIENT', 'ID')
+        subscriber.call('SUBSCRIBE', CHANNEL)
         for node in cluster.nodes:  # one of them is each gateway's node
             old_id = node.call('CLIENT', 'ID')
             node.kill()
@@ -147,6 +152,13 @@ class Redirect(unittest.TestCase):
                 reader.call('GET', key)
                 gateway.call('SET', key, 1)
                 self.assertEqual(target.receive(), ['invalidate', [key]])
+        # StackExchange.Redis hides CLIENT ID, so its users read the id from the list.
+        subscriber.call('PING')
+        listed = re.search(r'id=(\d+) .*name=subscriber', sources[0].call('CLIENT', 'LIST'))[1]
+        self.assertNotEqual(int(listed), first_id)
+        self.source(gateways[0], listed)
+        gateways[0].call('SET', 'k', 1)
+        self.assertEqual(subscriber.receive(), ['message', CHANNEL, ['k']])
 
 
 if __name__ == '__main__':
