@@ -5,6 +5,7 @@
 
 #include "cli/cluster/conn_names.h"
 #include "cli/cluster/credentials.h"
+#include "cli/local/beacon.h"
 #include "cli/local/installed.h"
 #include "cli/local/local.h"
 #include "cli/output/clock.h"
@@ -16,9 +17,15 @@
 
 #define DEFAULT_ENDPOINTS "127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003"
 
+static bool default_ports_are_free(void)
+{
+    return local_port_is_free(7001) && local_port_is_free(7002) &&
+           local_port_is_free(7003);
+}
+
 /* Set the endpoints from the option, else the environment, else the local
  * cluster in the default directory, else its default ports. If nothing listens
- * on those, the installed node is used. */
+ * on those, the server of the image or the installed node is used. */
 static int find_endpoints(struct invocation *in, struct endpoint_login *url)
 {
     static struct local local; /* large */
@@ -36,9 +43,17 @@ static int find_endpoints(struct invocation *in, struct endpoint_login *url)
             local_endpoints(&local, &in->endpoints);
             return EXIT_CODE_OK;
         }
+        if (beacon_is_expected() && default_ports_are_free()) {
+            int rc = beacon_use_server(in, url, &info);
+            in->endpoints_guessed = false;
+            return rc == 0
+                       ? EXIT_CODE_OK
+                       : verb_fail(rc == ERR_NOTFOUND ? EXIT_CODE_UNREACHABLE
+                                                      : EXIT_CODE_USAGE,
+                                   "%s", info.message);
+        }
         if (installed_find(INSTALLED_SETTINGS, &in->endpoints.items[0]) &&
-            local_port_is_free(7001) && local_port_is_free(7002) &&
-            local_port_is_free(7003)) {
+            default_ports_are_free()) {
             in->endpoints.n_items = 1;
             return EXIT_CODE_OK;
         }
@@ -46,6 +61,9 @@ static int find_endpoints(struct invocation *in, struct endpoint_login *url)
     }
     if (endpoint_list_parse_urls(&in->endpoints, url, text, &info) != 0) {
         return verb_fail(EXIT_CODE_USAGE, "%s: %s", source, info.message);
+    }
+    if (beacon_is_expected()) {
+        beacon_use_login(in, text, url);
     }
     /* Many URLs end with /0, which must not limit an import to database 0. */
     if (url->db != 0 && !in->options.seen.has[OPTION_DB]) {

@@ -43,7 +43,11 @@ static int authenticate(struct conn *c, const struct credentials *own,
 {
     int rc = 0;
     if (own->tls != NULL) {
-        rc = conn_tls_start(c, own->tls, own->tls_name, deadline_ms, info);
+        bool is_nameless = own->tls_name == NULL &&
+                           c->peer.port == own->nameless.port &&
+                           strcmp(c->peer.host, own->nameless.host) == 0;
+        rc = conn_tls_start(c, own->tls, is_nameless ? "" : own->tls_name,
+                            deadline_ms, info);
     }
     if (rc == 0 && (own->tls != NULL || own->password != NULL)) {
         rc = log_in(c, own, deadline_ms, info);
@@ -54,6 +58,7 @@ static int authenticate(struct conn *c, const struct credentials *own,
     return rc;
 }
 
+/* address: NULL if the host of the peer is the path of a Unix socket. */
 static int connect_to(struct conn *c, const union lookup_address *address,
                       int64_t deadline_ms, struct err_info *info)
 {
@@ -65,9 +70,13 @@ static int connect_to(struct conn *c, const union lookup_address *address,
     }
     limit.tv_sec = (time_t)(left / 1000);
     limit.tv_usec = (suseconds_t)(left % 1000 * 1000);
-    (void)getnameinfo(&address->any, sizeof(*address), host, sizeof(host), NULL,
-                      0, NI_NUMERICHOST);
-    c->redis = redisConnectWithTimeout(host, c->peer.port, limit);
+    if (address == NULL) {
+        c->redis = redisConnectUnixWithTimeout(c->peer.host, limit);
+    } else {
+        (void)getnameinfo(&address->any, sizeof(*address), host, sizeof(host),
+                          NULL, 0, NI_NUMERICHOST);
+        c->redis = redisConnectWithTimeout(host, c->peer.port, limit);
+    }
     if (c->redis == NULL) {
         return conn_fail(c, ERR_NOMEM, "cannot connect to", "out of memory",
                          info);
@@ -120,7 +129,8 @@ int conn_open_as(struct conn *c, const struct endpoint *peer,
                  struct err_info *info)
 {
     *c = (struct conn){.peer = *peer};
-    int rc = connect_any(c, deadline_ms, info);
+    int rc = endpoint_is_socket(peer) ? connect_to(c, NULL, deadline_ms, info)
+                                      : connect_any(c, deadline_ms, info);
     if (rc != 0) {
         return rc;
     }

@@ -88,7 +88,8 @@ int conn_names_prepare(const struct endpoint_list *endpoints,
     struct lookup_result numeric;
     size_t n_wanted = 0;
     for (size_t i = 0; i < endpoints->n_items; i++) {
-        if (!lookup_numeric(endpoints->items[i].host, &numeric)) {
+        if (!endpoint_is_socket(&endpoints->items[i]) &&
+            !lookup_numeric(endpoints->items[i].host, &numeric)) {
             wanted[n_wanted] = find(endpoints->items[i].host);
             refresh(wanted[n_wanted++]);
         }

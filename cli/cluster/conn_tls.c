@@ -84,10 +84,14 @@ int conn_tls_start(struct conn *c, SSL_CTX *context, const char *name,
                    int64_t deadline_ms, struct err_info *info)
 {
     c->ssl = tls_client_new(context, c->redis->fd,
-                            name != NULL ? name : c->peer.host);
+                            name != NULL && name[0] ? name : c->peer.host);
     if (c->ssl == NULL) {
         return conn_fail(c, ERR_NOMEM, "cannot connect to", "out of memory",
                          info);
+    }
+    if (name != NULL && name[0] == '\0') {
+        (void)X509_VERIFY_PARAM_set1_host(SSL_get0_param(c->ssl), NULL, 0);
+        (void)X509_VERIFY_PARAM_set1_ip(SSL_get0_param(c->ssl), NULL, 0);
     }
     int status = complete(c, HANDSHAKE, NULL, 0, deadline_ms);
     if (must_wait(status)) {

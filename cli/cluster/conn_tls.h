@@ -8,8 +8,8 @@
 #include "cli/cluster/conn.h"
 
 /* Run the handshake; the certificate must have name, or if that is NULL, the
- * host of c->peer. Errors: ERR_ACCESS, ERR_IO, ERR_AGAIN (deadline), ERR_NOMEM.
- */
+ * host of c->peer; "" accepts any name. Errors: ERR_ACCESS, ERR_IO, ERR_AGAIN
+ * (deadline), ERR_NOMEM. */
 int conn_tls_start(struct conn *c, SSL_CTX *context, const char *name,
                    int64_t deadline_ms, struct err_info *info);
 void conn_tls_close(struct conn *c);

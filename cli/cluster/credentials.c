@@ -73,6 +73,11 @@ const struct credentials *credentials_get(void)
     return &own;
 }
 
+void credentials_accept_any_name(const struct endpoint *server)
+{
+    own.nameless = *server;
+}
+
 int credentials_set_login(const char *user, const char *password)
 {
     static char *both;

@@ -9,10 +9,11 @@
 
 struct credentials {
     const char *user;
-    const char *password; /* NULL: no login */
-    const char *verbatim; /* to try next, as in struct passwords; or NULL */
-    SSL_CTX *tls;         /* NULL: no TLS */
-    const char *tls_name; /* in certificates; NULL: the host of each node */
+    const char *password;     /* NULL: no login */
+    const char *verbatim;     /* to try next, as in struct passwords; or NULL */
+    SSL_CTX *tls;             /* NULL: no TLS */
+    const char *tls_name;     /* in certificates; NULL: the host of each node */
+    struct endpoint nameless; /* its certificate may have any name */
 };
 
 /* Take each from the options, else from the URLs (both retained), else from the
@@ -30,6 +31,9 @@ int credentials_use_tls(struct credentials *c, const char *prefix,
                         struct err_info *info);
 /* Use this login from now on; both are copied. Errors: ERR_NOMEM. */
 int credentials_set_login(const char *user, const char *password);
+/* Without --tls-name, check only the issuer of this server's certificate, as
+ * redis-cli does. For a server whose address has no name. */
+void credentials_accept_any_name(const struct endpoint *server);
 /* Borrowed; empty before credentials_load. */
 const struct credentials *credentials_get(void);
 

@@ -70,6 +70,9 @@ static bool endpoint_equal(const struct endpoint *a, const struct endpoint *b)
 char *endpoint_format(char *out, const struct endpoint *e)
 {
     bool v6 = strchr(e->host, ':') != NULL;
+    if (endpoint_is_socket(e)) {
+        return strcpy(out, e->host);
+    }
     snprintf(out, ENDPOINT_TEXT_MAX, v6 ? "[%s]:%u" : "%s:%u", e->host,
              (unsigned)e->port);
     return out;

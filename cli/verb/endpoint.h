@@ -26,6 +26,12 @@ struct endpoint_list {
     size_t n_items;
 };
 
+/* Whether host is the path of a Unix socket. Only a beacon names one. */
+static inline bool endpoint_is_socket(const struct endpoint *e)
+{
+    return e->port == 0 && e->host[0] == '/';
+}
+
 /* Parse "host:port" or "[IPv6]:port". Errors: ERR_INVALID. */
 int endpoint_parse(struct endpoint *e, const char *text, size_t size,
                    struct err_info *info);

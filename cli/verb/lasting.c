@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "util/beacon.h"
 #include "util/file.h"
 
 enum { LINE_BYTES = 3 * FILE_PATH_MAX, VOLUME_ID_DIGITS = 64 };
@@ -73,22 +74,42 @@ bool lasting_mount_is_temporary(const char *line)
            (strcmp(point, "/tmp") == 0 || strcmp(point, "/dev/shm") == 0);
 }
 
+static bool is_root_mount(const char *line)
+{
+    char point[3];
+    return sscanf(line, "%*s %*s %*s %*s %2s", point) == 1 &&
+           strcmp(point, "/") == 0;
+}
+
 int lasting_check(const struct invocation *in, struct err_info *info)
 {
     const char *ephemeral = getenv("CONCORDCTL_EPHEMERAL");
+    const char *volume = getenv(BEACON_VOLUME);
+    bool refuses = ephemeral != NULL && strcmp(ephemeral, "yes") == 0 &&
+                   getenv("CONCORDCTL_CONTAINER") != NULL;
+    bool warns = volume != NULL && volume[0] != '\0';
     char mount[LINE_BYTES];
-    if (ephemeral == NULL || strcmp(ephemeral, "yes") != 0 ||
-        getenv("CONCORDCTL_CONTAINER") == NULL || in->verb->writes_to == NULL) {
+    if ((!refuses && !warns) || in->verb->writes_to == NULL) {
         return 0;
     }
     const char *path = in->verb->writes_to(in);
-    if (path == NULL || !find_mount(path, mount) ||
-        !lasting_mount_is_temporary(mount)) {
+    if (path == NULL || !find_mount(path, mount)) {
         return 0;
     }
-    return err_set(
-        info, ERR_INVALID,
-        "%.300s would be deleted with this container; use a relative "
-        "path, which is on the host, or mount a folder with 'run -v'",
-        path);
+    bool is_temporary = lasting_mount_is_temporary(mount);
+    if (refuses && is_temporary) {
+        return err_set(
+            info, ERR_INVALID,
+            "%.300s would be deleted with this container; use a relative "
+            "path, which is on the host, or mount a folder with 'run -v'",
+            path);
+    }
+    if (warns && (is_temporary || is_root_mount(mount))) {
+        (void)verb_fail(0,
+                        "warning: %s is in no named volume, so it is deleted "
+                        "with this container; copy it out, or write to a "
+                        "mounted folder",
+                        path);
+    }
+    return 0;
 }

@@ -6,6 +6,9 @@
  * run with --rm, and scripts/internal/image-cli sets CONCORDCTL_CONTAINER for
  * the main process. Then a tmpfs of the container and an anonymous volume are
  * refused.
+ *
+ * In the image that replaces Redis, those places and the container's own file
+ * system get a warning.
  */
 #ifndef CLI_VERB_LASTING_H
 #define CLI_VERB_LASTING_H
