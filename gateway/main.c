@@ -5,6 +5,7 @@
 
 #include "gateway/daemon.h"
 #include "node/net/server_log.h"
+#include "node/net/wording.h"
 
 /* By default, glibc puts blocks of up to 32 MiB into its heap. The gaps that
  * growing requests leave there can take more memory than --memory-max. */
@@ -37,7 +38,10 @@ int main(int argc, char **argv)
         rc = daemon_run(&options, &info);
     }
     if (rc < 0) {
-        fprintf(stderr, "concordkv-gateway: %s\n", info.message);
+        char adapted[2 * ERR_MESSAGE_MAX];
+
+        fprintf(stderr, "concordkv-gateway: %s\n",
+                wording_adapt(info.message, adapted, sizeof adapted));
     }
     return rc == ERR_INVALID ? 2 : rc < 0 || fflush(stdout) != 0;
 }

@@ -9,6 +9,8 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "node/net/wording.h"
+
 static uint64_t own_id; /* 0: not in the lines */
 static enum event_level level_max = EVENT_INFO;
 static int log_fd = STDERR_FILENO;
@@ -139,9 +141,12 @@ static bool put(const char *text, size_t size)
 
 static bool put_event(enum event_level level, const char *line)
 {
-    char out[SERVER_LOG_LINE_MAX];
+    char out[SERVER_LOG_LINE_MAX], adapted[SERVER_LOG_LINE_MAX];
     struct timespec now;
 
+    if (level != EVENT_AUDIT) { /* an audit quotes its clients exactly */
+        line = wording_adapt(line, adapted, sizeof adapted);
+    }
     clock_gettime(CLOCK_REALTIME, &now);
     return put(out, server_log_format(out,
                                       (uint64_t)now.tv_sec * 1000 +
@@ -182,6 +187,9 @@ uint64_t server_log_dropped(void)
 
 void server_log_text(const char *text)
 {
+    char adapted[SERVER_LOG_LINE_MAX];
+
+    text = wording_adapt(text, adapted, sizeof adapted);
     (void)put(text, strlen(text));
 }
 
