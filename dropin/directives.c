@@ -35,6 +35,15 @@ const struct directive directives[] = {
     OF_NODE("maxmemory", UINT64_C(1) << 40),
     OF_NODE("timeout", INT32_MAX),
 
+    /* Error replies name these options, so they must be valid here. */
+    ROW("memory-max password-file cluster-user cluster-password-file", APPLIED,
+        TEXT, .is_option = true),
+    ROW("request-bytes-max script-timeout-ms script-memory-max "
+        "token-memory-max client-memory-bytes feature-level-max "
+        "stale-read-max-ms",
+        OF_NODE, TEXT, .is_option = true,
+        .text = "set the option on the nodes of the cluster"),
+
     REFUSED("user", NULL, USERS),
     REFUSED("aclfile", "", USERS),
     REFUSED("rename-command", NULL,
@@ -91,7 +100,7 @@ const struct directive directives[] = {
     IGNORED("slowlog-log-slower-than slowlog-max-len busy-reply-threshold "
             "lua-time-limit proto-max-bulk-len client-output-buffer-limit "
             "client-query-buffer-limit maxmemory-clients",
-            "nodes have their own limits; see concordkv --help"),
+            "nodes have their own limits, which variables set"),
     IGNORED(
         "masterauth masteruser primaryauth primaryuser replica-priority "
         "replica-read-only replica-serve-stale-data replica-lazy-flush "

@@ -2,6 +2,7 @@
 #ifndef DROPIN_DIRECTIVES_H
 #define DROPIN_DIRECTIVES_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 enum directive_effect {
@@ -28,6 +29,7 @@ struct directive {
     const char *values;
     uint64_t max;
     const char *text; /* why it is ignored, or the remedy of a refusal */
+    bool is_option;   /* not of Redis: an option of the node or gateway */
 };
 
 /* Ends with a row without names. */

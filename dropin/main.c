@@ -7,10 +7,13 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "dropin/beacon.h"
 #include "dropin/launch.h"
 #include "dropin/reader.h"
 #include "dropin/takeover.h"
+#include "dropin/variables.h"
 #include "node/net/server_log.h"
+#include "node/net/wording.h"
 #include "node/report/info.h"
 #include "util/file.h"
 
@@ -52,7 +55,8 @@ static int run(int argc, char **argv, struct err_info *info)
     const char *endpoints = getenv("CONCORDKV_ENDPOINTS");
     struct reader reader = {take, &s, 0};
     struct launch launch;
-    int rc = reader_read_arguments(&reader, argc, argv, info);
+    struct variables variables;
+    int rc = variables_read(&variables, &reader, &s, argc, argv, info);
 
     /* Every user can read the arguments, and an import may take long. */
     for (int i = 1; i < argc; i++) {
@@ -66,11 +70,21 @@ static int run(int argc, char **argv, struct err_info *info)
         return err_set(info, ERR_IO, "cannot use dir: %s", strerror(errno));
     }
     endpoints = endpoints != NULL && endpoints[0] != '\0' ? endpoints : NULL;
-    rc = launch_plan(&s, endpoints, data, &launch, info);
+    rc = settings_export(&s, endpoints != NULL, info);
+    rc = rc != 0 ? rc : launch_plan(&s, endpoints, data, &launch, info);
+    /* A gateway leaves no trace, so any of its starts may be a later one. */
+    rc = rc != 0
+             ? rc
+             : variables_check(&variables, &s, &launch,
+                               !launch.is_gateway && access(data, F_OK) != 0,
+                               info);
     if (rc != 0) {
         return rc;
     }
+    (void)setenv(WORDING_VARIABLE, launch.is_gateway ? "gateway" : "node", 1);
     settings_log_ignored(&s, launch.is_gateway);
+    /* Before the import, so that concordctl waits for the server. */
+    beacon_publish(&s, &launch, dir);
     rc = takeover_run(
         &(struct takeover){
             .dir = dir,

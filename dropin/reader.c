@@ -205,21 +205,43 @@ static int read_option(struct reader *r, int argc, char *const *argv, int *i,
     return rc;
 }
 
-int reader_read_arguments(struct reader *r, int argc, char *const *argv,
-                          struct err_info *info)
+int reader_put(struct reader *r, const char *name, const char *value,
+               struct err_info *info)
 {
-    bool is_first = argc > 1 && strcmp(argv[1], "-") == 0;
-    bool is_last = argc > 2 && strcmp(argv[argc - 1], "-") == 0;
-    int i = 1 + is_first, rc = 0;
+    struct words w = {{strdup(name), strdup(value)}, 2};
+    int rc = w.at[0] != NULL && w.at[1] != NULL
+                 ? deliver(r, &w, info)
+                 : err_set(info, ERR_NOMEM, "out of memory");
 
-    argc -= is_last;
+    free(w.at[0]);
+    free(w.at[1]);
+    return rc;
+}
+
+static bool ends_with_stdin(int argc, char *const *argv)
+{
+    return argc > 2 && strcmp(argv[argc - 1], "-") == 0;
+}
+
+int reader_read_files(struct reader *r, int argc, char *const *argv,
+                      struct err_info *info)
+{
+    const char *first = argc > 1 ? argv[1] : "";
     /* An empty argument comes from a variable that is not set. */
-    if (argc > 1 && argv[1][0] != '-' && argv[i++][0] != '\0') {
-        rc = read_files(r, argv[1], info);
-    }
-    if (rc == 0 && (is_first || is_last)) {
-        rc = read_file(r, NULL, info);
-    }
+    int rc =
+        first[0] != '-' && first[0] != '\0' ? read_files(r, first, info) : 0;
+
+    return rc == 0 && (strcmp(first, "-") == 0 || ends_with_stdin(argc, argv))
+               ? read_file(r, NULL, info)
+               : rc;
+}
+
+int reader_read_options(struct reader *r, int argc, char *const *argv,
+                        struct err_info *info)
+{
+    int i = 1 + (argc > 1 && (argv[1][0] != '-' || argv[1][1] == '\0')), rc = 0;
+
+    argc -= ends_with_stdin(argc, argv);
     while (rc == 0 && i < argc) {
         rc = is_option(argv[i])
                  ? read_option(r, argc, argv, &i, info)
@@ -229,4 +251,12 @@ int reader_read_arguments(struct reader *r, int argc, char *const *argv,
                            i);
     }
     return rc;
+}
+
+int reader_read_arguments(struct reader *r, int argc, char *const *argv,
+                          struct err_info *info)
+{
+    int rc = reader_read_files(r, argc, argv, info);
+
+    return rc != 0 ? rc : reader_read_options(r, argc, argv, info);
 }

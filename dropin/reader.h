@@ -25,9 +25,17 @@ struct reader {
     unsigned n_files; /* begin with 0 */
 };
 
-/* Errors of both: ERR_INVALID, ERR_NOMEM, and those of the callback. */
+/* Errors of all: ERR_INVALID, ERR_NOMEM, and those of the callback. */
 int reader_read_arguments(struct reader *r, int argc, char *const *argv,
                           struct err_info *info);
+/* The two halves of that: the file with stdin, and the options. */
+int reader_read_files(struct reader *r, int argc, char *const *argv,
+                      struct err_info *info);
+int reader_read_options(struct reader *r, int argc, char *const *argv,
+                        struct err_info *info);
+/* Handle one directive with one value. */
+int reader_put(struct reader *r, const char *name, const char *value,
+               struct err_info *info);
 int reader_read_text(struct reader *r, const char *source, struct bytes text,
                      struct err_info *info);
 

@@ -1,15 +1,19 @@
 #include "dropin/settings.h"
 
+#include <ctype.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+
+#include <openssl/sha.h>
 
 #include "dropin/directives.h"
 #include "node/net/server_log.h"
 #include "util/ascii.h"
 
 enum { LOG_NAMES_MAX = 600 }; /* bytes in a line */
+enum { SAVE_BYTES_MAX = 1024 };
 
 /* The position of `value` in a list such as "a|b", in any case; or -1. */
 static int position(const char *list, const char *value)
@@ -114,6 +118,63 @@ static int refuse_unknown(const char *word, size_t n_words,
                                       : "correct or remove it");
 }
 
+static void hash_password(const char *password, char out[65])
+{
+    uint8_t hash[SHA256_DIGEST_LENGTH] = {0};
+
+    (void)SHA256((const uint8_t *)password, strlen(password), hash);
+    for (size_t i = 0; i < sizeof hash; i++) {
+        (void)sprintf(out + 2 * i, "%02x", hash[i]);
+    }
+}
+
+/* Whether the line gives `default` all rights and at most one password. CONFIG
+ * REWRITE adds such a line to every file. */
+static bool take_default_user(struct settings *s, size_t n_words, char **words)
+{
+    static const char *const needed[] = {"on", "~*|allkeys",
+                                         "+@all|allcommands"};
+    char hash[sizeof s->default_hash] = "";
+    unsigned found = 0, n_logins = 0;
+
+    for (size_t i = 2; i < n_words; i++) {
+        const char *word = words[i];
+        bool is_known = position("&*|allchannels|alldbs|sanitize-payload|"
+                                 "skip-sanitize-payload",
+                                 word) >= 0;
+
+        for (unsigned k = 0; k < 3; k++) {
+            bool is_needed = position(needed[k], word) >= 0;
+
+            found |= (unsigned)is_needed << k;
+            is_known |= is_needed;
+        }
+        if (word[0] == '>') {
+            hash_password(word + 1, hash);
+        } else if (word[0] == '#' && strlen(word) == sizeof hash) {
+            memcpy(hash, word + 1, sizeof hash);
+        } else if (!is_known && strcasecmp(word, "nopass") != 0) {
+            return false;
+        }
+        n_logins += !is_known;
+    }
+    if (found != 7 || n_logins != 1 || strcmp(words[1], "default") != 0) {
+        return false;
+    }
+    memcpy(s->default_hash, hash, sizeof hash);
+    return true;
+}
+
+/* The entry points of Redis 8 and Redis Stack load their modules at each start,
+ * and CONFIG REWRITE records that. */
+static bool is_bundled_module(size_t n_words, char **words)
+{
+    struct bytes path = bytes_of(n_words > 1 ? words[1] : "");
+
+    return bytes_starts(path, bytes_of("/usr/local/lib/redis/modules/")) ||
+           bytes_starts(path, bytes_of("/opt/redis-stack/lib/"));
+}
+
 int settings_add(void *settings, size_t n_words, char **words,
                  struct err_info *info)
 {
@@ -127,11 +188,27 @@ int settings_add(void *settings, size_t n_words, char **words,
     if (d == NULL || i == SETTINGS_MAX) {
         return refuse_unknown(words[0], n_words, info);
     }
+    if (strcmp(words[0], "user") == 0 && take_default_user(s, n_words, words)) {
+        return 0;
+    }
+    if (strcmp(words[0], "loadmodule") == 0 &&
+        is_bundled_module(n_words, words)) {
+        server_log_event(EVENT_WARN, "settings_ignored names=loadmodule "
+                                     "why=\"there are no modules\"");
+        return 0;
+    }
+    s->n_passwords += strcmp(words[0], "requirepass") == 0;
     /* These add to earlier lines, so no later line can take them back. */
     if (d->effect == DIRECTIVE_REFUSED && d->values == NULL) {
         return refuse(words[0], d, info);
     }
     out = open_memstream(&new.value, &size);
+    /* The points of `save` add up, and only "" removes them. */
+    if (out != NULL && strcmp(words[0], "save") == 0 && n_words > 1 &&
+        words[1][0] != '\0' && !settings_is(s, "save", "") &&
+        strlen(s->given[i].value) < SAVE_BYTES_MAX) {
+        fprintf(out, "%s ", s->given[i].value);
+    }
     rc = out != NULL ? print_value(out, d, n_words, words, info) : 0;
     if (out == NULL || fclose(out) != 0 ||
         (new.name = strdup(words[0])) == NULL) {
@@ -174,6 +251,8 @@ int settings_check(const struct settings *s, struct err_info *info)
 {
     const char *policy = settings_text(s, "maxmemory-policy", "noeviction");
     bool has_tls = strcmp(settings_text(s, "tls-port", "0"), "0") != 0;
+    bool has_limit = strcmp(settings_text(s, "maxmemory", "0"), "0") != 0;
+    char hash[sizeof s->default_hash];
 
     for (const struct setting *g = s->given; g < s->given + s->n_given; g++) {
         if ((g->row->effect == DIRECTIVE_REFUSED ||
@@ -182,13 +261,46 @@ int settings_check(const struct settings *s, struct err_info *info)
             return refuse(g->name, g->row, info);
         }
     }
-    if (strcmp(settings_text(s, "maxmemory", "0"), "0") != 0 &&
-        strcmp(policy, "noeviction") != 0) {
+    hash_password(settings_text(s, "requirepass", ""), hash);
+    if (s->default_hash[0] != '\0' && strcmp(s->default_hash, hash) != 0) {
+        return err_set(info, ERR_INVALID,
+                       "user default has another password than requirepass: "
+                       "remove that line, and set requirepass to the password "
+                       "that clients use");
+    }
+    if (has_limit && settings_text(s, "memory-max", NULL) != NULL) {
+        return err_set(info, ERR_INVALID,
+                       "maxmemory and memory-max are the same limit: set only "
+                       "maxmemory");
+    }
+    if (has_limit && strcmp(policy, "noeviction") != 0) {
         return err_set(info, ERR_INVALID,
                        "maxmemory-policy %s is not supported with maxmemory, "
                        "because no key is evicted: set noeviction, and writes "
                        "fail at the limit",
                        policy);
+    }
+    return 0;
+}
+
+int settings_export(const struct settings *s, bool is_gateway,
+                    struct err_info *info)
+{
+    for (const struct setting *g = s->given; g < s->given + s->n_given; g++) {
+        char name[80];
+
+        if (!g->row->is_option ||
+            (g->row->effect == DIRECTIVE_OF_NODE && is_gateway)) {
+            continue;
+        }
+        (void)snprintf(name, sizeof name, "CONCORDKV_%s%s",
+                       is_gateway ? "GATEWAY_" : "", g->name);
+        for (char *at = name; *at != '\0'; at++) {
+            *at = (char)(*at == '-' ? '_' : toupper(*at));
+        }
+        if (setenv(name, g->value, 1) != 0) {
+            return err_set(info, ERR_NOMEM, "out of memory");
+        }
     }
     return 0;
 }

@@ -18,6 +18,9 @@ struct settings {
         char *name, *value;
     } given[SETTINGS_MAX];
     size_t n_given;
+    size_t n_passwords; /* how often requirepass was given */
+    /* Of a line `user default`: its password as a SHA-256 in hex, or "". */
+    char default_hash[65];
 };
 
 /* Check and store a directive; a reader_cb. Errors: ERR_INVALID, ERR_NOMEM. */
@@ -28,6 +31,10 @@ void settings_close(struct settings *s);
 /* Call after the last directive, because a later one replaces an earlier one.
  * Errors: ERR_INVALID, with the name and the remedy. */
 int settings_check(const struct settings *s, struct err_info *info);
+/* Set the variables of the directives that are options of the node or gateway.
+ * Errors: ERR_NOMEM. */
+int settings_export(const struct settings *s, bool is_gateway,
+                    struct err_info *info);
 /* Name the ignored directives in the server log, grouped by their reason. */
 void settings_log_ignored(const struct settings *s, bool is_gateway);
 
