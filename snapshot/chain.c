@@ -186,7 +186,7 @@ static int check_files(const char *dir, const struct snapshot_manifest *m,
     return 0;
 }
 
-int snapshot_chain_open(const char *dir,
+int snapshot_chain_load(const char *dir,
                         const uint8_t cluster_id[SNAPSHOT_CLUSTER_ID_SIZE],
                         struct snapshot_manifest *out, struct err_info *info)
 {
@@ -217,14 +217,8 @@ int snapshot_chain_open(const char *dir,
          * can still undo the rename. So sync the directory before deleting
          * files, or log entries, that only the old manifest needs. */
         rv = file_sync_dir(dir);
-        if (rv == 0) {
-            rv = remove_orphans(dir, m);
-        }
-        if (rv == 0) {
-            rv = remove_orphans_incoming(dir, incoming);
-        }
         if (rv != 0) {
-            failed(info, rv, "list", dir);
+            failed(info, rv, "sync the directory", dir);
         }
     }
     if (rv != 0) {
@@ -233,6 +227,37 @@ int snapshot_chain_open(const char *dir,
     }
     *out = *m;
 cleanup:
+    free(m);
+    return rv;
+}
+
+int snapshot_chain_clean(const char *dir, const struct snapshot_manifest *chain,
+                         struct err_info *info)
+{
+    char incoming[PATH_MAX];
+    int rv = file_path(incoming, dir, "incoming");
+
+    rv = rv == 0 ? remove_orphans(dir, chain) : rv;
+    rv = rv == 0 ? remove_orphans_incoming(dir, incoming) : rv;
+    return rv == 0 ? 0 : failed(info, rv, "list", dir);
+}
+
+int snapshot_chain_open(const char *dir,
+                        const uint8_t cluster_id[SNAPSHOT_CLUSTER_ID_SIZE],
+                        struct snapshot_manifest *out, struct err_info *info)
+{
+    struct snapshot_manifest *m = malloc(sizeof *m);
+    int rv = m == NULL ? err_set(info, ERR_NOMEM, "out of memory")
+                       : snapshot_chain_load(dir, cluster_id, m, info);
+
+    if (m != NULL && rv == 0) {
+        rv = snapshot_chain_clean(dir, m, info);
+        if (rv == 0) {
+            *out = *m;
+        } else {
+            snapshot_manifest_clear(m);
+        }
+    }
     free(m);
     return rv;
 }

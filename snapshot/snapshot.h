@@ -233,6 +233,13 @@ int snapshot_manifest_read(const char *dir,
 int snapshot_chain_open(const char *dir,
                         const uint8_t cluster_id[SNAPSHOT_CLUSTER_ID_SIZE],
                         struct snapshot_manifest *out, struct err_info *info);
+/* The two steps of snapshot_chain_open, for an owner that may still refuse its
+ * directory between them: only the second deletes files. */
+int snapshot_chain_load(const char *dir,
+                        const uint8_t cluster_id[SNAPSHOT_CLUSTER_ID_SIZE],
+                        struct snapshot_manifest *out, struct err_info *info);
+int snapshot_chain_clean(const char *dir, const struct snapshot_manifest *chain,
+                         struct err_info *info);
 /* Cut a damaged chain before its first damaged or missing file, or after n_max
  * files, if others have the rest. What is cut off moves to to_dir, which is
  * created. Blocks; the chain must not be open. Errors: as snapshot_chain_open,
