@@ -440,6 +440,13 @@ int replica_snapshot(struct replica *r)
     return r->failed ? ERR_STOPPED : snapshots_take(r->snapshots);
 }
 
+void replica_hold_files(struct replica *r, bool holds)
+{
+    if (!r->failed) {
+        snapshots_hold(r->snapshots, holds);
+    }
+}
+
 int replica_compact(struct replica *r)
 {
     return r->failed ? ERR_STOPPED : snapshots_compact(r->snapshots);

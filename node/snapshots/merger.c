@@ -216,7 +216,7 @@ static void next_step(struct snapshots *s)
 
     if (m->phase == MERGE_ADOPT) {
         if (s->snapshotter != NULL || snapshots_is_receiving(s) ||
-            compaction_must_wait(s)) {
+            compaction_must_wait(s) || hold_is_active(s)) {
             return;
         }
         m->status = prepare_chain(m);
@@ -318,7 +318,7 @@ void merger_tick(struct snapshots *s)
     }
     if (s->chain.n_files < 2 || snapshots_is_receiving(s) ||
         snapshots_now_ms(s) < s->merge_retry_ms ||
-        snapshotter_is_taking_base(s)) {
+        snapshotter_is_taking_base(s) || hold_is_active(s)) {
         return;
     }
     raftlog_get_stats(s->log, &log);

@@ -62,6 +62,12 @@ struct retention {
     uint64_t n_early_releases;
 };
 
+/* hold.c */
+struct hold {
+    uint64_t until_ms;      /* 0: none */
+    uint64_t written_bytes; /* of raftlog_stats, when it began */
+};
+
 /* credit.c: a limit of snapshot_rate_bytes */
 struct credit {
     uint64_t bytes, updated_ms;
@@ -110,6 +116,7 @@ struct snapshots {
     struct compaction compaction;
     struct replay replay;
     struct retention retention;
+    struct hold hold;
     struct serve_peer peers[CLUSTER_MEMBERS_MAX];
     struct snapshotter *snapshotter; /* snapshotter.c; NULL: taking none */
     struct merger *merger;           /* merger.c; NULL: merging none */
@@ -214,6 +221,12 @@ void merger_tick(struct snapshots *s);
 /* Whether it is replacing the chain, which nothing else may do then. */
 bool merger_is_adopting(const struct snapshots *s);
 void merger_abort(struct snapshots *s);
+
+/* ---- hold.c ---- */
+/* Whether to delay each release, merge and snapshot that only saves space. */
+bool hold_is_active(const struct snapshots *s);
+/* Call it last in a tick, so that delayed work starts before the next hold. */
+void hold_tick(struct snapshots *s);
 
 /* ---- credit.c ---- */
 /* Whether snapshot_rate_bytes allows `size` more bytes now; counts them. */

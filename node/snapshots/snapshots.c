@@ -67,7 +67,7 @@ int snapshots_open(const char *dir, const uint8_t *cluster_id,
     s->node = *node;
     s->options = options;
     memset(meta, 0, sizeof *meta);
-    rv = snapshot_chain_open(dir, cluster_id, &s->chain, info);
+    rv = snapshot_chain_load(dir, cluster_id, &s->chain, info);
     if (rv == 0) {
         rv = restore_chain(dir, &s->chain, store, meta, info);
     }
@@ -89,6 +89,9 @@ void snapshots_set_cluster(struct snapshots *s, const uint8_t *cluster_id)
 void snapshots_start(struct snapshots *s, struct raftlog *log,
                      uint64_t uncovered_bytes)
 {
+    /* Only now, so that a refused start deletes nothing. After a failure, the
+     * next start deletes these files. */
+    (void)snapshot_chain_clean(s->dir, &s->chain, NULL);
     s->log = log;
     s->found_index = raftlog_last_index(log);
     s->checked_ms = snapshots_now_ms(s);
@@ -141,6 +144,7 @@ void snapshots_tick(struct snapshots *s)
     backups_tick(s);
     fetch_tick(s);
     installer_tick(s);
+    hold_tick(s);
 }
 
 void snapshots_get_status(const struct snapshots *s,

@@ -156,6 +156,9 @@ uint64_t snapshots_held_bytes(const struct snapshots *s);
 /* Compact the log as soon as possible. Errors: ERR_NOTFOUND nothing was applied
  * since the last time; ERR_BUSY a snapshot is being taken or installed. */
 int snapshots_compact(struct snapshots *s);
+/* Keep the files as they are for a while, because a tool such as tar is about
+ * to copy them (hold.c); false ends that at once. */
+void snapshots_hold(struct snapshots *s, bool holds);
 
 /* ---- copying the chain, for a backup ----
  * Start a job: list the chain, or read a range of one of its files. Listed

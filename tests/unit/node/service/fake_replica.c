@@ -425,6 +425,12 @@ void replica_reset_stats(struct replica *r)
     (void)r;
 }
 
+void replica_hold_files(struct replica *r, bool holds)
+{
+    (void)r;
+    (void)holds;
+}
+
 /* A snapshot that is asked for is there with the next look. */
 int replica_compact(struct replica *r)
 {

@@ -1,0 +1,47 @@
+/* Keeps the files of the node in place after SAVE, because backup jobs then
+ * copy the data directory, file by file and in any order.
+ *
+ * While the log only grows, such a copy has the snapshots of the SAVE and the
+ * log up to some later moment. A release, a merge or another snapshot would
+ * delete files that the copy has listed and not read yet.
+ *
+ * A hold ends after the time that a slow copy needs, and earlier if the disk is
+ * full or the log has grown by snapshot_log_bytes. Another SAVE extends only
+ * the time, so frequent ones cannot make the log grow without bound. */
+#include "node/snapshots/private.h"
+
+enum { HOLD_MS_MIN = 60 * 1000, COPY_BYTES_PER_MS = 10 * 1024 };
+
+void snapshots_hold(struct snapshots *s, bool holds)
+{
+    struct raftlog_stats log;
+    uint64_t bytes;
+
+    raftlog_get_stats(s->log, &log);
+    bytes = snapshot_chain_bytes(&s->chain, 0) + log.bytes_on_disk;
+    if (s->hold.until_ms == 0) {
+        s->hold.written_bytes = log.written_bytes;
+    }
+    s->hold.until_ms =
+        holds ? snapshots_now_ms(s) + HOLD_MS_MIN + bytes / COPY_BYTES_PER_MS
+              : 0;
+}
+
+bool hold_is_active(const struct snapshots *s)
+{
+    struct raftlog_stats log;
+
+    if (snapshots_now_ms(s) >= s->hold.until_ms) {
+        return false;
+    }
+    raftlog_get_stats(s->log, &log);
+    return !log.no_space && log.written_bytes - s->hold.written_bytes <
+                                s->options->snapshot_log_bytes;
+}
+
+void hold_tick(struct snapshots *s)
+{
+    if (!hold_is_active(s)) {
+        s->hold.until_ms = 0;
+    }
+}
