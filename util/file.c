@@ -16,6 +16,7 @@
 #include <sys/statvfs.h>
 #include <sys/types.h>
 #include <sys/uio.h>
+#include <sys/vfs.h>
 #include <unistd.h>
 
 #include "util/err.h"
@@ -38,6 +39,12 @@ enum {
 static int last_error(void)
 {
     return errno != 0 ? err_from_errno(errno) : ERR_IO;
+}
+
+/* Whether errno says that the file system lacks the call. */
+static bool is_unsupported(void)
+{
+    return errno == EINVAL || errno == EOPNOTSUPP || errno == ENOSYS;
 }
 
 /* Text for a closed stdout or stderr must not reach a file. Reads and writes of
@@ -82,7 +89,7 @@ static int wrap_fd(int fd, struct file **out)
         errno = ENOMEM;
         return ERR_NOMEM;
     }
-    f->fd = fd;
+    *f = (struct file){.fd = fd};
     *out = f;
     return 0;
 }
@@ -100,10 +107,63 @@ static void disable_copy_on_write(int fd)
     }
 }
 
+/* FUSE and some shares accept RWF_DSYNC and pass it to a server that may ignore
+ * it, so all file systems but these get an fdatasync instead. */
+static bool obeys_dsync(uint32_t type)
+{
+    static const uint32_t types[] = {
+        0xef53 /* ext4 */,        0x58465342 /* XFS */,
+        0x9123683e /* btrfs */,   0x2fc12fc1 /* ZFS */,
+        0xf2f52010 /* F2FS */,    0xca451a4e /* bcachefs */,
+        0x794c7630 /* overlay */, 0x01021994 /* tmpfs */};
+
+    for (size_t i = 0; i < sizeof types / sizeof *types; i++) {
+        if (type == types[i]) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* 0: unknown. */
+static uint32_t file_system_type(int fd)
+{
+    struct statfs st;
+
+    return fstatfs(fd, &st) == 0 ? (uint32_t)st.f_type : 0;
+}
+
+/* Some file systems accept O_DIRECT at open, and refuse each transfer with
+ * EINVAL, which transfers nothing. Return whether to repeat the transfer. */
+static bool falls_back_to_cache(int fd)
+{
+    int saved = errno;
+    int flags = saved == EINVAL ? fcntl(fd, F_GETFL) : -1;
+    bool is_cached = flags >= 0 && fcntl(fd, F_SETFL, flags & ~O_DIRECT) == 0;
+
+    errno = saved;
+    return is_cached;
+}
+
+/* Returns -1 with EINVAL if the file system has no direct I/O. The server of a
+ * FUSE file system, such as mergerfs, passes O_DIRECT on to its own files with
+ * buffers that are not aligned, and keeps the flag after fcntl. */
+static int open_direct(const char *path, int flags)
+{
+    int fd = open_fd(path, flags | O_DIRECT);
+
+    if (fd >= 0 && file_system_type(fd) == FILE_TYPE_FUSE) {
+        close_fd(fd);
+        errno = EINVAL;
+        return -1;
+    }
+    return fd;
+}
+
 int file_open(const char *path, unsigned flags, struct file **out)
 {
     int system_flags = (flags & FILE_WRITE) ? O_RDWR : O_RDONLY;
-    int fd;
+    int fd, rv;
 
     if (flags & FILE_CREATE) {
         system_flags |= O_CREAT;
@@ -112,7 +172,7 @@ int file_open(const char *path, unsigned flags, struct file **out)
         system_flags |= O_EXCL;
     }
     if (flags & FILE_DIRECT) {
-        fd = open_fd(path, system_flags | O_DIRECT);
+        fd = open_direct(path, system_flags);
         if (fd >= 0 || errno != EINVAL) {
             goto opened;
         }
@@ -130,7 +190,11 @@ opened:
     if (flags & FILE_IN_PLACE) {
         disable_copy_on_write(fd);
     }
-    return wrap_fd(fd, out);
+    rv = wrap_fd(fd, out);
+    if (rv == 0 && (flags & FILE_WRITE)) {
+        (*out)->has_dsync = obeys_dsync(file_system_type(fd));
+    }
+    return rv;
 }
 
 void file_close(struct file *f)
@@ -148,11 +212,16 @@ int file_read_at(struct file *f, void *buf, size_t size, uint64_t offset,
 {
     uint8_t *to = buf;
     size_t done = 0;
+    bool is_cached = false;
 
     while (done < size) {
         ssize_t n =
             pread(f->fd, to + done, size - done, (off_t)(offset + done));
         if (n < 0 && errno == EINTR) {
+            continue;
+        }
+        if (n < 0 && !is_cached && falls_back_to_cache(f->fd)) {
+            is_cached = true;
             continue;
         }
         if (n < 0) {
@@ -167,11 +236,12 @@ int file_read_at(struct file *f, void *buf, size_t size, uint64_t offset,
     return 0;
 }
 
-int file_private_write_all(int fd, const void *buf, size_t size,
-                           uint64_t offset, int flags)
+int file_private_write_all(const struct file *f, const void *buf, size_t size,
+                           uint64_t offset, bool durable)
 {
     struct iovec left = {(void *)(uintptr_t)buf, size};
-    bool must_sync = false;
+    int fd = f->fd, flags = durable && f->has_dsync ? RWF_DSYNC : 0;
+    bool must_sync = durable && !f->has_dsync, is_cached = false;
 
     while (left.iov_len > 0) {
         ssize_t n = pwritev2(fd, &left, 1, (off_t)offset, flags);
@@ -184,6 +254,10 @@ int file_private_write_all(int fd, const void *buf, size_t size,
              * library falls back to pwritev. */
             flags = 0;
             must_sync = true;
+            continue;
+        }
+        if (n < 0 && !is_cached && falls_back_to_cache(fd)) {
+            is_cached = true;
             continue;
         }
         if (n < 0) {
@@ -201,7 +275,7 @@ int file_private_write_all(int fd, const void *buf, size_t size,
 
 int file_write_at(struct file *f, const void *buf, size_t size, uint64_t offset)
 {
-    int rv = file_private_write_all(f->fd, buf, size, offset, 0);
+    int rv = file_private_write_all(f, buf, size, offset, false);
 
     if (rv != 0) {
         errno = rv;
@@ -275,7 +349,7 @@ int file_reserve(struct file *f, uint64_t size)
         rv = fallocate(f->fd, 0, 0, (off_t)size);
     } while (rv != 0 && errno == EINTR);
     if (rv != 0) {
-        return errno == EOPNOTSUPP ? file_fill(f, 0, size) : last_error();
+        return is_unsupported() ? file_fill(f, 0, size) : last_error();
     }
     return file_sync(f);
 }
@@ -329,11 +403,22 @@ int file_sync_dir(const char *path)
     if (fd < 0) {
         return last_error();
     }
-    if (fsync(fd) != 0) {
+    if (fsync(fd) != 0 && !is_unsupported()) {
         rv = last_error();
     }
     close_fd(fd);
     return rv;
+}
+
+bool file_refuses_dir_sync(const char *path)
+{
+    int fd = open_fd(path, O_RDONLY | O_DIRECTORY);
+    bool refuses = fd >= 0 && fsync(fd) != 0 && is_unsupported();
+
+    if (fd >= 0) {
+        close_fd(fd);
+    }
+    return refuses;
 }
 
 int file_pin_dir(const char *dir, struct file **pin, char out[FILE_PATH_MAX])
@@ -424,6 +509,10 @@ int file_free_bytes(const char *path, uint64_t *out)
     if (statvfs(path, &st) != 0) {
         return last_error();
     }
+    if (st.f_blocks == 0) { /* it reports no size, and is not full */
+        errno = EIO;
+        return ERR_IO;
+    }
     *out = (uint64_t)st.f_bavail * (uint64_t)st.f_frsize;
     return 0;
 }
@@ -485,7 +574,7 @@ int file_direct_alignment(const char *dir, size_t *out)
     if (fd >= 0) {
         align = reported_alignment(fd);
         close_fd(fd);
-    } else if (errno != EOPNOTSUPP && errno != EISDIR && errno != EINVAL) {
+    } else if (!is_unsupported() && errno != EISDIR) {
         return last_error();
     }
     *out = align > 0 ? align : DIRECT_ALIGNMENT_DEFAULT;

@@ -27,6 +27,8 @@ enum {
     FILE_IN_PLACE = 32
 };
 
+enum { FILE_TYPE_FUSE = 0x65735546 }; /* f_type of statfs */
+
 /* The caller closes *out. */
 int file_open(const char *path, unsigned flags, struct file **out);
 void file_close(struct file *f); /* NULL is allowed */
@@ -55,7 +57,10 @@ void file_drop_cache(struct file *f);
 int file_rename(const char *from, const char *to);
 int file_unlink(const char *path);
 int file_make_dir(const char *path); /* 0 also if the directory exists */
-int file_sync_dir(const char *path); /* makes names durable */
+/* Make names durable. Also returns 0 if the file system has no such call, which
+ * file_refuses_dir_sync tells; names are then as durable as it makes them. */
+int file_sync_dir(const char *path);
+bool file_refuses_dir_sync(const char *path);
 int file_exists(const char *path, bool *out);
 /* Call cb with each name in the directory except "." and "..", in any order.
  * Stops at the first result of cb that is not 0, and returns it. */
@@ -64,7 +69,8 @@ int file_list(const char *path, file_list_cb cb, void *ctx);
 /* Create and lock a file until file_close or the end of the process. Errors:
  * ERR_LOCKED by another user. */
 int file_lock(const char *path, struct file **out);
-/* Bytes that this process can use on the file system of path. */
+/* Bytes that this process can use on the file system of path. Errors: ERR_IO
+ * also if it reports no size. */
 int file_free_bytes(const char *path, uint64_t *out);
 /* The kernel's id of the current boot, NUL-terminated. */
 enum { FILE_BOOT_ID_SIZE = 37 };

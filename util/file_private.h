@@ -2,16 +2,17 @@
 #ifndef UTIL_FILE_PRIVATE_H
 #define UTIL_FILE_PRIVATE_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
 struct file {
     int fd;
+    bool has_dsync; /* its file system is known to obey RWF_DSYNC */
 };
 
-/* Write all of buf; flags: 0 or RWF_DSYNC. Returns 0 or an errno value.
- */
-int file_private_write_all(int fd, const void *buf, size_t size,
-                           uint64_t offset, int flags);
+/* Write all of buf, and sync it if durable. Returns 0 or an errno value. */
+int file_private_write_all(const struct file *f, const void *buf, size_t size,
+                           uint64_t offset, bool durable);
 
 #endif

@@ -16,7 +16,6 @@
 #include <signal.h>
 #include <stdlib.h>
 #include <sys/eventfd.h>
-#include <sys/uio.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -24,7 +23,7 @@
 #include "util/file_private.h"
 
 struct operation {
-    int fd;
+    struct file file;
     const void *buf; /* NULL: sync only */
     size_t size;
     uint64_t offset;
@@ -73,10 +72,10 @@ static void clear_event(int fd)
 static int execute(const struct operation *op)
 {
     if (op->buf == NULL) {
-        return fdatasync(op->fd) == 0 ? 0 : errno;
+        return fdatasync(op->file.fd) == 0 ? 0 : errno;
     }
-    return file_private_write_all(op->fd, op->buf, op->size, op->offset,
-                                  op->durable ? RWF_DSYNC : 0);
+    return file_private_write_all(&op->file, op->buf, op->size, op->offset,
+                                  op->durable);
 }
 
 static void *thread_main(void *arg)
@@ -174,13 +173,13 @@ static void submit(struct file_queue *q, const struct operation *op)
 void file_queue_write(struct file_queue *q, struct file *f, const void *buf,
                       size_t size, uint64_t offset, bool durable, void *tag)
 {
-    struct operation op = {f->fd, buf, size, offset, durable, {.tag = tag}};
+    struct operation op = {*f, buf, size, offset, durable, {.tag = tag}};
     submit(q, &op);
 }
 
 void file_queue_sync(struct file_queue *q, struct file *f, void *tag)
 {
-    struct operation op = {.fd = f->fd, .result = {.tag = tag}};
+    struct operation op = {.file = *f, .result = {.tag = tag}};
     submit(q, &op);
 }
 

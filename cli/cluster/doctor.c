@@ -386,6 +386,21 @@ static void check_disk(struct doctor *d)
     }
 }
 
+static void check_file_system(struct doctor *d)
+{
+    char reason[INFO_TEXT_MAX] = "";
+
+    info_text(d->info->str, "file_system_weakness", reason, sizeof reason);
+    if (reason[0] != '\0' && strcmp(reason, "none") != 0) {
+        report(d,
+               "move the data directory to a local disk with ext4 or XFS; see "
+               "docs/GUARANTEES.md",
+               "on this file system (%s), a power failure can lose new files, "
+               "and so acknowledged writes",
+               reason);
+    }
+}
+
 static void check_clock(struct doctor *d)
 {
     double ms = optional_field(d, "clock_dispute_ms");
@@ -612,7 +627,8 @@ static const struct {
     {"gateways", check_gateways, false}, {"backup", note_backup, true},
     {"join", check_join, true},          {"files", check_files, true},
     {"address", check_address, true},    {"restore", check_restore, false},
-    {"machine", note_machine, true},     {"move", check_move, false}};
+    {"machine", note_machine, true},     {"move", check_move, false},
+    {"volume", check_file_system, true}};
 
 static void check_node(struct doctor *d, const struct cluster_node *node)
 {

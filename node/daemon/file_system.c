@@ -39,12 +39,43 @@ static bool is_written_in_place(const char *data_dir)
     return (flags & FS_NOCOW_FL) != 0;
 }
 
+static const char *weakness = "none";
+
+const char *file_system_weakness(void)
+{
+    return weakness;
+}
+
+/* The kernel reports success if the server of a FUSE file system cannot sync a
+ * directory. NULL: no weakness is known. */
+static const char *find_weakness(const char *data_dir, uint32_t type)
+{
+    enum { TYPE_FAT = 0x4d44, TYPE_EXFAT = 0x2011bab0 };
+
+    if (file_refuses_dir_sync(data_dir)) {
+        return "no_directory_sync";
+    }
+    if (type == TYPE_FAT || type == TYPE_EXFAT) {
+        return "no_journal";
+    }
+    return type == FILE_TYPE_FUSE ? "fuse" : NULL;
+}
+
 void file_system_check(const char *data_dir)
 {
     struct statfs st;
+    const char *found;
 
     if (statfs(data_dir, &st) != 0) {
-        return;
+        st.f_type = 0;
+    }
+    found = find_weakness(data_dir, (uint32_t)st.f_type);
+    if (found != NULL) {
+        weakness = found;
+        server_log_event(EVENT_WARN,
+                         "file_system_weak reason=%s error=\"a power failure "
+                         "can lose new files, and so acknowledged writes\"",
+                         found);
     }
     for (size_t i = 0; i < sizeof copying / sizeof *copying; i++) {
         if ((uint32_t)st.f_type == copying[i].magic &&

@@ -4,7 +4,11 @@
 
 /* Log the warning file_system_unsuitable if the file system copies on write.
  * Overwriting the log then needs free space, so a full disk stops the node.
+ * Log file_system_weak if a power failure may lose the name of a new file.
  * Call this after the log was opened; it blocks the thread. */
 void file_system_check(const char *data_dir);
+
+/* The reason of that file_system_weak, or "none". Thread: that of the check. */
+const char *file_system_weakness(void);
 
 #endif
