@@ -50,6 +50,7 @@ int secrets_open(struct daemon *d, struct err_info *info)
 
     s->used.cluster_user =
         o->cluster_user[0] != '\0' ? o->cluster_user : "default";
+    s->used.has_other_users = o->other_users;
     s->due_ms =
         o->password_file[0] != '\0' || o->cluster_password_file[0] != '\0'
             ? 0

@@ -30,11 +30,21 @@ static bool matches(const char secret[PASSWORD_MAX + 1], struct bytes attempt)
     return (differs | (uint8_t)secret[attempt.size]) == 0;
 }
 
+/* Whether the cluster checks the password of this user. */
+static bool is_other_user(const struct caller *c, struct bytes user)
+{
+    return c->gateway->options.passwords->has_other_users &&
+           !bytes_is(user, "default");
+}
+
 static bool accepts(struct caller *c, struct bytes user, struct bytes password)
 {
     struct gateway *g = c->gateway;
     const struct passwords *own = &g->options.passwords->own;
 
+    if (is_other_user(c, user)) {
+        return true;
+    }
     if (bytes_is(user, "default") &&
         (matches(own->first, password) || matches(own->second, password))) {
         return true;
@@ -50,6 +60,18 @@ static bool accepts(struct caller *c, struct bytes user, struct bytes password)
     g->gate_log.due_ms = gateway_real_ms(g) + LOG_MS;
     g->gate_log.n_skipped = 0;
     return false;
+}
+
+/* Whether an AUTH or HELLO from log_in names another user than the gateway's
+ * login at the cluster. */
+static bool names_other_user(const struct caller *c, const struct call *call)
+{
+    struct bytes rest = call_args(call), word = {NULL, 0};
+
+    while (!command_is(word, "AUTH") && call_next_arg(&rest, &word)) {
+    }
+    return call_next_arg(&rest, &word) &&
+           !bytes_is(word, c->gateway->options.passwords->cluster_user);
 }
 
 static void fill_login(const struct caller *c, struct bytes argv[3])
@@ -69,16 +91,19 @@ static struct call *log_in(struct caller *c, struct call_context *context,
                            struct buffer *reply)
 {
     bool is_hello = command_is(argv[0], "HELLO"), has_login = !is_hello;
-    bool is_right =
-        is_hello ||
-        accepts(c, argc > 2 ? argv[1] : bytes_of("default"), argv[argc - 1]);
+    struct bytes user = argc > 2 ? argv[1] : bytes_of("default");
+    struct bytes password = argv[argc - 1];
+    bool is_right = is_hello || accepts(c, user, password);
+    struct bytes *login;
     struct bytes sent[7] = {argv[0], argv[argc > 1]};
     uint32_t n_sent = is_hello ? 5 : 3;
 
     for (uint32_t i = 2; is_hello && i < argc; i += 2) {
         if (command_is(argv[i], "AUTH")) {
             has_login = true;
-            is_right = is_right && accepts(c, argv[i + 1], argv[i + 2]);
+            user = argv[i + 1];
+            password = argv[i + 2];
+            is_right = is_right && accepts(c, user, password);
             i++;
         } else {
             sent[5] = argv[i];
@@ -93,7 +118,12 @@ static struct call *log_in(struct caller *c, struct call_context *context,
     } else if (has_login) {
         c->gate.is_open = true;
         c->gate.n_refused = 0;
-        fill_login(c, is_hello ? sent + 2 : sent);
+        login = is_hello ? sent + 2 : sent;
+        fill_login(c, login);
+        if (is_other_user(c, user)) {
+            login[1] = user;
+            login[2] = password;
+        }
         return call_classify(context, n_sent, sent);
     } else if (c->gate.is_open) {
         return call_classify(context, argc, argv);
@@ -176,7 +206,8 @@ bool gate_has_failed(const struct caller *c, struct bytes *reply)
         return false;
     }
     if (caller_first(c)->is_setting &&
-        bytes_starts(*reply, bytes_of("-WRONGPASS "))) {
+        bytes_starts(*reply, bytes_of("-WRONGPASS ")) &&
+        !names_other_user(c, caller_first(c))) {
         *reply = bytes_of("-WRONGPASS the cluster refuses the login of the "
                           "gateway; check its --cluster-user and "
                           "--cluster-password-file\r\n");
@@ -187,8 +218,13 @@ bool gate_has_failed(const struct caller *c, struct bytes *reply)
 void gate_put_login(struct caller *c, struct node *node,
                     const struct link_head *head)
 {
+    const struct call *login = c->settings.calls[SETTING_LOGIN];
     struct bytes argv[3];
 
+    if (names_other_user(c, login)) {
+        frames_put(node, head, login->argc, call_args(login));
+        return;
+    }
     fill_login(c, argv);
     frames_put_texts(node, head, 3, argv);
 }

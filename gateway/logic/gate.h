@@ -5,6 +5,10 @@
  * client sends the password. It then replaces that login by its own login at
  * the cluster, so no name or password of a client ever reaches a node.
  *
+ * With has_other_users, a login with another name goes to the cluster as it is.
+ * If the cluster refuses the first login of a client, that client is closed,
+ * because its later requests have already passed the gate.
+ *
  * Invariant: a node runs no other request of a client before it has accepted
  * that login. An open cluster would run the request with all rights. */
 #ifndef GATEWAY_LOGIC_GATE_H
@@ -35,7 +39,8 @@ bool gate_holds(const struct caller *c, const struct call *call);
 /* Whether this reply to the first call leaves the client without a login, so
  * that it must be finished. May replace the reply by a static text. */
 bool gate_has_failed(const struct caller *c, struct bytes *reply);
-/* Send the gateway's present login for a client, after LINK_OPEN. */
+/* Log a client in again, after LINK_OPEN: as its own user, or with the
+ * gateway's present login. */
 void gate_put_login(struct caller *c, struct node *node,
                     const struct link_head *head);
 

@@ -136,6 +136,27 @@ class Passwords(unittest.TestCase):
         self.assertEqual(node.call('DBSIZE'), 0)
         gateway.until_logged('reason=login', 2)
 
+    def test_other_users_log_in_with_their_own_rights(self):
+        nodes = self.cluster(n=3).nodes
+        nodes[0].call('ACL', 'SETUSER', 'app', 'on', '>pw', '~*', '+@all', '-flushall')
+        gateway = self.gateway('--other-users', 'yes', PASSWORD='secret')
+        for login in ('AUTH app x', 'HELLO 3 AUTH nobody secret', 'AUTH default pw',
+                      'HELLO 4 AUTH app pw', 'HELLO 2 AUTH app pw AUTH default x',
+                      'AUTH app pw, RESET, AUTH app x', 'AUTH secret, RESET, PING, AUTH app x'):
+            replies = '\n'.join(ask(gateway, f'{login}, SET k 1, MULTI, SET k 1, EXEC'))
+            self.assertRegex(replies, '-WRONGPASS invalid|-NOPROTO', login)
+        self.assertEqual(nodes[0].call('DBSIZE'), 0)
+        for login in 'HELLO 3 AUTH app pw SETNAME a', 'AUTH secret, AUTH app pw, AUTH free2 x':
+            self.assertRegex(ask(gateway, f'{login}, FLUSHALL')[-2], '^-NOPERM')
+        app, admin = (self.enterContext(Connection(gateway.port)) for _ in range(2))
+        app.call('AUTH', 'app', 'pw')
+        admin.call('AUTH', 'secret')
+        used = app.call('INFO', 'server')
+        next(node for node in nodes if f'tcp_port:{node.port}\r' in used).kill()
+        self.assertEqual(app.call('INCR', 'n'), 1)
+        self.assertGreater(gateway.metric('failovers_total'), 0)
+        self.assertEqual([c.call('ACL', 'WHOAMI') for c in (app, admin)], ['app', 'default'])
+
     def test_limits_hold_only_before_the_login(self):
         self.cluster()
         gateway, large = self.gateway(PASSWORD='secret'), 'x' * 100000
