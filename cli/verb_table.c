@@ -340,6 +340,20 @@ static const struct verb verbs[] = {
      .options = {OPTION(ENDPOINTS)},
      .timeout_ms = 3600000,
      .run = verb_member_replace},
+    {.name = "grow",
+     .group = "cluster",
+     .usage = "HOST:PORT,...",
+     .summary = "move the node that replaces Redis to three waiting nodes",
+     .details =
+         "Run it in that node's container, with the client addresses of the "
+         "new nodes.\nIt checks their passwords, certificates and memory, "
+         "and copies the data while\nclients are served. After its next "
+         "restart, the service is their gateway.\nRepeat the command if it "
+         "was interrupted.",
+     .example = "grow kv1:6379,kv2:6379,kv3:6379",
+     .options = {OPTION(ENDPOINTS)},
+     .timeout_ms = 3600000,
+     .run = verb_grow},
     {.name = "config get",
      .group = "cluster",
      .usage = "[PATTERN]",

@@ -10,6 +10,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "dropin/growth.h"
 #include "node/command/notify.h"
 #include "node/net/server_log.h"
 #include "util/file.h"
@@ -184,6 +185,24 @@ static int plan_listen(const struct settings *s, struct launch *l,
     return 0;
 }
 
+/* A peer needs no password, so only a cluster secret opens their port. */
+static void plan_peers(struct launch *l)
+{
+    const char *listen = variable("CONCORDKV_LISTEN_PEER");
+    const char *advertise = variable("CONCORDKV_ADVERTISE_PEER");
+
+    if (variable("CONCORDKV_CLUSTER_SECRET") == NULL &&
+        variable("CONCORDKV_CLUSTER_SECRET_FILE") == NULL) {
+        add(l, "--listen-peer", "");
+        add(l, "--advertise-peer", "127.0.0.1:7379");
+        return;
+    }
+    listen = listen != NULL ? listen : "0.0.0.0:7379";
+    add(l, "--listen-peer", listen);
+    /* Otherwise the node would keep the loopback address of its first start. */
+    add(l, "--advertise-peer", advertise != NULL ? advertise : listen);
+}
+
 static void plan_node(const struct settings *s, const char *data_dir,
                       struct launch *l)
 {
@@ -197,9 +216,7 @@ static void plan_node(const struct settings *s, const char *data_dir,
     add(l, "--users-need-password", "yes");
     add(l, "--protected-mode", "no");     /* plan_listen has applied it */
     add(l, "--allow-unprotected", "yes"); /* only the settings count */
-    /* A peer needs no password, so there must be no port for peers. */
-    add(l, "--listen-peer", "");
-    add(l, "--advertise-peer", "127.0.0.1:7379");
+    plan_peers(l);
     add(l, "--memory-max", nonzero(s, "maxmemory"));
     if (timeout != NULL &&
         snprintf(l->timeout, sizeof l->timeout, "%.8ss",
@@ -213,8 +230,13 @@ int launch_plan(const struct settings *s, const char *endpoints,
 {
     const char *level = settings_text(s, "loglevel", NULL);
     const char *clients = nonzero(s, "maxclients");
-    const char *most = endpoints != NULL ? "15000" : "1000000";
+    const char *most;
 
+    if (growth_load(data_dir, info) != 0) {
+        return ERR_INVALID;
+    }
+    endpoints = endpoints != NULL ? endpoints : variable("CONCORDKV_ENDPOINTS");
+    most = endpoints != NULL ? "15000" : "1000000";
     *out = (struct launch){
         .words = {endpoints != NULL ? "concordkv-gateway" : "concordkv"},
         .n_words = 1,
@@ -236,8 +258,9 @@ int launch_plan(const struct settings *s, const char *endpoints,
                                         : "info");
     if (endpoints == NULL) {
         plan_node(s, data_dir, out);
+        return growth_admit_node(data_dir, info);
     }
-    return 0;
+    return growth_admit_gateway(data_dir, out->password, info);
 }
 
 int launch_run(const struct launch *l, struct err_info *info)

@@ -107,6 +107,7 @@ int verb_member_promote(const struct invocation *in);
 int verb_member_demote(const struct invocation *in);
 int verb_member_remove(const struct invocation *in);
 int verb_member_replace(const struct invocation *in);
+int verb_grow(const struct invocation *in);
 int verb_wait_healthy(const struct invocation *in);
 int verb_config_get(const struct invocation *in);
 int verb_config_set(const struct invocation *in);
