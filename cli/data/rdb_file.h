@@ -13,9 +13,6 @@
 #include "cli/data/skipped.h"
 #include "node/rdb/rdb_value.h"
 
-enum { RDB_FILE_HEAD_BYTES = 9 };
-enum { RDB_OP_EXPIRE_MS = 252, RDB_OP_SELECT = 254, RDB_OP_END = 255 };
-
 struct rdb_key {
     uint64_t db;
     struct bytes key, value; /* borrowed until the next key */

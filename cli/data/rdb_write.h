@@ -1,6 +1,5 @@
-/* Writes the keys of a store as an RDB file (rdb_file.h). Values are encoded as
- * by DUMP, and the file gets the oldest version that has these encodings. Needs
- * memory for the largest encoded key. Thread: that of the store. */
+/* Writes the RDB file of an export (node/command/rdb_save.h). Thread: that of
+ * the store. */
 #ifndef CLI_DATA_RDB_WRITE_H
 #define CLI_DATA_RDB_WRITE_H
 

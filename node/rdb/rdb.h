@@ -29,6 +29,10 @@ enum {
     RDB_DUMP_TAIL = 2 + 8 /* version and checksum */
 };
 
+/* A file is a head and operations; see cli/data/rdb_file.h. */
+enum { RDB_FILE_HEAD_BYTES = 9 };
+enum { RDB_OP_EXPIRE_MS = 252, RDB_OP_SELECT = 254, RDB_OP_END = 255 };
+
 /* The value of `encoding` for a plain length. */
 enum rdb_encoding {
     RDB_PLAIN = -1,
