@@ -236,6 +236,7 @@ int daemon_run(const struct options *options, struct err_info *info)
         .wait_ms = options->wait_ms,
         .memory_max = options->memory_max,
         .stall_timeout_ms = options->stall_timeout_ms,
+        .refuses_save = options->refuses_save,
         .uses_nearest = strcmp(options->route, "nearest") == 0,
         .passwords = options_has_password(options) ? &d->secrets.used : NULL};
     int rc;

@@ -55,6 +55,8 @@ static const struct flag rows[] = {
            "Limit the buffers of all clients. 0 selects half of the RAM."),
     ROW(FLAG_BOOL, "io-uring", io_uring, "yes|no", "yes",
         "Serve many clients with one system call, if the kernel allows it."),
+    ROW(FLAG_BOOL, "refuse-save", refuses_save, "yes|no", "no",
+        "Fail SAVE and BGSAVE, for clients that expect an RDB file here."),
     ROW(FLAG_CHOICE, "log-level", log_level, "error|warn|info|debug", "info",
         "Write the events of at least this level to stderr."),
     TEXT("password-file", password_file, "path", "",

@@ -19,7 +19,7 @@ struct options {
     bool other_users;
     const char *password, *cluster_password; /* only from variables */
     char log_level[8], route[8];
-    bool io_uring;
+    bool io_uring, refuses_save;
     bool tls; /* set by each of the options for TLS to nodes */
     uint64_t wait_ms, stop_delay_ms, stall_timeout_ms, max_clients, memory_max;
 };

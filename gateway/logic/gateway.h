@@ -56,6 +56,7 @@ struct gateway_options {
     uint64_t memory_max;       /* in bytes; see memory.h */
     uint64_t stall_timeout_ms; /* see ending_check_time; 0: none */
     bool uses_nearest;         /* see route.h */
+    bool refuses_save;         /* and BGSAVE */
     /* See gate.h; NULL: none. Retained; the owner may change the passwords. */
     const struct gateway_passwords *passwords;
 };

@@ -48,6 +48,12 @@ static void add_refusal(struct caller *c, const char *error)
              gateway_now_ms(c->gateway));
 }
 
+static bool is_refused_save(const struct caller *c, struct bytes name)
+{
+    return c->gateway->options.refuses_save && !gate_is_closed(c) &&
+           (command_is(name, "SAVE") || command_is(name, "BGSAVE"));
+}
+
 /* Returns the number of bytes consumed. */
 static size_t take_requests(struct caller *c, struct bytes data)
 {
@@ -76,7 +82,10 @@ static size_t take_requests(struct caller *c, struct bytes data)
             (void)snprintf(text, sizeof text, "-%s\r\n", c->input.parser.error);
             add_call(c, call_new_text(CALL_FINAL, bytes_of(text)), now_ms);
         } else {
-            if (argc > 0) {
+            if (argc > 0 && is_refused_save(c, argv[0])) {
+                add_refusal(c, "ERR a gateway writes no RDB file; use "
+                               "'concordctl backup' or 'concordctl export'");
+            } else if (argc > 0) {
                 add_call(c, gate_classify(c, &c->input.context, argc, argv),
                          now_ms);
             }

@@ -1,4 +1,4 @@
-/* CONCORDKV: operator commands that Redis does not have. Also SAVE.
+/* CONCORDKV: operator commands that Redis does not have. Also SAVE and BGSAVE.
  *
  * To add a subcommand, add a row to the table below. Its function answers the
  * request at once (request_done) or begins an operation (operation.h); argv
@@ -24,11 +24,37 @@ struct compact {
     struct operation operation;
     uint64_t index; /* applied index when the command began */
     uint64_t n_failed, n_without_space;
+    uint64_t save_number; /* for service_saver.result; 0: not requested yet */
 };
 
 static struct compact *compact_of(struct operation *o)
 {
     return (struct compact *)o;
+}
+
+/* The rest of SAVE on a node with an RDB file. It follows the snapshot, so that
+ * the two do not need their memory at once. */
+static void save_poll(struct compact *c)
+{
+    struct request *r = c->operation.request;
+    struct core *s = r->core;
+    struct err_info info;
+    int rv;
+    if (c->save_number == 0) {
+        c->save_number = s->options.saver->request(s->local_ctx);
+    }
+    rv = s->options.saver->result(s->local_ctx, c->save_number, &info);
+    if (rv == ERR_BUSY && !s->drained) {
+        operation_due(&c->operation, core_now_ms(s) + POLL_MS);
+        return;
+    }
+    if (rv == 0) {
+        resp_simple(&r->reply, "OK");
+    } else {
+        resp_errorf(&r->reply, "%s %s", rv == ERR_NOSPACE ? "NOSPACE" : "ERR",
+                    rv == ERR_BUSY ? "this node is stopping" : info.message);
+    }
+    operation_done(&c->operation);
 }
 
 /* Request a compaction every POLL_MS until a snapshot covers the index that was
@@ -43,7 +69,12 @@ static void compact_poll(struct operation *o)
     replica_status(s->replica, &status);
     replica_compaction(s->replica, &stats);
     if (status.snapshot_index >= c->index) {
-        if (o->request->command->code == COMMAND_CODE_SAVE) {
+        bool is_save = o->request->command->code == COMMAND_CODE_SAVE;
+        if (is_save && s->options.saver != NULL) {
+            save_poll(c);
+            return;
+        }
+        if (is_save) {
             /* For LASTSAVE, also if the snapshot was current already. */
             s->stats.saved_ms = s->io.clock_ms(s->io.ctx);
             resp_simple(&o->request->reply, "OK");
@@ -93,13 +124,57 @@ static void compact_begin(struct request *r, uint32_t argc,
     compact_poll(o);
 }
 
-static void operator_save(struct request *r)
+/* ---- SAVE and BGSAVE ---- */
+
+/* An RDB file must have every acknowledged write, also right after a start. So
+ * both commands wait for the read barrier. */
+static void save_begin(struct request *r)
 {
     access_audit(r->session, r->argc, r->argv);
-    compact_begin(r, r->argc, r->argv);
+    if (r->core->options.saver != NULL) {
+        request_ask(r);
+    } else {
+        compact_begin(r, r->argc, r->argv);
+    }
 }
 
-const struct handler operator_save_handler = {.begin = operator_save};
+static bool save_confirmed(struct request *r)
+{
+    compact_begin(r, r->argc, r->argv);
+    return true;
+}
+
+const struct handler operator_save_handler = {.begin = save_begin,
+                                              .confirmed = save_confirmed};
+
+static void bgsave_begin(struct request *r)
+{
+    if (r->argc > 2 || (r->argc == 2 && !command_is(r->argv[1], "SCHEDULE"))) {
+        request_error(r, "ERR syntax error");
+    } else if (r->core->options.saver == NULL) {
+        request_error(r, "ERR this node has no RDB file; use 'concordctl "
+                         "backup' or 'concordctl export dump.rdb'");
+    } else {
+        access_audit(r->session, r->argc, r->argv);
+        request_ask(r);
+    }
+}
+
+static bool bgsave_confirmed(struct request *r)
+{
+    const struct core *s = r->core;
+    if (s->options.saver->is_busy(s->local_ctx)) {
+        resp_error(&r->reply, "ERR Background save already in progress");
+    } else {
+        (void)s->options.saver->request(s->local_ctx);
+        resp_simple(&r->reply, "Background saving started");
+    }
+    request_done(r);
+    return true;
+}
+
+const struct handler operator_bgsave_handler = {.begin = bgsave_begin,
+                                                .confirmed = bgsave_confirmed};
 
 /* ---- LOG LIST ---- */
 

@@ -1,4 +1,4 @@
-/* The commands CONCORDKV and SAVE.
+/* The commands CONCORDKV, SAVE and BGSAVE.
  *
  * Thread: the loop. */
 #ifndef NODE_ADMIN_OPERATOR_H
@@ -6,7 +6,8 @@
 
 #include "node/session/handler.h"
 
-extern const struct handler operator_handler;      /* CONCORDKV */
-extern const struct handler operator_save_handler; /* SAVE */
+extern const struct handler operator_handler;        /* CONCORDKV */
+extern const struct handler operator_save_handler;   /* SAVE */
+extern const struct handler operator_bgsave_handler; /* BGSAVE */
 
 #endif

@@ -249,7 +249,7 @@ void command_object(struct command_env *env, uint32_t argc,
 
 /* ---- SHUTDOWN ---- */
 
-/* The options of Redis change nothing: the log has all data. */
+/* The log has all data, so SAVE and NOSAVE concern only --rdb-file. */
 bool command_check_shutdown(uint32_t argc, const struct bytes *argv,
                             struct buffer *reply)
 {

@@ -7,7 +7,7 @@
  *           summary [, .effects = function] [, .subcommands = array])
  *
  * code    the command in log entries. Never change or reuse a code, even if its
- *         command is removed. Next: 272.
+ *         command is removed. Next: 273.
  * arity   the number of arguments with the name; negative: the minimum
  * level   the feature level that an entry with the command needs (version.h);
  *         ANY if release 0.2 had the command, or if it is never logged
@@ -46,6 +46,9 @@ COMMAND(223, AUTH, -2, ANY,
             COMMAND_SETS_CONNECTION, CATEGORY_CONNECTION | CATEGORY_FAST,
         NO_KEYS, SMALL, NOTHING, auth, none, "connection", "1.0.0",
         "Log in with a password")
+COMMAND(272, BGSAVE, -1, ANY, COMMAND_LOCAL | COMMAND_ADMIN, 0,
+        NO_KEYS, SMALL, NOTHING, none, none, "server", "1.0.0",
+        "Begin to write the RDB file, on a node that has one")
 COMMAND(61, BITCOUNT, -2, ANY, COMMAND_READ, CATEGORY_BITMAP,
         KEY(R), SMALL, NOTHING, none, bitcount, "bitmap", "2.6.0",
         "Count the 1 bits in a string or in a range of it")
@@ -634,7 +637,7 @@ COMMAND(107, SADD, -3, LEVEL_3, COLL_WRITE, CATEGORY_SET | CATEGORY_FAST,
         "Add members to a set, and count the new ones")
 COMMAND(225, SAVE, 1, ANY, COMMAND_LOCAL | COMMAND_ADMIN, 0,
         NO_KEYS, SMALL, NOTHING, none, none, "server", "1.0.0",
-        "Take a snapshot on this node; durability does not depend on it")
+        "Take a snapshot on this node, and write its RDB file if it has one")
 COMMAND(20, SCAN, -2, ANY, COMMAND_READ | COMMAND_NO_MULTI, CATEGORY_KEYSPACE,
         NO_KEYS, UNBOUNDED, NOTHING, scan, scan, "generic", "2.8.0",
         "List keys in byte order, one page at a time")

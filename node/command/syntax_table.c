@@ -22,6 +22,7 @@ static const struct syntax table[] = {
     {"ACL WHOAMI", "", "Return the user of this connection"},
     {"APPEND", "key value", NULL},
     {"AUTH", "[username] password", NULL},
+    {"BGSAVE", "[SCHEDULE]", NULL},
     {"BITCOUNT", "key [start end [BYTE | BIT]]", NULL},
     {"BITFIELD",
      "key [GET encoding bit-offset | SET encoding bit-offset value | INCRBY "

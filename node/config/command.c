@@ -132,6 +132,22 @@ static void offer_by_name(struct answer *a, const char *name, const char *value)
     }
 }
 
+/* Backup jobs ask where the file is. */
+static void offer_rdb_file(struct answer *a, const char *path)
+{
+    const char *slash = strrchr(path, '/');
+    char dir[CONFIG_PATH_MAX] = ".";
+
+    if (slash != NULL) {
+        snprintf(dir, sizeof dir, "%.*s", (int)(slash - path) + (slash == path),
+                 path);
+    }
+    if (path[0] != '\0') {
+        offer(a, "dir", dir);
+        offer(a, "dbfilename", slash != NULL ? slash + 1 : path);
+    }
+}
+
 static void answer(struct answer *a, const struct config *c)
 {
     char value[CONFIG_VALUE_MAX];
@@ -150,8 +166,12 @@ static void answer(struct answer *a, const struct config *c)
         }
     }
     for (unsigned i = 0; i < N_REDIS_NAMES; i++) {
-        offer(a, redis_names[i].name, redis_names[i].value);
+        bool is_save = strcmp(redis_names[i].name, "save") == 0;
+
+        offer(a, redis_names[i].name,
+              is_save ? c->rdb_save : redis_names[i].value);
     }
+    offer_rdb_file(a, c->rdb_file);
     for (unsigned i = 0; i < N_TUNINGS; i++) {
         offer_by_name(a, tunings[i].name, tunings[i].value);
     }
@@ -269,6 +289,9 @@ static int set_one(struct config *c, struct bytes name, struct bytes value,
         return err_set(
             info, ERR_INVALID,
             "it is a write for all nodes; set it alone, outside a transaction");
+    }
+    if (is_name(name, "save") && c->rdb_file[0] != '\0') {
+        return config_set(c, bytes_of("rdb-save"), value, info);
     }
     for (unsigned i = 0; i < N_ALIASES; i++) {
         if (is_name(name, aliases[i].name)) {

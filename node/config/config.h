@@ -64,6 +64,7 @@ struct config {
     uint64_t feature_level_max;
     /* Disk space. */
     uint64_t log_retention_s;
+    char rdb_file[CONFIG_PATH_MAX], rdb_save[CONFIG_PATH_MAX];
     /* Clients. */
     char present_as[12];
     bool hide_learners;

@@ -218,6 +218,13 @@ const struct flag config_options[] = {
            "0", 0, 1024 * GIB,
            "Limit the log that is kept although a snapshot covers it. 0 "
            "disables.")},
+    {TEXT(START, "rdb-file", rdb_file, "path", "", 0,
+          "Write all keys to this RDB file of Redis at SAVE and BGSAVE. The "
+          "node never loads it. Empty disables.")},
+    {.set = config_set_save_points,
+     TEXT(LIVE, "rdb-save", rdb_save, "seconds changes...", "", 0,
+          "Rewrite an existing rdb-file at these save points, as the directive "
+          "save of Redis does, and at a stop. Empty disables.")},
 
     {.section = "Memory",
      BYTES(

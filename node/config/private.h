@@ -14,5 +14,8 @@ extern const struct flag config_options[];
 /* The flag.set of an address, which may be empty. */
 int config_set_address(const struct flag *f, void *target, struct bytes text,
                        struct err_info *info);
+/* The flag.set of save points, which may be empty. */
+int config_set_save_points(const struct flag *f, void *target,
+                           struct bytes text, struct err_info *info);
 
 #endif

@@ -19,6 +19,26 @@ int config_set_address(const struct flag *f, void *target, struct bytes text,
     return rc == 0 && text.size > 0 ? address_parse(field, &address, info) : rc;
 }
 
+int config_set_save_points(const struct flag *f, void *target,
+                           struct bytes text, struct err_info *info)
+{
+    struct bytes rest = value_trim(text), word;
+    bool is_valid = true;
+    unsigned n = 0;
+
+    while (value_next(&rest, ' ', &word)) {
+        n += word.size > 0;
+        for (size_t i = 0; i < word.size; i++) {
+            is_valid &= word.data[i] >= '0' && word.data[i] <= '9';
+        }
+    }
+    return is_valid && n % 2 == 0
+               ? flag_store(f, target, value_trim(text), info)
+               : err_set(info, ERR_INVALID,
+                         "expected pairs of seconds and changes, such as "
+                         "\"3600 1 300 100\"");
+}
+
 int config_set(struct config *c, struct bytes name, struct bytes value,
                struct err_info *info)
 {

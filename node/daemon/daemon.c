@@ -264,6 +264,7 @@ static void tick(uv_timer_t *timer);
 static void begin_drain(struct daemon *d, int signal_number)
 {
     server_log_event(EVENT_INFO, "node_draining signal=%d", signal_number);
+    saver_plan_stop(d);
     d->phase = DAEMON_DRAINING;
     d->end_ms = run_clock_loop_ms(&d->loop) + d->config->drain_timeout_ms;
     server_stop_accepting(d->server);
@@ -285,6 +286,7 @@ static void tick(uv_timer_t *timer)
         daemon_peers_sync(d);
         daemon_observe(d);
         daemon_measure_traffic(d);
+        saver_tick(d);
         if (daemon_now_ms() >= d->summary_due_ms) {
             daemon_summary_send(d);
         }
@@ -660,7 +662,9 @@ int daemon_run(struct config *config, struct err_info *info)
         memory_holder_start();
         log_start(d);
         daemon_events_sync(d);
+        saver_open(d);
         uv_run(&d->loop, UV_RUN_DEFAULT);
+        saver_close(d);
     } else {
         close_handles(d);
     }

@@ -194,6 +194,7 @@ void daemon_describe(struct daemon *d, struct info_process *out)
     fill_process(d, replica_leader(d->replica), out);
     fill_membership(d, out);
     out->ready = daemon_unready(d) == NULL;
+    saver_describe(d, &out->rdb);
 }
 
 static void reset_stats(void *ctx)
@@ -411,6 +412,7 @@ void daemon_local(void *ctx, const struct command *command, struct audience to,
         last_save(d, reply);
         break;
     case COMMAND_CODE_SHUTDOWN:
+        saver_take_shutdown(d, argc, argv);
         d->shutdown_requested = true;
         break;
     default:

@@ -8,6 +8,7 @@
 #include "node/daemon/data_dir.h"
 #include "node/daemon/nap.h"
 #include "node/daemon/peer_book.h"
+#include "node/daemon/saver.h"
 #include "node/replica/replica.h"
 #include "node/daemon/yield.h"
 #include "node/net/http.h"
@@ -126,6 +127,7 @@ struct daemon {
     bool peers_changed; /* daemon_peers_update is due */
     uint64_t peers_version; /* replica_members_version at the last one */
     struct overview overview;
+    struct saver saver;
     uint64_t summary_due_ms;
     enum store_source source; /* when the store was last readable */
 };

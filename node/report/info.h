@@ -29,6 +29,13 @@ static inline const char *info_redis_version(unsigned level)
 
 enum { INFO_RUN_ID_SIZE = 20 };
 
+/* The file of --rdb-file. */
+struct info_rdb {
+    bool is_enabled, is_saving, has_failed;
+    uint64_t saved_s; /* Unix time; without a file, that of the start */
+    uint64_t n_saves, n_changes;
+};
+
 /* Facts that only the process knows. Strings are borrowed; NULL: omitted. */
 struct info_process {
     const char *version;
@@ -83,6 +90,7 @@ struct info_process {
     bool connected[CLUSTER_MEMBERS_MAX]; /* of replica_status.servers */
     bool ready;                          /* see daemon_unready */
     struct condition condition;
+    struct info_rdb rdb;
     /* For INFO only, as its client sees them. */
     enum face face;
     const struct cluster_facts *cluster;

@@ -167,36 +167,59 @@ static void put_compaction(struct report *r, const struct compaction_stats *c)
     report_field(r, "log_early_releases", c->n_early_releases);
 }
 
+static bool has_rdb_file(const struct info_facts *f)
+{
+    return f->process != NULL && f->process->rdb.is_enabled;
+}
+
 uint64_t info_last_save_s(const struct info_facts *f)
 {
     uint64_t ms = f->status != NULL ? f->status->snapshot_ms : 0;
+    if (has_rdb_file(f)) {
+        return f->process->rdb.saved_s;
+    }
     if (f->service != NULL && f->service->saved_ms > ms) {
         ms = f->service->saved_ms;
     }
     return (ms == 0 && f->process != NULL ? f->process->started_ms : ms) / 1000;
 }
 
+/* Without an RDB file, a snapshot stands for it, and a log entry for a change.
+ */
+static struct info_rdb rdb_of(const struct info_facts *f)
+{
+    const struct replica_status *st = f->status;
+    const struct compaction_stats *c = f->compaction;
+    if (has_rdb_file(f)) {
+        return f->process->rdb;
+    }
+    return (struct info_rdb){.is_saving = st->snapshot_running,
+                             .has_failed = c != NULL && c->has_last_failed,
+                             .n_saves = c != NULL ? c->n_done : 0,
+                             .n_changes =
+                                 st->applied_index > st->snapshot_index
+                                     ? st->applied_index - st->snapshot_index
+                                     : 0};
+}
+
 /* Write the fields that Redis tools expect. The log stands for Redis's
- * append-only file, a snapshot for its RDB file, and a log entry for a
- * change. */
+ * append-only file. */
 static void put_redis_files(struct report *r, const struct info_facts *f)
 {
     const struct replica_status *st = f->status;
+    struct info_rdb rdb = rdb_of(f);
     report_field(r, "loading", f->loading);
     report_field(r, "aof_enabled", 1);
-    report_field(r, "rdb_changes_since_last_save",
-                 st->applied_index > st->snapshot_index
-                     ? st->applied_index - st->snapshot_index
-                     : 0);
-    report_field(r, "rdb_bgsave_in_progress", st->snapshot_running);
+    report_field(r, "rdb_changes_since_last_save", rdb.n_changes);
+    report_field(r, "rdb_bgsave_in_progress", rdb.is_saving);
     report_field(r, "rdb_last_save_time", info_last_save_s(f));
     /* A snapshot also shortens the log, as a rewrite does. */
     report_field(r, "aof_rewrite_in_progress", st->snapshot_running);
     report_field(r, "aof_rewrite_scheduled", 0);
     if (f->compaction != NULL) {
         const char *status = f->compaction->has_last_failed ? "err" : "ok";
-        report_field(r, "rdb_saves", f->compaction->n_done);
-        report_text(r, "rdb_last_bgsave_status", status);
+        report_field(r, "rdb_saves", rdb.n_saves);
+        report_text(r, "rdb_last_bgsave_status", rdb.has_failed ? "err" : "ok");
         report_text(r, "aof_last_bgrewrite_status", status);
     }
     if (f->log != NULL) {

@@ -33,6 +33,7 @@
 static const struct handler *const handlers[COMMAND_CODES] = {
     [COMMAND_CODE_ACL] = &acl_handler,
     [COMMAND_CODE_AUTH] = &login_handler,
+    [COMMAND_CODE_BGSAVE] = &operator_bgsave_handler,
     [COMMAND_CODE_CHANGES] = &changes_handler,
     [COMMAND_CODE_CLIENT] = &roster_handler,
     [COMMAND_CODE_CLUSTER] = &count_handler,

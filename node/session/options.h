@@ -37,6 +37,17 @@ struct sentinel_port {
     int distance;
 };
 
+/* Writes the RDB file of --rdb-file. Each function gets local_ctx. */
+struct service_saver {
+    bool (*is_busy)(void *local_ctx);
+    /* Ask for a file with all applied entries. Returns a number for `result`.
+     */
+    uint64_t (*request)(void *local_ctx);
+    /* 0: that file or a later one is on disk. Errors: ERR_BUSY not yet; any
+     * other with info. */
+    int (*result)(void *local_ctx, uint64_t number, struct err_info *info);
+};
+
 /* node/config/options.c has the defaults. */
 struct service_options {
     /* [0] is --listen-sentinel, and [1] is --listen-external-sentinel. */
@@ -69,7 +80,8 @@ struct service_options {
      * address if `external` is set; "" if unknown. The result is borrowed until
      * the next call. If the callback is NULL, no address is known. */
     const char *(*client_address)(void *local_ctx, uint64_t id, bool external);
-    const char *cluster_name; /* retained */
+    const char *cluster_name;          /* retained */
+    const struct service_saver *saver; /* retained; NULL: no RDB file */
     /* Limits of the commands queued in one MULTI. */
     uint64_t queued_bytes_max;
     uint64_t queued_keys_max; /* a command without keys counts as one */

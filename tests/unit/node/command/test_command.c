@@ -455,6 +455,7 @@ static void test_command_codes_never_change(void **state)
          236},
         {"MONITOR WAITAOF IMPORT", 253},
         {"MODULE", 271},
+        {"BGSAVE", 272},
     };
     unsigned n, n_found = sizeof codes / sizeof codes[0];
 

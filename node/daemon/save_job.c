@@ -1,0 +1,274 @@
+#include "node/daemon/save_job.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <libgen.h>
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/prctl.h>
+#include <sys/statvfs.h>
+#include <sys/wait.h>
+#include <unistd.h>
+#include <uv.h>
+
+#include "node/command/rdb_save.h"
+#include "node/rdb/rdb_known.h"
+#include "util/file.h"
+#include "util/number.h"
+
+enum {
+    CHUNK_BYTES = 256 * 1024,
+    /* Unsynced pages count as memory of a container, and delay the log. */
+    SYNC_BYTES = 4 * 1024 * 1024,
+    /* Of the disk and of the memory, this share stays free for the node. */
+    RESERVE_SHARE = 16,
+    DISK_RESERVE_MAX = 128 * 1024 * 1024,
+    CHECK_MIN_NS = 20 * 1000 * 1000
+};
+
+struct output {
+    const struct save_order *order;
+    char part[FILE_PATH_MAX], kept[FILE_PATH_MAX], dir[FILE_PATH_MAX];
+    struct file *file;
+    uint64_t size, check_ns;
+    unsigned n_puts;
+    size_t n_buffered;
+    uint8_t chunk[CHUNK_BYTES];
+};
+
+static int with_suffix(char out[FILE_PATH_MAX], const char *path,
+                       const char *suffix)
+{
+    return snprintf(out, FILE_PATH_MAX, "%s%s", path, suffix) < FILE_PATH_MAX
+               ? 0
+               : ERR_INVALID;
+}
+
+void save_job_clean(const char *path)
+{
+    char part[FILE_PATH_MAX];
+
+    if (with_suffix(part, path, ".part") == 0) {
+        (void)file_unlink(part);
+    }
+}
+
+/* ---- the child ---- */
+
+/* A size in a file of /proc; 0 if it is unknown. */
+static uint64_t proc_bytes(pid_t pid, const char *name, const char *format)
+{
+    char text[256];
+    unsigned long long kib = 0;
+
+    (void)snprintf(text, sizeof text, "/proc/%d/%s", (int)pid, name);
+    FILE *f = fopen(text, "re");
+    while (f != NULL && fgets(text, sizeof text, f) != NULL &&
+           sscanf(text, format, &kib) != 1) {
+    }
+    if (f != NULL) {
+        (void)fclose(f);
+    }
+    return kib * 1024;
+}
+
+/* Each page that the node changes becomes a private page of the child. Counting
+ * them is slow, so it gets at most a tenth of the time. */
+static int check_memory(struct output *o)
+{
+    uint64_t limit = o->order->memory_limit, now = uv_hrtime();
+
+    if (now < o->check_ns) {
+        return 0;
+    }
+    uint64_t used = proc_bytes(getppid(), "status", "RssAnon: %llu") +
+                    proc_bytes(getpid(), "smaps_rollup", "Private_Dirty: %llu");
+    o->check_ns = now + CHECK_MIN_NS + 10 * (uv_hrtime() - now);
+    return used > limit - limit / RESERVE_SHARE ? ERR_NOMEM : 0;
+}
+
+static bool has_space(const struct output *o)
+{
+    struct statvfs fs;
+
+    return statvfs(o->dir, &fs) != 0 || fs.f_blocks == 0 ||
+           fs.f_bavail * fs.f_frsize >=
+               o->n_buffered +
+                   number_min(fs.f_blocks * fs.f_frsize / RESERVE_SHARE,
+                              DISK_RESERVE_MAX);
+}
+
+static int flush(struct output *o, bool is_last)
+{
+    int rc = has_space(o)
+                 ? file_write_at(o->file, o->chunk, o->n_buffered, o->size)
+                 : ERR_NOSPACE;
+
+    o->size += o->n_buffered;
+    o->n_buffered = 0;
+    if (rc == 0 && (is_last || o->size % SYNC_BYTES == 0)) {
+        rc = file_sync(o->file);
+        file_drop_cache(o->file);
+    }
+    return rc == 0 && !is_last ? check_memory(o) : rc;
+}
+
+static int put(void *ctx, const void *data, size_t size)
+{
+    struct output *o = ctx;
+    struct bytes rest = {data, size};
+    int rc = ++o->n_puts % 1024 == 0 ? check_memory(o) : 0;
+
+    while (rc == 0 && rest.size > 0) {
+        size_t n = number_min(rest.size, CHUNK_BYTES - o->n_buffered);
+
+        memcpy(o->chunk + o->n_buffered, rest.data, n);
+        rest = bytes_after(rest, n);
+        o->n_buffered += n;
+        rc = o->n_buffered == CHUNK_BYTES ? flush(o, false) : 0;
+    }
+    return rc;
+}
+
+/* A second name keeps PATH in place, where the file system has such links. */
+static int keep_imported(const struct output *o)
+{
+    (void)file_unlink(o->kept);
+    return link(o->order->path, o->kept) == 0
+               ? 0
+               : file_rename(o->order->path, o->kept);
+}
+
+/* The record names both files during the rename, so that a crash leaves a file
+ * that the node knows. */
+static int install(const struct output *o)
+{
+    const struct save_order *order = o->order;
+    struct rdb_known old, new;
+    int rc = rdb_known_read(order->data_dir, o->part, &new);
+
+    (void)rdb_known_read(order->data_dir, order->path, &old);
+    (void)snprintf(new.note, sizeof new.note, "%s", order->note);
+    if (rc == 0 && strcmp(old.note, RDB_KNOWN_IMPORTED) == 0) {
+        rc = keep_imported(o);
+    }
+    if (rc == 0) {
+        rc = rdb_known_write(order->data_dir, &new,
+                             old.note[0] != '\0' ? &old : NULL);
+    }
+    rc = rc == 0 ? file_rename(o->part, order->path) : rc;
+    rc = rc == 0 ? file_sync_dir(o->dir) : rc;
+    if (rc == 0) {
+        (void)rdb_known_write(order->data_dir, &new, NULL);
+    }
+    return rc;
+}
+
+static int write_file(const struct save_order *order)
+{
+    static struct output o;
+    char copy[FILE_PATH_MAX];
+    int rc = with_suffix(o.kept, order->path, ".imported");
+
+    o.order = order;
+    rc = rc == 0 ? with_suffix(o.part, order->path, ".part") : rc;
+    rc = rc == 0 ? with_suffix(copy, order->path, "") : rc;
+    rc = rc == 0 ? with_suffix(o.dir, dirname(copy), "") : rc;
+    if (rc == 0) {
+        save_job_clean(order->path);
+        /* The permissions of Redis, because another user may copy the file. */
+        close(open(o.part, O_CREAT | O_EXCL | O_WRONLY | O_CLOEXEC, 0666));
+        rc = file_open(o.part, FILE_WRITE | FILE_CREATE, &o.file);
+    }
+    if (rc == 0) {
+        rc = rdb_save(&(struct rdb_save){order->store, order->clock_ms,
+                                         DUMPED_AS_REDIS, &o, put, NULL});
+    }
+    rc = rc > 0 ? flush(&o, true) : rc;
+    return rc == 0 ? install(&o) : rc;
+}
+
+/* Other threads may have held locks at the fork. So the child must not write to
+ * the server log, or change the store. Signals stay blocked. */
+static void run_child(pid_t parent, const struct save_order *order,
+                      struct err_info *result)
+{
+    closefrom(STDERR_FILENO + 1); /* sockets and locks must end with the node */
+    if (prctl(PR_SET_PDEATHSIG, SIGKILL) != 0 || getppid() != parent) {
+        _exit(1);
+    }
+    prctl(PR_SET_NAME, "concordkv-save");
+    FILE *score = fopen("/proc/self/oom_score_adj", "we");
+    if (score != NULL) {
+        (void)fputs("1000", score);
+        (void)fclose(score);
+    }
+    int rc = write_file(order);
+    err_set(result, rc, "cannot write %s: %s", order->path,
+            rc == ERR_NOSPACE ? "the disk is too full; free space, or enlarge "
+                                "the volume"
+            : rc == ERR_NOMEM ? "memory is short; give the container more, or "
+                                "save while fewer keys change"
+                              : err_text(rc));
+    _exit(rc != 0);
+}
+
+/* ---- the node ---- */
+
+int save_job_start(struct save_job *j, const struct save_order *order,
+                   struct err_info *info)
+{
+    struct err_info *result = mmap(NULL, sizeof *result, PROT_READ | PROT_WRITE,
+                                   MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    pid_t parent = getpid(), pid = -1;
+    sigset_t all, before;
+
+    if (result != MAP_FAILED) {
+        err_set(result, ERR_STOPPED,
+                "cannot write %s: its process was killed, perhaps for lack of "
+                "memory",
+                order->path);
+        sigfillset(&all);
+        pthread_sigmask(SIG_SETMASK, &all, &before);
+        if ((pid = fork()) == 0) {
+            run_child(parent, order, result);
+        }
+        pthread_sigmask(SIG_SETMASK, &before, NULL);
+    }
+    if (pid > 0) {
+        *j = (struct save_job){pid, result, order->path};
+        return 0;
+    }
+    err_set(info, ERR_NOMEM, "cannot write %s: no process can start: %s",
+            order->path, strerror(errno));
+    if (result != MAP_FAILED) {
+        munmap(result, sizeof *result);
+    }
+    return ERR_NOMEM;
+}
+
+bool save_job_has_ended(struct save_job *j, bool waits, struct err_info *out)
+{
+    pid_t pid;
+
+    do {
+        pid = waitpid(j->pid, NULL, waits ? 0 : WNOHANG);
+    } while (pid < 0 && errno == EINTR);
+    if (pid == 0) {
+        return false;
+    }
+    *out = *j->result;
+    munmap(j->result, sizeof *j->result);
+    if (out->code != 0) {
+        save_job_clean(j->path);
+    }
+    j->pid = 0;
+    return true;
+}
+
+void save_job_kill(const struct save_job *j)
+{
+    kill(j->pid, SIGKILL);
+}

@@ -1,0 +1,47 @@
+/* Writes the RDB file in a child process, which has a copy-on-write image of
+ * the store, as in Redis. So the file has one moment, and the node serves on.
+ *
+ * The child writes PATH.part, syncs it, and renames it. A file that was
+ * imported is first kept as PATH.imported.
+ *
+ * Failure cases, after each of which PATH is unchanged:
+ *   the disk or the memory becomes short   the child gives up, before the node
+ *                                          has to refuse a write
+ *   the kernel is out of memory            it kills the child first
+ *   the node exits                         the child is killed, and the next
+ *                                          start deletes PATH.part
+ *
+ * Thread: the loop. */
+#ifndef NODE_DAEMON_SAVE_JOB_H
+#define NODE_DAEMON_SAVE_JOB_H
+
+#include <sys/types.h>
+
+#include "node/store/store.h"
+#include "util/err.h"
+
+struct save_order {
+    const char *path, *data_dir;
+    const char *note; /* for rdb_known.h */
+    struct store *store;
+    uint64_t clock_ms;
+    uint64_t memory_limit; /* of both processes together */
+};
+
+struct save_job {
+    pid_t pid;               /* 0: not running */
+    struct err_info *result; /* shared with the child */
+    const char *path;
+};
+
+/* order is borrowed, and its path retained. Errors: ERR_NOMEM. */
+int save_job_start(struct save_job *j, const struct save_order *order,
+                   struct err_info *info);
+/* Return whether the job has ended; out->code is then 0 after a success. */
+bool save_job_has_ended(struct save_job *j, bool waits, struct err_info *out);
+/* End a running job at once. Then call save_job_has_ended. */
+void save_job_kill(const struct save_job *j);
+/* Delete what a killed job has left. */
+void save_job_clean(const char *path);
+
+#endif

@@ -1,0 +1,285 @@
+#include "node/daemon/saver.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <time.h>
+
+#include "node/daemon/private.h"
+#include "node/net/memory_limit.h"
+#include "node/net/server_log.h"
+#include "node/store/source.h"
+#include "util/number.h"
+
+enum { RETRY_MS = 60 * 1000 };
+
+static bool is_enabled(const struct daemon *d)
+{
+    return d->config->rdb_file[0] != '\0';
+}
+
+static struct saver_mark present_mark(const struct daemon *d)
+{
+    struct store_stats stats;
+    struct saver_mark m;
+
+    machine_get_stats(replica_machine(d->replica), &stats);
+    (void)snprintf(m.hash, sizeof m.hash, "%016" PRIx64 "%016" PRIx64,
+                   stats.hash.high, stats.hash.low);
+    m.n_changes = stats.size.counts.n_changes;
+    return m;
+}
+
+/* The store counts its changes from its load on, so only the hash can show that
+ * a file of an earlier run is current. */
+static uint64_t count_changes(struct daemon *d)
+{
+    struct saver_mark now = present_mark(d), *file = &d->saver.file;
+
+    if (strcmp(now.hash, file->hash) == 0) {
+        *file = now;
+        return 0;
+    }
+    return now.n_changes > file->n_changes ? now.n_changes - file->n_changes
+                                           : 1;
+}
+
+static void report_failure(struct saver *s)
+{
+    char text[2 * ERR_MESSAGE_MAX];
+
+    s->retry_ms = daemon_now_ms() + RETRY_MS;
+    server_log_event(EVENT_WARN, "rdb_save_failed error=%s",
+                     server_log_quote(text, sizeof text, s->failure.message));
+}
+
+static void start(struct daemon *d)
+{
+    struct saver *s = &d->saver;
+    struct machine *m = replica_machine(d->replica);
+    struct save_order order = {d->config->rdb_file, d->config->data_dir,
+                               s->next.hash,        machine_store(m),
+                               machine_clock(m),    memory_limit()};
+
+    s->n_started++;
+    s->job_is_requested = s->is_requested;
+    s->is_requested = false;
+    s->next = present_mark(d);
+    s->started_ms = daemon_now_ms();
+    if (store_source(order.store) == STORE_SOURCE_RESTORING) {
+        err_set(&s->failure, ERR_AGAIN,
+                "cannot write %s: a restore is in progress; finish it first",
+                order.path);
+        report_failure(s);
+    } else if (save_job_start(&s->job, &order, &s->failure) != 0) {
+        report_failure(s);
+    }
+}
+
+static void reap(struct daemon *d, bool waits)
+{
+    struct saver *s = &d->saver;
+
+    if (s->job.pid == 0 || !save_job_has_ended(&s->job, waits, &s->failure)) {
+        return;
+    }
+    if (s->failure.code != 0) {
+        report_failure(s);
+        return;
+    }
+    s->last_good = s->n_started;
+    s->n_done++;
+    s->file = s->next;
+    s->saved_s = (uint64_t)time(NULL);
+    s->retry_ms = 0;
+    server_log_event(EVENT_INFO, "rdb_saved ms=%" PRIu64,
+                     daemon_now_ms() - s->started_ms);
+}
+
+static bool can_start(const struct daemon *d)
+{
+    return d->saver.job.pid == 0 &&
+           machine_is_committed(replica_machine(d->replica));
+}
+
+static void advance(struct daemon *d)
+{
+    reap(d, false);
+    if (d->saver.is_requested && can_start(d)) {
+        start(d);
+    }
+}
+
+/* ---- SAVE and BGSAVE ---- */
+
+static bool is_busy(void *ctx)
+{
+    struct daemon *d = ctx;
+
+    advance(d);
+    return d->saver.is_requested || d->saver.job.pid != 0;
+}
+
+static uint64_t request(void *ctx)
+{
+    struct daemon *d = ctx;
+    uint64_t number = d->saver.n_started + 1;
+
+    d->saver.is_requested = true;
+    advance(d);
+    return number;
+}
+
+static int result(void *ctx, uint64_t number, struct err_info *info)
+{
+    struct daemon *d = ctx;
+    const struct saver *s = &d->saver;
+
+    advance(d);
+    if (s->last_good >= number) {
+        return 0;
+    }
+    if (s->n_started - (s->job.pid != 0) < number) {
+        return ERR_BUSY;
+    }
+    *info = s->failure;
+    return info->code;
+}
+
+const struct service_saver saver_calls = {is_busy, request, result};
+
+/* ---- without a request ---- */
+
+static bool is_at_save_point(struct daemon *d)
+{
+    uint64_t age_s = number_excess((uint64_t)time(NULL), d->saver.saved_s);
+    uint64_t n_changes = count_changes(d);
+    const char *at = d->config->rdb_save;
+
+    for (char *end; n_changes > 0; at = end) {
+        uint64_t seconds = strtoull(at, &end, 10);
+
+        if (end == at) {
+            break;
+        }
+        if (n_changes >= strtoull(end, &end, 10) && age_s >= seconds) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool may_refresh(struct daemon *d)
+{
+    const struct config *c = d->config;
+    struct rdb_known file;
+    int rc = rdb_known_read(c->data_dir, c->rdb_file, &file);
+
+    if (rc == ERR_NOTFOUND) {
+        d->saver.retry_ms = daemon_now_ms() + RETRY_MS;
+    } else if (file.note[0] == '\0') {
+        err_set(&d->saver.failure, ERR_EXISTS,
+                "%s is not kept current, because this node has not written "
+                "it; SAVE replaces it",
+                c->rdb_file);
+        report_failure(&d->saver);
+    }
+    return file.note[0] != '\0';
+}
+
+void saver_tick(struct daemon *d)
+{
+    if (!is_enabled(d)) {
+        return;
+    }
+    advance(d);
+    /* A node that is not ready may have an older state than its file. */
+    if (can_start(d) && daemon_now_ms() >= d->saver.retry_ms &&
+        is_at_save_point(d) && daemon_unready(d) == NULL && may_refresh(d)) {
+        start(d);
+    }
+}
+
+void saver_open(struct daemon *d)
+{
+    const struct config *c = d->config;
+    struct rdb_known file;
+    struct stat st;
+
+    if (!is_enabled(d)) {
+        return;
+    }
+    save_job_clean(c->rdb_file);
+    (void)rdb_known_read(c->data_dir, c->rdb_file, &file);
+    memcpy(d->saver.file.hash, file.note, sizeof file.note);
+    d->saver.saved_s = (uint64_t)time(NULL);
+    if (stat(c->rdb_file, &st) == 0) {
+        d->saver.saved_s = number_min(d->saver.saved_s, (uint64_t)st.st_mtime);
+    }
+}
+
+void saver_take_shutdown(struct daemon *d, uint32_t argc,
+                         const struct bytes *argv)
+{
+    for (uint32_t i = 1; i < argc && d->phase == DAEMON_RUNNING; i++) {
+        d->saver.stop = command_is(argv[i], "SAVE")     ? SAVER_STOP_SAVE
+                        : command_is(argv[i], "NOSAVE") ? SAVER_STOP_NOSAVE
+                                                        : d->saver.stop;
+    }
+}
+
+/* The other members of a cluster write on, so its file could not be current. */
+void saver_plan_stop(struct daemon *d)
+{
+    struct saver *s = &d->saver;
+    struct replica_status status;
+
+    if (!is_enabled(d)) {
+        return;
+    }
+    replica_status(d->replica, &status);
+    if (daemon_unready(d) != NULL ||
+        (s->stop == SAVER_STOP_DEFAULT && status.n_servers > 1)) {
+        s->stop = SAVER_STOP_NOSAVE;
+    }
+}
+
+void saver_close(struct daemon *d)
+{
+    struct saver *s = &d->saver;
+    struct err_info ignored;
+
+    if (!is_enabled(d)) {
+        return;
+    }
+    reap(d, false);
+    if (s->job.pid != 0) { /* it lacks the last writes */
+        s->is_requested |= s->job_is_requested;
+        save_job_kill(&s->job);
+        (void)save_job_has_ended(&s->job, true, &ignored);
+    }
+    if (s->stop != SAVER_STOP_NOSAVE && can_start(d) &&
+        (s->stop == SAVER_STOP_SAVE || s->is_requested ||
+         (strpbrk(d->config->rdb_save, "0123456789") != NULL &&
+          count_changes(d) > 0 && may_refresh(d)))) {
+        start(d);
+        reap(d, true);
+    }
+}
+
+void saver_describe(struct daemon *d, struct info_rdb *out)
+{
+    const struct saver *s = &d->saver;
+
+    if (is_enabled(d)) {
+        *out =
+            (struct info_rdb){.is_enabled = true,
+                              .is_saving = s->is_requested || s->job.pid != 0,
+                              .has_failed = s->failure.code != 0,
+                              .saved_s = s->saved_s,
+                              .n_saves = s->n_done,
+                              .n_changes = count_changes(d)};
+    }
+}
