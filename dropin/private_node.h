@@ -3,13 +3,19 @@
 #ifndef DROPIN_PRIVATE_NODE_H
 #define DROPIN_PRIVATE_NODE_H
 
+#include <stdbool.h>
+
 #include "util/err.h"
 
-/* options are up to three for `concordctl import`,
- * and then NULL. Both programs report on stderr, and have exited when this
- * returns. They are killed if this process exits. The next start there needs
- * --allow-unprotected. Errors: ERR_IO. */
-int private_node_import(const char *data_dir, const char *path,
-                        const char *const *options, struct err_info *info);
+struct private_import {
+    const char *data_dir, *path;
+    bool is_aof, may_be_truncated;
+    const char *maxmemory; /* of the node that will serve; NULL: its default */
+};
+
+/* Both programs report on stderr, and have exited when this returns. They are
+ * killed if this process exits. The next start there needs --allow-unprotected.
+ * Errors: ERR_IO; ERR_NOMEM also if the data leave no memory for writes. */
+int private_node_import(const struct private_import *p, struct err_info *info);
 
 #endif

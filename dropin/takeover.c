@@ -1,114 +1,66 @@
 #include "dropin/takeover.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <ftw.h>
-#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/file.h>
 #include <unistd.h>
 
 #include "dropin/private_node.h"
-#include "util/checksum.h"
-#include "util/file.h"
+#include "dropin/volume.h"
+#include "node/rdb/rdb_known.h"
 
-enum { LINE_BYTES = 32, CHUNK_BYTES = 256 * 1024, OPEN_DIRS_MAX = 8 };
+#define WARN(format, ...)                                                      \
+    fprintf(stderr, "concordkv-dropin: warning: " format "\n", __VA_ARGS__)
 
-/* The RDB file or the AOF. */
-struct source {
-    char path[FILE_PATH_MAX];  /* to import */
-    char files[FILE_PATH_MAX]; /* the same, or the directory of a manifest */
-    char line[LINE_BYTES];     /* for concordkv.imported; "": there is none */
-};
+enum { OPEN_DIRS_MAX = 8, SAVE_BYTES_MAX = 1000 };
 
-struct folder {
-    const struct takeover *t;
-    char node[FILE_PATH_MAX], importing[FILE_PATH_MAX], record[FILE_PATH_MAX];
-    struct source rdb, aof;
-};
+static const char default_save[] = "3600 1 300 100 60 10000";
 
-/* A path that cannot be examined counts, so that its use reports the cause. */
-static bool exists(const char *path)
+/* The file that Redis would load, and the one that it would ignore. */
+static const struct source *loaded(const struct volume *v)
 {
-    return access(path, F_OK) == 0 || errno != ENOENT;
+    return v->names.appendonly ? &v->aof : &v->rdb;
 }
 
-static int locate(struct folder *f)
+static const struct source *ignored(const struct volume *v)
 {
-    const struct takeover *t = f->t;
-    const char *rdb = t->dbfilename ? t->dbfilename : "dump.rdb";
-    const char *aof = t->appendfilename ? t->appendfilename : "appendonly.aof";
-    const char *parts = t->appenddirname ? t->appenddirname : "appendonlydir";
-
-    if (file_path(f->node, t->dir, "concordkv") != 0 ||
-        file_path(f->importing, t->dir, "concordkv.importing") != 0 ||
-        file_path(f->record, t->dir, "concordkv.imported") != 0 ||
-        file_path(f->rdb.path, t->dir, rdb) != 0 ||
-        file_path(f->rdb.files, t->dir, rdb) != 0 ||
-        file_path(f->aof.files, t->dir, parts) != 0 ||
-        snprintf(f->aof.path, FILE_PATH_MAX, "%s/%s.manifest", f->aof.files,
-                 aof) >= FILE_PATH_MAX) {
-        return ERR_INVALID;
-    }
-    /* As in Redis 7, a single file counts only if there is no manifest. */
-    if (!exists(f->aof.path) && (file_path(f->aof.path, t->dir, aof) != 0 ||
-                                 file_path(f->aof.files, t->dir, aof) != 0)) {
-        return ERR_INVALID;
-    }
-    return 0;
+    return v->names.appendonly ? &v->rdb : &v->aof;
 }
 
-static uint64_t total; /* nftw has no context */
-
-/* Only the contents count: a copy of the volume has other times and order. */
-static int add_file(const char *path, const struct stat *st, int type,
-                    struct FTW *at)
+/* Let the node in data_dir keep the RDB file current. */
+static void adopt_rdb(const struct volume *v, const char *data_dir,
+                      const char *note)
 {
-    static char chunk[CHUNK_BYTES];
-    uint64_t sum = 0;
-    size_t n;
-    (void)st, (void)at;
+    struct rdb_known file;
 
-    if (type == FTW_D) {
-        return 0;
+    if (rdb_known_read(data_dir, v->rdb.path, &file) == 0 &&
+        file.note[0] == '\0') {
+        (void)snprintf(file.note, sizeof file.note, "%s", note);
+        (void)rdb_known_write(data_dir, &file, NULL);
     }
-    FILE *file = fopen(path, "re");
-    if (file == NULL) {
-        return -1;
-    }
-    while ((n = fread(chunk, 1, sizeof chunk, file)) > 0) {
-        sum = checksum(chunk, n, sum);
-    }
-    total += sum;
-    int rc = ferror(file) ? -1 : 0;
-    return fclose(file) != 0 ? -1 : rc;
 }
 
-static int identify(struct source *s, const char *kind, struct err_info *info)
+/* A name that cannot change must not stop the server. */
+static void retire_files(const struct volume *v, bool is_gateway)
 {
-    total = 0;
-    s->line[0] = '\0';
-    if (exists(s->path) && (nftw(s->files, add_file, OPEN_DIRS_MAX, 0) != 0 ||
-                            snprintf(s->line, LINE_BYTES, "%s %016" PRIx64 "\n",
-                                     kind, total) < 0)) {
-        return err_set(info, ERR_IO, "cannot read %s: %s", s->files,
-                       strerror(errno));
+    struct err_info info;
+    bool is_aof_old = v->aof.state == SOURCE_OWN ||
+                      (v->aof.state == SOURCE_IMPORTED && v->names.appendonly);
+    bool is_rdb_imported = v->rdb.state == SOURCE_IMPORTED;
+
+    if (is_aof_old && volume_retire_aof(v, true, &info) != 0) {
+        WARN("%s; it lacks all later writes", info.message);
     }
-    return 0;
+    if (is_gateway && (is_rdb_imported || v->rdb.state == SOURCE_OWN) &&
+        volume_set_aside(v, v->rdb.path, is_rdb_imported ? "imported" : "old",
+                         &info) != 0) {
+        WARN("%s; it lacks all later writes", info.message);
+    }
 }
 
-static bool is_imported(const struct folder *f, const struct source *s)
-{
-    void *text = NULL;
-    size_t size = 0;
-    bool found = !exists(f->importing) &&
-                 file_read_all(f->record, 2 * LINE_BYTES, &text, &size) == 0 &&
-                 memmem(text, size, s->line, strlen(s->line)) != NULL;
-    free(text);
-    return found;
-}
+/* ---- the import ---- */
 
 static int remove_entry(const char *path, const struct stat *st, int type,
                         struct FTW *at)
@@ -118,125 +70,298 @@ static int remove_entry(const char *path, const struct stat *st, int type,
 }
 
 /* The record goes first: without the directory, it would count as valid. */
-static bool discard_import(const struct folder *f)
+static bool discard_import(const struct volume *v)
 {
-    return (unlink(f->record) == 0 || errno == ENOENT) &&
-           file_sync_dir(f->t->dir) == 0 &&
-           (!exists(f->importing) ||
-            nftw(f->importing, remove_entry, OPEN_DIRS_MAX,
+    return (unlink(v->imported) == 0 || errno == ENOENT) &&
+           file_sync_dir(v->dir) == 0 &&
+           (!volume_has(v->importing) ||
+            nftw(v->importing, remove_entry, OPEN_DIRS_MAX,
                  FTW_DEPTH | FTW_PHYS) == 0);
 }
 
-static int import(struct folder *f, const struct source *s,
-                  struct err_info *info)
+static int finish_import(struct volume *v, struct err_info *info)
 {
-    const struct takeover *t = f->t;
-    const char *options[] = {
-        "--strict", t->appendonly ? "--format=aof" : "--format=rdb",
-        t->aof_load_truncated ? NULL : "--whole-aof", NULL};
-    char record[2 * LINE_BYTES];
-    struct source after = *s;
+    char record[2 * VOLUME_LINE_BYTES];
+    int n = snprintf(record, sizeof record, "%s%s", v->rdb.line, v->aof.line);
+    int rc = file_replace(v->imported, record, (size_t)n);
+
+    adopt_rdb(v, v->importing, RDB_KNOWN_IMPORTED);
+    rc = rc != 0 ? rc : file_rename(v->importing, v->node);
+    rc = rc != 0 ? rc : file_sync_dir(v->dir);
+    if (rc != 0) {
+        return err_set(info, rc, "cannot write in %s: %s", v->dir,
+                       err_text(rc));
+    }
+    v->rdb.state = v->rdb.state == SOURCE_NEW ? SOURCE_IMPORTED : v->rdb.state;
+    v->aof.state = v->aof.state == SOURCE_NEW ? SOURCE_IMPORTED : v->aof.state;
+    return 0;
+}
+
+static int import(const struct takeover *t, struct volume *v,
+                  const struct source *s, struct err_info *info)
+{
+    struct private_import order = {v->importing, s->path, s == &v->aof,
+                                   t->aof_load_truncated, t->maxmemory};
+    char before[VOLUME_LINE_BYTES];
 
     fprintf(stderr, "concordkv-dropin: importing %s\n", s->files);
-    if (!discard_import(f) || file_make_dir_durable(f->importing) != 0) {
-        return err_set(info, ERR_IO, "cannot create %s: %s", f->importing,
+    if (!discard_import(v) || file_make_dir_durable(v->importing) != 0) {
+        return err_set(info, ERR_IO, "cannot create %s: %s", v->importing,
                        strerror(errno));
     }
-    int rc = private_node_import(f->importing, s->path, options, info);
-    rc = rc != 0 ? rc : identify(&after, t->appendonly ? "aof" : "rdb", info);
-    if (rc == 0 && strcmp(after.line, s->line) != 0) {
+    memcpy(before, s->line, sizeof before);
+    int rc = private_node_import(&order, info);
+    rc = rc != 0 ? rc : volume_examine(v, info);
+    if (rc == 0 && strcmp(before, s->line) != 0) {
         rc = err_set(info, ERR_LOCKED,
                      "%s has changed during its import: stop Redis first",
                      s->files);
     }
-    if (rc == 0) {
-        int n =
-            snprintf(record, sizeof record, "%s%s", f->rdb.line, f->aof.line);
-        rc = file_replace(f->record, record, (size_t)n);
-        rc = rc != 0 ? rc : file_rename(f->importing, f->node);
-        if (rc == 0 && (rc = file_sync_dir(t->dir)) == 0) {
-            return 0;
-        }
-        err_set(info, rc, "cannot write in %s: %s", t->dir, err_text(rc));
-    }
-    if (exists(f->importing)) {
-        (void)discard_import(f); /* to free the disk */
+    rc = rc != 0 ? rc : finish_import(v, info);
+    if (rc != 0 && volume_has(v->importing)) {
+        (void)discard_import(v); /* to free the disk */
     }
     return rc;
 }
 
-static int decide(struct folder *f, struct err_info *info)
-{
-    const struct takeover *t = f->t;
-    const struct source *s = t->appendonly ? &f->aof : &f->rdb;
-    const struct source *other = t->appendonly ? &f->rdb : &f->aof;
-    bool is_new = s->line[0] != '\0' && !is_imported(f, s);
+/* ---- the kinds of start ---- */
 
-    if (other->line[0] != '\0' && !is_imported(f, other)) {
-        fprintf(stderr,
-                "concordkv-dropin: warning: %s is ignored, as by Redis "
-                "with appendonly %s\n",
-                other->files, t->appendonly ? "yes" : "no");
+static int refuse_ignored(const struct volume *v, struct err_info *info)
+{
+    return err_set(info, ERR_EXISTS,
+                   "%s has data that would not be served: set appendonly %s to "
+                   "import it, or move it out of %s",
+                   ignored(v)->files, v->names.appendonly ? "no" : "yes",
+                   v->dir);
+}
+
+static int start_first(const struct takeover *t, struct volume *v,
+                       struct err_info *info)
+{
+    const struct source *s = loaded(v), *other = ignored(v);
+    char name[NAME_MAX + 1];
+
+    if (s->state != SOURCE_NEW && other->state == SOURCE_NEW) {
+        return refuse_ignored(v, info);
     }
-    if (t->is_gateway && exists(f->node)) {
+    if (s->state == SOURCE_NEW || s->state == SOURCE_OWN) {
+        return import(t, v, s, info);
+    }
+    /* This is a restore, and the node has written no AOF. */
+    if (v->rdb.state == SOURCE_OWN) {
+        return import(t, v, &v->rdb, info);
+    }
+    if (volume_has(v->imported)) {
+        return err_set(info, ERR_NOTFOUND,
+                       "the data of Redis was imported, but %s is missing: put "
+                       "it back, set CONCORDKV_ENDPOINTS if it has moved to a "
+                       "cluster, or delete %s to begin again",
+                       v->node, v->imported);
+    }
+    if (source_has_data(other)) {
+        return refuse_ignored(v, info);
+    }
+    return !volume_find_other(v, name)
+               ? 0
+               : err_set(info, ERR_EXISTS,
+                         "%s/%s has data that would not be served: name it in "
+                         "dbfilename, appendfilename or appenddirname, move it "
+                         "away, or give "
+                         "this server its own dir",
+                         v->dir, name);
+}
+
+static int start_again(const struct volume *v, struct err_info *info)
+{
+    struct rdb_known file;
+
+    if (loaded(v)->state == SOURCE_NEW) {
         return err_set(info, ERR_EXISTS,
-                       "a gateway would hide the data in %s: copy it with "
-                       "'concordctl restore %s --online', then rename that "
-                       "directory",
-                       f->node, f->node);
+                       "%s has data that was not imported into %s: rename the "
+                       "one that you do not want to serve",
+                       loaded(v)->files, v->node);
     }
-    if (t->is_gateway) {
-        return !is_new
-                   ? 0
-                   : err_set(
-                         info, ERR_EXISTS,
-                         "a gateway would hide the data in %s: copy it with "
-                         "'concordctl import %s', then rename it",
+    if (v->rdb.state == SOURCE_IMPORTED) {
+        adopt_rdb(v, v->node, RDB_KNOWN_IMPORTED);
+    } else if (v->rdb.state == SOURCE_OWN && volume_has(v->returned)) {
+        adopt_rdb(v, v->node, "exported");
+    } else if (v->rdb.state == SOURCE_OWN &&
+               rdb_known_read(v->node, v->rdb.path, &file) == 0 &&
+               file.note[0] == '\0') {
+        WARN("%s is not loaded, because it is a copy and %s has the data; to "
+             "restore that copy, stop the server and rename %s",
+             v->rdb.path, v->node, v->node);
+    }
+    return 0;
+}
+
+static int start_gateway(const struct volume *v, struct err_info *info)
+{
+    const struct source *s = loaded(v);
+
+    if (volume_has(v->node)) {
+        return err_set(info, ERR_EXISTS,
+                       "a gateway would hide the data in %s: remove "
+                       "CONCORDKV_ENDPOINTS and run 'concordctl grow', or copy "
+                       "it with 'concordctl restore %s --online' and rename "
+                       "that directory",
+                       v->node, v->node);
+    }
+    return s->state != SOURCE_NEW
+               ? 0
+               : err_set(info, ERR_EXISTS,
+                         "a gateway would hide the data in %s: remove "
+                         "CONCORDKV_ENDPOINTS to serve it, or copy it with "
+                         "'concordctl import %s' and rename it",
                          s->files, s->path);
+}
+
+/* After hand_back_run, a file that Redis has written is newer than the node. */
+static int drop_outdated_node(const struct volume *v, struct err_info *info)
+{
+    if (!volume_has(v->returned) || !volume_has(v->node)) {
+        return 0;
     }
-    if (exists(f->importing) && !discard_import(f)) {
-        return err_set(info, ERR_IO, "cannot delete %s: %s", f->importing,
+    if (loaded(v)->state == SOURCE_NEW) {
+        return volume_set_aside(v, v->node, "old", info);
+    }
+    return ignored(v)->state == SOURCE_NEW ? refuse_ignored(v, info) : 0;
+}
+
+/* Servers of Redis can share a directory, but it has only one node. Returns 0
+ * with a warning if release 0.7 has served the node, and then sets *is_guest.
+ */
+static int check_owner(struct volume *v, bool *is_guest, struct err_info *info)
+{
+    const struct volume_names *now = &v->names;
+    struct volume_names last;
+
+    if (!volume_has(v->node)) {
+        return 0;
+    }
+    if (!volume_load_names(v->dir, &last)) {
+        v->names.is_adopted = true;
+        return 0;
+    }
+    v->names.is_adopted = last.is_adopted;
+    bool is_rdb = strcmp(last.rdb, now->rdb) != 0;
+    if (!is_rdb && !(last.appendonly && now->appendonly &&
+                     strcmp(last.aof, now->aof) != 0)) {
+        return 0;
+    }
+    err_set(info, ERR_EXISTS,
+            "%s has the data of a server with %s %s: give each server its own "
+            "dir; if this is that server, delete %s.names",
+            v->node, is_rdb ? "dbfilename" : "appendfilename",
+            is_rdb ? last.rdb : last.aof, v->node);
+    if (last.is_adopted) {
+        WARN("%s", info->message);
+    }
+    *is_guest = true;
+    return last.is_adopted ? 0 : ERR_EXISTS;
+}
+
+static int start_node(const struct takeover *t, struct volume *v,
+                      struct err_info *info)
+{
+    bool is_guest = false;
+    int rc = check_owner(v, &is_guest, info);
+
+    rc = rc != 0 ? rc : drop_outdated_node(v, info);
+    if (rc != 0) {
+        return rc;
+    }
+    if (volume_has(v->importing) && !discard_import(v)) {
+        return err_set(info, ERR_IO, "cannot delete %s: %s", v->importing,
                        strerror(errno));
     }
-    if (exists(f->node)) {
-        return !is_new ? 0
-                       : err_set(info, ERR_EXISTS,
-                                 "%s has data that was not imported into %s: "
-                                 "rename the "
-                                 "one that you do not want to serve",
-                                 s->files, f->node);
+    rc = volume_has(v->node) ? start_again(v, info) : start_first(t, v, info);
+    if (rc == 0 && !is_guest) {
+        (void)volume_save_names(v); /* a full disk must not stop the node */
     }
-    if (s->line[0] != '\0' && !is_new) {
-        return err_set(info, ERR_NOTFOUND,
-                       "%s was imported, but %s is missing: put it back, or "
-                       "delete %s to import the old data again",
-                       s->files, f->node, f->record);
+    /* From now on, the node has writes that a later Redis would lack. */
+    if (rc == 0 && volume_has(v->returned) &&
+        (file_unlink(v->returned) != 0 || file_sync_dir(v->dir) != 0)) {
+        return err_set(info, ERR_IO, "cannot delete %s: %s", v->returned,
+                       strerror(errno));
     }
-    return is_new ? import(f, s, info) : 0;
+    return rc;
+}
+
+static bool set_name(char out[NAME_MAX + 1], const char *given,
+                     const char *otherwise)
+{
+    return snprintf(out, NAME_MAX + 1, "%s",
+                    given != NULL && given[0] != '\0' ? given : otherwise) <=
+           NAME_MAX;
+}
+
+/* Release 0.7 ignored the directive, so a wrong value must not stop a start. */
+static const char *save_points(const char *given)
+{
+    size_t n_words = 0;
+
+    if (given == NULL) {
+        return default_save;
+    }
+    for (const char *at = given; *at != '\0'; at++) {
+        n_words += *at != ' ' && (at == given || at[-1] == ' ');
+    }
+    if (given[strspn(given, "0123456789 ")] != '\0' || n_words % 2 != 0 ||
+        strlen(given) > SAVE_BYTES_MAX) {
+        WARN("%s", "save is ignored: give it pairs of seconds and changes");
+        return "";
+    }
+    return given;
+}
+
+static int pass_options(const struct takeover *t, const struct volume *v,
+                        struct err_info *info)
+{
+    bool ok = t->is_gateway
+                  ? setenv("CONCORDKV_GATEWAY_REFUSE_SAVE", "yes", 1) == 0
+                  : setenv("CONCORDKV_RDB_FILE", v->rdb.path, 1) == 0 &&
+                        setenv("CONCORDKV_RDB_SAVE", save_points(t->save),
+                               t->save != NULL) == 0;
+
+    return ok ? 0 : err_set(info, ERR_NOMEM, "out of memory");
 }
 
 int takeover_run(const struct takeover *t, struct err_info *info)
 {
-    static struct folder f;
+    static struct volume v;
 
-    f.t = t;
-    if (locate(&f) != 0) {
-        return err_set(info, ERR_INVALID, "a path below %s is too long",
+    v.dir = t->dir;
+    v.names.appendonly = t->appendonly;
+    if (!set_name(v.names.rdb, t->dbfilename, "dump.rdb") ||
+        !set_name(v.names.aof, t->appendfilename, "appendonly.aof") ||
+        !set_name(v.names.aof_dir, t->appenddirname, "appendonlydir")) {
+        return err_set(info, ERR_INVALID,
+                       "dbfilename, appendfilename or appenddirname is too "
+                       "long; use at most %d bytes",
+                       NAME_MAX);
+    }
+    /* Gateways have no data, and may share a volume. */
+    if (volume_lock(t->dir, t->is_gateway) != 0) {
+        return err_set(info, ERR_LOCKED,
+                       "another process is starting or serving in %s: stop it, "
+                       "or give each server its own dir",
                        t->dir);
     }
-    /* Gateways change nothing, and may share a volume. */
-    int lock = open(t->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    int rc = 0;
-    if (flock(lock, (t->is_gateway ? LOCK_SH : LOCK_EX) | LOCK_NB) != 0 &&
-        errno == EWOULDBLOCK) {
-        rc = err_set(info, ERR_LOCKED, "another process is starting in %s",
-                     t->dir);
+    int rc = volume_examine(&v, info);
+    if (rc == 0 && ignored(&v)->state == SOURCE_NEW) {
+        WARN("%s is ignored, as by Redis with appendonly %s",
+             ignored(&v)->files, t->appendonly ? "yes" : "no");
     }
-    rc = rc != 0 ? rc : identify(&f.rdb, "rdb", info);
-    rc = rc != 0 ? rc : identify(&f.aof, "aof", info);
-    rc = rc != 0 ? rc : decide(&f, info);
-    if (lock >= 0) {
-        close(lock);
+    if (rc == 0) {
+        rc = t->is_gateway ? start_gateway(&v, info) : start_node(t, &v, info);
     }
-    return rc;
+    if (rc != 0) {
+        return rc;
+    }
+    if (t->is_gateway) {
+        (void)volume_save_names(&v); /* it may have no writable volume */
+    }
+    retire_files(&v, t->is_gateway);
+    return pass_options(t, &v, info);
 }

@@ -1,16 +1,15 @@
-/* Takes over the data of the Redis that has used the same directory.
- *
- *   DIR/concordkv            the data directory of the node
- *   DIR/concordkv.importing  the same during the import
- *   DIR/concordkv.imported   a line "KIND CHECKSUM" for the RDB file and the
- *                            AOF, as they were at the import
+/* Takes over the data of the Redis that has used the same directory (volume.h).
  *
  * A node that only this process can use imports the file that Redis would load.
  * Then concordkv.imported is written, and concordkv.importing is renamed. A
- * start that finds concordkv.importing deletes both, and begins again. The
- * files of Redis are only read.
+ * start that finds concordkv.importing deletes both, and begins again.
  *
- * A start is refused if it would hide data, or import the same data twice. */
+ * No file of Redis may then look current while it is not. The node keeps the
+ * RDB file current (node/daemon/saver.h). The AOF is renamed, and for a gateway
+ * the RDB file too.
+ *
+ * A start is refused if it would hide data, import the same data twice, or
+ * serve those of another server. */
 #ifndef DROPIN_TAKEOVER_H
 #define DROPIN_TAKEOVER_H
 
@@ -18,14 +17,16 @@
 
 #include "util/err.h"
 
-/* Settings of Redis. A NULL name means its default. */
+/* Settings of Redis. A NULL text means its default. */
 struct takeover {
     const char *dir, *dbfilename, *appendfilename, *appenddirname;
+    const char *save, *maxmemory;
     bool appendonly, aof_load_truncated;
     bool is_gateway; /* imports nothing */
 };
 
-/* Return 0 if the node or gateway may start. Blocks, and forks. The process may
+/* Return 0 if the node or gateway may start; the environment then has its
+ * options for SAVE, and dir stays locked. Blocks, and forks. The process may
  * exit at any moment. */
 int takeover_run(const struct takeover *t, struct err_info *info);
 

@@ -141,8 +141,9 @@ class Takeover(unittest.TestCase):
         self.node.call('DEL', 'jobs')
         self.node.kill()
         (self.dir / 'concordkv').rename(self.dir / 'concordkv.importing')
+        (self.dir / 'appendonly.aof.imported').rename(self.dir / 'appendonly.aof')
         self.assertEqual(self.jobs(*AOF), ['a'])
-        self.assertEqual(self.names(), ['concordkv', 'concordkv.imported'])
+        self.assertEqual(self.names(), ['concordkv', 'concordkv.imported', 'concordkv.names'])
 
     def test_gateway_starts_only_after_the_data_is_in_the_cluster(self):
         cluster = self.enterContext(Cluster(CTL, PROGRAM, 1)).start()

@@ -1,0 +1,174 @@
+#include "dropin/hand_back.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/sendfile.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "dropin/child.h"
+#include "dropin/volume.h"
+
+enum { WORDS_MAX = 64, COPY_BYTES = 1 << 30 };
+
+struct hand_back {
+    struct volume volume;
+    char dir[FILE_PATH_MAX];
+    char rdb[FILE_PATH_MAX], aof[FILE_PATH_MAX]; /* until they are complete */
+    bool is_from_cluster, writes_aof;
+};
+
+static int check(struct hand_back *h, struct err_info *info)
+{
+    struct volume *v = &h->volume;
+    const char *endpoints = getenv("CONCORDKV_ENDPOINTS");
+    /* After an earlier run, Redis may have had the other setting. */
+    bool was_returned = volume_has(v->returned);
+    const struct source *newer =
+        v->aof.state == SOURCE_NEW && (v->names.appendonly || was_returned)
+            ? &v->aof
+        : v->rdb.state == SOURCE_NEW && (!v->names.appendonly || was_returned)
+            ? &v->rdb
+            : NULL;
+
+    h->is_from_cluster = endpoints != NULL && endpoints[0] != '\0';
+    h->writes_aof = v->names.appendonly || v->aof.state != SOURCE_NONE;
+    if (newer != NULL) {
+        return err_set(info, ERR_EXISTS,
+                       "%s has data that only Redis has served: start Redis on "
+                       "it, or rename it and repeat this command",
+                       newer->files);
+    }
+    if (h->is_from_cluster == volume_has(v->node)) {
+        return err_set(info, ERR_INVALID,
+                       h->is_from_cluster
+                           ? "both %s and a cluster have data: rename that "
+                             "directory, or remove CONCORDKV_ENDPOINTS"
+                           : "%s is missing: set CONCORDKV_ENDPOINTS if its "
+                             "data has moved to a cluster",
+                       v->node);
+    }
+    return 0;
+}
+
+static int export_rdb(const struct hand_back *h, char **options,
+                      struct err_info *info)
+{
+    const char *words[WORDS_MAX] = {"concordctl", "export", h->rdb,
+                                    "--format=rdb", "--all-dbs"};
+    size_t n = 5;
+    int status = -1;
+    pid_t pid;
+
+    if (!h->is_from_cluster) {
+        words[n++] = "--from-backup";
+        words[n++] = h->volume.node;
+    }
+    while (*options != NULL && n < WORDS_MAX - 1) {
+        words[n++] = *options++;
+    }
+    if (*options != NULL) {
+        return err_set(info, ERR_INVALID, "--to-redis has too many arguments");
+    }
+    /* The rest of a container may be small or read-only. */
+    if (setenv("TMPDIR", h->dir, 0) != 0 ||
+        (pid = child_start(words, NULL, NULL)) < 0 ||
+        waitpid(pid, &status, 0) < 0 || status != 0) {
+        return err_set(info, ERR_IO, "cannot export the data: %s",
+                       WIFSIGNALED(status)
+                           ? "the export was killed; give the container more "
+                             "memory"
+                           : "correct the cause above, and repeat the command");
+    }
+    return 0;
+}
+
+/* Every Redis since 4.0 loads an RDB file as an AOF. */
+static int copy_as_aof(const struct hand_back *h, struct err_info *info)
+{
+    int from = open(h->rdb, O_RDONLY | O_CLOEXEC);
+    int to = open(h->aof, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0666);
+    struct file *file = NULL;
+    ssize_t n = from >= 0 && to >= 0 ? 1 : -1;
+    int rc = 0;
+
+    while (n > 0) {
+        n = sendfile(to, from, NULL, COPY_BYTES);
+    }
+    if (n < 0 || file_open(h->aof, FILE_WRITE, &file) != 0 ||
+        file_sync(file) != 0) {
+        rc = err_set(info, ERR_IO, "cannot write %s: %s", h->aof,
+                     strerror(errno));
+    }
+    file_close(file);
+    close(from);
+    close(to);
+    return rc;
+}
+
+/* concordkv.returned comes last: before it, the files may be older than the
+ * node, so what Redis makes of them must not replace the node. */
+static int install(const struct hand_back *h, struct err_info *info)
+{
+    const struct volume *v = &h->volume;
+    int rc = 0;
+
+    if (v->rdb.state != SOURCE_OWN) {
+        rc = volume_set_aside(
+            v, v->rdb.path,
+            v->rdb.state == SOURCE_IMPORTED ? "imported" : "old", info);
+    }
+    if (rc == 0 && h->writes_aof) {
+        rc = volume_retire_aof(v, true, info);
+    }
+    if (rc == 0 &&
+        (file_rename(h->rdb, v->rdb.path) != 0 ||
+         (h->writes_aof && file_rename(h->aof, v->single_aof) != 0) ||
+         file_sync_dir(h->dir) != 0 || file_replace(v->returned, "", 0) != 0)) {
+        rc = err_set(info, ERR_IO, "cannot write in %s: %s", h->dir,
+                     strerror(errno));
+    }
+    return rc;
+}
+
+int hand_back_run(char **args, struct err_info *info)
+{
+    static struct hand_back h;
+    struct volume *v = &h.volume;
+    const char *dir = args[0] != NULL && args[0][0] != '-' ? *args++ : ".";
+
+    v->dir = h.dir;
+    if (realpath(dir, h.dir) == NULL || !volume_load_names(h.dir, &v->names) ||
+        file_path(h.rdb, h.dir, "concordkv.new-rdb") != 0 ||
+        file_path(h.aof, h.dir, "concordkv.new-aof") != 0) {
+        return err_set(info, ERR_NOTFOUND,
+                       "this release has not served in %s: start the service "
+                       "once, or write its dir after --to-redis",
+                       h.dir[0] != '\0' ? h.dir : dir);
+    }
+    if (volume_lock(h.dir, false) != 0) {
+        return err_set(info, ERR_LOCKED,
+                       "a server is running in %s, and its later writes would "
+                       "be lost: stop it first",
+                       h.dir);
+    }
+    int rc = volume_examine(v, info);
+    rc = rc != 0 ? rc : check(&h, info);
+    rc = rc != 0 ? rc : export_rdb(&h, args, info);
+    rc = rc != 0 || !h.writes_aof ? rc : copy_as_aof(&h, info);
+    rc = rc != 0 ? rc : install(&h, info);
+    (void)file_unlink(h.rdb);
+    (void)file_unlink(h.aof);
+    if (rc == 0) {
+        fprintf(stderr,
+                "concordkv-dropin: wrote %s%s%s; now start the image of Redis, "
+                "and create the users there again\n",
+                v->rdb.path, h.writes_aof ? " and " : "",
+                h.writes_aof ? v->single_aof : "");
+    }
+    return rc;
+}

@@ -1,0 +1,82 @@
+/* The files in `dir`: those of Redis, and those that the launcher adds.
+ *
+ *   concordkv            the data directory of the node
+ *   concordkv.importing  the same during the import
+ *   concordkv.imported   a line "KIND CHECKSUM" for the RDB file and the AOF,
+ *                        as they were at the import
+ *   concordkv.names      the settings of the last start that name these files
+ *   concordkv.returned   exists from hand_back_run to the next start
+ *
+ * Data are never deleted here, only renamed. All functions block. */
+#ifndef DROPIN_VOLUME_H
+#define DROPIN_VOLUME_H
+
+#include <limits.h>
+
+#include "util/err.h"
+#include "util/file.h"
+
+enum { VOLUME_LINE_BYTES = 32 };
+
+struct volume_names {
+    char rdb[NAME_MAX + 1], aof[NAME_MAX + 1], aof_dir[NAME_MAX + 1];
+    bool appendonly;
+    bool
+        is_adopted; /* release 0.7 has served the node, and recorded no names */
+};
+
+/* The RDB file or the AOF. */
+struct source {
+    char path[FILE_PATH_MAX];     /* to import */
+    char files[FILE_PATH_MAX];    /* the same, or the directory of a manifest */
+    char line[VOLUME_LINE_BYTES]; /* for concordkv.imported */
+    enum {
+        SOURCE_NONE,
+        SOURCE_GUARD,    /* has no data; see volume_retire_aof */
+        SOURCE_OWN,      /* written by ConcordKV, and not changed since */
+        SOURCE_IMPORTED, /* as in concordkv.imported */
+        SOURCE_NEW       /* has data that only Redis has served */
+    } state;
+};
+
+struct volume {
+    const char *dir;
+    struct volume_names names;
+    char node[FILE_PATH_MAX], importing[FILE_PATH_MAX], imported[FILE_PATH_MAX];
+    char returned[FILE_PATH_MAX];
+    char single_aof[FILE_PATH_MAX]; /* where Redis 6 has its AOF */
+    struct source rdb, aof;
+};
+
+/* A path that cannot be examined counts, so that its use reports the cause. */
+bool volume_has(const char *path);
+static inline bool source_has_data(const struct source *s)
+{
+    return s->state >= SOURCE_OWN;
+}
+
+/* Lock dir until this process, or the program that replaces it, exits. Errors:
+ * ERR_LOCKED. */
+int volume_lock(const char *dir, bool is_shared);
+/* False if there are none. */
+bool volume_load_names(const char *dir, struct volume_names *out);
+/* Errors: those of file_replace. */
+int volume_save_names(const struct volume *v);
+
+/* Fill in v from its dir and names. Reads all files that Redis has written.
+ * Errors: ERR_INVALID, ERR_IO. */
+int volume_examine(struct volume *v, struct err_info *info);
+/* Find another file in dir that looks like data of Redis. */
+bool volume_find_other(const struct volume *v, char out[NAME_MAX + 1]);
+
+/* Rename a path to PATH.SUFFIX, with a number if that exists, and report it.
+ * A missing path is no error. Errors: ERR_IO. */
+int volume_set_aside(const struct volume *v, const char *path,
+                     const char *suffix, struct err_info *info);
+/* Set the AOF aside. Redis would then start empty, so `guards` leaves a file
+ * that stops it with advice. A single AOF of Redis 6 gets none, because a
+ * backup job would copy that file in its place. Errors: ERR_IO. */
+int volume_retire_aof(const struct volume *v, bool guards,
+                      struct err_info *info);
+
+#endif
