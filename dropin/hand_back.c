@@ -11,7 +11,9 @@
 #include <unistd.h>
 
 #include "dropin/child.h"
+#include "dropin/growth.h"
 #include "dropin/volume.h"
+#include "util/growth_record.h"
 
 enum { WORDS_MAX = 64, COPY_BYTES = 1 << 30 };
 
@@ -19,40 +21,51 @@ struct hand_back {
     struct volume volume;
     char dir[FILE_PATH_MAX];
     char rdb[FILE_PATH_MAX], aof[FILE_PATH_MAX]; /* until they are complete */
-    bool is_from_cluster, writes_aof;
+    bool is_from_cluster, writes_aof, is_done;
 };
 
-static int check(struct hand_back *h, struct err_info *info)
+/* After an earlier run, Redis may have had the other setting of appendonly. */
+static bool is_newer(const struct volume *v, const struct source *s)
 {
-    struct volume *v = &h->volume;
-    const char *endpoints = getenv("CONCORDKV_ENDPOINTS");
-    /* After an earlier run, Redis may have had the other setting. */
-    bool was_returned = volume_has(v->returned);
-    const struct source *newer =
-        v->aof.state == SOURCE_NEW && (v->names.appendonly || was_returned)
-            ? &v->aof
-        : v->rdb.state == SOURCE_NEW && (!v->names.appendonly || was_returned)
-            ? &v->rdb
-            : NULL;
+    return s->state == SOURCE_NEW &&
+           (v->names.appendonly == (s == &v->aof) || volume_has(v->returned));
+}
 
+static int plan(struct hand_back *h, struct err_info *info)
+{
+    const struct volume *v = &h->volume;
+    char record[FILE_PATH_MAX + sizeof GROWTH_RECORD_SUFFIX];
+    int rc = growth_load(v->node, info);
+    const char *endpoints = getenv("CONCORDKV_ENDPOINTS");
+
+    (void)snprintf(record, sizeof record, "%s" GROWTH_RECORD_SUFFIX, v->node);
     h->is_from_cluster = endpoints != NULL && endpoints[0] != '\0';
     h->writes_aof = v->names.appendonly || v->aof.state != SOURCE_NONE;
-    if (newer != NULL) {
+    if (rc != 0) {
+        return rc;
+    }
+    if (is_newer(v, &v->aof) || is_newer(v, &v->rdb)) {
         return err_set(info, ERR_EXISTS,
                        "%s has data that only Redis has served: start Redis on "
                        "it, or rename it and repeat this command",
-                       newer->files);
+                       is_newer(v, &v->aof) ? v->aof.files : v->rdb.files);
     }
-    if (h->is_from_cluster == volume_has(v->node)) {
-        return err_set(info, ERR_INVALID,
-                       h->is_from_cluster
-                           ? "both %s and a cluster have data: rename that "
-                             "directory, or remove CONCORDKV_ENDPOINTS"
-                           : "%s is missing: set CONCORDKV_ENDPOINTS if its "
-                             "data has moved to a cluster",
+    if (h->is_from_cluster && volume_has(v->node) && !volume_has(record)) {
+        return err_set(info, ERR_EXISTS,
+                       "both %s and a cluster may have data: rename that "
+                       "directory, or remove CONCORDKV_ENDPOINTS",
                        v->node);
     }
-    return 0;
+    if (h->is_from_cluster || volume_has(v->node)) {
+        return 0;
+    }
+    /* An earlier run has ended the move to a cluster. */
+    h->is_done = volume_has(v->returned) && v->rdb.state == SOURCE_OWN;
+    return h->is_done ? 0
+                      : err_set(info, ERR_NOTFOUND,
+                                "%s is missing: set CONCORDKV_ENDPOINTS if its "
+                                "data has moved to a cluster",
+                                v->node);
 }
 
 static int export_rdb(const struct hand_back *h, char **options,
@@ -135,6 +148,19 @@ static int install(const struct hand_back *h, struct err_info *info)
     return rc;
 }
 
+static int write_files(const struct hand_back *h, char **options,
+                       struct err_info *info)
+{
+    int rc = export_rdb(h, options, info);
+
+    rc = rc != 0 || !h->writes_aof ? rc : copy_as_aof(h, info);
+    rc = rc != 0 ? rc : install(h, info);
+    (void)file_unlink(h->rdb);
+    (void)file_unlink(h->aof);
+    return rc != 0 || !h->is_from_cluster ? rc
+                                          : growth_forget(h->volume.node, info);
+}
+
 int hand_back_run(char **args, struct err_info *info)
 {
     static struct hand_back h;
@@ -157,12 +183,8 @@ int hand_back_run(char **args, struct err_info *info)
                        h.dir);
     }
     int rc = volume_examine(v, info);
-    rc = rc != 0 ? rc : check(&h, info);
-    rc = rc != 0 ? rc : export_rdb(&h, args, info);
-    rc = rc != 0 || !h.writes_aof ? rc : copy_as_aof(&h, info);
-    rc = rc != 0 ? rc : install(&h, info);
-    (void)file_unlink(h.rdb);
-    (void)file_unlink(h.aof);
+    rc = rc != 0 ? rc : plan(&h, info);
+    rc = rc != 0 || h.is_done ? rc : write_files(&h, args, info);
     if (rc == 0) {
         fprintf(stderr,
                 "concordkv-dropin: wrote %s%s%s; now start the image of Redis, "

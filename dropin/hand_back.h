@@ -2,8 +2,9 @@
  * data of the stopped node, or of the cluster behind the stopped gateway.
  *
  * The node keeps its data. If Redis then writes its files, the next start
- * imports them; otherwise the node serves again. A failure or a kill changes no
- * data, and the command can be repeated. */
+ * imports them; otherwise the node serves again. The record of a move to a
+ * cluster is deleted, so the next start imports in any case. A failure or a
+ * kill changes no data, and the command can be repeated. */
 #ifndef DROPIN_HAND_BACK_H
 #define DROPIN_HAND_BACK_H
 

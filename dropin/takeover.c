@@ -197,7 +197,9 @@ static int start_again(const struct volume *v, struct err_info *info)
 
 static int start_gateway(const struct volume *v, struct err_info *info)
 {
-    const struct source *s = loaded(v);
+    const struct source *s =
+        volume_has(v->returned) && ignored(v)->state == SOURCE_NEW ? ignored(v)
+                                                                   : loaded(v);
 
     if (volume_has(v->node)) {
         return err_set(info, ERR_EXISTS,
@@ -279,12 +281,6 @@ static int start_node(const struct takeover *t, struct volume *v,
     if (rc == 0 && !is_guest) {
         (void)volume_save_names(v); /* a full disk must not stop the node */
     }
-    /* From now on, the node has writes that a later Redis would lack. */
-    if (rc == 0 && volume_has(v->returned) &&
-        (file_unlink(v->returned) != 0 || file_sync_dir(v->dir) != 0)) {
-        return err_set(info, ERR_IO, "cannot delete %s: %s", v->returned,
-                       strerror(errno));
-    }
     return rc;
 }
 
@@ -358,6 +354,12 @@ int takeover_run(const struct takeover *t, struct err_info *info)
     }
     if (rc != 0) {
         return rc;
+    }
+    /* From now on, the server has writes that the files of Redis lack. */
+    if (volume_has(v.returned) &&
+        (file_unlink(v.returned) != 0 || file_sync_dir(v.dir) != 0)) {
+        return err_set(info, ERR_IO, "cannot delete %s: %s", v.returned,
+                       strerror(errno));
     }
     if (t->is_gateway) {
         (void)volume_save_names(&v); /* it may have no writable volume */

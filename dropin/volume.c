@@ -246,7 +246,7 @@ static int find_other(void *ctx, const char *name)
     char path[FILE_PATH_MAX];
 
     if (file_path(path, v->dir, name) != 0 || strcmp(path, v->aof.files) == 0 ||
-        is_guard(path) ||
+        (strcmp(path, v->single_aof) == 0 && is_guard(path)) ||
         !(has_kind(name, ".rdb") || has_kind(name, ".aof") ||
           file_list(path, find_manifest, NULL) > 0)) {
         return 0;

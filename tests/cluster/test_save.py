@@ -4,6 +4,7 @@ Arguments: concordctl concordkv."""
 import contextlib
 import os
 import signal
+import subprocess
 import unittest
 from pathlib import Path
 
@@ -124,6 +125,22 @@ class Save(unittest.TestCase):
         self.part.rmdir()
         self.node.call('SAVE')
         self.assertEqual(self.field('last_bgsave_status'), 'ok')
+
+    def test_save_leaves_the_node_space_on_a_small_disk(self):
+        small = ['unshare', '--map-root-user', '--mount', 'sh', '-c',
+                 'mount -t tmpfs -o size=4m small "$0" && exec "$@"', str(self.redis.dir)]
+        if subprocess.run([*small, 'true'], capture_output=True).returncode != 0:
+            self.skipTest('cannot mount a tmpfs')
+        self.node.kill()
+        self.node.enter = small
+        self.cluster.start()
+        disk = Path(f'/proc/{self.node.process.pid}/root{self.redis.dir}')
+        self.node.call('SAVE')
+        saved = (disk / 'dump.rdb').read_bytes()
+        self.node.call('SET', 'k', bytes((4 << 20) - 100000))  # fits, but not with the reserve
+        self.assertRaisesRegex(Refusal, 'NOSPACE .*enlarge the volume', self.node.call, 'SAVE')
+        self.assertEqual({path.name: path.read_bytes() for path in disk.iterdir()},
+                         {'dump.rdb': saved})
 
     def test_save_points_keep_only_a_file_of_the_node_current(self):
         def stop_after(value, *shutdown):

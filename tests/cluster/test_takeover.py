@@ -1,16 +1,17 @@
 #!/usr/bin/python3
-"""concordkv-dropin on the directory of a real Redis: the import, and the starts after it.
+"""concordkv-dropin on the directory of a real Redis: the import, later starts, and the way back.
 Arguments: concordctl concordkv."""
 import contextlib
 import os
+import re
 import shutil
 import subprocess
 import tempfile
 import unittest
 from pathlib import Path
 
-from testbed import (WAIT_S, Cluster, Connection, Node, Redis, Refusal, encode, take_programs,
-                     until)
+from testbed import (WAIT_S, Cluster, Connection, Ctl, Node, Redis, Refusal, encode,
+                     take_programs, until)
 
 CTL, PROGRAM = take_programs()
 DROPIN = Path(PROGRAM).with_name('concordkv-dropin')
@@ -158,6 +159,158 @@ class Takeover(unittest.TestCase):
         cluster.ctl('restore --online', self.dir / 'concordkv')
         (self.dir / 'concordkv').rename(self.dir / 'moved')
         self.assertEqual(self.jobs(), ['a', 'b'])
+
+    def to_redis(self, *options, code=0):
+        done = subprocess.run([DROPIN, '--to-redis', self.dir, *options], env=self.env,
+                              capture_output=True, text=True, timeout=2 * WAIT_S)
+        self.assertEqual(done.returncode, code, done.stderr)
+        return done.stderr
+
+    def jobs_in_redis(self, *options, push):
+        """Return the jobs with which Redis starts. It then gets another, and saves."""
+        self.redis.start('--save', '3600 1', *options)
+        jobs = until(lambda: [self.redis.call('LRANGE', 'jobs', 0, -1)])[0]
+        self.redis.call('RPUSH', 'jobs', push)
+        self.redis.stop()
+        return jobs
+
+    def test_rdb_follows_the_node_and_the_imported_one_is_kept_once(self):
+        name = ('--dbfilename', 'jobs.rdb')
+        file = self.dir / 'jobs.rdb'
+        self.in_redis('RPUSH jobs a', 'SAVE', options=name)
+        imported = file.read_bytes()
+        self.jobs(*name, '--save', '900 1', '--save', '300 10')
+        self.assertEqual(self.node.call('CONFIG', 'GET', 'save'), ['save', '900 1 300 10'])
+        self.node.inline('RPUSH jobs b', 'SAVE', 'RPUSH jobs c')
+        self.node.stop()
+        self.assertEqual({path.name: path.read_bytes() for path in self.dir.glob('jobs.rdb.*')},
+                         {'jobs.rdb.imported': imported})
+        self.assertEqual(self.jobs(*name, '--save', 'never'), ['a', 'b', 'c'])
+        self.assertIn('save is ignored', self.node.logged())
+        self.assertNotIn('is not loaded', self.node.logged())
+        self.node.stop()
+        self.assertEqual(self.jobs_in_redis(*name, push='d'), ['a', 'b', 'c'])
+
+    def test_own_file_stops_no_start_and_is_restored_only_on_purpose(self):
+        file = self.dir / 'dump.rdb'
+        self.jobs(*AOF)
+        self.node.call('RPUSH', 'jobs', 'a')
+        Ctl(CTL, at=[self.node])('export', file)
+        backup = file.read_bytes()
+        self.node.inline('RPUSH jobs b', 'SAVE')
+        file.write_bytes(backup)
+        self.assertEqual(self.jobs(), ['a', 'b'])
+        self.assertIn('to restore that copy, stop the server and rename', self.node.logged())
+        self.node.stop()
+        (self.dir / 'concordkv').rename(self.dir / 'unwanted')
+        self.assertEqual(self.jobs(*AOF), ['a'])
+
+    def test_one_node_goes_back_and_comes_forward(self):
+        for options in (), AOF:
+            with self.subTest(options=options):
+                self.node.kill()
+                self.dir = self.node.dir = self.redis.dir = self.root / f'volume{len(options)}'
+                self.dir.mkdir()
+                self.in_redis('RPUSH jobs a', 'SAVE', options=options)
+                self.jobs(*options)
+                self.node.call('RPUSH', 'jobs', 'b')
+                self.assertIn('stop it first', self.to_redis(code=1))
+                self.node.kill()
+                self.to_redis()
+                self.assertEqual(self.jobs(*options), ['a', 'b'])  # Redis has not run
+                self.assertNotIn('importing', self.node.logged())
+                self.node.call('RPUSH', 'jobs', 'c')
+                self.node.kill()
+                self.to_redis()
+                self.assertEqual(self.jobs_in_redis(*options, push='d'), ['a', 'b', 'c'])
+                self.assertIn('only Redis has served', self.to_redis(code=1))
+                self.assertEqual(self.jobs(*options), ['a', 'b', 'c', 'd'])
+                self.assertTrue((self.dir / 'concordkv.old').is_dir())
+
+    def test_redis_does_not_start_on_the_imported_aof(self):
+        self.in_redis('RPUSH jobs a', options=AOF)
+        self.jobs(*AOF)
+        self.assertFalse((self.dir / 'appendonlydir').exists())
+        self.assertTrue((self.dir / 'appendonlydir.imported').is_dir())
+        self.node.kill()
+        self.assertEqual(self.redis.start(*AOF).process.wait(WAIT_S), 1)
+        self.assertIn('redis-server --to-redis', self.redis.logged())
+        self.assertEqual(self.jobs(*AOF), ['a'])
+        self.node.call('RPUSH', 'jobs', 'b')
+        self.assertEqual(self.jobs(), ['a', 'b'])  # the setting is gone, but the old line has it
+        self.node.kill()
+        self.to_redis()
+        self.assertEqual(self.jobs_in_redis(*AOF, '--save', '', push='c'), ['a', 'b'])
+        self.refused('set appendonly yes to import it')
+        self.assertEqual(self.jobs(*AOF), ['a', 'b', 'c'])
+
+    def test_gateway_has_no_rdb_and_its_cluster_goes_back(self):
+        cluster = self.enterContext(Cluster(CTL, PROGRAM, 1)).start()
+        self.jobs(*AOF)
+        self.node.inline('RPUSH jobs a', 'SAVE')
+        self.node.stop()
+        cluster.ctl('restore --online', self.dir / 'concordkv')
+        (self.dir / 'concordkv').rename(self.dir / 'concordkv.moved')
+        (self.dir / 'concordkv.cluster').write_text(
+            f'CONCORDKV_ENDPOINTS={cluster.nodes[0].address}\n')
+        self.assertEqual(self.jobs(*AOF), ['a'])
+        self.assertRaisesRegex(Refusal, 'writes no RDB file', self.node.call, 'SAVE')
+        self.assertFalse((self.dir / 'dump.rdb').exists())
+        self.node.call('RPUSH', 'jobs', 'b')
+        self.assertIn('stop it first', self.to_redis(code=1))
+        self.node.stop()
+        self.assertIn('cannot export', self.to_redis('--no-such-option', code=1))
+        self.to_redis()
+        self.to_redis()
+        self.assertEqual(self.jobs_in_redis(*AOF, push='c'), ['a', 'b'])
+        self.env['CONCORDKV_ENDPOINTS'] = cluster.nodes[0].address
+        self.refused('a gateway would hide', *AOF)
+        self.refused('a gateway would hide')
+        del self.env['CONCORDKV_ENDPOINTS']
+        self.assertEqual(self.jobs(*AOF), ['a', 'b', 'c'])
+
+    def test_first_start_is_never_empty_next_to_data(self):
+        self.in_redis('RPUSH jobs a', options=AOF)
+        self.refused('set appendonly yes to import it')
+        self.refused('appendonlydir has data that would not be served', *AOF,
+                     '--appenddirname', 'other')
+        shutil.rmtree(self.dir / 'appendonlydir')
+        self.in_redis('RPUSH jobs a', 'SAVE')
+        self.refused('set appendonly no to import it', *AOF)
+        self.refused('dump.rdb has data that would not be served', '--dbfilename', 'other')
+        self.assertEqual(self.names(), [])
+
+        # Release 0.7 has started empty here, and its node keeps starting.
+        (self.dir / 'dump.rdb').rename(self.root / 'dump.rdb')
+        self.jobs(*AOF)
+        (self.root / 'dump.rdb').rename(self.dir / 'dump.rdb')
+        self.assertEqual(self.jobs(*AOF), [])
+        self.assertIn('dump.rdb is ignored', self.node.logged())
+
+    def test_second_server_does_not_get_the_data_of_the_first(self):
+        queue, cache = ('--dbfilename', 'queue.rdb'), ('--dbfilename', 'cache.rdb')
+        self.jobs(*queue, *AOF)
+        self.node.call('RPUSH', 'jobs', 'a')
+        self.refused('with dbfilename queue.rdb: give each server its own dir', *cache)
+        self.refused('with appendfilename', *queue, *AOF, '--appendfilename', 'cache.aof')
+        (self.dir / 'concordkv.names').unlink()  # as release 0.7 has left it
+        self.assertEqual(self.jobs(*queue), ['a'])
+        self.assertEqual(self.jobs(*cache), ['a'])
+        self.assertIn('give each server its own dir', self.node.logged())
+
+    def test_data_above_maxmemory_stop_the_first_start_with_the_size(self):
+        self.in_redis('RPUSH jobs a', *(('SET', i, bytes(1000000)) for i in range(3)), 'SAVE')
+        self.refused('writes get -OOM above 2 MiB', '--maxmemory', '2mb')
+        self.assertEqual(self.names(), [])
+        advised = re.search(r'set maxmemory (\w+)', self.node.logged())[1]
+        self.jobs('--maxmemory', advised)
+        self.assertEqual(self.node.call('SET', 'k', 'v'), 'OK')
+        self.assertEqual(self.jobs('--maxmemory', '2mb'), ['a'])
+
+    def test_failed_import_advises_no_option_of_concordctl(self):
+        self.in_redis(('SET', 'k' * 70000, 'v'), 'SAVE')
+        self.refused('keys above 64 KiB')
+        self.assertNotIn(' --', self.node.logged())
 
     def test_ordinary_new_node_names_the_file(self):
         node = self.enterContext(Node(PROGRAM, self.root, label='plain'))
