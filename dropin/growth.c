@@ -238,19 +238,18 @@ int growth_forget(const char *data_dir, struct err_info *info)
 
 /* ---- starts ---- */
 
-int growth_admit_node(const char *data_dir, struct err_info *info)
+static int admit_node(const struct move *m, struct err_info *info)
 {
-    struct move m;
-    int rc = open_move(&m, data_dir, info);
-    const char *sign = rc == 0 && exists(m.record) ? m.record : m.moved;
+    const char *sign = exists(m->record) ? m->record : m->moved;
+    bool has_both = exists(m->record) && exists(m->moved);
 
-    if (rc != 0 || !has_moved(&m)) {
-        return rc;
+    if (!has_moved(m)) {
+        return 0;
     }
-    if (exists(data_dir)) {
+    if (exists(m->folder)) {
         server_log_event(EVENT_WARN,
                          "node_after_move path=%s error=\"if the data is in a "
-                         "cluster, set CONCORDKV_ENDPOINTS; else delete this "
+                         "cluster, set CONCORDKV_ENDPOINTS; else rename this "
                          "path\"",
                          sign);
         return 0;
@@ -258,8 +257,7 @@ int growth_admit_node(const char *data_dir, struct err_info *info)
     return err_set(info, ERR_EXISTS,
                    "the data has moved to a cluster: set CONCORDKV_ENDPOINTS; "
                    "to begin a new node instead, rename %s%s%s",
-                   sign, sign == m.record && exists(m.moved) ? " and " : "",
-                   sign == m.record && exists(m.moved) ? m.moved : "");
+                   sign, has_both ? " and " : "", has_both ? m->moved : "");
 }
 
 /* Give the gateway the variables CONCORDKV_NAME as CONCORDKV_GATEWAY_NAME. */
@@ -280,29 +278,39 @@ static int pass_on(const char *names, struct err_info *info)
     return rc;
 }
 
-int growth_admit_gateway(const char *data_dir, const char *password,
+static int admit_gateway(const struct move *m, const char *password,
                          struct err_info *info)
 {
-    struct move m;
-    int rc = open_move(&m, data_dir, info);
-    bool has_grown = rc == 0 && recorded(&m, GROWTH_ENDPOINTS) != NULL;
+    int rc = pass_on("CACERT CERT KEY TLS_NAME", info);
 
-    rc = rc != 0 ? rc : pass_on("CACERT CERT KEY TLS_NAME", info);
-    if (rc != 0 || !has_moved(&m)) {
+    if (rc != 0 || !has_moved(m)) {
         return rc;
     }
-    if (has_grown) {
+    if (recorded(m, GROWTH_ENDPOINTS) != NULL) {
         rc = pass_on("TLS_CERT_FILE TLS_KEY_FILE TLS_CLIENT_CA_FILE", info);
-        if (rc == 0 && exists(data_dir)) {
-            rc = retire_node(&m, password, info);
+        if (rc == 0 && exists(m->folder)) {
+            rc = retire_node(m, password, info);
         }
-    } else if (!exists(m.record) && !exists(data_dir)) {
+    } else if (!exists(m->record) && !exists(m->folder)) {
         /* A gateway also starts on a volume that is read-only. */
-        (void)file_replace(m.record, "", 0);
+        (void)file_replace(m->record, "", 0);
     }
     /* The cluster has the node's users. But a gateway that logs its clients in
      * as one certain user is meant to restrict them. */
     return rc != 0 || is_set("CONCORDKV_GATEWAY_CLUSTER_USER")
                ? rc
                : set_default("CONCORDKV_GATEWAY_OTHER_USERS", "yes", info);
+}
+
+int growth_admit(const char *data_dir, const struct launch *l,
+                 struct err_info *info)
+{
+    struct move m;
+    int rc = open_move(&m, data_dir, info);
+
+    if (rc != 0) {
+        return rc;
+    }
+    return l->is_gateway ? admit_gateway(&m, l->password, info)
+                         : admit_node(&m, info);
 }

@@ -16,21 +16,18 @@
 #ifndef DROPIN_GROWTH_H
 #define DROPIN_GROWTH_H
 
-#include "util/err.h"
+#include "dropin/launch.h"
 
 /* Set the variables of the record, such as CONCORDKV_ENDPOINTS, except those
  * that have a value. Does nothing without a record. */
 int growth_load(const char *data_dir, struct err_info *info);
 
-/* Return 0 if a node may start. Errors: ERR_EXISTS it would be a new one after
- * a move. */
-int growth_admit_node(const char *data_dir, struct err_info *info);
-
-/* Complete a move, and set the variables of the gateway. Call growth_load
- * first. password: of the service, or "". Forks. Errors: ERR_LOCKED the node
- * still runs; ERR_EXISTS data_dir is not of the recorded cluster. */
-int growth_admit_gateway(const char *data_dir, const char *password,
-                         struct err_info *info);
+/* Return 0 if this node or gateway may start. For a gateway, complete a move,
+ * which forks, and set its variables. Call growth_load first.
+ * Errors: ERR_EXISTS a new node would follow a move, or data_dir is not of the
+ * recorded cluster; ERR_LOCKED the node still runs. */
+int growth_admit(const char *data_dir, const struct launch *l,
+                 struct err_info *info);
 
 /* Undo the record of a move, after the data has left the cluster. The node's
  * old folder gets a name that has no effect on a start. */

@@ -10,7 +10,6 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "dropin/growth.h"
 #include "node/command/notify.h"
 #include "node/net/server_log.h"
 #include "util/file.h"
@@ -230,13 +229,8 @@ int launch_plan(const struct settings *s, const char *endpoints,
 {
     const char *level = settings_text(s, "loglevel", NULL);
     const char *clients = nonzero(s, "maxclients");
-    const char *most;
+    const char *most = endpoints != NULL ? "15000" : "1000000";
 
-    if (growth_load(data_dir, info) != 0) {
-        return ERR_INVALID;
-    }
-    endpoints = endpoints != NULL ? endpoints : variable("CONCORDKV_ENDPOINTS");
-    most = endpoints != NULL ? "15000" : "1000000";
     *out = (struct launch){
         .words = {endpoints != NULL ? "concordkv-gateway" : "concordkv"},
         .n_words = 1,
@@ -258,9 +252,8 @@ int launch_plan(const struct settings *s, const char *endpoints,
                                         : "info");
     if (endpoints == NULL) {
         plan_node(s, data_dir, out);
-        return growth_admit_node(data_dir, info);
     }
-    return growth_admit_gateway(data_dir, out->password, info);
+    return 0;
 }
 
 int launch_run(const struct launch *l, struct err_info *info)

@@ -16,10 +16,8 @@ struct launch {
     char listen[LAUNCH_ADDRESS_MAX], timeout[24];
 };
 
-/* endpoints: of a cluster; NULL for a node in data_dir, unless that node has
- * moved to a cluster (growth.h). If the settings are valid, such a move is
- * completed. May log, and set variables. Errors: ERR_INVALID; those of
- * growth.h. */
+/* endpoints: of a cluster, or NULL for a node in data_dir. Changes nothing
+ * outside *out, but may log. Errors: ERR_INVALID. */
 int launch_plan(const struct settings *s, const char *endpoints,
                 const char *data_dir, struct launch *out,
                 struct err_info *info);

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "dropin/beacon.h"
+#include "dropin/growth.h"
 #include "dropin/launch.h"
 #include "dropin/reader.h"
 #include "dropin/takeover.h"
@@ -52,7 +53,7 @@ static int run(int argc, char **argv, struct err_info *info)
 {
     static struct settings s;
     static char dir[FILE_PATH_MAX], data[FILE_PATH_MAX];
-    const char *endpoints = getenv("CONCORDKV_ENDPOINTS");
+    const char *endpoints;
     struct reader reader = {take, &s, 0};
     struct launch launch;
     struct variables variables;
@@ -69,8 +70,10 @@ static int run(int argc, char **argv, struct err_info *info)
         file_path(data, dir, "concordkv") != 0) {
         return err_set(info, ERR_IO, "cannot use dir: %s", strerror(errno));
     }
+    rc = growth_load(data, info);
+    endpoints = getenv("CONCORDKV_ENDPOINTS");
     endpoints = endpoints != NULL && endpoints[0] != '\0' ? endpoints : NULL;
-    rc = settings_export(&s, endpoints != NULL, info);
+    rc = rc != 0 ? rc : settings_export(&s, endpoints != NULL, info);
     rc = rc != 0 ? rc : launch_plan(&s, endpoints, data, &launch, info);
     /* A gateway leaves no trace, so any of its starts may be a later one. */
     rc = rc != 0
@@ -78,6 +81,7 @@ static int run(int argc, char **argv, struct err_info *info)
              : variables_check(&variables, &s, &launch,
                                !launch.is_gateway && access(data, F_OK) != 0,
                                info);
+    rc = rc != 0 ? rc : growth_admit(data, &launch, info);
     if (rc != 0) {
         return rc;
     }

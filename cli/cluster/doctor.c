@@ -10,6 +10,7 @@
 
 #include "cli/cluster/client.h"
 #include "cli/cluster/explain.h"
+#include "cli/cluster/grow_check.h"
 #include "cli/cluster/members.h"
 #include "cli/cluster/wait.h"
 #include "cli/output/clock.h"
@@ -188,8 +189,10 @@ static void check_voters(struct doctor *d)
     }
     if (n < 3 || n % 2 == 0) {
         report(d,
-               "run three or five: use 'concordctl member add', 'member "
-               "promote' or 'member demote'",
+               grow_is_of_image(d->config)
+                   ? "run three: use 'concordctl grow'; see docs/IMAGE.md"
+                   : "run three or five: use 'concordctl member add', 'member "
+                     "promote' or 'member demote'",
                "the number of voters is %u, so %s", n,
                n < 3 ? "one failure stops the cluster"
                      : "one of them adds no tolerance of failures");
@@ -294,7 +297,8 @@ static void check_options(struct doctor *d)
                    other, d->first->info.node_id);
         }
     }
-    if (strcmp(option_of(d->config, "allow-unprotected", ""), "yes") == 0) {
+    if (strcmp(option_of(d->config, "allow-unprotected", ""), "yes") == 0 &&
+        !grow_is_of_image(d->config)) {
         report(d, "restart the node without that option",
                "--allow-unprotected lets the node start without its secrets");
     }
@@ -460,12 +464,18 @@ static void check_tls(struct doctor *d)
     }
 }
 
+static bool has_peer_port(const struct doctor *d)
+{
+    return option_of(d->config, "listen-peer", "unknown")[0] != '\0';
+}
+
 /* Open connections outlive a change of the secret, and so hide a difference. */
 static void check_secret(struct doctor *d)
 {
     double id;
 
-    if (!require_option(d, "cluster-secret-file",
+    if (!has_peer_port(d) ||
+        !require_option(d, "cluster-secret-file",
                         "give all nodes one secret; see docs/TLS.md") ||
         !read_field(d, "cluster_secret_id", &id)) {
         return;
@@ -494,9 +504,11 @@ static void check_files(struct doctor *d)
 
 static void check_join(struct doctor *d)
 {
-    require_option(d, "join",
-                   "restart with it, so that empty nodes never begin a second "
-                   "cluster; see docs/RECOVERY.md");
+    if (has_peer_port(d) && !grow_is_of_image(d->config)) {
+        require_option(d, "join",
+                       "restart with it, so that empty nodes never begin a "
+                       "second cluster; see docs/RECOVERY.md");
+    }
 }
 
 static void check_metrics(struct doctor *d)

@@ -108,6 +108,9 @@ class Growth(unittest.TestCase):
         self.assertRaises(ConnectionRefusedError, socket.create_connection,
                           (HOST, self.service.peer_port))
         self.assertIn('CONCORDKV_CLUSTER_SECRET', self.ctl('grow', self.named, code=3))
+        advice = self.ctl.run('doctor', code=3).stdout
+        self.assertIn("'concordctl grow'", advice)
+        self.assertNotRegex(advice, 'member add|join|allow-unprotected|secret')
         self.serves(CLUSTER_SECRET=SECRET)
         for node in self.nodes:
             self.start_node(node)
