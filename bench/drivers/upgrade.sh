@@ -6,6 +6,7 @@
 #
 # The first round caps the feature level, so that the second can go back. In the
 # third, only the old nodes hold it back. At the end, an old node starts once more.
+# It must be refused if the level has risen, and must serve if both have the same level.
 #
 # A gateway of each version runs throughout, with a load of its own. No request of
 # these loads may fail, and each must take effect once.
@@ -13,8 +14,6 @@ set -eu
 here=$(dirname -- "$(realpath -- "$0")")
 . "$here/faults.sh"
 export CONCORDKV_SEGMENT_BYTES=1m CONCORDKV_TRAILING_ENTRIES=64
-level_of() { "$1" --version | cut -d. -f2; } # release 0.N supports level N
-OLD_LEVEL=$(level_of "$BENCH_OLD") NEW_LEVEL=$(level_of "$BENCH_BIN/concordkv")
 GATEWAYS='old new'
 
 clients() { cat "$BENCH_DIR/clients"; }
@@ -75,6 +74,14 @@ expect_writes() { # nodes
     done
 }
 
+# The highest level of a version, as the first node with that version has reported it.
+level_of() { cat "$BENCH_DIR/level-$1"; }
+record_level() { # version, node
+    field "$2" feature_level_supported >"$BENCH_DIR/level-$1"
+    [ -s "$BENCH_DIR/level-$1" ]
+}
+adds_level() { [ "$(level_of new)" -gt "$(level_of old)" ]; }
+
 has_level() { # node, level, reason
     [ "$(field "$1" feature_level) $(field "$1" feature_level_held_reason)" = "$2 $3" ]
 }
@@ -84,9 +91,25 @@ expect_level() { # level, reason
     done
 }
 
+expect_held_level() { # reason
+    adds_level || set -- none
+    expect_level "$(level_of old)" "$1"
+}
+
+# Without a new level, it serves its own data, although no cap is set.
+admit_old_node() {
+    ctl compact
+    drive 3 begin terminate 3
+    await_exit 3
+    touch "$BENCH_DIR/old3"
+    drive 3 end terminate 3
+    ctl leader transfer 3
+    expect_writes 1 2 3
+}
+
 # It must exit on its own data and be refused without them, and change neither the
 # data, nor the leader, nor what the others accept.
-start_old_node() {
+refuse_old_node() {
     data=$BENCH_DIR/node3/disk/data
     ctl compact
     ctl leader transfer 1
@@ -102,11 +125,11 @@ start_old_node() {
     mv "$data" "$data.saved"
     drive 3 start 3
     for n in 1 3; do
-        await "node $n logs no refusal" \
-            grep -q "peer_refused.*the cluster has level $NEW_LEVEL" "$BENCH_DIR/node$n/log"
+        await "node $n logs no refusal" grep -q \
+            "peer_refused.*the cluster has level $(level_of new)" "$BENCH_DIR/node$n/log"
     done
     expect_writes 1 2
-    expect_level "$NEW_LEVEL" none
+    expect_level "$(level_of new)" none
     drive 3 begin kill 3
     expect_writes 1 2
     [ "$(field 1 raft_term)" = "$term" ] || die "the old node has caused an election"
@@ -159,6 +182,7 @@ up)
     echo 0 >"$BENCH_DIR/count"
     : >"$BENCH_DIR/restarts"
     drive 1 up >"$BENCH_DIR/clients"
+    await 'the old nodes report no level' record_level old 1
     start_gateway old "${BENCH_OLD%/*}"
     start_gateway new "$BENCH_BIN"
     clients
@@ -170,8 +194,10 @@ end)
     if is_old "$3"; then rm "$BENCH_DIR/old$3"; else touch "$BENCH_DIR/old$3"; fi
     echo "$3" >>"$BENCH_DIR/restarts"
     n_restarts=$(wc -l <"$BENCH_DIR/restarts")
-    [ "$n_restarts" -gt 3 ] || export CONCORDKV_FEATURE_LEVEL_MAX=$OLD_LEVEL
+    cap=$(level_of old)
+    [ "$n_restarts" -gt 3 ] || export CONCORDKV_FEATURE_LEVEL_MAX="$cap"
     drive "$3" "$@"
+    [ "$n_restarts" -gt 1 ] || await "node $3 reports no level" record_level new "$3"
     [ "$(n_installs "$3")" -gt "$before" ] || die "node $3 needed no snapshot"
     for leader in $(($3 % 3 + 1)) $((($3 + 1) % 3 + 1)) "$3"; do
         ctl leader transfer "$leader"
@@ -179,17 +205,17 @@ end)
     done
     ctl wait-healthy --nodes 3 --same-hash --timeout 30
     if any_is_old; then
-        expect_level "$OLD_LEVEL" old_release
+        expect_held_level old_release
         drive "$3" begin kill "$3"
         drive "$3" end kill "$3"
     elif [ "$n_restarts" -le 3 ]; then
-        expect_level "$OLD_LEVEL" capped
+        expect_held_level capped
     fi
     ;;
 down)
     trap clean_up EXIT
-    expect_level "$NEW_LEVEL" none
-    start_old_node
+    expect_level "$(level_of new)" none
+    if adds_level; then refuse_old_node; else admit_old_node; fi
     expect_writes 1 2 3
     for gateway in $GATEWAYS; do finish "$BENCH_DIR/gateway-$gateway/load"; done
     ctl wait-healthy --nodes 3 --same-hash --timeout 30

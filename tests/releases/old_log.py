@@ -1,8 +1,10 @@
 #!/usr/bin/env python3
-"""Release 0.6 opens a log of level 6, and refuses a compressed log without changing it.
+"""While the feature level is capped, an earlier release opens a data directory of this tree.
+Release 0.6 refuses a compressed log without changing it.
 
-    old_log.py NEW_BIN OLD_BIN"""
+    old_log.py NEW_BIN OLD_BIN..."""
 import json
+import random
 import signal
 import sys
 from pathlib import Path
@@ -11,6 +13,8 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1] / 'lib'))
 from testbed import WAIT_S, Cluster, Ctl, expect, until  # noqa: E402
 
 VALUE = 'a job record ' * 10000
+COMPRESSION_LEVEL = 7
+N_WRITES_MAX = 1000  # until a log has enough segments
 
 
 def contents(node):
@@ -28,19 +32,62 @@ def saves_bytes(node):
     return int(info['log_stored_bytes']) < int(info['log_raw_bytes'])
 
 
-def main(new, old):
-    with Cluster(f'{new}/concordctl', f'{new}/concordkv', 1, '--feature-level-max', 6,
-                 '--segment-bytes', '1m') as c:
-        node, = c.start().nodes
-        write(node, 'capped')
-        node.kill()
-        node.program = f'{old}/concordkv'
-        expect(c.start().nodes[0].call('DBSIZE') == 30, 'the old release lacks keys')
-        node.stop()
+def level_of(folder):
+    with Cluster(f'{folder}/concordctl', f'{folder}/concordkv', 1) as c:
+        return int(c.start().nodes[0].info()['feature_level_supported'])
 
-        node.program = f'{new}/concordkv'
-        c.start().ctl('config set feature-level-max 0')
-        until(lambda: node.info()['feature_level'] != '6', 'the level rises')
+
+def value_of(i):
+    """Every second value does not compress."""
+    return random.Random(i).randbytes(len(VALUE)).hex() if i % 2 else f'{i}{VALUE}'
+
+
+def fill_segments(node, n_segments):
+    """Add keys until the log has this many segments, whatever their sizes."""
+    def count():
+        return int(node.info()['log_segments'])
+
+    first = node.call('DBSIZE')
+    for i in range(first, first + N_WRITES_MAX):
+        node.call('SET', f'key{i}', value_of(i))
+        if count() >= n_segments:
+            return
+    expect(False, f'the log has {count()} segments after {N_WRITES_MAX} writes')
+
+
+def expect_keys(c, folder, n_keys):
+    """Start the node with another program."""
+    c.nodes[0].program = f'{folder}/concordkv'
+    node, = c.start().nodes
+    expect(node.call('DBSIZE') == n_keys, f'{folder} has other keys than the {n_keys}')
+    for i in range(n_keys):
+        expect(node.call('GET', f'key{i}') == value_of(i), f'{folder} has another key{i}')
+
+
+def check_capped(new, old, level, how):
+    """Go back right after a compaction, and then with several segments after that snapshot."""
+    with Cluster(f'{new}/concordctl', f'{new}/concordkv', 1, '--feature-level-max', level,
+                 '--segment-bytes', '8m') as c:
+        node, = c.start().nodes
+        for n_segments in 0, 3:
+            fill_segments(node, 3)
+            c.ctl('compact')
+            if n_segments:
+                fill_segments(node, n_segments)
+            n_keys = node.call('DBSIZE')
+            node.stop(how, (0,) if how == signal.SIGTERM else (-how,))
+            expect(any(node.dir.glob('snapshots/base-*')), 'the node has no snapshot')
+            expect(len([*node.dir.glob('log/*.seg')]) >= n_segments, 'segments were released')
+            Ctl(f'{old}/concordctl')('verify', node.dir)
+            expect_keys(c, old, n_keys)
+            node.call('SET', f'key{n_keys}', value_of(n_keys))
+            node.stop()
+            expect_keys(c, new, n_keys + 1)
+
+
+def check_refusal(new, old):
+    with Cluster(f'{new}/concordctl', f'{new}/concordkv', 1) as c:
+        node, = c.start().nodes
         until(lambda: write(node, 'risen') or saves_bytes(node), 'a compressed segment begins')
         node.stop(signal.SIGKILL, (-signal.SIGKILL,))
         found = json.loads(Ctl(f'{new}/concordctl')('inspect log -o json', node.dir))
@@ -58,9 +105,22 @@ def main(new, old):
         expect(contents(node) == before, 'the old release has changed the directory')
 
         node.program = f'{new}/concordkv'
-        expect(c.start().nodes[0].call('DBSIZE') == 60, 'keys are lost')
-    print(f'  {old} opens a capped log, and refuses a compressed one')
+        expect(c.start().nodes[0].call('DBSIZE') == 30, 'keys are lost')
+
+
+def main():
+    if len(sys.argv) < 3:
+        sys.exit(__doc__)
+    new, *olds = (Path(folder).resolve() for folder in sys.argv[1:])
+    for old in olds:
+        level = level_of(old)
+        for how in signal.SIGTERM, signal.SIGKILL:
+            check_capped(new, old, level, how)
+        print(f'  {old} opens a directory of level {level}, after a stop and after a kill')
+        if level < COMPRESSION_LEVEL:
+            check_refusal(new, old)
+            print(f'  {old} refuses a compressed log')
 
 
 if __name__ == '__main__':
-    main(*(Path(folder).resolve() for folder in sys.argv[1:3]))
+    main()

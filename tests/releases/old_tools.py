@@ -3,6 +3,7 @@
 
     old_tools.py NEW_BIN OLD_BIN...
 
+The last release comes first, and must not refuse.
 Each earlier release begins a backup, and the new one continues it. After each step, all releases
 restore the directory and its copies. Needs rsync and rclone, which copy only local files."""
 import json
@@ -72,7 +73,8 @@ class Trial:
         n_keys = self.node.call('DBSIZE')
         for folder in self.new, *self.olds:
             found = {name: self.restore(folder, name) for name in ('backup', *COPIES)}
-            allowed = {n_keys} if folder == self.new else {n_keys, None}
+            # The format is still that of the last release.
+            allowed = {n_keys} if folder in (self.new, self.olds[0]) else {n_keys, None}
             expect(set(found.values()) <= allowed, f'{step}: {folder} has {found} of {n_keys} keys')
             print(f'  {step}: {folder} refuses {[*found.values()].count(None)} of {len(found)}')
 
