@@ -4,12 +4,13 @@ import time
 import contents
 import histories
 import writes
-from gateways import gateway
+from gateways import Link, gateway
 from histories import HOUR_S
-from nodes import Cluster, clock_at, until
+from nodes import Cluster, Refusal, clock_at, until
 
 NET, RESTORED_NET = 10, 11
 AHEAD_S = 8 * HOUR_S
+SESSION = 1
 SEGMENT = '8m'  # too large for a snapshot
 
 BEFORE = f'''
@@ -25,7 +26,8 @@ XREADGROUP GROUP g during COUNT 2 STREAMS Kjobs >; XREADGROUP GROUP g during COU
 XCLAIM Kjobs g early {HOUR_S}000 1 5; XAUTOCLAIM Kjobs g auto-early {HOUR_S}000 0
 XCLAIM Kjobs g claimed 1 2; XAUTOCLAIM Kjobs g auto 1 3 COUNT 1
 XCLAIM Kjobs g idle 0 4 IDLE {HOUR_S}000
-EVAL "redis.call('set', KEYS[1], redis.call('time')[1] + redis.call('ttl', KEYS[2]))" 2 Ktime Kends
+SET Klease 1 EX 60; EVAL "redis.call('set', KEYS[1], redis.call('pttl', KEYS[2]))" 2 Kleft Klease
+MULTI; INCR Kttl; TTL Klease; EXEC
 '''
 ABSOLUTE = '''
 SET Ka 1 EXAT {s}; SET Kb 1 PXAT {s}000; MSETEX 1 Kc 1 EXAT {s}; MSET Kd 1 Ke 1 Kf 1
@@ -55,6 +57,26 @@ def write_times(client, prefix):
     client('RESTORE', f'{prefix}restored', 60000, client('DUMP', f'{prefix}jobs'))
 
 
+def write_recorded_times(cluster):
+    """Since entry version 6, these use the later clock. A stamp keeps the replies."""
+    with cluster.client(1) as node:
+        guest = Link(node, SESSION).open()
+        added = guest('XADD', 'recorded', '*', 'n', 1)
+        assert int(added.split(b'-')[0]) / 1000 > time.time() + AHEAD_S - HOUR_S, added
+        _, left_s = writes.send(guest, 'MULTI; SET lease 1 EX 60; TTL lease; EXEC')
+        assert 0 < left_s <= 60, f'TTL counts from the earlier clock: {left_s}'
+        cluster.ctl('config', 'set', 'request-timeout-ms', 3000)  # TIME waits that long
+        _, refusal = writes.send(guest, 'MULTI; INCR timed; TIME; EXEC')
+        assert isinstance(refusal, Refusal), f'TIME is not refused: {refusal}'
+        cluster.ctl('config', 'set', 'request-timeout-ms', 60000)
+
+
+def read_replies(cluster, epoch):
+    """Those that write_recorded_times has stored."""
+    with cluster.client(1) as node:
+        return [reply.decode() for reply in Link(node, SESSION).resume(epoch).values()]
+
+
 def write_disputed(cluster, scratch):
     """All nodes are killed. Two start again, of which one has a clock that is ahead."""
     for n in cluster.numbers:
@@ -73,7 +95,8 @@ def write_disputed(cluster, scratch):
         until(lambda: client('SET', 'disputed', 1))
         write_times(client, 'direct:')
         write_times(caller, 'stamped:')
-        scripts, _ = writes.write(client, 'all:', 'KEA')
+        write_recorded_times(cluster)
+        scripts, _ = writes.write(client, 'all:', 'KEA', reads_time=False)
         histories.send_pipelines(caller, writes.STRINGS, 'batch:')
         for n in cluster.running:
             with cluster.client(n) as caching:
@@ -95,6 +118,8 @@ def freeze(programs, top, scratch):
     ctl, began_s = programs / 'concordctl', int(time.time())
     with Cluster(programs, top / 'disputed', NET, segment=SEGMENT) as cluster:
         disputed = write_disputed(cluster, scratch)
+        replies = read_replies(cluster, epoch=2)
+    assert len(replies) == 3, replies
     assert not any(top.glob('disputed/*/snapshots/base-*'))
     entries = [entry for entry in writes.entries_after_snapshot(ctl, top / 'disputed/1')
                if entry.get('latest_ms', 0) > (began_s + AHEAD_S) * 1000]
@@ -106,4 +131,5 @@ def freeze(programs, top, scratch):
         restored = write_restored(cluster, top / 'disputed/1', list(disputed['scripts']))
     logged = writes.of_entries(writes.entries_after_snapshot(ctl, top / 'restored/1'))
     assert {'IMPORT|RESTORE', 'IMPORT|KEEP', 'IMPORT|OPEN'} <= logged
-    return {'disputed': disputed, 'restored': restored, 'time': int(time.time())}
+    return {'disputed': disputed, 'restored': restored, 'replies': replies,
+            'time': int(time.time())}

@@ -1,14 +1,15 @@
-/* A program with the embedded library, for any release.
+/* A program with the embedded library, for release 0.7 and later.
  *
- *   embedded write DIR   fill a log and a snapshot chain
- *   embedded read DIR    print what they hold */
+ *   embedded write DIR      fill a log and a snapshot chain
+ *   embedded compress DIR   the same, with a compressed log
+ *   embedded read DIR       print what they hold */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "kv_persist.h"
 
-enum { N_KEYS = 300, LARGE_BYTES = 9 * 1024 * 1024 };
+enum { N_KEYS = 300, TEXT_BYTES = 20000, LARGE_BYTES = 9 * 1024 * 1024 };
 
 static void must(int rc)
 {
@@ -61,6 +62,9 @@ static void write_all(persist_state_t *s)
         must(wal_append(&s->wal, (uint8_t)(WAL_OP_SET + i % 3), key, key));
     }
     memset(large, 'x', LARGE_BYTES);
+    must(wal_append(&s->wal, WAL_OP_SET, "text",
+                    large + LARGE_BYTES - TEXT_BYTES));
+    must(wal_force_sync(&s->wal));
     must(wal_append(&s->wal, WAL_OP_SET, "large", large));
     must(wal_force_sync(&s->wal));
     must(snapshot_create_at(&s->snap, NULL, 1, save));
@@ -92,8 +96,11 @@ int main(int argc, char **argv)
         return 2;
     }
     must(wal_set_option(NULL, WAL_OPTION_FILE_SIZE, 65536));
+    if (strcmp(argv[1], "compress") == 0) {
+        must(wal_set_option(NULL, WAL_OPTION_COMPRESSION, 1));
+    }
     must(persist_init(&s, argv[2], 0));
-    if (strcmp(argv[1], "write") == 0) {
+    if (strcmp(argv[1], "read") != 0) {
         write_all(&s);
     } else {
         must(wal_recover(&s.wal, NULL, print_operation));

@@ -13,9 +13,12 @@ import tempfile
 import time
 from pathlib import Path
 
+import compression
 import contents
+import copies
 import disputes
 import histories
+import launcher
 import limits
 import names
 import stamped
@@ -283,7 +286,7 @@ def check_files(top, expected):
     assert only_in_limits <= writes.of_entries(writes.entries_after_snapshot(CTL, top / 'limits/1'))
     return {name: state_hash(CTL, top / name)
             for name in (*filled, 'limits/1', 'stamped/1', 'move/1', 'rewound/1',
-                         'disputed/1', 'restored/1')}
+                         'disputed/1', 'restored/1', 'compressed/1')}
 
 
 def freeze_replaced(top):
@@ -307,8 +310,13 @@ def freeze_embedded(top, scratch):
     program = scratch / 'embedded'
     run('cc', '-I', SOURCE / 'persist', '-o', program, HERE / 'embedded.c',
         BUILD / 'persist/libconcordkv-persist.so.0', f'-Wl,-rpath,{BUILD}/persist')
-    run(program, 'write', top / 'embedded')
-    return run(program, 'read', top / 'embedded').stdout.splitlines()
+    found = {}
+    for name, verb in ('embedded', 'write'), ('embedded-compressed', 'compress'):
+        run(program, verb, top / name)
+        segments = compression.list_segments(CTL, top / name)
+        assert any(s['compressed_frames'] for s in segments) == (verb == 'compress'), segments
+        found[name] = run(program, 'read', top / name).stdout.splitlines()
+    return found
 
 
 def freeze_data(scratch):
@@ -318,7 +326,10 @@ def freeze_data(scratch):
                 'stamped': freeze_stamped(top), 'move': freeze_move(top),
                 'histories': histories.freeze(PROGRAMS, top, scratch),
                 'disputes': disputes.freeze(PROGRAMS, top, scratch),
-                'replaced': freeze_replaced(top), 'embedded': freeze_embedded(top, scratch)}
+                'replaced': freeze_replaced(top), **freeze_embedded(top, scratch),
+                'compressed': compression.freeze(PROGRAMS, top),
+                'launcher': launcher.freeze(PROGRAMS, top),
+                'copy': copies.freeze(PROGRAMS, top, scratch)}
     expected['hashes'] = check_files(top, expected)
     (top / 'expected.json').write_text(json.dumps(expected, indent=1))
 
@@ -381,6 +392,10 @@ def freeze_names(scratch, verbs):
                 found.add(f'flag {flag}={"data" if flag == "data-dir" else value}')
         found |= names.of_nodes(cluster, http) | names.of_gateway(cluster)
         found |= names.of_json(cluster, verbs)
+    with Cluster(PROGRAMS, scratch / 'launcher', launcher.NET) as cluster:
+        directives = launcher.list_directives(SOURCE, cluster)
+        launcher.check_directives(cluster, directives)
+    found |= directives | launcher.list_variables(SOURCE)
     (OUT / 'names.txt').write_text(''.join(f'{line}\n' for line in sorted(found)))
 
 

@@ -8,9 +8,10 @@ from nodes import WAIT_S, Client, running, until
 
 PORT, HTTP_PORT = 16380, 18380
 SLOTS = 16384
-OPEN, REQUEST, READ, CLOSE, SESSION = 2, 3, 7, 9, 10  # frames to the node
+PING, OPEN, REQUEST, READ, CLOSE, SESSION = 1, 2, 3, 7, 9, 10  # frames to the node
 REPLY, CLOSED, STORED, CHANGED = 2, 5, 6, 7  # frames from the node
-RESUMES = 4
+RESUMES, EXTENDED = 4, 64
+UNDECLARED = 1  # a flag of STORED
 SESSION_OPEN, SESSION_RENEW = 1, 2
 DOWN = struct.Struct('<BBIQQ')
 
@@ -39,6 +40,7 @@ class Link:
         self.node, self.session = node, session
         self.guests = itertools.count(1)
         self.requests = []  # by slot
+        self.marked = []  # the slots that were read with the flag UNDECLARED
         with node.another() as other:
             until(lambda: int(other.info()['feature_level']) >= 4)
 
@@ -50,8 +52,10 @@ class Link:
         """Yield the kind, client and bytes of each frame."""
         kind = None
         while kind != last:
-            kind, _, size, client, _ = DOWN.unpack(self.node.replies.read(DOWN.size))
+            kind, flags, size, client, _ = DOWN.unpack(self.node.replies.read(DOWN.size))
             assert kind != CLOSED, f'closed after {self.requests[-1:]}'
+            if kind == STORED and flags & UNDECLARED:
+                self.marked.append(client)
             yield kind, client, self.node.replies.read(size)
 
     def change(self, kind, epoch, slots):
@@ -59,6 +63,10 @@ class Link:
         frames = list(self.frames_until(CHANGED))
         assert frames[-1][2] == b'+OK\r\n', frames[-1]
         return {slot: data for kind, slot, data in frames if kind == STORED}
+
+    def extend(self):
+        """Allow client-side caching. Replies must then be too small for pieces."""
+        self.put(PING, 0, flags=EXTENDED)
 
     def open(self):
         """Return the first client."""

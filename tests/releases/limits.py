@@ -15,6 +15,7 @@ OLD_REPLY_MAX = 32 * MIB
 OLD_CREATED_MAX = 64 * MIB
 OLD_WORK_MAX = 1 << 25
 N_PENDING = 12000  # more than the default LIMIT of a trim
+TRIM_STEPS_MAX = 1000  # over pending entries, since entry version 6
 
 
 def transact(client, commands):
@@ -67,8 +68,20 @@ def trim_behind_pending(client):
          XTRIM behind MINID {N_PENDING} DELREF''')
 
 
+def reach_trim_steps(client):
+    """Each third entry is acknowledged, so the trim ends after its steps, and before its LIMIT."""
+    n_entries = 4 * TRIM_STEPS_MAX
+    client('EVAL', "for i = 1, ARGV[1] do redis.call('xadd', KEYS[1], i, 'n', 1) end", 1, 'runs',
+           n_entries)
+    send(client, 'XGROUP CREATE runs g 0; XREADGROUP GROUP g c STREAMS runs >')
+    client('XACK', 'runs', 'g', *range(3, n_entries, 3))
+    n_removed = send(client, f'XTRIM runs MAXLEN ~ 0 LIMIT {TRIM_STEPS_MAX} ACKED')
+    assert TRIM_STEPS_MAX // 2 < n_removed < TRIM_STEPS_MAX, n_removed
+
+
 def reach(client):
     trim_behind_pending(client)
+    reach_trim_steps(client)
     reach_stored_replies(client)
     reach_values(client)
     exceed_old_limits(client)

@@ -18,13 +18,14 @@ CALLS = {
     'exec': 'PING', 'export': '{dir}/keys.jsonl', 'import': '{dir}/keys.jsonl', 'status': '',
     'leader': '', 'wait-healthy': '', 'ping': '--count 1', 'config get': 'id',
     'config set': 'max-clients 100', 'compact': '', 'stats': '--interval 10ms', 'log list': '',
-    'doctor': '',
+    'doctor': '', 'del --dry-run': '--match k*', 'import --dry-run': '{dir}/keys.jsonl',
     'member list': '', 'backup': '{dir}/backup', 'verify': '{dir}/backup',
     'restore': '{dir}/backup --data-dir {dir}/new --cluster-name new '
                '--initial-cluster 1=127.0.0.1:1',
     'inspect log': '{dir}/1 --entries', 'inspect snapshot': '{dir}/1 --entries',
-    'inspect hardstate': '{dir}/1',
+    'inspect hardstate': '{dir}/1', 'inspect backup': '{dir}/backup',
 }
+VARYING_LABEL = re.compile(r'\b(le|peer|voter|command|version)="[^"]*"')
 OFFLINE = 'inspect'
 
 
@@ -59,7 +60,7 @@ def of_json(cluster, verbs):
             cluster.ctl('put', 'k', 2)
             cluster.wait_healthy()
             cluster.stop(1)
-        if verb in verbs:
+        if verb.split(' --')[0] in verbs:
             done = cluster.ctl('--output', 'json', *verb.split(),
                                *arguments.format(dir=cluster.dir).split(),
                                check=verb not in ('mget', 'doctor'))
@@ -80,6 +81,15 @@ def of_commands(client):
     return found
 
 
+def of_info(client):
+    """Of the fields that exist for each called command, only those of SET."""
+    fields = set(client.info())
+    commands = {name.removeprefix('cmdstat_') for name in fields if name.startswith('cmdstat_')}
+    fields -= {prefix + command for prefix in ('cmdstat_', 'latency_percentiles_usec_')
+               for command in commands - {'set'}}
+    return {f'info {name}' for name in fields}
+
+
 def of_http(host, port=HTTP_PORT, routes=ROUTES):
     direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
     found = set()
@@ -88,7 +98,7 @@ def of_http(host, port=HTTP_PORT, routes=ROUTES):
             text = reply.read().decode()
         found.add(f'route {route}')
         for series in re.findall(r'^concordkv_\S+', text, re.M):
-            found.add('metric ' + re.sub(r'\b(le|peer|command|version)="[^"]*"', r'\1', series))
+            found.add('metric ' + VARYING_LABEL.sub(r'\1', series))
     return found
 
 
@@ -102,8 +112,7 @@ def of_nodes(cluster, http):
             client('GET', 'k')
             client('CONCORDKV', 'COMPACT')
             found |= of_commands(client)
-            found |= {f'info {name}' for name in client.info()
-                      if name == 'cmdstat_set' or not name.startswith('cmdstat_')}
+            found |= of_info(client)
         found |= of_http(cluster.host(n)) if http else set()
     return found
 

@@ -181,13 +181,13 @@ class Cluster(contextlib.AbstractContextManager):
                    env={'CONCORDKV_ENDPOINTS': self.endpoints()})
 
     @contextlib.contextmanager
-    def redis(self):
+    def redis(self, *options):
         """Yield the URL and a client of a Redis whose file is in the directory of the cluster."""
         host = self.host(9)
         with tempfile.TemporaryDirectory() as root, \
                 Redis(root, '--dir', self.dir, '--protected-mode', 'no',
                       '--repl-diskless-sync-delay', 0, '--repl-ping-replica-period', 3600,
-                      addresses=(f'{host}:{REDIS_PORT}', '', '')).start(), \
+                      *options, addresses=(f'{host}:{REDIS_PORT}', '', '')).start(), \
                 until(lambda: Client(host, REDIS_PORT)) as client:
             until(lambda: client('PING'))
             yield f'redis://{host}:{REDIS_PORT}', client

@@ -11,9 +11,11 @@ import tempfile
 import unittest
 from pathlib import Path
 
+import compression
 import contents
 import disputes
 import histories
+import launcher
 import names
 import writes
 from gateways import Link, gateway
@@ -269,12 +271,46 @@ class ReleaseWithDisputes(ReleaseWithHistories):
             for n in cluster.numbers:
                 cluster.start(n, env=env)
             self.assert_holds(cluster, 3, expected['disputed'])
+            if 'replies' in expected:  # since 0.7
+                self.assertEqual(disputes.read_replies(cluster, epoch=3), expected['replies'])
 
     def test_online_restore_keeps_its_result(self):
         expected = self.expected['disputes']
         with Cluster(PROGRAMS, self.dir / 'restored', disputes.RESTORED_NET, n_nodes=1) as cluster:
             cluster.start(1, env=clock_at(expected['time'], self.dir))
             self.assert_holds(cluster, 1, expected['restored'])
+
+
+class ReleaseWithCompression(ReleaseWithDisputes):
+    def test_compressed_log_keeps_its_writes_and_the_marks_of_replies(self):
+        expected = self.expected['compressed']
+        with Cluster(PROGRAMS, self.dir / 'compressed', compression.NET, n_nodes=1) as cluster:
+            cluster.start(1, env=clock_at(expected['time'], self.dir))
+            self.assert_holds(cluster, 1, expected['contents'])
+            for session, slots in expected['marks'].items():
+                with cluster.client(1) as node:
+                    link = Link(node, int(session))
+                    link.resume(epoch=3)
+                self.assertEqual(link.marked, slots)
+
+    def test_compressed_embedded_log_is_read(self):
+        done = run(EMBEDDED, 'read', self.dir / 'embedded-compressed')
+        self.assertEqual(done.stdout.splitlines(), self.expected['embedded-compressed'])
+
+    def test_launcher_serves_its_folders_without_another_import(self):
+        for folder, (words, _) in launcher.FOLDERS.items():
+            before = launcher.read_files(self.dir / 'launcher' / folder)
+            with Cluster(PROGRAMS, self.dir / 'launcher', launcher.NET) as cluster, \
+                    launcher.started(cluster, folder, *words) as node, \
+                    launcher.connect(node) as client:
+                until(lambda: client('DBSIZE'))
+                self.assert_reads(client, self.expected['launcher'][folder])
+                self.assertNotRegex(node.logged(), 'importing|is ignored')
+            self.assertLessEqual(before.items(), launcher.read_files(node.dir).items())
+
+    def test_trimmed_copy_is_restored(self):
+        run(CTL, 'verify', self.dir / 'copy')
+        self.assert_restores(self.dir / 'copy', self.expected['copy'])
 
 
 class NextRelease(unittest.TestCase):
@@ -296,9 +332,10 @@ class NextRelease(unittest.TestCase):
 def load_tests(loader, *_):
     assert RELEASES
     kinds = {'0.1': Release, '0.2': ReleaseWithRecovery, '0.3': ReleaseWithTypes,
-             '0.4': ReleaseWithGateways, '0.5': ReleaseWithHistories}
+             '0.4': ReleaseWithGateways, '0.5': ReleaseWithHistories,
+             '0.6': ReleaseWithDisputes}
     cases = [type(f'Release {release.name}',
-                  (kinds.get(release.name, ReleaseWithDisputes), unittest.TestCase),
+                  (kinds.get(release.name, ReleaseWithCompression), unittest.TestCase),
                   {'release': release}) for release in RELEASES]
     return unittest.TestSuite(map(loader.loadTestsFromTestCase, [*cases, NextRelease]))
 

@@ -10,12 +10,15 @@ import time
 import unittest
 from pathlib import Path
 
+import launcher
 import names
-from nodes import HERE, HTTP_PORT, RELEASES, WAIT_S, Cluster, run, running
+from nodes import HERE, HTTP_PORT, RELEASES, WAIT_S, Cluster, Refusal, encode, run, running, until
 
 BUILD, *BENCHMARKS = (Path(sys.argv.pop(1)).resolve() for _ in range(3))
 PROGRAMS = BUILD / 'bin'
 CTL = PROGRAMS / 'concordctl'
+# With --match, these verbs have another first error after they have read all options.
+AFTER_OPTIONS = {'del': "--endpoints: '1' is not", 'watch': 'either PREFIX or --match'}
 
 
 def lines_of(release):
@@ -61,7 +64,8 @@ class Names(unittest.TestCase):
             given = [word for name, option in options if name == f'option {verb}'
                      for word in f'--{option}'.split()]
             done = run(CTL, *verb.split(), *given, *wrong, check=False)
-            self.assertRegex(done.stderr, '(missing|unexpected) argument', verb)
+            wanted = AFTER_OPTIONS.get(verb, '(missing|unexpected) argument')
+            self.assertRegex(done.stderr, wanted, verb)
 
     def test_node_takes_flags_and_variables(self):
         for release in RELEASES:
@@ -85,6 +89,8 @@ class Names(unittest.TestCase):
                 node.settimeout(WAIT_S)
                 env = {'CONCORDKV_GATEWAY_ENDPOINTS': f'127.0.0.1:{node.getsockname()[1]}',
                        'CONCORDKV_GATEWAY_LISTEN': f'127.83.3.9:{HTTP_PORT}', **env}
+                if name == 'unix-socket-mode':
+                    env['CONCORDKV_GATEWAY_UNIX_SOCKET'] = str(self.dir / 'socket')
                 if name == 'tls-name':
                     with running(program, *flags, '--log-level=error', env=env), \
                             node.accept()[0] as link:
@@ -93,6 +99,46 @@ class Names(unittest.TestCase):
                     done = run(program, *flags, env=env, check=False)
                     self.assertEqual(done.returncode, 2, name)
                     self.assertNotIn('is not an option', done.stderr)
+
+    def test_launcher_takes_directives(self):
+        for release in RELEASES:
+            if lines := {line for line in lines_of(release) if line.startswith('directive ')}:
+                with Cluster(PROGRAMS, self.dir / release.name, launcher.NET) as cluster:
+                    launcher.check_directives(cluster, lines)
+
+    def test_launcher_reads_passwords_and_endpoints(self):
+        variables = {line.split()[1] for line in promised('launcher-variable')}
+        passwords = sorted(name for name in variables if 'PASSWORD' in name)
+        self.assertIn('CONCORDKV_ENDPOINTS', variables)
+        (self.dir / 'password').write_text('secret')
+        with Cluster(PROGRAMS, self.dir, launcher.NET, n_nodes=1) as cluster:
+            cluster.start(1, '--bootstrap-wait-ms=0', env={'CONCORDKV_PASSWORD': 'inner'})
+            node = self.enterContext(cluster.client(1))
+            node('AUTH', 'inner')
+            for name in passwords:
+                env = {name: str(self.dir / 'password') if name.endswith('_FILE') else 'secret'}
+                if 'GATEWAY' in name:
+                    env |= {'CONCORDKV_ENDPOINTS': cluster.endpoints(),
+                            'CONCORDKV_GATEWAY_CLUSTER_PASSWORD': 'inner'}
+                with launcher.started(cluster, name, env=env) as server, \
+                        launcher.connect(server) as client:
+                    self.assertRaisesRegex(Refusal, 'NOAUTH', client, 'GET', name)
+                    until(lambda: client('AUTH', 'secret') and client('SET', name, 1))
+                self.assertEqual(node('EXISTS', name), 'GATEWAY' in name, name)
+
+    def test_launcher_passes_variables_to_its_import(self):
+        """An invalid value shows that the node of the import has read it."""
+        variables = {line.split()[1] for line in promised('launcher-variable')
+                     if not re.search('PASSWORD|ENDPOINTS', line)}
+        with Cluster(PROGRAMS, self.dir, launcher.NET) as cluster:
+            for name in sorted(variables):
+                (self.dir / name).mkdir()
+                (self.dir / name / 'appendonly.aof').write_bytes(encode('SET', 'k', 1))
+                with launcher.started(cluster, name, '--appendonly', 'yes',
+                                      env={name: '/' * 300}) as server:
+                    self.assertNotEqual(server.process.wait(WAIT_S), 0, name)
+                self.assertIn(name, server.logged())
+                self.assertFalse((self.dir / name / launcher.MARK).exists(), name)
 
     def test_former_flag_sets_successor_or_is_reported(self):
         with Cluster(PROGRAMS, self.dir, 3, n_nodes=1) as cluster:

@@ -119,6 +119,7 @@ WITH_PRODUCER = bytes.fromhex(
     '1a00000000000000000001016700000000000101010170010169010101010d00bb84913bacde28e0')
 # The log holds the effects of these commands, not their names. So the reply has the name.
 SCRIPT_CALLS = 'EVAL', 'EVALSHA', 'EVAL_RO', 'EVALSHA_RO'
+WITHOUT_TIME = "redis.call('time')", "cjson.decode('[1, 2]')"  # a dispute refuses TIME
 READING_SCRIPT = "redis.call('time') return 'by ' .. ARGV[1]"
 WRITING_SCRIPT = '''
 if #KEYS == 0 then return 'stored' end
@@ -181,11 +182,13 @@ def write_collections(client, prefix):
     client('HSET', f'{prefix}wide', b'\0\xff', bytes(range(256)) * 80, '', '')
 
 
-def write_scripts(client, prefix):
+def write_scripts(client, prefix, reads_time=True):
     """Return the SHA-1 of the stored scripts."""
-    loaded, evaluated, reading = (f'-- {prefix}{name}\n{source}' for name, source in (
-        ('loaded', WRITING_SCRIPT), ('evaluated', WRITING_SCRIPT),
-        ('reading', f"if #ARGV == 0 then return 'stored' end {READING_SCRIPT}")))
+    loaded, evaluated, reading = (
+        f'-- {prefix}{name}\n{source if reads_time else source.replace(*WITHOUT_TIME)}'
+        for name, source in (
+            ('loaded', WRITING_SCRIPT), ('evaluated', WRITING_SCRIPT),
+            ('reading', f"if #ARGV == 0 then return 'stored' end {READING_SCRIPT}")))
     hashes = [hashlib.sha1(text.encode()).hexdigest() for text in (loaded, evaluated, reading)]
     keys = 2, f'{prefix}scripted', f'{prefix}scripted-set'
     client('SCRIPT', 'LOAD', loaded)
@@ -236,7 +239,7 @@ def write_large(client, prefix):
          'EXPIRE Klarge 9000000000', prefix)
 
 
-def write(client, prefix, events):
+def write(client, prefix, events, reads_time=True):
     """Send each write except DATABASES and FLUSHES. Return the scripts and the tokens."""
     send(client, STRINGS + USERS.lstrip(), prefix)
     client('SET', prefix.encode() + b'\0\xff\r\n', bytes(range(256)))
@@ -249,7 +252,7 @@ def write(client, prefix, events):
          f'SET {SOON}{prefix}string 1 PX {DAY_MS}; COPY Ktree:set {SOON}{prefix}set\n'
          f'PEXPIRE {SOON}{prefix}set {DAY_MS}; COPY Ktree:zset Kswept; PEXPIRE Kswept 1', prefix)
     client('HSETEX', f'{SOON}{prefix}fields', 'PX', DAY_MS, 'FIELDS', 2, 'a', 1, 'b', 2)
-    scripts = write_scripts(client, prefix)
+    scripts = write_scripts(client, prefix, reads_time)
     return scripts, write_tokens(client, prefix, scripts[0])
 
 
