@@ -14,7 +14,7 @@
 #include "dropin/takeover.h"
 #include "dropin/variables.h"
 #include "node/net/server_log.h"
-#include "node/net/wording.h"
+#include "node/wire/wording.h"
 #include "node/report/info.h"
 #include "util/file.h"
 

@@ -5,7 +5,7 @@
 
 #include "gateway/daemon.h"
 #include "node/net/server_log.h"
-#include "node/net/wording.h"
+#include "node/wire/wording.h"
 
 /* By default, glibc puts blocks of up to 32 MiB into its heap. The gaps that
  * growing requests leave there can take more memory than --memory-max. */

@@ -9,7 +9,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "node/net/wording.h"
+#include "node/wire/wording.h"
 
 static uint64_t own_id; /* 0: not in the lines */
 static enum event_level level_max = EVENT_INFO;

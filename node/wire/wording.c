@@ -1,4 +1,4 @@
-#include "node/net/wording.h"
+#include "node/wire/wording.h"
 
 #include <ctype.h>
 #include <stdbool.h>
@@ -47,9 +47,9 @@ static void put_name(FILE *out, const char *option, size_t size,
     }
 }
 
-const char *wording_adapt(const char *text, char *out, size_t out_size)
+const char *wording_for(const char *role, const char *text, char *out,
+                        size_t out_size)
 {
-    const char *role = getenv(WORDING_VARIABLE);
     FILE *stream = role != NULL && strstr(text, "--") != NULL
                        ? fmemopen(out, out_size - 1, "w")
                        : NULL;
@@ -76,4 +76,9 @@ const char *wording_adapt(const char *text, char *out, size_t out_size)
     (void)fclose(stream);
     out[out_size - 1] = '\0';
     return out;
+}
+
+const char *wording_adapt(const char *text, char *out, size_t out_size)
+{
+    return wording_for(getenv(WORDING_VARIABLE), text, out, out_size);
 }
