@@ -9,6 +9,7 @@
 
 #include "dropin/beacon.h"
 #include "dropin/growth.h"
+#include "dropin/hand_back.h"
 #include "dropin/launch.h"
 #include "dropin/reader.h"
 #include "dropin/takeover.h"
@@ -19,11 +20,14 @@
 #include "util/file.h"
 
 static const char help[] =
-    "Usage: concordkv-dropin [redis.conf] [--directive value...]... [-]\n\n"
+    "Usage: concordkv-dropin [redis.conf] [--directive value...]... [-]\n"
+    "       concordkv-dropin --to-redis [DIR] [option of export]...\n\n"
     "Start ConcordKV with the arguments of redis-server; - reads directives "
     "from stdin.\nIt runs one durable node in the folder concordkv of `dir`. "
     "If CONCORDKV_ENDPOINTS\nnames a cluster, it runs a gateway instead. "
-    "docs/reference/REDIS-SERVER.md lists\nthe directives.\n";
+    "docs/reference/REDIS-SERVER.md lists\nthe directives.\n\n"
+    "After the server has stopped, --to-redis writes the files from which "
+    "Redis starts.\n";
 
 /* Process 1 ignores a signal for which it has no handler. */
 static void stop(int number)
@@ -95,6 +99,8 @@ static int run(int argc, char **argv, struct err_info *info)
             .dbfilename = settings_text(&s, "dbfilename", NULL),
             .appendfilename = settings_text(&s, "appendfilename", NULL),
             .appenddirname = settings_text(&s, "appenddirname", NULL),
+            .save = settings_text(&s, "save", NULL),
+            .maxmemory = settings_text(&s, "maxmemory", NULL),
             .appendonly = settings_is(&s, "appendonly", "yes"),
             .aof_load_truncated = !settings_is(&s, "aof-load-truncated", "no"),
             .is_gateway = launch.is_gateway},
@@ -122,7 +128,11 @@ int main(int argc, char **argv)
     (void)signal(SIGPIPE, SIG_IGN);
     server_log_open();
     server_log_init(0, EVENT_INFO);
-    (void)run(argc, argv, &info);
+    if (strcmp(first, "--to-redis") != 0) {
+        (void)run(argc, argv, &info);
+    } else if (hand_back_run(argv + 2, &info) == 0) {
+        return 0;
+    }
     fprintf(stderr, "concordkv-dropin: %s\n", info.message);
     return 1;
 }

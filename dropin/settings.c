@@ -314,7 +314,12 @@ void settings_log_ignored(const struct settings *s, bool is_gateway)
         int used = 0;
 
         for (size_t i = 0; is_ignored && i < s->n_given; i++) {
-            if (s->given[i].row == d) {
+            /* Only its points apply: no `save` turns durability off. */
+            bool has_points = !is_gateway &&
+                              strcmp(s->given[i].name, "save") == 0 &&
+                              s->given[i].value[0] != '\0';
+
+            if (s->given[i].row == d && !has_points) {
                 used += sprintf(names + used, ",%.64s", s->given[i].name);
             }
             if (used > (i + 1 < s->n_given ? LOG_NAMES_MAX : 0)) {
