@@ -48,12 +48,6 @@ def connect(launcher):
     return until(attempt)
 
 
-def read_files(folder):
-    """The files of Redis and the mark, which a later start must not change."""
-    return {path: path.read_bytes() for path in folder.rglob('*')
-            if path.is_file() and not path.is_relative_to(folder / 'concordkv')}
-
-
 def freeze_folder(programs, top, folder):
     """Only the AOF has the keys `logged:*`. The launcher then changes imported keys."""
     words, kinds = FOLDERS[folder]

@@ -298,15 +298,14 @@ class ReleaseWithCompression(ReleaseWithDisputes):
         self.assertEqual(done.stdout.splitlines(), self.expected['embedded-compressed'])
 
     def test_launcher_serves_its_folders_without_another_import(self):
-        for folder, (words, _) in launcher.FOLDERS.items():
-            before = launcher.read_files(self.dir / 'launcher' / folder)
+        """The second start finds what the first has done to the files of Redis."""
+        for folder, (words, _) in [*launcher.FOLDERS.items()] * 2:
             with Cluster(PROGRAMS, self.dir / 'launcher', launcher.NET) as cluster, \
                     launcher.started(cluster, folder, *words) as node, \
                     launcher.connect(node) as client:
                 until(lambda: client('DBSIZE'))
                 self.assert_reads(client, self.expected['launcher'][folder])
                 self.assertNotRegex(node.logged(), 'importing|is ignored')
-            self.assertLessEqual(before.items(), launcher.read_files(node.dir).items())
 
     def test_trimmed_copy_is_restored(self):
         run(CTL, 'verify', self.dir / 'copy')

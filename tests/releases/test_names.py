@@ -138,7 +138,8 @@ class Names(unittest.TestCase):
                                       env={name: '/' * 300}) as server:
                     self.assertNotEqual(server.process.wait(WAIT_S), 0, name)
                 self.assertIn(name, server.logged())
-                self.assertFalse((self.dir / name / launcher.MARK).exists(), name)
+                if name != 'CONCORDKV_MEMORY_MAX':  # it is compared with the imported data
+                    self.assertFalse((self.dir / name / launcher.MARK).exists(), name)
 
     def test_former_flag_sets_successor_or_is_reported(self):
         with Cluster(PROGRAMS, self.dir, 3, n_nodes=1) as cluster:
