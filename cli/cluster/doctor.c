@@ -16,6 +16,7 @@
 #include "cli/output/clock.h"
 #include "cli/output/text.h"
 #include "node/command/stamp.h"
+#include "node/wire/wording.h"
 
 /* The same thresholds as in monitoring/alerts.yml. */
 enum {
@@ -41,6 +42,7 @@ struct doctor {
     const char *check;               /* its name */
     const struct cluster_node *node; /* being checked; NULL: the cluster */
     redisReply *info, *config;       /* of that node */
+    bool is_of_image;                /* the launcher has started that node */
     /* The node with which the others are compared; the leader, if possible. */
     const struct cluster_node *first;
     redisReply *first_config;
@@ -56,12 +58,16 @@ struct doctor {
 __attribute__((format(printf, 3, 4))) static void
 report(struct doctor *d, const char *advice, const char *format, ...)
 {
-    char problem[2 * ERR_MESSAGE_MAX], node[ENDPOINT_TEXT_MAX] = "cluster";
+    char text[2 * ERR_MESSAGE_MAX], node[ENDPOINT_TEXT_MAX] = "cluster";
+    char worded[2][3 * ERR_MESSAGE_MAX];
+    const char *role = d->is_of_image ? "node" : NULL;
     va_list args;
 
     va_start(args, format);
-    (void)vsnprintf(problem, sizeof problem, format, args);
+    (void)vsnprintf(text, sizeof text, format, args);
     va_end(args);
+    const char *problem = wording_for(role, text, worded[0], sizeof worded[0]);
+    advice = wording_for(role, advice, worded[1], sizeof worded[1]);
     if (d->node != NULL) {
         endpoint_format(node, &d->node->endpoint);
     }
@@ -659,6 +665,7 @@ static void check_node(struct doctor *d, const struct cluster_node *node)
     d->config = d->info == NULL ? NULL
                                 : ask(d, REDIS_REPLY_ARRAY, 3,
                                       (const char *[]){"CONFIG", "GET", "*"});
+    d->is_of_image = d->config != NULL && grow_is_of_image(d->config);
     if (d->config != NULL && d->first == NULL) {
         d->first = node;
         d->first_config = d->config;
@@ -670,6 +677,7 @@ static void check_node(struct doctor *d, const struct cluster_node *node)
             checks[i].run(d);
         }
     }
+    d->is_of_image = false;
     freeReplyObject(d->info);
     if (node != d->first) {
         freeReplyObject(d->config);

@@ -240,6 +240,9 @@ class Image(unittest.TestCase):
                                     CONCORDKV_ENDPOINTS=endpoints)
                 self.assertIn(name, text)
                 self.assertNotRegex(text, r'[ (]--[a-z]')
+        findings = self.ctl('doctor', 3)
+        self.assertIn('CONCORDKV_LISTEN_HTTP is not set', findings)
+        self.assertNotRegex(re.sub("'concordctl .*?'", '', findings), r'[ (]--[a-z]')
         # Programs recognize the mark of a limit, so its option is valid instead.
         self.assertEqual(self.server.call('CONFIG', 'GET', 'script-timeout-ms')[1], '50')
         self.assertRaisesRegex(Refusal, '--script-timeout-ms', self.server.call, 'EVAL',
