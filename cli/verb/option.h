@@ -24,7 +24,7 @@ enum output_format { OUTPUT_TABLE, OUTPUT_JSON };
     X(ENDPOINTS, "endpoints", TEXT, endpoints, "HOST:PORT,...", 0, 0,          \
       "client addresses or redis:// URLs of nodes; default: "                  \
       "CONCORDKV_ENDPOINTS, else the local cluster, else 127.0.0.1:7001 to "   \
-      "7003, else the installed node")                                         \
+      "7003, else the server of the image or the installed node")              \
     X(OUTPUT, "output", CHOICE, output, "table|json", 0, 0,                    \
       "format of the result; default table")                                   \
     X(VERSION, "version", FLAG, version, NULL, 0, 0, "show the version")       \
