@@ -1,6 +1,8 @@
 #!/usr/bin/python3
 """The image that replaces that of Redis. Arguments: its name, and those of unittest."""
 import os
+import re
+import shlex
 import shutil
 import subprocess
 import sys
@@ -16,9 +18,10 @@ from testbed import encode, expect, until  # noqa: E402
 
 IMAGE = sys.argv.pop(1)
 NAME = f'concordkv-dropin-{os.getpid()}'
-PLACE = 'CONTAINERS#Replace the image'
 LIMIT_S = 300
 N_KILLS = 5
+STEPS = 'adding', 'copying', 'promoting', 'handing over', 'recording'  # as `grow` prints them
+USER = ' --user shop on >shop-secret ~* &* +@all -@dangerous +info'
 
 
 def sh(script, cwd=None, check=True):
@@ -27,9 +30,16 @@ def sh(script, cwd=None, check=True):
     done = subprocess.run(['bash', '-ec', plugin + script], cwd=cwd, text=True,
                           timeout=4 * LIMIT_S, stdin=subprocess.DEVNULL,
                           stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-                          env={**os.environ, 'COMPOSE_PROJECT_NAME': NAME})
+                          env={**os.environ, 'COMPOSE_PROJECT_NAME': NAME,
+                               'CONCORDKV_DROPIN_IMAGE': IMAGE})
     expect(not check or done.returncode == 0, f'{script} failed:\n{done.stdout}')
     return done.stdout.strip()
+
+
+def recipes(heading):
+    """The commands of a section of docs/IMAGE.md, for the image under test."""
+    found = re.findall(r'(?ms)^```(?:sh|yaml)\n(.*?)^```$', manual.section(f'IMAGE#{heading}'))
+    return [block.replace('concordkv-dropin', IMAGE) for block in found]
 
 
 class Conventions(unittest.TestCase):
@@ -47,8 +57,10 @@ class Conventions(unittest.TestCase):
             sh(f'{self.run_} -d --name {NAME} {options} {IMAGE} {command}')
             until(lambda: 'NOAUTH' in sh(f'docker exec {NAME} redis-cli ping', check=False),
                   f'the password is required with {options} {command}')
-            probe = 'valkey-cli --no-auth-warning -a sesame set k v; stat -c %u /data/concordkv'
-            self.assertEqual(sh(f'docker exec {NAME} sh -c "{probe}"'), f'OK\n{uid}')
+            folder = '/bitnami/redis/data' if '/bitnami' in options else '/data'
+            probe = ('/usr/local/bin/valkey-cli --no-auth-warning -a sesame set k v; '
+                     f'concordctl get k; stat -c %u {folder}/concordkv')
+            self.assertEqual(sh(f'docker exec {NAME} sh -c "{probe}"'), f'OK\nv\n{uid}')
             sh(f'docker stop -t {LIMIT_S} {NAME}')
             self.assertEqual(sh(f'docker wait {NAME}'), '0')
         except AssertionError:
@@ -64,6 +76,8 @@ class Conventions(unittest.TestCase):
                 ('--user redis -e REDIS_PASSWORD=sesame', '', 999),
                 ('--cap-drop ALL -e VALKEY_EXTRA_FLAGS="--requirepass sesame"', 'valkey-server', 0),
                 ('-e REDIS_PASSWORD=other', "sh -c 'exec redis-server --requirepass sesame'", 0),
+                ('--tmpfs /bitnami/redis/data -e REDIS_PASSWORD=sesame',
+                 '/opt/bitnami/scripts/redis/run.sh', 1001),
                 ('--entrypoint redis-server -e REDIS_ARGS="--requirepass sesame"', '', 0),
                 ('-e REDIS_PASSWORD_FILE=/given/password', 'redis-server /given/empty.conf', 999)):
             with self.subTest(case):
@@ -75,7 +89,7 @@ class Conventions(unittest.TestCase):
     def test_settings_without_effect_stop_the_start(self):
         for options, cause in (('-e REDIS_PASSWORD_FILE=/given/empty.conf', 'cannot read'),
                                ('-e REDIS_TLS_ENABLED=yes', 'REDIS_TLS_ENABLED'),
-                               ('--tmpfs /bitnami/redis/data', 'mount that volume at /data')):
+                               ('--tmpfs /bitnami/redis/data', 'ALLOW_EMPTY_PASSWORD')):
             self.assertIn(cause, sh(f'! {self.run_} --rm {options} {IMAGE}'))
 
     def test_full_disk_stops_the_import_and_leaves_only_the_file(self):
@@ -114,6 +128,16 @@ class Sidekiq(unittest.TestCase):
         self.assertIn(old, file.read_text())
         file.write_text(file.read_text().replace(old, new, 1))
 
+    def replace_image(self):
+        self.edit('image: concordkv-test-sidekiq',
+                  manual.line('IMAGE#Replace', 'image:').replace('concordkv-dropin', IMAGE))
+
+    def start_web(self):
+        """Enqueue jobs until the container is killed."""
+        self.sh(f'docker-compose run -d --no-deps --name {NAME}-web -e APP_FIRST_JOB=2000 '
+                'worker ruby /app/sidekiq_app.rb')
+        until(lambda: self.events('ok'), 'jobs are enqueued', LIMIT_S)
+
     def ctl(self, line):
         return self.sh(f'docker run --rm --network {NAME}_default {IMAGE} concordctl {line} '
                        f'--endpoints kv1:6379,kv2:6379,kv3:6379 --timeout {LIMIT_S}')
@@ -129,16 +153,17 @@ class Sidekiq(unittest.TestCase):
         (self.dir / 'state').symlink_to('run')
         (self.dir / 'journal').touch()
         self.addCleanup(self.sh, f'docker rm -fv {NAME}-kv{{1,2,3}} {NAME}-web || :; '
-                        'docker-compose down -v -t 1')
+                        'docker-compose down -v -t 1 --remove-orphans; '
+                        f'docker volume rm -f {NAME}_kv{{1,2,3}}; '
+                        f'docker run --rm -v "$PWD:/app" {IMAGE} sh -c "rm -rf /app/backups*"')
 
     def test_no_job_is_lost_from_redis_to_a_cluster_whose_leaders_die(self):
-        start, move = (block for block in manual.blocks(PLACE) if 'docker-compose' in block)
+        start, (move,) = recipes('Replace')[0], recipes('Move to')
         self.sh('docker-compose up -d redis')
         jobs = self.enqueue(0, 300)
         self.assertIn('/redis-server',
                       self.sh('docker-compose exec -T redis redis-cli -a sesame info server'))
-        self.edit('image: concordkv-test-sidekiq',
-                  manual.line(PLACE, 'image:').replace('concordkv-dropin', IMAGE))
+        self.replace_image()
         self.sh(start)
         self.until_ran(jobs)
 
@@ -150,11 +175,10 @@ class Sidekiq(unittest.TestCase):
                 --initial-cluster 1=kv1:7379,2=kv2:7379,3=kv3:7379 --listen-peer 0.0.0.0:7379 \
                 --listen-client 0.0.0.0:6379 --advertise-client kv{i}:6379 --protected-mode no''')
         self.ctl('wait-healthy --nodes 3')
-        self.edit('    restart:', f'    {manual.line(PLACE, "environment:")}\n    restart:')
+        self.edit('    restart:', f'    {manual.line("IMAGE#Move to", "environment:")}\n'
+                  '    restart:')
         self.sh(move)
-        self.sh(f'docker-compose run -d --name {NAME}-web -e APP_FIRST_JOB=2000 '
-                'worker ruby /app/sidekiq_app.rb')
-        until(lambda: self.events('ok'), 'jobs are enqueued', LIMIT_S)
+        self.start_web()
         for _ in range(N_KILLS):
             self.progress()
             leader = f'{NAME}-{self.ctl("leader --address").split(":")[0]}'
@@ -169,6 +193,114 @@ class Sidekiq(unittest.TestCase):
         self.assertEqual(len(ran), len(set(ran)), 'a job ran twice')
         self.assertEqual(self.events('error') + self.events('no'), [])
         print(f'{len(jobs)} jobs ran once, through {N_KILLS} kills of the leader')
+
+    def redis(self, line):
+        """Send a command as the application's user, once the service answers."""
+        cli = ('docker-compose exec -T redis redis-cli -e --no-auth-warning --user shop '
+               '--pass shop-secret')
+        until(lambda: sh(f'{cli} ping', self.dir, check=False) == 'PONG', 'redis answers', LIMIT_S)
+        return self.sh(f'{cli} {line}')
+
+    def started(self):
+        return self.sh('docker inspect -f "{{.State.StartedAt}}" $(docker-compose ps -q worker)')
+
+    def kill_growth(self, grow, step):
+        """Kill that command of the manual when it reports this step."""
+        prefix, command = grow.split(' concordctl ')
+        script = (f'exec 3< <(exec concordctl {command} 2>&1); while read -r line <&3; do '
+                  f'echo "$line"; [[ $line != "{step}"* ]] || {{ kill -9 $! || :; exit 0; }}; '
+                  'done; exit 1')
+        self.sh(f'{prefix} bash -c {shlex.quote(script)}')
+
+    def test_no_job_is_lost_from_redis_to_three_nodes_and_back(self):
+        self.edit('--requirepass sesame', '--requirepass sesame' + USER)
+        self.edit('//:sesame@', '//shop:shop-secret@')
+        original = (self.dir / 'docker-compose.yml').read_text()
+        self.sh('docker-compose up -d redis')
+        jobs = self.enqueue(0, 300)
+        self.replace_image()
+        self.edit(USER, '')
+        self.sh(recipes('Replace')[1])
+        self.until_ran(jobs)
+        self.assertIn('leader', self.sh('docker-compose run --rm -T redis concordctl status'))
+
+        fetch, growth = recipes('Grow')[:2]
+        *first, grow, restart = growth.replace('\\\n', '').splitlines()
+        self.assertEqual(len(first) + 2, 4)
+        self.start_web()
+        worker = self.started()
+        self.sh(fetch + '\n'.join(first))
+        self.progress()
+        self.assertEqual(self.started(), worker)
+        # Like Redis, a killed server can lose the reply that has a worker's job.
+        self.sh('docker-compose stop worker')
+        for step in STEPS[:-1]:
+            self.kill_growth(grow.removesuffix(' &&'), step)
+            self.sh('docker-compose kill redis && docker-compose start redis')
+            n = len(self.events('ok'))
+            until(lambda: len(self.events('ok')) > n + 1, 'jobs are enqueued', LIMIT_S)
+        self.sh('docker-compose start worker')
+        self.kill_growth(grow.removesuffix(' &&'), STEPS[-1])
+        self.progress()
+        self.assertIn('restart this service', self.sh(f'{grow}\n{restart}'))
+        self.progress()
+        self.assertIn('already', self.sh(grow.removesuffix(' &&')))
+        members = self.sh('docker-compose exec -T redis concordctl member list')
+        self.assertEqual(sorted(re.findall(r'(\w+):7379', members)), ['kv1', 'kv2', 'kv3'])
+        leader = self.sh('docker-compose exec -T redis concordctl leader --address').split(':')[0]
+        self.sh(f'docker-compose kill {leader}')
+        self.progress()
+        # As if .env were lost.
+        self.sh('COMPOSE_FILE=docker-compose.yml docker-compose up -d redis')
+        self.progress()
+        self.assertIn('gateway_started', self.sh('docker-compose logs redis'))
+
+        self.sh('docker-compose stop worker')
+        jobs += self.enqueue(1000, 300)
+        export, start = recipes('Go back')
+        self.sh(export)
+        (self.dir / 'docker-compose.yml').write_text(original)
+        self.sh(start)
+        self.assertIn('/redis-server', self.redis('info server'))
+        self.progress()
+        self.sh(f'docker kill {NAME}-web')
+        jobs += self.events('ok')
+        self.until_ran(jobs)
+        print(f'all {len(jobs)} jobs ran, through {len(STEPS)} kills of the growth')
+
+    def test_backups_of_one_node_and_of_three_are_restored(self):
+        save, service, verify = recipes('Back up')
+        from_backup, from_rdb = recipes('Restore')
+        fetch, growth, _, empty = recipes('Grow')
+        grow_again = growth[growth.index('docker-compose exec'):]
+        create_user = recipes('Replace')[1].removesuffix(' &&\ndocker-compose up -d\n')
+        self.replace_image()
+        self.edit('  worker:', service + '\n  worker:')
+
+        def restore(value):
+            self.redis(f'set order {value}')
+            until(lambda: 'verified' in sh(verify + 'echo verified', self.dir, check=False),
+                  'the backup is verified', LIMIT_S)
+            self.sh('docker-compose stop backup')
+            self.redis('set order lost')
+            self.sh(from_backup)
+            self.assertEqual(self.redis('get order'), value)
+
+        self.sh(create_user)
+        self.redis('set order saved')
+        self.sh(save)
+        self.redis('set order lost')
+        self.sh(from_rdb)
+        self.sh(create_user)
+        self.assertEqual(self.redis('get order'), 'saved')
+        self.sh(manual.line('IMAGE#Back up', 'up -d backup'))
+        restore('one')
+        self.sh(fetch + growth)
+        restore('three')
+        self.assertIn('another cluster', sh(grow_again, self.dir, check=False))
+        self.sh(empty + grow_again)
+        self.assertEqual(self.redis('get order'), 'three')
+        self.assertIn('kv3', self.sh('docker-compose exec -T redis concordctl member list'))
 
 
 if __name__ == '__main__':
