@@ -63,6 +63,8 @@ struct raftlog_options {
     uint64_t write_delay_ms;
     /* The owner has data that depends on the log: do not create one. */
     bool must_exist;
+    /* The owner's snapshot (recover.h), borrowed by open; NULL: unknown. */
+    const struct recover_cover *cover;
     /* Kinds (1 << kind, below 64) whose entries are durable before they are
      * persisted, under any policy. */
     uint64_t sync_kinds;

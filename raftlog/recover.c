@@ -357,10 +357,41 @@ static int replay_segment(struct recovery *r, size_t i)
     return 0;
 }
 
-/* Refuse if a segment is missing that was not released. */
+/* Whether the files are of two different times. An archive replaces MANIFEST,
+ * whose snapshot then ends before the newer segments. An archive from before
+ * the first snapshot has no MANIFEST, but the first segment: then a gap follows
+ * that, or the log ends before the newer snapshot. */
+static bool is_mixed(const struct recovery *r, const struct recover_cover *c)
+{
+    const struct log_index *x = &r->log->index;
+    const struct hardstate *hard = &r->hard.state;
+    bool may_lack_end = hard->data_loss || hard->unsynced_boot_id[0] != '\0';
+    if (r->first > 0 && r->found[r->first - 1].id < r->replay.oldest &&
+        x->base > c->index) {
+        return true;
+    }
+    return c->is_from_log && r->found[0].header.previous_id == 0 &&
+           (r->first > 0 ||
+            (x->base == 0 && x->last < c->index && !may_lack_end));
+}
+
+/* Refuse if a segment is missing that was not released, unless the snapshot has
+ * its entries. */
 static int check_presence(struct recovery *r)
 {
+    const struct recover_cover *cover = r->log->options.cover;
     const struct found *f = &r->found[r->first];
+    if (cover != NULL && is_mixed(r, cover)) {
+        return refuse(r, RECOVER_MIXED, r->found[0].name,
+                      "it is older than the other files: an archive was "
+                      "unpacked over newer files, or the node replaced files "
+                      "while they were copied");
+    }
+    if (cover != NULL && cover->index > 0 && f->header.previous_id != 0 &&
+        f->id > r->replay.oldest && r->log->index.base <= cover->index) {
+        recover_note(r, RECOVER_COVERED);
+        r->replay.oldest = f->id;
+    }
     if (f->header.previous_id != 0 && f->id > r->replay.oldest) {
         char what[160];
         (void)snprintf(what, sizeof what,
@@ -435,6 +466,54 @@ static int check_directory(struct recovery *r)
     return 0;
 }
 
+/* Read and check everything. */
+static int examine(struct recovery *r)
+{
+    int rv = load_hard(r);
+    r->replay.index = &r->log->index;
+    r->replay.watermark = r->hard.log_sequence;
+    rv = rv == 0 ? list_segments(r) : rv;
+    rv = rv == 0 ? check_directory(r) : rv;
+    if (rv == 0 && r->n_found > 0) {
+        rv = read_headers(r);
+        rv = rv == 0 ? replay(r) : rv;
+    }
+    return rv;
+}
+
+int recover_check(const char *data_dir, const struct raftlog_options *options,
+                  struct err_info *info)
+{
+    struct raftlog *log = calloc(1, sizeof *log);
+    struct recovery r = {.log = log, .info = info};
+    int rv;
+    if (log == NULL) {
+        return err_set(info, ERR_NOMEM, "out of memory");
+    }
+    log->options = *options;
+    log->data_dir = strdup(data_dir);
+    log->log_dir = file_path_new(data_dir, "log");
+    rv = log->data_dir == NULL || log->log_dir == NULL ||
+                 log_index_init(&log->index, 0, 0) != 0
+             ? err_set(info, ERR_NOMEM, "out of memory")
+             : examine(&r);
+    if (rv == 0 && log->index.base > options->cover->index) {
+        rv = err_set(info, ERR_CORRUPT,
+                     "%s: the entries %" PRIu64 " to %" PRIu64 " are missing",
+                     log->log_dir, options->cover->index + 1, log->index.base);
+    }
+    for (size_t i = 0; i < r.n_found; i++) {
+        free(r.found[i].segment);
+    }
+    replay_free(&r.replay);
+    free(r.found);
+    log_index_close(&log->index);
+    free(log->data_dir);
+    free(log->log_dir);
+    free(log);
+    return rv;
+}
+
 int recover_run(struct raftlog *log, struct raftlog_report *report,
                 struct err_info *info)
 {
@@ -445,18 +524,11 @@ int recover_run(struct raftlog *log, struct raftlog_report *report,
     r.log = log;
     r.report = report;
     r.info = info;
-    r.replay.index = &log->index;
-    rv = load_hard(&r);
-    rv = rv == 0 ? list_segments(&r) : rv;
-    rv = rv == 0 ? check_directory(&r) : rv;
-    if (rv == 0 && r.n_found == 0) {
-        rv = repair_create(&r);
-    } else if (rv == 0) {
-        r.replay.watermark = r.hard.log_sequence;
-        rv = read_headers(&r);
-        rv = rv == 0 ? replay(&r) : rv;
-        rv = rv == 0 ? repair_run(&r) : rv;
+    rv = examine(&r);
+    if (rv == 0) {
+        rv = r.n_found == 0 ? repair_create(&r) : repair_run(&r);
     }
+    log->options.cover = NULL; /* it was borrowed */
     replay_free(&r.replay);
     free(r.found);
     return rv;

@@ -53,9 +53,15 @@
     X(MISSING, ERR_CORRUPT,                                                    \
       "a segment that a frame or a header names is "                           \
       "not there: refuse")                                                     \
+    X(COVERED, 0,                                                              \
+      "such a segment, but the owner's snapshot has all entries before the "   \
+      "next one: continue with that")                                          \
+    X(MIXED, ERR_CORRUPT,                                                      \
+      "segments and the owner's snapshot that never existed together, as "     \
+      "after an archive was unpacked over newer files: refuse")                \
     X(LEFTOVER, 0,                                                             \
       "segments below the oldest one that a frame names: a "                   \
-      "release was interrupted, finish it")                                    \
+      "release was interrupted, finish it as far as the snapshot reaches")     \
     X(EMPTY_LAST, 0,                                                           \
       "the newest segment has no frame: a rotation was "                       \
       "interrupted, continue in it")                                           \
@@ -100,6 +106,21 @@ struct recover_tail {
 };
 /* Return the case of such data. */
 enum recover_case recover_classify_tail(const struct recover_tail *t);
+
+/* What the owner's snapshot says about the log. A copy of a running node takes
+ * the two at different times; with this, recovery accepts each such copy that
+ * lacks no entry, and deletes no segment that the snapshot needs. */
+struct recover_cover {
+    uint64_t index; /* the snapshot has the entries through it; 0: none */
+    /* They were persisted in this log first, as on the only voter. */
+    bool is_from_log;
+};
+
+/* Find out whether raftlog_open would accept an existing log, and whether that
+ * continues options->cover, which must be set. Changes nothing. Errors: see
+ * raftlog_open. */
+int recover_check(const char *data_dir, const struct raftlog_options *options,
+                  struct err_info *info);
 
 /* Fill an opened but empty struct raftlog from its data directory, creating
  * the log if there is none. Errors: see raftlog_open. */

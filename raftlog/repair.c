@@ -114,16 +114,19 @@ static int finish_tail(struct recovery *r)
     return rv;
 }
 
-/* Complete an interrupted release. */
+/* Complete an interrupted release. In a copy, the snapshot can be older than
+ * that release, and then needs the segments. */
 static int remove_leftovers(struct recovery *r)
 {
     struct raftlog *log = r->log;
+    const struct recover_cover *cover = log->options.cover;
     for (size_t i = 0; i < r->n_found; i++) {
         struct found *f = &r->found[i];
         struct segment *s = f->segment;
         bool keep = space_is_reusable(log, f->file_bytes);
         int rv;
-        if (f->id >= r->replay.oldest) {
+        if (f->id >= r->replay.oldest ||
+            (cover != NULL && s != NULL && s->max_index > cover->index)) {
             break;
         }
         recover_note(r, RECOVER_LEFTOVER);
@@ -223,6 +226,19 @@ static int on_pool_name(void *ctx, const char *name)
     return 0;
 }
 
+/* The directory may be a copy of a running node. Any of its files can then have
+ * frames of segments that the original began during the copy, and these frames
+ * would prove damage once this log used the same id. So skip more ids than a
+ * node uses during a copy. The clock varies their number, because the original
+ * skips ids too if it restarts. */
+static uint64_t ids_to_skip(const struct recovery *r)
+{
+    enum { IDS_MIN = 1 << 20 };
+    return r->n_found == 0
+               ? 0
+               : IDS_MIN + raftlog_internal_clock_ms(r->log) % IDS_MIN;
+}
+
 /* Add the pool files to the log; delete those that are unfinished, of another
  * size, or too many. Choose the next id. */
 static int clean_pool(struct recovery *r)
@@ -238,7 +254,7 @@ static int clean_pool(struct recovery *r)
             scan.highest_id = r->found[i].id;
         }
     }
-    log->next_segment_id = scan.highest_id + 1;
+    log->next_segment_id = scan.highest_id + 1 + ids_to_skip(r);
     return 0;
 }
 

@@ -78,6 +78,29 @@ static int move_window(struct replay *r, uint64_t offset, size_t capacity)
     return 0;
 }
 
+/* As file_read_at, for the open segment. */
+static int read_part(const struct replay *r, uint8_t *to, size_t size,
+                     uint64_t offset, size_t *n_read)
+{
+    int rv = file_read_at(r->file, to, size, offset, n_read);
+
+    if (rv != ERR_IO || !r->skips_bad_blocks) {
+        return rv;
+    }
+    for (*n_read = 0; *n_read < size && offset + *n_read < r->limit;) {
+        size_t left = size - *n_read, n;
+        size_t want = left < RECORD_BLOCK_MIN ? left : RECORD_BLOCK_MIN;
+
+        if (file_read_at(r->file, to + *n_read, want, offset + *n_read, &n) !=
+                0 ||
+            n < want) {
+            memset(to + *n_read, 0, want);
+        }
+        *n_read += want;
+    }
+    return 0;
+}
+
 int replay_read(struct replay *r, uint64_t offset, size_t size,
                 const uint8_t **out)
 {
@@ -88,9 +111,9 @@ int replay_read(struct replay *r, uint64_t offset, size_t size,
         int rv = move_window(r, offset, want);
 
         if (rv == 0) {
-            rv = file_read_at(r->file, r->window + r->window_bytes,
-                              want - r->window_bytes, offset + r->window_bytes,
-                              &n);
+            rv =
+                read_part(r, r->window + r->window_bytes,
+                          want - r->window_bytes, offset + r->window_bytes, &n);
         }
         if (rv != 0) {
             return rv;

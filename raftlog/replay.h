@@ -40,6 +40,7 @@ struct replay_frame {
 struct replay {
     struct log_index *index; /* borrowed: terms of the entries, no frames */
     uint64_t watermark;      /* last frame known to have been durable */
+    bool skips_bad_blocks;   /* a block that gives ERR_IO reads as zeroes */
 
     /* Result of the frames so far. */
     uint64_t sequence;         /* of the next frame */

@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "raftlog/recover.h"
 #include "util/block.h"
 
 static const char see_damaged[] = "; see 'Damaged files' in docs/RECOVERY.md";
@@ -121,10 +122,34 @@ static int load_entry(void *ctx, uint64_t index,
     return 0;
 }
 
+/* Whether this node is the only voter of the last loaded configuration. */
+static bool is_only_voter(const struct replica *r)
+{
+    const struct configuration *latest =
+        configuration_latest(&r->configurations);
+    struct raft_configuration conf;
+    unsigned n_voters = 0;
+    bool self = false;
+
+    if (latest->block == NULL ||
+        wire_configuration_decode(latest->block, latest->size, &conf) != 0) {
+        return false; /* START reports the error */
+    }
+    for (unsigned i = 0; i < conf.n; i++) {
+        if (conf.servers[i].role == RAFT_VOTER) {
+            n_voters++;
+            self = self || conf.servers[i].id == r->options.id;
+        }
+    }
+    raft_configuration_close(&conf);
+    return n_voters == 1 && self;
+}
+
 static int open_log(struct replica *r, struct raftlog_report *report,
                     struct err_info *info)
 {
-    struct raftlog_options o = {0};
+    struct recover_cover cover = {r->apply.index, is_only_voter(r)};
+    struct raftlog_options o = {.cover = &cover};
     struct raftlog_io io = {
         r,          log_work,   driver_log_progress, log_fatal,
         log_now_ms, log_now_us, log_clock_ms,        load_entry};
@@ -322,6 +347,9 @@ int replica_load(struct replica *r, const struct replica_options *o,
     rv = rv == 0 ? load_all(r, o, report, info) : rv;
     if (rv == ERR_CORRUPT) {
         err_add(info, see_damaged);
+    } else if (rv == ERR_CLUSTER) {
+        err_add(info, "; if an archive was unpacked over other files, unpack "
+                      "it into an empty directory");
     }
     return rv;
 }
@@ -367,29 +395,6 @@ static int take_entries(struct replica *r, struct loaded_entries *l,
         }
     }
     return 0;
-}
-
-/* Whether this node is the only voter of the last configuration in the log. */
-static bool is_only_voter(const struct replica *r)
-{
-    const struct configuration *latest =
-        configuration_latest(&r->configurations);
-    struct raft_configuration conf;
-    unsigned n_voters = 0;
-    bool self = false;
-
-    if (latest->block == NULL ||
-        wire_configuration_decode(latest->block, latest->size, &conf) != 0) {
-        return false; /* START reports the error */
-    }
-    for (unsigned i = 0; i < conf.n; i++) {
-        if (conf.servers[i].role == RAFT_VOTER) {
-            n_voters++;
-            self = self || conf.servers[i].id == r->options.id;
-        }
-    }
-    raft_configuration_close(&conf);
-    return n_voters == 1 && self;
 }
 
 /* B5: libraft lets the only voter elect itself without raising its term. If it
