@@ -270,10 +270,12 @@ const struct flag config_options[] = {
           86400000,
           "After READONLY, let a follower answer reads from data that is at "
           "most this old, without asking the leader. 0 always asks.")},
-    {TIME(LIVE, "request-timeout-ms", service.request_timeout_ms, MS, "5000",
+    {.set = config_set_request_timeout,
+     TIME(LIVE, "request-timeout-ms", service.request_timeout_ms, MS, "5000",
           100, 3600000,
           "Reply -CLUSTERDOWN or -UNKNOWN if a request has waited this long "
-          "for a leader or a majority.")},
+          "for a leader or a majority. Unless this is given, the only voter "
+          "waits a minute for its disk.")},
     {TIME(LIVE, "script-timeout-ms", service.writes.script_timeout_ms, MS,
           "30000", 1, 300000,
           "End a script that has run for this long on the leader, and undo its "

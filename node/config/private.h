@@ -17,5 +17,9 @@ int config_set_address(const struct flag *f, void *target, struct bytes text,
 /* The flag.set of save points, which may be empty. */
 int config_set_save_points(const struct flag *f, void *target,
                            struct bytes text, struct err_info *info);
+/* The flag.set of request-timeout-ms. It takes the value for the default if the
+ * field is still 0. */
+int config_set_request_timeout(const struct flag *f, void *target,
+                               struct bytes text, struct err_info *info);
 
 #endif

@@ -39,6 +39,17 @@ int config_set_save_points(const struct flag *f, void *target,
                          "\"3600 1 300 100\"");
 }
 
+int config_set_request_timeout(const struct flag *f, void *target,
+                               struct bytes text, struct err_info *info)
+{
+    struct service_options *o = &((struct config *)target)->service;
+    bool is_default = o->request_timeout_ms == 0;
+    int rc = flag_store(f, target, text, info);
+
+    o->waits_for_disk = rc == 0 ? is_default : o->waits_for_disk;
+    return rc;
+}
+
 int config_set(struct config *c, struct bytes name, struct bytes value,
                struct err_info *info)
 {

@@ -17,6 +17,7 @@
 #include "node/session/session.h"
 #include "node/session/slowlog.h"
 #include "node/session/stats.h"
+#include "node/session/timeout.h"
 #include "node/session/upgrade.h"
 #include "node/replica/replica.h"
 #include "util/histogram.h"
@@ -107,6 +108,7 @@ struct core {
     struct wake_rounds wakes;
     struct operation_list operations;
     struct slowlog slowlog;
+    struct timeout timeout;
     struct upgrade upgrade;
 
     /* When commands_per_s was last computed, and n_commands at that time. */

@@ -57,6 +57,8 @@ struct service_options {
     bool users_need_password; /* without one, refuse ACL SETUSER */
     /* How long a request may wait for a leader and a majority. */
     unsigned request_timeout_ms;
+    /* That time is the default, so the only voter waits longer for its disk. */
+    bool waits_for_disk;
     uint64_t session_pending_max; /* requests per session */
     /* While the unsent replies of a session exceed this size, its reads get
      * errors instead of values. */

@@ -5,6 +5,49 @@
 #include "node/session/core.h"
 #include "node/session/reads.h"
 
+enum { DISK_WAIT_MS_MAX = 60 * 1000, DISK_CHECK_MS = 1000 };
+
+/* Whether this node leads as the only voter, and its disk has yet to complete a
+ * write. No other node can answer instead, so an error would not help. */
+static bool is_alone_with_slow_disk(struct core *s)
+{
+    struct replica_status status;
+    struct raftlog_stats log;
+    unsigned n_voters = 0;
+
+    if (s->replica == NULL || !replica_is_leader(s->replica)) {
+        return false;
+    }
+    replica_status(s->replica, &status);
+    replica_log_stats(s->replica, &log);
+    for (unsigned i = 0; i < status.n_servers; i++) {
+        n_voters += status.servers[i].role == RAFT_VOTER;
+    }
+    return n_voters == 1 && !log.no_space &&
+           status.persisted_index < status.last_index;
+}
+
+/* Extend the limit of an overdue request while the disk delays it, and for the
+ * usual time after that, in which the node applies its backlog. */
+static bool waits_for_disk(struct request *r)
+{
+    struct core *s = r->core;
+    uint64_t now = core_now_ms(s);
+
+    if (!s->options.waits_for_disk || s->stopping ||
+        now >= r->arrived_ms + DISK_WAIT_MS_MAX) {
+        return false;
+    }
+    if (is_alone_with_slow_disk(s)) {
+        s->timeout.disk_until_ms = now + s->options.request_timeout_ms;
+    }
+    if (now >= s->timeout.disk_until_ms) {
+        return false;
+    }
+    request_postpone(r, now + DISK_CHECK_MS);
+    return true;
+}
+
 static void expire(struct request *r)
 {
     struct core *s = r->core;
@@ -41,7 +84,7 @@ void request_expire_due(struct core *s)
     struct request *r;
     while ((r = request_most_urgent(s)) != NULL && r->deadline_ms <= now) {
         struct request *next = request_after(r);
-        if (busy_handle_overdue(r)) {
+        if (busy_handle_overdue(r) || waits_for_disk(r)) {
             continue;
         }
         expire(r);
@@ -50,7 +93,8 @@ void request_expire_due(struct core *s)
         for (r = next; r != NULL && (!request_can_expire(r) ||
                                      request_deadline_ms(r) <= now);
              r = request_after(r)) {
-            if (request_can_expire(r) && !busy_handle_overdue(r)) {
+            if (request_can_expire(r) && !busy_handle_overdue(r) &&
+                !waits_for_disk(r)) {
                 expire(r);
             }
         }
