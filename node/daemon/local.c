@@ -11,6 +11,7 @@
 #include "node/report/sentinel.h"
 #include "node/config/command.h"
 #include "node/config/layers.h"
+#include "node/daemon/file_system.h"
 #include "node/net/memory_limit.h"
 #include "node/net/server_log.h"
 #include "node/report/info.h"
@@ -139,6 +140,7 @@ static void fill_process(struct daemon *d, uint64_t leader,
     p->machine_bytes = uv_get_total_memory();
     (void)file_boot_id(p->boot_id);
     (void)file_free_bytes(c->data_dir, &p->disk_free_bytes);
+    p->file_system_weakness = file_system_weakness();
     server_get_stats(d->server, &clients);
     p->redirect = strcmp(c->redirect, "moved") == 0;
     daemon_server_options(d, &options);

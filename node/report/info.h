@@ -78,8 +78,9 @@ struct info_process {
     const struct histogram *loop_us; /* all iterations; borrowed */
     /* Why the node does not take part, see daemon_standing; NULL: it does. */
     const char *standing, *refusal;
-    uint64_t disk_free_bytes; /* in data_dir; 0 also if it is unknown */
-    uint64_t log_backup_ms;   /* see snapshots_backup_stored_ms */
+    uint64_t disk_free_bytes;         /* in data_dir; 0 also if it is unknown */
+    const char *file_system_weakness; /* NULL: unknown */
+    uint64_t log_backup_ms;           /* see snapshots_backup_stored_ms */
     unsigned n_log_backups;
     enum store_source source; /* the phase of a move or an online restore */
     bool has_diverged;        /* it has halted for this reason */

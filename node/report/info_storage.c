@@ -244,6 +244,10 @@ static void put_backups_and_disk(struct report *r, const struct info_facts *f)
     }
     if (f->process != NULL) {
         report_field(r, "disk_free_bytes", f->process->disk_free_bytes);
+        if (f->process->file_system_weakness != NULL) {
+            report_text(r, "file_system_weakness",
+                        f->process->file_system_weakness);
+        }
         report_number(r, "log_backups", f->process->n_log_backups,
                       "log_backups",
                       "Continuous backups that ran in the last 10 minutes.");
