@@ -526,6 +526,20 @@ static const struct verb verbs[] = {
      .connects = is_online,
      .writes_to = restore_path,
      .run = verb_restore},
+    {.name = "salvage",
+     .group = "backup",
+     .usage = "DIR",
+     .summary = "make a damaged node start again, if it is the only voter",
+     .details = "Keeps every write before the damage in the data directory "
+                "DIR, and prints what\n"
+                "is lost. The old files move to DIR/damaged-1. The node must "
+                "be stopped. If the\n"
+                "command is interrupted, run it again. --cluster-name is "
+                "needed only if the name\n"
+                "is not the default, and DIR no longer has it.",
+     .example = "salvage /var/lib/concordkv",
+     .options = {OPTION(CLUSTER_NAME)},
+     .run = verb_salvage},
     {.name = "verify",
      .group = "backup",
      .usage = "DIR",

@@ -3,6 +3,7 @@
 #include "raftlog/identity.h"
 
 #include <assert.h>
+#include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -256,6 +257,12 @@ int identity_lock(const char *data_dir, struct file **out,
                        "%s is in use by another process: stop it, or give "
                        "this node a --data-dir of its own",
                        data_dir);
+    }
+    if (rv == ERR_IO && (errno == ENOLCK || errno == EOPNOTSUPP)) {
+        return err_set(info, rv,
+                       "cannot lock %s: its file system has no locks; mount "
+                       "it with local ones (NFS: nolock; CIFS: nobrl)",
+                       path);
     }
     return rv == 0
                ? 0

@@ -37,6 +37,10 @@ enum {
     IDENTITY_RESTORED = 8     /* and has not served yet */
 };
 
+/* While this folder of the data directory exists, `concordctl salvage` has not
+ * finished, and the node must not start. */
+#define IDENTITY_SALVAGE_FOLDER "salvaging"
+
 /* How a node came into its cluster. */
 struct identity_history {
     uint64_t name;        /* hash of the cluster's name; 0: no history */

@@ -7,6 +7,7 @@
 #include <sys/random.h>
 
 #include "cli/output/clock.h"
+#include "cli/verb/moment.h"
 #include "node/store/replies.h"
 #include "node/snapshots/restore.h"
 #include "node/store/source.h"
@@ -197,7 +198,8 @@ static int write_identity(const char *dir, const struct new_node *node,
     memcpy(id->cluster_id, node->cluster_id, sizeof id->cluster_id);
     listed.id = member_number(listed.id);
     address_print_cluster(&listed, 1, id->membership, sizeof id->membership);
-    id->history.name = cluster_name_hash(node->name);
+    id->history.name =
+        node->name_hash != 0 ? node->name_hash : cluster_name_hash(node->name);
     id->history.restored_ms = node->restored_ms;
     id->history.flags = IDENTITY_RESTORED;
     id->history.n_founders = 1;
@@ -248,12 +250,25 @@ static int is_used(void *ctx, const char *name)
     return strcmp(name, "lost+found") == 0 ? 0 : ERR_EXISTS;
 }
 
+int new_node_make_ids(struct new_node *node, struct err_info *info)
+{
+    uint32_t tag;
+    if (getentropy(node->cluster_id, sizeof node->cluster_id) != 0 ||
+        getentropy(&tag, sizeof tag) != 0) {
+        return err_set(info, ERR_IO,
+                       "cannot get random numbers from the kernel");
+    }
+    node->member.id = member_id_new(node->member.id, tag);
+    node->restored_ms = moment_now_ms();
+    return 0;
+}
+
 int new_node_write(const char *dir, const struct new_node *node,
                    struct state *s, struct err_info *info)
 {
     char snapshots[FILE_PATH_MAX], log[FILE_PATH_MAX];
     int rv = file_make_dir_durable(dir);
-    rv = rv == 0 ? file_list(dir, is_used, NULL) : rv;
+    rv = rv == 0 && !node->has_other_files ? file_list(dir, is_used, NULL) : rv;
     rv = rv == 0 ? file_path(snapshots, dir, "snapshots") : rv;
     /* With this and no identity, a node refuses to start. */
     rv = rv == 0 ? file_path(log, dir, "log") : rv;

@@ -23,11 +23,16 @@ struct log_replay {
     uint64_t stop_ms; /* of the first entry after the limit; 0: none yet */
     /* For each index from first on: the number of its last entry, counted over
      * the whole log. */
-    uint64_t *last_entry;
+    struct last_entry {
+        uint64_t number, term;
+    } *last_entry;
     size_t n, capacity;
     uint64_t n_entries; /* seen in this pass */
     bool gap;           /* the log has only entries after first */
     bool conflicts;     /* its entry before first is not that of the state */
+    /* The present frame follows damage, and continues other entries. */
+    bool is_detached;
+    struct replay_reach *reach; /* NULL: damage is an error */
     struct buffer reply;
     int status;
     struct err_info *info;
@@ -54,6 +59,16 @@ static void truncate_entries(void *ctx, const struct log_segment *s,
     struct log_replay *r = ctx;
     (void)s;
     (void)offset;
+    if (r->reach != NULL) {
+        r->reach->index = h->first_index - 1 + h->n_entries;
+    }
+    r->is_detached =
+        h->first_index > r->first && h->first_index <= r->first + r->n &&
+        (h->flags & FRAME_RESET) == 0 &&
+        r->last_entry[h->first_index - 1 - r->first].term != h->previous_term;
+    if (r->is_detached) {
+        return;
+    }
     if (h->first_index == r->first) {
         r->conflicts = h->previous_term != r->state->term;
     }
@@ -73,6 +88,9 @@ static void find_entry(void *ctx, const struct log_segment *s, uint64_t offset,
     (void)s;
     (void)offset;
     r->n_entries++;
+    if (r->reach != NULL) {
+        r->reach->clock_ms = inspect_entry_clock(e, r->reach->clock_ms);
+    }
     if (index == r->state->index) {
         r->conflicts = e->term != r->state->term;
     }
@@ -80,7 +98,7 @@ static void find_entry(void *ctx, const struct log_segment *s, uint64_t offset,
         r->state->precedes_batch = replay_is_batch(e);
     }
     if (index < r->first || index > state_limit_last(r->limit) ||
-        r->status != 0) {
+        r->is_detached || r->status != 0) {
         return;
     }
     if (index - r->first > r->n) {
@@ -94,7 +112,7 @@ static void find_entry(void *ctx, const struct log_segment *s, uint64_t offset,
         r->status = err_set(r->info, ERR_NOMEM, "no memory for the log");
         return;
     }
-    r->last_entry[r->n++] = r->n_entries;
+    r->last_entry[r->n++] = (struct last_entry){r->n_entries, e->term};
 }
 
 /* ---- second pass ---- */
@@ -162,7 +180,7 @@ static void apply_entry(void *ctx, const struct log_segment *s, uint64_t offset,
     r->n_entries++;
     if (r->status != 0 || index <= r->state->index ||
         index - r->first >= r->n ||
-        r->last_entry[index - r->first] != r->n_entries) {
+        r->last_entry[index - r->first].number != r->n_entries) {
         return;
     }
     if (r->stop_ms == 0 && inspect_entry_clock(e, 0) <= r->limit.clock_ms) {
@@ -191,14 +209,17 @@ static int run_pass(struct log_replay *r, struct log_walk *walk,
     inspect_problems_init(&problems);
     walk->problems = &problems;
     walk->watermark = log_walk_watermark(data_dir);
+    walk->cluster_id = r->reach != NULL ? r->state->cluster_id : NULL;
     walk->ctx = r;
     r->n_entries = 0;
     rv = log_walk_open(walk, data_dir);
     rv = rv == 0 ? log_walk_run(walk) : rv;
-    if (rv != 0) {
+    if (rv == ERR_NOTFOUND && r->reach != NULL) {
+        rv = 0;
+    } else if (rv != 0) {
         err_set(r->info, rv, "cannot read the log in %s: %s", data_dir,
                 err_text(rv));
-    } else if (problems.n_all > 0) {
+    } else if (problems.n_all > 0 && r->reach == NULL) {
         uint64_t valid = r->first - 1 + r->n;
         if (state_limit_last(r->limit) > valid) {
             rv = err_set(r->info, ERR_CORRUPT,
@@ -213,18 +234,22 @@ static int run_pass(struct log_replay *r, struct log_walk *walk,
     return rv != 0 ? rv : r->status;
 }
 
-int replay_log(const char *data_dir, struct state_limit limit, struct state *s,
-               struct err_info *info)
+static int run_passes(const char *data_dir, struct state_limit limit,
+                      struct state *s, struct replay_reach *reach,
+                      struct err_info *info)
 {
-    struct log_replay r = {
-        .state = s, .first = s->index + 1, .limit = limit, .info = info};
+    struct log_replay r = {.state = s,
+                           .first = s->index + 1,
+                           .limit = limit,
+                           .reach = reach,
+                           .info = info};
     struct log_walk find = {.on_frame = truncate_entries,
                             .on_entry = find_entry};
     struct log_walk run = {.on_entry = apply_entry};
     int rv;
     buffer_init(&r.reply);
     rv = run_pass(&r, &find, data_dir);
-    if (rv == 0 && r.gap && r.n == 0) {
+    if (rv == 0 && r.gap && r.n == 0 && reach == NULL) {
         rv = err_set(info, ERR_CORRUPT,
                      "%s: the entries after %" PRIu64 " are missing", data_dir,
                      s->index);
@@ -234,4 +259,17 @@ int replay_log(const char *data_dir, struct state_limit limit, struct state *s,
     buffer_close(&r.reply);
     free(r.last_entry);
     return rv;
+}
+
+int replay_log(const char *data_dir, struct state_limit limit, struct state *s,
+               struct err_info *info)
+{
+    return run_passes(data_dir, limit, s, NULL, info);
+}
+
+int replay_damaged_log(const char *data_dir, struct state *s,
+                       struct replay_reach *reach, struct err_info *info)
+{
+    *reach = (struct replay_reach){0, 0};
+    return run_passes(data_dir, STATE_NO_LIMIT, s, reach, info);
 }

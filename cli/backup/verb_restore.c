@@ -2,7 +2,6 @@
  * the others. */
 #include <inttypes.h>
 #include <string.h>
-#include <sys/random.h>
 
 #include "cli/backup/load.h"
 #include "cli/backup/new_node.h"
@@ -50,20 +49,6 @@ static int parse_node(const struct invocation *in, struct new_node *out,
     }
     out->name = o->cluster_name;
     return parse_member(o->initial_cluster, &out->member, info);
-}
-
-/* No node of the old cluster can join, whatever its name and addresses are. */
-static int make_ids(struct new_node *node, struct err_info *info)
-{
-    uint32_t tag;
-    if (getentropy(node->cluster_id, sizeof node->cluster_id) != 0 ||
-        getentropy(&tag, sizeof tag) != 0) {
-        return err_set(info, ERR_IO,
-                       "cannot get random numbers from the kernel");
-    }
-    node->member.id = member_id_new(node->member.id, tag);
-    node->restored_ms = moment_now_ms();
-    return 0;
 }
 
 static void report(const struct invocation *in, struct state_limit limit,
@@ -155,7 +140,7 @@ int verb_restore(const struct invocation *in)
 {
     struct err_info info = {0, ""};
     struct state_limit limit;
-    struct new_node node;
+    struct new_node node = {.has_other_files = false};
     struct state s;
     if (check_options(in) != EXIT_CODE_OK) {
         return EXIT_CODE_USAGE;
@@ -168,7 +153,7 @@ int verb_restore(const struct invocation *in)
     }
     int code = load_moment(in->args[0], &in->options, &limit, &s);
     if (code == EXIT_CODE_OK &&
-        (make_ids(&node, &info) != 0 ||
+        (new_node_make_ids(&node, &info) != 0 ||
          new_node_write(in->options.data_dir, &node, &s, &info) != 0)) {
         code = load_fail(&info);
     }

@@ -117,6 +117,7 @@ int verb_gateway_list(const struct invocation *in);
 int verb_gateway_end(const struct invocation *in);
 int verb_backup(const struct invocation *in);
 int verb_restore(const struct invocation *in);
+int verb_salvage(const struct invocation *in);
 int verb_verify(const struct invocation *in);
 int verb_inspect_backup(const struct invocation *in);
 int verb_inspect_log(const struct invocation *in);

@@ -294,6 +294,18 @@ static int identify(struct data_dir *dir, struct config *c,
                : rc;
 }
 
+/* In the middle of a salvage, the directory can even look new. */
+static int check_not_salvaging(const struct config *c, struct err_info *info)
+{
+    bool exists = false;
+    int rc = find(c, IDENTITY_SALVAGE_FOLDER, &exists, info);
+
+    return rc != 0 || !exists
+               ? rc
+               : err_set(info, ERR_BUSY, "the salvage of %s was interrupted",
+                         c->data_dir);
+}
+
 int data_dir_open(struct data_dir *dir, struct config *config,
                   struct err_info *info)
 {
@@ -301,11 +313,12 @@ int data_dir_open(struct data_dir *dir, struct config *config,
 
     memset(dir, 0, sizeof *dir);
     if (rc != 0) {
-        return err_set(
-            info, rc, "--data-dir: cannot create %s: %s; its parent must exist",
-            config->data_dir, err_text(rc));
+        return err_set(info, rc, "--data-dir: cannot create %s: %s%s",
+                       config->data_dir, err_text(rc),
+                       rc == ERR_READONLY ? "" : "; its parent must exist");
     }
     rc = identity_lock(config->data_dir, &dir->lock, info);
+    rc = rc == 0 ? check_not_salvaging(config, info) : rc;
     rc = rc == 0 ? identify(dir, config, info) : rc;
     if (rc != 0) {
         data_dir_close(dir);

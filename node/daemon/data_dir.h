@@ -28,7 +28,8 @@ struct data_dir {
 };
 
 /* Open config->data_dir, and complete the config from it. Errors: those of
- * identity_lock and identity_open; ERR_CLUSTER; ERR_INVALID. */
+ * identity_lock and identity_open; ERR_CLUSTER; ERR_INVALID; ERR_BUSY a salvage
+ * was interrupted. */
 int data_dir_open(struct data_dir *dir, struct config *config,
                   struct err_info *info);
 void data_dir_close(struct data_dir *dir);

@@ -6,6 +6,7 @@
 
 #include "node/config/config.h"
 #include "node/daemon/daemon.h"
+#include "node/daemon/remedy.h"
 #include "node/daemon/secret.h"
 #include "node/net/server_log.h"
 #include "util/slab.h"
@@ -35,11 +36,11 @@ static int print_help(void)
     return DAEMON_EXIT_OK;
 }
 
-static int fail(int status, const struct err_info *info)
+static int fail(int status, const struct err_info *info, const char *remedy)
 {
-    char text[ERR_MESSAGE_MAX + 16];
+    static char text[ERR_MESSAGE_MAX + REMEDY_MAX + 16];
 
-    snprintf(text, sizeof text, "concordkv: %s\n", info->message);
+    snprintf(text, sizeof text, "concordkv: %s%s\n", info->message, remedy);
     server_log_text(text);
     return status;
 }
@@ -47,6 +48,7 @@ static int fail(int status, const struct err_info *info)
 static int run(int argc, char **argv)
 {
     static struct config config;
+    static char remedy[REMEDY_MAX];
     struct err_info info;
     int status;
 
@@ -59,16 +61,20 @@ static int run(int argc, char **argv)
         puts("concordkv " CONCORDKV_VERSION);
         return DAEMON_EXIT_OK;
     default:
-        return fail(DAEMON_EXIT_USAGE, &info);
+        return fail(DAEMON_EXIT_USAGE, &info, "");
     }
     if (secret_take_variable(&config, &info) != 0) {
-        return fail(DAEMON_EXIT_USAGE, &info);
+        return fail(DAEMON_EXIT_USAGE, &info, "");
     }
     server_log_init(config.id, event_level_named(config.log_level));
     server_log_unknown_variables(config_check_variable);
     daemon_warn_ignored(&config);
     status = daemon_run(&config, &info);
-    return status == DAEMON_EXIT_START ? fail(status, &info) : status;
+    if (status != DAEMON_EXIT_START) {
+        return status;
+    }
+    remedy_find(&config, &info, remedy);
+    return fail(status, &info, remedy);
 }
 
 int main(int argc, char **argv)

@@ -6,6 +6,7 @@
 #include "raftlog/raftlog.h"
 
 enum { CLUSTER_NAME_MAX = 64 }; /* with NUL */
+#define CLUSTER_NAME_DEFAULT "concordkv"
 
 /* Stands for the name in the handshake and the identity; never 0. */
 uint64_t cluster_name_hash(const char *name);
