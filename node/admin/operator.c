@@ -65,11 +65,13 @@ static void compact_poll(struct operation *o)
     struct core *s = o->request->core;
     struct replica_status status;
     struct compaction_stats stats;
+    bool is_save = o->request->command->code == COMMAND_CODE_SAVE;
     int rv;
+    /* A backup job copies the files after SAVE; COMPACT is to delete some. */
+    replica_hold_files(s->replica, is_save);
     replica_status(s->replica, &status);
     replica_compaction(s->replica, &stats);
     if (status.snapshot_index >= c->index) {
-        bool is_save = o->request->command->code == COMMAND_CODE_SAVE;
         if (is_save && s->options.saver != NULL) {
             save_poll(c);
             return;
@@ -167,6 +169,7 @@ static bool bgsave_confirmed(struct request *r)
         resp_error(&r->reply, "ERR Background save already in progress");
     } else {
         (void)s->options.saver->request(s->local_ctx);
+        replica_hold_files(s->replica, true);
         resp_simple(&r->reply, "Background saving started");
     }
     request_done(r);
