@@ -171,6 +171,19 @@ static int start_first(const struct takeover *t, struct volume *v,
                          v->dir, name);
 }
 
+/* An export, or an older file that a user has put back. Loading it could lose
+ * writes, and the node would not keep it current. */
+static void retire_copy(const struct volume *v)
+{
+    struct err_info ignored_error;
+
+    WARN(
+        "%s is not loaded, because %s has the data; to restore that copy, stop "
+        "the server, rename that directory, and put the file back",
+        v->rdb.path, v->node);
+    (void)volume_set_aside(v, v->rdb.path, "old", &ignored_error);
+}
+
 static int start_again(const struct volume *v, struct err_info *info)
 {
     struct rdb_known file;
@@ -188,9 +201,7 @@ static int start_again(const struct volume *v, struct err_info *info)
     } else if (v->rdb.state == SOURCE_OWN &&
                rdb_known_read(v->node, v->rdb.path, &file) == 0 &&
                file.note[0] == '\0') {
-        WARN("%s is not loaded, because it is a copy and %s has the data; to "
-             "restore that copy, stop the server and rename %s",
-             v->rdb.path, v->node, v->node);
+        retire_copy(v);
     }
     return 0;
 }

@@ -200,8 +200,10 @@ class Takeover(unittest.TestCase):
         self.node.inline('RPUSH jobs b', 'SAVE')
         file.write_bytes(backup)
         self.assertEqual(self.jobs(), ['a', 'b'])
-        self.assertIn('to restore that copy, stop the server and rename', self.node.logged())
+        self.assertIn('to restore that copy, stop the server, rename', self.node.logged())
         self.node.stop()
+        self.assertFalse(file.exists())
+        (self.dir / 'dump.rdb.old').rename(file)
         (self.dir / 'concordkv').rename(self.dir / 'unwanted')
         self.assertEqual(self.jobs(*AOF), ['a'])
 
