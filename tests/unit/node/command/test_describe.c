@@ -32,7 +32,8 @@ static void test_command_info_and_docs_succeed(void **state)
           "$8\r\ngetrange\r\n$6\r\ngetset\r\n");
     check(f, "COMMAND LIST FILTERBY MODULE x", "*0\r\n");
     check(f, "COMMAND LIST FILTERBY ACLCAT dangerous",
-          "*19\r\n$9\r\nconcordkv\r\n$8\r\nflushall\r\n$7\r\nflushdb\r\n"
+          "*20\r\n$6\r\nbgsave\r\n"
+          "$9\r\nconcordkv\r\n$8\r\nflushall\r\n$7\r\nflushdb\r\n"
           "$6\r\nimport\r\n"
           "$4\r\ninfo\r\n$4\r\nkeys\r\n$8\r\nlastsave\r\n$7\r\nmonitor\r\n"
           "$7\r\npfdebug\r\n"
