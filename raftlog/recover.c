@@ -65,6 +65,14 @@ static int refuse(struct recovery *r, enum recover_case c, const char *name,
                    what, recover_case_name(c));
 }
 
+static int refuse_mixed(struct recovery *r, const struct found *older)
+{
+    return refuse(r, RECOVER_MIXED, older->name,
+                  "it is older than the other files: an archive was unpacked "
+                  "over newer files, or the node replaced files while they "
+                  "were copied");
+}
+
 int recover_fail_io(struct recovery *r, int code, const char *name)
 {
     return err_set(r->info, code, "cannot read or write %s/%s: %s",
@@ -307,6 +315,20 @@ static bool is_closed(const struct recovery *r, const struct replay_frame *next)
            r->replay.watermark < r->replay.sequence;
 }
 
+/* Whether a segment that the next one does not continue is an earlier version
+ * of that file: it ends like a log, and lacks more frames than a bad block of
+ * the disk has. */
+static bool is_earlier_version(struct recovery *r, const struct replay_frame *f,
+                               const struct segment_header *next)
+{
+    enum { FRAMES_MIN = 32 };
+    struct replay_end end;
+    return r->log->options.cover != NULL &&
+           next->first_sequence >= r->replay.sequence + FRAMES_MIN &&
+           replay_classify(&r->replay, f, NULL, &end) == 0 &&
+           (end.kind == RECOVER_END || end.kind == RECOVER_TORN);
+}
+
 static int replay_segment(struct recovery *r, size_t i)
 {
     struct found *f = &r->found[i];
@@ -339,6 +361,10 @@ static int replay_segment(struct recovery *r, size_t i)
     }
     if (rv != 0) {
         return recover_fail_io(r, rv, f->name);
+    }
+    if (!last && end.kind == RECOVER_CORRUPT &&
+        is_earlier_version(r, &frame, &r->found[i + 1].header)) {
+        return refuse_mixed(r, f);
     }
     if (!last) {
         file_drop_cache(r->replay.file);
@@ -382,10 +408,7 @@ static int check_presence(struct recovery *r)
     const struct recover_cover *cover = r->log->options.cover;
     const struct found *f = &r->found[r->first];
     if (cover != NULL && is_mixed(r, cover)) {
-        return refuse(r, RECOVER_MIXED, r->found[0].name,
-                      "it is older than the other files: an archive was "
-                      "unpacked over newer files, or the node replaced files "
-                      "while they were copied");
+        return refuse_mixed(r, &r->found[0]);
     }
     if (cover != NULL && cover->index > 0 && f->header.previous_id != 0 &&
         f->id > r->replay.oldest && r->log->index.base <= cover->index) {

@@ -57,8 +57,8 @@
       "such a segment, but the owner's snapshot has all entries before the "   \
       "next one: continue with that")                                          \
     X(MIXED, ERR_CORRUPT,                                                      \
-      "segments and the owner's snapshot that never existed together, as "     \
-      "after an archive was unpacked over newer files: refuse")                \
+      "files that never existed together, as after an archive was unpacked "   \
+      "over newer ones: refuse")                                               \
     X(LEFTOVER, 0,                                                             \
       "segments below the oldest one that a frame names: a "                   \
       "release was interrupted, finish it as far as the snapshot reaches")     \
