@@ -7,6 +7,7 @@
 #include <cmocka.h>
 
 #include "cli/backup/new_node.h"
+#include "cli/backup/replay.h"
 #include "node/command/command.h"
 #include "node/command/proposal.h"
 #include "raftlog/identity.h"
@@ -244,6 +245,41 @@ static void test_state_with_a_flipped_bit_is_refused(void **state)
     assert_int_equal(file_list(path, flip_file, NULL), 0);
 }
 
+/* The damaged frame has replaced the entry that precedes the next frame. */
+static void test_state_after_damage_mixes_no_histories(void **state)
+{
+    static const char *const values[] = {"old", "new", "+"};
+    static const uint8_t zeroes[4096];
+    struct replay_reach reach;
+    struct err_info info;
+    struct log_owner o;
+    struct file *file;
+    struct state s;
+    struct raftlog_file segment;
+    char path[TEMP_DIR_MAX + 100];
+    (void)state;
+    load(UINT64_MAX, &s);
+    for (unsigned i = 0; i < 3; i++) {
+        struct raftlog_entry e = entry_of("APPEND", "a", values[i], 2000);
+        open_log(&o);
+        if (i == 1) {
+            assert_int_equal(raftlog_files(o.log, &segment, 1), 1);
+        }
+        e.term += i > 0;
+        append(&o, INDEX + 1 + (i == 2), e);
+        log_owner_close(&o);
+    }
+    snprintf(path, sizeof path, "%s/log/%s", dir.path, segment.name);
+    assert_int_equal(file_open(path, FILE_WRITE, &file), 0);
+    assert_int_equal(
+        file_write_at(file, zeroes, sizeof zeroes, segment.used_bytes), 0);
+    file_close(file);
+    assert_int_equal(replay_damaged_log(dir.path, &s, &reach, &info), 0);
+    assert_value(&s, "a", "1old");
+    assert_int_equal(reach.index, INDEX + 2);
+    state_close(&s);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -257,6 +293,9 @@ int main(void)
                                         write_node, remove_node),
         cmocka_unit_test_setup_teardown(
             test_state_with_a_flipped_bit_is_refused, write_node, remove_node),
+        cmocka_unit_test_setup_teardown(
+            test_state_after_damage_mixes_no_histories, write_node,
+            remove_node),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
