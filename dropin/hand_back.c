@@ -176,7 +176,7 @@ int hand_back_run(char **args, struct err_info *info)
                        "once, or write its dir after --to-redis",
                        h.dir[0] != '\0' ? h.dir : dir);
     }
-    if (volume_lock(h.dir, false) != 0) {
+    if (volume_lock(v, false) != 0) {
         return err_set(info, ERR_LOCKED,
                        "a server is running in %s, and its later writes would "
                        "be lost: stop it first",

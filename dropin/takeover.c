@@ -349,7 +349,7 @@ int takeover_run(const struct takeover *t, struct err_info *info)
                        NAME_MAX);
     }
     /* Gateways have no data, and may share a volume. */
-    if (volume_lock(t->dir, t->is_gateway) != 0) {
+    if (volume_lock(&v, t->is_gateway) != 0) {
         return err_set(info, ERR_LOCKED,
                        "another process is starting or serving in %s: stop it, "
                        "or give each server its own dir",
@@ -376,5 +376,6 @@ int takeover_run(const struct takeover *t, struct err_info *info)
         (void)volume_save_names(&v); /* it may have no writable volume */
     }
     retire_files(&v, t->is_gateway);
+    volume_pass_lock(&v);
     return pass_options(t, &v, info);
 }

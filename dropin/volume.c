@@ -30,14 +30,18 @@ bool volume_has(const char *path)
     return access(path, F_OK) == 0 || errno != ENOENT;
 }
 
-int volume_lock(const char *dir, bool is_shared)
+int volume_lock(struct volume *v, bool is_shared)
 {
-    int fd = open(dir, O_RDONLY | O_DIRECTORY); /* never closed */
-
-    return flock(fd, (is_shared ? LOCK_SH : LOCK_EX) | LOCK_NB) != 0 &&
+    v->lock = open(v->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    return flock(v->lock, (is_shared ? LOCK_SH : LOCK_EX) | LOCK_NB) != 0 &&
                    errno == EWOULDBLOCK
                ? ERR_LOCKED
                : 0;
+}
+
+void volume_pass_lock(const struct volume *v)
+{
+    (void)fcntl(v->lock, F_SETFD, 0);
 }
 
 /* ---- concordkv.names ---- */

@@ -41,6 +41,7 @@ struct source {
 
 struct volume {
     const char *dir;
+    int lock;
     struct volume_names names;
     char node[FILE_PATH_MAX], importing[FILE_PATH_MAX], imported[FILE_PATH_MAX];
     char returned[FILE_PATH_MAX];
@@ -55,9 +56,10 @@ static inline bool source_has_data(const struct source *s)
     return s->state >= SOURCE_OWN;
 }
 
-/* Lock dir until this process, or the program that replaces it, exits. Errors:
- * ERR_LOCKED. */
-int volume_lock(const char *dir, bool is_shared);
+/* Lock dir until this process exits. Errors: ERR_LOCKED. */
+int volume_lock(struct volume *v, bool is_shared);
+/* Let the program that replaces this process keep the lock. */
+void volume_pass_lock(const struct volume *v);
 /* False if there are none. */
 bool volume_load_names(const char *dir, struct volume_names *out);
 /* Errors: those of file_replace. */
