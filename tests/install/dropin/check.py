@@ -194,12 +194,17 @@ class Sidekiq(unittest.TestCase):
         self.assertEqual(self.events('error') + self.events('no'), [])
         print(f'{len(jobs)} jobs ran once, through {N_KILLS} kills of the leader')
 
-    def redis(self, line):
+    def redis(self, line, options=''):
         """Send a command as the application's user, once the service answers."""
         cli = ('docker-compose exec -T redis redis-cli -e --no-auth-warning --user shop '
-               '--pass shop-secret')
+               f'--pass shop-secret {options}')
         until(lambda: sh(f'{cli} ping', self.dir, check=False) == 'PONG', 'redis answers', LIMIT_S)
         return self.sh(f'{cli} {line}')
+
+    @staticmethod
+    def create_user():
+        """That recipe, without the start of the application."""
+        return recipes('Replace')[1].removesuffix(' &&\ndocker-compose up -d\n')
 
     def started(self):
         return self.sh('docker inspect -f "{{.State.StartedAt}}" $(docker-compose ps -q worker)')
@@ -273,7 +278,6 @@ class Sidekiq(unittest.TestCase):
         from_backup, from_rdb = recipes('Restore')
         fetch, growth, _, empty = recipes('Grow')
         grow_again = growth[growth.index('docker-compose exec'):]
-        create_user = recipes('Replace')[1].removesuffix(' &&\ndocker-compose up -d\n')
         self.replace_image()
         self.edit('  worker:', service + '\n  worker:')
 
@@ -286,12 +290,12 @@ class Sidekiq(unittest.TestCase):
             self.sh(from_backup)
             self.assertEqual(self.redis('get order'), value)
 
-        self.sh(create_user)
+        self.sh(self.create_user())
         self.redis('set order saved')
         self.sh(save)
         self.redis('set order lost')
         self.sh(from_rdb)
-        self.sh(create_user)
+        self.sh(self.create_user())
         self.assertEqual(self.redis('get order'), 'saved')
         self.sh(manual.line('IMAGE#Back up', 'up -d backup'))
         restore('one')
@@ -301,6 +305,28 @@ class Sidekiq(unittest.TestCase):
         self.sh(empty + grow_again)
         self.assertEqual(self.redis('get order'), 'three')
         self.assertIn('kv3', self.sh('docker-compose exec -T redis concordctl member list'))
+
+    def test_service_with_tls_grows_without_further_options(self):
+        fetch, growth, variables, _ = recipes('Grow')
+        make = f'{manual.ROOT}/scripts/certificates tls'
+        self.sh(f'{make} redis kv1 kv2 kv3; {make} --client shop; chmod -R a+rX tls')
+        mount = manual.line('IMAGE#Grow', ':/tls')
+        files = '--cacert /tls/ca.crt --cert /tls/client-shop.crt --key /tls/client-shop.key'
+        self.replace_image()
+        self.edit('--requirepass sesame', '--requirepass sesame --port 0 --tls-port 6379 '
+                  '--tls-cert-file /tls/node.crt --tls-key-file /tls/node.key '
+                  '--tls-ca-cert-file /tls/ca.crt --tls-client-cert-file /tls/client-shop.crt '
+                  '--tls-client-key-file /tls/client-shop.key')
+        self.edit('"redis:/data"', f'"redis:/data", "{mount}"')
+        self.sh(self.create_user() + '\n' + fetch)
+        self.redis('set order paid', f'--tls {files}')
+        nodes = self.dir / 'docker-compose.grow.yml'
+        nodes.write_text(nodes.read_text().replace('&environment\n', '&environment\n' + variables)
+                         .replace(':/data"', f':/data", "{mount}"'))
+        self.sh(growth)
+        self.assertEqual(self.redis('get order', f'--tls {files}'), 'paid')
+        members = self.sh('docker-compose exec -T redis concordctl member list')
+        self.assertEqual(sorted(re.findall(r'(\w+):7379', members)), ['kv1', 'kv2', 'kv3'])
 
 
 if __name__ == '__main__':
