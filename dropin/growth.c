@@ -243,6 +243,14 @@ static int admit_node(const struct move *m, struct err_info *info)
     const char *sign = exists(m->record) ? m->record : m->moved;
     bool has_both = exists(m->record) && exists(m->moved);
 
+    /* This variable still shows the move when the volume is lost. */
+    if (!has_moved(m) && !exists(m->folder) && is_set("CONCORDKV_JOIN")) {
+        return err_set(
+            info, ERR_EXISTS,
+            "the data may have moved to the nodes of CONCORDKV_JOIN: "
+            "set CONCORDKV_ENDPOINTS; to begin a new node instead, "
+            "start once without CONCORDKV_JOIN");
+    }
     if (!has_moved(m)) {
         return 0;
     }

@@ -198,6 +198,7 @@ static void plan_peers(struct launch *l)
     }
     listen = listen != NULL ? listen : "0.0.0.0:7379";
     add(l, "--listen-peer", listen);
+    add(l, "--join", ""); /* growth_admit applies its variable */
     /* Otherwise the node would keep the loopback address of its first start. */
     add(l, "--advertise-peer", advertise != NULL ? advertise : listen);
 }

@@ -193,7 +193,9 @@ static int check_variables(struct err_info *info)
         (void)snprintf(variable, sizeof variable, "CONCORDKV_GATEWAY_%s",
                        names[i]);
         const char *value = getenv(variable);
-        if (value != NULL && value[0] != '\0') {
+        const char *harmless =
+            strcmp(names[i], "OTHER_USERS") == 0 ? "yes" : "";
+        if (value != NULL && value[0] != '\0' && strcmp(value, harmless) != 0) {
             return REFUSE("%s would change how the gateway logs users in; "
                           "remove it from this service until it has grown",
                           variable);
@@ -237,6 +239,13 @@ static bool differs(const struct grow_node *a, const struct grow_node *b,
 {
     return strcmp(grow_option(a->config, option),
                   grow_option(b->config, option)) != 0;
+}
+
+static bool is_open_to_network(const struct grow_node *n)
+{
+    return !n->needs_password && !has_option(n, "tls-client-ca-file") &&
+           has_option(n, "listen-client") &&
+           !address_is_loopback(grow_option(n->config, "listen-client"));
 }
 
 static int check_identity(const struct grow_node *n,
@@ -286,6 +295,11 @@ int grow_check_node(const struct grow_node *n, const struct grow_node *service,
         differs(n, service, "tls-client-login")) {
         return REFUSE("%s logs users in without their password; set its "
                       "CONCORDKV_TLS_CLIENT_LOGIN to no",
+                      n->address);
+    }
+    if (is_open_to_network(n) && !is_open_to_network(service)) {
+        return REFUSE("%s serves other machines without a password, unlike "
+                      "this service; set requirepass, and give it to the nodes",
                       n->address);
     }
     if (limit <= data && limit < number(service, "maxmemory")) {

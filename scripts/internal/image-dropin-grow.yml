@@ -30,6 +30,9 @@ services:
     environment:
       CONCORDKV_CLUSTER_SECRET: ${CONCORDKV_CLUSTER_SECRET}
       CONCORDKV_ADVERTISE_PEER: redis:7379
+      # If its volume is lost, it begins no empty node, and its users can log in at its gateway.
+      CONCORDKV_JOIN: kv1:7379,kv2:7379,kv3:7379
+      CONCORDKV_GATEWAY_OTHER_USERS: "yes"
 
   # The node of `redis` has the id 1.
   kv1:

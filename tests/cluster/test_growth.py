@@ -159,6 +159,7 @@ class Growth(unittest.TestCase):
         self.is_refused('is not of the cluster')
 
     def test_node_that_does_not_fit_is_rejected_before_any_change(self):
+        self.is_refused('without CONCORDKV_JOIN', CLUSTER_SECRET=SECRET, JOIN=self.nodes[0].peer)
         self.is_refused('openssl rand', CLUSTER_SECRET='short')
         self.serves(CLUSTER_SECRET=SECRET)
         self.call('SET', 'large', 'x' * 100000)
@@ -183,6 +184,13 @@ class Growth(unittest.TestCase):
         self.assertIn('name 3 to', self.ctl('grow', odd.address, code=2))
         self.assertEqual(self.members(), {1: 'voter'})
         self.assertFalse(self.record.exists())
+        self.service.options += '--requirepass', ''
+        self.serves(CLUSTER_SECRET=SECRET, JOIN=odd.peer)
+        self.assertNotIn('node_alone', self.service.logged())
+        first = self.nodes[0]
+        self.start_node(first, '--listen-client', f'0.0.0.0:{first.port}', '--allow-unprotected',
+                        'yes', password='')
+        self.assertIn('serves other machines', self.ctl('grow', self.named, code=3))
 
     def certificates(self, name):
         """Make a CA, and return its folder and the options of a node."""

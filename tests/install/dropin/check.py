@@ -132,6 +132,10 @@ class Sidekiq(unittest.TestCase):
         self.edit('image: concordkv-test-sidekiq',
                   manual.line('IMAGE#Replace', 'image:').replace('concordkv-dropin', IMAGE))
 
+    def add_endpoints(self):
+        line = manual.line('IMAGE#Move to', 'environment:')
+        self.edit('    restart:', f'    {line}\n    restart:')
+
     def start_web(self):
         """Enqueue jobs until the container is killed."""
         self.sh(f'docker-compose run -d --no-deps --name {NAME}-web -e APP_FIRST_JOB=2000 '
@@ -175,8 +179,7 @@ class Sidekiq(unittest.TestCase):
                 --initial-cluster 1=kv1:7379,2=kv2:7379,3=kv3:7379 --listen-peer 0.0.0.0:7379 \
                 --listen-client 0.0.0.0:6379 --advertise-client kv{i}:6379 --protected-mode no''')
         self.ctl('wait-healthy --nodes 3')
-        self.edit('    restart:', f'    {manual.line("IMAGE#Move to", "environment:")}\n'
-                  '    restart:')
+        self.add_endpoints()
         self.sh(move)
         self.start_web()
         for _ in range(N_KILLS):
@@ -304,7 +307,11 @@ class Sidekiq(unittest.TestCase):
         self.assertIn('another cluster', sh(grow_again, self.dir, check=False))
         self.sh(empty + grow_again)
         self.assertEqual(self.redis('get order'), 'three')
-        self.assertIn('kv3', self.sh('docker-compose exec -T redis concordctl member list'))
+        self.sh(f'docker-compose rm -sf redis; docker volume rm {NAME}_redis')
+        self.assertIn('set CONCORDKV_ENDPOINTS', self.sh('! docker-compose run --rm -T redis'))
+        self.add_endpoints()
+        self.sh('docker-compose up -d redis')
+        self.assertEqual(self.redis('get order'), 'three')
 
     def test_service_with_tls_grows_without_further_options(self):
         fetch, growth, variables, _ = recipes('Grow')
