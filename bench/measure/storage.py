@@ -6,13 +6,14 @@ import re
 import common
 import storage_bytes
 import storage_deltas
+import storage_footprint
 import storage_library
 import storage_volume
 from results import Results, Row
 
 # Each has TITLE, prepare, measure, tables and text.
 TOPICS = {'bytes': storage_bytes, 'volume': storage_volume, 'deltas': storage_deltas,
-          'library': storage_library}
+          'footprint': storage_footprint, 'library': storage_library}
 CHART, VALUES, chart = storage_bytes.CHART, storage_bytes.VALUES, storage_bytes.chart
 HEAD = '''## Storage
 

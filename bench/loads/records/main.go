@@ -132,6 +132,7 @@ func report(clients []*client, seconds float64) {
 	}
 	sort.Float64s(waitsMs)
 	results["p99"] = waitsMs[(len(waitsMs)-1)*99/100]
+	results["max"] = waitsMs[len(waitsMs)-1]
 	check(json.NewEncoder(os.Stdout).Encode(results))
 }
 
