@@ -314,6 +314,25 @@ static uint64_t release_point(struct wal_private *w, uint64_t covered)
                                                                  : through;
 }
 
+/* Appends of other threads delay these steps, so the wait has a limit. */
+void compact_shrink(struct wal_private *w, uint64_t written_bytes)
+{
+    enum { STEPS_MAX = 200, STEP_MS = 10 };
+    bool is_quiet;
+
+    pthread_mutex_lock(&w->lock);
+    is_quiet = raftlog_shrink(w->log, written_bytes);
+    for (int i = 0; is_quiet && i < STEPS_MAX; i++) {
+        raftlog_force_sync(w->log);
+        raftlog_tick(w->log);
+        if (!raftlog_is_shrinking(w->log)) {
+            break;
+        }
+        commit_wait(w, STEP_MS);
+    }
+    pthread_mutex_unlock(&w->lock);
+}
+
 void compact_release(struct wal_private *w)
 {
     pthread_mutex_lock(&w->lock);

@@ -48,6 +48,8 @@ void compact_end(struct wal_private *w, int rv, uint64_t started_ns);
 /* Release log segments that the chain covers, except those that the options
  * retain. */
 void compact_release(struct wal_private *w);
+/* Call raftlog_shrink, and wait up to 2 s until the files are returned. */
+void compact_shrink(struct wal_private *w, uint64_t written_bytes);
 
 /* ---- compact_space.c: a full disk ---- */
 /* Ensure disk space for a file of this size, and a margin for appends; delete

@@ -190,6 +190,16 @@ static int find_end(struct wal_private *w, uint64_t *to, struct err_info *info)
     return commit_force(w, info);
 }
 
+static uint64_t written_bytes(struct wal_private *w)
+{
+    struct raftlog_stats stats;
+
+    pthread_mutex_lock(&w->lock);
+    raftlog_get_stats(w->log, &stats);
+    pthread_mutex_unlock(&w->lock);
+    return stats.written_bytes;
+}
+
 static int compact(struct wal_private *w, void *engine,
                    int (*get_all_keys)(void *, char ***, int *),
                    int (*get_value)(void *, const char *, char **),
@@ -200,6 +210,7 @@ static int compact(struct wal_private *w, void *engine,
     uint64_t bytes = wal_log_bytes(w);
     uint64_t to = 0;
     int rv = find_end(w, &to, info);
+    uint64_t written = written_bytes(w);
 
     rv = rv == 0 ? get_keys(engine, get_all_keys, &k, info) : rv;
     if (rv == 0) {
@@ -213,6 +224,7 @@ static int compact(struct wal_private *w, void *engine,
         w->counters.reading_bytes += bytes;
         pthread_mutex_unlock(&w->lock);
         compact_release(w);
+        compact_shrink(w, written);
     }
     if (w->compaction.gave_reserve) {
         compact_space_keep(w);

@@ -215,6 +215,8 @@ static void frame_submit(struct raftlog *log, struct frame_header *h,
     log->stats.plain_bytes += frame_size(h->raw_bytes, log->align);
     log->stats.raw_bytes += FRAME_HEADER_SIZE + h->raw_bytes;
     log->stats.stored_bytes += FRAME_HEADER_SIZE + h->body_bytes;
+    sizing_count_frame(log, h->frame_bytes,
+                       frame_size(h->raw_bytes, log->align));
 }
 
 /* Whether the next frame may be written without a sync. */
@@ -561,7 +563,7 @@ void commit_tick(struct raftlog *log)
                (watermark && unchanged &&
                 blocks_left(log) >= SPACE_BLOCKS_WATERMARK)) {
         idle_submit(log, 0);
-    } else if (release) {
+    } else if (release || shrink_ends_segment(log)) {
         space_rotate(log, log->align);
     } else if (unchanged && !log->hard.mirrored) {
         commit_mirror(log);

@@ -4,6 +4,8 @@
  *   commit_queue.c  writes: the hard state, then one frame at a time
  *   sync.c          sync policies; possible data loss
  *   space.c         creates, switches and releases segments
+ *   sizing.c        measures the load and the disk, for budget.h
+ *   shrink.c        returns surplus files to the disk
  *   reader.c        reads entries from disk
  *   recover.c       reads the log when it is opened
  *   usage.c         files, free space, release points
@@ -114,6 +116,17 @@ struct sync {
     char boot[FILE_BOOT_ID_SIZE];
 };
 
+/* Owned by sizing.c. */
+struct sizing {
+    uint64_t period_ms;   /* when this period began */
+    uint64_t period_mark; /* stats.written_bytes then */
+    uint64_t last_period_bytes;
+    uint64_t frame_sum, frame_plain_sum; /* multiples of the moving means */
+    uint64_t volume_bytes, measured_ms;
+    uint64_t job_bytes; /* of files that jobs have: not in bytes_on_disk */
+    struct budget_snapshots snapshots;
+};
+
 struct pool_file {
     uint64_t id;
     uint64_t bytes;
@@ -151,10 +164,10 @@ struct raftlog {
     size_t n_pool, pool_capacity;
     struct job *jobs;
     struct prepare_job *preparing; /* NULL: none */
-    bool rotating, releasing;
+    bool rotating, releasing, shrinking;
     bool no_space;
-    uint64_t reserve_bytes;               /* of the disk; raftlog_set_reserve */
-    uint64_t cycle_bytes;                 /* raftlog_set_cycle */
+    struct sizing sizing;
+    struct budget budget;                 /* set by sizing.c */
     uint64_t prepare_at_ms, rotate_at_ms; /* time of the next attempt */
     unsigned n_reads;
 
@@ -248,8 +261,6 @@ void space_maintain(struct raftlog *log);
  * next.
  */
 void space_cancel_prepare(struct raftlog *log);
-/* The size of the next segment file: a part of the log's. */
-uint64_t space_file_bytes(const struct raftlog *log);
 /* Whether to keep a released file of this size in the pool. */
 bool space_is_reusable(const struct raftlog *log, uint64_t bytes);
 /* Recompute which segments are not needed (oldest_wanted). */
@@ -258,5 +269,25 @@ void space_update_oldest(struct raftlog *log);
 void space_release(struct raftlog *log);
 bool space_suffices(const struct raftlog *log, size_t bytes);
 void space_pool_add(struct raftlog *log, uint64_t id, uint64_t bytes);
+struct pool_file space_pool_take(struct raftlog *log, size_t i);
+uint64_t space_pool_bytes(const struct raftlog *log);
+
+/* ---- sizing.c ---- */
+void sizing_start(struct raftlog *log, bool is_new);
+/* Compute log->budget again. */
+void sizing_update(struct raftlog *log);
+void sizing_count_frame(struct raftlog *log, uint64_t bytes,
+                        uint64_t plain_bytes);
+/* A job has files of this size; it has returned them, or deleted them. */
+void sizing_job_started(struct raftlog *log, uint64_t bytes);
+void sizing_job_done(struct raftlog *log, uint64_t bytes);
+void sizing_tick(struct raftlog *log);
+
+/* ---- shrink.c ---- */
+/* Start to delete or shorten a free file that exceeds the budget, or whose
+ * space a new file of needed_bytes lacks; 0: no file is needed. */
+void shrink_pool(struct raftlog *log, uint64_t needed_bytes);
+/* Whether an idle log should switch to a smaller segment now. */
+bool shrink_ends_segment(const struct raftlog *log);
 
 #endif

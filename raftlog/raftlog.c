@@ -21,6 +21,7 @@ enum {
     PREPARED_DEFAULT = 1,
     POOLED_DEFAULT = 4,
     FILES_MAX = 1024,
+    CYCLE_FILES_MAX = 128, /* in the pool, beyond those of the options */
     CLOSE_POLL_MS = 100,
     DATA_DIR_MAX = FILE_PATH_MAX - 2 * SEGMENT_NAME_MAX - 16
 };
@@ -70,6 +71,10 @@ static int check_options(struct raftlog_options *o, size_t align,
     sync_fill_defaults(&o->sync);
     o->segment_bytes = (o->segment_bytes + align - 1) / align * align;
     o->segment_bytes_min = (o->segment_bytes_min + align - 1) / align * align;
+    if (o->segment_bytes_min > 0 &&
+        o->segment_bytes_min < SEGMENT_BLOCKS_MIN * align) {
+        o->segment_bytes_min = SEGMENT_BLOCKS_MIN * align;
+    }
     if (o->segment_bytes_min == 0 || o->segment_bytes_min > o->segment_bytes) {
         o->segment_bytes_min = o->segment_bytes;
     }
@@ -115,7 +120,7 @@ static int prepare(struct raftlog *log, const char *data_dir,
     log->log_dir = file_path_new(data_dir, "log");
     log->pool_dir = file_path_new(data_dir, "log/pool");
     log->pool_capacity = (size_t)log->options.n_pooled_max +
-                         log->options.n_prepared + RAFTLOG_CYCLE_FILES_MAX + 8;
+                         log->options.n_prepared + CYCLE_FILES_MAX;
     log->pool = calloc(log->pool_capacity, sizeof *log->pool);
     log->hard.block = file_buffer_new(log->align);
     if (log->data_dir == NULL || log->log_dir == NULL ||
@@ -170,13 +175,14 @@ int raftlog_open(const char *data_dir, const struct raftlog_options *options,
     log->options = *options;
     log->io = *io;
     rv = prepare(log, data_dir, info);
-    rv = rv == 0 ? recover_run(log, report == NULL ? &unused : report, info)
-                 : rv;
+    report = report == NULL ? &unused : report;
+    rv = rv == 0 ? recover_run(log, report, info) : rv;
     rv = rv == 0 ? queue_open(log, info) : rv;
     if (rv != 0) {
         log_free(log);
         return rv;
     }
+    sizing_start(log, report->created);
     space_maintain(log);
     commit_pump(log); /* writes a changed boot mark (sync.c) */
     *out = log;
@@ -387,6 +393,7 @@ void raftlog_tick(struct raftlog *log)
     if (log->stopped) {
         return;
     }
+    sizing_tick(log);
     commit_pump(log);
     commit_tick(log);
     evict_released(log);

@@ -25,6 +25,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "raftlog/budget.h"
 #include "util/err.h"
 #include "util/histogram.h"
 
@@ -48,14 +49,14 @@ struct raftlog_sync_policy {
 struct raftlog_options {
     uint8_t cluster_id[RAFTLOG_CLUSTER_ID_SIZE];
     uint64_t node_id;
-    uint64_t segment_bytes; /* size of a segment file; 0: 64 MiB */
-    /* Size of the first segment files. They grow with the log, up to
-     * segment_bytes; 0: all have that size. */
+    uint64_t segment_bytes; /* largest size of a segment file; 0: 64 MiB */
+    /* The smallest size. Between the two, the size follows the load (budget.h);
+     * 0: all files have segment_bytes. */
     uint64_t segment_bytes_min;
     uint64_t cache_bytes;     /* durable entries kept in memory; 0: 64 MiB */
     uint64_t batch_bytes_max; /* payload bytes of one frame; 0: 1 MiB */
     unsigned n_prepared;      /* segments created in advance; 0: 1 */
-    unsigned n_pooled_max;    /* released segments kept for reuse; 0: 4 */
+    unsigned n_pooled_max;    /* as budget_facts.n_pooled; 0: 4 */
     struct raftlog_sync_policy sync;
     /* Under a relaxed policy, delay a write of less than 64 KiB by up to this
      * time to combine it with later entries; 0 disables. The owner must call
@@ -255,21 +256,24 @@ int raftlog_check(struct raftlog *log, uint64_t first, size_t bytes_max,
  * remains reserved for control records and Raft's own entries. */
 bool raftlog_has_space(const struct raftlog *log, size_t bytes);
 /* Whether a payload could not be written even if all earlier segments were
- * released. Once appended, it would block all later entries. For a payload that
- * needs a file of its own, this asks the file system. */
+ * released. Once appended, it would block all later entries. */
 bool raftlog_exceeds_disk(const struct raftlog *log, size_t bytes);
 /* On a full disk, the bytes that still fit into existing files, without the
  * reserve. Otherwise UINT64_MAX. */
 uint64_t raftlog_space(const struct raftlog *log);
-/* Create no segment if less than this would remain free on the disk. The owner
- * needs that space for the snapshot that will release segments. While less is
- * free, released segments are deleted, until 1 + n_prepared files remain. */
-void raftlog_set_reserve(struct raftlog *log, uint64_t bytes);
-/* The owner expects to write this much between two releases. Keep the released
- * segments for it, also beyond n_pooled_max, so that no new ones are zeroed: up
- * to RAFTLOG_CYCLE_FILES_MAX, and only while the disk has ample space. */
-enum { RAFTLOG_CYCLE_FILES_MAX = 16 };
-void raftlog_set_cycle(struct raftlog *log, uint64_t bytes);
+/* Describe the owner's snapshots, whenever they or its data have changed. The
+ * log then leaves space for the next one. snapshots is copied. */
+void raftlog_set_snapshots(struct raftlog *log,
+                           const struct budget_snapshots *snapshots);
+/* How much of the disk the log and the data may take. Borrowed; it changes with
+ * the log. */
+const struct budget *raftlog_budget(const struct raftlog *log);
+/* A compaction that the user has asked for is done. Return unused files to the
+ * disk, unless the log was busy during it. written_bytes: of raftlog_stats when
+ * it began. Returns whether the log was quiet. */
+bool raftlog_shrink(struct raftlog *log, uint64_t written_bytes);
+/* Whether the next ticks will return space to the disk or the pool. */
+bool raftlog_is_shrinking(const struct raftlog *log);
 
 /* Bytes of entries that fit existing files in addition to those appended, so
  * that a full disk cannot prevent their writes. An entry counts as its payload,
@@ -311,6 +315,8 @@ size_t raftlog_files(const struct raftlog *log, struct raftlog_file *files,
  * by_age: retain the files that were sealed less than age_ms ago.
  * by_size: of the files with entries through index, retain the newest that have
  *   at most `bytes` together, including the one that continues after index.
+ * by_plain_size: of the entries through index, retain the newest frames that
+ *   have at most `bytes` together without compression.
  * to_free: release the oldest files that have at least `bytes` together, at
  * least one. UINT64_MAX: only the active file is left. 0 also during a release.
  */
@@ -318,6 +324,8 @@ uint64_t raftlog_release_point_by_age(const struct raftlog *log,
                                       uint64_t age_ms);
 uint64_t raftlog_release_point_by_size(const struct raftlog *log,
                                        uint64_t index, uint64_t bytes);
+uint64_t raftlog_release_point_by_plain_size(const struct raftlog *log,
+                                             uint64_t index, uint64_t bytes);
 uint64_t raftlog_release_point_to_free(const struct raftlog *log,
                                        uint64_t bytes);
 /* Bytes of the sealed files without an entry after index, and the time since

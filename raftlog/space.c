@@ -9,13 +9,16 @@
  *           newest segment can have a torn tail.
  *  release  moves the oldest segments to the pool or deletes them, after a
  *           durable frame has named the oldest one that is needed. So recovery
- *           can distinguish released segments from missing ones. It deletes
- *           them while the disk lacks the owner's reserve. */
+ *           can distinguish released segments from missing ones.
+ *
+ * The budget (budget.h) gives the sizes, and shrink.c deletes surplus files. */
 #include "raftlog/internal.h"
 
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
+
+#include "util/number.h"
 
 /* Space for Raft's own entries on a full disk: barriers and configurations are
  * written when clients are refused. */
@@ -75,16 +78,13 @@ static size_t pool_find(const struct raftlog *log, uint64_t bytes)
     return best;
 }
 
-/* Each new file doubles the log until files have their full size, so that a
- * growing log soon has few switches, and an empty one is small. */
-uint64_t space_file_bytes(const struct raftlog *log)
+uint64_t space_pool_bytes(const struct raftlog *log)
 {
-    uint64_t max = log->options.segment_bytes;
-    uint64_t bytes = log->options.segment_bytes_min;
-    while (bytes < max && bytes <= log->stats.bytes_on_disk) {
-        bytes *= 2;
+    uint64_t bytes = 0;
+    for (size_t i = 0; i < log->n_pool; i++) {
+        bytes += log->pool[i].bytes;
     }
-    return bytes < max ? bytes : max;
+    return bytes;
 }
 
 bool space_is_reusable(const struct raftlog *log, uint64_t bytes)
@@ -93,7 +93,7 @@ bool space_is_reusable(const struct raftlog *log, uint64_t bytes)
            bytes <= log->options.segment_bytes;
 }
 
-static struct pool_file pool_take(struct raftlog *log, size_t i)
+struct pool_file space_pool_take(struct raftlog *log, size_t i)
 {
     struct pool_file file = log->pool[i];
     log->n_pool--;
@@ -109,9 +109,8 @@ struct prepare_job {
     char *pool_dir;
     uint64_t id;
     uint64_t bytes;
-    uint64_t reserve; /* must remain free */
-    bool written;     /* not only reserved */
-    bool cancelled;   /* atomic */
+    bool written;   /* not only reserved */
+    bool cancelled; /* atomic */
     int status;
     struct err_info info;
 };
@@ -119,14 +118,6 @@ struct prepare_job {
 static void prepare_run(struct job *job)
 {
     struct prepare_job *p = (struct prepare_job *)job;
-    uint64_t available;
-    if (p->reserve > 0 && file_free_bytes(p->pool_dir, &available) == 0 &&
-        available < p->bytes + p->reserve) {
-        p->status =
-            err_set(&p->info, ERR_NOSPACE,
-                    "%s: free space is reserved for a snapshot", p->pool_dir);
-        return;
-    }
     p->status = segment_fill(p->pool_dir, p->id, p->bytes, p->written,
                              &p->cancelled, &p->info);
 }
@@ -136,12 +127,15 @@ static void prepare_finish(struct job *job)
     struct prepare_job *p = (struct prepare_job *)job;
     struct raftlog *log = job->log;
     log->preparing = NULL;
+    if (p->status == 0) {
+        space_pool_add(log, p->id, p->bytes);
+    }
+    sizing_job_done(log, p->bytes);
     if (p->status == ERR_STOPPED) {
         return;
     }
     if (p->status == 0) {
         log->stats.zeroed_bytes += p->written ? p->bytes : 0;
-        space_pool_add(log, p->id, p->bytes);
         set_no_space(log, 0);
         log->changed = true;
         space_maintain(log);
@@ -160,12 +154,36 @@ static void prepare_destroy(struct job *job)
     free(p);
 }
 
-static void prepare_start(struct raftlog *log, uint64_t bytes)
+/* The largest new file that leaves space for the owner's next base. A log gets
+ * two files in any case, or it could not release one. */
+static uint64_t allowed_bytes(const struct raftlog *log)
+{
+    uint64_t left =
+        number_excess(log->budget.log_bytes,
+                      log->stats.bytes_on_disk + log->sizing.job_bytes);
+    if (log->sizing.snapshots.base_bytes == 0) {
+        return UINT64_MAX;
+    }
+    if (log->n_segments + log->n_pool < 2) {
+        left = number_max(left, log->options.segment_bytes_min);
+    }
+    return left / log->align * log->align;
+}
+
+/* Create a file of `bytes`, or a smaller one of at least bytes_min. */
+static void prepare_start(struct raftlog *log, uint64_t bytes_min,
+                          uint64_t bytes)
 {
     struct prepare_job *p;
-    if (log->preparing || log->stopped ||
+    if (log->preparing || log->shrinking || log->stopped ||
         log->n_pool + 1 >= log->pool_capacity ||
         waits_until(log, log->prepare_at_ms)) {
+        return;
+    }
+    bytes = number_min(bytes, allowed_bytes(log));
+    if (bytes < bytes_min) {
+        set_no_space(log, ERR_NOSPACE);
+        shrink_pool(log, bytes_min);
         return;
     }
     p = calloc(1, sizeof *p);
@@ -179,9 +197,9 @@ static void prepare_start(struct raftlog *log, uint64_t bytes)
     p->job.destroy = prepare_destroy;
     p->id = log->next_segment_id++;
     p->bytes = bytes;
-    p->reserve = log->reserve_bytes;
     p->written = !sync_is_relaxed(log);
     log->preparing = p;
+    sizing_job_started(log, bytes);
     job_start(log, &p->job);
 }
 
@@ -195,11 +213,13 @@ void space_cancel_prepare(struct raftlog *log)
 void space_maintain(struct raftlog *log)
 {
     size_t n_ready = 0;
+    shrink_pool(log, 0);
     for (size_t i = 0; i < log->n_pool; i++) {
         n_ready += space_is_reusable(log, log->pool[i].bytes);
     }
     if (n_ready < log->options.n_prepared && !log->closing) {
-        prepare_start(log, space_file_bytes(log));
+        prepare_start(log, log->options.segment_bytes_min,
+                      log->budget.segment_bytes);
     } else if (n_ready > 0 && log->commit.unframed_bytes == 0) {
         /* A release can fill the pool before a prepare job reports its failure.
          * No further job would then find that the disk has space again. */
@@ -239,6 +259,7 @@ static void rotate_finish(struct job *job)
         log->stats.bytes_on_disk += r->file.bytes;
         r->segment = NULL;
         log->changed = true;
+        sizing_job_done(log, r->file.bytes);
         if (log->stats.no_files) {
             set_no_space(log, 0);
         }
@@ -246,6 +267,7 @@ static void rotate_finish(struct job *job)
         space_maintain(log);
     } else if (may_retry(r->status)) {
         space_pool_add(log, r->file.id, r->file.bytes);
+        sizing_job_done(log, r->file.bytes);
         set_no_space(log, r->status);
         log->rotate_at_ms = later(log);
     } else {
@@ -318,7 +340,7 @@ static void rotate_describe(const struct raftlog *log, struct rotate_job *r,
 /* The size of a new file for a segment of at least `need` bytes. */
 static uint64_t file_bytes_for(const struct raftlog *log, uint64_t need)
 {
-    uint64_t bytes = space_file_bytes(log);
+    uint64_t bytes = log->budget.segment_bytes;
     if (log->closing) { /* only for the pending entries */
         uint64_t pending = need + 2 * log->commit.unframed_bytes;
         pending = (pending + log->align - 1) / log->align * log->align;
@@ -345,7 +367,7 @@ void space_rotate(struct raftlog *log, uint64_t frame_bytes)
         return;
     }
     if (i == log->n_pool) {
-        prepare_start(log, file_bytes_for(log, need));
+        prepare_start(log, need, file_bytes_for(log, need));
         return;
     }
     r = rotate_new(log);
@@ -353,9 +375,10 @@ void space_rotate(struct raftlog *log, uint64_t frame_bytes)
         log->rotate_at_ms = later(log);
         return;
     }
-    r->file = pool_take(log, i);
+    r->file = space_pool_take(log, i);
     rotate_describe(log, r, log->next_segment_id++);
     log->rotating = true;
+    sizing_job_started(log, r->file.bytes);
     job_start(log, &r->job);
 }
 
@@ -367,42 +390,22 @@ struct release_job {
     char *pool_dir;
     struct segment *segments; /* oldest first, removed from the log's list */
     unsigned n_keep;          /* limit of files to move to the pool */
-    unsigned n_keep_ample;    /* the limit if `ample` bytes are free */
-    uint64_t ample;
-    uint64_t keep_bytes_min; /* files of other sizes are deleted */
+    uint64_t bytes;           /* of all of them */
+    uint64_t keep_bytes_min;  /* files of other sizes are deleted */
     uint64_t keep_bytes_max;
-    uint64_t reserve;   /* files are deleted until this is free */
-    unsigned n_surplus; /* limit of files to delete for the reserve */
     struct pool_file *kept;
     unsigned n_kept;
     int status;
     struct err_info info;
 };
 
-/* The log may have taken the reserve while a snapshot was written, or before
- * the data grew. If it reused those files, no snapshot might ever fit again. */
-static bool owes_space(const struct release_job *r, unsigned n_deleted)
-{
-    uint64_t available;
-    return r->reserve > 0 && n_deleted < r->n_surplus &&
-           file_free_bytes(r->pool_dir, &available) == 0 &&
-           available < r->reserve;
-}
-
 static void release_run(struct job *job)
 {
     struct release_job *r = (struct release_job *)job;
-    unsigned n_deleted = 0;
-    uint64_t available;
-    if (r->n_keep_ample > r->n_keep &&
-        file_free_bytes(r->pool_dir, &available) == 0 &&
-        available >= r->ample) {
-        r->n_keep = r->n_keep_ample;
-    }
     for (struct segment *s = r->segments; s != NULL && r->status == 0;
          s = s->next) {
         bool keep = r->n_kept < r->n_keep && s->bytes >= r->keep_bytes_min &&
-                    s->bytes <= r->keep_bytes_max && !owes_space(r, n_deleted);
+                    s->bytes <= r->keep_bytes_max;
         file_close(s->file);
         s->file = NULL;
         r->status = segment_recycle(r->log_dir, r->pool_dir, s->name, s->id,
@@ -411,8 +414,6 @@ static void release_run(struct job *job)
             r->kept[r->n_kept].id = s->id;
             r->kept[r->n_kept].bytes = s->bytes;
             r->n_kept++;
-        } else {
-            n_deleted++;
         }
     }
 }
@@ -425,6 +426,7 @@ static void release_finish(struct job *job)
     for (unsigned i = 0; i < r->n_kept; i++) {
         space_pool_add(log, r->kept[i].id, r->kept[i].bytes);
     }
+    sizing_job_done(log, r->bytes);
     if (r->status != 0) {
         raftlog_internal_fail(log, &r->info);
         return;
@@ -476,34 +478,10 @@ static unsigned releasable(const struct raftlog *log)
     return n;
 }
 
-/* The files that the log takes from the pool between two releases, and the
- * prepared ones that must remain. A cycle rarely ends with a segment, so it can
- * take one more. */
-static size_t cycle_files(const struct raftlog *log)
+/* How many more files fit the pool. The other jobs may add one each. */
+static unsigned pool_places(const struct raftlog *log)
 {
-    uint64_t n = log->cycle_bytes / log->options.segment_bytes;
-    if (log->cycle_bytes == 0) {
-        return 0;
-    }
-    n += 1 + (uint64_t)log->options.n_prepared;
-    return n < RAFTLOG_CYCLE_FILES_MAX ? (size_t)n : RAFTLOG_CYCLE_FILES_MAX;
-}
-
-/* How many more files fit a pool of `max`, which includes that of a prepare
- * job. */
-static unsigned pool_places(const struct raftlog *log, size_t max)
-{
-    size_t used = log->n_pool + (log->preparing ? 1 : 0);
-    return used >= max ? 0 : (unsigned)(max - used);
-}
-
-/* The files beyond the active segment and the prepared ones. With those, the
- * log can continue even if the disk never has the reserve. */
-static unsigned surplus_files(const struct raftlog *log)
-{
-    size_t n = log->n_segments + log->n_pool;
-    size_t needed = 1 + (size_t)log->options.n_prepared;
-    return n > needed ? (unsigned)(n - needed) : 0;
+    return (unsigned)number_excess(log->pool_capacity, log->n_pool + 4);
 }
 
 void space_release(struct raftlog *log)
@@ -524,14 +502,9 @@ void space_release(struct raftlog *log)
     r->log_dir = strdup(log->log_dir);
     r->pool_dir = strdup(log->pool_dir);
     r->kept = calloc(n, sizeof *r->kept);
-    r->n_keep = pool_places(log, log->options.n_pooled_max);
-    r->n_keep_ample = pool_places(log, cycle_files(log));
-    /* The next cycle can add its size to the snapshots, and to the reserve. */
-    r->ample = log->reserve_bytes + 2 * log->cycle_bytes;
+    r->n_keep = pool_places(log);
     r->keep_bytes_min = log->options.segment_bytes_min;
     r->keep_bytes_max = log->options.segment_bytes;
-    r->reserve = log->reserve_bytes;
-    r->n_surplus = surplus_files(log);
     if (r->log_dir == NULL || r->pool_dir == NULL || r->kept == NULL) {
         release_destroy(&r->job);
         return;
@@ -544,24 +517,16 @@ void space_release(struct raftlog *log)
         *at = s;
         at = &s->next;
         log->stats.bytes_on_disk -= s->bytes;
+        r->bytes += s->bytes;
     }
     log->n_segments -= n;
     log->releasing = true;
+    sizing_job_started(log, r->bytes);
     job_start(log, &r->job);
 }
 
 /* ---- space
  * -----------------------------------------------------------------*/
-
-void raftlog_set_reserve(struct raftlog *log, uint64_t bytes)
-{
-    log->reserve_bytes = bytes;
-}
-
-void raftlog_set_cycle(struct raftlog *log, uint64_t bytes)
-{
-    log->cycle_bytes = bytes;
-}
 
 uint64_t space_left(const struct raftlog *log)
 {
@@ -572,7 +537,7 @@ uint64_t space_left(const struct raftlog *log)
 
 uint64_t raftlog_space(const struct raftlog *log)
 {
-    uint64_t reserve = log->options.segment_bytes / RESERVE_PART;
+    uint64_t reserve = log->active->bytes / RESERVE_PART;
     uint64_t space = space_left(log);
     uint64_t need = log->commit.unframed_bytes + 4 * log->align;
     if (!log->no_space) {
@@ -589,21 +554,13 @@ uint64_t raftlog_space(const struct raftlog *log)
 
 bool raftlog_exceeds_disk(const struct raftlog *log, size_t bytes)
 {
-    uint64_t available, old = 0;
-    if (bytes <= log->options.segment_bytes_min ||
-        bytes <= space_file_bytes(log) ||
-        file_free_bytes(log->pool_dir, &available) != 0) {
-        return false;
-    }
-    for (const struct segment *s = log->segments; s != log->active;
-         s = s->next) {
-        old += s->bytes;
-    }
-    /* Their release needs a snapshot, which can take the owner's reserve. */
-    available += old > log->reserve_bytes ? old - log->reserve_bytes : 0;
-    /* A prepared file may take its space first. */
-    return available < bytes + log->commit.unframed_bytes + log->reserve_bytes +
-                           space_file_bytes(log);
+    const struct budget *b = &log->budget;
+    /* The active segment and a prepared file stay. */
+    return bytes > b->segment_bytes / 2 && bytes > space_left(log) &&
+           pool_find(log, bytes + 8 * log->align) == log->n_pool &&
+           bytes + log->commit.unframed_bytes + log->active->bytes +
+                   b->file_bytes_max >
+               b->log_bytes;
 }
 
 /* Unless the disk is full, the limit protects memory: entries are in the cache

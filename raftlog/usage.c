@@ -162,6 +162,22 @@ uint64_t raftlog_release_point_by_size(const struct raftlog *log,
     return through;
 }
 
+uint64_t raftlog_release_point_by_plain_size(const struct raftlog *log,
+                                             uint64_t index, uint64_t bytes)
+{
+    uint64_t after = raftlog_plain_bytes(log, index + 1);
+    uint64_t low = log->index.base, high = index;
+    while (low < high) {
+        uint64_t middle = low + (high - low) / 2;
+        if (raftlog_plain_bytes(log, middle + 1) <= after + bytes) {
+            high = middle;
+        } else {
+            low = middle + 1;
+        }
+    }
+    return low > log->index.base ? low : 0;
+}
+
 uint64_t raftlog_release_point_to_free(const struct raftlog *log,
                                        uint64_t bytes)
 {

@@ -370,8 +370,7 @@ static void note_machine(struct doctor *d)
     }
 }
 
-/* Snapshots need four times the data. The log grows on during a snapshot, and
- * takes up to six segments even if it is empty. */
+/* Snapshots need four times the data. The log adapts to what is left. */
 static void check_disk(struct doctor *d)
 {
     double left, data, snapshots, is_full;
@@ -383,14 +382,11 @@ static void check_disk(struct doctor *d)
         return;
     }
     double space = left + snapshots + (double)d->node->info.log_size_bytes;
-    double need =
-        4 * data +
-        2 * strtod(option_of(d->config, "snapshot-log-bytes", ""), NULL) +
-        6 * strtod(option_of(d->config, "segment-bytes", ""), NULL);
+    double need = 4 * data;
     if (is_full > 0) {
         report(d, "free or add disk space", "the disk is full");
     } else if (space < need) {
-        report(d, "free or add disk space, or lower --snapshot-log-bytes",
+        report(d, "free or add disk space",
                "log and snapshots can need %.0f MiB, but have %.0f MiB",
                mib(need), mib(space));
     }

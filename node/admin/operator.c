@@ -24,7 +24,8 @@ struct compact {
     struct operation operation;
     uint64_t index; /* applied index when the command began */
     uint64_t n_failed, n_without_space;
-    uint64_t save_number; /* for service_saver.result; 0: not requested yet */
+    uint64_t save_number;   /* for service_saver.result; 0: not requested yet */
+    uint64_t written_bytes; /* of the log, when the command began */
 };
 
 static struct compact *compact_of(struct operation *o)
@@ -81,6 +82,7 @@ static void compact_poll(struct operation *o)
             s->stats.saved_ms = s->io.clock_ms(s->io.ctx);
             resp_simple(&o->request->reply, "OK");
         } else {
+            replica_shrink(s->replica, c->written_bytes);
             resp_integer(&o->request->reply, (int64_t)status.snapshot_index);
         }
         operation_done(o);
@@ -111,6 +113,7 @@ static void compact_begin(struct request *r, uint32_t argc,
 {
     struct replica_status status;
     struct compaction_stats stats;
+    struct raftlog_stats log;
     struct operation *o;
     (void)argc;
     (void)argv;
@@ -120,6 +123,8 @@ static void compact_begin(struct request *r, uint32_t argc,
     }
     replica_status(r->core->replica, &status);
     replica_compaction(r->core->replica, &stats);
+    replica_log_stats(r->core->replica, &log);
+    compact_of(o)->written_bytes = log.written_bytes;
     compact_of(o)->index = status.applied_index;
     compact_of(o)->n_failed = stats.n_failed + stats.n_without_space;
     compact_of(o)->n_without_space = stats.n_without_space;

@@ -199,17 +199,18 @@ const struct flag config_options[] = {
 
     {.section = "Disk space",
      BYTES(START, "segment-bytes", replica.segment_bytes, "64m", MIB, GIB,
-           "Set the size of a segment file of the log. The log takes two to "
-           "six of them even if it is empty.")},
+           "Limit the size of a segment file of the log. Segments are smaller "
+           "under a light load, and on a small disk.")},
     {BYTES(LIVE, "snapshot-log-bytes", replica.snapshots.snapshot_log_bytes,
            "256m", MIB, 1024 * GIB,
            "Take a snapshot of what has changed, and release the log before "
            "it, after this much log at the latest.")},
-    {COUNT(LIVE, "trailing-entries", replica.snapshots.trailing_entries,
+    {.set = config_set_trailing,
+     COUNT(LIVE, "trailing-entries", replica.snapshots.trailing_entries,
            "entries", "16384", 1, UINT64_C(1) << 32,
            "Keep this many log entries before a snapshot, so that a follower "
-           "that lags by less needs no snapshot. At most 256 MiB are kept, and "
-           "less on a full disk.")},
+           "that lags by less needs no snapshot. At most 256 MiB are kept; "
+           "unless this is set, no more than the size of the snapshots.")},
     {TIME(LIVE, "log-retention-s", log_retention_s, S, "0", 0, 31536000,
           "Keep log segments for at least this long, even if a snapshot "
           "covers them. If the disk is full, the oldest are released early. 0 "

@@ -21,5 +21,8 @@ int config_set_save_points(const struct flag *f, void *target,
  * field is still 0. */
 int config_set_request_timeout(const struct flag *f, void *target,
                                struct bytes text, struct err_info *info);
+/* The flag.set of --trailing-entries: only its default is bounded. */
+int config_set_trailing(const struct flag *f, void *target, struct bytes text,
+                        struct err_info *info);
 
 #endif

@@ -50,6 +50,19 @@ int config_set_request_timeout(const struct flag *f, void *target,
     return rc;
 }
 
+int config_set_trailing(const struct flag *f, void *target, struct bytes text,
+                        struct err_info *info)
+{
+    struct config *c = target;
+    int rc = flag_store(f, target, text, info);
+
+    if (rc == 0) { /* flag_init passes the text of the row itself */
+        c->replica.snapshots.bounds_trailing =
+            (const char *)text.data == f->value;
+    }
+    return rc;
+}
+
 int config_set(struct config *c, struct bytes name, struct bytes value,
                struct err_info *info)
 {

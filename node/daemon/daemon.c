@@ -388,9 +388,26 @@ static void fill_replica_options(const struct daemon *d,
     out->n_initial = data_dir_founders(&d->dir, d->config, founders);
     out->must_exist =
         !is_empty && (d->dir.identity.history.flags & IDENTITY_NEW_LOG) == 0;
-    if (is_empty && out->segment_bytes > DAEMON_EMPTY_SEGMENT_BYTES) {
-        out->segment_bytes = DAEMON_EMPTY_SEGMENT_BYTES;
+}
+
+/* A directory that has a log starts on any disk, so that it can be emptied. */
+static int check_volume(const struct replica_options *o, struct err_info *info)
+{
+    enum { MIB = 1024 * 1024, NEW_MIB = 3 };
+    char path[FILE_PATH_MAX];
+    bool exists = true;
+    uint64_t bytes;
+
+    if (file_path(path, o->data_dir, "log") != 0 ||
+        file_exists(path, &exists) != 0 || exists ||
+        file_free_bytes(o->data_dir, &bytes) != 0 ||
+        bytes >= (uint64_t)NEW_MIB * MIB) {
+        return 0;
     }
+    return err_set(info, ERR_NOSPACE,
+                   "the volume of %s has %.1f MiB free, but a new node needs "
+                   "%d MiB; use a larger volume, or free space",
+                   o->data_dir, (double)bytes / MIB, NEW_MIB);
 }
 
 static int confirm_log(struct daemon *d, struct err_info *info)
@@ -414,6 +431,7 @@ static int open_log(struct daemon *d, struct err_info *info)
     events.diverged_ctx = d;
     events.summary = daemon_summary_received;
     events.summary_ctx = d;
+    rc = rc == 0 ? check_volume(&ro, info) : rc;
     rc = rc == 0 ? replica_open(&ro, &d->io, &events, &d->replica, info) : rc;
     return rc == 0 ? confirm_log(d, info) : rc;
 }

@@ -25,8 +25,7 @@ enum {
     /* The time limit of requests while a stopping node has no majority, as when
      * all nodes stop. */
     DAEMON_CUT_OFF_MS = 300,
-    DAEMON_EMPTY_SEGMENT_BYTES = 1024 * 1024, /* it is replaced unused */
-    DAEMON_FLUSHES_MAX = 4                    /* in one loop iteration */
+    DAEMON_FLUSHES_MAX = 4 /* in one loop iteration */
 };
 
 enum daemon_phase {

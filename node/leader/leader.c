@@ -5,26 +5,50 @@
 #include <assert.h>
 #include <stdlib.h>
 
-enum {
-    USERS_RESERVE_BYTES = 64 * 1024, /* see leader_check_space */
-    RECORD_BYTES = 64                /* of the log, around a write */
-};
+enum { RECORD_BYTES = 64 }; /* of the log, around a write */
 
 /* ---- admission ---- */
 
-int leader_check_space(struct leader *l, uint64_t size, bool uses_reserve)
+int leader_check_space(struct leader *l, uint64_t size, enum write_space use)
 {
-    return replica_check_space(l->replica,
-                               l->writes.bytes + l->receipts.bytes + size +
-                                   RECORD_BYTES +
-                                   (uses_reserve ? 0 : USERS_RESERVE_BYTES),
-                               size);
+    return replica_check_space(l->replica, l->writes.bytes + l->receipts.bytes,
+                               size + RECORD_BYTES, use);
 }
 
 bool leader_lacks_space(struct leader *l)
 {
     return replica_is_leader(l->replica) &&
-           leader_check_space(l, RECORD_BYTES, false) == ERR_NOSPACE;
+           leader_check_space(l, RECORD_BYTES, WRITE_SPACE_DELETES) ==
+               ERR_NOSPACE;
+}
+
+/* proposal_visit_cb */
+static void note_flush(void *ctx, const struct command *c, uint32_t argc,
+                       const struct bytes *argv)
+{
+    (void)argc;
+    (void)argv;
+    *(bool *)ctx |=
+        c->code == COMMAND_CODE_FLUSHALL || c->code == COMMAND_CODE_FLUSHDB;
+}
+
+/* A request with a script or token is judged by its effects, after its trial.
+ * It may be a repeated ONCE, which must get its stored reply. */
+enum write_space leader_space_of(const struct leader *l,
+                                 const struct proposal *p)
+{
+    bool flushes = false;
+
+    if (!p->needs_trial && proposal_calls(p, COMMAND_DENYOOM)) {
+        return proposal_calls(p, OOM_TAKER_FLAGS) ||
+                       (worker_actions_of(&l->options.worker_keys, p) &
+                        (WORKER_RECORDS | WORKER_FOLLOWS)) != 0
+                   ? WRITE_SPACE_JOB
+                   : WRITE_SPACE_GROWS;
+    }
+    proposal_visit(p, note_flush, &flushes);
+    return flushes || proposal_changes_users(p) ? WRITE_SPACE_LAST
+                                                : WRITE_SPACE_DELETES;
 }
 
 /* Errors: ERR_BUSY, ERR_NOSPACE. */
@@ -32,10 +56,10 @@ static int check_limits(struct leader *l, const struct proposal *p,
                         uint32_t size)
 {
     const struct unlogged *u = &l->unlogged;
-    int rv = leader_check_space(l, size, false);
+    int rv = leader_check_space(l, size, WRITE_SPACE_GROWS);
 
-    if (rv == ERR_BUSY || (rv == ERR_NOSPACE && proposal_changes_users(p))) {
-        rv = leader_check_space(l, size, true);
+    if (rv != 0) { /* only then is it worth reading the commands */
+        rv = leader_check_space(l, size, leader_space_of(l, p));
     }
     /* While a snapshot is loaded, the size of the data is not known. Sweeps
      * have their own limit, so that clients cannot crowd them out. */

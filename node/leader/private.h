@@ -39,8 +39,11 @@ struct leader {
 };
 
 /* replica_check_space for one more write of this size, after those that wait.
- * uses_reserve: it may take the space that is kept for changes of users. */
-int leader_check_space(struct leader *l, uint64_t size, bool uses_reserve);
+ */
+int leader_check_space(struct leader *l, uint64_t size, enum write_space use);
+/* Classify a decoded proposal. Changes p->argv unless it is a command. */
+enum write_space leader_space_of(const struct leader *l,
+                                 const struct proposal *p);
 
 /* ---- batcher.c ---- */
 

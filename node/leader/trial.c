@@ -135,6 +135,34 @@ static void log_script(void *ctx, enum script_log_level level,
     node_io_event(l->io, event, "script_log text=\"%s\"", escaped);
 }
 
+/* Whether the disks have space for these effects. Errors: ERR_BUSY;
+ * ERR_NOSPACE. */
+static int check_space(struct leader *l, const struct proposal *p,
+                       uint64_t request_bytes)
+{
+    uint64_t bytes = effects_size(&p->effects);
+    struct proposal decoded;
+    uint32_t size;
+    void *block;
+    int rv;
+
+    if (p->effects.list.size == 0 && bytes <= request_bytes) {
+        return 0;
+    }
+    if (leader_check_space(l, bytes, WRITE_SPACE_GROWS) == 0) {
+        return 0;
+    }
+    block = proposal_encode(p, &size);
+    if (block == NULL || proposal_decode(block, size, &decoded) != 0) {
+        block_unref(block);
+        return ERR_BUSY;
+    }
+    rv = leader_check_space(l, bytes, leader_space_of(l, &decoded));
+    proposal_clear(&decoded);
+    block_unref(block);
+    return rv;
+}
+
 /* Replace request i of the queue by a proposal with its recorded effects and
  * reply. Returns whether the trial may continue. */
 static bool replace(struct leader *l, size_t i, const struct proposal *request,
@@ -150,10 +178,9 @@ static bool replace(struct leader *l, size_t i, const struct proposal *request,
                          .effects = *effects};
     uint32_t size;
     void *block;
-    int rv = (skips_log && p.origin == l->id) ||
-                     effects_size(effects) <= l->writes.all[i].size
+    int rv = skips_log && p.origin == l->id
                  ? 0
-                 : leader_check_space(l, effects_size(effects), false);
+                 : check_space(l, &p, l->writes.all[i].size);
     assert(!skips_log || effects->list.size == 0);
     if (rv == ERR_NOSPACE) {
         p.effects = (struct effects){

@@ -42,7 +42,7 @@ static bool make_report(struct replica *r, struct diagnosis_report *out)
 
     *f = (struct wire_fitness){.can_help = !r->voting.suspended &&
                                            !r->install.active &&
-                                           raftlog_space(r->log) == UINT64_MAX,
+                                           !snapshots_is_full(r->snapshots),
                                .work_us = probe_result_us(&r->probe.work),
                                .stall_us = probe_result_us(&r->probe.stall),
                                .disk_us = probe_result_us(&r->probe.disk)};

@@ -52,7 +52,8 @@ static bool skip_committed(struct replica *r, struct raft_append_entries *ae)
 }
 
 /* The log asks for no more than a segment ahead of its writes, but the leader's
- * window may be larger, and dropped entries would be sent again. */
+ * window may be larger, and dropped entries would be sent again. Entries wait
+ * in memory while a compaction frees space for them. */
 static bool can_append(const struct replica *r, size_t bytes)
 {
     struct raftlog_stats log;
@@ -60,7 +61,8 @@ static bool can_append(const struct replica *r, size_t bytes)
         return true;
     }
     raftlog_get_stats(r->log, &log);
-    return !log.no_space && log.pending_bytes < 2 * REPLICATION_WINDOW_BYTES;
+    return (!log.no_space || snapshots_is_freeing(r->snapshots)) &&
+           log.pending_bytes < 2 * REPLICATION_WINDOW_BYTES;
 }
 
 static bool filter_append_entries(struct replica *r,

@@ -1,25 +1,94 @@
 #include "node/replica/health.h"
 
 #include "node/replica/state.h"
+#include "util/number.h"
+
+/* The field space_bytes of a report:
+ *
+ *   below 2^63      the disk is full; the bytes that the log can still store
+ *   2^63 + ...      the disk is small: growth_bytes << 31, and spare_bytes
+ *   UINT64_MAX - 1  the disk is full, but compaction makes space in the log
+ *   UINT64_MAX      the disk is large
+ *
+ * To a leader of 0.7, the two in the middle are logs with ample space. */
+static const uint64_t is_small = UINT64_C(1) << 63;
+static const uint64_t log_has_space = UINT64_MAX - 1;
+enum { LIMIT_BITS = 31, LIMIT_MAX = 1 << 30 };
+/* With more space, no load fills a disk between two reports. */
+enum { SMALL_BYTES = 256 * 1024 * 1024 };
+
+/* The plain bytes of the log after an entry. */
+static uint64_t bytes_after_entry(const struct replica *r, uint64_t index)
+{
+    return raftlog_plain_bytes(
+        r->log, number_max(index + 1, raftlog_first_index(r->log)));
+}
+
+static uint64_t space_bytes(const struct replica *r)
+{
+    struct snapshots_limits limits = snapshots_limits(r->snapshots);
+    uint64_t unapplied =
+        bytes_after_entry(r, r->apply.index) + raftlog_pending_bytes(r->log);
+    uint64_t growth = number_excess(limits.growth_bytes, unapplied);
+    uint64_t spare = number_excess(limits.spare_bytes, unapplied);
+
+    if (snapshots_is_full(r->snapshots)) {
+        return snapshots_is_freeing(r->snapshots)
+                   ? log_has_space
+                   : number_min(raftlog_space(r->log), log_has_space);
+    }
+    if (number_min(growth, spare) >= SMALL_BYTES) {
+        return UINT64_MAX;
+    }
+    return is_small | number_min(growth, LIMIT_MAX) << LIMIT_BITS |
+           number_min(spare, LIMIT_MAX);
+}
 
 void replica_send_health(struct replica *r, uint64_t id, bool ready)
 {
     struct wire_message m = {.type = WIRE_HEALTH,
-                             .as.health = {ready, raftlog_space(r->log)}};
+                             .as.health = {ready, space_bytes(r)}};
 
     outbound_send_message(r, id, &m);
+}
+
+static uint64_t logged_bytes(const struct replica *r)
+{
+    struct raftlog_stats log;
+
+    raftlog_get_stats(r->log, &log);
+    return log.plain_bytes;
+}
+
+/* The report counts the entries that the peer has acknowledged before it. */
+static void take_limits(struct replica *r, struct replica_peer *peer,
+                        uint64_t field)
+{
+    raft_index match = 0;
+
+    (void)raft_match_index(&r->raft, peer->id, &match);
+    peer->health.growth_bytes = (field - is_small) >> LIMIT_BITS;
+    peer->health.spare_bytes = field % (UINT64_C(1) << LIMIT_BITS);
+    peer->health.logged_bytes =
+        logged_bytes(r) -
+        bytes_after_entry(r, match > 0 ? match : r->apply.commit);
 }
 
 void health_received(struct replica *r, const struct wire_message *m)
 {
     struct replica_peer *peer = replica_find_peer(r, m->from);
+    uint64_t field = m->as.health.space_bytes;
 
     if (peer != NULL && peer->connected) {
         peer->health.known = true;
         peer->health.ready = m->as.health.ready;
-        peer->health.full = m->as.health.space_bytes != UINT64_MAX;
-        peer->health.space_bytes = m->as.health.space_bytes;
-        r->has_seen_full_peer |= peer->health.full;
+        peer->health.full = field < is_small || field == log_has_space;
+        peer->health.is_small = field >= is_small && field < log_has_space;
+        peer->health.space_bytes = field;
+        if (peer->health.is_small) {
+            take_limits(r, peer, field);
+        }
+        r->has_seen_full_peer |= field != UINT64_MAX;
     }
 }
 
@@ -30,34 +99,75 @@ bool replica_peer_is_ready(struct replica *r, uint64_t id)
     return peer != NULL && peer->health.ready;
 }
 
-/* Whether a peer has disk space for this many bytes after the commit index. A
- * full peer that lacks committed entries, or entries of earlier leaders, counts
- * as out of space, because the size of those entries is unknown here. */
+bool health_is_stuck(const struct health *h)
+{
+    return h->full && h->space_bytes != log_has_space;
+}
+
+/* Whether a full peer has space in its log for this many bytes after the commit
+ * index. A peer that lacks committed entries, or entries of earlier leaders,
+ * counts as out of space, because the size of those entries is unknown here. */
 static bool can_store(const struct replica *r, const struct replica_peer *peer,
                       uint64_t bytes)
 {
     raft_index match = 0;
 
-    if (!peer->health.full) {
-        return true;
-    }
     (void)raft_match_index(&r->raft, peer->id, &match);
     return bytes <= peer->health.space_bytes && match >= r->apply.commit &&
            match >= r->driver.own_term_index;
 }
 
-bool health_lacks_space(const struct replica *r, uint64_t bytes)
+/* A small disk gets no more than its limits until its next report. A single
+ * write may exceed the spare space, because the peer then compacts its log. */
+static int check_small(const struct replica *r, const struct health *h,
+                       uint64_t queued_bytes, uint64_t size)
 {
-    unsigned half, n_connected, n_full = 0;
+    uint64_t before = logged_bytes(r) - h->logged_bytes +
+                      raftlog_pending_bytes(r->log) + queued_bytes;
+
+    if (before + size <= h->growth_bytes &&
+        (before == 0 || before + size <= h->spare_bytes)) {
+        return 0;
+    }
+    return before > 0 || size <= SNAPSHOTS_SMALL_WRITE_BYTES ? ERR_BUSY
+                                                             : ERR_NOSPACE;
+}
+
+static int check_peer(const struct replica *r, const struct replica_peer *peer,
+                      const struct health_write *w)
+{
+    const struct health *h = &peer->health;
+
+    if (w->grows && h->is_small) {
+        return check_small(r, h, w->queued_bytes, w->size);
+    }
+    if (w->grows && h->full) {
+        return ERR_NOSPACE;
+    }
+    return health_is_stuck(h) && !can_store(r, peer, w->log_bytes) ? ERR_NOSPACE
+                                                                   : 0;
+}
+
+int health_check_space(const struct replica *r, const struct health_write *w)
+{
+    unsigned half, n_connected, n_full = 0, n_busy = 0;
 
     if (!r->has_seen_full_peer) {
-        return false;
+        return 0;
     }
     for (unsigned i = 0; i < CLUSTER_MEMBERS_MAX; i++) {
         const struct replica_peer *peer = &r->peers[i];
-        n_full += !can_store(r, peer, bytes) && replica_is_voter(r, peer->id);
+        int rv = check_peer(r, peer, w);
+
+        if (rv != 0 && replica_is_voter(r, peer->id)) {
+            n_full += rv == ERR_NOSPACE;
+            n_busy += rv == ERR_BUSY;
+        }
     }
     half = replica_n_voters(r) / 2;
     n_connected = replica_n_voters_connected(r);
-    return n_connected > half && n_connected - n_full <= half;
+    if (n_connected <= half || n_connected - n_full - n_busy > half) {
+        return 0;
+    }
+    return n_connected - n_full > half ? ERR_BUSY : ERR_NOSPACE;
 }

@@ -1,7 +1,7 @@
 /*
  * The health report that each node sends to its peers: whether the node is
- * ready for clients and, if its disk is full, how many bytes its log can still
- * store.
+ * ready for clients. If its disk is small, the report says how much the data
+ * may grow; if it is full, how many bytes its log can still store.
  *
  * A report is a hint, and valid until the next report or the end of the
  * connection. No rule of Raft depends on it: the leader uses it only to refuse
@@ -24,11 +24,24 @@ struct health {
     /* The bytes that the peer's log can still store; valid only if `full` is
      * set. */
     uint64_t space_bytes;
+    /* Its struct snapshots_limits are valid. They count from this value of the
+     * leader's raftlog_stats.plain_bytes. */
+    bool is_small;
+    uint64_t growth_bytes, spare_bytes, logged_bytes;
+};
+
+struct health_write {
+    bool grows;            /* it may add data */
+    uint64_t size;         /* of its entry */
+    uint64_t queued_bytes; /* of earlier writes that are not in the log yet */
+    uint64_t log_bytes;    /* that a log needs for it after the commit index */
 };
 
 void health_received(struct replica *r, const struct wire_message *m);
-/* As leader: whether a majority is connected, but cannot store this many bytes
- * after the commit index because other voters have full disks. */
-bool health_lacks_space(const struct replica *r, uint64_t bytes);
+/* Whether the disk is full, and no compaction frees space in its log. */
+bool health_is_stuck(const struct health *h);
+/* As leader: check that the disks of a connected majority can store a write.
+ * Errors: ERR_NOSPACE; ERR_BUSY their next reports may allow it. */
+int health_check_space(const struct replica *r, const struct health_write *w);
 
 #endif

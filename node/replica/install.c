@@ -40,10 +40,15 @@ static void node_stats(void *ctx, struct store_stats *out)
 
 static uint64_t node_match_index(void *ctx, uint64_t peer)
 {
-    const struct replica *r = ctx;
+    struct replica *r = ctx;
+    const struct replica_peer *p = replica_find_peer(r, peer);
     raft_index match = 0;
     (void)raft_match_index(&r->raft, peer, &match);
-    return match;
+    /* After deletions, such a peer may have space for a snapshot, but never for
+     * the entries that lead to it. */
+    return p != NULL && health_is_stuck(&p->health) && match < r->apply.commit
+               ? 0
+               : match;
 }
 
 static bool node_send(void *ctx, uint64_t to, struct wire_frame *frame)

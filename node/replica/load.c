@@ -156,6 +156,7 @@ static int open_log(struct replica *r, struct raftlog_report *report,
     memcpy(o.cluster_id, r->options.cluster_id, sizeof o.cluster_id);
     o.node_id = r->options.id;
     o.segment_bytes = r->options.segment_bytes;
+    o.segment_bytes_min = REPLICA_SEGMENT_BYTES_MIN;
     o.cache_bytes = r->options.cache_bytes;
     o.sync = r->options.sync;
     /* Which nodes vote must be durable (README.md, voting rule 5). */

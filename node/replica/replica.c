@@ -619,6 +619,12 @@ uint64_t replica_committed(const struct replica *r)
 void replica_log_stats(struct replica *r, struct raftlog_stats *out)
 {
     raftlog_get_stats(r->log, out);
+    out->no_space = snapshots_is_full(r->snapshots);
+}
+
+void replica_shrink(struct replica *r, uint64_t written_bytes)
+{
+    snapshots_shrink(r->snapshots, written_bytes);
 }
 
 size_t replica_log_files(const struct replica *r, struct raftlog_file *files,

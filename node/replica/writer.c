@@ -9,6 +9,8 @@
 #include "util/block.h"
 #include "util/number.h"
 
+enum { LAST_RESERVE_BYTES = 64 * 1024 }; /* for WRITE_SPACE_LAST */
+
 const struct node_io *replica_set_writer(struct replica *r,
                                          const struct replica_writer *w)
 {
@@ -24,18 +26,27 @@ int replica_check_term(const struct replica *r, uint64_t term)
     return leader_transfer_refuses_proposals(r) ? ERR_AGAIN : 0;
 }
 
-int replica_check_space(struct replica *r, uint64_t bytes, uint64_t size)
+int replica_check_space(struct replica *r, uint64_t queued_bytes, uint64_t size,
+                        enum write_space use)
 {
-    struct raftlog_stats log;
+    uint64_t before = r->writer.unapplied_bytes + queued_bytes;
+    uint64_t last = use == WRITE_SPACE_LAST ? 0 : LAST_RESERVE_BYTES;
+    uint64_t bytes = queued_bytes + size;
+    struct health_write w = {.grows = use == WRITE_SPACE_GROWS,
+                             .size = size,
+                             .queued_bytes = queued_bytes,
+                             .log_bytes = before + size + last};
+    int rv = health_check_space(r, &w);
 
-    if (health_lacks_space(r, r->writer.unapplied_bytes + bytes)) {
-        return ERR_NOSPACE;
+    if (rv == 0 && (use == WRITE_SPACE_GROWS || use == WRITE_SPACE_JOB)) {
+        rv = snapshots_check_growth(r->snapshots, before, size,
+                                    use == WRITE_SPACE_JOB);
     }
-    if (raftlog_has_space(r->log, bytes)) {
-        return raftlog_exceeds_disk(r->log, size) ? ERR_NOSPACE : 0;
+    if (rv == 0 && (raftlog_space(r->log) < bytes + last ||
+                    raftlog_exceeds_disk(r->log, size))) {
+        rv = snapshots_is_freeing(r->snapshots) ? ERR_BUSY : ERR_NOSPACE;
     }
-    raftlog_get_stats(r->log, &log);
-    return log.no_space ? ERR_NOSPACE : ERR_BUSY;
+    return rv == 0 && !raftlog_has_space(r->log, bytes) ? ERR_BUSY : rv;
 }
 
 bool replica_has_window(const struct replica *r, uint64_t n, uint64_t bytes)

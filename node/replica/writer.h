@@ -50,10 +50,18 @@ const struct node_io *replica_set_writer(struct replica *r,
 /* Whether this node takes writes for `term`. Errors: ERR_NOTLEADER; ERR_AGAIN
  * leadership is being transferred. */
 int replica_check_term(const struct replica *r, uint64_t term);
-/* Whether the disks can store `bytes` after the submitted entries, with one
- * entry of `size` among them. Errors: ERR_NOSPACE this disk is full, or no
- * majority has space; ERR_BUSY the log has space again in a moment. */
-int replica_check_space(struct replica *r, uint64_t bytes, uint64_t size);
+/* How much of a filling disk a write may use; each more than the one before. */
+enum write_space {
+    WRITE_SPACE_GROWS,   /* it may add data */
+    WRITE_SPACE_JOB,     /* it moves or records a job, which adds little */
+    WRITE_SPACE_DELETES, /* it adds no data, so it needs only the log */
+    WRITE_SPACE_LAST     /* it flushes, or changes users or settings */
+};
+/* Whether the disks can store an entry of `size` after the submitted entries
+ * and queued_bytes more. Errors: ERR_NOSPACE this disk is full, or no majority
+ * has space; ERR_BUSY there may be space in a moment. */
+int replica_check_space(struct replica *r, uint64_t queued_bytes, uint64_t size,
+                        enum write_space use);
 /* Whether another write may wait, in addition to n with this many bytes that
  * are not submitted. */
 bool replica_has_window(const struct replica *r, uint64_t n, uint64_t bytes);

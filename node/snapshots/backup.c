@@ -357,12 +357,14 @@ static int start_log(struct snapshots *s, uint64_t first,
 int snapshots_backup_log(struct snapshots *s, uint64_t first,
                          struct backup_job **out)
 {
+    retention_serves_backup(s);
     return start_log(s, first, NULL, out);
 }
 
 int snapshots_backup_piece(struct snapshots *s, uint64_t first, uint64_t offset,
                            struct backup_job **out)
 {
+    retention_serves_backup(s);
     return start_log(s, first, &offset, out);
 }
 

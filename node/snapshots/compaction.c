@@ -1,11 +1,10 @@
 /* Decides when to take a snapshot, after which the log segments that it covers
  * are released. One is taken for the first of these reasons that holds:
- *   space      the disk has no space for another segment, and retention.c has
- *              nothing left to release
+ *   space      the disk has no space for another segment or for more data, and
+ *              retention.c has nothing left to release
  *   requested  CONCORDKV COMPACT
- *   bytes      the log since the last one, before compression, is as large as
- *              snapshot_log_bytes; or as the live data, if it fills a segment
- *              (the smallest unit of release); not while a start replays it
+ *   bytes      the log exceeds its budget (raftlog/budget.h); not while a start
+ *              replays it
  *   entries    snapshot_entries were logged since the last one
  *   work       applying them again would take too long (replay.c)
  *   stop       the node stops, and a snapshot is quick (replay.c)
@@ -31,7 +30,11 @@
 enum {
     RECORD_OVERHEAD = 64, /* in a snapshot file, with its share of index */
     FILE_OVERHEAD = 256 * 1024,
-    RESERVE_STEP_BYTES = 256 * 1024,
+    /* The budget is set again after this part of its spare space was used. */
+    STEP_PART = 16,
+    STEP_BYTES_MAX = 256 * 1024,
+    /* A base is taken to gain space if this part of the data has changed. */
+    CHANGED_PART = 16,
     RETRY_MS = 5000,
     TICK_MS = 100,
     /* A merge after less growth costs little. */
@@ -40,14 +43,18 @@ enum {
     RATIO_BYTES_MIN = 64 * 1024
 };
 
-static void update_reserve(struct snapshots *s);
-
 /* Whether committed entries that the log had at the start are not applied yet.
  * Until they are, the size of the store says little about that of the data. */
 static bool is_replaying(const struct snapshots *s)
 {
     struct snapshots_view v = snapshots_view(s);
     return v.applied_index < s->found_index && v.applied_index < v.commit_index;
+}
+
+/* The most that the entries since the last snapshot add to the next one. */
+static uint64_t changed_bytes(const struct compaction *c)
+{
+    return c->pending_bytes + c->unlogged_bytes;
 }
 
 /* ---- superseded bytes ---- */
@@ -60,6 +67,8 @@ void snapshots_applied(struct snapshots *s, uint32_t size,
     uint64_t n_replaced = after->n_replaced - before->n_replaced;
     uint64_t n_added = after->n_added - before->n_added;
     c->pending_bytes += size;
+    c->unlogged_bytes +=
+        number_excess(after->data_bytes, before->data_bytes + size);
     if (n_replaced + n_added == 0) {
         c->superseded_bytes += size;
     } else {
@@ -69,8 +78,8 @@ void snapshots_applied(struct snapshots *s, uint32_t size,
         c->superseded_bytes = c->pending_bytes;
     }
     /* By the next tick, the log could have taken the space for these data. */
-    if (after->data_bytes > c->reserved_data_bytes + RESERVE_STEP_BYTES) {
-        update_reserve(s);
+    if (changed_bytes(c) > c->budget_until_bytes) {
+        compaction_update_budget(s);
     }
     /* While long entries follow each other, no tick finds the store at rest. */
     if (c->is_due) {
@@ -90,6 +99,7 @@ void compaction_started(struct compaction *c, uint64_t data_bytes)
     c->data_at_start = data_bytes;
     c->pending_at_start = c->pending_bytes;
     c->superseded_at_start = c->superseded_bytes;
+    c->unlogged_at_start = c->unlogged_bytes;
     c->requested = false;
 }
 
@@ -115,6 +125,7 @@ void compaction_done(struct compaction *c, uint64_t us, uint64_t file_bytes,
     histogram_record(&c->histograms.written_bytes, file_bytes);
     histogram_record(&c->histograms.saved_bytes, c->superseded_at_start);
     c->pending_bytes -= c->pending_at_start;
+    c->unlogged_bytes -= number_min(c->unlogged_at_start, c->unlogged_bytes);
     c->superseded_bytes -= c->superseded_at_start < c->superseded_bytes
                                ? c->superseded_at_start
                                : c->superseded_bytes;
@@ -140,6 +151,7 @@ void compaction_reset(struct compaction *c)
 {
     c->pending_bytes = 0;
     c->superseded_bytes = 0;
+    c->unlogged_bytes = 0;
     c->data_at_last = 0;
 }
 
@@ -173,17 +185,78 @@ static uint64_t next_base_bytes(const struct snapshots *s)
     return raw + FILE_OVERHEAD;
 }
 
+/* What the new entries add to a snapshot, if they compress there as in the log.
+ * The log does not show data that a short command has created. */
+static uint64_t added_bytes(const struct snapshots *s)
+{
+    const struct compaction *c = &s->compaction;
+    return number_min(raftlog_frame_bytes(s->log, s->index + 1),
+                      c->pending_bytes) +
+           c->unlogged_bytes;
+}
+
+/* An upper bound for the next base. Unlike next_base_bytes, it does not expect
+ * new data to compress like the old. */
+static uint64_t base_bytes_max(const struct snapshots *s)
+{
+    uint64_t live = live_bytes(s) + snapshots_stats(s).size.token_memory;
+    uint64_t files = snapshot_chain_bytes(&s->chain, 0) + added_bytes(s);
+    /* While a snapshot is loaded, the store lacks its data. */
+    return (s->installer != NULL ? files : number_min(live, files)) +
+           FILE_OVERHEAD;
+}
+
 /* With a margin, because the data change until the base is taken. */
 static uint64_t reserve_bytes(const struct snapshots *s)
 {
-    return next_base_bytes(s) / 4 * 5;
+    return base_bytes_max(s) / 8 * 9;
 }
 
-static void update_reserve(struct snapshots *s)
+void compaction_update_budget(struct snapshots *s)
 {
-    s->compaction.reserved_data_bytes =
-        snapshots_stats(s).size.counts.data_bytes;
-    raftlog_set_reserve(s->log, reserve_bytes(s));
+    struct compaction *c = &s->compaction;
+    struct store_stats stats = snapshots_stats(s);
+    struct budget_snapshots facts = {
+        .index = s->index,
+        .plain_mark = s->log_written,
+        .chain_bytes = snapshot_chain_bytes(&s->chain, 0),
+        .base_bytes = base_bytes_max(s),
+        .data_bytes = stats.size.counts.data_bytes,
+        .live_bytes = live_bytes(s),
+        .cycle_bytes_max = s->options->snapshot_log_bytes,
+        .is_writing = s->snapshotter != NULL || s->merger != NULL ||
+                      snapshots_is_receiving(s)};
+    facts.next_bytes = stats.knows_changes
+                           ? number_min(facts.base_bytes, added_bytes(s) + 1)
+                           : facts.base_bytes;
+    raftlog_set_snapshots(s->log, &facts);
+    c->budget_until_bytes =
+        changed_bytes(c) +
+        number_min(raftlog_budget(s->log)->spare_bytes / STEP_PART,
+                   STEP_BYTES_MAX);
+    c->live_peak = number_max(c->live_peak, facts.live_bytes);
+    /* Only a base shows how small the data are on disk, and drops what the
+     * deltas have replaced or deleted. */
+    c->has_changed_much =
+        snapshot_chain_bytes(&s->chain, 1) + added_bytes(s) >
+            facts.base_bytes / CHANGED_PART ||
+        facts.live_bytes < c->live_peak - c->live_peak / CHANGED_PART;
+}
+
+void compaction_measure(struct snapshots *s, bool is_new_base)
+{
+    struct compaction *c = &s->compaction;
+    uint64_t available;
+    c->live_peak = is_new_base ? 0 : c->live_peak;
+    compaction_update_budget(s);
+    c->base_fits =
+        file_free_bytes(s->dir, &available) != 0 ||
+        available >= number_min(next_base_bytes(s), base_bytes_max(s));
+}
+
+bool compaction_base_helps(const struct snapshots *s)
+{
+    return s->compaction.has_changed_much && s->compaction.base_fits;
 }
 
 /* The deltas of deletions are small, so they cause no merge. A new base at
@@ -195,7 +268,7 @@ bool compaction_has_shrunk(const struct snapshots *s)
         live_bytes(s) + snapshots_stats(s).size.token_memory + FILE_OVERHEAD;
     uint64_t available;
     return snapshot_chain_bytes(&s->chain, 0) >
-               2 * base + s->options->segment_bytes / 4 &&
+               2 * base + raftlog_budget(s->log)->segment_bytes / 4 &&
            s->merger == NULL && !serve_is_active(s) &&
            !s->compaction.has_failed && !is_replaying(s) &&
            file_free_bytes(s->dir, &available) == 0 && available >= base;
@@ -217,9 +290,13 @@ bool compaction_has_doubled(const struct snapshots *s)
 
 bool compaction_needs_base(const struct snapshots *s)
 {
-    uint64_t base = next_base_bytes(s);
+    uint64_t base = number_min(next_base_bytes(s), base_bytes_max(s));
     uint64_t delta = s->compaction.pending_bytes;
     uint64_t available;
+    if (s->disk.lacks_space && compaction_base_helps(s) &&
+        !s->compaction.has_failed) {
+        return true;
+    }
     /* If no base fits and none is being merged, a delta still frees the log. */
     return file_free_bytes(s->dir, &available) == 0 &&
            available < reserve_bytes(s) + (delta < base ? delta : base) &&
@@ -252,7 +329,9 @@ static uint64_t next_file_bytes_like_log(const struct snapshots *s)
 
 bool compaction_has_space(struct snapshots *s)
 {
-    uint64_t need = number_min(next_file_bytes(s), next_file_bytes_like_log(s));
+    uint64_t need =
+        number_min(number_min(next_file_bytes(s), next_file_bytes_like_log(s)),
+                   base_bytes_max(s));
     uint64_t available;
     if (file_free_bytes(s->dir, &available) != 0 || available >= need) {
         return true; /* if unknown, the write reports it */
@@ -267,29 +346,16 @@ bool compaction_has_space(struct snapshots *s)
     return false;
 }
 
-uint64_t compaction_missing_bytes(const struct snapshots *s, uint64_t spare)
-{
-    uint64_t base = reserve_bytes(s);
-    uint64_t available, pooled, missing;
-    struct raftlog_stats log;
-    raftlog_get_stats(s->log, &log);
-    pooled = log.n_pooled * s->options->segment_bytes;
-    spare = spare > pooled ? spare - pooled : 0;
-    missing = log.no_space ? s->options->segment_bytes : 0;
-    if (file_free_bytes(s->dir, &available) == 0 &&
-        available + missing < base + spare) {
-        missing = base + spare - available;
-    }
-    return missing;
-}
-
 /* ---- when ---- */
 
-/* The log between two snapshots that are taken for the reason "bytes". */
-static uint64_t cycle_bytes(const struct snapshots *s)
+bool compaction_frees_space(const struct snapshots *s)
 {
-    return number_min(s->options->snapshot_log_bytes,
-                      snapshots_stats(s).size.counts.data_bytes);
+    struct raftlog_stats log;
+    raftlog_get_stats(s->log, &log);
+    return snapshots_now_ms(s) >= s->compaction.retry_ms &&
+           snapshots_view(s).applied_index > s->index &&
+           (log.n_segments > 1 ||
+            (s->disk.lacks_space && compaction_base_helps(s)));
 }
 
 /* NULL: none is due. */
@@ -298,10 +364,9 @@ static const char *find_reason(const struct snapshots *s,
                                const struct raftlog_stats *log)
 {
     const struct snapshots_options *o = s->options;
-    uint64_t bytes = log->plain_bytes - s->log_written;
     uint64_t entries = v->applied_index - s->index;
     struct store_stats stats = snapshots_stats(s);
-    if (log->no_space && log->n_segments > 1 &&
+    if ((log->no_space || s->disk.lacks_space) && compaction_frees_space(s) &&
         !retention_can_release_early(s)) {
         return "space";
     }
@@ -311,10 +376,8 @@ static const char *find_reason(const struct snapshots *s,
     if (s->damaged) {
         return "damaged";
     }
-    if (!is_replaying(s) &&
-        (bytes >= o->snapshot_log_bytes ||
-         (bytes >= o->segment_bytes && bytes >= stats.size.counts.data_bytes &&
-          raftlog_frame_bytes(s->log, s->index + 1) >= o->segment_bytes))) {
+    if (!is_replaying(s) && raftlog_budget(s->log)->is_due &&
+        !hold_is_active(s)) {
         return "bytes";
     }
     if (entries >= o->snapshot_entries) {
@@ -326,7 +389,7 @@ static const char *find_reason(const struct snapshots *s,
     if (s->replay.is_stopping) {
         return "stop";
     }
-    if (compaction_has_shrunk(s)) {
+    if (compaction_has_shrunk(s) && !hold_is_active(s)) {
         return "shrunk";
     }
     return stats.has_many_deleted ? "deleted" : NULL;
@@ -339,7 +402,7 @@ bool compaction_is_too_fast(const struct snapshots *s, uint64_t bytes,
     uint64_t ms = snapshots_now_ms(s) - started_ms + TICK_MS;
     struct raftlog_stats log;
     raftlog_get_stats(s->log, &log);
-    return !log.no_space &&
+    return !log.no_space && !s->disk.lacks_space &&
            bytes / 1024 > ms * (s->options->compact_rate_bytes / 1024) / 1000;
 }
 
@@ -348,8 +411,8 @@ bool compaction_must_wait(const struct snapshots *s)
 {
     struct raftlog_stats log;
     raftlog_get_stats(s->log, &log);
-    return serve_is_active(s) && !log.no_space && !s->damaged &&
-           !s->compaction.requested &&
+    return serve_is_active(s) && !log.no_space && !s->disk.lacks_space &&
+           !s->damaged && !s->compaction.requested &&
            log.plain_bytes - s->log_written < serve_log_max(s);
 }
 
@@ -366,8 +429,7 @@ void compaction_tick(struct snapshots *s)
     struct raftlog_stats log;
     const char *reason;
 
-    update_reserve(s);
-    raftlog_set_cycle(s->log, cycle_bytes(s));
+    compaction_update_budget(s);
     s->compaction.is_due = false;
     if (s->snapshotter != NULL || snapshots_is_receiving(s) ||
         snapshots_now_ms(s) < s->compaction.retry_ms ||
@@ -381,6 +443,16 @@ void compaction_tick(struct snapshots *s)
         s->compaction.is_due = v.store == NULL;
         (void)snapshotter_start(s, reason, s->compaction.requested);
     }
+}
+
+/* Under a fast load, the next tick would be many segments later. */
+void compaction_log_progress(struct snapshots *s,
+                             const struct raftlog_stats *log)
+{
+    struct compaction *c = &s->compaction;
+    c->is_due |=
+        log->n_segments > c->n_segments && raftlog_budget(s->log)->is_due;
+    c->n_segments = log->n_segments;
 }
 
 int snapshots_compact(struct snapshots *s)
@@ -412,7 +484,7 @@ void snapshots_get_compaction(const struct snapshots *s,
     out->first_index = raftlog_first_index(s->log);
     out->frame_bytes = raftlog_frame_bytes(s->log, out->first_index);
     out->kept_bytes = raftlog_kept_bytes(s->log, s->index, &out->kept_ms);
-    out->reserve_bytes = next_base_bytes(s);
+    out->reserve_bytes = base_bytes_max(s);
     out->n_early_releases = s->retention.n_early_releases;
     out->n_deltas = s->chain.n_files > 0 ? s->chain.n_files - 1 : 0;
     out->delta_bytes = snapshot_chain_bytes(&s->chain, 1);

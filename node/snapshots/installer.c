@@ -128,7 +128,6 @@ static void load_start(struct snapshots *s, struct installer *t)
         snapshots_set_chain(s, &chain, t->meta.clock_ms, log.plain_bytes);
         s->damaged = false;
         compaction_reset(&s->compaction);
-        retention_reset(&s->retention);
     }
     if (rv == 0 && needs_loading) {
         rv = s->node.adopted(s->node.ctx, &t->meta, &t->store);

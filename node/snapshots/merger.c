@@ -268,6 +268,7 @@ static void done(void *arg)
         }
     }
     s->merger = NULL;
+    disk_chain_changed(s, m->status == 0 && s->chain.n_files == 1);
     snapshots_dispose(&m->io, merger_free, m);
 }
 
@@ -302,12 +303,22 @@ static void merger_start(struct snapshots *s, unsigned first, unsigned end)
     m->end = end;
     m->started_ms = snapshots_now_ms(s);
     s->merger = m;
+    compaction_update_budget(s);
     next_step(s);
+}
+
+/* With new entries, a snapshot writes the base instead. */
+bool merger_frees_space(const struct snapshots *s)
+{
+    return s->chain.n_files > 1 && snapshots_now_ms(s) >= s->merge_retry_ms &&
+           snapshots_view(s).applied_index <= s->index &&
+           compaction_base_helps(s);
 }
 
 void merger_tick(struct snapshots *s)
 {
     struct raftlog_stats log;
+    bool merges_all;
     unsigned first, end;
 
     if (s->merger != NULL) {
@@ -322,8 +333,14 @@ void merger_tick(struct snapshots *s)
         return;
     }
     raftlog_get_stats(s->log, &log);
-    first = log.no_space ? 0 : snapshot_merge_first(&s->chain);
-    end = first == 0 && !log.no_space ? base_end(&s->chain) : s->chain.n_files;
+    merges_all = (log.no_space || s->disk.lacks_space) && merger_frees_space(s);
+    first = merges_all ? 0 : snapshot_merge_first(&s->chain);
+    if (first == 0 && !s->compaction.base_fits) {
+        /* The deltas of deletions must not fill the chain. */
+        first =
+            s->chain.n_files > SNAPSHOT_FILES_MAX / 2 ? 1 : s->chain.n_files;
+    }
+    end = first == 0 && !merges_all ? base_end(&s->chain) : s->chain.n_files;
     if (first < end) {
         merger_start(s, first, end);
     }

@@ -21,8 +21,14 @@ struct compaction {
     /* The live data of that snapshot, and of the last one; 0: unknown. */
     uint64_t data_at_start, data_at_last;
     uint64_t file_bytes, file_raw_bytes; /* of the last one that is not small */
-    uint64_t reserved_data_bytes;        /* when the log's reserve was set */
-    uint64_t retry_ms;                   /* none before */
+    /* Data that these entries have created beyond their own size. */
+    uint64_t unlogged_bytes, unlogged_at_start;
+    uint64_t budget_until_bytes; /* of both: then the budget is set again */
+    uint64_t live_peak;          /* of the data since the last base */
+    uint64_t n_segments;         /* of the log, after its last write */
+    uint64_t retry_ms;           /* none before */
+    /* Stored, because a running trial cannot read the size of the store. */
+    bool has_changed_much, base_fits;
     bool requested;
     bool is_due;     /* it starts when the paused entry has been applied */
     bool has_failed; /* the last one */
@@ -53,12 +59,11 @@ struct retention {
         uint64_t index; /* the last entry that it has stored; 0: free */
         uint64_t until_ms;
     } readers[RETENTION_READERS_MAX];
-    uint64_t stored_ms;       /* see snapshots_backup_stored_ms */
-    uint64_t hold_until_ms;   /* no tick releases before; 0: no tick yet */
-    uint64_t written_at_tick; /* raftlog_stats.written_bytes */
-    /* Entries below the snapshot that connected peers lacked when it was taken:
-     * a connection that is lost for a moment changes nothing. */
-    uint64_t needed_by_peers;
+    uint64_t stored_ms;     /* see snapshots_backup_stored_ms */
+    uint64_t hold_until_ms; /* no tick releases before; 0: no tick yet */
+    /* Until then, trailing entries may exceed the cost of a snapshot. */
+    uint64_t backup_until_ms;
+    uint64_t peers_until_ms; /* an early release waits for peers; 0: none */
     uint64_t n_early_releases;
 };
 
@@ -66,6 +71,13 @@ struct retention {
 struct hold {
     uint64_t until_ms;      /* 0: none */
     uint64_t written_bytes; /* of raftlog_stats, when it began */
+};
+
+/* disk.c */
+struct disk {
+    uint64_t wanted_bytes; /* the largest write that waits for space */
+    bool lacks_space;      /* for that write, or for a small one */
+    bool is_full;          /* for a small one, and compaction did not help */
 };
 
 /* credit.c: a limit of snapshot_rate_bytes */
@@ -79,7 +91,10 @@ struct serve_peer {
     bool connected;
     uint64_t offered_ms, fetched_ms; /* 0: never */
     uint64_t offered_index;          /* over this connection */
-    struct chunk_job *chunks;        /* being read for it, in order */
+    /* When its last connection closed: what it had, the index of the chain, and
+     * the time. */
+    uint64_t lost_index, lost_chain_index, lost_ms;
+    struct chunk_job *chunks; /* being read for it, in order */
     unsigned n_chunks;
     bool has_all; /* it has requested the end of the chain */
     struct credit credit;
@@ -117,6 +132,7 @@ struct snapshots {
     struct replay replay;
     struct retention retention;
     struct hold hold;
+    struct disk disk;
     struct serve_peer peers[CLUSTER_MEMBERS_MAX];
     struct snapshotter *snapshotter; /* snapshotter.c; NULL: taking none */
     struct merger *merger;           /* merger.c; NULL: merging none */
@@ -164,8 +180,17 @@ bool compaction_has_shrunk(const struct snapshots *s);
 bool compaction_has_doubled(const struct snapshots *s);
 /* Whether a delta would take the space that the next base needs. */
 bool compaction_needs_base(const struct snapshots *s);
-/* Bytes that the disk lacks for the next base and `spare` bytes of log. */
-uint64_t compaction_missing_bytes(const struct snapshots *s, uint64_t spare);
+/* Describe the snapshots and the data to the log (raftlog_set_snapshots). */
+void compaction_update_budget(struct snapshots *s);
+/* The same, and find out whether a base fits. is_new_base: one has just
+ * replaced all files. */
+void compaction_measure(struct snapshots *s, bool is_new_base);
+/* Whether a base is expected to fit, and to free space. */
+bool compaction_base_helps(const struct snapshots *s);
+/* Whether a snapshot can start, and would free space. */
+bool compaction_frees_space(const struct snapshots *s);
+void compaction_log_progress(struct snapshots *s,
+                             const struct raftlog_stats *log);
 /* Whether the chain has to stay because a peer fetches it. */
 bool compaction_must_wait(const struct snapshots *s);
 /* Whether more than compact_rate_bytes was processed. */
@@ -199,13 +224,22 @@ void replay_tick(struct snapshots *s);
 /* A snapshot through index is complete: how many entries at and below it to
  * retain. */
 uint64_t retention_plan(struct snapshots *s, uint64_t index);
-void retention_reset(struct retention *t);
+/* The node has started; a backup has used the log. */
+void retention_start(struct snapshots *s);
+void retention_serves_backup(struct snapshots *s);
 void retention_reset_stats(struct retention *t);
 /* Release what the newest snapshot covers and the options do not retain. */
 void retention_release(struct snapshots *s);
 /* Whether there are files that only their age retains. */
 bool retention_can_release_early(const struct snapshots *s);
+void retention_log_progress(struct snapshots *s,
+                            const struct raftlog_stats *log);
 void retention_tick(struct snapshots *s);
+
+/* ---- disk.c ---- */
+/* A snapshot or a merge is complete. is_base: it has replaced all files. */
+void disk_chain_changed(struct snapshots *s, bool is_base);
+void disk_tick(struct snapshots *s);
 
 /* ---- snapshotter.c ---- */
 int snapshotter_start(struct snapshots *s, const char *reason, bool requested);
@@ -220,6 +254,8 @@ bool snapshotter_is_taking_base(const struct snapshots *s);
 void merger_tick(struct snapshots *s);
 /* Whether it is replacing the chain, which nothing else may do then. */
 bool merger_is_adopting(const struct snapshots *s);
+/* Whether a merge of all files can start, and would free space. */
+bool merger_frees_space(const struct snapshots *s);
 void merger_abort(struct snapshots *s);
 
 /* ---- hold.c ---- */
@@ -241,7 +277,7 @@ void serve_request(struct snapshots *s, const struct wire_message *m);
 /* How many entries at and below index the connected peers still need, except
  * those that are too far behind. */
 uint64_t serve_needed_entries(const struct snapshots *s, uint64_t index);
-/* Bytes of log retained for peers that need them. */
+/* Plain bytes of log retained for peers that need them. */
 uint64_t serve_log_max(const struct snapshots *s);
 /* Whether a peer is fetching the chain. */
 bool serve_is_active(const struct snapshots *s);

@@ -1,31 +1,46 @@
 /* Decides how much log to retain below a snapshot, for followers that lag a
  * little, which then need no snapshot, and for inspection.
  *
- * Retained are the last trailing_entries, up to TRAILING_BYTES_MAX; with
- * log_retention_ms also the files sealed more recently than that; both limited
- * by log_retention_bytes; and what peers lacked when the snapshot was taken
+ * Retained are the last trailing_entries, up to TRAILING_BYTES_MAX of plain
+ * log; with log_retention_ms also the files sealed more recently than that;
+ * both limited to files of log_retention_bytes; and what connected peers lack
  * (serve.c). The log records the age of a file, so it survives a restart. Each
- * tick releases what is no longer covered by these rules. All sizes are those
- * on disk, after compression.
+ * tick releases what is no longer covered by these rules.
+ *
+ * Unless the user has set trailing_entries or runs a continuous backup, those
+ * entries cost no more than the snapshot that would replace them.
  *
  * Every node also retains what a continuous backup has not stored yet, within
  * log_retention_bytes, until READER_MS after its last report. A restart loses
  * these reports, so no tick releases entries until the backups can repeat them.
  *
- * If the disk has little more space than the next base and the log of the next
- * ticks need, retained files are released early, the oldest first and no more
- * than necessary. */
+ * If the log exceeds its budget (raftlog/budget.h), retained files are released
+ * early, the oldest first and no more than necessary. */
 #include "node/snapshots/private.h"
+
+#include "util/number.h"
 
 enum {
     TRAILING_BYTES_MAX = 256 * 1024 * 1024,
     READER_MS = 10 * 60 * 1000,
     START_HOLD_MS = 30 * 1000,
-    SPARE_SEGMENTS = 2,
-    SPARE_TICKS = 2 /* at the write rate of the last one */
+    BACKUP_MS = 24 * 3600 * 1000, /* without a report, there is no backup */
+    PEERS_MS = 500 /* a peer that needs longer does not keep up */
 };
 
 /* ---- continuous backups ---- */
+
+void retention_start(struct snapshots *s)
+{
+    bool is_new = s->found_index <= 1;
+    s->retention.backup_until_ms =
+        is_new ? 0 : snapshots_now_ms(s) + START_HOLD_MS;
+}
+
+void retention_serves_backup(struct snapshots *s)
+{
+    s->retention.backup_until_ms = snapshots_now_ms(s) + BACKUP_MS;
+}
 
 void snapshots_backup_stored(struct snapshots *s, uint64_t reader_id,
                              uint64_t index, uint64_t age_ms)
@@ -42,6 +57,7 @@ void snapshots_backup_stored(struct snapshots *s, uint64_t reader_id,
             place = &t->readers[i];
         }
     }
+    retention_serves_backup(s);
     *place = (struct retention_reader){reader_id, index,
                                        snapshots_now_ms(s) + READER_MS};
     if (age_ms < wall_ms && wall_ms - age_ms > t->stored_ms) {
@@ -87,17 +103,33 @@ static uint64_t limit_bytes(const struct snapshots *s, uint64_t index,
 {
     if (limit > 0) {
         uint64_t through = raftlog_release_point_by_size(s->log, index, limit);
-        uint64_t most = through < index ? index - through : 0;
-        keep = keep < most ? keep : most;
+        keep = number_min(keep, number_excess(index, through));
     }
-    return keep > 0 ? keep : 1;
+    return keep;
+}
+
+/* How many trailing entries to retain. A follower does not know what its peers
+ * lack, and may become their leader. So it retains a segment for them. */
+static uint64_t trailing_entries(const struct snapshots *s, uint64_t index)
+{
+    const struct budget *b = raftlog_budget(s->log);
+    uint64_t keep = s->options->trailing_entries, bytes = TRAILING_BYTES_MAX;
+    if (s->options->bounds_trailing &&
+        snapshots_now_ms(s) >= s->retention.backup_until_ms) {
+        uint64_t chain = snapshot_chain_bytes(&s->chain, 0);
+        uint64_t peers = serve_next_peer(s, 0) != 0 ? b->segment_bytes : 0;
+        bytes = number_min(bytes, number_max(chain, peers));
+        keep = limit_bytes(s, index, keep, bytes + 2 * b->file_bytes_max);
+    }
+    return number_min(keep,
+                      number_excess(index, raftlog_release_point_by_plain_size(
+                                               s->log, index, bytes)));
 }
 
 /* How many entries at and below index to retain. */
 static uint64_t entries_to_keep(const struct snapshots *s, uint64_t index)
 {
-    uint64_t keep =
-        limit_bytes(s, index, s->options->trailing_entries, TRAILING_BYTES_MAX);
+    uint64_t keep = trailing_entries(s, index);
     if (s->options->log_retention_ms > 0) {
         uint64_t old =
             raftlog_release_point_by_age(s->log, s->options->log_retention_ms);
@@ -109,20 +141,24 @@ static uint64_t entries_to_keep(const struct snapshots *s, uint64_t index)
     }
     keep = add_readers(s, index, keep);
     keep = limit_bytes(s, index, keep, s->options->log_retention_bytes);
-    return keep > s->retention.needed_by_peers ? keep
-                                               : s->retention.needed_by_peers;
+    return number_max(keep, serve_needed_entries(s, index));
 }
 
+/* libraft needs one entry, but only its term. */
 uint64_t retention_plan(struct snapshots *s, uint64_t index)
 {
     s->retention.hold_until_ms = 1;
-    s->retention.needed_by_peers = serve_needed_entries(s, index);
-    return entries_to_keep(s, index);
+    return number_max(entries_to_keep(s, index), 1);
 }
 
-void retention_reset(struct retention *t)
+void snapshots_shrink(struct snapshots *s, uint64_t written_bytes)
 {
-    t->needed_by_peers = 0;
+    struct retention *t = &s->retention;
+    t->hold_until_ms = 1;
+    if (t->backup_until_ms <= snapshots_now_ms(s) + START_HOLD_MS) {
+        t->backup_until_ms = 0;
+    }
+    (void)raftlog_shrink(s->log, written_bytes);
 }
 
 void retention_reset_stats(struct retention *t)
@@ -133,7 +169,7 @@ void retention_reset_stats(struct retention *t)
 void retention_release(struct snapshots *s)
 {
     uint64_t keep = entries_to_keep(s, s->index);
-    if (s->index > keep) {
+    if (s->index > keep && !hold_is_active(s)) {
         raftlog_release(s->log, s->index - keep);
     }
 }
@@ -145,16 +181,16 @@ bool retention_can_release_early(const struct snapshots *s)
     return raftlog_release_point_to_free(s->log, 0) <= s->index;
 }
 
-/* Log space needed before the next ticks take effect. */
-static uint64_t spare_bytes(struct snapshots *s)
+/* Whether a release through this index waits for a connected peer. */
+static bool waits_for_peers(struct snapshots *s, uint64_t through)
 {
-    uint64_t least = SPARE_SEGMENTS * s->options->segment_bytes;
-    struct raftlog_stats stats;
-    uint64_t written;
-    raftlog_get_stats(s->log, &stats);
-    written = stats.written_bytes - s->retention.written_at_tick;
-    s->retention.written_at_tick = stats.written_bytes;
-    return SPARE_TICKS * written > least ? SPARE_TICKS * written : least;
+    struct retention *t = &s->retention;
+    if (through + serve_needed_entries(s, s->index) <= s->index) {
+        t->peers_until_ms = 0;
+    } else if (t->peers_until_ms == 0) {
+        t->peers_until_ms = snapshots_now_ms(s) + PEERS_MS;
+    }
+    return snapshots_now_ms(s) < t->peers_until_ms;
 }
 
 /* A released file stays the oldest until it leaves the log, so a second call
@@ -163,9 +199,10 @@ static void release_early(struct snapshots *s, uint64_t missing)
 {
     uint64_t through = raftlog_release_point_to_free(s->log, missing);
     through = through < s->index ? through : s->index;
-    if (through < raftlog_first_index(s->log)) {
+    if (through < raftlog_first_index(s->log) || waits_for_peers(s, through)) {
         return;
     }
+    s->retention.peers_until_ms = 0;
     s->retention.n_early_releases++;
     node_io_event(&s->io, EVENT_WARN,
                   "segments_released_early through=%llu missing_bytes=%llu",
@@ -175,15 +212,12 @@ static void release_early(struct snapshots *s, uint64_t missing)
 
 /* With a small disk and many writes the next tick would be too late: the log
  * has space only for the rest of a segment. */
-void snapshots_log_progress(struct snapshots *s)
+void retention_log_progress(struct snapshots *s,
+                            const struct raftlog_stats *log)
 {
-    struct raftlog_stats stats;
-    if (s->index == 0 || s->installer != NULL) {
-        return;
-    }
-    raftlog_get_stats(s->log, &stats);
-    if (stats.no_space && retention_can_release_early(s)) {
-        release_early(s, SPARE_SEGMENTS * s->options->segment_bytes);
+    if (s->index > 0 && s->installer == NULL && log->no_space &&
+        retention_can_release_early(s)) {
+        release_early(s, 2 * raftlog_budget(s->log)->segment_bytes);
     }
 }
 
@@ -199,7 +233,10 @@ void retention_tick(struct snapshots *s)
     if (snapshots_now_ms(s) >= s->retention.hold_until_ms) {
         retention_release(s);
     }
-    missing = compaction_missing_bytes(s, spare_bytes(s));
+    missing = raftlog_budget(s->log)->excess_bytes;
+    if (s->disk.lacks_space) { /* until it has that space */
+        missing = number_max(missing, raftlog_budget(s->log)->segment_bytes);
+    }
     if (missing > 0 && retention_can_release_early(s)) {
         release_early(s, missing);
     }

@@ -25,6 +25,7 @@
 #include <string.h>
 
 #include "util/block.h"
+#include "util/number.h"
 
 enum {
     OFFER_INTERVAL_MS = 500,
@@ -32,6 +33,8 @@ enum {
      * complete, a peer that is restarted can continue with the same files. */
     ACTIVE_MS = 5000,
     INTERRUPTED_MS = 30000,
+    /* A connection that is lost for less time releases no retained log. */
+    LOST_MS = 3000,
     NEEDED_SNAPSHOTS_MAX = 4
 };
 
@@ -67,12 +70,19 @@ static struct serve_peer *find_or_add_peer(struct snapshots *s, uint64_t id)
 }
 
 static void drop_chunks(struct serve_peer *peer);
+static uint64_t anchor_of(const struct snapshots *s,
+                          const struct serve_peer *peer);
 
 void snapshots_peer(struct snapshots *s, uint64_t id, bool connected)
 {
     struct serve_peer *peer = find_or_add_peer(s, id);
     if (peer != NULL) {
         drop_chunks(peer); /* of the last connection */
+        if (peer->connected) {
+            peer->lost_index = anchor_of(s, peer);
+            peer->lost_chain_index = s->index;
+            peer->lost_ms = snapshots_now_ms(s);
+        }
         peer->connected = connected;
         peer->offered_index = 0;
     }
@@ -128,12 +138,19 @@ void snapshots_offer(struct snapshots *s, uint64_t to, uint64_t term)
 
 /* ---- log retained for peers ---- */
 
-/* The entry that precedes the next ones sent to a peer. */
+/* The entry that precedes the next ones sent to a peer; 0: none is known. */
 static uint64_t anchor_of(const struct snapshots *s,
                           const struct serve_peer *peer)
 {
-    uint64_t match = s->node.match_index(s->node.ctx, peer->id);
-    return match > peer->offered_index ? match : peer->offered_index;
+    uint64_t at = snapshots_now_ms(s) < peer->lost_ms + LOST_MS &&
+                          s->index == peer->lost_chain_index
+                      ? peer->lost_index
+                      : 0;
+    if (peer->connected) {
+        at = number_max(at, s->node.match_index(s->node.ctx, peer->id));
+        at = number_max(at, peer->offered_index);
+    }
+    return at;
 }
 
 uint64_t serve_log_max(const struct snapshots *s)
@@ -151,21 +168,15 @@ uint64_t serve_needed_entries(const struct snapshots *s, uint64_t index)
 {
     uint64_t bytes_max = serve_log_max(s);
     uint64_t n = 0;
-    struct raftlog_stats log;
 
-    raftlog_get_stats(s->log, &log);
-    if (!snapshots_view(s).is_leader || log.no_space) {
+    if (!snapshots_view(s).is_leader) {
         return 0;
     }
     for (unsigned i = 0; i < CLUSTER_MEMBERS_MAX; i++) {
-        const struct serve_peer *peer = &s->peers[i];
-        uint64_t at;
-        if (peer->id == 0 || !peer->connected) {
-            continue;
-        }
-        at = anchor_of(s, peer);
-        if (at + n <= index && at >= raftlog_first_index(s->log) &&
-            raftlog_frame_bytes(s->log, at) <= bytes_max) {
+        uint64_t at = s->peers[i].id != 0 ? anchor_of(s, &s->peers[i]) : 0;
+        if (at > 0 && at < index && at + n <= index &&
+            at + 1 >= raftlog_first_index(s->log) &&
+            raftlog_plain_bytes(s->log, at + 1) <= bytes_max) {
             n = index - at + 1;
         }
     }

@@ -98,6 +98,8 @@ void snapshots_start(struct snapshots *s, struct raftlog *log,
     s->log_written = 0 - uncovered_bytes; /* unsigned: differences are right */
     compaction_reset(&s->compaction);
     replay_reset(&s->replay, s->index);
+    retention_start(s);
+    compaction_measure(s, false);
 }
 
 void snapshots_close(struct snapshots *s)
@@ -131,8 +133,17 @@ bool snapshots_receive(struct snapshots *s, const struct wire_message *m,
     return true;
 }
 
+void snapshots_log_progress(struct snapshots *s)
+{
+    struct raftlog_stats log;
+    raftlog_get_stats(s->log, &log);
+    retention_log_progress(s, &log);
+    compaction_log_progress(s, &log);
+}
+
 void snapshots_tick(struct snapshots *s)
 {
+    disk_tick(s);
     snapshotter_tick(s);
     check_tick(s);
     /* Before the next snapshot, which it may have to wait for. */

@@ -37,13 +37,13 @@ struct snapshots;
 enum { SNAPSHOTS_CHECK_MS = 6 * 3600 * 1000 };
 
 struct snapshots_options {
-    uint64_t segment_bytes;       /* of the log */
     uint64_t snapshot_log_bytes;  /* take one after this much log */
     uint64_t snapshot_entries;    /* or after this many entries */
     uint64_t snapshot_work_us;    /* or this much applying (replay.c) */
     uint64_t snapshot_rate_bytes; /* sent per second and peer */
     /* Log retained below a snapshot (retention.c). */
     uint64_t trailing_entries;
+    bool bounds_trailing;      /* by the cost of a snapshot */
     uint64_t log_retention_ms; /* files sealed more recently; 0: not by age */
     uint64_t log_retention_bytes; /* at most; 0: no limit */
     uint64_t compact_rate_bytes;  /* of data written per second */
@@ -159,6 +159,29 @@ int snapshots_compact(struct snapshots *s);
 /* Keep the files as they are for a while, because a tool such as tar is about
  * to copy them (hold.c); false ends that at once. */
 void snapshots_hold(struct snapshots *s, bool holds);
+/* As raftlog_shrink. */
+void snapshots_shrink(struct snapshots *s, uint64_t written_bytes);
+
+/* ---- a disk that is nearly full (disk.c) ---- */
+
+/* A disk is full if it lacks the space for a write of this size. */
+enum { SNAPSHOTS_SMALL_WRITE_BYTES = 128 * 1024 };
+
+/* Whether a write of `size` may add data, after writes of queued_bytes that are
+ * not applied. ends_job: it may use the space that other writes must leave.
+ * Errors: ERR_BUSY ask again after a tick or an entry; ERR_NOSPACE. */
+int snapshots_check_growth(struct snapshots *s, uint64_t queued_bytes,
+                           uint64_t size, bool ends_job);
+/* For the leader, which decides for this node: what may be added to the data if
+ * the node compacts when it has to, and what may be added at once. */
+struct snapshots_limits {
+    uint64_t growth_bytes, spare_bytes;
+};
+struct snapshots_limits snapshots_limits(const struct snapshots *s);
+/* Whether a compaction that frees space is running, or about to start. */
+bool snapshots_is_freeing(const struct snapshots *s);
+/* Whether writes that add data are refused until space is freed. */
+bool snapshots_is_full(const struct snapshots *s);
 
 /* ---- copying the chain, for a backup ----
  * Start a job: list the chain, or read a range of one of its files. Listed

@@ -194,7 +194,6 @@ static void next_slice(struct snapshotter *t)
 static void complete(struct snapshots *s, struct snapshotter *t)
 {
     const struct snapshot_file *file;
-    uint64_t trailing = retention_plan(s, t->meta.to);
     uint64_t before = s->index;
 
     store_view_close(t->view, true);
@@ -214,7 +213,7 @@ static void complete(struct snapshots *s, struct snapshotter *t)
                   (unsigned long long)(snapshots_now_ms(s) - t->started_ms),
                   (unsigned long long)s->slice_us_max);
     if (t->meta.to > before) {
-        s->node.taken(s->node.ctx, &t->meta, trailing);
+        s->node.taken(s->node.ctx, &t->meta, retention_plan(s, s->index));
     }
     retention_release(s);
     replay_snapshot_done(s, file->size, s->compaction.pending_at_start);
@@ -251,6 +250,7 @@ static void done(void *arg)
         complete(s, t);
     }
     s->snapshotter = NULL;
+    disk_chain_changed(s, t->status == 0 && t->meta.from == 0);
     snapshotter_free(t);
 }
 
@@ -335,6 +335,7 @@ int snapshotter_start(struct snapshots *s, const char *reason, bool requested)
     compaction_started(&s->compaction,
                        snapshots_stats(s).size.counts.data_bytes);
     replay_snapshot_started(s);
+    compaction_update_budget(s);
     node_io_event(&s->io, EVENT_INFO,
                   "snapshot_started index=%llu keys=%llu reason=%s",
                   (unsigned long long)t->meta.to,

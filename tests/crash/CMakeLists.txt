@@ -18,7 +18,7 @@ if(CONCORDKV_SANITIZE OR CMAKE_BUILD_TYPE STREQUAL "Coverage")
   list(APPEND crash_bounds --every 9)
 endif()
 foreach(workload log snapshot receive install data_dir persist streams restore
-        follow)
+        follow sizes)
   add_test(NAME crash/states/${workload}
            COMMAND crash_enumerate ${crash_bounds} ${workload})
   set_tests_properties(crash/states/${workload} PROPERTIES LABELS crash

@@ -1,4 +1,4 @@
-/* Workload: all operations that change the files of a log. */
+/* Workloads: all operations that change the files of a log, and their sizes. */
 #include <string.h>
 
 #include "tests/crash/enumerate.h"
@@ -96,6 +96,52 @@ static void play(void *model, struct sim_clock *clock)
     modeled_log_close(&o);
 }
 
+static uint64_t active_bytes(const struct modeled_log *o)
+{
+    struct raftlog_file files[16];
+    size_t n = raftlog_files(o->owner.log, files, 16);
+    crash_check(n <= 16, NULL);
+    return files[n - 1].file_bytes;
+}
+
+/* Append entries until the active segment has this size. */
+static void grow_to(struct modeled_log *o, uint64_t bytes)
+{
+    while (active_bytes(o) != bytes) {
+        modeled_log_append(o, o->model->now.last + 1, 8, 1);
+        modeled_log_settle(o);
+    }
+}
+
+/* The log grows. Its snapshots then need the disk: a free file is deleted,
+ * another is shortened, and the active segment ends early. It grows again. */
+static void play_sizes(void *model, struct sim_clock *clock)
+{
+    enum { LARGE = 2 * LOG_MODEL_SEGMENT };
+    struct log_model *m = model;
+    struct raftlog_report report;
+    struct raftlog_stats stats;
+    struct modeled_log o;
+    m->segment_bytes_max = LARGE;
+    modeled_log_open(&o, m, clock, "/n1", &report);
+    grow_to(&o, LARGE);
+    modeled_log_release(&o, m->now.last - 1);
+    modeled_log_tick(&o);
+    raftlog_set_snapshots(
+        o.owner.log, &(struct budget_snapshots){.base_bytes = UINT64_MAX / 8});
+    modeled_log_tick(&o);
+    modeled_log_tick(&o);
+    modeled_log_release(&o, m->now.last);
+    modeled_log_tick(&o);
+    modeled_log_tick(&o);
+    raftlog_get_stats(o.owner.log, &stats);
+    crash_check(stats.bytes_on_disk == 2 * LOG_MODEL_SEGMENT,
+                "the log has not shrunk");
+    raftlog_set_snapshots(o.owner.log, &(struct budget_snapshots){0});
+    grow_to(&o, LARGE);
+    modeled_log_close(&o);
+}
+
 static void recover(const void *model, const char *dir, struct sim_clock *clock,
                     void *after, bool go_on)
 {
@@ -119,3 +165,5 @@ static void recover(const void *model, const char *dir, struct sim_clock *clock,
 
 const struct crash_workload crash_log = {"log", sizeof(struct log_model), play,
                                          recover};
+const struct crash_workload crash_log_sizes = {
+    "sizes", sizeof(struct log_model), play_sizes, recover};

@@ -30,7 +30,7 @@ struct crash_workload {
                     void *after, bool go_on);
 };
 
-extern const struct crash_workload crash_log;
+extern const struct crash_workload crash_log, crash_log_sizes;
 extern const struct crash_workload crash_snapshot;
 extern const struct crash_workload crash_receive;
 extern const struct crash_workload crash_install;

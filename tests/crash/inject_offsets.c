@@ -106,7 +106,7 @@ static enum outcome check_log_state(struct sim_clock *clock,
                                     struct err_info *info)
 {
     struct raftlog_report report;
-    struct log_model after;
+    struct log_model after = {0};
     struct modeled_log o;
     enum outcome outcome = OUTCOME_SAME;
     int rv = modeled_log_try_open(&o, &after, clock, "/n2", &report, info);

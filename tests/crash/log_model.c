@@ -44,7 +44,9 @@ int modeled_log_try_open(struct modeled_log *o, struct log_model *m,
 {
     int rv;
     log_owner_init(&o->owner, dir);
-    o->owner.options.segment_bytes = LOG_MODEL_SEGMENT;
+    o->owner.options.segment_bytes =
+        m->segment_bytes_max > 0 ? m->segment_bytes_max : LOG_MODEL_SEGMENT;
+    o->owner.options.segment_bytes_min = LOG_MODEL_SEGMENT;
     o->owner.options.n_pooled_max = 2;
     o->owner.clock_us = &clock->now_us;
     o->owner.on_fatal = on_fatal;
@@ -295,6 +297,7 @@ void log_model_recover(const struct log_model *m, const char *dir,
                        struct modeled_log *o)
 {
     struct raftlog_report report;
+    after->segment_bytes_max = m->segment_bytes_max;
     modeled_log_open(o, after, clock, dir, &report);
     *after = *m;
     memset(&after->now, 0, sizeof after->now);

@@ -24,6 +24,7 @@ struct log_view {
 };
 
 struct log_model {
+    uint64_t segment_bytes_max; /* 0: all have LOG_MODEL_SEGMENT */
     struct log_view now;
     /* The log before a reset that is not durable. */
     struct log_view before_reset;

@@ -53,6 +53,7 @@ struct sim_options {
     unsigned old_node;      /* must get no pulses and offers; 0: none */
     uint64_t segment_bytes, cache_bytes;
     uint64_t snapshot_log_bytes, snapshot_entries, trailing_entries;
+    bool bounds_trailing;
     uint64_t compact_rate_bytes;
     uint64_t snapshot_work_us; /* 0: applying takes almost no time */
     uint64_t log_retention_bytes, log_retention_ms;

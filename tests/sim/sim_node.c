@@ -65,6 +65,7 @@ static void make_options(struct sim_node *n, struct replica_options *o,
         o->snapshots.snapshot_work_us = s->snapshot_work_us;
     }
     o->snapshots.trailing_entries = s->trailing_entries;
+    o->snapshots.bounds_trailing = s->bounds_trailing;
     o->snapshots.log_retention_bytes = s->log_retention_bytes;
     o->snapshots.log_retention_ms = s->log_retention_ms;
     if (s->compact_rate_bytes > 0) {

@@ -46,6 +46,10 @@ static void draw_options(struct sim_options *o)
         o->snapshot_work_us = o->snapshot_entries * 100;
     }
     o->trailing_entries = sim_random_range(&r, 8, 100);
+    o->bounds_trailing = o->trailing_entries % 2 == 0;
+    if (o->trailing_entries % 8 == 0) {
+        o->segment_bytes = 1024 * 1024; /* they grow and shrink */
+    }
     o->inflight_entries = (unsigned)sim_random_range(&r, 4, 64);
     if (o->trailing_entries < o->inflight_entries) {
         o->trailing_entries = o->inflight_entries;

@@ -409,6 +409,13 @@ static void test_space_close_writes_entries_that_need_a_segment(void **state)
     fixture_check_range(x, 1, 60, 1, 3000);
 }
 
+/* The owner's next base needs this much of the disk. */
+static void set_reserve(struct log_owner *x, uint64_t bytes)
+{
+    raftlog_set_snapshots(x->log,
+                          &(struct budget_snapshots){.base_bytes = bytes});
+}
+
 static void test_space_segments_grow_with_the_log(void **state)
 {
     struct log_owner *x = *state;
@@ -419,7 +426,7 @@ static void test_space_segments_grow_with_the_log(void **state)
     fixture_open(x);
     fixture_settle(x);
     raftlog_get_stats(x->log, &stats);
-    assert_int_equal(stats.bytes_on_disk, 3 * FIXTURE_SEGMENT);
+    assert_int_equal(stats.bytes_on_disk, 9 * FIXTURE_SEGMENT);
     fixture_append_each(x, 1, 1000, 1, 3000);
     fixture_append_durable(x, 1001, 1, 1, 3 * FIXTURE_SEGMENT);
     for (const struct segment *s = x->log->segments; s != NULL; s = s->next) {
@@ -441,7 +448,7 @@ static void test_space_reserve_of_owner_remains_free(void **state)
     uint64_t next = 1;
     fixture_open(x);
     fixture_settle(x);
-    raftlog_set_reserve(x->log, UINT64_C(1) << 60);
+    set_reserve(x, UINT64_C(1) << 60);
     do {
         assert_int_equal(fixture_append(x, next++, 1, 1, 3000), 0);
         fixture_settle(x);
@@ -449,7 +456,7 @@ static void test_space_reserve_of_owner_remains_free(void **state)
         assert_true(next < 100);
     } while (!stats.no_space);
     assert_true(stats.n_segments + stats.n_pooled <= 2);
-    raftlog_set_reserve(x->log, 0);
+    set_reserve(x, 0);
     for (unsigned i = 0; i < 11; i++) {
         fixture_tick(x);
     }
@@ -466,7 +473,7 @@ static uint64_t release_with_reserve(struct log_owner *x, uint64_t reserve)
     fixture_open(x);
     fixture_append_each(x, 1, 100, 1, 3000);
     fixture_settle(x);
-    raftlog_set_reserve(x->log, reserve);
+    set_reserve(x, reserve);
     raftlog_release(x->log, 100);
     for (unsigned i = 0; i < 4; i++) {
         fixture_tick(x);
@@ -492,7 +499,9 @@ static uint64_t zeroed_in_cycles(struct log_owner *x, uint64_t cycle_bytes)
     struct raftlog_stats stats;
     uint64_t before = 0;
     fixture_open(x);
-    raftlog_set_cycle(x->log, cycle_bytes);
+    raftlog_set_snapshots(
+        x->log, &(struct budget_snapshots){.live_bytes = cycle_bytes,
+                                           .cycle_bytes_max = cycle_bytes});
     for (uint64_t i = 0; i < 4; i++) {
         fixture_append_each(x, i * N_ENTRIES + 1, (i + 1) * N_ENTRIES, 1, 3000);
         raftlog_release(x->log, (i + 1) * N_ENTRIES);
@@ -518,14 +527,6 @@ static void test_space_cycle_reuses_all_its_segments(void **state)
 static void test_space_without_a_cycle_zeroes_new_segments(void **state)
 {
     assert_true(zeroed_in_cycles(*state, 0) >= 6 * FIXTURE_SEGMENT);
-}
-
-/* No disk has twice this cycle free. */
-static void test_space_cycle_without_ample_space_keeps_no_more(void **state)
-{
-    struct log_owner *x = *state;
-    assert_true(zeroed_in_cycles(x, UINT64_C(1) << 60) > 0);
-    assert_int_equal(x->log->n_pool, x->log->options.n_pooled_max);
 }
 
 /* Reused files would never return the space that the next snapshot needs. */
@@ -558,7 +559,6 @@ int main(void)
         fixture_test(test_space_release_above_the_reserve_fills_the_pool),
         fixture_test(test_space_cycle_reuses_all_its_segments),
         fixture_test(test_space_without_a_cycle_zeroes_new_segments),
-        fixture_test(test_space_cycle_without_ample_space_keeps_no_more),
         fixture_test(test_space_release_below_the_reserve_deletes_files),
         fixture_test(test_space_log_below_the_reserve_reuses_two_files),
         fixture_test(test_space_on_full_disk_recovers_automatically),

@@ -26,7 +26,7 @@ static void report(uint64_t from, bool ready, uint64_t space_bytes)
 /* Propose a command whose second argument has this size. */
 static int propose(uint16_t code, const char *first, size_t size)
 {
-    static const uint8_t value[SPACE];
+    static const uint8_t value[2 * SPACE];
     struct bytes argv[] = {bytes_of(""), bytes_of(first), {value, size}};
     struct proposal p = {
         .kind = PROPOSAL_COMMAND, .code = code, .argc = 3, .argv = argv};
@@ -42,6 +42,11 @@ static int propose(uint16_t code, const char *first, size_t size)
 static int set(size_t size)
 {
     return propose(COMMAND_CODE_SET, "k", size);
+}
+
+static int del(size_t size)
+{
+    return propose(COMMAND_CODE_DEL, "k", size);
 }
 
 static int setup(void **state)
@@ -107,9 +112,32 @@ static void test_health_uncommitted_writes_take_the_space(void **state)
     (void)state;
     report(2, true, SPACE);
     report(3, true, SPACE);
-    assert_int_equal(set(SPACE / 4), 0);
-    assert_int_equal(set(SPACE / 4), ERR_NOSPACE);
+    assert_int_equal(set(1), ERR_NOSPACE); /* the rest is for deletions */
+    assert_int_equal(del(SPACE / 4), 0);
+    assert_int_equal(del(SPACE / 4), ERR_NOSPACE);
     assert_int_equal(propose(COMMAND_CODE_ACL, "DELUSER", SPACE / 4), 0);
+}
+
+/* The followers may add this many bytes, a quarter of them at once. */
+static void report_small(uint64_t bytes)
+{
+    for (uint64_t id = 2; id <= 3; id++) {
+        harness_ack(&s, id, replica_term(s.r), raftlog_last_index(s.r->log));
+        report(id, true, UINT64_C(1) << 63 | bytes << 31 | bytes / 4);
+    }
+}
+
+static void test_health_small_followers_limit_the_growth(void **state)
+{
+    (void)state;
+    report_small(SPACE);
+    assert_int_equal(set(SPACE / 2), 0);
+    assert_int_equal(set(1), ERR_BUSY);
+    assert_int_equal(del(1), 0);
+    report_small(SPACE);
+    assert_int_equal(set(2 * SPACE), ERR_NOSPACE);
+    assert_int_equal(set(1), 0);
+    assert_int_equal(set(1), 0);
 }
 
 static void test_health_full_follower_that_lags_has_no_space(void **state)
@@ -119,7 +147,7 @@ static void test_health_full_follower_that_lags_has_no_space(void **state)
     harness_ack(&s, 2, replica_term(s.r), raftlog_last_index(s.r->log));
     report(2, true, 0);
     report(3, true, SPACE);
-    assert_int_equal(set(1), ERR_NOSPACE);
+    assert_int_equal(del(1), ERR_NOSPACE);
 }
 
 static void test_health_disconnected_voter_stores_nothing(void **state)
@@ -142,6 +170,7 @@ int main(void)
         TEST(test_health_write_for_full_followers_is_rejected),
         TEST(test_health_uncommitted_writes_take_the_space),
         TEST(test_health_full_follower_that_lags_has_no_space),
+        TEST(test_health_small_followers_limit_the_growth),
         TEST(test_health_disconnected_voter_stores_nothing),
     };
 

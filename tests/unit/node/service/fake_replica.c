@@ -401,6 +401,12 @@ uint64_t cluster_time_latest(const struct replica *r)
     return r->latest_ms;
 }
 
+void replica_shrink(struct replica *r, uint64_t written_bytes)
+{
+    (void)r;
+    (void)written_bytes;
+}
+
 void replica_log_stats(struct replica *r, struct raftlog_stats *out)
 {
     (void)r;

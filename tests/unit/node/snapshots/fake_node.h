@@ -24,6 +24,7 @@ struct fake_node {
     uint64_t id;
     struct temp_dir dir;
     struct snapshots_options options;
+    uint64_t segment_bytes;
     struct snapshots_view view;
     struct snapshots *s;
     struct raftlog *log;
@@ -41,6 +42,7 @@ struct fake_node {
     uint64_t installed_index;
     bool failed;
     bool is_disputed, is_applying;
+    bool starts_between_ticks; /* a new segment can cause a snapshot */
 };
 
 /* ---- what the snapshots and the log call ---- */
@@ -84,7 +86,9 @@ static inline void fake_progress(void *ctx)
 {
     struct fake_node *n = ctx;
     if (n->s != NULL) {
+        bool was_due = n->s->compaction.is_due;
         snapshots_log_progress(n->s);
+        n->s->compaction.is_due &= was_due || n->starts_between_ticks;
     }
 }
 
@@ -259,7 +263,7 @@ static inline void fake_start(struct fake_node *n)
     char dir[TEMP_DIR_MAX + 16];
 
     options.node_id = n->id;
-    options.segment_bytes = n->options.segment_bytes;
+    options.segment_bytes = n->segment_bytes;
     memcpy(options.cluster_id, cluster_id, sizeof cluster_id);
     snprintf(dir, sizeof dir, "%s/snapshots", n->dir.path);
     assert_int_equal(snapshots_open(dir, cluster_id, &n->options, &io, &node,
@@ -294,7 +298,7 @@ static inline void fake_open(struct fake_node *n, uint64_t id,
     n->id = id;
     n->now_ms = 1000000;
     n->clock_ms = 1700000000000u;
-    n->options.segment_bytes = segment_bytes;
+    n->segment_bytes = segment_bytes;
     n->options.snapshot_log_bytes = UINT64_MAX / 8;
     n->options.snapshot_entries = UINT64_MAX / 8;
     n->options.snapshot_work_us = 2000000;

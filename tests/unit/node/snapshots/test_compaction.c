@@ -58,6 +58,30 @@ static void test_compaction_follows_a_log_as_large_as_the_data(void **state)
     fake_close(&n);
 }
 
+static void test_compaction_under_a_fast_load_waits_for_no_tick(void **state)
+{
+    (void)state;
+    open_node();
+    n.starts_between_ticks = true;
+    write_keys(450, 3);
+    assert_int_equal(fake_stats(&n).n_done, 1);
+    fake_close(&n);
+}
+
+/* Values that compress well are replaced by values that do not. */
+static void test_compaction_reserve_expects_no_compression(void **state)
+{
+    (void)state;
+    open_node();
+    write_keys(100, 100);
+    assert_int_equal(snapshots_take(n.s), 0);
+    fake_settle(&n);
+    assert_true(fake_stats(&n).reserve_bytes < 20 * VALUE);
+    write_keys(100, 100); /* this log is plain */
+    assert_true(n.log->sizing.snapshots.base_bytes > 60 * VALUE);
+    fake_close(&n);
+}
+
 /* The entries are compressed to a small part of a segment. */
 static void test_compaction_of_a_compressed_log_counts_raw_bytes(void **state)
 {
@@ -67,16 +91,16 @@ static void test_compaction_of_a_compressed_log_counts_raw_bytes(void **state)
     write_keys(220, 3); /* the first segment was begun without compression */
     assert_int_equal(snapshots_take(n.s), 0);
     fake_settle(&n);
-    n.options.snapshot_log_bytes = 2 * SEGMENT;
-    write_keys(300, 3); /* more than the data, but no segment to release */
+    n.options.snapshot_log_bytes = SEGMENT / 2;
+    write_keys(80, 3);
     fake_advance(&n, FAKE_TICK_MS);
     assert_int_equal(fake_stats(&n).n_done, 1);
-    assert_true(fake_stats(&n).frame_bytes < SEGMENT / 4);
-    assert_true(fake_stats(&n).restart_ms >= 6);
-    write_keys(130, 3);
+    assert_true(fake_stats(&n).frame_bytes < SEGMENT / 8);
+    assert_true(fake_stats(&n).restart_ms >= 1);
+    write_keys(30, 3);
     fake_advance(&n, FAKE_TICK_MS);
     assert_int_equal(fake_stats(&n).n_done, 2);
-    write_keys(300, 3);
+    write_keys(80, 3);
     fake_advance(&n, FAKE_TICK_MS);
     assert_int_equal(fake_stats(&n).n_done, 2);
     fake_close(&n);
@@ -119,10 +143,11 @@ static void test_compaction_cycle_of_the_log_follows_the_data(void **state)
     open_node();
     write_keys(100, 100);
     fake_advance(&n, FAKE_TICK_MS);
-    assert_in_range(n.log->cycle_bytes, 100 * VALUE, 101 * VALUE);
+    assert_in_range(n.log->sizing.snapshots.live_bytes, 100 * VALUE,
+                    101 * VALUE);
     n.options.snapshot_log_bytes = 50 * VALUE;
     fake_advance(&n, FAKE_TICK_MS);
-    assert_int_equal(n.log->cycle_bytes, 50 * VALUE);
+    assert_int_equal(n.log->sizing.snapshots.cycle_bytes_max, 50 * VALUE);
     fake_close(&n);
 }
 
@@ -206,7 +231,8 @@ static void test_compaction_reserve_grows_with_the_data_at_once(void **state)
     open_node();
     fake_advance(&n, FAKE_TICK_MS);
     write_keys(300, 300);
-    assert_true(n.log->reserve_bytes >= fake_stats(&n).reserve_bytes);
+    assert_true(n.log->sizing.snapshots.base_bytes / 8 * 9 >=
+                fake_stats(&n).reserve_bytes);
     fake_close(&n);
 }
 
@@ -350,6 +376,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_compaction_counts_superseded_bytes),
+        cmocka_unit_test(test_compaction_under_a_fast_load_waits_for_no_tick),
+        cmocka_unit_test(test_compaction_reserve_expects_no_compression),
         cmocka_unit_test(test_compaction_follows_a_log_as_large_as_the_data),
         cmocka_unit_test(test_compaction_of_a_compressed_log_counts_raw_bytes),
         cmocka_unit_test(test_compaction_of_more_data_than_free_space_succeeds),

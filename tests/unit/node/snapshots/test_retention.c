@@ -86,9 +86,9 @@ static void test_retention_without_a_snapshot_releases_nothing(void **state)
 {
     (void)state;
     open_node();
-    n.options.segment_bytes = UINT64_MAX / 8; /* of log before a snapshot */
     n.options.log_retention_ms = 1;
     write_minutes();
+    n.is_applying = true; /* no snapshot can begin */
     pass(MINUTE);
     assert_int_equal(n_files(), 6);
     fake_close(&n);
@@ -261,10 +261,81 @@ static void test_retention_on_a_full_disk_drops_trailing_entries(void **state)
     fake_close(&n);
 }
 
+/* Log 100 values of 10 KB that compress well, and take a snapshot of 3. Returns
+ * the entries that are retained. */
+static uint64_t retained_entries(void)
+{
+    n.options.log_retention_ms = 0;
+    n.options.trailing_entries = 90;
+    raftlog_set_compression(n.log, true);
+    for (unsigned i = 0; i < 100; i++) {
+        fake_set(&n, "k", value);
+        fake_settle(&n);
+    }
+    compact();
+    return n.view.applied_index + 1 - raftlog_first_index(n.log);
+}
+
+static void test_retention_by_default_costs_less_than_a_snapshot(void **state)
+{
+    (void)state;
+    open_node();
+    assert_int_equal(retained_entries(), 90);
+    n.options.bounds_trailing = true;
+    assert_int_equal(retained_entries(), 0);
+    fake_close(&n);
+}
+
+/* A frame takes 4 KiB on disk, and 12 KiB without compression. */
+static void test_retention_of_a_follower_is_one_plain_segment(void **state)
+{
+    (void)state;
+    open_node();
+    n.options.bounds_trailing = true;
+    n.view.is_leader = false;
+    snapshots_peer(n.s, 2, true);
+    assert_int_equal(retained_entries(), SEGMENT / (12 * 1024));
+    fake_close(&n);
+}
+
+static void test_retention_with_a_continuous_backup_is_not_bounded(void **state)
+{
+    (void)state;
+    open_node();
+    n.options.bounds_trailing = true;
+    snapshots_backup_stored(n.s, 7, 1, UINT64_MAX);
+    pass(60 * MINUTE);
+    assert_int_equal(retained_entries(), 90);
+    pass(24 * 60 * MINUTE);
+    assert_int_equal(raftlog_first_index(n.log), 101);
+    fake_close(&n);
+}
+
+static void test_retention_for_a_connected_follower_ends_with_it(void **state)
+{
+    (void)state;
+    open_node();
+    n.options.bounds_trailing = true;
+    n.match_index = 20;
+    snapshots_peer(n.s, 2, true);
+    assert_int_equal(retained_entries(), 81);
+    snapshots_peer(n.s, 2, false);
+    pass(1000);
+    assert_int_equal(raftlog_first_index(n.log), 20);
+    pass(5000);
+    assert_int_equal(raftlog_first_index(n.log), 101);
+    fake_close(&n);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_retention_by_age_releases_old_files),
+        cmocka_unit_test(test_retention_by_default_costs_less_than_a_snapshot),
+        cmocka_unit_test(test_retention_of_a_follower_is_one_plain_segment),
+        cmocka_unit_test(
+            test_retention_with_a_continuous_backup_is_not_bounded),
+        cmocka_unit_test(test_retention_for_a_connected_follower_ends_with_it),
         cmocka_unit_test(test_retention_without_a_snapshot_releases_nothing),
         cmocka_unit_test(test_retention_options_apply_at_the_next_tick),
         cmocka_unit_test(test_retention_by_age_survives_restart),

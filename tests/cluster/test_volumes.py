@@ -1,0 +1,210 @@
+#!/usr/bin/env python3
+"""Nodes with default options on small volumes. Arguments: concordctl, concordkv, [--seed N] ...
+
+Each seed draws the sizes of the volume, the data and the values, and a load. No write may fail
+while the data take less than SHARE of the volume. The run then fills the volume, empties it, and
+compares the keys with a model. The volumes are tmpfs; exit code 77: mounts are not permitted."""
+import argparse
+import contextlib
+import os
+import random
+import subprocess
+import sys
+import time
+
+from testbed import Cluster, Connection, Gateway, Node, Refusal, expect, until
+
+MIB = 1 << 20
+SHARE = 0.3  # docs/STORAGE.md states it
+KEY_BYTES = 64 + 8  # what a key counts in addition to its value
+UNSHARE = ['unshare', '--map-root-user', '--mount']
+
+
+class DefaultNode(Node):
+    DEFAULTS = ('--segment-bytes', '64m', '--request-timeout-ms', '50s',
+                '--election-timeout-ms', '2s')
+
+
+class Bytes(Connection):
+    string = staticmethod(bytes)
+
+
+class Run:
+    def __init__(self, seed, mibs):
+        self.dice = dice = random.Random(seed)
+        self.volume = dice.choice(mibs) * MIB
+        self.n_nodes = dice.choice((1, 3))
+        self.has_large_leader = self.n_nodes > 1 and dice.random() < 0.4
+        self.value_bytes = dice.choice((100, 1000, 20000, 300000))
+        self.noise = dice.choice((0.05, 0.5, 1, 1))
+        self.share = dice.choice((0.02, 0.15, SHARE, SHARE))
+        self.pipeline = dice.choice((1, 16, 200) if self.value_bytes > 1000 else (50, 500))
+        self.has_gateway, self.restarts, self.has_filler, self.flushes = (
+            dice.random() < 0.4 for _ in range(4))
+        self.model = {}
+
+    def __str__(self):
+        return ' '.join(f'{name}={value}' for name, value in vars(self).items()
+                        if isinstance(value, (int, float)))
+
+    def value(self, size, noise):
+        return self.dice.randbytes(int(size * noise)).ljust(size, b'.')
+
+    def set_all(self, pairs):
+        """Return the refusals."""
+        self.client.send(*(('SET', *pair) for pair in pairs))
+        replies = [self.client.receive() for _ in pairs]
+        self.model.update(pair for pair, reply in zip(pairs, replies) if reply == b'OK')
+        return [reply for reply in replies if reply != b'OK']
+
+    def overwrite(self, n_bytes):
+        """Write each key once, and then random ones."""
+        size = self.value_bytes + KEY_BYTES
+        n_keys = max(1, int(self.volume * self.share) // size - 1)
+        for first in range(0, n_keys + n_bytes // size, self.pipeline):
+            refusals = self.set_all([
+                (f'k{i if i < n_keys else self.dice.randrange(n_keys)}',
+                 self.value(self.value_bytes, self.noise))
+                for i in range(first, first + self.pipeline)])
+            expect(not refusals, f'write {first} to {n_keys} keys gets {refusals[:1]}')
+
+    def fill(self):
+        size = max(self.value_bytes, 2000)
+        n = max(1, min(self.pipeline, self.volume // 50 // size))
+        for first in range(0, self.volume // size, n):
+            refusals = self.set_all([(f'f{i}', self.value(size, 1))
+                                     for i in range(first, first + n)])
+            if refusals:
+                expect(all(str(r).startswith('NOSPACE') for r in refusals), refusals)
+                data = sum(len(value) + KEY_BYTES for value in self.model.values())
+                return expect(data + n * size > SHARE * self.volume, f'full at {data} bytes')
+        return expect(False, 'the volume holds more than its size')
+
+    def delete(self, keys):
+        self.dice.shuffle(keys)
+        n = max(self.pipeline, len(keys) // 500)
+        for first in range(0, len(keys), n):
+            self.client.send(*(('DEL', key) for key in keys[first:first + n]))
+            replies = {self.client.receive() for _ in keys[first:first + n]}
+            expect(replies == {1}, f'deletion {first} of {len(keys)} gets {replies}')
+
+    def compare(self):
+        expect(self.client.call('DBSIZE') == len(self.model), 'the number of keys differs')
+        for key in self.dice.sample(list(self.model), min(50, len(self.model))):
+            expect(self.client.call('GET', key) == self.model[key], f'{key} differs')
+
+    def connect(self, cluster):
+        cluster.start()
+        if self.n_nodes > 1:
+            cluster.ctl('leader transfer 1')
+        entrance = Gateway(cluster) if self.has_gateway else cluster.nodes[0]
+        self.client = cluster.enter_context(Bytes(entrance.port))
+
+    def restart(self, cluster):
+        for node in cluster.nodes:
+            node.kill()
+        self.connect(cluster)
+        self.compare()
+
+    def mount(self, cluster):
+        small = cluster.nodes[self.has_large_leader:]
+        for node in small:
+            node.dir.mkdir()
+            subprocess.run(['mount', '-t', 'tmpfs', '-o', f'size={self.volume}', 'small', node.dir],
+                           check=True)
+            cluster.callback(subprocess.run, ['umount', '--lazy', node.dir], check=True)
+        return small
+
+    def play(self, cluster):
+        small = self.mount(cluster)
+        self.connect(cluster)
+        for _ in range(60):
+            self.overwrite(self.volume // 2)
+            if int(small[0].info()['compactions']) >= 2:
+                break
+        else:
+            expect(False, 'the load has caused too few snapshots')
+        self.fill()
+        if self.restarts:
+            self.restart(cluster)
+        fillers = [node.dir / 'filler' for node in small if self.has_filler]
+        for filler in fillers:  # another program takes the rest
+            with contextlib.suppress(OSError):
+                filler.write_bytes(bytes(self.volume))
+        if self.flushes:
+            self.client.call('FLUSHALL')
+        for filler in fillers:
+            os.truncate(filler, max(0, filler.stat().st_size - MIB))
+        self.delete(list(self.model) * (not self.flushes))
+        self.model = {}
+        for filler in fillers:
+            os.truncate(filler, min(filler.stat().st_size, self.volume // 2))
+        until(lambda: not self.set_all([('again', b'1')]), 'writes resume')
+        for filler in fillers:
+            filler.unlink()
+        until(lambda: all(node.call('CONCORDKV', 'COMPACT') and node.info()['log_no_space'] == '0'
+                          for node in small), 'each node has space')
+        until(lambda: not self.set_all([('again', b'2')]), 'the leader has learned of it')
+        self.overwrite(0)
+        self.restart(cluster)
+
+
+def test_worker_and_script_on_a_full_volume(cluster):
+    """A job can be moved and recorded, and a script is judged by what it does."""
+    run = Run(0, [10])
+    run.n_nodes, run.has_large_leader, run.has_gateway, run.value_bytes = 1, False, False, 20000
+    node, = run.mount(cluster)
+    run.connect(cluster)
+    call = run.client.call
+    call('RPUSH', 'queue', 'a', 'b')
+    call('ONCE', 'token', 'INCR', 'n')
+    run.fill()
+    until(lambda: node.info()['log_no_space'] == '1', 'the node reports it')
+    expect(call('LMOVE', 'queue', 'taken', 'LEFT', 'LEFT') == b'a', 'the job was not moved')
+    expect(call('ZADD', 'retry', 1, 'a') == 1, 'the job was not recorded')
+    expect(call('ONCE', 'token', 'INCR', 'n') == 1, 'the reply was not repeated')
+    expect(call('EVAL', "return redis.call('DEL', 'taken')", 0) == 1, 'the script deletes nothing')
+    run.client.send(('EVAL', "return redis.call('SET', 'new', 1)", 0), ('EXISTS', 'new'))
+    refusal, exists = run.client.receive(), run.client.receive()
+    expect(isinstance(refusal, Refusal) and 'NOSPACE' in str(refusal) and not exists, refusal)
+
+
+def test_volume_that_is_too_small_is_rejected(cluster):
+    run = Run(0, [2])
+    run.has_large_leader = False
+    node, = run.mount(cluster)
+    expect(node.start().process.wait(60) != 0 and 'use a larger volume' in node.last_line(),
+           node.last_line())
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument('programs', nargs=2, type=os.path.abspath)
+    parser.add_argument('--seed', type=int, default=1)
+    parser.add_argument('--runs', type=int, default=4)
+    parser.add_argument('--seconds', type=int, help='run for this long, also on larger volumes')
+    args = parser.parse_args()
+    if 'IN_MOUNT_NAMESPACE' not in os.environ:
+        if subprocess.run([*UNSHARE, 'mount', '-t', 'tmpfs', 'small', '/mnt']).returncode != 0:
+            sys.exit(77)
+        os.execvpe('unshare', [*UNSHARE, sys.executable, *sys.argv],
+                   {**os.environ, 'IN_MOUNT_NAMESPACE': '1'})
+    for test in test_worker_and_script_on_a_full_volume, test_volume_that_is_too_small_is_rejected:
+        with Cluster(*args.programs, 1, kind=DefaultNode) as cluster:
+            test(cluster)
+    end = time.monotonic() + (args.seconds or float('inf'))
+    for seed in range(args.seed, args.seed + (10 ** 6 if args.seconds else args.runs)):
+        run = Run(seed, (10, 13, 32, 100) if args.seconds else (10, 13))
+        print(f'seed {seed}: {run}', flush=True)
+        with Cluster(*args.programs, run.n_nodes, kind=DefaultNode) as cluster:
+            try:
+                run.play(cluster)
+            except Exception:
+                for node in cluster.nodes:
+                    print(node, *node.logged().splitlines()[-25:], sep='\n    ')
+                raise
+        if time.monotonic() > end:
+            break
+
+
+main()
