@@ -85,6 +85,21 @@ def check_capped(new, old, level, how):
             expect_keys(c, new, n_keys + 1)
 
 
+def check_shrinks(new, old):
+    """The old release has the segments of 64 MiB that were its default."""
+    with Cluster(f'{old}/concordctl', f'{old}/concordkv', 1, '--segment-bytes', '64m') as c:
+        node, = c.start().nodes
+        for i in range(10):
+            node.call('SET', f'key{i}', value_of(i))
+        node.stop()
+        expect_keys(c, new, 10)
+        c.ctl('compact')
+        until(lambda: int(node.info()['log_size_bytes']) <= 8 << 20, 'the log has shrunk')
+        node.stop()
+        expect(sum(path.stat().st_size for path in node.dir.rglob('*')) < 12 << 20, 'files remain')
+        expect_keys(c, new, 10)
+
+
 def check_refusal(new, old):
     with Cluster(f'{new}/concordctl', f'{new}/concordkv', 1) as c:
         node, = c.start().nodes
@@ -117,6 +132,8 @@ def main():
         for how in signal.SIGTERM, signal.SIGKILL:
             check_capped(new, old, level, how)
         print(f'  {old} opens a directory of level {level}, after a stop and after a kill')
+        check_shrinks(new, old)
+        print('  its own directory shrinks')
         if level < COMPRESSION_LEVEL:
             check_refusal(new, old)
             print(f'  {old} refuses a compressed log')

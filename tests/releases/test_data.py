@@ -102,7 +102,9 @@ class Release:
                     self.assert_reads(client, self.expected['local'])
                     with self.assertRaisesRegex(Refusal, 'exceeds'):
                         client('SETRANGE', 'new', 65 * 1024 * 1024, 'x')
+                    before = int(client.info()['log_size_bytes'])
                     client('CONCORDKV', 'COMPACT')
+                    until(lambda: int(client.info()['log_size_bytes']) <= min(before / 2, 5 << 20))
                 local('restart', '--node', 1)
                 with Client('127.0.0.1', LOCAL_PORT) as client:
                     self.assert_reads(client, self.expected['local'])
