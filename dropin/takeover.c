@@ -106,8 +106,11 @@ static int import(const struct takeover *t, struct volume *v,
 
     fprintf(stderr, "concordkv-dropin: importing %s\n", s->files);
     if (!discard_import(v) || file_make_dir_durable(v->importing) != 0) {
-        return err_set(info, ERR_IO, "cannot create %s: %s", v->importing,
-                       strerror(errno));
+        return err_set(info, ERR_IO, "cannot create %s: %s%s", v->importing,
+                       strerror(errno),
+                       errno == EROFS ? "; the node stores every write, so "
+                                        "give it a writable volume"
+                                      : "");
     }
     memcpy(before, s->line, sizeof before);
     int rc = private_node_import(&order, info);
