@@ -1,0 +1,84 @@
+/* How long the files stay in place for a copy of the directory. */
+#include "tests/unit/node/snapshots/fake_node.h"
+
+static struct fake_node n;
+
+enum { SEGMENT = 256 * 1024, VALUE = 10000, N_WRITES = 100 };
+
+static void write_values(void)
+{
+    static char value[VALUE + 1];
+    memset(value, 'v', VALUE);
+    for (unsigned i = 0; i < N_WRITES; i++) {
+        fake_set(&n, "k", value);
+        fake_settle(&n);
+    }
+}
+
+/* As SAVE, after writes that make a release and a merge due. */
+static void save(void)
+{
+    snapshots_hold(n.s, true);
+    write_values();
+    assert_int_equal(snapshots_compact(n.s), 0);
+    fake_advance(&n, 1000);
+    assert_int_equal(fake_status(&n).index, n.view.applied_index);
+}
+
+static int open_held(void **state)
+{
+    (void)state;
+    fake_open(&n, 1, SEGMENT);
+    for (unsigned i = 0; i < 3; i++) {
+        save();
+    }
+    write_values();
+    fake_advance(&n, 55 * 1000);
+    assert_int_equal(fake_status(&n).index, 3 * N_WRITES);
+    assert_int_equal(fake_stats(&n).n_deltas, 2);
+    assert_int_equal(raftlog_first_index(n.log), 1);
+    return 0;
+}
+
+static int expect_released(void **state)
+{
+    (void)state;
+    assert_true(raftlog_first_index(n.log) > 1);
+    fake_close(&n);
+    return 0;
+}
+
+static void test_hold_after_a_minute_ends(void **state)
+{
+    (void)state;
+    fake_advance(&n, 6 * 1000);
+    assert_true(fake_stats(&n).stored_bytes[COMPACTION_MERGE] > 0);
+}
+
+static void test_hold_that_is_renewed_ends_at_the_limit_of_the_log(void **state)
+{
+    (void)state;
+    n.options.snapshot_log_bytes = 3 * N_WRITES * VALUE;
+    snapshots_hold(n.s, true);
+    fake_advance(&n, 1000);
+}
+
+static void test_hold_that_is_cancelled_ends(void **state)
+{
+    (void)state;
+    snapshots_hold(n.s, false);
+    fake_advance(&n, 1000);
+}
+
+#define held_test(f)                                                           \
+    cmocka_unit_test_setup_teardown(f, open_held, expect_released)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        held_test(test_hold_after_a_minute_ends),
+        held_test(test_hold_that_is_renewed_ends_at_the_limit_of_the_log),
+        held_test(test_hold_that_is_cancelled_ends),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
