@@ -25,10 +25,12 @@
 
 enum { OPEN_DIRS_MAX = 4, DIR_BYTES_MAX = FILE_PATH_MAX - 256 };
 
-/* The other files, such as `protection`, also apply to the new node. */
+/* The other files, such as `protection`, also apply to the new node. Without
+ * `rdb`, that node does not overwrite an RDB file, which may be the newer copy.
+ */
 static const char *const node_files[] = {
-    "identity", "hardstate.0", "hardstate.1", "log",
-    "members",  "peers",       "snapshots",   "REBUILD"};
+    "identity", "hardstate.0", "hardstate.1", "log", "members",
+    "peers",    "snapshots",   "REBUILD",     "rdb"};
 enum { N_NODE_FILES = sizeof node_files / sizeof *node_files };
 
 struct job {
