@@ -3,7 +3,7 @@
 
 static struct fake_node n;
 
-enum { SEGMENT = 256 * 1024, VALUE = 10000, N_WRITES = 100 };
+enum { SEGMENT = 256 * 1024, VALUE = 10000, N_WRITES = 30, N_SAVES = 9 };
 
 static void write_values(void)
 {
@@ -15,7 +15,7 @@ static void write_values(void)
     }
 }
 
-/* As SAVE, after writes that make a release and a merge due. */
+/* As SAVE. After N_SAVES of them, a release and a merge are due. */
 static void save(void)
 {
     snapshots_hold(n.s, true);
@@ -29,13 +29,13 @@ static int open_held(void **state)
 {
     (void)state;
     fake_open(&n, 1, SEGMENT);
-    for (unsigned i = 0; i < 3; i++) {
+    for (unsigned i = 0; i < N_SAVES; i++) {
         save();
     }
     write_values();
     fake_advance(&n, 55 * 1000);
-    assert_int_equal(fake_status(&n).index, 3 * N_WRITES);
-    assert_int_equal(fake_stats(&n).n_deltas, 2);
+    assert_int_equal(fake_status(&n).index, N_SAVES * N_WRITES);
+    assert_int_equal(fake_stats(&n).n_deltas, N_SAVES - 1);
     assert_int_equal(raftlog_first_index(n.log), 1);
     return 0;
 }
@@ -58,7 +58,7 @@ static void test_hold_after_a_minute_ends(void **state)
 static void test_hold_that_is_renewed_ends_at_the_limit_of_the_log(void **state)
 {
     (void)state;
-    n.options.snapshot_log_bytes = 3 * N_WRITES * VALUE;
+    n.options.snapshot_log_bytes = N_SAVES * N_WRITES * VALUE;
     snapshots_hold(n.s, true);
     fake_advance(&n, 1000);
 }
