@@ -136,21 +136,24 @@ static void describe_gateway(struct beacon *b)
         option(b, "--tls-name", "CONCORDKV_GATEWAY_TLS_NAME"));
 }
 
-/* Fill the first pipe of the folder that no other server has locked. */
-static bool publish(const struct beacon *b, const char *folder)
+/* Fill the first beacon of the folder that no other server has locked. */
+static bool publish(const struct beacon *b, const char *folder, bool is_pipe)
 {
     for (int slot = 1; slot <= BEACON_SLOTS; slot++) {
         char path[FILE_PATH_MAX];
         struct stat st;
 
         (void)snprintf(path, sizeof path, BEACON_PATH, folder, slot);
-        if (mkfifo(path, 0600) != 0 && errno != EEXIST) {
+        if (is_pipe && mkfifo(path, 0600) != 0 && errno != EEXIST) {
             return false;
         }
-        int fd = open(path, O_RDWR | O_NONBLOCK | O_NOFOLLOW);
-        bool ok = fd >= 0 && fstat(fd, &st) == 0 && S_ISFIFO(st.st_mode) &&
-                  st.st_uid == geteuid() && fchmod(fd, 0600) == 0 &&
-                  flock(fd, LOCK_EX | LOCK_NB) == 0;
+        int fd = open(path, O_RDWR | O_CREAT | O_NONBLOCK | O_NOFOLLOW, 0644);
+        bool ok = fd >= 0 && fstat(fd, &st) == 0 &&
+                  (is_pipe ? S_ISFIFO(st.st_mode) && st.st_uid == geteuid() &&
+                                 fchmod(fd, 0600) == 0
+                           : S_ISREG(st.st_mode)) &&
+                  flock(fd, LOCK_EX | LOCK_NB) == 0 &&
+                  (is_pipe || ftruncate(fd, 0) == 0);
 
         /* A reader may have kept the content of the previous server alive. */
         for (char old[BEACON_BYTES_MAX]; ok && read(fd, old, sizeof old) > 0;) {
@@ -188,15 +191,20 @@ void beacon_publish(const struct settings *s, const struct launch *l,
     }
     if (readlink("/proc/self/ns/mnt", b.fields[BEACON_CONTAINER], 64) < 0 ||
         readlink("/proc/self/ns/net", b.fields[BEACON_NETWORK], 64) < 0 ||
-        (!publish(&b, volume) && !publish(&b, "/dev/shm"))) {
+        !publish(&b, BEACON_MEMORY, true)) {
         server_log_event(EVENT_INFO,
                          "beacon_not_written error=\"%s; concordctl needs "
                          "its options\"",
                          strerror(errno));
     }
+    set(&b, BEACON_PASSWORD, "");
+    if (strchr(b.fields[BEACON_ENDPOINTS], '@') != NULL) {
+        return; /* a URL with a login */
+    }
+    (void)publish(&b, volume, false);
     /* Then the usual volume is anonymous, and no other container has it. */
     if (!bytes_starts(bytes_of(dir), bytes_of(volume)) ||
         strchr("/", dir[strlen(volume)]) == NULL) {
-        (void)publish(&b, dir);
+        (void)publish(&b, dir, false);
     }
 }

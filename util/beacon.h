@@ -1,9 +1,13 @@
 /* A beacon tells concordctl how to reach the server of the image that replaces
  * Redis. dropin/beacon.c writes it, and cli/local/beacon.c reads it.
  *
- * It is a named pipe with the mode 600 in the volume. The server keeps the pipe
- * open, and a reader copies its content with tee(2). So a password never gets
- * to the disk, and the beacon of a server that has exited is empty.
+ * The server locks two of them while it runs:
+ *
+ *   in /dev/shm    for its own container: a named pipe with the mode 600, which
+ *                  a reader copies with tee(2). So the password is in no file,
+ *                  and disappears with the server
+ *   in the volume  for other containers: an ordinary file, which every backup
+ *                  tool can copy. It has no password
  *
  * The content is the fields below in their order. Each ends with a zero byte,
  * and is empty if it does not apply. A later release may only add fields. */
@@ -13,6 +17,7 @@
 /* The variable with the path of the volume. Without it, there are no beacons.
  */
 #define BEACON_VOLUME "CONCORDCTL_VOLUME"
+#define BEACON_MEMORY "/dev/shm"
 /* From a folder and a slot. The dot hides it from a `cp` with a pattern. */
 #define BEACON_PATH "%s/.concordkv.server%d"
 

@@ -1,10 +1,10 @@
 #include "cli/local/beacon.h"
 
-#include <errno.h>
 #include <fcntl.h>
 #include <mntent.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/file.h>
 #include <unistd.h>
 
 #include "cli/cluster/credentials.h"
@@ -24,7 +24,7 @@ struct beacon {
 static struct {
     struct beacon beacon;
     unsigned n_found;
-    bool is_own, is_denied; /* own: of this container */
+    bool is_own; /* it is of this container */
 } search;
 
 static bool is_set(const char *text)
@@ -44,15 +44,18 @@ static bool is_namespace(const char *link, const char *name)
     return readlink(link, own, sizeof own - 1) > 0 && strcmp(own, name) == 0;
 }
 
-/* Copy the content of a pipe, and leave it there. False: it is incomplete. */
-static bool peek(const char *path, struct beacon *out)
+/* Copy a beacon, and leave its content there. False: it is incomplete, or its
+ * server has exited. */
+static bool peek(const char *path, bool is_pipe, struct beacon *out)
 {
     int fd = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC), copy[2];
     ssize_t size = 0;
     size_t n = 0;
 
-    search.is_denied |= fd < 0 && errno == EACCES && access(path, F_OK) == 0;
-    if (fd >= 0 && pipe2(copy, O_NONBLOCK | O_CLOEXEC) == 0) {
+    if (fd >= 0 && !is_pipe && flock(fd, LOCK_SH | LOCK_NB) != 0) {
+        size = read(fd, out->text, sizeof out->text);
+    }
+    if (fd >= 0 && is_pipe && pipe2(copy, O_NONBLOCK | O_CLOEXEC) == 0) {
         (void)tee(fd, copy[1], sizeof out->text, SPLICE_F_NONBLOCK);
         size = read(copy[0], out->text, sizeof out->text);
         close(copy[0]);
@@ -70,7 +73,8 @@ static bool peek(const char *path, struct beacon *out)
     return n == N_BEACON_FIELDS;
 }
 
-static void search_folder(const char *folder)
+/* Containers can share their /dev/shm, so only the own pipe counts. */
+static void search_folder(const char *folder, bool is_pipe)
 {
     static struct beacon next;
 
@@ -78,11 +82,14 @@ static void search_folder(const char *folder)
         char path[FILE_PATH_MAX];
 
         (void)snprintf(path, sizeof path, BEACON_PATH, folder, slot);
-        if (!peek(path, &next)) {
+        if (!peek(path, is_pipe, &next)) {
             continue;
         }
         search.is_own =
             is_namespace("/proc/self/ns/mnt", next.fields[BEACON_CONTAINER]);
+        if (is_pipe && !search.is_own) {
+            continue;
+        }
         search.n_found++;
         search.beacon = next;
         for (int i = 0; i < N_BEACON_FIELDS; i++) {
@@ -92,15 +99,17 @@ static void search_folder(const char *folder)
     }
 }
 
-/* Search the usual volume, and if it has no beacon, every mount. */
+/* Search this container, the usual volume, and if they have no beacon, every
+ * mount. */
 static void search_all(void)
 {
-    search_folder(getenv(BEACON_VOLUME));
+    search_folder(BEACON_MEMORY, true);
+    search_folder(getenv(BEACON_VOLUME), false);
 
     FILE *mounts = search.n_found == 0 ? setmntent("/proc/mounts", "re") : NULL;
     if (mounts != NULL) {
         for (struct mntent *at; (at = getmntent(mounts)) != NULL;) {
-            search_folder(at->mnt_dir);
+            search_folder(at->mnt_dir, false);
         }
         endmntent(mounts);
     }
@@ -166,11 +175,6 @@ int beacon_use_server(struct invocation *in, struct endpoint_login *login,
     int64_t end = clock_now_ms() + (wait_ms < START_MS ? wait_ms : START_MS);
 
     for (search_all(); search.n_found == 0; search_all()) {
-        if (search.is_denied) {
-            return err_set(info, ERR_INVALID,
-                           "cannot read the server's login; run this as the "
-                           "server's user, as with 'docker exec -u redis'");
-        }
         /* As a node of a cluster that runs in this image. */
         if (!local_port_is_free(6379)) {
             return endpoint_list_parse(&in->endpoints, "127.0.0.1:6379", info);

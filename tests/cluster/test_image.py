@@ -4,7 +4,6 @@ messages, and its concordctl. Arguments: concordctl concordkv."""
 import os
 import re
 import shlex
-import stat
 import subprocess
 import tempfile
 import unittest
@@ -108,13 +107,15 @@ class Image(unittest.TestCase):
     def test_concordctl_finds_the_server_and_its_password(self):
         self.start(f'redis-server --port {{port}} --requirepass {SECRET}')
         self.ctl('put k v', beside=self.server)
-        self.assertEqual(self.ctl(f'get k -e 127.0.0.1:{self.port}'), 'v')
-        self.assertNotIn('warning', self.ctl('backup /data/backups'))
-        self.assertIn('warning: /opt/out.json is in no named', self.ctl('export /opt/out.json'))
+        self.assertEqual(self.ctl(f'get k -e 127.0.0.1:{self.port}', beside=self.server), 'v')
+        self.assertIn('password', self.ctl('get k', 3))
+        self.assertNotIn('warning', self.ctl('backup /data/backups', CONCORDKV_PASSWORD=SECRET))
+        self.assertIn('warning: /opt/out.json is in no named',
+                      self.ctl('export /opt/out.json', beside=self.server))
         self.assertIn('WRONGPASS', self.ctl('get k', 3, CONCORDKV_PASSWORD='other'))
-        self.assertEqual((self.data / '.concordkv.server1').stat().st_mode, stat.S_IFIFO | 0o600)
-        for file in self.data.rglob('*'):
-            self.assertFalse(file.is_file() and SECRET.encode() in file.read_bytes(), file)
+        for file in self.data.rglob('*'):  # a backup tool can copy each
+            self.assertTrue(file.is_dir() or file.is_file() and
+                            SECRET.encode() not in file.read_bytes(), file)
         self.server.kill()
         self.assertIn('no server runs', self.ctl('get k --timeout 0.2', 5))
         self.put('/data/password', 'other\n')
@@ -138,7 +139,7 @@ class Image(unittest.TestCase):
         node = cluster.nodes[0].start()
         self.start('redis-server --port {port} --requirepass own', CONCORDKV_ENDPOINTS=node.address,
                    CONCORDKV_GATEWAY_CLUSTER_PASSWORD=SECRET)
-        self.ctl('put k v', CONCORDKV_ENDPOINTS=node.address)
+        self.ctl('put k v', beside=self.server, CONCORDKV_ENDPOINTS=node.address)
         self.assertEqual(until(lambda: self.call('own', 'GET', 'k')), 'v')
 
     def test_bitnami_settings_take_effect(self):
@@ -163,7 +164,7 @@ class Image(unittest.TestCase):
                    REDIS_PORT_NUMBER=0, REDIS_TLS_PORT_NUMBER=self.port,
                    REDIS_TLS_CERT_FILE='/opt/tls/node.crt', REDIS_TLS_KEY_FILE='/opt/tls/node.key',
                    REDIS_TLS_CA_FILE='/opt/tls/ca.crt')
-        self.assertEqual(self.ctl('get job'), 'waiting')
+        self.assertEqual(self.ctl('get job', beside=self.server), 'waiting')
         self.assertIn('cannot trust', self.ctl('get job --tls-name other', 3))
         self.server.stop()
 
