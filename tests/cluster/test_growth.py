@@ -130,8 +130,8 @@ class Growth(unittest.TestCase):
                 self.kill_at(step)
             self.assertIn('restart this service', self.ctl('grow', self.named))
         finally:
-            done.set()
             n_before = len(replies)
+            done.set()
             writer.join()
         self.assertGreater(len(replies), n_before)
         self.assertEqual(replies, [*range(1, len(replies) + 1)])
