@@ -181,7 +181,12 @@ void daemon_summary_send(struct daemon *d)
 void daemon_summary_received(void *daemon, uint64_t from, struct bytes body)
 {
     struct daemon *d = daemon;
+    struct summary summary;
 
+    if (d->replica != NULL && summary_decode(body, &summary) == 0 &&
+        strverscmp(summary.version, "0.8") >= 0) {
+        replica_peer_reads_limits(d->replica, from);
+    }
     /* An invalid summary is ignored, so the page soon shows that member as
      * silent. */
     (void)overview_receive(&d->overview, from, body, daemon_now_ms());

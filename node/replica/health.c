@@ -10,7 +10,8 @@
  *   UINT64_MAX - 1  the disk is full, but compaction makes space in the log
  *   UINT64_MAX      the disk is large
  *
- * To a leader of 0.7, the two in the middle are logs with ample space. */
+ * A peer before 0.8 gets only the first and the last, or the third, which it
+ * takes for a log with ample space. */
 static const uint64_t is_small = UINT64_C(1) << 63;
 static const uint64_t log_has_space = UINT64_MAX - 1;
 enum { LIMIT_BITS = 31, LIMIT_MAX = 1 << 30 };
@@ -24,7 +25,7 @@ static uint64_t bytes_after_entry(const struct replica *r, uint64_t index)
         r->log, number_max(index + 1, raftlog_first_index(r->log)));
 }
 
-static uint64_t space_bytes(const struct replica *r)
+static uint64_t space_bytes(const struct replica *r, bool has_limits)
 {
     struct snapshots_limits limits = snapshots_limits(r->snapshots);
     uint64_t unapplied =
@@ -37,7 +38,7 @@ static uint64_t space_bytes(const struct replica *r)
                    ? log_has_space
                    : number_min(raftlog_space(r->log), log_has_space);
     }
-    if (number_min(growth, spare) >= SMALL_BYTES) {
+    if (!has_limits || number_min(growth, spare) >= SMALL_BYTES) {
         return UINT64_MAX;
     }
     return is_small | number_min(growth, LIMIT_MAX) << LIMIT_BITS |
@@ -46,10 +47,21 @@ static uint64_t space_bytes(const struct replica *r)
 
 void replica_send_health(struct replica *r, uint64_t id, bool ready)
 {
+    const struct replica_peer *peer = replica_find_peer(r, id);
+    bool has_limits = peer != NULL && peer->health.reads_limits;
     struct wire_message m = {.type = WIRE_HEALTH,
-                             .as.health = {ready, space_bytes(r)}};
+                             .as.health = {ready, space_bytes(r, has_limits)}};
 
     outbound_send_message(r, id, &m);
+}
+
+void replica_peer_reads_limits(struct replica *r, uint64_t id)
+{
+    struct replica_peer *peer = replica_find_peer(r, id);
+
+    if (peer != NULL && peer->connected) {
+        peer->health.reads_limits = true;
+    }
 }
 
 static uint64_t logged_bytes(const struct replica *r)

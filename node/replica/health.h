@@ -16,10 +16,11 @@
 struct replica;
 struct wire_message;
 
-/* The last health report of a peer. All fields are 0 until a report arrives. */
+/* The last health report of a peer. All fields are 0 on a new connection. */
 struct health {
     bool known; /* the peer has sent a report */
     bool ready;
+    bool reads_limits; /* see replica_peer_reads_limits */
     bool full;
     /* The bytes that the peer's log can still store; valid only if `full` is
      * set. */

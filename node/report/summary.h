@@ -1,6 +1,7 @@
 /*
  * The summary that a node sends to the other members once a second, so that the
- * status page of any node shows the whole cluster. Nothing else depends on it.
+ * status page of any node shows the whole cluster. Only its version has
+ * another use: see replica_peer_reads_limits.
  *
  * Layout of the body of WIRE_SUMMARY:
  *   u8 n, n * varint: the numbers of SUMMARY_NUMBERS

@@ -567,6 +567,8 @@ static void send_health(struct sim_node *n, uint64_t now)
     }
     for (unsigned id = 1; id <= n->sim->options.n_nodes; id++) {
         if (id != n->id) {
+            replica_peer_reads_limits(n->replica,
+                                      replica_member_id(n->replica, id));
             replica_send_health(n->replica, replica_member_id(n->replica, id),
                                 true);
         }

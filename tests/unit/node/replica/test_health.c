@@ -6,6 +6,7 @@
 
 #include <cmocka.h>
 
+#include "tests/lib/fault_file.h"
 #include "tests/lib/harness.h"
 #include "util/block.h"
 
@@ -76,6 +77,22 @@ static void test_health_of_this_node_is_reported(void **state)
     assert_int_equal(harness_last(&s, 2, WIRE_HEALTH)->as.health.space_bytes,
                      NOT_FULL);
     assert_null(harness_last(&s, 3, WIRE_HEALTH));
+}
+
+static void test_health_small_disk_is_reported_if_understood(void **state)
+{
+    (void)state;
+    fault_file_limit_free(20 << 20);
+    harness_advance(&s, 100);
+    fault_file_limit_free(UINT64_MAX);
+    replica_peer_reads_limits(s.r, 3);
+    replica_send_health(s.r, 2, true);
+    replica_send_health(s.r, 3, true);
+    harness_settle(&s);
+    assert_int_equal(harness_last(&s, 2, WIRE_HEALTH)->as.health.space_bytes,
+                     NOT_FULL);
+    assert_in_range(harness_last(&s, 3, WIRE_HEALTH)->as.health.space_bytes,
+                    (UINT64_C(1) << 63) + 1, NOT_FULL - 2);
 }
 
 static void test_health_report_ends_with_the_connection(void **state)
@@ -170,6 +187,7 @@ int main(void)
         TEST(test_health_write_for_full_followers_is_rejected),
         TEST(test_health_uncommitted_writes_take_the_space),
         TEST(test_health_full_follower_that_lags_has_no_space),
+        TEST(test_health_small_disk_is_reported_if_understood),
         TEST(test_health_small_followers_limit_the_growth),
         TEST(test_health_disconnected_voter_stores_nothing),
     };
