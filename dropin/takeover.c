@@ -169,8 +169,7 @@ static int start_first(const struct takeover *t, struct volume *v,
                : err_set(info, ERR_EXISTS,
                          "%s/%s has data that would not be served: name it in "
                          "dbfilename, appendfilename or appenddirname, move it "
-                         "away, or give "
-                         "this server its own dir",
+                         "away, or give this server its own dir",
                          v->dir, name);
 }
 
