@@ -141,6 +141,11 @@ static uint64_t entries_to_keep(const struct snapshots *s, uint64_t index)
     }
     keep = add_readers(s, index, keep);
     keep = limit_bytes(s, index, keep, s->options->log_retention_bytes);
+    /* A backup that begins at this entry compares it later. Only a file that is
+     * too large does not stay for that. */
+    keep = number_max(
+        keep,
+        limit_bytes(s, index, 1, 2 * raftlog_budget(s->log)->file_bytes_max));
     return number_max(keep, serve_needed_entries(s, index));
 }
 

@@ -48,8 +48,10 @@ class Btrfs(unittest.TestCase):
     def test_full_disk_rejects_writes_and_survives_restart(self):
         with self.node('full'):
             self.assertEqual(ctl('put', 'k', 'v'), 'OK\n')
-            fill()
             self.assertEqual(ctl('put', 'k', 'w'), 'OK\n')
+            self.assertEqual(ctl('put', 'old', 'v'), 'OK\n')
+            fill()
+            self.assertEqual(ctl('del', 'old'), '1\n')
             self.assertTrue(any('NOSPACE' in ctl('put', f'k{i}', os.urandom(60000).hex(), code=None)
                                 for i in range(200)))
             self.assertEqual(ctl('get', 'k'), 'w\n')

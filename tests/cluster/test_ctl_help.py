@@ -17,6 +17,7 @@ CTL, PROGRAM = take_programs()
 WAIT_S = 120
 PORT = free_range(14)
 UNLISTED = ['mget', 'ping', 'prompt', 'local logs']  # verbs of release 0.1
+IN_THE_IMAGE = ['grow']  # test_growth.py runs it
 # Verbs, with a pattern of their output. A function prepares the next one. Verbs that are missing
 # here run at the place of `...`.
 STORY = [
@@ -34,7 +35,8 @@ STORY = [
     'read_pages',
     'lose_second', ('member replace', ''), 'lead_first', ('local kill', 'killed node 1'),
     ('local down', 'stopped'), ('restore', ''), 'start_restored', ('inspect log', ''),
-    ('inspect snapshot', ''), ('inspect hardstate', ''), ('local delete', 'deleted')]
+    ('inspect snapshot', ''), ('inspect hardstate', ''), ('salvage', ''),
+    ('local delete', 'deleted')]
 
 
 def help_of(*words):
@@ -144,7 +146,7 @@ class Examples(unittest.TestCase):
         named = [step[0] for step in STORY if isinstance(step, tuple)]
         self.assertLessEqual(set(named), set(verbs))
         at = STORY.index(...)
-        others = [(verb, '') for verb in verbs if verb not in named]
+        others = [(verb, '') for verb in verbs if verb not in named + IN_THE_IMAGE]
         (self.dir / 'packages.tsv').write_text('curl\t7.88\n')
         self.addCleanup(subprocess.run, [CTL, 'local', 'down'], env=self.env, capture_output=True)
         for step in STORY[:at] + others + STORY[at + 1:]:

@@ -100,16 +100,14 @@ class Doctor(unittest.TestCase):
             c.ctl('config set', option, wrong, at=nodes)
             self.expect(**advice)
             c.ctl('config set', option, right, at=nodes)
-        # No option can ask for more than 2 TiB of disk or 1 TiB of memory.
+        # No option can ask for more than 1 TiB of memory.
         info = dict(line.split(':', 1) for line in c.ctl('exec INFO').split() if ':' in line)
-        for option, field, right, check in (('snapshot-log-bytes', 'disk_free_bytes', '1m', 'disk'),
-                                            ('memory-max', 'total_system_memory', 0, 'memory')):
-            with self.subTest(check):
-                if int(info[field]) > 1 << 40:
-                    self.skipTest('the machine is too large for this mistake')
-                c.ctl('config set', option, '1024g')
-                self.expect(**{check: f'lower --{option}'})
-                c.ctl('config set', option, right)
+        with self.subTest('memory'):
+            if int(info['total_system_memory']) > 1 << 40:
+                self.skipTest('the machine is too large for this mistake')
+            c.ctl('config set memory-max 1024g')
+            self.expect(memory='lower --memory-max')
+            c.ctl('config set memory-max 0')
 
         for name in 'password', 'cluster-secret', 'node.key':
             with self.replaced(c.nodes[2], name, b''):

@@ -124,12 +124,15 @@ class Locks(unittest.TestCase):
             gateway, node = Gateway(start(c)), c.nodes[0]
             gateway.call('SET', 'lock', 1, 'EX', HOUR_S)
             node.call('SET', 'early', 1, 'EX', HOUR_S // 2)
+            node.call('SET', 'other', 1)
             filler = Path(f'/proc/{node.process.pid}/root{node.dir}/filler')
 
             def is_full(size):
                 with contextlib.suppress(OSError), filler.open('ab', 0) as file:
                     file.write(bytes(8 << 20))
-                writes = [('SET', os.urandom(size), '') for _ in range(50)]
+                # These add no data, so they can use up the log.
+                writes = [('EXPIRE', 'other', 100 * HOUR_S + i) if i % 2 else
+                          ('DEL', os.urandom(size)) for i in range(100)]
                 return all('NOSPACE' in str(reply) for reply in pipeline(node, *writes))
             for size in 1000, 1:
                 until(lambda: is_full(size))

@@ -160,6 +160,7 @@ def test_worker_and_script_on_a_full_volume(cluster):
     call('ONCE', 'token', 'INCR', 'n')
     run.fill()
     until(lambda: node.info()['log_no_space'] == '1', 'the node reports it')
+    expect('the disk is full' in cluster.ctl.run('doctor', code=3).stdout, 'doctor finds nothing')
     expect(call('LMOVE', 'queue', 'taken', 'LEFT', 'LEFT') == b'a', 'the job was not moved')
     expect(call('ZADD', 'retry', 1, 'a') == 1, 'the job was not recorded')
     expect(call('ONCE', 'token', 'INCR', 'n') == 1, 'the reply was not repeated')

@@ -282,7 +282,7 @@ static void test_retention_by_default_costs_less_than_a_snapshot(void **state)
     open_node();
     assert_int_equal(retained_entries(), 90);
     n.options.bounds_trailing = true;
-    assert_int_equal(retained_entries(), 0);
+    assert_int_equal(retained_entries(), 1);
     fake_close(&n);
 }
 
@@ -307,7 +307,7 @@ static void test_retention_with_a_continuous_backup_is_not_bounded(void **state)
     pass(60 * MINUTE);
     assert_int_equal(retained_entries(), 90);
     pass(24 * 60 * MINUTE);
-    assert_int_equal(raftlog_first_index(n.log), 101);
+    assert_int_equal(raftlog_first_index(n.log), 100);
     fake_close(&n);
 }
 
@@ -323,7 +323,7 @@ static void test_retention_for_a_connected_follower_ends_with_it(void **state)
     pass(1000);
     assert_int_equal(raftlog_first_index(n.log), 20);
     pass(5000);
-    assert_int_equal(raftlog_first_index(n.log), 101);
+    assert_int_equal(raftlog_first_index(n.log), 100);
     fake_close(&n);
 }
 
