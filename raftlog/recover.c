@@ -321,7 +321,7 @@ static bool is_closed(const struct recovery *r, const struct replay_frame *next)
 static bool is_earlier_version(struct recovery *r, const struct replay_frame *f,
                                const struct segment_header *next)
 {
-    enum { FRAMES_MIN = 32 };
+    enum { FRAMES_MIN = 4 };
     struct replay_end end;
     return r->log->options.cover != NULL &&
            next->first_sequence >= r->replay.sequence + FRAMES_MIN &&
