@@ -6,6 +6,7 @@
  *
  * If ODD_DISK_EXIT_AT is N, the process exits with 99 before its N-th rename,
  * mkdir or remove. */
+#undef _FORTIFY_SOURCE /* it defines some of these functions inline */
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
