@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "dropin/child.h"
+#include "dropin/volume.h"
 #include "node/net/server_log.h"
 #include "raftlog/identity.h"
 #include "util/file.h"
@@ -238,13 +239,24 @@ int growth_forget(const char *data_dir, struct err_info *info)
 
 /* ---- starts ---- */
 
+/* A gateway keeps no RDB file, so the user has put it there for an import. */
+static bool has_rdb_to_restore(const struct move *m)
+{
+    struct volume_names names;
+    char path[FILE_PATH_MAX];
+
+    return volume_load_names(m->dir, &names) &&
+           file_path(path, m->dir, names.rdb) == 0 && access(path, F_OK) == 0;
+}
+
 static int admit_node(const struct move *m, struct err_info *info)
 {
     const char *sign = exists(m->record) ? m->record : m->moved;
     bool has_both = exists(m->record) && exists(m->moved);
 
     /* This variable still shows the move when the volume is lost. */
-    if (!has_moved(m) && !exists(m->folder) && is_set("CONCORDKV_JOIN")) {
+    if (!has_moved(m) && !exists(m->folder) && is_set("CONCORDKV_JOIN") &&
+        !has_rdb_to_restore(m)) {
         return err_set(
             info, ERR_EXISTS,
             "the data may have moved to the nodes of CONCORDKV_JOIN: "

@@ -147,7 +147,10 @@ static int start_first(const struct takeover *t, struct volume *v,
     if (s->state != SOURCE_NEW && other->state == SOURCE_NEW) {
         return refuse_ignored(v, info);
     }
-    if (s->state == SOURCE_NEW || s->state == SOURCE_OWN) {
+    /* The AOF of hand_back_run is a copy of its RDB file, which a restore may
+     * have replaced since. */
+    bool is_copy = volume_has(v->returned) && v->rdb.state == SOURCE_OWN;
+    if (s->state == SOURCE_NEW || (s->state == SOURCE_OWN && !is_copy)) {
         return import(t, v, s, info);
     }
     /* This is a restore, and the node has written no AOF. */

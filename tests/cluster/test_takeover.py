@@ -207,6 +207,29 @@ class Takeover(unittest.TestCase):
         (self.dir / 'concordkv').rename(self.dir / 'unwanted')
         self.assertEqual(self.jobs(*AOF), ['a'])
 
+    def test_restored_rdb_replaces_the_aof_of_a_return(self):
+        self.jobs(*AOF)
+        self.node.inline('RPUSH jobs a', 'SAVE', 'RPUSH jobs b')
+        backup = (self.dir / 'dump.rdb').read_bytes()
+        self.node.kill()
+        self.to_redis()
+        (self.dir / 'concordkv').rename(self.dir / 'unwanted')
+        (self.dir / 'dump.rdb').write_bytes(backup)
+        self.assertEqual(self.jobs(*AOF), ['a'])
+
+    def test_rdb_is_restored_with_the_variables_of_the_growth(self):
+        self.jobs()
+        self.node.inline('RPUSH jobs a', 'SAVE')
+        self.node.kill()
+        self.env.update(CONCORDKV_JOIN=self.node.peer, CONCORDKV_CLUSTER_SECRET='s' * 32,
+                        CONCORDKV_LISTEN_PEER=self.node.peer,
+                        CONCORDKV_ADVERTISE_PEER=self.node.peer)
+        (self.dir / 'concordkv').rename(self.dir / 'unwanted')
+        (self.dir / 'dump.rdb').rename(self.root / 'backup.rdb')
+        self.refused('without CONCORDKV_JOIN')
+        (self.root / 'backup.rdb').rename(self.dir / 'dump.rdb')
+        self.assertEqual(self.jobs(), ['a'])
+
     def test_one_node_goes_back_and_comes_forward(self):
         for options in (), AOF:
             with self.subTest(options=options):
