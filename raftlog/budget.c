@@ -107,9 +107,14 @@ struct budget budget_decide(const struct budget_facts *f)
                    RECENT_FACTOR * f->recent_bytes),
         number_min(b.log_bytes / 2, number_excess(b.log_bytes, f->used_bytes)));
     /* If the free files would make space for no snapshot, they are needed for
-     * the deletions after which one fits. */
+     * the deletions after which one fits. So is half of the space: a short
+     * command such as COPY can add more data than the disk holds. */
     if (s->next_bytes > 0 &&
         space < f->used_bytes + s->next_bytes + f->segment_bytes_min) {
+        if (space / 2 > number_max(f->used_bytes, b.log_bytes)) {
+            b.log_bytes = space / 2;
+            size_files(f, &b);
+        }
         b.file_bytes_max = f->segment_bytes_max;
         b.pool_bytes = f->pool_bytes;
     }

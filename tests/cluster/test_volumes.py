@@ -170,6 +170,22 @@ def test_worker_and_script_on_a_full_volume(cluster):
     expect(isinstance(refusal, Refusal) and 'NOSPACE' in str(refusal) and not exists, refusal)
 
 
+def test_copies_that_exceed_the_volume_can_be_deleted(cluster):
+    """The request is short, so it is accepted. No snapshot fits before half of the deletions."""
+    run = Run(0, [10])
+    run.n_nodes, run.has_large_leader, run.has_gateway = 1, False, False
+    node, = run.mount(cluster)
+    run.connect(cluster)
+    keys = [f'k{i}' for i in range(400)]
+    run.client.call('SET', 'source', run.value(50000, 1))
+    run.client.send(('MULTI',), *(('COPY', 'source', key) for key in keys), ('EXEC',))
+    expect([run.client.receive() for _ in range(len(keys) + 2)][-1] == [1] * len(keys), 'no copies')
+    until(lambda: node.info()['log_no_space'] == '1', 'the node is full')
+    run.pipeline = 1
+    run.delete(keys)
+    until(lambda: not run.set_all([('again', b'1')]), 'writes resume')
+
+
 def test_volume_that_is_too_small_is_rejected(cluster):
     run = Run(0, [2])
     run.has_large_leader = False
@@ -190,7 +206,9 @@ def main():
             sys.exit(77)
         os.execvpe('unshare', [*UNSHARE, sys.executable, *sys.argv],
                    {**os.environ, 'IN_MOUNT_NAMESPACE': '1'})
-    for test in test_worker_and_script_on_a_full_volume, test_volume_that_is_too_small_is_rejected:
+    for test in (test_worker_and_script_on_a_full_volume,
+                 test_copies_that_exceed_the_volume_can_be_deleted,
+                 test_volume_that_is_too_small_is_rejected):
         with Cluster(*args.programs, 1, kind=DefaultNode) as cluster:
             test(cluster)
     end = time.monotonic() + (args.seconds or float('inf'))

@@ -141,6 +141,22 @@ static void test_budget_files_stay_if_no_snapshot_would_fit(void **state)
     assert_int_equal(budget_decide(&f).pool_bytes, f.pool_bytes);
 }
 
+static void
+test_budget_log_takes_deletions_if_data_exceed_the_disk(void **state)
+{
+    struct budget_facts f = busy_node();
+    struct budget b;
+    (void)state;
+    f.volume_bytes = 101 * MIB;
+    f.snapshots.base_bytes = f.snapshots.next_bytes = 200 * MIB;
+    b = budget_decide(&f);
+    assert_int_equal(b.log_bytes, 50 * MIB);
+    assert_int_equal(b.segment_bytes, 2 * MIB);
+    assert_int_equal(b.growth_bytes + b.spare_bytes, 0);
+    f.snapshots.next_bytes = MIB; /* a delta frees the log instead */
+    assert_int_equal(budget_decide(&f).log_bytes, 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -152,6 +168,8 @@ int main(void)
         cmocka_unit_test(test_budget_leaves_space_for_the_next_base),
         cmocka_unit_test(test_budget_small_disk_is_due_and_releases_early),
         cmocka_unit_test(test_budget_files_stay_if_no_snapshot_would_fit),
+        cmocka_unit_test(
+            test_budget_log_takes_deletions_if_data_exceed_the_disk),
     };
     return cmocka_run_group_tests_name("budget", tests, NULL, NULL);
 }
