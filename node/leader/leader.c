@@ -15,6 +15,17 @@ int leader_check_space(struct leader *l, uint64_t size, enum write_space use)
                                size + RECORD_BYTES, use);
 }
 
+int leader_check_space_at(struct leader *l, size_t i, uint64_t size,
+                          enum write_space use)
+{
+    uint64_t before = l->receipts.bytes;
+
+    while (i > 0) {
+        before += l->writes.all[--i].size;
+    }
+    return replica_check_space(l->replica, before, size + RECORD_BYTES, use);
+}
+
 bool leader_lacks_space(struct leader *l)
 {
     return replica_is_leader(l->replica) &&

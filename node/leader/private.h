@@ -41,6 +41,10 @@ struct leader {
 /* replica_check_space for one more write of this size, after those that wait.
  */
 int leader_check_space(struct leader *l, uint64_t size, enum write_space use);
+/* The same for write i of the queue. The later writes do not count: they wait
+ * for this one, so it would wait forever. */
+int leader_check_space_at(struct leader *l, size_t i, uint64_t size,
+                          enum write_space use);
 /* Classify a decoded proposal. Changes p->argv unless it is a command. */
 enum write_space leader_space_of(const struct leader *l,
                                  const struct proposal *p);

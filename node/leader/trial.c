@@ -135,10 +135,9 @@ static void log_script(void *ctx, enum script_log_level level,
     node_io_event(l->io, event, "script_log text=\"%s\"", escaped);
 }
 
-/* Whether the disks have space for these effects. Errors: ERR_BUSY;
- * ERR_NOSPACE. */
-static int check_space(struct leader *l, const struct proposal *p,
-                       uint64_t request_bytes)
+/* Whether the disks have space for these effects of request i of the queue.
+ * Errors: ERR_BUSY; ERR_NOSPACE. */
+static int check_space(struct leader *l, size_t i, const struct proposal *p)
 {
     uint64_t bytes = effects_size(&p->effects);
     struct proposal decoded;
@@ -146,7 +145,7 @@ static int check_space(struct leader *l, const struct proposal *p,
     void *block;
     int rv;
 
-    if (p->effects.list.size == 0 && bytes <= request_bytes) {
+    if (p->effects.list.size == 0 && bytes <= l->writes.all[i].size) {
         return 0;
     }
     if (leader_check_space(l, bytes, WRITE_SPACE_GROWS) == 0) {
@@ -157,7 +156,7 @@ static int check_space(struct leader *l, const struct proposal *p,
         block_unref(block);
         return ERR_BUSY;
     }
-    rv = leader_check_space(l, bytes, leader_space_of(l, &decoded));
+    rv = leader_check_space_at(l, i, bytes, leader_space_of(l, &decoded));
     proposal_clear(&decoded);
     block_unref(block);
     return rv;
@@ -178,9 +177,7 @@ static bool replace(struct leader *l, size_t i, const struct proposal *request,
                          .effects = *effects};
     uint32_t size;
     void *block;
-    int rv = skips_log && p.origin == l->id
-                 ? 0
-                 : check_space(l, &p, l->writes.all[i].size);
+    int rv = skips_log && p.origin == l->id ? 0 : check_space(l, i, &p);
     assert(!skips_log || effects->list.size == 0);
     if (rv == ERR_NOSPACE) {
         p.effects = (struct effects){
