@@ -114,8 +114,11 @@ static int copy_as_aof(const struct hand_back *h, struct err_info *info)
     }
     if (n < 0 || file_open(h->aof, FILE_WRITE, &file) != 0 ||
         file_sync(file) != 0) {
-        rc = err_set(info, ERR_IO, "cannot write %s: %s", h->aof,
-                     strerror(errno));
+        rc = err_set(info, ERR_IO, "cannot write %s: %s%s", h->aof,
+                     strerror(errno),
+                     errno == ENOSPC ? "; the volume needs space for two "
+                                       "exports, so free some or enlarge it"
+                                     : "");
     }
     file_close(file);
     close(from);
