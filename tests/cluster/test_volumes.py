@@ -170,6 +170,19 @@ def test_worker_and_script_on_a_full_volume(cluster):
     expect(isinstance(refusal, Refusal) and 'NOSPACE' in str(refusal) and not exists, refusal)
 
 
+def test_pipeline_of_trials_fills_the_volume(cluster):
+    """Together the requests exceed the space, so none may wait for those behind it."""
+    run = Run(0, [10])
+    run.n_nodes, run.has_large_leader, run.has_gateway = 1, False, False
+    run.mount(cluster)
+    run.connect(cluster)
+    run.client.send(*(('ONCE', f't{i}', 'SET', i, run.value(200000, 1)) for i in range(30)))
+    replies = [run.client.receive() for _ in range(30)]
+    refusals = [reply for reply in replies if reply != b'OK']
+    expect(0 < len(refusals) < 30 and all('NOSPACE' in str(r) for r in refusals), replies)
+    expect(run.client.call('DBSIZE') == 30 - len(refusals), 'the number of keys differs')
+
+
 def test_copies_that_exceed_the_volume_can_be_deleted(cluster):
     """The request is short, so it is accepted. No snapshot fits before half of the deletions."""
     run = Run(0, [10])
@@ -207,6 +220,7 @@ def main():
         os.execvpe('unshare', [*UNSHARE, sys.executable, *sys.argv],
                    {**os.environ, 'IN_MOUNT_NAMESPACE': '1'})
     for test in (test_worker_and_script_on_a_full_volume,
+                 test_pipeline_of_trials_fills_the_volume,
                  test_copies_that_exceed_the_volume_can_be_deleted,
                  test_volume_that_is_too_small_is_rejected):
         with Cluster(*args.programs, 1, kind=DefaultNode) as cluster:
