@@ -81,6 +81,9 @@ void snapshots_applied(struct snapshots *s, uint32_t size,
     if (changed_bytes(c) > c->budget_until_bytes) {
         compaction_update_budget(s);
     }
+    if (after->data_bytes < before->data_bytes) {
+        disk_data_shrank(s);
+    }
     /* While long entries follow each other, no tick finds the store at rest. */
     if (c->is_due) {
         compaction_tick(s);

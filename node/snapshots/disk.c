@@ -46,12 +46,15 @@ static void update(struct snapshots *s)
 {
     struct disk *d = &s->disk;
     uint64_t limit = limit_bytes(s, false);
+    /* Once the data fit again, writes wait for the log to shrink. */
+    bool stays_full = d->is_full && raftlog_budget(s->log)->growth_bytes <
+                                        SNAPSHOTS_SMALL_WRITE_BYTES;
 
     d->lacks_space =
         limit < number_max(d->wanted_bytes, SNAPSHOTS_SMALL_WRITE_BYTES);
     d->is_full =
         limit < SNAPSHOTS_SMALL_WRITE_BYTES &&
-        (d->is_full || !may_fit_soon(s, SNAPSHOTS_SMALL_WRITE_BYTES, false));
+        (stays_full || !may_fit_soon(s, SNAPSHOTS_SMALL_WRITE_BYTES, false));
 }
 
 int snapshots_check_growth(struct snapshots *s, uint64_t queued_bytes,
@@ -93,6 +96,15 @@ void disk_chain_changed(struct snapshots *s, bool is_base)
     compaction_measure(s, is_base);
     s->disk.is_full |= is_base && raftlog_budget(s->log)->is_chain_too_large;
     update(s);
+}
+
+/* The write that follows a deletion must not be judged by the last tick. */
+void disk_data_shrank(struct snapshots *s)
+{
+    if (s->disk.is_full) {
+        compaction_update_budget(s);
+        update(s);
+    }
 }
 
 /* A write that still waits asks again after each tick. */

@@ -239,6 +239,7 @@ void retention_tick(struct snapshots *s);
 /* ---- disk.c ---- */
 /* A snapshot or a merge is complete. is_base: it has replaced all files. */
 void disk_chain_changed(struct snapshots *s, bool is_base);
+void disk_data_shrank(struct snapshots *s);
 void disk_tick(struct snapshots *s);
 
 /* ---- snapshotter.c ---- */

@@ -168,6 +168,8 @@ def test_worker_and_script_on_a_full_volume(cluster):
     run.client.send(('EVAL', "return redis.call('SET', 'new', 1)", 0), ('EXISTS', 'new'))
     refusal, exists = run.client.receive(), run.client.receive()
     expect(isinstance(refusal, Refusal) and 'NOSPACE' in str(refusal) and not exists, refusal)
+    call('FLUSHALL')
+    expect(not run.set_all([('new', b'1')]), 'the write after FLUSHALL is refused')
 
 
 def test_pipeline_of_trials_fills_the_volume(cluster):
