@@ -230,7 +230,8 @@ class Sidekiq(unittest.TestCase):
         self.edit(USER, '')
         self.sh(recipes('Replace')[1])
         self.until_ran(jobs)
-        self.assertIn('leader', self.sh('docker-compose run --rm -T redis concordctl status'))
+        self.assertIn('leader', self.sh('docker-compose run --rm -T -e CONCORDKV_PASSWORD=sesame '
+                                        'redis concordctl status'))
 
         fetch, growth = recipes('Grow')[:2]
         *first, grow, restart = growth.replace('\\\n', '').splitlines()
@@ -302,11 +303,17 @@ class Sidekiq(unittest.TestCase):
         self.assertEqual(self.redis('get order'), 'saved')
         self.sh(manual.line('IMAGE#Back up', 'up -d backup'))
         restore('one')
+        (self.dir / '.env').write_text('LAST_LINE=has-no-end')
         self.sh(fetch + growth)
         restore('three')
         self.assertIn('another cluster', sh(grow_again, self.dir, check=False))
         self.sh(empty + grow_again)
         self.assertEqual(self.redis('get order'), 'three')
+        self.sh(from_rdb)
+        self.sh(self.create_user())
+        self.assertEqual(self.redis('get order'), 'saved')
+        self.redis('set order three')
+        self.sh(empty + grow_again)
         self.sh(f'docker-compose rm -sf redis; docker volume rm {NAME}_redis')
         self.assertIn('set CONCORDKV_ENDPOINTS', self.sh('! docker-compose run --rm -T redis'))
         self.add_endpoints()
