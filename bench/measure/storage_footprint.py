@@ -6,7 +6,7 @@ import functools
 import tempfile
 import time
 from pathlib import Path
-from typing import Iterator, Optional, Sequence
+from typing import Callable, ContextManager, Iterator, Optional, Sequence
 
 import common
 import storage_common
@@ -75,7 +75,8 @@ def count_errors(server: Node) -> int:
 @contextlib.contextmanager
 def servers(port: int, programs: Optional[Path], n: int, mib: int = 0) -> Iterator[list[Node]]:
     """Yield a Redis, or n nodes with their leader first. mib: of each volume; 0: the disk."""
-    disk = functools.partial(volume, mib) if mib else contextlib.nullcontext
+    disk: Callable[[Path], ContextManager[object]] = (
+        functools.partial(volume, mib) if mib else contextlib.nullcontext)
     if programs is None:
         with tempfile.TemporaryDirectory() as folder, disk(Path(folder)), \
                 common.redis(port, *REWRITES, '--dir', folder) as redis:

@@ -336,6 +336,9 @@ bool compaction_has_space(struct snapshots *s)
         number_min(number_min(next_file_bytes(s), next_file_bytes_like_log(s)),
                    base_bytes_max(s));
     uint64_t available;
+    if (disk_is_outgrown(s)) {
+        need = base_bytes_max(s);
+    }
     if (file_free_bytes(s->dir, &available) != 0 || available >= need) {
         return true; /* if unknown, the write reports it */
     }

@@ -89,6 +89,15 @@ bool snapshots_is_full(const struct snapshots *s)
            (raftlog_space(s->log) != UINT64_MAX && !snapshots_is_freeing(s));
 }
 
+static void note_data(struct snapshots *s)
+{
+    if (!s->disk.is_full) {
+        s->disk.full_data_bytes = 0;
+    } else if (s->disk.full_data_bytes == 0) {
+        s->disk.full_data_bytes = snapshots_stats(s).size.counts.data_bytes + 1;
+    }
+}
+
 /* A follower cannot make writes wait, so another snapshot would always be due.
  * It is full if its new base leaves no space, whatever the log holds. */
 void disk_chain_changed(struct snapshots *s, bool is_base)
@@ -96,6 +105,7 @@ void disk_chain_changed(struct snapshots *s, bool is_base)
     compaction_measure(s, is_base);
     s->disk.is_full |= is_base && raftlog_budget(s->log)->is_chain_too_large;
     update(s);
+    note_data(s);
 }
 
 /* The write that follows a deletion must not be judged by the last tick. */
@@ -107,10 +117,21 @@ void disk_data_shrank(struct snapshots *s)
     }
 }
 
+/* Deltas would then fill the disk. Without them the node stops following, and
+ * keeps the space for the leader's snapshot, should the data shrink again. */
+bool disk_is_outgrown(const struct snapshots *s)
+{
+    uint64_t then = s->disk.full_data_bytes;
+
+    return then > 0 && !snapshots_view(s).is_leader &&
+           snapshots_stats(s).size.counts.data_bytes > then + then / 16;
+}
+
 /* A write that still waits asks again after each tick. */
 void disk_tick(struct snapshots *s)
 {
     compaction_measure(s, false);
     update(s);
+    note_data(s);
     s->disk.wanted_bytes = 0;
 }

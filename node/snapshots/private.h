@@ -76,8 +76,10 @@ struct hold {
 /* disk.c */
 struct disk {
     uint64_t wanted_bytes; /* the largest write that waits for space */
-    bool lacks_space;      /* for that write, or for a small one */
-    bool is_full;          /* for a small one, and compaction did not help */
+    uint64_t
+        full_data_bytes; /* of the store when it became full; 0: not full */
+    bool lacks_space;    /* for that write, or for a small one */
+    bool is_full;        /* for a small one, and compaction did not help */
 };
 
 /* credit.c: a limit of snapshot_rate_bytes */
@@ -240,6 +242,8 @@ void retention_tick(struct snapshots *s);
 /* A snapshot or a merge is complete. is_base: it has replaced all files. */
 void disk_chain_changed(struct snapshots *s, bool is_base);
 void disk_data_shrank(struct snapshots *s);
+/* Whether this follower is full, and the other nodes still add data. */
+bool disk_is_outgrown(const struct snapshots *s);
 void disk_tick(struct snapshots *s);
 
 /* ---- snapshotter.c ---- */

@@ -34,7 +34,7 @@ class Run:
         self.dice = dice = random.Random(seed)
         self.volume = dice.choice(mibs) * MIB
         self.n_nodes = dice.choice((1, 3))
-        self.has_large_leader = self.n_nodes > 1 and dice.random() < 0.4
+        self.n_large = int(self.n_nodes > 1 and dice.random() < 0.4)  # disks without a limit
         self.value_bytes = dice.choice((100, 1000, 20000, 300000))
         self.noise = dice.choice((0.05, 0.5, 1, 1))
         self.share = dice.choice((0.02, 0.15, SHARE, SHARE))
@@ -107,7 +107,7 @@ class Run:
         self.compare()
 
     def mount(self, cluster):
-        small = cluster.nodes[self.has_large_leader:]
+        small = cluster.nodes[self.n_large:]
         for node in small:
             node.dir.mkdir()
             subprocess.run(['mount', '-t', 'tmpfs', '-o', f'size={self.volume}', 'small', node.dir],
@@ -152,7 +152,7 @@ class Run:
 def test_worker_and_script_on_a_full_volume(cluster):
     """A job can be moved and recorded, and a script is judged by what it does."""
     run = Run(0, [10])
-    run.n_nodes, run.has_large_leader, run.has_gateway, run.value_bytes = 1, False, False, 20000
+    run.n_nodes, run.n_large, run.has_gateway, run.value_bytes = 1, 0, False, 20000
     node, = run.mount(cluster)
     run.connect(cluster)
     call = run.client.call
@@ -175,7 +175,7 @@ def test_worker_and_script_on_a_full_volume(cluster):
 def test_pipeline_of_trials_fills_the_volume(cluster):
     """Together the requests exceed the space, so none may wait for those behind it."""
     run = Run(0, [10])
-    run.n_nodes, run.has_large_leader, run.has_gateway = 1, False, False
+    run.n_nodes, run.n_large, run.has_gateway = 1, 0, False
     run.mount(cluster)
     run.connect(cluster)
     run.client.send(*(('ONCE', f't{i}', 'SET', i, run.value(200000, 1)) for i in range(30)))
@@ -188,7 +188,7 @@ def test_pipeline_of_trials_fills_the_volume(cluster):
 def test_copies_that_exceed_the_volume_can_be_deleted(cluster):
     """The request is short, so it is accepted. No snapshot fits before half of the deletions."""
     run = Run(0, [10])
-    run.n_nodes, run.has_large_leader, run.has_gateway = 1, False, False
+    run.n_nodes, run.n_large, run.has_gateway = 1, 0, False
     node, = run.mount(cluster)
     run.connect(cluster)
     keys = [f'k{i}' for i in range(400)]
@@ -201,9 +201,22 @@ def test_copies_that_exceed_the_volume_can_be_deleted(cluster):
     until(lambda: not run.set_all([('again', b'1')]), 'writes resume')
 
 
+def test_small_follower_returns_after_deletions(cluster):
+    run = Run(0, [10])
+    run.n_nodes, run.n_large, run.has_gateway = 3, 2, False
+    small, = run.mount(cluster)
+    run.connect(cluster)
+    for i in range(200):
+        expect(not run.set_all([(f'k{i}', run.value(100000, 1))]), 'the majority refuses a write')
+    until(lambda: small.info()['log_no_space'] == '1', 'the follower is full')
+    run.delete([f'k{i}' for i in range(195)])
+    cluster.nodes[0].call('CONCORDKV', 'COMPACT')  # as it would after some quiet minutes
+    until(lambda: small.info()['db0'].startswith('keys=5,'), 'the follower has caught up')
+
+
 def test_volume_that_is_too_small_is_rejected(cluster):
     run = Run(0, [2])
-    run.has_large_leader = False
+    run.n_large = 0
     node, = run.mount(cluster)
     expect(node.start().process.wait(60) != 0 and 'use a larger volume' in node.last_line(),
            node.last_line())
@@ -227,6 +240,8 @@ def main():
                  test_volume_that_is_too_small_is_rejected):
         with Cluster(*args.programs, 1, kind=DefaultNode) as cluster:
             test(cluster)
+    with Cluster(*args.programs, 3, kind=DefaultNode) as cluster:
+        test_small_follower_returns_after_deletions(cluster)
     end = time.monotonic() + (args.seconds or float('inf'))
     for seed in range(args.seed, args.seed + (10 ** 6 if args.seconds else args.runs)):
         run = Run(seed, (10, 13, 32, 100) if args.seconds else (10, 13))

@@ -141,6 +141,7 @@ static void test_recover_copy_uses_no_segment_id_of_the_original(void **state)
     build(x, 5, &s);
     snprintf(command, sizeof command, "cd %s && tar -cf copy log hardstate.?",
              x->dir.path);
+    /* NOLINTNEXTLINE(cert-env33-c): the test needs tar */
     assert_int_equal(system(command), 0);
     x->clock_ms = 1000;
     fixture_open(x);
@@ -149,6 +150,7 @@ static void test_recover_copy_uses_no_segment_id_of_the_original(void **state)
     log_owner_kill(x);
     snprintf(command, sizeof command, "cd %s && rm -r log && tar -xf copy",
              x->dir.path);
+    /* NOLINTNEXTLINE(cert-env33-c): the test needs tar */
     assert_int_equal(system(command), 0);
     x->clock_ms = 2000;
     fixture_open(x);
