@@ -384,7 +384,8 @@ static void check_disk(struct doctor *d)
     double space = left + snapshots + (double)d->node->info.log_size_bytes;
     double need = 4 * data;
     if (is_full > 0) {
-        report(d, "free or add disk space", "the disk is full");
+        report(d, "delete keys, or free or add disk space",
+               "the disk is full; a snapshot needs the rest of it");
     } else if (space < need) {
         report(d, "free or add disk space",
                "log and snapshots can need %.0f MiB, but have %.0f MiB",
