@@ -78,12 +78,11 @@ static bool is_due(const struct budget_facts *f, const struct budget *b)
 static void limit_growth(const struct budget_facts *f, struct budget *b)
 {
     uint64_t floor = FLOOR_SEGMENTS * f->segment_bytes_min;
-    uint64_t base_max = number_excess(f->volume_bytes, floor) / 5 * 2;
 
+    b->base_bytes_max = number_excess(f->volume_bytes, floor) / 5 * 2;
     b->spare_bytes =
         number_excess(b->log_bytes, f->used_bytes + b->segment_bytes) / 2;
-    b->growth_bytes = number_excess(base_max, f->snapshots.base_bytes);
-    b->is_chain_too_large = f->snapshots.chain_bytes >= base_max;
+    b->growth_bytes = number_excess(b->base_bytes_max, f->snapshots.base_bytes);
 }
 
 struct budget budget_decide(const struct budget_facts *f)

@@ -55,7 +55,7 @@ struct budget {
     /* What may be added to the data: so that two bases and a log fit, and so
      * that the next base fits next to the present log. */
     uint64_t growth_bytes, spare_bytes;
-    bool is_chain_too_large; /* as a base, it would allow no growth */
+    uint64_t base_bytes_max; /* a larger base allows no growth */
     bool is_due;             /* a snapshot, for the size of the log */
 };
 

@@ -237,6 +237,7 @@ void compaction_update_budget(struct snapshots *s)
         changed_bytes(c) +
         number_min(raftlog_budget(s->log)->spare_bytes / STEP_PART,
                    STEP_BYTES_MAX);
+    c->likely_base_bytes = number_min(next_base_bytes(s), facts.base_bytes);
     c->live_peak = number_max(c->live_peak, facts.live_bytes);
     /* Only a base shows how small the data are on disk, and drops what the
      * deltas have replaced or deleted. */
@@ -252,9 +253,8 @@ void compaction_measure(struct snapshots *s, bool is_new_base)
     uint64_t available;
     c->live_peak = is_new_base ? 0 : c->live_peak;
     compaction_update_budget(s);
-    c->base_fits =
-        file_free_bytes(s->dir, &available) != 0 ||
-        available >= number_min(next_base_bytes(s), base_bytes_max(s));
+    c->base_fits = file_free_bytes(s->dir, &available) != 0 ||
+                   available >= c->likely_base_bytes;
 }
 
 bool compaction_base_helps(const struct snapshots *s)

@@ -31,6 +31,21 @@ static uint64_t limit_bytes(const struct snapshots *s, bool ends_job)
                     : number_min(b->spare_bytes, b->growth_bytes);
 }
 
+/* The same by the likely size of the next base, while that is being found out.
+ * Data that compress would otherwise stop all writes during each such base. */
+static uint64_t likely_limit_bytes(const struct snapshots *s)
+{
+    const struct budget *b = raftlog_budget(s->log);
+
+    if (s->disk.is_full || !(compaction_base_helps(s) ||
+                             s->snapshotter != NULL || s->merger != NULL)) {
+        return 0;
+    }
+    return number_min(
+        b->spare_bytes,
+        number_excess(b->base_bytes_max, s->compaction.likely_base_bytes));
+}
+
 /* Whether compaction can make space for a write that exceeds the limit. A
  * shorter log does not help if the data are too large. */
 static bool may_fit_soon(const struct snapshots *s, uint64_t size,
@@ -60,7 +75,8 @@ static void update(struct snapshots *s)
 int snapshots_check_growth(struct snapshots *s, uint64_t queued_bytes,
                            uint64_t size, bool ends_job)
 {
-    uint64_t limit = limit_bytes(s, ends_job);
+    uint64_t limit =
+        number_max(limit_bytes(s, ends_job), likely_limit_bytes(s));
     uint64_t need =
         ends_job ? size : number_max(size, SNAPSHOTS_SMALL_WRITE_BYTES);
 
@@ -77,7 +93,8 @@ int snapshots_check_growth(struct snapshots *s, uint64_t queued_bytes,
 struct snapshots_limits snapshots_limits(const struct snapshots *s)
 {
     const struct budget *b = raftlog_budget(s->log);
-    uint64_t more = compaction_base_helps(s) ? b->spare_bytes : 0;
+    uint64_t more =
+        compaction_base_helps(s) ? b->spare_bytes : likely_limit_bytes(s);
 
     return (struct snapshots_limits){number_max(b->growth_bytes, more),
                                      b->spare_bytes};
@@ -103,7 +120,8 @@ static void note_data(struct snapshots *s)
 void disk_chain_changed(struct snapshots *s, bool is_base)
 {
     compaction_measure(s, is_base);
-    s->disk.is_full |= is_base && raftlog_budget(s->log)->is_chain_too_large;
+    s->disk.is_full |= is_base && snapshot_chain_bytes(&s->chain, 0) >=
+                                      raftlog_budget(s->log)->base_bytes_max;
     update(s);
     note_data(s);
 }

@@ -29,6 +29,7 @@ struct compaction {
     uint64_t retry_ms;           /* none before */
     /* Stored, because a running trial cannot read the size of the store. */
     bool has_changed_much, base_fits;
+    uint64_t likely_base_bytes;
     bool requested;
     bool is_due;     /* it starts when the paused entry has been applied */
     bool has_failed; /* the last one */

@@ -108,7 +108,7 @@ static void test_budget_leaves_space_for_the_next_base(void **state)
             b = budget_decide(&f);
             assert_true(percent > 33 || (b.growth_bytes > 0 &&
                                          b.spare_bytes >= b.growth_bytes / 2));
-            assert_true(percent <= 40 || b.is_chain_too_large);
+            assert_true(percent <= 40 || base >= b.base_bytes_max);
             assert_true(b.growth_bytes == 0 ||
                         2 * (base + b.growth_bytes) + MIB < volume);
             assert_true(b.log_bytes == 0 || 2 * base + b.log_bytes <= volume);

@@ -82,6 +82,31 @@ static void test_compaction_reserve_expects_no_compression(void **state)
     fake_close(&n);
 }
 
+/* The log is plain, so the next base may take 12 MB of 29. */
+static void test_compaction_for_space_stops_no_write_that_will_fit(void **state)
+{
+    struct raftlog_stats log;
+    (void)state;
+    memset(value, 'v', VALUE);
+    fake_open(&n, 1, SEGMENT / 16);
+    write_keys(100, 100);
+    assert_int_equal(snapshots_take(n.s), 0);
+    write_keys(600, 600);
+    raftlog_get_stats(n.log, &log);
+    fault_file_limit_free(29000000 - log.bytes_on_disk);
+    n.jobs_deferred = true;
+    fake_advance(&n, 2 * FAKE_TICK_MS);
+    assert_int_equal(raftlog_budget(n.log)->growth_bytes, 0);
+    assert_true(snapshotter_is_taking_base(n.s));
+    assert_int_equal(snapshots_check_growth(n.s, 0, VALUE, false), 0);
+    assert_int_equal(snapshots_check_growth(n.s, 0, 300 * VALUE, false),
+                     ERR_BUSY);
+    fault_file_limit_free(UINT64_MAX);
+    n.jobs_deferred = false;
+    fake_settle(&n);
+    fake_close(&n);
+}
+
 /* The entries are compressed to a small part of a segment. */
 static void test_compaction_of_a_compressed_log_counts_raw_bytes(void **state)
 {
@@ -376,6 +401,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_compaction_counts_superseded_bytes),
+        cmocka_unit_test(
+            test_compaction_for_space_stops_no_write_that_will_fit),
         cmocka_unit_test(test_compaction_under_a_fast_load_waits_for_no_tick),
         cmocka_unit_test(test_compaction_reserve_expects_no_compression),
         cmocka_unit_test(test_compaction_follows_a_log_as_large_as_the_data),
