@@ -315,26 +315,13 @@ static uint64_t next_file_bytes(const struct snapshots *s)
     return snapshotter_takes_changes(s) && delta < base ? delta : base;
 }
 
-/* The next file, if its records compress like the log that it replaces. That
- * log can hold more data than the disk could without compression, and only a
- * snapshot releases it. */
-static uint64_t next_file_bytes_like_log(const struct snapshots *s)
-{
-    uint64_t stored = raftlog_frame_bytes(s->log, s->index + 1);
-    uint64_t plain = raftlog_plain_bytes(s->log, s->index + 1);
-    double packed = stored < plain ? (double)stored / (double)plain : 1;
-    if (snapshotter_takes_changes(s)) {
-        return (uint64_t)((double)s->compaction.pending_bytes * packed);
-    }
-    return snapshot_chain_bytes(&s->chain, 0) +
-           (uint64_t)((double)live_bytes(s) * packed) + FILE_OVERHEAD;
-}
-
+/* The log can hold more data than the disk could without compression, and only
+ * a snapshot releases it. So the lower of two estimates counts. */
 bool compaction_has_space(struct snapshots *s)
 {
-    uint64_t need =
-        number_min(number_min(next_file_bytes(s), next_file_bytes_like_log(s)),
-                   base_bytes_max(s));
+    uint64_t need = number_min(next_file_bytes(s), snapshotter_takes_changes(s)
+                                                       ? added_bytes(s)
+                                                       : base_bytes_max(s));
     uint64_t available;
     if (disk_is_outgrown(s)) {
         need = base_bytes_max(s);

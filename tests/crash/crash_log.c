@@ -113,8 +113,9 @@ static void grow_to(struct modeled_log *o, uint64_t bytes)
     }
 }
 
-/* The log grows. Its snapshots then need the disk: a free file is deleted,
- * another is shortened, and the active segment ends early. It grows again. */
+/* The log grows. Its snapshots then need the disk: a free file is shortened,
+ * the active segment ends early, and released files are deleted. It grows
+ * again. */
 static void play_sizes(void *model, struct sim_clock *clock)
 {
     enum { LARGE = 2 * LOG_MODEL_SEGMENT };
@@ -122,15 +123,16 @@ static void play_sizes(void *model, struct sim_clock *clock)
     struct raftlog_report report;
     struct raftlog_stats stats;
     struct modeled_log o;
+    unsigned n_ticks = 0;
     m->segment_bytes_max = LARGE;
     modeled_log_open(&o, m, clock, "/n1", &report);
     grow_to(&o, LARGE);
-    modeled_log_release(&o, m->now.last - 1);
-    modeled_log_tick(&o);
     raftlog_set_snapshots(
         o.owner.log, &(struct budget_snapshots){.base_bytes = UINT64_MAX / 8});
-    modeled_log_tick(&o);
-    modeled_log_tick(&o);
+    while (active_bytes(&o) == LARGE) {
+        crash_check(++n_ticks < 10, "the active segment does not end");
+        modeled_log_tick(&o);
+    }
     modeled_log_release(&o, m->now.last);
     modeled_log_tick(&o);
     modeled_log_tick(&o);
