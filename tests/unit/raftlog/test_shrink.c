@@ -83,6 +83,17 @@ static void test_shrink_right_after_a_restart_is_not_done(void **state)
     assert_int_equal(x->log->active->bytes, LARGE);
 }
 
+static void test_shrink_for_a_snapshot_shortens_the_last_files(void **state)
+{
+    struct log_owner *x = *state;
+    burst(x);
+    raftlog_set_snapshots(
+        x->log, &(struct budget_snapshots){.base_bytes = UINT64_C(1) << 60});
+    pass(x, 0);
+    fixture_restart(x); /* it measures the files */
+    assert_int_equal(stats_of(x).bytes_on_disk, 2 * FIXTURE_SEGMENT);
+}
+
 static void test_shrink_that_fails_loses_only_a_free_file(void **state)
 {
     struct log_owner *x = *state;
@@ -103,6 +114,7 @@ int main(void)
         fixture_test(test_shrink_after_quiet_minutes_succeeds),
         fixture_test(test_shrink_on_request_succeeds_unless_busy),
         fixture_test(test_shrink_right_after_a_restart_is_not_done),
+        fixture_test(test_shrink_for_a_snapshot_shortens_the_last_files),
         fixture_test(test_shrink_that_fails_loses_only_a_free_file),
     };
     return cmocka_run_group_tests_name("shrink", tests, NULL, NULL);
