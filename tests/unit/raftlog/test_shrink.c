@@ -86,12 +86,14 @@ static void test_shrink_right_after_a_restart_is_not_done(void **state)
 static void test_shrink_for_a_snapshot_shortens_the_last_files(void **state)
 {
     struct log_owner *x = *state;
+    uint64_t bytes;
     burst(x);
     raftlog_set_snapshots(
         x->log, &(struct budget_snapshots){.base_bytes = UINT64_C(1) << 60});
     pass(x, 0);
-    fixture_restart(x); /* it measures the files */
     assert_int_equal(stats_of(x).bytes_on_disk, 2 * FIXTURE_SEGMENT);
+    assert_int_equal(file_size(x->log->active->file, &bytes), 0);
+    assert_int_equal(bytes, FIXTURE_SEGMENT);
 }
 
 static void test_shrink_that_fails_loses_only_a_free_file(void **state)
