@@ -15,7 +15,7 @@ enum {
     /* The space for a log is divided into this many segments. */
     DISK_SEGMENTS = 16,
     /* The shortest log, in its smallest segments. */
-    FLOOR_SEGMENTS = 4
+    SHORTEST_SEGMENTS = 4
 };
 
 /* The largest size of a segment that is at most `bytes`, or the smallest one.
@@ -77,9 +77,9 @@ static bool is_due(const struct budget_facts *f, const struct budget *b)
  * write takes its size twice: in the log, and in the next base. */
 static void limit_growth(const struct budget_facts *f, struct budget *b)
 {
-    uint64_t floor = FLOOR_SEGMENTS * f->segment_bytes_min;
+    uint64_t shortest = SHORTEST_SEGMENTS * f->segment_bytes_min;
 
-    b->base_bytes_max = number_excess(f->volume_bytes, floor) / 5 * 2;
+    b->base_bytes_max = number_excess(f->volume_bytes, shortest) / 5 * 2;
     b->spare_bytes =
         number_excess(b->log_bytes, f->used_bytes + b->segment_bytes) / 2;
     b->growth_bytes = number_excess(b->base_bytes_max, f->snapshots.base_bytes);

@@ -250,11 +250,15 @@ void compaction_update_budget(struct snapshots *s)
 void compaction_measure(struct snapshots *s, bool is_new_base)
 {
     struct compaction *c = &s->compaction;
+    bool did_fit = c->base_fits;
     uint64_t available;
     c->live_peak = is_new_base ? 0 : c->live_peak;
     compaction_update_budget(s);
     c->base_fits = file_free_bytes(s->dir, &available) != 0 ||
                    available >= c->likely_base_bytes;
+    if (c->base_fits && !did_fit && !c->has_failed) {
+        c->retry_ms = 0; /* it has waited for this space */
+    }
 }
 
 bool compaction_base_helps(const struct snapshots *s)

@@ -130,7 +130,7 @@ void disk_chain_changed(struct snapshots *s, bool is_base)
 void disk_data_shrank(struct snapshots *s)
 {
     if (s->disk.is_full) {
-        compaction_update_budget(s);
+        compaction_measure(s, false);
         update(s);
     }
 }

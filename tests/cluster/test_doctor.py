@@ -100,6 +100,7 @@ class Doctor(unittest.TestCase):
             c.ctl('config set', option, wrong, at=nodes)
             self.expect(**advice)
             c.ctl('config set', option, right, at=nodes)
+        self.expect()  # the nodes exchange their limits with a delay
         # No option can ask for more than 1 TiB of memory.
         info = dict(line.split(':', 1) for line in c.ctl('exec INFO').split() if ':' in line)
         with self.subTest('memory'):
