@@ -222,7 +222,7 @@ void service_free(struct service *service)
     }
     s = &service->core;
     assert(list_is_empty(&s->sessions.all));
-    s->replica = NULL; /* it is closed, or about to be */
+    core_detach(s);
     while (channel_continue_closed(&s->clients->channels)) {
     }
     forward_close(s);

@@ -68,6 +68,11 @@ void core_close(struct core *s)
     leader_free(s->leader);
 }
 
+void core_detach(struct core *s)
+{
+    s->replica = NULL;
+}
+
 void core_attach(struct core *s, struct replica *r)
 {
     struct replica_status status;

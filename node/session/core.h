@@ -142,6 +142,8 @@ void core_close(struct core *s);
  * names (node/service/service.h) call them, and do any further work. */
 void core_configure(struct core *s, const struct service_options *o);
 void core_attach(struct core *s, struct replica *r);
+/* The replica is closed, or about to be. */
+void core_detach(struct core *s);
 void core_refuse_clients(struct core *s, const char *reason);
 void core_reset_stats(struct core *s);
 void core_set_held(struct core *s, bool held);
