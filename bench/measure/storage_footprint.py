@@ -75,8 +75,9 @@ def count_errors(server: Node) -> int:
 @contextlib.contextmanager
 def servers(port: int, programs: Optional[Path], n: int, mib: int = 0) -> Iterator[list[Node]]:
     """Yield a Redis, or n nodes with their leader first. mib: of each volume; 0: the disk."""
-    disk: Callable[[Path], ContextManager[object]] = (
-        functools.partial(volume, mib) if mib else contextlib.nullcontext)
+    disk: Callable[[Path], ContextManager[object]] = contextlib.nullcontext
+    if mib:
+        disk = functools.partial(volume, mib)
     if programs is None:
         with tempfile.TemporaryDirectory() as folder, disk(Path(folder)), \
                 common.redis(port, *REWRITES, '--dir', folder) as redis:
