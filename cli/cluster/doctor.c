@@ -195,7 +195,7 @@ static void check_voters(struct doctor *d)
     }
     if (n < 3 || n % 2 == 0) {
         report(d,
-               grow_is_of_image(d->config)
+               d->is_of_image
                    ? "run three: use 'concordctl grow'; see docs/IMAGE.md"
                    : "run three or five: use 'concordctl member add', 'member "
                      "promote' or 'member demote'",
@@ -304,7 +304,7 @@ static void check_options(struct doctor *d)
         }
     }
     if (strcmp(option_of(d->config, "allow-unprotected", ""), "yes") == 0 &&
-        !grow_is_of_image(d->config)) {
+        !d->is_of_image) {
         report(d, "restart the node without that option",
                "--allow-unprotected lets the node start without its secrets");
     }
@@ -507,7 +507,7 @@ static void check_files(struct doctor *d)
 
 static void check_join(struct doctor *d)
 {
-    if (has_peer_port(d) && !grow_is_of_image(d->config)) {
+    if (has_peer_port(d) && !d->is_of_image) {
         require_option(d, "join",
                        "restart with it, so that empty nodes never begin a "
                        "second cluster; see docs/RECOVERY.md");
