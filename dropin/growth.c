@@ -1,6 +1,5 @@
 #include "dropin/growth.h"
 
-#include <errno.h>
 #include <libgen.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -25,12 +24,6 @@ struct move {
     char dir[FILE_PATH_MAX], record[FILE_PATH_MAX], moved[FILE_PATH_MAX];
     char text[GROWTH_RECORD_BYTES_MAX + 1]; /* of the record; "": none */
 };
-
-/* A path that cannot be examined counts, so that nothing replaces it. */
-static bool exists(const char *path)
-{
-    return access(path, F_OK) == 0 || errno != ENOENT;
-}
 
 static bool is_set(const char *variable)
 {
@@ -98,7 +91,7 @@ static const char *recorded(const struct move *m, const char *name)
 
 static bool has_moved(const struct move *m)
 {
-    return exists(m->record) || exists(m->moved);
+    return volume_has(m->record) || volume_has(m->moved);
 }
 
 int growth_load(const char *data_dir, struct err_info *info)
@@ -122,9 +115,9 @@ static int set_aside(const struct move *m, const char *folder)
 {
     char path[FILE_PATH_MAX + 16];
 
-    for (int n = 1; exists(folder); n++) {
+    for (int n = 1; volume_has(folder); n++) {
         (void)snprintf(path, sizeof path, "%s.%d", m->moved, n);
-        if (!exists(path)) {
+        if (!volume_has(path)) {
             return file_rename(folder, path);
         }
         if (n == OLD_FOLDERS_MAX) {
@@ -230,7 +223,7 @@ int growth_forget(const char *data_dir, struct err_info *info)
         rc = set_aside(&m, m.folder);
     }
     rc = rc != 0 ? rc : file_sync_dir(m.dir);
-    rc = rc != 0 || !exists(m.record) ? rc : file_unlink(m.record);
+    rc = rc != 0 || !volume_has(m.record) ? rc : file_unlink(m.record);
     rc = rc != 0 ? rc : file_sync_dir(m.dir);
     return rc == 0 ? 0
                    : err_set(info, ERR_IO, "cannot write in %s: %s", m.dir,
@@ -251,11 +244,11 @@ static bool has_rdb_to_restore(const struct move *m)
 
 static int admit_node(const struct move *m, struct err_info *info)
 {
-    const char *sign = exists(m->record) ? m->record : m->moved;
-    bool has_both = exists(m->record) && exists(m->moved);
+    const char *sign = volume_has(m->record) ? m->record : m->moved;
+    bool has_both = volume_has(m->record) && volume_has(m->moved);
 
     /* This variable still shows the move when the volume is lost. */
-    if (!has_moved(m) && !exists(m->folder) && is_set("CONCORDKV_JOIN") &&
+    if (!has_moved(m) && !volume_has(m->folder) && is_set("CONCORDKV_JOIN") &&
         !has_rdb_to_restore(m)) {
         return err_set(
             info, ERR_EXISTS,
@@ -266,7 +259,7 @@ static int admit_node(const struct move *m, struct err_info *info)
     if (!has_moved(m)) {
         return 0;
     }
-    if (exists(m->folder)) {
+    if (volume_has(m->folder)) {
         server_log_event(EVENT_WARN,
                          "node_after_move path=%s error=\"if the data is in a "
                          "cluster, set CONCORDKV_ENDPOINTS; else rename this "
@@ -308,10 +301,10 @@ static int admit_gateway(const struct move *m, const char *password,
     }
     if (recorded(m, GROWTH_ENDPOINTS) != NULL) {
         rc = pass_on("TLS_CERT_FILE TLS_KEY_FILE TLS_CLIENT_CA_FILE", info);
-        if (rc == 0 && exists(m->folder)) {
+        if (rc == 0 && volume_has(m->folder)) {
             rc = retire_node(m, password, info);
         }
-    } else if (!exists(m->record) && !exists(m->folder)) {
+    } else if (!volume_has(m->record) && !volume_has(m->folder)) {
         /* A gateway also starts on a volume that is read-only. */
         (void)file_replace(m->record, "", 0);
     }
