@@ -120,7 +120,7 @@ services:
     environment:
       <<: *environment
       RCLONE_CONFIG: /files/secrets/rclone.conf
-      # `run --rm` deletes /tmp and /var/tmp, so refuse to write results there.
+      # `run --rm` deletes /tmp and /var/tmp, so refuse backups and exports there.
       CONCORDCTL_EPHEMERAL: "yes"
     healthcheck: {disable: true}
 

@@ -85,11 +85,11 @@ int lasting_check(const struct invocation *in, struct err_info *info)
 {
     const char *ephemeral = getenv("CONCORDCTL_EPHEMERAL");
     const char *volume = getenv(BEACON_VOLUME);
-    bool refuses = ephemeral != NULL && strcmp(ephemeral, "yes") == 0 &&
-                   getenv("CONCORDCTL_CONTAINER") != NULL;
-    bool warns = volume != NULL && volume[0] != '\0';
+    bool is_one_off = ephemeral != NULL && strcmp(ephemeral, "yes") == 0 &&
+                      getenv("CONCORDCTL_CONTAINER") != NULL;
+    bool is_dropin = volume != NULL && volume[0] != '\0';
     char mount[LINE_BYTES];
-    if ((!refuses && !warns) || in->verb->writes_to == NULL) {
+    if ((!is_one_off && !is_dropin) || in->verb->writes_to == NULL) {
         return 0;
     }
     const char *path = in->verb->writes_to(in);
@@ -97,14 +97,19 @@ int lasting_check(const struct invocation *in, struct err_info *info)
         return 0;
     }
     bool is_temporary = lasting_mount_is_temporary(mount);
-    if (refuses && is_temporary) {
+    if (is_one_off && is_temporary && !in->verb->can_be_drill) {
         return err_set(
             info, ERR_INVALID,
             "%.300s would be deleted with this container; use a relative "
             "path, which is on the host, or mount a folder with 'run -v'",
             path);
     }
-    if (warns && (is_temporary || is_root_mount(mount))) {
+    if (is_one_off && is_temporary) {
+        (void)verb_fail(0,
+                        "warning: %s is deleted with this container; to keep "
+                        "it, write to a mounted folder or a volume of a node",
+                        path);
+    } else if (is_dropin && (is_temporary || is_root_mount(mount))) {
         (void)verb_fail(0,
                         "warning: %s is in no named volume, so it is deleted "
                         "with this container; copy it out, or write to a "

@@ -5,7 +5,7 @@
  * two variables: a compose file sets CONCORDCTL_EPHEMERAL for a service that is
  * run with --rm, and scripts/internal/image-cli sets CONCORDCTL_CONTAINER for
  * the main process. Then a tmpfs of the container and an anonymous volume are
- * refused.
+ * refused. A verb that can be a drill gets a warning instead.
  *
  * In the image that replaces Redis, those places and the container's own file
  * system get a warning.

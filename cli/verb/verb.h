@@ -56,6 +56,8 @@ struct verb {
     /* Return the local path that keeps the result of this call, or NULL; see
      * lasting.h. NULL: the verb writes no files. */
     const char *(*writes_to)(const struct invocation *in);
+    /* The verb also serves as a drill, whose result is meant to be deleted. */
+    bool can_be_drill;
     verb_run_cb run;
 };
 

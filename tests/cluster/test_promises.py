@@ -3,13 +3,15 @@
 
 Arguments: concordctl, concordkv. The gateway is in the folder of concordkv."""
 import json
+import re
 import subprocess
+import tempfile
 import unittest
 import uuid
 from pathlib import Path
 
 from redis_data import BIG, LATER, Redis, connect, contents, fill
-from testbed import WAIT_S, Cluster, Connection, Gateway, Refusal, take_programs, until
+from testbed import WAIT_S, Cluster, Connection, Ctl, Gateway, Refusal, take_programs, until
 
 CTL, PROGRAM = take_programs()
 PAGE = 'x' * 20_000
@@ -182,6 +184,26 @@ class Files(Case):
         self.assertIsNone(self.node.call('GET', ''))
         self.ctl('import', data='\t\na\t2\n')
         self.assertEqual(self.node.call('MGET', '', 'a'), ['', '2'])
+
+
+class OneOffContainer(Case):
+    """The cli service of the compose file, whose /dev/shm is deleted on exit."""
+
+    def test_drill_gets_a_warning_and_a_copy_is_refused(self):
+        if not re.search(r' / /dev/shm .* - tmpfs ', Path('/proc/self/mountinfo').read_text()):
+            self.skipTest('/dev/shm is no tmpfs')
+        self.start(1)
+        self.node.call('SET', 'k', 'v')
+        self.ctl('backup', self.cluster.dir / 'backup')
+        lost = Path(self.enterContext(tempfile.TemporaryDirectory(dir='/dev/shm')))
+        env = {'CONCORDCTL_CONTAINER': 'yes', 'CONCORDCTL_EPHEMERAL': 'yes'}
+        done = Ctl(CTL).run('restore --cluster-name drill --initial-cluster 1=node1:7379',
+                            self.cluster.dir / 'backup', '--data-dir', lost / 'drill', env=env)
+        self.assertIn('restored 1 keys', done.stdout)
+        self.assertIn(f'warning: {lost}/drill is deleted with this container', done.stderr)
+        for verb in 'backup', 'export':
+            self.assertIn('would be deleted', self.ctl(verb, lost / verb, env=env, code=2))
+        self.assertEqual([path.name for path in lost.iterdir()], ['drill'])
 
 
 class SetUp(unittest.TestCase):
