@@ -122,6 +122,7 @@ static void fill_process(struct daemon *d, uint64_t leader,
         p->port = strtoull(address.port, NULL, 10);
     }
     p->started_ms = d->self.started_ms;
+    p->clock_us = node_io_clock_us(&d->io);
     p->uptime_ms = daemon_now_ms() - d->start_ms;
     uv_resident_set_memory(&rss);
     p->rss_bytes = rss;

@@ -49,6 +49,7 @@ static void put_server(struct report *r, const struct info_facts *f)
     report_text(r, "advertise_client", p->client_address);
     report_text(r, "data_address", p->data_address);
     report_text(r, "data_dir", p->data_dir);
+    report_field(r, "server_time_usec", p->clock_us);
     report_number(r, "uptime_in_seconds", p->uptime_ms / 1000, "uptime_seconds",
                   "Time since the start.");
     report_field(r, "uptime_in_days", p->uptime_ms / 86400000);

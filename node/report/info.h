@@ -52,6 +52,7 @@ struct info_process {
     uint64_t port;
     uint64_t uptime_ms;
     uint64_t started_ms; /* by the wall clock */
+    uint64_t clock_us;   /* the wall clock, not the time of the cluster */
     uint64_t rss_bytes, rss_peak_bytes;
     uint64_t allocated_bytes; /* in use, says the allocator; 0: unknown */
     uint64_t n_defrag_moves;

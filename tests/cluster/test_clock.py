@@ -17,6 +17,10 @@ def hours_ahead(node):
     return round((int(until(lambda: node.call('EVAL', script, 0))) - time.time()) / HOUR_S)
 
 
+def own_hours_ahead(node):
+    return round((int(node.info()['server_time_usec']) / 1e6 - time.time()) / HOUR_S)
+
+
 def add_entry(node):
     return [*map(int, node.call('XADD', 'stream', '*', 'f', 'v').split('-'))]
 
@@ -26,6 +30,7 @@ class Clock(unittest.TestCase):
         with Cluster(CTL, PROGRAM, 3, '--election-timeout-ms', '2s', kind=ClockNode) as c:
             leader = c.start().leader()
             leader.call('SET', 'lock', 'mine', 'EX', HOUR_S)
+            gateway = Gateway(c)
             for hours in 8, -8:
                 leader.shift(hours * HOUR_S)
                 self.assertEqual(hours_ahead(leader), 0)
@@ -34,6 +39,8 @@ class Clock(unittest.TestCase):
                 offsets = {row['node_id']: round(row['clock_offset_ms'] / 1000 / HOUR_S)
                            for row in json.loads(c.ctl('status -o json'))}
                 self.assertEqual(offsets, {1: 0, 2: 0, 3: 0, leader.number: hours})
+                self.assertEqual({node.number: own_hours_ahead(node) for node in c.nodes}, offsets)
+                self.assertEqual(own_hours_ahead(gateway), hours)
             self.assertIn('\nconcordkv_clock_offset_seconds -28', leader.page('/metrics')[2])
             leader.until_logged('clock_wrong')
             leader.shift(0)
