@@ -391,7 +391,7 @@ static const struct verb verbs[] = {
      .details = "A gateway has a session once it has written or subscribed, "
                 "and logs its ID.\nA session that stays silent or disconnected "
                 "expires after TTL seconds.\nA gateway that has only read is "
-                "listed without an ID.",
+                "listed with an ID of zeros.",
      .example = "gateway list --output json",
      .options = {OPTION(ENDPOINTS)},
      .timeout_ms = 5000,

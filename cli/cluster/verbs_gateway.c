@@ -5,6 +5,10 @@
 #include "cli/output/listing.h"
 #include "cli/verb/verb.h"
 
+/* The id that is listed for a gateway without a session. Programs pass each
+ * listed id to `gateway end`, so it must be a text that this verb accepts. */
+#define NO_SESSION "0000000000000000"
+
 /* Returns an exit code. After a success, the caller frees the reply. */
 static int call(const struct invocation *in, enum client_kind kind,
                 const char *word, redisReply **reply)
@@ -20,6 +24,25 @@ static int call(const struct invocation *in, enum client_kind kind,
                            verb_deadline_ms(in), reply, &info);
     client_close(&client);
     return code == EXIT_CODE_OK ? code : verb_fail_call(in, code, &info);
+}
+
+/* In JSON, the id and the user of each row are texts. */
+static void put_row(struct listing *l, const char *line)
+{
+    do {
+        const char *name = l->columns[l->column].name;
+
+        if (listing_field(l, line)) {
+            continue;
+        }
+        if (strcmp(name, "id") == 0) {
+            listing_text(l, NO_SESSION);
+        } else if (strcmp(name, "user") == 0 && l->json) {
+            listing_text(l, "");
+        } else {
+            listing_none(l);
+        }
+    } while (l->column != 0);
 }
 
 int verb_gateway_list(const struct invocation *in)
@@ -51,7 +74,7 @@ int verb_gateway_list(const struct invocation *in)
 
             if (is_last ==
                 (!l.json && strstr(line, " state=connected ") == NULL)) {
-                listing_fields(&l, line);
+                put_row(&l, line);
             }
         }
     }
@@ -63,8 +86,10 @@ int verb_gateway_list(const struct invocation *in)
 int verb_gateway_end(const struct invocation *in)
 {
     struct json_writer w = json_writer(stdout);
-    redisReply *reply;
-    int code = call(in, CLIENT_WRITE, "END", &reply);
+    bool has_session = strcmp(in->args[0], NO_SESSION) != 0;
+    redisReply *reply = NULL;
+    int code =
+        has_session ? call(in, CLIENT_WRITE, "END", &reply) : EXIT_CODE_OK;
 
     if (code != EXIT_CODE_OK) {
         return code;
@@ -74,8 +99,10 @@ int verb_gateway_end(const struct invocation *in)
         json_open(&w, NULL, '{');
         json_text(&w, "ended", in->args[0]);
         json_close(&w, '}');
-    } else {
+    } else if (has_session) {
         printf("session %s has ended\n", in->args[0]);
+    } else {
+        printf("a gateway with this id has no session to end\n");
     }
     return verb_finish(code);
 }

@@ -231,17 +231,27 @@ static void read_field(const char *line, const char *name, char *out,
     }
 }
 
+bool listing_field(struct listing *l, const char *line)
+{
+    const struct column *column = &l->columns[l->column];
+    char text[256];
+    read_field(line, column->name, text, sizeof(text));
+    if (text[0] == '\0') {
+        return false;
+    }
+    if (column->unit == COLUMN_TEXT) {
+        listing_text(l, text);
+    } else {
+        listing_number(l, strtoull(text, NULL, 10));
+    }
+    return true;
+}
+
 void listing_fields(struct listing *l, const char *line)
 {
-    char text[256];
     for (size_t i = l->column; i < l->n_columns; i++) {
-        read_field(line, l->columns[i].name, text, sizeof(text));
-        if (text[0] == '\0') {
+        if (!listing_field(l, line)) {
             listing_none(l);
-        } else if (l->columns[i].unit == COLUMN_TEXT) {
-            listing_text(l, text);
-        } else {
-            listing_number(l, strtoull(text, NULL, 10));
         }
     }
 }

@@ -51,8 +51,10 @@ void listing_real(struct listing *l, double v);
 void listing_offset_ms(struct listing *l, int64_t ms);
 /* An unknown value: "-" or null. */
 void listing_none(struct listing *l);
-/* Complete the row from a line of "name=value ...", by the names of the
- * columns. A missing or empty value is unknown. */
+/* Add the next value from a line of "name=value ...", by the name of its
+ * column. If it is missing or empty, add nothing and return false. */
+bool listing_field(struct listing *l, const char *line);
+/* Complete the row from such a line. A missing or empty value is unknown. */
 void listing_fields(struct listing *l, const char *line);
 /* End the array, or print the table. Two spaces separate columns. On a terminal
  * that is too narrow it is one, and then the last columns are left out. */

@@ -143,6 +143,18 @@ class Sessions(unittest.TestCase):
         self.assertEqual([g['id'] for g in self.listed().values()], [live['id']])
         self.assertIn('no such gateway', self.cluster.ctl('gateway end', dead['id'], code=3))
 
+    def test_sessions_end_of_each_listed_id_succeeds_also_for_a_reader(self) -> None:
+        Gateway(self.cluster).call('GET', 'n')
+
+        def both() -> list[dict[str, Any]] | None:
+            items = json.loads(self.cluster.ctl('gateway list -o json'))
+            return items if len(items) == 2 else None
+        writer, reader = until(both)
+        self.assertEqual((writer['user'], reader['user'], reader['id']), ('default', '', '0' * 16))
+        self.assertRegex(self.cluster.ctl('gateway list'), r'\n0{16} +connected +\S+ +\d +- ')
+        self.assertIn('no session', self.cluster.ctl('gateway end', reader['id']))
+        self.assertIn('has ended', self.cluster.ctl('gateway end', writer['id']))
+
     def test_sessions_list_during_long_scripts_succeeds(self) -> None:
         with Connection(self.leader.port) as busy, Connection(self.leader.port) as admin:
             for _ in range(5):

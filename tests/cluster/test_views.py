@@ -111,7 +111,7 @@ class Views(unittest.TestCase):
         gateway = Gateway(c.start())
 
         def listed():
-            return sorted((g['state'], g['restored'], g['id'] is not None)
+            return sorted((g['state'], g['restored'], int(g['id'], 16) != 0)
                           for g in json.loads(c.ctl('gateway list -o json')))
         self.assertEqual(gateway.call('GET', 'k'), 'v')
         self.assertEqual(listed(), [('connected', 0, False), ('disconnected', 1, True)])
