@@ -6,20 +6,6 @@
 #include "node/command/category.h"
 #include "node/command/command.h"
 
-/* Whether a verb of one or two words begins with this word. */
-static bool begins_verb(const struct verb_table *table, const char *word)
-{
-    size_t size = strlen(word);
-
-    for (size_t i = 0; i < table->n_rows; i++) {
-        const char *name = table->rows[i].name;
-        if (strcspn(name, " ") == size && memcmp(name, word, size) == 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
 static bool command_takes_arguments(const struct command *c,
                                     const struct words *w)
 {
@@ -41,7 +27,7 @@ bool meaning_is_verb(const struct verb_table *table, const struct words *w,
     /* Lower-case `import` is always the verb. The command IMPORT exists only to
      * support that verb, and must be typed in capitals. */
     if (command == NULL || command->code == COMMAND_CODE_IMPORT) {
-        return begins_verb(table, w->words[0]);
+        return verb_begins_with(table, w->words[0]);
     }
     (void)snprintf(name, sizeof name, "%s %s", w->words[0],
                    w->n_words > 1 ? w->words[1] : "");

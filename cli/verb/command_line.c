@@ -8,6 +8,7 @@
 #include "cli/verb/effect.h"
 #include "cli/verb/former.h"
 #include "cli/verb/habit.h"
+#include "cli/verb/host_option.h"
 #include "cli/verb/lasting.h"
 #include "cli/verb/suggest.h"
 
@@ -291,16 +292,17 @@ static int check_verbatim(const struct verb *verb, char **argv, int argc,
         (int)strcspn(argv[at], "="), argv[at], verb->name);
 }
 
-/* "-h WORD" names a host where it cannot ask for help: before the verb, if no
- * verb or command begins with WORD. */
+/* Whether the -h at argv[at] is followed by a host. After the verb, it always
+ * asks for help. */
 static bool names_host(const struct invocation *in, const struct parse *p,
-                       const char *word)
+                       char **argv, int argc, int at)
 {
-    struct invocation trial = {.table = in->table};
-    struct parse fresh = {0};
-    struct err_info ignored;
-    return in->verb == NULL && p->first == NULL && !is_option(word) &&
-           take_verb_word(&trial, &fresh, word, NULL, &ignored) < 0;
+    if (in->verb != NULL || p->first != NULL || at + 1 == argc ||
+        is_option(argv[at + 1])) {
+        return false;
+    }
+    return p->habits.is_used ||
+           host_option_names_host(&in->table, argv + at + 1, argc - at - 1);
 }
 
 /* Returns the number of words that the option at argv[at] uses. */
@@ -308,8 +310,8 @@ static int take_option(struct invocation *in, struct parse *p, char **argv,
                        int argc, int at, struct err_info *info)
 {
     bool is_h = strcmp(argv[at], "-h") == 0;
-    bool is_foreign = is_h ? at + 1 < argc && names_host(in, p, argv[at + 1])
-                           : option_find(argv[at]) < 0;
+    bool is_foreign =
+        is_h ? names_host(in, p, argv, argc, at) : option_find(argv[at]) < 0;
     int used = is_foreign
                    ? habit_take(&p->habits, &in->options, argv, argc, at, info)
                    : 0;

@@ -34,6 +34,19 @@ static void print_harmless(const char *text, size_t size)
     fprintf(stderr, "%.*s", (int)(size - begin), text + begin);
 }
 
+bool verb_begins_with(const struct verb_table *table, const char *word)
+{
+    size_t size = strlen(word);
+
+    for (size_t i = 0; i < table->n_rows; i++) {
+        const char *name = table->rows[i].name;
+        if (strcspn(name, " ") == size && memcmp(name, word, size) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 int verb_fail(int code, const char *format, ...)
 {
     va_list args;

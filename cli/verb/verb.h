@@ -63,6 +63,8 @@ struct verb {
 
 /* NULL if there is none. */
 const struct verb *verb_find(const struct verb_table *table, const char *name);
+/* Whether a verb of one or two words begins with this word. */
+bool verb_begins_with(const struct verb_table *table, const char *word);
 
 /* Print "concordctl: ..." on stderr. Returns code. */
 int verb_fail(int code, const char *format, ...)

@@ -68,9 +68,9 @@ class Habits(unittest.TestCase):
         self.assertEqual(self.keys('user:*'), ['user:*x'])
         self.ctl('del', code=2)
         self.assertEqual(self.ctl('scan o*', stderr=subprocess.STDOUT), '')
-        # A host with the name of a verb must not look like a successful write.
-        self.assertIn('--endpoints', self.ctl('-h backup -p 1 set k v', code=2))
-        self.assertIn('--endpoints', self.ctl.run('-h backup set k v').stderr)
+        # A misplaced host must not look like a successful write.
+        self.assertIn('--endpoints', self.ctl('-p 1 set k v -h backup', code=2))
+        self.assertIn('--endpoints', self.ctl.run('set k v -h backup').stderr)
 
     def test_option_that_is_sent_as_data_is_reported(self):
         done = self.ctl.run('rpush l -n 2 -a=sesame -inf')
