@@ -1,7 +1,6 @@
 #include "dropin/takeover.h"
 
 #include <errno.h>
-#include <ftw.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -10,11 +9,12 @@
 #include "dropin/private_node.h"
 #include "dropin/volume.h"
 #include "node/rdb/rdb_known.h"
+#include "util/tree.h"
 
 #define WARN(format, ...)                                                      \
     fprintf(stderr, "concordkv-dropin: warning: " format "\n", __VA_ARGS__)
 
-enum { OPEN_DIRS_MAX = 8, SAVE_BYTES_MAX = 1000 };
+enum { SAVE_BYTES_MAX = 1000 };
 
 static const char default_save[] = "3600 1 300 100 60 10000";
 
@@ -62,21 +62,13 @@ static void retire_files(const struct volume *v, bool is_gateway)
 
 /* ---- the import ---- */
 
-static int remove_entry(const char *path, const struct stat *st, int type,
-                        struct FTW *at)
-{
-    (void)st, (void)type, (void)at;
-    return remove(path);
-}
-
 /* The record goes first: without the directory, it would count as valid. */
 static bool discard_import(const struct volume *v)
 {
     return (unlink(v->imported) == 0 || errno == ENOENT) &&
            file_sync_dir(v->dir) == 0 &&
            (!volume_has(v->importing) ||
-            nftw(v->importing, remove_entry, OPEN_DIRS_MAX,
-                 FTW_DEPTH | FTW_PHYS) == 0);
+            tree_delete(v->importing, TREE_ENTER_MOUNTS) == 0);
 }
 
 static int finish_import(struct volume *v, struct err_info *info)

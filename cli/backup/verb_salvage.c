@@ -11,8 +11,6 @@
  * No node starts while the folder exists. After an interruption, the next call
  * finishes step 2 unless it finds MOVED. It then loads the state from the
  * folder, deletes what step 4 has left, and repeats that step. */
-#include <errno.h>
-#include <ftw.h>
 #include <inttypes.h>
 #include <string.h>
 
@@ -22,8 +20,9 @@
 #include "cli/output/json_write.h"
 #include "cli/verb/verb.h"
 #include "raftlog/identity.h"
+#include "util/tree.h"
 
-enum { OPEN_DIRS_MAX = 4, DIR_BYTES_MAX = FILE_PATH_MAX - 256 };
+enum { DIR_BYTES_MAX = FILE_PATH_MAX - 256 };
 
 /* The other files, such as `protection`, also apply to the new node. Without
  * `rdb`, that node does not overwrite an RDB file, which may be the newer copy.
@@ -75,22 +74,16 @@ static int move_old_files(const struct job *j, struct err_info *info)
     return failed(j, rv == 0 ? file_replace(to, "", 0) : rv, info);
 }
 
-static int remove_entry(const char *path, const struct stat *st, int type,
-                        struct FTW *at)
-{
-    (void)st, (void)type, (void)at;
-    return remove(path);
-}
-
 static int delete_new_files(const struct job *j, struct err_info *info)
 {
     char path[FILE_PATH_MAX];
     for (size_t i = 0; i < N_NODE_FILES; i++) {
         (void)file_path(path, j->dir, node_files[i]);
-        if (has(j->dir, node_files[i]) &&
-            nftw(path, remove_entry, OPEN_DIRS_MAX, FTW_DEPTH | FTW_PHYS) !=
-                0) {
-            return failed(j, err_from_errno(errno), info);
+        int rv = has(j->dir, node_files[i])
+                     ? tree_delete(path, TREE_ENTER_MOUNTS)
+                     : 0;
+        if (rv != 0) {
+            return failed(j, rv, info);
         }
     }
     return 0;

@@ -2,7 +2,6 @@
  * held while processes are found, started and signaled, but not during the wait
  * for a healthy cluster. With --output json each verb prints all nodes. */
 #include <errno.h>
-#include <ftw.h>
 #include <inttypes.h>
 #include <signal.h>
 #include <string.h>
@@ -12,6 +11,7 @@
 #include "cli/local/nodes.h"
 #include "cli/local/password.h"
 #include "cli/output/clock.h"
+#include "util/tree.h"
 
 enum { PORT_WAIT_MS = 2000 };
 
@@ -70,22 +70,9 @@ int verb_local_down(const struct invocation *in)
     return finish(in, &l, code);
 }
 
-static int delete_entry(const char *path, const struct stat *st, int kind,
-                        struct FTW *place)
-{
-    (void)st;
-    (void)kind;
-    (void)place;
-    return remove(path);
-}
-
-/* Links are not followed, and other file systems are not entered. */
 static int delete_tree(const char *path)
 {
-    enum { OPEN_DIRS_MAX = 16 };
-    return nftw(path, delete_entry, OPEN_DIRS_MAX,
-                FTW_DEPTH | FTW_PHYS | FTW_MOUNT) == 0 ||
-                   errno == ENOENT
+    return tree_delete(path, TREE_SKIP_MOUNTS) == 0 || errno == ENOENT
                ? EXIT_CODE_OK
                : verb_fail(EXIT_CODE_REFUSED, "cannot delete %s: %s", path,
                            strerror(errno));

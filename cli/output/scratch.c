@@ -2,7 +2,6 @@
 #include "cli/output/scratch.h"
 
 #include <errno.h>
-#include <ftw.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -10,25 +9,13 @@
 #include <unistd.h>
 
 #include "util/file.h"
-
-enum { OPEN_DIRS_MAX = 16 };
+#include "util/tree.h"
 
 static char dir[FILE_PATH_MAX];
 
-static int delete_entry(const char *path, const struct stat *st, int type,
-                        struct FTW *place)
-{
-    (void)st;
-    (void)type;
-    (void)place;
-    return remove(path);
-}
-
 int scratch_delete_tree(const char *path, struct err_info *info)
 {
-    int flags = FTW_DEPTH | FTW_PHYS | FTW_MOUNT;
-    return nftw(path, delete_entry, OPEN_DIRS_MAX, flags) == 0 ||
-                   errno == ENOENT
+    return tree_delete(path, TREE_SKIP_MOUNTS) == 0 || errno == ENOENT
                ? 0
                : err_set(info, ERR_IO, "cannot delete %.300s: %s", path,
                          strerror(errno));
