@@ -1,0 +1,61 @@
+/* What the verb doctor and its checks share. */
+#ifndef CLI_CLUSTER_DOCTOR_PRIVATE_H
+#define CLI_CLUSTER_DOCTOR_PRIVATE_H
+
+#include "cli/cluster/conn.h"
+#include "cli/cluster/explain.h"
+#include "cli/cluster/view.h"
+#include "cli/output/json_write.h"
+#include "cli/verb/verb.h"
+
+/* The same threshold as in monitoring/alerts.yml. */
+enum { DOCTOR_MEMORY_PERCENT_MAX = 80 };
+
+/* Containers have addresses of their own, but the boot id of their machine. */
+struct doctor_machine {
+    char boot_id[INFO_TEXT_MAX];
+    unsigned n_nodes;
+    double memory_bytes, data_bytes_max;
+};
+
+struct doctor {
+    const struct invocation *in;
+    struct cluster_view view;
+    struct json_writer writer;
+    unsigned n_findings;
+    const char *check;               /* its name */
+    const struct cluster_node *node; /* being checked; NULL: the cluster */
+    redisReply *info, *config;       /* of that node */
+    bool is_of_image;                /* the launcher has started that node */
+    /* The node with which the others are compared; the leader, if possible. */
+    const struct cluster_node *first;
+    redisReply *first_config;
+    double first_secret_id;              /* 0: unknown */
+    double backup_time, log_backup_time; /* the latest of all nodes */
+    bool has_log_backup; /* one has contacted a node in the last 10 minutes */
+    /* Facts that may be intended, and so are no findings; NULL: none. */
+    const char *backup_note, *gateway_note;
+    char link_notes[CLUSTER_MEMBERS_MAX][2 * EXPLAIN_MAX]; /* "": none */
+    struct doctor_machine machines[ENDPOINT_LIST_MAX];
+};
+
+/* ---- doctor.c ---- */
+
+/* Print a finding of d->check about d->node. */
+void doctor_report(struct doctor *d, const char *advice, const char *format,
+                   ...) __attribute__((format(printf, 3, 4)));
+/* Ask the node for a string or an array of strings; the caller frees the reply.
+ * Returns NULL after a finding. With REDIS_REPLY_ERROR, there is no finding. */
+redisReply *doctor_ask(struct doctor *d, int type, int n_args,
+                       const char **args);
+
+/* ---- doctor_checks.c ---- */
+
+/* Check d->node, whose `info` and `config` are set. */
+void doctor_check_node(struct doctor *d);
+/* Check each voter by the report of one node. Changes d->node. */
+void doctor_check_sickness(struct doctor *d);
+/* Judge the times of backups that doctor_check_node has collected. */
+void doctor_check_backup(struct doctor *d);
+
+#endif
