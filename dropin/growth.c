@@ -131,14 +131,9 @@ static bool is_of_recorded_cluster(const struct move *m)
 {
     static struct identity identity; /* large */
     const char *wanted = recorded(m, GROWTH_CLUSTER_ID);
-    char path[FILE_PATH_MAX], id[2 * IDENTITY_CLUSTER_ID_SIZE + 1];
-    void *data = NULL;
-    size_t size;
-    bool is_read = file_path(path, m->folder, "identity") == 0 &&
-                   file_read_all(path, IDENTITY_SIZE_MAX, &data, &size) == 0 &&
-                   identity_decode(data, size, &identity) == 0;
+    char id[2 * IDENTITY_CLUSTER_ID_SIZE + 1];
+    bool is_read = identity_read(m->folder, &identity, NULL) == 0;
 
-    free(data);
     for (size_t i = 0; i < IDENTITY_CLUSTER_ID_SIZE; i++) {
         (void)snprintf(id + 2 * i, 3, "%02x", identity.cluster_id[i]);
     }

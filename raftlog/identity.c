@@ -200,6 +200,21 @@ static int load(const char *path, const struct identity *wanted,
     return rv;
 }
 
+int identity_read(const char *data_dir, struct identity *out,
+                  struct err_info *info)
+{
+    char path[FILE_PATH_MAX];
+    void *data = NULL;
+    size_t size = 0;
+    int rv = file_path(path, data_dir, "identity");
+    rv = rv == 0 ? file_read_all(path, IDENTITY_SIZE_MAX, &data, &size) : rv;
+    rv = rv == 0 ? identity_decode(data, size, out) : rv;
+    free(data);
+    return rv == 0 ? 0
+                   : err_set(info, rv, "cannot read %s/identity: %s", data_dir,
+                             err_text(rv));
+}
+
 int identity_open(const char *data_dir, const struct identity *wanted,
                   struct identity *found, bool *created, struct err_info *info)
 {

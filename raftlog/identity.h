@@ -64,6 +64,11 @@ void identity_encode(const struct identity *id, uint8_t *out, size_t *size);
 /* Errors: ERR_CORRUPT, ERR_VERSION. */
 int identity_decode(const void *data, size_t size, struct identity *out);
 
+/* Read the identity of data_dir, and change nothing there. info may be NULL.
+ * Errors: those of file_path, file_read_all and identity_decode. */
+int identity_read(const char *data_dir, struct identity *out,
+                  struct err_info *info);
+
 /* Read the identity of data_dir into *found. If there is none, write and return
  * `wanted`, whose ids must be set, and set *created; else only its node_id is
  * checked. `wanted` and `found` may be the same. Errors: ERR_CLUSTER the

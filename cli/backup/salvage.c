@@ -30,24 +30,11 @@ static int read_file(const char *dir, const char *name, void **data,
     return rv == 0 ? file_read_all(path, IDENTITY_SIZE_MAX, data, size) : rv;
 }
 
-static int read_identity(const char *dir, struct identity *id,
-                         struct err_info *info)
-{
-    void *data = NULL;
-    size_t size = 0;
-    int rv = read_file(dir, "identity", &data, &size);
-    rv = rv == 0 ? identity_decode(data, size, id) : rv;
-    free(data);
-    return rv == 0 ? 0
-                   : err_set(info, rv, "cannot read %s/identity: %s", dir,
-                             err_text(rv));
-}
-
 /* Each hard state has the ids too. */
 static int find_ids(const char *dir, struct identity *id, struct err_info *info)
 {
     static const char *const names[] = {"hardstate.0", "hardstate.1"};
-    int rv = read_identity(dir, id, info);
+    int rv = identity_read(dir, id, info);
     for (size_t i = 0; is_damage(rv) && i < HARDSTATE_SLOTS; i++) {
         struct hardstate hard;
         void *data = NULL;
@@ -173,7 +160,7 @@ int salvage_check(const char *dir, struct err_info *info)
     if (id == NULL) {
         return err_set(info, ERR_NOMEM, "out of memory");
     }
-    rv = read_identity(dir, id, info);
+    rv = identity_read(dir, id, info);
     rv = rv == 0 ? check_files(dir, id, &chain, info) : rv;
     snapshot_manifest_clear(&chain);
     free(id);

@@ -156,15 +156,10 @@ static uint64_t number(const struct grow_node *n, const char *field)
 static bool has_folder_here(const struct grow_node *service)
 {
     static struct identity identity; /* large */
-    char path[FILE_PATH_MAX], id[2 * IDENTITY_CLUSTER_ID_SIZE + 1];
-    void *data = NULL;
-    size_t size;
-    bool is_read = file_path(path, grow_option(service->config, "data-dir"),
-                             "identity") == 0 &&
-                   file_read_all(path, IDENTITY_SIZE_MAX, &data, &size) == 0 &&
-                   identity_decode(data, size, &identity) == 0;
+    char id[2 * IDENTITY_CLUSTER_ID_SIZE + 1];
+    bool is_read = identity_read(grow_option(service->config, "data-dir"),
+                                 &identity, NULL) == 0;
 
-    free(data);
     for (size_t i = 0; i < IDENTITY_CLUSTER_ID_SIZE; i++) {
         (void)snprintf(id + 2 * i, 3, "%02x", identity.cluster_id[i]);
     }
