@@ -9,11 +9,12 @@
  *
  * Requests change the watched keys in order, each when it is answered. An EXEC
  * with watches starts after all earlier requests are answered, and later ones
- * wait for it. It passes the read barrier before it is proposed: all writes
- * that any node acknowledged before EXEC arrived are then applied here, and
- * have broken the watch if they touched the key, even if its value is the
- * same. An EXEC without watches needs neither. WATCH and a read-only EXEC are
- * linearizable even after READONLY.
+ * wait for it. It must fail if a write that any node acknowledged before it has
+ * touched a watched key, even with the same value. This node notices the writes
+ * that it has applied, and the leader checks the later ones. If the leader
+ * cannot rule them out, EXEC passes a read barrier first, so that they are
+ * applied here (node/leader/README.md). WATCH and a read-only EXEC always pass
+ * one, even after READONLY.
  *
  * Failure cases:
  * - A command cannot be queued (unknown, wrong arity, over a limit, not
@@ -38,7 +39,11 @@
 #include "node/session/queue.h"
 #include "node/session/reads.h"
 
-enum { LOCAL_REPLY_BYTES = 16 * 1024 }; /* about those of INFO everything */
+enum {
+    LOCAL_REPLY_BYTES = 16 * 1024, /* about those of INFO everything */
+    /* A larger EXEC waits for the barrier, rather than be sent twice. */
+    UNCONFIRMED_BYTES_MAX = 1024 * 1024
+};
 
 /* ---- the queue ---- */
 
@@ -448,7 +453,7 @@ static int exec_propose(struct request *r)
     describe(session, q, &watches, &p.transaction);
     rv = watches.failed ? ERR_NOMEM : forward_add(session->core, r, &p);
     buffer_close(&watches);
-    if (rv != ERR_AGAIN) {
+    if (rv != ERR_AGAIN && r->watch_index == 0) {
         buffer_close(&q->commands);
     }
     return rv;
@@ -456,10 +461,18 @@ static int exec_propose(struct request *r)
 
 static void exec_begin(struct request *r)
 {
-    if (client_of(r->session)->watches.n > 0) {
+    const struct watch_set *watches = &client_of(r->session)->watches;
+    const struct command_queue *q = r->ctx;
+
+    if (watches->n > 0 && (q->flags & COMMAND_WRITE) != 0 &&
+        buffer_size(&q->commands) + watches->bytes <= UNCONFIRMED_BYTES_MAX &&
+        forward_checks_watches(r->core)) {
+        request_set_watch_index(r, replica_applied(r->core->replica));
+    }
+    if (watches->n > 0 && r->watch_index == 0) {
         request_ask(r);
     } else {
-        request_skip_barrier(r); /* no watches, or broken */
+        request_skip_barrier(r); /* also without watches, or with broken ones */
     }
 }
 

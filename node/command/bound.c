@@ -1,5 +1,7 @@
 #include "node/command/bound.h"
 
+#include <string.h>
+
 #include "node/command/category.h"
 #include "node/command/elements.h"
 #include "node/command/part.h"
@@ -350,6 +352,7 @@ bool bound_may_exceed(const struct proposal *p, const struct bound_state *state,
                    : p->kind != PROPOSAL_TRANSACTION)) {
         return false;
     }
+    b.reply = is_single ? 0 : strlen("*0\r\n"); /* also without a command */
     proposal_visit(p, add_command, &b);
     if (b.needs_to_run || (state->is_unknown && b.depends_on_data)) {
         return true;

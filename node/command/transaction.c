@@ -47,7 +47,8 @@ void transaction_put_watch(struct buffer *out,
     buffer_commit(out, size);
 }
 
-static bool get_watch(struct byte_reader *r, struct transaction_watch *out)
+bool transaction_next_watch(struct byte_reader *r,
+                            struct transaction_watch *out)
 {
     uint8_t head = byte_get_u8(r);
 
@@ -128,7 +129,7 @@ static int decode_watches(struct byte_reader *r, struct transaction *out)
     out->n_watches = (uint32_t)n;
     out->watches.data = r->at;
     for (uint64_t i = 0; i < n; i++) {
-        if (!get_watch(r, &watch)) {
+        if (!transaction_next_watch(r, &watch)) {
             return ERR_CORRUPT;
         }
     }
@@ -237,7 +238,7 @@ static bool watches_hold(const struct transaction *t, struct command_env *env)
     bool hold = true;
 
     for (uint32_t i = 0; i < t->n_watches && hold; i++) {
-        (void)get_watch(&r, &was);
+        (void)transaction_next_watch(&r, &was);
         env->db = was.db;
         hold = watch_holds(&was, env);
         store_pace(env->store, STORE_WORK_SEARCH);

@@ -10,8 +10,9 @@
  * Items have no version, so two checks detect a change of a watched key:
  *  - Before EXEC, every change that is applied on the node of the client is
  *    noticed there (node/client/watch.c), also one to the same value.
- *    EXEC waits for a read barrier first, so this covers all writes that were
- *    acknowledged before it, on any node.
+ *    The leader checks the entries that this node has not applied yet
+ *    (node/leader/touched.h), or EXEC waits for a read barrier. So this covers
+ *    all writes that were acknowledged before EXEC, on any node.
  *  - After that, the entry carries the hashes, and every node compares them
  * when it applies the entry. A key that was changed and changed back in between
  *    passes; this is correct, as its state at this index is the one that the
@@ -90,6 +91,10 @@ int transaction_decode(struct byte_reader *r, bool is_batch,
  * argc_max arguments. r starts as a reader of t->commands. Returns the number
  * of arguments with the name, 0 at the end. */
 uint32_t transaction_next(struct byte_reader *r, struct bytes *argv);
+
+/* The same for the next watch, which borrows from r. False: there is none. */
+bool transaction_next_watch(struct byte_reader *r,
+                            struct transaction_watch *out);
 
 /* Run a decoded transaction. argv has space for argc_max arguments. The reply
  * is an array with the replies of the commands, or a null array if a watched

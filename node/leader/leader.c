@@ -248,6 +248,7 @@ void leader_free(struct leader *l)
         assert(l->writes.n == 0 && l->receipts.bytes == 0);
         trial_close(l);
         unlogged_close(l);
+        touched_close(l);
         job_ids_clear(&l->memory.job_ids);
         free(l);
     }

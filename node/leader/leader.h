@@ -81,6 +81,10 @@ int leader_propose(struct leader *l, uint64_t term, void *payload,
  * (user_group) as they were after the entry `index`. */
 bool leader_has_same_user(const struct leader *l, unsigned group,
                           uint64_t index);
+/* As leader: true only if no entry after `index` that a client can have seen
+ * has written a key that this encoded transaction watches (touched.h). */
+bool leader_has_same_keys(struct leader *l, struct bytes payload,
+                          uint64_t index);
 /* Drop a write of `term` that is still queued, and that no trial has run.
  * False: there is no such write, so it may be applied. */
 bool leader_recall(struct leader *l, uint64_t term, uint64_t origin,

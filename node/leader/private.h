@@ -8,6 +8,7 @@
 #include "node/leader/memory.h"
 #include "node/leader/polls.h"
 #include "node/leader/receipts.h"
+#include "node/leader/touched.h"
 #include "node/leader/trial.h"
 #include "node/leader/unlogged.h"
 #include "node/leader/users.h"
@@ -36,6 +37,7 @@ struct leader {
     struct memory memory;
     struct expiry expiry;
     struct users users;
+    struct touched touched;
 };
 
 /* replica_check_space for one more write of this size, after those that wait.

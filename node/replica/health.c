@@ -64,6 +64,13 @@ void replica_peer_reads_limits(struct replica *r, uint64_t id)
     }
 }
 
+bool replica_peer_checks_watches(struct replica *r, uint64_t id)
+{
+    const struct replica_peer *peer = replica_find_peer(r, id);
+
+    return peer != NULL && peer->health.reads_limits;
+}
+
 static uint64_t logged_bytes(const struct replica *r)
 {
     struct raftlog_stats log;

@@ -44,6 +44,7 @@ static bool needs_hard_state(const struct wire_frame *frame)
     case WIRE_PERSISTED:
     case WIRE_FORWARD:
     case WIRE_FORWARD_AS_USER:
+    case WIRE_FORWARD_WATCHED:
     case WIRE_FORWARD_RESULT:
     case WIRE_PULSE:
     case WIRE_PROBE:

@@ -220,6 +220,7 @@ static void dispatch(struct replica *r, struct wire_message *m, void *block)
         break;
     case WIRE_FORWARD:
     case WIRE_FORWARD_AS_USER:
+    case WIRE_FORWARD_WATCHED:
     case WIRE_FORWARD_RESULT:
         receive_forward(r, m, block);
         break;

@@ -150,6 +150,18 @@ int replica_get_command(struct replica *r, uint64_t index, struct proposal *p,
     return rv;
 }
 
+uint64_t replica_entry_bytes(struct replica *r, uint64_t index)
+{
+    struct raftlog_entry entry;
+
+    return raftlog_get(r->log, index, &entry) == 0 ? entry.size : 0;
+}
+
+uint64_t replica_visible(const struct replica *r)
+{
+    return early_commit_visible(r);
+}
+
 uint64_t replica_applied_term(const struct replica *r)
 {
     return r->apply.term;

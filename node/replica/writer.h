@@ -99,6 +99,10 @@ uint64_t replica_last_index(const struct replica *r);
  * proposal_decode_entry. */
 int replica_get_command(struct replica *r, uint64_t index, struct proposal *p,
                         void **block);
+/* The size of an entry; 0: it is not in memory. */
+uint64_t replica_entry_bytes(struct replica *r, uint64_t index);
+/* The commit index, or a higher one that a follower may have committed. */
+uint64_t replica_visible(const struct replica *r);
 uint64_t replica_applied_term(const struct replica *r);
 uint64_t replica_unapplied_bytes(const struct replica *r);
 /* Whether the log has entries that are not persisted yet. */

@@ -362,6 +362,7 @@ static void on_message(void *ctx, const struct wire_message *m,
         m->type == WIRE_RECALL_RESULT) {
         busy_message(s, m);
     } else if (m->type == WIRE_FORWARD || m->type == WIRE_FORWARD_AS_USER ||
+               m->type == WIRE_FORWARD_WATCHED ||
                m->type == WIRE_FORWARD_RESULT) {
         if (m->type == WIRE_FORWARD_RESULT && m->as.forward.status == 0 &&
             m->as.forward.index != 0) {

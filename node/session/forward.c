@@ -20,6 +20,8 @@
  *   of this node is applied.
  * - Recall: the leader drops a write from its queue. It still ignores that id
  *   in this term, so a lost reply is like a lost permanent refusal.
+ * - Watches not confirmed: an empty transaction takes the place and the id of
+ *   the write. After its reply, the request is added again with a new id.
  * - Snapshot installed: the client gets -UNKNOWN if it may contain the write.
  * - Restart of this node: ids get a new high half (epoch), which resets the
  *   leader's record of this node.

@@ -6,7 +6,8 @@
 #include "node/session/holder.h"
 #include "node/session/reads.h"
 
-/* owner: the buffer that consists of the reply and may be emptied, or NULL. */
+/* owner: the buffer that consists of the reply and may be emptied, if this node
+ * has just applied the entry; else NULL. */
 static void answer(struct core *s, uint64_t id, const void *reply, size_t size,
                    struct buffer *owner)
 {
@@ -19,6 +20,12 @@ static void answer(struct core *s, uint64_t id, const void *reply, size_t size,
     /* The leader may have refused later writes only until this one ended. */
     if (s->forward.n_live == 0) {
         forward_resume(s);
+    }
+    /* A transaction that writes has a command, so this was the empty one. */
+    if (request->watch_index != 0 && request->session != NULL &&
+        bytes_is((struct bytes){reply, size}, "*0\r\n")) {
+        request_repeat(request, owner != NULL);
+        return;
     }
     if (request->session == NULL && !request_is_own(request)) {
         size = 0;

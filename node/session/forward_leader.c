@@ -153,10 +153,33 @@ int forward_propose(struct core *s, uint64_t term, void *payload, uint32_t size)
                : leader_propose(s->leader, term, payload, size);
 }
 
+void *forward_encode_empty(const struct core *s, uint64_t origin, uint64_t id,
+                           uint32_t *size)
+{
+    const struct proposal p = {.kind = PROPOSAL_TRANSACTION,
+                               .level = (uint8_t)core_level(s),
+                               .origin = origin,
+                               .request_id = id};
+
+    return proposal_encode(&p, size);
+}
+
+int forward_propose_empty(struct core *s, uint64_t term, uint64_t origin,
+                          uint64_t id)
+{
+    uint32_t size;
+    void *empty = forward_encode_empty(s, origin, id, &size);
+    int rv = empty != NULL ? forward_propose(s, term, empty, size) : ERR_BUSY;
+
+    block_unref(empty);
+    return rv;
+}
+
 /* Check the head of a forwarded payload, and propose a copy. */
 static int propose_forwarded(struct core *s, const struct wire_message *m)
 {
     struct bytes body = m->as.forward.body;
+    bool is_watched = m->type == WIRE_FORWARD_WATCHED;
     void *payload;
     int rv;
 
@@ -166,10 +189,16 @@ static int propose_forwarded(struct core *s, const struct wire_message *m)
     if (!proposal_is_request(body, m->from, m->as.forward.request_id)) {
         return ERR_INVALID;
     }
-    if (m->type == WIRE_FORWARD_AS_USER &&
+    if ((m->type == WIRE_FORWARD_AS_USER ||
+         (is_watched && m->as.forward.names_user)) &&
         !leader_has_same_user(s->leader, m->as.forward.user_group,
                               m->as.forward.index)) {
         return ERR_BUSY;
+    }
+    if (is_watched &&
+        !leader_has_same_keys(s->leader, body, m->as.forward.watch_index)) {
+        return forward_propose_empty(s, m->as.forward.term, m->from,
+                                     m->as.forward.request_id);
     }
     payload = block_new(body.size);
     if (payload == NULL) {

@@ -82,6 +82,43 @@ static bool names_user(const struct write *w)
     return w->may_name_user && w->request->user != NULL;
 }
 
+bool forward_checks_watches(const struct core *s)
+{
+    return replica_is_leader(s->replica) ||
+           replica_peer_checks_watches(s->replica, replica_leader(s->replica));
+}
+
+/* As leader: whether the write needs no check of its watches, or passes it. */
+static bool holds_watches(struct core *s, const struct write *w)
+{
+    return w->request->watch_index == 0 ||
+           leader_has_same_keys(s->leader, (struct bytes){w->payload, w->size},
+                                w->request->watch_index);
+}
+
+/* A leader that is too old to check the watches gets an empty transaction. */
+static bool send_write(struct core *s, const struct write *w,
+                       struct wire_message *m)
+{
+    uint32_t size;
+    void *empty;
+    bool is_sent;
+
+    if (w->request->watch_index == 0) {
+        return core_send(s, s->forward.sent_to, m, w->payload, w->size);
+    }
+    if (forward_checks_watches(s)) {
+        m->type = WIRE_FORWARD_WATCHED;
+        m->as.forward.names_user = names_user(w);
+        m->as.forward.watch_index = w->request->watch_index;
+        return core_send(s, s->forward.sent_to, m, w->payload, w->size);
+    }
+    empty = forward_encode_empty(s, s->self_id, s->forward.next_id, &size);
+    is_sent = empty != NULL && core_send(s, s->forward.sent_to, m, empty, size);
+    block_unref(empty);
+    return is_sent;
+}
+
 /* Propose the write at next_id on this node. False: stop sending for now. */
 static bool propose_next(struct core *s)
 {
@@ -105,7 +142,10 @@ static bool propose_next(struct core *s)
         block_unref(w->payload);
         w->payload = copy;
     }
-    rv = forward_propose(s, s->forward.sent_term, w->payload, w->size);
+    rv = holds_watches(s, w)
+             ? forward_propose(s, s->forward.sent_term, w->payload, w->size)
+             : forward_propose_empty(s, s->forward.sent_term, s->self_id,
+                                     s->forward.next_id);
     if (rv == 0) {
         mark_sent(s, w);
         if (s->n_listeners > 0) {
@@ -138,7 +178,7 @@ static bool forward_next(struct core *s)
         m.as.forward.index = s->forward.checked_index;
         m.as.forward.user_group = w->request->user->group;
     }
-    if (!core_send(s, s->forward.sent_to, &m, w->payload, w->size)) {
+    if (!send_write(s, w, &m)) {
         forward_hold(s);
         return false;
     }

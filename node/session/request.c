@@ -33,7 +33,8 @@ static const unsigned successors[] = {
     /* ASKED, RETRY: a key is due. READY: a later write confirms it again. */
     [REQUEST_READY] = TO(ASKED) | TO(OPERATING) | TO(RETRY) | TO(READY) |
                       TO(WRITING) | TO(BLOCKED) | TO(DONE),
-    [REQUEST_WRITING] = TO(DONE),
+    /* Other than DONE: see request_repeat. */
+    [REQUEST_WRITING] = TO(ASKED) | TO(RETRY) | TO(READY) | TO(DONE),
     [REQUEST_OPERATING] = TO(DONE),
     [REQUEST_BLOCKED] = TO(DONE),
     [REQUEST_DONE] = 0,

@@ -126,6 +126,9 @@ struct request {
     /* Time already waited on other nodes, before a gateway repeated it here. */
     uint32_t waited_ms;
     uint64_t write_id;
+    /* An EXEC without a read barrier: no watched key has changed through this
+     * log index, and the leader must check the later entries. Otherwise 0. */
+    uint64_t watch_index;
     /* The encoded write, kept for SLOWLOG from when it leaves the ring until
      * request_end; else NULL. */
     void *payload;
@@ -310,6 +313,10 @@ struct request *request_first_open(struct session *session);
 
 /* Record that forward_add has accepted r. cost: see session_reply_cost. */
 void request_begin_write(struct request *r, uint64_t cost);
+/* The leader has not confirmed the watches of r, which has left the ring. Let r
+ * continue at handler.confirmed, after a read barrier. is_current: it needs
+ * none, because this node has applied the entry that took its place. */
+void request_repeat(struct request *r, bool is_current);
 void request_begin_operation(struct request *r, struct operation *o);
 /* Let a REQUEST_LATER wait until its handler answers it. It has no time limit
  * and, unlike an operation, is not polled. */
@@ -321,6 +328,11 @@ void request_block(struct request *r);
 static inline void request_await_apply(struct request *r)
 {
     r->awaits_apply = true;
+}
+
+static inline void request_set_watch_index(struct request *r, uint64_t index)
+{
+    r->watch_index = index;
 }
 
 static inline void request_set_write_id(struct request *r, uint64_t id)

@@ -2,7 +2,10 @@
  * of its session, or as a stale read. */
 #include "node/session/request.h"
 
+#include <assert.h>
+
 #include "node/session/core.h"
+#include "util/block.h"
 
 static void orphan_free(struct request *r)
 {
@@ -123,6 +126,21 @@ void request_skip_barrier(struct request *r)
 {
     request_set_state(r, REQUEST_READY);
     request_untime(r);
+}
+
+void request_repeat(struct request *r, bool is_current)
+{
+    assert(r->kind == REQUEST_LATER && r->state == REQUEST_WRITING);
+    reply_turn_end(r);
+    block_unref(r->payload);
+    r->payload = NULL;
+    r->watch_index = 0;
+    if (is_current) {
+        request_skip_barrier(r);
+        session_activate(r->session);
+    } else {
+        request_ask(r);
+    }
 }
 
 void request_ask_to_advance(struct request *r)

@@ -291,6 +291,10 @@ static const struct field *const layouts[WIRE_TYPE_MAX + 1] = {
     [WIRE_FORWARD_AS_USER] = FIELDS(U64(forward.request_id),
                                     NUMBER(forward.term), NUMBER(forward.index),
                                     U8(forward.user_group), BODY(forward.body)),
+    [WIRE_FORWARD_WATCHED] = FIELDS(
+        U64(forward.request_id), NUMBER(forward.term), NUMBER(forward.index),
+        U8(forward.user_group), BOOL(forward.names_user),
+        NUMBER(forward.watch_index), BODY(forward.body)),
     [WIRE_PROBE] = probe_fields,
     [WIRE_PROBE_RESULT] = probe_fields,
     [WIRE_FITNESS] =

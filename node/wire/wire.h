@@ -82,7 +82,10 @@ enum wire_type {
     WIRE_PROBE_RESULT = 44,
     WIRE_FITNESS = 45,  /* node/replica/diagnosis.h; body: the links */
     WIRE_HANDOVER = 46, /* from the leader: node/replica/handover.h */
-    WIRE_TYPE_MAX = 46
+    /* Only to a peer of release 0.8 or later: FORWARD for a transaction whose
+     * watches the leader must check; node/leader/touched.h */
+    WIRE_FORWARD_WATCHED = 47,
+    WIRE_TYPE_MAX = 47
 };
 
 /* Order is kept within a lane. Each has its own connection: no other message
@@ -161,8 +164,12 @@ struct wire_message {
              * which the sender has checked the rights. */
             uint64_t index;
             uint8_t user_group; /* AS_USER */
+            /* WATCHED: whether the two fields of AS_USER are set, and through
+             * which index the sender has checked the watches. */
+            bool names_user;
+            uint64_t watch_index;
             struct bytes body;
-        } forward; /* FORWARD, FORWARD_AS_USER, FORWARD_RESULT */
+        } forward; /* FORWARD and its variants, FORWARD_RESULT */
         struct {
             struct snapshot_range range;
             int status; /* CHUNK: 0 or ERR_ code */

@@ -347,6 +347,8 @@ struct sim_op {
     int64_t argument;
     int64_t ttl_ms;      /* SETPX, PEXPIRE */
     int64_t result;      /* CAS: the number set */
+    bool is_doomed;      /* CAS: it follows an acknowledged write of its key */
+    bool is_at_once;     /* CAS: it became a write without a read barrier */
     unsigned account[2]; /* TRANSFER: from, to */
     uint64_t term;       /* of the node that was asked, and whether it led */
     bool led;
@@ -390,6 +392,8 @@ struct sim_client {
     bool watch_refused;
     unsigned watch_key;
     int64_t watch_value;
+    uint64_t watch_us;  /* when the reply to WATCH came */
+    bool watch_touched; /* a later write of the key was acknowledged */
     /* Of the last finished operation, for scenarios. */
     bool last_ok, last_absent;
     int64_t last_result;
@@ -451,8 +455,10 @@ struct sim_account {
 bool sim_is_transaction(enum sim_op_kind kind);
 /* Begin one; counter: a key for those that count. */
 struct sim_op sim_transaction_draw(struct sim_client *c, unsigned counter);
-/* The client has read what it watches: what follows. */
-struct sim_op sim_transaction_next(struct sim_client *c);
+/* Continue a WATCH of this client, or disturb one. False: draw another op. */
+bool sim_transaction_next(struct sim_client *c, struct sim_op *op);
+/* An operation with keys was acknowledged. */
+void sim_transaction_acknowledged(struct sim *sim, const struct sim_op *op);
 void sim_transaction_submit(struct sim_client *c, const struct sim_op *op);
 /* How many replies the operation gets; the last one decides. */
 unsigned sim_transaction_replies(const struct sim_op *op);

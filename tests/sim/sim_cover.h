@@ -102,6 +102,10 @@
     X(written_in_dispute) \
     X(transaction_executed) \
     X(transaction_broken) \
+    X(watch_at_once_on_leader) \
+    X(watch_at_once_on_follower) \
+    X(watch_at_once_in_failover) \
+    X(watch_at_once_broken_by_same_value) \
     X(wait_answered) \
     X(wait_timed_out) \
     X(transfer_answered) \

@@ -357,6 +357,7 @@ static void note_ok(struct sim_client *c, const struct sim_op *op,
     }
     check_pair(sim, op);
     sim_admin_wrote(c, op);
+    sim_transaction_acknowledged(sim, op);
     c->last_ok = true;
     sim->n_acknowledged++;
 }

@@ -417,10 +417,14 @@ static void replay_later(struct sim_net *net, unsigned from, unsigned to,
         replay_due, net, r->number, 0);
 }
 
+static bool is_forward(const uint8_t *message)
+{
+    return *message == WIRE_FORWARD || *message == WIRE_FORWARD_WATCHED;
+}
+
 static bool keeps_order(const struct sim_net *net, const void *message)
 {
-    return net->keeps_forward_order &&
-           *(const uint8_t *)message == WIRE_FORWARD;
+    return net->keeps_forward_order && is_forward(message);
 }
 
 /* Swap the last message with the one before it. */
@@ -476,7 +480,7 @@ bool sim_net_send(struct sim_net *net, unsigned from, unsigned to,
     struct sim_net_link *link;
     bool hostile = frame->lane == WIRE_LANE_MAIN;
     /* Forwarding counts its sendings: "once" rests on the connection. */
-    bool twice = hostile && frame->head[0] != WIRE_FORWARD &&
+    bool twice = hostile && !is_forward(frame->head) &&
                  frame->head[0] != WIRE_FORWARD_RESULT;
     void *block;
 

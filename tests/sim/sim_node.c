@@ -566,9 +566,12 @@ static void send_health(struct sim_node *n, uint64_t now)
         service_set_level_limit(n->service, &limit);
     }
     for (unsigned id = 1; id <= n->sim->options.n_nodes; id++) {
-        if (id != n->id) {
+        if (id != n->id && id != n->sim->options.old_node &&
+            id != n->sim->options.level_6_node) {
             replica_peer_reads_limits(n->replica,
                                       replica_member_id(n->replica, id));
+        }
+        if (id != n->id) {
             replica_send_health(n->replica, replica_member_id(n->replica, id),
                                 true);
         }

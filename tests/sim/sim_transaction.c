@@ -8,11 +8,14 @@
  * Accounts start at 0, so the sum of every audit must be 0, and the final
  * balance must be between the acknowledged and the attempted transfers.
  *
+ * Clients also add 0 to a counter that is watched, which the hash in the entry
+ * cannot show. Once that is acknowledged, the watcher sends its EXEC, which
+ * must fail.
+ *
  * EXEC clears all watched keys, so a client begins no other transaction between
  * the two steps of an increment. */
 #include "tests/sim/sim.h"
 
-#include <assert.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -26,15 +29,44 @@ bool sim_is_transaction(enum sim_op_kind kind)
 
 /* ---- drawing ---- */
 
-struct sim_op sim_transaction_next(struct sim_client *c)
+bool sim_transaction_next(struct sim_client *c, struct sim_op *op)
 {
-    struct sim_op op = {.kind = SIM_OP_CAS, .n_keys = 1, .argument = 1};
+    struct sim *sim = c->sim;
+    struct sim_random *random = &sim->client_random;
+    const struct sim_client *other =
+        &sim->clients[sim_random_below(random, sim->n_clients)];
 
-    assert(c->watch == SIM_WATCH_READ);
-    c->watch = SIM_WATCH_NONE;
-    op.key[0] = c->watch_key;
-    op.result = c->watch_value + 1;
-    return op;
+    if (c->watch == SIM_WATCH_READ &&
+        (c->watch_touched || sim_random_chance(random, 600))) {
+        c->watch = SIM_WATCH_NONE;
+        *op = (struct sim_op){.kind = SIM_OP_CAS,
+                              .n_keys = 1,
+                              .key = {c->watch_key},
+                              .argument = 1,
+                              .result = c->watch_value + 1,
+                              .is_doomed = c->watch_touched};
+        return true;
+    }
+    *op = (struct sim_op){
+        .kind = SIM_OP_INCRBY, .n_keys = 1, .key = {other->watch_key}};
+    return other->watch == SIM_WATCH_READ && other->watch_value > 0 &&
+           !other->watch_touched;
+}
+
+void sim_transaction_acknowledged(struct sim *sim, const struct sim_op *op)
+{
+    if (op->kind != SIM_OP_INCRBY || op->argument != 0) {
+        return;
+    }
+    for (unsigned i = 0; i < sim->n_clients; i++) {
+        struct sim_client *c = &sim->clients[i];
+
+        if (c->watch == SIM_WATCH_READ && c->watch_key == op->key[0] &&
+            c->watch_us < op->started_us) {
+            c->watch_touched = true;
+            sim_node_call_client(&sim->nodes[c->node], 1, c->id);
+        }
+    }
 }
 
 struct sim_op sim_transaction_draw(struct sim_client *c, unsigned counter)
@@ -105,6 +137,21 @@ static void submit_audit(struct sim_client *c, bool multi)
     submit(c, "EXEC", NULL, 0, false);
 }
 
+/* op is a copy of the newest pending operation. */
+static void submit_increment(struct sim_client *c, const struct sim_op *op,
+                             const char *key)
+{
+    const struct service *service = c->sim->nodes[c->node].service;
+    uint64_t n_writes = service_pending_writes(service);
+
+    submit(c, "MULTI", NULL, 0, false);
+    submit(c, "SET", key, op->result, true);
+    submit(c, "EXEC", NULL, 0, false);
+    if (c->n_pending == 1 && service_pending_writes(service) > n_writes) {
+        c->pending[0].is_at_once = true;
+    }
+}
+
 void sim_transaction_submit(struct sim_client *c, const struct sim_op *op)
 {
     const char *key =
@@ -119,9 +166,7 @@ void sim_transaction_submit(struct sim_client *c, const struct sim_op *op)
     case SIM_OP_CAS:
         sim_trace(c->sim, "c%u n%u MULTI, SET %s %" PRId64 ", EXEC", c->id,
                   c->node, key, op->result);
-        submit(c, "MULTI", NULL, 0, false);
-        submit(c, "SET", key, op->result, true);
-        submit(c, "EXEC", NULL, 0, false);
+        submit_increment(c, op, key);
         break;
     case SIM_OP_TRANSFER:
         sim_trace(c->sim, "c%u n%u MULTI, %" PRId64 " from a%u to a%u, EXEC",
@@ -267,6 +312,31 @@ void sim_transaction_part(struct sim_client *c, const struct sim_op *op,
     }
 }
 
+static void check_increment(struct sim_client *c, const struct sim_op *op,
+                            bool has_run)
+{
+    /* The write that has doomed it may be among the lost entries. */
+    if (has_run && op->is_doomed && c->sim->loss.n_entries == 0) {
+        sim_fail(c->sim,
+                 "the EXEC of client %u has run after an acknowledged write "
+                 "of its watched key",
+                 c->id);
+    }
+    if (!op->is_at_once) {
+        return;
+    }
+    if (op->is_doomed) {
+        COVER(watch_at_once_broken_by_same_value);
+    } else if (has_run &&
+               op->term != replica_term(c->sim->nodes[c->node].replica)) {
+        COVER(watch_at_once_in_failover);
+    } else if (has_run && op->led) {
+        COVER(watch_at_once_on_leader);
+    } else if (has_run) {
+        COVER(watch_at_once_on_follower);
+    }
+}
+
 bool sim_transaction_done(struct sim_client *c, struct sim_op *op,
                           const uint8_t *at, const uint8_t *end)
 {
@@ -278,7 +348,12 @@ bool sim_transaction_done(struct sim_client *c, struct sim_op *op,
         c->watch = c->watch_refused ? SIM_WATCH_NONE : SIM_WATCH_READ;
         c->watch_key = op->key[0];
         c->watch_value = r.null ? 0 : sim_reply_number(&r);
+        c->watch_us = c->sim->clock.now_us;
+        c->watch_touched = false;
         return true;
+    }
+    if (op->kind == SIM_OP_CAS) {
+        check_increment(c, op, !r.null);
     }
     if (r.null) {
         COVER(transaction_broken);

@@ -113,6 +113,22 @@ static void test_revoke_transaction_after_the_change_fails(void **state)
     assert_int_equal(n->replica.n_frames, 1);
 }
 
+static void test_revoke_watched_transaction_fails_too(void **state)
+{
+    struct node *n = open_pair(state, LEVEL_7);
+
+    n->replica.has_new_leader = true;
+    run(n->b, "WATCH n", OK);
+    multi(n->b, "INCR n");
+    change("ACL SETUSER app -incr", OK);
+    submit(n->b, "EXEC");
+    (void)frame(n, 0, 1, WIRE_FORWARD_WATCHED);
+    exchange(n, 0);
+    assert_int_equal(leader->replica.n_entries, 2);
+    catch_up(n);
+    expect(n->b, ABORTED);
+}
+
 static void test_revoke_reads_after_the_change_are_checked(void **state)
 {
     struct node *n = open_pair(state, LEVEL_7);
@@ -215,6 +231,7 @@ int main(void)
         TEST(test_revoke_write_of_the_default_user_succeeds),
         TEST(test_revoke_write_on_the_leader_waits_for_the_change),
         TEST(test_revoke_transaction_after_the_change_fails),
+        TEST(test_revoke_watched_transaction_fails_too),
         TEST(test_revoke_reads_after_the_change_are_checked),
         TEST(test_revoke_write_of_a_closed_session_is_dropped),
         TEST(test_revoke_pop_after_the_change_is_dropped),

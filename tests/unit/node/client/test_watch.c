@@ -9,11 +9,19 @@ static void watch_then_multi(struct client *c, const char *line)
     multi(c, line);
 }
 
-/* EXEC with watches is proposed when the barrier has confirmed. */
+static bool awaits_barrier(const struct node *n)
+{
+    return n->replica.n_called < n->replica.n_reads;
+}
+
+/* Let EXEC be proposed. It needs the barrier below an old leader, and on a node
+ * that has applied no entry. */
 static void exec(struct client *c)
 {
     submit(c, "EXEC");
-    confirm(c->node, 0);
+    if (awaits_barrier(c->node)) {
+        confirm(c->node, 0);
+    }
 }
 
 /* Give k another value, without an entry. */
@@ -273,6 +281,156 @@ static void test_watch_holds_over_a_change_of_leader(void **state)
     expect(n->a, BROKEN);
 }
 
+/* ---- without the barrier ---- */
+
+/* The follower has forwarded EXEC as frame 0, and lacks the leader's entry 1,
+ * which is this write. */
+static void exec_behind(struct node *n, struct node *m, const char *write)
+{
+    m->replica.has_new_leader = true;
+    watch_on_follower(n, m);
+    expect(n->b, OK);
+    run(n->b, write, OK);
+    multi(m->a, "INCR j");
+    submit(m->a, "EXEC");
+    assert_false(awaits_barrier(m));
+    assert_int_equal(
+        frame(m, 0, 1, WIRE_FORWARD_WATCHED)->as.forward.watch_index, 1);
+}
+
+static void assert_is_empty(const struct node *n, unsigned i)
+{
+    struct proposal p;
+
+    decode_entry(n, i, &p);
+    assert_true(p.kind == PROPOSAL_TRANSACTION && p.stamp.session == 0);
+    assert_int_equal(p.transaction.n_commands, 0);
+    proposal_clear(&p);
+}
+
+static void test_watch_exec_on_the_leader_needs_no_barrier(void **state)
+{
+    struct node *n = open_leader(state);
+    run(n->a, "SET k 1", OK);
+    watch_then_multi(n->a, "INCR k");
+    submit(n->a, "EXEC");
+    assert_false(awaits_barrier(n));
+    apply(n, 1);
+    expect(n->a, "*1\r\n:2\r\n");
+}
+
+static void test_watch_exec_on_a_follower_needs_no_barrier(void **state)
+{
+    struct node *n = open_leader(state), *m = open_follower(state);
+    exec_behind(n, m, "SET other 1");
+    deliver(m, 0, n);
+    apply(n, 1);
+    deliver(n, 0, m);
+    expect(m->a, "*1\r\n:1\r\n");
+}
+
+static void test_watch_exec_that_only_reads_passes_the_barrier(void **state)
+{
+    struct node *n = open_leader(state);
+    run(n->a, "SET k 1", OK);
+    watch_then_multi(n->a, "EXISTS k");
+    submit(n->a, "EXEC");
+    expect(n->a, "");
+    confirm(n, 0);
+    expect(n->a, "*1\r\n:1\r\n");
+}
+
+static void test_watch_same_value_that_the_follower_lacks_fails(void **state)
+{
+    struct node *n = open_leader(state), *m = open_follower(state);
+    exec_behind(n, m, "SET k 1");
+    n->replica.keys_index = 2;
+    deliver(m, 0, n);
+    assert_is_empty(n, 2);
+    apply_of(m, n, 1);
+    apply_of(m, n, 2);
+    expect(m->a, BROKEN);
+    assert_int_equal(m->replica.n_frames, 1);
+}
+
+/* The result of the empty transaction does not show what precedes it. */
+static void test_watch_result_before_its_entry_needs_the_barrier(void **state)
+{
+    struct node *n = open_leader(state), *m = open_follower(state);
+    exec_behind(n, m, "SET k 1");
+    n->replica.keys_index = 2;
+    deliver(m, 0, n);
+    apply(n, 1);
+    deliver(n, 0, m);
+    assert_int_equal(m->replica.n_frames, 1);
+    apply_of(m, n, 1);
+    confirm(m, 0);
+    expect(m->a, BROKEN);
+}
+
+static void test_watch_needless_doubt_of_the_leader_runs_once(void **state)
+{
+    struct node *n = open_leader(state), *m = open_follower(state);
+    exec_behind(n, m, "SET other 1");
+    n->replica.keys_index = 2;
+    deliver(m, 0, n);
+    deliver(m, 0, n); /* as after a lost connection */
+    apply_of(m, n, 1);
+    apply_of(m, n, 2);
+    assert_false(awaits_barrier(m));
+    (void)frame(m, 1, 1, WIRE_FORWARD);
+    deliver(m, 1, n);
+    assert_int_equal(n->replica.n_entries, 4);
+    apply_of(m, n, 3);
+    expect(m->a, "*1\r\n:1\r\n");
+}
+
+/* The node leads again, and has a write of the leader in between. */
+static void test_watch_is_checked_again_in_the_next_term(void **state)
+{
+    struct node *n = open_leader(state);
+    run(n->a, "SET k 1", OK);
+    watch_then_multi(n->a, "INCR j");
+    submit(n->a, "EXEC");
+    changed(n, 7, 1);
+    n->replica.n_applied = 2; /* the entry of term 5 is cut off */
+    n->replica.keys_index = 3;
+    apply_barrier(n, 6);
+    assert_is_empty(n, 2);
+    set_k(n, "1", 0);
+    apply(n, 1);
+    expect(n->a, BROKEN);
+}
+
+static void test_watch_old_next_leader_gets_an_empty_transaction(void **state)
+{
+    struct node *n = open_leader(state), *m = open_follower(state);
+    exec_behind(n, m, "SET k 1");
+    m->replica.has_new_leader = false;
+    changed(n, 6, 1);
+    changed(m, 6, 1);
+    apply_barrier(m, 6);
+    (void)frame(m, 1, 1, WIRE_FORWARD);
+    deliver(m, 1, n);
+    assert_is_empty(n, 2);
+    apply_of(m, n, 1);
+    apply_of(m, n, 2);
+    expect(m->a, BROKEN);
+}
+
+static void test_watch_client_leaves_before_the_empty_transaction(void **state)
+{
+    struct node *n = open_leader(state), *m = open_follower(state);
+    exec_behind(n, m, "SET k 1");
+    n->replica.keys_index = 2;
+    deliver(m, 0, n);
+    hang_up(m->a);
+    apply_of(m, n, 1);
+    apply_of(m, n, 2);
+    assert_int_equal(m->replica.n_frames, 1);
+    assert_int_equal(stats_of(m).pending_bytes, 0);
+}
+
 /* ---- pipelines ---- */
 
 static void test_watch_in_a_pipeline_is_read_before_exec_begins(void **state)
@@ -283,9 +441,8 @@ static void test_watch_in_a_pipeline_is_read_before_exec_begins(void **state)
     submit(n->b, "SET k 0");
     apply(n, 1);
     confirm(n, 0);
-    confirm(n, 0);
     assert_int_equal(n->replica.n_entries, 1);
-    confirm(n, 0); /* that of EXEC */
+    confirm(n, 0);
     assert_int_equal(n->replica.n_entries, 2);
     apply(n, 1);
     expect(n->a, OK "$1\r\n0\r\n" OK QUEUED EXECUTED);
@@ -521,6 +678,15 @@ int main(void)
         TEST(test_watch_on_a_follower_is_compared_by_all),
         TEST(test_watch_on_a_follower_is_answered_by_the_leader),
         TEST(test_watch_holds_over_a_change_of_leader),
+        TEST(test_watch_exec_on_the_leader_needs_no_barrier),
+        TEST(test_watch_exec_on_a_follower_needs_no_barrier),
+        TEST(test_watch_exec_that_only_reads_passes_the_barrier),
+        TEST(test_watch_same_value_that_the_follower_lacks_fails),
+        TEST(test_watch_result_before_its_entry_needs_the_barrier),
+        TEST(test_watch_needless_doubt_of_the_leader_runs_once),
+        TEST(test_watch_is_checked_again_in_the_next_term),
+        TEST(test_watch_old_next_leader_gets_an_empty_transaction),
+        TEST(test_watch_client_leaves_before_the_empty_transaction),
         TEST(test_watch_in_a_pipeline_is_read_before_exec_begins),
         TEST(test_watch_given_up_in_a_pipeline_does_not_count),
         TEST(test_watch_in_a_pipeline_belongs_to_the_next_exec),

@@ -94,6 +94,18 @@ bool leader_has_same_user(const struct leader *l, unsigned group,
     return index >= l->replica->users_index;
 }
 
+bool leader_has_same_keys(struct leader *l, struct bytes payload,
+                          uint64_t index)
+{
+    (void)payload;
+    return index >= l->replica->keys_index;
+}
+
+bool replica_peer_checks_watches(struct replica *r, uint64_t id)
+{
+    return id != 0 && r->has_new_leader;
+}
+
 bool leader_lacks_space(struct leader *l)
 {
     (void)l;

@@ -24,6 +24,7 @@ enum {
     LOG_MAX = 8192,
     QUEUE_MAX = 4096,
     REQUESTS_MAX = 4096,
+    EMPTY_KEY = 2 * REQUESTS_MAX, /* of a transaction that replaces an EXEC */
     TIMEOUT_MS = 300
 };
 
@@ -592,6 +593,9 @@ static unsigned key_of(const struct entry *e)
     struct proposal p;
     char text[16] = "";
     assert_int_equal(proposal_decode(e->block, e->size, &p), 0);
+    if (p.kind == PROPOSAL_TRANSACTION && p.transaction.n_commands == 0) {
+        return EMPTY_KEY;
+    }
     if (p.kind == PROPOSAL_TRANSACTION) {
         struct byte_reader r = byte_reader(p.transaction.commands.data,
                                            p.transaction.commands.size);
@@ -604,7 +608,7 @@ static unsigned key_of(const struct entry *e)
 
 static void check(void)
 {
-    static unsigned count[2 * REQUESTS_MAX], place[2 * REQUESTS_MAX];
+    static unsigned count[EMPTY_KEY + 1], place[EMPTY_KEY + 1];
     struct node *n = &world->nodes[0];
     memset(count, 0, sizeof count);
     for (unsigned i = 1; i < N_NODES; i++) {
@@ -663,6 +667,9 @@ static void world_open(uint64_t seed)
     for (unsigned i = 0; i < N_NODES; i++) {
         struct node *n = &world->nodes[i];
         fake_open(&n->replica, i + 1);
+        /* Node 3 doubts all watches as leader, and node 1 has old leaders. */
+        n->replica.keys_index = i == 2 ? UINT64_MAX : 0;
+        n->replica.has_new_leader = i > 0;
         assert_int_equal(service_new(&options, &io, local, NULL, &n->service),
                          0);
         service_events(n->service, &n->events);

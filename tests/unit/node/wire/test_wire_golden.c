@@ -92,6 +92,13 @@ static void test_wire_forwarding_is_version_1(void **state)
     assert_int_equal(out.as.forward.index, 9);
     assert_int_equal(out.as.forward.user_group, m.as.forward.user_group);
 
+    m.type = WIRE_FORWARD_WATCHED;
+    m.as.forward.names_user = true;
+    m.as.forward.watch_index = 11;
+    out = check(&m, "payload", 7);
+    assert_true(out.as.forward.names_user && out.as.forward.index == 9);
+    assert_int_equal(out.as.forward.watch_index, 11);
+
     m.type = WIRE_FORWARD_RESULT;
     m.as.forward.index = 0;
     m.as.forward.status = ERR_NOTLEADER;

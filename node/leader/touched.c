@@ -1,0 +1,125 @@
+/* The keys that the latest entries have written; see touched.h. */
+#include "node/leader/private.h"
+
+#include <stdlib.h>
+
+#include "util/block.h"
+#include "util/checksum.h"
+#include "util/number.h"
+
+enum {
+    N_HASHES = 16384,
+    /* One transaction causes no more reading, which takes a few ms. */
+    ENTRIES_MAX = 4096,
+    BYTES_MAX = 1024 * 1024
+};
+
+struct reading {
+    struct touched *touched;
+    uint64_t index; /* of the entry */
+    uint64_t bytes; /* of the entries so far */
+};
+
+static uint64_t *index_of(const struct touched *t, struct bytes key)
+{
+    return &t->by_hash[checksum(key.data, key.size, 0) % N_HASHES];
+}
+
+/* proposal_visit_cb. The writes that do not name their keys are FLUSHALL,
+ * FLUSHDB, SWAPDB and IMPORT, which all have COMMAND_NO_TRIAL. */
+static void note_command(void *ctx, const struct command *c, uint32_t argc,
+                         const struct bytes *argv)
+{
+    const struct reading *r = ctx;
+    struct command_keys keys;
+
+    if ((c->flags & COMMAND_WRITE) == 0) {
+        return;
+    }
+    if ((c->flags & COMMAND_NO_TRIAL) != 0) {
+        r->touched->all = number_max(r->touched->all, r->index);
+    }
+    keys = command_effects(c, argc, argv).keys;
+    for (uint32_t i = 0; i < keys.n; i++) {
+        uint64_t *index = index_of(r->touched, argv[command_key_at(&keys, i)]);
+
+        *index = number_max(*index, r->index);
+    }
+}
+
+static void read_entry(struct leader *l, struct reading *r, uint64_t index)
+{
+    uint64_t size = replica_entry_bytes(l->replica, index);
+    struct proposal p;
+    void *block;
+
+    if (r->bytes + size > BYTES_MAX ||
+        replica_get_command(l->replica, index, &p, &block) != 0) {
+        l->touched.all = number_max(l->touched.all, index);
+        return;
+    }
+    r->index = index;
+    r->bytes += size;
+    proposal_visit(&p, note_command, r);
+    proposal_clear(&p);
+    block_unref(block);
+}
+
+/* Cover the entries after `after`, through `last`. False: out of memory. */
+static bool read_entries(struct leader *l, uint64_t after, uint64_t last)
+{
+    struct touched *t = &l->touched;
+    struct reading r = {.touched = t};
+
+    if (t->by_hash == NULL &&
+        (t->by_hash = calloc(N_HASHES, sizeof *t->by_hash)) == NULL) {
+        return false;
+    }
+    if (t->term != replica_term(l->replica) || t->last < after) {
+        t->term = replica_term(l->replica);
+        t->after = t->last = after;
+    }
+    while (t->last < last) {
+        read_entry(l, &r, ++t->last);
+    }
+    while (t->after > after) {
+        read_entry(l, &r, t->after--);
+    }
+    return true;
+}
+
+bool leader_has_same_keys(struct leader *l, struct bytes payload,
+                          uint64_t index)
+{
+    uint64_t last = replica_visible(l->replica);
+    struct transaction_watch watch;
+    struct byte_reader watches;
+    struct proposal p;
+    bool is_same;
+
+    /* Until then, this node may not know what earlier leaders have committed.
+     */
+    if (replica_applied_term(l->replica) != replica_term(l->replica)) {
+        return false;
+    }
+    if (index >= last) {
+        return true;
+    }
+    if (last - index > ENTRIES_MAX || !read_entries(l, index, last) ||
+        proposal_decode(payload.data, payload.size, &p) != 0) {
+        return false;
+    }
+    watches =
+        byte_reader(p.transaction.watches.data, p.transaction.watches.size);
+    is_same = l->touched.all <= index;
+    while (is_same && transaction_next_watch(&watches, &watch)) {
+        is_same = *index_of(&l->touched, watch.key) <= index;
+    }
+    proposal_clear(&p);
+    return is_same;
+}
+
+void touched_close(struct leader *l)
+{
+    free(l->touched.by_hash);
+}
