@@ -508,9 +508,11 @@ static const struct verb verbs[] = {
                 "cluster. With --match, it\n"
                 "brings missing keys back into a cluster that is in use, in "
                 "all databases unless\n"
-                "--db names one. Without --online, as in the example, it makes "
-                "the first node of\n"
-                "a new cluster, which the old nodes cannot join.\n"
+                "--db names one. With --data-dir, --cluster-name and "
+                "--initial-cluster "
+                "instead, it\n"
+                "makes the first node of a new cluster, which the old nodes "
+                "cannot join.\n"
                 "DIR can also be a remote of rclone, one chain of a backup, or "
                 "the data directory\n"
                 "of a stopped node. Nothing is changed there. A time without a "
@@ -518,7 +520,10 @@ static const struct verb verbs[] = {
                 "'2026-12-26 12:41', 12:41:30, '10m ago' and "
                 "2026-12-26T12:41:00Z all work.",
      .example = "restore /var/backups/concordkv --data-dir /var/lib/concordkv "
-                "--cluster-name concordkv --initial-cluster 1=10.0.0.1:7379",
+                "--cluster-name concordkv --initial-cluster 1=10.0.0.1:7379\n"
+                "  concordctl restore offsite:concordkv --online\n"
+                "  concordctl restore offsite:concordkv --online --at '10m "
+                "ago' --match 'user:*'",
      .options = {CLIENT_OPTIONS, OPTION(ONLINE), OPTION(MATCH), OPTION(REPLACE),
                  OPTION(DRY_RUN), OPTION(QUIET), OPTION(DATA_DIR),
                  OPTION(CLUSTER_NAME), OPTION(INITIAL_CLUSTER), OPTION(AT),
@@ -546,18 +551,20 @@ static const struct verb verbs[] = {
      .group = "backup",
      .usage = "DIR",
      .summary = "check a backup or a stopped node, and list its states",
-     .details = "Reads every file of DIR or a remote of rclone, and restores "
-                "the newest moment in\n"
-                "as much memory as a node needs. Never writes. Exit code 3 if "
-                "anything is damaged\n"
-                "or missing. --since checks only the moments from then on: "
-                "'now' is the newest.\n"
-                "For a remote, --endpoints or --max-age, it also prints the "
-                "age of the backup,\n"
-                "and fails unless the backup is of the running cluster.",
+     .details =
+         "Reads every file of DIR or a remote of rclone, and restores "
+         "the newest moment in\n"
+         "as much memory as a node needs. Never writes. Exit code 3 if "
+         "anything is damaged\n"
+         "or missing. --since checks only the moments from then on: "
+         "'now' is the newest.\n"
+         "It warns if the backup begins later; with --strict, it fails.\n"
+         "For a remote, --endpoints or --max-age, it also prints the "
+         "age of the backup,\n"
+         "and fails unless the backup is of the running cluster.",
      .example = "verify /var/backups/concordkv",
      .options = {OPTION(HISTORY), OPTION(ENDPOINTS), OPTION(MAX_AGE),
-                 OPTION(SINCE)},
+                 OPTION(SINCE), OPTION(STRICT)},
      .timeout_ms = 5000,
      .connects = drill_is_wanted,
      .run = verb_verify},

@@ -157,6 +157,24 @@ int archive_read_manifest(const char *dir, struct snapshot_manifest *out,
     return read_latest(dir, out, &is_stale, info);
 }
 
+static int take_index(void *ctx, const char *name)
+{
+    uint64_t *last = ctx;
+    const char *dash = strchr(name, '-');
+    if (strncmp(name, "delta-", strlen("delta-")) == 0) {
+        dash = strchr(dash + 1, '-');
+    }
+    uint64_t index = dash != NULL ? strtoull(dash + 1, NULL, 10) : 0;
+    *last = index > *last ? index : *last;
+    return 0;
+}
+
+uint64_t archive_last_named(const char *chain)
+{
+    uint64_t last = 0;
+    return file_list(chain, take_index, &last) == 0 ? last : 0;
+}
+
 bool archive_contradicts(const struct snapshot_file *a,
                          const struct snapshot_file *b)
 {
@@ -266,6 +284,23 @@ int archive_save_manifest(const char *chain, struct err_info *info)
     return rv == 0 ? 0
                    : err_set(info, rv, "cannot write to %s: %s", chain,
                              err_text(rv));
+}
+
+int archive_restore_manifest(const char *chain)
+{
+    struct snapshot_manifest m = {.n_files = 0};
+    char latest[SAVED_SIZE] = "", path[FILE_PATH_MAX];
+    void *data = NULL;
+    size_t size = 0;
+    int rv = file_list(chain, take_saved, latest);
+    rv = rv == 0 && latest[0] == '\0' ? ERR_NOTFOUND : rv;
+    rv = rv == 0 ? read_manifest(chain, latest, &m, NULL) : rv;
+    rv = rv == 0 ? snapshot_manifest_encode(&m, &data, &size) : rv;
+    rv = rv == 0 ? file_path(path, chain, "MANIFEST") : rv;
+    rv = rv == 0 ? file_replace(path, data, size) : rv;
+    free(data);
+    snapshot_manifest_clear(&m);
+    return rv;
 }
 
 int archive_finish_chain(const char *dir, struct err_info *info)

@@ -45,6 +45,8 @@ bool archive_is_chain(const char *dir);
  * ERR_NOMEM. */
 int archive_read_manifest(const char *dir, struct snapshot_manifest *out,
                           struct err_info *info);
+/* Return the highest index in the names of a chain's files; 0: unknown. */
+uint64_t archive_last_named(const char *chain);
 /* Whether a chain has all its files. *begun is when the first was received: the
  * time in a snapshot is that of its last write, which may be much earlier. */
 bool archive_is_complete(const char *chain, time_t *begun);
@@ -67,6 +69,9 @@ int archive_begin_chain(const char *dir, const uint8_t *cluster_id,
 /* Make MANIFEST and its latest saved version equal. Call it before and after a
  * chain is changed. Errors: those of archive_read_manifest and file.h. */
 int archive_save_manifest(const char *chain, struct err_info *info);
+/* Replace a damaged MANIFEST by its latest saved version. Errors: those of
+ * archive_read_manifest and file.h. */
+int archive_restore_manifest(const char *chain);
 /* Make the new chain the newest, durably. Errors: ERR_NOSPACE; ERR_IO. */
 int archive_finish_chain(const char *dir, struct err_info *info);
 

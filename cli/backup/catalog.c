@@ -118,6 +118,7 @@ static int add_chain(struct catalog *c, struct catalog_history *h,
     }
     if (rv != 0) {
         catalog_note_damage(h, at, SNAPSHOT_FILES_MAX, &why);
+        chain->last_named = archive_last_named(path);
     }
     return 0;
 }

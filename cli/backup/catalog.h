@@ -27,6 +27,7 @@ struct catalog_chain {
     char path[FILE_PATH_MAX];
     struct snapshot_manifest manifest; /* has no files if it is unreadable */
     struct err_info damage;            /* the first; code 0: none */
+    uint64_t last_named; /* without a manifest: archive_last_named */
 };
 
 /* The end of one file of a chain. It needs that file and all earlier ones. */

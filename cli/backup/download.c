@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "cli/backup/log_dir.h"
@@ -13,9 +14,10 @@
 #include "cli/inspect/inspect.h"
 #include "cli/output/clock.h"
 #include "cli/output/scratch.h"
+#include "cli/verb/verb.h"
 #include "util/array.h"
 
-enum { TAIL_MAX = 256 };
+enum { TAIL_MAX = 256, SPARE_BYTES = 1024 * 1024 };
 
 static void fail(struct download *d, int code)
 {
@@ -194,32 +196,135 @@ static bool is_due(const struct download_file *f)
     return f->is_wanted && !f->is_here;
 }
 
-bool download_fetch(struct download *d)
+/* Whether the remote delivers any file now. Only files that it has delivered
+ * are tried, and the format number, which each backup has. */
+static bool is_up(const struct download *d)
 {
+    const struct download_file *witness = NULL;
+    uint8_t byte;
+    for (size_t i = 0; i < d->n_files; i++) {
+        const struct download_file *f = &d->files[i];
+        if (f->size > 0 && !f->is_refused &&
+            (f->is_here ||
+             (witness == NULL && is_named(f->path, "format-*")))) {
+            witness = f;
+        }
+    }
+    return witness != NULL && !clock_interrupted() &&
+           remote_read(d->name, witness->path, 0, &byte, 1) == 0;
+}
+
+/* Replace the stub of a file by what has arrived, if that is complete. */
+static void receive(struct download *d, struct download_file *f)
+{
+    struct download_file here = {.path = f->path, .is_here = true};
     char path[FILE_PATH_MAX];
-    const char **paths = calloc(d->n_files + 1, sizeof *paths);
+    struct stat st;
+    /* END and MANIFEST can have changed since the listing. */
+    if (place(d, &here, path) == 0 && stat(path, &st) == 0 &&
+        (uint64_t)st.st_size >= f->size && place(d, f, path) == 0) {
+        (void)unlink(path);
+        f->is_here = true;
+    }
+}
+
+/* Download the due files once. Returns 0 if all have arrived. */
+static int fetch_due(struct download *d)
+{
+    const char **paths = calloc(d->n_files, sizeof *paths);
     size_t n = 0;
-    fail(d, paths == NULL ? ERR_NOMEM : 0);
-    for (size_t i = 0; paths != NULL && i < d->n_files; i++) {
+    if (paths == NULL) {
+        return ERR_NOMEM;
+    }
+    for (size_t i = 0; i < d->n_files; i++) {
         if (is_due(&d->files[i])) {
             paths[n++] = d->files[i].path;
         }
     }
-    if (n > 0 && d->failure.code == 0) {
-        fail(d, remote_get(d->name, paths, n, d->dir));
-    }
+    int rv = remote_get(d->name, paths, n, d->dir);
+    bool lacks_file = false;
     free(paths);
-    for (size_t i = 0; i < d->n_files && d->failure.code == 0; i++) {
+    for (size_t i = 0; i < d->n_files; i++) {
+        if (is_due(&d->files[i])) {
+            receive(d, &d->files[i]);
+            lacks_file |= is_due(&d->files[i]);
+        }
+    }
+    return rv == 0 && lacks_file ? ERR_NOTFOUND : rv;
+}
+
+/* A full disk also fails some files and not others. */
+static bool has_space(const struct download *d)
+{
+    struct statvfs disk;
+    uint64_t bytes = SPARE_BYTES;
+    for (size_t i = 0; i < d->n_files; i++) {
+        bytes += is_due(&d->files[i]) ? d->files[i].size : 0;
+    }
+    return statvfs(d->dir, &disk) == 0 &&
+           (uint64_t)disk.f_bavail * disk.f_frsize >= bytes;
+}
+
+static void refuse_due(struct download *d)
+{
+    const char *first = NULL;
+    char path[FILE_PATH_MAX];
+    size_t n = 0;
+    for (size_t i = 0; i < d->n_files; i++) {
         struct download_file *f = &d->files[i];
         if (is_due(f) && place(d, f, path) == 0) {
             (void)unlink(path);
-            f->is_here = true;
-            if (place(d, f, path) != 0 || access(path, F_OK) != 0) {
-                fail(d, ERR_NOTFOUND);
+            f->is_here = f->is_refused = true;
+            if (place(d, f, path) == 0) {
+                (void)unlink(path); /* a part of it can have arrived */
             }
+            fail(d, write_stub(d, f, NULL, 0));
+            first = n++ == 0 ? f->path : first;
         }
     }
-    return n > 0 && d->failure.code == 0;
+    if (n > 0) {
+        verb_fail(0,
+                  "warning: %s does not deliver %zu listed file%s %s; such a "
+                  "file counts as damaged",
+                  d->name, n, n == 1 ? "," : "s, among them", first);
+    }
+}
+
+bool download_fetch(struct download *d)
+{
+    bool is_any_due = false;
+    for (size_t i = 0; i < d->n_files; i++) {
+        is_any_due |= is_due(&d->files[i]);
+    }
+    if (!is_any_due || d->failure.code != 0) {
+        return false;
+    }
+    int rv = fetch_due(d);
+    /* The remote can have been down for a moment. */
+    if (rv == ERR_IO && has_space(d) && is_up(d) &&
+        (rv = fetch_due(d)) == ERR_IO && is_up(d)) {
+        refuse_due(d);
+        rv = 0;
+    }
+    fail(d, rv);
+    return d->failure.code == 0;
+}
+
+/* Errors: ERR_CORRUPT the remote refuses this part; those of d->failure. */
+static int read_part(struct download *d, const struct download_file *f,
+                     uint64_t offset, void *out, size_t size)
+{
+    if (d->failure.code != 0) {
+        return d->failure.code;
+    }
+    int rv = remote_read(d->name, f->path, offset, out, size);
+    if (rv == ERR_IO && is_up(d) &&
+        (rv = remote_read(d->name, f->path, offset, out, size)) == ERR_IO &&
+        is_up(d)) {
+        return ERR_CORRUPT;
+    }
+    fail(d, rv);
+    return d->failure.code;
 }
 
 void download_fetch_tail(struct download *d, const char *path, size_t size)
@@ -227,10 +332,21 @@ void download_fetch_tail(struct download *d, const char *path, size_t size)
     const struct download_file *f = find(d, path);
     uint8_t tail[TAIL_MAX];
     if (f != NULL && !f->is_here && size <= f->size && size <= sizeof tail &&
-        d->failure.code == 0) {
-        int rv = remote_read(d->name, f->path, f->size - size, tail, size);
-        fail(d, rv == 0 ? write_stub(d, f, tail, size) : rv);
+        read_part(d, f, f->size - size, tail, size) == 0) {
+        fail(d, write_stub(d, f, tail, size));
     }
+}
+
+uint64_t download_time_ms(const struct download *d, const char *path)
+{
+    const struct download_file *f = find(d, path);
+    struct stat st;
+    if (f != NULL && f->is_refused) {
+        return UINT64_MAX;
+    }
+    return stat(path, &st) == 0 ? (uint64_t)st.st_mtim.tv_sec * 1000 +
+                                      (uint64_t)st.st_mtim.tv_nsec / 1000000
+                                : 0;
 }
 
 int download_size(const struct download *d, const char *path, uint64_t *out)
@@ -251,10 +367,7 @@ int download_read_head(struct download *d, const char *path, void *out,
     struct file *file = NULL;
     size_t n = 0;
     if (f != NULL && !f->is_here) {
-        if (d->failure.code == 0) {
-            fail(d, remote_read(d->name, f->path, 0, out, size));
-        }
-        return d->failure.code;
+        return read_part(d, f, 0, out, size);
     }
     int rv = file_open(path, FILE_READ, &file);
     rv = rv == 0 ? file_read_at(file, out, size, 0, &n) : rv;

@@ -4,9 +4,14 @@
  * (LOG_DIR_STUB) in place of each file, until that file is fetched. For a local
  * backup, the paths are its own, and fetching does nothing.
  *
- * A failed download is no damage of the backup. It is recorded in `failure`,
- * and the caller must check that before it trusts any finding. All paths begin
- * with `dir`. All functions block. */
+ * A remote can list a file and never deliver it: an encrypted one that is
+ * damaged, or one in an archive class. If a file fails twice, and another is
+ * readable after each failure, it is refused: a warning names it, and an empty
+ * file takes its place, which each reader reports as damage.
+ *
+ * Any other failed download is no damage of the backup. It is recorded in
+ * `failure`, and the caller must check that before it trusts any finding. All
+ * paths begin with `dir`. All functions block. */
 #ifndef CLI_BACKUP_DOWNLOAD_H
 #define CLI_BACKUP_DOWNLOAD_H
 
@@ -16,7 +21,7 @@
 struct download_file {
     char *path; /* relative; owned */
     uint64_t size;
-    bool is_wanted, is_here;
+    bool is_wanted, is_here, is_refused;
 };
 
 struct download {
@@ -45,6 +50,9 @@ bool download_fetch(struct download *d);
 /* Put the last `size` bytes of a file into its stub. */
 void download_fetch_tail(struct download *d, const char *path, size_t size);
 
+/* Return the modification time of a file that was fetched; 0: it is missing;
+ * UINT64_MAX: it was refused. */
+uint64_t download_time_ms(const struct download *d, const char *path);
 /* Errors of both: ERR_NOTFOUND; those of file.h. */
 int download_size(const struct download *d, const char *path, uint64_t *out);
 int download_read_head(struct download *d, const char *path, void *out,

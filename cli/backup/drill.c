@@ -3,10 +3,15 @@
 
 #include <string.h>
 
+#include "cli/backup/dating.h"
 #include "cli/backup/remote.h"
 #include "cli/cluster/view.h"
+#include "cli/output/clock.h"
 #include "cli/output/text.h"
 #include "util/number.h"
+
+static struct cluster_view view; /* large */
+static int64_t prepared_ms;      /* by clock_now_ms */
 
 bool drill_is_wanted(const struct invocation *in)
 {
@@ -14,9 +19,42 @@ bool drill_is_wanted(const struct invocation *in)
            in->options.max_age_ms != 0;
 }
 
+void drill_prepare(const struct invocation *in, struct load *l)
+{
+    struct source source = {.timeout_ms = verb_timeout_ms(in)};
+    struct err_info ignored;
+    struct dating d;
+    prepared_ms = clock_now_ms();
+    cluster_view_ask(&view, &in->endpoints, source.timeout_ms);
+    if (view.leader < 0) {
+        return;
+    }
+    load_prefer(l, view.nodes[view.leader].info.cluster_id);
+    if (conn_open(&source.conn, &view.nodes[view.leader].endpoint,
+                  verb_deadline_ms(in), &ignored) == 0 &&
+        dating_read(&d, &source, &ignored) == 0) {
+        dating_warn(&d, "times count by the cluster's clock, if it has one");
+        l->request.now_ms = dating_now_ms(&d);
+    }
+    conn_close(&source.conn);
+}
+
+/* Return the time up to which a history has all writes; 0: unknown. A time in
+ * the future is from a wrong clock, and proves nothing. */
+static uint64_t complete_until(struct log_mark end, uint64_t began_ms)
+{
+    uint64_t latest_ms = began_ms + (uint64_t)(clock_now_ms() - prepared_ms) +
+                         DATING_TOLERANCE_MS;
+    if (end.complete_ms <= latest_ms) {
+        return end.complete_ms;
+    }
+    verb_fail(0, "warning: the backup ends in the future, so its age counts "
+                 "from its last write; check the clock of its machine");
+    return end.clock_ms <= latest_ms ? end.clock_ms : 0;
+}
+
 int drill_run(struct inspect *inspect, struct log_mark end, uint64_t began_ms)
 {
-    static struct cluster_view view; /* large */
     const struct invocation *in = inspect->in;
     char id[2 * sizeof end.cluster_id + 1], age[TEXT_NUMBER_MAX];
     if (end.index == 0) {
@@ -29,9 +67,10 @@ int drill_run(struct inspect *inspect, struct log_mark end, uint64_t began_ms)
         view.leader >= 0 ? &view.nodes[view.leader].info : NULL;
     inspect_hex(id, end.cluster_id, sizeof end.cluster_id);
     bool is_own = leader != NULL && strcmp(leader->cluster_id, id) == 0;
-    uint64_t age_ms = is_own && leader->last_index == end.index
-                          ? 0
-                          : number_excess(began_ms, end.complete_ms);
+    uint64_t age_ms =
+        is_own && leader->last_index == end.index
+            ? 0
+            : number_excess(began_ms, complete_until(end, began_ms));
     const char *cluster = is_own           ? "this"
                           : leader != NULL ? "another"
                                            : "unknown";

@@ -21,8 +21,10 @@
 #include <sys/stat.h>
 
 #include "cli/backup/archive.h"
+#include "cli/backup/dating.h"
 #include "cli/backup/follow_job.h"
 #include "cli/backup/follow_nodes.h"
+#include "cli/backup/history.h"
 #include "cli/backup/layout.h"
 #include "cli/backup/log_copy.h"
 #include "cli/backup/offsite.h"
@@ -49,6 +51,11 @@ enum {
 struct follow {
     const struct invocation *in;
     follow_backup_cb *back_up;
+    char *history;
+    bool was_left;        /* --copy-to has begun a newer history */
+    struct dating dating; /* at the start of the last successful round */
+    int64_t dated_ms;     /* when that round has ended */
+    bool has_jumped;      /* since the last run of --copy-to began */
     int64_t every_ms;
     uint64_t reader_id;
     struct log_copy copy;
@@ -106,6 +113,22 @@ static int begin_log(struct follow *f, const struct backup_log_head *head,
     return 0;
 }
 
+/* Take the clocks of a successful round. If the time has jumped, the machine
+ * may have resumed from a snapshot, so the copy is compared again. */
+static void take_dating(struct follow *f, const struct dating *d)
+{
+    int64_t passed_ms = (int64_t)(dating_now_ms(d) - dating_now_ms(&f->dating));
+    if (llabs(passed_ms - (clock_now_ms() - f->dated_ms)) >
+        DATING_TOLERANCE_MS) {
+        f->has_jumped = true;
+    }
+    if (!f->dating.differs) {
+        dating_warn(d, DATING_KEEPS_ALL);
+    }
+    f->dating = f->offsite.dating = *d;
+    f->dated_ms = clock_now_ms();
+}
+
 /* Run one round with one node. If the node no longer has the next entry and
  * may_skip is set, leave a gap in the stored log and continue at the node's
  * present state. */
@@ -114,10 +137,16 @@ static int try_node(struct follow *f, struct follow_node *node, bool may_skip,
 {
     struct source *s = &node->source;
     struct backup_log_head head;
-    uint64_t began_ms = moment_now_ms();
+    struct dating began;
     s->timeout_ms = CATCH_UP_MS;
-    int rv = source_catch_up(s, info);
+    int rv = dating_read(&began, s, info);
+    rv = rv == 0 ? source_catch_up(s, info) : rv;
     s->timeout_ms = verb_timeout_ms(f->in);
+    if (rv == 0 && f->copy.end.index == 0) {
+        rv = history_correct_name(f->in->args[0], f->history, began.cluster_ms,
+                                  info);
+        f->copy.cannot_write = rv != 0;
+    }
     if (rv == 0 && !node->is_checked) {
         rv = log_copy_check(&f->copy, s, &head, info);
         if ((rv == 0 && f->copy.end.index == 0) ||
@@ -129,10 +158,14 @@ static int try_node(struct follow *f, struct follow_node *node, bool may_skip,
         rv = layout_mark(f->in->args[0], info);
         f->copy.cannot_write = rv != 0;
     }
-    rv = rv == 0 ? log_copy_round(&f->copy, s, began_ms, info) : rv;
+    rv =
+        rv == 0 ? log_copy_round(&f->copy, s, dating_now_ms(&began), info) : rv;
     if (rv == 0 && !f->has_begun) {
         rv = log_dir_keep_end(f->copy.dir, &f->copy.end, info);
         f->copy.cannot_write = rv != 0;
+    }
+    if (rv == 0) {
+        take_dating(f, &began);
     }
     node->is_checked = rv == 0;
     return rv;
@@ -241,7 +274,7 @@ static int take_backup(const void *arg)
     struct invocation in = *f->in;
     in.endpoints = f->nodes.members;
     in.options.quiet = true;
-    return f->back_up(&in, f->copy.dir);
+    return f->back_up(&in, f->history);
 }
 
 /* Start an ordinary backup if one is due. A backup that another process has
@@ -288,9 +321,9 @@ static void plan_exec(struct follow *f)
         f->copied_ms == f->stored_ms || clock_now_ms() < f->exec.retry_ms) {
         return;
     }
-    /* At the start, after a failure, and after each hourly backup. */
-    f->offsite.compares =
-        f->copied_ms <= f->uncopied_ms || f->exec.pause_ms != 0;
+    /* At the start, after a failure or a jump, and after each hourly backup. */
+    f->offsite.compares = f->copied_ms <= f->uncopied_ms ||
+                          f->exec.pause_ms != 0 || f->has_jumped;
     int rv = offsite_scan(&f->offsite);
     if (rv == 0 && clock_now_ms() - f->exec.started_ms >= IDLE_EXEC_MS) {
         rv = save_idle_end(f);
@@ -305,6 +338,7 @@ static void plan_exec(struct follow *f)
         f->copied_ms = f->stored_ms;
     } else if (follow_job_start(&f->exec, offsite_run, &f->offsite)) {
         f->exec_covers_ms = f->stored_ms;
+        f->has_jumped = false;
     }
 }
 
@@ -316,8 +350,11 @@ static void poll_jobs(struct follow *f)
         f->backup_due_ms = f->has_state ? clock_now_ms() + BACKUP_EVERY_MS : 0;
         f->uncopied_ms = clock_now_ms();
     }
+    bool was_copying = f->exec.pid != 0 && f->in->options.copy_to != NULL;
     if (follow_job_poll(&f->exec) && offsite_confirm(&f->offsite)) {
         f->copied_ms = f->exec_covers_ms;
+    } else if (was_copying && f->exec.pid == 0) {
+        f->was_left = !history_is_newest(f->in->args[0], f->history);
     }
     plan_exec(f);
 }
@@ -354,7 +391,8 @@ static void report(struct follow *f)
                         safe_ms != 0 ? clock_now_ms() - safe_ms : -1, is_done);
 }
 
-/* Run rounds until an error or a signal. Returns that error, or ERR_STOPPED. */
+/* Run rounds until an error or a signal. Returns that error, or ERR_STOPPED, or
+ * 0 if the history was left. */
 static int loop(struct follow *f, struct err_info *info)
 {
     int64_t deadline = verb_deadline_ms(f->in);
@@ -395,7 +433,11 @@ static int loop(struct follow *f, struct err_info *info)
         do {
             poll_jobs(f);
             clock_pause(CLOCK_WAIT_MAX_MS, next_ms);
-        } while (clock_now_ms() < next_ms && !clock_interrupted());
+        } while (clock_now_ms() < next_ms && !clock_interrupted() &&
+                 !f->was_left);
+        if (f->was_left && !clock_interrupted()) {
+            return 0;
+        }
     }
     return ERR_STOPPED;
 }
@@ -439,7 +481,7 @@ static int finish(struct follow *f, struct err_info *info)
     do {
         poll_jobs(f);
         is_copied = !offsite_is_wanted(f->in) || f->copied_ms == f->stored_ms;
-    } while (!is_copied && may_wait(deadline));
+    } while (!is_copied && !f->was_left && may_wait(deadline));
     report(f);
     if (rv != 0) {
         err_add(info, "; the last writes may be missing");
@@ -513,7 +555,7 @@ static int lock_log(const char *dir, struct file **lock, struct err_info *info)
     return rv;
 }
 
-int follow_run(const struct invocation *in, const char *history,
+int follow_run(const struct invocation *in, char *history,
                follow_backup_cb *back_up)
 {
     static struct follow f; /* too large for the stack */
@@ -526,7 +568,7 @@ int follow_run(const struct invocation *in, const char *history,
     f.in = in;
     f.back_up = back_up;
     f.every_ms = in->options.every_ms != 0 ? in->options.every_ms : EVERY_MS;
-    f.copy.dir = history;
+    f.copy.dir = f.history = history;
     offsite_init(&f.offsite, in, history);
     if (in->options.copy_to != NULL) {
         (void)remote_probe(&f.offsite.remote); /* else each copy repeats it */
@@ -548,6 +590,9 @@ int follow_run(const struct invocation *in, const char *history,
     follow_job_stop(&f.exec);
     follow_nodes_close(&f.nodes);
     file_close(lock);
+    if (rv == 0) {
+        return HISTORY_WAS_LEFT;
+    }
     if (rv == ERR_STOPPED) {
         return verb_fail(EXIT_CODE_INTERRUPTED,
                          "stopped; the log is stored through index %" PRIu64,

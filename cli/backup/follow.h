@@ -5,11 +5,12 @@
 #include "cli/verb/verb.h"
 
 /* Takes one ordinary backup into a history, and returns an exit code. */
-typedef int follow_backup_cb(const struct invocation *in, const char *history);
+typedef int follow_backup_cb(const struct invocation *in, char *history);
 
 /* Store the log in a history (history.h) until a signal or a permanent error.
- * back_up runs in a child process. Returns an exit code. */
-int follow_run(const struct invocation *in, const char *history,
+ * back_up runs in a child process. Returns an exit code, or HISTORY_WAS_LEFT.
+ */
+int follow_run(const struct invocation *in, char *history,
                follow_backup_cb *back_up);
 
 #endif

@@ -8,22 +8,30 @@
 #include <unistd.h>
 
 #include "cli/backup/archive.h"
+#include "cli/backup/dating.h"
 #include "cli/backup/layout.h"
+#include "cli/backup/log_dir.h"
 #include "cli/verb/moment.h"
+#include "util/number.h"
 
-enum { NAME_SIZE = HISTORY_NAME_SIZE };
+enum { NAME_SIZE = HISTORY_NAME_SIZE, AHEAD_MS_MAX = 1000 };
 
 static const char prefix[] = LAYOUT_HISTORY_PREFIX, top[] = HISTORY_TOP;
 
-static void make_name(char out[NAME_SIZE], uint64_t ms, uint64_t tag)
+static int make_name(char out[NAME_SIZE], uint64_t ms)
 {
     char time[MOMENT_TEXT_MAX];
+    uint64_t tag;
+    if (getentropy(&tag, sizeof tag) != 0) {
+        return ERR_IO;
+    }
     (void)snprintf(out, NAME_SIZE, "%s%.24s-%016" PRIx64, prefix,
                    moment_format(time, ms), tag);
     /* Tools that copy files read a colon as the end of a host name. */
     for (char *colon; (colon = strchr(out, ':')) != NULL;) {
         *colon = '-';
     }
+    return 0;
 }
 
 /* Visits the histories from the oldest to the newest. */
@@ -124,12 +132,71 @@ int history_continue(const char *dir, char out[FILE_PATH_MAX])
     }
     rv = rv == 0 ? w.status : rv;
     if (rv == 0 && w.name[0] == '\0') {
-        uint64_t tag = 0;
-        rv = getentropy(&tag, sizeof tag) == 0 ? 0 : ERR_IO;
-        make_name(w.name, moment_now_ms(), tag);
+        rv = make_name(w.name, moment_now_ms());
     }
     rv = rv == 0 ? path_of(out, dir, w.name) : rv;
     rv = rv == 0 ? file_make_dir_durable(out) : rv;
     file_close(lock);
     return rv;
+}
+
+/* Leave the newest history in w->name, and return the number of histories. */
+static size_t walk_all(struct walk *w, const char *dir)
+{
+    size_t n = 0;
+    while (walk_next(w, dir)) {
+        n++;
+    }
+    return n;
+}
+
+bool history_is_newest(const char *dir, const char *history)
+{
+    char path[FILE_PATH_MAX];
+    struct walk w = {.status = 0};
+    return walk_all(&w, dir) == 0 || w.status != 0 ||
+           path_of(path, dir, w.name) != 0 || strcmp(path, history) == 0;
+}
+
+int history_begin(const char *dir, uint64_t now_ms)
+{
+    char path[FILE_PATH_MAX];
+    struct walk w = {.status = 0};
+    (void)walk_all(&w, dir);
+    uint64_t ms = number_max(now_ms, history_began_ms(w.name) + 1);
+    int rv = w.status == 0 ? make_name(w.name, ms) : w.status;
+    rv = rv == 0 ? path_of(path, dir, w.name) : rv;
+    return rv == 0 ? file_make_dir_durable(path) : rv;
+}
+
+/* A continuous backup creates its folder before it reaches the cluster. */
+static int refuse_chain(void *ctx, const char *name)
+{
+    (void)ctx;
+    return history_has_part(name) && strcmp(name, "log") != 0 ? ERR_EXISTS : 0;
+}
+
+int history_correct_name(const char *dir, char *history, uint64_t now_ms,
+                         struct err_info *info)
+{
+    char path[FILE_PATH_MAX];
+    struct walk w = {.status = 0};
+    struct log_mark end;
+    uint64_t ms = walk_all(&w, dir) == 1 ? history_began_ms(w.name) : 0;
+    if (ms == 0 ||
+        (ms <= now_ms + AHEAD_MS_MAX && now_ms <= ms + DATING_TOLERANCE_MS) ||
+        file_list(history, refuse_chain, NULL) != 0 ||
+        log_dir_read_end(history, &end)) {
+        return 0;
+    }
+    int rv = make_name(w.name, now_ms);
+    rv = rv == 0 ? path_of(path, dir, w.name) : rv;
+    rv = rv == 0 ? file_rename(history, path) : rv;
+    if (rv == 0) {
+        memcpy(history, path, strlen(history));
+        rv = file_sync_dir(dir);
+    }
+    return rv == 0 ? 0
+                   : err_set(info, rv, "cannot rename %.300s: %s", history,
+                             err_text(rv));
 }

@@ -14,7 +14,9 @@
 
 enum {
     HISTORY_NAME_SIZE =
-        sizeof "history-2026-12-26T12-41-07.312Z-0123456789abcdef"
+        sizeof "history-2026-12-26T12-41-07.312Z-0123456789abcdef",
+    /* Instead of an exit code: a run must begin again, in a newer history. */
+    HISTORY_WAS_LEFT = -1
 };
 
 /* Call `take` for each history, in the order in which they began, until it
@@ -28,5 +30,14 @@ bool history_has_part(const char *name);
 /* Get the path of the newest history; create dir and a history if there is
  * none. Errors: those of file.h. */
 int history_continue(const char *dir, char out[FILE_PATH_MAX]);
+/* Whether the path `history` is the newest in dir, or dir cannot be listed. */
+bool history_is_newest(const char *dir, const char *history);
+/* Create a history that is newer than all in dir. Errors: those of file.h. */
+int history_begin(const char *dir, uint64_t now_ms);
+/* The first history is named before the cluster's time is known. If that name
+ * is wrong and nothing is stored yet, rename the folder, and change the path
+ * `history` in place; its length stays. Errors: those of file.h. */
+int history_correct_name(const char *dir, char *history, uint64_t now_ms,
+                         struct err_info *info);
 
 #endif

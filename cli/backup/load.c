@@ -2,6 +2,7 @@
 #include "cli/backup/load.h"
 
 #include <inttypes.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "cli/backup/explain.h"
@@ -134,6 +135,15 @@ static int select_history(struct load *l, struct err_info *info)
     return rv;
 }
 
+void load_prefer(struct load *l, const char *cluster_id)
+{
+    const size_t size = sizeof l->request.cluster_id;
+    for (size_t i = 0; i < size && strlen(cluster_id) == 2 * size; i++) {
+        char digits[] = {cluster_id[2 * i], cluster_id[2 * i + 1], '\0'};
+        l->request.cluster_id[i] = (uint8_t)strtoul(digits, NULL, 16);
+    }
+}
+
 int load_open(struct load *l, const char *source, struct err_info *info)
 {
     int rv = ERR_AGAIN;
@@ -259,6 +269,22 @@ static bool has_better_history(struct load *l)
            load_choose(&l->catalog, &l->request).history != l->plan.history;
 }
 
+/* Stop preferring the connected cluster if its history has never had a key. One
+ * that was flushed has a write after its first state. */
+static bool drop_empty_cluster(struct load *l, const struct state *s)
+{
+    struct catalog *c = &l->catalog;
+    bool is_empty = c->n_histories > 1 &&
+                    plan_is_connected(&l->request, l->history) &&
+                    store_count(s->store) == 0 &&
+                    load_last_mark(c, l->history).clock_ms ==
+                        catalog_clock(c, l->history, 0);
+    if (is_empty) {
+        memset(l->request.cluster_id, 0, sizeof l->request.cluster_id);
+    }
+    return is_empty;
+}
+
 static int load_backup(struct load *l, const char *source, struct state *s,
                        struct err_info *info)
 {
@@ -270,10 +296,14 @@ static int load_backup(struct load *l, const char *source, struct state *s,
         }
         rv = load_state(l, s, info);
     }
-    for (size_t i = 1; i < l->catalog.n_histories && rv == ERR_CORRUPT &&
-                       has_better_history(l);
+    for (size_t i = 1;
+         i < l->catalog.n_histories &&
+         (rv == ERR_CORRUPT || (rv == 0 && drop_empty_cluster(l, s))) &&
+         has_better_history(l);
          i++) {
-        verb_fail(0, "warning: %s", info->message);
+        verb_fail(0, "warning: %s",
+                  rv == 0 ? "that history is empty" : info->message);
+        state_close(s);
         rv = load_check(&l->catalog, select_history(l, info), info);
         rv = rv == 0 ? load_state(l, s, info) : rv;
     }
@@ -334,6 +364,13 @@ int load_fail(const struct err_info *info)
 int load_moment(const char *dir, const struct options *o,
                 struct state_limit *limit, struct state *s)
 {
+    return load_moment_for("", dir, o, limit, s);
+}
+
+int load_moment_for(const char *cluster_id, const char *dir,
+                    const struct options *o, struct state_limit *limit,
+                    struct state *s)
+{
     char at[MOMENT_TEXT_MAX];
     struct err_info info = {0, ""};
     memset(s, 0, sizeof *s);
@@ -341,7 +378,9 @@ int load_moment(const char *dir, const struct options *o,
         source_kind_check(dir, SOURCE_RESTORABLE, &info) != 0) {
         return load_fail(&info);
     }
-    struct load l = {{o->history, *limit, moment_now_ms()}, .locks = true};
+    struct load l = {{o->history, *limit, .now_ms = moment_now_ms()},
+                     .locks = true};
+    load_prefer(&l, cluster_id);
     state_show_progress(o->quiet);
     int rv = state_is_node(dir) ? load_node(&l, dir, s, &info)
                                 : load_backup(&l, dir, s, &info);

@@ -12,6 +12,11 @@
  * during the call. The caller calls state_close, also after an error. */
 int load_moment(const char *dir, const struct options *o,
                 struct state_limit *limit, struct state *s);
+/* The same for the cluster with this id of INFO, whose history is preferred
+ * unless it has never had a key. */
+int load_moment_for(const char *cluster_id, const char *dir,
+                    const struct options *o, struct state_limit *limit,
+                    struct state *s);
 /* Print an error about a backup or a directory, and return its exit code. */
 int load_fail(const struct err_info *info);
 
@@ -29,6 +34,8 @@ struct load {
     bool is_exact; /* after load_state: false for PLAN_EARLIER */
 };
 
+/* Set l->request.cluster_id to an id of INFO; any other text means none. */
+void load_prefer(struct load *l, const char *cluster_id);
 /* Read the catalog, choose a history, and print that choice. source is
  * retained. The caller calls load_close, also after an error. Errors: those of
  * catalog_open, explain_verdict and state_lock. */

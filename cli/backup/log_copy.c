@@ -5,9 +5,9 @@
 #include <string.h>
 
 #include "cli/backup/archive.h"
+#include "cli/backup/dating.h"
 #include "cli/backup/replay.h"
 #include "cli/inspect/entry.h"
-#include "cli/verb/moment.h"
 
 enum {
     /* A round ends after this many bytes of entries. */
@@ -162,6 +162,7 @@ static int copy_file(struct round *r, const struct backup_log_head *goal,
                      uint64_t complete_ms, struct err_info *info)
 {
     struct log_copy *c = r->copy;
+    struct dating d;
     int rv = 0;
     log_dir_begin(c->dir, &c->end, &r->writer);
     r->at = c->end;
@@ -174,8 +175,10 @@ static int copy_file(struct round *r, const struct backup_log_head *goal,
         r->at.state_hash = goal->state_hash;
         r->at.complete_ms = complete_ms;
     }
+    rv = rv == 0 ? dating_read(&d, r->source, info) : rv;
     if (rv == 0) {
-        rv = log_dir_commit(c->dir, &r->writer, &r->at, moment_now_ms(), info);
+        rv =
+            log_dir_commit(c->dir, &r->writer, &r->at, dating_now_ms(&d), info);
         c->cannot_write = rv != 0;
     }
     if (rv == 0) {

@@ -13,11 +13,16 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "cli/backup/archive.h"
 #include "cli/backup/follow_job.h"
+#include "cli/backup/history.h"
 #include "cli/backup/intact.h"
 #include "cli/backup/layout.h"
 #include "cli/backup/log_dir.h"
+#include "cli/backup/neighbor.h"
 #include "cli/backup/owner.h"
+#include "cli/backup/repair.h"
+#include "cli/backup/rollback.h"
 #include "cli/backup/trim.h"
 #include "cli/output/clock.h"
 #include "cli/output/scratch.h"
@@ -124,6 +129,7 @@ void offsite_init(struct offsite *o, const struct invocation *in,
 {
     *o = (struct offsite){.command = in->options.exec,
                           .compares = true,
+                          .is_continuous = in->options.follow,
                           .dir = in->args[0],
                           .history = history};
     o->remote.name = in->options.copy_to;
@@ -269,12 +275,33 @@ static int take_listed(void *offsite, const char *name, uint64_t size)
     return is_cut ? 0 : take_equal(offsite, name, size);
 }
 
-/* Set o->copied to the files of the remote. */
+static void leave_history(const struct offsite *o, const char *foreign)
+{
+    verb_fail(0,
+              "warning: %s has returned to an earlier time: it never had %s of "
+              "%s; a new history begins",
+              o->dir, below(o->dir, foreign), o->remote.name);
+    /* Another run can have noticed it first. */
+    int rv = history_is_newest(o->dir, o->history)
+                 ? history_begin(o->dir, o->dating.cluster_ms)
+                 : 0;
+    if (rv != 0) {
+        verb_fail(0, "cannot begin a history in %s: %s", o->dir, err_text(rv));
+    }
+}
+
+/* Set o->copied to the files of the remote. Returns whether the history can be
+ * continued there. */
 static bool compare(struct offsite *o)
 {
     bool ok = remote_prepare(&o->remote, o->dir, take_listed, o);
     sort(&o->copied);
-    return ok;
+    const char *foreign =
+        rollback_find(o->history, o->copied.items, o->copied.n);
+    if (foreign != NULL) {
+        leave_history(o, foreign);
+    }
+    return ok && foreign == NULL;
 }
 
 static bool is_new_data(const struct offsite *o, const char *path)
@@ -310,6 +337,18 @@ static int lock_uploads(const struct offsite *o)
     return fd;
 }
 
+/* Show the other backups at the remote that this history is still continued. */
+static void renew_manifest(struct offsite *o)
+{
+    char path[FILE_PATH_MAX];
+    struct archive_walk w;
+    archive_walk_init(&w, o->history);
+    if (archive_walk_next(&w) && file_path(path, w.path, "MANIFEST") == 0 &&
+        !is_new(o, path)) {
+        (void)remote_replace(&o->remote, o->history, below(o->history, path));
+    }
+}
+
 /* Works on a copy of the struct, so that the lists of --exec stay the same. */
 static bool copy_to_remote(struct offsite o)
 {
@@ -321,10 +360,17 @@ static bool copy_to_remote(struct offsite o)
     if (ok && write_list(&o, open_in_memory(list), o.history, is_packed) > 0) {
         (void)remote_delete(&o.remote, list); /* this only saves space */
     }
+    bool has_neighbors = ok && o.compares && remote_has_others(&o.remote);
+    if (has_neighbors && !o.is_continuous) {
+        renew_manifest(&o);
+    }
     if (o.compares) {
         clear(&o.copied);
     }
     (void)close(lock);
+    if (has_neighbors) {
+        neighbor_warn(&o.remote, dating_now_ms(&o.dating));
+    }
     return ok;
 }
 
@@ -332,10 +378,12 @@ int offsite_run(const void *offsite)
 {
     const struct offsite *o = offsite;
     bool is_copied = o->remote.name == NULL || copy_to_remote(*o);
-    if (o->trims && o->compares) {
+    if (o->trims && o->compares && history_is_newest(o->dir, o->history)) {
+        struct retention keep = o->keep;
+        keep.now_ms = dating_expiry_ms(&o->dating);
         /* Also after a failed upload, because the remote may be full. A failed
          * trim must not make the copied writes count as missing. */
-        (void)trim_copy(&o->remote, o->history, &o->keep,
+        (void)trim_copy(&o->remote, o->history, &keep,
                         clock_now_ms() + TRIM_MS);
     }
     if (!is_copied) {
@@ -375,18 +423,6 @@ static int compare_bytes(struct offsite *o)
     return write_list(o, open_in_memory(list), o->history, may_differ);
 }
 
-/* Ends a listing at the first file of data that the local history lacks. */
-static int is_unchecked(void *offsite, const char *name, uint64_t size)
-{
-    const struct offsite *o = offsite;
-    char path[FILE_PATH_MAX];
-    (void)size;
-    return fnmatch("*.lz4", name, 0) == 0 &&
-           file_path(path, o->dir, name) == 0 &&
-           (strncmp(path, o->history, strlen(o->history)) != 0 ||
-            access(path, F_OK) != 0);
-}
-
 int offsite_repair(struct offsite *o)
 {
     int code = EXIT_CODE_OK;
@@ -418,14 +454,14 @@ int offsite_repair(struct offsite *o)
     }
     verb_fail(0, "replaced %d file%s of %s", n, n == 1 ? "" : "s",
               o->remote.name);
-    if (remote_list_all(o->remote.name, is_unchecked, o) > 0) {
-        verb_fail(
-            0,
-            "warning: the copy also has files that %s lacks, and those "
-            "cannot be repaired; --trim-copy deletes them when they expire",
-            o->history);
+    if (remote_has_others(&o->remote)) {
+        verb_fail(0,
+                  "warning: the copy has other histories than that of %s, and "
+                  "those cannot be repaired",
+                  o->history);
     }
-    return code;
+    int expired = repair_expired(&o->remote, o->history);
+    return expired != EXIT_CODE_OK ? expired : code;
 }
 
 bool offsite_confirm(struct offsite *o)

@@ -10,6 +10,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 
+#include "cli/backup/dating.h"
 #include "cli/backup/remote.h"
 #include "cli/backup/retention.h"
 #include "cli/verb/verb.h"
@@ -26,6 +27,8 @@ struct offsite {
     bool compares;        /* the next run asks the remote which files it has */
     bool trims;           /* such a run also begins to apply `keep` there */
     struct retention keep;
+    struct dating dating; /* the caller sets it before offsite_run */
+    bool is_continuous;
     const char *dir, *history; /* the second path begins with the first */
     struct offsite_paths found, copied;
 };
@@ -42,7 +45,9 @@ void offsite_init(struct offsite *o, const struct invocation *in,
  * file_list. */
 int offsite_scan(struct offsite *o);
 /* A follow_job_cb that copies to the remote, and executes the command, with
- * BACKUP_DIR, BACKUP_NEW and BACKUP_PACKED of docs/BACKUP.md. */
+ * BACKUP_DIR, BACKUP_NEW and BACKUP_PACKED of docs/BACKUP.md. If the directory
+ * was rolled back (rollback.h), it creates a newer history instead, and fails.
+ */
 int offsite_run(const void *offsite);
 /* --repair, after offsite_run and instead of offsite_confirm: replace each file
  * of the copy that differs from an intact local file. Returns an exit code,

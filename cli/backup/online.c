@@ -58,7 +58,8 @@ int online_restore(const struct invocation *in)
     if (code != EXIT_CODE_OK) {
         return verb_fail_call(in, code, &t->info);
     }
-    code = load_moment(in->args[0], &in->options, &o.limit, &o.state);
+    code = load_moment_for(t->client.info.cluster_id, in->args[0], &in->options,
+                           &o.limit, &o.state);
     if (code == EXIT_CODE_OK) {
         code = online_preview(&o);
         progress_init(&t->progress, stderr, "restore", "keys", clock_now_ms());

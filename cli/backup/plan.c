@@ -172,12 +172,20 @@ static struct last_write last_write(const struct contest *c,
     return w;
 }
 
-static bool is_same_cluster(const struct catalog_history *a,
-                            const struct catalog_history *b)
+bool plan_is_same_cluster(const struct catalog_history *a,
+                          const struct catalog_history *b)
 {
     return a == b ||
            (plan_newest_index(a) > 0 && plan_newest_index(b) > 0 &&
             memcmp(a->cluster_id, b->cluster_id, sizeof a->cluster_id) == 0);
+}
+
+bool plan_is_connected(const struct plan_request *r,
+                       const struct catalog_history *h)
+{
+    static const uint8_t unknown[sizeof r->cluster_id];
+    return memcmp(h->cluster_id, unknown, sizeof unknown) != 0 &&
+           memcmp(h->cluster_id, r->cluster_id, sizeof unknown) == 0;
 }
 
 /* Return when the first history of h's cluster began. */
@@ -185,7 +193,7 @@ static uint64_t cluster_began_ms(const struct contest *c,
                                  const struct catalog_history *h)
 {
     const struct catalog_history *first = c->catalog->histories;
-    while (!is_same_cluster(first, h)) {
+    while (!plan_is_same_cluster(first, h)) {
         first++;
     }
     return first->began_ms;
@@ -240,6 +248,17 @@ static bool is_clearly_later(struct last_write a, struct last_write b)
     return a.clock_ms > b.clock_ms && a.ms > b.ms;
 }
 
+/* Whether `later` began after all that an earlier history has seen. Its first
+ * state then has each write that the cluster still had. */
+static bool began_after(const struct contest *c,
+                        const struct catalog_history *later,
+                        struct last_write earlier)
+{
+    return is_intact(later) && later->began_ms <= c->request->now_ms &&
+           later->began_ms > number_max(earlier.clock_ms, earlier.complete_ms) +
+                                 CLOCK_SLACK_MS;
+}
+
 /* Whether `later` is at least as good as an earlier history of its cluster. */
 static bool replaces(const struct contest *c,
                      const struct catalog_history *later,
@@ -252,8 +271,9 @@ static bool replaces(const struct contest *c,
     }
     /* A lower index is the later one only after a start from older disks. */
     if (a.index != b.index) {
-        return a.index > b.index ? !is_clearly_later(b, a)
-                                 : is_clearly_later(a, b);
+        return a.index > b.index
+                   ? !is_clearly_later(b, a)
+                   : is_clearly_later(a, b) || began_after(c, later, b);
     }
     if (is_clearly_later(a, b) || is_clearly_later(b, a)) {
         return is_clearly_later(a, b);
@@ -263,15 +283,20 @@ static bool replaces(const struct contest *c,
                : number_max(a.complete_ms, later->began_ms) >= b.complete_ms;
 }
 
-/* Return a history of the cluster that was active last. */
+/* Return a history of the connected cluster, or of the one active last. */
 static const struct catalog_history *choose_cluster(const struct contest *c)
 {
     const struct catalog_history *best = c->catalog->histories;
+    const struct catalog_history *connected = NULL;
     uint64_t best_ms = 0;
     for (size_t i = 0; i < c->catalog->n_histories; i++) {
         const struct catalog_history *h = &c->catalog->histories[i];
         if (!is_candidate(c, h)) {
             continue;
+        }
+        if (plan_is_connected(c->request, h) &&
+            h->began_ms <= c->request->limit.clock_ms) {
+            connected = h;
         }
         uint64_t ms =
             number_min(number_max(last_write(c, h).ms, cluster_began_ms(c, h)),
@@ -281,7 +306,8 @@ static const struct catalog_history *choose_cluster(const struct contest *c)
             best_ms = ms;
         }
     }
-    return best;
+    /* An incomplete history can be of the connected cluster too. */
+    return connected != NULL && plan_newest_index(best) > 0 ? connected : best;
 }
 
 /* Whether h, which began after the time of the limit, has a better state for it
@@ -291,12 +317,12 @@ static bool has_that_time(const struct contest *c,
                           const struct catalog_history *h,
                           const struct catalog_history *best)
 {
-    if (is_same_cluster(h, best)) {
+    if (plan_is_same_cluster(h, best)) {
         return reach(c, h) > reach(c, best);
     }
     size_t i = state_by(h, c->request->limit, c->need);
     struct last_write w = last_write(c, best);
-    return i != none &&
+    return i != none && !plan_is_connected(c->request, best) &&
            clock_of(h, i, c->need) > number_max(w.clock_ms, w.complete_ms);
 }
 
@@ -308,7 +334,8 @@ static bool is_rival(const struct contest *c,
     if (other == chosen || other->is_duplicate) {
         return false;
     }
-    if (!is_same_cluster(other, chosen)) { /* both were in use at one time */
+    if (!plan_is_same_cluster(other,
+                              chosen)) { /* both were in use at one time */
         return number_max(last_write(c, other).ms, other->began_ms) >
                cluster_began_ms(c, chosen);
     }
@@ -339,7 +366,7 @@ void plan_history(const struct catalog *catalog, const struct plan_request *r,
         const struct catalog_history *h = &all[i];
         if (is_candidate(&c, h)) {
             newest = i;
-            if (is_same_cluster(h, cluster) &&
+            if (plan_is_same_cluster(h, cluster) &&
                 (best == NULL || replaces(&c, h, best))) {
                 best = h;
             }
@@ -380,6 +407,16 @@ static bool is_contradicted(const struct catalog_history *h, size_t i)
     return false;
 }
 
+/* Whether chain i lacks its manifest, and may have a state after the index. The
+ * names show that, except in the newest chain, whose upload may be cut. */
+static bool may_hide_state(const struct catalog_history *h, size_t i,
+                           uint64_t index)
+{
+    const struct catalog_chain *chain = &h->chains[i];
+    return chain->manifest.n_files == 0 &&
+           (i == 0 || chain->last_named == 0 || chain->last_named > index);
+}
+
 /* Without a log and a time. All chains are searched, because a chain begins
  * with the base of a node, which can be older than states in earlier chains. */
 static enum plan_verdict choose_state(const struct catalog_history *h,
@@ -397,7 +434,9 @@ static enum plan_verdict choose_state(const struct catalog_history *h,
         if (index == UINT64_MAX && p->chain == 0) {
             return PLAN_DAMAGED;
         }
-        if (index != UINT64_MAX && (n == 0 || h->states[best].index != index)) {
+        if (index != UINT64_MAX &&
+            (n == 0 || (h->states[best].index != index &&
+                        may_hide_state(h, p->chain, h->states[best].index)))) {
             return PLAN_MAY_BE_NEWER;
         }
     }
@@ -483,6 +522,23 @@ void plan_state(const struct catalog_history *h, const struct plan_request *r,
 
 /* ---- step 4: the result ---- */
 
+/* Whether damage may hide the next state after an index. */
+static bool lacks_next_state(const struct catalog_history *h, uint64_t index)
+{
+    for (size_t i = 0; i < h->n_chains; i++) {
+        if (h->chains[i].damage.code != 0 && may_hide_state(h, i, index)) {
+            return true;
+        }
+    }
+    for (size_t i = 0; i < h->n_states; i++) {
+        const struct catalog_state *s = &h->states[i];
+        if (s->index > index && (s->is_damaged || is_usable(s))) {
+            return s->is_damaged;
+        }
+    }
+    return false;
+}
+
 enum plan_outcome plan_judge(const struct catalog_history *h,
                              struct state_limit limit, uint64_t reached,
                              uint64_t complete_ms, bool is_at_limit)
@@ -496,7 +552,7 @@ enum plan_outcome plan_judge(const struct catalog_history *h,
     if (is_at_limit || limit.clock_ms <= complete_ms) {
         return PLAN_EXACT;
     }
-    if (h->damage.code != 0 || log->end_damage.code != 0) {
+    if (lacks_next_state(h, reached) || log->end_damage.code != 0) {
         return PLAN_SHORT;
     }
     bool is_outside_log =
@@ -531,4 +587,13 @@ struct plan_window plan_window(const struct catalog_history *h,
         w.first_chain = number < w.first_chain ? number : w.first_chain;
     }
     return w;
+}
+
+/* A chain begins with the base of a node, which can be much older than the
+ * backup. So an early state alone proves nothing. */
+bool plan_reaches_back(const struct catalog_history *h, struct plan_window w,
+                       uint64_t since_ms)
+{
+    return w.index != 0 && h->began_ms <= since_ms &&
+           w.index >= log_dir_start(&h->log);
 }

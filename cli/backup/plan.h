@@ -1,7 +1,8 @@
 /* Decides what a restore loads. These are pure functions of a catalog.
  *
- * 1. The cluster: the one that wrote last, or whose first backup began last.
- *    With a time, only what had been written by then counts.
+ * 1. The cluster: that of the request, if it has a history. Otherwise the one
+ *    that wrote last, or whose first backup began last. With a time, only what
+ *    had been written by then counts.
  * 2. The history of that cluster that gets nearest to the limit. Among equals,
  *    and without a limit, it is the one with the last write. The time at which
  *    a folder began only breaks a tie.
@@ -24,6 +25,8 @@ struct plan_request {
     const char *history; /* of --history; NULL: choose one */
     struct state_limit limit;
     uint64_t now_ms;
+    /* The cluster that the command is connected to; zeroes: none. */
+    uint8_t cluster_id[SNAPSHOT_CLUSTER_ID_SIZE];
 };
 
 struct plan_need {
@@ -74,6 +77,11 @@ enum plan_outcome plan_judge(const struct catalog_history *h,
                              struct state_limit limit, uint64_t reached,
                              uint64_t complete_ms, bool is_at_limit);
 
+bool plan_is_same_cluster(const struct catalog_history *a,
+                          const struct catalog_history *b);
+/* Whether h is of the cluster that the command is connected to. */
+bool plan_is_connected(const struct plan_request *r,
+                       const struct catalog_history *h);
 /* Return the highest index that a history has a record of. */
 uint64_t plan_newest_index(const struct catalog_history *h);
 /* Return where a history ends, in its log or in its last state; zeroes if it
@@ -97,5 +105,8 @@ struct plan_window {
 /* Get the window of all moments since a time. Zeroes mean the whole history. */
 struct plan_window plan_window(const struct catalog_history *h,
                                uint64_t since_ms, struct plan_need *need);
+/* Whether a history with that window reaches back to the time. */
+bool plan_reaches_back(const struct catalog_history *h, struct plan_window w,
+                       uint64_t since_ms);
 
 #endif

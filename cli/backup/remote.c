@@ -13,6 +13,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "cli/backup/history.h"
 #include "cli/backup/owner.h"
 #include "cli/output/clock.h"
 #include "cli/output/scratch.h"
@@ -104,10 +105,48 @@ static bool copy_config(char copy[FILE_PATH_MAX])
     return ok;
 }
 
+/* rclone takes each option from a variable too. It refuses any filter together
+ * with a list of files, and a filtered listing could hide the newest writes. */
+static void unset_filters(void)
+{
+    static const char *const names[] = {"DELETE_EXCLUDED",
+                                        "EXCLUDE",
+                                        "EXCLUDE_FROM",
+                                        "EXCLUDE_IF_PRESENT",
+                                        "FILES_FROM",
+                                        "FILES_FROM_RAW",
+                                        "FILTER",
+                                        "FILTER_FROM",
+                                        "HASH_FILTER",
+                                        "IGNORE_CASE",
+                                        "INCLUDE",
+                                        "INCLUDE_FROM",
+                                        "MAX_AGE",
+                                        "MAX_DEPTH",
+                                        "MAX_SIZE",
+                                        "METADATA_EXCLUDE",
+                                        "METADATA_EXCLUDE_FROM",
+                                        "METADATA_FILTER",
+                                        "METADATA_FILTER_FROM",
+                                        "METADATA_INCLUDE",
+                                        "METADATA_INCLUDE_FROM",
+                                        "MIN_AGE",
+                                        "MIN_SIZE"};
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
+        char variable[40];
+        (void)snprintf(variable, sizeof variable, "RCLONE_%s", names[i]);
+        (void)unsetenv(variable);
+    }
+}
+
 static int become_rclone(const char *remote, const char *const *args,
                          int output, const char *config)
 {
     remote_choose_config(false);
+    unset_filters();
+    if (output != STDERR_FILENO) {
+        (void)unsetenv("RCLONE_PROGRESS"); /* it would be part of the output */
+    }
     if (remote[0] == '/') {
         /* A mounted disk must stay writable for the backup's service. It needs
          * no configuration, and rclone fails if it cannot read that file. */
@@ -394,6 +433,37 @@ bool remote_put(struct remote *r, const char *history, const char *list)
                                 skip, "--order-by=name", "--check-first",
                                 "--transfers=1", "--delete-empty-src-dirs",
                                 "--", first, place(last, r, ""))));
+}
+
+bool remote_replace(struct remote *r, const char *history, const char *name)
+{
+    char list[FILE_PATH_MAX];
+    int fd = open_list(list, &name, 1);
+    bool replaced = r->replaces;
+    r->replaces = true;
+    bool ok = fd >= 0 && remote_put(r, history, list);
+    r->replaces = replaced;
+    (void)close(fd);
+    return ok;
+}
+
+bool remote_has_others(const struct remote *r)
+{
+    char line[FILE_PATH_MAX];
+    bool has_others = false;
+    FILE *lines;
+    if (capture(r->name, RCLONE("lsf", "--dirs-only", "--", r->name), &lines) !=
+        0) {
+        return false;
+    }
+    while (fgets(line, sizeof line, lines) != NULL) {
+        line[strcspn(line, "/\n")] = '\0';
+        has_others |= history_began_ms(line) != 0
+                          ? strcmp(line, r->history) != 0
+                          : history_has_part(line) && r->history[0] != '\0';
+    }
+    (void)fclose(lines);
+    return has_others;
 }
 
 bool remote_delete(const struct remote *r, const char *list)

@@ -19,7 +19,8 @@ typedef int remote_file_cb(void *ctx, const char *path, uint64_t size);
 int remote_list_all(const char *source, remote_file_cb *take, void *ctx);
 
 /* Download files to the same relative paths below dir, in one run. A file that
- * the remote no longer has is skipped without an error. Errors: ERR_IO. */
+ * the remote no longer has is skipped without an error. Errors: ERR_IO; the
+ * other files can still have arrived. */
 int remote_get(const char *source, const char *const *paths, size_t n_paths,
                const char *dir);
 
@@ -57,6 +58,10 @@ bool remote_compare(const struct remote *r, const char *history,
                     const char *list, remote_file_cb *take, void *ctx);
 /* Copy the files of the local history that the file `list` names. */
 bool remote_put(struct remote *r, const char *history, const char *list);
+/* Copy the file `name` of the local history, also if the remote has it. */
+bool remote_replace(struct remote *r, const char *history, const char *name);
+/* Whether the remote is known to have another history. */
+bool remote_has_others(const struct remote *r);
 bool remote_delete(const struct remote *r, const char *list);
 /* Delete files by their paths below the remote `name`, in any order. */
 bool remote_delete_paths(const char *name, const char *const *paths,

@@ -18,7 +18,7 @@ static const char expired_name[] = "expired";
 int retention_parse(const char *text, struct retention *out,
                     struct err_info *info)
 {
-    struct retention r = {0, 0};
+    struct retention r = {0, 0, 0};
     struct err_info why;
     /* Read a number without a unit as a count of chains, so that "7" does not
      * keep only 7 seconds. */
@@ -44,7 +44,7 @@ static bool skip_kept(const struct retention *r, struct archive_walk *w,
      * undoing it needs the chain before. */
     bool has_log = log_dir_read_end(w->dir, &end);
     uint64_t age_ms = r->age_ms == 0 && has_log ? AGE_MS_MIN : r->age_ms;
-    time_t limit = time(NULL) - (time_t)((age_ms + 999) / 1000);
+    time_t limit = (time_t)(r->now_ms / 1000) - (time_t)((age_ms + 999) / 1000);
     time_t begun = 0;
     uint64_t n_kept = 0;
     while (archive_walk_next(w)) {
@@ -81,7 +81,7 @@ bool retention_is_covered(const struct retention *r, const char *dir,
 {
     struct archive_walk w;
     archive_walk_init(&w, dir);
-    if (!skip_kept(r, &w, out)) {
+    if (r->now_ms == 0 || !skip_kept(r, &w, out)) {
         return false;
     }
     do {
@@ -97,7 +97,7 @@ int retention_apply(const struct retention *r, const char *dir,
     char expired[FILE_PATH_MAX];
     struct archive_walk w;
     int rv = file_path(expired, dir, expired_name);
-    if (r->n_chains == 0 && r->age_ms == 0) {
+    if (r->now_ms == 0 || (r->n_chains == 0 && r->age_ms == 0)) {
         return 0;
     }
     rv = rv == 0 ? scratch_delete_tree(expired, info) : rv;

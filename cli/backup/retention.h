@@ -11,12 +11,15 @@
 
 #include "util/err.h"
 
-/* At most one field is set. If both are 0, everything is kept. */
+/* At most one of the first two fields is set. If both are 0, everything is
+ * kept. */
 struct retention {
     /* Keep this many chains; with a log, at least the last hour too. */
     uint64_t n_chains;
     /* Keep all chains back to the first that is at least this old. */
     uint64_t age_ms;
+    /* The present, from dating_expiry_ms. If it is 0, everything is kept. */
+    uint64_t now_ms;
 };
 
 /* Parse a number of chains, or a time with a unit. Errors: ERR_INVALID. */

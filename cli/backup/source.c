@@ -3,13 +3,18 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "cli/output/clock.h"
 #include "node/wire/compressed.h"
 #include "util/block.h"
 
-enum { COMPACT_MS = 3600 * 1000, NUMBER_TEXT_MAX = 24 };
+enum {
+    COMPACT_MS = 3600 * 1000,
+    TIME_MS = 120 * 1000, /* TIME waits while the time is disputed */
+    NUMBER_TEXT_MAX = 24
+};
 
 static const char failure[] = "no backup from";
 
@@ -76,6 +81,47 @@ int source_catch_up(struct source *s, struct err_info *info)
     const char *words[] = {"EXISTS", ""}; /* any linearizable read */
     struct request request = {2, words, NULL};
     return call(s, &request, REDIS_REPLY_INTEGER, s->timeout_ms, NULL, info);
+}
+
+static int take_time(struct source *s, const redisReply *r, uint64_t *ms,
+                     struct err_info *info)
+{
+    if (r->type == REDIS_REPLY_INTEGER && r->integer > 0) {
+        *ms = (uint64_t)r->integer;
+        return 0;
+    }
+    if (r->elements == 2 && r->element[0]->str != NULL &&
+        r->element[1]->str != NULL) {
+        *ms = strtoull(r->element[0]->str, NULL, 10) * 1000 +
+              strtoull(r->element[1]->str, NULL, 10) / 1000;
+        return 0;
+    }
+    s->hides_time = is_error(r, "NOPERM ") || is_error(r, "ERR unknown ");
+    return s->hides_time ? ERR_NOTFOUND
+           : is_error(r, "TRYAGAIN ")
+               ? ERR_BUSY
+               : conn_fail_reply(&s->conn, ERR_PROTOCOL, failure, r, info);
+}
+
+int source_time(struct source *s, uint64_t *ms, struct err_info *info)
+{
+    const char *words[] = {"CONCORDKV", "BACKUP", "TIME"};
+    /* The second is for nodes of release 0.7 or older. */
+    const struct request requests[] = {{3, words, NULL}, {1, words + 2, NULL}};
+    int rv = ERR_NOTFOUND;
+    for (int i = s->hides_time ? 2 : 0; i < 2 && rv == ERR_NOTFOUND; i++) {
+        redisReply *reply;
+        bool sent;
+        rv = conn_call(&s->conn, &requests[i],
+                       clock_now_ms() + (i == 0 ? s->timeout_ms : TIME_MS),
+                       &reply, &sent, info);
+        if (rv == 0) {
+            s->hides_time = false;
+            rv = take_time(s, reply, ms, info);
+            freeReplyObject(reply);
+        }
+    }
+    return rv;
 }
 
 int source_compact(struct source *s, struct err_info *info)

@@ -19,6 +19,7 @@ struct source {
     /* The node runs release 0.3, whose BACKUP LOG takes no offset. */
     bool has_no_pieces;
     bool has_no_lz4; /* it runs release 0.6 or an older one */
+    bool hides_time; /* it lacks BACKUP TIME, and refuses TIME to this user */
 };
 
 /* Return true if the view has working nodes of different clusters; info then
@@ -28,6 +29,9 @@ bool source_has_two_clusters(const struct cluster_view *view,
 
 /* Wait until the node has applied every write that was acknowledged. */
 int source_catch_up(struct source *s, struct err_info *info);
+/* Read the clock of the cluster. Errors: those of conn_call; ERR_BUSY the time
+ * is disputed; ERR_NOTFOUND an older node refuses it to this user. */
+int source_time(struct source *s, uint64_t *ms, struct err_info *info);
 /* Make the node take a snapshot of everything that it has applied. */
 int source_compact(struct source *s, struct err_info *info);
 /* List the snapshot files of the node, which then keeps them readable. The

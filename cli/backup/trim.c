@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "cli/backup/load.h"
+#include "cli/backup/neighbor.h"
 #include "cli/output/clock.h"
 #include "cli/verb/verb.h"
 #include "util/array.h"
@@ -95,28 +96,18 @@ static int take_expired(void *ctx, const char *path, uint64_t size)
     return 0;
 }
 
-static struct plan_window window_of_copy(const struct trim *t,
-                                         struct catalog *c)
-{
-    for (size_t i = 0; i < c->n_histories; i++) {
-        if (is_own(t, c->histories[i].name)) {
-            return load_window(c, &c->histories[i], t->local.since_ms);
-        }
-    }
-    return (struct plan_window){0, 0};
-}
-
-/* A history stays if it has states, but its end cannot be read. */
-static bool has_ended(struct catalog *c, const char *name, uint64_t by_ms)
+/* Whether the copy of another history can lose a path within it. */
+static bool has_ended(const struct trim *t, struct catalog *c,
+                      const struct catalog_history *own, const char *name,
+                      const char *path)
 {
     for (size_t i = 0; i < c->n_histories; i++) {
         const struct catalog_history *h = &c->histories[i];
-        if (strcmp(h->name, name) != 0) {
-            continue;
+        if (strcmp(h->name, name) == 0) {
+            return neighbor_active_ms(c, h) < t->local.begun_ms &&
+                   (!neighbor_is_concurrent(c, h, own) ||
+                    !window_needs(load_window(c, h, UINT64_MAX), path));
         }
-        struct log_mark end = load_last_mark(c, h);
-        return h->unreadable.code == 0 && end.complete_ms < by_ms &&
-               end.clock_ms < by_ms && (end.clock_ms != 0 || h->n_states == 0);
     }
     return false;
 }
@@ -128,13 +119,15 @@ static int spare_needed(struct trim *t, struct err_info *info)
     char name[HISTORY_NAME_SIZE];
     size_t n = 0;
     int rv = catalog_open(&c, t->remote->name, info);
-    struct plan_window w =
-        rv == 0 ? window_of_copy(t, &c) : (struct plan_window){0, 0};
+    const struct catalog_history *own =
+        rv == 0 ? neighbor_find_own(&c, t->remote) : NULL;
+    struct plan_window w = own != NULL ? load_window(&c, own, t->local.since_ms)
+                                       : (struct plan_window){0, 0};
     for (size_t i = 0; i < t->n_paths; i++) {
         const char *part = split(t->paths[i], name);
         if (w.first_chain != 0 &&
             (is_own(t, name) ? !window_needs(w, part)
-                             : has_ended(&c, name, t->local.begun_ms))) {
+                             : has_ended(t, &c, own, name, part))) {
             t->paths[n++] = t->paths[i];
         } else {
             free(t->paths[i]);

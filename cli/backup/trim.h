@@ -5,9 +5,11 @@
  * the catalog of the copy shows that no kept moment needs it. So a lost local
  * file or an incomplete upload causes no deletion.
  *
- * With a time, another history is deleted if it ended before the oldest kept
- * chain began. With a number it stays, because one backup of an empty cluster
- * would satisfy --keep 1.
+ * With a time, another history is deleted if its last sign of life (neighbor.h)
+ * is before the oldest kept chain began. A concurrent cluster keeps its newest
+ * state even then, because its backup may only be rare. With a number, other
+ * histories stay, because one backup of an empty cluster would satisfy
+ * --keep 1.
  *
  * Each MANIFEST goes first, the oldest first. After an interruption, the rest
  * of its chain is a leftover that no restore loads, and the next run deletes.

@@ -15,6 +15,7 @@
 #include <string.h>
 
 #include "cli/backup/archive.h"
+#include "cli/backup/dating.h"
 #include "cli/backup/follow.h"
 #include "cli/backup/history.h"
 #include "cli/backup/layout.h"
@@ -46,7 +47,8 @@ enum method {
 
 struct backup_run {
     const struct invocation *in;
-    const char *dir;
+    char *dir;
+    struct retention keep;
     struct source source;
     struct progress progress;
     uint64_t received; /* bytes, of all attempts */
@@ -57,6 +59,7 @@ struct backup_run {
     /* Of the present attempt. */
     struct cluster_view view;
     enum method method;
+    struct dating dating;
     struct snapshot_manifest offered; /* the node's files; may be none */
     struct backup_log_head head;      /* the state to reach */
     struct snapshot_manifest chain;   /* the result */
@@ -263,6 +266,9 @@ static int continue_chain(struct backup_run *b, struct err_info *info)
     rv = plan(b, w.path, &present, &wanted, info);
     rv = rv == 0 ? update_chain(b, w.path, &present, &wanted, info) : rv;
     rv = rv == 0 ? archive_save_manifest(w.path, info) : rv;
+    if (rv == 0) {
+        dating_stamp(&b->dating, w.path, "MANIFEST"); /* see neighbor.h */
+    }
     if (rv == ERR_GAP && present.n_files > 0) {
         drop_transfer(w.path, &present);
     }
@@ -283,6 +289,8 @@ static int begin_chain(struct backup_run *b, struct err_info *info)
     rv = rv == 0 ? update_chain(b, dir, &empty, &b->offered, info) : rv;
     if (rv == 0) {
         drop_transfer(dir, &b->chain); /* a base from the log replaces it */
+        dating_stamp(&b->dating, dir, b->chain.files[0].name); /* for --keep */
+        dating_stamp(&b->dating, dir, "MANIFEST");
         rv = archive_finish_chain(b->dir, info);
     }
     snapshot_manifest_clear(&empty);
@@ -300,10 +308,21 @@ static int check_cluster(const struct backup_run *b, struct err_info *info)
                : archive_check_cluster(b->dir, id, info);
 }
 
+/* Call it after ask_node, so that the time is not before that of the state. */
+static int read_clocks(struct backup_run *b, struct err_info *info)
+{
+    int rv = dating_read(&b->dating, &b->source, info);
+    b->keep.now_ms = dating_expiry_ms(&b->dating);
+    return rv == 0 ? history_correct_name(b->in->args[0], b->dir,
+                                          b->dating.cluster_ms, info)
+                   : rv;
+}
+
 /* Back up from the node at b->source. */
 static int back_up(struct backup_run *b, struct err_info *info)
 {
     int rv = ask_node(b, info);
+    rv = rv == 0 ? read_clocks(b, info) : rv;
     rv = rv == 0 ? check_cluster(b, info) : rv;
     /* New states alone leave the history "top" readable for all releases. */
     if (rv == 0 && strcmp(b->dir, b->in->args[0]) != 0) {
@@ -430,7 +449,7 @@ static int run(struct backup_run *b, struct err_info *info)
 
 /* Apply --keep on a full volume, if the newest chain can be restored and the
  * cluster has its writes. Returns whether another attempt may succeed. */
-static bool free_space(struct backup_run *b, const struct retention *keep)
+static bool free_space(struct backup_run *b)
 {
     struct snapshot_manifest m = {.n_files = 0};
     struct archive_walk w;
@@ -441,7 +460,7 @@ static bool free_space(struct backup_run *b, const struct retention *keep)
               archive_read_manifest(w.path, &m, &why) == 0 && m.n_files > 0 &&
               !has_gone_back(b, last_file(&m)) &&
               restore_check(w.path, &m, &why) == 0 &&
-              retention_apply(keep, b->dir, &b->n_deleted, &why) == 0;
+              retention_apply(&b->keep, b->dir, &b->n_deleted, &why) == 0;
     snapshot_manifest_clear(&m);
     return ok;
 }
@@ -478,6 +497,7 @@ static int report(const struct backup_run *b)
         json_bool(&w, "complete", b->method != LAST_SNAPSHOT);
         json_bool(&w, "from_log", b->method == SNAPSHOT_AND_LOG);
         json_bool(&w, "history_went_back", b->went_back || b->lacks_log);
+        json_bool(&w, "clocks_differ", b->dating.differs);
         json_uint(&w, "deleted_chains", b->n_deleted);
         json_close(&w, '}');
     } else {
@@ -501,12 +521,18 @@ static int report(const struct backup_run *b)
                            last->to);
 }
 
-/* --copy-to without --follow. Returns an exit code. */
-static int copy_once(const struct backup_run *b, const struct retention *keep)
+/* --copy-to without --follow. Returns an exit code, or HISTORY_WAS_LEFT. */
+static int copy_once(const struct backup_run *b)
 {
+    const struct retention *keep = &b->keep;
     struct offsite o;
     offsite_init(&o, b->in, b->dir);
+    o.dating = b->dating;
     bool ok = offsite_scan(&o) >= 0 && offsite_run(&o) == EXIT_CODE_OK;
+    if (!ok && !history_is_newest(b->in->args[0], b->dir)) {
+        offsite_close(&o);
+        return HISTORY_WAS_LEFT;
+    }
     bool trims = b->in->options.trim_copy && !b->went_back && !b->lacks_log;
     if (!ok && trims && !clock_interrupted()) {
         /* The remote may be full. */
@@ -533,8 +559,8 @@ static int copy_once(const struct backup_run *b, const struct retention *keep)
     return code;
 }
 
-/* After the files were received. Returns an exit code. */
-static int conclude(struct backup_run *b, const struct retention *keep)
+/* After the files were received. Returns an exit code, or HISTORY_WAS_LEFT. */
+static int conclude(struct backup_run *b)
 {
     struct err_info info = {0, ""};
     int rv = 0;
@@ -545,7 +571,7 @@ static int conclude(struct backup_run *b, const struct retention *keep)
         /* Earlier chains may have the only copy of the lost writes. */
         rv = b->went_back || b->lacks_log
                  ? 0
-                 : retention_apply(keep, b->dir, &b->n_deleted, &info);
+                 : retention_apply(&b->keep, b->dir, &b->n_deleted, &info);
     }
     layout_link(b->in->args[0], b->dir, LAYOUT_AS_BEFORE);
     int packed = log_pack_all(b->dir);
@@ -553,11 +579,16 @@ static int conclude(struct backup_run *b, const struct retention *keep)
         verb_fail(0, "warning: cannot pack the files of %s/log: %s", b->dir,
                   err_text(packed));
     }
-    int code = verb_finish(report(b));
-    if (code == EXIT_CODE_OK && b->in->options.copy_to != NULL &&
-        !b->in->options.follow) {
-        code = copy_once(b, keep);
+    /* The copy comes first, so that a run with two histories reports once. */
+    int copied = b->method != LAST_SNAPSHOT && b->in->options.copy_to != NULL &&
+                         !b->in->options.follow
+                     ? copy_once(b)
+                     : EXIT_CODE_OK;
+    if (copied == HISTORY_WAS_LEFT) {
+        return copied;
     }
+    int code = verb_finish(report(b));
+    code = code == EXIT_CODE_OK ? copied : code;
     return rv == 0 ? code
                    : verb_fail(EXIT_CODE_REFUSED,
                                "the backup is complete, but --keep failed: %s",
@@ -586,16 +617,12 @@ static int open_directory(const char *dir, bool waits, struct file **lock)
 }
 
 /* verb_backup has checked the options. */
-static int back_up_once(const struct invocation *in, const char *history)
+static int back_up_once(const struct invocation *in, char *history)
 {
     static struct backup_run b; /* large */
     struct err_info info = {0, ""};
     struct file *lock = NULL;
-    struct retention keep = {0, 0};
     int code, rv;
-    if (in->options.keep != NULL) {
-        (void)retention_parse(in->options.keep, &keep, &info);
-    }
     code = open_directory(history, in->options.follow, &lock);
     if (code != EXIT_CODE_OK) {
         return code;
@@ -603,18 +630,22 @@ static int back_up_once(const struct invocation *in, const char *history)
     memset(&b, 0, sizeof b);
     b.in = in;
     b.dir = history;
+    if (in->options.keep != NULL) {
+        (void)retention_parse(in->options.keep, &b.keep, &info);
+    }
     b.source.timeout_ms = verb_timeout_ms(in);
     progress_init(&b.progress, stderr, "backup", "bytes", clock_now_ms());
     b.progress.quiet = in->options.quiet;
     clock_catch_signals();
     rv = run(&b, &info);
-    if (rv == ERR_NOSPACE && free_space(&b, &keep)) {
+    if (rv == ERR_NOSPACE && free_space(&b)) {
         rv = run(&b, &info);
     }
     progress_finish(&b.progress);
+    dating_warn(&b.dating, DATING_KEEPS_ALL);
     code =
         rv == 0
-            ? conclude(&b, &keep)
+            ? conclude(&b)
             : verb_fail(clock_interrupted() ? EXIT_CODE_INTERRUPTED
                         : may_retry(rv)     ? EXIT_CODE_UNREACHABLE
                                             : EXIT_CODE_REFUSED,
@@ -643,6 +674,21 @@ static void warn_of_name(const char *dir)
                   "has no subcommands; did you mean 'concordctl %s'?",
                   dir, meant);
     }
+}
+
+/* Returns an exit code, or HISTORY_WAS_LEFT. */
+static int continue_history(const struct invocation *in)
+{
+    static char history[FILE_PATH_MAX];
+    int rv = history_continue(in->args[0], history);
+    owner_adopt(history);
+    /* Two names of a new directory can be compared only now that it exists. */
+    if (offsite_check(in) != EXIT_CODE_OK) {
+        return EXIT_CODE_USAGE;
+    }
+    return rv != 0              ? refuse_directory(in->args[0], rv)
+           : in->options.follow ? follow_run(in, history, back_up_once)
+                                : back_up_once(in, history);
 }
 
 int verb_backup(const struct invocation *in)
@@ -674,7 +720,6 @@ int verb_backup(const struct invocation *in)
     if (layout_check(dir, &info) != 0) {
         return verb_fail(EXIT_CODE_REFUSED, "%s", info.message);
     }
-    static char history[FILE_PATH_MAX];
     warn_of_name(dir);
     /* Create the folder for the lists and for rclone.conf while new files still
      * belong to the user of the copy. A container may have a read-only /tmp. */
@@ -683,13 +728,11 @@ int verb_backup(const struct invocation *in)
         (void)scratch_dir("/dev/shm", NULL);
     }
     owner_adopt(dir);
-    int rv = history_continue(dir, history);
-    owner_adopt(history);
-    /* Two names of a new directory can be compared only now that it exists. */
-    if (offsite_check(in) != EXIT_CODE_OK) {
-        return EXIT_CODE_USAGE;
+    /* A new history has a random name, so only another rollback repeats this.
+     */
+    int code = HISTORY_WAS_LEFT;
+    while (code == HISTORY_WAS_LEFT) {
+        code = continue_history(in);
     }
-    return rv != 0     ? refuse_directory(dir, rv)
-           : o->follow ? follow_run(in, history, back_up_once)
-                       : back_up_once(in, history);
+    return code;
 }

@@ -180,8 +180,9 @@ static bool has_log(struct catalog_history *h)
 
 int verb_inspect_any_log(const struct invocation *in)
 {
-    struct load l = {{in->options.history, STATE_NO_LIMIT, moment_now_ms()},
-                     .locks = false};
+    struct load l = {
+        {in->options.history, STATE_NO_LIMIT, .now_ms = moment_now_ms()},
+        .locks = false};
     struct err_info info;
     int code;
     if (source_kind_check(in->args[0],

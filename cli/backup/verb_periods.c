@@ -254,7 +254,8 @@ static void report(const struct invocation *in, const struct periods *all,
 static int find_all(struct periods *all, const char *source, struct plan *plan,
                     struct err_info *info)
 {
-    struct plan_request newest = {NULL, STATE_NO_LIMIT, moment_now_ms()};
+    struct plan_request newest = {NULL, STATE_NO_LIMIT,
+                                  .now_ms = moment_now_ms()};
     struct catalog *c = &all->catalog;
     int rv = catalog_open(c, source, info);
     for (size_t i = 0; rv == 0 && i < c->n_histories; i++) {

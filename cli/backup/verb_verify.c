@@ -231,7 +231,23 @@ static bool try_restore(struct inspect *inspect, struct load *l)
     return works;
 }
 
-/* An old gap is in the local backup too, so a repair cannot fill it. */
+/* Warn if the history lacks the start of --since. Returns an exit code. */
+static int check_since(const struct invocation *in, struct load *l,
+                       struct plan_window w, uint64_t since_ms)
+{
+    char time[MOMENT_TEXT_MAX];
+    if (since_ms == 0 || plan_reaches_back(l->history, w, since_ms)) {
+        return EXIT_CODE_OK;
+    }
+    return verb_fail(
+        in->options.strict ? EXIT_CODE_REFUSED : EXIT_CODE_OK,
+        "%sthe history does not reach back to %s; 'concordctl "
+        "inspect backup' lists what can be restored",
+        in->options.strict ? "" : "warning: ", moment_format(time, since_ms));
+}
+
+/* A repair takes the files from the newest history of the backup directory. An
+ * old gap is in that directory too. */
 static void advise(char out[ERR_MESSAGE_MAX], const struct inspect *inspect,
                    const struct load *l, bool is_restorable)
 {
@@ -245,19 +261,27 @@ static void advise(char out[ERR_MESSAGE_MAX], const struct inspect *inspect,
         is_restorable ? "to check only recent moments, give --since"
                       : "'concordctl inspect backup' lists what else can be "
                         "restored";
-    if (l->catalog.source.is_remote && (has_damage || !is_restorable)) {
+    bool is_continued = true;
+    for (size_t i = l->plan.history + 1; i < l->catalog.n_histories; i++) {
+        const struct catalog_history *later = &l->catalog.histories[i];
+        is_continued &= l->request.history == NULL ||
+                        !plan_is_same_cluster(later, l->history);
+    }
+    if (l->catalog.source.is_remote && is_continued &&
+        (has_damage || !is_restorable)) {
         const char *quote = strchr(source, ' ') != NULL ? "\"" : "";
-        (void)snprintf(out, ERR_MESSAGE_MAX,
-                       "repair the copy with 'concordctl backup DIR --copy-to "
-                       "%s%.200s%s --repair'; %s",
-                       quote, source, quote, other);
+        (void)snprintf(
+            out, ERR_MESSAGE_MAX,
+            "if DIR still has these files, repair the copy with "
+            "'concordctl backup DIR --copy-to %s%.200s%s --repair'; %s",
+            quote, source, quote, other);
     } else {
         (void)snprintf(out, ERR_MESSAGE_MAX, "%s", other);
     }
 }
 
 static int verify_history(const struct invocation *in, struct load *l,
-                          struct plan_window w)
+                          struct plan_window w, uint64_t since_ms)
 {
     struct catalog_history *h = l->history;
     char advice[ERR_MESSAGE_MAX];
@@ -288,6 +312,9 @@ static int verify_history(const struct invocation *in, struct load *l,
                                      : load_last_mark(&l->catalog, h),
                          l->request.now_ms);
     }
+    if (is_restorable && check_since(in, l, w, since_ms) != EXIT_CODE_OK) {
+        code = EXIT_CODE_REFUSED;
+    }
     advise(advice, &inspect, l, is_restorable);
     inspect.advice = h->n_chains > 0 ? advice : "check the path";
     verify_name_source(&inspect.problems, &l->catalog.source);
@@ -311,11 +338,17 @@ static int fail_source(const struct invocation *in, const struct err_info *info)
 int verb_verify(const struct invocation *in)
 {
     const struct options *o = &in->options;
-    struct load l = {{o->history, STATE_NO_LIMIT, moment_now_ms()},
+    struct load l = {{o->history, STATE_NO_LIMIT, .now_ms = moment_now_ms()},
                      .locks = true};
     struct plan_window w = {0, 0};
     struct err_info info;
     uint64_t since_ms = 0;
+    if (o->strict && o->since == NULL) {
+        return verb_fail(EXIT_CODE_USAGE, "--strict needs --since");
+    }
+    if (drill_is_wanted(in)) {
+        drill_prepare(in, &l);
+    }
     if (o->since != NULL &&
         moment_parse(o->since, l.request.now_ms, &since_ms, &info) != 0) {
         return verb_fail(EXIT_CODE_USAGE, "--since: %s", info.message);
@@ -331,7 +364,7 @@ int verb_verify(const struct invocation *in)
     for (int i = 0; i < LOAD_LISTINGS_MAX && rv == ERR_AGAIN; i++) {
         rv = open_window(&l, in->args[0], since_ms, &w, &info);
     }
-    int code = rv == 0 ? verify_history(in, &l, w)
+    int code = rv == 0 ? verify_history(in, &l, w, since_ms)
                        : verb_fail(rv == ERR_STOPPED ? EXIT_CODE_INTERRUPTED
                                                      : EXIT_CODE_REFUSED,
                                    "%s", info.message);

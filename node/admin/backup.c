@@ -6,6 +6,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "node/client/dispute.h"
+#include "node/replica/cluster_time.h"
 #include "node/replica/compression.h"
 #include "node/resp/number.h"
 #include "node/resp/resp.h"
@@ -204,6 +206,23 @@ void backup_stored(struct request *r, uint32_t argc, const struct bytes *argv)
                             age_ms < 0 ? UINT64_MAX : (uint64_t)age_ms);
     resp_simple(&r->reply, "OK");
     request_done(r);
+}
+
+/* TIME needs a right that the user of a backup may lack, and it waits during a
+ * dispute. */
+void backup_time(struct request *r, uint32_t argc, const struct bytes *argv)
+{
+    (void)argc;
+    (void)argv;
+    if (r->core->refusal[0] != '\0') {
+        request_error(r, "CLUSTERDOWN %s", r->core->refusal);
+    } else if (dispute_is_open(r->core)) {
+        request_error(r, "TRYAGAIN the clocks of the nodes disagree");
+    } else {
+        resp_integer(&r->reply,
+                     (int64_t)(cluster_time_shown_us(r->core->replica) / 1000));
+        request_done(r);
+    }
 }
 
 void backup_done(struct request *r, uint32_t argc, const struct bytes *argv)

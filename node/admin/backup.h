@@ -13,6 +13,7 @@ void backup_read_begin(struct request *r, uint32_t argc,
 void backup_log_begin(struct request *r, uint32_t argc,
                       const struct bytes *argv);
 void backup_stored(struct request *r, uint32_t argc, const struct bytes *argv);
+void backup_time(struct request *r, uint32_t argc, const struct bytes *argv);
 void backup_done(struct request *r, uint32_t argc, const struct bytes *argv);
 
 #endif

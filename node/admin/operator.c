@@ -267,6 +267,8 @@ static const struct subcommand {
      "BACKUP STORED <reader> <index> [<age-ms>]",
      "Retain the log from this index on for a continuous backup, for 10 "
      "minutes."},
+    {"BACKUP", "TIME", 3, 3, backup_time, "BACKUP TIME",
+     "The time of the cluster in milliseconds, with the rights of a backup."},
     {"BACKUP", "DONE", 3, 3, backup_done, "BACKUP DONE",
      "Record that a backup was completed now, for INFO and the metrics."},
     /* Valid calls of these two go to node/link/gateways.c instead. */
@@ -326,6 +328,7 @@ static void operator_begin(struct request *r)
          * begins each connection with a BACKUP LOG that has no offset. */
         if (c->run != help && c->run != log_list &&
             c->run != backup_read_begin && c->run != backup_stored &&
+            c->run != backup_time &&
             !(c->run == backup_log_begin && argc >= 5)) {
             access_audit(r->session, argc, argv);
         }

@@ -102,7 +102,7 @@ static const struct syntax table[] = {
      "List the names of commands"},
     {"CONCORDKV", "", NULL},
     {"CONCORDKV BACKUP",
-     "<LIST | READ id offset size | LOG index [offset] | STORED reader index [age] | DONE>",
+     "<LIST | READ id offset size | LOG index [offset] | STORED reader index [age] | TIME | DONE>",
      "Read this node's files and entries, for concordctl backup"},
     {"CONCORDKV COMPACT",
      "", "Take a snapshot on this node and release its log"},

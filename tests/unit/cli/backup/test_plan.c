@@ -166,7 +166,8 @@ static void test_plan_history_follows_cluster_and_last_write(void **state)
          false}};
     (void)state;
     for (size_t i = 0; i < COUNT(rows); i++) {
-        struct plan_request r = {NULL, rows[i].limit, UINT64_C(1000) * NOW_S};
+        struct plan_request r = {NULL, rows[i].limit,
+                                 .now_ms = UINT64_C(1000) * NOW_S};
         struct plan_need need = {.fact = NEED_NOTHING};
         struct plan p;
         describe(rows[i].backup);
@@ -181,7 +182,7 @@ static void test_plan_history_follows_cluster_and_last_write(void **state)
 
 static void test_plan_history_in_doubt_is_rejected(void **state)
 {
-    struct plan_request r = {NULL, NEWEST, UINT64_C(1000) * NOW_S};
+    struct plan_request r = {NULL, NEWEST, .now_ms = UINT64_C(1000) * NOW_S};
     struct plan_need need = {.fact = NEED_NOTHING};
     struct plan p;
     (void)state;
@@ -229,7 +230,8 @@ static void test_plan_state_is_the_newest_usable(void **state)
                 {"a1 6-12@5", NEWEST, PLAN_NO_STATE, 0, 0}};
     (void)state;
     for (size_t i = 0; i < COUNT(rows); i++) {
-        struct plan_request r = {NULL, rows[i].limit, UINT64_C(1000) * NOW_S};
+        struct plan_request r = {NULL, rows[i].limit,
+                                 .now_ms = UINT64_C(1000) * NOW_S};
         struct plan_need need = {.fact = NEED_NOTHING};
         const struct catalog_history *h = describe(rows[i].backup);
         struct plan p = {.state = 0};
@@ -247,7 +249,7 @@ static void test_plan_state_is_the_newest_usable(void **state)
 static void test_plan_state_asks_only_for_what_it_needs(void **state)
 {
     struct catalog_history *h = describe("a1 1@1 2@2 3@3 4@4 5@5 6@6 7@7 8@8");
-    struct plan_request r = {NULL, TIME(2), UINT64_C(1000) * NOW_S};
+    struct plan_request r = {NULL, TIME(2), .now_ms = UINT64_C(1000) * NOW_S};
     struct plan_need need;
     struct plan p;
     unsigned n_plans = 0;
