@@ -191,7 +191,6 @@ static void frame_submit(struct raftlog *log, struct frame_header *h,
     struct segment *s = log->active;
     struct frame_write *w = &log->commit.frame;
     frame_seal(h, log->options.cluster_id, log->commit.buffer);
-    w->started_us = raftlog_internal_now_us(log);
     assert(relaxed || !sync_is_pending(log));
     file_queue_write(log->queue, s->file, log->commit.buffer, h->frame_bytes,
                      s->end, !relaxed, w);
@@ -231,7 +230,7 @@ static bool may_be_relaxed(const struct raftlog *log, const struct plan *p)
 static void time_waiting(struct raftlog *log, bool more)
 {
     uint64_t since = log->commit.waiting_since_us;
-    uint64_t now = log->commit.frame.started_us;
+    uint64_t now = raftlog_internal_now_us(log);
     histogram_record(&log->latency.wait_us, since > 0 ? now - since : 0);
     log->commit.waiting_since_us = more ? now : 0;
 }
@@ -431,9 +430,9 @@ void commit_reset(struct raftlog *log, uint64_t index)
 
 /* ---- completions ----------------------------------------------------------*/
 
-static void time_complete(struct raftlog *log, const struct frame_write *w)
+static void time_complete(struct raftlog *log, const struct frame_write *w,
+                          uint64_t us)
 {
-    uint64_t us = raftlog_internal_now_us(log) - w->started_us;
     histogram_record(&log->latency.write_us, us);
     if (w->header.n_entries > 0) {
         histogram_record(&log->latency.batch_entries, w->header.n_entries);
@@ -445,12 +444,12 @@ static void time_complete(struct raftlog *log, const struct frame_write *w)
     }
 }
 
-static void frame_complete(struct raftlog *log)
+static void frame_complete(struct raftlog *log, uint64_t duration_us)
 {
     struct frame_write *w = &log->commit.frame;
     w->active = false;
     buffer_trim(log);
-    time_complete(log, w);
+    time_complete(log, w, duration_us);
     if (w->relaxed) {
         sync_written(log, w);
         return;
@@ -484,9 +483,9 @@ static void complete(struct raftlog *log, const struct file_completion *c)
                       strerror(c->os_error));
         raftlog_internal_fail(log, &info);
     } else if (c->tag == &log->sync.running) {
-        sync_complete(log);
+        sync_complete(log, c->duration_us);
     } else if (c->status == 0) {
-        frame_complete(log);
+        frame_complete(log, c->duration_us);
     } else {
         (void)err_set(&info, c->status,
                       "durable write to %s/%s at offset %" PRIu64

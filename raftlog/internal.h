@@ -51,7 +51,6 @@ struct frame_write {
     uint64_t last;
     uint64_t payload; /* bytes of entries */
     uint64_t started_ms;
-    uint64_t started_us;
 };
 
 struct hard_write {
@@ -80,7 +79,6 @@ struct sync_write {
     bool active;
     struct sync_state covers;
     uint64_t n_entries, n_bytes;
-    uint64_t started_us;
 };
 
 /* Owned by commit_queue.c. */
@@ -236,7 +234,7 @@ bool sync_defers(const struct raftlog *log);
 bool sync_holds(const struct raftlog *log);
 /* Start a sync unless one is in progress. */
 void sync_start(struct raftlog *log);
-void sync_complete(struct raftlog *log);
+void sync_complete(struct raftlog *log, uint64_t us);
 /* A frame was written without a sync; a frame became durable. */
 void sync_written(struct raftlog *log, const struct frame_write *w);
 void sync_durable(struct raftlog *log, const struct frame_write *w);

@@ -476,12 +476,11 @@ void raftlog_get_stats(const struct raftlog *log, struct raftlog_stats *out)
     out->unsynced_entries = log->sync.n_entries;
     out->sync = log->options.sync;
     out->sync_policy = raftlog_sync_name(log->options.sync.policy);
-    if (w->active) {
-        uint64_t age = log->io.now_ms(log->io.ctx) - w->started_ms;
-        out->oldest_write_ms = age > 0 ? age : 1;
-    } else if (sync_holds(log)) {
-        uint64_t age = log->io.now_ms(log->io.ctx) - log->sync.since_ms;
-        out->oldest_write_ms = age > 0 ? age : 1;
+    if (w->active || sync_holds(log)) {
+        uint64_t age = log->io.now_ms(log->io.ctx) -
+                       (w->active ? w->started_ms : log->sync.since_ms);
+        out->oldest_write_ms =
+            age > 0 && file_queue_is_busy(log->queue) ? age : 1;
     }
     out->no_space = log->no_space;
 }

@@ -357,7 +357,8 @@ struct raftlog_stats {
     uint64_t unsynced_entries;
     struct raftlog_sync_policy sync;
     const char *sync_policy; /* its name */
-    /* Age of the write in flight, or of a sync that blocks writes; 0: none. */
+    /* Age of the write in flight, or of a sync that blocks writes; 0: none. It
+     * is 1 from the end of the write until the log has handled that. */
     uint64_t oldest_write_ms;
     bool no_space; /* no segment could be created */
     bool no_files; /* then: for lack of a descriptor */

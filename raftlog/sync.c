@@ -288,7 +288,6 @@ void sync_start(struct raftlog *log)
     if (w->active || log->stopped) {
         return;
     }
-    w->started_us = raftlog_internal_now_us(log);
     file_queue_sync(log->queue, log->active->file, w);
     w->active = true;
     w->covers = log->sync.written;
@@ -297,11 +296,10 @@ void sync_start(struct raftlog *log)
     log->sync.since_ms = log->io.now_ms(log->io.ctx);
 }
 
-void sync_complete(struct raftlog *log)
+void sync_complete(struct raftlog *log, uint64_t us)
 {
     struct sync_write *w = &log->sync.running;
     const struct sync_state *s = &w->covers;
-    uint64_t us = raftlog_internal_now_us(log) - w->started_us;
     uint64_t last;
     w->active = false;
     log->sync.n_entries -= w->n_entries;

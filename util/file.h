@@ -122,6 +122,8 @@ struct file_completion {
     void *tag;    /* of the operation */
     int status;   /* 0 or a negative code */
     int os_error; /* errno value of a failure */
+    /* Measured by the thread, so a busy owner does not add to it. */
+    uint64_t duration_us;
 };
 
 enum { FILE_QUEUE_DEPTH_MAX = 4 }; /* submitted and not yet reaped */
@@ -141,6 +143,8 @@ void file_queue_write(struct file_queue *q, struct file *f, const void *buf,
                       size_t size, uint64_t offset, bool durable, void *tag);
 /* Start a sync; when it completes, all earlier writes to f are durable. */
 void file_queue_sync(struct file_queue *q, struct file *f, void *tag);
+/* Whether the thread has not finished all operations, reaped or not. */
+bool file_queue_is_busy(const struct file_queue *q);
 /* Take the next completion; false: there is none. */
 bool file_queue_reap(struct file_queue *q, struct file_completion *out);
 /* Wait until file_queue_fd is readable. Errors: ERR_AGAIN after timeout_ms. */

@@ -78,6 +78,14 @@ static int execute(const struct operation *op)
                                   op->durable);
 }
 
+static uint64_t now_us(void)
+{
+    struct timespec t;
+
+    (void)clock_gettime(CLOCK_MONOTONIC, &t);
+    return (uint64_t)t.tv_sec * 1000000 + (uint64_t)t.tv_nsec / 1000;
+}
+
 static void *thread_main(void *arg)
 {
     struct file_queue *q = arg;
@@ -92,7 +100,10 @@ static void *thread_main(void *arg)
             return NULL; /* posted by file_queue_free */
         }
         if (q->failed == 0) {
+            uint64_t started_us = now_us();
+
             q->failed = execute(op);
+            op->result.duration_us = now_us() - started_us;
         }
         op->result.os_error = q->failed;
         op->result.status = err_from_errno(q->failed);
@@ -181,6 +192,11 @@ void file_queue_sync(struct file_queue *q, struct file *f, void *tag)
 {
     struct operation op = {.file = *f, .result = {.tag = tag}};
     submit(q, &op);
+}
+
+bool file_queue_is_busy(const struct file_queue *q)
+{
+    return q->n_submitted != __atomic_load_n(&q->n_done, __ATOMIC_ACQUIRE);
 }
 
 static bool take_done(struct file_queue *q, struct file_completion *out)

@@ -372,7 +372,8 @@ static int transfer_take_effect(const struct sim_disk_transfer *t)
 void sim_disk_transfer_finish(struct sim_disk *d, struct sim_disk_transfer *t)
 {
     struct file_queue *q = t->queue;
-    struct file_completion c = {.tag = t->tag};
+    struct file_completion c = {
+        .tag = t->tag, .duration_us = d->clock->now_us - t->started_us};
     struct sim_disk_transfer **at = &d->transfers;
 
     while (*at != t) {

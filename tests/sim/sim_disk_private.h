@@ -73,6 +73,7 @@ struct sim_disk_transfer {
     size_t size;
     uint64_t offset;
     uint64_t through; /* of a sync: the last change that it covers */
+    uint64_t started_us;
     void *tag;
 };
 

@@ -565,7 +565,7 @@ static void transfer_start(struct file_queue *q, enum sim_transfer_kind kind,
     q->n_in_flight++;
     if (d->frozen) {
         q->done[q->n_done++] =
-            (struct file_completion){tag, ERR_IO, 5}; /* EIO */
+            (struct file_completion){tag, ERR_IO, 5, 0}; /* EIO */
         return;
     }
     if ((uintptr_t)buf % d->alignment != 0 || size % d->alignment != 0 ||
@@ -585,6 +585,7 @@ static void transfer_start(struct file_queue *q, enum sim_transfer_kind kind,
     t->size = size;
     t->offset = offset;
     t->through = f->inode->n_changes;
+    t->started_us = d->clock->now_us;
     t->tag = tag;
     t->next = d->transfers;
     d->transfers = t;
@@ -607,6 +608,11 @@ void file_queue_write(struct file_queue *q, struct file *f, const void *buf,
 void file_queue_sync(struct file_queue *q, struct file *f, void *tag)
 {
     transfer_start(q, SIM_TRANSFER_SYNC, f, NULL, 0, 0, tag);
+}
+
+bool file_queue_is_busy(const struct file_queue *q)
+{
+    return q->n_in_flight > q->n_done;
 }
 
 bool file_queue_reap(struct file_queue *q, struct file_completion *out)

@@ -1,6 +1,7 @@
 /* Appending, group commit and restart. */
 #include "tests/unit/raftlog/log_fixture.h"
 
+#include <poll.h>
 #include <pthread.h>
 #include <semaphore.h>
 #include <time.h>
@@ -107,6 +108,25 @@ static void test_append_wait_for_a_frame_is_measured(void **state)
     assert_int_equal(wait->sum, 9000);
     raftlog_reset_latency(x->log);
     assert_int_equal(raftlog_latency(x->log)->wait_us.n, 0);
+}
+
+static void test_append_busy_owner_does_not_lengthen_a_write(void **state)
+{
+    enum { BUSY_MS = 3600 * 1000 };
+    struct log_owner *x = *state;
+    struct raftlog_stats stats;
+    fixture_open(x);
+    fixture_settle(x);
+    assert_int_equal(fixture_append(x, 1, 1, 1, 100), 0);
+    assert_int_equal(
+        poll(&(struct pollfd){raftlog_fd(x->log), POLLIN, 0}, 1, 60000), 1);
+    x->now_ms += BUSY_MS;
+    raftlog_get_stats(x->log, &stats);
+    assert_int_equal(stats.oldest_write_ms, 1);
+    fixture_settle(x);
+    raftlog_get_stats(x->log, &stats);
+    assert_int_equal(stats.n_frames, 1);
+    assert_in_range(stats.write_us_total, 1, BUSY_MS * UINT64_C(1000) - 1);
 }
 
 static void test_append_over_the_batch_limit_is_split(void **state)
@@ -325,6 +345,7 @@ int main(void)
         fixture_test(test_append_large_entry_leaves_no_memory_in_use),
         fixture_test(test_append_survives_a_crash),
         fixture_test(test_append_during_a_write_uses_one_frame),
+        fixture_test(test_append_busy_owner_does_not_lengthen_a_write),
         fixture_test(test_append_wait_for_a_frame_is_measured),
         fixture_test(test_append_over_the_batch_limit_is_split),
         fixture_test(test_append_across_segments_rotates),
