@@ -276,8 +276,10 @@ static const struct verb verbs[] = {
     {.name = "leader transfer",
      .group = "cluster",
      .usage = "[NODE]",
-     .summary = "transfer leadership to a node, or to any other one",
-     .details = "NODE is an id as in `status`.",
+     .summary = "transfer leadership to a node, or to the best other one",
+     .details = "NODE is an id as in `status`. Without it, the best other "
+                "voter takes over. The node then leads whatever the priorities "
+                "are, also if it has led before.",
      .example = "leader transfer 2",
      .options = {OPTION(ENDPOINTS)},
      .timeout_ms = 10000,

@@ -30,6 +30,7 @@ static const struct meaning reasons[] = {
     {"shutdown", "it was stopped", NULL},
     {"disk_stall", "its disk stalled", NULL},
     {"loading", "it had to load a snapshot", NULL},
+    {"full", "its disk was full", NULL},
     {"backlog", "it had many entries left to apply", NULL},
     {"stuck", "its entries reached no majority", NULL},
     {"slow", "a majority without it was faster", NULL},

@@ -19,6 +19,7 @@
     X(last_index, "raft_last_index")                                           \
     X(commit_index, "raft_commit_index")                                       \
     X(applied_index, "raft_applied_index")                                     \
+    X(commits_stalled, "raft_commits_stalled")                                 \
     X(has_joined, "raft_joined")                                               \
     X(is_replacement, "raft_replacement")                                      \
     X(level, "feature_level")                                                  \

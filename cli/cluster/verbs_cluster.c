@@ -101,6 +101,9 @@ int verb_status(const struct invocation *in)
     if (view.leader < 0) {
         return verb_fail(EXIT_CODE_UNREACHABLE, "no reachable node is leader");
     }
+    if (!cluster_view_commits(&view, &why)) {
+        return verb_fail(EXIT_CODE_UNREACHABLE, "%s", why.message);
+    }
     return verb_finish(EXIT_CODE_OK);
 }
 
@@ -193,18 +196,20 @@ int verb_leader_transfer(const struct invocation *in)
         return verb_fail_call(in, code, &info);
     }
     uint64_t from = view.nodes[view.leader].info.node_id;
-    if (wanted == from) {
-        return print_leader(in, &view);
-    }
     client_init(&client, &in->endpoints, false);
     code =
         client_call(&client, CLIENT_WRITE, &command, deadline, &reply, &info);
     client_close(&client);
     freeReplyObject(reply);
+    /* With this reply, too, the node is placed, so that no priority moves it.
+     */
+    bool stays = code == EXIT_CODE_REFUSED &&
+                 strstr(info.message, "is already the leader") != NULL;
     /* Even if the outcome is unknown, the nodes show it. */
-    if (code == EXIT_CODE_OK || code == EXIT_CODE_UNKNOWN) {
-        code =
-            cluster_wait_leader(&in->endpoints, from, deadline, &view, &info);
+    if (stays || code == EXIT_CODE_OK ||
+        (code == EXIT_CODE_UNKNOWN && wanted != from)) {
+        code = cluster_wait_leader(&in->endpoints, wanted == from ? 0 : from,
+                                   deadline, &view, &info);
     }
     if (code != EXIT_CODE_OK) {
         return verb_fail(code, "%s", info.message);

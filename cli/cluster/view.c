@@ -379,6 +379,21 @@ enum info_divergence cluster_view_divergence(const struct cluster_view *view,
     return worst;
 }
 
+bool cluster_view_commits(const struct cluster_view *view, struct err_info *why)
+{
+    const struct node_info *leader =
+        view->leader >= 0 ? &view->nodes[view->leader].info : NULL;
+    if (leader != NULL && leader->commits_stalled != 0) {
+        err_set(why, ERR_AGAIN,
+                "no write succeeds: the entries of node %" PRIu64
+                " have reached no majority for 5 s; check the disks and links "
+                "of the other voters",
+                leader->node_id);
+        return false;
+    }
+    return true;
+}
+
 bool cluster_view_healthy(const struct cluster_view *view, size_t n_nodes,
                           uint64_t applied_min, struct err_info *why)
 {
@@ -412,7 +427,7 @@ bool cluster_view_healthy(const struct cluster_view *view, size_t n_nodes,
         err_set(why, ERR_AGAIN, "no leader is elected");
         return false;
     }
-    if (!cluster_view_agrees(view, why)) {
+    if (!cluster_view_agrees(view, why) || !cluster_view_commits(view, why)) {
         return false;
     }
     const struct node_info *leader = &view->nodes[view->leader].info;

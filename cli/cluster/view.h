@@ -60,6 +60,9 @@ bool cluster_view_agrees(const struct cluster_view *view, struct err_info *why);
 enum info_divergence cluster_view_divergence(const struct cluster_view *view,
                                              struct err_info *why);
 
+/* False if the leader reports that its entries are not committed. */
+bool cluster_view_commits(const struct cluster_view *view,
+                          struct err_info *why);
 /* Whether n_nodes nodes (0: all members) are reachable, none reports other
  * data, all of them follow one leader, and each has applied the entry
  * applied_min. why reports what is missing. */

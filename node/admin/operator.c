@@ -236,7 +236,7 @@ static const struct subcommand {
     const char *syntax, *text; /* for HELP */
 } subcommands[] = {
     {"LEADER", "TRANSFER", 3, 4, transfer_begin, "LEADER TRANSFER [<id>]",
-     "Transfer leadership to this voter, or to the most up-to-date one. "
+     "Transfer leadership to this voter, or to the best other one. "
      "Returns the id of the new leader."},
     {"MEMBER", "ADD", 5, 5, member_add, "MEMBER ADD <id> <host:port>",
      "Add a node as a learner, with its peer address. OK when committed."},

@@ -171,7 +171,8 @@ const struct flag config_options[] = {
         "above 300 ms.")},
     {BOOL(LIVE, "replace-sick-leader", replica.replaces_sick_leader, "yes",
           "Give up the leadership when a majority without this node is more "
-          "than twice as fast, or when its entries reach no majority.")},
+          "than twice as fast, or when its entries reach no majority. With no, "
+          "a far node is not sick.")},
     {COUNT(LIVE, "leader-priority", replica.leader_priority, "number", "100", 0,
            1000000,
            "Prefer the healthy voter with the highest priority as leader. A "

@@ -239,14 +239,16 @@ static void find_member(struct daemon *d, struct bytes address,
 }
 
 /* A new leader lags until it has applied its first entry. Requests wait for
- * that, and no other node could answer them sooner. */
+ * that, and no other node could answer them sooner. The same holds while its
+ * commits are stalled. */
 static bool is_ready(struct daemon *d, const struct replica_status *st)
 {
     const char *reason = daemon_unready(d);
 
     return reason == NULL ||
            (st->role == REPLICA_LEADER &&
-            strncmp(reason, "lagging", strlen("lagging")) == 0);
+            (strncmp(reason, "lagging", strlen("lagging")) == 0 ||
+             strncmp(reason, "stalled", strlen("stalled")) == 0));
 }
 
 static void cluster_nodes(struct daemon *d, const struct replica_status *st,

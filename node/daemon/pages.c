@@ -51,6 +51,10 @@ const char *daemon_unready(struct daemon *d)
     if (status.installing) {
         return "lagging: the node is installing a snapshot";
     }
+    if (status.commits_stalled) {
+        return "stalled: the leader has committed no write for 5 s; see "
+               "'concordctl status'";
+    }
     if (status.lagging) {
         return "lagging: the node has not caught up with the leader";
     }

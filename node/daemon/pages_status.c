@@ -118,7 +118,7 @@ void daemon_status_note(struct daemon *d)
     uint64_t leader = replica_leader(d->replica), now_ms = uv_now(&d->loop);
 
     overview_set_leader(&d->overview, leader, replica_term(d->replica), now_ms);
-    overview_explain_change(&d->overview, replica_handover(d->replica));
+    overview_explain_change(&d->overview, replica_leader_changes(d->replica));
     overview_note_stuck(&d->overview,
                         replica_diagnosis(d->replica, leader)->now.stuck_ms,
                         now_ms);
@@ -148,7 +148,7 @@ void daemon_status_assess(struct daemon *d, const struct replica_status *st,
             condition_add(&p->condition, &e);
         }
     }
-    p->condition.handover = replica_handover(d->replica);
+    p->condition.changes = replica_leader_changes(d->replica);
     p->condition.led_ms = overview_led_ms(&d->overview, now_ms);
 }
 

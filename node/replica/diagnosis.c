@@ -1,5 +1,6 @@
 /* The body of a report has one item for each link: u64 id of the other voter,
- * u32 trip_us, u32 wait_ms, u8 is_large. */
+ * u32 trip_us, u32 wait_ms, u8 is_large. One byte of flags follows. Release 0.7
+ * omits it, and ignores it because it is no complete item. */
 #include "node/replica/diagnosis.h"
 
 #include <string.h>
@@ -10,6 +11,8 @@
 
 enum {
     LINK_BYTES = 17,
+    FLAG_BACKLOG = 1,
+    FLAG_STALLED = 2,
     REPORT_INTERVAL_MS = 1000,
     REPORT_AGE_MS_MAX = 2500,
     /* From a peer whose probe is overdue, and which reports in each round. */
@@ -32,6 +35,16 @@ const struct diagnosis_voter *replica_diagnosis(const struct replica *r,
     return &unknown;
 }
 
+bool diagnosis_reaches(const struct replica *r, uint64_t from, uint64_t to)
+{
+    for (unsigned i = 0; i < r->diagnosis.n_voters; i++) {
+        if (r->diagnosis.voters[i].id == to) {
+            return (replica_diagnosis(r, from)->now.reached >> i & 1) != 0;
+        }
+    }
+    return false;
+}
+
 /* ---- reports ---- */
 
 /* Returns whether a probe of a connected peer is overdue. */
@@ -40,13 +53,15 @@ static bool make_report(struct replica *r, struct diagnosis_report *out)
     struct wire_fitness *f = &out->fitness;
     bool is_overdue = false;
 
-    *f = (struct wire_fitness){.can_help = !r->voting.suspended &&
-                                           !r->install.active &&
-                                           !snapshots_is_full(r->snapshots),
-                               .work_us = probe_result_us(&r->probe.work),
-                               .stall_us = probe_result_us(&r->probe.stall),
-                               .disk_us = probe_result_us(&r->probe.disk)};
-    handover_describe(r, f);
+    *f = (struct wire_fitness){
+        .can_help = !r->voting.suspended && !r->install.active &&
+                    !snapshots_is_full(r->snapshots),
+        .work_us = probe_result_us(&r->probe.work),
+        .stall_us = probe_result_us(&r->probe.stall),
+        .disk_us = probe_result_us(&r->probe.disk),
+        .tolerated_us = handover_tolerated_us(r),
+        .is_stalled = replica_is_leader(r) && commit_stall_is_on(r)};
+    successor_describe(r, f);
     out->n_links = 0;
     for (unsigned i = 0; i < CLUSTER_MEMBERS_MAX; i++) {
         const struct replica_peer *peer = &r->peers[i];
@@ -65,7 +80,7 @@ static bool make_report(struct replica *r, struct diagnosis_report *out)
 static void send_report(struct replica *r, const struct diagnosis_report *own)
 {
     struct wire_message m = {.type = WIRE_FITNESS};
-    uint32_t size = own->n_links * LINK_BYTES;
+    uint32_t size = own->n_links * LINK_BYTES + 1;
     void *body = block_new(size);
     struct byte_writer w = byte_writer(body, size);
 
@@ -78,11 +93,14 @@ static void send_report(struct replica *r, const struct diagnosis_report *own)
         byte_put_u32(&w, own->links[i].wait_ms);
         byte_put_u8(&w, own->links[i].is_large);
     }
+    byte_put_u8(&w, (uint8_t)((own->fitness.has_backlog ? FLAG_BACKLOG : 0) |
+                              (own->fitness.is_stalled ? FLAG_STALLED : 0)));
     m.as.fitness.head = own->fitness;
     for (unsigned i = 0; i < CLUSTER_MEMBERS_MAX; i++) {
         struct wire_frame frame;
 
-        if (r->peers[i].connected && probe_includes(r, &r->peers[i])) {
+        if (r->peers[i].connected && r->peers[i].level >= LEVEL_7 &&
+            replica_find_server(r, r->peers[i].id) != NULL) {
             wire_encode(&m, &frame);
             frame.body_at = frame.body = block_ref(body);
             frame.body_size = size;
@@ -98,6 +116,7 @@ void diagnosis_received(struct replica *r, const struct wire_message *m)
     struct bytes body = m->as.fitness.links;
     struct byte_reader in = byte_reader(body.data, body.size);
     struct diagnosis_report *report;
+    uint8_t flags;
 
     if (peer == NULL) {
         return;
@@ -113,6 +132,10 @@ void diagnosis_received(struct replica *r, const struct wire_message *m)
         report->links[i].wait_ms = byte_get_u32(&in);
         report->links[i].is_large = byte_get_u8(&in) != 0;
     }
+    flags =
+        body.size > report->n_links * (size_t)LINK_BYTES ? byte_get_u8(&in) : 0;
+    report->fitness.has_backlog = (flags & FLAG_BACKLOG) != 0;
+    report->fitness.is_stalled = (flags & FLAG_STALLED) != 0;
 }
 
 void diagnosis_peer_lost(struct replica *r, struct replica_peer *peer)
@@ -176,6 +199,7 @@ static void collect(struct replica *r, const struct diagnosis_report *own,
     }
     c->n_voters = next->n_voters;
     c->margin_us = r->options.election_timeout_ms * 1000 / MARGINS_PER_TIMEOUT;
+    c->accepts_distance = !r->options.replaces_sick_leader;
     for (unsigned i = 0; i < next->n_voters; i++) {
         struct diagnosis_voter *v = &next->voters[i];
         const struct diagnosis_report *report =

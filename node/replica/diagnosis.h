@@ -5,7 +5,8 @@
  * A voter reports once a second. While one of its probes is overdue, it reports
  * in each round, and only such fresh reports count: a leader must not give up
  * for peers that have just failed. Reports are small and use the urgent lane,
- * so they reach a node that loses large packets.
+ * so they reach a node that loses large packets. Learners get them too, for
+ * commit_stall.h.
  *
  * A report is a hint; no rule of Raft depends on it. Thread: the loop.
  */
@@ -62,6 +63,8 @@ void diagnosis_update(struct replica *r);
 void diagnosis_peer_lost(struct replica *r, struct replica_peer *peer);
 /* Handle WIRE_FITNESS. */
 void diagnosis_received(struct replica *r, const struct wire_message *m);
+/* Whether a known voter has reported no overdue probe of another voter. */
+bool diagnosis_reaches(const struct replica *r, uint64_t from, uint64_t to);
 
 /* The diagnosis of a voter, borrowed until the next event of the replica. Never
  * NULL: any other id gives one that is not known. Only voters have diagnoses,

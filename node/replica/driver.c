@@ -542,6 +542,8 @@ static void tick(struct replica *r, uint64_t now)
     raftlog_tick(r->log);
     driver_log_progress(r);
     apply_committed(r);
+    commit_stall_tick(r);
+    successor_tick(r);
     handover_tick(r);
     voting_tick(r);
     cluster_time_tick(r);
@@ -631,7 +633,7 @@ void driver_report_change(struct replica *r)
     d->reported_term = term;
     d->reported_leader = leader;
     d->reported_accepts = accepts;
-    handover_note_leader(r);
+    leader_changes_note(r);
     read_barrier_changed(r->barrier);
     r->events.changed(r->events.ctx);
 }

@@ -231,9 +231,7 @@ static void report_loss(struct replica *r, bool silent)
     r->loss.term = raft_current_term(&r->raft);
     r->loss.leader = replica_leader(r);
     r->loss.silent = silent;
-    r->loss.is_unfit = replica_is_loading(r) ||
-                       apply_is_far_from(r, r->apply.commit) ||
-                       replica_diagnosis(r, r->options.id)->now.is_slow;
+    r->loss.is_unfit = !successor_is_fit(r);
     send_report(r);
     consider_campaign(r);
 }

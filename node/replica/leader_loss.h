@@ -11,8 +11,8 @@
  * 0: at the next loss, the old end of its log would make a second voter
  * campaign.
  *
- * A voter that is slow, loads a snapshot, or has a long backlog to apply,
- * reports one entry less than it has. So of equal logs, another is preferred.
+ * A voter that is not fit to lead (successor.h) reports one entry less than it
+ * has. So of equal logs, another is preferred.
  *
  * Connection closed, or the leader has resigned: it steps the TimeoutNow that
  * the leader can no longer send. It may fail, or lose because a report was

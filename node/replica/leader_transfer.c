@@ -88,7 +88,7 @@ static void resign(struct replica *r)
                   (unsigned long long)replica_term(r),
                   handover_reason_name(r->transfer.reason));
     abstain(r);
-    handover_announce(r, r->transfer.reason, true);
+    leader_changes_announce(r, r->transfer.reason, true);
     voting_enter_term(r, replica_term(r) + 1, r->options.id);
 }
 
@@ -138,7 +138,7 @@ static void end(struct replica *r, bool done)
         done = true;
     } else if (!done) {
         t->failed_until_ms = replica_now(r) + span_ms(r, SPAN_FAILED);
-        handover_announce(r, HANDOVER_NONE, false);
+        leader_changes_announce(r, HANDOVER_NONE, false);
     } else if (t->reason == HANDOVER_SLOW) {
         abstain(r); /* the target may still lose its election */
     }
@@ -160,49 +160,37 @@ static uint64_t lag_of(struct replica *r, uint64_t id, uint64_t last)
     return last > match ? last - match : 0;
 }
 
-static bool is_connected_voter(const struct replica *r,
-                               const struct replica_peer *peer)
-{
-    return peer->id != 0 && peer->connected && replica_is_voter(r, peer->id);
-}
-
 static bool is_late(const struct replica *r)
 {
     return r->driver.now_ms >= r->transfer.begin_ms + span_ms(r, SPAN_LATE);
 }
 
-/* A voter that is not ready may have a long backlog to apply. */
-static bool is_fit(const struct replica *r, const struct replica_peer *peer)
-{
-    return peer->health.ready && !replica_diagnosis(r, peer->id)->now.is_slow;
-}
-
-static bool is_wanted(const struct replica *r, const struct replica_peer *peer)
-{
-    if (r->transfer.target != 0) {
-        return r->transfer.target == peer->id;
-    }
-    if (is_fit(r, peer) || !peer->health.known || is_late(r)) {
-        return true;
-    }
-    for (unsigned i = 0; i < CLUSTER_MEMBERS_MAX; i++) {
-        if (is_fit(r, &r->peers[i]) && is_connected_voter(r, &r->peers[i])) {
-            return false;
-        }
-    }
-    return true;
-}
-
-/* A connected voter that has persisted the log through `last`; 0: none. Each
- * attempt begins after the target of the previous one, which may hang. */
+/* A connected voter that has persisted the log through `last`; 0: none. At
+ * first it must rank as high as any other, apart from its speed. The target of
+ * the previous attempt may hang, so another one is preferred. */
 static uint64_t find_target(struct replica *r, uint64_t last)
 {
-    for (unsigned i = 0; i < CLUSTER_MEMBERS_MAX; i++) {
-        const struct replica_peer *peer =
-            &r->peers[(r->transfer.first_peer + i) % CLUSTER_MEMBERS_MAX];
-        if (is_connected_voter(r, peer) && is_wanted(r, peer) &&
-            lag_of(r, peer->id, last) == 0) {
-            return peer->id;
+    const struct leader_transfer *t = &r->transfer;
+    const uint64_t excepted[] = {t->tried, 0};
+    struct successor best;
+
+    if (t->target != 0) {
+        const struct replica_peer *peer = replica_find_peer(r, t->target);
+
+        return peer != NULL && peer->connected &&
+                       replica_is_voter(r, t->target) &&
+                       lag_of(r, t->target, last) == 0
+                   ? t->target
+                   : 0;
+    }
+    best = successor_find(r, 0, 0);
+    for (unsigned i = 0; i < 2; i++) {
+        struct successor s = successor_find(r, last, excepted[i]);
+
+        if (s.id != 0 &&
+            (is_late(r) || successor_compare(&s, &best, SUCCESSOR_READY,
+                                             SUCCESSOR_PRIORITY) == 0)) {
+            return s.id;
         }
     }
     return 0;
@@ -275,12 +263,13 @@ static int check_member(struct replica *r, uint64_t id, struct err_info *info)
 int replica_transfer(struct replica *r, uint64_t number, struct err_info *info)
 {
     uint64_t target = replica_member_id(r, number);
-    int rv;
+    int rv = 0;
     if (r->failed || raft_state(&r->raft) != RAFT_LEADER) {
         return err_set(info, ERR_NOTLEADER, "node %llu is not the leader",
                        member_number(r->options.id));
     }
-    if (target == r->options.id) {
+    if (target == r->options.id && !leader_transfer_is_active(r)) {
+        handover_place(r);
         return err_set(info, ERR_EXISTS, "node %llu is already the leader",
                        member_number(target));
     }
@@ -289,8 +278,10 @@ int replica_transfer(struct replica *r, uint64_t number, struct err_info *info)
                        "node %llu is the only voter: no other node can lead",
                        member_number(r->options.id));
     }
-    rv =
-        target == 0 ? check_any_target(r, info) : check_member(r, target, info);
+    if (target != r->options.id) {
+        rv = target == 0 ? check_any_target(r, info)
+                         : check_member(r, target, info);
+    }
     if (rv != 0) {
         return rv;
     }
@@ -327,9 +318,8 @@ static void start_election(struct replica *r)
     if (target == 0) {
         return;
     }
-    r->transfer.first_peer =
-        (unsigned)(replica_find_peer(r, target) - r->peers) + 1;
-    handover_announce(r, r->transfer.reason, false);
+    r->transfer.tried = target;
+    leader_changes_announce(r, r->transfer.reason, false);
     memset(&event, 0, sizeof event);
     event.type = RAFT_TRANSFER;
     event.transfer.server_id = target;

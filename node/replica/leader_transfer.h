@@ -3,10 +3,10 @@
  *
  * CATCHING_UP  Proposals are accepted until a target is close: it has just
  *              persisted all that the log had a moment ago (as in the rounds of
- *              the Raft thesis, 4.2.1). At first, a sick or unready voter is no
- *              target if another one is healthy and ready.
- * ELECTING     Proposals are refused, and the pending ones submitted. When the
- *              target has the whole log, RAFT_TRANSFER is stepped (B8: libraft
+ *              the Raft thesis, 4.2.1). At first, only the best successors
+ *              (successor.h) are targets; after two election timeouts, any
+ * voter is. ELECTING     Proposals are refused, and the pending ones submitted.
+ * When the target has the whole log, RAFT_TRANSFER is stepped (B8: libraft
  *              sends TimeoutNow only once, and the target ignores it unless the
  *              logs end equally).
  * RESTING      This node still leads. It accepts proposals, and tries again.
@@ -24,7 +24,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "node/replica/handover.h"
+#include "node/replica/leader_changes.h"
 
 struct replica;
 
@@ -41,8 +41,8 @@ struct leader_transfer {
     bool requested;              /* by replica_transfer */
     enum handover_reason reason; /* of this or the last one */
     uint64_t term;               /* in which it began */
-    uint64_t target;             /* 0: any */
-    unsigned first_peer;         /* where the search for any target begins */
+    uint64_t target;             /* 0: by the ranking */
+    uint64_t tried;              /* the target of the last attempt; 0: none */
     uint64_t begin_ms, phase_ms; /* when it and its phase began */
     /* The last entry of the log at round_ms. */
     uint64_t round_index, round_ms;
@@ -51,7 +51,7 @@ struct leader_transfer {
 };
 
 /* As leader without a transfer in progress: hand over to the voter with this
- * id, or to any if it is 0. */
+ * id, or to the best successor if it is 0. */
 void leader_transfer_begin(struct replica *r, uint64_t target,
                            enum handover_reason reason);
 /* Take the next step of a transfer. Called after each event. */

@@ -263,7 +263,7 @@ static void dispatch(struct replica *r, struct wire_message *m, void *block)
         diagnosis_received(r, m);
         break;
     case WIRE_HANDOVER:
-        handover_received(r, m);
+        leader_changes_received(r, m);
         break;
     case WIRE_CLOCK:
     case WIRE_CLOCK_RESULT:
@@ -555,6 +555,7 @@ void replica_status(struct replica *r, struct replica_status *out)
     out->snapshot_slice_us_max = snapshot.slice_us_max;
     out->accepts = replica_accepts(r);
     out->lagging = lag_is_high(r);
+    out->commits_stalled = commit_stall_is_on(r);
     out->lag_us = &r->lag.acknowledged_us;
     out->election_timeout_ms = pulse_timeout_ms(r);
     out->n_elections_started = r->driver.n_elections_started;

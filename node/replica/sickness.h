@@ -54,12 +54,14 @@ struct sickness_cluster {
     unsigned n_voters;
     struct sickness_voter voters[CLUSTER_MEMBERS_MAX];
     uint32_t margin_us;
+    bool accepts_distance; /* a slow link is no cause, unless it is stuck */
 };
 
 struct sickness {
     uint32_t commit_us;
     uint32_t others_us; /* of the best majority without this voter */
     uint32_t stuck_ms;  /* since its probes have last reached a majority */
+    unsigned reached;   /* a bit for each voter without an overdue probe */
     bool is_slow;       /* others_us is clearly below commit_us */
     /* Two causes do not need is_slow. SICKNESS_DISK: a leader commits through
      * the disks of its followers. SICKNESS_LARGE_PACKETS: the other voters may

@@ -8,7 +8,7 @@
 #define NODE_REPORT_CONDITION_H
 
 #include "node/replica/diagnosis.h"
-#include "node/replica/handover.h"
+#include "node/replica/leader_changes.h"
 #include "node/report/summary.h"
 
 enum condition_state {
@@ -32,8 +32,8 @@ struct condition_voter {
 struct condition {
     unsigned n_voters, n_healthy;
     struct condition_voter voters[CLUSTER_MEMBERS_MAX];
-    const struct handover *handover; /* NULL: unknown */
-    uint64_t led_ms;                 /* since the last change of the leader */
+    const struct leader_changes *changes; /* NULL: unknown */
+    uint64_t led_ms; /* since the last change of the leader */
 };
 
 /* What a node knows of one voter, which may be the node itself. */

@@ -56,7 +56,7 @@ static void put_voter_metrics(struct report *r, const struct condition *c)
 
 static void put_changes(struct report *r, const struct condition *c)
 {
-    const struct handover_move *last = &c->handover->last;
+    const struct leader_change *last = &c->changes->last;
     char field[REPORT_METRIC_MAX], metric[REPORT_METRIC_MAX];
 
     report_text(r, "raft_leader_change_reason",
@@ -72,7 +72,7 @@ static void put_changes(struct report *r, const struct condition *c)
                  handover_reason_name(k));
         snprintf(metric, sizeof metric, "leader_changes_total{reason=\"%s\"}",
                  handover_reason_name(k));
-        report_number(r, field, c->handover->n_moves[k], metric,
+        report_number(r, field, c->changes->n_moves[k], metric,
                       "Changes of the leader that this node has seen.");
     }
 }
@@ -92,7 +92,7 @@ void info_put_condition(struct report *r, const struct condition *c)
     if (r->metrics) {
         put_voter_metrics(r, c);
     }
-    if (c->handover != NULL) {
+    if (c->changes != NULL) {
         put_changes(r, c);
     }
 }

@@ -241,6 +241,9 @@ void info_put_replication(struct report *r, const struct info_facts *f)
                      "clock_dispute_seconds",
                      "Distance of the clocks while no majority agrees.");
     report_field(r, "raft_accepts_writes", st->accepts ? 1 : 0);
+    report_number(r, "raft_commits_stalled", st->commits_stalled,
+                  "raft_commits_stalled",
+                  "1 if the leader has committed none of its entries for 5 s.");
     report_field(r, "raft_election_timeout_ms", st->election_timeout_ms);
     report_number(r, "raft_elections_started", st->n_elections_started,
                   "raft_elections_started_total",

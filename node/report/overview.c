@@ -308,7 +308,7 @@ void overview_set_leader(struct overview *o, uint64_t leader, uint64_t term,
     o->heard_ms = now_ms;
 }
 
-void overview_explain_change(struct overview *o, const struct handover *h)
+void overview_explain_change(struct overview *o, const struct leader_changes *h)
 {
     struct overview_change *last =
         &o->changes[(o->n_changes + OVERVIEW_CHANGES - 1) % OVERVIEW_CHANGES];

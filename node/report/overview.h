@@ -108,7 +108,8 @@ void overview_note_stuck(struct overview *o, uint64_t stuck_ms,
                          uint64_t now_ms);
 /* Record why the leader has changed, which may become known after the change.
  */
-void overview_explain_change(struct overview *o, const struct handover *h);
+void overview_explain_change(struct overview *o,
+                             const struct leader_changes *h);
 /* The evidence on a voter, with only its id and what its summary shows. */
 struct condition_evidence overview_evidence(const struct overview *o,
                                             uint64_t id, uint64_t now_ms);

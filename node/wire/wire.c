@@ -301,7 +301,7 @@ static const struct field *const layouts[WIRE_TYPE_MAX + 1] = {
         FIELDS(BOOL(fitness.head.can_help), U32(fitness.head.work_us),
                U32(fitness.head.stall_us), U32(fitness.head.disk_us),
                U32(fitness.head.priority), BOOL(fitness.head.is_settled),
-               U32(fitness.head.threshold_us), BODY(fitness.links)),
+               U32(fitness.head.tolerated_us), BODY(fitness.links)),
     [WIRE_HANDOVER] = FIELDS(NUMBER(handover.term), U8(handover.reason),
                              U8(handover.cause), BOOL(handover.has_resigned)),
 };

@@ -81,7 +81,7 @@ enum wire_type {
     WIRE_PROBE = 43, /* node/replica/probe.h; body: padding */
     WIRE_PROBE_RESULT = 44,
     WIRE_FITNESS = 45,  /* node/replica/diagnosis.h; body: the links */
-    WIRE_HANDOVER = 46, /* from the leader: node/replica/handover.h */
+    WIRE_HANDOVER = 46, /* from the leader: replica/leader_changes.h */
     /* Only to a peer of release 0.8 or later: FORWARD for a transaction whose
      * watches the leader must check; node/leader/touched.h */
     WIRE_FORWARD_WATCHED = 47,
@@ -128,10 +128,12 @@ struct wire_fitness {
     /* As in struct sickness_voter. */
     bool can_help;
     uint32_t work_us, stall_us, disk_us;
-    /* See node/replica/handover.h. */
+    /* See node/replica/successor.h. */
     uint32_t priority;
-    bool is_settled; /* it has been healthy so long that its priority counts */
-    uint32_t threshold_us;
+    bool is_settled; /* it has been fit so long that its priority counts */
+    uint32_t tolerated_us; /* see handover_tolerated_us */
+    /* These follow the links in the body (node/replica/diagnosis.c). */
+    bool has_backlog, is_stalled;
 };
 
 /* A decoded message. Pointers borrow from the received block. */
@@ -238,7 +240,7 @@ struct wire_message {
         } fitness;
         struct {
             uint64_t term;
-            uint8_t reason, cause; /* as in struct handover_move */
+            uint8_t reason, cause; /* as in struct leader_change */
             bool has_resigned;
         } handover;
     } as;

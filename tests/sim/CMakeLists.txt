@@ -24,7 +24,7 @@ add_library(sim STATIC sim.c sim_node.c sim_node_io.c sim_node_pause.c sim_net.c
             sim_collection.c sim_collection_draw.c sim_queue.c sim_worker.c
             sim_gateway.c sim_cache.c sim_wire.c sim_user.c sim_user_plan.c
             sim_user_check.c sim_refusal.c sim_time.c sim_path.c sim_sick.c
-            sim_witness.c)
+            sim_witness.c sim_leadership.c)
 # sim_disk after the layers and before util: it implements util/file.h.
 target_link_libraries(sim PUBLIC bench_check cli_backup gateway_check node_daemon
                       cost_check store_check sim_disk)
@@ -76,7 +76,9 @@ add_test(NAME sim/gateway
          COMMAND sim_run --gateway --runs ${sim_lives} --from-seed 1 ${sim_cover})
 add_test(NAME sim/sick
          COMMAND sim_run --sick --runs ${sim_sick} --from-seed 1 ${sim_cover})
-set_tests_properties(sim/lives sim/lives_replay sim/gateway sim/sick
+add_test(NAME sim/leaders
+         COMMAND sim_run --leaders --runs ${sim_sick} --from-seed 1 ${sim_cover})
+set_tests_properties(sim/lives sim/lives_replay sim/gateway sim/sick sim/leaders
                      PROPERTIES LABELS sim TIMEOUT 900)
 # COST: the longest test starts first.
 set_tests_properties(sim/random PROPERTIES LABELS sim TIMEOUT 1800 COST 900)

@@ -128,6 +128,9 @@ struct sim_node {
     bool paused;
     bool busy;             /* it works or starves until SIM_NODE_READY */
     uint64_t processor_us; /* that it has worked */
+    /* Processor time for each applied entry, and the sum that is not charged
+     * yet. */
+    uint64_t entry_us, uncharged_us;
     uint64_t paused_at_us, skipped_ms; /* see sim_node_skipped_ms */
     uint64_t written_seen;             /* bytes of its log that were charged */
     uint64_t step_at_us; /* its paused entry continues no earlier */

@@ -18,9 +18,12 @@ const char *sim_cover_name(enum sim_cover_point point)
 
 unsigned sim_cover_report(enum sim_mode mode, FILE *out, FILE *err)
 {
-    static const unsigned firsts[] = {
-        0, SIM_COVER_life_grown, SIM_COVER_gateway_reply,
-        SIM_COVER_sick_latency_checked, SIM_COVER_N};
+    static const unsigned firsts[] = {0,
+                                      SIM_COVER_life_grown,
+                                      SIM_COVER_gateway_reply,
+                                      SIM_COVER_sick_latency_checked,
+                                      SIM_COVER_leaders_successor_checked,
+                                      SIM_COVER_N};
     unsigned first = firsts[mode], end = firsts[mode + 1];
     unsigned n_missed = 0;
 

@@ -213,7 +213,11 @@
     X(sick_latency_checked) \
     X(sick_leader_stuck) \
     X(sick_leader_slow) \
-    X(sick_leader_replaced)
+    X(sick_leader_replaced) \
+    X(leaders_successor_checked) \
+    X(leaders_priority_moved) \
+    X(leaders_full_replaced) \
+    X(leaders_slow_replaced)
 /* clang-format on */
 
 enum sim_cover_point {
@@ -223,7 +227,7 @@ enum sim_cover_point {
         SIM_COVER_N
 };
 
-enum sim_mode { SIM_FAULTS, SIM_LIVES, SIM_GATEWAY, SIM_SICK };
+enum sim_mode { SIM_FAULTS, SIM_LIVES, SIM_GATEWAY, SIM_SICK, SIM_LEADERS };
 
 #define COVER(name) (sim_cover_counts[SIM_COVER_##name]++)
 
@@ -232,9 +236,8 @@ extern uint64_t sim_cover_counts[SIM_COVER_N];
 
 const char *sim_cover_name(enum sim_cover_point point);
 /* Print the table, and on err the points that were missed; returns how many.
- * Lives need only the points named life_, runs with a gateway only those named
- * gateway_, runs with sick nodes those named sick_, and other runs the others.
- */
+ * Each mode needs only its own points: those named life_, gateway_, sick_ or
+ * leaders_, or else the others. */
 unsigned sim_cover_report(enum sim_mode mode, FILE *out, FILE *err);
 
 #endif

@@ -316,6 +316,8 @@ static void on_applied(void *ctx, uint64_t index, uint64_t term,
     if (!n->life.is_stray) {
         sim_check_applied(n, index, term, p, reply);
     }
+    n->work_us += n->entry_us;
+    n->uncharged_us += n->entry_us;
     n->service_events.applied(n->service_events.ctx, index, term, p, reply);
     sim_subscriber_applied(n, p, index);
     if (sim_once_is_used(n->sim) && n->replica != NULL &&

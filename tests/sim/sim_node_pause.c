@@ -140,6 +140,10 @@ void sim_node_charge(struct sim_node *n)
     struct raftlog_stats log;
     uint64_t us;
 
+    if (n->uncharged_us > 0 && !n->busy) {
+        sim_node_block(n, n->uncharged_us, true);
+        n->uncharged_us = 0;
+    }
     if (n->sim->options.work_ns_per_byte == 0) {
         return;
     }

@@ -501,7 +501,7 @@ bool sim_plan_run(uint64_t seed, enum sim_mode mode, FILE *trace, FILE *history,
         draw_life_options(&options);
     } else if (mode == SIM_GATEWAY) {
         draw_gateway_options(&options);
-    } else if (mode == SIM_SICK) {
+    } else if (mode == SIM_SICK || mode == SIM_LEADERS) {
         draw_sick_options(&options);
     }
     options.trace = trace != NULL;
@@ -511,6 +511,8 @@ bool sim_plan_run(uint64_t seed, enum sim_mode mode, FILE *trace, FILE *history,
         has_majority = sim_lives_run(sim);
     } else if (mode == SIM_SICK) {
         sim_sick_run(sim);
+    } else if (mode == SIM_LEADERS) {
+        sim_leadership_run(sim);
     } else {
         work_under_faults(sim);
     }

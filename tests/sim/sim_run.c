@@ -51,6 +51,7 @@ static int usage(FILE *out, int code)
           "  --lives       found, grow, shrink and repair the clusters\n"
           "  --gateway     add a gateway with its clients\n"
           "  --sick        make nodes sick, and check the service\n"
+          "  --leaders     make nodes unfit to lead, and check who does\n"
           "  --trace       print every event of the run\n"
           "  --history F   write operations and results as JSON lines\n"
           "  --keep-going  continue after a failure\n"
@@ -89,6 +90,9 @@ static bool parse(int argc, char **argv, struct arguments *a)
         } else if (strcmp(argv[i], "--sick") == 0) {
             a->mode = SIM_SICK;
             running_mode = " --sick";
+        } else if (strcmp(argv[i], "--leaders") == 0) {
+            a->mode = SIM_LEADERS;
+            running_mode = " --leaders";
         } else if (strcmp(argv[i], "--twice") == 0) {
             a->twice = true;
         } else if (strcmp(argv[i], "--seed") == 0) {

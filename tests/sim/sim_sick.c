@@ -205,6 +205,7 @@ static void run_episode(struct sim *sim, const struct sim_witness_options *o)
 void sim_sick_run(struct sim *sim)
 {
     struct sim_random *random = &sim->faults.random;
+    uint64_t n_slow = sim_cover_counts[SIM_COVER_sick_leader_slow];
     struct sim_witness_options o;
 
     sim_witness_options_init(&o, 0);
@@ -218,7 +219,9 @@ void sim_sick_run(struct sim *sim)
         start_all(sim);
         /* The cured nodes count as healthy, and their priorities apply. */
         sim_advance(sim, 22 * 1000 * 1000);
-        o.may_be_slow = true; /* a handover may have left a threshold */
+        /* Two moves that did not help keep the next slow leader. */
+        o.may_be_slow =
+            sim_cover_counts[SIM_COVER_sick_leader_slow] >= n_slow + 2;
         run_episode(sim, &o);
     }
 }

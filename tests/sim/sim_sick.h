@@ -10,6 +10,7 @@
 #include "tests/sim/sim_random.h"
 
 struct sim;
+struct sim_client;
 struct sim_node;
 
 /* The comments give the meaning of `amount`. */
@@ -71,5 +72,13 @@ void sim_witness_options_init(struct sim_witness_options *o,
  * the bounds. Sicknesses must be the only faults, apart from nodes that are
  * down. */
 void sim_witness_run(struct sim *sim, const struct sim_witness_options *o);
+/* Add a client that stays at this node, and sends only what it is given. */
+struct sim_client *sim_witness_add_client(struct sim *sim, unsigned id);
+
+/* ---- sim_leadership.c ---- */
+
+/* Start the nodes, inject faults that make some of them unfit to lead, and
+ * check where the leadership goes. */
+void sim_leadership_run(struct sim *sim);
 
 #endif

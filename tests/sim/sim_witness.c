@@ -100,7 +100,7 @@ static void set_bounds(struct observation *o, const struct sim_node *leader)
         (is_healthy(leader) || leader->sick.is.kind == SIM_SICK_DISK)) {
         o->n_changes_max = 0;
     } else if (n_like_leader == n_voters) {
-        o->n_changes_max = 1;
+        o->n_changes_max = 2;
     } else {
         o->n_changes_max = n_voters - n_healthy; /* each sick voter once */
     }
@@ -183,24 +183,29 @@ static void step_witness(struct observation *o, unsigned id)
     }
 }
 
+struct sim_client *sim_witness_add_client(struct sim *sim, unsigned id)
+{
+    struct sim_client *c = &sim->clients[sim->n_clients];
+
+    assert(sim->n_clients < SIM_CLIENTS_MAX);
+    *c = (struct sim_client){.sim = sim,
+                             .id = sim->n_clients++,
+                             .idle = true,
+                             .pinned = true,
+                             .wanted_node = id,
+                             .pipeline = 1,
+                             .think_us_max = THINK_US,
+                             .session_timeout_us = UINT64_MAX};
+    return c;
+}
+
 /* The client of a node is the same in each observation. */
 static struct sim_client *find_client(struct sim *sim, unsigned id)
 {
-    struct sim_client *c = sim->nodes[id].witness;
-
-    if (c == NULL) {
-        assert(sim->n_clients < SIM_CLIENTS_MAX);
-        c = sim->nodes[id].witness = &sim->clients[sim->n_clients];
-        *c = (struct sim_client){.sim = sim,
-                                 .id = sim->n_clients++,
-                                 .idle = true,
-                                 .pinned = true,
-                                 .wanted_node = id,
-                                 .pipeline = 1,
-                                 .think_us_max = THINK_US,
-                                 .session_timeout_us = UINT64_MAX};
+    if (sim->nodes[id].witness == NULL) {
+        sim->nodes[id].witness = sim_witness_add_client(sim, id);
     }
-    return c;
+    return sim->nodes[id].witness;
 }
 
 /* ---- verdicts ---- */

@@ -20,6 +20,7 @@ const REASONS = { // complete "took over from node 1, ..."
   failure: 'which failed or was silent', request: 'on request', shutdown: 'which was stopped',
   disk_stall: 'whose disk stalled', loading: 'which had to load a snapshot', backlog: 'which had many entries left to apply',
   stuck: 'whose entries reached no majority', slow: 'which was slow', priority: 'which has a lower priority',
+  full: 'whose disk was full',
 };
 const ABSENT = ['unreachable', 'silent'];
 const AGREES = 0, UNDECIDED = 1, DIVERGED = 2;

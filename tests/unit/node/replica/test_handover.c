@@ -16,7 +16,19 @@ enum { TIMEOUT_MS = 300, SECOND = 1000, MINUTE = 60 * SECOND };
 
 /* ---- the rules ---- */
 
-#define LEADS .replaces_sick = true, .timeout_ms = TIMEOUT_MS, .voter_best = 2
+#define VOTER(...)                                                             \
+    {.is_ready = true,                                                         \
+     .reaches_majority = true,                                                 \
+     .priority_counts = true,                                                  \
+     __VA_ARGS__}
+#define SELF                                                                   \
+    .self = VOTER(.id = 1, .has_space = true, .n_reached = 3, .priority = 100)
+#define FULL .self = VOTER(.id = 1, .n_reached = 3, .priority = 100)
+#define NEXT(...) .next = VOTER(.id = 2, __VA_ARGS__)
+#define GOOD .has_space = true, .n_reached = 3
+#define RULES .replaces_sick = true, .timeout_ms = TIMEOUT_MS
+#define LEADS RULES, SELF, NEXT(GOOD, .priority = 100)
+#define PREFERRED RULES, LONG, SELF, NEXT(GOOD, .priority = 101)
 #define SLOW .sickness = {.commit_us = 30000, .is_slow = true}
 #define STUCK(ms)                                                              \
     .sickness = {.commit_us = 900000, .stuck_ms = (ms), .is_slow = true}
@@ -30,10 +42,10 @@ static void test_handover_rules_give_their_verdicts(void **state)
         uint64_t target;
     } rows[] = {
         {{LEADS, LONG}, HANDOVER_NONE, 0},
-        {{LEADS, LONG, SLOW}, HANDOVER_SLOW, 2},
-        {{LEADS, LONG, SLOW, .is_placed = true}, HANDOVER_SLOW, 2},
-        {{LEADS, LONG, SLOW, .threshold_us = 29999}, HANDOVER_SLOW, 2},
-        {{LEADS, LONG, SLOW, .threshold_us = 30000}, HANDOVER_NONE, 0},
+        {{LEADS, LONG, SLOW}, HANDOVER_SLOW, 0},
+        {{LEADS, LONG, SLOW, .is_placed = true}, HANDOVER_SLOW, 0},
+        {{LEADS, LONG, SLOW, .tolerated_us = 29999}, HANDOVER_SLOW, 0},
+        {{LEADS, LONG, SLOW, .tolerated_us = 30000}, HANDOVER_NONE, 0},
         {{LEADS, LONG, SLOW, .grace_ms = 100}, HANDOVER_NONE, 0},
         {{LEADS, LONG, SLOW, .has_failed = true}, HANDOVER_NONE, 0},
         {{LEADS, SLOW, .led_ms = MINUTE, .slow_ms = 1999}, HANDOVER_NONE, 0},
@@ -43,7 +55,7 @@ static void test_handover_rules_give_their_verdicts(void **state)
         {{LEADS, .led_ms = 900, STUCK(899)}, HANDOVER_NONE, 0},
         {{LEADS, .led_ms = 899, STUCK(900)}, HANDOVER_NONE, 0},
         {{LEADS, LONG, STUCK(900), .grace_ms = 1}, HANDOVER_NONE, 0},
-        {{LEADS, LONG, STUCK(900), .threshold_us = UINT32_MAX,
+        {{LEADS, LONG, STUCK(900), .tolerated_us = UINT32_MAX,
           .has_failed = true},
          HANDOVER_STUCK,
          0},
@@ -52,9 +64,33 @@ static void test_handover_rules_give_their_verdicts(void **state)
         {{LEADS, .write_ms = 901}, HANDOVER_DISK_STALL, 0},
         {{LEADS, .write_ms = 901, .has_failed = true}, HANDOVER_NONE, 0},
         {{LEADS, .is_loading = true, .has_failed = true}, HANDOVER_LOADING, 0},
-        {{LEADS, .voter_ahead = 3}, HANDOVER_BACKLOG, 3},
-        {{LEADS, LONG, .best_takes_priority = true}, HANDOVER_PRIORITY, 2},
-        {{LEADS, LONG, .best_takes_priority = true, .is_placed = true},
+        {{RULES, FULL, .full_ms = 2000, NEXT(GOOD)}, HANDOVER_FULL, 2},
+        {{RULES, FULL, .full_ms = 1999, NEXT(GOOD)}, HANDOVER_NONE, 0},
+        {{RULES, FULL, .full_ms = 2000, NEXT(.n_reached = 3)},
+         HANDOVER_NONE,
+         0},
+        {{RULES, FULL, .full_ms = 2000, NEXT(GOOD), .has_failed = true},
+         HANDOVER_NONE,
+         0},
+        {{RULES, SELF, NEXT(GOOD, .is_ahead = true)}, HANDOVER_BACKLOG, 2},
+        {{RULES, SELF, NEXT(.is_ahead = true)}, HANDOVER_NONE, 0},
+        {{RULES, LONG, SLOW, SELF, NEXT(GOOD, .has_backlog = true)},
+         HANDOVER_NONE,
+         0},
+        {{PREFERRED}, HANDOVER_PRIORITY, 2},
+        {{PREFERRED, .is_placed = true}, HANDOVER_NONE, 0},
+        {{PREFERRED, SLOW, .tolerated_us = UINT32_MAX}, HANDOVER_NONE, 0},
+        {{RULES, LONG, SELF, NEXT(.n_reached = 3, .priority = 101)},
+         HANDOVER_NONE,
+         0},
+        {{RULES, LONG, SELF,
+          NEXT(.has_space = true, .n_reached = 2, .priority = 101)},
+         HANDOVER_NONE,
+         0},
+        {{RULES, LONG, SELF, NEXT(GOOD, .priority = 101, .has_backlog = true)},
+         HANDOVER_NONE,
+         0},
+        {{RULES, LONG, SELF, NEXT(GOOD, .priority = 101, .is_sick = true)},
          HANDOVER_NONE,
          0},
     };
@@ -74,7 +110,7 @@ static struct harness s;
 
 static struct follower {
     uint64_t trip_ms;
-    bool loses_large, lags, is_mute;
+    bool loses_large, lags, is_mute, is_full, is_cut;
     struct wire_fitness fitness;
     uint64_t sequence, answer_ms; /* of the probe on its way; 0: none */
     unsigned n_probes, n_large;
@@ -102,18 +138,20 @@ static void lead(unsigned level)
 static void report(uint64_t id)
 {
     struct wire_message m = harness_message(WIRE_HEALTH);
-    uint8_t links[2 * 17];
+    uint8_t links[3 * 17 + 1];
     struct byte_writer w = byte_writer(links, sizeof links);
 
     m.as.health.ready = true;
-    m.as.health.space_bytes = UINT64_MAX;
+    m.as.health.space_bytes = followers[id].is_full ? 0 : UINT64_MAX;
     harness_receive(&s, id, &m);
-    for (uint64_t to = 2; to <= 3; to++) {
+    for (uint64_t to = 1; to <= 3; to++) {
         byte_put_u64(&w, to);
-        byte_put_u32(&w, 100);
-        byte_put_u32(&w, 0);
+        byte_put_u32(
+            &w, 100 + (to == 1 ? (uint32_t)followers[id].trip_ms * 1000 : 0));
+        byte_put_u32(&w, followers[id].is_cut && to == 5 - id ? SECOND : 0);
         byte_put_u8(&w, 0);
     }
+    byte_put_u8(&w, followers[id].fitness.has_backlog);
     m = harness_message(WIRE_FITNESS);
     m.from = id;
     m.as.fitness.head = followers[id].fitness;
@@ -243,7 +281,6 @@ test_handover_far_leader_transfers_to_the_highest_priority(void **state)
     assert_in_range(run(MINUTE), 3 * SECOND, 6 * SECOND);
     assert_announced(HANDOVER_SLOW, SICKNESS_LINK, false);
     assert_int_equal(timeout_now_to, 3);
-    assert_in_range(replica_handover(s.r)->threshold_us, 30000, 62000);
     harness_close(&s);
 }
 
@@ -282,15 +319,15 @@ test_handover_leader_whose_links_break_together_resigns(void **state)
     harness_close(&s);
 }
 
-static void test_handover_below_the_threshold_of_a_follower_stays(void **state)
+static void test_handover_slow_leader_stays_while_a_voter_asks(void **state)
 {
     (void)state;
     lead(LEVEL_7);
     followers[2].trip_ms = followers[3].trip_ms = 30;
-    followers[3].fitness.threshold_us = 60000;
+    followers[3].fitness.tolerated_us = UINT32_MAX;
     assert_stays(10 * SECOND);
     assert_int_equal(replica_diagnosis(s.r, 1)->cause, SICKNESS_LINK);
-    followers[3].fitness.threshold_us = 0;
+    followers[3].fitness.tolerated_us = 0;
     assert_in_range(run(MINUTE), 1, SECOND);
     harness_close(&s);
 }
@@ -408,6 +445,92 @@ test_handover_priority_waits_until_the_voter_has_settled(void **state)
     harness_close(&s);
 }
 
+/* Without the fault, node 2 would be chosen for its priority. */
+static void test_handover_every_reason_skips_an_unfit_voter(void **state)
+{
+    (void)state;
+    for (unsigned way = 0; way < 6; way++) {
+        lead(LEVEL_7);
+        followers[3].fitness.priority = 1;
+        followers[2].is_full = way / 2 == 0;
+        followers[2].fitness.has_backlog = way / 2 == 1;
+        followers[2].fitness.priority = way / 2 == 2 ? 0 : 100;
+        followers[3].fitness.is_settled = false;
+        assert_stays(2 * SECOND);
+        if (way % 2 == 0) {
+            replica_drain(s.r, 0);
+        } else {
+            assert_int_equal(replica_transfer(s.r, 0, NULL), 0);
+        }
+        run(SECOND);
+        assert_int_equal(timeout_now_to, 3);
+        harness_close(&s);
+    }
+}
+
+static void
+test_handover_priority_waits_for_a_voter_that_reaches_all(void **state)
+{
+    (void)state;
+    lead(LEVEL_7);
+    followers[3].fitness.priority = 101;
+    followers[2].is_cut = followers[3].is_cut = true;
+    assert_stays(5 * SECOND);
+    followers[2].is_cut = followers[3].is_cut = false;
+    assert_in_range(run(MINUTE), 1, SECOND);
+    assert_announced(HANDOVER_PRIORITY, SICKNESS_NONE, false);
+    harness_close(&s);
+}
+
+static void test_handover_request_for_the_leader_places_it(void **state)
+{
+    (void)state;
+    lead(LEVEL_7);
+    assert_int_equal(replica_transfer(s.r, 1, NULL), ERR_EXISTS);
+    followers[3].fitness.priority = 101;
+    assert_stays(5 * SECOND);
+    harness_close(&s);
+}
+
+static void test_handover_leader_that_commits_nothing_is_stalled(void **state)
+{
+    (void)state;
+    lead(LEVEL_7);
+    assert_stays(6 * SECOND);
+    followers[2].lags = followers[3].lags = true;
+    driver_submit_barrier(s.r);
+    assert_stays(COMMIT_STALL_MS - SECOND / 2);
+    assert_false(harness_status(&s).commits_stalled);
+    assert_stays(2 * SECOND);
+    assert_true(harness_status(&s).commits_stalled);
+    assert_true(replica_diagnosis(s.r, 1)->report.is_stalled);
+    followers[2].lags = false;
+    assert_stays(100);
+    assert_false(harness_status(&s).commits_stalled);
+    harness_close(&s);
+}
+
+/* A report of release 0.7 has no flags. */
+static void
+test_handover_follower_learns_of_a_stall_from_its_leader(void **state)
+{
+    const uint8_t stalled = 2;
+    struct wire_message m = harness_message(WIRE_FITNESS);
+    (void)state;
+    harness_follow(&s, 3);
+    m.as.fitness.links = (struct bytes){&stalled, 1};
+    m.from = 3;
+    diagnosis_received(s.r, &m);
+    assert_false(harness_status(&s).commits_stalled);
+    m.from = 2;
+    diagnosis_received(s.r, &m);
+    assert_true(harness_status(&s).commits_stalled);
+    m.as.fitness.links.size = 0;
+    diagnosis_received(s.r, &m);
+    assert_false(harness_status(&s).commits_stalled);
+    harness_close(&s);
+}
+
 static void test_handover_follower_campaigns_after_a_resignation(void **state)
 {
     struct wire_message m = harness_message(WIRE_HANDOVER);
@@ -425,8 +548,8 @@ static void test_handover_follower_campaigns_after_a_resignation(void **state)
     harness_vote(&s, 3, 3, false);
     harness_settle(&s);
     assert_true(replica_is_leader(s.r));
-    assert_int_equal(replica_handover(s.r)->last.reason, HANDOVER_STUCK);
-    assert_int_equal(replica_handover(s.r)->last.from, 2);
+    assert_int_equal(replica_leader_changes(s.r)->last.reason, HANDOVER_STUCK);
+    assert_int_equal(replica_leader_changes(s.r)->last.from, 2);
     harness_close(&s);
 }
 
@@ -439,7 +562,7 @@ int main(void)
         cmocka_unit_test(
             test_handover_far_leader_transfers_to_the_highest_priority),
         cmocka_unit_test(test_handover_one_slow_second_is_ignored),
-        cmocka_unit_test(test_handover_below_the_threshold_of_a_follower_stays),
+        cmocka_unit_test(test_handover_slow_leader_stays_while_a_voter_asks),
         cmocka_unit_test(
             test_handover_slow_leader_resigns_if_the_transfer_fails),
         cmocka_unit_test(test_handover_stuck_leader_resigns_and_abstains),
@@ -453,6 +576,13 @@ int main(void)
         cmocka_unit_test(test_handover_with_the_option_off_stays),
         cmocka_unit_test(
             test_handover_priority_waits_until_the_voter_has_settled),
+        cmocka_unit_test(test_handover_every_reason_skips_an_unfit_voter),
+        cmocka_unit_test(
+            test_handover_priority_waits_for_a_voter_that_reaches_all),
+        cmocka_unit_test(test_handover_request_for_the_leader_places_it),
+        cmocka_unit_test(test_handover_leader_that_commits_nothing_is_stalled),
+        cmocka_unit_test(
+            test_handover_follower_learns_of_a_stall_from_its_leader),
         cmocka_unit_test(test_handover_follower_campaigns_after_a_resignation),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -114,10 +114,10 @@ static void expect_report(const struct condition *c, bool metrics,
 
 static void test_condition_of_five_voters_is_reported(void **state)
 {
-    const struct handover handover = {
+    const struct leader_changes changes = {
         .last = {7, 5, HANDOVER_SLOW, SICKNESS_PROCESSOR},
         .n_moves[HANDOVER_SLOW] = 2};
-    struct condition c = {.handover = &handover, .led_ms = 9500};
+    struct condition c = {.changes = &changes, .led_ms = 9500};
 
     (void)state;
     for (; evidence.id <= 5; evidence.id++) {

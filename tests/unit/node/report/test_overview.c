@@ -163,7 +163,7 @@ static void test_overview_change_includes_the_leaders_silence(void **state)
 
 static void test_overview_change_of_stuck_leader_is_explained(void **state)
 {
-    struct handover h = {.term = 1, .last.reason = HANDOVER_REQUEST};
+    struct leader_changes h = {.term = 1, .last.reason = HANDOVER_REQUEST};
     (void)state;
     overview_set_leader(&o, 2, 1, 1000);
     hear(2, 1000, 3000);
@@ -173,7 +173,7 @@ static void test_overview_change_of_stuck_leader_is_explained(void **state)
     overview_explain_change(&o, &h);
     assert_true(shows("'before':'2','gap_ms':1010}"));
     h.term = 2;
-    h.last = (struct handover_move){1, 2, HANDOVER_STUCK, SICKNESS_LINK};
+    h.last = (struct leader_change){1, 2, HANDOVER_STUCK, SICKNESS_LINK};
     overview_explain_change(&o, &h);
     assert_true(shows("'gap_ms':1010,'reason':'stuck','sickness':'link'}"));
 }

@@ -583,7 +583,7 @@ static void test_wire_probe_and_fitness_round_trip(void **state)
     assert_int_equal(decode(n_bytes, &out), 0);
     assert_int_equal(out.as.fitness.head.stall_us, 2);
     assert_int_equal(out.as.fitness.head.priority, 4);
-    assert_int_equal(out.as.fitness.head.threshold_us, 5);
+    assert_int_equal(out.as.fitness.head.tolerated_us, 5);
     assert_int_equal(out.as.fitness.links.size, 5);
 }
 

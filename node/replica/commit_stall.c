@@ -1,0 +1,30 @@
+#include "node/replica/commit_stall.h"
+
+#include "node/replica/state.h"
+
+void commit_stall_tick(struct replica *r)
+{
+    struct commit_stall *s = &r->stall;
+
+    if (s->since_ms == 0 || s->commit != r->apply.commit ||
+        raftlog_last_index(r->log) <= r->apply.commit) {
+        s->commit = r->apply.commit;
+        s->since_ms = replica_now(r);
+    }
+}
+
+bool commit_stall_is_on(struct replica *r)
+{
+    const struct commit_stall *s = &r->stall;
+
+    if (!replica_is_leader(r)) {
+        const struct replica_peer *leader =
+            replica_find_peer(r, replica_leader(r));
+
+        return leader != NULL && leader->id != 0 &&
+               leader->report.fitness.is_stalled;
+    }
+    return s->since_ms != 0 && s->commit == r->apply.commit &&
+           r->driver.tick_ms >=
+               s->since_ms + COMMIT_STALL_MS + pulse_grace_ms(r);
+}

@@ -1,0 +1,29 @@
+/*
+ * Detects that no write can succeed although there is a leader: its log has
+ * entries that are not committed, and its commit index stands still.
+ *
+ * Heartbeats can pass where entries do not, so the followers cannot see that.
+ * They learn it from the leader's report (diagnosis.h). The time counts across
+ * terms, because such a leader is often elected again. Thread: the loop.
+ */
+#ifndef NODE_REPLICA_COMMIT_STALL_H
+#define NODE_REPLICA_COMMIT_STALL_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct replica;
+
+enum { COMMIT_STALL_MS = 5000 }; /* plus the grace period of pulse.h */
+
+struct commit_stall {
+    uint64_t commit;
+    uint64_t since_ms; /* when it last rose, or no entry waited; 0: unset */
+};
+
+/* Call regularly. */
+void commit_stall_tick(struct replica *r);
+/* Whether the present leader has committed nothing for COMMIT_STALL_MS. */
+bool commit_stall_is_on(struct replica *r);
+
+#endif

@@ -1,0 +1,188 @@
+#include "node/replica/successor.h"
+
+#include "node/replica/state.h"
+#include "util/number.h"
+
+enum { FIT_MS = 10000, FORCED_OUT_MS = 10 * 60 * 1000 };
+
+/* ---- the ranking ---- */
+
+/* Higher is better. */
+static uint64_t score(const struct successor *s, enum successor_criterion by)
+{
+    const uint64_t scores[] = {
+        [SUCCESSOR_READY] = s->is_ready,
+        [SUCCESSOR_MAJORITY] = s->reaches_majority,
+        [SUCCESSOR_SPACE] = s->has_space,
+        [SUCCESSOR_AHEAD] = s->is_ahead,
+        [SUCCESSOR_BACKLOG] = !s->has_backlog,
+        [SUCCESSOR_HEALTH] = !s->is_sick,
+        [SUCCESSOR_REACH] = s->n_reached,
+        [SUCCESSOR_PRIORITY] = (uint64_t)(s->priority_counts && s->priority > 0)
+                                   << 32 |
+                               s->priority,
+        [SUCCESSOR_SPEED] = UINT32_MAX - s->commit_us};
+
+    return scores[by];
+}
+
+int successor_compare(const struct successor *a, const struct successor *b,
+                      enum successor_criterion first,
+                      enum successor_criterion last)
+{
+    for (enum successor_criterion by = first; by <= last; by++) {
+        if (score(a, by) != score(b, by)) {
+            return score(a, by) > score(b, by) ? 1 : -1;
+        }
+    }
+    return 0;
+}
+
+/* ---- the facts ---- */
+
+static bool is_full(struct replica *r, uint64_t id)
+{
+    const struct replica_peer *peer = replica_find_peer(r, id);
+
+    return id == r->options.id ? snapshots_is_full(r->snapshots)
+                               : peer != NULL && peer->health.full;
+}
+
+static bool is_sick(const struct diagnosis_voter *v)
+{
+    return v->now.cause != SICKNESS_NONE || v->cause != SICKNESS_NONE;
+}
+
+/* A voter whose reports are missing reaches no other. One that sends none,
+ * because its release is before 0.7, reaches the same voters as this node. */
+static bool reaches(struct replica *r, uint64_t from, uint64_t to)
+{
+    const struct replica_peer *source = replica_find_peer(r, from);
+    const struct replica_peer *target = replica_find_peer(r, to);
+
+    if (replica_diagnosis(r, from)->is_known) {
+        return diagnosis_reaches(r, from, to);
+    }
+    if (source != NULL && probe_includes(r, source)) {
+        return from == to;
+    }
+    return to == r->options.id || (target != NULL && target->connected);
+}
+
+static struct successor describe(struct replica *r, uint64_t id)
+{
+    const struct raft_configuration *conf = &r->raft.configuration;
+    const struct diagnosis_voter *v = replica_diagnosis(r, id);
+    struct successor s = {.id = id,
+                          .is_ready = true,
+                          .has_backlog = v->report.has_backlog,
+                          .is_sick = is_sick(v),
+                          .priority = v->report.priority,
+                          .priority_counts = v->report.is_settled,
+                          .commit_us = v->is_known ? v->now.commit_us
+                                                   : SICKNESS_UNKNOWN};
+    unsigned half = replica_n_voters(r) / 2, n_with_space = 0;
+
+    for (unsigned i = 0; i < conf->n; i++) {
+        const struct raft_server *other = &conf->servers[i];
+
+        if (other->role == RAFT_VOTER && reaches(r, id, other->id)) {
+            s.n_reached++;
+            n_with_space += !is_full(r, other->id);
+        }
+    }
+    s.reaches_majority = s.n_reached > half;
+    s.has_space = n_with_space > half && !is_full(r, id);
+    return s;
+}
+
+static struct successor describe_peer(struct replica *r,
+                                      const struct replica_peer *peer)
+{
+    struct successor s = describe(r, peer->id);
+
+    s.is_ready = peer->health.ready || !peer->health.known;
+    s.is_ahead = apply_is_far_from(r, peer->hashes.applied_index);
+    return s;
+}
+
+struct successor successor_find(struct replica *r, uint64_t index,
+                                uint64_t except)
+{
+    struct successor best = {0};
+
+    for (unsigned i = 0; i < CLUSTER_MEMBERS_MAX; i++) {
+        const struct replica_peer *peer = &r->peers[i];
+        struct successor s;
+        raft_index match = 0;
+
+        if (!peer->connected || !replica_is_voter(r, peer->id)) {
+            continue;
+        }
+        (void)raft_match_index(&r->raft, peer->id, &match);
+        s = describe_peer(r, peer);
+        if (match >= index && s.id != except &&
+            (best.id == 0 || successor_compare(&s, &best, SUCCESSOR_READY,
+                                               SUCCESSOR_SPEED) > 0)) {
+            best = s;
+        }
+    }
+    return best;
+}
+
+struct successor successor_self(struct replica *r)
+{
+    struct successor s = describe(r, r->options.id);
+
+    s.priority = r->options.leader_priority;
+    return s;
+}
+
+/* ---- this node ---- */
+
+static bool has_backlog(struct replica *r)
+{
+    return replica_is_loading(r) || r->install.active ||
+           apply_is_far_from(r, r->apply.commit);
+}
+
+bool successor_is_fit(struct replica *r)
+{
+    return !is_full(r, r->options.id) && !has_backlog(r) &&
+           !is_sick(replica_diagnosis(r, r->options.id));
+}
+
+static void delay_priority(struct replica *r, uint64_t ms)
+{
+    r->successor.priority_ms =
+        number_max(r->successor.priority_ms, replica_now(r) + ms);
+}
+
+/* A sickness that is not confirmed yet may be noise, and delays nothing. */
+void successor_tick(struct replica *r)
+{
+    const struct diagnosis_voter *self = replica_diagnosis(r, r->options.id);
+
+    if (has_backlog(r)) {
+        r->successor.backlog_until_ms = replica_now(r) + FIT_MS;
+    }
+    if (!self->is_known || self->cause != SICKNESS_NONE ||
+        !self->report.can_help || has_backlog(r) ||
+        r->successor.priority_ms == 0) {
+        delay_priority(r, FIT_MS);
+    }
+}
+
+void successor_forced_out(struct replica *r)
+{
+    delay_priority(r, FORCED_OUT_MS);
+}
+
+void successor_describe(const struct replica *r, struct wire_fitness *out)
+{
+    const struct successor_state *s = &r->successor;
+
+    out->priority = r->options.leader_priority;
+    out->is_settled = s->priority_ms != 0 && r->driver.now_ms >= s->priority_ms;
+    out->has_backlog = r->driver.now_ms < s->backlog_until_ms;
+}

@@ -1,0 +1,80 @@
+/*
+ * Decides who leads next. Every handover uses this ranking, whatever its reason
+ * (handover.h). The first criterion in which two voters differ decides:
+ *
+ *   ready     its /readyz succeeds
+ *   majority  it reaches a majority of the voters
+ *   space     it and a majority of the voters that it reaches have disk space
+ *   ahead     it has applied far more of the log than this node
+ *   backlog   it has had no backlog for 10 s, and has loaded no snapshot
+ *   health    it is not sick (sickness.h)
+ *   reach     it reaches more voters
+ *   priority  its --leader-priority is not 0, counts already, and is higher
+ *   speed     it would commit faster
+ *
+ * A priority counts once the node has been fit for 10 s: neither full nor sick,
+ * and without a backlog. A leader that had to give up waits ten minutes.
+ *
+ * An election after a failure cannot wait for a ranking, so the longest log
+ * wins it (leader_loss.h). Among equal logs, a fit voter is preferred.
+ *
+ * Safety depends on none of this. Thread: the loop.
+ */
+#ifndef NODE_REPLICA_SUCCESSOR_H
+#define NODE_REPLICA_SUCCESSOR_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct replica;
+struct wire_fitness;
+
+enum successor_criterion {
+    SUCCESSOR_READY,
+    SUCCESSOR_MAJORITY,
+    SUCCESSOR_SPACE,
+    SUCCESSOR_AHEAD,
+    SUCCESSOR_BACKLOG,
+    SUCCESSOR_HEALTH,
+    SUCCESSOR_REACH,
+    SUCCESSOR_PRIORITY,
+    SUCCESSOR_SPEED
+};
+
+/* What this node knows of a voter, which may be the node itself. */
+struct successor {
+    uint64_t id; /* 0: there is no such voter, and the rest is 0 too */
+    bool is_ready, reaches_majority, has_space, is_ahead, has_backlog, is_sick;
+    unsigned n_reached; /* including itself */
+    uint32_t priority;
+    bool priority_counts;
+    uint32_t commit_us;
+};
+
+/* This node's own standing, by the monotonic clock. */
+struct successor_state {
+    uint64_t backlog_until_ms;
+    uint64_t priority_ms; /* its priority counts from this time on; 0: unset */
+};
+
+/* Compare by the criteria from `first` through `last`. Returns more than 0 if a
+ * ranks higher, and less than 0 if b does. Pure. */
+int successor_compare(const struct successor *a, const struct successor *b,
+                      enum successor_criterion first,
+                      enum successor_criterion last);
+/* As leader: the connected voter of the highest rank that has persisted the log
+ * through `index`. This node and the voter `except` are left out. */
+struct successor successor_find(struct replica *r, uint64_t index,
+                                uint64_t except);
+struct successor successor_self(struct replica *r);
+/* Whether this node is neither full nor sick, and has no backlog. */
+bool successor_is_fit(struct replica *r);
+
+/* Call regularly. */
+void successor_tick(struct replica *r);
+/* This node has lost the leadership by a fault of its own. */
+void successor_forced_out(struct replica *r);
+/* Set the fields of this node's report that the other voters rank it by. */
+void successor_describe(const struct replica *r, struct wire_fitness *out);
+
+#endif

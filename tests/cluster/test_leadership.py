@@ -1,0 +1,72 @@
+#!/usr/bin/env python3
+"""Requests for a leader, and readiness while nothing commits. Arguments: concordctl concordkv."""
+import contextlib
+import os
+import socket
+import threading
+import unittest
+
+from testbed import WAIT_S, Cluster, Connection, DelayedPort, take_programs, until
+
+CTL, PROGRAM = take_programs()
+STEADY = '--election-timeout-ms', 2000
+MARK = os.urandom(20000)
+
+
+class HoldingPort(DelayedPort):
+    """A connection that carries MARK stands still until `released` is set."""
+    released = threading.Event()
+
+    def copy(self, source, sink):
+        with contextlib.suppress(OSError):
+            while data := source.recv(1 << 20):
+                if MARK[:16] in data or MARK[-16:] in data:
+                    self.released.wait(4 * WAIT_S)
+                sink.sendall(data)
+        with contextlib.suppress(OSError):
+            sink.shutdown(socket.SHUT_RDWR)
+
+
+def set_priority(node, priority):
+    node.call('CONFIG', 'SET', 'leader-priority', priority)
+
+
+class Leadership(unittest.TestCase):
+    def test_requests_follow_the_ranking_and_place_the_node(self):
+        with Cluster(CTL, PROGRAM, 3, *STEADY) as c:
+            first = c.start().leader()
+            low, high = (node for node in c.nodes if node is not first)
+            self.assertIn(first.address, c.ctl('leader transfer', first.number))
+            set_priority(low, 0)
+            set_priority(high, 200)
+            # Without the request, the priority would count after 10 s.
+            until(lambda: int(high.info()['uptime_in_seconds']) >= 14, 'the priority counts')
+            self.assertIs(c.leader(), first)
+
+            self.assertIn(high.address, c.ctl('leader transfer'))
+            self.assertIn(first.address, c.ctl('leader transfer'))
+
+    def test_no_node_is_ready_while_nothing_commits(self):
+        with Cluster(CTL, PROGRAM, 3, *STEADY) as c:
+            members = ','.join(
+                f'{node.number}={c.enter_context(HoldingPort(node.peer_port)).address}'
+                for node in c.nodes)
+            for node in c.nodes:
+                node.options += ['--initial-cluster', members, '--request-timeout-ms', '10m']
+            c.callback(HoldingPort.released.set)
+            writer = c.enter_context(Connection(c.start().leader().port))
+            writer.send(('SET', 'page', MARK))
+            for node in c.nodes:
+                until(lambda: node.page('/readyz')[2].startswith('stalled:'), f'{node} is stalled')
+            self.assertIn('no write succeeds', c.ctl('status', code=5))
+            self.assertIn('no write succeeds', c.ctl('wait-healthy --timeout 1', code=5))
+            self.assertIn('no write succeeds', c.ctl.run('doctor --timeout 1', code=3).stdout)
+
+            HoldingPort.released.set()
+            self.assertEqual(writer.receive(), 'OK')
+            for node in c.nodes:
+                until(lambda: node.page('/readyz')[0] == 200, f'{node} is ready')
+            c.ctl('status')
+
+
+unittest.main()
