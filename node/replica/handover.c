@@ -50,7 +50,7 @@ struct handover_verdict handover_decide(const struct handover_facts *f)
     if (f->full_ms >= DIAGNOSIS_CONFIRM_MS && f->next.has_space) {
         return verdict(HANDOVER_FULL, f->next.id);
     }
-    if (f->next.is_ahead) {
+    if (f->next.is_ahead && !(f->follows_backlog && f->next.has_backlog)) {
         return verdict(HANDOVER_BACKLOG, f->next.id);
     }
     if (f->led_ms < DIAGNOSIS_CONFIRM_MS || f->grace_ms > 0) {
@@ -157,6 +157,7 @@ static struct handover_facts collect_facts(struct replica *r)
     return (struct handover_facts){
         .replaces_sick = r->options.replaces_sick_leader,
         .is_placed = is_placed(r),
+        .follows_backlog = r->changes.last.reason == HANDOVER_BACKLOG,
         .has_failed = leader_transfer_has_failed(r),
         .is_loading = replica_is_loading(r),
         .timeout_ms = r->options.election_timeout_ms,

@@ -10,7 +10,8 @@
  *   loading     it loads a snapshot
  *   full        it lacks disk space, or a majority of those that it reaches
  *               does; the successor would have space
- *   backlog     the successor has applied far more of the log
+ *   backlog     the successor has applied far more of the log; if all voters
+ *               lag, this moves the leader only once
  *   slow        a majority without it is clearly faster (sickness.h)
  *   priority    the successor is healthy, reaches no fewer voters, and has a
  *               higher --leader-priority
@@ -41,9 +42,10 @@ enum { HANDOVER_SLOW_MOVES_MAX = 2 };
 
 /* What a leader knows when it decides. */
 struct handover_facts {
-    bool replaces_sick; /* --replace-sick-leader */
-    bool is_placed;     /* by an operator */
-    bool has_failed;    /* its last transfer, a moment ago */
+    bool replaces_sick;   /* --replace-sick-leader */
+    bool is_placed;       /* by an operator */
+    bool follows_backlog; /* its predecessor has given up for that reason */
+    bool has_failed;      /* its last transfer, a moment ago */
     bool is_loading;
     uint64_t timeout_ms, grace_ms; /* see pulse.h */
     uint64_t led_ms;               /* since its election */
