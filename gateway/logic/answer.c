@@ -82,6 +82,17 @@ static void answer_exec(struct caller *c, size_t n, struct bytes replies)
     buffer_close(&reply);
 }
 
+/* Answer the calls of a transaction before its EXEC. Returns their number. */
+static unsigned answer_until_exec(struct caller *c)
+{
+    unsigned n = 0;
+
+    for (; !caller_has_ended(c) && caller_first(c)->role != CALL_EXEC; n++) {
+        answer_single(c, bytes_of(n == 0 ? "+OK\r\n" : "+QUEUED\r\n"));
+    }
+    return n;
+}
+
 /* Returns how many of the n calls have got no reply. */
 static unsigned answer_parts(struct caller *c, unsigned n, struct bytes rest)
 {
@@ -98,6 +109,12 @@ static unsigned answer_parts(struct caller *c, unsigned n, struct bytes rest)
             answer_single(c, bytes_of("+QUEUED\r\n"));
         } else if (caller_first(c)->role == CALL_EXEC) {
             answer_exec(c, n_queued, queued);
+        } else if (caller_first(c)->role == CALL_MULTI &&
+                   reply.data[0] == '-') {
+            n -= answer_until_exec(c);
+            if (!caller_has_ended(c)) {
+                answer_single(c, reply);
+            }
         } else {
             queued = (struct bytes){rest.data, 0};
             n_queued = 0;
@@ -105,6 +122,16 @@ static unsigned answer_parts(struct caller *c, unsigned n, struct bytes rest)
         }
     }
     return n;
+}
+
+bool answer_select(struct caller *c)
+{
+    if (!call_selects(caller_first(c))) {
+        return false;
+    }
+    attachment_detach(c, false); /* the node gets the database again */
+    answer_single(c, bytes_of("+OK\r\n"));
+    return true;
 }
 
 static void answer_batch(struct caller *c, struct bytes reply)
@@ -117,7 +144,9 @@ static void answer_batch(struct caller *c, struct bytes reply)
         batch_note_result(c, n - n_left, n_left);
     } else if (bytes_starts(reply, bytes_of("-UNKNOWN "))) {
         for (; n > 0 && !caller_has_ended(c); n--) {
-            answer_single(c, reply);
+            if (!answer_select(c)) {
+                answer_single(c, reply);
+            }
         }
     } else {
         batch_note_refusal(c, n, reply);

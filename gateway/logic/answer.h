@@ -8,5 +8,9 @@
 
 /* Of a batch, this answers the parts that have run; the others wait again. */
 void answer_first(struct caller *c, struct bytes reply);
+/* If the first call is a SELECT, let it succeed without a node. Call it for
+ * each part of a batch that fails, because the later requests rely on their
+ * database. No call may be on the link. */
+bool answer_select(struct caller *c);
 
 #endif

@@ -17,10 +17,9 @@ static bool may_join(const struct call *call)
 {
     return call->command != NULL && call->size <= PART_BYTES_MAX &&
            !call->is_blocking &&
-           (call->role != CALL_QUEUED ||
-            (call->command->flags & COMMAND_TRIAL) == 0) &&
            (call->role == CALL_MULTI || call->role == CALL_EXEC ||
-            transaction_may_batch(call->command));
+            transaction_may_batch(call->command)) &&
+           (call->command->subcommands == NULL || !call_runs_after_exec(call));
 }
 
 /* While a client is blocked, the scripts that a follower forwards share a
@@ -29,6 +28,7 @@ static bool is_batched_script(const struct node *node, const struct call *call)
 {
     return node->is_detailed && (node->flags & LINK_TAKES_BATCHES) != 0 &&
            (node->flags & LINK_LEADS) == 0 && may_join(call) &&
+           call->role != CALL_QUEUED &&
            (call->command->flags & COMMAND_TRIAL) != 0;
 }
 
@@ -46,11 +46,11 @@ bool batch_delays(const struct caller *c, const struct node *node,
 /* The number of calls for a batch, which ends outside a transaction; 0: they
  * need none. Without reads or scripts, a batch only saves processor time. So it
  * is used for short commands, and if it delays no call that could be sent now.
- */
+ * TIME costs a trial, so it is in a batch only if a later call needs that. */
 static unsigned count_parts(const struct caller *c, const struct node *node)
 {
     uint64_t bytes = 0, bytes_max = c->gateway->choice.request_max / 2;
-    bool is_needed = false, is_cheap = true;
+    bool is_needed = false, is_cheap = true, follows_time = false;
     unsigned n = 0, n_writes = 0, n_parts = 0;
 
     LIST_FOR_EACH (struct call, call, &c->queue.calls, link) {
@@ -60,10 +60,15 @@ static unsigned count_parts(const struct caller *c, const struct node *node)
             is_cheap &= n > LINK_BATCH_REQUESTS_MAX;
             break;
         }
+        if (call->role == CALL_PLAIN &&
+            call->command->code == COMMAND_CODE_TIME) {
+            follows_time = true;
+            continue;
+        }
         n_writes += call->is_write;
         is_cheap &=
             (call->command->flags & (COMMAND_TRIAL | COMMAND_LONG)) == 0;
-        is_needed |= (call->holds_writes && !call->is_write) ||
+        is_needed |= (call->is_write ? follows_time : call->holds_writes) ||
                      (n > 1 && is_batched_script(node, call));
         if (n_writes >= (is_needed ? 1 : WRITES_MIN) &&
             call->role != CALL_MULTI && call->role != CALL_QUEUED) {

@@ -218,6 +218,17 @@ bool call_changes_subscriptions(const struct call *call)
            strstr(call->command->name, "SUBSCRIBE") != NULL;
 }
 
+bool call_selects(const struct call *call)
+{
+    struct bytes rest = call_args(call), name, number;
+    unsigned db;
+
+    return call->role == CALL_PLAIN && call->is_setting &&
+           call->command->code == COMMAND_CODE_SELECT &&
+           call_next_arg(&rest, &name) && call_next_arg(&rest, &number) &&
+           command_parse_db(number, &db, NULL);
+}
+
 /* A subcommand with the wrong number of arguments changes nothing. */
 static bool subcommand_fits(const struct command *c, uint32_t argc,
                             const struct bytes *argv)

@@ -88,6 +88,8 @@ void call_hold_writes(struct call *call);
 void call_drop_reply(struct call *call);
 /* Whether it is SUBSCRIBE, UNSUBSCRIBE or one of their variants. */
 bool call_changes_subscriptions(const struct call *call);
+/* Whether it is a SELECT of a valid database, outside a transaction. */
+bool call_selects(const struct call *call);
 /* Whether a transaction runs the call from the state of its node, like INFO. */
 bool call_runs_after_exec(const struct call *call);
 /* Take the next argument from `rest`, which begins as call_args. False: no

@@ -22,15 +22,18 @@ static void fail_first(struct caller *c, const char *cause)
 {
     struct gateway_stats *stats = &c->gateway->stats;
     bool is_in_doubt = caller_first(c)->queued.state == CALL_IN_DOUBT;
+    bool is_batch = caller_first(c)->role == CALL_BATCH;
     char text[ERR_MESSAGE_MAX];
 
     assert(c->queue.n_sent == 0);
-    for (unsigned n = caller_first(c)->role == CALL_BATCH ? queue_dissolve(c)
-                                                          : 1;
+    for (unsigned n = is_batch ? queue_dissolve(c) : 1;
          n > 0 && !caller_has_ended(c); n--) {
         bool may_have_run = is_in_doubt && (caller_first(c)->is_write ||
                                             caller_first(c)->is_single_try);
 
+        if (is_batch && answer_select(c)) {
+            continue;
+        }
         (void)snprintf(
             text, sizeof text,
             may_have_run
@@ -144,15 +147,7 @@ static void fail_unsent(struct caller *c, const char *cause)
  * a WATCH then makes EXEC return null. */
 static bool needs_no_node(const struct caller *c, const struct call *call)
 {
-    struct bytes rest = call_args(call), arg;
-    unsigned db;
-
-    if (call->role == CALL_PLAIN && call->is_setting &&
-        call->command->code == COMMAND_CODE_SELECT) {
-        (void)call_next_arg(&rest, &arg);
-        return call_next_arg(&rest, &arg) && command_parse_db(arg, &db, NULL);
-    }
-    return call->role == CALL_MULTI ||
+    return call_selects(call) || call->role == CALL_MULTI ||
            (call->role == CALL_WATCH &&
             list_is_empty(&c->settings.transaction));
 }

@@ -11,14 +11,13 @@
 
 bool transaction_may_batch(const struct command *c)
 {
-    return c->code == COMMAND_CODE_PING ||
-           ((c->flags & (COMMAND_READ | COMMAND_WRITE)) != 0 &&
-            command_may_queue(c) && c->subcommands == NULL &&
-            (c->flags & (COMMAND_NO_TRIAL | COMMAND_IMPORTS | COMMAND_REVISES |
-                         COMMAND_AFTER_EXEC)) == 0);
+    return command_may_queue(c) && c->code != COMMAND_CODE_ONCE &&
+           c->code != COMMAND_CODE_SCRIPT &&
+           (c->flags &
+            (COMMAND_NO_TRIAL | COMMAND_IMPORTS | COMMAND_REVISES)) == 0;
 }
 
-static bool encloses(const struct command *c)
+bool transaction_encloses(const struct command *c)
 {
     return c->code == COMMAND_CODE_MULTI || c->code == COMMAND_CODE_EXEC;
 }
@@ -90,7 +89,7 @@ static int get_command(struct byte_reader *r, const struct command **command,
     if (rc != 0) {
         return rc;
     }
-    return (command_may_queue(*command) || encloses(*command)) &&
+    return (command_may_queue(*command) || transaction_encloses(*command)) &&
                    command_decode_args(r, *command, *argc, argv)
                ? 0
                : ERR_CORRUPT;
@@ -153,7 +152,7 @@ static int decode_commands(struct byte_reader *r, struct transaction *out)
         if (rc != 0) {
             return rc;
         }
-        if (encloses(command) && !out->is_batch) {
+        if (transaction_encloses(command) && !out->is_batch) {
             return ERR_CORRUPT;
         }
         out->argc_max = argc > out->argc_max ? argc : out->argc_max;
@@ -343,7 +342,7 @@ void transaction_run(const struct transaction *t, struct command_env *env,
             env->n_done = i;
             env->done_bytes = from;
         }
-        if (encloses(command)) {
+        if (transaction_encloses(command)) {
             is_enclosed = command->code == COMMAND_CODE_MULTI;
             resp_simple(reply, "OK");
         } else {

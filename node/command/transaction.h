@@ -65,8 +65,10 @@ struct transaction_watch {
 };
 
 /* Whether a command that does not block gives the same result in a batch as
- * alone. */
+ * alone, unless its subcommand has COMMAND_AFTER_EXEC. */
 bool transaction_may_batch(const struct command *c);
+/* Whether it is MULTI or EXEC. */
+bool transaction_encloses(const struct command *c);
 
 /* The present state of a key of the selected database. */
 void transaction_look(struct command_env *env, struct bytes key,

@@ -4,8 +4,9 @@
  * before, and undoes the changes afterwards.
  *
  * A limit ends a batch (transaction.h), but the requests before it keep their
- * results. A script that would have failed alone gets its error. Any other
- * request gets no reply, so that the gateway sends it again.
+ * results. A request with a script gets its error if it would have failed alone
+ * (node/link/batch.h). Any other gets no reply, so that the gateway sends it
+ * again.
  *
  * Thread: one at a time. eval_run may be paused in `pace` or store_pace, and
  * needs a stack of SCRIPT_STACK_BYTES.

@@ -17,6 +17,7 @@
 struct member {
     const struct command *command;
     bool is_read, is_write; /* it ends a valid request of this kind */
+    uint8_t db; /* of the session after it; only EXEC applies a queued SELECT */
 };
 
 /* The ctx of the request. */
@@ -34,11 +35,12 @@ struct part {
     struct byte_reader counts;
     uint32_t argc;
     const struct bytes *argv;
+    unsigned db; /* in which it runs; set only by choose_parts */
 };
 
 static struct part before_first(const struct bytes *argv)
 {
-    return (struct part){byte_reader(argv[0].data, argv[0].size), 1, argv};
+    return (struct part){byte_reader(argv[0].data, argv[0].size), 1, argv, 0};
 }
 
 static bool advance(struct part *p)
@@ -91,6 +93,15 @@ static bool counts_all_receivers(struct core *s)
             s->clients->channels.n_listeners == 0);
 }
 
+/* Whether the leader can put -EXECABORT into the reply, and the gateway read
+ * it. A gateway of release 0.6 or 0.7 puts no such transaction into a batch. */
+static bool may_abort_transaction(const struct session *session)
+{
+    return session->relay->carrier->carried->is_detailed &&
+           core_level(session->core) >= LEVEL_6 &&
+           forward_has_leader_0_8(session->core);
+}
+
 /* Adds the work of the check to *cost. */
 static bool may_join(struct session *session, const struct command *c,
                      const struct part *p, bool is_in_multi, uint64_t *cost)
@@ -115,10 +126,13 @@ static bool may_join(struct session *session, const struct command *c,
     if (c->code == (is_in_multi ? COMMAND_CODE_EXEC : COMMAND_CODE_MULTI)) {
         return true;
     }
-    if (is_in_multi && (c->flags & COMMAND_TRIAL) != 0) {
-        return false; /* the reply has no place for -EXECABORT */
+    if (is_in_multi && (c->flags & COMMAND_TRIAL) != 0 &&
+        !may_abort_transaction(session)) {
+        return false;
     }
     return transaction_may_batch(c) && !command_may_stall(c) &&
+           (command_called_flags(c, p->argc, p->argv) & COMMAND_AFTER_EXEC) ==
+               0 &&
            ((c->flags & COMMAND_PUBLISHES) == 0 || counts_all_receivers(s));
 }
 
@@ -128,13 +142,12 @@ static uint64_t cost_of(const struct session *session, const struct command *c,
                         const struct part *p)
 {
     struct core *s = session->core;
-    uint64_t cost =
-        session_command_cost(s, c, p->argc, p->argv, session->db, 0);
+    uint64_t cost = session_command_cost(s, c, p->argc, p->argv, p->db, 0);
 
     if ((c->flags & COMMAND_READ) != 0 &&
         (c->categories & CATEGORY_FAST) == 0 && c->first_key == 1) {
         struct machine_estimate key =
-            machine_estimate(s->machine, session->db, p->argv[1]);
+            machine_estimate(s->machine, p->db, p->argv[1]);
 
         cost += key.is_collection ? 0 : key.bytes;
     }
@@ -156,9 +169,8 @@ static uint64_t written_bytes(const struct session *session,
         keys = command_effects(c, p->argc, p->argv).keys;
     }
     for (uint32_t i = 0; keys.n > 1 && i < keys.n; i++) {
-        struct machine_estimate key =
-            machine_estimate(session->core->machine, session->db,
-                             p->argv[command_key_at(&keys, i)]);
+        struct machine_estimate key = machine_estimate(
+            session->core->machine, p->db, p->argv[command_key_at(&keys, i)]);
         uint64_t size = key.is_collection ? key.element_bytes_max : key.bytes;
 
         max = size > max ? size : max;
@@ -175,18 +187,21 @@ static bool ends_batch(struct session *session, const struct command *c,
     struct core *s = session->core;
     bool is_script = (c->flags & COMMAND_TRIAL) != 0;
 
+    if (c->code == COMMAND_CODE_SELECT) {
+        return false; /* the later commands are checked in their database */
+    }
     return (is_script && !list_is_empty(&s->clients->monitors.all)) ||
            (!(is_script &&
               (replica_is_leader(s->replica) || core_level(s) >= LEVEL_6)) &&
-            blocked_may_wake(s, session->db, c, p->argc, p->argv));
+            blocked_may_wake(s, p->db, c, p->argc, p->argv));
 }
 
-/* Single requests share a commit too, except reads, and scripts while a client
- * is blocked. */
+/* Single requests share a commit too, except reads, commands such as SELECT,
+ * and scripts while a client is blocked. */
 static bool needs_batch(const struct core *s, struct part p)
 {
-    uint64_t flags =
-        COMMAND_READ | (blocked_has_waiters(s) ? COMMAND_TRIAL : 0);
+    uint64_t flags = COMMAND_READ | COMMAND_MULTI |
+                     (blocked_has_waiters(s) ? COMMAND_TRIAL : 0);
 
     while (advance(&p)) {
         const struct command *c = command_find(p.argv[0]);
@@ -198,6 +213,13 @@ static bool needs_batch(const struct core *s, struct part p)
     return false;
 }
 
+/* An entry has only milliseconds. In a trial, TIME has microseconds, and rises
+ * as it does alone. */
+static bool needs_trial(const struct command *c, bool is_in_multi)
+{
+    return c->code == COMMAND_CODE_TIME && !is_in_multi;
+}
+
 /* Set the commands that run. They end outside a transaction. Returns false if
  * the requests are faster singly. */
 static bool choose_parts(struct session *session, const struct bytes *argv,
@@ -206,9 +228,11 @@ static bool choose_parts(struct session *session, const struct bytes *argv,
     struct core *s = session->core;
     uint64_t work = 0, cost = 0, written = 0, flags = 0;
     bool is_in_multi = false, is_last = false;
+    struct part p = before_first(argv);
+    uint8_t db = session->db;
     unsigned n = 0;
 
-    for (struct part p = before_first(argv); advance(&p);) {
+    for (p.db = db; advance(&p);) {
         const struct command *c =
             command_check_form(p.argc, p.argv, &s->scratch);
 
@@ -230,9 +254,13 @@ static bool choose_parts(struct session *session, const struct bytes *argv,
             written = size > written ? size : written;
         }
         is_last = is_last || ends_batch(session, c, &p);
-        b->members[n++].command = c;
-        flags |= c->flags;
-        is_in_multi ^= (c->flags & COMMAND_TRANSACTION) != 0;
+        if (c->code == COMMAND_CODE_SELECT) {
+            (void)command_parse_db(p.argv[1], &p.db, NULL);
+        }
+        flags |= c->flags | (needs_trial(c, is_in_multi) ? COMMAND_TRIAL : 0);
+        is_in_multi ^= transaction_encloses(c);
+        db = is_in_multi ? db : (uint8_t)p.db;
+        b->members[n++] = (struct member){.command = c, .db = db};
         if (!is_in_multi) {
             *b = (struct batch){.flags = flags, .cost = cost, .n = n};
         }
@@ -264,8 +292,20 @@ static uint64_t reply_cost(const struct request *r, uint64_t written)
     return ((const struct batch *)r->ctx)->cost;
 }
 
-/* Count the commands that have run, as if each had run alone. The gateway sends
- * the others again. */
+/* Count the MULTI and the queued commands of a transaction that has failed.
+ * Returns its EXEC. */
+static const struct member *count_aborted(struct core *s,
+                                          const struct member *m)
+{
+    core_calls(s, m->command)->n++;
+    for (; m->command->code != COMMAND_CODE_EXEC; m++) {
+        (void)core_count_command(s);
+    }
+    return m;
+}
+
+/* Count the commands that have run, as if each had run alone, and select their
+ * last database. The gateway sends the others again. */
 static void delivered(const struct request *r, size_t from)
 {
     const struct batch *b = r->ctx;
@@ -279,10 +319,15 @@ static void delivered(const struct request *r, size_t from)
     for (unsigned i = 0;
          i < b->n && rest.size > 0 && !r->session->output.failed; i++) {
         const struct member *m = &b->members[i];
-        struct service_calls *calls = core_calls(s, m->command);
         struct bytes reply = {rest.data, resp_skip(rest, 1)};
+        struct service_calls *calls;
 
+        session_select(r->session, m->db, m->db);
+        if (m->command->code == COMMAND_CODE_MULTI && reply.data[0] == '-') {
+            m = count_aborted(s, m);
+        }
         (void)core_count_command(s);
+        calls = core_calls(s, m->command);
         calls->n++;
         if (m->is_read || m->is_write) {
             core_time_call(s, m->command, us);
@@ -324,6 +369,7 @@ static void add_parts(struct session *session, const struct bytes *argv,
     struct core *s = session->core;
     struct part p = before_first(argv);
     bool is_in_multi = false, writes = false;
+    unsigned db = session->db;
 
     for (unsigned i = 0; i < b->n && advance(&p); i++) {
         struct member *m = &b->members[i];
@@ -331,8 +377,8 @@ static void add_parts(struct session *session, const struct bytes *argv,
 
         writes = is_in_multi ? writes || (c->flags & COMMAND_WRITE) != 0
                              : command_call_writes(c, p.argc, p.argv);
-        is_in_multi ^= (c->flags & COMMAND_TRANSACTION) != 0;
-        if (!is_in_multi && c->code != COMMAND_CODE_PING &&
+        is_in_multi ^= transaction_encloses(c);
+        if (!is_in_multi && (c->flags & COMMAND_MULTI) == 0 &&
             (c->check == NULL || c->check(p.argc, p.argv, &s->scratch))) {
             m->is_write = writes;
             m->is_read = !writes;
@@ -342,7 +388,9 @@ static void add_parts(struct session *session, const struct bytes *argv,
             monitor_show(session, c, p.argc, p.argv);
         }
         transaction_put_command(&b->encoded, c, p.argc, p.argv);
+        session_select(session, m->db, m->db); /* for MONITOR */
     }
+    session_select(session, db, db);
     buffer_clear(&s->scratch);
     s->stats.n_batched_writes += b->n_writes;
     session_used(session, b->members[b->n - 1].command, core_now_ms(s));

@@ -5,7 +5,9 @@
  * reply, or needs more than its log entry. It ends after a request that may
  * wake a blocked client. The reply is one of these:
  * - An array with one element for each command that has run, possibly none.
- * MULTI and EXEC have +OK, and the commands between them their results.
+ * MULTI and EXEC have +OK, and the commands between them their results. If a
+ * transaction with a script fails, its -EXECABORT is the element of its MULTI,
+ * and the last one.
  * - An error or +DECLINED. Nothing has run, and the gateway sends the requests
  * singly. So each gets its own refusal, as when the memory or a disk is full.
  *

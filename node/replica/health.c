@@ -64,7 +64,7 @@ void replica_peer_reads_limits(struct replica *r, uint64_t id)
     }
 }
 
-bool replica_peer_checks_watches(struct replica *r, uint64_t id)
+bool replica_peer_has_0_8(struct replica *r, uint64_t id)
 {
     const struct replica_peer *peer = replica_find_peer(r, id);
 

@@ -105,8 +105,8 @@ int forward_add_own(struct core *s, struct proposal *p,
  * executed, the write is answered as usual. */
 void forward_withdraw(struct core *s, uint64_t id);
 bool forward_has_ids(const struct core *s);
-/* Whether a leader is known that can check a request's watch_index. */
-bool forward_checks_watches(const struct core *s);
+/* Whether the leader is known to have release 0.8 or later. */
+bool forward_has_leader_0_8(const struct core *s);
 /* Whether forward_add has failed for lack of ids, and ids are available again.
  * Returns true only once for each such wait. */
 bool forward_ids_returned(struct core *s);

@@ -82,10 +82,10 @@ static bool names_user(const struct write *w)
     return w->may_name_user && w->request->user != NULL;
 }
 
-bool forward_checks_watches(const struct core *s)
+bool forward_has_leader_0_8(const struct core *s)
 {
     return replica_is_leader(s->replica) ||
-           replica_peer_checks_watches(s->replica, replica_leader(s->replica));
+           replica_peer_has_0_8(s->replica, replica_leader(s->replica));
 }
 
 /* As leader: whether the write needs no check of its watches, or passes it. */
@@ -107,7 +107,7 @@ static bool send_write(struct core *s, const struct write *w,
     if (w->request->watch_index == 0) {
         return core_send(s, s->forward.sent_to, m, w->payload, w->size);
     }
-    if (forward_checks_watches(s)) {
+    if (forward_has_leader_0_8(s)) {
         m->type = WIRE_FORWARD_WATCHED;
         m->as.forward.names_user = names_user(w);
         m->as.forward.watch_index = w->request->watch_index;

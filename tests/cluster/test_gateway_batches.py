@@ -123,6 +123,45 @@ class Batches(unittest.TestCase):
         self.node.stop()
         self.assertEqual(self.node.logged().count('script_log'), 1)
 
+    def test_transaction_with_an_endless_script_runs_once_and_fails_alone(self):
+        endless = 'redis.log(redis.LOG_WARNING, "endless begins") while 1 do end'
+        commands = [['INCR', 'a'], ['GET', 'a'], ['MULTI'], ['SELECT', 1], ['EVAL', endless, 0],
+                    ['EXEC'], ['EVAL', 'return redis.call("INCR", "a")', 0]]
+        for n, (timeout_ms, cause) in enumerate(((60000, 'SCRIPT KILL'), (50, 'time limit')), 1):
+            self.node.call('CONFIG', 'SET', 'script-timeout-ms', timeout_ms)
+            self.client.call('DEL', 'a')
+            self.client.send(*commands)
+            if n == 1:
+                until(lambda: 'endless begins' in self.node.logged())
+                self.node.call('SCRIPT', 'KILL')
+            self.assertRegex(
+                repr([self.client.receive() for _ in commands]),
+                rf"^\[1, '1', 'OK', 'QUEUED', 'QUEUED', Refusal\(.EXECABORT .*{cause}.*, 2]$")
+            self.assertEqual(self.gateway.metric('batches_total'), n)
+            self.assertRegex(self.node.call('INFO', 'commandstats'),
+                             f'cmdstat_exec:calls={n},.*failed_calls={n}')
+        self.node.stop()
+        self.assertEqual(self.node.logged().count('endless begins'), 2)
+
+    def test_requests_between_writes_share_their_entry(self):
+        self.client.call('XADD', 'x', '1-1', 'f', 'v')
+        for between in ([['SELECT', 1], ['SELECT', 0]], [['TIME']], [['ECHO', 'e']], [['UNWATCH']],
+                        [['OBJECT', 'ENCODING', 'n']], [['MEMORY', 'USAGE', 'n']],
+                        [['XINFO', 'GROUPS', 'x']], [['GET', 'n'], ['MULTI'], *SCRIPT, ['EXEC']]):
+            with self.subTest(between):
+                self.client.call('DEL', 'n')
+                commands = 50 * [*between, ['INCR', 'n']]
+                before = int(self.node.info()['raft_commit_index'])
+                self.client.send(*commands)
+                self.assertEqual([self.client.receive() for _ in commands][-1], 50)
+                self.assertLess(int(self.node.info()['raft_commit_index']) - before, 25)
+
+    def test_time_rises_within_a_batch(self):
+        self.client.send(*20 * [['TIME'], ['INCR', 'n']])
+        times = [(*map(int, reply),) for reply in [self.client.receive() for _ in range(40)][::2]]
+        self.assertEqual(times, sorted(set(times)))
+        self.assertGreater(self.gateway.metric('batches_total'), 0)
+
     def test_scripts_share_no_limit_of_size(self):
         self.node.stop()
         self.node.start('--request-bytes-max', '1m')

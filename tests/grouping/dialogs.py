@@ -125,7 +125,8 @@ class Author:
         yield self.step('operator', ALL_RIGHTS)
         yield self.step(other, 'INCR K')
         yield self.step(app, 'WATCH K', READS[:3])
-        yield self.step(other, ['INCR K', 'EVAL call 0 INCR K', 'GET K'])
+        yield self.step(other, ['INCR K', 'INCRBY K 0', 'INCRBY K 0', 'EVAL call 0 INCR K',
+                                'GET K'])
         yield self.step(app, 'MULTI', ['INCR K', 'GET K'], 'EXEC')
 
     def change_settings(self):

@@ -174,6 +174,39 @@ class Test:
             cache.call('DBSIZE')
             expect(cache.pushes == [['invalidate', ['computed']]], f'pushes: {cache.pushes}')
 
+    def check_watch(self, server, node):
+        """The EXEC of a client of `server` leaves `node` while no barrier can end. It runs once,
+        although the leader then dies."""
+        frozen = [n for n in self.cluster.nodes if n is not node and self.leader in (n, node)]
+        field = 'raft_last_index' if node is self.leader else 'forwarded_writes'
+
+        def is_sent_at_once():
+            """A follower needs up to a second to learn the release of its leader."""
+            client.many([['SET', 'watched', 0], ['WAIT', 2, 0]])
+            client.many([['WATCH', 'watched'], ['MULTI'], ['INCR', 'watched']])
+            if not across.uses(server, node):
+                client.call('DISCARD')
+                return False
+            for other in frozen:
+                other.freeze()
+            before = node.info()
+            client.send(['EXEC'])
+            until(lambda: node.info()['total_writes'] != before['total_writes'], 'EXEC has arrived')
+            is_sent = node.info()[field] != before[field]
+            if is_sent:
+                self.leader.kill()
+            for other in frozen:
+                other.resume()
+            if not is_sent:
+                client.receive()
+            return is_sent
+
+        with Client(server.port) as client:
+            until(is_sent_at_once, f'EXEC leaves {node} without a barrier')
+            self.fail_over(0)
+            replies = [client.receive(), client.call('GET', 'watched')]
+            expect(replies == [[1], '1'], f'EXEC through a failover: {replies}')
+
     def plan_failover(self, delay_s):
         """Return the fault. The restart of the leader will reset its counters, so add them now."""
         self.done.update(count_far_paths([self.leader]), failovers=1)
@@ -294,6 +327,12 @@ def main():
             test.check_idle_waiter()
             test.check_follower()
             test.check_failover()
+            test.check_watch(test.gateway, test.leader)
+        if args.mode != 'across':
+            follower = next(node for node in cluster.nodes if node is not test.leader)
+            # After many moves, a gateway takes long to return to its nearest node.
+            test.check_watch(Gateway(cluster, '--route', 'nearest', at=[follower])
+                             if test.may_move else follower, follower)
     needed = [*FAR_PATHS] * (args.mode in FAR_MODES) + ['batches'] + ['failovers'] * test.failovers
     if done['seeds'] >= parser.get_default('runs') and not test.may_move:
         needed += 'jobs', 'kills'

@@ -25,7 +25,8 @@ WRITES = ['SET S N', 'SET S V NX', 'INCR S', 'APPEND S V', 'DEL K', 'EXPIRE K 10
           'XREADGROUP GROUP g c STREAMS X 0']
 READS = ['GET S', 'GET K', 'MGET S S', 'EXISTS K K', 'LLEN L', 'LRANGE L 0 -1', 'ZCARD Z', 'XLEN X',
          'HGETALL H', 'TYPE K', 'STRLEN S', 'LLEN D', 'LLEN C', 'XREAD STREAMS X X 0 $']
-ODD = ['PING', 'GET', 'ECHO V', 'EVALSHA ' + 40 * '0' + ' 0']
+ODD = ['PING', 'GET', 'ECHO V', 'TIME', 'UNWATCH', 'OBJECT REFCOUNT L', 'XGROUP DELCONSUMER X g no',
+       'EVALSHA ' + 40 * '0' + ' 0']
 WAITS = ['BRPOP L 0', 'BLPOP L L 0', 'BRPOP L L 0', 'BRPOP L L 0', 'BLMOVE L D LEFT RIGHT 0',
          'BLMPOP 0 2 L L LEFT COUNT 2', 'BZPOPMIN Z 0', 'XREAD BLOCK 0 STREAMS X $',
          'XREADGROUP GROUP g c COUNT 1 BLOCK 0 STREAMS X >']
@@ -88,7 +89,7 @@ class Team:
     def pipeline(self):
         dice, commands = self.dice, []
         forms = dice.choice([PUSHES, PUSHES + WRITES, PUSHES + READS, WRITES + READS,
-                             2 * PUSHES + WRITES + READS + ODD])
+                             WRITES + ODD, 2 * PUSHES + WRITES + READS + ODD])
         share = dice.choice([0, 0, 0.2, 0.6, 1])
         for _ in range(dice.randint(2, 14)):
             if dice.random() < 0.12:
@@ -97,6 +98,9 @@ class Team:
                 commands += ['MULTI'], *queued, [dice.choice(9 * ['EXEC'] + ['DISCARD'])]
             elif dice.random() < 0.03 * share:
                 commands.append(ENDLESS)
+            elif dice.random() < 0.08:
+                calls = [self.call(forms, share) for _ in range(dice.randint(0, 3))]
+                commands += ['SELECT', dice.choice([1, 1, 1, 99])], *calls, ['SELECT', 0]
             else:
                 commands.append(self.call(forms, share))
         return commands

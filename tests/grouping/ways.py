@@ -9,7 +9,7 @@ from programs import ENDLESS, N_WORKERS, TEAMS
 from testbed import WAIT_S, Connection, Failure, Refusal, until
 
 # The commands with which this file controls a round.
-OWN = 'info', 'config', 'client', 'script', 'spublish', 'time'
+OWN = 'info', 'config', 'client', 'script', 'spublish'
 CONTENTS = ['GET s1', 'GET s2', 'LRANGE urgent 0 -1', 'LRANGE bulk 0 -1', 'LRANGE done 0 -1',
             'ZRANGE z 0 -1', 'XRANGE x - +', 'XPENDING x g', 'HGETALL h', 'LRANGE chain 0 -1']
 
@@ -39,6 +39,8 @@ class Client(Connection):
             reply = super().receive()
             if isinstance(reply, str) and re.fullmatch(r'\d{13}-\d+', reply):
                 return 'an id from the clock'
+            if isinstance(reply, list) and re.fullmatch(r"\['\d{10}', '\d{1,6}']", str(reply)):
+                return 'the time'
             return f'-{reply}' if isinstance(reply, Refusal) else reply
         text = self.input.readline()[1:-2].decode()
         if kind == b'%':
@@ -135,7 +137,8 @@ class Singly(contextlib.ExitStack):
         return {
             'hits and misses': [int(info['keyspace_hits']), int(info['keyspace_misses'])],
             'errors': sorted(item for item in info.items() if item[0].startswith('errorstat_')),
-            'calls': sorted((name[8:], tuple(map(int, re.findall(r'calls=(\d+)', counts))))
+            'calls': sorted((name[8:].split('|')[0],  # only Redis names the subcommand
+                             tuple(map(int, re.findall(r'calls=(\d+)', counts))))
                             for name, counts in info.items() if name.startswith('cmdstat_')
                             and not name[8:].startswith(OWN))}
 
@@ -145,12 +148,13 @@ class Singly(contextlib.ExitStack):
                           self.server.page('/metrics')[2])
 
     def monitored(self, monitor):
-        self.admin.call('TIME')
+        self.admin.call('ECHO', 'the end')
         lines = []
-        while '"TIME"' not in (line := monitor.receive()):
-            source, name, rest = re.match(r'\S+ \[0 (\S+)] "(\w+)"(.*)', line).groups()
-            if name.lower() not in OWN:
-                lines.append((source == 'lua', team_of(rest) or name + rest, name + rest))
+        while '"the end"' not in (line := monitor.receive()):
+            db, source, name, rest = re.match(r'\S+ \[(\d) (\S+)] "(\w+)"(.*)', line).groups()
+            if name.lower() not in OWN:  # the database is only compared for the keys of a team
+                lines.append((source == 'lua', team_of(rest) or name + rest, name + rest,
+                              team_of(rest) and db))
         return sorted(lines, key=lambda line: line[:2])
 
     def messages(self):
@@ -178,11 +182,11 @@ class Singly(contextlib.ExitStack):
                     seen['timed requests'] = self.timed_requests()
                 if round_.is_monitored:
                     seen['monitor'] = self.monitored(monitor)
+        contents = [line.replace(' ', f' {team}:', 1).split() for team in TEAMS for line in CONTENTS]
         return seen | {
             'jobs': self.end_waits(), 'messages': self.messages(),
             'invalidated': [self.invalidated(team) for team in TEAMS],
-            'data': self.admin.many([line.replace(' ', f' {team}:', 1).split()
-                                     for team in TEAMS for line in CONTENTS])}
+            'data': self.admin.many([['SELECT', 1], *contents, ['SELECT', 0], *contents])}
 
 
 class Grouped(Singly):

@@ -416,7 +416,7 @@ static bool run_proposal(struct sim_node *n, const struct proposal *p,
     struct byte_reader commands =
         byte_reader(p->transaction.commands.data, p->transaction.commands.size);
     struct sim_reply head;
-    bool is_ours = p->transaction.n_commands > 0;
+    bool is_ours = p->transaction.n_commands > 0 && !p->transaction.is_batch;
     uint64_t clock_ms = machine_clock(replica_machine(n->replica));
     uint32_t argc;
 

@@ -44,6 +44,7 @@ enum sim_step_kind {
     STEP_FLICKER, /* create and delete a watched key */
     STEP_MULTI,
     STEP_QUEUE_INCR,
+    STEP_QUEUE_SCRIPT,
     STEP_QUEUE_PUBLISH,
     STEP_EXEC,
     STEP_EXEC_WATCHED, /* no watched key was written */

@@ -185,6 +185,12 @@ static bool take_exec(struct sim_user *u, const struct sim_user_step *step,
                 (u->active.n_gaps > u->watched.n_gaps ||
                  is_overdue(u, &u->watched)));
     }
+    if (step[-2].kind == STEP_QUEUE_SCRIPT &&
+        bytes_starts(reply, bytes_of("*2\r\n-OOM "))) {
+        /* As in Redis, only the script fails. */
+        return is_refusal(u->owner, reply) &&
+               !(step->kind == STEP_EXEC_BROKEN && u->has_broken_watch);
+    }
     if (step->kind == STEP_EXEC_WATCHED && had_outage(u, &u->watched)) {
         COVER(gateway_watch_kept);
     }
@@ -292,6 +298,7 @@ static bool take_reply(struct sim_user *u, const struct sim_user_step *step,
     case STEP_REWRITE:
         return bytes_is(reply, "+OK\r\n");
     case STEP_QUEUE_INCR:
+    case STEP_QUEUE_SCRIPT:
     case STEP_QUEUE_PUBLISH:
         return bytes_is(reply, "+QUEUED\r\n");
     case STEP_EXEC:

@@ -38,6 +38,7 @@ static const char *const lines[] = {
                      "return(redis.call('DEL',KEYS[1])) 1 gf#",
     [STEP_MULTI] = "MULTI",
     [STEP_QUEUE_INCR] = "INCR gc#",
+    [STEP_QUEUE_SCRIPT] = "EVAL return(redis.call('INCR',KEYS[1])) 1 gc#",
     [STEP_QUEUE_PUBLISH] = "PUBLISH gnews 0",
     [STEP_EXEC] = "EXEC",
     [STEP_EXEC_WATCHED] = "EXEC",
@@ -165,7 +166,7 @@ static void add_transaction(struct sim_user *u)
         add(u, STEP_PUSH, 0);
     }
     add(u, STEP_MULTI, 0);
-    add(u, STEP_QUEUE_INCR, 0);
+    add(u, draw(u, 3) == 0 ? STEP_QUEUE_SCRIPT : STEP_QUEUE_INCR, 0);
     add(u, STEP_QUEUE_PUBLISH, 0);
     add(u, end, 0);
 }

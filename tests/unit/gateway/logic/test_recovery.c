@@ -48,12 +48,68 @@ static void test_gateway_write_waits_for_a_certain_error(void **state)
     assert_int_equal(take_requests("DECR"), 1);
 }
 
+enum { BATCHES = LEADS | LINK_EXTENDED | LINK_TAKES_BATCHES };
+
+/* Its pipeline is on the link, as one batch. */
+static struct caller *open_batch(const char *requests)
+{
+    struct caller *c = open_client(requests);
+
+    put_status(0, BATCHES, 1);
+    put_changed("+OK\r\n");
+    assert_int_equal(caller_first(c)->role, CALL_BATCH);
+    (void)take_requests("");
+    return c;
+}
+
+static void test_gateway_select_in_a_recovered_batch_is_restored(void **state)
+{
+    struct caller *c =
+        open_batch("INCR n\nSELECT 1\nINCR n\nSELECT 2\nINCR n\n");
+
+    (void)state;
+    put_status(1, LEADS, 2);
+    put_stored(0, 1, "*3\r\n:5\r\n+OK\r\n:1\r\n"); /* only a part has run */
+    put_changed("+OK\r\n");
+    expect(c, ":5\r\n+OK\r\n:1\r\n");
+    assert_int_equal(c->settings.db, 1);
+    assert_int_equal(take_requests("SELECT"), 1);
+}
+
+/* The next requests of the client rely on that database. */
+static void test_gateway_select_in_an_unknown_batch_succeeds(void **state)
+{
+    struct caller *c = open_batch("INCR n\nSELECT 1\nINCR n\n");
+
+    (void)state;
+    put_to(c, LINK_REPLY, "-UNKNOWN x\r\n");
+    expect(c, "-UNKNOWN x\r\n+OK\r\n-UNKNOWN x\r\n");
+    caller_input(c, bytes_of("GET n\n"));
+    gateway_check_flush(gateway);
+    assert_int_equal(take_requests("SELECT"), 1);
+}
+
+static void test_gateway_select_in_an_overdue_batch_succeeds(void **state)
+{
+    struct caller *c = open_batch("INCR n\nSELECT 1\nINCR n\n");
+
+    (void)state;
+    gateway_node_failed(gateway, 0, "closed");
+    wait_until(now_ms + 2 * WAIT_MS);
+    assert_null(caller_first(c));
+    assert_int_equal(gateway->stats.n_unknown, 2);
+    assert_int_equal(c->settings.db, 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(test_gateway_info_in_a_recovered_exec_is_repeated),
         TEST(test_gateway_config_set_in_a_recovered_exec_is_unknown),
         TEST(test_gateway_write_waits_for_a_certain_error),
+        TEST(test_gateway_select_in_a_recovered_batch_is_restored),
+        TEST(test_gateway_select_in_an_unknown_batch_succeeds),
+        TEST(test_gateway_select_in_an_overdue_batch_succeeds),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

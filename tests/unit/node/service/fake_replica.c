@@ -101,7 +101,7 @@ bool leader_has_same_keys(struct leader *l, struct bytes payload,
     return index >= l->replica->keys_index;
 }
 
-bool replica_peer_checks_watches(struct replica *r, uint64_t id)
+bool replica_peer_has_0_8(struct replica *r, uint64_t id)
 {
     return id != 0 && r->has_new_leader;
 }
