@@ -172,7 +172,7 @@ const struct flag config_options[] = {
     {BOOL(LIVE, "replace-sick-leader", replica.replaces_sick_leader, "yes",
           "Give up the leadership when a majority without this node is more "
           "than twice as fast, or when its entries reach no majority. With no, "
-          "a far node is not sick.")},
+          "a far node can lead by its priority.")},
     {COUNT(LIVE, "leader-priority", replica.leader_priority, "number", "100", 0,
            1000000,
            "Prefer the healthy voter with the highest priority as leader. A "

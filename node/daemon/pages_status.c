@@ -142,6 +142,7 @@ void daemon_status_assess(struct daemon *d, const struct replica_status *st,
             overview_evidence(&d->overview, id, now_ms);
 
         e.is_leader = id == st->leader_id;
+        e.keeps_sick_leader = !d->config->replica.replaces_sick_leader;
         e.is_connected = id == st->id || p->connected[i];
         e.diagnosis = replica_diagnosis(d->replica, id);
         if (st->servers[i].role == RAFT_VOTER) {

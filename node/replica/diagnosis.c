@@ -199,7 +199,6 @@ static void collect(struct replica *r, const struct diagnosis_report *own,
     }
     c->n_voters = next->n_voters;
     c->margin_us = r->options.election_timeout_ms * 1000 / MARGINS_PER_TIMEOUT;
-    c->accepts_distance = !r->options.replaces_sick_leader;
     for (unsigned i = 0; i < next->n_voters; i++) {
         struct diagnosis_voter *v = &next->voters[i];
         const struct diagnosis_report *report =

@@ -118,36 +118,28 @@ static bool is_clearly_above(const struct sickness_cluster *c, uint32_t us,
     return us != SICKNESS_UNKNOWN && us > 2 * (uint64_t)other_us + c->margin_us;
 }
 
-static enum sickness_cause find_cause(const struct sickness_cluster *c,
-                                      unsigned index, const struct sickness *s)
-{
-    const struct sickness_voter *v = &c->voters[index];
-
-    if (loses_large_packets(c, index)) {
-        return SICKNESS_LARGE_PACKETS;
-    }
-    if (s->is_slow && v->stall_us >= (s->commit_us - s->others_us) / 3) {
-        return SICKNESS_PROCESSOR;
-    }
-    if (s->is_slow && (!c->accepts_distance || s->stuck_ms > 0)) {
-        return SICKNESS_LINK;
-    }
-    return is_clearly_above(c, v->disk_us, s->others_us) ? SICKNESS_DISK
-                                                         : SICKNESS_NONE;
-}
-
 struct sickness sickness_judge(const struct sickness_cluster *c, unsigned index)
 {
+    const struct sickness_voter *v = &c->voters[index];
     struct sickness s = {0};
 
-    assert(index < c->n_voters && c->voters[index].is_known);
+    assert(index < c->n_voters && v->is_known);
     s.commit_us = commit_us(c, index);
     s.others_us = others_us(c, index);
     s.stuck_ms = stuck_ms(c, index, false);
-    s.is_slow = is_clearly_above(c, s.commit_us, s.others_us);
-    s.cause = find_cause(c, index, &s);
     for (unsigned i = 0; i < c->n_voters; i++) {
-        s.reached |= (unsigned)(c->voters[index].links[i].wait_ms == 0) << i;
+        s.reached |= (unsigned)(v->links[i].wait_ms == 0) << i;
+    }
+    s.is_slow = is_clearly_above(c, s.commit_us, s.others_us);
+    if (loses_large_packets(c, index)) {
+        s.cause = SICKNESS_LARGE_PACKETS;
+    } else if (!s.is_slow) {
+        s.cause = is_clearly_above(c, v->disk_us, s.others_us) ? SICKNESS_DISK
+                                                               : SICKNESS_NONE;
+    } else {
+        s.cause = v->stall_us >= (s.commit_us - s.others_us) / 3
+                      ? SICKNESS_PROCESSOR
+                      : SICKNESS_LINK;
     }
     return s;
 }

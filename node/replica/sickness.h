@@ -54,7 +54,6 @@ struct sickness_cluster {
     unsigned n_voters;
     struct sickness_voter voters[CLUSTER_MEMBERS_MAX];
     uint32_t margin_us;
-    bool accepts_distance; /* a slow link is no cause, unless it is stuck */
 };
 
 struct sickness {

@@ -48,9 +48,15 @@ static bool is_full(struct replica *r, uint64_t id)
                                : peer != NULL && peer->health.full;
 }
 
-static bool is_sick(const struct diagnosis_voter *v)
+static bool cause_counts(struct replica *r, enum sickness_cause cause)
 {
-    return v->now.cause != SICKNESS_NONE || v->cause != SICKNESS_NONE;
+    return cause != SICKNESS_NONE &&
+           (cause != SICKNESS_LINK || r->options.replaces_sick_leader);
+}
+
+static bool is_sick(struct replica *r, const struct diagnosis_voter *v)
+{
+    return cause_counts(r, v->now.cause) || cause_counts(r, v->cause);
 }
 
 /* A voter whose reports are missing reaches no other. One that sends none,
@@ -76,7 +82,7 @@ static struct successor describe(struct replica *r, uint64_t id)
     struct successor s = {.id = id,
                           .is_ready = true,
                           .has_backlog = v->report.has_backlog,
-                          .is_sick = is_sick(v),
+                          .is_sick = is_sick(r, v),
                           .priority = v->report.priority,
                           .priority_counts = v->report.is_settled,
                           .commit_us = v->is_known ? v->now.commit_us
@@ -149,7 +155,7 @@ static bool has_backlog(struct replica *r)
 bool successor_is_fit(struct replica *r)
 {
     return !is_full(r, r->options.id) && !has_backlog(r) &&
-           !is_sick(replica_diagnosis(r, r->options.id));
+           !is_sick(r, replica_diagnosis(r, r->options.id));
 }
 
 static void delay_priority(struct replica *r, uint64_t ms)
@@ -166,7 +172,7 @@ void successor_tick(struct replica *r)
     if (has_backlog(r)) {
         r->successor.backlog_until_ms = replica_now(r) + FIT_MS;
     }
-    if (!self->is_known || self->cause != SICKNESS_NONE ||
+    if (!self->is_known || cause_counts(r, self->cause) ||
         !self->report.can_help || has_backlog(r) ||
         r->successor.priority_ms == 0) {
         delay_priority(r, FIT_MS);

@@ -7,7 +7,8 @@
  *   space     it and a majority of the voters that it reaches have disk space
  *   ahead     it has applied far more of the log than this node
  *   backlog   it has had no backlog for 10 s, and has loaded no snapshot
- *   health    it is not sick (sickness.h)
+ *   health    it is not sick (sickness.h); with --replace-sick-leader no, a
+ *             slow link does not count
  *   reach     it reaches more voters
  *   priority  its --leader-priority is not 0, counts already, and is higher
  *   speed     it would commit faster

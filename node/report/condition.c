@@ -4,7 +4,7 @@
 
 #include "util/number.h"
 
-enum { STUCK_MS = 3000 };
+enum { STUCK_MS = 3000, PRIORITY_DEFAULT = 100 };
 
 bool condition_is_stuck(const struct diagnosis_voter *v)
 {
@@ -12,8 +12,18 @@ bool condition_is_stuck(const struct diagnosis_voter *v)
            v->now.stuck_ms >= STUCK_MS;
 }
 
+/* The priority 0 declares that a follower is far away by design. So does a
+ * raised one, if distance does not decide who leads. */
+static bool is_far_by_design(const struct condition_evidence *e)
+{
+    uint32_t priority = e->diagnosis->report.priority;
+
+    return (priority == 0 && !e->is_leader) ||
+           (e->keeps_sick_leader && priority > PRIORITY_DEFAULT);
+}
+
 /* A learner takes no part in the probes, so it relies on the voter's summary.
- * The priority 0 declares that a follower is far away by design. */
+ */
 static enum sickness_cause cause_of(const struct condition_evidence *e)
 {
     const struct diagnosis_voter *d = e->diagnosis;
@@ -27,8 +37,8 @@ static enum sickness_cause cause_of(const struct condition_evidence *e)
         return cause < SICKNESS_N_CAUSES ? (enum sickness_cause)cause
                                          : SICKNESS_LINK;
     }
-    return d->cause == SICKNESS_LINK && d->report.priority == 0 &&
-                   !e->is_leader && !condition_is_stuck(d)
+    return d->cause == SICKNESS_LINK && is_far_by_design(e) &&
+                   !condition_is_stuck(d)
                ? SICKNESS_NONE
                : d->cause;
 }

@@ -40,6 +40,7 @@ struct condition {
 struct condition_evidence {
     uint64_t id;
     bool is_self, is_leader, is_connected;
+    bool keeps_sick_leader;        /* --replace-sick-leader no */
     bool is_silent;                /* its last summary is out of date */
     const struct summary *summary; /* NULL: it has sent none */
     const struct diagnosis_voter *diagnosis;
