@@ -29,12 +29,29 @@ static bool read_item(const struct proposal *p, struct byte_reader *r,
     return begins;
 }
 
+/* Give p the database that is selected after its present commands. */
+static void follow_selects(struct proposal *p)
+{
+    struct byte_reader r =
+        byte_reader(p->transaction.commands.data, p->transaction.commands.size);
+    unsigned db = p->db;
+    while (transaction_next(&r, p->argv) > 0) {
+        if (command_is(p->argv[0], "SELECT")) {
+            (void)command_parse_db(p->argv[1], &db, NULL);
+        }
+    }
+    p->db = (uint8_t)db;
+}
+
 bool inspect_batch_take(struct proposal *p, struct bytes *rest, uint64_t n)
 {
     struct byte_reader r = byte_reader(rest->data, rest->size);
     struct bytes part = {rest->data, 0};
     uint32_t n_items = 0, n_begun = 0;
     bool is_enclosed = false;
+    if (rest->data != p->transaction.commands.data) {
+        follow_selects(p); /* of the requests that were taken last */
+    }
     while (byte_left(&r) > 0 &&
            (n_begun += read_item(p, &r, &is_enclosed)) <= n) {
         part.size = rest->size - byte_left(&r);

@@ -10,8 +10,9 @@
 
 /* The encoded requests of a decoded entry; empty if it is not a batch. */
 struct bytes inspect_batch_requests(const struct proposal *p);
-/* Remove the first n requests from *rest, and reduce p to these. *rest starts
- * as inspect_batch_requests of p. Returns false if it has fewer. */
+/* Remove the first n requests from *rest, and reduce p to these, with the
+ * database in which they begin. *rest starts as inspect_batch_requests of p.
+ * Returns false if it has fewer. */
 bool inspect_batch_take(struct proposal *p, struct bytes *rest, uint64_t n);
 
 #endif

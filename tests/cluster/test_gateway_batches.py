@@ -94,6 +94,13 @@ class Batches(unittest.TestCase):
     def test_batch_with_a_script_is_restored_in_part(self):
         self.check_restore(SCRIPT, 3)  # its entry omits the read
 
+    def test_batch_with_select_is_listed_with_its_databases(self):
+        self.send_batch([['SELECT', 2], ['DEL', 'b'], ['MULTI'], ['SELECT', 3], ['EXEC'],
+                         ['DEL', 'c'], ['SELECT', 0]])
+        self.node.stop()
+        rows = json.loads(self.ctl('--output json inspect log --command del', self.node.dir))
+        self.assertEqual([row.get('db', 0) for row in rows['entries']], [2, 3, 0])
+
     def test_batch_has_a_revision_and_a_change_for_each_write(self):
         for middle in TRANSACTION, SCRIPT:
             first = self.client.call('REVISION')
