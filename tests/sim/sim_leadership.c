@@ -15,6 +15,7 @@ enum {
     PHASE_US = 18 * 1000 * 1000, /* longer than a priority takes to count */
     DOWN_US = 1500 * 1000,
     RETURN_US = 2000 * 1000, /* until the links of a restarted node count */
+    NOTICE_US = 1500 * 1000, /* until the nodes know of a full disk */
     N_CLIENTS = 12,
     REST_US = 8 * 1000 * 1000,
     WRITES_MIN = 100, /* through each node that is served, at rest */
@@ -33,6 +34,7 @@ struct run {
     enum event event; /* a handover that was asked for, and is not done */
     uint64_t unsettled_until_us; /* a node is down, or has just returned */
     bool is_placed;
+    bool is_idle;                       /* the clients send nothing */
     bool has_failed[SIM_NODES_MAX + 1]; /* it has led, but was not able */
     uint64_t n_written[SIM_NODES_MAX + 1];
 };
@@ -171,7 +173,7 @@ static void write_burst(struct run *r, struct sim_client *c)
     struct sim *sim = r->sim;
     char key[16];
 
-    if (c->n_pending > 0 || sim->nodes[c->wanted_node].busy) {
+    if (r->is_idle || c->n_pending > 0 || sim->nodes[c->wanted_node].busy) {
         return;
     }
     r->n_written[c->wanted_node] += c->last_ok ? SIM_PIPELINE_MAX : 0;
@@ -268,6 +270,23 @@ static void inject(struct run *r)
     sim->faults.n_refusing++;
 }
 
+/* A disk that has just filled up still holds the end of the log, so only the
+ * report of its node shows the fault. */
+static void fill_best_successor(struct run *r)
+{
+    unsigned id = find_ideal(r, r->leader);
+
+    if (id == 0) {
+        return;
+    }
+    r->is_full[id] = true;
+    r->is_full[id] = is_able(r, r->leader) && find_ideal(r, r->leader) != 0;
+    r->sim->nodes[id].was_full = r->is_full[id];
+    sim_trace(r->sim, "n%u full=%d", id, r->is_full[id]);
+    r->is_idle = true;
+    advance(r, NOTICE_US);
+}
+
 static void cause_event(struct run *r)
 {
     struct sim *sim = r->sim;
@@ -275,6 +294,9 @@ static void cause_event(struct run *r)
     enum event event = (enum event)sim_random_range(
         &sim->faults.random, EVENT_SHUTDOWN, EVENT_CRASH);
 
+    if (sim_random_chance(&sim->faults.random, 500)) {
+        fill_best_successor(r);
+    }
     if (event != EVENT_REQUEST) {
         r->unsettled_until_us = sim->clock.now_us + DOWN_US + RETURN_US;
     }
@@ -291,6 +313,7 @@ static void cause_event(struct run *r)
     }
     advance(r, DOWN_US);
     r->event = EVENT_NOTHING;
+    r->is_idle = false;
     if (!n->up) {
         (void)sim_node_start(n);
     }
