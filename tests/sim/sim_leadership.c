@@ -294,7 +294,7 @@ static void cause_event(struct run *r)
     enum event event = (enum event)sim_random_range(
         &sim->faults.random, EVENT_SHUTDOWN, EVENT_CRASH);
 
-    if (sim_random_chance(&sim->faults.random, 500)) {
+    if (sim_random_chance(&sim->faults.random, 750)) {
         fill_best_successor(r);
     }
     if (event != EVENT_REQUEST) {
