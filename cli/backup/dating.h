@@ -2,8 +2,9 @@
  *
  * If they differ by more than DATING_TOLERANCE_MS, either can be wrong. A
  * backup then deletes nothing, and takes the times in its names from the
- * cluster, whose clock is that of a majority. A reading is valid only for its
- * moment, because each clock can jump. */
+ * cluster, whose clock is that of a majority. While the nodes dispute the time,
+ * only this machine has one. A reading is valid only for its moment, because
+ * each clock can jump. */
 #ifndef CLI_BACKUP_DATING_H
 #define CLI_BACKUP_DATING_H
 
@@ -14,8 +15,7 @@
 
 enum { DATING_TOLERANCE_MS = 60 * 1000 };
 
-/* Milliseconds since 1970. Without the cluster's time, both are this machine's.
- */
+/* Times since 1970. Without the cluster's time, both are this machine's. */
 struct dating {
     uint64_t own_ms, cluster_ms;
     bool differs; /* also if the nodes dispute the time */

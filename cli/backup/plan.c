@@ -310,6 +310,21 @@ static const struct catalog_history *choose_cluster(const struct contest *c)
     return connected != NULL && plan_newest_index(best) > 0 ? connected : best;
 }
 
+/* Return the highest index that a history is known to have at the time. */
+static uint64_t index_by(const struct contest *c,
+                         const struct catalog_history *h)
+{
+    size_t state = state_by(h, c->request->limit, c->need);
+    uint64_t index = state != none ? h->states[state].index : 0;
+    for (size_t i = 0; i < h->log.n_files; i++) {
+        const struct log_dir_file *f = &h->log.files[i];
+        if (f->until_ms != 0 && f->until_ms <= c->request->limit.clock_ms) {
+            index = number_max(index, f->last);
+        }
+    }
+    return index;
+}
+
 /* Whether h, which began after the time of the limit, has a better state for it
  * than `best`. Another cluster needs a write after the last one of `best`,
  * because a restored cluster begins with the clock of its old state. */
@@ -318,7 +333,9 @@ static bool has_that_time(const struct contest *c,
                           const struct catalog_history *best)
 {
     if (plan_is_same_cluster(h, best)) {
-        return reach(c, h) > reach(c, best);
+        /* After a rollback, h lacks the writes that were made by then. */
+        return reach(c, h) > reach(c, best) &&
+               index_by(c, h) >= index_by(c, best);
     }
     size_t i = state_by(h, c->request->limit, c->need);
     struct last_write w = last_write(c, best);
@@ -339,7 +356,10 @@ static bool is_rival(const struct contest *c,
         return number_max(last_write(c, other).ms, other->began_ms) >
                cluster_began_ms(c, chosen);
     }
+    /* After a rollback, both can have an index, with different writes. */
     return plan_newest_index(other) > plan_newest_index(chosen) ||
+           (plan_newest_index(other) < plan_newest_index(chosen) &&
+            began_after(c, other, last_write(c, chosen))) ||
            (other->n_chains > 0 && other->chains[0].damage.code != 0 &&
             log_dir_is_empty(&other->log));
 }

@@ -23,7 +23,8 @@ struct repair {
 /* Return the name in the history of a path of the catalog. */
 static const char *name_of(const struct repair *r, const char *path)
 {
-    return path + strlen(r->copy->path) + 1;
+    path += strlen(r->copy->path);
+    return path + strspn(path, "/");
 }
 
 static bool is_local(const struct repair *r, const char *path)

@@ -728,8 +728,7 @@ int verb_backup(const struct invocation *in)
         (void)scratch_dir("/dev/shm", NULL);
     }
     owner_adopt(dir);
-    /* A new history has a random name, so only another rollback repeats this.
-     */
+    /* Each further turn needs another rollback of the directory. */
     int code = HISTORY_WAS_LEFT;
     while (code == HISTORY_WAS_LEFT) {
         code = continue_history(in);

@@ -231,6 +231,22 @@ static bool try_restore(struct inspect *inspect, struct load *l)
     return works;
 }
 
+/* The planner passes over a later history that has lost the file of its last
+ * state. Its manifest still proves that the chosen history lacks writes. */
+static void check_later_histories(struct inspect *inspect, const struct load *l)
+{
+    const struct catalog *c = &l->catalog;
+    for (size_t i = l->plan.history + 1;
+         i < c->n_histories && l->request.history == NULL; i++) {
+        const struct catalog_history *h = &c->histories[i];
+        if (h->n_states > 0 && plan_is_same_cluster(h, l->history) &&
+            h->states[h->n_states - 1].is_missing &&
+            h->states[h->n_states - 1].index > plan_newest_index(l->history)) {
+            inspect_problem_report(&inspect->problems, h->path, &h->damage);
+        }
+    }
+}
+
 /* Warn if the history lacks the start of --since. Returns an exit code. */
 static int check_since(const struct invocation *in, struct load *l,
                        struct plan_window w, uint64_t since_ms)
@@ -305,6 +321,7 @@ static int verify_history(const struct invocation *in, struct load *l,
             "neither a complete backup nor the data directory of a node");
     }
     check_newest_is_complete(&inspect, h->path);
+    check_later_histories(&inspect, l);
     bool is_restorable = try_restore(&inspect, l);
     if (is_restorable && drill_is_wanted(in)) {
         code = drill_run(&inspect,

@@ -4,7 +4,7 @@
  *   5@20      a state at index 5, whose last write is of second 20
  *   5@20!     a damaged one; with ? one of another line of writes than the log
  *   /         the following states are of an older chain
- *   X         this chain has no manifest
+ *   X         this chain has no manifest; 7X: its names go up to index 7
  *   6-9@30    a round with these entries, stored at second 30
  *   9=40      a mark: the log ends at index 9, and is complete until then */
 #include <setjmp.h>
@@ -68,6 +68,7 @@ static void add_word(struct catalog_history *h, const char *word)
         h->n_chains++;
     } else if (kind == 'X') {
         h->damage.code = h->chains[h->n_chains - 1].damage.code = ERR_CORRUPT;
+        h->chains[h->n_chains - 1].last_named = index;
     } else if (kind == '@') {
         add_state(h, index, second * 1000, *rest);
     } else if (kind == '=') {
@@ -138,6 +139,11 @@ static void test_plan_history_follows_cluster_and_last_write(void **state)
         {"damage does not make an older write the last",
          "a1 5@2 9@30! | a10 5@2", NEWEST, 0, false},
         {"a start from older disks", "a1 9@5 | a10 6@12", NEWEST, 1, true},
+        {"the same without a write", "a1 9@5 | a10 6@2", NEWEST, 1, true},
+        {"an index of the discarded writes", "a1 5@2 6-9@5 | a10 6@2", INDEX(8),
+         0, true},
+        {"a time of the discarded writes", "a1 9@5 | a10 6@2 6=12", TIME(7), 0,
+         false},
         {"a clock that is ahead", "a1 9@30 | a10 5@9000", NEWEST, 0, false},
         {"a restored cluster without a write", "a1 9@5 | b10 5@2", NEWEST, 1,
          false},
@@ -176,6 +182,31 @@ static void test_plan_history_follows_cluster_and_last_write(void **state)
             p.history != rows[i].chosen || (p.rival != NULL) != rows[i].warns) {
             fail_msg("%s: history %zu, warns %d", rows[i].why, p.history,
                      p.rival != NULL);
+        }
+    }
+}
+
+static void
+test_plan_history_of_the_connected_cluster_is_preferred(void **state)
+{
+    static const struct {
+        const char *backup;
+        struct state_limit limit;
+        size_t chosen;
+    } rows[] = {
+        {"a1 5@2 | b10 9@20", NEWEST, 0},   {"a1 5@2 | b10 9@20", TIME(30), 0},
+        {"a1 5@2 | b30 9@10", TIME(20), 0}, {"b1 5@2 | a10 9@20", TIME(5), 0},
+        {"b1 5@2 | c10 9@20", NEWEST, 1},   {"a1 5@2 | b10 X", NEWEST, 1}};
+    (void)state;
+    for (size_t i = 0; i < COUNT(rows); i++) {
+        struct plan_request r = {
+            NULL, rows[i].limit, UINT64_C(1000) * NOW_S, {'a'}};
+        struct plan_need need = {.fact = NEED_NOTHING};
+        struct plan p;
+        describe(rows[i].backup);
+        plan_history(&catalog, &r, &p, &need);
+        if (p.history != rows[i].chosen) {
+            fail_msg("row %zu", i);
         }
     }
 }
@@ -219,6 +250,9 @@ static void test_plan_state_is_the_newest_usable(void **state)
                 {"a1 5@2! / 5@2", INDEX(8), PLAN_LOAD, 5, 1},
                 {"a1 X / 5@2", INDEX(5), PLAN_LOAD, 5, 1},
                 {"a1 X / 5@2", INDEX(6), PLAN_MAY_BE_NEWER, 0, 0},
+                {"a1 5@2 / 4X", INDEX(6), PLAN_LOAD, 5, 0},
+                {"a1 5@2 / 6X", INDEX(6), PLAN_MAY_BE_NEWER, 0, 0},
+                {"a1 4X / 5@2", INDEX(6), PLAN_MAY_BE_NEWER, 0, 0},
                 {"a1 5@2 9@4", TIME(3), PLAN_LOAD, 5, 0},
                 {"a1 5@2 9@4", TIME(1), PLAN_NO_STATE, 0, 0},
                 {"a1 5@2 9@4", TIME(NOW_S + 1), PLAN_LOAD, 9, 0},
@@ -286,6 +320,10 @@ static void test_plan_judge_reports_a_short_result(void **state)
                 {"a1 5@2 6-9@4 9=8", TIME(9), 9, 8, PLAN_SHORT},
                 {"a1 5@2", TIME(9), 5, 0, PLAN_EARLIER},
                 {"a1 5@2 9@4!", TIME(9), 5, 0, PLAN_SHORT},
+                {"a1 5@2 / 3@1!", TIME(9), 5, 0, PLAN_EARLIER},
+                {"a1 5@2 / 4X", TIME(9), 5, 0, PLAN_EARLIER},
+                {"a1 5@2 / 6X", TIME(9), 5, 0, PLAN_SHORT},
+                {"a1 5@2 7@10 9@12!", TIME(9), 5, 0, PLAN_EARLIER},
                 {"a1 5@2 20@9 6-9@4", INDEX(12), 9, 4, PLAN_EARLIER},
                 {"a1 5@2 6-9@4", INDEX(12), 9, 4, PLAN_SHORT}};
     (void)state;
@@ -328,6 +366,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_plan_history_follows_cluster_and_last_write),
+        cmocka_unit_test(
+            test_plan_history_of_the_connected_cluster_is_preferred),
         cmocka_unit_test(test_plan_history_in_doubt_is_rejected),
         cmocka_unit_test(test_plan_state_is_the_newest_usable),
         cmocka_unit_test(test_plan_state_asks_only_for_what_it_needs),
