@@ -16,12 +16,12 @@ sys.dont_write_bytecode = True
 sys.path.append(str(Path(__file__).resolve().parents[1] / 'lib'))
 
 import checks  # noqa: E402
-from fake_time import FakeTime  # noqa: E402
-from life import STEPS, Life  # noqa: E402
+import faults  # noqa: E402
+from life import STEPS, Clocks, Life  # noqa: E402
 
 N_STEPS = 10
 START_S = 1767225600  # 2026-01-01
-EVENTS = (*STEPS, 'gap', 'cut upload', 'changed file', 'cut file', 'deleted file',
+EVENTS = ('gap', 'cut upload', 'changed file', 'cut file', 'deleted file',
           'trimmed directory', 'trimmed copy', 'lost directory', 'online restore',
           'offline restore', 'download', 'exact restore', 'refusal',
           'later writes in an older folder', 'verify passes', 'verify fails',
@@ -29,10 +29,10 @@ EVENTS = (*STEPS, 'gap', 'cut upload', 'changed file', 'cut file', 'deleted file
 RARE_EVENTS = ('earlier state',)  # expected only of a run with --seconds
 
 
-def live(programs, folder, seed, kinds, reached):
-    rng = random.Random(seed)
-    names = rng.choices(kinds, [STEPS[kind][1] for kind in kinds], k=N_STEPS)
-    with Life(programs, folder, FakeTime(folder, START_S), rng, reached) as life:
+def live(args, folder, seed, kinds, reached):
+    rng, programs = random.Random(seed), args.programs
+    names = args.steps or rng.choices(kinds, [STEPS[kind][1] for kind in kinds], k=N_STEPS)
+    with Life(programs, folder, Clocks(folder, START_S), rng, reached) as life:
         for n, name in enumerate(names):
             life.note(f'\n#### {name}')
             # Timing can change the files, and so what a step draws; later steps stay the same.
@@ -49,9 +49,11 @@ def main(words):
     parser.add_argument('--seed', type=int, nargs='+', default=[1], help='the lives to run')
     parser.add_argument('--seconds', type=int, default=0, help='go on with the next seeds')
     parser.add_argument('--without', nargs='+', default=[], choices=STEPS, help='steps to omit')
+    parser.add_argument('--steps', nargs='+', default=[], choices=STEPS, help='run just these')
     parser.add_argument('--cover', action='store_true', help='fail unless each event occurs')
     parser.add_argument('--keep-going', action='store_true', help='continue after a failure')
     args = parser.parse_args(words)
+    kinds = [kind for kind in STEPS if kind in (args.steps or STEPS) and kind not in args.without]
     reached, end, n_lives, n_failed = collections.Counter(), time.monotonic() + args.seconds, 0, 0
     later = itertools.takewhile(lambda _: time.monotonic() < end,
                                 itertools.count(args.seed[-1] + 1))
@@ -59,16 +61,18 @@ def main(words):
         folder = Path(tempfile.mkdtemp(prefix=f'backups-{seed}-'))
         n_lives += 1
         try:
-            live(args.programs, folder, seed, [k for k in STEPS if k not in args.without], reached)
+            live(args, folder, seed, kinds, reached)
             shutil.rmtree(folder)
         except Exception as error:
             n_failed += 1
             print(error if isinstance(error, AssertionError) else traceback.format_exc(),
                   f'\n  see {folder}/commands.log; repeat it with:', __file__, *args.programs,
-                  '--seed', seed, *['--without'] * bool(args.without), *args.without, flush=True)
+                  '--seed', seed, *['--without'] * bool(args.without), *args.without,
+                  *['--steps'] * bool(args.steps), *args.steps, flush=True)
             if not args.keep_going:
                 return 1
-    events = EVENTS + RARE_EVENTS * (args.seconds > 0)
+    events = (*kinds, *(event for kind in kinds for event in faults.EVENTS.get(kind, ())),
+              *EVENTS * (not args.steps), *RARE_EVENTS * (args.seconds > 0))
     print(f'{n_lives} lives, {n_failed} failed:', ', '.join(f'{reached[e]} {e}' for e in events))
     if args.cover and (missing := [event for event in events if not reached[event]]):
         print('the run is invalid, because it lacks:', ', '.join(missing))

@@ -2,19 +2,7 @@
 import json
 
 from life import STEP_S
-from testbed import Connection, expect
-
-
-def restore(life, source, *words):
-    """Return the keys, or None after a refusal, and the messages."""
-    with Connection(life.reader.port) as c:
-        c.call('FLUSHALL')
-        done = life.ctl('restore --online', source, *words, at=[life.reader], code=None)
-        keys = {key: c.call('GET', key) for key in c.call('KEYS', '*')}
-    expect(done.returncode in (0, 1, 3), f'restore exited with {done.returncode}')
-    expect(done.returncode == 0 or not keys, 'a refused restore has written keys')
-    life.reached['refusal'] += done.returncode != 0
-    return None if done.returncode else keys, done.stderr
+from testbed import expect
 
 
 def judge(life, place, result, wanted, is_stored, at_least, must_warn=True):
@@ -39,7 +27,7 @@ def judge(life, place, result, wanted, is_stored, at_least, must_warn=True):
 
 
 def check_newest(life, place, source):
-    wanted, result = place.last_named(), restore(life, source)
+    wanted, result = place.last_named(), life.restore(source)
     own = place.of(wanted.cluster)
     may_refuse = any(h.lacks_end or h.last_unlisted > wanted.index for h in own)
     judge(life, place, result, wanted, wanted in place.restorable and not may_refuse,
@@ -53,9 +41,14 @@ def check_index(life, place, source):
     """An index belongs to the newest cluster."""
     cluster = place.last_named().cluster
     wanted = life.rng.choice([m for m in life.moments if m.cluster == cluster])
+    keys, messages = result = life.restore(source, '--at', wanted.index)
+    is_stored = any(wanted.index in h.indexes for h in place.of(cluster))
+    if not is_stored and 'may have writes' in messages and any(
+            m.keys == keys and m.cluster < cluster and m.index <= wanted.index and
+            life.id_of[m.cluster] == life.id_of[cluster] for m in life.moments):
+        return  # only the writes before a rollback get that near
     # Without a log, an index means the last state at or before it.
-    judge(life, place, restore(life, source, '--at', wanted.index), wanted,
-          any(wanted.index in h.indexes for h in place.of(cluster)),
+    judge(life, place, result, wanted, is_stored,
           [m for m in life.moments if m.cluster == cluster and
            any(m.index in h.states for h in place.of(cluster))],
           must_warn=all(h.entries for h in place.of(cluster)))
@@ -67,7 +60,7 @@ def check_time(life, place, source):
     time = wanted.next.time - STEP_S / 2 if is_late else wanted.time + STEP_S / 2
     life.note(f'# the time of {wanted}')
     is_known = place.shows_cluster(wanted.cluster, time - 1)
-    judge(life, place, restore(life, source, '--at', f'@{time:.0f}'), wanted,
+    judge(life, place, life.restore(source, '--at', f'@{time:.0f}'), wanted,
           is_known and place.has_period(wanted),
           [m for m in life.moments if is_known and m.cluster == wanted.cluster and
            any(m.index in h.states for h in place.of(m.cluster))], must_warn=is_known)
@@ -77,7 +70,7 @@ def verify(life, place, *words):
     done = life.ctl('verify -o json', place.path, *words, code=None)
     expect(done.returncode in (0, 3), f'verify exited with {done.returncode}')
     life.reached['verify passes' if done.returncode == 0 else 'verify fails'] += 1
-    return done.returncode == 0, json.loads(done.stdout)
+    return done.returncode == 0, json.loads(done.stdout) | {'messages': done.stderr}
 
 
 def check_verify(life, place, newest):
@@ -97,7 +90,10 @@ def check_verify(life, place, newest):
     since = life.rng.choice([m for m in life.moments if m.cluster == last.cluster])
     if since.index > history.last_named or not history.entries:
         return
-    passes, _ = verify(life, place, '--since', f'@{since.time + STEP_S / 2:.0f}')
+    passes, report = verify(life, place, '--since', f'@{since.time + STEP_S / 2:.0f}')
+    expect(not passes or since.is_among(range(min(history.indexes), history.last_named + 1)) or
+           'warning: the history does not reach back' in report['messages'],
+           f'verify passes without a warning, although it begins after {since}')
     period = set(range(since.index, history.last_named + 1))
     if period <= history.indexes and period - {since.index} <= history.entries:
         expect(passes or history.is_damaged, f'verify fails, although all from {since} is stored')
@@ -106,6 +102,12 @@ def check_verify(life, place, newest):
             max(history.entries) and not any(i in h.indexes for h in place.of(last.cluster))}
     expect(not passes or not lost or history.is_damaged,
            f'verify passes from {since} on, although the indexes {lost} are lost')
+
+
+def check_age(life, path):
+    """The backup lacks the last write, which is STEP_S old."""
+    done = life.ctl('verify --max-age', f'{STEP_S // 2}s', path, at=[life.node], code=None)
+    expect(done.returncode == 3, 'verify --max-age passes although an older write is missing')
 
 
 def check_listing(life, place, source):
@@ -122,7 +124,8 @@ def check_listing(life, place, source):
         expect(listed >= history.indexes, f'{name} also restores {history.indexes - listed}')
         expect(listed <= history.indexes or history.has_damaged_file,
                f'{name} cannot restore {listed - history.indexes}')
-        expect(all((ids[name] == ids[h.path.name]) == (history.cluster == h.cluster)
+        expect(all((ids[name] == ids[h.path.name]) ==
+                   (life.id_of[history.cluster] == life.id_of[h.cluster])
                    for h in place.histories if h.states and history.states), 'a wrong cluster')
 
 

@@ -4,9 +4,10 @@ import contextlib
 import os
 import shutil
 import signal
+import struct
 
-from fake_time import DAY_S, HOUR_S
-from model import Moment, Place, numbers
+from fake_time import DAY_S, HOUR_S, FakeTime
+from model import Moment, Place, began, numbers
 from testbed import WAIT_S, Connection, Ctl, Node, expect, until
 
 STEP_S = 10  # between two writes, far more than the tolerance of --at
@@ -21,6 +22,22 @@ def step(weight):
     return register
 
 
+class Clocks(FakeTime):
+    """The true time, and a clock that is wrong by skew_s for programs with `skewed_env`."""
+    skew_s = 0
+
+    def __init__(self, folder, start_s):
+        self.skewed = folder / 'skewed-clock'
+        self.skewed.touch()
+        self.skewed_env = {'CLOCK_SHIFT_FILE': str(self.skewed)}
+        super().__init__(folder, start_s)
+
+    def advance(self, seconds):
+        super().advance(seconds)
+        with open(self.skewed, 'r+b') as file:
+            file.write(struct.pack('q', self.shift_s + self.skew_s))
+
+
 class Life(contextlib.ExitStack):
     def __init__(self, programs, folder, clock, rng, reached):
         super().__init__()
@@ -31,6 +48,9 @@ class Life(contextlib.ExitStack):
         self.copy.mkdir()
         self.env = {**clock.env, 'RCLONE_CONFIG': os.devnull, 'TMPDIR': str(folder)}
         self.moments, self.cluster_of, self.manifests = [], {}, {}
+        self.id_of = {}  # each line of writes counts as a cluster; those of one share an id
+        self.ignored = set()  # the histories of a second cluster
+        self.extra_env = {}  # for concordctl
         self.spoiled = {}  # the contents that damage has left in each file
         self.spoiled_rounds = set()  # those of the files that a backup can still pack
         self.turns = collections.defaultdict(lambda first=rng.randrange(6): first)
@@ -47,8 +67,24 @@ class Life(contextlib.ExitStack):
     def note(self, text):
         print(text, file=self.diary)
 
+    @contextlib.contextmanager
+    def variables(self, env):
+        self.extra_env = env
+        yield
+        self.extra_env = {}
+
+    def all_variables(self):
+        return os.environ | self.env | self.extra_env
+
+    def skewed(self, seconds):
+        """Within this context, the clock of concordctl is wrong."""
+        self.note(f'# the clock is wrong by {seconds} s')
+        self.clock.skew_s = seconds
+        self.clock.advance(0)
+        return self.variables(self.clock.skewed_env)
+
     def ctl(self, *words, code=0, **how):
-        done = Ctl(self.programs[0], env=self.env).run(*words, code=None, **how)
+        done = Ctl(self.programs[0], env=self.all_variables()).run(*words, code=None, **how)
         self.note(f'$ {" ".join(done.args[1:])}\n{done.stdout}{done.stderr}exit {done.returncode}')
         expect(code in (None, done.returncode), f'{words} exited with {done.returncode}: '
                                                 f'{done.stderr}')
@@ -71,8 +107,13 @@ class Life(contextlib.ExitStack):
         return self.folder / f'backup{self.n_dirs}'
 
     def begin_cluster(self, node, keys):
-        self.node, self.dir = node, self.new_dir()
+        self.dir = self.new_dir()
+        self.begin_line(node, keys)
+
+    def begin_line(self, node, keys):
+        self.node = node
         self.cluster += 1
+        self.id_of[self.cluster] = node.info()['cluster_id']
         self.record(keys)
 
     def record(self, keys):
@@ -84,11 +125,11 @@ class Life(contextlib.ExitStack):
         self.note(f'# {moment} at @{moment.time:.3f}')
         self.clock.advance(STEP_S)
 
-    def write(self, padding=0):
+    def write(self, padding=0, flushes=False):
         """Write one entry. A lost or repeated APPEND stays visible, and FLUSHALL begins a chain."""
         keys, mark = dict(self.moments[-1].keys), f'{len(self.moments)},'
         name, commands = f'k{self.rng.randrange(4)}', []
-        if self.rng.random() < 0.15:
+        if self.rng.random() < 0.15 or flushes:
             keys.clear()
             commands.append(['FLUSHALL'])
         if self.rng.random() < 0.2:
@@ -119,6 +160,40 @@ class Life(contextlib.ExitStack):
             self.cluster_of.setdefault(folder.name, self.cluster)
         return Place(path, self)
 
+    def restore(self, source, *words):
+        """Return the keys, or None after a refusal, and the messages."""
+        with Connection(self.reader.port) as c:
+            c.call('FLUSHALL')
+            done = self.ctl('restore --online', source, *words, at=[self.reader], code=None)
+            keys = {key: c.call('GET', key) for key in c.call('KEYS', '*')}
+        expect(done.returncode in (0, 1, 3), f'restore exited with {done.returncode}')
+        expect(done.returncode == 0 or not keys, 'a refused restore has written keys')
+        self.reached['refusal'] += done.returncode != 0
+        return None if done.returncode else keys, done.stderr
+
+    def expect_last_write(self, *words):
+        """A backup with these options has reported success."""
+        path = self.copy if '--copy-to' in words else self.dir
+        extra_env, self.extra_env = self.extra_env, {}
+        keys, messages = self.restore(path)
+        self.extra_env = extra_env
+        place = self.place(path)
+        expect(keys == self.moments[-1].keys or
+               (self.spoiled and (keys is None or self.moments[-1] not in place.restorable)) or
+               (keys is None and place.hides() and 'give --history' in messages),
+               f'the backup has succeeded, but {path} restores {keys} for {self.moments[-1]}')
+
+    def expect_true_times(self, history):
+        """Each time in a name must be one of this life, and a round's that of its writes."""
+        first, now = self.moments[0].time - STEP_S, self.clock.now() + 1
+        expect(first <= began(history) <= now, f'{history} is named by a wrong clock')
+        times = {m.index: m.time for m in self.moments
+                 if m.cluster == self.cluster_of[history.name]}
+        for file in history.glob('log/*/*.lz4'):
+            _, last, _, until_ms = numbers(file)[:4]
+            expect(times.get(last, first) - STEP_S / 2 <= until_ms / 1000 <= now,
+                   f'{file} is named by a wrong clock')
+
     def expect_stored(self, path, moments):
         """A command has reported success for these moments."""
         place = self.place(path)
@@ -126,18 +201,22 @@ class Life(contextlib.ExitStack):
         expect(not missing or self.spoiled, f'{path} lacks {missing}')
 
     def back_up(self, path, *words, code=0):
-        self.ctl('backup', path, *words, at=[self.node], code=code)
+        done = self.ctl('backup', path, *words, at=[self.node], code=code)
+        if done.returncode == 0 and path == self.dir:
+            self.expect_last_write(*words)
         expect(self.moments[-1] in self.place(path).restorable or self.spoiled,
                f'{path} lacks the last write')
         if '--copy-to' in words:
             self.expect_stored(self.copy, self.moments[-1:])
+        return done
 
     def upload(self, path, is_cut=False):
         """Copy new files as an --exec does, which is far cheaper than rclone: first the data."""
         self.place(path)
+        newest = max(path.glob('history-*')).name
         names = [file.relative_to(path) for pattern in (
-            'MANIFEST/*', 'history-*/chain-*/*.lz4', 'history-*/log/*/*.lz4',
-            'history-*/chain-*/MANIFEST*', 'history-*/log/END-*')
+            'MANIFEST/*', f'{newest}/chain-*/*.lz4', f'{newest}/log/*/*.lz4',
+            f'{newest}/chain-*/MANIFEST*', f'{newest}/log/END-*')
             for file in sorted(path.glob(pattern))]
         names = [name for name in names if not (self.copy / name).exists() or
                  (self.copy / name).stat().st_size < (path / name).stat().st_size]
@@ -163,15 +242,21 @@ class Life(contextlib.ExitStack):
             until(has_stored, 'the round is stored')
         output = self.folder / 'follow.log'
         self.note(f'$ backup --follow {self.dir} {" ".join(map(str, words))}')
+        self.clock.advance(2)  # the node shows the time of a report in seconds
+        started = self.clock.now() - 1
         with open(output, 'w') as log:
-            tool = Ctl(self.programs[0], env=self.env, at=[self.node]).start(
+            tool = Ctl(self.programs[0], env=self.all_variables(), at=[self.node]).start(
                 'backup --follow --every 10ms', self.dir, *words, stdout=log, stderr=log)
         with tool:
             try:
                 until(lambda: 'following' in output.read_text(), 'the backup runs')
                 # The first state must precede the writes, or they cannot be restored.
-                until(lambda: self.moments[-1] in self.place(self.dir).restorable or self.spoiled,
-                      'the backup has a state')
+                if '--copy-to' in words:
+                    until(lambda: int(self.node.info()['last_log_backup_time']) > started,
+                          'the backup has copied a state')
+                else:
+                    until(lambda: self.moments[-1] in self.place(self.dir).restorable or
+                          self.spoiled, 'the backup has a state')
                 first = len(self.moments) - 1
                 yield write_round
                 tool.send_signal(signal.SIGTERM)
@@ -180,6 +265,7 @@ class Life(contextlib.ExitStack):
                 tool.kill()
                 self.note(output.read_text())
         self.reached['gap'] += 'a gap' in output.read_text()
+        self.expect_last_write(*words)
         self.expect_stored(self.dir, self.moments[first:])
         if '--copy-to' in words:
             self.expect_stored(self.copy, self.moments[first:])
@@ -266,8 +352,15 @@ def damage(life):
 @step(1)
 def repair(life):
     """Afterwards, the copy must restore all that the directory can."""
-    has_damage = bool(life.damaged(life.dir))  # which the command reports with exit code 3
-    life.back_up(life.dir, '--copy-to', life.copy, '--repair', code=None if has_damage else 0)
+    own = max(life.dir.glob('history-*'), default=life.dir).name
+    # Damage that it cannot repair gives exit code 3.
+    has_damage = life.damaged(life.dir) or any(
+        h.is_damaged for h in life.place(life.copy).histories if h.path.name == own)
+    done = life.back_up(life.dir, '--copy-to', life.copy, '--repair',
+                        code=None if has_damage else 0)
+    expect(done.returncode != 0 or not any(
+        h.has_damaged_data for h in life.place(life.copy).histories
+        if h.path.name == max(life.dir.glob('history-*')).name), '--repair has left damage')
     local = life.place(life.dir)
     if not any(history.is_damaged for history in local.histories):
         missing = set(local.restorable) - set(life.place(life.copy).restorable)
@@ -277,9 +370,10 @@ def repair(life):
 
 
 @step(3)
-def trim(life):
+def trim(life, hours=None, trims_copy=None):
     """No moment of the kept period may be lost, in the directory or in the copy."""
-    hours, trims_copy = life.rng.choice([1, 6, 30]), life.rng.random() < 0.5
+    if hours is None:
+        hours, trims_copy = life.rng.choice([1, 6, 30]), life.rng.random() < 0.5
     life.write()
     life.pass_time()
     before = [(life.place(path), set(path.glob('history-*/chain-*/base-*')))

@@ -29,12 +29,16 @@ def numbers(path):
     return [int(n) for n in re.findall(r'\d+', path.name)]
 
 
+def began(history):
+    return datetime.datetime.strptime(history.name[8:32], '%Y-%m-%dT%H-%M-%S.%f%z').timestamp()
+
+
 class History:
     """One folder. Of the `damaged` files, nothing is expected."""
 
     def __init__(self, path, cluster, damaged, manifests):
         self.path, self.cluster = path, cluster
-        self.began = datetime.datetime.strptime(path.name[8:32], '%Y-%m-%dT%H-%M-%S.%f%z')
+        self.began = began(path)
         self.has_manifest = any(path.glob('chain-*/MANIFEST*'))  # which names its cluster
         self.states, self.entries = set(), set()
         unreadable = set()
@@ -53,7 +57,7 @@ class History:
         marks = [numbers(file)[0] for file in path.glob('log/END-*')]
         self.last_named = max([self.last_named, *marks]) or self.last_unlisted
         # Without any END, nothing shows that the last file of the log has arrived.
-        self.lacks_end = any(path.glob('log/*/*.lz4')) and not marks
+        self.lacks_end = any(path.glob('log/*/*.lz4')) and damaged >= {*path.glob('log/END-*')}
         self.is_damaged |= self.lacks_end
         self.indexes = set()  # all that can be restored
         for index in self.states:
@@ -88,11 +92,12 @@ class History:
 class Place:
     """A backup directory or its copy, at one time."""
 
-    def __init__(self, path, life):
+    def __init__(self, path, life, refused=frozenset()):
         self.path, self.life = path, life
-        damaged = life.damaged(path)
+        damaged = life.damaged(path) | refused
         self.histories = [History(folder, life.cluster_of[folder.name], damaged, life.manifests)
-                          for folder in sorted(path.glob('history-*'))]
+                          for folder in sorted(path.glob('history-*'))
+                          if folder.name not in life.ignored]
         self.histories = [h for h in self.histories if h.last_named]
         self.restorable = [m for m in life.moments
                            if any(m.is_among(h.indexes) for h in self.of(m.cluster))]
@@ -104,7 +109,7 @@ class Place:
     def shows_cluster(self, cluster, time):
         """Whether the files show that this cluster, and no other, served at that time."""
         own = self.of(cluster)
-        return own == self.histories or any(h.began.timestamp() <= time for h in own)
+        return own == self.histories or any(h.began <= time for h in own)
 
     def of(self, cluster):
         return [h for h in self.histories if h.cluster == cluster]

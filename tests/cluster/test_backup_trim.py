@@ -83,6 +83,20 @@ class Trim(unittest.TestCase):
             self.add_chain(days, folder)
         self.trim_leaves([[1, 2], [1, 2]])
 
+    def test_idle_history_that_is_continued_stays(self):
+        idle = self.enterContext(Cluster(CTL, SERVER, 1))
+        idle.nodes[0].start(env=os.environ | self.clock.env)
+        idle.start().nodes[0].call('SET', 'k', 1)
+        words = 'backup', idle.dir / 'backup', '--copy-to', self.remote
+        idle.ctl(*words, env=self.clock.env)
+        self.add_chain()
+        self.add_chain(1)
+        self.clock.advance(4 * DAY_S)
+        idle.ctl(*words, env=self.clock.env)
+        self.assertIn('another cluster',
+                      self.c.ctl.run('backup', self.dir, *self.trim, env=self.clock.env).stderr)
+        self.assertEqual(self.chains(), [[1], [2]])
+
     def test_chain_stays_while_its_successor_is_damaged_in_the_copy(self):
         for days in 0, 1, 4:
             self.add_chain(days)
