@@ -248,13 +248,16 @@ static bool is_clearly_later(struct last_write a, struct last_write b)
     return a.clock_ms > b.clock_ms && a.ms > b.ms;
 }
 
-/* Whether `later` began after all that an earlier history has seen. Its first
- * state then has each write that the cluster still had. */
-static bool began_after(const struct contest *c,
-                        const struct catalog_history *later,
-                        struct last_write earlier)
+/* Whether `later` began after all that an earlier history has seen, and still
+ * has a lower index. The cluster has then returned to an earlier time. A
+ * manifest proves that even if its states are damaged. */
+static bool follows_rollback(const struct contest *c,
+                             const struct catalog_history *later,
+                             struct last_write earlier)
 {
-    return is_intact(later) && later->began_ms <= c->request->now_ms &&
+    return later->n_states > 0 &&
+           later->states[later->n_states - 1].index < earlier.index &&
+           later->began_ms <= c->request->now_ms &&
            later->began_ms > number_max(earlier.clock_ms, earlier.complete_ms) +
                                  CLOCK_SLACK_MS;
 }
@@ -273,7 +276,7 @@ static bool replaces(const struct contest *c,
     if (a.index != b.index) {
         return a.index > b.index
                    ? !is_clearly_later(b, a)
-                   : is_clearly_later(a, b) || began_after(c, later, b);
+                   : is_clearly_later(a, b) || follows_rollback(c, later, b);
     }
     if (is_clearly_later(a, b) || is_clearly_later(b, a)) {
         return is_clearly_later(a, b);
@@ -358,8 +361,7 @@ static bool is_rival(const struct contest *c,
     }
     /* After a rollback, both can have an index, with different writes. */
     return plan_newest_index(other) > plan_newest_index(chosen) ||
-           (plan_newest_index(other) < plan_newest_index(chosen) &&
-            began_after(c, other, last_write(c, chosen))) ||
+           follows_rollback(c, other, last_write(c, chosen)) ||
            (other->n_chains > 0 && other->chains[0].damage.code != 0 &&
             log_dir_is_empty(&other->log));
 }

@@ -140,6 +140,8 @@ static void test_plan_history_follows_cluster_and_last_write(void **state)
          "a1 5@2 9@30! | a10 5@2", NEWEST, 0, false},
         {"a start from older disks", "a1 9@5 | a10 6@12", NEWEST, 1, true},
         {"the same without a write", "a1 9@5 | a10 6@2", NEWEST, 1, true},
+        {"damage brings no discarded write back", "a1 9@5 | a10 6@2 / 4@1!",
+         NEWEST, 1, true},
         {"an index of the discarded writes", "a1 5@2 6-9@5 | a10 6@2", INDEX(8),
          0, true},
         {"a time of the discarded writes", "a1 9@5 | a10 6@2 6=12", TIME(7), 0,
