@@ -182,7 +182,8 @@ class Singly(contextlib.ExitStack):
                     seen['timed requests'] = self.timed_requests()
                 if round_.is_monitored:
                     seen['monitor'] = self.monitored(monitor)
-        contents = [line.replace(' ', f' {team}:', 1).split() for team in TEAMS for line in CONTENTS]
+        contents = [line.replace(' ', f' {team}:', 1).split()
+                    for team in TEAMS for line in CONTENTS]
         return seen | {
             'jobs': self.end_waits(), 'messages': self.messages(),
             'invalidated': [self.invalidated(team) for team in TEAMS],
