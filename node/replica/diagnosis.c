@@ -35,6 +35,13 @@ const struct diagnosis_voter *replica_diagnosis(const struct replica *r,
     return &unknown;
 }
 
+bool diagnosis_misses_report(const struct replica *r,
+                             const struct replica_peer *peer)
+{
+    return probe_includes(r, peer) &&
+           r->probe.awake_ms >= peer->probe.found_ms + REPORT_AGE_MS_MAX;
+}
+
 bool diagnosis_reaches(const struct replica *r, uint64_t from, uint64_t to)
 {
     for (unsigned i = 0; i < r->diagnosis.n_voters; i++) {

@@ -63,6 +63,10 @@ void diagnosis_update(struct replica *r);
 void diagnosis_peer_lost(struct replica *r, struct replica_peer *peer);
 /* Handle WIRE_FITNESS. */
 void diagnosis_received(struct replica *r, const struct wire_message *m);
+/* Whether a voter that is not known should have reported by now. It need not if
+ * it has just connected, or if its release is before 0.7. */
+bool diagnosis_misses_report(const struct replica *r,
+                             const struct replica_peer *peer);
 /* Whether a known voter has reported no overdue probe of another voter. */
 bool diagnosis_reaches(const struct replica *r, uint64_t from, uint64_t to);
 

@@ -126,6 +126,7 @@ void probe_peer_found(struct replica *r, struct replica_peer *peer)
     } else {
         link->broken_until_ms = r->probe.awake_ms + BROKEN_MS;
     }
+    link->found_ms = r->probe.awake_ms;
     link->due_us = 0;
     link->trip_us = SICKNESS_UNKNOWN;
     link->trips = (struct probe_series){0};

@@ -49,6 +49,7 @@ struct probe_link {
     /* By probe.awake_ms: when the last new probe was sent or received. */
     uint64_t begun_ms;
     uint64_t broken_until_ms; /* likewise; see probe_peer_found */
+    uint64_t found_ms;        /* likewise: when it last connected */
     uint32_t trip_us;
     /* Only on the node that sends the probes: */
     bool is_unanswered;

@@ -59,8 +59,8 @@ static bool is_sick(struct replica *r, const struct diagnosis_voter *v)
     return cause_counts(r, v->now.cause) || cause_counts(r, v->cause);
 }
 
-/* A voter whose reports are missing reaches no other. One that sends none,
- * because its release is before 0.7, reaches the same voters as this node. */
+/* A voter whose reports are missing reaches no other. One that cannot have
+ * reported yet reaches the same voters as this node. */
 static bool reaches(struct replica *r, uint64_t from, uint64_t to)
 {
     const struct replica_peer *source = replica_find_peer(r, from);
@@ -69,7 +69,7 @@ static bool reaches(struct replica *r, uint64_t from, uint64_t to)
     if (replica_diagnosis(r, from)->is_known) {
         return diagnosis_reaches(r, from, to);
     }
-    if (source != NULL && probe_includes(r, source)) {
+    if (source != NULL && diagnosis_misses_report(r, source)) {
         return from == to;
     }
     return to == r->options.id || (target != NULL && target->connected);
@@ -83,7 +83,6 @@ static struct successor describe(struct replica *r, uint64_t id)
                           .is_ready = true,
                           .has_backlog = v->report.has_backlog,
                           .is_sick = is_sick(r, v),
-                          .priority = v->report.priority,
                           .priority_counts = v->report.is_settled,
                           .commit_us = v->is_known ? v->now.commit_us
                                                    : SICKNESS_UNKNOWN};
@@ -107,6 +106,8 @@ static struct successor describe_peer(struct replica *r,
 {
     struct successor s = describe(r, peer->id);
 
+    s.priority = peer->report.heard_ms != 0 ? peer->report.fitness.priority
+                                            : SUCCESSOR_PRIORITY_DEFAULT;
     s.is_ready = peer->health.ready || !peer->health.known;
     s.is_ahead = apply_is_far_from(r, peer->hashes.applied_index);
     return s;

@@ -30,6 +30,8 @@
 struct replica;
 struct wire_fitness;
 
+enum { SUCCESSOR_PRIORITY_DEFAULT = 100 };
+
 enum successor_criterion {
     SUCCESSOR_READY,
     SUCCESSOR_MAJORITY,

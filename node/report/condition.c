@@ -2,9 +2,10 @@
 
 #include <assert.h>
 
+#include "node/replica/successor.h"
 #include "util/number.h"
 
-enum { STUCK_MS = 3000, PRIORITY_DEFAULT = 100 };
+enum { STUCK_MS = 3000 };
 
 bool condition_is_stuck(const struct diagnosis_voter *v)
 {
@@ -19,7 +20,7 @@ static bool is_far_by_design(const struct condition_evidence *e)
     uint32_t priority = e->diagnosis->report.priority;
 
     return (priority == 0 && !e->is_leader) ||
-           (e->keeps_sick_leader && priority > PRIORITY_DEFAULT);
+           (e->keeps_sick_leader && priority > SUCCESSOR_PRIORITY_DEFAULT);
 }
 
 /* A learner takes no part in the probes, so it relies on the voter's summary.

@@ -492,6 +492,25 @@ test_handover_priority_waits_for_a_voter_that_reaches_all(void **state)
     harness_close(&s);
 }
 
+static void test_handover_restarted_voter_ranks_above_priority_0(void **state)
+{
+    (void)state;
+    lead(LEVEL_7);
+    followers[2].fitness.priority = 0;
+    assert_stays(3 * SECOND);
+    followers[3].is_mute = true;
+    assert_stays(3 * SECOND);
+    assert_int_equal(successor_find(s.r, 0, 0).id, 2);
+    reconnect(3);
+    replica_peer_supports(s.r, 3, LEVEL_7);
+    assert_stays(200);
+    assert_false(replica_diagnosis(s.r, 3)->is_known);
+    assert_int_equal(replica_transfer(s.r, 0, NULL), 0);
+    run(SECOND);
+    assert_int_equal(timeout_now_to, 3);
+    harness_close(&s);
+}
+
 static void test_handover_request_for_the_leader_places_it(void **state)
 {
     (void)state;
@@ -589,6 +608,7 @@ int main(void)
         cmocka_unit_test(test_handover_every_reason_skips_an_unfit_voter),
         cmocka_unit_test(
             test_handover_priority_waits_for_a_voter_that_reaches_all),
+        cmocka_unit_test(test_handover_restarted_voter_ranks_above_priority_0),
         cmocka_unit_test(test_handover_request_for_the_leader_places_it),
         cmocka_unit_test(test_handover_leader_that_commits_nothing_is_stalled),
         cmocka_unit_test(
