@@ -6,11 +6,18 @@
 
 enum { HTTP_LOOP_PERCENT = 5 };
 
+static const char *unserved(const struct daemon *d)
+{
+    return gateway_is_stalled(d->gateway)
+               ? "stalled: the leader has committed no write for 5 s"
+               : gateway_unready(d->gateway);
+}
+
 static const char *unready(const struct daemon *d)
 {
     return d->delay_ms != 0
                ? "stopping: the gateway has received a signal to stop"
-               : gateway_unready(d->gateway);
+               : unserved(d);
 }
 
 static uint64_t earlier_expiry_s(uint64_t a, uint64_t b)
@@ -28,7 +35,7 @@ static void put_metrics(const struct daemon *d, struct buffer *out)
         uint64_t value;
     } metrics[] = {
         {"ready", "1 if requests can be served",
-         d->stop_ms == 0 && gateway_unready(d->gateway) == NULL},
+         d->stop_ms == 0 && unserved(d) == NULL},
         {"clients", "Open connections of clients", s.n_clients},
         {"clients_max", "Limit of open connections; see --max-clients",
          d->max_clients},

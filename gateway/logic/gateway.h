@@ -77,6 +77,8 @@ void gateway_stop(struct gateway *g);
 bool gateway_has_stopped(const struct gateway *g);
 /* Why no request can be served, as a static text; NULL: a node serves. */
 const char *gateway_unready(const struct gateway *g);
+/* Whether the node in use reports that its leader commits nothing. */
+bool gateway_is_stalled(const struct gateway *g);
 struct gateway_stats gateway_get_stats(const struct gateway *g);
 
 /* data is borrowed. */

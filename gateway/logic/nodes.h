@@ -22,6 +22,7 @@ struct node {
     uint8_t flags;
     uint64_t term, cluster, cluster_name, request_max;
     bool is_detailed; /* it has sent LINK_OPTIONS */
+    bool is_stalled;
     uint64_t idle_timeout_ms;
     uint64_t heard_ms, status_ms; /* of its last bytes; of its last status */
     bool is_asked;                /* a ping is unanswered, since asked_ms */

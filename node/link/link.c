@@ -148,13 +148,20 @@ bool links_await_subscribers(const struct core *s)
 
 static void put_options(struct link *l, const struct link_head *h)
 {
-    uint64_t idle_ms = l->carrier->core->options.idle_timeout_ms;
+    struct core *s = l->carrier->core;
+    uint64_t idle_ms = s->options.idle_timeout_ms;
+    bool is_stalled = s->replica != NULL && replica_is_stalled(s->replica);
 
     if ((h->flags & LINK_DETAILED) != 0 &&
-        (!l->is_detailed || l->idle_timeout_ms != idle_ms)) {
+        (!l->is_detailed || l->idle_timeout_ms != idle_ms ||
+         l->is_stalled != is_stalled)) {
         l->is_detailed = true;
         l->idle_timeout_ms = idle_ms;
-        link_put(l, (struct link_head){.kind = LINK_OPTIONS, .number = idle_ms},
+        l->is_stalled = is_stalled;
+        link_put(l,
+                 (struct link_head){.kind = LINK_OPTIONS,
+                                    .flags = is_stalled ? LINK_STALLED : 0,
+                                    .number = idle_ms},
                  (struct bytes){NULL, 0});
     }
 }

@@ -43,6 +43,7 @@ struct link {
     bool is_trusted, is_extended, is_detailed, has_ended;
     bool has_served; /* a client that has logged in; an idle spare has not */
     uint64_t idle_timeout_ms;        /* of the last LINK_OPTIONS */
+    bool is_stalled;                 /* likewise */
     char user[USER_NAME_MAX + 1];    /* of the first login */
     struct stamp stamp;              /* the session and the epoch */
     struct request *change;          /* of the session, in progress; or NULL */

@@ -13,7 +13,7 @@ void commit_stall_tick(struct replica *r)
     }
 }
 
-bool commit_stall_is_on(struct replica *r)
+bool replica_is_stalled(struct replica *r)
 {
     const struct commit_stall *s = &r->stall;
 

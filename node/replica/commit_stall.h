@@ -21,9 +21,7 @@ struct commit_stall {
     uint64_t since_ms; /* when it last rose, or no entry waited; 0: unset */
 };
 
-/* Call regularly. */
+/* Call regularly; replica_is_stalled has the result. */
 void commit_stall_tick(struct replica *r);
-/* Whether the present leader has committed nothing for COMMIT_STALL_MS. */
-bool commit_stall_is_on(struct replica *r);
 
 #endif

@@ -67,7 +67,7 @@ static bool make_report(struct replica *r, struct diagnosis_report *out)
         .stall_us = probe_result_us(&r->probe.stall),
         .disk_us = probe_result_us(&r->probe.disk),
         .tolerated_us = handover_tolerated_us(r),
-        .is_stalled = replica_is_leader(r) && commit_stall_is_on(r)};
+        .is_stalled = replica_is_leader(r) && replica_is_stalled(r)};
     successor_describe(r, f);
     out->n_links = 0;
     for (unsigned i = 0; i < CLUSTER_MEMBERS_MAX; i++) {

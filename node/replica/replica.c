@@ -555,7 +555,7 @@ void replica_status(struct replica *r, struct replica_status *out)
     out->snapshot_slice_us_max = snapshot.slice_us_max;
     out->accepts = replica_accepts(r);
     out->lagging = lag_is_high(r);
-    out->commits_stalled = commit_stall_is_on(r);
+    out->commits_stalled = replica_is_stalled(r);
     out->lag_us = &r->lag.acknowledged_us;
     out->election_timeout_ms = pulse_timeout_ms(r);
     out->n_elections_started = r->driver.n_elections_started;

@@ -128,7 +128,7 @@ enum link_down_kind {
     LINK_PIECE_DOWN,
     LINK_PIECE_TAKEN, /* extended: confirms number bytes of LINK_PIECE_UP */
     /* Detailed: precedes the first status, and answers a ping after a change.
-     * Number: the node's --client-idle-timeout-ms. */
+     * Number: the node's --client-idle-timeout-ms. Flags: LINK_STALLED. */
     LINK_OPTIONS,
     /* Detailed: an undeclared key that a script of the client has read. */
     LINK_TRACKED,
@@ -138,6 +138,8 @@ enum link_down_kind {
     LINK_DELAY
 };
 
+/* See replica_is_stalled. A gateway before 0.8 ignores it. */
+enum link_options_flag { LINK_STALLED = 1 };
 enum link_closed_flag { LINK_REPLIES_LOST = 1 };
 enum link_stored_flag { LINK_UNDECLARED = 1 }; /* see STAMP_UNDECLARED */
 

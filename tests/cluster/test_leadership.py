@@ -6,7 +6,7 @@ import socket
 import threading
 import unittest
 
-from testbed import WAIT_S, Cluster, Connection, DelayedPort, take_programs, until
+from testbed import WAIT_S, Cluster, Connection, DelayedPort, Gateway, take_programs, until
 
 CTL, PROGRAM = take_programs()
 STEADY = '--election-timeout-ms', 2000
@@ -54,9 +54,10 @@ class Leadership(unittest.TestCase):
             for node in c.nodes:
                 node.options += ['--initial-cluster', members, '--request-timeout-ms', '10m']
             c.callback(HoldingPort.released.set)
-            writer = c.enter_context(Connection(c.start().leader().port))
+            servers = [*c.start().nodes, Gateway(c)]
+            writer = c.enter_context(Connection(c.leader().port))
             writer.send(('SET', 'page', MARK))
-            for node in c.nodes:
+            for node in servers:
                 until(lambda: node.page('/readyz')[2].startswith('stalled:'), f'{node} is stalled')
             self.assertIn('no write succeeds', c.ctl('status', code=5))
             self.assertIn('no write succeeds', c.ctl('wait-healthy --timeout 1', code=5))
@@ -64,7 +65,7 @@ class Leadership(unittest.TestCase):
 
             HoldingPort.released.set()
             self.assertEqual(writer.receive(), 'OK')
-            for node in c.nodes:
+            for node in servers:
                 until(lambda: node.page('/readyz')[0] == 200, f'{node} is ready')
             c.ctl('status')
 

@@ -306,6 +306,12 @@ void fake_finish_task(struct replica *r, const struct replica_events *events)
     events->room(events->ctx);
 }
 
+bool replica_is_stalled(struct replica *r)
+{
+    (void)r;
+    return false;
+}
+
 void replica_status(struct replica *r, struct replica_status *out)
 {
     memset(out, 0, sizeof *out);
