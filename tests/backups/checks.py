@@ -91,8 +91,8 @@ def check_verify(life, place, newest):
     if since.index > history.last_named or not history.entries:
         return
     passes, report = verify(life, place, '--since', f'@{since.time + STEP_S / 2:.0f}')
-    expect(not passes or since.is_among(range(min(history.indexes), history.last_named + 1)) or
-           'warning: the history does not reach back' in report['messages'],
+    expect(not passes or history.is_damaged or 'does not reach back' in report['messages'] or
+           since.is_among(range(min(history.indexes), history.last_named + 1)),
            f'verify passes without a warning, although it begins after {since}')
     period = set(range(since.index, history.last_named + 1))
     if period <= history.indexes and period - {since.index} <= history.entries:

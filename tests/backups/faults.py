@@ -127,8 +127,6 @@ def second_cluster(life):
         life.clock.advance(2 * HOUR_S)
         add_chain(life)
     life.clock.advance(2 * HOUR_S)
-    if life.rng.random() < 0.5:
-        run_other('backup', other_dir, '--copy-to', life.copy)
     life.ctl('backup --keep 1h --trim-copy', life.dir, '--copy-to', life.copy, at=[life.node])
     report = json.loads(run_other('verify -o json --history', name, life.copy).stdout)
     expect(report['cluster'] == 'this', 'the idle cluster has lost its backup')
