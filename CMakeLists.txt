@@ -137,6 +137,20 @@ function(layer folder)
 endfunction()
 file(WRITE ${CMAKE_BINARY_DIR}/layers.txt "")
 
+# layer_parts(<folder> <subfolder>...): the subfolders of a layer, lowest first. They share its
+# library and its headers. A file calls only the folder itself, its own part and earlier ones:
+# tests/tidy/layers.sh checks it with build/*/parts.txt.
+function(layer_parts folder)
+  string(REPLACE "/" "_" name ${folder})
+  foreach(part ${ARGN})
+    file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/${folder}/${part}/*.c)
+    target_sources(${name} PRIVATE ${sources})
+  endforeach()
+  list(JOIN ARGN " " parts)
+  file(APPEND ${CMAKE_BINARY_DIR}/parts.txt "${folder} ${parts}\n")
+endfunction()
+file(WRITE ${CMAKE_BINARY_DIR}/parts.txt "")
+
 # Lowest first.
 layer(util)
 target_link_libraries(util PUBLIC PkgConfig::CONCORDKV_XXHASH

@@ -19,7 +19,7 @@ struct settings {
     } given[SETTINGS_MAX];
     size_t n_given;
     size_t n_passwords; /* how often requirepass was given */
-    /* Of a line `user default`: its password as a SHA-256 in hex, or "". */
+    /* The password of a line `user default`, as a SHA-256 in hex, or "". */
     char default_hash[65];
 };
 

@@ -28,7 +28,8 @@ enum beacon_field {
     BEACON_NETWORK,   /* the target of /proc/self/ns/net */
     BEACON_NEAR,      /* host:port in that network, or the path of a socket */
     BEACON_FAR,       /* the same from another container */
-    /* Of a gateway. The remaining fields are then those for its cluster. */
+    /* The endpoints of a gateway. The remaining fields are then those for its
+       cluster. */
     BEACON_ENDPOINTS,
     BEACON_USER,
     BEACON_PASSWORD,

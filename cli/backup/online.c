@@ -81,7 +81,7 @@ int online_restore(const struct invocation *in)
         }
     }
     client_close(&t->client);
-    parcel_close(&o.parcel);
+    command_spool_close(&o.spool);
     state_close(&o.state);
     return verb_finish(code);
 }

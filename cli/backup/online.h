@@ -8,14 +8,14 @@
 #define CLI_BACKUP_ONLINE_H
 
 #include "cli/backup/state.h"
-#include "cli/data/parcel.h"
+#include "cli/data/command_spool.h"
 #include "cli/move/move.h"
 
 struct online {
     struct move move; /* has no origin */
     struct state state;
     struct state_limit limit; /* of --at */
-    struct parcel parcel;
+    struct command_spool spool;
     unsigned db; /* of the present key */
     uint64_t n_missing, n_existing, n_expired;
     char advice[ERR_MESSAGE_MAX / 2];
@@ -40,7 +40,7 @@ int online_match(struct online *o);
  * appended: the key is a large collection, and needs online_pack. */
 bool online_put_key(struct online *o, const struct store_item *item,
                     struct buffer *out);
-/* Put a collection into o->parcel. */
+/* Put a collection into o->spool. */
 int online_pack(struct online *o, const struct store_item *item);
 /* Append the start of a command that has argc words. */
 void online_put(struct buffer *out, unsigned argc, const char *name,

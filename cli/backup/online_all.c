@@ -127,8 +127,8 @@ static int add_key(struct online *o, struct batch *b,
     }
     int code = online_pack(o, item), n;
     while (code == EXIT_CODE_OK &&
-           (n = parcel_take(&o->parcel, store_item_key(item), &b->text,
-                            &t->info)) != 0) {
+           (n = command_spool_take(&o->spool, store_item_key(item), &b->text,
+                                   &t->info)) != 0) {
         code = n > 0 ? end_part(o, b, (size_t)n) : EXIT_CODE_REFUSED;
         batch_begin(b, o->db);
     }

@@ -47,7 +47,7 @@ bool online_put_key(struct online *o, const struct store_item *item,
     collection_open(&c, o->state.store, o->db, key, store_item_kind(item),
                     item);
     /* RESTORE refuses the latest times that PEXPIREAT takes. */
-    if (collection_bytes(&c) + c.count > PARCEL_PIECE_BYTES ||
+    if (collection_bytes(&c) + c.count > COMMAND_SPOOL_PIECE_BYTES ||
         expire_ms > INT64_MAX / 2) {
         return false;
     }
@@ -77,9 +77,9 @@ int online_pack(struct online *o, const struct store_item *item)
     struct byte_reader from =
         byte_reader(buffer_data(&dump), buffer_size(&dump));
     struct rdb_reader reader = rdb_reader_of(&from);
-    struct rdb_value value = {&reader,    UINT32_MAX, UINT32_MAX,
-                              parcel_add, &o->parcel, NULL};
-    parcel_begin(&o->parcel, store_item_key(item), (enum rdb_kind)c.type);
+    struct rdb_value value = {&reader,           UINT32_MAX, UINT32_MAX,
+                              command_spool_add, &o->spool,  NULL};
+    command_spool_begin(&o->spool, store_item_key(item), (enum rdb_kind)c.type);
     int rv =
         dump.failed ? ERR_NOMEM : rdb_value_read(&value, byte_get_u8(&from));
     buffer_close(&dump);
@@ -88,7 +88,7 @@ int online_pack(struct online *o, const struct store_item *item)
                          "cannot encode a collection: %s",
                          rv != 0 ? err_text(rv) : value.excess);
     }
-    rv = parcel_end(&o->parcel, &o->move.transfer.info);
-    parcel_rewind(&o->parcel);
+    rv = command_spool_end(&o->spool, &o->move.transfer.info);
+    command_spool_rewind(&o->spool);
     return rv == 0 ? EXIT_CODE_OK : EXIT_CODE_REFUSED;
 }

@@ -65,12 +65,12 @@ static int flush(struct online *o, struct group *g)
     return code;
 }
 
-/* Build o->parcel under the key u->temporary, which expires. */
+/* Build o->spool under the key u->temporary, which expires. */
 static int upload(struct online *o, struct upload *u)
 {
     const size_t multi = strlen("*1\r\n$5\r\nMULTI\r\n"),
                  exec = strlen("*1\r\n$4\r\nEXEC\r\n");
-    struct record collection = {.parcel = &o->parcel}, piece;
+    struct record collection = {.spool = &o->spool}, piece;
     int code;
 
     do {
@@ -126,7 +126,7 @@ static int add_key(struct online *o, struct group *g,
         g->text.failed) {
         g->n_commands += options->dry_run ? 1 : 2;
         return ++g->n_keys == GROUP_KEYS_MAX ||
-                       buffer_size(&g->text) > PARCEL_PIECE_BYTES
+                       buffer_size(&g->text) > COMMAND_SPOOL_PIECE_BYTES
                    ? flush(o, g)
                    : EXIT_CODE_OK;
     }

@@ -188,7 +188,7 @@ static void check_options(struct doctor *d)
         const char *name = d->config->element[i]->str;
         const char *own = d->config->element[i + 1]->str;
         const char *other = option_of(d->first_config, name, own);
-        /* Of an address or a path, only its presence must agree. */
+        /* Addresses and paths may differ; only their presence must agree. */
         bool is_place =
             strstr(name, "listen-") == name || strstr(name, "-file") != NULL;
 

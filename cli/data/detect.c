@@ -144,7 +144,7 @@ static enum record_format format_of_first_line(const struct sample *s)
 
 /* What the first rows look like if they are read with one particular
  * delimiter. */
-struct survey {
+struct row_stats {
     struct table table;
     uint64_t header_end; /* the last line of the header; 0: no header */
     /* The last line of the first row with several filled cells. */
@@ -161,7 +161,7 @@ struct survey {
  * It may follow data rows only with --header yes, or after an empty row. With
  * tabs, an empty row is not enough, because any row is a valid record of
  * TSV. */
-static bool may_be_header(const struct sample *s, const struct survey *v,
+static bool may_be_header(const struct sample *s, const struct row_stats *v,
                           bool after_empty)
 {
     return s->hints->header == DETECT_HEADER_YES ||
@@ -169,7 +169,8 @@ static bool may_be_header(const struct sample *s, const struct survey *v,
             (v->first_end == 0 || (after_empty && v->table.delimiter != '\t')));
 }
 
-static void survey_rows(const struct sample *s, char *copy, struct survey *v)
+static void row_stats_rows(const struct sample *s, char *copy,
+                           struct row_stats *v)
 {
     struct table_row row;
     uint64_t line = 0;
@@ -225,7 +226,7 @@ static char declared_delimiter(const struct sample *s)
     return '\0';
 }
 
-static int accept(const struct sample *s, const struct survey *v,
+static int accept(const struct sample *s, const struct row_stats *v,
                   struct detected *out)
 {
     bool forced = s->hints->header == DETECT_HEADER_YES;
@@ -240,7 +241,7 @@ static int accept(const struct sample *s, const struct survey *v,
     return 1;
 }
 
-static unsigned score(const struct survey *v)
+static unsigned score(const struct row_stats *v)
 {
     return v->n_pairs * (DETECT_ROWS + 1) + v->n_split;
 }
@@ -248,10 +249,10 @@ static unsigned score(const struct survey *v)
 /* Choose the delimiter of a table without a header. v[] has the results for
  * tab, comma and semicolon. */
 static int choose_without_header(const struct sample *s,
-                                 const struct survey v[3], struct detected *out,
-                                 struct err_info *info)
+                                 const struct row_stats v[3],
+                                 struct detected *out, struct err_info *info)
 {
-    const struct survey *best = score(&v[2]) > score(&v[1]) ? &v[2] : &v[1];
+    const struct row_stats *best = score(&v[2]) > score(&v[1]) ? &v[2] : &v[1];
     if (find_tab(s) != NULL || s->line_size == 0 ||
         (score(&v[0]) > 0 && score(&v[0]) >= score(best))) {
         return accept(s, &v[0], out);
@@ -278,7 +279,7 @@ static int detect_table(const struct sample *s, char *copy,
 {
     const struct detect_hints *h = s->hints;
     char delimiters[] = "\t,;|";
-    struct survey v[sizeof(delimiters) - 1];
+    struct row_stats v[sizeof(delimiters) - 1];
     size_t n = 1;
     if (h->delimiter != '\0') {
         delimiters[0] = h->delimiter;
@@ -291,7 +292,7 @@ static int detect_table(const struct sample *s, char *copy,
     for (size_t i = 0; i < n; i++) {
         table_init(&v[i].table, delimiters[i], style_of(h, delimiters[i]));
         v[i].table.newline = s->newline;
-        survey_rows(s, copy, &v[i]);
+        row_stats_rows(s, copy, &v[i]);
         /* Accept TSV after its first record, so that a slow pipe need not
          * deliver more before the import begins. */
         bool has_tab = delimiters[i] == '\t' && find_tab(s) != NULL;

@@ -7,8 +7,8 @@ static struct bytes key_of(const struct record *r)
 
 int gather_end(struct gather *g, struct record *record, struct err_info *info)
 {
-    struct bytes key = parcel_key(&g->parcel);
-    int rc = parcel_end(&g->parcel, info);
+    struct bytes key = command_spool_key(&g->spool);
+    int rc = command_spool_end(&g->spool, info);
 
     if (g->n_parts > 0) {
         return err_set(info, ERR_INVALID,
@@ -21,14 +21,14 @@ int gather_end(struct gather *g, struct record *record, struct err_info *info)
     g->is_open = false;
     *record =
         (struct record){.key_size = key.size, .has_db = g->has_db, .db = g->db};
-    if (g->parcel.kind == RDB_NONE) {
+    if (g->spool.kind == RDB_NONE) {
         record->command = (const char *)buffer_data(&g->deletion);
         record->command_size = buffer_size(&g->deletion);
         record->key = (char *)(uintptr_t)record->command + g->key_offset;
     } else {
         record->key = (char *)(uintptr_t)key.data;
-        record->kind = g->parcel.kind;
-        record->parcel = &g->parcel;
+        record->kind = g->spool.kind;
+        record->spool = &g->spool;
         record->expire_at_ms = g->expire_at_ms;
     }
     return GATHER_DONE;
@@ -42,18 +42,18 @@ static void add_command(struct gather *g, const struct record *r)
         .before = {start, r->head_size},
         .after = {start + key_end, r->command_size - key_end}};
 
-    g->parcel.kind = r->kind;
-    g->parcel.commands.has_expiry |=
+    g->spool.kind = r->kind;
+    g->spool.commands.has_expiry |=
         r->kind == RDB_HASH && r->role == RECORD_APPENDS; /* HPEXPIREAT */
-    parcel_add_command(&g->parcel, &command);
+    command_spool_add_command(&g->spool, &command);
 }
 
 static int continue_open(struct gather *g, struct record *r, uint64_t line,
                          struct err_info *info)
 {
-    enum rdb_kind kind = g->parcel.kind;
+    enum rdb_kind kind = g->spool.kind;
     bool is_same = g->n_parts == 0 &&
-                   bytes_compare(key_of(r), parcel_key(&g->parcel)) == 0;
+                   bytes_compare(key_of(r), command_spool_key(&g->spool)) == 0;
     int rc;
 
     if (is_same && r->role >= RECORD_ADDS &&
@@ -89,7 +89,7 @@ int gather_record(struct gather *g, struct record *record, uint64_t line,
     g->is_open = true;
     g->first_line = g->last_line = line;
     g->expire_at_ms = 0;
-    parcel_begin(&g->parcel, key_of(record), RDB_NONE);
+    command_spool_begin(&g->spool, key_of(record), RDB_NONE);
     buffer_clear(&g->deletion);
     buffer_append(&g->deletion, record->command, record->command_size);
     g->key_offset = (size_t)(record->key - record->command);
@@ -98,6 +98,6 @@ int gather_record(struct gather *g, struct record *record, uint64_t line,
 
 void gather_close(struct gather *g)
 {
-    parcel_close(&g->parcel);
+    command_spool_close(&g->spool);
     buffer_close(&g->deletion);
 }

@@ -10,7 +10,7 @@
 #ifndef CLI_DATA_GATHER_H
 #define CLI_DATA_GATHER_H
 
-#include "cli/data/parcel.h"
+#include "cli/data/command_spool.h"
 #include "cli/data/record.h"
 
 enum gather_result {
@@ -33,13 +33,14 @@ struct gather {
     uint64_t expire_at_ms;
     bool has_db; /* the input names the database of the collection */
     uint64_t db;
-    struct parcel parcel;
+    struct command_spool spool;
     struct buffer deletion; /* the DEL command that began the collection */
     size_t key_offset;      /* where the key begins in that command */
 };
 
 /* Take the next record: a command, or a JSON object with a string value.
- * Returns an enum gather_result. Errors: ERR_INVALID; those of parcel_end. */
+ * Returns an enum gather_result. Errors: ERR_INVALID; those of
+ * command_spool_end. */
 int gather_record(struct gather *g, struct record *record, uint64_t line,
                   struct err_info *info);
 /* Take a JSON object that contains an array or another object. `text` is

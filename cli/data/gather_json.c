@@ -245,7 +245,7 @@ static void read_entry(struct parsing *p, struct token *object,
     }
     if (n == 0 || n % 2 != 0) {
         fail(p, "fields", "needs a field, its value, and so on");
-    } else if (!rdb_id_less(p->gather->parcel.commands.entry_id, part->id)) {
+    } else if (!rdb_id_less(p->gather->spool.commands.entry_id, part->id)) {
         fail(p, "id", "is not larger than the one before");
     }
     part->kind = RDB_PART_ENTRY;
@@ -291,7 +291,7 @@ static void read_of_stream(struct parsing *p, struct token *object,
 static void read_pair(struct parsing *p, struct token *t, struct rdb_part *part)
 {
     part->name = get_bytes(p, t);
-    if (p->gather->parcel.kind == RDB_HASH) {
+    if (p->gather->spool.kind == RDB_HASH) {
         part->value = get_bytes(p, after(t));
     } else if (!score_parse(text_of(p, after(t)), &part->score)) {
         fail(p, "value", "has a score that is not a number");
@@ -309,7 +309,7 @@ static void read_row(struct parsing *p, struct token *row,
     if (t == after(row) || p->status != 0) {
         return;
     }
-    if (p->gather->parcel.kind != RDB_HASH || t->kind != 's' ||
+    if (p->gather->spool.kind != RDB_HASH || t->kind != 's' ||
         after(t) != after(row)) {
         fail(p, "value", "needs arrays of two elements");
         return;
@@ -321,7 +321,7 @@ static void read_row(struct parsing *p, struct token *row,
 
 static void read_parts(struct parsing *p, struct token *value)
 {
-    enum rdb_kind kind = p->gather->parcel.kind;
+    enum rdb_kind kind = p->gather->spool.kind;
     bool has_pairs = kind == RDB_HASH || kind == RDB_ZSET;
 
     if (value->kind != '[' && (value->kind != '{' || !has_pairs)) {
@@ -345,7 +345,7 @@ static void read_parts(struct parsing *p, struct token *value)
                  has_pairs ? "needs arrays of two elements" : "needs objects");
         }
         if (p->status == 0) {
-            parcel_add(&p->gather->parcel, &part);
+            command_spool_add(&p->gather->spool, &part);
         }
     }
 }
@@ -394,8 +394,9 @@ static void read_object(struct parsing *p, uint64_t line)
                                     text_of(p, db).size, p->info);
     }
     if (part != g->n_parts + 1 ||
-        (g->is_open && (kind != g->parcel.kind || parsed.db != g->db ||
-                        bytes_compare(key, parcel_key(&g->parcel)) != 0))) {
+        (g->is_open &&
+         (kind != g->spool.kind || parsed.db != g->db ||
+          bytes_compare(key, command_spool_key(&g->spool)) != 0))) {
         fail(p, "part", "does not follow the part before it of the same key");
     }
     if (check_members(p, object) && expiry != NULL) {
@@ -411,7 +412,7 @@ static void read_object(struct parsing *p, uint64_t line)
         g->expire_at_ms = 0;
         g->has_db = parsed.has_db;
         g->db = parsed.db;
-        parcel_begin(&g->parcel, key, kind);
+        command_spool_begin(&g->spool, key, kind);
     }
     g->last_line = line;
     g->expire_at_ms = expiry != NULL ? parsed.expire_at_ms : g->expire_at_ms;

@@ -130,7 +130,7 @@ static bool import_push(struct import *im)
         return false;
     }
     struct record record = im->record;
-    bool has_pieces = record.parcel != NULL && upload_has_pieces(&record);
+    bool has_pieces = record.spool != NULL && upload_has_pieces(&record);
     int rc = 0;
     if (has_pieces ? im->window.n_items > 0
                    : window_has_key(&im->window, record.key, record.key_size)) {
@@ -142,7 +142,7 @@ static bool import_push(struct import *im)
     }
     if (im->transfer.is_dry) {
         rc = UPLOAD_DONE;
-    } else if (record.parcel != NULL) {
+    } else if (record.spool != NULL) {
         rc = upload_next(&im->upload, &im->record, &record);
     }
     if (rc == UPLOAD_DONE) {

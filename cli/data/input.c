@@ -54,7 +54,7 @@ static int copy_pipe(struct input *in, struct err_info *info)
     struct record_reader *r = in->reader;
     const char *folder;
     int rc = 0;
-    int copy = parcel_temporary_file(&folder);
+    int copy = command_spool_temporary_file(&folder);
     bool written = copy >= 0;
     while (written && rc == 0 && !r->source.at_end) {
         size_t n;
@@ -126,7 +126,7 @@ static int check_records(struct input *in, bool may_be_aof,
     struct expiries expiries = {false, 0};
     struct record record;
     int rc = start_reader(in, info);
-    in->reader->gather.parcel.discards = true;
+    in->reader->gather.spool.discards = true;
     while (rc >= 0) {
         rc = record_reader_next(in->reader, &record, info);
         if (rc > 0 && may_be_aof &&

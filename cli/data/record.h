@@ -58,10 +58,10 @@ struct record {
     size_t command_size;
     bool amends; /* the command keeps the value or the expiry of its key */
     enum record_role role;
-    size_t head_size;      /* of the command, before the length of its key */
-    uint32_t n_replies;    /* if `command` is a transaction; else 0 */
-    enum rdb_kind kind;    /* of a collection, or a command on one */
-    struct parcel *parcel; /* a complete collection, instead of a value */
+    size_t head_size;   /* of the command, before the length of its key */
+    uint32_t n_replies; /* if `command` is a transaction; else 0 */
+    enum rdb_kind kind; /* of a collection, or a command on one */
+    struct command_spool *spool; /* a complete collection, instead of a value */
 };
 
 /* The format, or for RECORD_AUTO that of the file name extension, if it is

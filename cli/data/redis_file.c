@@ -193,31 +193,31 @@ static void read_from_start(struct redis_file *f)
 static bool add_part(void *ctx, const struct rdb_part *part)
 {
     struct redis_file *f = ctx;
-    struct parcel *p = &f->parcel;
+    struct command_spool *p = &f->spool;
     if (part->kind == RDB_PART_ELEMENT && part->time_ms != 0 &&
         part->time_ms <= f->now_ms) {
         skipped_count(p->discards ? &f->skipped : &f->again, "expired fields");
     } else if (p->discards) {
         p->size++;
     } else {
-        parcel_add(p, part);
+        command_spool_add(p, part);
     }
     return true;
 }
 
-/* Read a collection into the parcel. Returns whether it has any part. */
+/* Read a collection into the spool. Returns whether it has any part. */
 static bool pack(struct redis_file *f, struct rdb_key *key)
 {
-    parcel_begin(&f->parcel, key->key, key->kind);
+    command_spool_begin(&f->spool, key->key, key->kind);
     if (f->aof == NULL) {
         rdb_file_parts(&f->rdb, key, add_part, f);
     } else if (aof_parts(f->aof, add_part, f) != 0) {
         err_set(&f->error, ERR_NOMEM, "out of memory");
     }
     if (f->error.code == 0) {
-        (void)parcel_end(&f->parcel, &f->error);
+        (void)command_spool_end(&f->spool, &f->error);
     }
-    return f->parcel.size > 0;
+    return f->spool.size > 0;
 }
 
 /* The next key that is to be imported; the others are counted. */
@@ -247,10 +247,10 @@ static bool next_key(struct redis_file *f, struct skipped *skipped,
 static void count_keys(struct redis_file *f)
 {
     struct rdb_key key;
-    f->parcel.discards = true;
+    f->spool.discards = true;
     while (next_key(f, &f->skipped, &key)) {
     }
-    f->parcel.discards = false;
+    f->spool.discards = false;
     f->n_keys = f->number;
     f->number = 0;
 }
@@ -315,14 +315,13 @@ int redis_file_next(struct redis_file *f, struct record *record, uint64_t *db)
     if (!next_key(f, &f->again, &key)) {
         return f->error.code;
     }
-    *record =
-        (struct record){.key = (char *)(uintptr_t)key.key.data,
-                        .key_size = key.key.size,
-                        .value = (char *)(uintptr_t)key.value.data,
-                        .value_size = key.value.size,
-                        .expire_at_ms = key.expire_at_ms,
-                        .kind = key.kind,
-                        .parcel = key.kind != RDB_NONE ? &f->parcel : NULL};
+    *record = (struct record){.key = (char *)(uintptr_t)key.key.data,
+                              .key_size = key.key.size,
+                              .value = (char *)(uintptr_t)key.value.data,
+                              .value_size = key.value.size,
+                              .expire_at_ms = key.expire_at_ms,
+                              .kind = key.kind,
+                              .spool = key.kind != RDB_NONE ? &f->spool : NULL};
     *db = key.db;
     return 1;
 }
@@ -331,7 +330,7 @@ void redis_file_close(struct redis_file *f)
 {
     rdb_file_close(&f->rdb);
     redis_input_close(&f->in);
-    parcel_close(&f->parcel);
+    command_spool_close(&f->spool);
     aof_free(f->aof);
     f->aof = NULL;
 }

@@ -12,7 +12,7 @@
 #include <sys/types.h>
 
 #include "cli/data/aof_file.h"
-#include "cli/data/parcel.h"
+#include "cli/data/command_spool.h"
 #include "cli/data/record.h"
 
 struct redis_file {
@@ -21,8 +21,8 @@ struct redis_file {
     off_t start;
     struct redis_input in;
     struct rdb_file rdb;
-    struct aof *aof;      /* NULL: an RDB file */
-    struct parcel parcel; /* of the last key */
+    struct aof *aof;            /* NULL: an RDB file */
+    struct command_spool spool; /* of the last key */
     uint64_t now_ms;
     uint64_t n_keys;        /* all that have a number */
     uint64_t number;        /* of the last key, from 1 */
@@ -44,7 +44,8 @@ bool redis_file_may_be_aof(struct bytes head);
 int redis_file_open(struct redis_file *f, const char *path, int fd, uint64_t db,
                     uint64_t now_ms);
 /* Returns 1 and a record, which is valid until the next call, or once 0 at the
- * end. Errors: ERR_CORRUPT (the file has changed); those of parcel_end. */
+ * end. Errors: ERR_CORRUPT (the file has changed); those of command_spool_end.
+ */
 int redis_file_next(struct redis_file *f, struct record *record, uint64_t *db);
 void redis_file_close(struct redis_file *f);
 

@@ -40,9 +40,10 @@ static void add_time(struct upload *u, const char *name, struct bytes key,
 
 /* Name a temporary key; tag 0: none. The name starts with the real key, so that
  * an access rule for a prefix covers both. */
-static void set_name(struct buffer *name, const struct parcel *p, uint64_t tag)
+static void set_name(struct buffer *name, const struct command_spool *p,
+                     uint64_t tag)
 {
-    struct bytes key = parcel_key(p);
+    struct bytes key = command_spool_key(p);
 
     buffer_clear(name);
     buffer_append(name, key.data,
@@ -82,7 +83,7 @@ static bool try_delete(struct upload *u, const struct buffer *key)
 }
 
 /* Store the tag in the note, and delete the key of the tag that it had. */
-static void replace_earlier(struct upload *u, const struct parcel *p,
+static void replace_earlier(struct upload *u, const struct command_spool *p,
                             uint64_t tag)
 {
     char text[NUMBER_TEXT_MAX], keep[NUMBER_TEXT_MAX];
@@ -110,7 +111,7 @@ static void replace_earlier(struct upload *u, const struct parcel *p,
     freeReplyObject(reply);
 }
 
-static void begin(struct upload *u, const struct parcel *p)
+static void begin(struct upload *u, const struct command_spool *p)
 {
     uint64_t tag = transfer_random();
 
@@ -126,7 +127,7 @@ static void begin(struct upload *u, const struct parcel *p)
 }
 
 /* After a refusal, start again in the way that needs fewer rights. */
-static void lower_guard(struct upload *u, const struct parcel *p)
+static void lower_guard(struct upload *u, const struct command_spool *p)
 {
     set_name(&u->temporary, p, 0);
     u->is_first = true;
@@ -136,7 +137,8 @@ static void lower_guard(struct upload *u, const struct parcel *p)
 static void add_ending(struct upload *u, const struct record *collection,
                        struct bytes key)
 {
-    struct bytes target = u->is_staged ? key : parcel_key(collection->parcel);
+    struct bytes target =
+        u->is_staged ? key : command_spool_key(collection->spool);
 
     if (u->is_active && u->has_note) {
         ADD(u, "DEL", buffer_bytes(&u->note));
@@ -144,7 +146,7 @@ static void add_ending(struct upload *u, const struct record *collection,
     if (u->is_active) {
         ADD(u, "RENAME", key, target);
     }
-    if (u->is_active && collection->parcel->commands.has_expiry) {
+    if (u->is_active && collection->spool->commands.has_expiry) {
         ADD(u, "HDEL", target, key);
     }
     if (collection->expire_at_ms != 0) {
@@ -154,7 +156,8 @@ static void add_ending(struct upload *u, const struct record *collection,
     }
 }
 
-static void add_count(struct upload *u, const struct parcel *p, bool is_before)
+static void add_count(struct upload *u, const struct command_spool *p,
+                      bool is_before)
 {
     static const char *const counts[] = {[RDB_HASH] = "HLEN",
                                          [RDB_LIST] = "LLEN",
@@ -173,7 +176,7 @@ static void add_count(struct upload *u, const struct parcel *p, bool is_before)
 }
 
 /* End a piece before the last. upload_take_reply reads its last replies. */
-static void add_renewal(struct upload *u, const struct parcel *p)
+static void add_renewal(struct upload *u, const struct command_spool *p)
 {
     struct bytes key = buffer_bytes(&u->temporary);
     int64_t keep_ms = u->transfer->timeout_ms + KEEP_MS;
@@ -195,7 +198,7 @@ static int build(struct upload *u, const struct record *collection,
                  struct record *out)
 {
     struct err_info *info = &u->transfer->info;
-    struct parcel *p = collection->parcel;
+    struct command_spool *p = collection->spool;
 
     if (u->is_active && u->is_first && ++u->n_attempts > ATTEMPTS_MAX) {
         return err_set(info, ERR_AGAIN,
@@ -211,12 +214,12 @@ static int build(struct upload *u, const struct record *collection,
         clock_pause((int64_t)(transfer_random() % max_ms), INT64_MAX);
     }
     struct bytes key =
-        u->is_active ? buffer_bytes(&u->temporary) : parcel_key(p);
+        u->is_active ? buffer_bytes(&u->temporary) : command_spool_key(p);
     buffer_truncate(&u->text, 0);
     u->n_commands = 0;
     add(u, "MULTI", NULL, 0);
     if (!u->is_active || u->is_first) {
-        parcel_rewind(p);
+        command_spool_rewind(p);
         ADD(u, "DEL", key);
     } else {
         add_count(u, p, true);
@@ -226,7 +229,7 @@ static int build(struct upload *u, const struct record *collection,
     if (u->is_active && u->guard == UPLOAD_MARK) {
         ADD(u, "PEXPIRETIME", key);
     }
-    int n = parcel_take(p, key, &u->text, info);
+    int n = command_spool_take(p, key, &u->text, info);
     if (n < 0) {
         return n;
     }
@@ -272,7 +275,7 @@ static bool send_watched(struct upload *u, const struct record *collection)
     bool is_done = reply != NULL && reply->type == REDIS_REPLY_ARRAY &&
                    upload_take_reply(u, reply);
     if (reply != NULL && client_classify(reply) == REPLY_REFUSED) {
-        lower_guard(u, collection->parcel);
+        lower_guard(u, collection->spool);
     }
     if (!is_done) {
         u->is_first = true;
@@ -287,7 +290,7 @@ int upload_next(struct upload *u, const struct record *collection,
                 struct record *out)
 {
     if ((upload_has_pieces(collection) || u->is_staged) && !u->is_active) {
-        begin(u, collection->parcel);
+        begin(u, collection->spool);
     }
     int rc = build(u, collection, out);
     if (rc == 0 && u->is_active && u->is_last && u->guard == UPLOAD_MARK) {
@@ -333,7 +336,7 @@ bool upload_take_refusal(struct upload *u, const struct record *collection,
          strstr(reply->str, "unknown command") == NULL)) {
         return false;
     }
-    lower_guard(u, collection->parcel);
+    lower_guard(u, collection->spool);
     return true;
 }
 

@@ -1,4 +1,4 @@
-/* Builds the transactions that replace a key with the collection of a parcel.
+/* Builds the transactions that replace a key with the collection of a spool.
  *
  * A small collection is one transaction, which is safe to repeat. A large one
  * is built in pieces under a temporary key, and the last piece renames that
@@ -24,7 +24,7 @@
 
 #include <hiredis/hiredis.h>
 
-#include "cli/data/parcel.h"
+#include "cli/data/command_spool.h"
 #include "cli/data/record.h"
 #include "cli/data/transfer.h"
 
@@ -55,14 +55,14 @@ struct upload {
 
 static inline bool upload_has_pieces(const struct record *collection)
 {
-    return collection->parcel->size > PARCEL_PIECE_BYTES;
+    return collection->spool->size > COMMAND_SPOOL_PIECE_BYTES;
 }
 
 /* Build the transaction of a small collection, or the next piece of a large
  * one. *out is valid until the next call. For a large one, this may use or
  * close the connection, so no reply may be outstanding. Returns UPLOAD_DONE if
- * it has sent the last piece itself. Errors: those of parcel_take; ERR_AGAIN
- * the upload was started too often. */
+ * it has sent the last piece itself. Errors: those of command_spool_take;
+ * ERR_AGAIN the upload was started too often. */
 int upload_next(struct upload *u, const struct record *collection,
                 struct record *out);
 /* Check the array that EXEC of a piece has returned. Returns false if the

@@ -3,7 +3,7 @@
 #include <inttypes.h>
 #include <unistd.h>
 
-#include "cli/data/parcel.h"
+#include "cli/data/command_spool.h"
 #include "cli/data/rdb_file.h"
 #include "cli/output/clock.h"
 #include "node/resp/number.h"
@@ -16,7 +16,7 @@ struct copy {
     struct rdb_file rdb;
     struct rdb_key key;
     struct skipped skipped;
-    struct parcel parcel;
+    struct command_spool spool;
     struct err_info error;
 };
 
@@ -55,7 +55,7 @@ static int copy_close(struct copy *c, struct move *m, int code)
         m->transfer.info = c->error;
         code = clock_interrupted() ? EXIT_CODE_INTERRUPTED : EXIT_CODE_REFUSED;
     }
-    parcel_close(&c->parcel);
+    command_spool_close(&c->spool);
     rdb_file_close(&c->rdb);
     redis_input_close(&c->input);
     return code;
@@ -109,14 +109,15 @@ static int add_collection(struct copy *c, struct batch *b,
     struct err_info *info = &b->move->transfer.info;
     int code = EXIT_CODE_OK, n;
 
-    parcel_begin(&c->parcel, c->key.key, c->key.kind);
-    rdb_file_parts(&c->rdb, &c->key, parcel_add, &c->parcel);
-    n = parcel_end(&c->parcel, info) == 0 ? 1 : -1;
-    b->move->needs_level_5 |= c->parcel.commands.has_expiry;
-    parcel_rewind(&c->parcel);
+    command_spool_begin(&c->spool, c->key.key, c->key.kind);
+    rdb_file_parts(&c->rdb, &c->key, command_spool_add, &c->spool);
+    n = command_spool_end(&c->spool, info) == 0 ? 1 : -1;
+    b->move->needs_level_5 |= c->spool.commands.has_expiry;
+    command_spool_rewind(&c->spool);
     while (n > 0 && code == EXIT_CODE_OK) {
         batch_begin(b, at->db);
-        n = parcel_take(&c->parcel, parcel_key(&c->parcel), &b->text, info);
+        n = command_spool_take(&c->spool, command_spool_key(&c->spool),
+                               &b->text, info);
         batch_end(b, n > 0 ? (size_t)n : 0, at);
         if (n > 0 && batch_is_full(b, 1)) {
             code = batch_send(b, at);

@@ -3,7 +3,7 @@
 
 #include "cli/move/follower.h"
 #include "cli/move/gate.h"
-#include "cli/move/survey.h"
+#include "cli/move/preflight.h"
 #include "cli/output/clock.h"
 #include "cli/output/json_write.h"
 #include "cli/output/text.h"
@@ -37,7 +37,7 @@ static void check_backlog(struct meter *e, const struct follower *f,
     uint64_t wanted_mib = (wanted >> 20) + 1;
     struct err_info why;
 
-    if (!e->lacks_memory && survey_check_backlog(facts, &why) != 0) {
+    if (!e->lacks_memory && preflight_check_backlog(facts, &why) != 0) {
         e->lacks_memory = true;
         progress_note(p, "import: warning: %s", why.message);
     }

@@ -4,7 +4,7 @@
 
 #include "cli/data/aof_command.h"
 #include "cli/move/copy.h"
-#include "cli/move/survey.h"
+#include "cli/move/preflight.h"
 #include "cli/output/clock.h"
 #include "cli/output/text.h"
 #include "node/resp/number.h"
@@ -88,7 +88,7 @@ static int copy_all(struct follower *f)
     uint64_t n_keys = 0;
     int code = copy_check(m, link_rdb(f->link), &n_keys);
 
-    /* The source may have restarted since the survey. */
+    /* The source may have restarted since the preflight. */
     code =
         code == EXIT_CODE_OK ? move_may_delete(m, &f->status.rdb_facts) : code;
     if (code == EXIT_CODE_OK && m->state.phase >= STORE_SOURCE_COPYING &&
@@ -141,7 +141,7 @@ static int connect_and_copy(struct follower *f, bool may_copy)
     const struct position none = {"", 0, 0};
     struct transfer *t = &m->transfer;
     const struct position *from = continues ? &m->state.position : &none;
-    int code = may_copy ? survey_source(m, from) : EXIT_CODE_OK;
+    int code = may_copy ? preflight_source(m, from) : EXIT_CODE_OK;
 
     if (code != EXIT_CODE_OK) {
         return code;

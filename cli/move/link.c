@@ -10,7 +10,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "cli/data/parcel.h"
+#include "cli/data/command_spool.h"
 #include "cli/output/clock.h"
 
 /* Advice for a source that forbids PSYNC. It does not suggest redis-cli --rdb,
@@ -421,8 +421,9 @@ int link_start(const struct origin *o, const struct position *from,
     pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);
     pthread_cond_init(&l->changed, &monotonic);
     pthread_condattr_destroy(&monotonic);
-    l->rdb_fd = parcel_temporary_file(&l->folder);
-    l->stream_fd = l->rdb_fd >= 0 ? parcel_temporary_file(&l->folder) : -1;
+    l->rdb_fd = command_spool_temporary_file(&l->folder);
+    l->stream_fd =
+        l->rdb_fd >= 0 ? command_spool_temporary_file(&l->folder) : -1;
     if (l->stream_fd < 0) {
         err_set(info, ERR_IO,
                 "cannot create a file in %.200s: %s; set TMPDIR to another "

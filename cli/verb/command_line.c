@@ -9,7 +9,7 @@
 #include "cli/verb/former.h"
 #include "cli/verb/habit.h"
 #include "cli/verb/host_option.h"
-#include "cli/verb/lasting.h"
+#include "cli/verb/ephemeral.h"
 #include "cli/verb/suggest.h"
 
 enum { VERBS_MAX = 64 };
@@ -246,7 +246,7 @@ int command_line_check(const struct invocation *in, struct err_info *info)
                        shown, verb->name, usage);
     }
     effect_check(in);
-    return lasting_check(in, info);
+    return ephemeral_check(in, info);
 }
 
 /* Take the words after "--": arguments, or words to hand on. */

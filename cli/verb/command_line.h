@@ -12,7 +12,7 @@ int command_line_parse(struct invocation *in, int argc, char **argv,
                        struct err_info *info);
 
 /* Check options and arguments against in->verb, also with effect.h and
- * lasting.h. Errors: ERR_INVALID. */
+ * ephemeral.h. Errors: ERR_INVALID. */
 int command_line_check(const struct invocation *in, struct err_info *info);
 
 /* Whether the verb takes this number of arguments. */

@@ -54,7 +54,7 @@ struct verb {
      * an error. NULL: always, if the verb has these options. */
     bool (*connects)(const struct invocation *in);
     /* Return the local path that keeps the result of this call, or NULL; see
-     * lasting.h. NULL: the verb writes no files. */
+     * ephemeral.h. NULL: the verb writes no files. */
     const char *(*writes_to)(const struct invocation *in);
     /* The verb also serves as a drill, whose result is meant to be deleted. */
     bool can_be_drill;

@@ -6,7 +6,7 @@
 
 #include "gateway/logic/gateway.h"
 
-/* Of a batch, this answers the parts that have run; the others wait again. */
+/* This answers the parts of a batch that have run; the others wait again. */
 void answer_first(struct caller *c, struct bytes reply);
 /* If the first call is a SELECT, let it succeed without a node. Call it for
  * each part of a batch that fails, because the later requests rely on their

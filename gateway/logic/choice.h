@@ -42,7 +42,7 @@ struct choice {
     uint64_t cluster_name; /* its hash */
 };
 
-/* Of each node. */
+/* What the choice of a node records about each one. */
 struct choice_record {
     uint64_t excused_ms; /* when a follower last reported this leader silent */
     /* The gateway has left this node because it was silent. As leader of that

@@ -18,7 +18,7 @@ struct route {
     uint64_t calm_ms;  /* from the last move to move_ms, at least */
 };
 
-/* Of each node. */
+/* What the search for the nearest node records about each one. */
 struct route_record {
     uint64_t trip_us[2]; /* the shortest of this period, and of the last */
     uint64_t period_end_ms, n_trips;

@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "node/client/dispute.h"
+#include "node/client/commands/dispute.h"
 #include "node/replica/cluster_time.h"
 #include "node/replica/compression.h"
 #include "node/resp/number.h"

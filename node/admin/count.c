@@ -9,7 +9,7 @@
 #include "node/admin/count.h"
 
 #include "node/admin/sentinel.h"
-#include "node/client/local.h"
+#include "node/client/commands/local.h"
 #include "node/command/key_slot.h"
 #include "node/resp/number.h"
 #include "node/resp/resp.h"

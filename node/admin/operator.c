@@ -12,7 +12,7 @@
 #include "node/admin/backup.h"
 #include "node/admin/member.h"
 #include "node/admin/transfer.h"
-#include "node/client/access.h"
+#include "node/client/access/access.h"
 #include "node/resp/resp.h"
 #include "node/session/core.h"
 

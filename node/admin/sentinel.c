@@ -21,8 +21,8 @@
 
 #include "node/admin/admin.h"
 #include "node/admin/transfer.h"
-#include "node/client/access.h"
-#include "node/client/publish.h"
+#include "node/client/access/access.h"
+#include "node/client/pubsub/publish.h"
 #include "node/command/channels.h"
 #include "node/resp/resp.h"
 #include "node/session/reply.h"

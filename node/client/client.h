@@ -6,29 +6,29 @@
 #ifndef NODE_CLIENT_CLIENT_H
 #define NODE_CLIENT_CLIENT_H
 
-#include "node/client/access.h"
-#include "node/client/attempt.h"
-#include "node/client/blocked.h"
-#include "node/client/changes.h"
-#include "node/client/channel.h"
-#include "node/client/denial.h"
+#include "node/client/access/access.h"
+#include "node/client/blocking/attempt.h"
+#include "node/client/blocking/blocked.h"
+#include "node/client/changes/changes.h"
+#include "node/client/pubsub/channel.h"
+#include "node/client/access/denial.h"
 #include "node/client/freeze.h"
-#include "node/client/mirror.h"
-#include "node/client/monitor.h"
-#include "node/client/pause.h"
-#include "node/client/popped.h"
-#include "node/client/publish.h"
-#include "node/client/pubsub.h"
-#include "node/client/round.h"
+#include "node/client/pubsub/remote_subscribers.h"
+#include "node/client/pubsub/monitor.h"
+#include "node/client/commands/pause.h"
+#include "node/client/access/popped.h"
+#include "node/client/pubsub/publish.h"
+#include "node/client/pubsub/pubsub.h"
+#include "node/client/blocking/round.h"
 #include "node/client/scope.h"
-#include "node/client/survey.h"
-#include "node/client/tally.h"
-#include "node/client/target.h"
-#include "node/client/tracking.h"
-#include "node/client/transaction.h"
-#include "node/client/turn.h"
-#include "node/client/wait.h"
-#include "node/client/watch.h"
+#include "node/client/peer_query.h"
+#include "node/client/pubsub/publish_count.h"
+#include "node/client/pubsub/tracking_redirect.h"
+#include "node/client/changes/tracking.h"
+#include "node/client/commands/transaction.h"
+#include "node/client/blocking/turn.h"
+#include "node/client/commands/wait.h"
+#include "node/client/changes/watch.h"
 #include "node/session/core.h"
 
 struct client {
@@ -43,7 +43,7 @@ struct client {
     struct wait_change change;
     struct monitor monitor;
     struct tracker tracker;
-    struct target target;
+    struct tracking_redirect redirect;
 };
 
 /* What all clients share; core.clients points to it. */
@@ -57,9 +57,9 @@ struct clients {
     struct blocked_clients blocked;
     struct attempt_list attempts;
     struct peers peers;
-    struct survey_list surveys;
-    struct tally tally;
-    struct mirror remote;
+    struct peer_query_list peer_queries;
+    struct publish_count publish_count;
+    struct remote_subscribers remote;
     struct turn_index turns;
     struct round round;
     struct pause pause;

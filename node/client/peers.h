@@ -23,10 +23,11 @@ enum { PEERS_MAX = CLUSTER_MEMBERS_MAX };
  * note's `number` and `body` mean. Notes with unknown topics are ignored. */
 enum peers_topic {
     /* Asks a peer to run a command such as CLIENT LIST on its own clients
-     * (survey.c). */
+     * (peer_query.c). */
     PEERS_QUESTION = 1,
     PEERS_ANSWER = 2,
-    /* How many subscribers have received each published message (tally.c). */
+    /* How many subscribers have received each published message
+       (publish_count.c). */
     PEERS_RECEIVERS = 3,
     /* Which blocked clients of the sender wait for which keys (turn.c). */
     PEERS_TURNS = 4,
@@ -39,8 +40,9 @@ enum peers_topic {
     /* The sender's woken clients have their elements (round.c). */
     PEERS_POPS = 9,
     PEERS_POPS_WANTED = 10,
-    /* How many subscribers the sender has on each channel (mirror.c). */
-    PEERS_MIRROR = 11
+    /* How many subscribers the sender has on each channel
+       (remote_subscribers.c). */
+    PEERS_CHANNEL_COUNTS = 11
 };
 
 /* A set of peers is a uint32_t in which bit i stands for the peer in slot i. */

@@ -1,5 +1,5 @@
 /* Describes the commands that can wait for elements, such as BLPOP and XREAD,
- * for node/client/blocked.c, which does the waiting.
+ * for node/client/blocking/blocked.c, which does the waiting.
  *
  * Running such a command never waits: it replies null if there is nothing to
  * take, as it does in a transaction. So each attempt to take elements for a

@@ -39,7 +39,7 @@ void command_function(struct command_env *env, uint32_t argc,
 /* ---- LATENCY ---- */
 
 /* As in a Redis whose latency monitor is off, its default: there are no events.
- * node/client/latency.c answers HISTOGRAM. */
+ * node/client/commands/latency.c answers HISTOGRAM. */
 void command_latency(struct command_env *env, uint32_t argc,
                      const struct bytes *argv, struct buffer *reply)
 {

@@ -94,7 +94,7 @@ void command_effects_once(uint32_t argc, const struct bytes *argv,
 }
 
 /* Runs only when ONCE is the first command of a transaction, and just replies
- * OK. node/client/once.c handles the token. */
+ * OK. node/client/commands/once.c handles the token. */
 void command_once(struct command_env *env, uint32_t argc,
                   const struct bytes *argv, struct buffer *reply)
 {

@@ -268,7 +268,7 @@ void stamp_keep(const struct stamp *stamp, struct command_env *env,
 
 /* ---- sessions ---- */
 
-struct census {
+struct session_count {
     struct bytes user;
     uint64_t now_ms, n;
 };
@@ -276,7 +276,7 @@ struct census {
 /* store_visit_cb */
 static bool count_session(void *ctx, struct store_item *item)
 {
-    struct census *c = ctx;
+    struct session_count *c = ctx;
 
     c->n += store_item_expire_ms(item) > c->now_ms &&
             bytes_compare(text_in(item), c->user) == 0;
@@ -288,13 +288,13 @@ static bool may_open(const struct stamp *stamp, struct bytes user,
                      const struct command_env *env, struct buffer *reply)
 {
     const uint8_t mark = MARK_SESSION;
-    struct census census = {user, env->now_ms, 0};
+    struct session_count session_count = {user, env->now_ms, 0};
     unsigned n_max = command_since(env, LEVEL_6) ? STAMP_USER_SESSIONS_MAX
                                                  : STAMP_OLD_SESSIONS_MAX;
 
     store_visit_prefix(env->store, STORE_TOKENS, (struct bytes){&mark, 1}, none,
-                       count_session, &census);
-    if (census.n >= n_max) {
+                       count_session, &session_count);
+    if (session_count.n >= n_max) {
         resp_errorf(reply,
                     "BUSY this user has %u gateway sessions; those of dead "
                     "gateways expire within 10 minutes" LIMIT_MARK_CLIENTS,

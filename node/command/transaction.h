@@ -9,7 +9,7 @@
  *
  * Items have no version, so two checks detect a change of a watched key:
  *  - Before EXEC, every change that is applied on the node of the client is
- *    noticed there (node/client/watch.c), also one to the same value.
+ *    noticed there (node/client/changes/watch.c), also one to the same value.
  *    The leader checks the entries that this node has not applied yet
  *    (node/leader/touched.h), or EXEC waits for a read barrier. So this covers
  *    all writes that were acknowledged before EXEC, on any node.

@@ -278,7 +278,7 @@ bool command_check_acl(uint32_t argc, const struct bytes *argv,
     return command_check_subcommand(argc, argv, reply);
 }
 
-/* node/client/acl.c executes the subcommands that change nothing. */
+/* node/client/access/acl.c executes the subcommands that change nothing. */
 void command_acl(struct command_env *env, uint32_t argc,
                  const struct bytes *argv, struct buffer *reply)
 {

@@ -6,8 +6,8 @@
  *     on #<SHA-256 in hex> ~app:* %R~shared:* &news -@all +@read +config|get
  *
  * The node of the client checks the rules and hashes the passwords before it
- * proposes them (node/client/acl.c). Applying them only edits this text, so
- * the result does not depend on the commands that a version knows. */
+ * proposes them (node/client/access/acl.c). Applying them only edits this text,
+ * so the result does not depend on the commands that a version knows. */
 #ifndef NODE_COMMAND_USER_H
 #define NODE_COMMAND_USER_H
 

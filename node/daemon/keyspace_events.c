@@ -2,7 +2,7 @@
  * repeats it until the cluster has accepted it. */
 #include "node/daemon/private.h"
 
-#include "node/client/access.h"
+#include "node/client/access/access.h"
 #include "node/command/notify.h"
 
 static void ignore_output(void *ctx)

@@ -22,7 +22,7 @@ enum {
     CHUNK_BYTES = 256 * 1024,
     /* Unsynced pages count as memory of a container, and delay the log. */
     SYNC_BYTES = 4 * 1024 * 1024,
-    /* Of the disk and of the memory, this share stays free for the node. */
+    /* This share of the disk and of the memory stays free for the node. */
     RESERVE_SHARE = 16,
     DISK_RESERVE_MAX = 128 * 1024 * 1024,
     CHECK_MIN_NS = 20 * 1000 * 1000

@@ -60,16 +60,16 @@ static void drop(struct eval *e, const struct store_item *item)
                                     .key = store_item_key(item)});
 }
 
-struct survey {
+struct source_scan {
     struct eval *eval;
     uint64_t n, n_bytes;
     const struct store_item *victim;
     uint64_t victim_rank;
 };
 
-static bool survey_visit(void *ctx, struct store_item *item)
+static bool source_scan_visit(void *ctx, struct store_item *item)
 {
-    struct survey *s = ctx;
+    struct source_scan *s = ctx;
     uint32_t age = s->eval->n_uses - *use_of(s->eval, store_item_key(item));
     uint64_t rank = (uint64_t)!is_from_load(item) << 32 | age;
 
@@ -90,9 +90,9 @@ static void make_space(struct eval *e, size_t size)
         share > 0 && share < SOURCES_BYTES_MAX ? share : SOURCES_BYTES_MAX;
 
     while (env->error == 0) {
-        struct survey s = {.eval = e};
+        struct source_scan s = {.eval = e};
         store_visit(env->store, STORE_SCRIPTS, (struct bytes){NULL, 0},
-                    survey_visit, &s);
+                    source_scan_visit, &s);
         if (s.n == 0 || (s.n < SOURCES_MAX && s.n_bytes + size <= bytes_max)) {
             return;
         }

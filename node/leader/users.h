@@ -4,7 +4,8 @@
  * The node of the client checks the rights, and reports through which index it
  * has applied the log. The leader refuses the write if a change of that user
  * is queued, or has a higher index. The node then applies the change, checks
- * again (node/client/revoke.h), and repeats the write if it is still allowed.
+ * again (node/client/access/revoke.h), and repeats the write if it is still
+ * allowed.
  *
  * Users are told apart only by user_group, so a change can also delay the
  * writes of another user until it is applied.

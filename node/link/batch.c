@@ -2,9 +2,9 @@
 
 #include <stdlib.h>
 
-#include "node/client/blocked_early.h"
+#include "node/client/blocking/blocked_early.h"
 #include "node/client/client.h"
-#include "node/client/once.h"
+#include "node/client/commands/once.h"
 #include "node/command/category.h"
 #include "node/command/rights.h"
 #include "node/resp/resp.h"
@@ -88,7 +88,7 @@ static bool takes_batches(const struct session *session)
  * on the leader if the batch has a script, or else on this node. */
 static bool counts_all_receivers(struct core *s)
 {
-    return !tally_has_peers(s) && !links_await_subscribers(s) &&
+    return !publish_count_has_peers(s) && !links_await_subscribers(s) &&
            (replica_is_leader(s->replica) ||
             s->clients->channels.n_listeners == 0);
 }

@@ -1,4 +1,4 @@
-/* Joins the pieces of a guest's large frames (LINK_PIECE_UP).
+/* Joins the pieces of a gateway client's large frames (LINK_PIECE_UP).
  *
  * Thread: the loop. */
 #ifndef NODE_LINK_INBOX_H

@@ -1,9 +1,9 @@
 /* Links: the connections of gateways (node/wire/link_frame.h).
  *
  * The session of such a connection is called the carrier. Each client on the
- * link has an ordinary session too (guest.h). The link itself has no rights. It
- * is trusted once one of its clients has logged in, and may only then list the
- * members and change the gateway's session.
+ * link has an ordinary session too (gateway_client.h). The link itself has no
+ * rights. It is trusted once one of its clients has logged in, and may only
+ * then list the members and change the gateway's session.
  *
  * No client gets an error that another node could avoid, such as -CLUSTERDOWN.
  * The link ends instead, and the gateway repeats the requests. This node then

@@ -1,5 +1,6 @@
-/* Cuts the output of a guest's session into frames, and sends them as far as
- * the gateway has confirmed earlier ones. A large frame is sent in pieces.
+/* Cuts the output of a gateway client's session into frames, and sends them as
+ * far as the gateway has confirmed earlier ones. A large frame is sent in
+ * pieces.
  *
  * Thread: the loop. */
 #ifndef NODE_LINK_OUTBOX_H
@@ -16,8 +17,8 @@ struct outbox {
     size_t n_framed;   /* the bytes of the output that have a head */
     uint64_t index;    /* the log index in the last frame */
     uint64_t n_unread; /* bytes sent, but not confirmed by LINK_READ */
-    /* Of the first frame in `heads`, in bytes: sent in pieces; not confirmed;
-     * not sent yet, after its first piece. */
+    /* The bytes of the first frame in `heads` that are: sent in pieces; not
+     * confirmed; not sent yet, after its first piece. */
     uint64_t n_pieces, n_unconfirmed, n_remaining;
     struct buffer messages; /* published, and not in the output yet */
     bool is_holding;        /* `messages` also has the beginning of a reply */

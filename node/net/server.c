@@ -317,7 +317,7 @@ uint64_t server_buffered_bytes(const struct server *s)
     struct service_buffers b = service_buffers(s->service);
 
     return s->stats.waiting_bytes + s->stats.query_bytes + b.input_bytes +
-           b.guest_bytes;
+           b.gateway_client_bytes;
 }
 
 void server_reset_stats(struct server *s)

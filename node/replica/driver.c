@@ -467,7 +467,7 @@ uint64_t driver_deadline_ms(const struct replica *r)
         return 0;
     }
     deadline = earlier(deadline, r->driver.tick_ms + REPLICA_TICK_MS);
-    deadline = earlier(deadline, install_deadline_ms(r));
+    deadline = earlier(deadline, reclaim_deadline_ms(r));
     deadline =
         earlier(deadline, r->writer.calls.deadline_ms(r->writer.calls.ctx));
     deadline = earlier(deadline, replication_deadline_ms(r));
@@ -551,7 +551,7 @@ static void tick(struct replica *r, uint64_t now)
     snapshots_tick(r->snapshots);
     repair_tick(r);
     last_members_save(r);
-    install_tick(r);
+    reclaim_tick(r);
     writer_report_space(r);
 }
 
@@ -567,7 +567,7 @@ static void continue_task(struct replica *r)
         return;
     }
     snapshots_tick(r->snapshots);
-    install_tick(r);
+    reclaim_tick(r);
     apply_committed(r);
     r->writer.calls.submit(r->writer.calls.ctx, was_trial);
     r->events.room(r->events.ctx);
@@ -599,8 +599,8 @@ void driver_timer(struct replica *r)
     leader_loss_timer(r);
     if (now >= r->driver.tick_ms + REPLICA_TICK_MS) {
         tick(r, now);
-    } else if (now >= install_deadline_ms(r)) {
-        install_tick(r);
+    } else if (now >= reclaim_deadline_ms(r)) {
+        reclaim_tick(r);
     }
     if (now >= read_barrier_deadline_ms(r->barrier)) {
         read_barrier_timer(r->barrier);

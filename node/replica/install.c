@@ -2,16 +2,6 @@
 
 #include <string.h>
 
-#include "util/slab.h"
-
-enum {
-    /* An item takes 0.2 us, but many times that in a large collection. */
-    RECLAIM_ITEMS = 256, /* between two readings of the clock */
-    RECLAIM_ROUNDS_MAX = 40,
-    RECLAIM_US = 5000,
-    RECLAIM_INTERVAL_MS = 10
-};
-
 static void node_view(void *ctx, struct snapshots_view *out)
 {
     const struct replica *r = ctx;
@@ -208,45 +198,6 @@ struct snapshots_node install_node(struct replica *r)
                                   node_fatal,
                                   node_is_disputed};
     return node;
-}
-
-/* True if there is more. */
-static bool reclaim(struct replica *r)
-{
-    uint64_t end_us = node_io_now_us(&r->io) + RECLAIM_US;
-    for (unsigned n = 1;
-         store_reclaim(machine_store(r->machine), RECLAIM_ITEMS); n++) {
-        if (n == RECLAIM_ROUNDS_MAX || node_io_now_us(&r->io) >= end_us) {
-            return true;
-        }
-    }
-    return false;
-}
-
-static void trim(void *arg)
-{
-    (void)arg;
-    slab_trim();
-}
-
-static void trimmed(void *arg)
-{
-    (void)arg;
-}
-
-void install_tick(struct replica *r)
-{
-    bool more = !machine_is_committed(r->machine) || reclaim(r) ||
-                machine_defragment(r->machine);
-    r->install.reclaim_ms = more ? replica_now(r) + RECLAIM_INTERVAL_MS : 0;
-    if (slab_plan_trim()) {
-        r->io.work(r->io.ctx, trim, trimmed, NULL);
-    }
-}
-
-uint64_t install_deadline_ms(const struct replica *r)
-{
-    return r->install.reclaim_ms != 0 ? r->install.reclaim_ms : UINT64_MAX;
 }
 
 void install_close(struct replica *r)

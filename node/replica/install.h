@@ -13,17 +13,12 @@ struct replica;
 struct install {
     bool active; /* libraft has accepted a snapshot that is not on disk yet */
     struct raft_snapshot_metadata metadata; /* while active */
-    uint64_t reclaim_ms; /* free more at this time; 0: nothing is left */
 };
 
 struct snapshots_node install_node(struct replica *r);
 /* RAFT_UPDATE_SNAPSHOT. Takes ownership of the configuration in metadata. */
 void install_accepted(struct replica *r,
                       struct raft_snapshot_metadata *metadata);
-/* Free a part of what the store no longer holds, or else defragment it. Call it
- * at the deadline too. */
-void install_tick(struct replica *r);
-uint64_t install_deadline_ms(const struct replica *r);
 void install_close(struct replica *r);
 
 #endif

@@ -92,7 +92,7 @@ unsigned replica_n_voters(const struct replica *r);
 /* Whether this node forms a majority with the voters whose round trip is known
  * to be below EARLY_COMMIT_TRIP_US. */
 bool replica_has_near_majority(const struct replica *r);
-/* Of the log, without the staged commands. */
+/* The last index of the log, without the staged commands. */
 uint64_t replica_last_index(const struct replica *r);
 /* Decode an entry. The caller clears p, and then releases the block to which p
  * refers. Errors: ERR_INVALID it is no command; those of raftlog_get and

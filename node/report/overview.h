@@ -70,7 +70,8 @@ struct overview_gateway {
     uint64_t expires_in_s;
     /* The session is from a backup, and no gateway has used it since. */
     bool is_restored;
-    /* Of its link; without one, address is "" and node is 0. */
+    /* The state and address of its link; without one, address is "" and node is
+     * 0. */
     const char *state, *address;
     uint64_t node;
 };

@@ -2,12 +2,12 @@
 
 #include "node/admin/admin.h"
 #include "node/admin/script_kill.h"
-#include "node/client/blocked_early.h"
-#include "node/client/census.h"
+#include "node/client/blocking/blocked_early.h"
+#include "node/client/commands/pubsub_counts.h"
 #include "node/client/client.h"
-#include "node/client/groups.h"
-#include "node/client/roster.h"
-#include "node/link/guest.h"
+#include "node/client/blocking/groups.h"
+#include "node/client/commands/client_list.h"
+#include "node/link/gateway_client.h"
 #include "util/number.h"
 
 /* The callbacks of a feature; each may be NULL. */
@@ -78,21 +78,21 @@ static void free_closed_subscriber(struct core *s)
     (void)channel_continue_closed(&s->clients->channels);
 }
 
-/* survey_answer_cb */
+/* peer_query_answer_cb */
 static void answer_peer(struct core *s, const struct command *command,
                         uint32_t argc, const struct bytes *argv,
                         struct buffer *answer)
 {
     if (command->code == COMMAND_CODE_PUBSUB) {
-        census_answer(s, argc, argv, answer);
+        pubsub_counts_answer(s, argc, argv, answer);
     } else if (command->code == COMMAND_CODE_CLIENT) {
-        roster_answer(s, argc, argv, answer);
+        client_list_answer(s, argc, argv, answer);
     }
 }
 
 static void answer_peers(struct core *s)
 {
-    survey_timer(s, answer_peer);
+    peer_query_timer(s, answer_peer);
 }
 
 /* A row has the condition that the feature is in use, and its struct feature.
@@ -136,16 +136,16 @@ static void answer_peers(struct core *s)
         .serve = round_serve, .deadline_ms = round_deadline_ms,                \
         .peer = round_peer,                                                    \
         .note = round_note, .topics = {PEERS_POPS, PEERS_POPS_WANTED})         \
-    ROW(e, x, c->channels.n_listeners > 0 || c->tally.has_subscribers ||       \
-              c->tally.due != 0 || c->tally.writes != NULL,                    \
-        .replied = tally_applied, .deadline_ms = tally_deadline_ms,            \
-        .timer = tally_flush, .peer = tally_peer, .close = tally_close,        \
-        .note = tally_note, .topics = {PEERS_RECEIVERS})                       \
+    ROW(e, x, c->channels.n_listeners > 0 || c->publish_count.has_subscribers ||       \
+              c->publish_count.due != 0 || c->publish_count.writes != NULL,                    \
+        .replied = publish_count_applied, .deadline_ms = publish_count_deadline_ms,            \
+        .timer = publish_count_flush, .peer = publish_count_peer, .close = publish_count_close,        \
+        .note = publish_count_note, .topics = {PEERS_RECEIVERS})                       \
     ROW(e, x, c->remote.informed != c->peers.connected ||                      \
               buffer_size(&c->remote.changes) > 0 || c->remote.changes.failed, \
-        .deadline_ms = mirror_deadline_ms, .timer = mirror_flush,              \
-        .peer = mirror_peer, .close = mirror_close,                            \
-        .note = mirror_note, .topics = {PEERS_MIRROR})                         \
+        .deadline_ms = remote_subscribers_deadline_ms, .timer = remote_subscribers_flush,              \
+        .peer = remote_subscribers_peer, .close = remote_subscribers_close,                            \
+        .note = remote_subscribers_note, .topics = {PEERS_CHANNEL_COUNTS})                         \
     ROW(e, x, store_change(machine_store(s->machine)).revision != 0,           \
         .touched = changes_touched, .installed = changes_installed,            \
         .close = changes_close)                                                \
@@ -155,10 +155,10 @@ static void answer_peers(struct core *s)
         .lost_log = changes_give_up)                                           \
     ROW(e, x, c->pause.until_ms != 0 || c->pause.retry_ms != 0,                \
         .deadline_ms = pause_deadline_ms, .timer = pause_timer)                \
-    ROW(e, x, !list_is_empty(&c->surveys.questions),                           \
-        .init = survey_init, .deadline_ms = survey_deadline_ms,                \
-        .timer = answer_peers, .peer = survey_peer, .close = survey_close,     \
-        .note = survey_note, .topics = {PEERS_QUESTION, PEERS_ANSWER})         \
+    ROW(e, x, !list_is_empty(&c->peer_queries.questions),                           \
+        .init = peer_query_init, .deadline_ms = peer_query_deadline_ms,                \
+        .timer = answer_peers, .peer = peer_query_peer, .close = peer_query_close,     \
+        .note = peer_query_note, .topics = {PEERS_QUESTION, PEERS_ANSWER})         \
     ROW(e, x, false, .close = denial_clear)                                    \
     ROW(e, x, false, .close = access_free_unused)                              \
     ROW(e, x, has_closed_subscribers(s),                                       \
@@ -166,8 +166,8 @@ static void answer_peers(struct core *s)
         .installed = publish_installed, .lost_log = publish_give_up,           \
         .close = publish_close)                                                \
     ROW(e, x, !list_is_empty(&s->links->all),                                  \
-        .advanced = guests_applied, .has_work = guests_have_work,              \
-        .deadline_ms = guests_deadline_ms, .timer = guests_work)               \
+        .advanced = gateway_clients_applied, .has_work = gateway_clients_have_work,              \
+        .deadline_ms = gateway_clients_deadline_ms, .timer = gateway_clients_work)               \
     ROW(e, x, true, .replied = popped_applied, .close = popped_close)          \
     ROW(e, x, c->tracking.n_clients > 0,                                       \
         .touched = tracking_touched, .advanced = tracking_applied,             \

@@ -6,8 +6,8 @@
 #include <string.h>
 
 #include "node/client/client.h"
-#include "node/client/login.h"
-#include "node/link/guest.h"
+#include "node/client/commands/login.h"
+#include "node/link/gateway_client.h"
 #include "node/session/advance.h"
 
 int session_open(struct service *s, session_output_cb output, void *ctx,
@@ -143,7 +143,7 @@ bool session_is_gateway(const struct session *session)
 
 uint64_t session_input_bytes(const struct session *session)
 {
-    return session->carried != NULL ? guests_input_bytes(session) : 0;
+    return session->carried != NULL ? gateway_clients_input_bytes(session) : 0;
 }
 
 bool session_has_write_reply(const struct session *session)
@@ -182,13 +182,13 @@ void session_resume(struct session *session)
 void session_close(struct session *session)
 {
     if (session->carried != NULL) {
-        guests_close(session);
+        gateway_clients_close(session);
     }
     blocked_end_session(session);
     session_drop_requests(session);
     session_kill(session); /* so that no more messages are sent to it */
     tracking_end(session);
-    target_close(session);
+    tracking_redirect_close(session);
     session_remove(session);
     monitor_end(session);
     access_close(session);

@@ -10,13 +10,13 @@
 #include <string.h>
 
 #include "node/admin/admin.h"
-#include "node/client/blocked_early.h"
+#include "node/client/blocking/blocked_early.h"
 #include "node/client/client.h"
-#include "node/client/login.h"
+#include "node/client/commands/login.h"
 #include "node/report/cluster.h"
 #include "node/report/info.h"
 #include "node/service/features.h"
-#include "node/link/guest.h"
+#include "node/link/gateway_client.h"
 #include "node/session/advance.h"
 #include "node/session/errors.h"
 #include "node/session/timeout.h"
@@ -26,7 +26,7 @@ struct service {
     struct core core;
     struct clients clients;
     struct admin admin;
-    struct guests guests;
+    struct gateway_clients gateway_clients;
 };
 
 struct core *service_core(struct service *service)
@@ -92,7 +92,7 @@ struct service_buffers service_buffers(const struct service *service)
         .input_max = core_input_max(s),
         .input_bytes = s->stats.transaction_bytes,
         .turn_bytes = core_turn_bytes(s, core_input_max(s)),
-        .guest_bytes = service->guests.unread_bytes,
+        .gateway_client_bytes = service->gateway_clients.unread_bytes,
         .spare_output_bytes = reply_space_spare(s),
         .is_short_of_memory = s->is_short_of_memory};
 }
@@ -182,8 +182,9 @@ static const struct command_events *on_trial_listeners(void *ctx)
 /* forward_settle_cb */
 static bool settle(struct request *r, bool may_wait)
 {
-    return (r->command->flags & COMMAND_USERS) != 0 ? wait_settle(r, may_wait)
-                                                    : tally_settle(r, may_wait);
+    return (r->command->flags & COMMAND_USERS) != 0
+               ? wait_settle(r, may_wait)
+               : publish_count_settle(r, may_wait);
 }
 
 int service_new(const struct service_options *options, const struct node_io *io,
@@ -203,7 +204,7 @@ int service_new(const struct service_options *options, const struct node_io *io,
     }
     s = &service->core;
     core_bind(s, advance_all, features_serve, &service->clients,
-              &service->admin, &service->guests.links);
+              &service->admin, &service->gateway_clients.links);
     service_configure(service, options);
     (void)access_set_passwords(s, &(const struct passwords){.first = ""});
     operation_init(s);

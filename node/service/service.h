@@ -165,8 +165,9 @@ void service_set_memory(struct service *s, uint64_t data_bytes, bool is_short);
 struct service_buffers {
     /* The budget of all input, and the part of it that sessions hold. */
     uint64_t input_max, input_bytes;
-    uint64_t turn_bytes;  /* with more input, large requests take turns */
-    uint64_t guest_bytes; /* replies that wait for the clients of gateways */
+    uint64_t turn_bytes; /* with more input, large requests take turns */
+    uint64_t gateway_client_bytes; /* replies that wait for the clients of
+                                      gateways */
     /* Sessions with session_has_write_reply may exceed total_output_bytes by
      * this much. */
     uint64_t spare_output_bytes;

@@ -11,19 +11,19 @@
 #include "node/admin/operator.h"
 #include "node/admin/script_kill.h"
 #include "node/admin/sentinel.h"
-#include "node/client/acl.h"
-#include "node/client/census.h"
+#include "node/client/access/acl.h"
+#include "node/client/commands/pubsub_counts.h"
 #include "node/client/client.h"
-#include "node/client/connection.h"
-#include "node/client/face.h"
-#include "node/client/local.h"
-#include "node/client/login.h"
-#include "node/client/once.h"
-#include "node/client/pubsub.h"
-#include "node/client/roster.h"
+#include "node/client/commands/connection.h"
+#include "node/client/commands/face.h"
+#include "node/client/commands/local.h"
+#include "node/client/commands/login.h"
+#include "node/client/commands/once.h"
+#include "node/client/pubsub/pubsub.h"
+#include "node/client/commands/client_list.h"
 #include "node/command/key_slot.h"
 #include "node/resp/resp.h"
-#include "node/link/guest.h"
+#include "node/link/gateway_client.h"
 #include "node/session/advance.h"
 #include "node/session/errors.h"
 #include "node/session/queue.h"
@@ -35,7 +35,7 @@ static const struct handler *const handlers[COMMAND_CODES] = {
     [COMMAND_CODE_AUTH] = &login_handler,
     [COMMAND_CODE_BGSAVE] = &operator_bgsave_handler,
     [COMMAND_CODE_CHANGES] = &changes_handler,
-    [COMMAND_CODE_CLIENT] = &roster_handler,
+    [COMMAND_CODE_CLIENT] = &client_list_handler,
     [COMMAND_CODE_CLUSTER] = &count_handler,
     [COMMAND_CODE_CONCORDKV] = &gateways_handler,
     [COMMAND_CODE_DISCARD] = &transaction_handler,
@@ -44,7 +44,7 @@ static const struct handler *const handlers[COMMAND_CODES] = {
     [COMMAND_CODE_MONITOR] = &monitor_handler,
     [COMMAND_CODE_MULTI] = &transaction_handler,
     [COMMAND_CODE_PSUBSCRIBE] = &pubsub_handler,
-    [COMMAND_CODE_PUBSUB] = &census_handler,
+    [COMMAND_CODE_PUBSUB] = &pubsub_counts_handler,
     [COMMAND_CODE_PUNSUBSCRIBE] = &pubsub_handler,
     [COMMAND_CODE_QUIT] = &connection_handler,
     [COMMAND_CODE_READONLY] = &connection_handler,
@@ -400,14 +400,14 @@ static void expect_stall(struct core *s, const struct command *command,
     }
 }
 
-static int open_guest(struct core *s, session_output_cb output, void *ctx,
-                      struct session **out)
+static int open_gateway_client(struct core *s, session_output_cb output,
+                               void *ctx, struct session **out)
 {
     return session_open(service_of(s), output, ctx, out);
 }
 
-static const struct guest_host guest_host = {
-    .open = open_guest,
+static const struct gateway_client_host gateway_client_host = {
+    .open = open_gateway_client,
     .set_address = session_set_address,
     .ready = session_ready,
     .admit = session_admit,
@@ -435,7 +435,7 @@ bool session_submit(struct session *session, uint32_t argc,
     if (session->carried != NULL ||
         (session->relay == NULL && link_is_frame(argv[0]))) {
         session_used(session, NULL, core_now_ms(s));
-        guests_submit(&guest_host, session, argc, argv);
+        gateway_clients_submit(&gateway_client_host, session, argc, argv);
         return session_ready(session);
     }
     buffer_clear(&s->scratch);

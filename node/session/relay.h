@@ -1,5 +1,6 @@
 /* The state that node/session and node/client need about a client that is
- * connected through a gateway, not directly. node/link/guest.c owns it.
+ * connected through a gateway, not directly. node/link/gateway_client.c owns
+ * it.
  *
  * Thread: the loop. */
 #ifndef NODE_SESSION_RELAY_H

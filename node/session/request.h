@@ -62,7 +62,8 @@ enum request_state {
     REQUEST_DONE     /* `reply` is complete */
 };
 
-/* The part of a stored user (node/client/access.h) that requests need. */
+/* The part of a stored user (node/client/access/access.h) that requests need.
+ */
 struct request_user {
     uint64_t n_requests; /* it must not be freed while there are any */
     uint8_t group;       /* see user_group */

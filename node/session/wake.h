@@ -2,7 +2,7 @@
  * clients that its last push wakes. A later write waits until those pops are
  * queued for the log, and a later read until they are answered. If a pop may
  * wake another client, as BLMOVE can, or belongs to another node, both wait
- * for a round (node/client/round.h).
+ * for a round (node/client/blocking/round.h).
  *
  * Thread: the loop. */
 #ifndef NODE_SESSION_WAKE_H

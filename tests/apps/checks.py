@@ -102,7 +102,7 @@ class Lock(Application):
         return len(self.recent('no', self.state)) >= PROGRESS
 
     def works(self):
-        # Of one lock, which proves that it is released.
+        # The progress of one lock proves that it is released.
         return len(self.recent('ok', self.state)) >= PROGRESS or self.replace_if_stuck('run')
 
     def check(self):

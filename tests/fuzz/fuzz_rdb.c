@@ -72,7 +72,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         int rc;
         while ((rc = redis_file_next(&file, &record, &db)) == 1) {
             assert(db < STORE_DATABASES &&
-                   (record.value != NULL || record.parcel != NULL));
+                   (record.value != NULL || record.spool != NULL));
             assert(record_check_limits(&record, NULL) == 0);
         }
         assert(rc == 0 && file.number == file.n_keys);

@@ -61,13 +61,14 @@ static void check_round_trip(const struct record *r, enum record_format format)
 }
 
 /* All commands of a collection can be read back. */
-static void check_parcel(struct parcel *p)
+static void check_spool(struct command_spool *p)
 {
     struct buffer commands;
     int n;
     buffer_init(&commands);
-    parcel_rewind(p);
-    while ((n = parcel_take(p, parcel_key(p), &commands, NULL)) > 0) {
+    command_spool_rewind(p);
+    while ((n = command_spool_take(p, command_spool_key(p), &commands, NULL)) >
+           0) {
     }
     assert(n == 0 && buffer_size(&commands) <= p->size);
     assert((buffer_size(&commands) == 0) == (p->size == 0));
@@ -89,8 +90,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         }
         if (rc == 0) {
             rc = record_reader_fill(&reader, &info);
-        } else if (rc > 0 && record.parcel != NULL) {
-            check_parcel(record.parcel);
+        } else if (rc > 0 && record.spool != NULL) {
+            check_spool(record.spool);
         } else if (rc > 0) {
             assert(record.key != NULL && reader.source.n_read <= size);
             assert((record.value == NULL) == (record.command != NULL));

@@ -21,7 +21,7 @@ struct sim_founders {
     unsigned first, last;
 };
 
-/* Of a machine. */
+/* The state of one machine in a life. */
 struct sim_life {
     bool is_off; /* nothing starts its node */
     bool joins;  /* it is started with --join */

@@ -55,7 +55,7 @@ static int64_t take_digits(struct bytes text, size_t *at)
     return (int64_t)number;
 }
 
-/* Of "17", "17.xxx" or the id "17-3". */
+/* The number in "17", "17.xxx" or the id "17-3". */
 static int64_t number_of(struct bytes text)
 {
     size_t at = 0;

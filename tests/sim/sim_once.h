@@ -24,7 +24,7 @@ struct sim_once {
     uint64_t revision;    /* of the mirror */
 };
 
-/* Of a node; NULL: not open. */
+/* The sessions at one node; NULL: not open. */
 struct sim_once_sessions {
     struct session *repeater, *watcher;
     bool is_asking;

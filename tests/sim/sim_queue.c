@@ -15,7 +15,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/client/turn.h"
+#include "node/client/blocking/turn.h"
 #include "node/session/core.h"
 
 /* The numbers of the jobs, keys or workers in a reply. */

@@ -9,7 +9,7 @@ struct sim_client;
 struct sim_node;
 struct sim_op;
 
-/* Of a node. */
+/* The subscriber at one node. */
 struct sim_subscriber {
     struct session *session; /* NULL: none */
     bool is_confirmed;       /* it has got the reply to SUBSCRIBE */

@@ -6,8 +6,11 @@
 set -eu
 files=$(find util raftlog snapshot persist node gateway dropin cli bench -name '*.[ch]' | sort)
 # shellcheck disable=SC2086 # no file of the tree has a space in its name
-awk '
+awk -v parts="$1/parts.txt" '
     BEGIN {
+        while ((getline line <parts) > 0)
+            for (i = split(line, word, " "); i > 1; i--)
+                layer_of[word[1] "/" word[i]] = word[1]
         # Files, sockets, time and threads: what the simulator replaces.
         n = split("fcntl unistd sys/stat sys/mman sys/uio sys/statvfs sys/vfs" \
                   " dirent time sys/time sys/socket sys/random netinet/in" \
@@ -31,7 +34,7 @@ awk '
     }
     function folder_of(path) {
         sub(/\/[^\/]*$/, "", path)
-        return path
+        return path in layer_of ? layer_of[path] : path
     }
     function complain(problem) {
         printf "%s:%d: %s\n", FILENAME, FNR, problem
@@ -100,6 +103,29 @@ if ! echo "$pairs" | tsort >/dev/null; then
 fi
 echo "$n_pairs uses between the files of the service checked, no circle"
 [ "$n_pairs" -ge 100 ] # too little work is no pass
+
+# The parts of a layer call only earlier parts. An archive knows its files without their folders.
+while read -r layer parts; do
+    {
+        rank=0
+        for part in . $parts; do
+            for file in "$layer/$part"/*.c; do echo "$layer/${file##*/} $rank $layer/$part"; done
+            rank=$((rank + 1))
+        done
+        uses "$1" "$layer"
+    } | awk -v layer="$layer" '
+        NF == 3 && $1 in rank { print $1 ": two parts have a file of this name"; n_bad++ }
+        NF == 3 { rank[$1] = $2; part[$1] = $3; next }
+        rank[$1] < rank[$2] {
+            printf "%s in %s calls %s in the later part %s\n", $1, part[$1], $2, part[$2]
+            n_bad++
+        }
+        { n_uses++ }
+        END {
+            printf "%d uses within %s checked, %d wrong\n", n_uses, layer, n_bad
+            exit n_bad > 0 || n_uses < 20 # too little work is no pass
+        }'
+done <"$1/parts.txt"
 
 # A file of the gateway's logic calls only files before it in the table of its README.
 uses "$1" gateway/logic | sed 's|gateway/logic/||g; s|\.c||g' | awk '

@@ -132,6 +132,6 @@ check_by_header() { # name, pattern of the functions that change, files
 }
 lists='list_(insert|append|prepend|remove|pop)'
 check_by_header 'the service' "$lists" node/session/*.[ch] node/report/*.[ch] node/client/*.[ch] \
-    node/admin/*.[ch] node/link/*.[ch] node/service/*.[ch]
+    node/client/*/*.[ch] node/admin/*.[ch] node/link/*.[ch] node/service/*.[ch]
 check_by_header 'the gateway' "$lists|table_(add|remove)|resp_(array|bulk|parse)|\
 buffer_(append|clear|close|consume|init|move|printf|reserve|shrink|truncate)" gateway/logic/*.[ch]

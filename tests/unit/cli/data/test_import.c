@@ -337,18 +337,18 @@ static void test_import_refused_batch_names_its_record(void **state)
 
 static void test_import_restarts_of_a_shared_key_have_pauses(void **state)
 {
-    static const uint8_t element[PARCEL_PIECE_BYTES];
+    static const uint8_t element[COMMAND_SPOOL_PIECE_BYTES];
     const redisReply refusal = {.str = (char[]){"NOPERM no such right"}};
-    struct parcel parcel = {.size = 0};
-    struct record collection = {.parcel = &parcel}, piece;
+    struct command_spool spool = {.size = 0};
+    struct record collection = {.spool = &spool}, piece;
     struct upload u = {.transfer = &im.transfer};
     int n_starts = 0;
     (void)state;
     begin(0, 1);
-    parcel_begin(&parcel, bytes_of("k"), RDB_STREAM);
-    parcel_add_command(&parcel,
-                       &(struct keyless_command){
-                           bytes_of("x"), {element, sizeof element}, false});
+    command_spool_begin(&spool, bytes_of("k"), RDB_STREAM);
+    command_spool_add_command(
+        &spool, &(struct keyless_command){
+                    bytes_of("x"), {element, sizeof element}, false});
     assert_int_equal(upload_next(&u, &collection, &piece), 0);
     assert_true(upload_take_refusal(&u, &collection, &refusal));
     int64_t start = clock_now_ms();
@@ -359,7 +359,7 @@ static void test_import_restarts_of_a_shared_key_have_pauses(void **state)
     assert_in_range(clock_now_ms() - start, 1000, 19 * im.transfer.timeout_ms);
     u.is_active = false;
     upload_close(&u);
-    parcel_close(&parcel);
+    command_spool_close(&spool);
     end();
 }
 

@@ -23,12 +23,13 @@ enum { TEXT_SIZE = 65536 };
 static struct redis_file file;
 static char folder[] = "/tmp/redis_file.XXXXXX";
 
-static void write_parcel(FILE *out, struct parcel *p)
+static void write_spool(FILE *out, struct command_spool *p)
 {
     struct buffer commands;
     buffer_init(&commands);
-    parcel_rewind(p);
-    assert_true(parcel_take(p, parcel_key(p), &commands, NULL) > 0);
+    command_spool_rewind(p);
+    assert_true(command_spool_take(p, command_spool_key(p), &commands, NULL) >
+                0);
     fwrite(buffer_data(&commands), 1, buffer_size(&commands), out);
     buffer_close(&commands);
 }
@@ -47,10 +48,10 @@ static const char *read_database(const char *path, uint64_t db)
     int rc = redis_file_open(&file, path, fd, db, NOW_MS);
     while (rc == 0 && redis_file_next(&file, &record, &key_db) == 1) {
         assert_true(db == SKIPPED_ANY_DB || key_db == db);
-        if (record.parcel == NULL) {
+        if (record.spool == NULL) {
             record_write(out, RECORD_RESP, &record);
         } else {
-            write_parcel(out, record.parcel);
+            write_spool(out, record.spool);
         }
     }
     putc('\0', out);

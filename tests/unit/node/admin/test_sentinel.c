@@ -3,7 +3,7 @@
 #include "tests/unit/node/service/service_fixture.h"
 
 #include "node/admin/sentinel.h"
-#include "node/client/pubsub.h"
+#include "node/client/pubsub/pubsub.h"
 
 #define SWITCH "$14\r\n+switch-master\r\n"
 #define MESSAGE "$32\r\nmain 10.0.0.1 6379 10.0.0.2 6379\r\n"

@@ -1,7 +1,7 @@
 /* Logins, rights, changes of users, and audit lines. */
 #include "tests/unit/node/service/service_fixture.h"
 
-#include "node/client/access.h"
+#include "node/client/access/access.h"
 #include "util/password.h"
 
 #define NOAUTH "-NOAUTH Authentication required.\r\n"

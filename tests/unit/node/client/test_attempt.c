@@ -3,7 +3,7 @@
 #include "tests/unit/node/service/service_fixture.h"
 
 #include "node/command/undo.h"
-#include "node/client/attempt.h"
+#include "node/client/blocking/attempt.h"
 #include "node/resp/resp.h"
 
 #define X_Y "*2\r\n$1\r\nx\r\n$1\r\ny\r\n"

@@ -2,8 +2,8 @@
  * clients that leave during an attempt see test_attempt.c. */
 #include "tests/unit/node/service/service_fixture.h"
 
-#include "node/client/blocked.h"
-#include "node/client/blocked_state.h"
+#include "node/client/blocking/blocked.h"
+#include "node/client/blocking/blocked_state.h"
 #include "tests/lib/transcript.h"
 
 #define TIMED_OUT "*-1\r\n"

@@ -1,7 +1,7 @@
 /* ACL LOG. */
 #include "tests/unit/node/service/service_fixture.h"
 
-#include "node/client/denial.h"
+#include "node/client/access/denial.h"
 
 static struct node *open_restricted(void **state)
 {

@@ -1,8 +1,8 @@
 /* MONITOR: what it shows and hides, and when it is disconnected. */
 #include "tests/unit/node/service/service_fixture.h"
 
-#include "node/client/monitor.h"
-#include "node/client/publish.h"
+#include "node/client/pubsub/monitor.h"
+#include "node/client/pubsub/publish.h"
 
 #define LINE(text) "+1700000000.000000 [0 ] " text "\r\n"
 

@@ -1,8 +1,8 @@
 /* Publish/subscribe and keyspace notifications on one node. */
 #include "tests/unit/node/service/service_fixture.h"
 
-#include "node/client/channel.h"
-#include "node/client/publish.h"
+#include "node/client/pubsub/channel.h"
+#include "node/client/pubsub/publish.h"
 #include "node/command/proposal.h"
 
 #define C "$1\r\nc\r\n"

@@ -1,7 +1,7 @@
 /* CLIENT TRACKING on one node. Client `a` has the cache, and `b` writes. */
 #include "tests/unit/node/service/service_fixture.h"
 
-#include "node/client/tracking.h"
+#include "node/client/changes/tracking.h"
 
 #define STALE(key) ">2\r\n$10\r\ninvalidate\r\n*1\r\n$1\r\n" key "\r\n"
 #define ALL_STALE ">2\r\n$10\r\ninvalidate\r\n_\r\n"

@@ -3,7 +3,7 @@
 #include "tests/lib/transcript.h"
 #include "tests/unit/node/service/service_fixture.h"
 
-#include "node/client/watch.h"
+#include "node/client/changes/watch.h"
 
 /* ---- as Redis ---- */
 

@@ -2,7 +2,7 @@
  */
 #include "tests/unit/node/service/service_fixture.h"
 
-#include "node/client/turn.h"
+#include "node/client/blocking/turn.h"
 #include "node/session/core.h"
 
 #define POPPED(element) "*2\r\n$1\r\nl\r\n$1\r\n" element "\r\n"

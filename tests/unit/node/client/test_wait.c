@@ -2,7 +2,7 @@
  * it ends, and what it holds back. */
 #include "tests/unit/node/service/service_fixture.h"
 
-#include "node/client/wait.h"
+#include "node/client/commands/wait.h"
 
 /* How far the disks of the two others are. */
 static void others(struct node *n, uint64_t first, uint64_t second)

@@ -154,7 +154,7 @@ static const char *const cases_of_streams[] = {
     "XSETID x 3 -> t xsetid x", "XSETID x 1", "XDEL x 9", "XDEL x 2 -> t xdel x",
     "XTRIM x MAXLEN 1", "XTRIM x MAXLEN 0 -> t xtrim x", NULL};
 
-/* Of commands that Redis 7.0 lacks; they are those of SET and DEL. */
+/* The events of commands that Redis 7.0 lacks; they are those of SET and DEL. */
 static const char *const cases_of_conditions[] = {
     "SET k v -> n new k, $ set k", "SET k w IFEQ x", "SET k w IFEQ v -> $ set k", "DELIFEQ k v",
     "MSETEX 1 k w EX 9 -> $ set k, g expire k", "MSETEX 1 k v NX",

@@ -1,7 +1,7 @@
 /* The node's side of a link. */
 #include "tests/unit/node/link/link_fixture.h"
 
-#include "node/client/connection.h"
+#include "node/client/commands/connection.h"
 #include "tests/lib/golden.h"
 
 static unsigned n_forwarded(const struct node *n)

@@ -1,8 +1,8 @@
 /* The subscribers of a gateway, on the node's side of its link. */
 #include "tests/unit/node/link/link_fixture.h"
 
-#include "node/client/channel.h"
-#include "node/client/publish.h"
+#include "node/client/pubsub/channel.h"
+#include "node/client/pubsub/publish.h"
 
 static struct node *open_with_peer(void **state, struct node *leader)
 {

@@ -1,0 +1,24 @@
+/* Checks the unanswered requests of a user again, when this node applies a
+ * change that takes rights from that user.
+ *
+ * None of these requests has an entry before the change, or it would be
+ * answered. From level 7 on, none has an entry after it either, because the
+ * leader refuses a write that was checked before the change
+ * (node/leader/users.h). So each can still be refused:
+ * - A request that is no longer allowed gets -NOPERM.
+ * - EXEC gets -EXECABORT, whichever right was lost. So does a batch, whose
+ *   requests the gateway then sends singly.
+ * - The session is closed instead if its user was deleted, or if such a request
+ *   is blocked, has begun its reply, or was sent below level 7.
+ *
+ * Thread: the loop. */
+#ifndef NODE_CLIENT_ACCESS_REVOKE_H
+#define NODE_CLIENT_ACCESS_REVOKE_H
+
+struct core;
+
+/* Call it after access_update_users has returned true. The writes that an
+ * installed snapshot may contain must be answered already. */
+void revoke_requests(struct core *s);
+
+#endif

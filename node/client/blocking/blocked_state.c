@@ -1,0 +1,502 @@
+#include "node/client/blocking/blocked_state.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+#include "node/client/client.h"
+#include "node/command/once.h"
+#include "node/resp/resp.h"
+#include "node/session/reply.h"
+
+#define ERROR_WAITS                                                            \
+    "OOM a blocking command waits for free memory" LIMIT_MARK_MEMORY
+
+static bool has_client(const struct blocked *b)
+{
+    return b->request->state == REQUEST_BLOCKED &&
+           !b->request->session->failed && !b->request->session->cut;
+}
+
+bool blocked_has_many_keys(const struct blocking_call *call)
+{
+    return call->n_keys > COMMAND_SHORT_KEYS_MAX;
+}
+
+void blocked_give_notice(struct core *s, const struct blocking_call *call)
+{
+    replica_expect_bytes(s->replica,
+                         (uint64_t)call->n_keys * BLOCKED_KEY_BYTES);
+    /* The next budget can begin before the loop has sent its messages. */
+    s->clients->blocked.notice_budget = s->n_budgets + 2;
+}
+
+bool blocked_is_idle(const struct blocked *b)
+{
+    return b->attempt == NULL && has_client(b);
+}
+
+bool blocked_may_attempt(const struct blocked *b)
+{
+    return b->retry_ms == 0 && blocked_is_idle(b);
+}
+
+struct command_env blocked_env_for(struct core *s, unsigned db)
+{
+    struct command_env env = command_env_for(
+        machine_store(s->machine), LEVEL_MAX, machine_clock(s->machine));
+
+    env.db = db;
+    return env;
+}
+
+struct blocking_supply blocked_supply_of(struct core *s,
+                                         const struct waiter_queue *q)
+{
+    struct command_env env = blocked_env_for(s, q->key->db);
+
+    core_spend(s, BLOCKED_KEY_STEPS);
+    return blocking_supply(&env, q->kind, q->key->name, q->group);
+}
+
+uint64_t blocked_estimate_reply(const struct blocked *b,
+                                const struct waiter_queue *q, uint64_t n)
+{
+    return reply_space_estimate(b->request->core, q->key->db, q->key->name,
+                                n < b->call.count ? n : b->call.count);
+}
+
+static void end_attempt(struct blocked *b)
+{
+    reply_space_release(b->request->core, b->reserved);
+    b->reserved = 0;
+    b->attempt = NULL;
+    b->is_early = false;
+}
+
+bool blocked_may_claim(const struct waiter_queue *q, uint64_t n_elements)
+{
+    return n_elements > q->n_claimed && q->n_claims < BLOCKED_CLAIMS_MAX;
+}
+
+bool blocked_has_turn(struct blocked *b, const struct waiter_queue *q,
+                      uint64_t n_elements)
+{
+    return turn_has_come(b->request->core, &b->turn, q,
+                         n_elements - q->n_claimed);
+}
+
+/* ---- waiters with a token ---- */
+
+static uint64_t token_hash(struct bytes key)
+{
+    return checksum(key.data, key.size, 0);
+}
+
+/* False: out of memory. */
+static bool add_token(struct blocked *b)
+{
+    const struct proposal_trial *t = b->request->trial;
+    uint8_t space[ONCE_KEY_MAX];
+
+    b->has_token =
+        table_add(&b->request->core->clients->blocked.by_token, &b->token_link,
+                  token_hash(once_key(t->user, t->token, space)));
+    return b->has_token;
+}
+
+void blocked_set_answered(struct blocked *b, bool is_answered)
+{
+    struct list *list = &b->request->core->clients->blocked.answered;
+
+    if (b->is_answered != is_answered) {
+        b->is_answered = is_answered;
+        (is_answered ? list_append : list_remove)(list, &b->answered_link);
+    }
+}
+
+/* Record that a reply was stored under the ONCE token `key`, so that the
+ * waiters with that token fetch the reply. If key is NULL, this applies to all
+ * waiters with a token. */
+static void token_stored(struct core *s, const struct bytes *key)
+{
+    const struct table *table = &s->clients->blocked.by_token;
+    uint64_t hash = key != NULL ? token_hash(*key) : 0;
+
+    for (uint64_t i = 0; i < (key != NULL ? 1 : table->n_chains); i++) {
+        LIST_FOR_EACH (struct blocked, b, table_chain(table, hash + i),
+                       token_link.chain) {
+            if (key == NULL || b->token_link.hash == hash) {
+                blocked_set_answered(b, true);
+            }
+        }
+    }
+}
+
+void blocked_touched(struct core *s, unsigned db, const struct bytes *key,
+                     bool present)
+{
+    if (s->clients->blocked.by_token.n > 0 &&
+        (db == STORE_TOKENS || key == NULL)) {
+        token_stored(s, key);
+    }
+    waiter_mark(waiters_of(s), db, key, present);
+}
+
+/* ---- waiters whose attempt has failed ---- */
+
+static void wait_again(struct blocked *b)
+{
+    struct core *s = b->request->core;
+
+    b->earlier_id = s->forward.end_id - 1;
+    turn_announce(s, &b->turn);
+    core_spend(s, (uint64_t)b->call.n_keys * BLOCKED_PLACE_STEPS);
+    waiter_mark_own(waiters_of(s), b->waiter);
+}
+
+static struct blocked *first_refused(const struct core *s)
+{
+    return LIST_ITEM(s->clients->blocked.refused.first, struct blocked,
+                     refused_link);
+}
+
+static void end_refusal(struct blocked *b)
+{
+    if (b->retry_ms != 0) {
+        list_remove(&b->request->core->clients->blocked.refused,
+                    &b->refused_link);
+        b->retry_ms = 0;
+    }
+}
+
+/* Let b wait for memory. Other waiters go first, because the leader may admit
+ * their commands. */
+static void begin_refusal(struct blocked *b)
+{
+    struct core *s = b->request->core;
+
+    if (!b->was_refused) {
+        b->was_refused = true;
+        core_count_limit(s, bytes_of("-" ERROR_WAITS "\r\n"));
+    }
+    turn_withdraw(s, &b->turn);
+    end_refusal(b);
+    b->retry_ms = core_now_ms(s) + BLOCKED_RETRY_MS;
+    list_append(&s->clients->blocked.refused, &b->refused_link);
+}
+
+uint64_t blocked_retry_ms(const struct core *s)
+{
+    return first_refused(s) != NULL ? first_refused(s)->retry_ms : UINT64_MAX;
+}
+
+void blocked_retry(struct core *s)
+{
+    while (blocked_retry_ms(s) <= core_now_ms(s)) {
+        struct blocked *b = first_refused(s);
+
+        end_refusal(b);
+        wait_again(b);
+    }
+}
+
+/* ---- the end ---- */
+
+static void leave(struct blocked *b)
+{
+    struct core *s = b->request->core;
+
+    if (b->attempt != NULL) {
+        attempt_abandon(b->attempt);
+        end_attempt(b);
+    }
+    end_refusal(b);
+    if (b->waiter != NULL) {
+        turn_leave(s, &b->turn, false);
+        waiter_free(waiters_of(s), b->waiter);
+        b->waiter = NULL;
+        core_remove_listener(s);
+        if (blocked_has_many_keys(&b->call)) {
+            s->clients->blocked.n_many_keys -= b->call.n_keys;
+        }
+    }
+    if (b->has_token) {
+        blocked_set_answered(b, false);
+        table_remove(&s->clients->blocked.by_token, &b->token_link);
+        b->has_token = false;
+    }
+    s->clients->blocked.n -= b->is_counted;
+    b->is_counted = false;
+}
+
+void blocked_release(struct request *r)
+{
+    leave(r->ctx);
+    free(r->ctx);
+}
+
+void blocked_end_if_due(struct blocked *b)
+{
+    struct request *r = b->request;
+
+    if (!blocked_is_idle(b)) {
+        return;
+    }
+    if (b->end == BLOCKED_END_ERROR) {
+        request_error(r, BLOCKED_ERROR_UNBLOCKED);
+    } else if (b->end == BLOCKED_END_NULL) {
+        resp_null_array(&r->reply);
+        request_done(r);
+    } else if (r->core->drained) {
+        session_cut(r->session);
+    }
+}
+
+bool blocked_interrupt(struct blocked *b, bool with_error)
+{
+    if (!has_client(b) || b->end != BLOCKED_END_NONE) {
+        return false;
+    }
+    b->end = with_error ? BLOCKED_END_ERROR : BLOCKED_END_NULL;
+    blocked_end_if_due(b);
+    return true;
+}
+
+void blocked_set_timed_out(struct blocked *b)
+{
+    b->end = b->end == BLOCKED_END_NONE ? BLOCKED_END_NULL : b->end;
+}
+
+void blocked_disconnect(struct blocked *b)
+{
+    struct request *r = b->request;
+    struct session *session = r->session;
+
+    if (session->relay != NULL && session->relay->has_left) {
+        b->call.undo_code = b->undo_code;
+        if (b->attempt != NULL) {
+            attempt_set_undo(b->attempt, b->undo_code);
+        }
+    }
+    leave(b);
+    if (r->state != REQUEST_DONE || attempt_undo(r, b->call.undo_code)) {
+        session_cut(session);
+    }
+}
+
+/* ---- attempts ---- */
+
+/* Whether an attempt failed only because the key changed after the attempt was
+ * sent, for example to another type. The client does not get that error, but
+ * keeps waiting as if the attempt had found nothing. An early attempt may also
+ * be refused like its push; if there are elements, the next attempt reports
+ * the error. -UNKNOWN and -ERR do not prove that nothing was taken. */
+static bool has_missed(const struct blocked *b, struct bytes reply)
+{
+    static const char *const codes[] = {"-WRONGTYPE ", "-NOGROUP "};
+
+    if (b->is_early) {
+        return bytes_starts(reply, bytes_of("-")) &&
+               !bytes_starts(reply, bytes_of("-UNKNOWN")) &&
+               !bytes_starts(reply, bytes_of("-ERR"));
+    }
+    for (size_t i = 0; b->has_waited && i < sizeof codes / sizeof *codes; i++) {
+        if (reply.size > strlen(codes[i]) &&
+            memcmp(reply.data, codes[i], strlen(codes[i])) == 0) {
+            return blocked_supply_of(b->request->core, b->waiter->claim).n == 0;
+        }
+    }
+    return false;
+}
+
+/* Handle the reply of an attempt (an attempt_cb): deliver the elements or the
+ * error, or keep waiting if the attempt found nothing or lacked memory. */
+static void attempted(void *ctx, struct buffer *reply)
+{
+    struct blocked *b = ctx;
+    struct request *r = b->request;
+    struct core *s = r->core;
+    struct bytes text = {buffer_data(reply), buffer_size(reply)};
+    bool is_empty = attempt_is_empty(text) || has_missed(b, text);
+    bool is_refused =
+        !is_empty && bytes_starts(text, bytes_of("-" COMMAND_ERROR_MEMORY));
+
+    assert(b->attempt != NULL);
+    if (b->has_waited && b->call.kind == BLOCKING_GROUP && r->trial == NULL &&
+        attempt_is_empty(text) && s->stats.n_hits >= 2) {
+        s->stats.n_hits -= 2; /* an attempt that wakes no client is no read */
+    }
+    end_attempt(b);
+    if (!is_empty && !is_refused) {
+        turn_leave(s, &b->turn, attempt_has_elements(text));
+    }
+    waiter_unclaim(waiters_of(s), b->waiter);
+    if (!has_client(b)) {
+        return;
+    }
+    if (is_refused) {
+        begin_refusal(b);
+        blocked_end_if_due(b);
+        return;
+    }
+    if (is_empty) {
+        b->has_waited = true;
+        wait_again(b);
+        blocked_end_if_due(b);
+        return;
+    }
+    if (!attempt_has_elements(text) && !core_can_serve(s)) {
+        session_set_stranded(r->session);
+    }
+    /* The gateway needs this error to repeat the command in its next session.
+     */
+    if (!bytes_starts(text, bytes_of("-" STAMP_ERROR_PREFIX))) {
+        session_note_error(r->session, text);
+    }
+    reply_space_add(s, text.size);
+    buffer_move(&r->reply, reply);
+    request_done(r);
+}
+
+void blocked_send_attempt(struct blocked *b, struct waiter_queue *q,
+                          uint64_t bytes, uint32_t argc,
+                          const struct bytes *argv)
+{
+    struct request *r = b->request;
+    int rv;
+
+    /* A second attempt could take an element that no client gets. */
+    assert(b->attempt == NULL && b->reserved == 0 &&
+           r->state == REQUEST_BLOCKED);
+    rv = attempt_send(r, argc, argv, b->call.undo_code, attempted, b,
+                      &b->attempt);
+
+    session_count_work(r, 0);
+    if (rv == 0) {
+        r->core->stats.n_writes++;
+        b->reserved = bytes;
+        reply_space_reserve(r->core, bytes);
+        waiter_claim(b->waiter, q,
+                     b->call.count < UINT32_MAX ? b->call.count : UINT32_MAX);
+    } else if (rv == ERR_AGAIN) {
+        waiter_mark_own(waiters_of(r->core), b->waiter);
+    } else {
+        request_error(r, "ERR the write was not taken: %s", err_text(rv));
+    }
+}
+
+static void narrow(const struct waiter_place *place,
+                   struct blocking_narrowed *call)
+{
+    struct blocked *b = place->waiter->ctx;
+
+    blocking_narrow(&b->call, b->request->argc, b->request->argv,
+                    place->queue->key->name, place->after, call);
+    b->has_waited = true;
+}
+
+void blocked_wake_taker(const struct waiter_place *place, uint64_t bytes)
+{
+    struct blocking_narrowed call;
+
+    narrow(place, &call);
+    blocked_send_attempt(place->waiter->ctx, place->queue, bytes, call.argc,
+                         call.argv);
+}
+
+void blocked_wake_early(const struct waiter_place *place, uint64_t bytes)
+{
+    struct blocked *b = place->waiter->ctx;
+
+    blocked_wake_taker(place, bytes);
+    b->is_early = b->attempt != NULL;
+}
+
+void blocked_set_unforeseen(struct core *s, uint64_t write_id)
+{
+    s->clients->blocked.unforeseen_id = write_id;
+}
+
+bool blocked_wake_reader(const struct waiter_place *place)
+{
+    struct request *r = ((struct blocked *)place->waiter->ctx)->request;
+    struct blocking_narrowed call;
+
+    narrow(place, &call);
+    (void)session_run_command(r->core, r->command, call.argc, call.argv, r->db,
+                              0, r->resp3, &r->reply);
+    session_count_work(r, buffer_size(&r->reply));
+    if (!reply_space_admits(r->core, buffer_size(&r->reply))) {
+        buffer_close(&r->reply);
+        return false;
+    }
+    reply_space_add(r->core, buffer_size(&r->reply));
+    request_done(r);
+    return true;
+}
+
+/* ---- the beginning ---- */
+
+void blocked_start_waiting(struct blocked *b)
+{
+    struct core *s = b->request->core;
+    struct blocked_clients *all = &s->clients->blocked;
+
+    assert(!b->is_counted && b->waiter != NULL);
+    request_block(b->request);
+    b->earlier_id = s->forward.end_id - 1;
+    b->is_counted = true;
+    all->n++;
+    if (b->due_ms != 0) {
+        waiter_time(&all->waiters, b->waiter, b->due_ms);
+    }
+}
+
+struct blocked *blocked_new(struct request *r, const struct blocking_call *call)
+{
+    struct core *s = r->core;
+    uint64_t size = sizeof(struct blocked) + waiter_size(call);
+    struct blocked *b;
+
+    if (!core_may_hold(r->bytes, size, s->stats.pending_bytes,
+                       s->options.total_pending_bytes)) {
+        request_error(r, "BUSY too many keys are waited for in this node; "
+                         "retry" LIMIT_MARK_CLIENTS);
+        return NULL;
+    }
+    core_spend(s, (uint64_t)call->n_keys * BLOCKED_KEY_STEPS);
+    b = malloc(sizeof *b);
+    if (b != NULL) {
+        *b = (struct blocked){.request = r, .call = *call};
+        /* With a ONCE token or a gateway's stamp, do not put popped elements
+         * back: the reply is stored, and a retry returns it. */
+        b->undo_code = r->trial != NULL ? 0 : call->undo_code;
+        b->call.undo_code = r->stamp.session != 0 ? 0 : b->undo_code;
+        b->waiter = waiter_new(waiters_of(s), r->db, call, b);
+    }
+    if (b == NULL || b->waiter == NULL) {
+        free(b);
+        request_error(r, "ERR out of memory");
+        return NULL;
+    }
+    if (call->timeout_ms > 0) {
+        /* Add 1 ms, because the clock is rounded down and the timeout must not
+         * end early. Subtract the time already waited on other nodes. */
+        b->due_ms =
+            core_real_ms(s) + 1 +
+            (call->timeout_ms > r->waited_ms ? call->timeout_ms - r->waited_ms
+                                             : 0);
+    }
+    turn_init(s, &b->turn, b->waiter, call->count);
+    request_set_ctx(r, b, false);
+    request_count(r, size);
+    core_add_listener(s);
+    if (blocked_has_many_keys(call)) {
+        s->clients->blocked.n_many_keys += call->n_keys;
+    }
+    if (r->trial != NULL && !add_token(b)) {
+        request_error(r, "ERR out of memory");
+        return NULL;
+    }
+    return b;
+}
