@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "cli/backup/drill.h"
+#include "cli/backup/verify/drill.h"
 #include "cli/cluster/doctor.h"
 
 #define CLIENT_OPTIONS OPTION(ENDPOINTS), OPTION(DIRECT), OPTION(DB)

@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #include "cli/backup/archive.h"
-#include "cli/backup/dating.h"
+#include "cli/backup/clock_skew.h"
 #include "cli/backup/layout.h"
 #include "cli/backup/log_dir.h"
 #include "cli/verb/moment.h"
@@ -184,7 +184,8 @@ int history_correct_name(const char *dir, char *history, uint64_t now_ms,
     struct log_mark end;
     uint64_t ms = walk_all(&w, dir) == 1 ? history_began_ms(w.name) : 0;
     if (ms == 0 ||
-        (ms <= now_ms + AHEAD_MS_MAX && now_ms <= ms + DATING_TOLERANCE_MS) ||
+        (ms <= now_ms + AHEAD_MS_MAX &&
+         now_ms <= ms + CLOCK_SKEW_TOLERANCE_MS) ||
         file_list(history, refuse_chain, NULL) != 0 ||
         log_dir_read_end(history, &end)) {
         return 0;

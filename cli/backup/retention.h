@@ -18,7 +18,8 @@ struct retention {
     uint64_t n_chains;
     /* Keep all chains back to the first that is at least this old. */
     uint64_t age_ms;
-    /* The present, from dating_expiry_ms. If it is 0, everything is kept. */
+    /* The present, from clock_skew_expiry_ms. If it is 0, everything is kept.
+     */
     uint64_t now_ms;
 };
 

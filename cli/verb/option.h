@@ -73,7 +73,8 @@ enum output_format { OUTPUT_TABLE, OUTPUT_JSON };
     X(PARTIAL, "partial", FLAG, partial, NULL, 0, 0,                           \
       "copy the other keys even if some cannot be imported or exported")       \
     X(STRICT, "strict", FLAG, strict, NULL, 0, 0,                              \
-      "refuse a file of Redis that has functions or data of modules")          \
+      "import: refuse a file of Redis that has functions or data of modules; " \
+      "verify: fail if the backup begins after --since")                       \
     X(WHOLE_AOF, "whole-aof", FLAG, whole_aof, NULL, 0, 0,                     \
       "refuse an AOF that ends inside a command or transaction")               \
     X(LAST_WINS, "last-wins", FLAG, last_wins, NULL, 0, 0,                     \
@@ -181,7 +182,8 @@ enum output_format { OUTPUT_TABLE, OUTPUT_JSON };
       "fail unless the backup is of the running cluster, and at most this "    \
       "old")                                                                   \
     X(HISTORY, "history", TEXT, history, "NAME", 0, 0,                         \
-      "use this history of a backup; default: that of the last write")         \
+      "use this history of a backup; default: that of the connected "          \
+      "cluster, or of the last write")                                         \
     X(FINISH, "finish", FLAG, finish, NULL, 0, 0,                              \
       "end a move: stop writes on the source, wait, compare, and open the "    \
       "cluster")                                                               \

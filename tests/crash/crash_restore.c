@@ -1,6 +1,6 @@
 /* Workload: concordctl restore writes the directory of a new node. A node must
  * find all data there, or refuse to start. */
-#include "cli/backup/new_node.h"
+#include "cli/backup/restore/new_node.h"
 #include "node/snapshots/restore.h"
 #include "raftlog/hardstate.h"
 #include "raftlog/identity.h"

@@ -3,7 +3,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "cli/backup/new_node.h"
+#include "cli/backup/restore/new_node.h"
 #include "tests/sim/sim_daemon.h"
 #include "tests/sim/sim_disk_private.h"
 

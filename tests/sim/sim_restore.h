@@ -2,7 +2,7 @@
 #ifndef TESTS_SIM_SIM_RESTORE_H
 #define TESTS_SIM_SIM_RESTORE_H
 
-#include "cli/backup/state.h"
+#include "cli/backup/load/state.h"
 #include "tests/sim/sim.h"
 
 /* Load and check the state of each directory of the cluster. Returns the node

@@ -18,7 +18,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cli/backup/plan.h"
+#include "cli/backup/load/plan.h"
 
 enum { MAX = 8, NOW_S = 1000 };
 

@@ -6,7 +6,7 @@
 #include <stdint.h>
 #include <cmocka.h>
 
-#include "cli/backup/rollback.h"
+#include "cli/backup/upload/rollback.h"
 #include "tests/lib/temp_dir.h"
 #include "util/file.h"
 

@@ -6,8 +6,8 @@
 #include <stdint.h>
 #include <cmocka.h>
 
-#include "cli/backup/new_node.h"
-#include "cli/backup/replay.h"
+#include "cli/backup/restore/new_node.h"
+#include "cli/backup/load/replay.h"
 #include "node/command/command.h"
 #include "node/command/proposal.h"
 #include "raftlog/identity.h"

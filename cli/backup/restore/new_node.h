@@ -1,0 +1,28 @@
+/* Writes the data directory of the only member of a new cluster. */
+#ifndef CLI_BACKUP_RESTORE_NEW_NODE_H
+#define CLI_BACKUP_RESTORE_NEW_NODE_H
+
+#include "cli/backup/load/state.h"
+#include "node/wire/cluster.h"
+
+struct new_node {
+    uint8_t cluster_id[RAFTLOG_CLUSTER_ID_SIZE];
+    const char *name;             /* of the cluster */
+    uint64_t name_hash;           /* if not 0, it stands for the name */
+    uint64_t restored_ms;         /* now, by the wall clock */
+    struct cluster_member member; /* with its id, not its number */
+    bool has_other_files; /* the directory may have any but those of a node */
+};
+
+/* Set cluster_id and restored_ms, and turn the number in member.id into an id.
+ * No node of the old cluster can then join, whatever its name and addresses
+ * are. Errors: ERR_IO. */
+int new_node_make_ids(struct new_node *node, struct err_info *info);
+
+/* dir is created; if it exists, it must be empty. Each file is synced, and the
+ * identity is written last: without it the directory does not start. Errors:
+ * ERR_EXISTS dir is not empty; ERR_NOSPACE; ERR_IO; ERR_NOMEM. */
+int new_node_write(const char *dir, const struct new_node *node,
+                   struct state *s, struct err_info *info);
+
+#endif

@@ -1,0 +1,87 @@
+#include "cli/backup/restore/online.h"
+
+#include <inttypes.h>
+
+#include "cli/backup/load/load.h"
+#include "cli/backup/utc.h"
+#include "cli/output/clock.h"
+#include "cli/output/json_write.h"
+
+static void report(const struct online *o)
+{
+    const struct options *options = &o->move.in->options;
+    uint64_t n_keys = o->n_missing + (options->replace ? o->n_existing : 0);
+    char time[UTC_TEXT_MAX];
+
+    if (verb_wants_json(o->move.in)) {
+        struct json_writer w = json_writer(stdout);
+        json_open(&w, NULL, '{');
+        json_uint(&w, "index", o->state.index);
+        json_uint(&w, "term", o->state.term);
+        json_uint(&w, "clock_ms", o->state.clock_ms);
+        json_uint(&w, "keys", n_keys);
+        json_uint(&w, "existing", o->n_existing);
+        json_uint(&w, "expired", o->n_expired);
+        json_bool(&w, "dry_run", options->dry_run);
+        json_close(&w, '}');
+        return;
+    }
+    printf("%s %" PRIu64 " keys: the state at index %" PRIu64
+           ", last write %s\n",
+           options->dry_run ? "would restore" : "restored", n_keys,
+           o->state.index, utc_format(time, o->state.clock_ms));
+    if (o->n_existing > 0) {
+        printf(
+            "%" PRIu64 " %s\n", o->n_existing,
+            options->replace
+                ? "of them replace existing keys"
+                : "more exist and stay as they are; --replace replaces them");
+    }
+    if (o->n_expired > 0) {
+        printf("%" PRIu64 " more have expired since\n", o->n_expired);
+    }
+}
+
+int online_restore(const struct invocation *in)
+{
+    static struct online o; /* large */
+    struct transfer *t = &o.move.transfer;
+    bool is_all = in->options.match == NULL;
+
+    o.move.in = in;
+    transfer_init(t, "restore", in, 0);
+    /* Loading takes long, so ask the cluster first. */
+    int code = is_all
+                   ? online_all_check(&o)
+                   : client_connect(&t->client, verb_deadline_ms(in), &t->info);
+    client_close(&t->client);
+    if (code != EXIT_CODE_OK) {
+        return verb_fail_call(in, code, &t->info);
+    }
+    code = load_moment_for(t->client.info.cluster_id, in->args[0], &in->options,
+                           &o.limit, &o.state);
+    if (code == EXIT_CODE_OK) {
+        code = online_preview(&o);
+        progress_init(&t->progress, stderr, "restore", "keys", clock_now_ms());
+        t->progress.quiet = in->options.quiet;
+        t->progress.total = store_count(o.state.store);
+        if (code == EXIT_CODE_OK) {
+            code = is_all ? online_all(&o) : online_match(&o);
+        }
+        progress_finish(&t->progress);
+        if (code == EXIT_CODE_OK) {
+            report(&o);
+        } else {
+            verb_fail(0, "%s", transfer_printable(&t->info));
+        }
+        if (code == EXIT_CODE_OK && !is_all && !in->options.replace &&
+            o.n_missing == 0 && o.n_existing > 0) {
+            verb_fail(0, "this state has no key that the cluster lacks; %s",
+                      online_advise_at(&o));
+        }
+    }
+    client_close(&t->client);
+    command_spool_close(&o.spool);
+    state_close(&o.state);
+    return verb_finish(code);
+}

@@ -1,0 +1,202 @@
+/* Brings matching keys back into a cluster that is in use; see online.h.
+ *
+ * Each key appears by one command, which without --replace refuses to
+ * overwrite. An EXISTS before it in the same transaction counts the key. A
+ * large collection is first uploaded under a name that only this run uses. */
+#include "cli/backup/restore/online.h"
+
+#include <inttypes.h>
+
+#include "cli/data/upload.h"
+#include "cli/output/clock.h"
+#include "cli/verb/match.h"
+#include "cli/verb/moment.h"
+#include "node/resp/resp.h"
+
+enum { GROUP_KEYS_MAX = 512 };
+
+/* The keys of the next transaction. Each has the same number of commands. */
+struct group {
+    struct buffer text;
+    size_t n_keys, n_commands;
+};
+
+/* Run a transaction. The caller frees *reply, also after a failure. */
+static int transact(struct online *o, struct bytes commands, size_t n,
+                    redisReply **reply)
+{
+    struct transfer *t = &o->move.transfer;
+
+    if (t->client.db != o->db) {
+        client_disconnect(&t->client);
+        t->client.db = o->db;
+    }
+    progress_update(&t->progress, clock_now_ms());
+    int code = client_call_transaction(
+        &t->client, commands, n, verb_deadline_ms(o->move.in), reply, &t->info);
+    for (size_t i = 0; code == EXIT_CODE_OK && i < (*reply)->elements; i++) {
+        const redisReply *r = (*reply)->element[i];
+        if (r->type == REDIS_REPLY_ERROR &&
+            !bytes_starts(bytes_of(r->str), bytes_of("BUSYKEY "))) {
+            code = move_fail(&o->move, EXIT_CODE_REFUSED, "%.300s", r->str);
+        }
+    }
+    return code;
+}
+
+static int flush(struct online *o, struct group *g)
+{
+    redisReply *reply = NULL;
+
+    if (g->n_keys == 0) {
+        return EXIT_CODE_OK;
+    }
+    int code = g->text.failed
+                   ? move_fail(&o->move, EXIT_CODE_REFUSED, "out of memory")
+                   : transact(o, buffer_bytes(&g->text), g->n_commands, &reply);
+    for (size_t i = 0; code == EXIT_CODE_OK && i < reply->elements;
+         i += g->n_commands / g->n_keys) {
+        o->n_existing += reply->element[i]->integer != 0;
+        o->n_missing += reply->element[i]->integer == 0;
+    }
+    freeReplyObject(reply);
+    buffer_truncate(&g->text, 0);
+    g->n_keys = g->n_commands = 0;
+    return code;
+}
+
+/* Build o->spool under the key u->temporary, which expires. */
+static int upload(struct online *o, struct upload *u)
+{
+    const size_t multi = strlen("*1\r\n$5\r\nMULTI\r\n"),
+                 exec = strlen("*1\r\n$4\r\nEXEC\r\n");
+    struct record collection = {.spool = &o->spool}, piece;
+    int code;
+
+    do {
+        redisReply *reply = NULL;
+        code = upload_next(u, &collection, &piece) != 0
+                   ? EXIT_CODE_REFUSED
+                   : transact(o,
+                              (struct bytes){buffer_data(&u->text) + multi,
+                                             piece.command_size - multi - exec},
+                              piece.n_replies - 2, &reply);
+        if (code == EXIT_CODE_OK) {
+            (void)upload_take_reply(u, reply);
+        }
+        freeReplyObject(reply);
+    } while (code == EXIT_CODE_OK && u->is_active);
+    return code;
+}
+
+/* The group is empty. */
+static int send_large(struct online *o, struct group *g,
+                      const struct store_item *item)
+{
+    bool replaces = o->move.in->options.replace;
+    struct upload u = {&o->move.transfer, .is_staged = true};
+    struct bytes key = store_item_key(item);
+    int code = online_pack(o, item);
+
+    code = code == EXIT_CODE_OK ? upload(o, &u) : code;
+    if (code == EXIT_CODE_OK) {
+        struct bytes staged = buffer_bytes(&u.temporary);
+        online_put(&g->text, 2, "EXISTS", key);
+        online_put_expiry(&g->text, staged, item);
+        online_put(&g->text, 3, replaces ? "RENAME" : "RENAMENX", staged);
+        resp_bulk(&g->text, key.data, key.size);
+        online_put(&g->text, 2, "DEL", staged);
+        g->n_keys = 1;
+        g->n_commands = 4;
+        code = flush(o, g);
+    }
+    upload_close(&u);
+    return code;
+}
+
+static int add_key(struct online *o, struct group *g,
+                   const struct store_item *item)
+{
+    const struct options *options = &o->move.in->options;
+    size_t start = buffer_size(&g->text);
+    redisReply *reply = NULL;
+
+    online_put(&g->text, 2, "EXISTS", store_item_key(item));
+    if (options->dry_run || online_put_key(o, item, &g->text) ||
+        g->text.failed) {
+        g->n_commands += options->dry_run ? 1 : 2;
+        return ++g->n_keys == GROUP_KEYS_MAX ||
+                       buffer_size(&g->text) > COMMAND_SPOOL_PIECE_BYTES
+                   ? flush(o, g)
+                   : EXIT_CODE_OK;
+    }
+    /* A needless upload could fill the memory of the cluster. */
+    int code =
+        transact(o, bytes_after(buffer_bytes(&g->text), start), 1, &reply);
+    bool stays = code == EXIT_CODE_OK && !options->replace &&
+                 reply->elements == 1 && reply->element[0]->integer != 0;
+    freeReplyObject(reply);
+    buffer_truncate(&g->text, start);
+    o->n_existing += stays;
+    code = code == EXIT_CODE_OK ? flush(o, g) : code;
+    return code == EXIT_CODE_OK && !stays ? send_large(o, g, item) : code;
+}
+
+static int send_database(struct online *o)
+{
+    const struct option_list *patterns = &o->move.in->options.matches;
+    struct progress *progress = &o->move.transfer.progress;
+    struct group g = {.n_keys = 0};
+    const struct store_item *item;
+    int code = EXIT_CODE_OK;
+
+    for (uint64_t i = 0; code == EXIT_CODE_OK &&
+                         (item = store_at(o->state.store, o->db, i)) != NULL;
+         i++) {
+        uint64_t end_ms = store_item_end_ms(item), n_steps = 0;
+        bool matches = match_key(patterns, store_item_key(item), &n_steps);
+        progress->done = ++progress->n_items;
+        if (n_steps >= GLOB_GAVE_UP) {
+            code = move_fail(&o->move, EXIT_CODE_USAGE,
+                             "--match takes too long for a key; simplify it");
+        } else if (matches && end_ms != 0 && end_ms <= moment_now_ms()) {
+            o->n_expired++;
+        } else if (matches) {
+            code = add_key(o, &g, item);
+        }
+    }
+    if (code != EXIT_CODE_OK) {
+        struct bytes key = store_item_key(item);
+        char shown[80];
+        move_fail(&o->move, code, "at key '%s': %.300s",
+                  err_escape(shown, sizeof shown, key.data, key.size),
+                  o->move.transfer.info.message);
+    }
+    code = code == EXIT_CODE_OK ? flush(o, &g) : code;
+    buffer_close(&g.text);
+    return code;
+}
+
+int online_match(struct online *o)
+{
+    const struct options *options = &o->move.in->options;
+
+    o->move.transfer.client.uses_once = !options->dry_run;
+    for (o->db = 0; o->db < STORE_DATABASES; o->db++) {
+        int code = !options->seen.has[OPTION_DB] || options->db == o->db
+                       ? send_database(o)
+                       : EXIT_CODE_OK;
+        if (code != EXIT_CODE_OK) {
+            return move_fail(
+                &o->move, code,
+                "stopped after %" PRIu64 " keys, and can be run again: %.400s",
+                o->n_missing + o->n_existing, o->move.transfer.info.message);
+        }
+    }
+    return o->n_missing + o->n_existing + o->n_expired > 0
+               ? EXIT_CODE_OK
+               : move_fail(&o->move, EXIT_CODE_NOT_FOUND,
+                           "no key matches in the state at index %" PRIu64
+                           "; %s",
+                           o->state.index, online_advise_at(o));
+}

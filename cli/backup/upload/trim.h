@@ -1,0 +1,28 @@
+/* Applies --keep to the copy at a remote, for --trim-copy.
+ *
+ * Nothing is deleted unless the local history covers the whole retention. A
+ * file of that history is deleted only if --keep has deleted it locally, and
+ * the catalog of the copy shows that no kept moment needs it. So a lost local
+ * file or an incomplete upload causes no deletion.
+ *
+ * With a time, another history is deleted if its last sign of life (neighbor.h)
+ * is before the oldest kept chain began. A concurrent cluster keeps its newest
+ * state even then, because its backup may only be rare. With a number, other
+ * histories stay, because one backup of an empty cluster would satisfy
+ * --keep 1.
+ *
+ * Each MANIFEST goes first, the oldest first. After an interruption, the rest
+ * of its chain is a leftover that no restore loads, and the next run deletes.
+ */
+#ifndef CLI_BACKUP_UPLOAD_TRIM_H
+#define CLI_BACKUP_UPLOAD_TRIM_H
+
+#include "cli/backup/remote/remote.h"
+#include "cli/backup/retention.h"
+
+/* Trim the copy of the local history at the path `history`. After deadline_ms,
+ * leave the rest to a later run. Returns false after reporting a failure. */
+bool trim_copy(const struct remote *r, const char *history,
+               const struct retention *keep, int64_t deadline_ms);
+
+#endif

@@ -1,0 +1,104 @@
+/* Compares a backup with the running cluster; see drill.h. */
+#include "cli/backup/verify/drill.h"
+
+#include <string.h>
+
+#include "cli/backup/clock_skew.h"
+#include "cli/backup/remote/remote.h"
+#include "cli/cluster/view.h"
+#include "cli/output/clock.h"
+#include "cli/output/text.h"
+#include "util/number.h"
+
+static struct cluster_view view; /* large */
+static int64_t prepared_ms;      /* by clock_now_ms */
+
+bool drill_is_wanted(const struct invocation *in)
+{
+    return remote_is_named(in->args[0]) || in->options.endpoints != NULL ||
+           in->options.max_age_ms != 0;
+}
+
+void drill_prepare(const struct invocation *in, struct load *l)
+{
+    struct source source = {.timeout_ms = verb_timeout_ms(in)};
+    struct err_info ignored;
+    struct clock_skew d;
+    prepared_ms = clock_now_ms();
+    cluster_view_ask(&view, &in->endpoints, source.timeout_ms);
+    if (view.leader < 0) {
+        return;
+    }
+    load_prefer(l, view.nodes[view.leader].info.cluster_id);
+    if (conn_open(&source.conn, &view.nodes[view.leader].endpoint,
+                  verb_deadline_ms(in), &ignored) == 0 &&
+        clock_skew_read(&d, &source, &ignored) == 0) {
+        clock_skew_warn(&d,
+                        "times count by the cluster's clock, if it has one");
+        l->request.now_ms = clock_skew_now_ms(&d);
+    }
+    conn_close(&source.conn);
+}
+
+/* Return the time up to which a history has all writes; 0: unknown. A time in
+ * the future is from a wrong clock, and proves nothing. */
+static uint64_t complete_until(struct log_mark end, uint64_t began_ms)
+{
+    uint64_t latest_ms = began_ms + (uint64_t)(clock_now_ms() - prepared_ms) +
+                         CLOCK_SKEW_TOLERANCE_MS;
+    if (end.complete_ms <= latest_ms) {
+        return end.complete_ms;
+    }
+    verb_fail(0, "warning: the backup ends in the future, so its age counts "
+                 "from its last write; check the clock of its machine");
+    return end.clock_ms <= latest_ms ? end.clock_ms : 0;
+}
+
+int drill_run(struct inspect *inspect, struct log_mark end, uint64_t began_ms)
+{
+    const struct invocation *in = inspect->in;
+    char id[2 * sizeof end.cluster_id + 1], age[TEXT_NUMBER_MAX];
+    if (end.index == 0) {
+        return verb_fail(
+            EXIT_CODE_USAGE,
+            "only a whole backup directory can be compared with a cluster");
+    }
+    cluster_view_ask(&view, &in->endpoints, verb_timeout_ms(in));
+    const struct node_info *leader =
+        view.leader >= 0 ? &view.nodes[view.leader].info : NULL;
+    inspect_hex(id, end.cluster_id, sizeof end.cluster_id);
+    bool is_own = leader != NULL && strcmp(leader->cluster_id, id) == 0;
+    uint64_t age_ms =
+        is_own && leader->last_index == end.index
+            ? 0
+            : number_excess(began_ms, complete_until(end, began_ms));
+    const char *cluster = is_own           ? "this"
+                          : leader != NULL ? "another"
+                                           : "unknown";
+    if (verb_wants_json(in)) {
+        json_text(&inspect->writer, "cluster", cluster);
+        json_uint(&inspect->writer, "age_ms", age_ms);
+    } else {
+        printf("\nthe %s can be restored; it is of %s cluster, and %s old\n",
+               inspect->problems.n_all == 0 ? "backup" : "newest moment",
+               leader != NULL ? cluster : "an unknown",
+               text_duration(age, (int64_t)age_ms));
+    }
+    if (leader == NULL) {
+        struct err_info why = {0, "no leader answers; check --endpoints"};
+        (void)cluster_view_refused(&view, &why);
+        return verb_fail(EXIT_CODE_UNREACHABLE,
+                         "cannot compare it with the cluster: %s", why.message);
+    }
+    if (!is_own) {
+        return verb_fail(EXIT_CODE_REFUSED,
+                         "this backup does not protect the running cluster; "
+                         "back that up into a new directory");
+    }
+    return in->options.max_age_ms != 0 &&
+                   age_ms > (uint64_t)in->options.max_age_ms
+               ? verb_fail(EXIT_CODE_REFUSED,
+                           "the backup is older than --max-age; read the "
+                           "output of the backup service")
+               : EXIT_CODE_OK;
+}
