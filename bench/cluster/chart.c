@@ -29,6 +29,7 @@ enum {
     LINE_HEIGHT = 17,
     LETTER_WIDTH = 9, /* more than the mean of a wide font */
     ROW_FAULTS_MAX = PLOT_WIDTH / LINE_HEIGHT,
+    LABEL_LINES_MAX = 3,
     LABEL_MAX = 64
 };
 
@@ -113,22 +114,35 @@ static const char *outage_of(const struct chart *c, unsigned fault,
     return out;
 }
 
-/* The outage, and the time of the recovery if a rate is known to compare with.
- */
-static const char *times_of(const struct chart *c, unsigned fault,
-                            char out[LABEL_MAX])
+/* The lines of a fault's label: its name, the outage, and the time of the
+ * recovery if a rate is known to compare with. */
+struct label {
+    char lines[LABEL_LINES_MAX][LABEL_MAX];
+};
+
+static int n_label_lines(const struct chart *c)
 {
+    return c->report->healthy_rate > 0 ? 3 : 2;
+}
+
+static struct label label_of(const struct chart *c, unsigned fault)
+{
+    struct label l;
+    char text[LABEL_MAX];
     uint64_t ns = c->report->recovery_ns[fault];
-    size_t n = strlen(outage_of(c, fault, out));
-    if (ns != NEVER) {
-        bool is_long = ns >= NS_PER_S;
-        (void)snprintf(out + n, LABEL_MAX - n, " / %.*f %s", is_long,
+    bool is_long = ns >= NS_PER_S;
+    (void)snprintf(l.lines[0], LABEL_MAX, "%s",
+                   text_of(faults_at(fault), text));
+    (void)snprintf(l.lines[1], LABEL_MAX, "outage %.32s",
+                   outage_of(c, fault, text));
+    if (ns == NEVER) {
+        (void)snprintf(l.lines[2], LABEL_MAX, "no recovery");
+    } else {
+        (void)snprintf(l.lines[2], LABEL_MAX, "recovery %.*f %s", is_long,
                        (double)ns / (is_long ? 1e9 : 1e6),
                        is_long ? "s" : "ms");
-    } else if (c->report->healthy_rate > 0) {
-        (void)snprintf(out + n, LABEL_MAX - n, " / never");
     }
-    return out;
+    return l;
 }
 
 static double seconds_of(const struct chart *c, uint64_t ns)
@@ -218,14 +232,14 @@ static void make_rows(struct chart *c, const struct history *h)
 /* In letters. */
 static int longest_label(const struct chart *c)
 {
-    char text[LABEL_MAX];
     size_t longest = 0;
     for (unsigned i = 0; i < faults_count(); i++) {
-        size_t name = strlen(text_of(faults_at(i), text));
-        size_t outage = strlen(times_of(c, i, text));
-        size_t size = c->is_vertical  ? name + 1 + outage
-                      : name > outage ? name
-                                      : outage;
+        struct label l = label_of(c, i);
+        size_t size = 0;
+        for (int j = 0; j < n_label_lines(c); j++) {
+            size_t n = strlen(l.lines[j]);
+            size = c->is_vertical ? size + n + 1 : n > size ? n : size;
+        }
         longest = size > longest ? size : longest;
     }
     return (int)longest;
@@ -234,7 +248,9 @@ static int longest_label(const struct chart *c)
 static void measure_labels(struct chart *c)
 {
     c->label_width = longest_label(c) * LETTER_WIDTH + 4;
-    c->label_height = faults_count() > 0 ? 2 * LINE_HEIGHT + POINTER_HEIGHT : 0;
+    c->label_height = faults_count() > 0
+                          ? n_label_lines(c) * LINE_HEIGHT + POINTER_HEIGHT
+                          : 0;
     if ((int)faults_count() * c->label_width > PLOT_WIDTH) {
         c->is_vertical = true;
         c->label_width = LINE_HEIGHT;
@@ -303,22 +319,23 @@ static void draw_axes(const struct chart *c, const struct row *row, FILE *out)
 static void draw_label(const struct chart *c, unsigned fault, double x,
                        FILE *out)
 {
-    char name[LABEL_MAX], outage[LABEL_MAX];
-    const char *text = text_of(faults_at(fault), name);
-    int y = -POINTER_HEIGHT - 4;
-    times_of(c, fault, outage);
+    struct label l = label_of(c, fault);
+    int y = -POINTER_HEIGHT - 4, n = n_label_lines(c);
     if (c->is_vertical) {
         (void)fprintf(
             out,
             "<text transform=\"translate(%.1f %d)rotate(-90)\"><tspan "
-            "class=\"name\">%s</tspan> %s</text>\n",
-            x + 4, y, text, outage);
-    } else {
+            "class=\"name\">%s</tspan> %s%s%s</text>\n",
+            x + 4, y, l.lines[0], l.lines[1], n > 2 ? ", " : "",
+            n > 2 ? l.lines[2] : "");
+        return;
+    }
+    for (int i = 0; i < n; i++) {
         (void)fprintf(out,
-                      "<g text-anchor=\"middle\"><text class=\"name\" "
-                      "x=\"%.1f\" y=\"%d\">%s</text><text x=\"%.1f\" "
-                      "y=\"%d\">%s</text></g>\n",
-                      x, y - LINE_HEIGHT, text, x, y, outage);
+                      "<text%s text-anchor=\"middle\" x=\"%.1f\" "
+                      "y=\"%d\">%s</text>\n",
+                      i == 0 ? " class=\"name\"" : "", x,
+                      y - (n - 1 - i) * LINE_HEIGHT, l.lines[i]);
     }
 }
 
@@ -464,10 +481,6 @@ static void draw_results(const struct report *r, int *y, FILE *out)
                   n_failed > 0 ? " class=\"warning\" font-weight=\"bold\"" : "",
                   LEFT, *y += TITLE_HEIGHT, n_failed,
                   n_failed + r->outcomes[OUTCOME_OK]);
-    if (report_recovery(r, line)) {
-        (void)fprintf(out, "<text x=\"%d\" y=\"%d\">%s</text>\n", LEFT,
-                      *y += LEGEND_HEIGHT, line);
-    }
     if (report_backlog(r, line) != NULL) {
         /* It is too long for one line, so it is split at a space. */
         int n = (int)(strchr(line + strlen(line) / 2, ' ') - line);
@@ -494,6 +507,7 @@ static void begin_legend(const char *class_name, int y, FILE *out)
 
 static void draw_legend(const struct chart *c, int *y, FILE *out)
 {
+    char line[REPORT_LINE_MAX];
     begin_legend("rate", *y += LEGEND_HEIGHT, out);
     (void)fputs("Successful requests per second</text>\n", out);
     if (c->rate_peak > c->rate_max) {
@@ -507,23 +521,46 @@ static void draw_legend(const struct chart *c, int *y, FILE *out)
     if (faults_count() > 0) {
         begin_legend("fault", *y += LEGEND_HEIGHT, out);
         (void)fprintf(out,
-                      "A fault, until the node is back. Its label says how "
-                      "long no %s succeeded</text>\n",
+                      "A fault, until the node is back. In its outage, "
+                      "no %s succeeds</text>\n",
                       c->report->has_writes ? "write" : "read");
     }
     if (c->report->healthy_rate > 0) {
         *y += LEGEND_HEIGHT;
         (void)fprintf(out,
                       "<circle cx=\"%d\" cy=\"%d\" r=\"4\"/><text x=\"%d\" "
-                      "y=\"%d\">90%% of the rate before the faults is back; "
-                      "the label has that time after the slash</text>\n",
+                      "y=\"%d\">Recovery: 90%% of the rate before the faults "
+                      "is back</text>\n",
                       LEFT + 6, *y - 5, LEFT + 20, *y);
+    }
+    if (report_recovery(c->report, line)) {
+        (void)fprintf(out, "<text x=\"%d\" y=\"%d\">%s</text>\n", LEFT,
+                      *y += LEGEND_HEIGHT, line);
     }
     *y += 8;
 }
 
-/* Return the text above the rows, which the caller frees, and its height. */
-static char *make_head(const struct chart *c, int *height)
+static void draw_row(const struct chart *c, const struct row *row, int *y,
+                     FILE *out)
+{
+    *y += c->label_height + 8;
+    (void)fprintf(out, "<g transform=\"translate(0 %d)\">\n", *y);
+    draw_faults(c, row, out);
+    draw_axes(c, row, out);
+    draw_rate(c, row, out);
+    draw_cuts(c, row, out);
+    if (c->report->healthy_rate > 0) {
+        draw_recoveries(c, row, out);
+    }
+    draw_latency(c, row, false, out);
+    draw_latency(c, row, true, out);
+    (void)fputs("</g>\n", out);
+    *y += ROW_BOTTOM;
+}
+
+/* Return the elements of the chart, which the caller frees, and their height.
+ */
+static char *make_body(const struct chart *c, int *height)
 {
     char *text = NULL;
     size_t size;
@@ -534,6 +571,9 @@ static char *make_head(const struct chart *c, int *height)
     *height = 0;
     draw_titles(c, height, out);
     draw_results(c->report, height, out);
+    for (unsigned i = 0; i < c->n_rows; i++) {
+        draw_row(c, &c->rows[i], height, out);
+    }
     draw_legend(c, height, out);
     if (fclose(out) != 0) {
         die("no memory for the chart");
@@ -546,25 +586,11 @@ void report_draw(const struct report *r, const struct history *h, FILE *out)
     struct chart c = {.report = r, .latency_max_ms = 10};
     make_rows(&c, h);
     measure_labels(&c);
-    int row_height = c.label_height + 8 + ROW_BOTTOM, head_height;
-    char *head = make_head(&c, &head_height);
-    draw_start(head_height + (int)c.n_rows * row_height, out);
-    (void)fputs(head, out);
-    free(head);
-    for (unsigned i = 0; i < c.n_rows; i++) {
-        (void)fprintf(out, "<g transform=\"translate(0 %d)\">\n",
-                      head_height + (int)(i + 1) * row_height - ROW_BOTTOM);
-        draw_faults(&c, &c.rows[i], out);
-        draw_axes(&c, &c.rows[i], out);
-        draw_rate(&c, &c.rows[i], out);
-        draw_cuts(&c, &c.rows[i], out);
-        if (r->healthy_rate > 0) {
-            draw_recoveries(&c, &c.rows[i], out);
-        }
-        draw_latency(&c, &c.rows[i], false, out);
-        draw_latency(&c, &c.rows[i], true, out);
-        (void)fputs("</g>\n", out);
-    }
+    int height;
+    char *body = make_body(&c, &height);
+    draw_start(height, out);
+    (void)fputs(body, out);
+    free(body);
     (void)fputs("</svg>\n", out);
     free(c.rows);
 }

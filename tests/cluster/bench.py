@@ -69,7 +69,7 @@ with tempfile.TemporaryDirectory() as folder:
     assert fault['new_leader_ms']['n'] == 1
     assert report['valid'], report['verdict']
     chart = (out / 'chart.svg').read_text()
-    assert 'leader killed' in chart
+    assert 'leader killed' in chart and re.search(r'>outage [\d.]+ ms<', chart)
     assert f"Failed requests: {counted - report['outcomes']['ok']} of {counted}<" in chart
 
     done = subprocess.run(
