@@ -1,11 +1,13 @@
 # Programs that measure; README.md says which script runs each. The C files of
 # these two folders are programs of their own, so they are no libraries.
 file(APPEND ${CMAKE_BINARY_DIR}/layers.txt
-     "bench/drivers\nbench/storage persist\n")
+     "bench/drivers util\nbench/storage persist\n")
 add_executable(raw_sync storage/raw_sync.c)
 add_executable(delay drivers/delay.c drivers/packet_queue.c)
 add_executable(bad_link drivers/bad_link.c drivers/packet_queue.c)
 add_executable(starve drivers/starve.c)
+add_executable(redis_rates drivers/redis_rates.c)
+target_link_libraries(redis_rates PRIVATE util PkgConfig::HIREDIS)
 
 # Load and faults on a cluster; the sources are in cluster/.
 layer(bench/cluster cli/cluster)

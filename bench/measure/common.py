@@ -25,6 +25,7 @@ BIN = BUILD / 'bin'
 LOADS = ROOT / 'build/loads'
 NODES = (1, 2, 3)
 TIMEOUT_S = 120
+SYNCED = ('--appendonly', 'yes', '--appendfsync', 'always', '--auto-aof-rewrite-percentage', 0)
 
 Words = Sequence[object]
 
@@ -280,8 +281,7 @@ def answers(server: Server) -> bool:
 def redis(port: int, *options: object, zone: int = 0) -> Iterator[Redis]:
     """Run a Redis that syncs each write."""
     with tempfile.TemporaryDirectory(prefix='concordkv-bench-') as folder, Redis(
-            address_in(zone, port), folder, '--appendonly', 'yes', '--appendfsync', 'always',
-            '--auto-aof-rewrite-percentage', 0, *options, enter=inside(zone)) as server:
+            address_in(zone, port), folder, *SYNCED, *options, enter=inside(zone)) as server:
         server.await_log('Ready to accept')
         yield server
 

@@ -1,4 +1,5 @@
 """Build etcd from its Go module, and run three of its nodes with default settings."""
+import base64
 import contextlib
 import http.client
 import json
@@ -12,6 +13,7 @@ import common
 from common import NODES
 
 PEERS = common.ROOT / 'build/peers'
+PUTS_MAX = 128  # in a transaction, by default
 
 
 def build_program(name: str, package: str) -> None:
@@ -28,10 +30,28 @@ def build(load: str) -> None:
     build_program(load, f'./{load}')
 
 
-def ask(address: str, verb: str = 'status', **fields: str) -> Any:
-    with contextlib.closing(http.client.HTTPConnection(address, timeout=5)) as connection:
-        connection.request('POST', f'/v3/maintenance/{verb}', json.dumps(fields))
+def ask(address: str, path: str = 'maintenance/status', **fields: object) -> Any:
+    with contextlib.closing(http.client.HTTPConnection(address, timeout=30)) as connection:
+        connection.request('POST', f'/v3/{path}', json.dumps(fields))
         return json.load(connection.getresponse())
+
+
+def encode(text: str) -> str:
+    return base64.b64encode(text.encode()).decode()
+
+
+def put_all(address: str, values: dict[str, str]) -> None:
+    puts = [{'requestPut': {'key': encode(k), 'value': encode(v)}} for k, v in values.items()]
+    for i in range(0, len(puts), PUTS_MAX):
+        if not (reply := ask(address, 'kv/txn', success=puts[i:i + PUTS_MAX])).get('succeeded'):
+            sys.exit(f'cannot write to etcd: {reply}')
+
+
+def get_prefix(address: str, letter: str) -> dict[str, str]:
+    """The keys that begin with this letter, and their values."""
+    reply = ask(address, 'kv/range', key=encode(letter), range_end=encode(chr(ord(letter) + 1)))
+    return {base64.b64decode(item['key']).decode(): base64.b64decode(item['value']).decode()
+            for item in reply.get('kvs') or sys.exit(f'cannot read from etcd: {reply}')}
 
 
 def leads(address: str) -> bool:
@@ -54,7 +74,8 @@ def cluster(port: int, namespaces: bool = False) -> Iterator[list[str]]:
                 '--initial-advertise-peer-urls', peers[n],
                 '--initial-cluster', ','.join(f'{m}={peers[m]}' for m in NODES)))
         leader = common.testbed.until(lambda: list(filter(leads, clients)), 'etcd has a leader')[0]
-        ask(leader, 'transfer-leadership', targetID=ask(clients[0])['header']['member_id'])
+        ask(leader, 'maintenance/transfer-leadership',
+            targetID=ask(clients[0])['header']['member_id'])
         common.wait(lambda: leads(clients[0]), 'transfer of the leadership of etcd')
         yield clients
         if not leads(clients[0]):

@@ -1,4 +1,4 @@
-"""Forward the commands of release 0.5 that run.py has replaced."""
+"""Forward the commands of earlier releases that run.py has replaced."""
 import argparse
 import subprocess
 import sys
@@ -24,7 +24,8 @@ def forward(**parts: str) -> None:
                          *(f'--{o}={vars(args)[o]}' for o in passed if vars(args)[o])])
     for words in (words for words in chosen if words[0].endswith('.py')):
         keys = ['--keys', *args.keys] if args.keys and words[0] == 'scale.py' else []
-        commands += ([*words, *keys, f'--programs={p}'] for p in (args.before, common.BIN) if p)
+        builds = [[f'--programs={p}'] for p in (args.before, common.BIN) if p]
+        commands += [words] if words[0] == 'run.py' else ([*words, *keys, *b] for b in builds)
     for script, *words in commands:
         common.progress(' '.join((script, *words)))
         if code := subprocess.call([sys.executable, Path(__file__).with_name(script), *words]):

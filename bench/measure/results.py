@@ -74,10 +74,10 @@ class Results:
         return [pick(found) for server in servers or self.builds
                 if (found := self.rounds(row, field, server))]
 
-    def ratios(self, row: str, field: str, *servers: str, own_row: str = '',
+    def ratios(self, row: str, field: str, *servers: str, own_row: str = '', base: str = REDIS,
                pick: Callable[[list[float]], float] = median) -> list[float]:
-        """Divide each round by the same round of Redis, or of the server's `own_row`."""
+        """Divide each round by the same round of `base`, or of the server's `own_row`."""
         def quotients(server: str) -> list[float]:
-            bases = self.rounds(own_row or row, field, server if own_row else REDIS)
-            return [value / base for value, base in zip(self.rounds(row, field, server), bases)]
+            bases = self.rounds(own_row or row, field, server if own_row else base)
+            return [a / b for a, b in zip(self.rounds(row, field, server), bases)]
         return [pick(found) for found in map(quotients, servers or self.builds) if found]

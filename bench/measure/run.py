@@ -2,11 +2,14 @@
 """Measure ConcordKV and its peers on this machine. A PART is one of these settings:
 
   loopback  requests and jobs per second, beside one Redis with `appendfsync always`
+  peers     rates and latencies beside stores with as many synced copies: etcd, Valkey, Redis
   failover  the longest wait and the failed requests at each kind of fault
   sick      the rate while the leader is slow or loses packets, beside etcd and Sentinel
   zones     latency in three zones, beside Redis, Redis with replicas, and etcd; a lost zone
   fleet     the cost of idle gateways, and failovers with up to 1,000 of them
   storage   bytes on disks and links, slow volumes, deltas, and the embedded library; see --topics
+  peer-faults
+            outages and lost writes when the leader fails, beside etcd and Sentinel
 
 or a group of loads on loopback, which by default runs the first three:
 
@@ -21,14 +24,15 @@ or a group of loads on loopback, which by default runs the first three:
             no gateway: at the leader, at a follower, on all nodes, in a cluster of one node
   busy      at the leader while a process spins; batching must not cost a node its share of a core
 
-The servers take turns. A ratio is the median, over the rounds, of a result divided by that of
-Redis in the same round. Samples and charts stay in build/speed until their setting runs again.
+The servers take turns. A ratio is the median, over the rounds, of a result divided by that of the
+other store in that round. Samples and charts stay in build/speed until their setting runs again.
 Those of `sick` and `storage` are replaced one by one, so their options can divide a run.
 If a setting fails, the others still run, and the exit code is 1.
 
 Needs root, Go, `scripts/install-deps bench check` and `scripts/build`.
 `storage` runs only if it is named, and takes about 20 minutes; with --before, 30.
-The other settings together take about 17 minutes; with --before, 24.
+So does `peer-faults`, which takes about 4 minutes, ignores --before, and has no part of the page.
+The other settings together take about 23 minutes; with --before, 32.
 """
 import argparse
 import os
@@ -44,28 +48,36 @@ import common
 import failover
 import fleet
 import loopback
+import peer_faults
+import peers
 import sick
 import storage
 import zones
 from results import BEFORE, NOW, Results, table
 
 # Each has prepare, measure, tables and summary.
-SETTINGS = {'loopback': loopback, 'failover': failover, 'sick': sick, 'zones': zones,
-            'fleet': fleet, 'storage': storage}
-CHARTS = {'loopback': 'gateway.svg', 'sick': 'sick.svg', 'zones': 'zones.svg',
+SETTINGS = {'loopback': loopback, 'peers': peers, 'failover': failover, 'sick': sick,
+            'zones': zones, 'fleet': fleet, 'storage': storage, 'peer-faults': peer_faults}
+CHARTS = {'loopback': 'gateway.svg', 'peers': 'peers.svg', 'sick': 'sick.svg', 'zones': 'zones.svg',
           'storage': storage.CHART}
+# The charts that the page shows; storage places its own.
+CAPTIONS = {'loopback': 'The ratios to Redis in the following table',
+            'peers': 'The ratios of the following tables',
+            'sick': 'The rate of each store over time, for each fault'}
 OUT, PAGE = common.ROOT / 'build/speed', common.ROOT / 'docs/BENCHMARKS.md'
 
 
 def parse() -> argparse.Namespace:
     parser = common.parts_parser(
-        __doc__, 'all settings but storage',
-        ('rounds', 3, 'loopback, zones and the library: turns of each server'),
-        ('times', 3, 'failover: faults of each kind'), ('clients', 50, 'loopback: connections'),
+        __doc__, 'all settings but storage and peer-faults',
+        ('rounds', 3, 'loopback, peers, zones and the library: turns of each server'),
+        ('turn-ms', 1500, 'peers: the measured time of a turn'),
+        ('times', 3, 'failover and peer-faults: faults of each kind'),
+        ('clients', 50, 'loopback: connections'),
         ('seconds', 15, 'sick: length of each fault'),
         ('keys', 1000000, 'storage: keys of a load; other sizes are in proportion'),
         ('steady', 60, 'storage: seconds of the steady load on a volume'),
-        ('port', 17001, 'loopback, fleet and storage: the first port'))
+        ('port', 17001, 'loopback, peers, fleet and storage: the first port'))
     add = parser.add_argument
     add('--requests', type=common.positive, metavar='N',
         help='loopback: requests of a turn (default: enough for about 1 s)')
@@ -89,7 +101,7 @@ def parse() -> argparse.Namespace:
     add('--saved', action='store_true', help='measure nothing; use the results of earlier runs')
     add('--child', help=argparse.SUPPRESS)
     args = common.parse_parts(parser, (*SETTINGS, *loopback.PARTS))
-    parts = args.parts or [name for name in SETTINGS if name != 'storage']
+    parts = args.parts or [name for name in SETTINGS if name not in ('storage', 'peer-faults')]
     args.settings = list(dict.fromkeys(p if p in SETTINGS else 'loopback' for p in parts))
     args.loads = [part for part in loopback.PARTS if part in parts or
                   part in loopback.DEFAULT_PARTS and (args.page or 'loopback' in parts)]
@@ -140,14 +152,13 @@ def write_page(name: str) -> None:
     old, end, tail = rest.partition('<!-- end -->\n')
     if not end:
         sys.exit(f'{PAGE} lacks the comments around the results of {name}')
-    text = SETTINGS[name].tables(results)
-    if name in CHARTS and (chart := SETTINGS[name].chart(results)):
+    text = '' if name == 'sick' else SETTINGS[name].tables(results)
+    if name in (*CAPTIONS, 'storage') and (chart := SETTINGS[name].chart(results)):
         PAGE.with_name(CHARTS[name]).write_text(chart)
     if name == 'storage':
         text = storage.section(results, old)
-    elif name in CHARTS:
-        shown = 'rates over time of' if name == 'sick' else 'ratios to Redis in'
-        text = f'![The {shown} the following table]({CHARTS[name]})\n\n{text}'
+    elif name in CAPTIONS:
+        text = f'![{CAPTIONS[name]}]({CHARTS[name]})\n\n{text}'
     PAGE.write_text(f'{head}{begin}\n{text}{end}{tail}')
 
 
@@ -163,14 +174,15 @@ def main() -> None:
         if not args.saved:
             run_child(args, name)
         setting, results = SETTINGS[name], Results(OUT / f'{name}.json')
-        print(setting.tables(results), loopback.details(results), sep='', end='', flush=True)
+        details = loopback.details(results) if name == 'loopback' else ''
+        print(setting.tables(results), details, sep='', end='', flush=True)
         if not results.is_complete:
             failed.append(name)
             continue
         rows += [row for row in setting.summary(results) if row[1]]
         if name in CHARTS and (chart := setting.chart(results)):
             (OUT / CHARTS[name]).write_text(chart)
-        if args.page:
+        if args.page and name != 'peer-faults':
             write_page(name)
     print(table(('through a gateway', 'before → now' if args.before else ''), rows), end='')
     if failed:

@@ -1,5 +1,5 @@
-"""A chart with a row for each load, and two panels with its ratios to Redis. A mark shows an
-earlier build. Colors have enough contrast on white and on black."""
+"""A chart with a row for each load, and two panels with its ratios to a baseline. A mark shows
+an earlier build. Colors have enough contrast on white and on black."""
 from typing import Iterator
 
 LEFT, TOP, PANEL, BAR, ROW = 260, 58, 355, 312, 20
@@ -18,7 +18,7 @@ def draw_bar(ratios: list[float], x: float, y: float, ratio_max: float) -> Itera
 
 
 def draw(loads: dict[str, list[list[float]]], title: str, panels: tuple[str, str],
-         ratio_max: float) -> str:
+         ratio_max: float, baseline: str = 'Redis') -> str:
     """Return the SVG. Each load has a list of ratios for each panel; the last is the current.
     A bar above `ratio_max` is cut, and ends in an arrow."""
     height, unit = len(loads) * ROW, round(BAR / ratio_max)
@@ -35,6 +35,6 @@ def draw(loads: dict[str, list[list[float]]], title: str, panels: tuple[str, str
     for j, place in enumerate(panels):
         x = LEFT + j * PANEL
         lines += (f'<text x="{x}" y="{TOP - 22}">{place}</text>',
-                  f'<text x="{x + unit}" y="{TOP - 8}" text-anchor="middle">Redis</text>',
+                  f'<text x="{x + unit}" y="{TOP - 8}" text-anchor="middle">{baseline}</text>',
                   f'<path d="M{x + unit} {TOP - 4}v{height + 8}" stroke="#7a7f87"/>')
     return '\n'.join((*lines, '</svg>\n'))

@@ -1,6 +1,6 @@
 // Etcd-load puts the load of concordkv-bench on etcd, with the client library of
 // etcd. It understands the options below, runs the same fault drivers, and writes
-// the same history (bench/cluster/README.md). It makes no report: bench/measure/compare computes
+// the same history (bench/cluster/README.md). It makes no report: bench/measure/run.py computes
 // the results of all stores from their histories.
 //
 //	etcd-load healthy URL...     exit code 0 if all these nodes are healthy

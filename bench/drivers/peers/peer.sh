@@ -48,7 +48,7 @@ add rule inet cut $chain ip daddr $(address "$other") drop"
 }
 
 # Write the processor time of the benchmark, which started this driver, and of the
-# nodes: seconds, for bench/measure/compare.
+# nodes: seconds, into the file `processor`.
 count_time() {
     nodes=$(cat "$BENCH_DIR"/node*/pid)
     for process in "$PPID" $nodes; do
