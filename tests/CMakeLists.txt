@@ -170,6 +170,8 @@ endforeach()
 foreach(name bench bench_running bench_sick)
   node_test(cluster/${name} ${cluster}/${name}.py $<TARGET_FILE:concordkv-bench>)
 endforeach()
+node_test(cluster/bench_peers ${cluster}/bench_peers.py ${ctl} ${node}
+          $<TARGET_FILE:redis_rates>)
 foreach(name btrfs command_cost engine kill large lives power transactions)
   set(options_test_${name} DISK)
 endforeach()
