@@ -1,4 +1,5 @@
 include(speed.cmake)
+include(timed.cmake)
 
 # Fault injection (tests/lib/fault_file.h): the linker replaces the functions of
 # util/file.h by wrappers.
@@ -93,6 +94,10 @@ set_tests_properties(tidy/docs PROPERTIES LABELS tidy TIMEOUT 60)
 add_test(NAME tidy/format COMMAND scripts/format --check
          WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
 set_tests_properties(tidy/format PROPERTIES LABELS tidy TIMEOUT 120)
+
+# scripts/check itself, on a small project.
+add_test(NAME check/summary COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/check/summary.py)
+set_tests_properties(check/summary PROPERTIES LABELS check TIMEOUT 300)
 
 # The embeddable library as installed, and the programs of examples/persist.
 set(embed_flags)
