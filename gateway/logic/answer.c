@@ -43,7 +43,7 @@ static void answer_single(struct caller *c, struct bytes reply)
     } else {
         returns_note(c, call, reply);
         output_write_reply(c, reply, call->is_write);
-        if (call_changes_subscriptions(call)) {
+        if (call->changes_subscriptions) {
             output_note_confirmations(c);
         }
     }

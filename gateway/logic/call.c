@@ -212,10 +212,10 @@ bool call_next_arg(struct bytes *rest, struct bytes *arg)
 
 /* ---- classes ---- */
 
-bool call_changes_subscriptions(const struct call *call)
+bool call_is_about_subscriptions(const struct command *command)
 {
-    return call->is_setting && call->command != NULL &&
-           strstr(call->command->name, "SUBSCRIBE") != NULL;
+    return command != NULL && (command->flags & COMMAND_SETS_CONNECTION) != 0 &&
+           strstr(command->name, "SUBSCRIBE") != NULL;
 }
 
 bool call_selects(const struct call *call)
@@ -317,6 +317,7 @@ static void classify(struct call_context *x, struct call *call, uint32_t argc,
 
     call->is_setting = (flags & COMMAND_SETS_CONNECTION) != 0 &&
                        subcommand_fits(c, argc, argv);
+    call->changes_subscriptions = call_is_about_subscriptions(c);
     call->administers =
         (flags & (COMMAND_LOCAL | COMMAND_ADMIN | COMMAND_REPORTS)) ==
         (COMMAND_LOCAL | COMMAND_ADMIN);
@@ -412,8 +413,8 @@ struct call *call_classify(struct call_context *context, uint32_t argc,
         call->role = CALL_QUEUED; /* its error aborts the transaction */
     }
     if (call != NULL) {
-        call->drops_reply = (context->is_muted || is_skipped) &&
-                            !call_changes_subscriptions(call);
+        call->drops_reply =
+            (context->is_muted || is_skipped) && !call->changes_subscriptions;
     }
     return call;
 }

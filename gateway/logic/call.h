@@ -34,9 +34,10 @@ struct call {
      * reply for it, and a repetition after a later write would be wrong. */
     bool holds_writes;
     bool is_blocking;
-    bool is_setting;    /* it changes the state of the connection */
-    bool is_single_try; /* it has no stamp, and must not be repeated */
-    bool administers;   /* it changes users, options, members or clients */
+    bool is_setting;            /* it changes the state of the connection */
+    bool changes_subscriptions; /* SUBSCRIBE, UNSUBSCRIBE or a variant */
+    bool is_single_try;         /* it has no stamp, and must not be repeated */
+    bool administers; /* it changes users, options, members or clients */
     bool kills_script;
     bool drops_reply;
     uint16_t undo_code;  /* of a pop (node/command/undo.h); else 0 */
@@ -86,8 +87,9 @@ void call_free(struct call *call);
 
 void call_hold_writes(struct call *call);
 void call_drop_reply(struct call *call);
-/* Whether it is SUBSCRIBE, UNSUBSCRIBE or one of their variants. */
-bool call_changes_subscriptions(const struct call *call);
+/* Whether a command is SUBSCRIBE, UNSUBSCRIBE or one of their variants. NULL is
+ * allowed. */
+bool call_is_about_subscriptions(const struct command *command);
 /* Whether it is a SELECT of a valid database, outside a transaction. */
 bool call_selects(const struct call *call);
 /* Whether a transaction runs the call from the state of its node, like INFO. */

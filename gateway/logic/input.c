@@ -132,3 +132,17 @@ bool input_refuse(struct caller *c, const char *error)
     take_buffered(c);
     return true;
 }
+
+const struct command *input_command(const struct caller *c)
+{
+    const struct resp_parser *p = &c->input.parser;
+    struct bytes data = buffer_bytes(&c->input.buffer);
+
+    if (data.size == 0 || p->is_discarding || p->n_done == 0 ||
+        !is_serving(c)) {
+        return NULL;
+    }
+    /* In an unfinished request, an argument has an offset as its address. */
+    return command_find((struct bytes){data.data + (uintptr_t)p->argv[0].data,
+                                       p->argv[0].size});
+}

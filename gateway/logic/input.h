@@ -23,4 +23,8 @@ bool input_refuse(struct caller *c, const char *error);
 /* Free the input of a finished client. */
 void input_drop(struct caller *c);
 
+/* The command of the unfinished request; NULL: none, unknown or not read yet.
+ */
+const struct command *input_command(const struct caller *c);
+
 #endif

@@ -1,6 +1,7 @@
 #include "gateway/logic/memory.h"
 
 #include "gateway/logic/state.h"
+#include "node/command/channels.h"
 #include "util/number.h"
 
 #define REFUSAL                                                                \
@@ -8,19 +9,32 @@
     "(limit gateway: --memory-max)"
 
 enum {
-    SMALL_BYTES = 32 * 1024,   /* too little to be worth an error */
-    SHED_BYTES_MIN = 16 * 1024 /* of a request that is refused */
+    SMALL_BYTES = 32 * 1024,    /* too little to be worth an error */
+    SHED_BYTES_MIN = 16 * 1024, /* of a request that is refused */
+    TRAFFIC_SHARE = 8 /* subscriptions leave the limit divided by this */
 };
 
-/* The bytes of confirmations that do not count; see memory.h. */
-static uint64_t repeated_bytes(const struct caller *c, uint64_t download)
+static uint64_t input_bytes(const struct caller *c)
 {
-    bool is_confirming = download > 0 && c->queue.n_sent > 0 &&
-                         call_changes_subscriptions(caller_first(c));
+    return buffer_size(&c->input.buffer) + resp_memory(&c->input.parser);
+}
 
-    return number_min(
-        output_confirmation_bytes(c) + (is_confirming ? download : 0),
-        c->settings.memory + (is_confirming ? caller_first(c)->size : 0));
+/* The memory of the requests that change subscriptions. */
+static uint64_t pubsub_request_bytes(const struct caller *c)
+{
+    return c->queue.pubsub_bytes +
+           (call_is_about_subscriptions(input_command(c)) ? input_bytes(c) : 0);
+}
+
+/* The memory of their replies, also of those that follow a failover. */
+static uint64_t confirmation_bytes(const struct caller *c)
+{
+    bool is_confirming =
+        c->attachment.n_restoring > 0 ||
+        (c->queue.n_sent > 0 && caller_first(c)->changes_subscriptions);
+
+    return output_confirmation_bytes(c) +
+           (is_confirming ? buffer_size(&c->pieces.download) : 0);
 }
 
 void memory_count(struct caller *c)
@@ -29,42 +43,60 @@ void memory_count(struct caller *c)
     struct memory_share *m = &c->memory;
     uint64_t download = buffer_size(&c->pieces.download);
     uint64_t unsent = buffer_size(&c->output.buffer);
-    uint64_t output = unsent + download - repeated_bytes(c, download);
+    uint64_t live = c->settings.subscription_bytes + c->queue.reserved;
+    uint64_t confirmations = confirmation_bytes(c);
+    uint64_t subscriptions = number_max(
+        live, number_min(m->subscription_bytes, live + confirmations));
+    uint64_t output =
+        unsent + download - number_min(confirmations, subscriptions);
+    uint64_t requests =
+        caller_call_bytes(c) + input_bytes(c) -
+        (live > 0 ? number_min(pubsub_request_bytes(c), live) : 0);
     uint64_t replies =
         number_min(output, (c->output.has_write_reply ? unsent : 0) +
                                (c->queue.n_sent_writes > 0 ? download : 0));
-    uint64_t size = caller_call_bytes(c) + c->settings.memory +
-                    buffer_size(&c->input.buffer) +
-                    resp_memory(&c->input.parser) + output;
+    uint64_t size = c->settings.memory - c->settings.subscription_bytes +
+                    subscriptions + requests + output;
 
     g->memory.bytes += size - m->bytes;
     g->memory.write_reply_bytes += replies - m->write_reply_bytes;
+    g->memory.subscription_bytes += subscriptions - m->subscription_bytes;
     if (size != m->bytes) {
         m->changed_ms = g->ticker.tick_ms;
         m->cannot_shed = false;
     }
     m->bytes = size;
     m->write_reply_bytes = replies;
+    m->subscription_bytes = subscriptions;
+}
+
+/* The total, without the subscriptions that take the share of other traffic. */
+static uint64_t counted_bytes(const struct gateway *g)
+{
+    uint64_t max = g->options.memory_max;
+
+    return g->memory.bytes - number_excess(g->memory.subscription_bytes,
+                                           max - max / TRAFFIC_SHARE);
 }
 
 static bool has_too_many_requests(const struct gateway *g)
 {
-    return g->memory.bytes - g->memory.write_reply_bytes >
+    return counted_bytes(g) - g->memory.write_reply_bytes >
            g->options.memory_max;
 }
 
 static bool is_exceeded(const struct gateway *g)
 {
     return has_too_many_requests(g) ||
-           g->memory.bytes > g->options.memory_max / 2 * 3;
+           counted_bytes(g) > g->options.memory_max / 2 * 3;
 }
 
-/* The bytes of a client that count toward the exceeded limit. */
+/* The bytes of a client that are to blame for the exceeded limit. */
 static uint64_t weight_of(const struct caller *c)
 {
-    return c->memory.bytes - (has_too_many_requests(c->gateway)
-                                  ? c->memory.write_reply_bytes
-                                  : 0);
+    return c->memory.bytes - c->memory.subscription_bytes -
+           (has_too_many_requests(c->gateway) ? c->memory.write_reply_bytes
+                                              : 0);
 }
 
 static bool has_write_in_progress(const struct caller *c)
@@ -84,12 +116,13 @@ enum rank { RANK_SMALL, RANK_LOSES_REPLY, RANK_LOSES_NOTHING, RANK_STALLED };
 
 static enum rank rank_of(const struct caller *c)
 {
-    if (weight_of(c) < SMALL_BYTES) {
-        return RANK_SMALL;
-    }
-    if (buffer_size(&c->output.buffer) > 0 &&
+    if (weight_of(c) + c->memory.subscription_bytes >= SMALL_BYTES &&
+        buffer_size(&c->output.buffer) > 0 &&
         c->gateway->ticker.tick_ms - c->memory.changed_ms >= STALL_MS) {
         return RANK_STALLED;
+    }
+    if (weight_of(c) < SMALL_BYTES) {
+        return RANK_SMALL;
     }
     return (has_write_in_progress(c) || c->memory.write_reply_bytes > 0) &&
                    !may_shed(c)
@@ -138,6 +171,15 @@ static void evict(struct caller *c)
     input_drop(c);
 }
 
+/* Whether a request of this size can free more than it takes. */
+static bool frees_memory(const struct caller *c, const struct command *command,
+                         uint64_t size)
+{
+    return call_is_about_subscriptions(command) &&
+           !channels_subscribes(command) &&
+           size <= c->memory.subscription_bytes;
+}
+
 /* Refuse the newest large call that no node has seen. */
 static bool refuse_unsent(struct caller *c)
 {
@@ -145,6 +187,7 @@ static bool refuse_unsent(struct caller *c)
 
     while (old != NULL && !old->queued.was_sent &&
            (old->size < SHED_BYTES_MIN ||
+            frees_memory(c, old->command, old->size) ||
             (old->role != CALL_PLAIN && old->role != CALL_QUEUED))) {
         old = LIST_ITEM(old->link.previous, struct call, link);
     }
@@ -157,12 +200,13 @@ static bool refuse_unsent(struct caller *c)
 static bool shed(struct caller *c)
 {
     uint64_t input = buffer_size(&c->input.buffer);
-    bool has_input = input >= SHED_BYTES_MIN;
+    bool has_input =
+        input >= SHED_BYTES_MIN && !frees_memory(c, input_command(c), input);
 
     callers_wake(c);
     return (c->settings.memory >= SHED_BYTES_MIN &&
             settings_trim(&c->settings)) ||
-           (input < caller_call_bytes(c) && refuse_unsent(c)) ||
+           ((!has_input || input < caller_call_bytes(c)) && refuse_unsent(c)) ||
            (has_input && input_refuse(c, REFUSAL));
 }
 
@@ -184,4 +228,65 @@ void memory_enforce(struct caller *c)
             c->memory.cannot_shed = true;
         }
     }
+}
+
+/* ---- new subscriptions ---- */
+
+/* False: the bytes do not fit, and nothing is reserved. */
+static bool try_reserve(struct caller *c, struct call *call, uint64_t bytes)
+{
+    const struct gateway *g = c->gateway;
+    uint64_t request, added;
+
+    /* The call's own memory is freed when its subscriptions begin. */
+    memory_count(c);
+    request = number_excess(pubsub_request_bytes(c),
+                            c->settings.subscription_bytes + c->queue.reserved);
+    added = bytes - number_min(bytes, request);
+    if (bytes > 0 &&
+        (g->memory.bytes + added - g->memory.write_reply_bytes >
+             g->options.memory_max ||
+         g->memory.bytes + added > g->options.memory_max / 2 * 3)) {
+        return false;
+    }
+    queue_reserve(c, call, bytes);
+    memory_count(c);
+    return true;
+}
+
+/* False: no other client has stalled. */
+static bool evict_stalled(struct caller *c)
+{
+    struct caller *victim = find_victim(c);
+
+    if (victim == c || rank_of(victim) != RANK_STALLED) {
+        return false;
+    }
+    evict(victim);
+    memory_count(victim);
+    return true;
+}
+
+bool memory_reserve(struct caller *c, struct call *call)
+{
+    uint64_t bytes;
+
+    if (!call->changes_subscriptions || !channels_subscribes(call->command) ||
+        call->role != CALL_PLAIN || call->queued.reserved > 0) {
+        return true;
+    }
+    if (c->queue.n_sent > 0) { /* those calls may end any subscription */
+        return try_reserve(c, call, settings_subscribe_bytes(NULL, call));
+    }
+    bytes = settings_subscribe_bytes(&c->settings, call);
+    while (!try_reserve(c, call, bytes)) {
+        if (!evict_stalled(c)) {
+            count_refusal(c->gateway);
+            if (!queue_refuse(c, call, REFUSAL)) {
+                ending_finish(c, "memory");
+            }
+            return false;
+        }
+    }
+    return true;
 }

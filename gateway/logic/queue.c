@@ -86,6 +86,26 @@ bool queue_has_write_in_doubt(const struct caller *c)
 
 /* ---- the order ---- */
 
+static void add_memory(struct queue *q, const struct call *call)
+{
+    q->bytes += call_memory(call);
+    q->pubsub_bytes += call->changes_subscriptions ? call_memory(call) : 0;
+    q->reserved += call->queued.reserved;
+}
+
+static void remove_memory(struct queue *q, const struct call *call)
+{
+    q->bytes -= call_memory(call);
+    q->pubsub_bytes -= call->changes_subscriptions ? call_memory(call) : 0;
+    q->reserved -= call->queued.reserved;
+}
+
+void queue_reserve(struct caller *c, struct call *call, uint64_t bytes)
+{
+    c->queue.reserved += bytes - call->queued.reserved;
+    call->queued.reserved = bytes;
+}
+
 void queue_insert(struct caller *c, struct call *after, struct call *call,
                   uint64_t waiting_ms)
 {
@@ -97,7 +117,7 @@ void queue_insert(struct caller *c, struct call *after, struct call *call,
             call_after(call)->queued.state != CALL_SENT));
     c->queue.unsent =
         c->queue.unsent == call_after(call) ? call : c->queue.unsent;
-    c->queue.bytes += call_memory(call);
+    add_memory(&c->queue, call);
 }
 
 struct call *queue_pop(struct caller *c)
@@ -107,7 +127,7 @@ struct call *queue_pop(struct caller *c)
     queue_set_state(c, call, CALL_WAITING);
     c->queue.unsent =
         c->queue.unsent == call ? caller_first(c) : c->queue.unsent;
-    c->queue.bytes -= call_memory(call);
+    remove_memory(&c->queue, call);
     return call;
 }
 
@@ -118,7 +138,8 @@ static void replace(struct caller *c, struct call *old, struct call *call)
     list_insert(&q->calls, &old->link, &call->link);
     list_remove(&q->calls, &old->link);
     q->unsent = q->unsent == old ? call : q->unsent;
-    q->bytes += call->size - old->size;
+    remove_memory(q, old);
+    add_memory(q, call);
     call_free(old);
 }
 
@@ -149,7 +170,7 @@ void queue_rewrite(struct caller *c, struct call *call)
 void queue_add_part(struct caller *c, struct call *part)
 {
     list_append(&c->queue.batched, &part->link);
-    c->queue.bytes += call_memory(part);
+    add_memory(&c->queue, part);
 }
 
 unsigned queue_dissolve(struct caller *c)
@@ -163,7 +184,7 @@ unsigned queue_dissolve(struct caller *c)
         struct call *part =
             LIST_ITEM(list_pop(&c->queue.batched), struct call, link);
 
-        c->queue.bytes -= call_memory(part);
+        remove_memory(&c->queue, part);
         queue_insert(c, last, part, part->queued.waiting_ms);
         last = part;
     }

@@ -26,6 +26,7 @@ struct queue_entry {
     bool was_sent;
     uint64_t first_ms;   /* real time at which it began to block */
     uint64_t waiting_ms; /* when its time limit of wait_ms began */
+    uint64_t reserved;   /* bytes for the subscriptions that it adds */
 };
 
 /* Time on a link counts as service, unless a client has lost this many links
@@ -34,8 +35,10 @@ enum { QUEUE_LOST_LINKS_MAX = 3 };
 
 struct queue {
     struct list calls;
-    struct list batched; /* the parts of the batch */
-    uint64_t bytes;      /* the memory of both lists */
+    struct list batched;   /* the parts of the batch */
+    uint64_t bytes;        /* the memory of both lists */
+    uint64_t pubsub_bytes; /* the part of calls that change subscriptions */
+    uint64_t reserved;
     struct call *unsent; /* the first call not on the link; or NULL */
     unsigned n_in_doubt;
     uint64_t n_sent, n_sent_writes, n_holding, sent_bytes;
@@ -57,6 +60,8 @@ void queue_set_state(struct caller *c, struct call *call, enum call_state to);
 bool queue_has_write_in_doubt(const struct caller *c);
 /* Replace a waiting call by a refusal. False: out of memory. */
 bool queue_refuse(struct caller *c, struct call *old, const char *error);
+/* Set the bytes that are reserved until the call leaves the queue. */
+void queue_reserve(struct caller *c, struct call *call, uint64_t bytes);
 /* Replace the first call, which is sent, by a result of call_copy_with. */
 void queue_rewrite(struct caller *c, struct call *call);
 void queue_add_part(struct caller *c, struct call *part);

@@ -19,54 +19,77 @@ struct subscription {
 
 /* ---- subscriptions ---- */
 
+static const char *const verbs[] = {[CHANNEL_PLAIN] = "SUBSCRIBE",
+                                    [CHANNEL_PATTERN] = "PSUBSCRIBE",
+                                    [CHANNEL_SHARD] = "SSUBSCRIBE"};
+
+static struct subscription *find_subscription(const struct settings *s,
+                                              enum channel_kind kind,
+                                              struct bytes name)
+{
+    uint64_t hash = checksum(name.data, name.size, kind);
+
+    LIST_FOR_EACH (struct subscription, at,
+                   table_chain(&s->subscriptions, hash), link.chain) {
+        struct bytes rest = call_args(at->call), verb, own;
+
+        if (at->kind == kind && call_next_arg(&rest, &verb) &&
+            call_next_arg(&rest, &own) && bytes_compare(own, name) == 0) {
+            return at;
+        }
+    }
+    return NULL;
+}
+
 static void unsubscribe(struct settings *s, struct subscription *sub)
 {
     table_remove(&s->subscriptions, &sub->link);
     list_remove(&s->subscribed, &sub->order);
     s->memory -= sizeof *sub + call_memory(sub->call);
+    s->subscription_bytes -= sizeof *sub + call_memory(sub->call);
     call_free(sub->call);
     free(sub);
 }
 
 /* False: out of memory. */
-static bool change_subscription(struct settings *s, enum channel_kind kind,
-                                struct bytes name, bool subscribes)
+static bool subscribe(struct settings *s, enum channel_kind kind,
+                      struct bytes name)
 {
-    static const char *const verbs[] = {[CHANNEL_PLAIN] = "SUBSCRIBE",
-                                        [CHANNEL_PATTERN] = "PSUBSCRIBE",
-                                        [CHANNEL_SHARD] = "SSUBSCRIBE"};
     struct call *call =
         call_new(2, (const struct bytes[]){bytes_of(verbs[kind]), name});
-    uint64_t hash = checksum(name.data, name.size, kind);
-    struct subscription *found = NULL;
+    struct subscription *sub = call != NULL ? malloc(sizeof *sub) : NULL;
 
-    if (call == NULL) {
-        return false;
-    }
-    LIST_FOR_EACH (struct subscription, at,
-                   table_chain(&s->subscriptions, hash), link.chain) {
-        if (bytes_compare(call_args(at->call), call_args(call)) == 0) {
-            found = at;
-        }
-    }
-    if (found != NULL || !subscribes) {
-        if (found != NULL && !subscribes) {
-            unsubscribe(s, found);
-        }
-        call_free(call);
-        return true;
-    }
-    found = malloc(sizeof *found);
-    if (found == NULL || !table_add(&s->subscriptions, &found->link, hash)) {
-        free(found);
+    if (sub == NULL || !table_add(&s->subscriptions, &sub->link,
+                                  checksum(name.data, name.size, kind))) {
+        free(sub);
         call_free(call);
         return false;
     }
-    found->kind = kind;
-    found->call = call;
-    list_append(&s->subscribed, &found->order);
-    s->memory += sizeof *found + call_memory(call);
+    sub->kind = kind;
+    sub->call = call;
+    list_append(&s->subscribed, &sub->order);
+    s->memory += sizeof *sub + call_memory(call);
+    s->subscription_bytes += sizeof *sub + call_memory(call);
     return true;
+}
+
+uint64_t settings_subscribe_bytes(const struct settings *s,
+                                  const struct call *call)
+{
+    struct bytes rest = call_args(call), name;
+    uint64_t each, bytes;
+
+    /* Each subscription stores the verb and its name as the call does. */
+    (void)call_next_arg(&rest, &name);
+    each = sizeof(struct subscription) + sizeof *call + call->size - rest.size;
+    bytes = each * (call->argc - 1) + rest.size;
+    for (size_t size = rest.size; s != NULL && call_next_arg(&rest, &name);
+         size = rest.size) {
+        if (find_subscription(s, channels_kind(call->command), name) != NULL) {
+            bytes -= each + size - rest.size;
+        }
+    }
+    return bytes;
 }
 
 /* Send one command for `first` and the next subscriptions of its kind, because
@@ -119,8 +142,12 @@ static bool note_pubsub(struct settings *s, const struct command *c,
         }
     }
     while (call_next_arg(&rest, &name)) {
-        if (!change_subscription(s, channels_kind(c), name,
-                                 channels_subscribes(c))) {
+        struct subscription *sub = find_subscription(s, channels_kind(c), name);
+
+        if (sub != NULL && !channels_subscribes(c)) {
+            unsubscribe(s, sub);
+        } else if (sub == NULL && channels_subscribes(c) &&
+                   !subscribe(s, channels_kind(c), name)) {
             return false;
         }
     }

@@ -37,6 +37,7 @@ struct settings {
     bool is_watching, is_monitor, resp3, has_written;
     uint8_t db;
     uint64_t memory;
+    uint64_t subscription_bytes; /* a part of it */
 };
 
 struct node;
@@ -46,6 +47,10 @@ struct node;
  */
 bool settings_note(struct settings *s, struct call *call, struct bytes reply,
                    uint64_t index);
+/* At most how much memory a SUBSCRIBE or variant adds to the settings. With
+ * NULL for these, all its names count as new. */
+uint64_t settings_subscribe_bytes(const struct settings *s,
+                                  const struct call *call);
 /* Record a LINK_MESSAGES with this log index. */
 void settings_note_messages(struct caller *c, uint64_t index, bool is_empty);
 /* Give new settings the login of `from`, and a database. False: out of memory.

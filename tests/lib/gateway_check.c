@@ -8,7 +8,7 @@
 struct sums {
     uint64_t n_clients, n_couriers, n_dirty, n_attached, n_uploads, n_waiting;
     uint64_t n_sent, sent_bytes, n_restoring, n_slots;
-    uint64_t memory, write_reply_bytes;
+    uint64_t memory, write_reply_bytes, subscription_bytes;
     bool has_downloader;
 };
 
@@ -33,6 +33,8 @@ static void check_counts(const struct caller *c)
     LIST_FOR_EACH (struct call, call, &q->calls, link) {
         assert(call == first || call->role != CALL_BATCH);
         sum.bytes += call_memory(call);
+        sum.pubsub_bytes += call->changes_subscriptions ? call_memory(call) : 0;
+        sum.reserved += call->queued.reserved;
         sum.n_in_doubt += call->queued.state == CALL_IN_DOUBT;
         if (call->queued.state != CALL_SENT) {
             sum.unsent = sum.unsent != NULL ? sum.unsent : call;
@@ -52,6 +54,7 @@ static void check_counts(const struct caller *c)
     assert(list_is_empty(&q->batched) ==
            (first == NULL || first->role != CALL_BATCH));
     assert(q->bytes == sum.bytes && q->unsent == sum.unsent);
+    assert(q->pubsub_bytes == sum.pubsub_bytes && q->reserved == sum.reserved);
     assert(q->n_sent == sum.n_sent && q->sent_bytes == sum.sent_bytes);
     assert(q->n_sent_writes == sum.n_sent_writes &&
            q->n_holding == sum.n_holding);
@@ -162,6 +165,7 @@ static void check_caller(const struct caller *c, struct sums *sum)
     sum->n_slots += check_stamps(c);
     sum->memory += c->memory.bytes;
     sum->write_reply_bytes += c->memory.write_reply_bytes;
+    sum->subscription_bytes += c->memory.subscription_bytes;
     sum->has_downloader |= c->gateway->pieces.downloader == c;
 }
 
@@ -216,6 +220,8 @@ static void check(const struct gateway *g)
            (g->pieces.downloader != NULL) == sum.has_downloader);
     assert(g->memory.bytes == sum.memory &&
            g->memory.write_reply_bytes == sum.write_reply_bytes);
+    assert(g->memory.subscription_bytes == sum.subscription_bytes &&
+           sum.subscription_bytes <= g->options.memory_max);
     check_free_slots(&g->slots, sum.n_slots);
     check_links(g);
 }
