@@ -32,6 +32,7 @@ void choice_drop(struct gateway *g, struct node *node, const char *reason)
         return;
     }
     g->choice.active = NULL;
+    g->choice.stay_ms = 0;
     pieces_link_lost(g);
     failover_begin(g);
     lease_link_lost(g);
@@ -181,25 +182,43 @@ static bool is_unreachable(const struct gateway *g, const struct node *other,
            end_ms >= active->record.excused_ms + limit_ms;
 }
 
+/* Whether a move waits for replies. stay_ms: its earlier time limit, or 0. */
+static bool delays_move(struct gateway *g, uint64_t stay_ms, uint64_t now_ms)
+{
+    stay_ms = stay_ms != 0 ? stay_ms : now_ms + STAY_MS;
+    if (g->window.n_single_tries == 0 || now_ms >= stay_ms ||
+        nodes_silent_ms(g->choice.active, now_ms) >= PROBE_MS) {
+        return false;
+    }
+    g->choice.stay_ms = stay_ms;
+    return true;
+}
+
 static void choose(struct gateway *g)
 {
     uint64_t now_ms = gateway_now_ms(g);
     struct node *active = g->choice.active, *best = best_other(g, now_ms);
-    uint64_t limit_ms = silence_limit_ms(g, now_ms);
+    uint64_t limit_ms = silence_limit_ms(g, now_ms),
+             stay_ms = g->choice.stay_ms;
     bool keeps = route_keeps_follower(g), lags = route_leaves_follower(g, best);
 
     choice_note_time(g);
+    g->choice.stay_ms = 0;
     if (best == NULL) {
         return;
     }
     if (lags) {
-        activate(g, best, "lag");
+        if (!delays_move(g, stay_ms, now_ms)) {
+            activate(g, best, "lag");
+        }
     } else if (!keeps && leads(best, now_ms) &&
                (active == NULL || best->term > active->term ||
                 (best->term == active->term &&
                  (active->flags & LINK_LEADS) == 0))) {
-        activate(g, best, "leader");
-        nodes_delay_retries(g);
+        if (!delays_move(g, stay_ms, now_ms)) {
+            activate(g, best, "leader");
+            nodes_delay_retries(g);
+        }
     } else if (!keeps && now_ms - g->choice.served_ms >= FOLLOWER_MS) {
         activate(g, best, "ready");
     } else if (active != NULL && is_unreachable(g, best, limit_ms)) {
@@ -227,6 +246,13 @@ void choice_note_status(struct gateway *g, struct node *node)
         active->record.excused_ms = node->heard_ms;
     }
     choose(g);
+}
+
+void choice_note_replies(struct gateway *g)
+{
+    if (g->choice.stay_ms != 0 && g->window.n_single_tries == 0) {
+        choose(g);
+    }
 }
 
 void gateway_node_failed(struct gateway *g, unsigned node, const char *reason)
@@ -320,6 +346,9 @@ uint64_t choice_deadline_ms(const struct gateway *g)
     if (gateway_serving(g) == NULL &&
         now_ms < g->choice.served_ms + FOLLOWER_MS) {
         until_ms = number_min(until_ms, g->choice.served_ms + FOLLOWER_MS);
+    }
+    if (g->choice.stay_ms != 0) {
+        until_ms = number_min(until_ms, g->choice.stay_ms);
     }
     if (active != NULL && active->is_asked) {
         uint64_t ms = nodes_silent_ms(active, now_ms);

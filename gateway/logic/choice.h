@@ -14,6 +14,11 @@
  * - distance, lag: see route.h. These replace the first two reasons while the
  *   route keeps a follower.
  *
+ * A move loses the replies to calls that cannot be repeated, such as a transfer
+ * of leadership. So for leader and lag, it waits up to STAY_MS for these
+ * replies, unless the active node has been silent for PROBE_MS. That node
+ * serves the other clients in the meantime.
+ *
  * It also closes the active link without a successor, and then connects again:
  * - The connection has failed, or the node has ended it or sent no valid frame.
  * - The gateway has no memory for a frame.
@@ -36,6 +41,7 @@ struct node;
 struct choice {
     struct node *active; /* or NULL */
     uint64_t served_ms;  /* when the active node was last ready */
+    uint64_t stay_ms;    /* when a delayed move is due; 0: there is none */
     uint64_t silence_ms, silence_until_ms; /* see silence_limit_ms */
     /* What the last active node has reported; 0: unknown. */
     uint64_t cluster, request_max;
@@ -65,6 +71,8 @@ bool choice_is_idle(const struct gateway *g);
 uint64_t choice_deadline_ms(const struct gateway *g);
 /* Choose again, after nodes_note_status. */
 void choice_note_status(struct gateway *g, struct node *node);
+/* Make a delayed move if the replies that it waits for have arrived. */
+void choice_note_replies(struct gateway *g);
 /* Choose again, close silent links, and send the pings that are due. */
 void choice_timer(struct gateway *g);
 

@@ -32,6 +32,9 @@ static void enter_link(struct caller *c, struct call *call)
     call->queued.was_sent = true;
     gather_add(c, call);
     window_take(c->gateway, 1, call->size);
+    if (call->is_single_try) {
+        window_count_single_try(c->gateway, true);
+    }
 }
 
 /* Calls leave the link in their order: the first with its reply, or all
@@ -50,6 +53,9 @@ static void leave_link(struct caller *c, const struct call *call)
     }
     gather_remove(c, call);
     window_release(c->gateway, 1, call->size);
+    if (call->is_single_try) {
+        window_count_single_try(c->gateway, false);
+    }
 }
 
 void queue_set_state(struct caller *c, struct call *call, enum call_state to)

@@ -194,4 +194,5 @@ void gateway_node_input(struct gateway *g, unsigned number, struct bytes data)
     if (!nodes_end_input(node, data)) {
         choice_drop(g, node, "out of memory");
     }
+    choice_note_replies(g);
 }

@@ -37,6 +37,9 @@ enum {
     STATUS_MAX_MS = LINK_SILENCE_MAX_MS,
     /* Wait this long for a leader before using a follower, to save a move. */
     FOLLOWER_MS = 200,
+    /* A replaced leader gets this long to answer what cannot be repeated. It
+     * needs one message of its successor for a transfer of leadership. */
+    STAY_MS = SILENCE_MIN_MS,
     /* Avoid a leader that was silent, so that a bad link causes few moves. */
     CALM_MS = 10000,
     /* Between tries to connect. The first is quick, for a link that a node has

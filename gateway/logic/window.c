@@ -23,6 +23,13 @@ void window_release(struct gateway *g, uint64_t n, uint64_t bytes)
     }
 }
 
+void window_count_single_try(struct gateway *g, bool enters)
+{
+    assert(enters || g->window.n_single_tries > 0);
+    g->window.n_single_tries += enters;
+    g->window.n_single_tries -= !enters;
+}
+
 bool window_is_below(struct gateway *g, uint64_t bytes)
 {
     g->window.has_waiter |= g->window.sent_bytes >= bytes;

@@ -7,7 +7,7 @@
 /* Over all callers. */
 struct sums {
     uint64_t n_clients, n_couriers, n_dirty, n_attached, n_uploads, n_waiting;
-    uint64_t n_sent, sent_bytes, n_restoring, n_slots;
+    uint64_t n_sent, sent_bytes, n_restoring, n_slots, n_single_tries;
     uint64_t memory, write_reply_bytes, subscription_bytes;
     bool has_downloader;
 };
@@ -162,6 +162,10 @@ static void check_caller(const struct caller *c, struct sums *sum)
     sum->n_sent += c->queue.n_sent + c->attachment.n_restoring;
     sum->sent_bytes += c->queue.sent_bytes + c->attachment.restoring_bytes;
     sum->n_restoring += c->attachment.n_restoring;
+    for (const struct call *call = caller_first(c); call != c->queue.unsent;
+         call = call_after(call)) {
+        sum->n_single_tries += call->is_single_try;
+    }
     sum->n_slots += check_stamps(c);
     sum->memory += c->memory.bytes;
     sum->write_reply_bytes += c->memory.write_reply_bytes;
@@ -215,6 +219,7 @@ static void check(const struct gateway *g)
            g->attachments.n_restoring == sum.n_restoring);
     assert(g->window.n_sent == sum.n_sent &&
            g->window.sent_bytes == sum.sent_bytes);
+    assert(g->window.n_single_tries == sum.n_single_tries);
     assert(g->gather.n_waiting == sum.n_waiting);
     assert(length(&g->pieces.uploads) == sum.n_uploads &&
            (g->pieces.downloader != NULL) == sum.has_downloader);

@@ -78,6 +78,67 @@ static void test_gateway_leader_with_an_endless_stall_is_left(void **state)
     assert_in_range(measure_patience_ms(60000), 3000, 3300);
 }
 
+/* Node 0 has got a request, and node 1 reports that it leads now. */
+static struct caller *replace_leader_during(const char *request)
+{
+    struct caller *c = open_client(request);
+
+    put_status(0, LEADS, 1);
+    put_status(0, LEADS, 1);
+    put_status(1, LEADS, 2);
+    return c;
+}
+
+/* The time until the gateway moves to node 1. */
+static uint64_t measure_stay_ms(void)
+{
+    uint64_t begin_ms = now_ms;
+
+    while (active() == 0 && now_ms < begin_ms + WAIT_MS) {
+        if (gateway->nodes[0].is_asked) {
+            put_status(0, FOLLOWS, 2);
+        }
+        tick();
+    }
+    return now_ms - begin_ms;
+}
+
+static void test_gateway_transfer_of_leadership_gets_its_reply(void **state)
+{
+    struct caller *c = replace_leader_during("CONCORDKV LEADER TRANSFER\n");
+
+    (void)state;
+    assert_int_equal(active(), 0);
+    put_to(c, LINK_REPLY, ":2\r\n");
+    expect(c, ":2\r\n");
+    assert_int_equal(active(), 1);
+}
+
+static void test_gateway_repeatable_request_delays_no_move(void **state)
+{
+    (void)state;
+    (void)replace_leader_during("GET k\n");
+    assert_int_equal(active(), 1);
+}
+
+static void test_gateway_long_admin_command_delays_a_move_briefly(void **state)
+{
+    (void)state;
+    (void)replace_leader_during("CONCORDKV COMPACT\n");
+    assert_in_range(measure_stay_ms(), STAY_MS, STAY_MS + TICK_MS);
+}
+
+static void test_gateway_silent_old_leader_is_left_at_once(void **state)
+{
+    (void)state;
+    (void)open_client("CONCORDKV LEADER TRANSFER\n");
+    put_status(0, LEADS, 1);
+    wait_until(now_ms + PING_BUSY_MS + PROBE_MS);
+    assert_int_equal(gateway->window.n_single_tries, 1);
+    put_status(1, LEADS, 2);
+    assert_int_equal(active(), 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -86,6 +147,10 @@ int main(void)
         TEST(test_gateway_unreachable_leader_is_left),
         TEST(test_gateway_stall_of_the_leader_is_ignored),
         TEST(test_gateway_leader_with_an_endless_stall_is_left),
+        TEST(test_gateway_transfer_of_leadership_gets_its_reply),
+        TEST(test_gateway_repeatable_request_delays_no_move),
+        TEST(test_gateway_long_admin_command_delays_a_move_briefly),
+        TEST(test_gateway_silent_old_leader_is_left_at_once),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

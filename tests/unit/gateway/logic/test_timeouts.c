@@ -176,6 +176,7 @@ static void test_gateway_read_before_a_lost_admin_command_succeeds(void **state)
     put_to(c, LINK_REPLY, ":1\r\n");
     caller_input(c, bytes_of("EXISTS n\nCONFIG SET max-clients 9\n"));
     gateway_check_flush(gateway);
+    gateway_node_failed(gateway, 0, "closed");
     put_status(1, LEADS, 2);
     put_changed("+OK\r\n");
     put_to(c, LINK_REPLY, ":1\r\n");
