@@ -143,7 +143,7 @@ static bool send_next(struct caller *c, struct node *node)
         return false;
     }
     if (refusal == NULL && !memory_reserve(c, call)) {
-        return c->queue.n_sent == 0; /* then a refusal is next */
+        return c->queue.unsent != NULL && c->queue.unsent->role == CALL_REFUSED;
     }
     if (call->is_blocking && call->queued.was_sent) {
         uint64_t ms = gateway_real_ms(g) - call->queued.first_ms;

@@ -267,6 +267,17 @@ static bool evict_stalled(struct caller *c)
     return true;
 }
 
+/* Whether an earlier call may still end subscriptions, as RESET does too. */
+static bool follows_setting(const struct caller *c, const struct call *call)
+{
+    const struct call *at = caller_first(c);
+
+    while (at != call && !at->is_setting) {
+        at = call_after(at);
+    }
+    return at != call;
+}
+
 bool memory_reserve(struct caller *c, struct call *call)
 {
     uint64_t bytes;
@@ -275,7 +286,7 @@ bool memory_reserve(struct caller *c, struct call *call)
         call->role != CALL_PLAIN || call->queued.reserved > 0) {
         return true;
     }
-    if (c->queue.n_sent > 0) { /* those calls may end any subscription */
+    if (follows_setting(c, call)) {
         return try_reserve(c, call, settings_subscribe_bytes(NULL, call));
     }
     bytes = settings_subscribe_bytes(&c->settings, call);

@@ -286,6 +286,23 @@ class Failovers(unittest.TestCase):
             for n_left in reversed(range(5000)):
                 self.assertEqual(c.receive()[2], n_left)
 
+    def test_gateway_with_full_memory_refuses_only_new_subscriptions(self) -> None:
+        names = [f'{i:01300}' for i in range(1200)]
+        with running(1) as cluster:
+            gateway = Gateway(cluster, '--memory-max', '2m')
+            with Connection(gateway.port) as old, Connection(gateway.port) as new:
+                for first in range(0, len(names), 100):
+                    old.send(['SUBSCRIBE', *names[first:first + 100]])
+                    self.assertEqual([old.receive() for _ in range(100)][-1][2], first + 100)
+                self.assertRaisesRegex(Refusal, 'limit gateway', new.call, 'SUBSCRIBE', *range(2000))
+                new.send(['MULTI'], ['SUBSCRIBE', *range(2000)], ['EXEC'])
+                self.assertRegex(str([new.receive() for _ in range(3)]), 'not allowed.*EXECABORT')
+                self.assertEqual(new.call('PUBLISH', 0, 'm'), 0)
+                old.send(['UNSUBSCRIBE', *names])
+                self.assertEqual([old.receive()[1] for _ in names], names)
+                self.assertEqual(old.call('PING'), 'PONG')
+                self.assertEqual(new.call('SUBSCRIBE', *range(2000)), ['subscribe', '0', 1])
+
     def test_gateway_keeps_its_link_for_a_request_above_the_memory_of_clients(self) -> None:
         with running(1, '--client-memory-bytes', '4m') as cluster:
             self.assertEqual(Gateway(cluster).call('APPEND', 'k', 'v' * 8 * MIB), 8 * MIB)

@@ -197,8 +197,11 @@ static void test_gateway_subscribe_above_the_limit_is_rejected(void **state)
         struct caller *old = open_subscriber(verb), *c = open_client("");
 
         send_names(c, verb, 0, 1000, 4); /* only its subscriptions are large */
-        expect_refusal(c, verb);
         send_names(c, verb, 0, FULL / 2, NAME_BYTES);
+        send_names(c, verb, 0, 1000, 4);
+        assert_int_equal(c->queue.n_sent, 3);
+        expect_refusal(c, verb);
+        expect_refusal(c, verb);
         expect_refusal(c, verb);
         assert_int_equal(c->settings.subscriptions.n, 0);
         send_names(old, verb, 0, FULL, NAME_BYTES); /* these add nothing */
