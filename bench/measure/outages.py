@@ -11,7 +11,8 @@ nodes are killed:
 A job or write is lost if it was acknowledged, and has neither run nor is still stored. It is
 doubled for each further time that it has run. A call has failed if the library reported that.
 A worker that has exited or stalled is restarted, and the table says so.
-The exit code is 1 if a gateway has lost or doubled more than Redis in any row.
+The exit code is 1 if a gateway has lost or doubled more than Redis in any row. That can happen
+if a library times out and repeats a write, as go-redis does after 3 s (docs/GATEWAY.md, An outage).
 """
 import collections
 import contextlib

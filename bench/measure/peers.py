@@ -166,7 +166,7 @@ def wrong_keys(values: Sequence[Optional[str]], stamp: int, done: Sequence[int])
 
 def take_turn(name: str, store: Store, way: Way, kind: str, n_clients: int, ms: int) -> Sample:
     stamp = time.monotonic_ns() // 1000000
-    report = json.loads(common.run(store.load, *way, kind, n_clients, ms // 5, ms, stamp))
+    report = json.loads(common.run(store.load, *way, kind, n_clients, ms // 3, ms, stamp))
     if kind == 'SET' and (wrong := wrong_keys(store.read(), stamp, report['done'])):
         sys.exit(f'{name} lacks acknowledged writes of {len(wrong)} keys, such as {wrong[0]}')
     return {field: float(report[field]) for field in ('rate', 'p50', 'p99')}

@@ -31,7 +31,7 @@ If a setting fails, the others still run, and the exit code is 1.
 
 Needs root, Go, `scripts/install-deps bench check` and `scripts/build`.
 `storage` runs only if it is named, and takes about 20 minutes; with --before, 30.
-So does `peer-faults`, which takes about 4 minutes, ignores --before, and has no part of the page.
+So does `peer-faults`, which takes about 5 minutes, ignores --before, and has no part of the page.
 The other settings together take about 23 minutes; with --before, 32.
 """
 import argparse
@@ -71,7 +71,7 @@ def parse() -> argparse.Namespace:
     parser = common.parts_parser(
         __doc__, 'all settings but storage and peer-faults',
         ('rounds', 3, 'loopback, peers, zones and the library: turns of each server'),
-        ('turn-ms', 1500, 'peers: the measured time of a turn'),
+        ('turn-ms', 1800, 'peers: the measured time of a turn; a short one harms a slow store'),
         ('times', 3, 'failover and peer-faults: faults of each kind'),
         ('clients', 50, 'loopback: connections'),
         ('seconds', 15, 'sick: length of each fault'),
