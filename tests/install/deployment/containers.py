@@ -115,7 +115,8 @@ class Containers(Installation):
         if self.has_copy:
             self.admin(line('PRODUCTION#Checklist', 'verify'))
         self.admin(line('CONTAINERS#Restore', '--max-age'))
-        from_folder, from_remote = blocks('CONTAINERS#Restore')
-        self.admin(from_remote if self.has_copy else from_folder)
+        source = line('CONTAINERS#Restore', 'from=offsite' if self.has_copy else 'from=backups')
+        recipe, = blocks('CONTAINERS#Restore')
+        self.admin(f'{source}\n{recipe}')
         self.admin('concordctl wait-healthy --nodes 3 --timeout 120\n'
                    'tar -tf backups-*/nodes.tar.gz ./{1,2,3}/identity')

@@ -141,9 +141,14 @@ class Packages(Installation):
                 line('DEPLOYMENT#5.', 'systemctl'))
 
     def restore(self) -> None:
-        stop, start, from_folder, _ = blocks('DEPLOYMENT#Restore')
-        for block in stop, start, from_folder:
+        stop, start, _ = blocks('DEPLOYMENT#Restore')
+        for block in stop, start:
             self.run_block(block)
+        self.restore_from('/var')
+
+    def restore_from(self, prefix: str) -> None:
+        source = line('DEPLOYMENT#Restore', f'from={prefix}')
+        self.run_block(blocks('DEPLOYMENT#Restore')[-1].replace('\n', f'\n{source}\n', 1))
         self.set_join()
 
     def set_join(self) -> None:
@@ -173,8 +178,7 @@ class Packages(Installation):
         self.copy_archive()
         self.follow('3.')
         self.on('kv3', 'tar -C / -xf /results/saved.tar', 'systemctl daemon-reload')
-        self.run_block(blocks('DEPLOYMENT#Restore')[-1])
-        self.set_join()
+        self.restore_from('offsite')
 
     def continue_from_survivor(self) -> None:
         for node in reversed(self.nodes):
