@@ -143,6 +143,7 @@ static bool send_next(struct caller *c, struct node *node)
         return false;
     }
     if (refusal == NULL && !memory_reserve(c, call)) {
+        /* Continue if a refusal has replaced the call. */
         return c->queue.unsent != NULL && c->queue.unsent->role == CALL_REFUSED;
     }
     if (call->is_blocking && call->queued.was_sent) {

@@ -11,7 +11,7 @@
 enum {
     SMALL_BYTES = 32 * 1024,    /* too little to be worth an error */
     SHED_BYTES_MIN = 16 * 1024, /* of a request that is refused */
-    TRAFFIC_SHARE = 8 /* subscriptions leave the limit divided by this */
+    TRAFFIC_SHARE = 8 /* requests and replies keep an eighth of the limit */
 };
 
 static uint64_t input_bytes(const struct caller *c)

@@ -294,7 +294,7 @@ class Failovers(unittest.TestCase):
                 for first in range(0, len(names), 100):
                     old.send(['SUBSCRIBE', *names[first:first + 100]])
                     self.assertEqual([old.receive() for _ in range(100)][-1][2], first + 100)
-                self.assertRaisesRegex(Refusal, 'limit gateway', new.call, 'SUBSCRIBE', *range(2000))
+                self.assertRaisesRegex(Refusal, 'memory-max', new.call, 'SUBSCRIBE', *range(2000))
                 new.send(['MULTI'], ['SUBSCRIBE', *range(2000)], ['EXEC'])
                 self.assertRegex(str([new.receive() for _ in range(3)]), 'not allowed.*EXECABORT')
                 self.assertEqual(new.call('PUBLISH', 0, 'm'), 0)
