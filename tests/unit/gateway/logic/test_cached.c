@@ -132,6 +132,24 @@ static void test_gateway_failover_names_cached_keys_to_the_target(void **state)
     expect(target, REDIRECTED("*1\r\n$1\r\nk\r\n"));
 }
 
+static void test_gateway_unused_id_of_a_target_survives_failover(void **state)
+{
+    struct caller *target = open_client("CLIENT ID\n"), *source;
+
+    (void)state;
+    put_status(0, LEADS, 1);
+    put_to(target, LINK_REPLY, ":7\r\n");
+    put_status(1, LEADS, 2);
+    assert_int_equal(take_requests("HELLO"), 1);
+    put_to(target, LINK_REPLY, "*2\r\n$2\r\nid\r\n:9\r\n");
+    source = open_client("CLIENT TRACKING ON REDIRECT 7\n");
+    put_replies(source, 1);
+    assert_ptr_equal(source->redirect.to, target);
+    source = open_client("CLIENT TRACKING ON REDIRECT 9\n");
+    put_replies(source, 1);
+    assert_ptr_equal(source->redirect.to, target);
+}
+
 static void test_gateway_slow_target_gets_one_invalidation_of_all(void **state)
 {
     static const char all[] = REDIRECTED("$-1\r\n");
@@ -175,6 +193,7 @@ int main(void)
         TEST(test_gateway_recovered_exec_precedes_its_invalidations),
         TEST(test_gateway_oldest_cached_key_is_evicted),
         TEST(test_gateway_failover_names_cached_keys_to_the_target),
+        TEST(test_gateway_unused_id_of_a_target_survives_failover),
         TEST(test_gateway_slow_target_gets_one_invalidation_of_all),
         TEST(test_gateway_old_node_refuses_redirect_as_unknown_id),
     };
