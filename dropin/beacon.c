@@ -58,7 +58,7 @@ static const char *option(const struct beacon *b, const char *name,
 static void set_own_address(struct beacon *b, const char *port)
 {
     struct ifaddrs *all = NULL;
-    char *out = b->fields[BEACON_FAR];
+    char *out = b->fields[BEACON_REMOTE_ADDRESS];
 
     (void)getifaddrs(&all);
     for (struct ifaddrs *at = all; at != NULL && out[0] == '\0';
@@ -85,19 +85,19 @@ static void describe_node(struct beacon *b, const struct settings *s)
     set(b, BEACON_PASSWORD, b->launch->password);
     set_path(b, BEACON_PASSWORD_FILE, option(b, "--password-file", NULL));
     if (port == NULL) {
-        set_path(b, BEACON_NEAR, option(b, "--unix-socket", NULL));
-        set_path(b, BEACON_FAR, option(b, "--unix-socket", NULL));
+        set_path(b, BEACON_LOCAL_ADDRESS, option(b, "--unix-socket", NULL));
+        set_path(b, BEACON_REMOTE_ADDRESS, option(b, "--unix-socket", NULL));
         return;
     }
-    set(b, BEACON_NEAR, listen);
+    set(b, BEACON_LOCAL_ADDRESS, listen);
     if (bytes_starts(text, bytes_of("0.0.0.0:")) ||
         bytes_starts(text, bytes_of("[::]:"))) {
-        (void)sprintf(b->fields[BEACON_NEAR], "127.0.0.1%.6s", port);
+        (void)sprintf(b->fields[BEACON_LOCAL_ADDRESS], "127.0.0.1%.6s", port);
         set_own_address(b, port);
     } else if (!bytes_starts(text, bytes_of("127.")) &&
                !bytes_starts(text, bytes_of("[::1]:")) &&
                !bytes_starts(text, bytes_of("localhost:"))) {
-        set(b, BEACON_FAR, listen);
+        set(b, BEACON_REMOTE_ADDRESS, listen);
     }
     if (cert[0] != '\0') {
         set_path(b, BEACON_CACERT, ca[0] != '\0' ? ca : cert);

@@ -24,10 +24,11 @@
 enum { BEACON_SLOTS = 8, BEACON_BYTES_MAX = 32 * 1024 };
 
 enum beacon_field {
-    BEACON_CONTAINER, /* the target of /proc/self/ns/mnt */
-    BEACON_NETWORK,   /* the target of /proc/self/ns/net */
-    BEACON_NEAR,      /* host:port in that network, or the path of a socket */
-    BEACON_FAR,       /* the same from another container */
+    BEACON_CONTAINER,      /* the target of /proc/self/ns/mnt */
+    BEACON_NETWORK,        /* the target of /proc/self/ns/net */
+    BEACON_LOCAL_ADDRESS,  /* host:port in that network, or the path of a socket
+                            */
+    BEACON_REMOTE_ADDRESS, /* the same from another container */
     /* The endpoints of a gateway. The remaining fields are then those for its
        cluster. */
     BEACON_ENDPOINTS,

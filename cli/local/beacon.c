@@ -164,8 +164,8 @@ static const char *find_address(void)
 
     return is_set(fields[BEACON_ENDPOINTS]) ? fields[BEACON_ENDPOINTS]
            : is_namespace("/proc/self/ns/net", fields[BEACON_NETWORK])
-               ? fields[BEACON_NEAR]
-               : fields[BEACON_FAR];
+               ? fields[BEACON_LOCAL_ADDRESS]
+               : fields[BEACON_REMOTE_ADDRESS];
 }
 
 int beacon_use_server(struct invocation *in, struct endpoint_login *login,

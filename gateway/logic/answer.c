@@ -2,7 +2,7 @@
 
 #include "gateway/logic/state.h"
 
-/* Whether a courier sends its push again later, after this reply. */
+/* Whether a push-back client sends its push again later, after this reply. */
 static bool retries_push(struct caller *c, struct bytes reply)
 {
     static const char *const passing[] = {"-OOM ", "-NOSPACE ", "-BUSY ",

@@ -112,7 +112,7 @@ static bool open_on(struct caller *c, struct node *node)
         .flags = (list_is_empty(&s->subscribed) ? 0 : LINK_RESUMES) |
                  (s->has_written || c->queue.n_in_doubt > 0 ? LINK_WROTE : 0) |
                  (c->input.context.may_hold_job ? 0 : LINK_NO_JOB) |
-                 (c->is_courier ? LINK_RESTORES : 0),
+                 (c->is_push_back_client ? LINK_RESTORES : 0),
         .client = ++g->attachments.last_id};
 
     if (!table_add(&g->attachments.by_id, &c->attachment.by_id, head.client)) {

@@ -19,7 +19,7 @@ enum call_role {
     CALL_WATCH,
     CALL_UNWATCH,
     CALL_BATCH,   /* stands for the calls in queue.batched */
-    CALL_RETURN,  /* pushes elements back for a courier */
+    CALL_RETURN,  /* pushes elements back for a push-back client */
     CALL_REFUSED, /* the node must answer with the argument as an error */
     CALL_LOCAL,   /* the gateway answers with the argument */
     CALL_FINAL    /* likewise, and the connection then ends */

@@ -18,7 +18,7 @@ struct caller *callers_add(const struct caller *initial, const char *address,
     *c = *initial;
     (void)snprintf(c->address, sizeof c->address, "%s", address);
     (void)snprintf(c->local, sizeof c->local, "%s", local);
-    if (c->is_courier) {
+    if (c->is_push_back_client) {
         list_prepend(&g->callers.all, &c->entry.link);
         g->stats.n_returning++;
         callers_wake_all(g);
@@ -41,8 +41,8 @@ void callers_remove(struct caller *c)
     }
     list_remove(&g->callers.all, &c->entry.link);
     g->callers.n_busy -= c->entry.is_busy;
-    g->stats.n_clients -= !c->is_courier;
-    g->stats.n_returning -= c->is_courier;
+    g->stats.n_clients -= !c->is_push_back_client;
+    g->stats.n_returning -= c->is_push_back_client;
     free(c);
 }
 

@@ -8,8 +8,8 @@
 #include "util/list.h"
 
 struct callers {
-    /* The couriers, newest first, which restores the order of a list. Then the
-     * clients, in the order in which they began to wait. */
+    /* The push-back clients, newest first, which restores the order of a list.
+     * Then the clients, in the order in which they began to wait. */
     struct list all;
     struct list dirty;
     bool wakes_all;

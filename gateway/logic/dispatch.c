@@ -54,7 +54,7 @@ static const char *refusal_of(const struct caller *c, const struct node *node,
 static bool stamp(struct caller *c, struct call *call, struct link_head *head)
 {
     struct gateway *g = c->gateway;
-    uint64_t delay_ms = c->queue.n_sent_writes == 0 && !c->is_courier
+    uint64_t delay_ms = c->queue.n_sent_writes == 0 && !c->is_push_back_client
                             ? timeouts_delay_ms(g, call)
                             : 0;
 

@@ -158,10 +158,10 @@ void ending_report_input(struct caller *c)
 }
 
 /* As in Redis, the end of the input ends a blocking call in any case. The
- * output of a courier is discarded anyway. */
+ * output of a push-back client is discarded anyway. */
 void ending_return_elements(struct caller *c)
 {
-    if (c->ending.client != CLIENT_OPEN && !c->is_courier &&
+    if (c->ending.client != CLIENT_OPEN && !c->is_push_back_client &&
         returns_intercept(c, !has_given_up(c))) {
         ending_finish(c, NULL);
     }
@@ -171,7 +171,7 @@ bool ending_may_be_retry(const struct caller *c, const struct call *call)
 {
     return c->gateway->ending.refuses_ms != 0 &&
            call->queued.waiting_ms >= c->gateway->ending.refuses_ms &&
-           !c->is_courier && list_is_empty(&c->settings.subscribed);
+           !c->is_push_back_client && list_is_empty(&c->settings.subscribed);
 }
 
 void ending_note_service(struct gateway *g)
@@ -228,7 +228,7 @@ void ending_finish(struct caller *c, const char *reason)
 {
     if (!caller_has_ended(c)) {
         set_gateway(c, ENDING_FINISHED);
-        if (reason != NULL && !c->is_courier) {
+        if (reason != NULL && !c->is_push_back_client) {
             c->gateway->stats.n_closed++;
             node_io_event(&c->gateway->io.base, EVENT_WARN,
                           "client_closed address=%s reason=%s", c->address,
@@ -252,7 +252,8 @@ void ending_finish(struct caller *c, const char *reason)
     assert(c->queue.n_sent == 0 && c->queue.n_in_doubt == 0 &&
            c->queue.unsent == NULL);
     if (list_is_empty(&c->returns.taken)) {
-        settings_clear(&c->settings); /* else a courier may need the login */
+        settings_clear(
+            &c->settings); /* else a push-back client may need the login */
     }
     callers_wake(c);
 }
@@ -285,7 +286,7 @@ void ending_check_time(struct caller *c)
     uint64_t stall_ms = g->options.stall_timeout_ms;
     bool has_output = buffer_size(&c->output.buffer) > 0;
 
-    if (c->is_courier || c->entry.is_dirty ||
+    if (c->is_push_back_client || c->entry.is_dirty ||
         (caller_first(c) != NULL && !has_output)) {
         return; /* it waits for the gateway */
     }
@@ -304,7 +305,7 @@ void ending_check_time(struct caller *c)
  */
 void ending_note_closed(struct caller *c, bool has_lost_replies)
 {
-    if (c->is_courier && ending_postpone(c, true)) {
+    if (c->is_push_back_client && ending_postpone(c, true)) {
         return;
     }
     attachment_detach(c, !c->attachment.has_sent_end || has_lost_replies);

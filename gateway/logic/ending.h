@@ -20,7 +20,7 @@
  * up to the first one that would block.
  *
  * Invariants: the gateway takes requests only while the client is open. A
- * finished client has no calls, no slots, and no place on the link. */
+ * finished client has no calls, no reply slots, and no place on the link. */
 #ifndef GATEWAY_LOGIC_ENDING_H
 #define GATEWAY_LOGIC_ENDING_H
 
@@ -39,7 +39,7 @@ enum ending_gateway {
     ENDING_EVICTED   /* has dropped the output, and closes the socket at once */
 };
 
-/* A client begins zeroed. A courier (returns.h) begins as draining. */
+/* A client begins zeroed. A push-back client (returns.h) begins as draining. */
 struct ending {
     enum ending_client client;
     enum ending_gateway gateway;
@@ -104,8 +104,8 @@ void ending_evict(struct caller *c, const char *reason, bool has_memory);
 void ending_check_time(struct caller *c);
 /* Handle LINK_CLOSED. */
 void ending_note_closed(struct caller *c, bool has_lost_replies);
-/* Detach a courier that a node has refused or closed, and let it try again
- * later. False: it has tried long enough. */
+/* Detach a push-back client that a node has refused or closed, and let it try
+ * again later. False: it has tried long enough. */
 bool ending_postpone(struct caller *c, bool may_have_run);
 
 #endif

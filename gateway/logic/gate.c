@@ -185,7 +185,7 @@ struct call *gate_classify(struct caller *c, struct call_context *context,
 
 static bool lacks_login(const struct caller *c)
 {
-    return c->settings.calls[SETTING_LOGIN] == NULL && !c->is_courier;
+    return c->settings.calls[SETTING_LOGIN] == NULL && !c->is_push_back_client;
 }
 
 bool gate_holds(const struct caller *c, const struct call *call)

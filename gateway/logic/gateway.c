@@ -54,7 +54,7 @@ static void flush_links(struct gateway *g)
 
 static void serve(struct caller *c)
 {
-    if (!c->is_courier) {
+    if (!c->is_push_back_client) {
         c->gateway->io.serve(c->ctx);
     } else if (caller_has_ended(c)) {
         caller_close(c);
@@ -70,7 +70,7 @@ static void write_together(struct gateway *g)
     unsigned n = 0;
 
     LIST_FOR_EACH (struct caller, c, &g->callers.dirty, entry.dirty_link) {
-        if (!c->is_courier && buffer_size(&c->output.buffer) > 0) {
+        if (!c->is_push_back_client && buffer_size(&c->output.buffer) > 0) {
             clients[n++] = c->ctx;
         }
         if (n == GATEWAY_WRITES_MAX ||

@@ -102,7 +102,7 @@ static uint64_t weight_of(const struct caller *c)
 static bool has_write_in_progress(const struct caller *c)
 {
     return c->queue.n_sent_writes > 0 || c->queue.n_in_doubt > 0 ||
-           c->is_courier;
+           c->is_push_back_client;
 }
 
 static bool may_shed(const struct caller *c)

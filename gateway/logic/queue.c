@@ -7,7 +7,8 @@
 #define TO(state) (1U << CALL_##state)
 
 /* The states that may follow each state. A call waits again before it is
- * removed. Only the copy of a courier is in doubt without having been sent. */
+ * removed. Only the copy of a push-back client is in doubt without having been
+ * sent. */
 static const unsigned transitions[] = {[CALL_WAITING] = TO(WAITING) | TO(SENT) |
                                                         TO(IN_DOUBT),
                                        [CALL_SENT] = TO(WAITING) | TO(IN_DOUBT),
@@ -64,7 +65,7 @@ void queue_set_state(struct caller *c, struct call *call, enum call_state to)
 
     assert((transitions[from] & 1U << to) != 0);
     assert(to != CALL_IN_DOUBT ||
-           ((from == CALL_SENT || c->is_courier) &&
+           ((from == CALL_SENT || c->is_push_back_client) &&
             (call->stamp.sequence != 0 || call->is_single_try)));
     if (from == CALL_SENT) {
         leave_link(c, call);

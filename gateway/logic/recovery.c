@@ -40,8 +40,8 @@ static void fail_first(struct caller *c, const char *cause)
                 ? "-UNKNOWN the write may or may not have been applied: %s\r\n"
                 : "-CLUSTERDOWN %s; retry\r\n",
             cause);
-        stats->n_unknown += may_have_run && !c->is_courier;
-        stats->n_clusterdown += !may_have_run && !c->is_courier;
+        stats->n_unknown += may_have_run && !c->is_push_back_client;
+        stats->n_clusterdown += !may_have_run && !c->is_push_back_client;
         answer_first(c, bytes_of(text));
     }
 }
@@ -157,7 +157,8 @@ static bool is_overdue(const struct caller *c)
 {
     const struct gateway *g = c->gateway;
 
-    return !c->is_courier && queue_waited_ms(c) >= g->options.wait_ms &&
+    return !c->is_push_back_client &&
+           queue_waited_ms(c) >= g->options.wait_ms &&
            (c->queue.n_lost_links >= QUEUE_LOST_LINKS_MAX ||
             gateway_now_ms(g) - g->pieces.moved_ms >= g->options.wait_ms);
 }

@@ -68,14 +68,15 @@ bool returns_awaits_elements(const struct caller *c)
            !list_is_empty(&c->returns.taken);
 }
 
-/* With CLIENT_GAVE_UP, the courier never sends its calls. NULL: out of memory.
+/* With CLIENT_GAVE_UP, the push-back client never sends its calls. NULL: out of
+ * memory.
  */
-static struct caller *courier_new(const struct caller *client, unsigned db,
-                                  enum ending_client side)
+static struct caller *push_back_client_new(const struct caller *client,
+                                           unsigned db, enum ending_client side)
 {
     struct caller *c = callers_add(
         &(struct caller){.gateway = client->gateway,
-                         .is_courier = true,
+                         .is_push_back_client = true,
                          .opened_ms = client->opened_ms,
                          .ending = {.client = side, .gateway = ENDING_DRAINING},
                          .returns.change = client->gateway->lease.n_changes},
@@ -90,7 +91,7 @@ static struct caller *courier_new(const struct caller *client, unsigned db,
 /* ---- pops whose reply is known ---- */
 
 /* False: out of memory. */
-static bool add_pushes(struct caller *courier, struct undo *undo)
+static bool add_pushes(struct caller *push_back_client, struct undo *undo)
 {
     struct call *last = NULL, *call;
 
@@ -102,7 +103,8 @@ static bool add_pushes(struct caller *courier, struct undo *undo)
         if (call == NULL) {
             return false;
         }
-        queue_insert(courier, last, call, gateway_now_ms(courier->gateway));
+        queue_insert(push_back_client, last, call,
+                     gateway_now_ms(push_back_client->gateway));
         last = call;
         undo_drop(undo, push.n_elements);
     }
@@ -113,15 +115,16 @@ static void push_back(const struct caller *c, const struct taken *t,
                       struct bytes reply)
 {
     const struct call *pop = t->pop;
-    struct caller *courier = courier_new(c, t->db, CLIENT_OPEN);
+    struct caller *push_back_client =
+        push_back_client_new(c, t->db, CLIENT_OPEN);
     struct bytes rest = call_args(pop), key;
     struct undo undo = {.code = pop->undo_code};
 
     (void)call_next_arg(&rest, &key);
     (void)call_next_arg(&rest, &key);
-    if (courier == NULL ||
+    if (push_back_client == NULL ||
         !undo_parse(&undo, undo_names_key(pop->command) ? NULL : &key, reply) ||
-        !add_pushes(courier, &undo)) {
+        !add_pushes(push_back_client, &undo)) {
         count_lost(c->gateway, t->n_elements, "memory");
     }
     undo_close(&undo);
@@ -269,10 +272,10 @@ void returns_note_renewal(struct gateway *g)
 }
 
 /* A renewal follows the writes of all clients that had left the link when it
- * was sent. A newer courier needs the next one. */
+ * was sent. A newer push-back client needs the next one. */
 bool returns_needs_renewal(struct caller *c)
 {
-    bool is_newer = c->is_courier && c->queue.n_in_doubt > 0 &&
+    bool is_newer = c->is_push_back_client && c->queue.n_in_doubt > 0 &&
                     c->returns.change == c->gateway->lease.n_changes;
 
     c->gateway->returns.has_orphans |= is_newer;
@@ -286,28 +289,31 @@ void returns_count_unknown(const struct caller *c)
                "unknown");
 }
 
-/* Give a courier a copy of the first call, with its slot. False: out of memory.
+/* Give a push-back client a copy of the first call, with its slot. False: out
+ * of memory.
  */
 static bool hand_over(struct caller *c)
 {
-    struct caller *courier = courier_new(c, c->settings.db, CLIENT_GAVE_UP);
-    struct call *copy = courier != NULL ? call_copy(caller_first(c)) : NULL;
+    struct caller *push_back_client =
+        push_back_client_new(c, c->settings.db, CLIENT_GAVE_UP);
+    struct call *copy =
+        push_back_client != NULL ? call_copy(caller_first(c)) : NULL;
 
     if (copy == NULL) {
         return false;
     }
-    queue_insert(courier, NULL, copy, copy->queued.waiting_ms);
+    queue_insert(push_back_client, NULL, copy, copy->queued.waiting_ms);
     LIST_FOR_EACH (struct call, part, &c->queue.batched, link) {
         struct call *part_copy = call_copy(part);
 
         if (part_copy == NULL) {
             return false;
         }
-        queue_add_part(courier, part_copy);
+        queue_add_part(push_back_client, part_copy);
     }
     slots_move(c->gateway, caller_first(c), copy);
-    queue_set_state(courier, copy, CALL_IN_DOUBT);
-    returns_await_renewal(courier);
+    queue_set_state(push_back_client, copy, CALL_IN_DOUBT);
+    returns_await_renewal(push_back_client);
     return true;
 }
 
@@ -318,7 +324,8 @@ void returns_abandon(struct caller *c)
     if (call->role == CALL_RETURN) {
         count_lost(c->gateway, call->n_elements, "not_pushed");
     } else if (call->queued.state == CALL_IN_DOUBT && n_pops(c) > 0 &&
-               (c->is_courier || call->role == CALL_EXEC || !hand_over(c))) {
+               (c->is_push_back_client || call->role == CALL_EXEC ||
+                !hand_over(c))) {
         returns_count_unknown(c);
     }
 }

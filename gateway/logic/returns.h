@@ -1,11 +1,11 @@
 /* Pushes back the elements that a pop has taken for a client which does not get
  * them.
  *
- * A "courier" does that: a caller without a socket, with the login of the
- * client. Its pushes are ordinary writes, so they run once through any
- * failover. A courier also takes over a pop in doubt. Its stored reply then
- * goes to the courier's output, which is discarded like that of a broken
- * client.
+ * A push-back client does that: a caller without a socket, with the login of
+ * the client. Its pushes are ordinary writes, so they run once through any
+ * failover. A push-back client also takes over a pop in doubt. Its stored reply
+ * then goes to the push-back client's output, which is discarded like that of a
+ * broken client.
  *
  * Failure cases, which n_elements_lost counts:
  * - The result of a pop or a push stays unknown.
@@ -28,12 +28,13 @@ struct returns {
     struct list taken; /* pops whose reply has not left completely */
     uint64_t bytes;    /* their memory */
     size_t n_unsent;   /* see caller_set_unsent */
-    uint64_t change;   /* of a courier: lease.n_changes when its doubt began */
+    uint64_t change;   /* of a push-back client: lease.n_changes when its doubt
+                          began */
 };
 
 struct returns_total {
-    bool has_orphans;        /* a courier waits for the stored replies */
-    uint64_t n_unlogged;     /* lost elements */
+    bool has_orphans;    /* a push-back client waits for the stored replies */
+    uint64_t n_unlogged; /* lost elements */
     const char *loss_reason; /* of the last loss */
 };
 
@@ -53,15 +54,16 @@ void returns_discard(struct caller *c, bool has_memory);
  */
 bool returns_intercept(struct caller *c, bool only_blocking);
 /* The first call is about to end without its reply. If it may have taken
- * elements, a courier gets its slot. */
+ * elements, a push-back client gets its slot. */
 void returns_abandon(struct caller *c);
 
-/* Ask for the stored replies, if this courier has a call in doubt. */
+/* Ask for the stored replies, if this push-back client has a call in doubt. */
 void returns_await_renewal(struct caller *c);
 /* The stored replies have arrived. Call returns_needs_renewal for each caller
  * next. */
 void returns_note_renewal(struct gateway *g);
-/* Whether a courier must wait for a later renewal, which is then requested. */
+/* Whether a push-back client must wait for a later renewal, which is then
+ * requested. */
 bool returns_needs_renewal(struct caller *c);
 
 /* Count the final reply to the first call, a CALL_RETURN. */

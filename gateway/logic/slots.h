@@ -8,8 +8,8 @@
  * - The write is answered: by a node, from the slot, or with the gateway's
  *   error. The slot does not wait until the client has read that reply.
  * - The write is known not to have run, and waits to be sent again.
- * - Its client is finished. Only a pop in doubt keeps its slot then: a courier
- *   takes it over, to push the elements back.
+ * - Its client is finished. Only a pop in doubt keeps its slot then: a
+ * push-back client takes it over, to push the elements back.
  *
  * Freeing a slot sends nothing. The cluster keeps the old reply until the next
  * write in that slot replaces it, or until a renewal of the session deletes it.

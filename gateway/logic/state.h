@@ -30,11 +30,11 @@
 #include "gateway/logic/timing.h"
 #include "gateway/logic/window.h"
 
-/* A client, or a courier (returns.h). */
+/* A client, or a push-back client (returns.h). */
 struct caller {
     struct gateway *gateway;
     void *ctx;
-    bool is_courier;
+    bool is_push_back_client;
     char address[64], local[64]; /* its end and the gateway's end */
     uint64_t opened_ms;          /* by gateway_real_ms */
     struct callers_entry entry;

@@ -97,7 +97,7 @@ static bool counts_all_receivers(struct core *s)
  * it. A gateway of release 0.6 or 0.7 puts no such transaction into a batch. */
 static bool may_abort_transaction(const struct session *session)
 {
-    return session->relay->carrier->carried->is_detailed &&
+    return session->relay->carrier->gateway_link->is_detailed &&
            core_level(session->core) >= LEVEL_6 &&
            forward_has_leader_0_8(session->core);
 }

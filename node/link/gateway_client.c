@@ -511,7 +511,7 @@ static void set_addresses(struct session *session,
     locate(carrier, reported, address);
     /* The node's port decides the face, whichever port the gateway has. */
     host_of(session)->set_address(session, address, carrier->local);
-    if (carrier->carried->is_detailed) {
+    if (carrier->gateway_link->is_detailed) {
         locate(carrier, reported_local, local);
         session_set_addresses(session, address, local);
     }
@@ -665,7 +665,7 @@ static bool take_piece(struct link *l, struct gateway_client *g,
 
 uint64_t gateway_clients_input_bytes(const struct session *carrier)
 {
-    return gateway_clients_on(carrier->carried)->input_bytes;
+    return gateway_clients_on(carrier->gateway_link)->input_bytes;
 }
 
 /* False: the link must end. */
@@ -715,8 +715,8 @@ void gateway_clients_submit(const struct gateway_client_host *host,
                             const struct bytes *argv)
 {
     struct core *s = carrier->core;
-    struct link *l = carrier->carried != NULL
-                         ? carrier->carried
+    struct link *l = carrier->gateway_link != NULL
+                         ? carrier->gateway_link
                          : open_link(carrier, link_decode_up(argv[0].data));
     bool was_held = s->held;
 
@@ -741,7 +741,7 @@ void gateway_clients_submit(const struct gateway_client_host *host,
 
 void gateway_clients_close(struct session *carrier)
 {
-    struct link *l = carrier->carried;
+    struct link *l = carrier->gateway_link;
 
     while (!list_is_empty(&gateway_clients_on(l)->gateway_clients)) {
         gateway_client_close(

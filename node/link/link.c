@@ -348,7 +348,7 @@ bool link_init(struct link *l, struct session *carrier,
     }
     l->carrier = carrier;
     list_append(&carrier->core->links->all, &l->link);
-    session_set_carried(carrier, l);
+    session_set_gateway_link(carrier, l);
     (void)session_set_label(carrier, SESSION_NAME, bytes_of("gateway"));
     put_options(l, first);
     link_trust(l, carrier);
@@ -357,7 +357,7 @@ bool link_init(struct link *l, struct session *carrier,
 
 bool link_is_trusted(const struct session *carrier)
 {
-    return carrier->carried->is_trusted;
+    return carrier->gateway_link->is_trusted;
 }
 
 void link_close(struct link *l)
@@ -368,7 +368,7 @@ void link_close(struct link *l)
         request_set_ctx(l->change, NULL, false);
     }
     list_remove(&carrier->core->links->all, &l->link);
-    session_set_carried(carrier, NULL);
+    session_set_gateway_link(carrier, NULL);
 }
 
 /* ---- events ---- */

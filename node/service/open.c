@@ -57,8 +57,8 @@ void session_login_certificate(struct session *session, const char *name)
 
 bool session_is_authenticated(const struct session *session)
 {
-    return session->carried != NULL ? link_is_trusted(session)
-                                    : access_is_authenticated(session);
+    return session->gateway_link != NULL ? link_is_trusted(session)
+                                         : access_is_authenticated(session);
 }
 
 void session_end(struct session *session)
@@ -80,8 +80,9 @@ bool session_ready(const struct session *session)
         more += q->counted;
     }
     return !session->ending && !session->failed &&
-           session->requests.gate == NULL && session->next_db == session->db &&
-           !access_must_wait(session) && !client_of(session)->hold.is_held &&
+           session->requests.blocking == NULL &&
+           session->next_db == session->db && !access_must_wait(session) &&
+           !client_of(session)->hold.is_held &&
            session->requests.n < o->session_pending_max &&
            session->requests.bytes + buffer_size(&session->output) <
                o->session_bytes_max &&
@@ -96,7 +97,8 @@ bool session_admit(struct session *session, size_t size, uint32_t argc,
     /* Skip the certificate login and CLIENT PAUSE for a gateway's own
      * connection. A gateway's certificate must not log in the gateway or its
      * clients. */
-    if (session->carried == NULL && (argc == 0 || !link_is_frame(argv[0]))) {
+    if (session->gateway_link == NULL &&
+        (argc == 0 || !link_is_frame(argv[0]))) {
         login_use_certificate(session, argc, argv);
         pause_check(session, argc, argv);
     }
@@ -138,12 +140,13 @@ uint64_t session_queued_bytes(const struct session *session)
 
 bool session_is_gateway(const struct session *session)
 {
-    return session->carried != NULL;
+    return session->gateway_link != NULL;
 }
 
 uint64_t session_input_bytes(const struct session *session)
 {
-    return session->carried != NULL ? gateway_clients_input_bytes(session) : 0;
+    return session->gateway_link != NULL ? gateway_clients_input_bytes(session)
+                                         : 0;
 }
 
 bool session_has_write_reply(const struct session *session)
@@ -158,7 +161,7 @@ bool session_is_stranded(const struct session *session)
 
 bool session_finished(const struct session *session)
 {
-    return session->failed || session->cut ||
+    return session->failed || session->runs_no_more ||
            (session->ending && session_first(session) == NULL);
 }
 
@@ -169,7 +172,7 @@ struct buffer *session_output(struct session *session)
 
 void session_resume(struct session *session)
 {
-    if (session->carried != NULL &&
+    if (session->gateway_link != NULL &&
         !list_is_empty(&session->core->sessions.stalled)) {
         session_activate_stalled(session->core);
         advance_all(session->core);
@@ -181,7 +184,7 @@ void session_resume(struct session *session)
 
 void session_close(struct session *session)
 {
-    if (session->carried != NULL) {
+    if (session->gateway_link != NULL) {
         gateway_clients_close(session);
     }
     blocked_end_session(session);

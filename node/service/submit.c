@@ -432,7 +432,7 @@ bool session_submit(struct session *session, uint32_t argc,
     if (argc == 0) {
         return session_ready(session);
     }
-    if (session->carried != NULL ||
+    if (session->gateway_link != NULL ||
         (session->relay == NULL && link_is_frame(argv[0]))) {
         session_used(session, NULL, core_now_ms(s));
         gateway_clients_submit(&gateway_client_host, session, argc, argv);

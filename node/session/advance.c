@@ -133,7 +133,7 @@ static bool start_more(struct session *session)
 
 void session_start_in_trial(struct session *session)
 {
-    if (!session->failed && !session->cut && start_more(session)) {
+    if (!session->failed && !session->runs_no_more && start_more(session)) {
         forward_dispatch(session->core);
     }
 }
@@ -153,7 +153,7 @@ static void session_advance(struct session *session)
          * the queued requests. */
         return;
     }
-    if (session->cut) {
+    if (session->runs_no_more) {
         return;
     }
     if (long_read_is_running(session)) {
@@ -175,7 +175,7 @@ static void session_advance(struct session *session)
                 return;
             }
         }
-        if (session->stalled || session->cut) {
+        if (session->stalled || session->runs_no_more) {
             break;
         }
         progress |= start_more(session);

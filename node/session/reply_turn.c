@@ -45,7 +45,7 @@ static bool cut_if_gone(struct request *r)
          input == LINK_INPUT_COMPLETE)) {
         return false;
     }
-    if (!r->session->cut) {
+    if (!r->session->runs_no_more) {
         core_count_eviction(r->core);
         session_cut(r->session);
     }

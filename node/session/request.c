@@ -257,7 +257,7 @@ void request_set_popped(struct request *r)
 
 void request_set_gate(struct request *r)
 {
-    r->session->requests.gate = r;
+    r->session->requests.blocking = r;
 }
 
 void request_line_up(struct request *r)
@@ -363,8 +363,8 @@ void request_delivered(struct request *r)
 {
     struct request_queue *q = &r->session->requests;
     struct request *next = request_after(r);
-    if (q->gate == r) {
-        q->gate = NULL;
+    if (q->blocking == r) {
+        q->blocking = NULL;
     }
     if (q->unstarted == r) {
         q->unstarted = next;

@@ -170,7 +170,7 @@ struct request_queue {
     uint64_t bytes;
     /* A request that must be answered before the session accepts another, or
      * NULL. For example, a login decides the rights of later requests. */
-    struct request *gate;
+    struct request *blocking;
     /* When a request was last answered without timing out. */
     uint64_t progress_ms;
     bool wrote; /* a write was answered or has timed out */

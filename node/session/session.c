@@ -161,7 +161,7 @@ enum link_input session_input(const struct session *session)
 
 void session_cut(struct session *session)
 {
-    session->ending = session->cut = true;
+    session->ending = session->runs_no_more = true;
     session_mark_dirty(session);
 }
 
@@ -239,9 +239,9 @@ void session_set_holder_writes(struct session *session, uint32_t n)
     session->n_holder_writes = n;
 }
 
-void session_set_carried(struct session *session, struct link *link)
+void session_set_gateway_link(struct session *session, struct link *link)
 {
-    session->carried = link;
+    session->gateway_link = link;
 }
 
 void session_mark_external(struct session *session)

@@ -45,15 +45,16 @@ struct session {
     /* A request has failed because this node cannot serve, so the session
      * should end and its client try another node. */
     bool stranded;
-    bool input_ended; /* the client sends no more, and may have gone */
-    bool cut; /* run no more requests, and close once the output is sent */
+    bool input_ended;  /* the client sends no more, and may have gone */
+    bool runs_no_more; /* run no more requests, and close once the output is
+                          sent */
     /* The client uses --listen-external, so it gets the addresses of
      * --advertise-external. */
     bool external;
     /* The kind of server that the client's port appears to be. */
     enum face face;
     struct relay *relay;       /* NULL unless its client is behind a gateway */
-    struct link *carried;      /* NULL unless its client is a gateway */
+    struct link *gateway_link; /* NULL unless its client is a gateway */
     struct request_user *user; /* of its next request; NULL: not a stored one */
     session_tracking_cb tracking; /* NULL unless CLIENT TRACKING is on */
     session_output_cb output_cb;
@@ -178,7 +179,7 @@ void session_set_addresses(struct session *session, const char *address,
                            const char *local);
 /* Both pointers are retained. */
 void session_set_relay(struct session *session, struct relay *relay);
-void session_set_carried(struct session *session, struct link *link);
+void session_set_gateway_link(struct session *session, struct link *link);
 void session_set_user(struct session *session, struct request_user *user);
 void session_set_tracking(struct session *session, session_tracking_cb cb);
 void session_set_holder_writes(struct session *session, uint32_t n);

@@ -6,7 +6,8 @@
 
 /* Over all callers. */
 struct sums {
-    uint64_t n_clients, n_couriers, n_dirty, n_attached, n_uploads, n_waiting;
+    uint64_t n_clients, n_push_back_clients, n_dirty, n_attached, n_uploads,
+        n_waiting;
     uint64_t n_sent, sent_bytes, n_restoring, n_slots, n_single_tries;
     uint64_t memory, write_reply_bytes, subscription_bytes;
     bool has_downloader;
@@ -129,7 +130,7 @@ static void check_attachment(const struct caller *c)
 static void check_ending(const struct caller *c)
 {
     if (c->ending.gateway == ENDING_SERVING) {
-        assert(c->ending.client == CLIENT_OPEN && !c->is_courier);
+        assert(c->ending.client == CLIENT_OPEN && !c->is_push_back_client);
     }
     if (caller_has_ended(c)) {
         assert(caller_first(c) == NULL && c->cached == NULL);
@@ -139,7 +140,7 @@ static void check_ending(const struct caller *c)
         assert(buffer_size(&c->output.buffer) == 0 && c->returns.bytes == 0);
     }
     /* Else nothing would ever ask for the stored reply of its pop. */
-    if (c->is_courier && c->queue.n_in_doubt > 0) {
+    if (c->is_push_back_client && c->queue.n_in_doubt > 0) {
         assert(c->gateway->returns.has_orphans ||
                !c->gateway->lease.is_current);
     }
@@ -152,9 +153,9 @@ static void check_caller(const struct caller *c, struct sums *sum)
     check_order(c);
     check_attachment(c);
     check_ending(c);
-    assert(!c->is_courier || sum->n_clients == 0);
-    sum->n_clients += !c->is_courier;
-    sum->n_couriers += c->is_courier;
+    assert(!c->is_push_back_client || sum->n_clients == 0);
+    sum->n_clients += !c->is_push_back_client;
+    sum->n_push_back_clients += c->is_push_back_client;
     sum->n_dirty += c->entry.is_dirty;
     sum->n_attached += c->attachment.stage != CALLER_DETACHED;
     sum->n_uploads += buffer_size(&c->pieces.upload) > 0;
@@ -213,7 +214,7 @@ static void check(const struct gateway *g)
         check_caller(c, &sum);
     }
     assert(g->stats.n_clients == sum.n_clients &&
-           g->stats.n_returning == sum.n_couriers);
+           g->stats.n_returning == sum.n_push_back_clients);
     assert(length(&g->callers.dirty) == sum.n_dirty);
     assert(g->attachments.by_id.n == sum.n_attached &&
            g->attachments.n_restoring == sum.n_restoring);

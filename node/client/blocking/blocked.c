@@ -210,7 +210,7 @@ bool blocked_may_wait(const struct command *command, uint32_t argc,
 
 bool blocked_is_waiting(const struct session *session)
 {
-    return blocked_of(session) != NULL && !session->cut;
+    return blocked_of(session) != NULL && !session->runs_no_more;
 }
 
 /* ---- the end ---- */

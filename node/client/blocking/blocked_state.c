@@ -14,7 +14,7 @@
 static bool has_client(const struct blocked *b)
 {
     return b->request->state == REQUEST_BLOCKED &&
-           !b->request->session->failed && !b->request->session->cut;
+           !b->request->session->failed && !b->request->session->runs_no_more;
 }
 
 bool blocked_has_many_keys(const struct blocking_call *call)

@@ -205,7 +205,7 @@ static bool is_meant(const struct session *at, const struct kill_filter *f)
 {
     /* Closing the link of a gateway would only move its clients to a new link,
      * and so hide them from this command. */
-    if (at->carried != NULL && f->id == 0 && f->address.data == NULL) {
+    if (at->gateway_link != NULL && f->id == 0 && f->address.data == NULL) {
         return false;
     }
     return (f->id == 0 || (uint64_t)f->id == client_id(at)) &&

@@ -40,7 +40,7 @@ void login_use_certificate(struct session *session, uint32_t argc,
                            const struct bytes *argv)
 {
     if (client_of(session)->login.certificate[0] == '\0' ||
-        session->requests.gate != NULL) {
+        session->requests.blocking != NULL) {
         return;
     }
     if (is_login(argc, argv)) {

@@ -174,7 +174,7 @@ void remote_subscribers_announce(struct session *session)
 
 bool remote_subscribers_holds_output(const struct session *session)
 {
-    const struct request *r = session->requests.gate;
+    const struct request *r = session->requests.blocking;
 
     return r != NULL && r->handler == &confirm_handler &&
            r->state == REQUEST_OPERATING;

@@ -13,7 +13,7 @@ static struct tracking_redirect *redirect_of(const struct session *session)
 /* A connection lingers for a while after its last reply. */
 static bool is_closing(const struct session *session)
 {
-    return session->failed || session->ending || session->cut;
+    return session->failed || session->ending || session->runs_no_more;
 }
 
 static struct session *find_direct(struct core *s, int64_t id)
@@ -21,7 +21,7 @@ static struct session *find_direct(struct core *s, int64_t id)
     core_spend(s, COMMAND_VISIT_STEPS * s->stats.n_sessions);
     LIST_FOR_EACH (struct session, at, &s->sessions.all, link) {
         if (client_id(at) == (uint64_t)id && at->relay == NULL &&
-            at->carried == NULL && !is_closing(at)) {
+            at->gateway_link == NULL && !is_closing(at)) {
             return at;
         }
     }

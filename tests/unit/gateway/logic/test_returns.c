@@ -4,7 +4,8 @@
 static void
 test_gateway_unsent_elements_are_pushed_back_or_counted(void **state)
 {
-    struct caller *c = open_client("LPOP q\nLPOP q\nRPOP q 2\n"), *courier;
+    struct caller *c = open_client("LPOP q\nLPOP q\nRPOP q 2\n"),
+                  *push_back_client;
 
     (void)state;
     put_status(0, LEADS, 1);
@@ -17,13 +18,14 @@ test_gateway_unsent_elements_are_pushed_back_or_counted(void **state)
     gateway_check_flush(gateway);
     assert_int_equal(gateway->stats.n_elements_lost, 1);
     assert_int_equal(take_requests("RPUSH"), 1);
-    courier = LIST_ITEM(gateway->callers.all.first, struct caller, entry.link);
-    put_to(courier, LINK_REPLY, "-NOSPACE \r\n");
+    push_back_client =
+        LIST_ITEM(gateway->callers.all.first, struct caller, entry.link);
+    put_to(push_back_client, LINK_REPLY, "-NOSPACE \r\n");
     put_status(0, LEADS, 1);
     assert_int_equal(take_requests("RPUSH"), 0);
     wait_until(now_ms + 200);
     assert_int_equal(take_requests("RPUSH"), 1);
-    put_to(courier, LINK_REPLY, ":2\r\n");
+    put_to(push_back_client, LINK_REPLY, ":2\r\n");
     assert_int_equal(gateway->stats.n_elements_returned, 2);
     assert_int_equal(gateway->stats.n_returning, 0);
 }
