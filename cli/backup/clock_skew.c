@@ -18,10 +18,11 @@ int clock_skew_read(struct clock_skew *d, struct source *s,
         return rv;
     }
     /* The node has read its clock at some moment of the call. */
-    *d = (struct clock_skew){
-        before_ms, ms,
-        rv == ERR_BUSY || ms + CLOCK_SKEW_TOLERANCE_MS < before_ms ||
-            ms > moment_now_ms() + CLOCK_SKEW_TOLERANCE_MS};
+    *d = (struct clock_skew){before_ms, ms,
+                             rv == ERR_BUSY ||
+                                 ms + CLOCK_SKEW_TOLERANCE_MS < before_ms ||
+                                 ms > moment_now_ms() + CLOCK_SKEW_TOLERANCE_MS,
+                             rv == ERR_NOTFOUND};
     return 0;
 }
 
@@ -49,6 +50,13 @@ void clock_skew_stamp(const struct clock_skew *d, const char *dir,
 void clock_skew_warn(const struct clock_skew *d, const char *effect)
 {
     char own[MOMENT_TEXT_MAX], cluster[MOMENT_TEXT_MAX];
+    static bool has_warned;
+    if (d->is_unchecked && !has_warned) {
+        has_warned = true;
+        verb_fail(0, "warning: cannot check this machine's clock, because the "
+                     "node refuses TIME; give the user the right +time, or "
+                     "upgrade the nodes");
+    }
     if (d->differs) {
         verb_fail(0,
                   "warning: the clocks differ: this machine has %s, and the "

@@ -18,7 +18,8 @@ enum { CLOCK_SKEW_TOLERANCE_MS = 60 * 1000 };
 /* Times since 1970. Without the cluster's time, both are this machine's. */
 struct clock_skew {
     uint64_t own_ms, cluster_ms;
-    bool differs; /* also if the nodes dispute the time */
+    bool differs;      /* also if the nodes dispute the time */
+    bool is_unchecked; /* the node does not tell its time */
 };
 
 /* Read both clocks. A node of release 0.7 or older may refuse the user its
@@ -34,7 +35,8 @@ uint64_t clock_skew_expiry_ms(const struct clock_skew *d);
  * by neither clock. If the file system refuses, the file keeps its time. */
 void clock_skew_stamp(const struct clock_skew *d, const char *dir,
                       const char *name);
-/* If the clocks differ, print a warning that ends with `effect`. */
+/* If the clocks differ, print a warning that ends with `effect`. If they
+ * are unchecked, warn once in a process. */
 void clock_skew_warn(const struct clock_skew *d, const char *effect);
 
 #endif

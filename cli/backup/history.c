@@ -14,7 +14,12 @@
 #include "cli/verb/moment.h"
 #include "util/number.h"
 
-enum { NAME_SIZE = HISTORY_NAME_SIZE, AHEAD_MS_MAX = 1000 };
+enum {
+    NAME_SIZE = HISTORY_NAME_SIZE,
+    TAG_OFFSET = NAME_SIZE - sizeof "0123456789abcdef",
+    FAMILY_DIGITS = 10,
+    AHEAD_MS_MAX = 1000
+};
 
 static const char prefix[] = LAYOUT_HISTORY_PREFIX, top[] = HISTORY_TOP;
 
@@ -158,13 +163,25 @@ bool history_is_newest(const char *dir, const char *history)
            path_of(path, dir, w.name) != 0 || strcmp(path, history) == 0;
 }
 
-int history_begin(const char *dir, uint64_t now_ms)
+bool history_succeeds(const char *later, const char *earlier)
+{
+    return strlen(later) == NAME_SIZE - 1 && strlen(earlier) == NAME_SIZE - 1 &&
+           memcmp(later + TAG_OFFSET, earlier + TAG_OFFSET, FAMILY_DIGITS) ==
+               0 &&
+           is_older(earlier, later);
+}
+
+int history_begin(const char *dir, const char *left, uint64_t now_ms)
 {
     char path[FILE_PATH_MAX];
     struct walk w = {.status = 0};
     (void)walk_all(&w, dir);
-    uint64_t ms = number_max(now_ms, history_began_ms(w.name) + 1);
-    int rv = w.status == 0 ? make_name(w.name, ms) : w.status;
+    uint64_t ms = number_max(history_began_ms(left), history_began_ms(w.name));
+    int rv = w.status == 0 ? make_name(w.name, number_max(now_ms, ms + 1))
+                           : w.status;
+    if (rv == 0 && history_began_ms(left) != 0) {
+        memcpy(w.name + TAG_OFFSET, left + TAG_OFFSET, FAMILY_DIGITS);
+    }
     rv = rv == 0 ? path_of(path, dir, w.name) : rv;
     return rv == 0 ? file_make_dir_durable(path) : rv;
 }

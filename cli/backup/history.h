@@ -3,7 +3,10 @@
  * A history is a folder history-<time>-<random> with the chains (archive.h) and
  * the log (log_dir.h) of one cluster. An empty directory gets a new history, so
  * its files never have the names of earlier ones in a copy. Releases up to 0.4
- * wrote into the directory itself; that history is the oldest, named "top". */
+ * wrote into the directory itself; that history is the oldest, named "top".
+ *
+ * A history that replaces another after a rollback keeps the first digits of
+ * its random part. Within such a family, the names have the true order. */
 #ifndef CLI_BACKUP_HISTORY_H
 #define CLI_BACKUP_HISTORY_H
 
@@ -32,8 +35,11 @@ bool history_has_part(const char *name);
 int history_continue(const char *dir, char out[FILE_PATH_MAX]);
 /* Whether the path `history` is the newest in dir, or dir cannot be listed. */
 bool history_is_newest(const char *dir, const char *history);
-/* Create a history that is newer than all in dir. Errors: those of file.h. */
-int history_begin(const char *dir, uint64_t now_ms);
+/* Whether two names are of one family, and `later` is the later one. */
+bool history_succeeds(const char *later, const char *earlier);
+/* Create a history that succeeds the name `left`, and is newer than all in dir.
+ * Errors: those of file.h. */
+int history_begin(const char *dir, const char *left, uint64_t now_ms);
 /* The first history is named before the cluster's time is known. If that name
  * is wrong and nothing is stored yet, rename the folder, and change the path
  * `history` in place; its length stays. Errors: those of file.h. */

@@ -4,6 +4,7 @@
 #include <time.h>
 
 #include "cli/backup/archive.h"
+#include "cli/backup/clock_skew.h"
 #include "cli/backup/log_dir.h"
 #include "cli/output/scratch.h"
 #include "util/value.h"
@@ -34,6 +35,21 @@ int retention_parse(const char *text, struct retention *out,
     return 0;
 }
 
+/* Whether a chain before that of the walk began at the limit or later. Then so
+ * did this one, whatever its clock said. A time in the future proves nothing.
+ */
+static bool follows_recent(struct archive_walk w, time_t limit, uint64_t now_ms)
+{
+    time_t begun, latest = (time_t)((now_ms + CLOCK_SKEW_TOLERANCE_MS) / 1000);
+    while (archive_walk_next(&w)) {
+        if (archive_is_complete(w.path, &begun) && begun >= limit &&
+            begun <= latest) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Advance the walk, which goes from new to old, to the oldest chain that is
  * kept. Returns false if the chains end before that; else sets the times. */
 static bool skip_kept(const struct retention *r, struct archive_walk *w,
@@ -49,7 +65,8 @@ static bool skip_kept(const struct retention *r, struct archive_walk *w,
     uint64_t n_kept = 0;
     while (archive_walk_next(w)) {
         if (archive_is_complete(w->path, &begun) && ++n_kept >= r->n_chains &&
-            (age_ms == 0 || begun < limit)) {
+            (age_ms == 0 ||
+             (begun < limit && !follows_recent(*w, limit, r->now_ms)))) {
             out->since_ms =
                 (uint64_t)(r->age_ms != 0 ? limit : begun + 1) * 1000;
             out->begun_ms = (uint64_t)begun * 1000;

@@ -91,6 +91,76 @@ class Distrust(unittest.TestCase):
         self.stop(tool)
         self.assertEqual(json.loads(self.restore(env=clock.env).stdout)['keys'], 1)
 
+    def follow_beside_discarded_round(self):
+        """The copy gets a round from a later hour, and no clock jumps."""
+        tool = self.follow('--copy-to', self.remote)
+        until(lambda: self.node.info()['last_backup_time'] != '0', 'the first state is copied')
+        history, = self.copy.glob('history-*')
+        (hour := history / 'log/2999-01-01T00').mkdir()
+        (hour / '0000000000000004-0000000000999999-1-2.lz4').write_text('discarded')
+        return tool
+
+    def test_running_backup_finds_a_discarded_round(self):
+        tool = self.follow_beside_discarded_round()
+        until(lambda: self.node.call('SET', 'k', 1) and
+              len(list(self.copy.glob('history-*'))) == 2, 'a new history is copied')
+        self.stop(tool)
+        self.assertEqual(json.loads(self.restore().stdout)['keys'], 1)
+
+    def test_stopping_backup_finds_a_discarded_round(self):
+        tool = self.follow_beside_discarded_round()
+        tool.terminate()
+        code = tool.wait(WAIT_S)
+        self.assertIn('has returned to an earlier time', self.log.read_text())
+        if len(list(self.copy.glob('history-*'))) == 1:  # else an earlier upload has found it
+            self.assertEqual(code, 3)
+
+    def test_last_rollback_wins_whatever_the_clocks_say(self):
+        """Three lives begin at one snapshot, each an hour earlier. Then the first continues."""
+        def back_up(directory, n_keys):
+            self.node.inline(*(f'SET {i} 1' for i in range(n_keys)))
+            self.ctl('backup', directory, '--copy-to', self.remote, env=clock.env)
+
+        clock = self.restart_with_fake_time()
+        back_up(self.dir, 1)
+        self.node.stop()
+        saved = shutil.copytree(self.node.dir, self.c.dir / 'saved')
+        for life, n_keys in enumerate([4, 3, 2]):
+            self.node.stop()
+            shutil.rmtree(self.node.dir)
+            shutil.copytree(saved, self.node.dir)
+            clock.advance(-3600 if life else 3 * 3600)
+            self.node.start(env=os.environ | clock.env)
+            self.c.start()
+            back_up(shutil.copytree(self.dir, self.c.dir / f'life{life}'), n_keys)
+        later = FakeTime(tempfile.mkdtemp(dir=self.c.dir), time.time() + DAY_S).env
+        self.assertEqual(json.loads(self.restore(env=later).stdout)['keys'], 2)
+        back_up(self.c.dir / 'life0', 5)
+        self.assertEqual(json.loads(self.restore(env=later).stdout)['keys'], 5)
+
+    def test_chain_is_not_older_than_its_predecessor(self):
+        for _ in range(3):
+            self.add_chain()
+        first, second, third = sorted(self.dir.glob('history-*/chain-*/base-*'))
+        os.utime(third, (1, 1))
+        self.add_chain('--keep', '7d')
+        self.assertTrue(first.exists())
+        os.utime(first, (1, 1))
+        os.utime(second, (time.time() + DAY_S,) * 2)
+        self.assertEqual(json.loads(self.add_chain('--keep', '7d').stdout)['deleted_chains'], 2)
+
+    def test_history_in_the_future_hides_no_restored_cluster(self):
+        ahead = self.enterContext(Cluster(CTL, SERVER, 1))
+        ahead.nodes[0].start(env=os.environ | FakeTime(ahead.dir, time.time() + DAY_S).env)
+        ahead.start().nodes[0].inline('SET a 1', 'SET b 1')
+        ahead.ctl('backup', ahead.dir / 'backup', '--copy-to', self.remote)
+        warnings = self.add_chain('--copy-to', self.remote).stderr
+        self.assertNotIn('another cluster', warnings)
+        self.assertIn('is dated in the future', warnings)
+        done = self.restore()
+        self.assertEqual(json.loads(done.stdout)['keys'], 1)
+        self.assertIn('may have writes', done.stderr)
+
     def test_clock_that_jumps_during_a_continuous_backup_names_nothing(self):
         clock = FakeTime(self.c.dir, time.time())
         tool = self.follow(env=clock.env)

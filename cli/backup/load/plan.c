@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "cli/backup/archive.h"
+#include "cli/backup/clock_skew.h"
 #include "util/number.h"
 
 enum { CLOCK_SLACK_MS = 1000 }; /* between the cluster and the backup */
@@ -154,7 +155,30 @@ struct contest {
     const struct catalog *catalog;
     const struct plan_request *request;
     struct plan_need *need;
+    uint64_t horizon_ms; /* later times are from a wrong clock */
 };
+
+/* If all histories end in the future, it is our own clock that is wrong. */
+static uint64_t find_horizon(const struct contest *c)
+{
+    const struct catalog_history *all = c->catalog->histories;
+    size_t n = c->catalog->n_histories;
+    uint64_t ms = c->request->now_ms + CLOCK_SKEW_TOLERANCE_MS;
+    for (size_t i = 0; i < n && all[n - 1].began_ms > ms; i++) {
+        if (all[i].began_ms <= ms && plan_newest_index(&all[i]) > 0 &&
+            plan_last_mark(&all[i], c->need).clock_ms <= ms) {
+            return ms;
+        }
+    }
+    return all[n - 1].began_ms > ms ? UINT64_MAX : ms;
+}
+
+/* Return when a history began; 0: unknown. */
+static uint64_t began_ms(const struct contest *c,
+                         const struct catalog_history *h)
+{
+    return h->began_ms <= c->horizon_ms ? h->began_ms : 0;
+}
 
 static struct last_write last_write(const struct contest *c,
                                     const struct catalog_history *h)
@@ -168,6 +192,10 @@ static struct last_write last_write(const struct contest *c,
         w.ms = number_min(w.ms, f->until_ms + CLOCK_SLACK_MS);
     } else if (w.ms > c->request->now_ms + CLOCK_SLACK_MS) {
         w.ms = h->began_ms;
+    }
+    /* Go back to the last round with a credible time. */
+    for (size_t i = h->log.n_files; w.ms > c->horizon_ms;) {
+        w.ms = i > 0 ? h->log.files[--i].until_ms : began_ms(c, h);
     }
     return w;
 }
@@ -196,7 +224,7 @@ static uint64_t cluster_began_ms(const struct contest *c,
     while (!plan_is_same_cluster(first, h)) {
         first++;
     }
-    return first->began_ms;
+    return began_ms(c, first);
 }
 
 /* Whether a history competes at all. */
@@ -271,6 +299,9 @@ static bool replaces(const struct contest *c,
     uint64_t reach_a = reach(c, later), reach_b = reach(c, earlier);
     if (reach_a != reach_b) {
         return reach_a > reach_b;
+    }
+    if (history_succeeds(later->name, earlier->name)) {
+        return true;
     }
     /* A lower index is the later one only after a start from older disks. */
     if (a.index != b.index) {
@@ -354,6 +385,9 @@ static bool is_rival(const struct contest *c,
     if (other == chosen || other->is_duplicate) {
         return false;
     }
+    if (other->began_ms > c->horizon_ms) { /* our own clock may be behind */
+        return true;
+    }
     if (!plan_is_same_cluster(other,
                               chosen)) { /* both were in use at one time */
         return number_max(last_write(c, other).ms, other->began_ms) >
@@ -370,7 +404,7 @@ void plan_history(const struct catalog *catalog, const struct plan_request *r,
                   struct plan *p, struct plan_need *need)
 {
     const struct catalog_history *all = catalog->histories, *best = NULL;
-    struct contest c = {catalog, r, need};
+    struct contest c = {catalog, r, need, 0};
     size_t n = catalog->n_histories, newest = 0;
     *p = (struct plan){.verdict = PLAN_LOAD};
     if (r->history != NULL) {
@@ -383,6 +417,7 @@ void plan_history(const struct catalog *catalog, const struct plan_request *r,
     if (r->history != NULL || n == 1) {
         return;
     }
+    c.horizon_ms = find_horizon(&c);
     const struct catalog_history *cluster = choose_cluster(&c);
     for (size_t i = 0; i < n; i++) {
         const struct catalog_history *h = &all[i];

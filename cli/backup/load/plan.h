@@ -5,7 +5,9 @@
  *    had been written by then counts.
  * 2. The history of that cluster that gets nearest to the limit. Among equals,
  *    and without a limit, it is the one with the last write. The time at which
- *    a folder began only breaks a tie.
+ *    a folder began only breaks a tie, but a history that began after a
+ *    rollback beats those that it succeeds (history.h). In both steps, a
+ *    time in the future proves nothing, unless all histories end there.
  * 3. The state: the newest at or before the limit. With a log or a time, it
  *    must be undamaged and of the log's line of writes, because an older state
  *    and a longer replay give the same result. Otherwise no older state can

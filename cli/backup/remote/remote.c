@@ -5,6 +5,7 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <libgen.h>
+#include <limits.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
@@ -13,10 +14,10 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "cli/backup/history.h"
 #include "cli/backup/owner.h"
 #include "cli/output/clock.h"
 #include "cli/output/scratch.h"
+#include "cli/verb/moment.h"
 #include "cli/verb/verb.h"
 #include "util/checksum.h"
 #include "util/file.h"
@@ -25,6 +26,7 @@ enum {
     POLL_MS = 10,
     CONFIG_BYTES_MAX = 1024 * 1024,
     LISTINGS_MAX = 3,
+    RECENT_FOLDERS_MAX = 3,
     HELD_BYTES = 4096,
     RCLONE_NO_DIRECTORY = 3,
     RCLONE_NO_FILE = 4,
@@ -447,11 +449,12 @@ bool remote_replace(struct remote *r, const char *history, const char *name)
     return ok;
 }
 
-bool remote_has_others(const struct remote *r)
+bool remote_has_others(const struct remote *r, char last[HISTORY_NAME_SIZE])
 {
     char line[FILE_PATH_MAX];
     bool has_others = false;
     FILE *lines;
+    (void)snprintf(last, HISTORY_NAME_SIZE, "%s", r->history);
     if (capture(r->name, RCLONE("lsf", "--dirs-only", "--", r->name), &lines) !=
         0) {
         return false;
@@ -461,9 +464,56 @@ bool remote_has_others(const struct remote *r)
         has_others |= history_began_ms(line) != 0
                           ? strcmp(line, r->history) != 0
                           : history_has_part(line) && r->history[0] != '\0';
+        if (history_succeeds(line, last)) {
+            memcpy(last, line, HISTORY_NAME_SIZE);
+        }
     }
     (void)fclose(lines);
     return has_others;
+}
+
+struct recent {
+    const struct remote *remote;
+    char since[MOMENT_TEXT_MAX]; /* the name of the first folder to enter */
+    unsigned n_entered;
+    remote_file_cb *take;
+    void *ctx;
+};
+
+/* `folder` is within the history, and ends with a slash. rclone sorts names. */
+static int list_recent(struct recent *l, const char *folder)
+{
+    char source[FILE_PATH_MAX], part[3 * NAME_MAX], name[NAME_MAX + 1];
+    FILE *lines;
+    (void)snprintf(part, sizeof part, "%.100s%s%.300s", l->remote->history,
+                   l->remote->history[0] != '\0' ? "/" : "", folder);
+    int rv = capture(
+        l->remote->name,
+        RCLONE("lsf", "--", join(source, l->remote->name, "", part)), &lines);
+    if (rv != 0) {
+        return rv == ERR_NOTFOUND ? 0 : rv;
+    }
+    while (rv == 0 && fgets(name, sizeof name, lines) != NULL) {
+        name[strcspn(name, "\n")] = '\0';
+        (void)snprintf(part, sizeof part, "%.300s%s", folder, name);
+        if (strchr(name, '/') == NULL) {
+            rv = l->take(l->ctx, part, 0);
+        } else if (strcmp(name, l->since) >= 0 &&
+                   l->n_entered++ < RECENT_FOLDERS_MAX) {
+            rv = list_recent(l, part);
+        }
+    }
+    (void)fclose(lines);
+    return rv;
+}
+
+bool remote_list_recent(const struct remote *r, uint64_t since_ms,
+                        remote_file_cb *take, void *ctx)
+{
+    struct recent l = {.remote = r, .take = take, .ctx = ctx};
+    (void)moment_format(l.since, since_ms);
+    l.since[strlen("2026-12-26T12")] = '\0';
+    return list_recent(&l, "log/") == 0;
 }
 
 bool remote_delete(const struct remote *r, const char *list)

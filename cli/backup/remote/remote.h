@@ -8,6 +8,8 @@
 #include <stdint.h>
 #include <stdio.h>
 
+#include "cli/backup/history.h"
+
 /* Whether source has a colon before any slash, and is no existing path. */
 bool remote_is_named(const char *source);
 
@@ -60,8 +62,13 @@ bool remote_compare(const struct remote *r, const char *history,
 bool remote_put(struct remote *r, const char *history, const char *list);
 /* Copy the file `name` of the local history, also if the remote has it. */
 bool remote_replace(struct remote *r, const char *history, const char *name);
-/* Whether the remote is known to have another history. */
-bool remote_has_others(const struct remote *r);
+/* Whether the remote is known to have another history. Sets `last` to the name
+ * of the last one that succeeds r->history there, or else to r->history. */
+bool remote_has_others(const struct remote *r, char last[HISTORY_NAME_SIZE]);
+/* Call `take`, with size 0, for the marks of the history's log, and for the
+ * files in its first few folders from the time since_ms on. */
+bool remote_list_recent(const struct remote *r, uint64_t since_ms,
+                        remote_file_cb *take, void *ctx);
 bool remote_delete(const struct remote *r, const char *list);
 /* Delete files by their paths below the remote `name`, in any order. */
 bool remote_delete_paths(const char *name, const char *const *paths,

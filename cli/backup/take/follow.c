@@ -31,6 +31,7 @@
 #include "cli/cluster/credentials.h"
 #include "cli/output/clock.h"
 #include "cli/verb/moment.h"
+#include "util/number.h"
 
 enum {
     EVERY_MS = 5000,
@@ -44,6 +45,11 @@ enum {
     FREE_EVERY_MS = 60 * 1000,
     EXEC_MS = 15 * 60 * 1000,
     IDLE_EXEC_MS = 60 * 1000,
+    /* A machine can resume from a snapshot without any local sign. So an upload
+     * checks the copy's end after this many rounds, within these limits. */
+    CHECK_ROUNDS = 12,
+    CHECK_MS_MIN = 5000,
+    CHECK_MS_MAX = 60 * 1000,
     BACKUP_EVERY_MS = 3600 * 1000
 };
 
@@ -77,7 +83,7 @@ struct follow {
     struct offsite offsite;
     bool is_log_new;          /* this run has begun the log */
     struct log_mark idle_end; /* the last that save_idle_end has saved */
-    int64_t backup_due_ms, free_due_ms;
+    int64_t backup_due_ms, free_due_ms, check_due_ms;
     /* The end of an ordinary backup that --exec has yet to copy; 0: none. */
     int64_t uncopied_ms;
     /* The start time of the last round whose entries can be restored; 0 if
@@ -326,6 +332,7 @@ static void plan_exec(struct follow *f)
     /* At the start, after a failure or a jump, and after each hourly backup. */
     f->offsite.compares = f->copied_ms <= f->uncopied_ms ||
                           f->exec.pause_ms != 0 || f->has_jumped;
+    f->offsite.checks_end = clock_now_ms() >= f->check_due_ms;
     int rv = offsite_scan(&f->offsite);
     if (rv == 0 && clock_now_ms() - f->exec.started_ms >= IDLE_EXEC_MS) {
         rv = save_idle_end(f);
@@ -341,6 +348,12 @@ static void plan_exec(struct follow *f)
     } else if (follow_job_start(&f->exec, offsite_run, &f->offsite)) {
         f->exec_covers_ms = f->stored_ms;
         f->has_jumped = false;
+        if (f->offsite.compares || f->offsite.checks_end) {
+            uint64_t ms =
+                number_max(CHECK_ROUNDS * (uint64_t)f->every_ms, CHECK_MS_MIN);
+            f->check_due_ms =
+                clock_now_ms() + (int64_t)number_min(ms, CHECK_MS_MAX);
+        }
     }
 }
 
@@ -477,7 +490,7 @@ static int finish(struct follow *f, struct err_info *info)
         clock_pause(1, INT64_MAX); /* a later time than any earlier round */
         f->stored_ms = clock_now_ms();
     }
-    f->exec.retry_ms = f->exec.pause_ms = 0;
+    f->exec.retry_ms = f->exec.pause_ms = f->check_due_ms = 0;
     deadline = verb_deadline_ms(f->in);
     bool is_copied;
     do {
@@ -491,8 +504,9 @@ static int finish(struct follow *f, struct err_info *info)
     }
     return is_copied
                ? ERR_STOPPED
-               : err_set(info, ERR_GAP, "%s has not copied the last writes",
-                         f->exec.name);
+               : err_set(info, ERR_GAP, "%s has not copied the last writes%s",
+                         f->exec.name,
+                         f->was_left ? "; run the backup again" : "");
 }
 
 /* Check the log files that follow the newest ordinary backup. Treat a damaged

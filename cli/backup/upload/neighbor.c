@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "cli/backup/clock_skew.h"
 #include "cli/backup/load/load.h"
 #include "cli/verb/moment.h"
 #include "util/number.h"
@@ -51,6 +52,7 @@ bool neighbor_is_concurrent(struct catalog *c, const struct catalog_history *h,
 void neighbor_warn(const struct remote *r, uint64_t now_ms)
 {
     char time[MOMENT_TEXT_MAX];
+    uint64_t latest_ms = now_ms + CLOCK_SKEW_TOLERANCE_MS;
     struct err_info ignored;
     struct catalog c;
     const struct catalog_history *own = catalog_open(&c, r->name, &ignored) == 0
@@ -60,7 +62,14 @@ void neighbor_warn(const struct remote *r, uint64_t now_ms)
         const struct catalog_history *h = &c.histories[i];
         uint64_t ms =
             neighbor_is_concurrent(&c, h, own) ? neighbor_active_ms(&c, h) : 0;
-        if (ms != UINT64_MAX && ms + RECENT_MS > now_ms) {
+        if (h->began_ms > latest_ms && h != own &&
+            !history_succeeds(own->name, h->name)) {
+            verb_fail(0,
+                      "warning: %s of %s is dated in the future; after that "
+                      "time, a restore can prefer it until this cluster writes "
+                      "again; move it away",
+                      h->name, r->name);
+        } else if (ms <= latest_ms && ms + RECENT_MS > now_ms) {
             verb_fail(0,
                       "warning: another cluster also copies to %s: %s was "
                       "continued at %s; give each cluster its own path",

@@ -21,8 +21,9 @@ uint64_t neighbor_active_ms(struct catalog *c, const struct catalog_history *h);
  * backup of own's cluster. The cluster before a restore was not. */
 bool neighbor_is_concurrent(struct catalog *c, const struct catalog_history *h,
                             const struct catalog_history *own);
-/* Warn of each concurrent cluster that was active in the day before now_ms.
- * Failures are ignored, because the key of a backup need not read the copy. */
+/* Warn of each concurrent cluster that was active in the day before now_ms,
+ * and of each history that is named by a later time. Failures are ignored,
+ * because the key of a backup need not read the copy. */
 void neighbor_warn(const struct remote *r, uint64_t now_ms);
 
 #endif

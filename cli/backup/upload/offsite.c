@@ -27,9 +27,12 @@
 #include "cli/output/clock.h"
 #include "cli/output/scratch.h"
 #include "util/array.h"
+#include "util/number.h"
 
 /* New writes wait for the trim of a continuous backup. */
 enum { TRIM_MS = 10 * 1000 };
+/* More than the time between two runs with checks_end. */
+enum { RECENT_MS = 15 * 60 * 1000 };
 
 static const char *const folders[] = {"chain-*[0-9]", "log", "log/*T??", NULL};
 static const char *const files[] = {
@@ -275,15 +278,17 @@ static int take_listed(void *offsite, const char *name, uint64_t size)
     return is_cut ? 0 : take_equal(offsite, name, size);
 }
 
-static void leave_history(const struct offsite *o, const char *foreign)
+/* `foreign` is a path at the remote, and `last` is from remote_has_others. */
+static void leave_history(const struct offsite *o, const char *foreign,
+                          const char *last)
 {
     verb_fail(0,
               "warning: %s has returned to an earlier time: it never had %s of "
               "%s; a new history begins",
-              o->dir, below(o->dir, foreign), o->remote.name);
+              o->dir, foreign, o->remote.name);
     /* Another run can have noticed it first. */
     int rv = history_is_newest(o->dir, o->history)
-                 ? history_begin(o->dir, o->clock_skew.cluster_ms)
+                 ? history_begin(o->dir, last, o->clock_skew.cluster_ms)
                  : 0;
     if (rv != 0) {
         verb_fail(0, "cannot begin a history in %s: %s", o->dir, err_text(rv));
@@ -291,17 +296,41 @@ static void leave_history(const struct offsite *o, const char *foreign)
 }
 
 /* Set o->copied to the files of the remote. Returns whether the history can be
- * continued there. */
-static bool compare(struct offsite *o)
+ * continued there: a restore would prefer one that succeeds it. */
+static bool compare(struct offsite *o, bool *has_neighbors)
 {
+    char last[HISTORY_NAME_SIZE];
     bool ok = remote_prepare(&o->remote, o->dir, take_listed, o);
+    (void)snprintf(last, sizeof last, "%s", o->remote.history);
+    *has_neighbors = ok && remote_has_others(&o->remote, last);
     sort(&o->copied);
     const char *foreign =
         rollback_find(o->history, o->copied.items, o->copied.n);
+    foreign = foreign != NULL ? below(o->dir, foreign)
+              : history_succeeds(last, o->remote.history) ? last
+                                                          : NULL;
     if (foreign != NULL) {
-        leave_history(o, foreign);
+        leave_history(o, foreign, last);
     }
     return ok && foreign == NULL;
+}
+
+/* Like compare, but only for the end of the log, which takes few requests. */
+static bool check_end(struct offsite o)
+{
+    char last[HISTORY_NAME_SIZE];
+    uint64_t since_ms =
+        number_excess(clock_skew_now_ms(&o.clock_skew), RECENT_MS);
+    o.copied = (struct offsite_paths){.n = 0};
+    bool ok = remote_list_recent(&o.remote, since_ms, take_equal, &o);
+    const char *foreign = rollback_find(o.history, o.copied.items, o.copied.n);
+    if (foreign != NULL) {
+        (void)remote_has_others(&o.remote, last);
+        leave_history(&o, below(o.dir, foreign), last);
+        ok = false;
+    }
+    clear(&o.copied);
+    return ok;
 }
 
 static bool is_new_data(const struct offsite *o, const char *path)
@@ -353,14 +382,17 @@ static void renew_manifest(struct offsite *o)
 static bool copy_to_remote(struct offsite o)
 {
     char list[FILE_PATH_MAX];
+    int64_t began_ms = clock_now_ms();
     int lock = lock_uploads(&o);
     o.copied = o.compares ? (struct offsite_paths){.n = 0} : o.copied;
-    bool ok = (!o.compares || compare(&o)) && put(&o, is_new_data) &&
-              put(&o, is_new_reference);
+    bool has_neighbors = false;
+    bool ok = o.compares ? compare(&o, &has_neighbors)
+                         : !o.checks_end || check_end(o);
+    ok = ok && put(&o, is_new_data) && put(&o, is_new_reference);
     if (ok && write_list(&o, open_in_memory(list), o.history, is_packed) > 0) {
         (void)remote_delete(&o.remote, list); /* this only saves space */
     }
-    bool has_neighbors = ok && o.compares && remote_has_others(&o.remote);
+    has_neighbors &= ok;
     if (has_neighbors && !o.is_continuous) {
         renew_manifest(&o);
     }
@@ -369,7 +401,8 @@ static bool copy_to_remote(struct offsite o)
     }
     (void)close(lock);
     if (has_neighbors) {
-        neighbor_warn(&o.remote, clock_skew_now_ms(&o.clock_skew));
+        neighbor_warn(&o.remote, clock_skew_now_ms(&o.clock_skew) +
+                                     (uint64_t)(clock_now_ms() - began_ms));
     }
     return ok;
 }
@@ -454,7 +487,7 @@ int offsite_repair(struct offsite *o)
     }
     verb_fail(0, "replaced %d file%s of %s", n, n == 1 ? "" : "s",
               o->remote.name);
-    if (remote_has_others(&o->remote)) {
+    if (remote_has_others(&o->remote, (char[HISTORY_NAME_SIZE]){0})) {
         verb_fail(0,
                   "warning: the copy has other histories than that of %s, and "
                   "those cannot be repaired",

@@ -26,6 +26,7 @@ struct offsite {
     struct remote remote; /* its name is NULL without --copy-to */
     bool compares;        /* the next run asks the remote which files it has */
     bool trims;           /* such a run also begins to apply `keep` there */
+    bool checks_end;      /* any other run first lists the end of the log */
     struct retention keep;
     struct clock_skew clock_skew; /* the caller sets it before offsite_run */
     bool is_continuous;

@@ -1,6 +1,7 @@
 /* The choices of the planner, for catalogs that are written as text.
  *
  * A history is its cluster (a letter), the second at which it began, and words:
+ *   +         it began after a rollback, and succeeds the history before it
  *   5@20      a state at index 5, whose last write is of second 20
  *   5@20!     a damaged one; with ? one of another line of writes than the log
  *   /         the following states are of an older chain
@@ -64,7 +65,11 @@ static void add_word(struct catalog_history *h, const char *word)
     uint64_t index = strtoull(word, &rest, 10);
     char kind = *rest;
     uint64_t second = strtoull(rest + (kind != 0), &rest, 10);
-    if (kind == '/') {
+    if (kind == '+') {
+        for (struct catalog_history *member = h - 1; member <= h; member++) {
+            memset(member->name + 1, 'f', sizeof member->name - 2);
+        }
+    } else if (kind == '/') {
         h->n_chains++;
     } else if (kind == 'X') {
         h->damage.code = h->chains[h->n_chains - 1].damage.code = ERR_CORRUPT;
@@ -147,6 +152,25 @@ static void test_plan_history_follows_cluster_and_last_write(void **state)
         {"a time of the discarded writes", "a1 9@5 | a10 6@2 6=12", TIME(7), 0,
          false},
         {"a clock that is ahead", "a1 9@30 | a10 5@9000", NEWEST, 0, false},
+        {"a name in the future", "a10 7@9 | a9000 4@8999", NEWEST, 0, true},
+        {"the same with a log", "a10 7@9 | a9000 4@8999 5-6@9001", NEWEST, 0,
+         true},
+        {"the same before a restore", "b10 7@9 | a9000 6@8999", NEWEST, 0,
+         true},
+        {"rounds in the future", "a1 4@2 5-6@5 7-8@9000 | b10 7@9", NEWEST, 1,
+         false},
+        {"they hide no earlier round", "a1 4@2 5-6@30 7-8@9000 | b10 7@9",
+         NEWEST, 0, true},
+        {"our clock is behind: a higher index", "a1 4@2 | a9000 7@8999", NEWEST,
+         1, false},
+        {"our clock is behind all", "a1 9@8000 | b9000 5@7000", NEWEST, 1,
+         false},
+        {"a rollback with the clock", "a1 4@2 6@500 | a10 + 6@9", NEWEST, 1,
+         false},
+        {"the same with a lower index", "a1 4@2 9@500 | a10 + 6@9", NEWEST, 1,
+         true},
+        {"an index that only the left history has",
+         "a1 4@2 5-9@500 | a10 + 6@9", INDEX(8), 0, false},
         {"a restored cluster without a write", "a1 9@5 | b10 5@2", NEWEST, 1,
          false},
         {"an idle old cluster", "a1 9@5 9=90 | b10 5@2", NEWEST, 1, false},
