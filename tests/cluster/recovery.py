@@ -255,6 +255,7 @@ class Recovery(unittest.TestCase):
         self.agree(node)
         node.add_data(8)
         self.back_up(node)
+        node.inline('SET unsaved 1')  # the full disk may refuse all further writes
         fill(disk / 'filler')
         until(lambda: node.add_data(20) or '-NOSPACE' in node.inline(f'SET b {"x" * 30000}'))
         self.assertTrue(self.back_up(node)['from_log'])
