@@ -142,8 +142,9 @@ class Run:
         until(lambda: not self.set_all([('again', b'1')]), 'writes resume')
         for filler in fillers:
             filler.unlink()
+        # A full follower that lacks the deletions needs a snapshot of the leader.
         until(lambda: all(node.call('CONCORDKV', 'COMPACT') and node.info()['log_no_space'] == '0'
-                          for node in small), 'each node has space')
+                          for node in cluster.nodes), 'each node has space')
         until(lambda: not self.set_all([('again', b'2')]), 'the leader has learned of it')
         self.overwrite(0)
         self.restart(cluster)
