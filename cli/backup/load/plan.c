@@ -359,6 +359,22 @@ static uint64_t index_by(const struct contest *c,
     return index;
 }
 
+/* Return how far `best` has seen its cluster. A backup that never completed has
+ * seen nothing, so the history before it counts, unless that is of h's cluster.
+ */
+static uint64_t written_until_ms(const struct contest *c,
+                                 const struct catalog_history *best,
+                                 const struct catalog_history *h)
+{
+    while (plan_newest_index(best) == 0 && best > c->catalog->histories) {
+        best--;
+    }
+    struct last_write w = last_write(c, best);
+    return plan_is_same_cluster(best, h)
+               ? 0
+               : number_max(w.clock_ms, w.complete_ms);
+}
+
 /* Whether h, which began after the time of the limit, has a better state for it
  * than `best`. Another cluster needs a write after the last one of `best`,
  * because a restored cluster begins with the clock of its old state. */
@@ -372,9 +388,8 @@ static bool has_that_time(const struct contest *c,
                index_by(c, h) >= index_by(c, best);
     }
     size_t i = state_by(h, c->request->limit, c->need);
-    struct last_write w = last_write(c, best);
     return i != none && !plan_is_connected(c->request, best) &&
-           clock_of(h, i, c->need) > number_max(w.clock_ms, w.complete_ms);
+           clock_of(h, i, c->need) > written_until_ms(c, best, h);
 }
 
 /* Whether the user must be told that `other` may have later writes. */
