@@ -173,8 +173,8 @@ const struct flag config_options[] = {
           "Give up the leadership when a majority without this node is more "
           "than twice as fast, or when its entries reach no majority. With no, "
           "a far node can lead by its priority.")},
-    {COUNT(LIVE, "leader-priority", replica.leader_priority, "number", "100", 0,
-           1000000,
+    {COUNT(LIVE, "leader-priority", replica.leader_priority, "number",
+           SUCCESSOR_PRIORITY_DEFAULT_TEXT, 0, 1000000,
            "Prefer the healthy voter with the highest priority as leader. A "
            "leader that an operator has chosen stays.")},
     {CHOICE(LIVE, "sync", sync, "always|batch|interval", "always",

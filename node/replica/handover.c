@@ -148,9 +148,10 @@ static uint32_t tolerated_us(const struct replica *r)
     return (uint32_t)number_min(us, UINT32_MAX);
 }
 
-static struct handover_facts collect_facts(struct replica *r)
+static struct handover_facts collect_facts(struct replica *r,
+                                           struct successor self)
 {
-    const struct diagnosis_voter *self = replica_diagnosis(r, r->options.id);
+    const struct diagnosis_voter *own = replica_diagnosis(r, r->options.id);
     struct raftlog_stats log;
 
     raftlog_get_stats(r->log, &log);
@@ -165,10 +166,10 @@ static struct handover_facts collect_facts(struct replica *r)
         .led_ms = replica_now(r) - r->changes.since_ms,
         .write_ms = log.oldest_write_ms,
         .full_ms = replica_now(r) - r->handover.space_ms,
-        .slow_ms = self->slow_ms,
-        .sickness = self->now,
+        .slow_ms = own->slow_ms,
+        .sickness = own->now,
         .tolerated_us = tolerated_us(r),
-        .self = successor_self(r),
+        .self = self,
         .next = successor_find(r, 0, 0)};
 }
 
@@ -206,7 +207,7 @@ void handover_tick(struct replica *r)
         return;
     }
     update_placement(r);
-    facts = collect_facts(r);
+    facts = collect_facts(r, self);
     v = handover_decide(&facts);
     if (v.reason != HANDOVER_NONE) {
         act(r, &facts, v);

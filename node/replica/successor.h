@@ -31,6 +31,7 @@ struct replica;
 struct wire_fitness;
 
 enum { SUCCESSOR_PRIORITY_DEFAULT = 100 };
+#define SUCCESSOR_PRIORITY_DEFAULT_TEXT "100"
 
 enum successor_criterion {
     SUCCESSOR_READY,
