@@ -127,20 +127,14 @@ static int load_first(const char *source, struct state *out,
                       struct err_info *info)
 {
     struct identity *found = malloc(sizeof *found);
-    char path[FILE_PATH_MAX];
-    void *data = NULL;
-    size_t size = 0;
-    int rv = found == NULL ? ERR_NOMEM : file_path(path, source, "identity");
-    rv = rv == 0 ? file_read_all(path, IDENTITY_SIZE_MAX, &data, &size) : rv;
-    rv = rv == 0 ? identity_decode(data, size, found) : rv;
+    int rv = found == NULL ? ERR_NOMEM : identity_read(source, found, info);
     rv = rv == 0 ? store_new(&out->store) : rv;
     if (rv == 0) {
         memcpy(out->cluster_id, found->cluster_id, sizeof out->cluster_id);
-    } else {
-        err_set(info, rv, "cannot read %s/identity: %s", source, err_text(rv));
+    } else if (rv == ERR_NOMEM) {
+        err_set(info, rv, "cannot load %s: %s", source, err_text(rv));
     }
     free(found);
-    free(data);
     return rv;
 }
 
