@@ -215,7 +215,7 @@ bool call_next_arg(struct bytes *rest, struct bytes *arg)
 bool call_is_about_subscriptions(const struct command *command)
 {
     return command != NULL && (command->flags & COMMAND_SETS_CONNECTION) != 0 &&
-           strstr(command->name, "SUBSCRIBE") != NULL;
+           (command->categories & CATEGORY_PUBSUB) != 0;
 }
 
 bool call_selects(const struct call *call)
