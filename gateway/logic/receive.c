@@ -118,7 +118,7 @@ static void take_from_active(struct gateway *g, const struct link_head *head,
 }
 
 /* Close the link to a node that has sent an error of RESP instead of a frame,
- * as a node of release 0.3 does. */
+ * for example because it requires TLS. */
 static void refused(struct gateway *g, struct node *node, struct bytes data)
 {
     char text[ERR_MESSAGE_MAX];
@@ -128,10 +128,8 @@ static void refused(struct gateway *g, struct node *node, struct bytes data)
            data.data[size] != '\'' && data.data[size] != '"') {
         size++;
     }
-    (void)snprintf(
-        text, sizeof text,
-        "the node refuses the gateway; it may be older than release 0.4: %.*s",
-        (int)size, data.data);
+    (void)snprintf(text, sizeof text, "the node refuses the gateway: %.*s",
+                   (int)size, data.data);
     choice_drop(g, node,
                 data.data[0] == '-' ? text
                                     : "this is not the client port of a node");
