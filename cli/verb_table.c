@@ -521,11 +521,12 @@ static const struct verb verbs[] = {
                 "zone is local:\n"
                 "'2026-12-26 12:41', 12:41:30, '10m ago' and "
                 "2026-12-26T12:41:00Z all work.",
-     .example = "restore /var/backups/concordkv --data-dir /var/lib/concordkv "
-                "--cluster-name concordkv --initial-cluster 1=10.0.0.1:7379\n"
-                "  concordctl restore offsite:concordkv --online\n"
+     .example = "restore /var/backups/concordkv --online\n"
                 "  concordctl restore offsite:concordkv --online --at '10m "
-                "ago' --match 'user:*'",
+                "ago' --match 'user:*'\n"
+                "  concordctl restore /var/backups/concordkv --data-dir "
+                "/var/lib/concordkv --cluster-name concordkv "
+                "--initial-cluster 1=10.0.0.1:7379",
      .options = {CLIENT_OPTIONS, OPTION(ONLINE), OPTION(MATCH), OPTION(REPLACE),
                  OPTION(DRY_RUN), OPTION(QUIET), OPTION(DATA_DIR),
                  OPTION(CLUSTER_NAME), OPTION(INITIAL_CLUSTER), OPTION(AT),

@@ -34,9 +34,9 @@ STORY = [
     ('member remove', ''), ('local pause', ''), ('local resume', ''), ('local restart', ''),
     'read_pages',
     'lose_second', ('member replace', ''), 'lead_first', ('local kill', 'killed node 1'),
-    ('local down', 'stopped'), ('restore', ''), 'start_restored', ('inspect log', ''),
+    ('local down', 'stopped'), 'restore_offline', 'start_restored', ('inspect log', ''),
     ('inspect snapshot', ''), ('inspect hardstate', ''), ('salvage', ''),
-    ('local delete', 'deleted')]
+    ('local delete', 'deleted'), ('local up', ''), ('restore', ''), ('mget', 'hello')]
 
 
 def help_of(*words):
@@ -129,6 +129,10 @@ class Examples(unittest.TestCase):
     def lead_first(self):
         self.run_line('concordctl wait-healthy')
         self.run_line('concordctl leader transfer 1')
+
+    def restore_offline(self):
+        example = re.search(r'^  (concordctl .* --data-dir .*)', help_of(CTL, 'restore'), re.M)[1]
+        self.run_line(self.local(example))
 
     def start_restored(self):
         for old in self.added:  # the restored node would halt if one of them called
