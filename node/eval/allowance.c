@@ -8,9 +8,9 @@
  *
  *   added data + 2 * excess of the entry + excess of Lua's heap <= free
  *
- * An excess is the part above the default limit. The script's log entry counts
- * twice, because the leader copies it into the log, and each node copies the
- * reply in it.
+ * An excess is the part above the default limit. The script's log entry has its
+ * writes (`effects`) and its reply. The entry counts twice, because the leader
+ * copies it into the log, and each node copies the reply in it.
  */
 #include "node/eval/state.h"
 #include "util/number.h"
@@ -26,8 +26,8 @@ enum {
 
 /* The bytes that are still free below the memory limit. The script's writes
  * count with at least their own size, even if they only replace values: the
- * trial keeps the old values to undo the writes, and the store does not count
- * those. */
+ * leader keeps the old values, because it undoes the writes before it logs
+ * them, and the store does not count those values. */
 static uint64_t free_bytes(const struct eval *e)
 {
     const struct eval_request *q = &e->request;
@@ -53,8 +53,8 @@ uint64_t allowance_entry_max(const struct eval *e)
     const struct eval_request *q = &e->request;
     uint64_t max = q->entry_max;
 
-    /* Allow a larger entry only from feature level 4 on.
-     * Before that, a member of release 0.3 may have to apply the entry. */
+    /* Allow a larger entry only from feature level 4 on. Below that level, a
+     * member may still run release 0.3, and would have to apply the entry. */
     if (q->has_script && q->host->entry_may_grow &&
         command_since(q->env, LEVEL_4)) {
         max += number_excess(free_bytes(e), lua_excess(e)) / 2;

@@ -1,15 +1,19 @@
 /*
  * Runs a request that has scripts or a ONCE token on the leader, and records
- * its effects (effects.h) for the log. The caller begins a trial of the store
- * before, and undoes the changes afterwards.
+ * its effects, that is, its writes, for the log (effects.h). A ONCE token is an
+ * id that a client gives a write, so that a retry does not run it again. The
+ * request runs in a trial: the caller calls store_trial_begin before, and
+ * undoes the changes afterwards.
  *
- * A limit ends a batch (transaction.h), but the requests before it keep their
- * results. A request with a script gets its error if it would have failed alone
- * (node/link/batch.h). Any other gets no reply, so that the gateway sends it
- * again.
+ * A batch is several requests of one client that a gateway, the proxy for
+ * clients, sends as one (transaction.h). A request that reaches a limit ends
+ * its batch, but the requests before it keep their results. It gets its error
+ * if it has a script and would have failed alone (node/link/batch.h). Otherwise
+ * it gets no reply, so that the gateway sends it again.
  *
- * Thread: one at a time. eval_run may be paused in `pace` or store_pace, and
- * needs a stack of SCRIPT_STACK_BYTES.
+ * Thread: one at a time. eval_run may be paused in `pace` or store_pace, which
+ * let the event loop run during long work. It needs a stack of
+ * SCRIPT_STACK_BYTES.
  */
 #ifndef NODE_EVAL_EVAL_H
 #define NODE_EVAL_EVAL_H
@@ -55,8 +59,9 @@ struct eval_host {
      * NULL. */
     void (*caught)(void *ctx, struct bytes error);
     void (*called)(void *ctx, const struct eval_call *call); /* may be NULL */
-    /* A script of a tracked request has read a key that it has not declared.
-     * Returns false if the entry must name the key, for another node. */
+    /* Called when a script of a client with CLIENT TRACKING has read a key that
+     * is not in KEYS. Returns false if the log entry must name the key, because
+     * another node has to track it. */
     bool (*track)(void *ctx, const struct proposal *request, struct bytes key);
     /* Start the time limit again, for the next script of a batch. */
     void (*restart)(void *ctx);
@@ -102,7 +107,7 @@ bool eval_run(struct eval *e, const struct proposal *p, struct command_env *env,
               const struct eval_host *host, struct effects *out);
 /* Whether the last request has reached a limit. */
 bool eval_has_refused(const struct eval *e);
-/* Whether the last request was a batch whose reply ends at a limit. */
+/* Whether the last request was a batch that a limit has ended early. */
 bool eval_has_cut(const struct eval *e);
 /* Whether a batch is paused outside its scripts. */
 bool eval_is_between_scripts(const struct eval *e);

@@ -1,4 +1,10 @@
-/* EVAL, its variants and SCRIPT, and the commands that a script calls. */
+/* EVAL, its variants and SCRIPT, and the commands that a script calls.
+ *
+ * Only the leader runs a script, and logs its effects: the writes that the
+ * script has made (node/command/effects.h). A LIMIT_MARK_* is the suffix of an
+ * error text that names the limit that was reached (node/resp/limit.h). Feature
+ * level n means that all members can apply the log entries of release 0.n
+ * (node/command/level.h). */
 #include <ctype.h>
 #include <stdio.h>
 #include <string.h>
@@ -23,6 +29,9 @@ struct call {
 
 /* ---- callbacks of the script engine ---- */
 
+/* Whether a script may call a command. COMMAND_TRIAL is set for the commands of
+ * scripting, and COMMAND_NO_TRIAL for those that the leader cannot undo
+ * exactly, such as FLUSHALL. */
 static bool is_callable(const struct command *c)
 {
     if ((c->flags & (COMMAND_TRIAL | COMMAND_NO_TRIAL | COMMAND_TRANSACTION)) !=
@@ -100,6 +109,8 @@ static const char *refusal(const struct call *call, const struct command *c,
     return denial(call->eval, c, argc, argv);
 }
 
+/* Check the limits of memory and time; the script may be paused here. Returns
+ * false if it must end. */
 static bool host_pace(void *ctx)
 {
     struct eval *e = ((struct call *)ctx)->eval;
@@ -124,7 +135,8 @@ static uint64_t host_now_us(void *ctx)
 /* Below feature level 4, end the request and return false if an argument is
  * larger than release 0.3 allows. A member of that release may have to apply
  * the effects. */
-static bool fits_level(struct eval *e, uint32_t argc, const struct bytes *argv)
+static bool fits_feature_level(struct eval *e, uint32_t argc,
+                               const struct bytes *argv)
 {
     for (uint32_t i = 1; i < argc && !command_since(e->request.env, LEVEL_4);
          i++) {
@@ -154,7 +166,7 @@ static bool is_error_at(const struct buffer *reply, size_t start)
     return buffer_size(reply) > start && buffer_data(reply)[start] == '-';
 }
 
-static void note_reply(struct call *call, const struct buffer *reply,
+static void save_error(struct call *call, const struct buffer *reply,
                        size_t start)
 {
     report_caught(call);
@@ -167,7 +179,7 @@ static void note_reply(struct call *call, const struct buffer *reply,
 }
 
 /* Run a command of a script. Its reply may exceed the usual limit, up to the
- * bytes that the effects so far leave of the script's limit for its entry. */
+ * space that the effects so far leave in the script's log entry. */
 static void run_command(struct eval *e, const struct command *c, bool resp3,
                         uint32_t argc, const struct bytes *argv,
                         struct buffer *reply)
@@ -193,8 +205,9 @@ static void run_command(struct eval *e, const struct command *c, bool resp3,
     }
 }
 
-/* Report the undeclared keys of a read. Above COMMAND_SHORT_KEYS_MAX, the
- * client's node invalidates all keys, and needs no further names. */
+/* For CLIENT TRACKING, report the keys of a read that are not in KEYS. Above
+ * COMMAND_SHORT_KEYS_MAX, the client's node invalidates all keys, and needs no
+ * further names. */
 static void track(const struct call *call, const struct command *c,
                   uint32_t argc, const struct bytes *argv)
 {
@@ -219,7 +232,7 @@ static void track(const struct call *call, const struct command *c,
     }
 }
 
-static void note_missing(struct eval *e, const struct bytes *argv)
+static void log_unsupported(struct eval *e, const struct bytes *argv)
 {
     const struct eval_host *host = e->request.host;
     char text[2 * COMMAND_FULL_NAME_MAX] = "command_missing name=";
@@ -238,14 +251,14 @@ static bool host_call(void *ctx, uint32_t argc, const struct bytes *argv,
     const char *error = NULL;
 
     if (c == NULL) {
-        note_missing(e, argv);
+        log_unsupported(e, argv);
         error = "ERR Unknown Redis command called from script";
     } else if (!command_arity_fits(c->arity, argc)) {
         error = "ERR Wrong number of args calling Redis command from script";
     } else if (command_check_form(argc, argv, reply) == NULL) {
         record_check(e, reply, start);
     } else if ((error = refusal(ctx, c, argc, argv)) == NULL &&
-               fits_level(e, argc, argv)) {
+               fits_feature_level(e, argc, argv)) {
         run_command(e, c, resp3, argc, argv, reply);
         if (e->request.proposal->trial.is_tracked &&
             (c->flags & COMMAND_READ) != 0) {
@@ -255,7 +268,7 @@ static bool host_call(void *ctx, uint32_t argc, const struct bytes *argv,
     if (error != NULL) {
         resp_error(reply, error);
     }
-    note_reply(ctx, reply, start);
+    save_error(ctx, reply, start);
     /* Check the time limit after every command, because a command takes far
      * longer than a Lua instruction. */
     if (!host_pace(ctx)) {
@@ -362,7 +375,7 @@ static bool take_flags(struct call *call, struct bytes source,
     return true;
 }
 
-static void note_slow(struct eval *e, const char *sha)
+static void log_timeout(struct eval *e, const char *sha)
 {
     const struct eval_host *host = e->request.host;
     char text[SCRIPT_SHA_SIZE + 32];
@@ -415,7 +428,7 @@ static void eval(struct eval *e, const struct command *c, uint32_t argc,
         report_caught(&call);
     }
     if (e->is_late && !*e->request.host->is_cancelled) {
-        note_slow(e, sha);
+        log_timeout(e, sha);
     }
     env->db = db;
     if (item != NULL) {

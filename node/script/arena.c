@@ -135,7 +135,7 @@ void arena_close(struct arena *a)
     *a = (struct arena){0};
 }
 
-/* ---- images ---- */
+/* ---- images: copies of the whole heap ---- */
 
 bool arena_reset(struct arena *a)
 {

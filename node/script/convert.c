@@ -1,3 +1,9 @@
+/*
+ * Converts between RESP replies and Lua values.
+ *
+ * vm_work counts work toward the script's time limit, and may pause the script.
+ * vm_leave ends the script by longjmp (vm.h).
+ */
 #include "node/script/convert.h"
 
 #include <stdlib.h>
@@ -5,7 +11,7 @@
 #include "node/resp/number.h"
 #include "node/resp/resp.h"
 
-enum { DEPTH_MAX = 1000, SLOTS_OF_LEVEL = 6 };
+enum { DEPTH_MAX = 1000, STACK_SLOTS_PER_DEPTH = 6 };
 
 /* ---- from a reply ---- */
 
@@ -58,33 +64,33 @@ void convert_push_field(lua_State *lua, const char *name, struct bytes text)
 
 static void push_value(struct reader *r);
 
-static void push_aggregate(struct reader *r, uint8_t mark, int64_t n)
+static void push_aggregate(struct reader *r, uint8_t type_byte, int64_t n)
 {
     lua_State *lua = r->lua;
 
     if ((uint64_t)n > r->rest.size || n > INT32_MAX) {
         malformed(r);
     }
-    lua_createtable(lua, mark == '*' ? (int)n : 0, 0);
+    lua_createtable(lua, type_byte == '*' ? (int)n : 0, 0);
     for (int i = 0; i < n; i++) {
         push_value(r);
-        if (mark == '*') {
+        if (type_byte == '*') {
             lua_rawseti(lua, -2, i + 1);
             continue;
         }
-        if (mark == '%') {
+        if (type_byte == '%') {
             push_value(r);
         } else {
             lua_pushboolean(lua, true);
         }
         lua_rawset(lua, -3);
     }
-    if (mark != '*') {
-        wrap(lua, mark == '%' ? "map" : "set");
+    if (type_byte != '*') {
+        wrap(lua, type_byte == '%' ? "map" : "set");
     }
 }
 
-static void push_counted(struct reader *r, uint8_t mark, int64_t n)
+static void push_counted(struct reader *r, uint8_t type_byte, int64_t n)
 {
     struct bytes text;
 
@@ -92,11 +98,11 @@ static void push_counted(struct reader *r, uint8_t mark, int64_t n)
         lua_pushnil(r->lua);
     } else if (n < 0) {
         lua_pushboolean(r->lua, false);
-    } else if (mark == '$') {
+    } else if (type_byte == '$') {
         vm_push_bytes(r->lua, take(r, (uint64_t)n));
-    } else if (mark == '*' || mark == '%' || mark == '~') {
-        push_aggregate(r, mark, n);
-    } else if (mark == '=' && n >= 4) {
+    } else if (type_byte == '*' || type_byte == '%' || type_byte == '~') {
+        push_aggregate(r, type_byte, n);
+    } else if (type_byte == '=' && n >= 4) {
         text = take(r, (uint64_t)n);
         convert_push_field(r->lua, "string", bytes_after(text, 4));
         vm_push_bytes(r->lua, (struct bytes){text.data, 3});
@@ -113,18 +119,19 @@ static void push_value(struct reader *r)
     const uint8_t *end =
         r->rest.size > 0 ? memchr(r->rest.data, '\r', r->rest.size) : NULL;
     struct bytes line;
-    uint8_t mark;
+    uint8_t type_byte;
 
     if (end == NULL || end == r->rest.data) {
         malformed(r);
     }
-    if (vm_stack_is_full(r->vm) || !lua_checkstack(lua, SLOTS_OF_LEVEL)) {
+    if (vm_stack_is_full(r->vm) ||
+        !lua_checkstack(lua, STACK_SLOTS_PER_DEPTH)) {
         vm_error(lua, "C stack overflow");
     }
     vm_work(r->vm, 4);
-    mark = r->rest.data[0];
+    type_byte = r->rest.data[0];
     line = bytes_after(take(r, (uint64_t)(end - r->rest.data)), 1);
-    switch (mark) {
+    switch (type_byte) {
     case '+':
         convert_push_field(lua, "ok", line);
         break;
@@ -150,7 +157,7 @@ static void push_value(struct reader *r)
         lua_pushnil(lua);
         break;
     default:
-        push_counted(r, mark, number_of(r, line));
+        push_counted(r, type_byte, number_of(r, line));
     }
 }
 
@@ -194,7 +201,7 @@ static void write_bulk(const struct writer *w, struct bytes text)
 
 /* Append the text and a final CRLF. Any CR or LF in the text becomes a space,
  * because the client would take it for the end of the reply. */
-static void write_flat(const struct writer *w, struct bytes text)
+static void write_line(const struct writer *w, struct bytes text)
 {
     uint8_t *to;
 
@@ -268,10 +275,10 @@ static bool __attribute__((noinline)) write_scalar(const struct writer *w)
             text.size--;
         }
         buffer_append(w->reply, "-", 1);
-        write_flat(w, text);
+        write_line(w, text);
     } else if (push_field(lua, "ok", LUA_TSTRING)) {
         buffer_append(w->reply, "+", 1);
-        write_flat(w, bytes_of(lua_tostring(lua, -1)));
+        write_line(w, bytes_of(lua_tostring(lua, -1)));
     } else if (push_field(lua, "double", LUA_TNUMBER)) {
         text.data = (const uint8_t *)number;
         text.size = vm_format_number(number, lua_tonumber(lua, -1), 17);
@@ -283,7 +290,7 @@ static bool __attribute__((noinline)) write_scalar(const struct writer *w)
         } else {
             buffer_printf(w->reply, "$%zu\r\n", text.size);
         }
-        write_flat(w, text);
+        write_line(w, text);
     } else {
         return push_field(lua, "verbatim_string", LUA_TTABLE) &&
                write_verbatim(w);
@@ -376,7 +383,7 @@ static void write_value(const struct writer *w, int depth)
     int type = lua_type(lua, top);
 
     if (depth > DEPTH_MAX || vm_stack_is_full(w->vm) ||
-        !lua_checkstack(lua, SLOTS_OF_LEVEL)) {
+        !lua_checkstack(lua, STACK_SLOTS_PER_DEPTH)) {
         resp_error(w->reply, "ERR reached lua stack limit");
     } else if (type == LUA_TSTRING) {
         write_bulk(w, vm_bytes(lua, top));

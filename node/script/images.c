@@ -1,3 +1,7 @@
+/*
+ * The cache of compiled scripts. An image is a copy of the Lua heap (the arena)
+ * right after a script was compiled.
+ */
 #include "node/script/images.h"
 
 #include <stdlib.h>

@@ -1,5 +1,8 @@
 /* Parses JSON into a Lua value. The text ends at its first NUL, which every
- * string of Lua has after its last byte. Source: RFC 8259. */
+ * string of Lua has after its last byte. Source: RFC 8259.
+ *
+ * vm_work counts work toward the script's time limit, and may pause or end the
+ * script (vm.h). */
 #include <ctype.h>
 #include <stdlib.h>
 #include <strings.h>
@@ -129,7 +132,7 @@ static enum token take_string(struct decoder *d)
 
 /* Whether the text begins like a number that strtod accepts but JSON does not:
  * +1, 0x1, 01, inf or nan. */
-static bool is_foreign_number(const char *text)
+static bool is_non_json_number(const char *text)
 {
     if (*text == '+') {
         return true;
@@ -144,13 +147,13 @@ static bool is_foreign_number(const char *text)
 
 static enum token __attribute__((noinline)) take_number(struct decoder *d)
 {
-    bool is_foreign = is_foreign_number(d->at);
-    bool is_refused = is_foreign && d->settings->decode_invalid == JSON_REFUSE;
+    bool is_non_json = is_non_json_number(d->at);
+    bool is_refused = is_non_json && d->settings->decode_invalid == JSON_REFUSE;
     char *end;
     double n;
 
     if (*d->at != '-' && !isdigit((uint8_t)*d->at) &&
-        (!is_foreign || is_refused)) {
+        (!is_non_json || is_refused)) {
         return invalid(d, "invalid token");
     }
     n = strtod(d->at, &end);
@@ -174,15 +177,15 @@ static bool take_word(struct decoder *d, const char *word)
 static void advance(struct decoder *d)
 {
     static const char punctuation[] = PUNCTUATION;
-    const char *mark;
+    const char *symbol;
 
     vm_work(d->vm, 8);
     d->at += strspn(d->at, " \t\r\n");
     d->token_start = d->at;
-    mark = strchr(punctuation, *d->at);
+    symbol = strchr(punctuation, *d->at);
     /* Strchr also finds the final NUL, whose position is END. */
-    if (mark != NULL) {
-        d->token = (enum token)(mark - punctuation);
+    if (symbol != NULL) {
+        d->token = (enum token)(symbol - punctuation);
         d->at += d->token != END;
     } else if (*d->at == '"') {
         d->token = take_string(d);

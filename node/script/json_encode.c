@@ -1,4 +1,7 @@
-/* Writes a Lua value as JSON. */
+/* Writes a Lua value as JSON.
+ *
+ * vm_work counts work toward the script's time limit, and may pause or end the
+ * script (vm.h). */
 #include <limits.h>
 #include <math.h>
 

@@ -1,51 +1,57 @@
 /* The library `cmsgpack`. As in Redis, it does not support the types `bin` and
- * `ext`. Source: MessagePack specification. */
+ * `ext`. Source: MessagePack specification.
+ *
+ * vm_work counts work toward the script's time limit, and may pause or end the
+ * script (vm.h). */
 #include "node/script/libraries.h"
 
 enum {
     /* Deeper tables are packed as nil, so a table that contains itself does not
      * loop. */
     PACK_DEPTH_MAX = 16,
-    MARK_SMALL_MAP = 0x80,
-    MARK_SMALL_ARRAY = 0x90,
-    MARK_SMALL_STRING = 0xa0,
-    MARK_NIL = 0xc0,
-    MARK_FALSE = 0xc2,
-    MARK_TRUE = 0xc3,
-    MARK_FLOAT = 0xca,
-    MARK_DOUBLE = 0xcb,
-    /* Each of these is the first of a series of marks. The mark plus 1 is
-     * followed by a number of twice the size: uint8, uint16, uint32 and so
-     * on. */
-    MARK_UINT8 = 0xcc,
-    MARK_INT8 = 0xd0,
-    MARK_STRING8 = 0xd9,
-    MARK_ARRAY16 = 0xdc,
-    MARK_MAP16 = 0xde,
-    MARK_SMALL_NEGATIVE = 0xe0
+    /* The format byte, with which each encoded value begins. */
+    FORMAT_SMALL_MAP = 0x80,
+    FORMAT_SMALL_ARRAY = 0x90,
+    FORMAT_SMALL_STRING = 0xa0,
+    FORMAT_NIL = 0xc0,
+    FORMAT_FALSE = 0xc2,
+    FORMAT_TRUE = 0xc3,
+    FORMAT_FLOAT = 0xca,
+    FORMAT_DOUBLE = 0xcb,
+    /* Each of these is the first of a series of format bytes. Each next byte of
+     * a series is followed by a number of twice the size: uint8, uint16, uint32
+     * and so on. */
+    FORMAT_UINT8 = 0xcc,
+    FORMAT_INT8 = 0xd0,
+    FORMAT_STRING8 = 0xd9,
+    FORMAT_ARRAY16 = 0xdc,
+    FORMAT_MAP16 = 0xde,
+    FORMAT_SMALL_NEGATIVE = 0xe0
 };
 
 /* ---- packing ---- */
 
-static void put(struct vm_text *out, int mark, uint64_t bits, size_t size)
+static void put(struct vm_text *out, int format_byte, uint64_t bits,
+                size_t size)
 {
     uint8_t *to = vm_text_extend(out, 1 + size);
 
-    to[0] = (uint8_t)mark;
+    to[0] = (uint8_t)format_byte;
     for (; size > 0; size--, bits >>= 8) {
         to[size] = (uint8_t)bits;
     }
 }
 
-/* Write `bits` in the shortest form. Starting with `mark` and `size` bytes,
- * take the next mark and twice the size until `magnitude` fits. */
-static void put_shortest(struct vm_text *out, int mark, size_t size,
+/* Write `bits` in the shortest form. Starting with `format_byte` and `size`
+ * bytes, take the next format byte and twice the size until `magnitude` fits.
+ */
+static void put_shortest(struct vm_text *out, int format_byte, size_t size,
                          uint64_t magnitude, uint64_t bits)
 {
     for (; size < 8 && magnitude >> 8 * size != 0; size *= 2) {
-        mark++;
+        format_byte++;
     }
-    put(out, mark, bits, size);
+    put(out, format_byte, bits, size);
 }
 
 static void pack_number(struct vm_text *out, lua_Number n)
@@ -57,16 +63,16 @@ static void pack_number(struct vm_text *out, lua_Number n)
 
     if ((lua_Number)integer != n && single == n) {
         memcpy(&half, &single, sizeof half);
-        put(out, MARK_FLOAT, half, sizeof half);
+        put(out, FORMAT_FLOAT, half, sizeof half);
     } else if ((lua_Number)integer != n) {
         memcpy(&bits, &n, sizeof bits);
-        put(out, MARK_DOUBLE, bits, sizeof bits);
+        put(out, FORMAT_DOUBLE, bits, sizeof bits);
     } else if (integer >= -32 && integer < 128) {
         vm_text_byte(out, (int)integer);
     } else if (integer > 0) {
-        put_shortest(out, MARK_UINT8, 1, bits, bits);
+        put_shortest(out, FORMAT_UINT8, 1, bits, bits);
     } else {
-        put_shortest(out, MARK_INT8, 1, ~bits << 1, bits);
+        put_shortest(out, FORMAT_INT8, 1, ~bits << 1, bits);
     }
 }
 
@@ -103,10 +109,10 @@ static void pack_table(struct vm_text *out, int depth)
     vm_work_call(vm_of(lua));
     n = count_keys(lua, &is_array);
     if (n < 16) {
-        vm_text_byte(out,
-                     (is_array ? MARK_SMALL_ARRAY : MARK_SMALL_MAP) | (int)n);
+        vm_text_byte(out, (is_array ? FORMAT_SMALL_ARRAY : FORMAT_SMALL_MAP) |
+                              (int)n);
     } else {
-        put_shortest(out, is_array ? MARK_ARRAY16 : MARK_MAP16, 2, n, n);
+        put_shortest(out, is_array ? FORMAT_ARRAY16 : FORMAT_MAP16, 2, n, n);
     }
     if (is_array) {
         for (int i = 1; i <= (int)n; i++) {
@@ -133,19 +139,19 @@ static void pack_value(struct vm_text *out, int depth)
         struct bytes text = vm_bytes(lua, -1);
 
         if (text.size < 32) {
-            vm_text_byte(out, MARK_SMALL_STRING | (int)text.size);
+            vm_text_byte(out, FORMAT_SMALL_STRING | (int)text.size);
         } else {
-            put_shortest(out, MARK_STRING8, 1, text.size, text.size);
+            put_shortest(out, FORMAT_STRING8, 1, text.size, text.size);
         }
         vm_text_add(out, text.data, text.size);
     } else if (type == LUA_TNUMBER) {
         pack_number(out, lua_tonumber(lua, -1));
     } else if (type == LUA_TBOOLEAN) {
-        vm_text_byte(out, lua_toboolean(lua, -1) ? MARK_TRUE : MARK_FALSE);
+        vm_text_byte(out, lua_toboolean(lua, -1) ? FORMAT_TRUE : FORMAT_FALSE);
     } else if (type == LUA_TTABLE && depth < PACK_DEPTH_MAX) {
         pack_table(out, depth);
     } else {
-        vm_text_byte(out, MARK_NIL);
+        vm_text_byte(out, FORMAT_NIL);
     }
     lua_pop(lua, 1);
 }
@@ -195,26 +201,26 @@ static uint64_t take_number(struct input *in, unsigned size)
     return n;
 }
 
-/* Read a float, a double or an integer whose mark is from MARK_FLOAT through
- * that of int64. */
+/* Read a float, a double or an integer whose format byte is from FORMAT_FLOAT
+ * through that of int64. */
 static lua_Number __attribute__((noinline)) unpack_number(struct input *in,
-                                                          int mark)
+                                                          int format_byte)
 {
-    unsigned size = 1u << (mark & 3);
+    unsigned size = 1u << (format_byte & 3);
     uint64_t bits = take_number(in, size);
     uint32_t half = (uint32_t)bits;
     float single;
     double n;
 
-    if (mark == MARK_FLOAT) {
+    if (format_byte == FORMAT_FLOAT) {
         memcpy(&single, &half, sizeof single);
         return single;
     }
-    if (mark == MARK_DOUBLE) {
+    if (format_byte == FORMAT_DOUBLE) {
         memcpy(&n, &bits, sizeof n);
         return n;
     }
-    if (mark >= MARK_INT8 && size < 8 && bits >> (8 * size - 1) != 0) {
+    if (format_byte >= FORMAT_INT8 && size < 8 && bits >> (8 * size - 1) != 0) {
         bits |= UINT64_MAX << 8 * size;
     }
     /* As in Redis, a uint64 above INT64_MAX becomes negative. */
@@ -242,7 +248,7 @@ static void unpack_table(struct input *in, uint64_t n, bool is_map)
 static void unpack_value(struct input *in)
 {
     lua_State *lua = in->lua;
-    int mark = (int)take_number(in, 1);
+    int format_byte = (int)take_number(in, 1);
 
     vm_work(in->vm, 4);
     luaL_checkstack(lua, 3,
@@ -251,23 +257,25 @@ static void unpack_value(struct input *in)
     if (vm_stack_is_full(in->vm)) {
         vm_error(lua, "C stack overflow");
     }
-    if (mark < MARK_SMALL_MAP || mark >= MARK_SMALL_NEGATIVE) {
-        lua_pushnumber(lua, (int8_t)mark);
-    } else if (mark < MARK_SMALL_STRING) {
-        unpack_table(in, mark & 15, mark < MARK_SMALL_ARRAY);
-    } else if (mark < MARK_NIL) {
-        vm_push_bytes(lua, take(in, mark & 31));
-    } else if (mark == MARK_NIL) {
+    if (format_byte < FORMAT_SMALL_MAP ||
+        format_byte >= FORMAT_SMALL_NEGATIVE) {
+        lua_pushnumber(lua, (int8_t)format_byte);
+    } else if (format_byte < FORMAT_SMALL_STRING) {
+        unpack_table(in, format_byte & 15, format_byte < FORMAT_SMALL_ARRAY);
+    } else if (format_byte < FORMAT_NIL) {
+        vm_push_bytes(lua, take(in, format_byte & 31));
+    } else if (format_byte == FORMAT_NIL) {
         lua_pushnil(lua);
-    } else if (mark == MARK_FALSE || mark == MARK_TRUE) {
-        lua_pushboolean(lua, mark == MARK_TRUE);
-    } else if (mark >= MARK_FLOAT && mark < MARK_INT8 + 4) {
-        lua_pushnumber(lua, unpack_number(in, mark));
-    } else if (mark >= MARK_ARRAY16) {
-        unpack_table(in, take_number(in, 2u << (mark & 1)), mark >= MARK_MAP16);
-    } else if (mark >= MARK_STRING8) {
-        vm_push_bytes(lua,
-                      take(in, take_number(in, 1u << (mark - MARK_STRING8))));
+    } else if (format_byte == FORMAT_FALSE || format_byte == FORMAT_TRUE) {
+        lua_pushboolean(lua, format_byte == FORMAT_TRUE);
+    } else if (format_byte >= FORMAT_FLOAT && format_byte < FORMAT_INT8 + 4) {
+        lua_pushnumber(lua, unpack_number(in, format_byte));
+    } else if (format_byte >= FORMAT_ARRAY16) {
+        unpack_table(in, take_number(in, 2u << (format_byte & 1)),
+                     format_byte >= FORMAT_MAP16);
+    } else if (format_byte >= FORMAT_STRING8) {
+        vm_push_bytes(lua, take(in, take_number(in, 1u << (format_byte -
+                                                           FORMAT_STRING8))));
     } else {
         vm_error(lua, "Bad data format in input.");
     }

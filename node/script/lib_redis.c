@@ -1,4 +1,8 @@
-/* The library `redis`, with the functions and error texts of Redis 7.0. */
+/* The library `redis`, with the functions and error texts of Redis 7.0.
+ *
+ * The host is the code that runs the script's commands (script.h). vm_pace
+ * checks the time limit, and may pause the script; vm_leave ends the script by
+ * longjmp (vm.h). */
 #include "node/script/convert.h"
 #include "node/script/libraries.h"
 
@@ -313,7 +317,8 @@ int lib_redis_open(lua_State *lua)
 void lib_redis_report_7_2(lua_State *lua, int globals)
 {
     lua_getfield(lua, globals, "redis");
-    (void)luaL_getmetafield(lua, -1, "__index"); /* the table of this guard */
+    /* `redis` is a read-only proxy (sandbox.c); get the real table. */
+    (void)luaL_getmetafield(lua, -1, "__index");
     set_version(lua, "7.2.4", 0x070204);
     lua_pop(lua, 2);
 }

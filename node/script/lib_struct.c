@@ -5,7 +5,9 @@
  *     !n    align up to n       in In           integers of n bytes
  *     x     a zero byte         f d             float, double
  *     s     string with a NUL   cn              n bytes; c0: a counted string
- */
+ *
+ * vm_work counts work toward the script's time limit, and may pause or end the
+ * script (vm.h). */
 #include <ctype.h>
 #include <limits.h>
 
@@ -108,7 +110,7 @@ static size_t padding(const struct format *f, uint64_t offset)
 
 /* The index in the current field of byte i of a number, where byte 0 is the
  * least significant. */
-static size_t place(const struct format *f, size_t i)
+static size_t byte_index(const struct format *f, size_t i)
 {
     return f->is_big_endian ? f->size - 1 - i : i;
 }
@@ -138,7 +140,7 @@ static lua_Number number_of(const struct format *f, const uint8_t *field)
     uint64_t bits = 0;
 
     for (size_t i = 0; i < f->size && i < 8; i++) {
-        bits |= (uint64_t)field[place(f, i)] << 8 * i;
+        bits |= (uint64_t)field[byte_index(f, i)] << 8 * i;
     }
     if (f->letter == 'f') {
         uint32_t half = (uint32_t)bits;
@@ -188,7 +190,7 @@ static int struct_pack(lua_State *lua)
             uint8_t *field = vm_text_extend(&out, f.size);
 
             for (size_t i = 0; i < f.size; i++, bits >>= 8) {
-                field[place(&f, i)] = (uint8_t)bits;
+                field[byte_index(&f, i)] = (uint8_t)bits;
             }
         }
     }

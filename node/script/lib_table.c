@@ -1,6 +1,7 @@
 /* Replacements for the functions of Lua's library `table` that could loop too
  * long without a pause. Even a table with 30 elements can have the length 2^29,
- * so each step counts as work. */
+ * so each step calls vm_work, which checks the script's time limit and may
+ * pause it (vm.h). */
 #include <limits.h>
 
 #include "node/script/libraries.h"
@@ -108,7 +109,7 @@ static int table_concat(lua_State *lua)
 /* Count work, and call the script's function, which is the upvalue, with two
  * arguments. If the upvalue is nil, as for table.sort without a function,
  * compare the arguments with `<`. */
-static int paced_callback(lua_State *lua)
+static int counted_callback(lua_State *lua)
 {
     struct vm *v = vm_of(lua);
 
@@ -127,12 +128,12 @@ static int paced_callback(lua_State *lua)
 }
 
 /* Run Lua's original function, which is the upvalue, after wrapping its
- * callback argument in paced_callback. */
+ * callback argument in counted_callback. */
 static int with_callback(lua_State *lua)
 {
     (void)length_of(lua);
     lua_settop(lua, 2);
-    lua_pushcclosure(lua, paced_callback, 1);
+    lua_pushcclosure(lua, counted_callback, 1);
     return lua_tocfunction(lua, lua_upvalueindex(1))(lua);
 }
 

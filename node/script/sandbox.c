@@ -63,7 +63,8 @@ void sandbox_check_writable(lua_State *lua, int arg)
     }
 }
 
-/* Call Lua's original function, which `precede` has saved as upvalue 2. */
+/* Call Lua's original function, which `wrap_function` has saved as upvalue 2.
+ */
 static int call_original(lua_State *lua)
 {
     return lua_tocfunction(lua, lua_upvalueindex(2))(lua);
@@ -92,7 +93,7 @@ static int variadic(lua_State *lua)
 /* Replace the function `name` in the table on top of the stack by the wrapper
  * `first`, which continues with call_original. The wrapper gets the original's
  * first upvalue, because the original `pairs` reads it. */
-static void precede(lua_State *lua, const char *name, lua_CFunction first)
+static void wrap_function(lua_State *lua, const char *name, lua_CFunction first)
 {
     lua_getfield(lua, -1, name);
     if (lua_getupvalue(lua, -1, 1) == NULL) {
@@ -217,7 +218,8 @@ static int os_clock(lua_State *lua)
 
 /* ---- the globals ---- */
 
-/* Indexes on the Lua stack during sandbox_open. */
+/* Indexes on the Lua stack during sandbox_open. SHOWN is the empty, read-only
+ * table that getmetatable returns for a guard. */
 enum { GLOBALS = 1, SHOWN = 2 };
 
 static void open_library(lua_State *lua, lua_CFunction open)
@@ -257,11 +259,11 @@ static void open_base(lua_State *lua)
     publish(lua, "coroutine");
     lua_pushvalue(lua, GLOBALS);
     vm_set_functions(lua, replaced);
-    precede(lua, "next", raw_reader);
-    precede(lua, "pairs", raw_reader);
-    precede(lua, "rawget", raw_reader);
-    precede(lua, "rawset", raw_writer);
-    precede(lua, "setmetatable", raw_writer);
+    wrap_function(lua, "next", raw_reader);
+    wrap_function(lua, "pairs", raw_reader);
+    wrap_function(lua, "rawget", raw_reader);
+    wrap_function(lua, "rawset", raw_writer);
+    wrap_function(lua, "setmetatable", raw_writer);
     lua_pop(lua, 2);
 }
 
@@ -271,8 +273,8 @@ static void open_string(lua_State *lua)
     lua_pushnil(lua);
     lua_setfield(lua, -2, "dump");
     lib_string_replace(lua);
-    precede(lua, "char", variadic);
-    precede(lua, "format", variadic);
+    wrap_function(lua, "char", variadic);
+    wrap_function(lua, "format", variadic);
     publish(lua, "string");
 
     /* Make getmetatable("") return a read-only copy of {__index = string}, not
@@ -308,8 +310,8 @@ void sandbox_open(lua_State *lua)
     publish(lua, "table");
     open_library(lua, luaopen_math);
     vm_set_functions(lua, math);
-    precede(lua, "max", variadic);
-    precede(lua, "min", variadic);
+    wrap_function(lua, "max", variadic);
+    wrap_function(lua, "min", variadic);
     publish(lua, "math");
     lua_createtable(lua, 0, 1);
     lua_pushcfunction(lua, os_clock);
@@ -321,8 +323,8 @@ void sandbox_open(lua_State *lua)
     }
     lua_getfield(lua, GLOBALS, "redis");
     lua_setfield(lua, GLOBALS, "server"); /* its name in Valkey */
-    /* Create KEYS and ARGV now, so that they are part of the saved image, and a
-     * call need not grow the table of globals. */
+    /* Create KEYS and ARGV now, so that they are part of the cached copy of the
+     * heap (images.h), and a call need not grow the table of globals. */
     lua_pushboolean(lua, false);
     lua_setfield(lua, GLOBALS, "KEYS");
     lua_pushboolean(lua, false);

@@ -1,5 +1,10 @@
 /* The engine: compiles a script or restores its cached image, runs it, and
- * writes its reply. */
+ * writes its reply.
+ *
+ * An image is a copy of the Lua heap right after compiling (images.h). The host
+ * is the caller, whose callback `pace` checks the time limit and may pause the
+ * script (script.h). A LIMIT_MARK_* is the suffix of an error text that names
+ * the limit that was reached (node/resp/limit.h). */
 #include "node/script/script.h"
 
 #include <assert.h>
@@ -337,7 +342,7 @@ static enum script_result perform(struct script_engine *e, const struct call *c)
 
 static void report_limit(const struct vm *v, struct buffer *reply)
 {
-    const struct buffer *told = &v->command_reply;
+    const struct buffer *host_reply = &v->command_reply;
 
     if (v->limit == SCRIPT_LIMIT_TIME) {
         resp_error(reply, SCRIPT_ERROR_TIME);
@@ -359,9 +364,9 @@ static void report_limit(const struct vm *v, struct buffer *reply)
                     "ERR script exceeded its reply limit of %" PRIu64
                     " bytes and had no effect" LIMIT_MARK_REPLY,
                     v->host->reply_max);
-    } else if (!told->failed && buffer_size(told) > 0 &&
-               buffer_data(told)[0] == '-') {
-        buffer_append(reply, buffer_data(told), buffer_size(told));
+    } else if (!host_reply->failed && buffer_size(host_reply) > 0 &&
+               buffer_data(host_reply)[0] == '-') {
+        buffer_append(reply, buffer_data(host_reply), buffer_size(host_reply));
     } else {
         resp_error(reply, "ERR script exceeded a limit and had no effect");
     }

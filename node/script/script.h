@@ -1,6 +1,6 @@
 /* Runs Lua scripts as Redis 7.0 does, in a sandbox. It knows neither the store
  * nor Raft. The caller, called the host, provides callbacks that run commands,
- * check the time and write to the server log.
+ * check the time limit (`pace`) and write to the server log.
  *
  * Each call starts from a fresh heap, so nothing that a script changes in Lua
  * survives it. README.md describes the design.
@@ -34,6 +34,7 @@ enum {
     SCRIPT_STACK_BYTES = 1024 * 1024
 };
 
+/* LIMIT_MARK_TIME is a suffix that names the limit (node/resp/limit.h). */
 #define SCRIPT_ERROR_TIME                                                      \
     "ERR script exceeded its time limit and had no effect" LIMIT_MARK_TIME
 

@@ -1,3 +1,11 @@
+/*
+ * The allocator, garbage collection and limits of a script's Lua state.
+ *
+ * `pace` is the callback of the engine's caller (the host) that checks the time
+ * limit, and may pause the script (script.h). Work is counted in Lua
+ * instructions or their equivalent in bytes. An image is a copy of the heap
+ * right after compiling (images.h).
+ */
 #include "node/script/vm.h"
 
 #include <assert.h>
@@ -19,7 +27,7 @@ enum {
     COLLECTOR_START_BYTES = ARENA_KEPT_BYTES / 4 * 3,
     /* The most bytes that Lua instructions may read between two calls of
      * `pace`. */
-    UNPACED_BYTES = 128 * 1024 * 1024
+    BYTES_PER_CHECK = 128 * 1024 * 1024
 };
 
 void vm_leave(struct vm *v, enum script_result limit)
@@ -109,8 +117,9 @@ static void adapt_to_block(struct vm *v, size_t size)
     /* Call the hook more often as blocks get larger, because a single
      * instruction can read a whole block, as when it compares two strings. */
     if (size > v->block_max) {
-        v->hook_period = size < UNPACED_BYTES ? (int)(UNPACED_BYTES / size) : 1;
-        v->block_max = UNPACED_BYTES / (size_t)v->hook_period;
+        v->hook_period =
+            size < BYTES_PER_CHECK ? (int)(BYTES_PER_CHECK / size) : 1;
+        v->block_max = BYTES_PER_CHECK / (size_t)v->hook_period;
         needs_hook = true;
     }
     if (needs_hook) {
@@ -185,7 +194,7 @@ void vm_start(struct vm *v)
     v->allocated = arena_used(&v->arena);
     v->start_at = COLLECTOR_START_BYTES;
     plan_collection(v, v->allocated);
-    v->block_max = UNPACED_BYTES / VM_PACE_WORK;
+    v->block_max = BYTES_PER_CHECK / VM_PACE_WORK;
     /* The size of the image is an upper bound of its largest block. */
     adapt_to_block(v, v->allocated);
 }

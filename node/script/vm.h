@@ -3,7 +3,10 @@
  * When a script reaches a limit, vm_leave jumps out of Lua with longjmp. That
  * can happen in any allocation and in vm_work. The Lua state is never used
  * again, so nothing is cleaned up. To avoid leaks, C functions must keep their
- * memory in the arena (struct vm_text) or in struct vm. */
+ * memory in the arena (struct vm_text) or in struct vm.
+ *
+ * The host is the caller of the engine. Its callback `pace` checks the time
+ * limit, and may pause the script (script.h). */
 #ifndef NODE_SCRIPT_VM_H
 #define NODE_SCRIPT_VM_H
 
@@ -27,7 +30,8 @@ enum {
 
 struct vm {
     struct arena arena;
-    /* The main Lua thread, which has the same address in all images. */
+    /* The main Lua thread, which has the same address in all cached copies of
+     * the heap (images.h). */
     lua_State *main;
     struct buffer command_reply; /* receives the reply of script_host.call */
     /* The remaining fields are valid only during one call. */
@@ -61,6 +65,8 @@ void vm_start(struct vm *v);
 /* Collect no more garbage in this call. */
 void vm_stop_collector(struct vm *v);
 void vm_leave(struct vm *v, enum script_result limit) __attribute__((noreturn));
+/* Call the host's `pace` now, and end the script if it has exceeded its time or
+ * its instructions. */
 void vm_pace(struct vm *v);
 
 static inline struct vm *vm_of(lua_State *lua)

@@ -1,6 +1,10 @@
 /*
  * Implements collection.h. Each function passes the call to the packed form of
  * a small collection (packed.h) or to the tree form (unpacked.h).
+ *
+ * In the tree form, the key's value is a head with the collection's id and
+ * totals, and the elements are stored separately (head.h). A hidden field is a
+ * field of a hash that has expired, but is not deleted yet.
  */
 #include "node/store/collection.h"
 
@@ -142,7 +146,8 @@ uint64_t collection_memory(const struct collection *c, bool with_runs)
         ITEM_BYTES = 44,
         INDEX_BYTES = 18, /* the bytes of one member in the index by score */
         TIMED_BYTES = 72, /* an expiry, and a short name in the index */
-        /* Bytes of each element's key that a run (run.h) does not store. */
+        /* Bytes of each element's key that a run does not store. A run is one
+         * item that holds many neighboring elements (run.h). */
         RUN_SAVES = 10
     };
     uint64_t count = c->head.count, bytes = c->head.bytes;
@@ -329,6 +334,8 @@ bool collection_put_field(struct collection *c, struct bytes name,
     return c->count > before;
 }
 
+/* An owned element is one whose value begins with the number of its owner, such
+ * as the consumer of a pending entry. */
 bool collection_put_owned(struct collection *c, struct bytes name,
                           struct bytes value)
 {
@@ -495,8 +502,9 @@ void collection_insert(struct collection *c, uint64_t rank, struct bytes value)
 void collection_append(struct collection *c, const struct collection *from,
                        uint64_t rank, uint64_t n)
 {
-    /* If c is still empty, take the elements with their places (place.h). Whole
-     * runs can then be moved without hashing each element again. */
+    /* If c is still empty, take the elements with their sort keys (place.h).
+     * Whole runs can then be moved without hashing each element again. That
+     * needs a "movable" id, for which the hashes can be corrected (head.h). */
     if (c->count == 0 && is_packed(c) && n > PACKED_COUNT_MAX &&
         head_id_is_movable(from->head.id)) {
         if (unpack(c)) {

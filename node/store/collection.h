@@ -20,8 +20,10 @@
  * nothing, until store_take_failure; collection_save reports the failure too.
  * So a loop that waits for `count` to change may never end.
  *
- * Every function may call store_pace. A small collection is packed into the
- * value of its key (packed.h); a larger one has the tree form (unpacked.h).
+ * Every function may call store_pace, which lets a long command pause. A small
+ * collection is packed into the value of its key (packed.h); a larger one has
+ * the tree form (unpacked.h), in which that value is only a head with an id and
+ * totals (head.h).
  */
 #ifndef NODE_STORE_COLLECTION_H
 #define NODE_STORE_COLLECTION_H
@@ -37,7 +39,8 @@
 enum {
     COLLECTION_NUMBER_SIZE = 8,
     /* The first byte of the name of each entry of a stream. Short entries share
-     * items (run.h), which store only a part of each name. */
+     * one item of the store, called a run (run.h). Runs store only a part of
+     * each name. */
     COLLECTION_ENTRY_TAG = 'e'
 };
 
@@ -118,8 +121,8 @@ bool collection_remove(struct collection *c, struct bytes name);
 /* The cursors that a scan returns; see unpacked_scan. */
 enum collection_cursors {
     CURSORS_WIDE,     /* 32 bits, exactly those of release 0.5 */
-    CURSORS_UNTAGGED, /* only those of them that no short cursor equals */
-    CURSORS_SHORT     /* 31 bits; wide cursors are still accepted */
+    CURSORS_UNTAGGED, /* 32 bits, but never equal to a 31-bit cursor */
+    CURSORS_SHORT     /* 31 bits; 32-bit cursors are still accepted */
 };
 
 /* Scan a hash, set or sorted set: visit at least `count` elements, or all that

@@ -4,11 +4,13 @@
  *
  * A pass visits all trees in steps, and the store may change between two steps.
  * A pass begins when moving objects would free a sixteenth of the slabs. It
- * changes only addresses, so it has no effect on hashes, views or snapshots.
+ * changes only addresses, so it has no effect on hashes or snapshots, even one
+ * that is being written.
  *
  * Each call invalidates borrowed items and iterators, as a change does. So no
- * collection may be open, and no trial or other work may be paused. An item
- * that has a reference from outside the store does not move.
+ * collection may be open, and no command may be paused, nor the leader's
+ * tentative run of a request (trial.c). An item that has a reference from
+ * outside the store does not move.
  */
 #ifndef NODE_STORE_DEFRAG_H
 #define NODE_STORE_DEFRAG_H
@@ -21,7 +23,8 @@ struct store;
 
 enum {
     /* A pass begins only if it can free at least this much. Returning memory
-     * splits large pages, which makes every search slower; so it must pay. */
+     * splits large pages, which makes every search slower; so the gain must be
+     * worth that. */
     DEFRAG_BYTES_MIN = 16 * 1024 * 1024,
     /* The same while memory is short. */
     DEFRAG_SHORT_BYTES_MIN = 2 * 1024 * 1024,
@@ -52,7 +55,7 @@ enum defrag_need defrag_check(struct defrag *d, bool is_short);
 bool defrag_step(struct defrag *d, struct store *s, size_t n);
 /* Advance an urgent pass after the store has had n_changes changes, with work
  * in proportion to that number. So the pass ends even if writes leave no idle
- * time. Calls store_pace. */
+ * time. May pause, in store_pace. */
 void defrag_keep_up(struct defrag *d, struct store *s, uint64_t n_changes);
 
 #endif

@@ -1,3 +1,11 @@
+/*
+ * The expiry of the fields of a hash.
+ *
+ * A hidden field has expired, but is not deleted yet. The head is the value at
+ * the hash's key; its first_ms and last_ms are the earliest and latest expiry
+ * (head.h). The place of an item is its key without the id of the hash; in the
+ * index `order`, it is the expiry and the name.
+ */
 #include "node/store/fields.h"
 
 #include <assert.h>
@@ -82,9 +90,10 @@ void fields_put(struct collection *c, const struct element *e,
     }
 }
 
-/* Hidden field number i, in the order of expiry, passes the search on to the
- * element at position count + i. No search starts at such a position, and only
- * one field leads to it. So no search has a cycle, and no two meet. */
+/* If the element at a position is hidden, and is number i in the order of
+ * expiry, continue the search at position count + i. No search starts at such a
+ * position, and only one field leads to it. So no search has a cycle, and no
+ * two meet. */
 struct element fields_at(const struct collection *c, uint64_t rank)
 {
     uint8_t expiry[ELEMENTS_NUMBER_SIZE];

@@ -1,3 +1,10 @@
+/*
+ * Encodes and decodes a head: the value at the key of a large collection, whose
+ * elements are stored separately.
+ *
+ * A head is timed if it belongs to a hash with fields that expire. An item is
+ * movable if it can change its database without copying any elements.
+ */
 #include "node/store/head.h"
 
 #include <string.h>

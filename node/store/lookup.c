@@ -5,6 +5,9 @@
  * searched it before. So the store has a small cache of the positions of keys
  * in their trees. A cached position is used only if the key is still there. Any
  * change that may free a leaf invalidates all positions.
+ *
+ * `epoch` is 0 for a read. A write passes the store's epoch, a counter that
+ * each snapshot raises, so that the next incremental snapshot finds the change.
  */
 #include "node/store/internal.h"
 

@@ -1,3 +1,7 @@
+/*
+ * The packed form of a small collection: all elements are encoded in one value.
+ * The rank of an element is its position, from 0.
+ */
 #include "node/store/packed.h"
 
 #include <assert.h>

@@ -1,3 +1,7 @@
+/*
+ * Computes places. A place is the sort key of an element of a list: a sequence
+ * of big-endian u64.
+ */
 #include "node/store/place.h"
 
 #define MIDDLE (UINT64_C(1) << 63)

@@ -1,4 +1,6 @@
-/* An empty item of STORE_SETTINGS marks a store whose hash omits replies. */
+/* The store keeps the replies to some writes, so that a retry gets the same
+ * reply. An empty item in STORE_SETTINGS, the map of internal settings, records
+ * that the checksum of the store's data omits the bytes of these replies. */
 #include "node/store/replies.h"
 
 static const char key[] = "omits_replies";

@@ -8,8 +8,8 @@
  * A key reports the minimum of its database if its own revision is missing or
  * lower. That applies to keys from before revisions began, keys that store_swap
  * has moved, and restored keys. The first revision is the time in microseconds.
- * So the revisions of a cluster that was restored, or founded again, exceed all
- * earlier ones.
+ * So the revisions of a cluster that was restored, or created again from
+ * scratch, exceed all earlier ones.
  */
 #include "node/store/internal.h"
 #include "util/err.h"
@@ -33,8 +33,8 @@ static uint64_t get(struct store *s, const char *key, unsigned i)
 }
 
 /* Write numbers to a setting, as a side effect of another change. The write
- * must not count in n_replaced, and must not share the value of s->source,
- * which an enclosing store_copy may have set. */
+ * must not count in n_replaced, and must not share the value of s->source, the
+ * item that an enclosing store_copy may be copying. */
 static int put(struct store *s, const char *key, const uint64_t *numbers,
                size_t n)
 {
@@ -113,6 +113,8 @@ void revision_loading(struct store *s, struct bytes key)
     s->may_have_revisions |= bytes_is(key, revision_key);
 }
 
+/* Give the current change the next revision, unless it has one already or
+ * undoes a tentative change (trial.c). */
 int revision_take(struct store *s)
 {
     if (s->is_changing || s->is_undoing) {

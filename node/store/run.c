@@ -1,3 +1,12 @@
+/*
+ * A run is one item that holds many neighboring elements of a list or stream;
+ * run.h has the layout. Its anchor is the item's own key, with which the keys
+ * of the elements share a prefix.
+ *
+ * An epoch is the time between the starts of two snapshots. The slot of an
+ * element has two dirty bits, for a change in the item's epoch and for an
+ * earlier change that may be in no snapshot yet.
+ */
 #include "node/store/run.h"
 
 #include <assert.h>
@@ -9,11 +18,11 @@
 #include "util/slab.h"
 
 enum {
-    BODY_HEAD = 8, /* the two size words of an item */
-    HEAD_BYTES = sizeof(struct store_item) + RUN_BODY_OFFSET +
-                 offsetof(struct run, slots),
+    BODY_HEADER = 8, /* the two size words of an item */
+    HEADER_BYTES = sizeof(struct store_item) + RUN_BODY_OFFSET +
+                   offsetof(struct run, slots),
     SLOT_BYTES = sizeof(uint16_t),
-    BODY_MAX = BODY_HEAD + RUN_KEY_MAX + RUN_VALUE_MAX,
+    BODY_MAX = BODY_HEADER + RUN_KEY_MAX + RUN_VALUE_MAX,
     /* A run grows up to this size. A part that run_slice copies can be larger:
      * it has another key, so each record may need 15 more bytes. Its offsets
      * still fit in OFFSET_MASK. */
@@ -21,9 +30,9 @@ enum {
     /* A clone gets 1/8 more space than it needs, for later elements. */
     SLACK_SHARE = 8,
     OFFSET_MASK = 0x3fff,
-    MARK_EARLIER = 0x4000,
-    MARK_NOW = 0x8000,
-    MARKS = MARK_EARLIER | MARK_NOW
+    DIRTY_EARLIER = 0x4000,
+    DIRTY_NOW = 0x8000,
+    DIRTY_BITS = DIRTY_EARLIER | DIRTY_NOW
 };
 
 static const struct bytes none = {NULL, 0};
@@ -35,12 +44,12 @@ static struct run *writable(struct store_item *item)
 
 static const uint8_t *anchor_of(const struct store_item *item)
 {
-    return item->body + BODY_HEAD;
+    return item->body + BODY_HEADER;
 }
 
 static size_t used_bytes(const struct run *r)
 {
-    return HEAD_BYTES + (size_t)r->count * SLOT_BYTES + r->record_bytes;
+    return HEADER_BYTES + (size_t)r->count * SLOT_BYTES + r->record_bytes;
 }
 
 /* ---- records ---- */
@@ -109,13 +118,13 @@ static inline size_t body_of(const struct store_item *item, unsigned i,
 {
     const uint8_t *record = record_at(item, i);
     struct bytes value = record_value(record);
-    size_t key_size = record_key(item, record, out + BODY_HEAD);
+    size_t key_size = record_key(item, record, out + BODY_HEADER);
     uint64_t words = htole64(key_size | (uint64_t)STORE_ELEMENT << 24U |
                              (uint64_t)value.size << 32U);
 
     memcpy(out, &words, sizeof words);
-    memmove(out + BODY_HEAD + key_size, value.data, value.size);
-    return BODY_HEAD + key_size + value.size;
+    memmove(out + BODY_HEADER + key_size, value.data, value.size);
+    return BODY_HEADER + key_size + value.size;
 }
 
 struct totals {
@@ -141,7 +150,7 @@ static struct totals totals_of(const struct store_item *item, unsigned i,
             sizes[k] = body_of(item, i++, bodies[k]);
         }
         for (unsigned k = 0; k < n_batch; k++) {
-            size_t size = sizes[k] - BODY_HEAD;
+            size_t size = sizes[k] - BODY_HEADER;
 
             hash_add(&t.sum, item_hash_element(bodies[k], sizes[k]));
             t.data_bytes += size;
@@ -219,10 +228,10 @@ unsigned run_next_change(const struct store_item *item, unsigned i,
                          uint32_t since)
 {
     const struct run *r = run_of(item);
-    unsigned marks = (item->epoch >= since ? MARK_NOW : 0) |
-                     (r->earlier_epoch >= since ? MARK_EARLIER : 0);
+    unsigned dirty_bits = (item->epoch >= since ? DIRTY_NOW : 0) |
+                          (r->earlier_epoch >= since ? DIRTY_EARLIER : 0);
 
-    while (since > 0 && i < r->count && (r->slots[i] & marks) == 0) {
+    while (since > 0 && i < r->count && (r->slots[i] & dirty_bits) == 0) {
         i++;
     }
     return i;
@@ -248,7 +257,8 @@ size_t run_bytes_for(const struct store_item *item, struct bytes key,
 
 static size_t free_bytes(const struct run *r)
 {
-    return r->size - HEAD_BYTES - (size_t)r->count * SLOT_BYTES - r->heap_bytes;
+    return r->size - HEADER_BYTES - (size_t)r->count * SLOT_BYTES -
+           r->heap_bytes;
 }
 
 bool run_may_grow(const struct store_item *item, size_t extra)
@@ -277,11 +287,11 @@ void run_touch(struct store_item *item, uint32_t epoch, uint32_t saved_epoch)
     if (item->epoch == epoch) {
         return;
     }
-    unsaved = (item->epoch >= saved_epoch ? MARK_NOW : 0) |
-              (r->earlier_epoch >= saved_epoch ? MARK_EARLIER : 0);
+    unsaved = (item->epoch >= saved_epoch ? DIRTY_NOW : 0) |
+              (r->earlier_epoch >= saved_epoch ? DIRTY_EARLIER : 0);
     for (unsigned i = 0; i < r->count; i++) {
         r->slots[i] = (uint16_t)((r->slots[i] & OFFSET_MASK) |
-                                 (r->slots[i] & unsaved ? MARK_EARLIER : 0));
+                                 (r->slots[i] & unsaved ? DIRTY_EARLIER : 0));
     }
     r->earlier_epoch = item->epoch;
     item->epoch = epoch;
@@ -290,7 +300,7 @@ void run_touch(struct store_item *item, uint32_t epoch, uint32_t saved_epoch)
 /* Insert a slot at index i, and return the address at which the caller must
  * write the element's record. */
 static inline uint8_t *add_slot(struct store_item *item, unsigned i,
-                                size_t record_bytes, unsigned marks)
+                                size_t record_bytes, unsigned dirty_bits)
 {
     struct run *r = writable(item);
 
@@ -302,16 +312,16 @@ static inline uint8_t *add_slot(struct store_item *item, unsigned i,
     r->count++;
     r->heap_bytes = (uint16_t)(r->heap_bytes + record_bytes);
     r->record_bytes = (uint16_t)(r->record_bytes + record_bytes);
-    r->slots[i] = (uint16_t)(r->heap_bytes | marks);
+    r->slots[i] = (uint16_t)(r->heap_bytes | dirty_bits);
     return (uint8_t *)item + r->size - r->heap_bytes;
 }
 
 static void add_element(struct store_item *item, unsigned i, struct bytes key,
-                        struct bytes value, unsigned marks)
+                        struct bytes value, unsigned dirty_bits)
 {
     struct run *r = writable(item);
     size_t shared = shared_with(item, key), suffix = key.size - shared;
-    uint8_t *at = add_slot(item, i, 2 + suffix + value.size, marks);
+    uint8_t *at = add_slot(item, i, 2 + suffix + value.size, dirty_bits);
 
     *at++ = (uint8_t)((shared - RUN_ID_SIZE) << 4U | suffix);
     for (size_t k = shared; k < key.size; k++) {
@@ -332,7 +342,7 @@ struct checksum128 run_insert(struct store_item *item, unsigned i,
     uint8_t body[BODY_MAX + 1];
 
     assert(key.size <= RUN_KEY_MAX && value.size <= RUN_VALUE_MAX);
-    add_element(item, i, key, value, MARK_NOW);
+    add_element(item, i, key, value, DIRTY_NOW);
     if (is_hashed) {
         hash = item_hash_element(body, body_of(item, i, body));
         hash_add(&writable(item)->sum, hash);
@@ -351,7 +361,7 @@ void run_overwrite(struct store_item *item, unsigned i, struct bytes value)
         memcpy(item->body + (old.data - item->body), value.data, value.size);
     }
     hash_add(&r->sum, totals_of(item, i, 1).sum);
-    r->slots[i] |= MARK_NOW;
+    r->slots[i] |= DIRTY_NOW;
 }
 
 void run_erase(struct store_item *item, unsigned i, unsigned n)
@@ -384,12 +394,12 @@ static struct store_item *allocate(struct bytes anchor, size_t size,
         step *= 2;
     }
     size = slab_space((size + step - 1) / step * step);
-    item =
-        store_item_blank(anchor, size - sizeof *item - BODY_HEAD - anchor.size,
-                         STORE_RUN, epoch);
+    item = store_item_blank(anchor,
+                            size - sizeof *item - BODY_HEADER - anchor.size,
+                            STORE_RUN, epoch);
     if (item != NULL) {
-        memset(item->body + BODY_HEAD + anchor.size, 0,
-               HEAD_BYTES - sizeof *item - BODY_HEAD - anchor.size);
+        memset(item->body + BODY_HEADER + anchor.size, 0,
+               HEADER_BYTES - sizeof *item - BODY_HEADER - anchor.size);
         writable(item)->size = (uint16_t)size;
     }
     return item;
@@ -397,7 +407,7 @@ static struct store_item *allocate(struct bytes anchor, size_t size,
 
 struct store_item *run_new(struct bytes key, size_t value_size, uint32_t epoch)
 {
-    return allocate(key, HEAD_BYTES + SLOT_BYTES + 2 + value_size, epoch);
+    return allocate(key, HEADER_BYTES + SLOT_BYTES + 2 + value_size, epoch);
 }
 
 static struct store_item *clone_as(const struct store_item *item,
@@ -419,7 +429,8 @@ static struct store_item *clone_as(const struct store_item *item,
             const uint8_t *record = record_at(item, i);
             size_t n = record_size(record);
 
-            memcpy(add_slot(clone, i, n, from->slots[i] & MARKS), record, n);
+            memcpy(add_slot(clone, i, n, from->slots[i] & DIRTY_BITS), record,
+                   n);
         }
         return clone;
     }
@@ -449,7 +460,7 @@ struct store_item *run_slice(const struct store_item *item, unsigned i,
     struct run_key first_space, space;
     struct bytes first = run_key(item, i, &first_space);
     struct bytes last = run_key(item, i + n - 1, &space);
-    size_t shared = 0, size = HEAD_BYTES;
+    size_t shared = 0, size = HEADER_BYTES;
     struct store_item *slice;
 
     /* The keys are sorted, so the prefix that the first and the last key share
@@ -472,7 +483,7 @@ struct store_item *run_slice(const struct store_item *item, unsigned i,
     for (unsigned k = 0; k < n; k++) {
         add_element(slice, k, run_key(item, i + k, &space),
                     with_values ? run_value(item, i + k) : none,
-                    run_of(item)->slots[i + k] & MARKS);
+                    run_of(item)->slots[i + k] & DIRTY_BITS);
     }
     if (with_values) {
         writable(slice)->sum = totals_of(slice, 0, n).sum;
@@ -494,7 +505,7 @@ struct store_item *run_keys(const struct store_item *item)
     }
     keys =
         allocate(store_item_key(item),
-                 HEAD_BYTES + (size_t)from->count * SLOT_BYTES + record_bytes,
+                 HEADER_BYTES + (size_t)from->count * SLOT_BYTES + record_bytes,
                  item->epoch);
     if (keys == NULL) {
         return NULL;
@@ -526,7 +537,7 @@ static void finish(struct store_item *item, uint32_t *element_max)
 }
 
 /* Mark all elements as changed. The first loop sets four slots at a time. */
-static void mark_all(struct run *r)
+static void set_all_dirty(struct run *r)
 {
     unsigned count = r->count, i = 0;
 
@@ -534,11 +545,11 @@ static void mark_all(struct run *r)
         uint64_t slots;
 
         memcpy(&slots, &r->slots[i], sizeof slots);
-        slots |= MARK_NOW * UINT64_C(0x0001000100010001);
+        slots |= DIRTY_NOW * UINT64_C(0x0001000100010001);
         memcpy(&r->slots[i], &slots, sizeof slots);
     }
     for (; i < count; i++) {
-        r->slots[i] |= MARK_NOW;
+        r->slots[i] |= DIRTY_NOW;
     }
 }
 
@@ -550,7 +561,7 @@ void run_set_id(struct store_item *item, uint64_t id, uint32_t epoch)
 
     r->sum.high += (id - place_get_number(anchor_of(item))) * r->count;
     store_item_set_id(item, id, epoch);
-    mark_all(r);
+    set_all_dirty(r);
 }
 
 struct store_item *run_copy(const struct store_item *item, uint64_t id,
@@ -564,6 +575,8 @@ struct store_item *run_copy(const struct store_item *item, uint64_t id,
         return NULL;
     }
     run_set_id(copy, id, epoch);
+    /* The correction of the sum is valid only for the ids of "movable"
+     * collections, whose hashes do not cover the id (head.h). */
     if (!head_id_is_movable(old_id) || !head_id_is_movable(id)) {
         finish(copy, element_max); /* replaces the corrected sum */
     }
@@ -575,7 +588,7 @@ struct store_item *run_copy(const struct store_item *item, uint64_t id,
 bool run_list_fits(unsigned n, size_t value_bytes)
 {
     return n <= RUN_COUNT_MAX &&
-           HEAD_BYTES + (size_t)n * (SLOT_BYTES + 2 + 2) + value_bytes <=
+           HEADER_BYTES + (size_t)n * (SLOT_BYTES + 2 + 2) + value_bytes <=
                BYTES_MAX;
 }
 
@@ -585,7 +598,7 @@ struct store_item *run_of_list(uint64_t id, uint64_t first,
 {
     uint8_t data[RUN_ID_SIZE + PLACE_NUMBER_SIZE];
     struct bytes key = {data, sizeof data};
-    size_t suffix_max = 0, size = HEAD_BYTES;
+    size_t suffix_max = 0, size = HEADER_BYTES;
     struct store_item *item;
 
     for (uint64_t bits = first ^ (first + n - 1); bits != 0; bits >>= 8U) {
@@ -602,7 +615,7 @@ struct store_item *run_of_list(uint64_t id, uint64_t first,
     }
     for (unsigned i = 0; i < n; i++) {
         place_put_number(data + RUN_ID_SIZE, first + i);
-        add_element(item, i, key, values[i], MARK_NOW);
+        add_element(item, i, key, values[i], DIRTY_NOW);
     }
     finish(item, element_max);
     return item;

@@ -1,10 +1,10 @@
 /*
  * A run: one item that holds many short, neighboring elements of a list or a
- * stream, to save memory. Runs exist only in memory; hashes, views and files
- * see the single elements.
+ * stream, to save memory. Runs exist only in memory; the state hash and
+ * snapshots see the single elements.
  *
  *   item: header | key | struct run | slots, in key order | free | records
- *   slot: u16 with the distance of a record from the end, and two marks
+ *   slot: u16 with the distance of a record from the end, and two dirty bits
  *   record: u8 (shared << 4) + n | n bytes | u8 size of the value | value
  *
  * The key of the item is called the anchor. It is the key of the element with
@@ -12,11 +12,11 @@
  * element consists of the anchor's id, the next `shared` bytes of the anchor,
  * and the n bytes of the element's record.
  *
- * The marks of a slot say when its element changed, in epochs (internal.h). One
- * mark is set if the element has changed in the epoch of the item. The other is
- * set if it changed earlier, at the latest in `earlier_epoch`, and may not be
- * in a snapshot yet. So a delta snapshot gets only the changed elements of a
- * run.
+ * An epoch is the time between the starts of two snapshots (internal.h). One
+ * dirty bit of a slot is set if the element has changed in the epoch of the
+ * item. The other is set if it changed earlier, at the latest in
+ * `earlier_epoch`, and may not be in a snapshot yet. So a delta snapshot gets
+ * only the changed elements of a run.
  */
 #ifndef NODE_STORE_RUN_H
 #define NODE_STORE_RUN_H
@@ -113,16 +113,17 @@ struct store_item *run_clone(const struct store_item *item, size_t extra);
  * of hashes. */
 struct store_item *run_slice(const struct store_item *item, unsigned i,
                              unsigned n, bool with_values);
-/* Copy only the keys of a run: the copy has no values, no marks of changes and
- * no sum of hashes. */
+/* Copy only the keys of a run: the copy has no values, no dirty bits and no sum
+ * of hashes. */
 struct store_item *run_keys(const struct store_item *item);
 /* Copy a run for the collection with another id, and mark all elements as
- * changed in this epoch. If both ids are movable (head.h), the elements are not
- * hashed again. Otherwise they are, and *element_max is raised to the size of
- * the largest element (key and value). */
+ * changed in this epoch. If both ids are movable, that is, at least
+ * HEAD_MOVABLE_ID (head.h), the elements are not hashed again. Otherwise they
+ * are, and *element_max is raised to the size of the largest element (key and
+ * value). */
 struct store_item *run_copy(const struct store_item *item, uint64_t id,
                             uint32_t epoch, uint32_t *element_max);
-/* Create a run of n list elements, whose places (place.h) count up from
+/* Create a run of n list elements, whose sort keys (place.h) count up from
  * `first`. run_list_fits must be true for the values. Raises *element_max to
  * the size of the largest element. */
 struct store_item *run_of_list(uint64_t id, uint64_t first,
@@ -144,7 +145,7 @@ bool run_may_grow(const struct store_item *item, size_t extra);
  * used. */
 bool run_needs_clone(const struct store_item *item, size_t extra);
 /* Call before a run is changed, to move it to the current epoch. Clears the
- * marks of the changes before saved_epoch, which a snapshot has already
+ * dirty bits of the changes before saved_epoch, which a snapshot has already
  * saved. */
 void run_touch(struct store_item *item, uint32_t epoch, uint32_t saved_epoch);
 /* Insert an element at index i; the run must have space for it. Returns the

@@ -4,7 +4,8 @@
  * STORE_SETTINGS. node/command/source.h owns that item.
  *
  * While the store is a copy of the source, only the source expires keys:
- * store_expire and store_next_expiry skip all databases. Tokens still expire.
+ * store_expire and store_next_expiry skip all databases. The ids with which
+ * clients retry writes (STORE_TOKENS) still expire.
  */
 #ifndef NODE_STORE_SOURCE_H
 #define NODE_STORE_SOURCE_H

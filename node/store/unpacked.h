@@ -1,8 +1,10 @@
 /*
- * The tree form of a collection: each element is an item, or a part of a run,
- * in a map of elements (elements.h). Only collection.c calls these functions.
- * Each behaves like the function of the same name in collection.h, and each
- * change updates the head and `count` of the collection.
+ * The tree form of a large collection: its elements are in a separate map
+ * (elements.h), and the value at its key is a head with its id and totals
+ * (head.h). Each element is an item of that map, or a part of a run: one item
+ * that holds many neighboring elements (run.h). Only collection.c calls these
+ * functions. Each behaves like the function of the same name in collection.h,
+ * and each change updates the head and `count` of the collection.
  *
  * The key of an element is the collection's id, followed by a place:
  *   hash, set, sorted set: 32 bits of the name's XXH3, then the name
@@ -24,8 +26,9 @@ void unpacked_clear(struct collection *c);
  * for the id of the collection. */
 void unpacked_copy(struct collection *to, const struct collection *from,
                    uint64_t rank, uint64_t n);
-/* The same between two movable lists, but take the items of `from` where
- * possible. Afterwards, `from` may only be replaced or deleted. */
+/* The same between two lists whose elements are in the map STORE_MOVABLE
+ * (head.h), but take the items of `from` where possible. Afterwards, `from` may
+ * only be replaced or deleted. */
 void unpacked_take(struct collection *to, const struct collection *from,
                    uint64_t rank, uint64_t n);
 
@@ -52,7 +55,8 @@ uint64_t unpacked_append(struct collection *c, const struct collection *from,
                          uint64_t rank, uint64_t n);
 void unpacked_replace(struct collection *c, uint64_t rank, struct bytes value);
 /* Count the elements before a name. If `number` is not empty, count those
- * before (number, name) in the index by number. */
+ * before (number, name) in the index by number, which sorts by score, expiry or
+ * consumer (elements.h). */
 uint64_t unpacked_rank(const struct collection *c, struct bytes number,
                        struct bytes name);
 /* Count the elements in the index by number. */

@@ -1,4 +1,10 @@
-/* Copies and moves elements from one collection to another. */
+/* Copies and moves elements from one collection to another.
+ *
+ * A run is one item that holds many neighboring elements of a list or stream
+ * (run.h). The head of a collection is the value at its key, with its id and
+ * its totals (head.h). A movable collection has an id that is only added to the
+ * hashes of its elements, so they can get another id without being hashed
+ * again. */
 #include "node/store/node.h"
 #include "node/store/unpacked_private.h"
 #include "util/slab.h"
@@ -63,7 +69,7 @@ void unpacked_copy(struct collection *to, const struct collection *from,
 }
 
 /* Whether an item may get the id of another collection in place, because only
- * its tree needs it. */
+ * its tree needs it, and no snapshot in progress (s->view). */
 static bool may_take(const struct collection *from, struct store_item *item)
 {
     struct store *s = from->store;
@@ -150,6 +156,8 @@ static uint64_t count_untakable(const struct collection *from,
 void unpacked_take(struct collection *to, const struct collection *from,
                    uint64_t rank, uint64_t n)
 {
+    /* The leader undoes the changes of a trial (trial.c), so the old items must
+     * stay as they are. */
     if (to->store->in_trial) {
         unpacked_copy(to, from, rank, n);
         return;

@@ -1,4 +1,10 @@
-/* What the sources of unpacked.h share. */
+/* Helpers for the files that implement unpacked.h, the form of large
+ * collections.
+ *
+ * The head of a collection is the value at its key, with its id and its totals
+ * (head.h). The key of an element is that id and its place, the bytes that
+ * identify it in the collection. A run is one item that holds many neighboring
+ * elements of a list or stream (run.h). */
 #ifndef NODE_STORE_UNPACKED_PRIVATE_H
 #define NODE_STORE_UNPACKED_PRIVATE_H
 
@@ -41,7 +47,8 @@ static inline uint64_t first_rank(const struct tree *t, uint64_t id)
     return tree_rank(t, (struct bytes){encoded, sizeof encoded});
 }
 
-/* See collection_hide_expired. */
+/* Whether a field of a hash has expired, but is not deleted yet; see
+ * collection_hide_expired. */
 static inline bool is_hidden(const struct collection *c,
                              const struct store_item *element)
 {
