@@ -8,7 +8,8 @@
 
 enum { ABSENT_SEEN_MAX = 128 };
 
-/* The missing commands that clients have called. Its owner zeroes it. */
+/* The missing commands that clients have called. The caller zeroes it before
+ * the first use. */
 struct absent_seen {
     unsigned n;
     char names[ABSENT_SEEN_MAX][COMMAND_FULL_NAME_MAX];

@@ -1,3 +1,8 @@
+/* Runs and describes the blocking commands; see blocking.h.
+ *
+ * A "part" is the portion of a long queue that one reply may hold, at most
+ * PART_BYTES (part.h). store_pace reports progress, so that a long command can
+ * pause for heartbeats (node/store/store.h). */
 #include "node/command/blocking.h"
 
 #include <inttypes.h>
@@ -273,6 +278,7 @@ static void add_argument(struct blocking_narrowed *n, struct bytes argument)
     n->argv[n->argc++] = argument;
 }
 
+/* Append the arguments of an XREAD or XREADGROUP that reads only `key`. */
 static void narrow_stream(const struct blocking_call *call, struct bytes key,
                           struct stream_id after, struct blocking_narrowed *out)
 {

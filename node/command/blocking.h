@@ -19,7 +19,8 @@ enum blocking_kind {
     BLOCKING_READ   /* XREAD, which takes nothing away */
 };
 
-/* The `effects` callbacks of these commands in the table of list.h. */
+/* Finds the keys and the reply size of a BLMPOP or BZMPOP call; for the command
+ * table (list.h). */
 command_effects_cb command_effects_bmpop;
 
 /* One call of a blocking command, parsed. The pointers point into the arguments

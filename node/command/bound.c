@@ -1,3 +1,9 @@
+/* Computes upper bounds of the reply size, memory and work of a write; see
+ * bound.h.
+ *
+ * "Work" is an estimate of running time (elements.h). A proposal is the payload
+ * of a log entry. A write that may reach a limit needs a trial: the leader runs
+ * it and undoes it before logging it. */
 #include "node/command/bound.h"
 
 #include <string.h>
@@ -22,8 +28,8 @@ enum {
     STREAM_REPLY_RATIO = 6,
     /* What any request can add in nodes of the store's trees. */
     STRUCTURE_BYTES = 16 * 1024,
-    /* What a packed hash, set or sorted set can grow by with one more element.
-     */
+    /* What a small hash, set or sorted set can grow by when one more element
+     * converts it from one packed string to a tree. */
     UNPACKED_BYTES = 24 * 1024,
     /* A collection that RESTORE creates is at most this many times as large as
      * the payload. */
@@ -46,9 +52,11 @@ struct bound {
     /* The memory for arguments and moved data, and for all other new data. */
     uint64_t stored, created;
     uint64_t processed; /* the most bytes of strings that one command reads */
-    bool returns_parts; /* see part.h */
+    /* A reply from a long queue is cut at PART_BYTES (part.h). */
+    bool returns_parts;
     bool depends_on_data;
-    bool has_moves; /* they can gather the elements of copies in one key */
+    /* Commands such as LMOVE can gather the elements of copies in one key. */
+    bool has_moves;
     bool extends_value;
     /* The name of a channel, group or consumer may be too long. */
     bool has_long_name;
@@ -162,6 +170,8 @@ static uint64_t stored_bytes(const struct command *c,
     if (!command_changes_keys(c)) {
         return 0;
     }
+    /* The hash commands that release 0.5 added (LEVEL_5) include all that set
+     * the expiry of a field. */
     if ((c->categories & (CATEGORY_SORTEDSET | CATEGORY_GEO)) != 0 ||
         ((c->categories & CATEGORY_HASH) != 0 && c->level == LEVEL_5)) {
         bytes += arguments;
@@ -178,7 +188,8 @@ static uint64_t stored_bytes(const struct command *c,
 
 /* The most bytes that a command can add to the data. Pending entries and
  * consumers of stream groups count as 0, because the leader checks them
- * separately (COMMAND_DRAINS). */
+ * separately. The commands that add them, such as XREADGROUP, have the flag
+ * COMMAND_DRAINS. */
 static uint64_t created_bytes(const struct command *c,
                               const struct command_effects *e, uint64_t keys,
                               uint64_t arguments)
@@ -189,6 +200,8 @@ static uint64_t created_bytes(const struct command *c,
     if ((c->flags & COMMAND_DUMPED) != 0 && e->is_long) {
         return bound_times(arguments, DUMP_RATIO_MAX);
     }
+    /* COMMAND_BUILDS: it stores a result that it computes from other keys, as
+     * SUNIONSTORE does. */
     if ((c->flags & COMMAND_BUILDS) != 0) {
         /* A member of a set takes twice the space in a sorted set. */
         return c->code == COMMAND_CODE_ZUNIONSTORE ? 2 * keys : keys;
@@ -347,6 +360,8 @@ bool bound_may_exceed(const struct proposal *p, const struct bound_state *state,
     bool is_single = p->kind == PROPOSAL_COMMAND;
     uint64_t created_max = COMMAND_PROCESSED_MAX, memory;
 
+    /* `restores` marks a write that undoes a pop; it may exceed the memory
+     * limit. */
     if (p->restores ||
         (is_single ? (command_by_code(p->code)->flags & COMMAND_NO_TRIAL) != 0
                    : p->kind != PROPOSAL_TRANSACTION)) {

@@ -1,4 +1,7 @@
-/* PUBLISH, and the arguments of subscriptions. */
+/* PUBLISH, and the arguments of subscriptions.
+ *
+ * A LIMIT_MARK_* is the suffix of an error text that names the exceeded limit
+ * (node/resp/limit.h). */
 #include "node/command/channels.h"
 
 #include "node/command/glob.h"
@@ -34,6 +37,7 @@ uint32_t channels_count(const struct command *c, uint32_t argc)
                                                : 0;
 }
 
+/* has_rules: the user has ACL rules about channels. */
 bool channels_are_for_sentinel(const struct command *c, uint32_t argc,
                                const struct bytes *argv, bool has_rules)
 {
@@ -122,5 +126,6 @@ void command_publish(struct command_env *env, uint32_t argc,
                                        : (int64_t)events->publish(
                                              events->ctx, argv[1], argv[2],
                                              command_is(argv[0], "SPUBLISH")));
+    /* The number of receivers differs between nodes. */
     env->n_local_bytes += buffer_size(reply) - start;
 }

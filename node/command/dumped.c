@@ -1,3 +1,8 @@
+/* Converts collections to and from the RDB format of Redis; see dumped.h.
+ *
+ * "Work" is an estimate of running time, which is limited for each request
+ * (elements.h). store_pace reports it, so that a long command can pause for
+ * heartbeats. */
 #include "node/command/dumped.h"
 
 #include <string.h>
@@ -60,7 +65,8 @@ static void put_string(struct writing *w, struct bytes text)
     put(w, text.data, text.size);
 }
 
-/* The earliest expiry of a visible field; 0 if none expires. */
+/* The earliest expiry of a field that has not expired yet; 0 if none
+ * expires. */
 static uint64_t earliest_expiry(struct writing *w, const struct collection *c)
 {
     struct collection_iter it;
@@ -318,6 +324,7 @@ static void write_stream(struct writing *w, const struct collection *c)
     }
 }
 
+/* The RDB type of a value, and the RDB version that this type needs. */
 struct form {
     uint8_t type, version;
     uint64_t first_ms; /* the earliest expiry of a field; 0: none is written */
@@ -377,7 +384,7 @@ unsigned dumped_export(const struct collection *c, enum dumped_fields fields,
                        : form_of(&w, c, fields).version;
 }
 
-/* ---- building ---- */
+/* ---- building a collection from decoded RDB data ---- */
 
 static struct stream_id id_of(struct rdb_id id)
 {

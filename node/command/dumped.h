@@ -3,7 +3,8 @@
  *
  * All nodes and releases must agree on the input that dumped_add accepts and on
  * the bytes that dumped_write produces, because both run when log entries are
- * applied. Both may pause in store_pace. */
+ * applied. Both may pause, so that the node can send heartbeats during long
+ * work. */
 #ifndef NODE_COMMAND_DUMPED_H
 #define NODE_COMMAND_DUMPED_H
 

@@ -1,3 +1,10 @@
+/* Encodes, decodes and applies effects; see effects.h.
+ *
+ * Effects are the changes of a script or a ONCE request, which are logged
+ * instead of the request. A token is the client's id for a ONCE request, and is
+ * stored with the reply so that a retry does not run again. A stamp identifies
+ * a write of a gateway, the proxy that retries writes after a failover
+ * (stamp.h). */
 #include "node/command/effects.h"
 
 #include <string.h>
@@ -87,6 +94,9 @@ static int get_command(struct byte_reader *r, struct bytes *argv,
     if (rc != 0) {
         return rc;
     }
+    /* An effect is a write, or a read that turns on the revision numbers of
+     * keys (COMMAND_REVISES). It is never a script or ONCE itself
+     * (COMMAND_TRIAL). */
     return (out->command->flags & (COMMAND_WRITE | COMMAND_REVISES)) != 0 &&
                    (out->command->flags & COMMAND_TRIAL) == 0 &&
                    command_decode_args(r, out->command, out->argc, argv)
@@ -187,6 +197,7 @@ static int change_item(const struct command_env *env, const struct effect *e)
         rc = store_delete(store, STORE_SCRIPTS, e->key);
         return rc == ERR_NOTFOUND ? 0 : rc;
     }
+    /* Record that releases 0.1 and 0.2 can no longer load the store. */
     rc = store_leave_old_format(store);
     return rc != 0 ? rc
            : e->kind == EFFECT_KEEP_TOKEN
@@ -231,6 +242,7 @@ void effects_run(const struct effects *e, struct command_env *env,
     for (uint32_t i = 0; env->error == 0 && effects_next(&r, argv, &effect);
          i++) {
         if (i > 0) {
+            /* Let a long entry pause for heartbeats. */
             store_pace(env->store, STORE_WORK_PACE);
         }
         if (effect.kind >= EFFECT_KEEP_TOKEN) {

@@ -1,3 +1,9 @@
+/* What the commands on collections share; see elements.h.
+ *
+ * "Work" is an estimate of running time, which is limited for each request. A
+ * LIMIT_MARK_* is the suffix of an error text that names the exceeded limit
+ * (node/resp/limit.h). A "hidden" field of a hash has expired, but is not
+ * deleted yet. */
 #include "node/command/elements.h"
 
 #include "node/command/score.h"
@@ -11,6 +17,8 @@ static inline void hide(struct command_env *env, struct collection *c)
 {
     if (c->head.first_ms != 0 && command_has_passed(env, c->head.first_ms)) {
         collection_hide_expired(c, env->now_ms);
+        /* The reply now reveals that the replicated clock has passed an
+         * expiry. */
         env->shows_clock = true;
     }
 }
@@ -19,6 +27,8 @@ void command_hide_expired(struct command_env *env, struct collection *c)
 {
     if (c->head.first_ms != 0) {
         hide(env, c);
+        /* Have a read repeated if the next field has already expired by the
+         * leader's clock. */
         (void)command_is_before(env, collection_next_expiry(c));
     }
 }
@@ -77,7 +87,8 @@ static void notify_saving(struct command_env *env, const struct collection *c,
     if (!c->changed) {
         return;
     }
-    /* No sweep will see these fields. */
+    /* Report the expired fields that this write removes, because the periodic
+     * deletion of expired data will not find them. */
     if (c->replaced_hidden || (c->count == 0 && c->n_hidden > 0)) {
         notify_expired(env, c->key, STORE_EXPIRED_SOME_FIELDS);
     }
@@ -208,6 +219,7 @@ bool command_may_add(struct command_env *env, uint64_t n_elements,
 bool command_may_allocate(const struct command_env *env, uint64_t n_bytes,
                           struct buffer *reply)
 {
+    /* Log entries from before release 0.4 (LEVEL_4) had no such limit. */
     if (command_since(env, LEVEL_4) && n_bytes > env->limits->processed_max) {
         resp_errorf(
             reply,
@@ -359,6 +371,7 @@ void command_reply_score(const struct command_env *env, double score,
 {
     char text[SCORE_TEXT_MAX];
 
+    /* Report progress, so that a long command can pause for heartbeats. */
     store_pace(env->store, score_format_work(score));
     resp_double(reply, env->resp3, score_format(score, text));
 }

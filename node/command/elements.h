@@ -1,6 +1,10 @@
 /* What the commands on collections share: opening a key, limits, and replies
  * with elements. README.md has the rules for such a command.
  *
+ * "Work" is an estimate of running time, which is limited for each request. An
+ * `effects` callback predicts the keys and the reply size of a call before it
+ * runs (command.h).
+ *
  * Functions that return bool return false after writing an error reply. */
 #ifndef NODE_COMMAND_ELEMENTS_H
 #define NODE_COMMAND_ELEMENTS_H
@@ -11,8 +15,10 @@
 /* Open a key of this type, or an empty collection if it is absent. */
 bool command_open(struct command_env *env, struct bytes key, uint8_t type,
                   struct collection *c, struct buffer *reply);
-/* The same for a hash that is read only with command_get_field. A read then
- * waits for the clock only if a field that it names is due. */
+/* The same for a hash that is read only with command_get_field. A read must
+ * wait if its data has expired by the leader's clock, but not yet by the clock
+ * in the log. With this function, only the fields that the read names cause
+ * that wait. */
 bool command_open_fields(struct command_env *env, struct bytes key,
                          struct collection *c, struct buffer *reply);
 /* As collection_get; it writes no reply. */
@@ -22,8 +28,9 @@ bool command_get_field(struct command_env *env, const struct collection *c,
 bool command_reply_fields(struct command_env *env, const struct collection *c,
                           const struct bytes *names, uint32_t n,
                           struct buffer *reply);
-/* Call after collection_open of what may be a hash, as command_open does: hide
- * the fields that have expired, and set env->due and env->shows_clock. */
+/* Make a hash skip its expired fields, and record in env whether the reply
+ * depends on an expiry time. Call it after collection_open of a key that may be
+ * a hash, as command_open does. */
 void command_hide_expired(struct command_env *env, struct collection *c);
 /* Call collection_save, which must follow every change. If the collection has
  * changed, also send the keyspace notification `event`, such as "hset". It
@@ -77,9 +84,9 @@ bool command_may_work(struct command_env *env, uint64_t work,
 /* Count work without ever refusing it. Commands that remove elements use this,
  * so that a key of any size can be shrunk. */
 void command_did_work(struct command_env *env, uint64_t work);
-/* Count elements that the command may add against processed_max, and refuse
- * them if they exceed that limit. n_bytes is the size of their names and
- * values. Call it before changing any key. */
+/* Count elements that the command may add against the memory limit of a request
+ * (processed_max), and refuse them if they exceed that limit. n_bytes is the
+ * size of their names and values. Call it before changing any key. */
 bool command_may_add(struct command_env *env, uint64_t n_elements,
                      uint64_t n_bytes, struct buffer *reply);
 /* Whether a command may allocate n_bytes of temporary memory while it runs.

@@ -1,16 +1,18 @@
 /* What the GEO commands share. Their keys are sorted sets whose scores are
  * positions (globe.h). The parsers return false after writing an error reply;
- * reply NULL: none. */
+ * if `reply` is NULL, they write nothing. */
 #ifndef NODE_COMMAND_GEO_H
 #define NODE_COMMAND_GEO_H
 
 #include "node/command/elements.h"
 #include "node/command/globe.h"
 
-/* The units of work for computing or writing one number. */
+/* The cost of computing or writing one number, in the units that limit the
+ * running time of a request (elements.h). */
 enum { GEO_NUMBER_WORK = 8 };
 
-/* Like command_accept, but `reply` may be NULL. */
+/* Return true if `error` is NULL. Otherwise write it as the reply, unless
+ * `reply` is NULL. */
 static inline bool geo_accept(const char *error, struct buffer *reply)
 {
     return reply != NULL ? command_accept(error, reply) : error == NULL;

@@ -188,11 +188,12 @@ double globe_distance_m(struct globe_point a, struct globe_point b)
 bool globe_contains(const struct globe_shape *shape, struct globe_point p,
                     double *distance_m)
 {
-    struct globe_point abreast = {shape->center.longitude, p.latitude};
+    struct globe_point on_center_meridian = {shape->center.longitude,
+                                             p.latitude};
 
     if (shape->is_box &&
         (meridian_distance_m(p, shape->center) > shape->half_height_m ||
-         globe_distance_m(p, abreast) > shape->half_width_m)) {
+         globe_distance_m(p, on_center_meridian) > shape->half_width_m)) {
         return false;
     }
     *distance_m = globe_distance_m(shape->center, p);

@@ -1,4 +1,7 @@
-/* Hashes: fields with values. */
+/* Hashes: fields with values.
+ *
+ * "Work" is an estimate of running time, which is limited for each request
+ * (elements.h). */
 #include "node/command/elements.h"
 #include "node/command/float80.h"
 #include "node/resp/number.h"

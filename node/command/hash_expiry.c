@@ -1,8 +1,12 @@
 /* The commands on hashes that end with "FIELDS numfields field ...": the
  * families of HEXPIRE and HTTL, HPERSIST, HGETEX, HGETDEL and HSETEX.
  *
- * Times count as in expire.c. Errors are those of Redis 8.0, where all of these
- * commands but HSETEX check the type of the key before their arguments. */
+ * Relative times count from the time of the log entry, as in expire.c. Errors
+ * are those of Redis 8.0, where all of these commands but HSETEX check the type
+ * of the key before their arguments.
+ *
+ * "Work" is an estimate of running time, which is limited for each request
+ * (elements.h). */
 #include "node/command/elements.h"
 #include "util/number.h"
 
@@ -23,7 +27,8 @@ struct call {
 
 /* ---- arguments ---- */
 
-/* The unit and origin of the time in the families of HEXPIRE and HTTL. */
+/* Whether a command of the HEXPIRE or HTTL family uses seconds or milliseconds,
+ * and absolute or relative times. */
 static struct command_expiry expiry_of_name(struct bytes name)
 {
     bool seconds = !command_is((struct bytes){name.data, 2}, "HP");
@@ -50,12 +55,14 @@ static bool parse_time(const struct command_env *env,
         return command_accept("ERR invalid expire time, must be >= 0", reply);
     }
     if (n > 0 && !e->absolute) {
+        /* If the clocks of the voters disagree, count from the latest, so that
+         * no field expires early. */
         base = command_grant_ms(env);
     }
     if ((uint64_t)n <= number_excess(COLLECTION_EXPIRY_MAX, base) / unit) {
         call->at_ms = base + (uint64_t)n * unit;
         call->at_ms += call->at_ms == 0; /* which would mean no expiry */
-    } else if (env->is_of_source) {      /* Valkey accepts later times */
+    } else if (env->is_of_source) { /* imported; Valkey accepts later times */
         call->at_ms = COLLECTION_EXPIRY_MAX;
     } else {
         (void)command_name_lower(command_find(name)->name, lower);

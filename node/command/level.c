@@ -1,4 +1,6 @@
-/* The feature level as an item of STORE_SETTINGS: one byte. */
+/* Stores the feature level as one byte among the replicated settings. The
+ * feature level is the newest release whose log entries all members can apply;
+ * level n is release 0.n (level.h). */
 #include "node/command/level.h"
 
 #include "node/store/replies.h"
@@ -24,8 +26,12 @@ int level_raise(struct store *store, uint8_t level)
     }
     rc = store_set(store, STORE_SETTINGS, bytes_of(key),
                    (struct bytes){&level, 1}, STORE_STRING, 0);
+    /* From level 5 on, the replies that are stored for retries are left out of
+     * the hash by which nodes compare their data. */
     if (rc == 0 && !version_of_level(level)->hashes_replies) {
         rc = store_begin_replies(store);
     }
+    /* From level 4 on, new collections use a layout in which MOVE need not copy
+     * the elements. */
     return rc == 0 ? store_begin_movable(store) : rc;
 }

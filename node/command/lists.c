@@ -197,7 +197,8 @@ bool command_check_lmove(uint32_t argc, const struct bytes *argv,
         reply);
 }
 
-/* Also the blocking pops of one element. */
+/* Predict, before the command runs, that its reply has one element. Also for
+ * the blocking pops of one element. */
 void command_effects_lmove(uint32_t argc, const struct bytes *argv,
                            struct command_effects *effects)
 {

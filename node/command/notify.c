@@ -1,3 +1,6 @@
+/* Keyspace notifications and their setting; see notify.h.
+ *
+ * A notify_probe only records whether a command would send a notification. */
 #include "node/command/notify.h"
 
 #include <string.h>
@@ -123,6 +126,8 @@ bool notify_check(struct bytes text, struct buffer *reply)
     return true;
 }
 
+/* Mark the calls that need a log entry of at least format version 2
+ * (is_new). */
 void command_effects_config(uint32_t argc, const struct bytes *argv,
                             struct command_effects *effects)
 {

@@ -29,8 +29,8 @@ enum notify_flag {
 enum { NOTIFY_TEXT_MAX = 16 }; /* with NUL */
 
 /* The callbacks that receive keyspace notifications and published messages. The
- * arguments are borrowed. A callback may pause the entry with store_pace, but
- * must not change the store. */
+ * arguments are borrowed. A callback may pause to let the node send heartbeats,
+ * but must not change the store. */
 struct command_events {
     void *ctx;
     unsigned flags; /* enum notify_flag: the events that are wanted */
@@ -60,8 +60,9 @@ static inline void command_notify(const struct command_env *env,
 void notify_expired(const struct command_env *env, struct bytes key,
                     enum store_expired what);
 
-/* Finds out in a trial whether a write sends a notification. Such a write needs
- * a log entry even if it changes nothing: any node may have a subscriber. */
+/* Finds out whether a write sends a notification, when the leader runs and
+ * undoes the write before logging it. Such a write needs a log entry even if it
+ * changes nothing: any node may have a subscriber. */
 struct notify_probe {
     struct command_events events;
     bool has_notified;

@@ -1,4 +1,8 @@
-/* The arguments of ONCE: token [PX milliseconds] [command [argument ...]]. */
+/* The arguments of ONCE: token [PX milliseconds] [command [argument ...]].
+ *
+ * ONCE runs a command at most once. Its reply is stored for keep_ms under a
+ * token that the client chooses, and a retry with that token returns the stored
+ * reply. */
 #ifndef NODE_COMMAND_ONCE_H
 #define NODE_COMMAND_ONCE_H
 
@@ -27,7 +31,7 @@ bool once_parse(uint32_t argc, const struct bytes *argv, struct once_call *out,
  * result points into `space`. */
 struct bytes once_key(struct bytes user, struct bytes token,
                       uint8_t space[ONCE_KEY_MAX]);
-/* Delete the tokens of a user. Calls store_pace. Errors: ERR_NOMEM. */
+/* Delete the tokens of a user. May pause for heartbeats. Errors: ERR_NOMEM. */
 int once_delete_all(struct store *store, struct bytes user);
 
 #endif

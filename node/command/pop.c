@@ -1,3 +1,4 @@
+/* Pops from the first of several lists or sorted sets; see pop.h. */
 #include "node/command/pop.h"
 
 bool pop_parse(uint8_t type, uint32_t argc, const struct bytes *argv,
@@ -39,6 +40,8 @@ void pop_first(struct command_env *env, const struct pop *pop,
     struct collection c;
 
     for (uint32_t i = 0; i < pop->n_keys; i++) {
+        /* Report progress, so that a command with many keys can pause for
+         * heartbeats. */
         store_pace(env->store, STORE_WORK_SEARCH);
         if (!command_open(env, pop->keys[i], pop->type, &c, reply)) {
             return;

@@ -1,5 +1,10 @@
 /* Random elements. They are chosen by position, with the random number
- * generator in struct command_env, so all nodes choose the same elements. */
+ * generator in struct command_env, so all nodes choose the same elements.
+ *
+ * "Work" is an estimate of running time, which is limited for each request
+ * (elements.h). store_pace reports it, so that a long command can pause for
+ * heartbeats. A command_effects_* function predicts the keys and the reply size
+ * of a call before it runs (command.h). */
 #include <stdlib.h>
 
 #include "node/command/elements.h"
@@ -69,10 +74,12 @@ uint64_t *command_sample(struct command_env *env, uint64_t count, uint64_t n,
     return table;
 }
 
-/* Count the work of passing the hidden fields in n draws. If one visit of all
- * fields costs less, set *all to the others, which the caller frees. */
-static bool pass_hidden(struct command_env *env, const struct collection *c,
-                        uint64_t n, struct element **all, struct buffer *reply)
+/* Count the work of skipping a hash's expired but undeleted fields (n_hidden)
+ * in n random draws. If one visit of all fields costs less, set *all to an
+ * array of the live fields, which the caller frees. */
+static bool account_for_expired(struct command_env *env,
+                                const struct collection *c, uint64_t n,
+                                struct element **all, struct buffer *reply)
 {
     uint64_t visits = c->count + c->n_hidden;
     uint64_t each = c->n_hidden * 4 * COMMAND_WORK_SEARCH / c->count;
@@ -115,7 +122,8 @@ bool command_reply_ranks(struct command_env *env, const struct collection *c,
     struct element *all = NULL;
     bool fits = true;
 
-    if (c->n_hidden > 0 && n > 0 && !pass_hidden(env, c, n, &all, reply)) {
+    if (c->n_hidden > 0 && n > 0 &&
+        !account_for_expired(env, c, n, &all, reply)) {
         return false;
     }
     command_reply_head(env, form, n, reply);
@@ -202,7 +210,8 @@ void command_reply_random(struct command_env *env, uint8_t type,
                       reply);
     } else if (c.count == 0) {
         resp_null(reply);
-    } else if (c.n_hidden == 0 || pass_hidden(env, &c, 1, &all, reply)) {
+    } else if (c.n_hidden == 0 ||
+               account_for_expired(env, &c, 1, &all, reply)) {
         command_reply_value(
             env, element_at(env, &c, all, command_random(env, c.count)).name,
             reply);

@@ -9,7 +9,7 @@ struct writer {
     const struct rdb_save *s;
     struct buffer value;
     struct bytes key; /* of that value */
-    bool has_key;     /* it is written */
+    bool has_key;     /* the key is already written */
     bool is_in_pieces;
     uint64_t crc, n_keys[STORE_DATABASES];
     unsigned db, version;
@@ -86,7 +86,9 @@ static void put_piece(struct writer *w)
     buffer_truncate(&w->value, 0);
 }
 
-/* store_pace_cb */
+/* The store calls this regularly during long work (store_pace_cb). Flush the
+ * bytes encoded so far, or else pass an empty write, so that the caller sees
+ * progress. */
 static void pace(void *ctx)
 {
     struct writer *w = ctx;

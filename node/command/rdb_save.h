@@ -1,6 +1,7 @@
 /* Encodes the keys of a store as an RDB file. Values are encoded as by DUMP,
- * and the file gets the oldest version that has these encodings. It has no
- * auxiliary fields, by which dropin/volume.h tells it from a file of Redis.
+ * and the file gets the oldest version that has these encodings. Unlike a file
+ * of Redis, it has no auxiliary fields; dropin/volume.h uses that to recognize
+ * it.
  *
  * Needs memory for the largest stream; other values are written in pieces.
  * Thread: that of the store. */
@@ -12,7 +13,8 @@
 /* The callbacks return 0, or a negative code that ends the file. */
 struct rdb_save {
     struct store *store;
-    uint64_t clock_ms; /* keys and fields that end by then are left out */
+    /* Keys and fields that have expired by then are left out. */
+    uint64_t clock_ms;
     enum dumped_fields fields;
     void *ctx;
     /* Takes the next bytes, borrowed. size may be 0 during long work. */
@@ -23,7 +25,8 @@ struct rdb_save {
                   bool *is_wanted);
 };
 
-/* Returns the version of the file. Afterwards the store has no store_on_pace.
+/* Returns the version of the file. Clears the store's progress callback
+ * (store_on_pace).
  * Errors: ERR_NOMEM, and those of the callbacks; the file then lacks its end,
  * so no server loads it. */
 int rdb_save(const struct rdb_save *s);

@@ -1,4 +1,8 @@
-/* REVISION, the condition IFREV, and the arguments of CHANGES. */
+/* REVISION, the condition IFREV, and the arguments of CHANGES.
+ *
+ * A revision is a number that grows with every change of the store; each key
+ * has that of its last change. REVISION returns it, IFREV makes a write depend
+ * on it, and CHANGES lists the changes after it. */
 #include "node/command/revision.h"
 
 #include "node/command/internal.h"
@@ -71,8 +75,8 @@ bool revision_compare(struct command_env *env, struct bytes key,
 {
     uint64_t revision;
 
-    /* In a transaction that an earlier release logged, IFREV was a syntax
-     * error. Replaying that entry must give the same error. */
+    /* In a transaction that a release before 0.3 (LEVEL_3) logged, IFREV was a
+     * syntax error. Replaying that entry must give the same error. */
     if (!command_since(env, LEVEL_3)) {
         resp_error(reply, command_error_syntax);
         return false;

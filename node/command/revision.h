@@ -1,5 +1,9 @@
 /* The condition IFREV, and the arguments of CHANGES. All functions return false
- * after writing an error reply. */
+ * after writing an error reply.
+ *
+ * A revision is a number that grows with every change of the store; each key
+ * has that of its last change. REVISION returns it, IFREV makes a write depend
+ * on it, and CHANGES lists the changes after it. */
 #ifndef NODE_COMMAND_REVISION_H
 #define NODE_COMMAND_REVISION_H
 

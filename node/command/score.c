@@ -1,3 +1,7 @@
+/* Converts the scores of sorted sets; see score.h.
+ *
+ * The *_work functions estimate running time, in the units that limit a request
+ * (elements.h). */
 #include "node/command/score.h"
 
 #include <assert.h>

@@ -1,4 +1,7 @@
-/* Sets: the commands on single members. sets_combine.c combines sets. */
+/* Sets: the commands on single members. sets_combine.c combines sets.
+ *
+ * "Work" is an estimate of running time, which is limited for each request
+ * (elements.h). */
 #include <stdlib.h>
 
 #include "node/command/elements.h"

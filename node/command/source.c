@@ -1,3 +1,9 @@
+/* The IMPORT command, and the replicated state of a move or an online restore;
+ * source.h has the phases.
+ *
+ * A "move" copies a running Redis, the "source", into the cluster. Its data
+ * arrive in batches: transactions that begin with IMPORT AT. A "token" is the
+ * id under which ONCE stores a reply for retries. */
 #include "node/command/source.h"
 
 #include <stdio.h>
@@ -15,17 +21,25 @@ enum { SHA_TEXT_SIZE = 40 };
 struct source {
     enum store_source phase;
     bool was_open;
-    /* The item outlasts a restore, so that late calls of its run are known. */
+    /* The stored state remains after a restore, so that late calls of its
+     * program are recognized. */
     bool is_restore;
-    uint64_t run, step, finisher;
-    struct bytes position, undo, failure; /* borrowed */
+    uint64_t run;  /* the random id of the program that copies */
+    uint64_t step; /* the number of the last batch */
+    /* The id of the program that switches the clients over; in a restore, the
+     * expected number of keys. */
+    uint64_t finisher;
+    /* Borrowed texts: how far the source is copied, how to reopen the source to
+     * its clients, and why the copy has failed. */
+    struct bytes position, undo, failure;
 };
 
 /* The arguments after the subcommand of IMPORT. */
 struct call {
     uint64_t numbers[4], now_ms;
     struct bytes text;
-    bool releases_aborting; /* from feature level 5 on */
+    /* RELEASE may end "aborting"; in entries of release 0.5 on. */
+    bool releases_aborting;
 };
 
 static const char error_replaced[] =
@@ -143,7 +157,7 @@ static bool takes_batches(const struct source *s)
            s->phase == STORE_SOURCE_FOLLOWING;
 }
 
-static bool is_in_step(const struct source *s)
+static bool is_following(const struct source *s)
 {
     return s->phase == STORE_SOURCE_FOLLOWING && s->failure.size == 0;
 }
@@ -191,6 +205,7 @@ static const char *discard(struct store *store)
         if (store_delete(store, STORE_TOKENS, store_item_key(item)) != 0) {
             return error_memory;
         }
+        /* Let a long deletion pause for heartbeats. */
         store_pace(store, STORE_WORK_SEARCH);
     }
     return NULL;
@@ -212,7 +227,9 @@ static const char *restore(struct store *store, struct source *s,
     if (!is_repeated && store_count(store) > 0) {
         return "ERR the cluster has keys; a restore needs an empty cluster";
     }
-    if (ms > INT64_MAX / 2000) { /* a revision is a signed number of us */
+    /* Revisions, the numbers that order changes, are signed 64-bit integers
+     * that start from this time in microseconds. */
+    if (ms > INT64_MAX / 2000) {
         return command_error_integer;
     }
     if (ms != 0 &&
@@ -230,7 +247,7 @@ static const char *claim(struct store *store, struct source *s,
                          const struct call *call)
 {
     (void)store;
-    if (!is_in_step(s) ||
+    if (!is_following(s) ||
         (s->run != call->numbers[0] && s->run != call->numbers[1])) {
         return error_replaced;
     }
@@ -400,6 +417,7 @@ static bool is_keep(uint32_t argc, const struct bytes *argv)
     return argc == 6 && command_is(argv[1], "KEEP");
 }
 
+/* IMPORT KEEP: store a script or a token from a backup. */
 static void keep(struct command_env *env, const struct bytes *argv,
                  struct buffer *reply)
 {

@@ -4,7 +4,7 @@
  *
  *   none -BEGIN-> copying -AT-> following -OPEN-> open -a write-> done
  *   all but done -CANCEL-> aborting -DROP-> none
- *   aborting -RELEASE-> open, with a complete copy, from feature level 5 on
+ *   aborting -RELEASE-> open, with a complete copy, if all members run 0.5+
  *
  * In the phases copying, following and aborting, no key expires, and only
  * batches may write. A batch is a transaction that begins with IMPORT AT, and
@@ -15,7 +15,7 @@
  *   IMPORT CLAIM run new-run      take the move over from another program
  *   IMPORT AT run step position   the batch runs if it is the next step
  *   IMPORT FAIL run reason        the copy has diverged, and must begin again
- *   IMPORT STOP finisher new-finisher undo    note how to reopen the source
+ *   IMPORT STOP finisher new-finisher undo    save how to reopen the source
  *   IMPORT OPEN run finisher      let clients write
  *   IMPORT RELEASE                the same for an operator without the source
  *   IMPORT CANCEL run, IMPORT DROP run        give up; delete the keys
@@ -26,18 +26,20 @@
  * refused. Repeating a call is harmless. The node stores `position` and `undo`
  * without interpreting them.
  *
- * From feature level 6 on, `concordctl restore --online` uses batches too. In
- * its phase, clients can neither read nor write, and `finisher` is the number
- * of keys that OPEN demands:
+ * From feature level 6 on (all members run release 0.6 or later), `concordctl
+ * restore --online` uses batches too. In its phase, clients can neither read
+ * nor write, and `finisher` is the number of keys that OPEN demands:
  *
  *   none -RESTORE-> restoring -OPEN or DROP-> none
  *
  *   IMPORT RESTORE run new-run keys ms    like BEGIN; unless ms is 0, revisions
+ *                                         (the numbers that order changes)
  *                                         continue above those of that time
  *   IMPORT KEEP SCRIPT|TOKEN expiry key value    in a batch: store that item
  *
- * The item (node/store/source.h): u8 phase | u8 was_open | u64 run | u64 step |
- * u64 finisher | position, undo and failure, each as varint size and bytes */
+ * The stored state (node/store/source.h): u8 phase | u8 was_open | u64 run |
+ * u64 step | u64 finisher | position, undo and failure, each as varint size and
+ * bytes */
 #ifndef NODE_COMMAND_SOURCE_H
 #define NODE_COMMAND_SOURCE_H
 
@@ -68,7 +70,9 @@ enum source_field {
 };
 
 const char *source_phase_name(enum store_source phase);
-/* Whether a key of STORE_TOKENS belongs to ONCE, not to a gateway's session. */
+/* Whether a key of STORE_TOKENS is a token (the id under which ONCE stores a
+ * reply for retries), and not part of the session of a gateway proxy
+ * (stamp.h). */
 bool source_is_token(struct bytes key);
 
 /* Whether a command with COMMAND_READ or COMMAND_WRITE may run in the current

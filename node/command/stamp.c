@@ -1,3 +1,9 @@
+/* The sessions of gateways in the store; stamp.h has the layout.
+ *
+ * A gateway is a proxy that retries the writes of its clients after a failover.
+ * It adds a "stamp" to each write: its session, an epoch that it raises at each
+ * failover, a sequence number and a slot. A "slot" is a numbered place in the
+ * session where the reply is stored. */
 #include "node/command/stamp.h"
 
 #include <assert.h>
@@ -7,9 +13,13 @@
 #include "node/store/source.h"
 #include "util/err.h"
 
+/* A "mark" is the first byte of a key, which says whether the item is a session
+ * or a slot. STORE_TOKENS also holds the keys of ONCE, which begin with the
+ * length of a user name. */
 enum { MARK_SESSION = 0xff, MARK_SLOT = 0xfe, KEY_MAX = 11, PREFIX_SIZE = 9 };
 
-typedef char no_token_has_a_mark[(int)USER_NAME_MAX < (int)MARK_SLOT ? 1 : -1];
+typedef char
+    marks_differ_from_once_keys[(int)USER_NAME_MAX < (int)MARK_SLOT ? 1 : -1];
 
 static const struct bytes none = {NULL, 0};
 
@@ -208,6 +218,8 @@ bool stamp_find(struct store *store, uint64_t session, unsigned slot,
     return item != NULL;
 }
 
+/* Whether that write was a script that may have read keys which it did not
+ * declare. */
 bool stamp_has_undeclared(struct store *store, uint64_t session, unsigned slot,
                           uint64_t sequence)
 {
@@ -241,6 +253,7 @@ void stamp_keep(const struct stamp *stamp, struct command_env *env,
                 struct bytes reply)
 {
     const struct store_item *session = find_session(env, stamp->session);
+    /* STAMP_BRIEF: memory is short, so only a small reply is stored. */
     size_t size_max = (stamp->flags & STAMP_BRIEF) != 0
                           ? STAMP_BRIEF_BYTES
                           : STORE_VALUE_MAX - sizeof(uint64_t);
@@ -289,6 +302,8 @@ static bool may_open(const struct stamp *stamp, struct bytes user,
 {
     const uint8_t mark = MARK_SESSION;
     struct session_count session_count = {user, env->now_ms, 0};
+    /* Log entries from before release 0.6 (LEVEL_6) have a lower limit.
+     * LIMIT_MARK_CLIENTS is a suffix that names the limit in the error. */
     unsigned n_max = command_since(env, LEVEL_6) ? STAMP_USER_SESSIONS_MAX
                                                  : STAMP_OLD_SESSIONS_MAX;
 
@@ -341,6 +356,8 @@ static void renew_slots(const struct stamp *stamp,
 void stamp_change(const struct stamp *stamp, const struct stamp_change *change,
                   struct command_env *env, struct buffer *reply)
 {
+    /* If the clocks of the voters disagree, count from the latest, so that no
+     * session expires early. */
     uint64_t expire_ms = command_grant_ms(env) + STAMP_KEEP_MS;
     uint8_t space[KEY_MAX];
     struct bytes key = key_of(MARK_SESSION, stamp->session, 0, space);
@@ -350,6 +367,7 @@ void stamp_change(const struct stamp *stamp, const struct stamp_change *change,
         if (!may_open(stamp, change->argument, env, reply)) {
             return;
         }
+        /* Record that releases 0.1 and 0.2 can no longer load the store. */
         if (store_leave_old_format(env->store) != 0) {
             env->error = ERR_NOMEM;
             return;
@@ -360,7 +378,8 @@ void stamp_change(const struct stamp *stamp, const struct stamp_change *change,
         reply_ended(stamp, reply);
         return;
     } else if (change->kind == STAMP_RENEW) {
-        assert(stamp->epoch >= number_in(session)); /* no old write revives */
+        /* A write of an old epoch stays refused. */
+        assert(stamp->epoch >= number_in(session));
         put_item(env, key, STORE_STRING, stamp->epoch, text_in(session),
                  expire_ms);
     } else {

@@ -1,21 +1,25 @@
 /* The sessions of gateways in the store (Raft thesis, 6.3).
  *
- * A gateway stamps each write with its session, an epoch, a sequence number and
- * a slot. The write runs only if the session exists and has that epoch. Its
- * reply then replaces the one in the slot, so a gateway acknowledges a reply by
- * using the slot again. After a failover, the gateway raises the epoch. From
- * then on no earlier try can run, and the slots show which have run.
+ * A gateway is a proxy that retries the writes of its clients after a failover.
+ * It adds a "stamp" to each write: its session, an epoch, a sequence number and
+ * a slot, which is a numbered place for the reply. The write runs only if the
+ * session exists and has that epoch. Its reply then replaces the one in the
+ * slot, so a gateway acknowledges a reply by using the slot again. After a
+ * failover, the gateway raises the epoch. From then on no earlier try can run,
+ * and the slots show which have run.
  *
- * The items are in STORE_TOKENS; no token begins with 0xfe or 0xff. A session
- * and all its slots expire together.
+ * The items share the internal database STORE_TOKENS with the keys of ONCE,
+ * which never begin with 0xfe or 0xff. A session and its slots expire together.
  *   0xff | u64 session              u64 epoch | name of the user who opened it
  *   0xfe | u64 session | u16 slot   u64 sequence number | reply
  * A write with STAMP_UNDECLARED also stores its sequence number, without a
  * reply, in the slot whose number is higher by STAMP_SLOTS.
  *
- * Each node stores the reply that it has computed. From level 5 on, a slot is a
- * STORE_REPLY: whether it exists, and its number, must not depend on the reply.
- * A slot keeps its type until a write replaces it.
+ * Each node stores the reply that it has computed. From feature level 5 on (all
+ * members run release 0.5 or later), a slot has the type STORE_REPLY, whose
+ * reply may differ between nodes. So whether a slot exists, and its sequence
+ * number, must not depend on the reply. A slot keeps its type until a write
+ * replaces it.
  *
  * A stamp in an entry: u64 session | varint epoch | varint sequence number |
  * varint slot | u8 flags. Thread: that of the store. */
@@ -34,7 +38,7 @@ enum {
     STAMP_KEEP_MS = 10 * 60 * 1000, /* after the last renewal */
     /* Enough for 1,000 gateways that are each killed once a minute. */
     STAMP_USER_SESSIONS_MAX = 16384,
-    STAMP_OLD_SESSIONS_MAX = 4096, /* below level 6 */
+    STAMP_OLD_SESSIONS_MAX = 4096, /* below feature level 6 */
     STAMP_BRIEF_BYTES = 64,
     STAMP_BYTES_MAX = 40 /* encoded */
 };
@@ -47,7 +51,8 @@ enum stamp_flag {
      * STAMP_BRIEF_BYTES. */
     STAMP_BRIEF = 2,
     /* The client may cache the reply, which may depend on keys that a script
-     * has not declared. The leader sets it in the effects, from level 7 on. */
+     * has not declared. The leader sets it when it logs the changes of the
+     * script, from feature level 7 on. */
     STAMP_UNDECLARED = 4
 };
 
@@ -59,7 +64,8 @@ struct stamp {
     uint8_t flags;
 };
 
-/* What a PROPOSAL_SESSION does with the session of its stamp. */
+/* What a log entry of the kind PROPOSAL_SESSION does with the session of its
+ * stamp. */
 struct stamp_change {
     enum {
         STAMP_OPEN = 1, /* argument: the user */
@@ -86,10 +92,12 @@ static inline bool stamp_bit_is_set(struct bytes bits, unsigned slot)
 /* Whether a write may run. False after writing STAMP_ERROR_ENDED. */
 bool stamp_admits(const struct stamp *stamp, const struct command_env *env,
                   struct buffer *reply);
-/* Store the reply of a write that was admitted. See env->error. */
+/* Store the reply of a write that was admitted. Sets env->error if out of
+ * memory. */
 void stamp_keep(const struct stamp *stamp, struct command_env *env,
                 struct bytes reply);
-/* Apply a change. The reply is +OK or an error. See env->error. */
+/* Apply a change. The reply is +OK or an error. Sets env->error if out of
+ * memory. */
 void stamp_change(const struct stamp *stamp, const struct stamp_change *change,
                   struct command_env *env, struct buffer *reply);
 

@@ -1,6 +1,9 @@
 /* What the commands on streams share: ids as text, opening a stream or a group,
  * and replies with entries.
  *
+ * "Work" is an estimate of running time, which is limited for each request
+ * (elements.h).
+ *
  * Functions that return bool and take a reply return false after writing an
  * error to it. */
 #ifndef NODE_COMMAND_STREAM_COMMAND_H
@@ -77,8 +80,9 @@ void stream_reply_id(struct stream_id id, struct buffer *reply);
 /* Reply with one entry. Returns the units of work, for command_reply_fits. */
 uint64_t stream_reply_entry(const struct command_env *env,
                             struct stream_entry *e, struct buffer *reply);
-/* The size of an entry, for part_take. Like stream_reply_entry, it consumes the
- * fields of *e, so they cannot be read again. */
+/* The bytes that an entry counts against the size limit of one reply (part.h).
+ * Like stream_reply_entry, it consumes the fields of *e, so they cannot be read
+ * again. */
 uint64_t stream_part_bytes(const struct command_env *env,
                            struct stream_entry *e);
 /* Like stream_part_bytes, for the entry with this id; 0 if it was deleted. */

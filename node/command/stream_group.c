@@ -1,4 +1,7 @@
-/* Groups and their pending entries: XGROUP, XACK and XPENDING. */
+/* Groups and their pending entries: XGROUP, XACK and XPENDING.
+ *
+ * "Work" is an estimate of running time, which is limited for each request
+ * (elements.h). */
 #include "node/command/stream_command.h"
 #include "node/resp/number.h"
 
@@ -41,8 +44,8 @@ bool command_check_xgroup(uint32_t argc, const struct bytes *argv,
            parse_options(argc, argv, &o, reply);
 }
 
-/* The `effects` callback of XGROUP and XINFO: each subcommand except HELP has
- * one key. */
+/* Find the keys of an XGROUP or XINFO call before it runs: each subcommand
+ * except HELP has one key. */
 void command_effects_xgroup(uint32_t argc, const struct bytes *argv,
                             struct command_effects *effects)
 {

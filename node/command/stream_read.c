@@ -1,4 +1,9 @@
-/* Reading entries: XLEN, XRANGE, XREVRANGE, XREAD and XREADGROUP. */
+/* Reading entries: XLEN, XRANGE, XREVRANGE, XREAD and XREADGROUP.
+ *
+ * "Work" is an estimate of running time, which is limited for each request
+ * (elements.h). A "part" is the portion of a long queue that one reply may
+ * hold, at most PART_BYTES (part.h). A command_effects_* function predicts the
+ * keys and the reply size of a call before it runs (command.h). */
 #include "node/command/stream_read.h"
 
 #include "node/command/level.h"
@@ -182,6 +187,7 @@ void command_effects_xread(uint32_t argc, const struct bytes *argv,
 
 /* ---- one stream of XREAD or XREADGROUP ---- */
 
+/* One of the streams that the command reads, with the range that it returns. */
 struct source {
     struct stream s;
     struct stream_group group;
@@ -226,6 +232,8 @@ static bool open_source(struct command_env *env, const struct stream_read *r,
 {
     struct stream *s = &out->s;
     struct stream_id id = STREAM_ID_MIN;
+    /* "+" reads the last entry, once all members run release 0.6 (feature level
+     * 6). */
     bool wants_last = !r->has_group && bytes_is(r->ids[i], "+") &&
                       level_get(env->store) >= LEVEL_6;
 
@@ -405,6 +413,7 @@ static void deliver_again(const struct command_env *env, struct source *from)
         seek_one(&it, from, i);
         if (stream_next_pending(&it, &p) &&
             stream_get_entry(&from->s, p.id, NULL)) {
+            /* This is the time of the log entry, the same on all nodes. */
             p.delivered_ms = command_record_ms(env);
             p.n_deliveries++;
             (void)stream_put_pending(&from->s, &from->group, &p);
@@ -464,7 +473,8 @@ static bool deliver(struct command_env *env, const struct stream_read *r,
 
 /* Reset the counters of env to `before`, so that work is not counted twice when
  * another pass over the streams follows. */
-static void uncount(struct command_env *env, const struct command_env *before)
+static void reset_counters(struct command_env *env,
+                           const struct command_env *before)
 {
     env->n_work = before->n_work;
     env->n_processed = before->n_processed;
@@ -509,7 +519,7 @@ static struct plan make_plan(struct command_env *env,
         n_served++;
     }
     buffer_close(&ignored);
-    uncount(env, &before);
+    reset_counters(env, &before);
     return fits || n_served == 0 ? whole
                                  : (struct plan){PART_EMPTY, first, n,
                                                  firsts.bytes_left / n_served};
@@ -587,7 +597,7 @@ static bool read_sources(struct command_env *env, const struct stream_read *r,
         return false;
     }
     if (r->has_group && r->n_keys > 1) {
-        uncount(env, &before);
+        reset_counters(env, &before);
         buffer_truncate(reply, start);
         n = deliver_sources(env, r, plan, reply);
     } else if (r->has_group && !deliver(env, r, &last, reply)) {

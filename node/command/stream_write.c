@@ -1,5 +1,10 @@
 /* Changing the entries of a stream: XADD, XTRIM, XDEL, XDELEX, XACKDEL and
- * XSETID. */
+ * XSETID.
+ *
+ * A "rule" is the option KEEPREF, DELREF or ACKED, which says how a deletion
+ * treats the pending entries of groups. "Work" is an estimate of running time,
+ * which is limited for each request (elements.h). A command_effects_* function
+ * predicts the keys and the reply size of a call before it runs (command.h). */
 #include "node/command/stream_command.h"
 
 #include "util/number.h"
@@ -135,10 +140,11 @@ static bool parse_add(uint32_t argc, const struct bytes *argv, bool adds,
     return true;
 }
 
+/* Refuse a rule in XADD and XTRIM, as releases before 0.6 did. */
 bool command_check_no_rule(const struct command *c, uint32_t argc,
                            const struct bytes *argv, struct buffer *reply)
 {
-    /* A second rule gets the error that any rule had before level 6. */
+    /* A second rule gets the error that any rule had before release 0.6. */
     struct add_args a = {.rule = bytes_of("KEEPREF")};
 
     return (c->code != COMMAND_CODE_XADD && c->code != COMMAND_CODE_XTRIM) ||
@@ -224,6 +230,7 @@ static uint64_t trim_by_rule(struct command_env *env, struct stream *s,
     struct stream_iter it;
     struct stream_entry e;
     struct stream_group g;
+    /* Log entries from before release 0.7 (LEVEL_7) skip without a limit. */
     bool is_bounded = a->limit > 0 && command_since(env, LEVEL_7);
     uint64_t n_skips_max = is_bounded
                                ? number_max((uint64_t)a->limit, TRIM_SKIPS_MIN)
@@ -288,6 +295,7 @@ static uint64_t trim(struct command_env *env, struct stream *s,
 
 /* ---- XADD ---- */
 
+/* LIMIT_MARK_VALUE is a suffix that names the limit in the error. */
 static bool entry_fits(uint32_t n_words, const struct bytes *words,
                        uint64_t max, struct buffer *reply)
 {
@@ -342,6 +350,7 @@ static bool choose_id(const struct command_env *env, const struct stream *s,
                            "unable to add more items");
     }
     if (a->id_form == ID_AUTOMATIC) {
+        /* This is the time of the log entry, the same on all nodes. */
         uint64_t ms = command_record_ms(env);
 
         a->id = ms > s->last_id.ms ? (struct stream_id){ms, 0} : next;
@@ -473,7 +482,7 @@ void command_xdelex(struct command_env *env, uint32_t argc,
 {
     bool acks = command_is(argv[0], "XACKDEL"), exists, has_deleted = false;
     size_t start = buffer_size(reply), end;
-    struct stream_group g, holder;
+    struct stream_group g, holder; /* holder: a group that needs the entry */
     struct deletion d;
     struct stream s;
 

@@ -1,5 +1,6 @@
 /* The syntax of each command, for COMMAND DOCS and docs/COMMANDS.md. It is only
- * a description: each command parses its own arguments. Pure.
+ * a description: each command parses its own arguments. The functions keep no
+ * state.
  *
  *   WORD, name     literal text; a value
  *   [a | b]        at most one of these

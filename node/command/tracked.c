@@ -1,12 +1,15 @@
+/* The index of the keys that clients may cache with CLIENT TRACKING; see
+ * tracked.h. */
 #include "node/command/tracked.h"
 
 #include <stdlib.h>
 
 struct tracked_set {
-    void *client; /* NULL: dropped */
+    void *client; /* NULL: the set only waits to be freed */
     struct list_link dropped_link;
     struct list keys;
-    struct table by_hash; /* the index has long chains for popular keys */
+    /* Its own table, because popular keys have long buckets in the index. */
+    struct table by_hash;
 };
 
 struct key {
@@ -65,6 +68,7 @@ bool tracked_add(struct tracked_index *x, struct tracked_set **set,
     return false;
 }
 
+/* `spared` is a client whose keys are not removed, as for NOLOOP. */
 void tracked_remove(struct tracked_index *x, uint64_t hash, const void *spared,
                     tracked_cb *cb)
 {

@@ -1,13 +1,15 @@
-/* The keys that clients may have in their caches, in a node or a gateway.
+/* The keys that clients may have in their caches, for CLIENT TRACKING. Both a
+ * node and a gateway (the failover proxy) keep such an index.
  *
- * A zeroed index is empty. Thread: the loop. */
+ * A zeroed index is empty. Thread: the event loop. */
 #ifndef NODE_COMMAND_TRACKED_H
 #define NODE_COMMAND_TRACKED_H
 
 #include "util/table.h"
 #include "util/byte.h"
 
-enum { TRACKED_KEY_BYTES = 144 }; /* with the tables, without the name */
+/* The memory for one key, including the tables but not its name. */
+enum { TRACKED_KEY_BYTES = 144 };
 
 struct tracked_set; /* the keys of one client; NULL is an empty set */
 
@@ -26,7 +28,8 @@ typedef void tracked_cb(void *client, const struct bytes *key);
  * out of memory. */
 bool tracked_add(struct tracked_index *x, struct tracked_set **set,
                  void *client, uint64_t hash, struct bytes key);
-/* Remove the keys with this hash from all sets except that of `spared`. */
+/* Remove the keys with this hash from all sets except that of the client
+ * `spared`. */
 void tracked_remove(struct tracked_index *x, uint64_t hash, const void *spared,
                     tracked_cb *cb);
 /* Remove one key of a set. False: the set is empty. */

@@ -1,3 +1,7 @@
+/* The options of CLIENT TRACKING and CLIENT CACHING; see tracking_mode.h.
+ *
+ * A LIMIT_MARK_* is the suffix of an error text that names the exceeded limit
+ * (node/resp/limit.h). */
 #include "node/command/tracking_mode.h"
 
 #include "node/resp/resp.h"
@@ -42,6 +46,8 @@ uint32_t tracking_find_redirect(uint32_t argc, const struct bytes *argv)
     return 0;
 }
 
+/* Parse the client id of REDIRECT. A gateway (the failover proxy) puts
+ * TRACKING_KNOWN_MARK before the id if that client is connected to it. */
 bool tracking_parse_id(struct bytes text, int64_t *id)
 {
     bool is_marked = text.size > 0 && text.data[0] == TRACKING_KNOWN_MARK;
@@ -69,7 +75,8 @@ void tracking_put_redirected(struct buffer *out, bool resp3,
     buffer_append(out, messages.data, messages.size);
 }
 
-/* old_size: the bytes from earlier commands. False after writing an error. */
+/* Append a prefix, unless it overlaps another. The first old_size bytes of the
+ * list come from earlier commands. False after writing an error. */
 static bool add_prefix(struct buffer *prefixes, size_t old_size,
                        struct bytes prefix, struct buffer *reply)
 {
@@ -228,6 +235,7 @@ void tracking_mode_describe(const struct tracking_mode *m, bool resp3,
     }
 }
 
+/* Whether the current command is tracked. Ends the effect of CLIENT CACHING. */
 bool tracking_mode_take(struct tracking_mode *m)
 {
     unsigned flags = m->flags;

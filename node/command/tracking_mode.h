@@ -1,5 +1,6 @@
 /* The options that CLIENT TRACKING and CLIENT CACHING give a connection. A
- * zeroed mode is off. All pointers are borrowed. Pure. */
+ * zeroed mode is off. All pointers are borrowed. The functions use no other
+ * state. The "target" is the client that REDIRECT names. */
 #ifndef NODE_COMMAND_TRACKING_MODE_H
 #define NODE_COMMAND_TRACKING_MODE_H
 
@@ -11,13 +12,15 @@
 /* A format for the id of a target that has closed. */
 #define TRACKING_BROKEN_MESSAGE                                                \
     ">2\r\n$21\r\ntracking-redir-broken\r\n:%" PRId64 "\r\n"
-/* Frappe recognizes these words of Redis. */
+/* The exact text of Redis, because the web framework Frappe matches on it. */
 #define TRACKING_NO_TARGET                                                     \
     "ERR The client ID you want redirect to does not exist"
-/* A gateway puts it before the id of REDIRECT if it has that client. */
+/* A gateway (the failover proxy) puts this character before the id of REDIRECT
+ * if that client is connected to it. */
 #define TRACKING_KNOWN_MARK '@'
-/* The flags of the commands whose keys are tracked. Only the leader runs a
- * script, so its declared keys stand for its reads. */
+/* The flags of the commands whose keys are tracked: reads, and scripts
+ * (COMMAND_TRIAL). Only the leader runs a script, so its declared keys stand
+ * for its reads. */
 #define TRACKING_COMMANDS (COMMAND_READ | COMMAND_TRIAL)
 
 enum { TRACKING_PREFIX_BYTES_MAX = 8192 }; /* with 4 more for each prefix */

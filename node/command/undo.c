@@ -1,3 +1,7 @@
+/* Builds the writes that put the elements of a pop back, when its client cannot
+ * get them; see undo.h.
+ *
+ * A "code" is the number of a command in log entries. */
 #include "node/command/undo.h"
 
 #include <assert.h>
@@ -6,7 +10,8 @@
 #include "node/resp/number.h"
 #include "util/array.h"
 
-/* The argument after the keys of LMPOP; `at` is the place of their number. */
+/* The push that undoes an LMPOP or BLMPOP, chosen by its argument LEFT or
+ * RIGHT; 0 if numkeys, in argv[at], is invalid. */
 static uint16_t side_code(uint32_t argc, const struct bytes *argv, uint32_t at)
 {
     int64_t n;
@@ -46,7 +51,8 @@ uint16_t undo_code_of(const struct command *c, uint32_t argc,
     }
 }
 
-/* Such a pop can have several keys. */
+/* The reply of a pop begins with the key if the command can take several
+ * keys. */
 bool undo_names_key(const struct command *pop)
 {
     return pop->last_key != 1;
@@ -64,7 +70,7 @@ static bool next_text(struct bytes *rest, struct bytes *text)
 
     while (rest->size > 2 &&
            (end = memchr(rest->data + 1, '\r', rest->size - 2)) != NULL) {
-        uint8_t mark = rest->data[0];
+        uint8_t mark = rest->data[0]; /* the RESP type */
         int64_t size;
 
         *text = (struct bytes){rest->data + 1, (size_t)(end - rest->data) - 1};

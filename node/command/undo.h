@@ -22,7 +22,8 @@ struct undo_push {
     uint32_t argc, n_elements;
 };
 
-/* The command that undoes this call, whose arity fits; 0: it is no pop, or its
+/* Return the code (enum command_code) of the command that undoes this call. The
+ * arity of the call must be valid. Returns 0 if the call is no pop, or if its
  * elements stay in the store, as with LMOVE. */
 uint16_t undo_code_of(const struct command *c, uint32_t argc,
                       const struct bytes *argv);
@@ -36,7 +37,8 @@ uint32_t undo_count(const struct command *pop, uint16_t code,
  * both are retained. False: out of memory. */
 bool undo_parse(struct undo *u, const struct bytes *key, struct bytes reply);
 size_t undo_n_elements(const struct undo *u);
-/* The next write, until undo_drop has removed its elements. */
+/* Build the next write. The result stays the same until undo_drop has removed
+ * its elements. */
 struct undo_push undo_next(const struct undo *u);
 void undo_drop(struct undo *u, uint32_t n_elements);
 void undo_close(struct undo *u);

@@ -1,4 +1,7 @@
-/* Searches the table of entry versions. */
+/* Searches the table of format versions of log entries.
+ *
+ * A `level` is a feature level: level n allows the entries that release 0.n can
+ * apply (level.h). */
 #include "node/command/version.h"
 
 #include <assert.h>

@@ -1,5 +1,6 @@
 /* The versions of log entries (proposal.h), and the feature level that each
- * needs (level.h).
+ * needs. The feature level of a cluster is the newest release whose entries all
+ * members can apply; level n is release 0.n (level.h).
  *
  * An entry keeps its meaning forever, so a released row never changes. A new
  * row adds a version and a level. Code that differs between versions reads a
@@ -12,13 +13,17 @@
 
 /* The flags in the head of an entry; see proposal.h. */
 enum version_flag {
-    VERSION_FLAG_RESP3 = 1,
+    VERSION_FLAG_RESP3 = 1, /* the reply uses RESP3 */
+    /* A script or ONCE; the leader logs only its changes. */
     VERSION_FLAG_TRIAL = 2,
-    VERSION_FLAG_RESTORES = 4,
+    VERSION_FLAG_RESTORES = 4, /* puts popped elements back */
+    /* Has the session and sequence number of a gateway proxy. */
     VERSION_FLAG_STAMP = 8,
+    /* Its client has just popped; may exceed the memory limit. */
     VERSION_FLAG_HOLDS_JOB = 16,
-    VERSION_FLAG_BATCH = 32,
-    VERSION_FLAG_REWINDS = 64,
+    VERSION_FLAG_BATCH = 32,   /* has several requests of one client */
+    VERSION_FLAG_REWINDS = 64, /* sets the replicated clock back */
+    /* Written while the clocks of the voters disagreed. */
     VERSION_FLAG_DISPUTED = 128
 };
 
@@ -27,7 +32,8 @@ struct version {
     uint8_t level;  /* n: release 0.n is the first that can apply it */
     uint8_t flags;  /* those it may have; 0: it has no byte for flags */
     const struct command_limits *limits; /* with which it is applied */
-    bool hashes_replies; /* the state hash covers the replies that it stores */
+    /* Replies that it stores for retries count in the hash of the data. */
+    bool hashes_replies;
 };
 
 /* The columns are the fields of struct version. */

@@ -1,5 +1,9 @@
 /* Sorted sets: commands on named members, on the lowest or highest members, and
- * on random members. */
+ * on random members.
+ *
+ * "Work" is an estimate of running time, which is limited for each request
+ * (elements.h). store_pace reports it, so that a long command can pause for
+ * heartbeats. */
 #include <math.h>
 
 #include "node/command/pop.h"
@@ -46,7 +50,7 @@ static struct addition parse_options(uint32_t argc, const struct bytes *argv)
 }
 
 /* Return the error for invalid arguments of ZADD, or NULL. If `store` is not
- * NULL, the function may pause in store_pace. */
+ * NULL, the function may pause for heartbeats. */
 static const char *find_error(const struct addition *a, uint32_t argc,
                               const struct bytes *argv, struct store *store)
 {

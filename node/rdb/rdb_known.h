@@ -2,7 +2,8 @@
  * replaces a file that a user has put there.
  *
  * The file `rdb` in the data directory has a line "ID NOTE", and a second one
- * while the RDB file is being replaced. Losing it loses no data. All functions
+ * while the RDB file is being replaced. NOTE says where the RDB file came from;
+ * see struct rdb_known. Losing the record loses no data. All functions
  * block. */
 #ifndef NODE_RDB_RDB_KNOWN_H
 #define NODE_RDB_RDB_KNOWN_H
@@ -16,7 +17,8 @@ enum { RDB_KNOWN_TEXT_BYTES = 40 };
 struct rdb_known {
     /* The size and the last 8 bytes, which are the checksum. */
     char id[RDB_KNOWN_TEXT_BYTES];
-    /* RDB_KNOWN_IMPORTED, or the state hash of the store that was saved. */
+    /* RDB_KNOWN_IMPORTED, or the hash of all data in the store that was
+     * saved. */
     char note[RDB_KNOWN_TEXT_BYTES];
 };
 

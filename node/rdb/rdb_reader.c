@@ -25,6 +25,7 @@ void rdb_reader_fail(struct rdb_reader *r, int status, const char *problem)
     }
 }
 
+/* Ask the caller to allow work that takes about as long as copying n_bytes. */
 bool rdb_reader_work(struct rdb_reader *r, uint64_t n_bytes)
 {
     if (r->status == 0 && r->may_work != NULL &&
@@ -198,7 +199,7 @@ static void skip_module(struct rdb_reader *r)
 }
 
 /* Returns at the end of the layout, or at the ")" that closes the current
- * repetition. Each round of a repetition reads at least one byte, so a huge
+ * repetition. Each iteration of a repetition reads at least one byte, so a huge
  * count in damaged input cannot cause a long loop. */
 // NOLINTNEXTLINE(misc-no-recursion): as deep as the constant layout
 void rdb_reader_skip(struct rdb_reader *r, const char *layout)

@@ -30,7 +30,8 @@ struct rdb_reader {
      * ERR_STOPPED if a callback has stopped the reader. */
     int status;
     const char *problem;
-    uint64_t n_producers; /* idempotent producers of streams, all skipped */
+    /* Skipped records of Redis 8 that deduplicate XADD by producer. */
+    uint64_t n_producers;
 };
 
 /* Make a reader that takes its input from `from`, which must outlive it. */

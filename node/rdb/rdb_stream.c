@@ -8,7 +8,11 @@
  *           or a value for each shared field, the number of these items
  * group     name, last id | since 2: entries read | pending entries: id, time,
  *           deliveries | consumers | since 5: ids that no consumer owns
- * consumer  name, time seen | since 3: time active | ids of pending entries */
+ * consumer  name, time seen | since 3: time active | ids of pending entries
+ *
+ * A "node" is one listpack of entries. "Idempotent producers" are records of
+ * Redis 8 that deduplicate XADD; they are skipped. Setting `excess` reports
+ * that a valid value has data that ConcordKV cannot store. */
 #include <stdlib.h>
 
 #include "util/array.h"

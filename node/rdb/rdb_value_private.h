@@ -8,7 +8,8 @@
 /* If `valid` is false, fail with ERR_CORRUPT and `problem`. Returns true if the
  * reader has not failed. */
 bool rdb_value_require(struct rdb_value *v, bool valid, const char *problem);
-/* Pass a part to the caller, unless the value has failed or is incomplete. */
+/* Pass one decoded piece of the value, such as an element, to the caller,
+ * unless the value has failed or is incomplete. */
 void rdb_value_emit(struct rdb_value *v, const struct rdb_part *part);
 /* Read a name or a value into `space`. */
 struct bytes rdb_value_string(struct rdb_value *v, struct rdb_text *space);
