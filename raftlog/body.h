@@ -1,5 +1,8 @@
 /* The body of a frame: its records, plain or as one LZ4 block.
  *
+ * A frame is one write to the log, padded to whole disk blocks, and a record is
+ * one entry in it (record.h).
+ *
  * Checksums cover the stored bytes. So a body is compressed before frame_seal,
  * and opened after frame_body_valid. Thread: any. */
 #ifndef RAFTLOG_BODY_H
@@ -11,8 +14,8 @@
 
 #include "raftlog/record.h"
 
-/* Compress the plain body at frame + FRAME_HEADER_SIZE if that saves a block,
- * and update h. scratch has space for h->frame_bytes. */
+/* Compress the plain body at frame + FRAME_HEADER_SIZE if that saves a disk
+ * block, and update h. scratch has space for h->frame_bytes. */
 void body_compress(struct frame_header *h, uint8_t *frame, size_t block_bytes,
                    uint8_t *scratch);
 

@@ -1,3 +1,9 @@
+/* Decides how much of its disk a log takes; see budget.h.
+ *
+ * A frame is one write to the log, and a cycle is the log between two
+ * snapshots; plain sizes are those before compression. A base is a full
+ * snapshot, and the chain is a base with its deltas. The pool holds the free
+ * segment files, which are reused. */
 #include "raftlog/budget.h"
 
 #include <assert.h>
@@ -9,7 +15,7 @@ enum {
     CYCLE_FRAMES = 2 * SEGMENT_FRAMES,
     CYCLE_DATA_FACTOR = 8,
     RECENT_FACTOR = 8,
-    REST_BYTES = 2 * 1024 * 1024, /* a segment of an idle log */
+    IDLE_SEGMENT_BYTES = 2 * 1024 * 1024, /* a segment of an idle log */
     /* A long log has larger segments, because each needs a descriptor. */
     LOG_SEGMENTS = 8,
     /* The space for a log is divided into this many segments. */
@@ -33,7 +39,8 @@ static uint64_t segment_size(const struct budget_facts *f, uint64_t bytes)
     return size;
 }
 
-/* A file is replaced only at twice the limit for new ones. */
+/* Choose the size of new segment files. An existing file is replaced only at
+ * twice the limit for new ones. */
 static void size_files(const struct budget_facts *f, struct budget *b)
 {
     uint64_t wanted =
@@ -44,9 +51,10 @@ static void size_files(const struct budget_facts *f, struct budget *b)
     uint64_t disk = b->log_bytes / DISK_SEGMENTS;
 
     b->segment_bytes = segment_size(
-        f, number_min(wanted, number_min(number_max(load, REST_BYTES), disk)));
-    b->file_bytes_max =
-        segment_size(f, number_min(number_max(2 * load, REST_BYTES), 2 * disk));
+        f, number_min(wanted,
+                      number_min(number_max(load, IDLE_SEGMENT_BYTES), disk)));
+    b->file_bytes_max = segment_size(
+        f, number_min(number_max(2 * load, IDLE_SEGMENT_BYTES), 2 * disk));
 }
 
 /* The most plain log between two snapshots. */
@@ -62,9 +70,9 @@ static uint64_t cycle_bytes(const struct budget_facts *f)
 
 static bool is_due(const struct budget_facts *f, const struct budget *b)
 {
-    uint64_t sealed_max =
-        number_min(number_max(RECENT_FACTOR * f->recent_bytes, 2 * REST_BYTES),
-                   b->log_bytes / 3);
+    uint64_t sealed_max = number_min(
+        number_max(RECENT_FACTOR * f->recent_bytes, 2 * IDLE_SEGMENT_BYTES),
+        b->log_bytes / 3);
 
     return f->snapshots.cycle_bytes_max > 0 &&
            (f->new_plain_bytes >= cycle_bytes(f) ||
@@ -73,8 +81,9 @@ static bool is_due(const struct budget_facts *f, const struct budget *b)
             (f->new_sealed_bytes > 0 && f->new_sealed_bytes >= sealed_max));
 }
 
-/* Two bases, and half a base for the log, the deltas and a wrong estimate. A
- * write takes its size twice: in the log, and in the next base. */
+/* The disk must hold two bases, and half a base for the log, the deltas and a
+ * wrong estimate. A write takes its size twice: in the log, and in the next
+ * base. */
 static void limit_growth(const struct budget_facts *f, struct budget *b)
 {
     uint64_t shortest = SHORTEST_SEGMENTS * f->segment_bytes_min;

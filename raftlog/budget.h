@@ -10,8 +10,13 @@
  * most the size of the data. A new base is written next to the old one, so a
  * disk without that space could never be emptied.
  *
- * Sizes are in bytes. They are stored sizes, unless they are called plain.
- * The function is pure; sizing.c collects its facts. */
+ * A base is a full snapshot, a frame is one write to the log, and a cycle is
+ * the log between two snapshots. The pool holds free segment files for reuse;
+ * the prepared ones are those kept ready for the next segments.
+ *
+ * Sizes are in bytes. They are stored sizes, unless they are called plain,
+ * which means before compression. The function is pure; sizing.c collects its
+ * facts. */
 #ifndef RAFTLOG_BUDGET_H
 #define RAFTLOG_BUDGET_H
 
@@ -41,7 +46,8 @@ struct budget_facts {
     /* The free space of the disk, with that of the log and the snapshots. */
     uint64_t volume_bytes;
     uint64_t used_bytes, pool_bytes; /* of the segments; of the free files */
-    /* The log that no snapshot covers: its frames, and its sealed files. */
+    /* The log that no snapshot covers: its frames, and its sealed (completed)
+     * files. */
     uint64_t new_plain_bytes, new_bytes, new_sealed_bytes;
     struct budget_snapshots snapshots;
 };

@@ -1,4 +1,7 @@
-/* Returns the files that the budget (budget.h) does not allow to the disk.
+/* Frees the disk space of segment files that exceed the log's disk budget
+ * (budget.h). The pool holds the free files, which are reused as segments;
+ * n_prepared of them are called prepared, and are kept ready for the next
+ * segments.
  *
  * A job deletes a free file, or shortens a prepared one. A prepared file is
  * never deleted, because another program could take its space. An active

@@ -1,5 +1,9 @@
-/* Measures the load and the disk of a running log, and keeps its budget
- * (budget.h) up to date. */
+/* Measures the load and the disk of a running log, and keeps its disk budget
+ * (budget.h) up to date.
+ *
+ * A frame is one write to the log, and plain sizes are those before
+ * compression. The pool holds the free segment files. period_mark is the value
+ * of stats.written_bytes when the present period of PERIOD_MS began. */
 #include "raftlog/internal.h"
 
 #include "util/number.h"
@@ -124,7 +128,7 @@ void sizing_tick(struct raftlog *log)
     }
 }
 
-/* ---- the owner ---- */
+/* ---- calls by the user of the log ---- */
 
 void raftlog_set_snapshots(struct raftlog *log,
                            const struct budget_snapshots *snapshots)

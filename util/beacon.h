@@ -1,5 +1,7 @@
-/* A beacon tells concordctl how to reach the server of the image that replaces
- * Redis. dropin/beacon.c writes it, and cli/local/beacon.c reads it.
+/* A beacon is a small file in which a server publishes its address and login
+ * for concordctl. Only the server of the drop-in container image, which
+ * replaces that of Redis, has one. dropin/beacon.c writes it, and
+ * cli/local/beacon.c reads it.
  *
  * The server locks two of them while it runs:
  *
@@ -18,7 +20,8 @@
  */
 #define BEACON_VOLUME "CONCORDCTL_VOLUME"
 #define BEACON_MEMORY "/dev/shm"
-/* From a folder and a slot. The dot hides it from a `cp` with a pattern. */
+/* The format takes a folder and a slot, a number from 1 to BEACON_SLOTS. The
+ * dot hides it from a `cp` with a pattern. */
 #define BEACON_PATH "%s/.concordkv.server%d"
 
 enum { BEACON_SLOTS = 8, BEACON_BYTES_MAX = 32 * 1024 };
@@ -29,8 +32,8 @@ enum beacon_field {
     BEACON_LOCAL_ADDRESS,  /* host:port in that network, or the path of a socket
                             */
     BEACON_REMOTE_ADDRESS, /* the same from another container */
-    /* The endpoints of a gateway. The remaining fields are then those for its
-       cluster. */
+    /* The endpoints of the cluster, if the server is a gateway (a proxy for
+     * it). The remaining fields are then those for that cluster. */
     BEACON_ENDPOINTS,
     BEACON_USER,
     BEACON_PASSWORD,

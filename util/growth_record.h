@@ -1,5 +1,6 @@
-/* The record that the node of the image that replaces Redis has moved to a
- * cluster. `concordctl grow` writes it, and dropin/growth.c reads it.
+/* The record that the single node of the drop-in container image, which
+ * replaces that of Redis, has moved its data to a cluster. `concordctl grow`
+ * writes it, and dropin/growth.c reads it.
  *
  * It is a text file next to the node's folder, with lines NAME=VALUE. A reader
  * skips names that it does not know. The record is empty if the data was moved
@@ -10,7 +11,8 @@
 #define GROWTH_RECORD_SUFFIX ".cluster" /* after the path of the folder */
 
 /* The names. The id of the cluster has 32 hexadecimal digits. The others are
- * the variables with which the gateway reaches that cluster. */
+ * the variables with which the gateway, the proxy that then runs in the node's
+ * place, reaches that cluster. */
 #define GROWTH_CLUSTER_ID "cluster_id"
 #define GROWTH_ENDPOINTS "CONCORDKV_ENDPOINTS"
 #define GROWTH_TLS "CONCORDKV_GATEWAY_TLS"

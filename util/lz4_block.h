@@ -1,10 +1,11 @@
-/* LZ4 blocks, for frames of the log and for messages.
+/* LZ4 blocks, for writes to the log and for messages.
  *
  * A block has no header and no checksum: its container stores both sizes and
  * protects the bytes. To read one, call lz4_block_check, allocate the raw size,
  * and call lz4_block_decode.
  *
- * Nothing here allocates memory. Thread: any; a policy belongs to one. */
+ * Nothing here allocates memory. Thread: any; a struct lz4_policy belongs to
+ * one thread. */
 #ifndef UTIL_LZ4_BLOCK_H
 #define UTIL_LZ4_BLOCK_H
 

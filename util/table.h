@@ -1,10 +1,10 @@
-/* An intrusive hash table with chains. A zeroed table is empty, and an empty
- * one holds no memory. The caller hashes and compares its items:
+/* An intrusive hash table with separate chaining. A zeroed table is empty, and
+ * an empty one holds no memory. The caller hashes and compares its items:
  *
  *     LIST_FOR_EACH (struct thing, t, table_chain(table, hash), link.chain) {
  *         if (t->link.hash == hash && ...
  *
- * Thread: the loop. */
+ * Thread: the event loop. */
 #ifndef UTIL_TABLE_H
 #define UTIL_TABLE_H
 

@@ -1,4 +1,6 @@
-/* Compares two clocks; see clock_skew.h. */
+/* Compares the clock of this machine with the cluster's; see clock_skew.h. The
+ * cluster's time is disputed while the clocks of its nodes disagree too much to
+ * confirm it. */
 #include "cli/backup/clock_skew.h"
 
 #include <fcntl.h>

@@ -2,15 +2,15 @@
  *
  * If they differ by more than CLOCK_SKEW_TOLERANCE_MS, either can be wrong. A
  * backup then deletes nothing, and takes the times in its names from the
- * cluster, whose clock is that of a majority. While the nodes dispute the time,
- * only this machine has one. A reading is valid only for its moment, because
- * each clock can jump. */
+ * cluster, whose clock is that of a majority. While the nodes disagree about
+ * the time, only this machine's clock is available. A reading is valid only for
+ * its moment, because each clock can jump. */
 #ifndef CLI_BACKUP_CLOCK_SKEW_H
 #define CLI_BACKUP_CLOCK_SKEW_H
 
 #include "cli/backup/source.h"
 
-/* For clock_skew_warn in a backup. */
+/* The `effect` that a backup passes to clock_skew_warn. */
 #define CLOCK_SKEW_KEEPS_ALL "--keep deletes nothing until they agree"
 
 enum { CLOCK_SKEW_TOLERANCE_MS = 60 * 1000 };
@@ -18,7 +18,7 @@ enum { CLOCK_SKEW_TOLERANCE_MS = 60 * 1000 };
 /* Times since 1970. Without the cluster's time, both are this machine's. */
 struct clock_skew {
     uint64_t own_ms, cluster_ms;
-    bool differs;      /* also if the nodes dispute the time */
+    bool differs;      /* also if the nodes disagree about the time */
     bool is_unchecked; /* the node does not tell its time */
 };
 
@@ -27,9 +27,10 @@ struct clock_skew {
 int clock_skew_read(struct clock_skew *d, struct source *s,
                     struct err_info *info);
 
-/* Return the time for names and marks. */
+/* Return the time to record in the names and contents of backup files. */
 uint64_t clock_skew_now_ms(const struct clock_skew *d);
-/* Return the time from which --keep counts; 0: nothing may be deleted. */
+/* Return the present time for the retention of --keep; 0: nothing may be
+ * deleted. */
 uint64_t clock_skew_expiry_ms(const struct clock_skew *d);
 /* Give the file dir/name the later of the two times, so that it expires early
  * by neither clock. If the file system refuses, the file keeps its time. */

@@ -1,5 +1,6 @@
 /* Work that a continuous backup does in a child process, so that it never
- * delays the log: an ordinary backup, or the command of --exec.
+ * delays the copying of the log: a snapshot backup, or the user's command of
+ * --exec.
  *
  * A job has its own process group, and gets SIGTERM if its parent dies. After a
  * failure, the pause before the next run doubles from 1 s to 1 minute. */

@@ -1,12 +1,15 @@
 /* The histories of a backup directory.
  *
- * A history is a folder history-<time>-<random> with the chains (archive.h) and
- * the log (log_dir.h) of one cluster. An empty directory gets a new history, so
- * its files never have the names of earlier ones in a copy. Releases up to 0.4
- * wrote into the directory itself; that history is the oldest, named "top".
+ * A history is a folder history-<time>-<random> with the snapshot chains (each
+ * a base and its deltas, archive.h) and the log (log_dir.h) of one cluster. An
+ * empty directory gets a new history, so its files never have the names of
+ * earlier ones in an off-site copy. Releases up to 0.4 wrote into the directory
+ * itself; that history is the oldest, named "top".
  *
- * A history that replaces another after a rollback keeps the first digits of
- * its random part. Within such a family, the names have the true order. */
+ * If the directory is rolled back to an earlier time, a new history succeeds
+ * the old one, and keeps the first digits of its random part. Histories that
+ * share these digits are a family, and their names sort in the order in which
+ * they began. */
 #ifndef CLI_BACKUP_HISTORY_H
 #define CLI_BACKUP_HISTORY_H
 
@@ -37,8 +40,8 @@ int history_continue(const char *dir, char out[FILE_PATH_MAX]);
 bool history_is_newest(const char *dir, const char *history);
 /* Whether two names are of one family, and `later` is the later one. */
 bool history_succeeds(const char *later, const char *earlier);
-/* Create a history that succeeds the name `left`, and is newer than all in dir.
- * Errors: those of file.h. */
+/* Create a history that succeeds the abandoned history named `left`, and is
+ * newer than all in dir. Errors: those of file.h. */
 int history_begin(const char *dir, const char *left, uint64_t now_ms);
 /* The first history is named before the cluster's time is known. If that name
  * is wrong and nothing is stored yet, rename the folder, and change the path

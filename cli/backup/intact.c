@@ -1,4 +1,9 @@
-/* Checks one file of a history; see intact.h. */
+/* Checks one file of a history; see intact.h.
+ *
+ * A history is a folder of a backup with the snapshots and the log of one
+ * cluster (cli/backup/history.h). A pack is many small log files joined into
+ * one (cli/backup/log_pack.h). END-* is a file without entries that records how
+ * far the log went. */
 #include "cli/backup/intact.h"
 
 #include <fnmatch.h>
@@ -22,7 +27,7 @@ static bool is_intact_manifest(const char *path)
     return ok;
 }
 
-static bool is_intact_state(const char *path, const char *name)
+static bool is_intact_snapshot(const char *path, const char *name)
 {
     struct snapshot_manifest m = {.n_files = 0};
     char chain[FILE_PATH_MAX];
@@ -78,5 +83,5 @@ bool intact_file(const char *history, const char *name)
     }
     return fnmatch("chain-*/MANIFEST*", name, FNM_PATHNAME) == 0
                ? is_intact_manifest(path)
-               : is_intact_state(path, strrchr(path, '/') + 1);
+               : is_intact_snapshot(path, strrchr(path, '/') + 1);
 }

@@ -1,12 +1,14 @@
-/* Checks one file of a history by its own checksums, before it replaces a file
- * in a copy. Blocking. */
+/* Checks one file of a backup by its own checksums, before it replaces a file
+ * in the off-site copy. Blocking. */
 #ifndef CLI_BACKUP_INTACT_H
 #define CLI_BACKUP_INTACT_H
 
 #include <stdbool.h>
 
-/* Read the complete file: a state, a manifest, a round, a pack or an END. name
- * is its path in the history. A state that its manifest lacks is not intact. */
+/* Read the complete file: a snapshot, a manifest, or a file of the stored log
+ * (log_dir.h). `history` is the folder with the backup of one cluster
+ * (history.h), and name is the path below it. A snapshot that its manifest
+ * lacks is not intact. */
 bool intact_file(const char *history, const char *name);
 
 #endif

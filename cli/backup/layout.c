@@ -1,4 +1,9 @@
-/* The format number and the links of a backup directory; see layout.h. */
+/* The format number and the symbolic links of a backup directory; see
+ * layout.h.
+ *
+ * A history is a folder of a backup with the snapshots and the log of one
+ * cluster (cli/backup/history.h). The links `log` and chain-* lead into the
+ * newest history, for programs that use the paths of format 1. */
 #include "cli/backup/layout.h"
 
 #include <errno.h>
@@ -102,7 +107,7 @@ bool layout_has_linked_log(const char *dir)
 struct linking {
     const char *dir, *history_name;
     bool wants_links;
-    bool has_top; /* dir has folders with the names of links */
+    bool has_top; /* dir itself has real folders with the names of the links */
 };
 
 static int delete_stale_link(void *ctx, const char *name)

@@ -1,12 +1,14 @@
-/* The top level of a backup directory: its format number, and its links.
+/* The top level of a backup directory: its format number, and its symbolic
+ * links.
  *
  * The number is in the name of a file, MANIFEST/format-<number>, so that it
- * reaches a copy that only adds files. Releases 0.4 and 0.5 check no number,
- * but cannot read a directory whose MANIFEST is a folder. See
+ * reaches an off-site copy that only adds files. Releases 0.4 and 0.5 check no
+ * number, but cannot read a directory whose MANIFEST is a folder. See
  * docs/reference/BACKUP.md.
  *
- * The links `log` and chain-* lead into the newest history, for programs that
- * use the paths of format 1. No restore needs them. All functions block. */
+ * The links `log` and chain-* lead into the newest history (the folder with the
+ * snapshots and the log of one cluster, history.h), for programs that use the
+ * paths of format 1. No restore needs them. All functions block. */
 #ifndef CLI_BACKUP_LAYOUT_H
 #define CLI_BACKUP_LAYOUT_H
 

@@ -3,9 +3,13 @@
  *   LOCK                 excludes a second writer
  *   <hour>/<name>.lz4    a round (log_file.h) or a pack (log_pack.h)
  *   END                  a file without entries: how far the log goes
- *   END-<index>-<time>   the END at a start, a stop, a gap or an idle --exec
- *   LINKED               the folder has a link (layout.h)
+ *   END-<index>-<time>   the END at a start, a stop, a gap or an idle upload
+ *   LINKED               a symbolic link leads to the folder (layout.h)
  *   *.tmp                files that are being written
+ *
+ * A round is one pass of a continuous backup, which stores the new entries in
+ * one log file; a pack joins many such files into one. A mark is a file END or
+ * END-*.
  *
  * END is replaced after the files that it covers are durable. A reader can
  * therefore tell from END whether a copy of the backup lacks its last files.
@@ -18,10 +22,9 @@
 
 enum { LOG_DIR_HOUR_SIZE = sizeof "2026-12-26T12" };
 
-/* The suffix of a file that stands for one at a remote (download.h). It is
- * empty, or has only the trailer. A mark that is a stub has only its index and
- * time.
- */
+/* The suffix of a stub: a local placeholder for a file that is not yet
+ * downloaded from a remote (download.h). It is empty, or has only the trailer.
+ * A mark that is a stub has only its index and time. */
 #define LOG_DIR_STUB ".stub"
 
 /* <first>-<last>[-<since>-<until>][.pack].lz4; release 0.4 wrote no times. */

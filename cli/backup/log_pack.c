@@ -1,4 +1,8 @@
-/* Writes and lists packs; see log_pack.h. */
+/* Writes and lists packs; see log_pack.h.
+ *
+ * A pack is one file that joins the log files of consecutive rounds, after a
+ * table of them. A round is one pass of a continuous backup, which stores the
+ * new entries in one log file. */
 #include "cli/backup/log_pack.h"
 
 #include <string.h>

@@ -1,4 +1,4 @@
-/* The owner of new files; see owner.h. */
+/* Lets root create files as the owner of a directory; see owner.h. */
 #include "cli/backup/owner.h"
 
 #include <grp.h>
@@ -35,7 +35,8 @@ void owner_become(const char *dir)
     }
 }
 
-/* A change of the ids cancels the request, so it must not be left to exec. */
+/* A change of the ids cancels PR_SET_PDEATHSIG, so it must not be left to
+ * exec. */
 void owner_leave(int signal_number)
 {
     (void)setfsuid(geteuid());

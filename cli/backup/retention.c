@@ -1,3 +1,7 @@
+/* Deletes the old parts of a backup, for --keep; see retention.h.
+ *
+ * A chain is a base snapshot and its deltas, and a state is the data set at the
+ * end of one of these files. */
 #include "cli/backup/retention.h"
 
 #include <string.h>

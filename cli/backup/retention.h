@@ -1,5 +1,6 @@
-/* Deletes the old chains of a backup directory (archive.h), for --keep, and the
- * log files (log_dir.h) that precede all remaining states.
+/* Deletes the old chains (each a base snapshot and its deltas, archive.h) of a
+ * backup directory, for --keep, and the log files (log_dir.h) that precede all
+ * remaining snapshots.
  *
  * A chain is renamed before its files are deleted, so an interruption never
  * leaves a partly deleted chain that looks damaged. */
@@ -34,12 +35,12 @@ int retention_parse(const char *text, struct retention *out,
 int retention_apply(const struct retention *r, const char *dir,
                     unsigned *n_deleted, struct err_info *info);
 
-/* What a history holds, if it reaches back as far as a retention asks. */
+/* What a backup holds, if it reaches back as far as a retention asks. */
 struct retention_cover {
     uint64_t since_ms;    /* all moments from then on are kept */
     uint64_t begun_ms;    /* when the oldest chain that must be kept began */
     unsigned first_chain; /* the number of the oldest chain that exists */
-    uint64_t index;       /* of the oldest state; 0: unknown */
+    uint64_t index;       /* of the oldest snapshot; 0: unknown */
 };
 /* Returns false if dir has too few complete chains, or none that is old enough.
  */

@@ -1,4 +1,5 @@
-/* Reads a node for a backup; see source.h. */
+/* Sends the commands with which a backup reads a node, its source; see
+ * source.h. */
 #include "cli/backup/source.h"
 
 #include <inttypes.h>
@@ -12,7 +13,8 @@
 
 enum {
     COMPACT_MS = 3600 * 1000,
-    TIME_MS = 120 * 1000, /* TIME waits while the time is disputed */
+    /* TIME waits while the nodes disagree about the time. */
+    TIME_MS = 120 * 1000,
     NUMBER_TEXT_MAX = 24
 };
 

@@ -1,4 +1,4 @@
-/* The commands with which a backup reads a node.
+/* The commands with which a backup reads a node, its source.
  *
  * Errors of all functions: those of conn_call; ERR_ACCESS; ERR_PROTOCOL an
  * error reply, or a malformed one; ERR_NOTFOUND the node has replaced its files
@@ -16,7 +16,8 @@ struct source {
     /* Set when an error reply says that the node cannot take a snapshot, or
      * does not know the subcommand. The caller clears them. */
     bool cannot_compact, has_no_log_command;
-    /* The node runs release 0.3, whose BACKUP LOG takes no offset. */
+    /* The node runs release 0.3, whose BACKUP LOG takes no offset, so it cannot
+     * send a large entry in pieces. */
     bool has_no_pieces;
     bool has_no_lz4; /* it runs release 0.6 or an older one */
     bool hides_time; /* it lacks BACKUP TIME, and refuses TIME to this user */
@@ -29,8 +30,9 @@ bool source_has_two_clusters(const struct cluster_view *view,
 
 /* Wait until the node has applied every write that was acknowledged. */
 int source_catch_up(struct source *s, struct err_info *info);
-/* Read the clock of the cluster. Errors: those of conn_call; ERR_BUSY the time
- * is disputed; ERR_NOTFOUND an older node refuses it to this user. */
+/* Read the clock of the cluster. Errors: those of conn_call; ERR_BUSY the nodes
+ * disagree about the time; ERR_NOTFOUND an older node refuses it to this
+ * user. */
 int source_time(struct source *s, uint64_t *ms, struct err_info *info);
 /* Make the node take a snapshot of everything that it has applied. */
 int source_compact(struct source *s, struct err_info *info);

@@ -1,3 +1,7 @@
+/* Starts and stops the gateway of a local cluster; see gateway.h.
+ *
+ * The gateway is a proxy that keeps the requests of clients through a
+ * failover. */
 #include "cli/local/gateway.h"
 
 #include <inttypes.h>

@@ -1,6 +1,5 @@
-/* The verb `local logs`, which has existed since release 0.1: prints the end of
- * the server log of one node or of all nodes, and with --follow also new
- * lines. */
+/* `concordctl local logs`: prints the end of the server log of one node or of
+ * all nodes, and with --follow also new lines. */
 #include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>

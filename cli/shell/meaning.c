@@ -1,3 +1,7 @@
+/* Decides whether a line of the shell is a verb or a Redis command; see
+ * meaning.h.
+ *
+ * A verb is a subcommand of concordctl. */
 #include "cli/shell/meaning.h"
 
 #include <string.h>

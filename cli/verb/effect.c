@@ -1,4 +1,4 @@
-/* Options without effect; see effect.h. */
+/* Warns of command-line options that have no effect; see effect.h. */
 #include "cli/verb/effect.h"
 
 #include <string.h>

@@ -1,15 +1,16 @@
-/* Keeps a verb from writing its result to a place that is deleted on exit.
+/* Keeps a verb (a subcommand of concordctl) from writing its result to a place
+ * that is deleted on exit.
  *
  * A process cannot see whether its container is removed when it exits, and a
  * user of `docker exec` may copy a file out of any folder. So the check needs
  * two variables: a compose file sets CONCORDCTL_EPHEMERAL for a service that is
  * run with --rm, and scripts/internal/image-cli sets CONCORDCTL_CONTAINER for
  * the main process. Then a tmpfs of the container and an anonymous volume are
- * refused. A verb that can be a drill gets a warning instead.
+ * refused. A verb that may be run as a rehearsal, whose result is meant to be
+ * deleted, gets a warning instead.
  *
- * In the image that replaces Redis, those places and the container's own file
- * system get a warning.
- */
+ * In the drop-in container image, which replaces that of Redis, those places
+ * and the container's own file system get a warning. */
 #ifndef CLI_VERB_EPHEMERAL_H
 #define CLI_VERB_EPHEMERAL_H
 

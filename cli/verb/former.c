@@ -1,4 +1,5 @@
-/* The table of former options; see former.h. */
+/* Translates the options of release 0.1 that were renamed or have no effect any
+ * more; see former.h. */
 #include "cli/verb/former.h"
 
 #include <string.h>

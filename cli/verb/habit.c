@@ -1,4 +1,7 @@
-/* The table of habits; see habit.h. */
+/* The table of habits; see habit.h.
+ *
+ * A habit is an option or subcommand that users know from another tool, such as
+ * redis-cli or etcdctl. concordctl accepts it, or names its own form. */
 #include "cli/verb/habit.h"
 
 #include <string.h>

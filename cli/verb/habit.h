@@ -1,6 +1,7 @@
-/* The options and verbs of redis-cli, etcdctl and other tools. Each works, or
- * fails with a message that names the form of concordctl. The parser tries its
- * own words first, so a habit never changes the meaning of a valid line. */
+/* Habits: the options and subcommands that users know from redis-cli, etcdctl
+ * and other tools. Each works, or fails with a message that names the form of
+ * concordctl. The parser tries its own words first, so a habit never changes
+ * the meaning of a valid line. */
 #ifndef CLI_VERB_HABIT_H
 #define CLI_VERB_HABIT_H
 

@@ -1,4 +1,5 @@
-/* The two meanings of -h; see host_option.h. */
+/* Decides whether -h means --help or -h HOST; see host_option.h. A verb is a
+ * subcommand of concordctl. */
 #include "cli/verb/host_option.h"
 
 #include <string.h>
@@ -11,7 +12,7 @@
 struct call {
     const char *first, *second;
     int n_words;
-    bool has_habit; /* an option of another tool, such as -p */
+    bool has_foreign_option; /* an option of another tool, such as -p */
 };
 
 static struct call read_call(char *const *words, int n_words)
@@ -27,7 +28,7 @@ static struct call read_call(char *const *words, int n_words)
         } else if (has_options && strcmp(word, "--") == 0) {
             has_options = false;
         } else {
-            call.has_habit |= has_options && habit_is_option(word);
+            call.has_foreign_option |= has_options && habit_is_option(word);
             call.second = call.n_words++ == 1 ? word : call.second;
         }
     }
@@ -70,6 +71,6 @@ bool host_option_names_host(const struct verb_table *table, char *const *words,
                             int n_words)
 {
     struct call call = read_call(words, n_words);
-    return call.has_habit || !begins_call(table, call.first) ||
+    return call.has_foreign_option || !begins_call(table, call.first) ||
            (call.n_words > 1 && !is_one_call(table, call));
 }

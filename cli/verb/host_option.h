@@ -1,9 +1,10 @@
-/* Decides whether -h before the verb is --help, or -h HOST as in redis-cli.
+/* Decides whether -h before the verb (the subcommand of concordctl) is --help,
+ * or -h HOST as in redis-cli.
  *
  * A host can have the name of a verb or command, such as "gateway" or
  * "cluster". So -h asks for help only if the rest of the line is the name of a
- * verb or command, or a call of one in which no other follows the first word.
- */
+ * verb or command, or a call of one whose second word is not itself such a
+ * name. */
 #ifndef CLI_VERB_HOST_OPTION_H
 #define CLI_VERB_HOST_OPTION_H
 

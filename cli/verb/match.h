@@ -5,8 +5,8 @@
 #include "cli/verb/option.h"
 #include "node/command/glob.h"
 
-/* Whether the key matches one of the patterns, or there are none. steps is that
- * of glob_match. */
+/* Whether the key matches one of the patterns, or there are none. The work of
+ * matching is added to *steps, unless that is NULL; see glob_match. */
 static inline bool match_key(const struct option_list *patterns,
                              struct bytes key, uint64_t *steps)
 {

@@ -1,4 +1,7 @@
-/* The kinds of sources; see source_kind.h. */
+/* Recognizes what a path given to concordctl holds; see source_kind.h.
+ *
+ * A history is a folder of a backup with the snapshots and the log of one
+ * cluster (cli/backup/history.h). A chain is a base snapshot and its deltas. */
 #include "cli/verb/source_kind.h"
 
 #include <errno.h>
@@ -10,43 +13,46 @@
 #include "cli/verb/verb.h"
 #include "util/file.h"
 
-struct mark {
+struct signature {
     const char *pattern; /* of fnmatch */
     unsigned kind;
 };
 
-static const struct mark entries[] = {{"identity", SOURCE_NODE},
-                                      {"history-*", SOURCE_BACKUP},
-                                      {"chain-*", SOURCE_BACKUP},
-                                      {"unfinished", SOURCE_BACKUP},
-                                      {"MANIFEST", SOURCE_CHAIN},
-                                      {"*.seg", SOURCE_LOG},
-                                      {"END*", SOURCE_LOG},
-                                      {"*.manifest", SOURCE_KEYS},
-                                      {"*.rdb", SOURCE_REDIS_DIR},
-                                      {"appendonly*", SOURCE_REDIS_DIR},
-                                      {NULL, 0}};
+static const struct signature entries[] = {{"identity", SOURCE_NODE},
+                                           {"history-*", SOURCE_BACKUP},
+                                           {"chain-*", SOURCE_BACKUP},
+                                           {"unfinished", SOURCE_BACKUP},
+                                           {"MANIFEST", SOURCE_CHAIN},
+                                           {"*.seg", SOURCE_LOG},
+                                           {"END*", SOURCE_LOG},
+                                           {"*.manifest", SOURCE_KEYS},
+                                           {"*.rdb", SOURCE_REDIS_DIR},
+                                           {"appendonly*", SOURCE_REDIS_DIR},
+                                           {NULL, 0}};
 
 /* In these first bytes of files, a dot stands for NUL. */
-static const struct mark heads[] = {{"CKVSEG\r\n*", SOURCE_LOG},
-                                    {"[Z-\\\\]\\*M\x18*", SOURCE_LOG_FILE},
-                                    {"P\\*M\x18????CKVsnapH*", SOURCE_SNAPSHOT},
-                                    {"CKVHARD\n*", SOURCE_HARDSTATE},
-                                    {"REDIS[0-9]*", SOURCE_KEYS},
-                                    {"VALKEY[0-9]*", SOURCE_KEYS},
-                                    {"\\*[1-9]*\r\n$*", SOURCE_KEYS},
-                                    {NULL, 0}};
+static const struct signature heads[] = {
+    {"CKVSEG\r\n*", SOURCE_LOG},
+    {"[Z-\\\\]\\*M\x18*", SOURCE_LOG_FILE},
+    {"P\\*M\x18????CKVsnapH*", SOURCE_SNAPSHOT},
+    {"CKVHARD\n*", SOURCE_HARDSTATE},
+    {"REDIS[0-9]*", SOURCE_KEYS},
+    {"VALKEY[0-9]*", SOURCE_KEYS},
+    {"\\*[1-9]*\r\n$*", SOURCE_KEYS},
+    {NULL, 0}};
 
-static const struct mark file_names[] = {
+static const struct signature file_names[] = {
     {"*.[ct]sv", SOURCE_KEYS},   {"*.json", SOURCE_KEYS},
     {"*.jsonl", SOURCE_KEYS},    {"*.aof", SOURCE_KEYS},
     {"*.manifest", SOURCE_KEYS}, {NULL, 0}};
 
-static unsigned find_marks(const struct mark *marks, const char *text)
+static unsigned match_signatures(const struct signature *signatures,
+                                 const char *text)
 {
     unsigned kinds = 0;
-    for (; marks->pattern != NULL; marks++) {
-        kinds |= fnmatch(marks->pattern, text, 0) == 0 ? marks->kind : 0;
+    for (; signatures->pattern != NULL; signatures++) {
+        kinds |=
+            fnmatch(signatures->pattern, text, 0) == 0 ? signatures->kind : 0;
     }
     return kinds;
 }
@@ -54,7 +60,7 @@ static unsigned find_marks(const struct mark *marks, const char *text)
 /* file_list_cb */
 static int take_entry(void *ctx, const char *name)
 {
-    *(unsigned *)ctx |= find_marks(entries, name);
+    *(unsigned *)ctx |= match_signatures(entries, name);
     return 0;
 }
 
@@ -87,8 +93,8 @@ static unsigned kind_of_file(const char *path)
         }
     }
     (void)fclose(f);
-    unsigned kind = find_marks(heads, head);
-    kind = kind != 0 ? kind : find_marks(file_names, path);
+    unsigned kind = match_signatures(heads, head);
+    kind = kind != 0 ? kind : match_signatures(file_names, path);
     return kind != 0 ? kind : SOURCE_FILE;
 }
 
@@ -100,14 +106,14 @@ static bool has_remote_form(const char *path)
 /* DIR/log and DIR/chain-0001 mean those folders of the newest history. */
 static unsigned kind_of_absent(const char *path)
 {
-    static const struct mark parts[] = {
+    static const struct signature parts[] = {
         {"log", SOURCE_LOG}, {"chain-*", SOURCE_CHAIN}, {NULL, 0}};
     char copy[FILE_PATH_MAX];
     if (has_remote_form(path)) {
         return SOURCE_REMOTE;
     }
     (void)snprintf(copy, sizeof copy, "%s", path);
-    unsigned kind = find_marks(parts, basename(copy));
+    unsigned kind = match_signatures(parts, basename(copy));
     return kind != 0 && (kinds_of_directory(dirname(copy)) & SOURCE_BACKUP) != 0
                ? kind
                : SOURCE_MISSING;

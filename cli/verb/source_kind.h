@@ -1,6 +1,10 @@
-/* Recognizes what a path given to a verb is, so that a verb that cannot read it
- * names the verb that can. It reads only the names in a directory, or the first
- * bytes of a regular file. All functions block. */
+/* Recognizes what a path given to a verb (a subcommand of concordctl) is, so
+ * that a verb that cannot read it names the verb that can. It reads only the
+ * names in a directory, or the first bytes of a regular file. All functions
+ * block.
+ *
+ * A history is a folder of a backup with the snapshots and the log of one
+ * cluster (cli/backup/history.h). A chain is a base snapshot and its deltas. */
 #ifndef CLI_VERB_SOURCE_KIND_H
 #define CLI_VERB_SOURCE_KIND_H
 
@@ -15,7 +19,7 @@ enum source_kind {
     SOURCE_LOG = 1 << 3,      /* log/ of a node or backup, or one segment */
     SOURCE_LOG_FILE = 1 << 4, /* one file of the log of a backup */
     SOURCE_SNAPSHOT = 1 << 5, /* one base or delta */
-    SOURCE_HARDSTATE = 1 << 6, /* one slot */
+    SOURCE_HARDSTATE = 1 << 6, /* one of a node's two hard state files */
     SOURCE_KEYS = 1 << 7,      /* an export, RDB file, AOF or appendonlydir */
     SOURCE_REDIS_DIR = 1 << 8, /* the parent of an RDB file or appendonlydir */
     SOURCE_REMOTE = 1 << 9,    /* no path, and a colon before any slash */

@@ -1,4 +1,10 @@
-/* Scans a backup, and reads more of it on demand; see catalog.h. */
+/* Scans a backup, and reads more of it on demand; see catalog.h.
+ *
+ * A history is a folder of a backup with the snapshots and the log of one
+ * cluster (cli/backup/history.h); the history "top" is the backup directory
+ * itself, as old releases wrote it. A chain is a base snapshot and its deltas,
+ * and a state is the data set at the end of one of these files. An absent log
+ * file is one that is not yet downloaded from the remote. */
 #include "cli/backup/load/catalog.h"
 
 #include <inttypes.h>
@@ -181,10 +187,10 @@ void catalog_want_log(struct catalog *c, const struct catalog_history *h,
                        log->files[i].first <= to;
          i++) {
         const struct log_dir_file *f = &log->files[i];
-        bool is_spare = f->last <= reached ||
-                        (i + 1 < log->n_files && f[1].first <= reached + 1 &&
-                         f[1].last >= f->last);
-        if (from < to && !is_spare) {
+        bool is_redundant = f->last <= reached ||
+                            (i + 1 < log->n_files &&
+                             f[1].first <= reached + 1 && f[1].last >= f->last);
+        if (from < to && !is_redundant) {
             want_file(c, log, i);
             reached = number_max(reached, f->last);
         }
@@ -232,8 +238,9 @@ int catalog_find_time(struct catalog *c, struct catalog_history *h, uint64_t ms,
     return rv;
 }
 
-/* The true start is recognized by two signs: the log records no clock there,
- * and a backup was taken at or after it. */
+/* That the stored log never had earlier entries is recognized by two signs: the
+ * log records no clock before its first entry, and a backup was taken at or
+ * after it. */
 void catalog_read_start(struct catalog *c, struct catalog_history *h)
 {
     uint64_t clock_ms = h->log.end.clock_ms;

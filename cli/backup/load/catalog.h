@@ -1,10 +1,15 @@
 /* What a backup holds: its histories, and the chains, states and log of each.
  *
- * catalog_open reads only names, sizes, manifests and marks, so it is quick
- * also for a remote. The catalog makes no choice; plan.h does. Later findings,
- * such as damage, are added to it. A pointer to a log file is valid until the
- * next fetch. After any call, source.failure can be set. All functions block.
- */
+ * A history is a folder of a backup with the snapshots and the log of one
+ * cluster (cli/backup/history.h); the history "top" is the backup directory
+ * itself, as old releases wrote it. A chain is a base snapshot and its deltas,
+ * and a state is the data set at the end of one of these files.
+ *
+ * catalog_open reads only names, sizes, manifests and the END files of the log,
+ * so it is quick also for a remote of rclone. The catalog makes no choice;
+ * plan.h does. Later findings, such as damage, are added to it. A pointer to a
+ * log file is valid until the next fetch. After any call, source.failure can be
+ * set. All functions block. */
 #ifndef CLI_BACKUP_LOAD_CATALOG_H
 #define CLI_BACKUP_LOAD_CATALOG_H
 
@@ -12,7 +17,8 @@
 #include "cli/backup/load/log_time.h"
 #include "cli/backup/remote/download.h"
 
-/* Whether a state and the log are of one line of writes; see lineage.h. */
+/* Whether a state and the log come from the same sequence of writes. They can
+ * differ after a cluster has restarted from older disks; see lineage.h. */
 enum lineage {
     LINEAGE_UNCHECKED,
     LINEAGE_SAME, /* also if the log does not contain the state's index */
@@ -27,7 +33,8 @@ struct catalog_chain {
     char path[FILE_PATH_MAX];
     struct snapshot_manifest manifest; /* has no files if it is unreadable */
     struct err_info damage;            /* the first; code 0: none */
-    uint64_t last_named; /* without a manifest: archive_last_named */
+    /* Without a manifest: the highest index in the names of its files. */
+    uint64_t last_named;
 };
 
 /* The end of one file of a chain. It needs that file and all earlier ones. */
@@ -88,7 +95,8 @@ catalog_file(const struct catalog_history *h, const struct catalog_state *s)
 
 /* Return the clock of state i, after reading it if necessary; 0: unknown. */
 uint64_t catalog_clock(struct catalog *c, struct catalog_history *h, size_t i);
-/* Set h->time to the place of a moment. Errors: those of log_time_find. */
+/* Set h->time to the position in the log of the time ms. Errors: those of
+ * log_time_find. */
 int catalog_find_time(struct catalog *c, struct catalog_history *h, uint64_t ms,
                       struct err_info *info);
 void catalog_read_start(struct catalog *c, struct catalog_history *h);
@@ -99,8 +107,9 @@ void catalog_note_damage(struct catalog_history *h, size_t chain, unsigned file,
 /* Choose the files of state i for the next catalog_fetch. */
 void catalog_want_state(struct catalog *c, const struct catalog_history *h,
                         size_t i);
-/* Choose the log files and marks that lead from the index `from` to `to`, or to
- * the first gap. Of a round that is both alone and in a pack, it takes one. */
+/* Choose the log files and END files that lead from the index `from` to `to`,
+ * or to the first gap. If entries are stored both in a file of their own and in
+ * a merged file (log_pack.h), it takes only one of the two. */
 void catalog_want_log(struct catalog *c, const struct catalog_history *h,
                       uint64_t from, uint64_t to);
 /* Choose all log files with entries from first to last. */

@@ -1,5 +1,8 @@
-/* The messages about a plan (plan.h). They name the nearest moments that can be
- * restored, so a function may read the clock of a state. */
+/* The messages about the plan of a restore (plan.h). They name the nearest
+ * moments that can be restored, so a function may read the clock of a state.
+ *
+ * A history is a folder of a backup with the snapshots and the log of one
+ * cluster (cli/backup/history.h). A state is one snapshot in it. */
 #ifndef CLI_BACKUP_LOAD_EXPLAIN_H
 #define CLI_BACKUP_LOAD_EXPLAIN_H
 
@@ -12,7 +15,7 @@ void explain_history(const struct catalog *c, const struct plan_request *r,
 /* Describe a verdict other than PLAN_LOAD, and return its error code. */
 int explain_verdict(struct catalog *c, const struct plan_request *r,
                     const struct plan *p, struct err_info *info);
-/* The same for PLAN_SHORT. */
+/* The same for PLAN_SHORT: the backup lacks entries, or ends too early. */
 int explain_short(struct catalog *c, struct catalog_history *h,
                   const struct state *s, const struct rebuild_replay *r,
                   struct err_info *info);
@@ -20,7 +23,8 @@ int explain_short(struct catalog *c, struct catalog_history *h,
 void explain_replay(struct catalog *c, struct catalog_history *h,
                     const struct state *s, const struct rebuild_replay *r,
                     struct err_info *info);
-/* Print a warning if a state was not of the log's line of writes. */
+/* Print a warning if a state comes from another sequence of writes than the
+ * log, as after a restart from older disks. */
 void explain_lineage(const struct catalog *c, const struct catalog_history *h);
 /* Print the warnings about a state that was loaded. */
 void explain_result(const struct catalog *c, const struct plan_request *r,

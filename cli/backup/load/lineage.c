@@ -1,4 +1,10 @@
-/* Compares a state with the log; see lineage.h. */
+/* Compares a state (a snapshot in a backup) with the stored log; see
+ * lineage.h.
+ *
+ * A line of writes is one version of the Raft log: a cluster that restarts from
+ * older disks uses the same indexes for other writes. A history is a folder of
+ * a backup with the snapshots and the log of one cluster
+ * (cli/backup/history.h). */
 #include "cli/backup/load/lineage.h"
 
 #include "cli/backup/load/rebuild.h"
@@ -6,8 +12,9 @@
 
 /* Compare a state with the term, hash and clock that the log records at the
  * same index. */
-static enum lineage compare_mark(const struct log_mark *m, struct catalog *c,
-                                 struct catalog_history *h, size_t i)
+static enum lineage compare_position(const struct log_mark *m,
+                                     struct catalog *c,
+                                     struct catalog_history *h, size_t i)
 {
     const struct snapshot_file *file = catalog_file(h, &h->states[i]);
     if (m->term != file->to_term) {
@@ -25,8 +32,8 @@ static enum lineage compare_mark(const struct log_mark *m, struct catalog *c,
 
 /* Read the term and clock that log file i records for an index. The index may
  * also be the one before the first entry of the file. */
-static bool read_mark(const struct log_dir *log, size_t i, uint64_t index,
-                      struct log_mark *out)
+static bool read_position(const struct log_dir *log, size_t i, uint64_t index,
+                          struct log_mark *out)
 {
     char path[FILE_PATH_MAX];
     struct err_info ignored;
@@ -63,8 +70,8 @@ static enum lineage compare(struct catalog *c, struct catalog_history *h,
             catalog_fetch_trailer(c, h, i);
         }
         if (log->files[i].first <= index + 1 && index <= log->files[i].last &&
-            read_mark(log, i, index, &m)) {
-            return compare_mark(&m, c, h, state);
+            read_position(log, i, index, &m)) {
+            return compare_position(&m, c, h, state);
         }
     }
     return LINEAGE_SAME;
@@ -80,7 +87,7 @@ static uint64_t next_hash(struct catalog *c, const struct catalog_history *h,
         uint64_t last = h->log.files[i].last;
         if (last > index) {
             catalog_fetch_trailer(c, h, i);
-            if (read_mark(&h->log, i, last, &m) && log_mark_has_hash(&m)) {
+            if (read_position(&h->log, i, last, &m) && log_mark_has_hash(&m)) {
                 return last;
             }
         }
@@ -143,8 +150,8 @@ enum lineage lineage_of(struct catalog *c, struct catalog_history *h, size_t i)
         return found;
     }
     /* Replay from the state to the next hash in the log. A different hash
-     * proves another line. An equal hash proves nothing, because all lines
-     * agree after a FLUSHALL. */
+     * proves another line of writes. An equal hash proves nothing, because all
+     * lines agree after a FLUSHALL. */
     uint64_t index = next_hash(c, h, h->states[i].index);
     return index != 0 && hash_at(c, h, i, index, &hash) == ERR_CLUSTER
                ? LINEAGE_OTHER

@@ -1,5 +1,6 @@
 /* Checks whether a state (a snapshot) in a backup directory belongs to the same
- * line of writes as the log in that directory.
+ * line of writes as the log in that directory, that is, to the same version of
+ * the Raft log.
  *
  * They can differ because a cluster that starts from older disks uses indexes
  * and terms again. An ordinary backup of that cluster can then put its states

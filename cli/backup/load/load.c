@@ -1,4 +1,10 @@
-/* Executes plans; see load.h. */
+/* Executes the plan of a restore (plan.h); see load.h.
+ *
+ * A history is a folder of a backup with the snapshots and the log of one
+ * cluster (cli/backup/history.h). A state is the data set at one log index,
+ * loaded from a snapshot and advanced by replaying the log. A snapshot's
+ * lineage says whether it comes from the same sequence of writes as the log
+ * (lineage.h). */
 #include "cli/backup/load/load.h"
 
 #include <inttypes.h>
@@ -14,7 +20,8 @@
 
 /* ---- --at ---- */
 
-/* 1204/3, because 1204.0 is a number and 12:04 is a time. */
+/* Parse INDEX/N, the first N requests of an entry, such as 1204/3. It has a
+ * slash because 1204.0 is a number and 12:04 is a time. */
 static bool parse_position(const char *text, struct state_limit *out)
 {
     const char *slash = strchr(text, '/');
@@ -163,8 +170,8 @@ void load_close(struct load *l)
     *l = (struct load){.request = l->request, .locks = l->locks};
 }
 
-/* Plan until a state is loaded. Each turn adds a fact to the catalog, or marks
- * a state as damaged, so the loop ends. */
+/* Plan until a state is loaded. Each iteration adds a fact to the catalog, or
+ * marks a state as damaged, so the loop ends. */
 static int load_start(struct load *l, struct state *out, struct err_info *info)
 {
     struct catalog *c = &l->catalog;
@@ -248,7 +255,7 @@ int load_state(struct load *l, struct state *out, struct err_info *info)
     memset(out, 0, sizeof *out);
     int rv = load_history(l, out, info);
     if (rv == ERR_CORRUPT && l->plan.verdict == PLAN_LOAD) {
-        /* A remote can have a spare copy of a damaged round. */
+        /* A remote can have a second copy of a damaged log file. */
         catalog_want_range(c, h, h->states[l->plan.state].index + 1,
                            l->plan.last_index);
         rv = catalog_fetch(c, h) ? load_history(l, out, info) : rv;

@@ -1,5 +1,10 @@
-/* Executes plans (plan.h): reads the facts that the planner asks for, loads the
- * planned state, and plans again after damage. All functions block. */
+/* Executes the plan of a restore (plan.h): reads the facts that the planner
+ * asks for, loads the planned state, and plans again after damage. All
+ * functions block.
+ *
+ * A history is a folder of a backup with the snapshots and the log of one
+ * cluster (cli/backup/history.h). A state is the data set at one log index
+ * (state.h). */
 #ifndef CLI_BACKUP_LOAD_LOAD_H
 #define CLI_BACKUP_LOAD_LOAD_H
 
@@ -12,8 +17,8 @@
  * during the call. The caller calls state_close, also after an error. */
 int load_moment(const char *dir, const struct options *o,
                 struct state_limit *limit, struct state *s);
-/* The same for the cluster with this id of INFO, whose history is preferred
- * unless it has never had a key. */
+/* The same for the cluster with this id, as INFO shows it, whose history is
+ * preferred unless it has never had a key. */
 int load_moment_for(const char *cluster_id, const char *dir,
                     const struct options *o, struct state_limit *limit,
                     struct state *s);
@@ -31,10 +36,11 @@ struct load {
     struct plan plan;
     struct catalog_history *history;
     struct file *lock;
-    bool is_exact; /* after load_state: false for PLAN_EARLIER */
+    bool is_exact; /* set by load_state; false: it loaded an earlier state */
 };
 
-/* Set l->request.cluster_id to an id of INFO; any other text means none. */
+/* Set l->request.cluster_id to a cluster id as INFO shows it; any other text
+ * means none. */
 void load_prefer(struct load *l, const char *cluster_id);
 /* Read the catalog, choose a history, and print that choice. source is
  * retained. The caller calls load_close, also after an error. Errors: those of

@@ -1,4 +1,10 @@
-/* Turns a time into an index; see log_time.h. */
+/* Turns a time into an index; see log_time.h.
+ *
+ * A round is one pass of a continuous backup, which stores the new entries in
+ * one log file. The file's since_ms and until_ms bound the time in which its
+ * entries were committed, by the clock of the backup's machine. The marks are
+ * the END-* files, which record how far the log went at some time
+ * (cli/backup/log_dir.h). */
 #include "cli/backup/load/log_time.h"
 
 #include <inttypes.h>
@@ -65,7 +71,8 @@ int log_time_find(const struct log_dir *log, uint64_t ms, struct log_time *out,
             r.meta.end.complete_ms > previous_ms) {
             f.since_ms = previous_ms;
             previous_ms = r.meta.end.complete_ms;
-            /* Only a round that has reached its goal records a hash. */
+            /* Only a round that has copied all entries of its node records a
+             * hash. */
             f.until_ms =
                 log_mark_has_hash(&r.meta.end) ? previous_ms + ROUND_MS : 0;
         }

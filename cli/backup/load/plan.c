@@ -1,4 +1,11 @@
-/* Chooses the history and the state of a restore; see plan.h. */
+/* Chooses the history and the state of a restore; see plan.h.
+ *
+ * A history is a folder of a backup with the snapshots and the log of one
+ * cluster (cli/backup/history.h); the history "top" is the backup directory
+ * itself, as old releases wrote it. A chain is a base snapshot and its deltas,
+ * and a state is the data set at the end of one of these files. A line of
+ * writes is one version of the Raft log: a cluster that restarts from older
+ * disks uses the same indexes for other writes (cli/backup/load/lineage.h). */
 #include "cli/backup/load/plan.h"
 
 #include <limits.h>
@@ -151,7 +158,7 @@ struct last_write {
 };
 
 /* What all comparisons of histories need. */
-struct contest {
+struct comparison {
     const struct catalog *catalog;
     const struct plan_request *request;
     struct plan_need *need;
@@ -159,7 +166,7 @@ struct contest {
 };
 
 /* If all histories end in the future, it is our own clock that is wrong. */
-static uint64_t find_horizon(const struct contest *c)
+static uint64_t find_horizon(const struct comparison *c)
 {
     const struct catalog_history *all = c->catalog->histories;
     size_t n = c->catalog->n_histories;
@@ -174,13 +181,13 @@ static uint64_t find_horizon(const struct contest *c)
 }
 
 /* Return when a history began; 0: unknown. */
-static uint64_t began_ms(const struct contest *c,
+static uint64_t began_ms(const struct comparison *c,
                          const struct catalog_history *h)
 {
     return h->began_ms <= c->horizon_ms ? h->began_ms : 0;
 }
 
-static struct last_write last_write(const struct contest *c,
+static struct last_write last_write(const struct comparison *c,
                                     const struct catalog_history *h)
 {
     const struct log_dir_file *f = last_file(h);
@@ -193,7 +200,7 @@ static struct last_write last_write(const struct contest *c,
     } else if (w.ms > c->request->now_ms + CLOCK_SLACK_MS) {
         w.ms = h->began_ms;
     }
-    /* Go back to the last round with a credible time. */
+    /* Go back to the last log file with a credible time. */
     for (size_t i = h->log.n_files; w.ms > c->horizon_ms;) {
         w.ms = i > 0 ? h->log.files[--i].until_ms : began_ms(c, h);
     }
@@ -217,7 +224,7 @@ bool plan_is_connected(const struct plan_request *r,
 }
 
 /* Return when the first history of h's cluster began. */
-static uint64_t cluster_began_ms(const struct contest *c,
+static uint64_t cluster_began_ms(const struct comparison *c,
                                  const struct catalog_history *h)
 {
     const struct catalog_history *first = c->catalog->histories;
@@ -227,8 +234,8 @@ static uint64_t cluster_began_ms(const struct contest *c,
     return began_ms(c, first);
 }
 
-/* Whether a history competes at all. */
-static bool is_candidate(const struct contest *c,
+/* Whether a history can be chosen at all. */
+static bool is_candidate(const struct comparison *c,
                          const struct catalog_history *h)
 {
     const struct catalog_history *all = c->catalog->histories, *newest = all;
@@ -250,8 +257,10 @@ static bool is_candidate(const struct contest *c,
     return h <= newest;
 }
 
-/* Return how near a history gets to the limit, as an index or as a time. */
-static uint64_t reach(const struct contest *c, const struct catalog_history *h)
+/* Return how near a history gets to the limit of --at, as an index or as a
+ * time. */
+static uint64_t reach(const struct comparison *c,
+                      const struct catalog_history *h)
 {
     struct state_limit limit = c->request->limit;
     size_t i = state_by(h, limit, c->need);
@@ -279,7 +288,7 @@ static bool is_clearly_later(struct last_write a, struct last_write b)
 /* Whether `later` began after all that an earlier history has seen, and still
  * has a lower index. The cluster has then returned to an earlier time. A
  * manifest proves that even if its states are damaged. */
-static bool follows_rollback(const struct contest *c,
+static bool follows_rollback(const struct comparison *c,
                              const struct catalog_history *later,
                              struct last_write earlier)
 {
@@ -291,7 +300,7 @@ static bool follows_rollback(const struct contest *c,
 }
 
 /* Whether `later` is at least as good as an earlier history of its cluster. */
-static bool replaces(const struct contest *c,
+static bool replaces(const struct comparison *c,
                      const struct catalog_history *later,
                      const struct catalog_history *earlier)
 {
@@ -318,7 +327,7 @@ static bool replaces(const struct contest *c,
 }
 
 /* Return a history of the connected cluster, or of the one active last. */
-static const struct catalog_history *choose_cluster(const struct contest *c)
+static const struct catalog_history *choose_cluster(const struct comparison *c)
 {
     const struct catalog_history *best = c->catalog->histories;
     const struct catalog_history *connected = NULL;
@@ -345,7 +354,7 @@ static const struct catalog_history *choose_cluster(const struct contest *c)
 }
 
 /* Return the highest index that a history is known to have at the time. */
-static uint64_t index_by(const struct contest *c,
+static uint64_t index_by(const struct comparison *c,
                          const struct catalog_history *h)
 {
     size_t state = state_by(h, c->request->limit, c->need);
@@ -359,10 +368,10 @@ static uint64_t index_by(const struct contest *c,
     return index;
 }
 
-/* Return how far `best` has seen its cluster. A backup that never completed has
- * seen nothing, so the history before it counts, unless that is of h's cluster.
- */
-static uint64_t written_until_ms(const struct contest *c,
+/* Return the time up to which `best` has the writes of its cluster. A backup
+ * that never completed has none, so the history before it counts, unless that
+ * is of h's cluster. */
+static uint64_t written_until_ms(const struct comparison *c,
                                  const struct catalog_history *best,
                                  const struct catalog_history *h)
 {
@@ -378,7 +387,7 @@ static uint64_t written_until_ms(const struct contest *c,
 /* Whether h, which began after the time of the limit, has a better state for it
  * than `best`. Another cluster needs a write after the last one of `best`,
  * because a restored cluster begins with the clock of its old state. */
-static bool has_that_time(const struct contest *c,
+static bool has_that_time(const struct comparison *c,
                           const struct catalog_history *h,
                           const struct catalog_history *best)
 {
@@ -393,9 +402,9 @@ static bool has_that_time(const struct contest *c,
 }
 
 /* Whether the user must be told that `other` may have later writes. */
-static bool is_rival(const struct contest *c,
-                     const struct catalog_history *other,
-                     const struct catalog_history *chosen)
+static bool may_have_later_writes(const struct comparison *c,
+                                  const struct catalog_history *other,
+                                  const struct catalog_history *chosen)
 {
     if (other == chosen || other->is_duplicate) {
         return false;
@@ -419,7 +428,7 @@ void plan_history(const struct catalog *catalog, const struct plan_request *r,
                   struct plan *p, struct plan_need *need)
 {
     const struct catalog_history *all = catalog->histories, *best = NULL;
-    struct contest c = {catalog, r, need, 0};
+    struct comparison c = {catalog, r, need, 0};
     size_t n = catalog->n_histories, newest = 0;
     *p = (struct plan){.verdict = PLAN_LOAD};
     if (r->history != NULL) {
@@ -455,7 +464,8 @@ void plan_history(const struct catalog *catalog, const struct plan_request *r,
         return;
     }
     for (size_t i = 0; i < n && r->limit.clock_ms == UINT64_MAX; i++) {
-        p->rival = is_rival(&c, &all[i], best) ? &all[i] : p->rival;
+        p->rival =
+            may_have_later_writes(&c, &all[i], best) ? &all[i] : p->rival;
     }
 }
 
@@ -489,8 +499,9 @@ static bool may_hide_state(const struct catalog_history *h, size_t i,
            (i == 0 || chain->last_named == 0 || chain->last_named > index);
 }
 
-/* Without a log and a time. All chains are searched, because a chain begins
- * with the base of a node, which can be older than states in earlier chains. */
+/* Choose the state if there is no log and --at is not a time. All chains are
+ * searched, because a chain begins with the base of a node, which can be older
+ * than states in earlier chains. */
 static enum plan_verdict choose_state(const struct catalog_history *h,
                                       uint64_t index, struct plan *p)
 {
@@ -529,7 +540,8 @@ static enum plan_verdict choose_state(const struct catalog_history *h,
     return PLAN_DAMAGED;
 }
 
-/* The clock of a state counts only where the log has no evidence. */
+/* Whether state i is at or before the time ms. The clock of a state counts only
+ * where the log has no evidence. */
 static bool is_by(const struct catalog_history *h, size_t i, uint64_t ms,
                   struct plan_need *need)
 {
@@ -539,7 +551,7 @@ static bool is_by(const struct catalog_history *h, size_t i, uint64_t ms,
             clock_of(h, i, need) <= ms);
 }
 
-/* With a log or a time. */
+/* Choose the state to replay from, if there is a log or --at is a time. */
 static enum plan_verdict choose_start(const struct catalog_history *h,
                                       struct state_limit limit, struct plan *p,
                                       struct plan_need *need)

@@ -1,5 +1,9 @@
 /* Decides what a restore loads. These are pure functions of a catalog.
  *
+ * A history is a folder with the log and the snapshots (states) of one cluster,
+ * in chains of a base and its deltas. The limit is the index or time of --at. A
+ * line of writes is one version of the Raft log (lineage.h).
+ *
  * 1. The cluster: that of the request, if it has a history. Otherwise the one
  *    that wrote last, or whose first backup began last. With a time, only what
  *    had been written by then counts.
@@ -16,7 +20,7 @@
  *    result is what was asked for.
  *
  * A function that needs a fact which the catalog lacks sets *need. Its result
- * is then void: the caller adds the fact, and calls it again (load.h). */
+ * is then invalid: the caller adds the fact, and calls it again (load.h). */
 #ifndef CLI_BACKUP_LOAD_PLAN_H
 #define CLI_BACKUP_LOAD_PLAN_H
 
@@ -40,7 +44,9 @@ struct plan_need {
 enum plan_verdict {
     PLAN_LOAD,
     PLAN_NO_SUCH_HISTORY,
-    PLAN_TOP_IS_LATER, /* release 0.4 has written last; --history must choose */
+    /* Release 0.4, which writes into the top of the directory, has written
+     * last; --history must choose. */
+    PLAN_TOP_IS_LATER,
     PLAN_UNREADABLE,
     PLAN_IN_FUTURE,
     PLAN_NO_STATE,     /* none, or none that early */

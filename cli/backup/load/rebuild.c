@@ -1,4 +1,8 @@
-/* Loads a state and replays entries; see rebuild.h. */
+/* Loads a snapshot of a backup and replays log entries on it; see rebuild.h.
+ *
+ * A history is a folder of a backup with the snapshots and the log of one
+ * cluster (cli/backup/history.h). A chain is a base snapshot and its deltas,
+ * and a state is the data set at the end of one of these files. */
 #include "cli/backup/load/rebuild.h"
 
 #include <inttypes.h>
@@ -121,7 +125,7 @@ int rebuild_replay(struct catalog *c, struct catalog_history *h,
                 rv = replay_file(h, &file, s, r, &reply, info);
             } else if (i + 1 < log->n_files && !log->files[i + 1].is_absent &&
                        log->files[i + 1].first <= s->index + 1) {
-                rv = 0; /* a copy can have a round both alone and in a pack */
+                rv = 0; /* the next file, a merged one, has the same entries */
             }
             r->is_at_limit |= s->index >= state_limit_last(r->limit);
             log_reader_close(&file);

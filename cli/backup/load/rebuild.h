@@ -1,5 +1,9 @@
-/* Rebuilds data in memory from a state and from log entries of a history. Both
- * functions first fetch the files that they need, and block. */
+/* Rebuilds data in memory from a state (a snapshot in a backup) and from the
+ * stored log. Both functions first fetch the files that they need, and
+ * block.
+ *
+ * A history is a folder of a backup with the snapshots and the log of one
+ * cluster (cli/backup/history.h). */
 #ifndef CLI_BACKUP_LOAD_REBUILD_H
 #define CLI_BACKUP_LOAD_REBUILD_H
 
@@ -24,12 +28,14 @@ struct rebuild_replay {
 
 /* Apply entries until the limit, a gap or the end, and compare each recorded
  * hash. After an error *s can only be closed. Errors: ERR_CLUSTER a file is of
- * another cluster or line of writes; those of log_file.h and replay.h. */
+ * another cluster, or of another version of its log (lineage.h); those of
+ * log_file.h and replay.h. */
 int rebuild_replay(struct catalog *c, struct catalog_history *h,
                    struct state *s, struct rebuild_replay *r,
                    struct err_info *info);
 
-/* Whether the log has a readable batch directly after the index. */
+/* Whether the log has a readable batch (an entry with pipelined requests)
+ * directly after the index. */
 bool rebuild_precedes_batch(const struct log_dir *log, uint64_t index);
 
 #endif

@@ -1,4 +1,9 @@
-/* Fetches the files of a remote on demand; see download.h. */
+/* Fetches the files of a backup at an rclone remote on demand; see
+ * download.h.
+ *
+ * A stub is a local placeholder for a file that is not yet downloaded. A file
+ * is refused if the remote lists it but fails to deliver it, while it delivers
+ * others. */
 #include "cli/backup/remote/download.h"
 
 #include <errno.h>
@@ -17,7 +22,7 @@
 #include "cli/verb/verb.h"
 #include "util/array.h"
 
-enum { TAIL_MAX = 256, SPARE_BYTES = 1024 * 1024 };
+enum { TAIL_MAX = 256, MARGIN_BYTES = 1024 * 1024 };
 
 static void fail(struct download *d, int code)
 {
@@ -111,7 +116,7 @@ static int write_stub(const struct download *d, const struct download_file *f,
     return rv == 0 ? 0 : ERR_IO;
 }
 
-/* The versions of a manifest, and the marks of a log, sort by age. */
+/* The versions of a manifest, and the END-* files of a log, sort by age. */
 static bool is_newest_version(const struct download *d, size_t i)
 {
     static const char *const patterns[] = {"MANIFEST-*[0-9a-f]", "END-*[0-9]"};
@@ -228,7 +233,8 @@ static void receive(struct download *d, struct download_file *f)
     }
 }
 
-/* Download the due files once. Returns 0 if all have arrived. */
+/* Download the wanted files that are not here yet, once. Returns 0 if all have
+ * arrived. */
 static int fetch_due(struct download *d)
 {
     const char **paths = calloc(d->n_files, sizeof *paths);
@@ -257,7 +263,7 @@ static int fetch_due(struct download *d)
 static bool has_space(const struct download *d)
 {
     struct statvfs disk;
-    uint64_t bytes = SPARE_BYTES;
+    uint64_t bytes = MARGIN_BYTES;
     for (size_t i = 0; i < d->n_files; i++) {
         bytes += is_due(&d->files[i]) ? d->files[i].size : 0;
     }

@@ -1,13 +1,14 @@
-/* The files of a backup as local paths, also if the backup is a remote.
+/* The files of a backup as local paths, also if the backup is at a remote of
+ * rclone.
  *
- * A remote is listed once. It is represented by a temporary folder with a stub
- * (LOG_DIR_STUB) in place of each file, until that file is fetched. For a local
- * backup, the paths are its own, and fetching does nothing.
+ * A remote is listed once. It is represented by a temporary folder with a
+ * placeholder (a stub, LOG_DIR_STUB) for each file, until that file is fetched.
+ * For a local backup, the paths are its own, and fetching does nothing.
  *
  * A remote can list a file and never deliver it: an encrypted one that is
- * damaged, or one in an archive class. If a file fails twice, and another is
- * readable after each failure, it is refused: a warning names it, and an empty
- * file takes its place, which each reader reports as damage.
+ * damaged, or one in an archive storage class. If a file fails twice, and
+ * another is readable after each failure, it is refused: a warning names it,
+ * and an empty file takes its place, which each reader reports as damage.
  *
  * Any other failed download is no damage of the backup. It is recorded in
  * `failure`, and the caller must check that before it trusts any finding. All
@@ -36,8 +37,9 @@ struct download {
     struct err_info failure;
 };
 
-/* Also fetches the newest manifest of each chain, and the newest mark of each
- * log. Returns failure.code. The caller calls download_close in any case. */
+/* Also fetches the newest manifest of each snapshot chain, and the newest END-*
+ * file (log_dir.h) of each log. Returns failure.code. The caller calls
+ * download_close in any case. */
 int download_open(struct download *d, const char *name);
 void download_close(struct download *d);
 

@@ -1,4 +1,9 @@
-/* Runs rclone; see remote.h. */
+/* Runs rclone; see remote.h.
+ *
+ * A history is a folder of a backup with the snapshots and the log of one
+ * cluster (cli/backup/history.h); the history "top" is the backup directory
+ * itself, as old releases wrote it. A history succeeds another if it replaced
+ * it after the backup directory was rolled back. */
 #include "cli/backup/remote/remote.h"
 
 #include <errno.h>
@@ -159,7 +164,8 @@ static int become_rclone(const char *remote, const char *const *args,
         (void)setenv("RCLONE_CONFIG", config, 1);
     }
     if (strcmp(args[1], "mkdir") != 0) {
-        /* Else each upload tries to create the bucket, which few keys may. */
+        /* Else each upload tries to create the bucket, which few access keys
+         * are allowed to do. */
         (void)setenv("RCLONE_S3_NO_CHECK_BUCKET", "true", 0);
     }
     (void)umask(umask(0) | S_IWGRP | S_IRWXO); /* as private as the backup */

@@ -1,6 +1,10 @@
 /* A copy of a backup at a remote of rclone, such as s3:bucket/concordkv.
  * The functions run rclone, which reports on stderr, and block until it exits
- * or a signal arrives. Thread: main. */
+ * or a signal arrives. Thread: main.
+ *
+ * A history is a folder of a backup with the snapshots and the log of one
+ * cluster (cli/backup/history.h); the history "top" is the backup directory
+ * itself, as old releases wrote it. */
 #ifndef CLI_BACKUP_REMOTE_REMOTE_H
 #define CLI_BACKUP_REMOTE_REMOTE_H
 
@@ -43,7 +47,7 @@ struct remote {
     const char *name;
     const char *history; /* its folder; "" for the history "top" */
     bool is_quiet;       /* show no progress */
-    bool replaces;       /* also upload a file that has its size there */
+    bool replaces;       /* upload even if the size there is the same */
     bool is_probed, can_rename;
 };
 
@@ -63,10 +67,11 @@ bool remote_put(struct remote *r, const char *history, const char *list);
 /* Copy the file `name` of the local history, also if the remote has it. */
 bool remote_replace(struct remote *r, const char *history, const char *name);
 /* Whether the remote is known to have another history. Sets `last` to the name
- * of the last one that succeeds r->history there, or else to r->history. */
+ * of the last one that has replaced r->history there after a rollback, or else
+ * to r->history. */
 bool remote_has_others(const struct remote *r, char last[HISTORY_NAME_SIZE]);
-/* Call `take`, with size 0, for the marks of the history's log, and for the
- * files in its first few folders from the time since_ms on. */
+/* Call `take`, with size 0, for the END files of the history's log (log_dir.h),
+ * and for the files in its first few folders from the time since_ms on. */
 bool remote_list_recent(const struct remote *r, uint64_t since_ms,
                         remote_file_cb *take, void *ctx);
 bool remote_delete(const struct remote *r, const char *list);

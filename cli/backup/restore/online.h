@@ -3,7 +3,8 @@
  * brings keys back into one that is in use.
  *
  * One thread. Functions return an exit code, and put the cause of a failure
- * into move.transfer.info. Items are borrowed from `state`. */
+ * into move.transfer.info. Items are borrowed from `state`, the data set that
+ * was loaded from the backup. */
 #ifndef CLI_BACKUP_RESTORE_ONLINE_H
 #define CLI_BACKUP_RESTORE_ONLINE_H
 
@@ -12,7 +13,9 @@
 #include "cli/move/move.h"
 
 struct online {
-    struct move move; /* has no origin */
+    /* The connection and the IMPORT calls, shared with the migration from
+     * Redis; its Redis side (`origin`) is unused. */
+    struct move move;
     struct state state;
     struct state_limit limit; /* of --at */
     struct command_spool spool;
@@ -21,11 +24,11 @@ struct online {
     char advice[ERR_MESSAGE_MAX / 2];
 };
 
-/* Run the verb, and print its result or failure. */
+/* Run the restore, and print its result or failure. */
 int online_restore(const struct invocation *in);
 
-/* Print source, target, moment and scope on stderr. If --match would mix two
- * clusters, warn, and on a terminal ask the user. */
+/* Print source, target, moment and the selection of keys on stderr. If --match
+ * would mix two clusters, warn, and on a terminal ask the user. */
 int online_preview(struct online *o);
 /* Return advice for a state that lacks the wanted keys; it is borrowed from o.
  * It names the index before the last flush, if the local log has one. */
@@ -40,7 +43,7 @@ int online_match(struct online *o);
  * appended: the key is a large collection, and needs online_pack. */
 bool online_put_key(struct online *o, const struct store_item *item,
                     struct buffer *out);
-/* Put a collection into o->spool. */
+/* Put the commands that build a collection into o->spool. */
 int online_pack(struct online *o, const struct store_item *item);
 /* Append the start of a command that has argc words. */
 void online_put(struct buffer *out, unsigned argc, const char *name,

@@ -1,4 +1,7 @@
-/* Finds the --at that undoes a FLUSHALL or FLUSHDB; see online.h. */
+/* Finds the --at that undoes a FLUSHALL or FLUSHDB; see online.h.
+ *
+ * The state is the data set that was loaded from the backup, and its chain is
+ * the folder of the snapshot that it came from. */
 #include "cli/backup/restore/online.h"
 
 #include <inttypes.h>
@@ -15,7 +18,8 @@ enum { SEARCH_BYTES_MAX = 1 << 30 }; /* of entries; a few seconds */
 struct search {
     struct inspect inspect;
     uint64_t n_bytes;
-    /* The last flush that was found; index 0: none. It is in no batch. */
+    /* The last flush that was found; index 0: none. It is not part of an entry
+     * with pipelined requests. */
     uint64_t index, clock_ms;
 };
 

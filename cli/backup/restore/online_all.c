@@ -1,6 +1,11 @@
-/* Fills an empty cluster; see online.h. The cluster is closed from IMPORT
- * RESTORE to IMPORT OPEN (node/command/source.h). It stays closed after a
- * failure, because the first write of a client would prevent another try. */
+/* Fills an empty cluster; see online.h. The cluster is closed to clients from
+ * IMPORT RESTORE to IMPORT OPEN (node/command/source.h). It stays closed after
+ * a failure, because the first write of a client would prevent another try.
+ *
+ * A move is a migration from a running Redis, whose code this restore shares
+ * (cli/move/move.h). A run is the random number that identifies this program in
+ * its IMPORT calls. A history is a folder of a backup with the snapshots and
+ * the log of one cluster (cli/backup/history.h). */
 #include "cli/backup/restore/online.h"
 
 #include <inttypes.h>
@@ -65,7 +70,8 @@ static int check_state(struct online *o)
 {
     const struct options *options = &o->move.in->options;
     uint64_t memory_max = ask_number(o, "maxmemory");
-    /* In a real run, a node of 0.6 checks the level, which may still rise. */
+    /* In a real run, a node of 0.6 checks the feature level, which may still
+     * rise. */
     uint64_t level = ask_number(
         o, options->dry_run ? "feature_level" : "feature_level_supported");
     struct store_size size;
@@ -102,7 +108,8 @@ static int check_state(struct online *o)
     return EXIT_CODE_OK;
 }
 
-/* End the part that batch_begin has begun, and send the batch if it is full. */
+/* End the group of commands that batch_begin has begun, and send the batch if
+ * it is full. */
 static int end_part(struct online *o, struct batch *b, size_t n_commands)
 {
     const struct position at = {"", 0, o->db};
@@ -242,7 +249,8 @@ static int begin(struct online *o, uint64_t run)
 {
     struct store *store = o->state.store;
 
-    /* Clients may hold the revisions of writes that the backup lacks. */
+    /* Clients may hold the revisions (version numbers of keys) of writes that
+     * the backup lacks. */
     if (store_revision(store) != 0 &&
         store_begin_revisions(store, moment_now_ms()) != 0) {
         return move_fail(&o->move, EXIT_CODE_REFUSED, "out of memory");

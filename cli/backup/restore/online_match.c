@@ -65,7 +65,8 @@ static int flush(struct online *o, struct group *g)
     return code;
 }
 
-/* Build o->spool under the key u->temporary, which expires. */
+/* Send the commands in o->spool, which build a collection under the expiring
+ * key u->temporary. */
 static int upload(struct online *o, struct upload *u)
 {
     const size_t multi = strlen("*1\r\n$5\r\nMULTI\r\n"),
@@ -89,7 +90,7 @@ static int upload(struct online *o, struct upload *u)
     return code;
 }
 
-/* The group is empty. */
+/* Upload a large collection, and rename it into place. g must be empty. */
 static int send_large(struct online *o, struct group *g,
                       const struct store_item *item)
 {

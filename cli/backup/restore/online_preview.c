@@ -1,6 +1,9 @@
 /* Describes a restore before it writes, and asks before it mixes the keys of
  * two clusters; see online.h. A backup records the id of its cluster but not
- * the name, so ids are compared. They differ whenever the names do. */
+ * the name, so ids are compared. They differ whenever the names do.
+ *
+ * A history is a folder of a backup with the snapshots and the log of one
+ * cluster (cli/backup/history.h). */
 #include "cli/backup/restore/online.h"
 
 #include <inttypes.h>
@@ -33,7 +36,8 @@ static void print_scope(const struct options *o)
     verb_fail(0, "        --match restores no users, scripts or ONCE tokens");
 }
 
-/* A script redirects a stream, wants JSON, or runs in the background. */
+/* Whether a person can answer a question. A script is recognized because it
+ * redirects a stream, wants JSON, or runs in the background. */
 static bool is_attended(const struct invocation *in)
 {
     return !verb_wants_json(in) && isatty(STDOUT_FILENO) &&

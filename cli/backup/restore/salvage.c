@@ -1,3 +1,9 @@
+/* Recovers the newest data set from a node's damaged data directory; see
+ * salvage.h.
+ *
+ * A chain is a base snapshot and its deltas. The reach is the last log index
+ * that any file shows, even a damaged one. A member's number is its Raft id
+ * without the random tag of its data directory (node/wire/member_id.h). */
 #include "cli/backup/restore/salvage.h"
 
 #include <stdio.h>

@@ -1,9 +1,9 @@
 /* Reads what a damaged data directory of a stopped node still has. Nothing is
  * changed there. All functions block.
  *
- * The result is always a state that existed: the newest chain of intact
- * snapshot files, and the entries that follow it without a gap. Neither the
- * manifest nor the hard state is needed. */
+ * The result is always a data set that once existed: the newest intact base
+ * snapshot with its intact deltas, and the entries that follow it without a
+ * gap. Neither the manifest nor the hard state is needed. */
 #ifndef CLI_BACKUP_RESTORE_SALVAGE_H
 #define CLI_BACKUP_RESTORE_SALVAGE_H
 
@@ -14,9 +14,10 @@ struct salvage {
     struct state state;
     /* The last entry that any file shows; after state.index, it is lost. */
     struct replay_reach reach;
-    struct cluster_member member; /* the node, with its number */
-    uint64_t name_hash;           /* of the cluster's name; 0: unknown */
-    unsigned n_others;            /* members, all of them learners */
+    /* The node; its id is the plain node number. */
+    struct cluster_member member;
+    uint64_t name_hash; /* of the cluster's name; 0: unknown */
+    unsigned n_others;  /* members, all of them learners */
 };
 
 /* Return 0 if a node would start with these files. Errors: ERR_CORRUPT it would

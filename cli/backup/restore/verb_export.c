@@ -1,6 +1,9 @@
-/* The verb export. An RDB file is written from a state in memory: one moment of
- * a backup, or a new snapshot of the cluster. Other formats are read key by key
- * (cli/data/export.h). */
+/* `concordctl export`. An RDB file is written from a data set in memory: one
+ * moment of a backup, or a new snapshot of the cluster. Other formats are read
+ * key by key (cli/data/export.h).
+ *
+ * A chain is a base snapshot and its deltas. A move is a migration from a
+ * running Redis (cli/move/move.h). */
 #include "cli/backup/load/load.h"
 #include "cli/backup/source.h"
 #include "cli/backup/utc.h"

@@ -1,6 +1,6 @@
-/* The verb salvage: replaces the damaged files of the only voter by the newest
- * state that they have. The node then begins a new cluster, as after a restore,
- * because its lost entries and votes may be known elsewhere.
+/* `concordctl salvage`: replaces the damaged files of the only voter by the
+ * newest state that they have. The node then begins a new cluster, as after a
+ * restore, because its lost entries and votes may be known elsewhere.
  *
  *   1. load the state; a refusal here has changed nothing
  *   2. move the node's files to the folder IDENTITY_SALVAGE_FOLDER
@@ -24,9 +24,9 @@
 
 enum { DIR_BYTES_MAX = FILE_PATH_MAX - 256 };
 
-/* The other files, such as `protection`, also apply to the new node. Without
- * `rdb`, that node does not overwrite an RDB file, which may be the newer copy.
- */
+/* The other files, such as `protection` (node/daemon/protection.h), also apply
+ * to the new node. Without `rdb`, that node does not overwrite an RDB file,
+ * which may be the newer copy. */
 static const char *const node_files[] = {
     "identity", "hardstate.0", "hardstate.1", "log", "members",
     "peers",    "snapshots",   "REBUILD",     "rdb"};

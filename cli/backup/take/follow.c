@@ -1,18 +1,23 @@
 /* The loop of a continuous backup; see follow.h.
  *
- * Each round first makes a linearizable read at a node, so that a node that is
- * cut off does not look idle. It then stores the entries that this node has
- * applied. If the round fails, the next node is used.
+ * Each round (one pass of the loop) first makes a linearizable read at a node,
+ * so that a node that is cut off does not look idle. It then stores the entries
+ * that this node has applied. If the round fails, the next node is used.
  *
  * Failures are reported and retried without end. The backup stops only if it
- * finds another cluster or history, if its directory is gone, or if its first
- * round or its login fails for --timeout.
+ * finds another cluster or a log that contradicts the stored one, if its
+ * directory is gone, or if its first round or its login fails for --timeout.
  *
  * If all nodes have already deleted the next entry from their logs, the stored
  * log gets a gap and continues at their present state. A moment after a gap can
  * be restored only from a snapshot that was taken at or after the gap. So the
  * loop takes an ordinary backup after each gap, and also at the first start and
- * each hour. */
+ * each hour.
+ *
+ * A history is the folder of the backup with the snapshots and the log of one
+ * cluster (cli/backup/history.h). An ordinary backup stores a snapshot there.
+ * The copy is the off-site one that --copy-to or --exec makes, but the field
+ * `copy` is the local copy of the Raft log. */
 #include "cli/backup/take/follow.h"
 
 #include <inttypes.h>
@@ -45,8 +50,9 @@ enum {
     FREE_EVERY_MS = 60 * 1000,
     EXEC_MS = 15 * 60 * 1000,
     IDLE_EXEC_MS = 60 * 1000,
-    /* A machine can resume from a snapshot without any local sign. So an upload
-     * checks the copy's end after this many rounds, within these limits. */
+    /* A machine can resume from a VM snapshot without any local sign. So an
+     * upload checks the copy's end after this many rounds, within these
+     * limits. */
     CHECK_ROUNDS = 12,
     CHECK_MS_MIN = 5000,
     CHECK_MS_MAX = 60 * 1000,
@@ -60,9 +66,10 @@ struct follow {
     char *history;
     bool was_left; /* --copy-to has begun a newer history */
     struct clock_skew
-        clock_skew;   /* at the start of the last successful round */
-    int64_t dated_ms; /* when that round has ended */
-    bool has_jumped;  /* since the last run of --copy-to began */
+        clock_skew;         /* at the start of the last successful round */
+    int64_t round_ended_ms; /* when that round has ended */
+    /* The clock has jumped since the last run of --copy-to began. */
+    bool has_jumped;
     int64_t every_ms;
     uint64_t reader_id;
     struct log_copy copy;
@@ -121,12 +128,12 @@ static int begin_log(struct follow *f, const struct backup_log_head *head,
 }
 
 /* Take the clocks of a successful round. If the time has jumped, the machine
- * may have resumed from a snapshot, so the copy is compared again. */
+ * may have resumed from a VM snapshot, so the copy is compared again. */
 static void take_clock_skew(struct follow *f, const struct clock_skew *d)
 {
     int64_t passed_ms =
         (int64_t)(clock_skew_now_ms(d) - clock_skew_now_ms(&f->clock_skew));
-    if (llabs(passed_ms - (clock_now_ms() - f->dated_ms)) >
+    if (llabs(passed_ms - (clock_now_ms() - f->round_ended_ms)) >
         CLOCK_SKEW_TOLERANCE_MS) {
         f->has_jumped = true;
     }
@@ -134,7 +141,7 @@ static void take_clock_skew(struct follow *f, const struct clock_skew *d)
         clock_skew_warn(d, CLOCK_SKEW_KEEPS_ALL);
     }
     f->clock_skew = f->offsite.clock_skew = *d;
-    f->dated_ms = clock_now_ms();
+    f->round_ended_ms = clock_now_ms();
 }
 
 /* Run one round with one node. If the node no longer has the next entry and
@@ -329,7 +336,8 @@ static void plan_exec(struct follow *f)
         f->copied_ms == f->stored_ms || clock_now_ms() < f->exec.retry_ms) {
         return;
     }
-    /* At the start, after a failure or a jump, and after each hourly backup. */
+    /* At the start, after a failure or a jump of the clock, and after each
+     * hourly backup. */
     f->offsite.compares = f->copied_ms <= f->uncopied_ms ||
                           f->exec.pause_ms != 0 || f->has_jumped;
     f->offsite.checks_end = clock_now_ms() >= f->check_due_ms;
@@ -383,8 +391,9 @@ static void succeed(struct follow *f, int64_t began_ms)
                   f->copy.end.index);
     }
     if (!f->has_begun) {
-        /* An upload that follows links would overwrite the history "top" of
-         * its bucket. An existing log may have an upload outside --exec. */
+        /* An upload that follows symbolic links would overwrite a backup of
+         * release 0.4 at the top of its bucket. An existing log may have an
+         * upload outside --exec. */
         layout_link(f->in->args[0], f->copy.dir,
                     f->offsite.command != NULL ? LAYOUT_WITHOUT_LINKS
                     : f->is_log_new            ? LAYOUT_WITH_LINKS
@@ -407,7 +416,7 @@ static void report(struct follow *f)
 }
 
 /* Run rounds until an error or a signal. Returns that error, or ERR_STOPPED, or
- * 0 if the history was left. */
+ * 0 if --copy-to has begun a newer history. */
 static int loop(struct follow *f, struct err_info *info)
 {
     int64_t deadline = verb_deadline_ms(f->in);

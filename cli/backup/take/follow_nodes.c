@@ -18,7 +18,8 @@ static void add_endpoint(struct endpoint_list *list, const struct endpoint *e)
 
 /* Return the order in which to read from nodes; lower is better. Followers come
  * before the leader, which is busier, and before learners, which may be far
- * away. Nodes whose state hash is disputed come last. */
+ * away. Nodes whose hash of the data disagrees with that of other nodes come
+ * last. */
 static int rank(const struct node_info *n)
 {
     return n->divergence != INFO_AGREES    ? 3

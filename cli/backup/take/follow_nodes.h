@@ -1,9 +1,9 @@
 /* The connections of a continuous backup: one to each reachable node.
  *
  * The backup reads entries from one node, and reports its position to all
- * nodes, so that any of them can take over. It finds the members as `status`
- * does and keeps their addresses. So it continues even after all nodes of
- * --endpoints have been replaced. */
+ * nodes, so that any of them can take over. It finds the members as `concordctl
+ * status` does and keeps their addresses. So it continues even after all nodes
+ * of --endpoints have been replaced. */
 #ifndef CLI_BACKUP_TAKE_FOLLOW_NODES_H
 #define CLI_BACKUP_TAKE_FOLLOW_NODES_H
 
@@ -35,7 +35,8 @@ struct follow_nodes {
  * two clusters answer and end->index is 0. */
 int follow_nodes_connect(struct follow_nodes *f, const struct log_mark *end,
                          const char *dir, struct err_info *info);
-/* Call source_stored on each connection, and source_done if is_done. */
+/* Report the stored index to each node (source_stored), and with is_done also a
+ * completed backup (source_done). */
 void follow_nodes_report(struct follow_nodes *f, uint64_t reader_id,
                          uint64_t index, int64_t age_ms, bool is_done);
 void follow_nodes_close(struct follow_nodes *f);

@@ -1,6 +1,6 @@
-/* One round of a continuous backup: copies the new entries of one node into the
- * log of a backup directory (log_dir.h). Needs a few MiB of memory, however
- * large the entries are. */
+/* One round (a pass of the loop) of a continuous backup: copies the new entries
+ * of one node into the log of a backup directory (log_dir.h). Needs a few MiB
+ * of memory, however large the entries are. */
 #ifndef CLI_BACKUP_TAKE_LOG_COPY_H
 #define CLI_BACKUP_TAKE_LOG_COPY_H
 
@@ -21,8 +21,8 @@ struct log_copy {
 /* Check that the log of a node continues the stored log, and set *head to the
  * node's state. The node must have caught up. Errors: those of source.h;
  * ERR_NOTFOUND the node has released the next entry (*head is still set);
- * ERR_CLUSTER the node belongs to another cluster; ERR_GAP it has another
- * history. */
+ * ERR_CLUSTER the node belongs to another cluster; ERR_GAP its log contradicts
+ * the stored one. */
 int log_copy_check(const struct log_copy *c, struct source *s,
                    struct backup_log_head *head, struct err_info *info);
 /* Move the end of the stored log to *head without copying entries, at the first

@@ -1,4 +1,8 @@
-/* Judges the other histories at a remote; see neighbor.h. */
+/* Judges the other histories at a remote; see neighbor.h.
+ *
+ * A history is a folder of a backup with the snapshots and the log of one
+ * cluster (cli/backup/history.h). A chain is a base snapshot and its deltas,
+ * and a state is the data set at the end of one of these files. */
 #include "cli/backup/upload/neighbor.h"
 
 #include <string.h>

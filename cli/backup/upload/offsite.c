@@ -1,4 +1,10 @@
-/* The lists of files for --copy-to and --exec; see offsite.h. */
+/* Copies a backup off-site, with rclone (--copy-to) or a command of the user
+ * (--exec); see offsite.h.
+ *
+ * A history is a folder of a backup with the snapshots and the log of one
+ * cluster (cli/backup/history.h). A pack is many small log files joined into
+ * one (cli/backup/log_pack.h). A trim deletes the expired files of the copy
+ * (trim.h). */
 #include "cli/backup/upload/offsite.h"
 
 #include <errno.h>
@@ -197,7 +203,8 @@ static bool has_later_end(const struct offsite *o, const char *path)
     return false;
 }
 
-/* A file that is missing for another reason must stay in the copy. */
+/* Whether a pack or a later END-* has replaced the file. A file that is missing
+ * for another reason must stay in the copy. */
 static bool is_packed(const struct offsite *o, const char *path)
 {
     size_t name = (size_t)(strrchr(path, '/') + 1 - path);
@@ -265,8 +272,8 @@ static int take_equal(void *offsite, const char *name, uint64_t size)
     return file_path(path, o->history, name) == 0 ? add(&o->copied, path) : 0;
 }
 
-/* A file of the remote counts as copied, unless it is cut. If it is the local
- * file that has the wrong size, that must not replace the copy. */
+/* A file of the remote counts as copied, unless it is truncated. If it is the
+ * local file that has the wrong size, that must not replace the copy. */
 static int take_listed(void *offsite, const char *name, uint64_t size)
 {
     const struct offsite *o = offsite;
@@ -278,7 +285,9 @@ static int take_listed(void *offsite, const char *name, uint64_t size)
     return is_cut ? 0 : take_equal(offsite, name, size);
 }
 
-/* `foreign` is a path at the remote, and `last` is from remote_has_others. */
+/* Begin a new history, because the directory was rolled back. `foreign` is a
+ * path at the remote that it never had, and `last` is from
+ * remote_has_others. */
 static void leave_history(const struct offsite *o, const char *foreign,
                           const char *last)
 {
@@ -296,7 +305,8 @@ static void leave_history(const struct offsite *o, const char *foreign,
 }
 
 /* Set o->copied to the files of the remote. Returns whether the history can be
- * continued there: a restore would prefer one that succeeds it. */
+ * continued there: a restore would prefer one that has replaced it after a
+ * rollback. */
 static bool compare(struct offsite *o, bool *has_neighbors)
 {
     char last[HISTORY_NAME_SIZE];

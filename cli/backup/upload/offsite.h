@@ -1,9 +1,12 @@
-/* Tracks which files of a history --copy-to and --exec have copied.
+/* Tracks which files of a history --copy-to and --exec have copied off-site.
+ *
+ * A history is a folder of a backup with the snapshots and the log of one
+ * cluster (cli/backup/history.h).
  *
  * Sequence: offsite_init; offsite_scan; if there are new files, offsite_run in
  * a child process; after its success, offsite_confirm. Names suffice, because a
- * restore needs no later version of any file. At the start, all files are new.
- */
+ * restore needs no later version of any file. At the start, all files are
+ * new. */
 #ifndef CLI_BACKUP_UPLOAD_OFFSITE_H
 #define CLI_BACKUP_UPLOAD_OFFSITE_H
 
@@ -22,7 +25,7 @@ struct offsite_paths {
 
 struct offsite {
     const char *command;  /* NULL: none */
-    const char *lists;    /* the folder for its lists; NULL: none */
+    const char *lists;    /* the folder for its lists of files; NULL: none */
     struct remote remote; /* its name is NULL without --copy-to */
     bool compares;        /* the next run asks the remote which files it has */
     bool trims;           /* such a run also begins to apply `keep` there */

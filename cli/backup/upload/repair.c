@@ -1,4 +1,10 @@
-/* Checks the files that only the copy has; see repair.h. */
+/* Checks the files that only the off-site copy of a backup has; see
+ * repair.h.
+ *
+ * A history is a folder of a backup with the snapshots and the log of one
+ * cluster (cli/backup/history.h). A chain is a base snapshot and its deltas,
+ * and a state is the data set at the end of one of these files. A pack is many
+ * small log files joined into one (cli/backup/log_pack.h). */
 #include "cli/backup/upload/repair.h"
 
 #include <string.h>
@@ -54,7 +60,7 @@ static int open_copy(struct repair *r, struct err_info *info)
 }
 
 /* Returns whether any manifest was replaced. A MANIFEST that is missing is the
- * leftover of a trim, and stays missing. */
+ * leftover of --trim-copy, and stays missing. */
 static bool replace_manifests(struct repair *r)
 {
     bool has_replaced = false;

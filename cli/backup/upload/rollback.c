@@ -1,4 +1,11 @@
-/* Compares the files of a copy with a local history; see rollback.h. */
+/* Compares the files of an off-site copy with a local history; see
+ * rollback.h.
+ *
+ * A history is a folder of a backup with the snapshots and the log of one
+ * cluster (cli/backup/history.h). A file of the copy is foreign if the local
+ * history never had it. A round is one pass of a continuous backup, which
+ * stores the new entries in one log file; a pack joins many such files into one
+ * (cli/backup/log_pack.h). */
 #include "cli/backup/upload/rollback.h"
 
 #include <fnmatch.h>
@@ -9,9 +16,9 @@
 #include "cli/backup/archive.h"
 #include "cli/backup/log_dir.h"
 
-/* The name of a state depends on its content. */
-static bool is_foreign_state(const char *history, unsigned newest,
-                             const char *name)
+/* The name of a snapshot file depends on its content. */
+static bool is_foreign_snapshot(const char *history, unsigned newest,
+                                const char *name)
 {
     unsigned long number = strtoul(name + strlen("chain-"), NULL, 10);
     struct snapshot_manifest m = {.n_files = 0};
@@ -71,7 +78,7 @@ const char *rollback_find(const char *history, char *const *paths,
             continue;
         }
         if (fnmatch("chain-*/*.lz4", name, FNM_PATHNAME) == 0) {
-            is_foreign = is_foreign_state(history, w.number, name);
+            is_foreign = is_foreign_snapshot(history, w.number, name);
         } else if (fnmatch("log/END-*", name, FNM_PATHNAME) == 0) {
             is_foreign = strtoull(name + strlen("log/END-"), NULL, 10) >
                          last_index(&log);

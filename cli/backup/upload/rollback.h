@@ -1,10 +1,14 @@
 /* Detects that a backup directory has returned to an earlier time, as from a
- * snapshot of its machine: its copy then has files that it never had.
+ * snapshot of its machine: its off-site copy then has files that it never had.
  *
- * Continuing that history would mix two lines of writes in the copy. The check
- * also works after the directory has stored further files, because the remote
- * can be down at the start. Files that --keep has deleted, that were packed, or
- * that the directory has lost from the middle, are no evidence. Blocking. */
+ * A history is a folder of a backup with the snapshots and the log of one
+ * cluster (cli/backup/history.h).
+ *
+ * Continuing that history would mix two versions of the Raft log in the copy.
+ * The check also works after the directory has stored further files, because
+ * the remote can be down at the start. Files that --keep has deleted, that were
+ * merged into larger ones, or that the directory has lost from the middle, are
+ * no evidence. Blocking. */
 #ifndef CLI_BACKUP_UPLOAD_ROLLBACK_H
 #define CLI_BACKUP_UPLOAD_ROLLBACK_H
 

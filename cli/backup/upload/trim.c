@@ -1,4 +1,12 @@
-/* Applies --keep to a remote; see trim.h. */
+/* Deletes the files of a backup's off-site copy that are too old for --keep;
+ * see trim.h.
+ *
+ * A history is a folder of a backup with the snapshots and the log of one
+ * cluster (cli/backup/history.h); the history "top" is the backup directory
+ * itself, as old releases wrote it. A chain is a base snapshot and its deltas,
+ * and a state is the data set at the end of one of these files. A window is the
+ * oldest chain and log index that the moments to be kept still need
+ * (cli/backup/load/plan.h). */
 #include "cli/backup/upload/trim.h"
 
 #include <fnmatch.h>
@@ -65,7 +73,8 @@ static bool window_needs(struct plan_window w, const char *path)
     if (strncmp(path, mark, strlen(mark)) == 0) {
         return strtoull(path + strlen(mark), NULL, 10) >= w.index;
     }
-    /* The file that ends at the state proves its line of writes. */
+    /* The file that ends at the state proves that the state belongs to this
+     * log. */
     return name == NULL || !log_name_parse(name + 1, &file) ||
            file.last >= w.index;
 }
@@ -113,7 +122,7 @@ static bool has_ended(const struct trim *t, struct catalog *c,
 }
 
 /* Drop the files from t->paths that the copy still needs. */
-static int spare_needed(struct trim *t, struct err_info *info)
+static int exclude_needed(struct trim *t, struct err_info *info)
 {
     struct catalog c;
     char name[HISTORY_NAME_SIZE];
@@ -146,7 +155,7 @@ static bool is_manifest(const char *path)
     return fnmatch("*/MANIFEST", path, 0) == 0;
 }
 
-static int by_turn(const void *x, const void *y)
+static int by_deletion_order(const void *x, const void *y)
 {
     const char *a = *(char *const *)x, *b = *(char *const *)y;
     return is_manifest(a) != is_manifest(b) ? is_manifest(b) - is_manifest(a)
@@ -154,11 +163,11 @@ static int by_turn(const void *x, const void *y)
 }
 
 /* rclone deletes the files of one run in any order. */
-static bool delete_in_turn(struct trim *t, int64_t deadline_ms)
+static bool delete_in_order(struct trim *t, int64_t deadline_ms)
 {
     char name[HISTORY_NAME_SIZE], pruned[HISTORY_NAME_SIZE] = HISTORY_TOP;
     size_t done = 0;
-    qsort(t->paths, t->n_paths, sizeof *t->paths, by_turn);
+    qsort(t->paths, t->n_paths, sizeof *t->paths, by_deletion_order);
     do {
         size_t n = is_manifest(t->paths[done]) ? 1 : t->n_paths - done;
         n = n < BATCH_FILES ? n : BATCH_FILES;
@@ -193,11 +202,11 @@ bool trim_copy(const struct remote *r, const char *history,
     }
     /* Most runs find nothing, and so need no download for a catalog. */
     bool ok = remote_list_all(r->name, take_expired, &t) == 0;
-    if (ok && t.n_paths > 0 && spare_needed(&t, &unread) != 0) {
+    if (ok && t.n_paths > 0 && exclude_needed(&t, &unread) != 0) {
         info = unread;
         ok = false;
     }
-    ok = ok && (t.n_paths == 0 || delete_in_turn(&t, deadline_ms));
+    ok = ok && (t.n_paths == 0 || delete_in_order(&t, deadline_ms));
     if (!ok) {
         verb_fail(0, "--trim-copy failed at %s: %s", r->name, info.message);
     }

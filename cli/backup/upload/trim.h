@@ -1,19 +1,22 @@
 /* Applies --keep to the copy at a remote, for --trim-copy.
  *
+ * A history is a folder of a backup with the snapshots and the log of one
+ * cluster (cli/backup/history.h). A chain is a base snapshot and its deltas.
+ *
  * Nothing is deleted unless the local history covers the whole retention. A
  * file of that history is deleted only if --keep has deleted it locally, and
- * the catalog of the copy shows that no kept moment needs it. So a lost local
+ * the listing of the copy shows that no kept moment needs it. So a lost local
  * file or an incomplete upload causes no deletion.
  *
- * With a time, another history is deleted if its last sign of life (neighbor.h)
- * is before the oldest kept chain began. A concurrent cluster keeps its newest
- * state even then, because its backup may only be rare. With a number, other
- * histories stay, because one backup of an empty cluster would satisfy
- * --keep 1.
+ * If --keep is a time, another history is deleted if its last sign of life
+ * (neighbor.h) is before the oldest kept chain began. Another cluster that runs
+ * alongside this one keeps its newest snapshot even then, because its backup
+ * may only be rare. If --keep is a number, other histories stay, because one
+ * backup of an empty cluster would satisfy --keep 1.
  *
- * Each MANIFEST goes first, the oldest first. After an interruption, the rest
- * of its chain is a leftover that no restore loads, and the next run deletes.
- */
+ * Each MANIFEST is deleted first, the oldest first. After an interruption, the
+ * rest of its chain is a leftover that no restore loads, and the next run
+ * deletes. */
 #ifndef CLI_BACKUP_UPLOAD_TRIM_H
 #define CLI_BACKUP_UPLOAD_TRIM_H
 

@@ -1,5 +1,8 @@
-/* The part of the verb verify that compares a backup with the running cluster.
- */
+/* The restore drill: the part of `concordctl verify` that compares a backup
+ * with the running cluster.
+ *
+ * A history is a folder of a backup with the snapshots and the log of one
+ * cluster (cli/backup/history.h). */
 #ifndef CLI_BACKUP_VERIFY_DRILL_H
 #define CLI_BACKUP_VERIFY_DRILL_H
 

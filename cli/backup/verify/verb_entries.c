@@ -1,5 +1,9 @@
-/* The verb inspect log for a continuous backup: list its entries with their
- * times. Other directories are left to cli/inspect/log.c. */
+/* `concordctl inspect log` for a continuous backup: list its entries with their
+ * times. Other directories are left to cli/inspect/log.c.
+ *
+ * A history is a folder of a backup with the snapshots and the log of one
+ * cluster (cli/backup/history.h). An absent log file is one that is not
+ * downloaded from the remote. */
 
 #include "cli/backup/load/load.h"
 #include "cli/backup/verify/verify_log.h"
@@ -53,7 +57,8 @@ static void read_file(struct inspect *inspect, const struct download *d,
     struct log_reader r;
     int rv = log_dir_open_file(log, i, path, &r, &info);
     download_name_source(d, path, sizeof path);
-    /* After a rewind, a later file can have earlier times. */
+    /* After the cluster's clock was set back, a later file can have earlier
+     * times. */
     bool more = rv == 0 &&
                 (r.meta.previous_clock_ms <= f->until_ms ||
                  r.meta.end.clock_ms <= f->until_ms) &&

@@ -1,4 +1,8 @@
-/* The part of the verb verify that checks the log of a continuous backup. */
+/* The part of `concordctl verify` that checks the log of a continuous
+ * backup.
+ *
+ * A history is a folder of a backup with the snapshots and the log of one
+ * cluster (cli/backup/history.h). */
 #ifndef CLI_BACKUP_VERIFY_VERIFY_LOG_H
 #define CLI_BACKUP_VERIFY_VERIFY_LOG_H
 
@@ -11,13 +15,15 @@
  * entries up to the index `after`. */
 void verify_log(struct inspect *inspect, struct catalog *c,
                 struct catalog_history *h, uint64_t after);
-/* Add a problem for each gap, and for a damaged END. */
+/* Add a problem for each gap, and for a damaged file END, which records how far
+ * the log goes. */
 void verify_log_names(struct inspect_problems *p, const struct log_dir *log,
                       uint64_t after);
 /* Name the remote in all problems, instead of its temporary folder. */
 void verify_name_source(struct inspect_problems *p, const struct download *d);
-/* Record the newest state outside and inside an online restore. Returns the
- * word for the listing. */
+/* Record the index of the newest complete data set, or of the newest that was
+ * saved in the middle of `restore --online`. Returns the word for the
+ * listing. */
 const char *verify_note_state(struct inspect *inspect, uint64_t index,
                               struct store *store);
 
