@@ -1,4 +1,7 @@
-/* The sockets of the clients. */
+/* The sockets of the gateway's clients.
+ *
+ * A caller is a client as the gateway's logic sees it (logic/gateway.h). An
+ * outlet is a socket with its pending write (daemon.h). */
 #include "gateway/daemon.h"
 
 #include <stdlib.h>
@@ -79,6 +82,8 @@ static int set_reading(struct client *c, bool reads)
                  : uv_read_stop((uv_stream_t *)&c->outlet.stream.tcp);
 }
 
+/* Shut down the sending side, and let the client close first. Closing with
+ * unread input would reset the connection, and could lose the last reply. */
 static void linger(struct client *c)
 {
     struct daemon *d = c->daemon;
@@ -103,7 +108,7 @@ void clients_serve(void *client)
     struct client *c = client;
 
     if (c == NULL) {
-        return; /* events_caller */
+        return; /* the internal client of keyspace_events.c has no socket */
     }
     struct buffer *output = caller_output(c->caller);
 

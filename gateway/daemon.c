@@ -1,4 +1,7 @@
-/* Start, event loop and stop. */
+/* The start, event loop and stop of the gateway's process.
+ *
+ * "The logic" is gateway/logic, which has no sockets and no clock. An uplink is
+ * the socket to a node. */
 #include "gateway/daemon.h"
 
 #include <poll.h>
@@ -13,7 +16,8 @@
 _Static_assert((int)IDLE_TICK_MS <= (int)RUN_CLOCK_READ_MS,
                "an idle sleep must not count as a pause");
 
-/* The logic skips pauses itself (ticker.h), and its lease needs real time. */
+/* The logic subtracts pauses of the process itself (logic/ticker.h). It needs
+ * real time to renew its session in the cluster. */
 static uint64_t now_ms(void *daemon)
 {
     return uv_now(&((struct daemon *)daemon)->loop);
@@ -25,7 +29,7 @@ static uint64_t now_us(void *daemon)
     return uv_hrtime() / 1000;
 }
 
-static uint64_t draw(void *daemon)
+static uint64_t random_number(void *daemon)
 {
     uint64_t number;
 
@@ -72,8 +76,9 @@ static void stay_awake(uv_idle_t *idle)
     (void)idle;
 }
 
-/* While requests wait for more, only the node wakes the loop. The clients are
- * read together after each nap. The timers of libuv are too coarse for that. */
+/* While the gateway gathers requests to send them together (logic/gather.h),
+ * sleep briefly on the node's socket alone. The clients are read together after
+ * each sleep. The timers of libuv are too coarse for that. */
 static void nap_if_gathering(struct daemon *d)
 {
     if (d->held_fd < 0) {
@@ -224,7 +229,7 @@ int daemon_run(const struct options *options, struct err_info *info)
         .base = {.ctx = d,
                  .now_ms = now_ms,
                  .now_us = now_us,
-                 .random = draw,
+                 .random = random_number,
                  .event = log_event,
                  .event_level_max = server_log_level_max()},
         .connect = uplink_connect,

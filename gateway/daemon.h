@@ -1,5 +1,8 @@
 /* The process around the gateway's logic: its sockets and its event loop.
  *
+ * An uplink is the socket to a node. An outlet is any socket with its pending
+ * write. A caller is a client as the logic sees it (logic/gateway.h).
+ *
  * Thread: the loop. */
 #ifndef GATEWAY_DAEMON_H
 #define GATEWAY_DAEMON_H
@@ -47,7 +50,9 @@ struct daemon {
     uv_loop_t loop;
     struct gateway *gateway;
     uv_prepare_t flush;
-    uv_idle_t gathering; /* while active, the loop does not wait for events */
+    /* Active while requests are collected to be sent together. The loop then
+     * does not wait for events. */
+    uv_idle_t gathering;
     uv_timer_t timer;
     uv_signal_t signals[2];
     uint64_t timer_ms; /* when the timer fires; 0: it is not set */
@@ -77,8 +82,12 @@ struct daemon {
     struct resolver resolver;
     struct resolver_watch watch;
     struct uplink *uplinks[GATEWAY_NODES_MAX];
-    unsigned turns[GATEWAY_NODES_MAX]; /* see resolver_get */
-    int held_fd; /* of the link whose output waits for more; else -1 */
+    /* Which of the addresses of each node's host name to try; see
+     * resolver_get. */
+    unsigned turns[GATEWAY_NODES_MAX];
+    /* The socket of the uplink whose output waits for more requests; else
+     * -1. */
+    int held_fd;
     char scratch[DAEMON_READ_BYTES];
 };
 
@@ -99,8 +108,9 @@ struct outlet {
 };
 
 /* Write and consume data until the socket is full, and then begin to write one
- * more chunk asynchronously. has_elements: the data contain popped elements.
- * Returns 0 or an error code of libuv. */
+ * more chunk asynchronously. has_elements: the data contain replies to pops,
+ * such as LPOP, whose elements must be pushed back if they stay unsent. Returns
+ * 0 or an error code of libuv. */
 int outlet_write(struct outlet *o, struct buffer *data, bool has_elements);
 
 /* ---- clients.c ---- */

@@ -1,5 +1,6 @@
-/* Writes a buffer to a stream: directly while the socket has space, and then
- * asynchronously in chunks. */
+/* An outlet is a socket with its pending write. This file writes a buffer to
+ * it: directly while the socket has space, and then asynchronously in
+ * chunks. */
 #include "gateway/daemon.h"
 
 #include <stdlib.h>
@@ -8,7 +9,7 @@
 #include <openssl/ssl.h>
 
 enum {
-    TURN_BYTES = 1024 * 1024,
+    DIRECT_BYTES_MAX = 1024 * 1024, /* written directly in one call */
     CHUNK_BYTES = STREAM_BATCH_BYTES,
     RECORD_BYTES = SSL3_RT_MAX_PLAIN_LENGTH
 };
@@ -25,9 +26,10 @@ static void written(uv_write_t *request, int status)
     }
 }
 
-/* The buffer may move before the write completes, so this writes a copy.
- * Popped elements in the copy cannot be returned any more, and one byte
- * suffices to wait for the socket. With TLS, a record is encrypted already. */
+/* The buffer may move before the write completes, so this writes a copy. If the
+ * client fails, the elements of pop replies in the copy cannot be pushed back
+ * to their keys. So with has_elements, copy only one byte, which suffices to
+ * wait for the socket. With TLS, a record is encrypted already. */
 static int write_later(struct outlet *o, struct buffer *data, bool has_elements)
 {
     size_t max = !has_elements           ? CHUNK_BYTES
@@ -58,15 +60,15 @@ int outlet_write(struct outlet *o, struct buffer *data, bool has_elements)
     /* A client can read no byte of an incomplete record. With one record at a
      * time, it gets exactly the bytes that the socket has taken. */
     size_t max =
-        has_elements && o->stream.ssl != NULL ? RECORD_BYTES : TURN_BYTES;
+        has_elements && o->stream.ssl != NULL ? RECORD_BYTES : DIRECT_BYTES_MAX;
     size_t done = 0;
 
     while (o->chunk == NULL && buffer_size(data) > 0) {
         size_t size = buffer_size(data) < max ? buffer_size(data) : max;
         uv_buf_t buf =
             uv_buf_init((char *)(uintptr_t)buffer_data(data), (unsigned)size);
-        int n = done < TURN_BYTES ? stream_try_write(&o->stream, &buf, 1)
-                                  : UV_EAGAIN;
+        int n = done < DIRECT_BYTES_MAX ? stream_try_write(&o->stream, &buf, 1)
+                                        : UV_EAGAIN;
 
         if (n < 0) {
             return n == UV_EAGAIN ? write_later(o, data, has_elements) : n;

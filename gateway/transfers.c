@@ -1,5 +1,9 @@
-/* Reads or writes many clients with one system call (node/net/ring.h). Clients
- * with TLS or much data are left to libuv, as are all if there is no ring. */
+/* Reads or writes many clients with one system call of io_uring
+ * (node/net/ring.h). Clients with TLS or much data are left to libuv, as are
+ * all if there is no ring.
+ *
+ * A client's outlet is its socket with the pending write, and its caller is its
+ * state in the gateway's logic (daemon.h). */
 #include "gateway/daemon.h"
 
 #include <assert.h>

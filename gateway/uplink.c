@@ -1,5 +1,10 @@
-/* The connections to the nodes: lookup, connect, TLS handshake, then a stream.
- * No step has a timer: the logic closes a connection that stays silent. */
+/* Uplinks, the gateway's connections to the nodes: lookup, connect, TLS
+ * handshake, then a stream. No step has a timer: gateway/logic closes a
+ * connection that stays silent.
+ *
+ * An outlet is a socket with its pending write (daemon.h). daemon.turns counts
+ * the failed connections to each node, so that the next one uses another
+ * address of its host. */
 #include "gateway/daemon.h"
 
 #include <errno.h>
@@ -80,6 +85,7 @@ void uplink_send(void *daemon, unsigned node)
     if (u == NULL || u->state != UPLINK_OPEN) {
         return;
     }
+    /* Wait for more requests, to send them together (logic/gather.h). */
     if (gateway_gathers(d->gateway, node, uv_hrtime() / 1000)) {
         (void)uv_fileno((uv_handle_t *)&u->outlet.stream.tcp, &d->held_fd);
         return;

@@ -1,3 +1,10 @@
+/* Delivers a reply to the oldest unanswered request of a gateway's client.
+ *
+ * A caller is a client, a call is one of its requests, and the link is the
+ * connection to a node that carries all clients. A batch is several calls, its
+ * parts, that were sent as one write (batch.h). A push-back client is an
+ * internal client that pushes popped elements back when their reply cannot be
+ * delivered (returns.h). */
 #include "gateway/logic/answer.h"
 
 #include "gateway/logic/state.h"
@@ -5,12 +12,12 @@
 /* Whether a push-back client sends its push again later, after this reply. */
 static bool retries_push(struct caller *c, struct bytes reply)
 {
-    static const char *const passing[] = {"-OOM ", "-NOSPACE ", "-BUSY ",
-                                          "-READONLY "};
+    static const char *const temporary[] = {"-OOM ", "-NOSPACE ", "-BUSY ",
+                                            "-READONLY "};
     const struct call *call = caller_first(c);
 
-    for (size_t i = 0; i < sizeof passing / sizeof *passing; i++) {
-        if (bytes_starts(reply, bytes_of(passing[i])) &&
+    for (size_t i = 0; i < sizeof temporary / sizeof *temporary; i++) {
+        if (bytes_starts(reply, bytes_of(temporary[i])) &&
             call->queued.state != CALL_IN_DOUBT && ending_postpone(c, false)) {
             return true;
         }

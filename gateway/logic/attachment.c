@@ -1,3 +1,10 @@
+/* Opens a gateway's client on the node in use, restores the state of its
+ * connection (its settings) there, and removes it again.
+ *
+ * A caller is a client, a call is one of its requests, and the link is the
+ * connection to a node that carries all clients. The window limits the
+ * unanswered bytes on that link (window.h). A call is in doubt if it was sent
+ * and may have run, but its reply was lost. */
 #include "gateway/logic/attachment.h"
 
 #include <assert.h>
@@ -5,7 +12,7 @@
 #include "gateway/logic/state.h"
 
 enum {
-    SMALL_BYTES = 4096, /* of settings that need no window */
+    SMALL_BYTES = 4096, /* settings up to this size bypass the window */
     REPORT_BYTES = LINK_WINDOW_BYTES / 4
 };
 
@@ -28,11 +35,12 @@ struct caller *attachment_find(const struct gateway *g, uint64_t id)
     return NULL;
 }
 
-/* ---- signals ---- */
+/* ---- control frames ---- */
 
-/* The end of the input must follow the requests; other signals need not. */
-static void put_signal(struct caller *c, enum link_up_kind kind,
-                       uint64_t number)
+/* The end of the input must follow the requests; other control frames need
+ * not. */
+static void put_control(struct caller *c, enum link_up_kind kind,
+                        uint64_t number)
 {
     const struct link_head head = {.kind = (uint8_t)kind,
                                    .client = c->attachment.by_id.hash,
@@ -59,7 +67,7 @@ void attachment_report_read(struct caller *c)
 {
     if (c->attachment.n_unreported >= REPORT_BYTES &&
         buffer_size(&c->output.buffer) < REPORT_BYTES) {
-        put_signal(c, LINK_READ, c->attachment.n_unreported);
+        put_control(c, LINK_READ, c->attachment.n_unreported);
         c->attachment.n_unreported = 0;
     }
 }
@@ -68,7 +76,7 @@ void attachment_report_input(struct caller *c, enum link_input input)
 {
     if (input != c->attachment.sent_input) {
         c->attachment.sent_input = input;
-        put_signal(c, LINK_EOF, input);
+        put_control(c, LINK_EOF, input);
     }
 }
 
@@ -76,7 +84,7 @@ void attachment_report_end(struct caller *c)
 {
     if (!c->attachment.has_sent_end) {
         c->attachment.has_sent_end = true;
-        put_signal(c, LINK_END, 0);
+        put_control(c, LINK_END, 0);
     }
 }
 
@@ -119,7 +127,9 @@ static bool open_on(struct caller *c, struct node *node)
         return false;
     }
     set_stage(c, CALLER_OPENED);
+    /* A node of release 0.4 does not report LINK_EXTENDED. */
     c->attachment.node_undoes_pops = (node->flags & LINK_EXTENDED) == 0;
+    /* From release 0.6 on, a node takes the age and the local address. */
     if (node->is_detailed) {
         head.number = gateway_real_ms(g) - c->opened_ms;
     }
@@ -195,7 +205,7 @@ bool attachment_note_restored(struct caller *c, struct bytes reply)
     }
     release_restoring(c, 1);
     if (c->attachment.n_restoring == 0) {
-        cached_invalidate(c); /* the node may not have named all changes */
+        cached_invalidate(c); /* the node may have missed invalidations */
     }
     return is_optional || !bytes_starts(reply, bytes_of("-"));
 }
@@ -219,7 +229,7 @@ void attachment_detach(struct caller *c, bool may_have_run)
         return;
     }
     if (g->choice.active != NULL) {
-        put_signal(c, LINK_CLOSE, 0);
+        put_control(c, LINK_CLOSE, 0);
     }
     for (struct call *call = caller_first(c); c->queue.n_sent > 0;
          call = call_after(call)) {

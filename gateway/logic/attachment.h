@@ -1,6 +1,12 @@
 /* A client's place on the active link: its id there, and the restoring of its
  * settings.
  *
+ * A caller is a client, a call is one of its requests, and the link is the
+ * connection to a node that carries all clients. The settings of a client are
+ * the state of its connection, such as its login, database and subscriptions
+ * (settings.h). A call is in doubt if it was sent and may have run, but its
+ * reply was lost.
+ *
  * Invariants:
  * - A client is in by_id unless it is detached. Without an active link, all are
  *   detached.
@@ -25,14 +31,16 @@ struct attachment {
     enum attachment_stage stage;
     struct table_link by_id;          /* the hash is its id */
     uint64_t n_restoring, n_optional; /* see settings_restore */
-    uint64_t n_from_id;       /* n_restoring at the reply to redirect_ask_id */
-    uint64_t restoring_bytes; /* of its transaction; in the window */
-    uint64_t n_unreported;    /* bytes for LINK_READ */
+    uint64_t n_from_id; /* n_restoring at the reply to redirect_ask_id */
+    /* The size of its open transaction, counted as unanswered (window.h). */
+    uint64_t restoring_bytes;
+    /* Bytes received for the client, and not yet confirmed by LINK_READ. */
+    uint64_t n_unreported;
     enum link_input sent_input; /* in the last LINK_EOF */
     /* These outlast the link. */
     uint64_t position; /* it has all messages through this log index */
     bool has_sent_end;
-    bool node_undoes_pops; /* the link is not extended */
+    bool node_undoes_pops; /* the node is of release 0.4 */
 };
 
 struct attachment_table {
@@ -42,8 +50,8 @@ struct attachment_table {
 };
 
 /* Open the client on the active node and restore its settings, as far as that
- * is possible now. Returns NULL, or the reason for which it must be finished.
- */
+ * is possible now. Returns NULL, or the reason for which the client must be
+ * closed. */
 const char *attachment_advance(struct caller *c, struct node *node);
 /* Remove the client from the active link. Its writes there are then in doubt,
  * or else wait again. */

@@ -1,3 +1,10 @@
+/* Combines the pipelined requests of a gateway's client into a batch, which the
+ * cluster runs as one write.
+ *
+ * A caller is a client of the gateway, and a call is one of its requests. The
+ * parts of a batch are its calls. A trial is a run on the leader that is undone
+ * afterwards, to find the effects to log; COMMAND_TRIAL marks scripts
+ * (node/leader/trial.h). */
 #include "gateway/logic/batch.h"
 
 #include <assert.h>
@@ -13,6 +20,7 @@ enum {
     WRITES_MIN = 4 /* fewer cost less singly */
 };
 
+/* Whether a call may be a part of a batch. */
 static bool may_join(const struct call *call)
 {
     return call->command != NULL && call->size <= PART_BYTES_MAX &&
@@ -22,8 +30,8 @@ static bool may_join(const struct call *call)
            (call->command->subcommands == NULL || !call_runs_after_exec(call));
 }
 
-/* While a client is blocked, the scripts that a follower forwards share a
- * commit only in a batch. */
+/* is_detailed: the node is of release 0.6 or later. While a client is blocked,
+ * the scripts that a follower forwards share a commit only in a batch. */
 static bool is_batched_script(const struct node *node, const struct call *call)
 {
     return node->is_detailed && (node->flags & LINK_TAKES_BATCHES) != 0 &&
@@ -111,8 +119,8 @@ void batch_note_answer(struct caller *c)
     c->batch.n_unbatched -= c->batch.n_unbatched > 0;
 }
 
-/* Each try sends the whole rest again. If little has run, try ever less often.
- */
+/* Each batch sends all remaining calls again. So if few of them have run, send
+ * a growing number of calls singly before the next batch. */
 void batch_note_result(struct caller *c, unsigned n_run, unsigned n_left)
 {
     struct batch *b = &c->batch;

@@ -2,7 +2,12 @@
  * Singly, each write would need its own, and would wait for a read before it.
  *
  * node/link/batch.h describes the reply. The node may run only the first parts,
- * or none. So no other call of the client is on the link with a batch. */
+ * or none. So no other call of the client is on the link with a batch.
+ *
+ * A caller is a client, a call is one of its requests, and the link is the
+ * connection to a node that carries all clients. The parts of a batch are its
+ * calls. The cluster stores the reply to each write, so that a failover does
+ * not lose it. */
 #ifndef GATEWAY_LOGIC_BATCH_H
 #define GATEWAY_LOGIC_BATCH_H
 
@@ -13,7 +18,9 @@ struct node;
 
 struct batch {
     unsigned n_unbatched; /* this many calls must be sent singly */
-    unsigned n_backoff;   /* what the last batch that hardly ran has set */
+    /* The last value given to n_unbatched after a batch of which few parts
+     * ran. */
+    unsigned n_backoff;
 };
 
 /* Replace the first calls by a CALL_BATCH, if that saves syncs or processor

@@ -1,3 +1,9 @@
+/* Records the keys that a gateway's client may have cached (CLIENT TRACKING),
+ * and sends their invalidations.
+ *
+ * A caller is a client of the gateway, and a call is one of its requests.
+ * has_undeclared means that a script has read keys outside its KEYS, whose
+ * names the gateway does not know. */
 #include "gateway/logic/cached.h"
 
 #include <stdlib.h>
@@ -8,7 +14,8 @@
 #include "util/checksum.h"
 #include "util/number.h"
 
-/* The names of all clients take at most this, and this part of memory_max. */
+/* The key names of all clients take at most NAMES_BYTES_MAX, and at most
+ * memory_max / NAMES_SHARE. */
 enum { NAMES_BYTES_MAX = 128 * 1024 * 1024, NAMES_SHARE = 8 };
 
 /* tracked_cb; key NULL: all keys. */

@@ -1,9 +1,11 @@
 /* Keeps the names of the keys that a client with CLIENT TRACKING has read, and
  * invalidates them when its node stops tracking them.
  *
- * The one message that invalidates all keys would need no names. But
- * rueidisaside and rueidislock can hang when that message arrives on an open
- * connection. */
+ * The one message that invalidates all keys would need no names. But the Go
+ * client libraries rueidisaside and rueidislock can hang when that message
+ * arrives on an open connection.
+ *
+ * A caller is a client of the gateway, and a call is one of its requests. */
 #ifndef GATEWAY_LOGIC_CACHED_H
 #define GATEWAY_LOGIC_CACHED_H
 
@@ -11,11 +13,13 @@
 #include "node/command/tracked.h"
 
 /* Record the keys of a call, after its reply and before settings_note.
- * has_undeclared: it is a stored reply that depends on further keys, whose
- * names are lost. All keys are then invalidated. */
+ * has_undeclared: the reply was recovered after a failover, and its script has
+ * read keys outside KEYS, whose names are lost. All keys are then
+ * invalidated. */
 void cached_note(struct caller *c, const struct call *call,
                  bool has_undeclared);
-/* Record the key of a LINK_TRACKED. */
+/* Record a key outside KEYS that a script has read, as a node reports it with
+ * LINK_TRACKED. */
 void cached_note_key(struct caller *c, struct bytes key);
 /* Invalidate everything that the client may have cached. */
 void cached_invalidate(struct caller *c);

@@ -1,3 +1,8 @@
+/* Copies and classifies a call: one request of a gateway's client.
+ *
+ * A stamp is the session, sequence number and reply slot that let a write run
+ * exactly once (node/command/stamp.h). holds_writes means that later writes of
+ * the client wait for the reply to this call. */
 #include "gateway/logic/call.h"
 
 #include <assert.h>
@@ -81,6 +86,7 @@ struct call *call_new_refusal(const char *error, bool drops_reply)
     return call;
 }
 
+/* The write that pushes back popped elements which have reached no client. */
 struct call *call_new_return(const struct undo_push *push)
 {
     struct call *call =
@@ -298,7 +304,9 @@ static void classify_plain(struct call *call, uint32_t argc,
         c->code == COMMAND_CODE_SCRIPT && command_is(argv[1], "KILL");
 }
 
-/* Includes all that node/session/holder.h counts as a pop. */
+/* Whether the command may remove an element from a queue, which then exists
+ * only in the client: a job. Includes all that node/session/holder.h counts as
+ * a pop, and scripts (COMMAND_TRIAL). */
 static bool may_take_job(const struct command *c, bool is_in_multi)
 {
     return (c->flags & (COMMAND_TAKES | COMMAND_MOVES | COMMAND_DRAINS |

@@ -2,7 +2,12 @@
  *
  * The class is fixed when the request arrives, except that holds_writes and
  * drops_reply can be set later. Each function that returns a call returns NULL
- * without memory; the caller frees the call, or gives it to a queue. */
+ * without memory; the caller frees the call, or gives it to a queue.
+ *
+ * A write's stamp names the gateway's session in the cluster, a sequence
+ * number, and the slot in which the cluster stores the reply
+ * (node/command/stamp.h). A push-back client is an internal client that pushes
+ * popped elements back when their reply cannot be delivered (returns.h). */
 #ifndef GATEWAY_LOGIC_CALL_H
 #define GATEWAY_LOGIC_CALL_H
 
@@ -52,7 +57,8 @@ struct call {
 /* The state of a connection after all its requests, also unanswered ones. */
 struct call_context {
     bool is_in_multi;
-    bool may_hold_job; /* the client has sent a command that can take a job */
+    /* The client has sent a command that can pop an element from a queue. */
+    bool may_hold_job;
     bool multi_writes, multi_holds; /* for is_write and holds_writes of EXEC */
     uint32_t n_multi_pops;
     bool is_muted, skips_reply; /* by CLIENT REPLY */
@@ -79,8 +85,8 @@ struct call *call_new_batch(const struct call *first, unsigned n);
 struct call *call_copy(const struct call *call);
 /* The same for a queued command that is to run outside its transaction. */
 struct call *call_copy_unqueued(const struct call *queued);
-/* A copy of a call without a stamp, in its state, with as many other arguments.
- */
+/* Copy a call that has no stamp. The copy has the same state, and the same
+ * number of arguments, taken from argv. */
 struct call *call_copy_with(const struct call *call, const struct bytes *argv);
 /* NULL is allowed. */
 void call_free(struct call *call);

@@ -1,3 +1,9 @@
+/* The list of the gateway's clients.
+ *
+ * A caller is a client of the gateway, and a call is one of its requests. To
+ * wake a caller is to mark it as dirty, so that the next gateway_flush serves
+ * it. A push-back client is an internal client that pushes popped elements back
+ * when their reply cannot be delivered (returns.h). */
 #include "gateway/logic/callers.h"
 
 #include <assert.h>
@@ -46,8 +52,9 @@ void callers_remove(struct caller *c)
     free(c);
 }
 
-/* Whether a client has no short time limit, and expects no answer soon. A cache
- * is never idle: it stays stale until the gateway notices a silent node. */
+/* Whether a client has no short time limit, and expects no answer soon. A
+ * client with CLIENT TRACKING is never idle: its cache stays stale until the
+ * gateway notices a silent node. */
 static bool is_idle(const struct caller *c)
 {
     const struct gateway *g = c->gateway;

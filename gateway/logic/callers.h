@@ -1,4 +1,8 @@
-/* The list of all callers, and of those that the next flush must serve.
+/* The list of all callers, and of those that the next gateway_flush must serve.
+ *
+ * A caller is a client of the gateway. A push-back client is an internal client
+ * that pushes popped elements back when their reply cannot be delivered
+ * (returns.h).
  *
  * Invariant: a caller is in `dirty` exactly if its is_dirty is set. */
 #ifndef GATEWAY_LOGIC_CALLERS_H
@@ -8,8 +12,9 @@
 #include "util/list.h"
 
 struct callers {
-    /* The push-back clients, newest first, which restores the order of a list.
-     * Then the clients, in the order in which they began to wait. */
+    /* The push-back clients, newest first, which restores the order of the
+     * elements in a Redis list. Then the clients, in the order in which they
+     * began to wait. */
     struct list all;
     struct list dirty;
     bool wakes_all;
@@ -25,7 +30,7 @@ struct callers_entry {
  * memory. */
 struct caller *callers_add(const struct caller *initial, const char *address,
                            const char *local);
-/* Remove and free a caller whose parts hold nothing. */
+/* Remove and free a caller whose members own no memory any more. */
 void callers_remove(struct caller *c);
 /* Update n_busy after a change of this caller. */
 void callers_count_busy(struct caller *c);

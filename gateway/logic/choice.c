@@ -1,3 +1,10 @@
+/* Chooses the active node: the one over whose connection (link) the gateway
+ * sends the requests (calls) of all its clients.
+ *
+ * A move is a change of the active node. An endpoint is a node that --endpoints
+ * names. The budget is the small amount of traffic that a node accepts on a
+ * link until a client has logged in, which makes the link trusted
+ * (frames.h). */
 #include "gateway/logic/choice.h"
 
 #include <inttypes.h>
@@ -182,7 +189,8 @@ static bool is_unreachable(const struct gateway *g, const struct node *other,
            end_ms >= active->record.excused_ms + limit_ms;
 }
 
-/* Whether a move waits for replies. stay_ms: its earlier time limit, or 0. */
+/* Whether a move waits for the replies to calls that cannot be repeated.
+ * stay_ms: its earlier time limit, or 0. */
 static bool delays_move(struct gateway *g, uint64_t stay_ms, uint64_t now_ms)
 {
     stay_ms = stay_ms != 0 ? stay_ms : now_ms + STAY_MS;
@@ -241,6 +249,7 @@ void choice_note_status(struct gateway *g, struct node *node)
     if (node == active) {
         adopt_status(&g->choice);
     }
+    /* The silence of a leader is excused while a follower reports it too. */
     if ((node->flags & LINK_LEADER_SILENT) != 0 && active != NULL &&
         (active->flags & LINK_LEADS) != 0 && active->term == node->term) {
         active->record.excused_ms = node->heard_ms;

@@ -1,4 +1,5 @@
-/* Chooses the active node, whose link carries all clients.
+/* Chooses the active node. The gateway's connection (link) to that node carries
+ * the requests (calls) of all clients.
  *
  * The gateway moves to another node for these reasons, which the event
  * node_chosen names:
@@ -11,8 +12,8 @@
  *   that node has. Large requests and recent moves extend that time. A leader
  *   is not left while its followers report it as silent too: they either
  *   replace it, or know that it is busy.
- * - distance, lag: see route.h. These replace the first two reasons while the
- *   route keeps a follower.
+ * - distance, lag: see route.h. These replace the first two reasons while
+ *   --route nearest uses a follower.
  *
  * A move loses the replies to calls that cannot be repeated, such as a transfer
  * of leadership. So for leader and lag, it waits up to STAY_MS for these
@@ -27,10 +28,12 @@
  * - Calls have waited on the link for wait_ms without service. They can fail
  *   only when they are off the link.
  * - The node has no leader, and holds writes that their client has abandoned.
- * - No client has logged in, and the node's budget for that is used up.
+ * - No client has logged in, and the traffic that the node accepts without a
+ *   login is used up.
  *
- * Invariant: the active node is up. Leaving it closes its link, so its writes
- * are in doubt until the session is renewed (recovery.h). */
+ * Invariant: the active node is up. Leaving it closes its link, so it is
+ * unknown whether its writes have run until the gateway has renewed its session
+ * in the cluster (recovery.h). */
 #ifndef GATEWAY_LOGIC_CHOICE_H
 #define GATEWAY_LOGIC_CHOICE_H
 
@@ -42,7 +45,8 @@ struct choice {
     struct node *active; /* or NULL */
     uint64_t served_ms;  /* when the active node was last ready */
     uint64_t stay_ms;    /* when a delayed move is due; 0: there is none */
-    uint64_t silence_ms, silence_until_ms; /* see silence_limit_ms */
+    /* The raised limit of silence after a recent move, and when it ends. */
+    uint64_t silence_ms, silence_until_ms;
     /* What the last active node has reported; 0: unknown. */
     uint64_t cluster, request_max;
     uint64_t cluster_name; /* its hash */

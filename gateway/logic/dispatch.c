@@ -1,3 +1,10 @@
+/* Sends the requests of a gateway's client to the node in use.
+ *
+ * A caller is a client, a call is one of its requests, and the link is the
+ * connection to a node that carries all clients. A write's stamp names the
+ * gateway's session in the cluster, a sequence number, and the slot in which
+ * the cluster stores the reply (node/command/stamp.h). The lease is the
+ * gateway's state of that session (lease.h). */
 #include "gateway/logic/dispatch.h"
 
 #include "gateway/logic/recovery.h"
@@ -17,6 +24,7 @@ enum {
     FRAME_BYTES = 64 /* of a request, around its arguments */
 };
 
+/* Whether the limits of unanswered calls and bytes allow sending this call. */
 static bool has_window(struct caller *c, const struct call *call)
 {
     struct gateway *g = c->gateway;
@@ -131,6 +139,8 @@ static bool send_next(struct caller *c, struct node *node)
                                  call->role == CALL_QUEUED ? LINK_QUEUED : 0,
                              .client = c->attachment.by_id.hash};
 
+    /* A call in doubt may have run already. The budget and the gate limit a
+     * client that has not logged in (frames.h, gate.h). */
     if (call_is_local(call) || call->queued.state == CALL_IN_DOUBT ||
         !has_window(c, call) || !frames_has_budget(node) ||
         is_held(c, call, refusal != NULL) || gate_holds(c, call) ||
@@ -175,7 +185,8 @@ static void send_calls(struct caller *c, struct node *node)
     }
 }
 
-/* A silent node gets no further call, which would then be in doubt too. */
+/* A silent node gets no further call, because the outcome of that call would be
+ * unknown too if the node has failed. */
 void dispatch_run(struct caller *c)
 {
     struct gateway *g = c->gateway;

@@ -1,3 +1,11 @@
+/* Ends the connection of a gateway's client: after its end of input, a timeout
+ * or an error.
+ *
+ * A caller is a client, a call is one of its requests, and the link is the
+ * connection to a node that carries all clients. A call is in doubt if it was
+ * sent and may have run, but its reply was lost. A push-back client is an
+ * internal client that pushes popped elements back when their reply cannot be
+ * delivered (returns.h). */
 #include "gateway/logic/ending.h"
 
 #include <assert.h>
@@ -64,10 +72,11 @@ static bool waits_in_outage(const struct caller *c)
     return queue_waited_ms(c) >= PATIENCE_MS && has_outage(c->gateway);
 }
 
-/* TCP does not show whether a client still reads. A pipe ends its input right
- * after its last request, and a library only after waiting in vain. The wait is
- * counted in ticks. Each tick follows a read of the sockets, so a busy gateway
- * does not confuse the two. */
+/* TCP does not show whether a client still reads. A shell pipe, as into nc,
+ * ends its input right after its last request. A client library does so only
+ * when it times out, or "gives up". The wait is counted in ticks of the timer.
+ * Each tick follows a read of the sockets, so a busy gateway does not confuse
+ * the two. */
 static bool has_waited_in_vain(const struct caller *c)
 {
     const struct gateway *g = c->gateway;

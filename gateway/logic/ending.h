@@ -1,4 +1,6 @@
-/* How a client ends. Its own side and the gateway's side each have a state.
+/* How a client ends. A caller is a client, its calls are its requests, and the
+ * link is the connection to a node that carries them. The client's side and the
+ * gateway's side each have a state.
  *
  * A client that times out closes its connection, and its library may repeat the
  * request on another one. Such a client has "given up". What happens to each of
@@ -16,11 +18,12 @@
  * request, as a Redis that is down would. That lasts until a node serves again.
  * The option --wait-ms turns it off.
  *
- * A client that closes without having waited is a pipe. All its requests run,
- * up to the first one that would block.
+ * A client that closes without having waited is taken for a shell pipe, as into
+ * nc. All its requests run, up to the first one that would block.
  *
  * Invariants: the gateway takes requests only while the client is open. A
- * finished client has no calls, no reply slots, and no place on the link. */
+ * finished client has no calls, no slots for stored replies (slots.h), and no
+ * place on the link. */
 #ifndef GATEWAY_LOGIC_ENDING_H
 #define GATEWAY_LOGIC_ENDING_H
 
@@ -39,7 +42,8 @@ enum ending_gateway {
     ENDING_EVICTED   /* has dropped the output, and closes the socket at once */
 };
 
-/* A client begins zeroed. A push-back client (returns.h) begins as draining. */
+/* A client begins zeroed. A push-back client, the internal client that pushes
+ * undelivered popped elements back (returns.h), begins as draining. */
 struct ending {
     enum ending_client client;
     enum ending_gateway gateway;

@@ -1,5 +1,9 @@
 /* The time after a lost link, until all clients have their settings on the next
- * node. choice.h says when the gateway leaves a node. */
+ * node. choice.h says when the gateway leaves a node.
+ *
+ * A link is the gateway's connection to a node; the active link carries all
+ * clients. The settings of a client are the state of its connection, such as
+ * its login, database and subscriptions (settings.h). */
 #ifndef GATEWAY_LOGIC_FAILOVER_H
 #define GATEWAY_LOGIC_FAILOVER_H
 
@@ -9,16 +13,19 @@ struct failover {
     /* Writes wait until all clients are restored, at most
      * until this time. So the oldest write is sent first. 0: none waits. */
     uint64_t resume_ms;
-    uint64_t settled; /* where the subscribers are; see LINK_PING */
+    /* 1 plus the Raft term in which all subscribers were last on a node;
+     * LINK_UNSETTLED: they are on none; 0: there were none. Pings report it. */
+    uint64_t settled;
 };
 
 /* The active link is lost. */
 void failover_begin(struct gateway *g);
-/* The session has a new epoch, so writes could be sent again. */
+/* The gateway has renewed its session in the cluster (lease.h), so writes could
+ * be sent again. Delay them until resume_ms. */
 void failover_hold_writes(struct gateway *g);
 /* A client is about to subscribe. */
 void failover_note_subscriber(struct gateway *g);
-/* Call it when each woken client has had its dispatch_run. */
+/* Call it when each client with pending work has had its dispatch_run. */
 void failover_end_if_due(struct gateway *g);
 
 #endif

@@ -1,5 +1,8 @@
 /* The frames that wait to be sent to one node. All bytes are borrowed. Without
- * memory, `out` is marked as failed, and the next flush closes the link. */
+ * memory, `out` is marked as failed, and the next flush closes the link.
+ *
+ * A link is the gateway's connection to a node, and a frame is one message on
+ * it (node/wire/link_frame.h). */
 #ifndef GATEWAY_LOGIC_FRAMES_H
 #define GATEWAY_LOGIC_FRAMES_H
 

@@ -1,3 +1,7 @@
+/* Checks the gateway's own password. The gate of a client is closed until that
+ * client has sent the password.
+ *
+ * A caller is a client of the gateway, and a call is one of its requests. */
 #include "gateway/logic/gate.h"
 
 #include <inttypes.h>
@@ -15,7 +19,8 @@ bool gate_is_closed(const struct caller *c)
     return c->gateway->options.passwords != NULL && !c->gate.is_open;
 }
 
-/* The time depends only on the size of the attempt. */
+/* The time depends only on the size of `attempt`, the password that the client
+ * has sent. */
 static bool matches(const char secret[PASSWORD_MAX + 1], struct bytes attempt)
 {
     volatile unsigned differs = attempt.size == 0;
@@ -183,6 +188,7 @@ struct call *gate_classify(struct caller *c, struct call_context *context,
     return call;
 }
 
+/* A push-back client is internal, and inherits its login (returns.h). */
 static bool lacks_login(const struct caller *c)
 {
     return c->settings.calls[SETTING_LOGIN] == NULL && !c->is_push_back_client;

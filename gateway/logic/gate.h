@@ -1,5 +1,5 @@
-/* The gateway's own password. Without gateway_options.passwords, this file has
- * no effect.
+/* The gateway's own password. A client's gate is closed until it has sent that
+ * password. Without gateway_options.passwords, this file has no effect.
  *
  * The gateway has one user, `default`. It answers a client itself until that
  * client sends the password. It then replaces that login by its own login at
@@ -9,8 +9,11 @@
  * If the cluster refuses the first login of a client, that client is closed,
  * because its later requests have already passed the gate.
  *
+ * A caller is a client of the gateway, and a call is one of its requests.
+ *
  * Invariant: a node runs no other request of a client before it has accepted
- * that login. An open cluster would run the request with all rights. */
+ * that login. A cluster without a password would run the request with all
+ * rights. */
 #ifndef GATEWAY_LOGIC_GATE_H
 #define GATEWAY_LOGIC_GATE_H
 
@@ -37,7 +40,7 @@ struct call *gate_classify(struct caller *c, struct call_context *context,
 /* Whether the call must wait for the reply to a login or RESET before it. */
 bool gate_holds(const struct caller *c, const struct call *call);
 /* Whether this reply to the first call leaves the client without a login, so
- * that it must be finished. May replace the reply by a static text. */
+ * that it must be closed. May replace the reply by a static text. */
 bool gate_has_failed(const struct caller *c, struct bytes *reply);
 /* Log a client in again, after LINK_OPEN: as its own user, or with the
  * gateway's present login. */

@@ -1,4 +1,9 @@
-/* Creates, stops and frees the gateway, and runs its flush and its timer. */
+/* Creates, stops and frees the gateway, and runs its flush and its timer.
+ *
+ * A caller is a client, and a link is the connection to a node. The lease is
+ * the gateway's state of its session in the cluster, which stores the replies
+ * to its writes (lease.h). A push-back client is an internal client that pushes
+ * popped elements back when their reply cannot be delivered (returns.h). */
 #include "gateway/logic/gateway.h"
 
 #include <assert.h>
@@ -105,7 +110,8 @@ static void flush_once(struct gateway *g)
 
 /* Many gateways that all tick during a failover can starve the nodes. So skip
  * the ticks that have no work, except right after a client's traffic: ending.c
- * counts those to distinguish a pipe from a timeout. */
+ * counts those to distinguish a client that closes right after its last request
+ * from one that has timed out. */
 static void skip_ticks(struct gateway *g)
 {
     if (g->ending.is_stopping) {

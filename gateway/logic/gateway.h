@@ -1,9 +1,10 @@
 /* The logic of the gateway, without sockets and clocks, so that it also runs in
  * the simulator. gateway/README.md has the design.
  *
- * The owner passes in the bytes that its sockets receive, calls gateway_timer
- * at gateway_deadline_ms, and calls gateway_flush before it sleeps. Only
- * gateway_flush and gateway_free call connect, disconnect, send and serve.
+ * The owner is the code that has the sockets. It passes in the bytes that its
+ * sockets receive, calls gateway_timer at gateway_deadline_ms, and calls
+ * gateway_flush before it sleeps. Only gateway_flush and gateway_free call
+ * connect, disconnect, send and serve.
  *
  * Thread: one. */
 #ifndef GATEWAY_LOGIC_GATEWAY_H
@@ -18,7 +19,8 @@
 enum {
     GATEWAY_ENDPOINTS_MAX = 16,
     GATEWAY_NODES_MAX = GATEWAY_ENDPOINTS_MAX + CLUSTER_MEMBERS_MAX,
-    /* Below STAMP_SLOTS, because each blocked client may hold a slot. */
+    /* Below STAMP_SLOTS, the number of replies that the cluster stores for one
+     * gateway, because each blocked client may need one. */
     GATEWAY_CLIENTS_MAX = 15000,
     GATEWAY_WRITES_MAX = 32
 };
@@ -55,9 +57,10 @@ struct gateway_options {
     uint64_t wait_ms;
     uint64_t memory_max;       /* in bytes; see memory.h */
     uint64_t stall_timeout_ms; /* see ending_check_time; 0: none */
-    bool uses_nearest;         /* see route.h */
+    bool uses_nearest;         /* --route nearest; see route.h */
     bool refuses_save;         /* and BGSAVE */
-    /* See gate.h; NULL: none. Retained; the owner may change the passwords. */
+    /* The passwords that the gateway checks itself (gate.h); NULL: none.
+     * Retained; the owner may change the passwords. */
     const struct gateway_passwords *passwords;
 };
 
@@ -72,7 +75,7 @@ void gateway_flush(struct gateway *g);
 uint64_t gateway_deadline_ms(const struct gateway *g);
 void gateway_timer(struct gateway *g);
 /* Begin to stop: finish each client once its requests are answered, and then
- * close the session. */
+ * close the gateway's session in the cluster (lease.h). */
 void gateway_stop(struct gateway *g);
 bool gateway_has_stopped(const struct gateway *g);
 /* Why no request can be served, as a static text; NULL: a node serves. */
@@ -107,7 +110,8 @@ void caller_consumed(struct caller *c);
 /* Report how many of the last consumed bytes have not reached the socket. Their
  * popped elements count as lost if the client is closed. */
 void caller_set_unsent(struct caller *c, size_t n_bytes);
-/* Whether that output has popped elements, which return if they stay unsent. */
+/* Whether the output has replies to pops, such as LPOP. Their elements are
+ * pushed back to their keys if they stay unsent. */
 bool caller_has_elements(const struct caller *c);
 /* Whether to close the client when its output is sent. */
 bool caller_is_finished(const struct caller *c);

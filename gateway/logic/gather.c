@@ -1,3 +1,7 @@
+/* Delays the requests to the node in use for a moment, so that those of many
+ * clients share one message.
+ *
+ * A caller is a client of the gateway, and a call is one of its requests. */
 #include "gateway/logic/gather.h"
 
 #include <assert.h>
@@ -9,8 +13,8 @@ enum {
     WAITING_PERCENT = 90,
     CALLS_MAX = 256,
     BYTES_MAX = 64 * 1024,
-    PEAK_UNIT = 256,
-    PEAK_DECAY = 32 /* each message lowers the peak by this part */
+    PEAK_UNIT = 256, /* gather.peak is a fixed-point number of clients */
+    PEAK_DECAY = 32  /* each message lowers the peak by this part */
 };
 
 void gather_add(struct caller *c, const struct call *call)

@@ -1,3 +1,10 @@
+/* The lease: the gateway's state of its session in the cluster. It opens,
+ * renews and closes that session, which are its changes.
+ *
+ * A write's stamp names the gateway's session in the cluster, a sequence
+ * number, and the slot in which the cluster stores the reply
+ * (node/command/stamp.h). A caller is a client, a call is one of its requests,
+ * and the link is the connection to a node that carries all clients. */
 #include "gateway/logic/lease.h"
 
 #include <stdio.h>
@@ -29,6 +36,8 @@ static bool says_ended(struct bytes reply, uint64_t session)
     return bytes_starts(reply, bytes_of(text));
 }
 
+/* Settle the writes whose reply was lost, now that it is known which have
+ * run. */
 static void resolve_all(struct gateway *g)
 {
     returns_note_renewal(g);

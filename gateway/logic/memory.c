@@ -1,3 +1,8 @@
+/* Keeps the memory of the gateway's clients within --memory-max.
+ *
+ * A caller is a client of the gateway, and a call is one of its requests. A
+ * confirmation is the reply to SUBSCRIBE or UNSUBSCRIBE. To shed is to free
+ * memory of a client without closing it. */
 #include "gateway/logic/memory.h"
 
 #include "gateway/logic/state.h"
@@ -41,6 +46,7 @@ void memory_count(struct caller *c)
 {
     struct gateway *g = c->gateway;
     struct memory_share *m = &c->memory;
+    /* The received part of a large reply (pieces.h). */
     uint64_t download = buffer_size(&c->pieces.download);
     uint64_t unsent = buffer_size(&c->output.buffer);
     uint64_t live = c->settings.subscription_bytes + c->queue.reserved;
@@ -99,6 +105,8 @@ static uint64_t weight_of(const struct caller *c)
                                               : 0);
 }
 
+/* A write in doubt may have run, but its reply was lost. A push-back client
+ * only pushes undelivered popped elements back (returns.h). */
 static bool has_write_in_progress(const struct caller *c)
 {
     return c->queue.n_sent_writes > 0 || c->queue.n_in_doubt > 0 ||
@@ -267,7 +275,8 @@ static bool evict_stalled(struct caller *c)
     return true;
 }
 
-/* Whether an earlier call may still end subscriptions, as RESET does too. */
+/* Whether an earlier call changes the state of the connection, and so may still
+ * end subscriptions, as RESET does too. */
 static bool follows_setting(const struct caller *c, const struct call *call)
 {
     const struct call *at = caller_first(c);

@@ -1,7 +1,8 @@
 /* Keeps the requests and replies of all clients within memory_max.
  *
- * The reply to a write can be the only copy of a job. So such replies may
- * exceed the limit by half, and their clients are closed last.
+ * The reply to a write can be the only copy of a popped element, such as a job
+ * from a queue. So such replies may exceed the limit by half, and their clients
+ * are closed last.
  *
  * Only closing a client could take a subscription back. So a SUBSCRIBE reserves
  * its memory before it is sent, or is refused, and subscriptions are no reason
@@ -13,8 +14,11 @@
  * subscriptions, so that a full gateway can still end them. Ended subscriptions
  * count until their confirmations are read.
  *
- * Invariant: the totals are the sums of the shares. A share is that of the
- * client's last memory_count. */
+ * A caller is a client of the gateway, and a call is one of its requests. A
+ * share is the memory of one client.
+ *
+ * Invariant: the totals are the sums of the shares. A share has the values of
+ * the client's last memory_count. */
 #ifndef GATEWAY_LOGIC_MEMORY_H
 #define GATEWAY_LOGIC_MEMORY_H
 

@@ -3,7 +3,10 @@
  *
  * A link is down, connecting, up from its first status on, and down again.
  * Invariants: a node that is down has no flags and no frames. The endpoints are
- * the first entries of gateway.nodes, and are never removed. */
+ * the first entries of gateway.nodes, and are never removed.
+ *
+ * A link is the gateway's connection to a node; the active link carries all
+ * clients. An endpoint is a node that --endpoints names. */
 #ifndef GATEWAY_LOGIC_NODES_H
 #define GATEWAY_LOGIC_NODES_H
 
@@ -14,20 +17,23 @@
 struct node {
     char address[ADDRESS_TEXT_MAX + 1]; /* "": this entry is unused */
     bool is_endpoint;
-    bool has_socket; /* the owner was told to connect, not yet to disconnect */
+    /* gateway_io.connect was called, and disconnect not yet. */
+    bool has_socket;
     enum { NODE_DOWN, NODE_CONNECTING, NODE_UP } state;
     struct buffer in; /* an incomplete frame */
     struct frames frames;
     /* From the node's last LINK_STATUS. */
     uint8_t flags;
     uint64_t term, cluster, cluster_name, request_max;
-    bool is_detailed; /* it has sent LINK_OPTIONS */
-    bool is_stalled;
+    bool is_detailed; /* it has sent LINK_OPTIONS: release 0.6 or later */
+    bool is_stalled;  /* it reports that its leader commits nothing */
     uint64_t idle_timeout_ms;
     uint64_t heard_ms, status_ms; /* of its last bytes; of its last status */
     bool is_asked;                /* a ping is unanswered, since asked_ms */
     uint64_t asked_ms;
-    uint64_t ping_ms, settled; /* the time and number of the last ping */
+    /* The time of the last ping, and the state of the subscribers that it has
+     * reported (failover.h). */
+    uint64_t ping_ms, settled;
     uint64_t opened_ms;
     uint64_t retry_ms, delay_ms;
     bool has_complained; /* its present failure is in the server log */

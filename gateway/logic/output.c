@@ -1,3 +1,6 @@
+/* The output buffer of a caller, which is a client of the gateway.
+ *
+ * A confirmation is the reply to SUBSCRIBE or UNSUBSCRIBE. */
 #include "gateway/logic/output.h"
 
 #include <assert.h>
@@ -53,6 +56,7 @@ void output_truncate(struct caller *c, uint64_t offset)
 
 void output_drop(struct caller *c)
 {
+    /* The elements of undelivered pops must have been pushed back. */
     assert(list_is_empty(&c->returns.taken));
     buffer_close(&c->output.buffer);
 }

@@ -1,5 +1,7 @@
 /* The bytes for a client that its socket has not taken yet.
  *
+ * A caller is a client of the gateway.
+ *
  * Invariant: the buffer holds the end of the n_written bytes of all output,
  * unless it has failed for lack of memory; memory_enforce then closes the
  * client. */
@@ -9,7 +11,7 @@
 #include "gateway/logic/gateway.h"
 
 struct output {
-    struct buffer buffer; /* the owner of the gateway consumes it */
+    struct buffer buffer; /* the code that has the socket consumes it */
     uint64_t n_written, n_consumed;
     /* The offset after the last confirmation of a subscription. */
     uint64_t confirmations_end;
@@ -28,7 +30,8 @@ void output_write_buffer(struct caller *c, struct buffer *text);
 uint64_t output_begin(const struct caller *c);
 /* Take back the bytes from this offset on, which must be in the buffer. */
 void output_truncate(struct caller *c, uint64_t offset);
-/* Free the buffer. Call returns_discard first. */
+/* Free the buffer. First call returns_discard, which pushes back the popped
+ * elements in it. */
 void output_drop(struct caller *c);
 /* Return whether bytes were consumed since the last call. Frees a large, empty
  * buffer. */

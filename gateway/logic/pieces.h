@@ -2,6 +2,9 @@
  * pass. Each side confirms the pieces that it gets. That keeps the queues of
  * the sockets short, and shows that a slow link is alive.
  *
+ * A caller is a client, and the link is the connection to the active node,
+ * which carries all clients in frames (node/wire/link_frame.h).
+ *
  * Invariants: only a client on the link has pieces. It is in `uploads` exactly
  * if its upload is not empty. */
 #ifndef GATEWAY_LOGIC_PIECES_H
@@ -32,13 +35,15 @@ void pieces_put(struct caller *c, const struct link_head *head, uint32_t argc,
                 struct bytes args);
 void pieces_put_text(struct caller *c, const struct link_head *head,
                      const char *text);
-/* Send pieces of each client in turn, as far as the link's window allows. */
+/* Send pieces of each client in turn, while less than LINK_PIECES_BYTES_MAX is
+ * unconfirmed. */
 void pieces_flush(struct gateway *g);
 /* Handle LINK_PIECE_TAKEN. */
 void pieces_taken(struct gateway *g, uint64_t size);
 /* Handle LINK_PIECE_DOWN. False: out of memory. */
 bool pieces_receive(struct caller *c, struct bytes piece, uint64_t rest);
-/* Bytes of a stored reply have arrived, which is never sent in pieces. */
+/* Bytes have arrived of a reply that the cluster had stored for a failover
+ * (slots.h). Such a reply is never sent in pieces. */
 void pieces_note_stored(struct gateway *g);
 /* Let the node send further pieces, if the memory allows it. */
 void pieces_confirm(struct caller *c);

@@ -1,3 +1,10 @@
+/* The unanswered requests of a gateway's client, and their states.
+ *
+ * A caller is a client, a call is one of its requests, and the link is the
+ * connection to a node that carries all clients. A call is in doubt if it was
+ * sent and may have run, but its reply was lost. A write's stamp names the
+ * gateway's session in the cluster, a sequence number, and the slot in which
+ * the cluster stores the reply (node/command/stamp.h). */
 #include "gateway/logic/queue.h"
 
 #include <assert.h>
@@ -7,8 +14,9 @@
 #define TO(state) (1U << CALL_##state)
 
 /* The states that may follow each state. A call waits again before it is
- * removed. Only the copy of a push-back client is in doubt without having been
- * sent. */
+ * removed. Only one call is in doubt without having been sent: the copy of a
+ * pop that a push-back client has taken over from a closed client, to undo it
+ * (returns.h). */
 static const unsigned transitions[] = {[CALL_WAITING] = TO(WAITING) | TO(SENT) |
                                                         TO(IN_DOUBT),
                                        [CALL_SENT] = TO(WAITING) | TO(IN_DOUBT),

@@ -1,5 +1,10 @@
 /* The unanswered calls of a client, in its order, and their states.
  *
+ * A caller is a client, a call is one of its requests, and the link is the
+ * connection to a node that carries all clients. A call is in doubt if it was
+ * sent and may have run, but its reply was lost. A slot is the place in the
+ * cluster that stores the reply to one write (slots.h).
+ *
  * Invariants:
  * - The calls before `unsent` are CALL_SENT, and no others are.
  * - While a write is in doubt, no call is on the link.
@@ -29,18 +34,20 @@ struct queue_entry {
     uint64_t reserved;   /* bytes for the subscriptions that it adds */
 };
 
-/* Time on a link counts as service, unless a client has lost this many links
- * without a reply. So a call that ends every link does fail. */
+/* Time on a link does not count toward wait_ms, unless a client has lost this
+ * many links without a reply. So a call that ends every link does fail. */
 enum { QUEUE_LOST_LINKS_MAX = 3 };
 
 struct queue {
     struct list calls;
-    struct list batched;   /* the parts of the batch */
+    /* the calls that the CALL_BATCH sends as one write */
+    struct list batched;
     uint64_t bytes;        /* the memory of both lists */
     uint64_t pubsub_bytes; /* the part of calls that change subscriptions */
     uint64_t reserved;
     struct call *unsent; /* the first call not on the link; or NULL */
     unsigned n_in_doubt;
+    /* n_holding: sent calls for whose reply later writes must wait. */
     uint64_t n_sent, n_sent_writes, n_holding, sent_bytes;
     uint64_t session;      /* of the sent writes */
     uint64_t progress_ms;  /* when a node last served the client */
@@ -56,7 +63,8 @@ void queue_insert(struct caller *c, struct call *after, struct call *call,
 struct call *queue_pop(struct caller *c);
 /* Change the state of a call, with its slot and all counts. */
 void queue_set_state(struct caller *c, struct call *call, enum call_state to);
-/* Unlike n_in_doubt, this omits the calls with is_single_try. */
+/* Unlike n_in_doubt, this omits the calls with is_single_try, which are never
+ * repeated. */
 bool queue_has_write_in_doubt(const struct caller *c);
 /* Replace a waiting call by a refusal. False: out of memory. */
 bool queue_refuse(struct caller *c, struct call *old, const char *error);

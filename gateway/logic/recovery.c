@@ -1,3 +1,10 @@
+/* Answers the requests of a gateway's client that no node answers.
+ *
+ * A caller is a client, a call is one of its requests, and the link is the
+ * connection to a node that carries all clients. A call is in doubt if it was
+ * sent and may have run, but its reply was lost. A write's stamp names the
+ * gateway's session in the cluster, a sequence number, and the slot in which
+ * the cluster stores the reply (node/command/stamp.h). */
 #include "gateway/logic/recovery.h"
 
 #include <assert.h>
@@ -68,7 +75,7 @@ static bool is_lost(const struct gateway *g, const struct call *call)
 /* Answer the first call, which must not be sent again: this call or a later one
  * has run, or may have. A write without a stored reply was refused by a node.
  */
-static void answer_past(struct caller *c)
+static void answer_without_repeating(struct caller *c)
 {
     struct call *call = caller_first(c);
 
@@ -92,8 +99,8 @@ static void answer_past(struct caller *c)
             c, bytes_of(call->role == CALL_MULTI ? "+OK\r\n" : "+QUEUED\r\n"));
     } else if (is_lost(c->gateway, call)) {
         returns_count_unknown(c);
-        /* A waiter gains nothing from an error, so it waits on. No call after
-         * it was sent. */
+        /* A blocked client gains nothing from an error, so it waits on. No call
+         * after it was sent. */
         if (!call->is_blocking) {
             fail_first(c, "the session of the gateway has ended");
         }
@@ -105,7 +112,7 @@ static void answer_past(struct caller *c)
 
 void recovery_resolve(struct caller *c)
 {
-    uint64_t n = 0, n_past = 0;
+    uint64_t n = 0, n_to_answer = 0;
 
     if (!queue_has_write_in_doubt(c)) {
         return;
@@ -115,13 +122,13 @@ void recovery_resolve(struct caller *c)
         n++;
         if (call->queued.state == CALL_IN_DOUBT &&
             (has_stored_reply(call) || is_lost(c->gateway, call))) {
-            n_past = n;
+            n_to_answer = n;
         }
     }
-    for (n = 0; n < n_past && !caller_has_ended(c); n++) {
-        answer_past(c);
+    for (n = 0; n < n_to_answer && !caller_has_ended(c); n++) {
+        answer_without_repeating(c);
     }
-    if (n_past > 0) {
+    if (n_to_answer > 0) {
         cached_invalidate(c); /* no node tracks the keys of a stored reply */
     }
     LIST_FOR_EACH (struct call, call, &c->queue.calls, link) {
@@ -152,7 +159,8 @@ static bool needs_no_node(const struct caller *c, const struct call *call)
             list_is_empty(&c->settings.transaction));
 }
 
-/* A call that waits for the large frames of other clients is being served. */
+/* A call that waits for the large frames of other clients is being served. A
+ * push-back client, which undoes a pop (returns.h), has no such time limit. */
 static bool is_overdue(const struct caller *c)
 {
     const struct gateway *g = c->gateway;
@@ -174,6 +182,8 @@ static void fail_overdue(struct caller *c)
     fail_unsent(c, cause);
 }
 
+/* Whether a write must fail because the cluster has refused to open or renew
+ * the gateway's session (lease.h). */
 static bool lacks_session(const struct caller *c, const struct call *call)
 {
     const struct lease *l = &c->gateway->lease;
@@ -185,7 +195,8 @@ static bool lacks_session(const struct caller *c, const struct call *call)
 void recovery_answer(struct caller *c)
 {
     const struct call *call;
-    /* The calls after a failed setting, such as a login, must not run. */
+    /* After a failed change of the connection, such as a login, no call may
+     * run. */
     bool has_failed_setting = false;
 
     while ((call = caller_first(c)) != NULL && call == c->queue.unsent &&

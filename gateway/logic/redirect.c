@@ -1,3 +1,7 @@
+/* CLIENT TRACKING with REDIRECT in the gateway: the invalidations of one
+ * client, the source, go to another, the target.
+ *
+ * A caller is a client of the gateway, and a call is one of its requests. */
 #include "gateway/logic/redirect.h"
 
 #include <inttypes.h>
@@ -8,10 +12,14 @@
 #include "node/command/tracking_mode.h"
 #include "node/resp/number.h"
 
-/* From a node of release 0.6. Frappe would raise this error. */
+/* From a node of release 0.6. The web framework Frappe would raise this error
+ * as an exception. */
 #define OLD_REFUSAL "-ERR CLIENT TRACKING does not support REDIRECT"
 #define HELLO_ID "\r\nid\r\n:"
 
+/* A client gets a new id on each node. The gateway keeps the first and the
+ * latest id that the client has read, the last one used in a REDIRECT, and the
+ * one that CLIENT LIST shows. */
 enum { FIRST_ID, LATEST_ID, USED_ID, LISTED_ID };
 enum { UNREAD_BYTES_MAX = 1024 * 1024 }; /* above it, no key is named */
 
@@ -110,6 +118,7 @@ struct call *redirect_classify(struct caller *c, struct call_context *context,
         return call_classify(context, argc, argv);
     }
     set_id(find(c->gateway, id), USED_ID, id);
+    /* A node accepts REDIRECT only with this prefix before the id. */
     buffer_printf(&marked, "%c%" PRId64, TRACKING_KNOWN_MARK, id);
     copy = marked.failed ? NULL : malloc(argc * sizeof *copy);
     if (copy != NULL) {

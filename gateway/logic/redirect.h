@@ -2,10 +2,13 @@
  * source, and they go to another client of this gateway, the target.
  *
  * A client has a new id after each failover, so only the gateway can find a
- * target. It records the ids that its clients learn about themselves, and marks
- * a known id in CLIENT TRACKING. A node refuses an id without that mark, and
- * otherwise sends the invalidations to the source, in RESP3. For these clients,
- * the gateway also asks each new node for the id that CLIENT LIST shows.
+ * target. It records the ids that its clients learn about themselves, and puts
+ * '@' before a known id in CLIENT TRACKING. A node refuses an id without that
+ * prefix, and otherwise sends the invalidations to the source, in RESP3. For
+ * these clients, the gateway also asks each new node for the id that CLIENT
+ * LIST shows.
+ *
+ * A caller is a client of the gateway, and a call is one of its requests.
  *
  * Invariant: no invalidation is lost unnoticed. A target that reads slowly, or
  * has not subscribed yet, gets the invalidation of all keys instead. Once a
@@ -34,8 +37,9 @@ struct redirect {
      * last one used, and the one in CLIENT LIST since the last failover. */
     struct redirect_id ids[REDIRECT_IDS];
     struct list sources;
-    bool has_missed;
-    uint64_t dropped_all; /* output offset after the last such message */
+    bool has_missed; /* an invalidation came before it had subscribed */
+    /* The output offset after the last invalidation of all keys. */
+    uint64_t dropped_all;
 };
 
 struct redirect_table {
@@ -48,7 +52,7 @@ struct node;
  * whether a request was sent; pass its reply to redirect_note_id. */
 bool redirect_ask_id(struct caller *c, struct node *node);
 void redirect_note_id(struct caller *c, struct bytes reply);
-/* call_classify, with the mark for a known id. */
+/* call_classify, with '@' before a known id. */
 struct call *redirect_classify(struct caller *c, struct call_context *context,
                                uint32_t argc, const struct bytes *argv);
 /* Record the ids in the reply to a call. Returns the reply for the client,

@@ -1,3 +1,11 @@
+/* Returns popped elements to their keys when the reply to the pop cannot be
+ * delivered. A push-back client, which is internal and has no socket, sends the
+ * pushes.
+ *
+ * A caller is a client of the gateway, and a call is one of its requests. A
+ * call is in doubt if it may have run, but its reply was lost. The cluster
+ * stores each write's reply in a slot of the gateway's session, and sends it
+ * again when that session is renewed (lease.h). */
 #include "gateway/logic/returns.h"
 
 #include <assert.h>
@@ -271,8 +279,8 @@ void returns_note_renewal(struct gateway *g)
     g->returns.has_orphans = false;
 }
 
-/* A renewal follows the writes of all clients that had left the link when it
- * was sent. A newer push-back client needs the next one. */
+/* A renewal follows the writes of all clients that had been detached from the
+ * node when it was sent. A newer push-back client needs the next one. */
 bool returns_needs_renewal(struct caller *c)
 {
     bool is_newer = c->is_push_back_client && c->queue.n_in_doubt > 0 &&

@@ -1,17 +1,19 @@
 /* Pushes back the elements that a pop has taken for a client which does not get
  * them.
  *
- * A push-back client does that: a caller without a socket, with the login of
- * the client. Its pushes are ordinary writes, so they run once through any
- * failover. A push-back client also takes over a pop in doubt. Its stored reply
- * then goes to the push-back client's output, which is discarded like that of a
- * broken client.
+ * A push-back client does that: an internal client (struct caller) without a
+ * socket, with the login of the client. Its pushes are ordinary writes, so they
+ * run once through any failover. A push-back client also takes over a pop in
+ * doubt. That is a pop which may have run, but whose reply was lost. The
+ * cluster has stored that reply in a slot of the gateway's session, and sends
+ * it when the session is renewed (lease.h). The reply then goes to the
+ * push-back client's output, which is discarded like that of a broken client.
  *
  * Failure cases, which n_elements_lost counts:
  * - The result of a pop or a push stays unknown.
  * - The pop was part of a transaction, which must not be undone in part.
  * - A part of the reply has left the output, or the gateway has no memory for
- * it.
+ *   it.
  * - The push is refused for its user or the type of its key, or for
  *   RETURN_MAX_MS. */
 #ifndef GATEWAY_LOGIC_RETURNS_H
@@ -28,8 +30,9 @@ struct returns {
     struct list taken; /* pops whose reply has not left completely */
     uint64_t bytes;    /* their memory */
     size_t n_unsent;   /* see caller_set_unsent */
-    uint64_t change;   /* of a push-back client: lease.n_changes when its doubt
-                          began */
+    /* Of a push-back client: lease.n_changes when it began to wait for a stored
+     * reply */
+    uint64_t change;
 };
 
 struct returns_total {
@@ -38,7 +41,8 @@ struct returns_total {
     const char *loss_reason; /* of the last loss */
 };
 
-/* Whether the client waits for the reply to a pop or a blocking call. */
+/* Whether the client waits for the reply to a pop or a blocking command. Here
+ * and below, a call is one request of the client. */
 bool returns_awaits_elements(const struct caller *c);
 /* Note the elements in a reply that is about to be written. */
 void returns_note(struct caller *c, const struct call *call,

@@ -1,3 +1,10 @@
+/* --route nearest: measures the round trips to the nodes, and proposes when the
+ * gateway moves its clients from the active node to another.
+ *
+ * A node's delay is the time that it reports for a read barrier plus a write to
+ * its log (node/link/delay.h). A follower is fit if it is up to date, and its
+ * delay is not much above the leader's. is_detailed means release 0.6 or
+ * later. */
 #include "gateway/logic/route.h"
 
 #include "gateway/logic/state.h"
@@ -88,7 +95,8 @@ bool route_leaves_follower(struct gateway *g, const struct node *best)
                : best->status_ms >= r->unfit_ms + FOLLOWER_MS;
 }
 
-/* A move would close a monitor, and fail a call that cannot be repeated. */
+/* A move would close a client of MONITOR, and fail a request that cannot be
+ * repeated. */
 static bool harms_client(const struct gateway *g)
 {
     LIST_FOR_EACH (struct caller, c, &g->callers.all, entry.link) {
@@ -125,7 +133,9 @@ struct node *route_nearer(struct gateway *g, struct node *leader)
     return best != active && !harms_client(g) ? best : NULL;
 }
 
-/* The random part keeps many gateways from moving together. */
+/* Set calm_ms, the pause before the next move for distance; it doubles while
+ * moves are frequent. The random part keeps many gateways from moving
+ * together. */
 void route_note_move(struct gateway *g)
 {
     struct route *r = &g->route;

@@ -1,11 +1,13 @@
-/* The route "nearest": measures the nodes, and proposes moves to choice.h.
+/* The route "nearest": measures the nodes, and proposes to choice.h when to
+ * move the clients from the active node, which has them now, to another.
  *
  * A node's distance is the shortest recent round trip of a ping. Each node also
- * reports its delay (node/link/delay.h). A follower is fit if it is a ready
- * voter of the leader's term, and its delay is not much above the leader's.
+ * reports its delay, the time of a read barrier plus a write to its log
+ * (node/link/delay.h). A follower is fit if it is a ready voter of the leader's
+ * term, and its delay is not much above the leader's.
  *
- * Both figures affect only speed. A node that reports none is never preferred
- * to the leader. */
+ * Both measurements affect only speed. A node that reports none is never
+ * preferred to the leader. */
 #ifndef GATEWAY_LOGIC_ROUTE_H
 #define GATEWAY_LOGIC_ROUTE_H
 
@@ -15,7 +17,7 @@
 struct route {
     uint64_t unfit_ms; /* since when the active follower is unfit, or 0 */
     uint64_t move_ms;  /* no move for distance happens before this time */
-    uint64_t calm_ms;  /* from the last move to move_ms, at least */
+    uint64_t calm_ms;  /* the least time from the last move to move_ms */
 };
 
 /* What the search for the nearest node records about each one. */

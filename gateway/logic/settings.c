@@ -1,3 +1,10 @@
+/* The settings of a gateway's client are the state of its connection: login,
+ * database, subscriptions, watches, tracking and open transaction. This file
+ * records them, and restores them on the next node after a failover.
+ *
+ * A caller is a client, a call is one of its requests, and the link is the
+ * connection to a node that carries all clients. pieces_put sends a frame, in
+ * pieces if it is large (pieces.h). */
 #include "gateway/logic/settings.h"
 
 #include <stdio.h>
@@ -93,8 +100,8 @@ uint64_t settings_subscribe_bytes(const struct settings *s,
 }
 
 /* Send one command for `first` and the next subscriptions of its kind, because
- * a node confirms each command with a round of messages. Returns the first
- * subscription that is left. */
+ * a node exchanges messages with the other nodes before it confirms each
+ * command. Returns the first subscription that is left. */
 static struct list_link *restore_subscriptions(struct list_link *first,
                                                struct node *node,
                                                const struct link_head *head)
@@ -316,7 +323,9 @@ bool settings_inherit(struct settings *s, const struct settings *from,
         }
         s->memory += call_memory(login);
     }
-    s->has_written = true; /* so that it counts as a worker on a full node */
+    /* So that a node at its memory limit admits its writes, like those of a
+     * client that has popped a job (node/session/holder.h). */
+    s->has_written = true;
     (void)snprintf(number, sizeof number, "%u", db);
     return db == 0 || note_select(s, (const struct bytes[]){bytes_of("SELECT"),
                                                             bytes_of(number)});
@@ -481,6 +490,8 @@ void settings_drop_indexes(struct settings *s)
     s->watch_index = s->named_index = 0;
 }
 
+/* Send LINK_MOVED to a node of release 0.6 or later (is_detailed). It gives the
+ * client's idle time, and asks for the invalidations that BCAST has missed. */
 static void put_moved(struct caller *c, const struct node *node)
 {
     const struct link_head head = {

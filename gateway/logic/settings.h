@@ -1,8 +1,11 @@
 /* Records the state that answered calls have given a connection, and restores
  * it on another node.
  *
- * Invariant: `memory` counts all calls and subscriptions that the settings own.
- */
+ * That state is called its settings. A caller is a client of the gateway, and a
+ * call is one of its requests.
+ *
+ * Invariant: `memory` counts all calls and subscriptions that the settings
+ * own. */
 #ifndef GATEWAY_LOGIC_SETTINGS_H
 #define GATEWAY_LOGIC_SETTINGS_H
 
@@ -27,13 +30,14 @@ struct settings {
     struct table subscriptions;
     struct list subscribed;  /* oldest first */
     struct list transaction; /* MULTI, and the calls that it has queued */
-    bool is_aborted;         /* on the next link; see settings_trim */
+    bool is_aborted;         /* on the next node; see settings_trim */
     struct list watches;     /* the calls of WATCH, and their SELECTs */
     uint64_t watch_index;    /* the log index of the first; 0: they are lost */
     struct list tracking;    /* the calls of CLIENT TRACKING ON */
     bool is_bcast, is_optin; /* options of the last of them */
     int64_t redirect;        /* likewise; 0: none */
-    uint64_t named_index; /* BCAST has named all changes through this entry */
+    /* With BCAST, the client has all invalidations through this log index. */
+    uint64_t named_index;
     bool is_watching, is_monitor, resp3, has_written;
     uint8_t db;
     uint64_t memory;

@@ -4,6 +4,9 @@
  * Every file may read all of it. Each part is changed only by the source of the
  * header that defines it. Except for `stats`, the other members never change.
  *
+ * A caller is a client, a call is one of its requests, and the link is the
+ * connection to a node that carries all clients.
+ *
  * Thread: that of gateway.h, for all files of this folder. */
 #ifndef GATEWAY_LOGIC_STATE_H
 #define GATEWAY_LOGIC_STATE_H
@@ -30,7 +33,8 @@
 #include "gateway/logic/timing.h"
 #include "gateway/logic/window.h"
 
-/* A client, or a push-back client (returns.h). */
+/* A client, or a push-back client: an internal client that pushes undelivered
+ * popped elements back (returns.h). */
 struct caller {
     struct gateway *gateway;
     void *ctx;
@@ -38,17 +42,17 @@ struct caller {
     char address[64], local[64]; /* its end and the gateway's end */
     uint64_t opened_ms;          /* by gateway_real_ms */
     struct callers_entry entry;
-    struct ending ending;
+    struct ending ending; /* how far its connection has ended */
     struct input input;
-    struct gate gate;
+    struct gate gate; /* whether it has sent the gateway's password */
     struct queue queue;
     struct batch batch;
-    struct gather_share gather;
-    struct attachment attachment;
-    struct pieces pieces;
+    struct gather_share gather;   /* see gateway.gather */
+    struct attachment attachment; /* its id and state on the link */
+    struct pieces pieces;         /* large frames in transfer */
     struct output output;
-    struct returns returns;
-    struct settings settings;
+    struct returns returns;   /* pops whose reply is not delivered yet */
+    struct settings settings; /* login, database, subscriptions, ... */
     struct redirect redirect;
     struct memory_share memory;
     struct tracked_set *cached; /* cached.c */
@@ -59,7 +63,7 @@ struct gateway {
     bool closes_overdue; /* see gateway_options.wait_ms */
     struct gateway_io io;
     struct gateway_stats stats;
-    struct ticker ticker;
+    struct ticker ticker; /* the clock and its timer */
     struct callers callers;
     struct ending_total ending;
     struct timeout timeouts[N_TIMEOUTS];
@@ -67,17 +71,17 @@ struct gateway {
     struct returns_total returns;
     struct tracked_index cached; /* cached.c */
     struct redirect_table redirects;
-    struct choice choice;
-    struct route route;
+    struct choice choice; /* which node is active: gets all calls */
+    struct route route;   /* for --route nearest */
     struct failover failover;
     struct attachment_table attachments;
-    struct window window;
-    struct gather gather;
+    struct window window; /* what is unanswered on the link */
+    struct gather gather; /* delays calls to send them together */
     struct gate_log gate_log;
     struct pieces_link pieces;
-    struct lease lease;
+    struct lease lease; /* the gateway's session in the cluster */
     struct node nodes[GATEWAY_NODES_MAX];
-    struct slots slots;
+    struct slots slots; /* where that session stores replies */
 };
 
 static inline uint64_t gateway_real_ms(const struct gateway *g)

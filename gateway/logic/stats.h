@@ -8,14 +8,16 @@
 struct gateway_stats {
     uint64_t n_clients, n_nodes, n_connected, memory;
     uint64_t n_clients_total, n_requests, n_failovers;
-    uint64_t n_repeated;  /* requests that were sent again */
-    uint64_t n_recovered; /* replies from the slots of the session */
+    uint64_t n_repeated; /* requests that were sent again */
+    /* Replies that were lost in a failover, and that the cluster had stored. */
+    uint64_t n_recovered;
     uint64_t n_clusterdown, n_unknown;
     uint64_t n_closed; /* clients that the gateway or a node has closed */
     uint64_t n_memory_refusals;
     uint64_t n_batches;
-    /* Elements that were taken for a client which did not get them. A pop whose
-     * result stays unknown counts as one lost element. */
+    /* Elements that were popped for a client which did not get them: those
+     * pushed back, and those lost. A pop whose result stays unknown counts as
+     * one lost element. */
     uint64_t n_elements_returned, n_elements_lost;
     uint64_t n_returning; /* pops that are being undone */
 };

@@ -1,5 +1,9 @@
 /* All time limits of the gateway, each with its reason. Those that a node
- * relies on are defined with the link, in node/wire/link_frame.h. */
+ * relies on are defined with the protocol, in node/wire/link_frame.h.
+ *
+ * A link is the gateway's connection to a node, and a move takes all clients to
+ * another node. The session is the gateway's record in the cluster, which
+ * stores the replies to its writes (lease.h). */
 #ifndef GATEWAY_LOGIC_TIMING_H
 #define GATEWAY_LOGIC_TIMING_H
 
@@ -30,7 +34,8 @@ enum {
     /* Large requests delay the answer to a ping. Each this many unanswered
      * bytes add 1 ms to the limits of silence. */
     TRANSFER_BYTES_PER_MS = 16 * 1024,
-    /* An unconfirmed piece adds this, which allows a link of 32 KiB/s. */
+    /* An unconfirmed piece of a large request adds this, which allows a link of
+     * 32 KiB/s. */
     PIECE_MS = 1000,
     /* Close a link that sends bytes but no status, as a node does with a silent
      * one. */
@@ -67,9 +72,11 @@ enum {
     /* ---- clients that wait (recovery.h, ending.h, timeouts.h) ---- */
     /* Without --wait-ms. It outlasts the restart of all nodes. */
     WAIT_DEFAULT_MS = 30000,
-    /* A client that closes after this wait has timed out. A pipe is faster. */
+    /* A client that closes after this wait has timed out. A shell pipe, as into
+     * nc, closes sooner. */
     PATIENCE_MS = 500,
-    /* The same where mistaking a timeout would double a write or lose a job. */
+    /* The same where mistaking a timeout would double a write or lose a popped
+     * element. */
     SHORT_PATIENCE_MS = 2 * TICK_MS,
     /* After this wait, read all input of a client, to see whether it closes. */
     READ_AHEAD_MS = SCAN_MS,
@@ -87,12 +94,14 @@ enum {
     /* Each renewal is a log entry, so those that only free large replies are
      * spaced. */
     RELEASE_MS = 1000,
-    /* Repeat a refused renewal or push at the next check of the clients. */
+    /* Repeat a refused renewal, or push of popped elements, at the next check
+     * of the clients. */
     RETRY_MS = SCAN_MS,
     /* After a failover, one slow client delays the writes of all only this
      * long. */
     RESUME_MS = 100,
-    /* A refused push is repeated so long that an operator can free space. */
+    /* A push that returns undelivered popped elements is repeated for this long
+     * if it is refused, so that an operator can free space. */
     RETURN_MAX_MS = 60 * 60 * 1000,
 
     /* ---- load (gather.h, memory.h) ---- */
@@ -100,7 +109,8 @@ enum {
     GATHER_MAX_US = 1000,
     /* After such a gap, clients that were answered together have all sent. */
     GATHER_QUIET_US = GATHER_MAX_US / 5,
-    /* The sleep while gathering. The kernel adds up to as much again. */
+    /* The sleep while requests wait for others. The kernel adds up to as much
+     * again. */
     GATHER_NAP_US = GATHER_QUIET_US / 4,
     /* A client that reads nothing for this long has hung; it is not slow. */
     STALL_MS = 60000,

@@ -1,3 +1,12 @@
+/* Runs a batch: several pipelined requests of a gateway's client, as one write
+ * with one log entry.
+ *
+ * The client's relay is its tie to the gateway's connection (the link, whose
+ * own session is the carrier), and has the stamp: the ids under which the
+ * cluster stores the reply (node/command/stamp.h). A trial is a run on the
+ * leader that is undone afterwards, to find the effects to log; COMMAND_TRIAL
+ * marks scripts (node/leader/trial.h). LEVEL_n is a feature level of the
+ * cluster. */
 #include "node/link/batch.h"
 
 #include <stdlib.h>
@@ -62,8 +71,10 @@ bool batch_is_valid(uint32_t argc, const struct bytes *argv)
     return !r.failed && byte_left(&r) == 0 && n == argc;
 }
 
-/* Near the memory limit, the leader must judge each request alone. The keys of
- * a batch are not tracked. */
+/* Near the memory limit, the leader must judge each request alone. CLIENT
+ * TRACKING does not cover the keys of a batch. With STAMP_BRIEF, a large reply
+ * would not be stored. In a dispute about the cluster's time, the node refuses
+ * TIME (node/client/commands/dispute.h). */
 static bool takes_batches(const struct session *session)
 {
     const struct core *s = session->core;
@@ -179,8 +190,9 @@ static uint64_t written_bytes(const struct session *session,
 }
 
 /* Whether the request with this command is the last of its batch. The pop of a
- * waiter must directly follow its push. For a script, the trial decides that,
- * but MONITOR would show the rest twice. A leader of release 0.5 does not. */
+ * blocked client must directly follow its push. For a script, the trial decides
+ * that, but MONITOR would show the rest twice. A leader of release 0.5 does not
+ * decide it. */
 static bool ends_batch(struct session *session, const struct command *c,
                        const struct part *p)
 {

@@ -3,8 +3,9 @@
  *
  * The delay is the time of a read barrier plus that of a write to the log. The
  * barrier covers the way to the leader, and the entries that this node has not
- * applied yet. On a sick follower, it counts as at least the commit time of
- * node/replica/sickness.h. The node measures only while gateways ask. Thread:
+ * applied yet. A follower is sick if a majority without it is clearly faster.
+ * Its barrier then counts as at least the time that it would need for a commit
+ * (node/replica/sickness.h). The node measures only while gateways ask. Thread:
  * the loop. */
 #ifndef NODE_LINK_DELAY_H
 #define NODE_LINK_DELAY_H
@@ -20,7 +21,8 @@ struct delay {
     uint64_t n_writes, write_us_total; /* of the log, at began_us */
 };
 
-/* Return the number of LINK_DELAY, and measure again if that is due. */
+/* Return the delay for the frame LINK_DELAY, or 0 if the gateway should use the
+ * leader, and measure again if that is due. */
 uint64_t delay_report_us(struct core *s);
 
 #endif

@@ -1,3 +1,11 @@
+/* Serves the clients that a gateway carries over one connection, its link
+ * (node/wire/link_frame.h).
+ *
+ * The carrier is the session of that connection; each client has its own
+ * session, tied to the carrier by a struct relay. A stamp names the gateway's
+ * session in the cluster, and the slot that stores a write's reply
+ * (node/command/stamp.h). An extended link has both sides at release 0.5 or
+ * later, and a detailed link at 0.6 or later. */
 #include "node/link/gateway_client.h"
 
 #include <stdio.h>
@@ -196,6 +204,8 @@ static void gateway_client_output(void *ctx)
     struct link *l = g->link;
     size_t size = buffer_size(&session->output);
 
+    /* Stranded: a request has failed because this node cannot serve. Ending the
+     * link lets the gateway repeat it on another node. */
     if (session->stranded && !l->has_ended) {
         link_end(l);
     }
@@ -284,8 +294,8 @@ static bool counts_subscribers(struct bytes name)
 }
 
 /* Whether a frame may run. LINK_RESUME, LINK_LOSE_WATCH and LINK_MOVED bypass
- * the queue of the session, so they wait until it is empty and the store is
- * committed. */
+ * the queue of the session, so they wait until it is empty and the store has no
+ * uncommitted or partly applied changes. */
 static bool may_run(const struct gateway_client *g, const struct link_head *h,
                     const struct bytes *argv)
 {
@@ -300,7 +310,8 @@ static bool may_run(const struct gateway_client *g, const struct link_head *h,
             machine_is_committed(s->machine) && !core_budget_spent(s));
 }
 
-/* The service must be held. False: the frame must wait. */
+/* Call it under core_set_held, which defers the output callbacks. False: the
+ * frame must wait. */
 static bool run(struct gateway_client *g, const struct link_head *h,
                 size_t size, uint32_t argc, const struct bytes *argv)
 {
@@ -392,8 +403,8 @@ static bool has_blocked_gateway_client(const struct gateway_client_link *l)
     return false;
 }
 
-/* The waiters of a gateway that has died or is cut off must get no element. A
- * link that this node does not read cannot be heard. */
+/* The blocked clients of a gateway that has died or is cut off must get no
+ * element. Silence does not count while this node does not read the link. */
 static void check_silence(struct gateway_client_link *l)
 {
     struct session *carrier = l->link.carrier;
@@ -410,10 +421,10 @@ static void check_silence(struct gateway_client_link *l)
     }
 }
 
-/* Send the applied index to each idle subscriber or cache that lags by more
- * than n_entries. Without that, the next node might lack the history since the
- * last message of that client.
- */
+/* Send the applied index to each idle subscriber or BCAST client that lags by
+ * more than n_entries. Without that, the next node might no longer have the
+ * history of messages since that client's last one, which a failover
+ * replays. */
 static void send_index(struct link *l, uint64_t n_entries)
 {
     const struct core *s = l->carrier->core;
@@ -509,7 +520,8 @@ static void set_addresses(struct session *session,
     char address[SESSION_ADDRESS_MAX], local[SESSION_ADDRESS_MAX];
 
     locate(carrier, reported, address);
-    /* The node's port decides the face, whichever port the gateway has. */
+    /* The node's port decides whether the client sees a cluster or a plain
+     * Redis, whichever port the gateway has. */
     host_of(session)->set_address(session, address, carrier->local);
     if (carrier->gateway_link->is_detailed) {
         locate(carrier, reported_local, local);
@@ -562,7 +574,9 @@ static void gateway_client_open(struct link *l, const struct link_head *h,
         request_set_wrote(g->session);
     }
     if ((h->flags & (LINK_WROTE | LINK_NO_JOB)) == LINK_WROTE) {
-        holder_grant(g->session, 0); /* it may have popped on another node */
+        /* It may have popped a job on another node, so admit its next writes
+         * above the memory limit (node/session/holder.h). */
+        holder_grant(g->session, 0);
     }
 }
 

@@ -1,4 +1,6 @@
-/* The clients that gateways carry over their links (link.h).
+/* The clients that gateways carry over their links (link.h). A link is a
+ * gateway's connection to this node, and the carrier is the session of that
+ * connection.
  *
  * Each gateway client has an ordinary session, with its own login and limits. A
  * request waits here until that session is ready. Output waits here while the
@@ -38,8 +40,10 @@ struct gateway_client_host {
 struct gateway_clients {
     struct links links; /* first: core.links points to it */
     const struct gateway_client_host *host;
-    struct list waiting;  /* clients with requests that were not admitted */
-    struct list messaged; /* clients with messages of the present entry */
+    struct list waiting; /* clients with requests that were not admitted */
+    /* Clients with Pub/Sub messages from the log entry that is being
+     * applied. */
+    struct list messaged;
     uint64_t n_clients;
     uint64_t waiting_bytes, unread_bytes; /* of all clients */
     uint64_t check_ms;                    /* when to look for silent gateways */

@@ -1,3 +1,12 @@
+/* Lists the gateways of the cluster, and ends their sessions (CONCORDKV
+ * GATEWAY).
+ *
+ * A link is a gateway's connection to a node, and its carrier is the client
+ * session of that connection. A note is the message in which a node lists its
+ * links for its peers, each of which has an index called its slot
+ * (node/client/peers.h). A gateway's session (struct stamp_session) is its
+ * replicated record, which stores the replies to its writes
+ * (node/command/stamp.h). */
 #include "node/link/gateways.h"
 
 #include <inttypes.h>
@@ -255,12 +264,13 @@ static bool end(struct request *r)
 static bool confirmed(struct request *r)
 {
     if (!session_has_space(r->session)) {
-        return false; /* also while the machine is not committed */
+        return false; /* also while the store has uncommitted changes */
     }
     if (r->argc == 3) {
         list(r);
     } else if (r->session->relay != NULL) {
-        /* An entry has one stamp, which cannot name both sessions. */
+        /* A log entry names only one gateway session, but this one would need
+         * two. */
         request_error(
             r, "ERR cannot end a session through a gateway; connect to a node");
     } else {

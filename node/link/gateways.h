@@ -1,8 +1,10 @@
 /* The gateways as an operator sees them: CONCORDKV GATEWAY LIST and END, and
  * the table of the status page.
  *
- * The sessions are in the store (stamp.h), but only one node knows the link of
- * each. So every node sends its links to its peers, in the note PEERS_GATEWAYS.
+ * Each gateway has a session in the store, which keeps the replies to its
+ * writes (node/command/stamp.h). Only one node knows its link, the connection
+ * to that node. So every node lists its links for its peers in a note: a
+ * message outside the Raft log, with the topic PEERS_GATEWAYS.
  * The body has one record for each link, in the order of memcmp:
  *   u64 session | u64 ms since its last frame | 80 bytes: address, then NULs
  * The session is 0 if the clients of the link have only read.
@@ -15,8 +17,8 @@
 #include "node/report/overview.h"
 #include "node/session/handler.h"
 
-/* The last note of each peer by its slot, then that of this node. Zeroed at
- * first. */
+/* The last note of each peer by its index (slot) in node/client/peers.h, then
+ * that of this node. Zeroed at first. */
 struct gateways {
     struct gateways_note {
         uint64_t node, at_ms;
@@ -41,7 +43,8 @@ void gateways_close(struct core *s);
 typedef void gateways_put_cb(struct buffer *out,
                              const struct overview_gateway *g);
 /* Call `put` for each session and each gateway that has only read, and return
- * their number. The machine must be committed. Visits each stored reply. */
+ * their number. The store must have no uncommitted changes
+ * (machine_is_committed). Visits each stored reply. */
 size_t gateways_list(struct core *s, gateways_put_cb *put, struct buffer *out);
 
 #endif

@@ -1,3 +1,5 @@
+/* Joins the pieces in which a gateway sends the large requests (frames) of one
+ * client, and parses them (node/wire/link_frame.h). */
 #include "node/link/inbox.h"
 
 #include "util/number.h"

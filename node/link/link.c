@@ -1,3 +1,10 @@
+/* The node's side of a link: the connection over which a gateway carries its
+ * clients (node/wire/link_frame.h).
+ *
+ * The carrier is the client session of that connection, and a relay ties each
+ * client's own session to it. A write's stamp names the gateway's session in
+ * the cluster, a sequence number, and the slot in which the cluster stores the
+ * reply (node/command/stamp.h). LEVEL_n is a feature level of the cluster. */
 #include "node/link/link.h"
 
 #include <string.h>
@@ -7,10 +14,11 @@
 
 /* Heartbeats are at most 100 ms apart. */
 enum { LEADER_SILENCE_MS = 120 };
-/* A gateway may have died with the leader, so counts wait at most this long. */
+/* A gateway may have died with the leader, so counts of subscribers wait at
+ * most this long for it to restore (settle) its subscribers. */
 enum { SETTLE_MS = 500 };
-/* This many gateways that move at once can delay the pulses of a leader. */
-enum { CROWD_LINKS = 100 };
+/* This many gateways that move at once can delay the heartbeats of a leader. */
+enum { MANY_LINKS = 100 };
 
 void link_put(struct link *l, struct link_head head, struct bytes body)
 {
@@ -100,7 +108,8 @@ void link_put_status(struct link *l)
         s->links->ready_term = l->term;
         s->links->settle_ms = core_now_ms(s) + SETTLE_MS;
     }
-    /* A halted node must not keep a gateway from a restored cluster. */
+    /* A node that refuses all clients must not keep a gateway from a restored
+     * cluster. */
     byte_put_u64(&w, s->refusal[0] == '\0' ? s->links->cluster : 0);
     byte_put_u64(&w, cluster_name_hash(s->options.cluster_name));
     buffer_append(&body, cluster, sizeof cluster);
@@ -152,6 +161,7 @@ static void put_options(struct link *l, const struct link_head *h)
     uint64_t idle_ms = s->options.idle_timeout_ms;
     bool is_stalled = s->replica != NULL && replica_is_stalled(s->replica);
 
+    /* A gateway reports LINK_DETAILED from release 0.6 on. */
     if ((h->flags & LINK_DETAILED) != 0 &&
         (!l->is_detailed || l->idle_timeout_ms != idle_ms ||
          l->is_stalled != is_stalled)) {
@@ -177,6 +187,7 @@ void link_ping(struct link *l, const struct link_head *h)
                                .number = delay_report_us(l->carrier->core)},
             (struct bytes){NULL, 0});
     }
+    /* A gateway reports LINK_EXTENDED from release 0.5 on. */
     l->is_extended |= (h->flags & LINK_EXTENDED) != 0;
     l->settled = h->number;
     expect_subscribers(l);
@@ -203,10 +214,10 @@ void link_trust(struct link *l, const struct session *session)
 
 /* ---- the memory of all sessions ---- */
 
-/* How many times all stored replies exceed their limit, or those of the link's
- * session its part, whichever is less. They share a map with the tokens of
- * ONCE, and counting them visits each one. So they are counted only if the
- * whole map exceeds the limit. */
+/* The lower of two ratios: all stored replies to their limit, and those of the
+ * link's session to its equal part of that limit. They share a map with the
+ * tokens of ONCE, and counting them visits each one. So they are counted only
+ * if the whole map exceeds the limit. */
 static uint64_t memory_use(struct link *l)
 {
     struct core *s = l->carrier->core;
@@ -337,11 +348,12 @@ bool link_change_session(struct link *l, const struct link_head *h,
     return forward_add_own(s, &p, &change_handler, l, &l->change) == 0;
 }
 
-/* ---- life ---- */
+/* ---- opening and closing ---- */
 
 bool link_init(struct link *l, struct session *carrier,
                const struct link_head *first)
 {
+    /* The face says what the port presents itself as. */
     if (carrier->face == FACE_SENTINEL || carrier->last_command != NULL ||
         session_first(carrier) != NULL) {
         return false;
@@ -381,7 +393,7 @@ void links_end(struct core *s)
 }
 
 /* While any gateway has a session, its subscribers and watches may move here.
- */
+ * So keep a history of the latest messages and changed keys. */
 static void keep_history(struct core *s, bool has_gap)
 {
     bool is_on = stamp_any(machine_store(s->machine));
@@ -408,7 +420,7 @@ void links_applied(struct core *s, const struct proposal *p)
         return;
     }
     /* End the links with an older epoch. Their gateway has left them, and their
-     * blocked clients would delay the other waiters. */
+     * blocked clients would delay the other blocked clients. */
     LIST_FOR_EACH (struct link, l, &s->links->all, link) {
         if (l->stamp.session == p->stamp.session &&
             l->stamp.epoch < p->stamp.epoch) {
@@ -430,7 +442,7 @@ void links_announce(struct core *s)
             n_sent++;
         }
     }
-    if (n_sent >= CROWD_LINKS && (flags & LINK_LEADS) != 0) {
+    if (n_sent >= MANY_LINKS && (flags & LINK_LEADS) != 0) {
         replica_expect_stall(s->replica);
     }
 }

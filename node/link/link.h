@@ -9,6 +9,10 @@
  * The link ends instead, and the gateway repeats the requests. This node then
  * sends no write of the link to a leader again, and undoes none of its pops.
  *
+ * A gateway's session is its replicated record, with slots that store the
+ * replies to its writes. A write's stamp names that session, its epoch, a
+ * sequence number and a slot (node/command/stamp.h).
+ *
  * Thread: the loop. */
 #ifndef NODE_LINK_LINK_H
 #define NODE_LINK_LINK_H
@@ -25,9 +29,9 @@
 
 /* The limit of all stored replies is a share of --memory-max. Above the limit,
  * each session has an equal part of it. The writes of a session above its part
- * get STAMP_BRIEF. At LINK_KEPT_EXCESS times both bounds, only its first
- * LINK_KEPT_SLOTS slots take writes. Some writes are always accepted, so that
- * queues can drain. */
+ * get STAMP_BRIEF, so large replies are not stored. At LINK_KEPT_EXCESS times
+ * both bounds, only its first LINK_KEPT_SLOTS slots take writes. Some writes
+ * are always accepted, so that queues can drain. */
 enum {
     LINK_KEPT_SHARE = 8,
     LINK_KEPT_BYTES_MIN = 16 << 20,
@@ -40,8 +44,12 @@ enum {
 struct link {
     struct list_link link;
     struct session *carrier;
+    /* Extended: the gateway is of release 0.5 or later. Detailed: 0.6 or
+     * later. */
     bool is_trusted, is_extended, is_detailed, has_ended;
-    bool has_served; /* a client that has logged in; an idle spare has not */
+    /* It has carried a client that has logged in, unlike a gateway's idle links
+     * to the other nodes. */
+    bool has_served;
     uint64_t idle_timeout_ms;        /* of the last LINK_OPTIONS */
     bool is_stalled;                 /* likewise */
     char user[USER_NAME_MAX + 1];    /* of the first login */
@@ -52,7 +60,9 @@ struct link {
     uint8_t flags;
     uint64_t first_sequence; /* lower ones are of a session that has ended */
     uint64_t kept_bytes, count_ms; /* as in struct links, for its session */
-    uint64_t settled;              /* see LINK_PING */
+    /* 1 plus the term in which all its subscribers were last on a node; see
+     * LINK_PING. */
+    uint64_t settled;
     bool has_announced_subscribers;
 };
 

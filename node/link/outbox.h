@@ -2,6 +2,9 @@
  * far as the gateway has confirmed earlier ones. A large frame is sent in
  * pieces.
  *
+ * The link is the gateway's connection to this node; node/wire/link_frame.h
+ * describes its frames.
+ *
  * Thread: the loop. */
 #ifndef NODE_LINK_OUTBOX_H
 #define NODE_LINK_OUTBOX_H

@@ -1,6 +1,6 @@
 /*
  * Reads the requests of many clients with one system call, and writes their
- * replies with another (ring.h).
+ * replies with another (io_uring; see ring.h).
  *
  * Only the common case takes this path: an open connection without TLS, and
  * fewer than CONN_BULK_BYTES. Everything else is left to libuv, as are all
@@ -21,6 +21,8 @@ static bool is_plain(const struct conn *c)
 
 /* ---- reading ---- */
 
+/* sends_little: the last read was below CONN_BULK_BYTES. anonymous: the client
+ * has not logged in. */
 bool conn_reads_in_batch(const struct conn *c)
 {
     return is_plain(c) && c->sends_little && !c->anonymous &&
@@ -79,7 +81,8 @@ void conn_read_in_batch(struct conn *c)
 /* ---- writing ---- */
 
 /* Whether a connection's output can be sent in the batch: conn_flush would have
- * nothing to do but to write that output. */
+ * nothing to do but to write that output. It would end a stranded session,
+ * whose client must try another node. */
 static bool writes_in_batch(const struct conn *c)
 {
     const struct buffer *out;

@@ -1,5 +1,9 @@
 /* Reads requests from a socket, submits them to the session, and pauses a
- * client that is over a limit. */
+ * client that is over a limit.
+ *
+ * A connection is anonymous until it has logged in. An upload is a large
+ * request; while memory for input is short, clients take turns to send them
+ * (conn_upload.c). */
 #include "node/net/conn.h"
 
 #include <netinet/tcp.h>
@@ -8,8 +12,8 @@
 #include "node/net/run_clock.h"
 #include "node/resp/limit.h"
 
-/* The replies to some clients of a gateway must not stop the others, or hide
- * its signs of life. */
+/* A gateway carries many clients over one connection. The replies to some of
+ * them must not stop the reading of the others' requests, or of its pings. */
 static bool has_much_output(const struct conn *c)
 {
     return conn_waiting_bytes(c) > SESSION_OUTPUT_BYTES &&

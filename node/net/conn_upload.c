@@ -1,8 +1,9 @@
 /*
  * Keeps the input of all clients within its limit.
  *
- * Clients complete large requests one at a time, while incomplete requests
- * and open transactions take much of their budget.
+ * An upload is a large request or transaction. While incomplete requests and
+ * open transactions take much of the memory for input, clients take turns, and
+ * complete their uploads one at a time.
  *
  * If all clients continued, their requests would exceed the limit together, and
  * most would be refused. So only the first client in server->uploads is read.
@@ -32,7 +33,7 @@ static bool has_large_request(const struct conn *c)
            (size > 0 && resp_wanted(&c->parser) > UPLOAD_BYTES_MIN);
 }
 
-static bool is_crowded(const struct server *s)
+static bool is_input_memory_short(const struct server *s)
 {
     struct service_buffers b = service_buffers(s->service);
 
@@ -44,7 +45,7 @@ static bool is_crowded(const struct server *s)
 bool conn_must_queue_upload(const struct conn *c)
 {
     return c->state == CONN_OPEN && !c->uploads && !c->paused &&
-           !session_is_gateway(c->session) && is_crowded(c->server);
+           !session_is_gateway(c->session) && is_input_memory_short(c->server);
 }
 
 void conn_queue_upload(struct conn *c, size_t n)
@@ -95,7 +96,7 @@ bool conn_awaits_upload_turn(const struct conn *c)
 
 static bool needs_turn(const struct conn *c)
 {
-    return c->state == CONN_OPEN && is_crowded(c->server) &&
+    return c->state == CONN_OPEN && is_input_memory_short(c->server) &&
            has_large_request(c);
 }
 
@@ -131,8 +132,8 @@ static struct conn *largest_input(const struct server *s, bool only_gateways,
 }
 
 /* Clients without a login come first, then the client with the most input. The
- * input of one gateway may exceed the limit, because a refusal ends its link,
- * and the gateway would send the same request again. */
+ * input of one gateway may exceed the limit, because a refusal closes its
+ * connection, and the gateway would send the same request again. */
 struct conn *conn_find_excess_input(const struct server *s)
 {
     struct service_buffers b = service_buffers(s->service);

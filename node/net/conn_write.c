@@ -10,6 +10,8 @@
 
 #include "node/net/run_clock.h"
 
+/* Shut down the sending side, and let the client close first. Closing with
+ * unread input would reset the connection, and could lose the last reply. */
 void conn_linger(struct conn *c)
 {
     uv_os_fd_t fd;
@@ -110,8 +112,10 @@ static void end_if_idle(struct conn *c)
     }
 }
 
-/* Answer the requests that were begun, discard the others, and close. As at
- * shutdown, the last reply and the end share a packet. */
+/* A session is stranded if a request has failed because this node cannot serve,
+ * so its client should try another node. Answer the requests that were begun,
+ * discard the others, and close. As at shutdown, the last reply and the end
+ * share a packet. */
 static void end_stranded(struct conn *c)
 {
     int on = session_is_idle(c->session);

@@ -1,3 +1,5 @@
+/* Caches the addresses of host names. A watch is a callback that runs when a
+ * name has new addresses. */
 #include "node/net/resolver.h"
 
 #include <netdb.h>
@@ -185,6 +187,7 @@ int resolver_get(struct resolver *r, uv_loop_t *loop,
             return rc != 0 ? rc : code_of(known->error);
         }
     }
+    /* The caller raises `turn` to try the next address. */
     *out = known->addresses[turn % known->n_addresses];
     lookup_set_port(out, (unsigned)strtoul(address->port, NULL, 10));
     return 0;

@@ -1,3 +1,5 @@
+/* The run clock: the monotonic clock without the long pauses of this process,
+ * as after SIGSTOP. */
 #include "node/net/run_clock.h"
 
 #include <stdbool.h>

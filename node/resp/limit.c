@@ -1,3 +1,5 @@
+/* Recognizes the error replies that report a limit by their suffix, such as
+ * "(limit time: --script-timeout-ms)". */
 #include "node/resp/limit.h"
 
 #include <string.h>
@@ -5,7 +7,7 @@
 enum { END_OF_LINE_BYTES = 2 };
 
 static const struct {
-    const char *label, *mark;
+    const char *label, *suffix;
 } limits[] = {
 #define LIMIT_ROW(name, label) {label, LIMIT_MARK_##name},
     LIMITS(LIMIT_ROW)
@@ -19,7 +21,7 @@ const char *limit_label(enum limit limit)
 
 const char *limit_mark(enum limit limit)
 {
-    return limits[limit].mark;
+    return limits[limit].suffix;
 }
 
 enum limit limit_of_reply(struct bytes reply)
@@ -28,10 +30,10 @@ enum limit limit_of_reply(struct bytes reply)
         return LIMIT_NONE;
     }
     for (unsigned i = 0; i < N_LIMITS; i++) {
-        size_t n = strlen(limits[i].mark);
+        size_t n = strlen(limits[i].suffix);
         if (reply.size > n + END_OF_LINE_BYTES &&
             memcmp(reply.data + reply.size - END_OF_LINE_BYTES - n,
-                   limits[i].mark, n) == 0) {
+                   limits[i].suffix, n) == 0) {
             return (enum limit)i;
         }
     }
@@ -41,5 +43,5 @@ enum limit limit_of_reply(struct bytes reply)
 struct bytes limit_text(struct bytes reply, enum limit limit)
 {
     return (struct bytes){reply.data + 1, reply.size - 1 - END_OF_LINE_BYTES -
-                                              strlen(limits[limit].mark)};
+                                              strlen(limits[limit].suffix)};
 }

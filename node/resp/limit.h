@@ -1,10 +1,10 @@
 /*
- * Marks for the error replies that report a limit which Redis does not have.
+ * Suffixes for the error replies that report a limit which Redis does not have.
  *
- * Such an error ends with a mark that names the limit and its option, as in
+ * Such an error ends with a suffix that names the limit and its option, as in
  * "(limit time: --script-timeout-ms)". The node's own code also recognizes the
- * error by its mark: the leader undoes the whole request, and the client's node
- * counts and logs the refusal. The functions have no state.
+ * error by its suffix: the leader undoes the whole request, and the client's
+ * node counts and logs the refusal. The functions have no state.
  */
 #ifndef NODE_RESP_LIMIT_H
 #define NODE_RESP_LIMIT_H
@@ -18,7 +18,7 @@
 #define LIMIT_MARK_LUA " (limit lua: --script-memory-max)"
 #define LIMIT_MARK_TOKENS " (limit tokens: --token-memory-max)"
 #define LIMIT_MARK_CLIENTS " (limit clients: --client-memory-bytes)"
-/* Marks a limit of release 0.3, which applies until the cluster reaches feature
+/* For a limit of release 0.3, which applies until the cluster reaches feature
  * level 4. */
 #define LIMIT_MARK_LEVEL " (limit level: --feature-level-max)"
 /* No option changes these limits. */
@@ -54,11 +54,11 @@ enum limit {
 
 const char *limit_label(enum limit limit);
 const char *limit_mark(enum limit limit);
-/* The limit whose mark ends this complete reply; LIMIT_NONE if the reply is not
- * such an error. */
+/* The limit whose suffix ends this complete reply; LIMIT_NONE if the reply is
+ * not such an error. */
 enum limit limit_of_reply(struct bytes reply);
-/* The text of an error reply that has the mark of `limit`, without the leading
- * '-', the mark and the end of the line. */
+/* The text of an error reply that has the suffix of `limit`, without the
+ * leading '-', the suffix and the end of the line. */
 struct bytes limit_text(struct bytes reply, enum limit limit);
 
 #endif

@@ -1,3 +1,8 @@
+/* Decides from their handshake whether two nodes may exchange messages.
+ *
+ * A member's id consists of its number (--id) and a tag of its data directory.
+ * A seat is the placeholder id of a member whose data directory is not known
+ * yet (member_id.h). The instance id is a random id of a data directory. */
 #include "node/wire/admission.h"
 
 #include <stdarg.h>
@@ -19,6 +24,8 @@ static enum handshake_reason reject(char *text, enum handshake_reason reason,
     return reason;
 }
 
+/* member_succeeds covers release 0.2, which added 100 to the number of a node
+ * when it was replaced. */
 bool admission_means(const struct handshake_node *self, uint64_t to)
 {
     uint64_t number = member_number(self->id);
@@ -154,6 +161,7 @@ static enum handshake_reason check_member(const struct admission_self *self,
     unsigned long long mine = member_number(node->id);
     unsigned long long theirs = member_number(other->id);
 
+    /* `run` is a random number, which differs for each start of a process. */
     if (other->id == node->id && other->run == node->run) {
         return reject(text, HANDSHAKE_AGAIN, "node %llu has called itself",
                       mine);
@@ -181,6 +189,8 @@ static enum handshake_reason check_member(const struct admission_self *self,
                       "from before node %llu was added",
                       mine, theirs);
     }
+    /* `settled` is the log index through which this node's committed
+     * configuration is known to hold; 0: it is not committed yet. */
     if (!known->member && node->settled != 0 &&
         other->configuration <= node->settled) {
         return reject(text, HANDSHAKE_UNKNOWN,

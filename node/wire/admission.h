@@ -30,7 +30,7 @@ struct admission_self {
      * halted. */
     bool serves;
     bool leads_alone; /* this node is the leader and the only voter */
-    bool halted;
+    bool halted;    /* this node refuses all other nodes; see its server log */
     unsigned level; /* the feature level of this node's data */
 };
 
@@ -42,8 +42,9 @@ struct admission_known {
     uint64_t with_number;
     /* Id of the member that has the same peer address as that node; 0: none. */
     uint64_t at_address;
-    /* The instance id that was recorded for that node, if it is a member with a
-     * plain id (member_id.h). Borrowed; NULL: unknown. */
+    /* The random id of its data directory that was recorded for that node, if
+     * it is a member from release 0.1 or 0.2. The Raft id of such a member does
+     * not identify the directory (member_id.h). Borrowed; NULL: unknown. */
     const uint8_t *instance;
 };
 

@@ -1,3 +1,7 @@
+/* Compresses the body of a message to a peer or a backup with LZ4; compressed.h
+ * has the layout.
+ *
+ * A block is a reference-counted buffer (util/block.h). */
 #include "node/wire/compressed.h"
 
 #include <assert.h>
@@ -5,7 +9,7 @@
 
 #include "util/block.h"
 
-enum { SAVED_SHARE = 8 };
+enum { SAVED_SHARE = 8 }; /* compression must save an eighth */
 
 bool compressed_is_due(struct lz4_policy *policy, size_t raw_size)
 {
@@ -69,14 +73,14 @@ static int fail_damaged(struct err_info *info, uint32_t raw_size)
 int compressed_expand(struct bytes message, void **out, struct err_info *info)
 {
     struct byte_reader r = byte_reader(message.data, message.size);
-    uint8_t mark = byte_get_u8(&r);
+    uint8_t magic = byte_get_u8(&r);
     uint32_t raw_size = byte_get_u32(&r);
     uint8_t head_size = byte_get_u8(&r);
     const uint8_t *head = byte_get(&r, head_size);
     uint8_t *block;
     int rv;
 
-    if (r.failed || mark != COMPRESSED_MARK) {
+    if (r.failed || magic != COMPRESSED_MARK) {
         return err_set(info, ERR_PROTOCOL,
                        "compressed message has a malformed head");
     }

@@ -4,11 +4,11 @@
  *   u8 COMPRESSED_MARK | u32 raw size of the body | u8 size of the head |
  *   head, not compressed | body as one LZ4 block
  * The plain message is the head followed by the raw body. It never begins with
- * the mark. Only the body is compressed, so that frames with different heads
- * can share it. The transport or TCP protects the bytes.
+ * that first byte. Only the body is compressed, so that frames with different
+ * heads can share it. The transport or TCP protects the bytes.
  *
- * A node sends this form only to a peer that supports LEVEL_7, and to a backup
- * that asks for it. Pure: no I/O. */
+ * A node sends this form only to a peer that supports feature level 7, and to a
+ * backup that asks for it. Pure: no I/O. */
 #ifndef NODE_WIRE_COMPRESSED_H
 #define NODE_WIRE_COMPRESSED_H
 

@@ -1,3 +1,10 @@
+/* Lets a node without data found a new cluster with the other initial members
+ * (the founders), or join an existing one.
+ *
+ * The plan is a checksum of the cluster's name and its initial members. A seat
+ * is the placeholder id of a member whose data directory is not known yet
+ * (member_id.h). `levels` are the feature levels that a node supports and
+ * allows. */
 #include "node/wire/founding.h"
 
 #include <string.h>
@@ -101,6 +108,7 @@ static void admitted(struct founding *f, const struct handshake_node *self,
                   member->founders.n == f->seen.n &&
                   is_founder(&member->founders, self->id);
 
+    /* settled is 0 while the member's configuration is not committed. */
     if (!founds && member->settled == 0) {
         return;
     }

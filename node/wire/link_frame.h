@@ -12,7 +12,11 @@
  * A link is "extended" if both sides are newer than release 0.4, which they
  * report by LINK_EXTENDED. Only then do they send the kinds marked so.
  * A link is "detailed" if both are newer than release 0.5: the gateway reports
- * LINK_DETAILED, and the node answers with LINK_OPTIONS. */
+ * LINK_DETAILED, and the node answers with LINK_OPTIONS.
+ *
+ * A gateway's session is its record in the cluster, with slots that store the
+ * replies to its writes. A write's stamp names that session, its epoch, a
+ * sequence number and a slot (node/command/stamp.h). */
 #ifndef NODE_WIRE_LINK_FRAME_H
 #define NODE_WIRE_LINK_FRAME_H
 
@@ -31,7 +35,7 @@ enum {
     LINK_SENT_BYTES_MAX = 64 * 1024 * 1024,
     LINK_BATCH_REQUESTS_MAX = 1024,
     LINK_BATCH_BYTES_MAX = 256 * 1024,
-    LINK_UNSETTLED = 1
+    LINK_UNSETTLED = 1 /* in LINK_PING: the subscribers are on no node */
 };
 
 /* The times on which both sides rely; gateway/logic/timing.h has the others. */
@@ -82,10 +86,10 @@ enum link_up_kind {
     LINK_BATCH,
     LINK_PIECE_UP,   /* extended: the next bytes of the client's frames */
     LINK_PIECE_READ, /* extended: confirms number bytes of LINK_PIECE_DOWN */
-    /* Detailed: the client's settings are restored. If it tracks with BCAST,
-     * name the keys that have changed after the log index in number. Small
-     * number: for how many seconds it has been idle. Needs an argument, and
-     * gets one LINK_REPLY. */
+    /* Detailed: the state of the client's connection is restored after a
+     * failover. If it tracks with BCAST, invalidate the keys that have changed
+     * after the log index in number. Small number: for how many seconds it has
+     * been idle. Needs an argument, and gets one LINK_REPLY. */
     LINK_MOVED
 };
 
@@ -97,11 +101,12 @@ enum link_input {
 };
 
 enum link_up_flag {
-    LINK_LAST = 1,    /* see STAMP_LAST */
+    /* The client sends no further write before the reply; see STAMP_LAST. */
+    LINK_LAST = 1,
     LINK_QUEUED = 2,  /* the command must not run outside a transaction */
     LINK_RESUMES = 4, /* in LINK_OPEN: send no messages before LINK_RESUME */
     LINK_WROTE = 8,   /* the client has written on an earlier link; for WAIT */
-    LINK_NO_JOB = 16, /* none of those writes can have taken a job */
+    LINK_NO_JOB = 16, /* none of those writes can have popped an element */
     LINK_RESTORES = 32, /* the client only pushes back popped elements */
     LINK_DETAILED = 128
 };
@@ -130,7 +135,7 @@ enum link_down_kind {
     /* Detailed: precedes the first status, and answers a ping after a change.
      * Number: the node's --client-idle-timeout-ms. Flags: LINK_STALLED. */
     LINK_OPTIONS,
-    /* Detailed: an undeclared key that a script of the client has read. */
+    /* Detailed: a key outside KEYS that a script of the client has read. */
     LINK_TRACKED,
     /* Detailed: precedes the status. Client: that of the ping. Number: see
      * node/link/delay.h, in microseconds; 0: the gateway should use the leader.
@@ -138,10 +143,12 @@ enum link_down_kind {
     LINK_DELAY
 };
 
-/* See replica_is_stalled. A gateway before 0.8 ignores it. */
+/* The leader commits nothing; see replica_is_stalled. A gateway before 0.8
+ * ignores it. */
 enum link_options_flag { LINK_STALLED = 1 };
 enum link_closed_flag { LINK_REPLIES_LOST = 1 };
-enum link_stored_flag { LINK_UNDECLARED = 1 }; /* see STAMP_UNDECLARED */
+/* The reply may depend on keys that a script has not declared in KEYS. */
+enum link_stored_flag { LINK_UNDECLARED = 1 };
 
 enum link_status_flag {
     LINK_READY = 1, /* the node has a leader and serves */
