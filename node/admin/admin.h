@@ -1,6 +1,7 @@
 /* The state of node/admin that is kept between commands; core.admin points to
  * this struct. Each member is changed only by the file whose header declares
- * its type.
+ * its type. A "question" is a command that is passed to the leader, and a
+ * "transfer" is one of leadership.
  *
  * Thread: the loop. */
 #ifndef NODE_ADMIN_ADMIN_H

@@ -1,4 +1,5 @@
-/* The operation of SCRIPT KILL, and the leader's part of it. */
+/* SCRIPT KILL, on the node of the client and on the leader. The request waits
+ * as a "question": a command that is passed to the leader (question.h). */
 #include "node/admin/script_kill.h"
 
 #include "node/admin/question.h"

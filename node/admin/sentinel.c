@@ -13,7 +13,12 @@
  *   of another node  slave|sentinel <host>:<port> <host> <port> @ <name> <host
  *                    of the master> <its port>
  * A follower cannot distinguish a planned transfer of leadership from a
- * failure, so every replaced leader is reported as down. */
+ * failure, so every replaced leader is reported as down.
+ *
+ * A "face" is the kind of Redis server that a port presents
+ * (node/session/options.h). Clients of --listen-external are `external`, and
+ * get the addresses of --advertise-external. core.drained means that this node
+ * is about to exit. */
 #include "node/admin/sentinel.h"
 
 #include <stdio.h>
@@ -37,7 +42,7 @@ static bool has_leader(const struct core *s)
     return leader != 0 && leader != s->admin->sentinel.lost_id;
 }
 
-static void note_leader(struct core *s)
+static void update_leader_wait(struct core *s)
 {
     struct sentinel_state *state = &s->admin->sentinel;
     uint64_t term = s->replica != NULL ? replica_term(s->replica) : 0;
@@ -95,7 +100,7 @@ static void sentinel_begin(struct request *r)
         begin_failover(r);
         return;
     }
-    note_leader(r->core);
+    update_leader_wait(r->core);
     o = operation_new(r, sizeof *o, sentinel_poll, NULL);
     if (o == NULL) {
         return;
@@ -226,7 +231,7 @@ void sentinel_leader_changed(struct core *s)
     uint64_t leader = s->replica != NULL ? replica_leader(s->replica) : 0;
     uint64_t old = state->leader_id;
     struct address next[2];
-    note_leader(s);
+    update_leader_wait(s);
     /* Publish nothing unless there is a new leader with known addresses. If an
      * address is missing, the next call tries again. */
     if (leader == 0 || leader == old ||

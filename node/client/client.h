@@ -38,9 +38,9 @@ struct client {
     struct watch_set watches;
     struct subscriber subscriber;
     struct pubsub_progress pubsub;
-    struct scope scope;
-    struct pause_hold hold;
-    struct wait_change change;
+    struct scope scope;        /* whose clients CLIENT LIST and PUBSUB cover */
+    struct pause_hold hold;    /* whether CLIENT PAUSE delays it */
+    struct wait_change change; /* its ACL change that waits for peers */
     struct monitor monitor;
     struct tracker tracker;
     struct tracking_redirect redirect;
@@ -51,23 +51,23 @@ struct clients {
     struct access access;
     struct channel_index channels;
     struct publisher publisher;
-    struct changes changes;
+    struct changes changes; /* the command CHANGES */
     struct watch_table watches;
     struct wait_list waits;
     struct blocked_clients blocked;
-    struct attempt_list attempts;
+    struct attempt_list attempts; /* popped elements to put back */
     struct peers peers;
     struct peer_query_list peer_queries;
     struct publish_count publish_count;
     struct remote_subscribers remote;
-    struct turn_index turns;
-    struct round round;
+    struct turn_index turns; /* the order of the blocked clients of all nodes */
+    struct round round;      /* the wait until woken clients have popped */
     struct pause pause;
-    struct freeze freeze;
+    struct freeze freeze; /* suspensions of this process */
     struct monitor_list monitors;
-    struct denial_log denials;
+    struct denial_log denials; /* ACL LOG */
     struct tracking tracking;
-    struct popped popped;
+    struct popped popped; /* pops that a gateway (a proxy) may undo */
 };
 
 static inline struct client *client_of(const struct session *session)
@@ -91,6 +91,8 @@ static inline uint64_t client_id(const struct session *session)
            session->id;
 }
 
+/* For a client of a gateway (`relay` is set), this includes the time before it
+ * came to this node. */
 static inline uint64_t client_age_s(const struct session *of)
 {
     return (core_now_ms(of->core) - of->opened_ms +

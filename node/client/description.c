@@ -34,6 +34,8 @@ static void put_memory(struct buffer *b, const struct session *of)
                       client_of(of)->subscriber.bytes + output);
 }
 
+/* The field flags=, with the letters of Redis. "b" also covers a client that
+ * CLIENT PAUSE holds back, and one that waits in a command such as WAIT. */
 static const char *flags_of(const struct session *of)
 {
     const struct request *r = session_first(of);

@@ -1,3 +1,6 @@
+/* Detects a "freeze": a time in which this process did not run, as when its
+ * virtual machine is suspended. The clock now_ms skips some such pauses, and
+ * paused_ms is their sum. */
 #include "node/client/freeze.h"
 
 enum {
@@ -10,6 +13,7 @@ enum {
     MEMORY_MS = 10 * 60 * 1000
 };
 
+/* Record that the loop runs at now_ms, and a freeze if the gap was long. */
 static void note(struct freeze *f, uint64_t now_ms)
 {
     uint64_t paused_ms = node_io_paused_ms(f->io);

@@ -1,5 +1,5 @@
-/* Detects that this process did not run for a while, for example because it or
- * its virtual machine was suspended.
+/* Detects a "freeze": this process did not run for a while, for example because
+ * it or its virtual machine was suspended.
  *
  * A request that the process reads afterwards may have waited in a socket for
  * that long. Its sender may have given up by then, or sent it to another node.
@@ -12,7 +12,8 @@
 
 #include "node/wire/io.h"
 
-/* Times are those of node_io.now_ms. The length includes what that skips. */
+/* Times are those of node_io.now_ms. That clock skips pauses of the process
+ * (paused_ms), but length_ms includes them. */
 struct freeze {
     const struct node_io *io;       /* NULL until the event loop has run */
     uint64_t running_ms, paused_ms; /* when the event loop last ran */

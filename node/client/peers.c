@@ -1,3 +1,7 @@
+/* A "note" is a message between nodes about their clients, outside the Raft
+ * log. A "slot" is the index of a connected peer, and its bit in a set of
+ * peers. Below feature level 4 (node/command/level.h), only a peer that has
+ * sent a note is known to understand notes. */
 #include "node/client/peers.h"
 
 #include <string.h>
@@ -5,7 +9,7 @@
 #include "node/client/client.h"
 #include "util/block.h"
 
-enum { CONGESTED_BYTES = 4 * 1024 * 1024, PATIENCE_MS_MAX = 2000 };
+enum { CONGESTED_BYTES = 4 * 1024 * 1024, TIMEOUT_MS_MAX = 2000 };
 
 unsigned peers_find(const struct core *s, uint64_t id)
 {
@@ -89,7 +93,7 @@ uint64_t peers_patience_ms(const struct core *s)
 {
     uint64_t ms = s->options.request_timeout_ms / 10;
 
-    return ms < PATIENCE_MS_MAX ? ms : PATIENCE_MS_MAX;
+    return ms < TIMEOUT_MS_MAX ? ms : TIMEOUT_MS_MAX;
 }
 
 void peers_put(struct buffer *body, uint64_t number)

@@ -1,10 +1,11 @@
-/* Which clients PUBSUB, CLIENT LIST, CLIENT KILL and CLIENT UNBLOCK cover.
+/* The "scope" of a caller: which clients its PUBSUB, CLIENT LIST, CLIENT KILL
+ * and CLIENT UNBLOCK cover.
  *
  * These commands always cover the clients of this node. If the caller regards
  * this node as the Redis master, they also cover the "shared" clients of the
  * other nodes: the clients that regard their own node as the master. On a port
  * that acts as a standalone Redis, every client is shared. So are the clients
- * of gateways.
+ * of gateways (proxies).
  *
  * On a default port, a client is shared if it connected while its node was the
  * leader. Clients of Sentinel do so, and stay connected when another node

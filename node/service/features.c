@@ -1,3 +1,6 @@
+/* Passes the events of the service to its "features", the modules listed in
+ * FEATURES. A "note" is a message between nodes outside the Raft log, and a
+ * "slot" is the index of a connected peer (node/client/peers.h). */
 #include "node/service/features.h"
 
 #include "node/admin/admin.h"
@@ -12,7 +15,8 @@
 
 /* The callbacks of a feature; each may be NULL. */
 struct feature {
-    /* The frequent events, which only a feature in use gets: */
+    /* The frequent events, which only a feature in use gets. `touched` reports
+     * a change of a key. */
     void (*touched)(struct core *s, unsigned db, const struct bytes *key,
                     bool present);
     forward_proposed_cb *proposed;
@@ -32,9 +36,9 @@ struct feature {
     void (*close)(struct core *s); /* after all requests are freed */
     void (*timer)(struct core *s); /* any deadline of the service has passed */
     void (*installed)(struct core *s); /* a snapshot has replaced the store */
-    void (*lost_log)(struct core *s);  /* see core_has_lost_log */
-    void (*changed)(struct core *s);   /* see replica_events */
-    void (*drained)(struct core *s);
+    void (*lost_log)(struct core *s);  /* this node lags or has no leader */
+    void (*changed)(struct core *s);   /* role, term or leader has changed */
+    void (*drained)(struct core *s);   /* this node is about to exit */
     void (*peer)(struct core *s, unsigned slot); /* connected or disconnected */
     void (*note)(struct core *s, unsigned slot, const struct wire_message *m);
     unsigned topics[2]; /* of its notes */
@@ -98,7 +102,12 @@ static void answer_peers(struct core *s)
 /* A row has the condition that the feature is in use, and its struct feature.
  * The condition reads s, and c for s->clients. It must hold whenever a frequent
  * callback would do something. Features get an event in the order of the rows.
- * This is a macro so that an unused feature costs only its condition. */
+ * This is a macro so that an unused feature costs only its condition.
+ *
+ * In the rows, a "question" is a command that is passed to the leader, and a
+ * "link" is the connection of a gateway (a proxy). "Turns" order the blocked
+ * clients of all nodes, an "attempt" is the pop of such a client, and a "round"
+ * waits for those pops (node/client/blocking). */
 /* clang-format off */
 #define FEATURES(e, x)                                                         \
     ROW(e, x, false, .init = question_init, .message = transfer_message,       \

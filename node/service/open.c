@@ -1,5 +1,8 @@
 /* The functions with which the network code opens a session (a client
- * connection), asks whether it can take more requests, and closes it. */
+ * connection), asks whether it can take more requests, and closes it.
+ *
+ * A gateway is a proxy that carries many clients over one connection, its
+ * "link" (node/link). */
 #include "node/service/service.h"
 
 #include <stdlib.h>
@@ -19,6 +22,7 @@ int session_open(struct service *s, session_output_cb output, void *ctx,
     }
     session_init(&client->session, service_core(s), output, ctx);
     access_reset(&client->session);
+    /* For the clients that CLIENT LIST and PUBSUB cover (scope.h). */
     scope_open(&client->session);
     *out = &client->session;
     return 0;
@@ -154,6 +158,8 @@ bool session_has_write_reply(const struct session *session)
     return session->reply_progress.has_write || session_is_gateway(session);
 }
 
+/* A session is "stranded" if a request has failed because this node cannot
+ * serve, so that the client should connect to another node. */
 bool session_is_stranded(const struct session *session)
 {
     return session->stranded;

@@ -1,4 +1,8 @@
-/* A busy leader's reports to its followers, and the recall of queued writes. */
+/* A node is "busy" during long work, such as a script; a busy leader reports
+ * that to its followers. To "recall" a write is to remove it from the leader's
+ * queue, so that it never runs. A "trial" is the leader's run of a script or of
+ * a write with an idempotency token, before its effects are logged
+ * (node/leader/trial.h). */
 #include "node/session/busy.h"
 
 #include "node/session/core.h"
@@ -71,7 +75,8 @@ bool busy_refuses(struct request *r)
     if (!b->refuses_writes && !(b->refuses_scripts && r->trial != NULL)) {
         return false;
     }
-    /* The parts of a refused batch return singly. */
+    /* A batch is several requests that a gateway (a proxy) sends as one write.
+     * If it is refused, the gateway sends them again singly. */
     b->refuses_writes |= r->handler == NULL || !r->handler->has_parts;
     refuse(r);
     return true;

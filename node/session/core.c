@@ -1,4 +1,9 @@
-/* The state that all sessions share. */
+/* The state that all sessions share.
+ *
+ * A "listener" is a client that waits for the writes of others, such as a
+ * subscriber. The "budget" limits the work of one loop iteration. While the
+ * core is "held", requests are only collected, so that they are handled
+ * together. */
 #include "node/session/core.h"
 
 #include <assert.h>
@@ -106,6 +111,7 @@ uint64_t core_arrival_us(struct core *s)
     return s->arrival_us;
 }
 
+/* This node is about to exit. */
 void core_set_drained(struct core *s)
 {
     s->drained = true;

@@ -1,7 +1,7 @@
-/* The state that all sessions (client connections) share: options, replica,
- * counters, and the budget of work for one loop iteration. struct core also
- * embeds the state of the other files of node/session; each file changes only
- * its own part.
+/* The state that all sessions (client connections) share: options, the replica
+ * (this node's Raft instance), counters, and the budget of work for one loop
+ * iteration. struct core also embeds the state of the other files of
+ * node/session; each file changes only its own part.
  *
  * Thread: the loop. */
 #ifndef NODE_SESSION_CORE_H
@@ -71,7 +71,9 @@ struct core {
     const struct command *commands; /* all commands, from command_table */
     struct clients *clients;        /* the state of node/client */
     struct admin *admin;            /* the state of node/admin */
-    struct links *links;            /* the connections of gateways */
+    struct links *links;            /* connections of gateways (proxies) */
+    /* drained: this node has tried to hand over its leadership, and is about to
+     * exit. stopping: the replica has stopped. */
     bool drained, stopping;
     /* Why this node refuses the commands that need the cluster, as the text
      * after -CLUSTERDOWN; "": it accepts them. */
@@ -102,10 +104,10 @@ struct core {
     struct reply_space reply_space;
     uint64_t data_bytes; /* these two: see service_set_memory */
     bool is_short_of_memory;
-    struct reply_turns reply_turns;
+    struct reply_turns reply_turns; /* throttles large replies */
     struct forward forward;
     struct forward_leader forwarded;
-    struct wake_rounds wakes;
+    struct wake_rounds wakes; /* waits for the pops of woken clients */
     struct operation_list operations;
     struct slowlog slowlog;
     struct timeout timeout;
@@ -166,10 +168,11 @@ uint64_t core_real_ms(const struct core *s);
  * pause comes first. UINT64_MAX stays unchanged. */
 uint64_t core_due_ms(const struct core *s, uint64_t real_ms);
 
-/* The feature level (node/command/level.h) of the entries applied on this node.
- * It may be called even while work on the store has paused. The value can be
- * lower than the cluster's level, for example after a restart, so the leader
- * makes the final check of each write. */
+/* The feature level of the entries applied on this node: the newest release
+ * whose entries all members can apply (node/command/level.h). It may be called
+ * even while work on the store has paused. The value can be lower than the
+ * cluster's level, for example after a restart, so the leader makes the final
+ * check of each write. */
 static inline unsigned core_level(const struct core *s)
 {
     return s->upgrade.level;
@@ -188,9 +191,9 @@ void core_remove_listener(struct core *s);
 bool core_has_lost_log(struct core *s);
 
 /* Whether a read with these command flags must be logged like a write. The
- * store starts counting revisions at the first logged command with
- * COMMAND_REVISES, so such commands are logged until counting is known to have
- * started. */
+ * store starts counting revisions (the numbers of changes of keys) at the first
+ * logged command with COMMAND_REVISES, so such commands are logged until
+ * counting is known to have started. */
 static inline bool core_must_log(struct core *s, uint64_t flags)
 {
     return (flags & COMMAND_REVISES) != 0 &&
@@ -215,11 +218,12 @@ bool core_send(struct core *s, uint64_t to, const struct wire_message *m,
  * it. */
 bool core_may_hold(uint64_t held, uint64_t more, uint64_t used, uint64_t total);
 void core_set_memory(struct core *s, uint64_t data_bytes, bool is_short);
-/* The budget of incomplete and queued commands. They mostly become data, so it
- * is the memory that is free for data, but at least total_input_bytes. */
+/* The memory limit for incomplete and queued commands. They mostly become data,
+ * so it is the memory that is free for data, but at least total_input_bytes. */
 uint64_t core_input_max(const struct core *s);
 
-/* The part of a budget above which large requests or replies take turns. */
+/* The part of a memory limit above which large requests or replies wait for
+ * each other. */
 static inline uint64_t core_turn_bytes(const struct core *s, uint64_t budget)
 {
     return s->is_short_of_memory ? budget / 8 : budget / 2;
@@ -252,7 +256,8 @@ void core_new_budget(struct core *s);
 void core_count_limit(struct core *s, struct bytes reply);
 /* Call core_count_limit for a client that is closed to free its memory. */
 void core_count_eviction(struct core *s);
-/* If a refused call is the first of a missing command, log its name. */
+/* Log the name of a Redis command that is not implemented here, at its first
+ * call. */
 void core_note_missing(struct core *s, uint32_t argc, const struct bytes *argv);
 /* Count an error reply that a client gets, and call core_count_limit. */
 void core_count_error(struct core *s, struct bytes reply);

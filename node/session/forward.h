@@ -49,8 +49,9 @@ struct write {
  * or a change of users. Returns false if some of their reports are missing and
  * may_wait is set; otherwise the reply is final. */
 typedef bool forward_settle_cb(struct request *r, bool may_wait);
-/* Called while there are listeners, when this node has accepted its own write
- * as the leader. It may add writes, which invalidates w. */
+/* Called while clients wait for the writes of others, as in BLPOP, when this
+ * node has accepted its own write as the leader. It may add writes, which
+ * invalidates w. */
 typedef void forward_proposed_cb(struct core *s, const struct write *w);
 /* Called for a new write and its proposal. Returns whether the write may give
  * elements to a blocked client. */
@@ -69,11 +70,11 @@ struct forward {
     uint64_t n_live; /* writes that the leader may still execute (n_out > 0) */
     uint64_t write_hold_ms; /* send nothing before this time */
     uint64_t applied_term;  /* highest term of an applied entry */
-    uint64_t stamped_id;    /* id of the latest write of a gateway; 0: none */
+    uint64_t stamped_id;    /* last write from a gateway (a proxy); 0: none */
     uint64_t own_id;        /* the same for forward_add_own */
     uint64_t waking_id;     /* the last of those that may wake a client */
-    /* The rights of all writes hold after the entry checked_index. The entry
-     * users_index has last changed a user. */
+    /* All writes are allowed by the ACL as it is after the entry checked_index.
+     * users_index is the last entry that has changed a user. */
     uint64_t checked_index, users_index;
     /* A write waits because the low 32 bits of the ids are used up. New ids
      * begin when the ring is empty. */
@@ -89,9 +90,9 @@ struct forward {
 void forward_init(struct core *s, forward_settle_cb *settle,
                   forward_proposed_cb *proposed, forward_wakes_cb *wakes);
 void forward_close(struct core *s);
-/* Queue a write. p is borrowed; its origin and request_id are set. Sets
- * request->write_id. Errors: ERR_NOMEM; ERR_TOOBIG; ERR_AGAIN no ids are free,
- * retry when forward_has_ids. */
+/* Queue a write. p is borrowed; its origin (this node) and request_id are set.
+ * Sets request->write_id. Errors: ERR_NOMEM; ERR_TOOBIG; ERR_AGAIN no ids are
+ * free, retry when forward_has_ids. */
 int forward_add(struct core *s, struct request *request, struct proposal *p);
 /* Queue a write that this node issues itself, without a session, such as the
  * pop for a blocked client. It has the usual time limit. The new request *out
@@ -113,8 +114,8 @@ bool forward_ids_returned(struct core *s);
 /* End the delay that follows a refusal by the leader, so that the queued writes
  * are sent at once. Call it when the cause of the refusal may be gone. */
 void forward_resume(struct core *s);
-/* Record that the rights of all writes hold after the entry `index`.
- * has_changed: that entry or snapshot may have changed users. */
+/* Record that all writes are allowed by the ACL as it is after the entry
+ * `index`. has_changed: that entry or snapshot may have changed users. */
 void forward_checked(struct core *s, uint64_t index, bool has_changed);
 /* Remove a write. Returns whether it may have been or may yet be executed. */
 bool forward_remove(struct core *s, uint64_t id);
@@ -143,6 +144,9 @@ void forward_dispatch(struct core *s);
 void forward_applying(struct core *s, const struct proposal *p);
 void forward_applied(struct core *s, uint64_t index, uint64_t term,
                      const struct proposal *p, struct buffer *reply);
+/* A write that changes nothing may be answered without a log entry
+ * ("unlogged"). The first function says whether p may be; the second answers
+ * it. */
 bool forward_may_skip_log(const struct core *s, const struct proposal *p);
 void forward_unlogged(struct core *s, const struct proposal *p);
 /* Whether an unanswered write may have its log entry at or before this

@@ -1,6 +1,10 @@
 /* Answers a write that was sent, or lets it be sent again: after its entry, a
  * result, a refusal, a snapshot or a lost connection. forward.c has the rules.
- */
+ *
+ * The "origin" of a write is the node of its client, and the "epoch" of its id
+ * changes when that node restarts (forward_leader.h). A write that changes
+ * nothing may be answered "unlogged", without a log entry; the origin confirms
+ * that with a "receipt". */
 #include "node/session/forward_ring.h"
 
 #include "node/session/holder.h"
@@ -21,7 +25,8 @@ static void answer(struct core *s, uint64_t id, const void *reply, size_t size,
     if (s->forward.n_live == 0) {
         forward_resume(s);
     }
-    /* A transaction that writes has a command, so this was the empty one. */
+    /* An empty array means that the leader could not confirm the watches, and
+     * has logged an empty transaction instead. So repeat the EXEC. */
     if (request->watch_index != 0 && request->session != NULL &&
         bytes_is((struct bytes){reply, size}, "*0\r\n")) {
         request_repeat(request, owner != NULL);
@@ -78,7 +83,8 @@ static void refuse_skipped(struct core *s, uint64_t applied_id)
     }
 }
 
-/* The replies before a read are delivered with it, so they cannot wait. */
+/* Finish the replies that wait for other nodes, as that of PUBLISH does. The
+ * replies before a read are delivered with it, so they cannot wait. */
 static void settle_before_reads(struct session *session)
 {
     for (struct request *r = session_first(session);
@@ -111,6 +117,8 @@ void forward_applied(struct core *s, uint64_t index, uint64_t term,
     if (p != NULL && p->origin != s->self_id) {
         forward_send_result(s, index, term, p, reply);
     } else if (p != NULL && forward_find(s, p->request_id) != NULL) {
+        /* A client that has popped a job may exceed the memory limit
+         * (holder.h). */
         holder_applied(forward_slot(s, p->request_id)->request, p,
                        buffer_bytes(reply));
         answer(s, p->request_id, buffer_data(reply), buffer_size(reply), reply);
@@ -125,7 +133,8 @@ void forward_applied(struct core *s, uint64_t index, uint64_t term,
 }
 
 /* Whether a write needs no entry on this node. Earlier reads of its session run
- * at its place in the log, and so does the handler of an attempt. */
+ * at its place in the log, and so does the handler of a blocked client's
+ * pop. */
 static bool accepts_unlogged(const struct write *w)
 {
     const struct request *r = w->request;
@@ -135,6 +144,7 @@ static bool accepts_unlogged(const struct write *w)
 bool forward_may_skip_log(const struct core *s, const struct proposal *p)
 {
     const struct write *w;
+    /* The idempotency token of ONCE must be stored by an entry. */
     if (p->needs_trial && p->trial.token.size > 0) {
         return false;
     }
@@ -240,7 +250,8 @@ static void receive_refusal(struct core *s, const struct wire_message *m)
     if (w->n_in_flight == 0 && id < s->forward.next_id) {
         /* The writes sent after it are refused too, see forward_receive. A
          * leader with a full queue may have dropped an earlier refusal. No
-         * write of a gateway may be skipped for that, so all are sent again. */
+         * write of a gateway (a proxy; the last has stamped_id) may be skipped
+         * for that, so all are sent again. */
         forward_rewind(s, s->forward.stamped_id >= s->forward.first_id
                               ? s->forward.first_id
                               : id);

@@ -18,8 +18,8 @@ enum {
     FORWARD_REPLY_MAX = 1024 * 1024,
     FORWARD_ORIGINS_MAX = 2 * CLUSTER_MEMBERS_MAX,
     FORWARD_PAYLOAD_MAX = RAFTLOG_ENTRY_BYTES_MAX,
-    /* Space in a payload for all but the command: the header, a user name and a
-     * ONCE token. */
+    /* Space in a payload for all but the command: the header, a user name and
+     * an idempotency token (ONCE). */
     FORWARD_HEAD_MAX = 64 * 1024
 };
 
@@ -34,8 +34,8 @@ struct origin {
     /* A write was refused for now. Ids above `gate` are refused too, so that no
      * later write runs before the refused write is sent again. */
     bool gated;
-    uint64_t gate; /* highest id refused while gated */
-    uint64_t epoch;
+    uint64_t gate;  /* highest id refused while gated */
+    uint64_t epoch; /* see forward_epoch */
     int gate_status;
 };
 
@@ -68,8 +68,8 @@ bool forward_is_final(int status);
 void *forward_encode_empty(const struct core *s, uint64_t origin, uint64_t id,
                            uint32_t *size);
 /* As leader, propose a write like leader_propose, after checking that the
- * cluster's feature level allows it. Errors: those of leader_propose and
- * upgrade_admit. */
+ * cluster's feature level (node/command/level.h) allows it. Errors: those of
+ * leader_propose and upgrade_admit. */
 int forward_propose(struct core *s, uint64_t term, void *payload,
                     uint32_t size);
 /* The same for the empty transaction of this origin and id. */

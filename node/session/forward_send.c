@@ -1,4 +1,8 @@
-/* Sends the pending writes to the leader, or proposes them on this node. */
+/* Sends the pending writes to the leader, or proposes them on this node.
+ *
+ * session.relay is set for a client that is connected through a gateway, the
+ * proxy that repeats requests after a failover. ONCE runs a write at most once,
+ * by storing its reply under a token that the client chooses. */
 #include "node/session/forward_ring.h"
 
 #include <string.h>
@@ -12,7 +16,7 @@ void forward_hold(struct core *s)
     core_arm_retry(s);
 }
 
-/* The error names the limit if Redis would have run the write. */
+/* The text of -OOM. It names the limit if Redis would have run the write. */
 static const char *memory_error(const struct write *w)
 {
     struct proposal p;
@@ -77,6 +81,8 @@ static void mark_sent(struct core *s, struct write *w)
     s->forward.next_id++;
 }
 
+/* Whether the leader must check that the write's user has not changed since the
+ * entry checked_index. */
 static bool names_user(const struct write *w)
 {
     return w->may_name_user && w->request->user != NULL;
@@ -188,7 +194,9 @@ static bool forward_next(struct core *s)
 }
 
 /* Whether this node has given up an earlier request of the same client of a
- * gateway. The gateway repeats that request, so the write must not pass it. */
+ * gateway. The gateway repeats that request, so the write must not overtake it.
+ * `stranded` means that a request of the session has failed because this node
+ * cannot serve. */
 static bool follows_gap(const struct write *w)
 {
     const struct session *session = w->request->session;

@@ -31,13 +31,13 @@ struct handler {
     void (*run)(const struct request *r);
 
     /* Called when a REQUEST_LATER is first in its session. Must answer the
-     * request, make it wait as an operation (operation_new), or call
-     * request_ask or request_skip_barrier. */
+     * request, make it wait and be polled (operation_new), or call request_ask
+     * or request_skip_barrier. */
     void (*begin)(struct request *r);
     /* Called for a REQUEST_LATER after request_skip_barrier, or when the read
-     * barrier of request_ask is confirmed. Must answer, propose or block the
-     * request. It may return false if forward_has_ids or session_has_space is
-     * false, and is then called again later. */
+     * barrier (ReadIndex) of request_ask is confirmed. Must answer, propose or
+     * block the request. It may return false if forward_has_ids or
+     * session_has_space is false, and is then called again later. */
     bool (*confirmed)(struct request *r);
 
     /* Run a read and append its reply to the output. Called for a confirmed
@@ -82,8 +82,8 @@ struct handler {
     bool passes_work;
     /* The request stands for several commands; `delivered` counts them. */
     bool has_parts;
-    /* The node has added the request, so it has no reply. An error must end the
-     * link of the gateway. */
+    /* The node has added the request, so it has no reply. An error must close
+     * the connection of the gateway (the proxy) that the client uses. */
     bool is_silent;
     bool counts_at_reply; /* in INFO, instead of at its arrival */
     bool pushes; /* Send the command's replies even after CLIENT REPLY OFF. */

@@ -1,12 +1,11 @@
 /*
- * Recognizes the clients that hold a job. Such a client has just received an
- * element that its request removed, as BLPOP does. The job then exists only in
- * the client, so its next writes are admitted above the memory limit
- * (node/machine/oom.h).
+ * Recognizes "holders": clients that hold a job of a queue. Such a client has
+ * just received an element that its request removed, as BLPOP does. The job
+ * then exists only in the client, so its next writes are admitted above the
+ * memory limit (node/machine/oom.h).
  *
- * The node of the client counts these writes and marks their proposals, so a
- * change of leader loses nothing. Thread: the loop.
- */
+ * The node of the client counts these writes and sets a flag in their
+ * proposals, so a change of leader loses nothing. Thread: the loop. */
 #ifndef NODE_SESSION_HOLDER_H
 #define NODE_SESSION_HOLDER_H
 
@@ -32,8 +31,8 @@ void holder_applied(struct request *r, const struct proposal *p,
 void holder_delivered(const struct request *r, struct bytes reply);
 /* Admit the writes for a pop that has returned n_strings. */
 void holder_grant(struct session *session, uint32_t n_strings);
-/* Whether a gateway sends p to push back elements that its client did not get.
- */
+/* Whether a gateway (a proxy) sends p to push back elements that its client did
+ * not get. */
 bool holder_restores(const struct session *session, const struct proposal *p);
 /* Count a write. Returns whether it is the write of a holder. */
 bool holder_spend(struct session *session);

@@ -1,3 +1,6 @@
+/* A "long read" visits more than COMMAND_READ_WORK_MAX elements, so it runs as
+ * a task that can pause. env.due means that the read has found an expired key,
+ * and must be repeated after the leader has logged its clock. */
 #include "node/session/long_read.h"
 
 #include <stdlib.h>
@@ -76,7 +79,7 @@ static void done(void *ctx, int error)
     struct long_read *l = ctx;
     struct request *r = l->core->requests.running;
 
-    (void)error; /* only a trial can fail, not a read */
+    (void)error; /* a read cannot fail */
     /* Activate the other sessions that waited for this read first, so that they
      * run before this client's next read. */
     if (r != NULL) {
@@ -101,6 +104,8 @@ bool long_read_begin(struct request *r, const struct command_env *env,
     if (!env->is_too_long || env->due) {
         return false;
     }
+    /* The reply may be large, so wait while other large replies fill the memory
+     * (reply_turn.h). */
     if (!r->turn.has_waited && reply_turn_delays_read(r)) {
         return true;
     }

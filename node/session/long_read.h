@@ -14,8 +14,8 @@
 /* If r has just run in `env` and was stopped for visiting too many elements,
  * run it again as a long read. t holds the commands of a transaction, which are
  * copied, or is NULL for a single command. Returns true if the long read will
- * answer r or already has, or if r waits for its turn (reply_turn.h); false if
- * the reply of the first run is to be used. */
+ * answer r or already has, or if r waits for memory for its reply
+ * (reply_turn.h); false if the reply of the first run is to be used. */
 bool long_read_begin(struct request *r, const struct command_env *env,
                      const struct transaction *t);
 /* Whether the session's first request is a long read that is paused halfway. */

@@ -3,9 +3,9 @@
  *
  * Such a request begins when it is first in its session, and later requests
  * begin after its reply, so commands take effect in the order sent. The
- * operation's `poll` is called on the replica's events `changed` and `drained`,
- * and at due_ms. The operation ends with the reply, or when the client
- * disconnects.
+ * operation's `poll` is called when the role, term or leader changes, when this
+ * node is about to exit, and at due_ms. The operation ends with the reply, or
+ * when the client disconnects.
  *
  * Thread: the loop. */
 #ifndef NODE_SESSION_OPERATION_H

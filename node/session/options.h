@@ -57,7 +57,8 @@ struct service_options {
     bool users_need_password; /* without one, refuse ACL SETUSER */
     /* How long a request may wait for a leader and a majority. */
     unsigned request_timeout_ms;
-    /* That time is the default, so the only voter waits longer for its disk. */
+    /* request_timeout_ms has its default, so in a cluster with one voter a
+     * request may wait longer for a slow disk. */
     bool waits_for_disk;
     uint64_t session_pending_max; /* requests per session */
     /* While the unsent replies of a session exceed this size, its reads get
@@ -68,7 +69,7 @@ struct service_options {
     /* The most bytes of all unsent replies; 0: no limit. */
     uint64_t total_output_bytes;
     uint64_t idle_timeout_ms;  /* of clients; 0: none */
-    uint64_t stall_timeout_ms; /* see reply_space.h */
+    uint64_t stall_timeout_ms; /* of a client that does not read */
     /* The largest reply of a read. */
     uint64_t reply_bytes_max;
     /* Its limits of size and time also bound requests and reads. */

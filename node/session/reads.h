@@ -29,18 +29,18 @@ uint64_t session_reply_cost(const struct request *r, uint32_t argc,
  * unanswered, judged by the output space that their replies may need. The
  * earlier reads are then answered right before the write is applied. */
 bool session_write_may_pass(struct session *session, bool returns_value);
-/* Call reply_turn_delays_write. The wait for large replies has no time limit.
- */
+/* Whether the write must wait because other large replies fill the memory
+ * (reply_turn_delays_write). That wait has no time limit. */
 bool session_write_awaits_turn(struct request *r, uint64_t cost);
 /* Whether the session's requests and unsent replies together exceed twice
  * session_bytes_max plus reply_space_spare. That happens only if replies were
  * larger than estimated; requests alone cannot reach this size. */
 bool session_is_full(const struct session *session);
-/* Request the read barrier for the reads in REQUEST_DEFERRED, because all
- * writes before them are answered. */
+/* Request the read barrier (ReadIndex) for the reads in REQUEST_DEFERRED,
+ * because all writes before them are answered. */
 void session_confirm_deferred(struct session *session);
 /* Answer the session's reads that precede a write which is about to be applied.
- * A long read may pause; if machine_is_committed is false afterwards, call this
+ * A long read may pause; if it has (machine_is_committed is false), call this
  * again before the write is applied. */
 void session_answer_reads_before(struct request *write);
 /* Answer the reads that precede `write` with -CLUSTERDOWN, because the write's

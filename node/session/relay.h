@@ -1,6 +1,7 @@
 /* The state that node/session and node/client need about a client that is
- * connected through a gateway, not directly. node/link/gateway_client.c owns
- * it.
+ * connected through a gateway, not directly. A gateway is a proxy that carries
+ * all its clients over one connection, the "link", whose messages are named
+ * LINK_* (node/wire/link_frame.h). node/link/gateway_client.c owns this state.
  *
  * Thread: the loop. */
 #ifndef NODE_SESSION_RELAY_H
@@ -17,7 +18,7 @@ enum { RELAY_LINK_OUTPUT_BYTES = 16 * 1024 * 1024 };
 
 struct relay {
     struct session *carrier; /* the connection of the gateway */
-    enum link_input input;   /* see LINK_EOF */
+    enum link_input input;   /* whether the client has closed its side */
     uint64_t unread_bytes;   /* sent, but not confirmed by LINK_READ */
     uint64_t part_bytes;     /* given to hold_part, and perhaps not sent yet */
     uint64_t age_ms;         /* of its connection, when it came to this node */
@@ -33,7 +34,7 @@ struct relay {
     /* The client has moved here from another node, and gets no published
      * messages yet; see publish_replay. */
     bool is_resuming;
-    bool restores; /* see LINK_RESTORES */
+    bool restores; /* it only pushes back undelivered elements */
     /* Called when a complete reply has been appended to the session's
      * output. */
     void (*replied)(struct session *session);

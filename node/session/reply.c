@@ -1,7 +1,11 @@
 /* Runs the first request of a session, and delivers its reply.
  *
  * Replies are delivered in request order, so only the first request writes to
- * the output. A request that is not a plain read is run by its handler. */
+ * the output. A request that is not a plain read is run by its handler.
+ *
+ * A "step" is the unit in which the work of a loop iteration is limited
+ * (node/session/core.h). session.relay is set for a client that is connected
+ * through a gateway, the proxy that repeats requests after a failover. */
 #include "node/session/reply.h"
 
 #include <string.h>
@@ -41,8 +45,8 @@ static void make_env(struct core *s, bool uses_store, unsigned db,
 }
 
 /* Add a command's steps to the budget, and its key hits and misses to the
- * statistics. The hits of a read that will be repeated (env->due) do not
- * count. */
+ * statistics. The hits of a read that will be repeated after a key has expired
+ * (env->due) do not count. */
 static void count_env(struct core *s, const struct command_env *env)
 {
     core_spend(s, env->n_steps);
@@ -105,9 +109,9 @@ static bool keep_reply(struct request *r, size_t from)
 }
 
 /* Run a confirmed read that is first in its session. Returns false, with the
- * output unchanged, if the read continues as a long read, waits for its turn,
- * or must be repeated after a key has expired. The session is then activated
- * again later. */
+ * output unchanged, if the read continues as a long read, waits for memory for
+ * a large reply (reply_turn.h), or must be repeated after a key has expired.
+ * The session is then activated again later. */
 static bool run_read(struct session *session, struct request *r)
 {
     struct core *s = session->core;
@@ -224,7 +228,7 @@ static bool makes_output(const struct request *r)
 
 /* Whether r may run even while a snapshot is loading or work on the store is
  * paused halfway, as its handler declares. */
-static bool passes_machine(const struct request *r)
+static bool may_run_without_store(const struct request *r)
 {
     const struct replica *replica = r->core->replica;
     if (r->handler == NULL || replica == NULL ||
@@ -266,7 +270,8 @@ bool session_emit_first(struct session *session)
     size_t from = buffer_size(&session->output);
     struct bytes reply;
     enum request_state state;
-    if (makes_output(r) && !passes_machine(r) && !session_has_space(session)) {
+    if (makes_output(r) && !may_run_without_store(r) &&
+        !session_has_space(session)) {
         session_time_waiting(r);
         return false;
     }
@@ -301,6 +306,7 @@ bool session_emit_first(struct session *session)
         core_count_call(s, r->command);
     }
     count_errors(r, reply);
+    /* A client that has popped a job may exceed the memory limit (holder.h). */
     holder_delivered(r, reply);
     if (r->drops_reply && (r->handler == NULL || !r->handler->pushes)) {
         buffer_truncate(&session->output, from);

@@ -6,8 +6,8 @@
  * unsent replies take less than core_turn_bytes; otherwise the client waits.
  *
  * Nobody waits for a stalled client, unless the process is short of memory. The
- * reply to a write may be the only copy of a job, so its client counts as
- * stalled only after stall_timeout_ms.
+ * reply to a write may be the only copy of a popped element, so its client
+ * counts as stalled only after stall_timeout_ms.
  *
  * Calling sequence, for each woken client:
  *   reply_space_may_wake           before any work

@@ -1,3 +1,6 @@
+/* Lets requests with large replies take turns: they wait while unsent replies
+ * fill the memory. A "kind" is the writes of one command or script, whose
+ * earlier replies predict the size of the next. */
 #include "node/session/reply_turn.h"
 
 #include "node/session/core.h"
@@ -35,7 +38,9 @@ void reply_turn_retry(struct core *s)
     session_activate_stalled(s);
 }
 
-/* A read that no request follows can lose nothing. */
+/* Close the session if its client has waited long and then closed its input, so
+ * has probably timed out. A last read may still run, because it loses no
+ * data. */
 static bool cut_if_gone(struct request *r)
 {
     enum link_input input = session_input(r->session);
@@ -54,8 +59,8 @@ static bool cut_if_gone(struct request *r)
 
 /* ---- reads ---- */
 
-/* A read that a write has passed must run now. Other reads that already wait
- * come first. */
+/* A read must run now if a later write of its session is about to be applied
+ * (r->passed). Other reads that already wait come first. */
 bool reply_turn_delays_read(struct request *r)
 {
     struct core *s = r->core;
@@ -96,8 +101,8 @@ static bool declares_large_key(const struct request *r)
     return false;
 }
 
-/* One script often serves all queues. After a large reply, its calls on other,
- * small keys form a second kind. */
+/* One script often serves all job queues of an application. After a large
+ * reply, its calls on other, small keys form a second kind. */
 static uint64_t script_kind(const struct request *r)
 {
     uint64_t i = checksum(r->argv[1].data, r->argv[1].size, 0);

@@ -66,7 +66,7 @@ enum request_state {
  */
 struct request_user {
     uint64_t n_requests; /* it must not be freed while there are any */
-    uint8_t group;       /* see user_group */
+    uint8_t group;       /* a hash of its name; see user_group */
 };
 
 struct request {
@@ -91,7 +91,7 @@ struct request {
     /* Answer this write only when this node has applied its entry, even if the
      * leader's result arrives earlier. */
     bool awaits_apply;
-    bool has_popped; /* its script or transaction has taken a job (holder.h) */
+    bool has_popped; /* its script or EXEC has popped (holder.h) */
     enum request_kind kind;
     enum request_state state;
     struct core *core;
@@ -104,10 +104,10 @@ struct request {
      * finished reply. */
     const struct handler *handler;
     void *ctx; /* state of the handler; or NULL */
-    /* Owned. Set for a script or a write with ONCE, which the leader runs
-     * before it logs the effects; else NULL. */
+    /* Owned. Set for a script or a write with an idempotency token (ONCE),
+     * which the leader runs before it logs the effects; else NULL. */
     struct proposal_trial *trial;
-    uint64_t paused_ms; /* with trial: node_io_paused_ms at the arrival */
+    uint64_t paused_ms; /* with `trial`: node_io_paused_ms at arrival */
     /* What the request waits for in the state REQUEST_OPERATING; else NULL. */
     struct operation *operation;
     uint64_t arrived_ms; /* when the request arrived; 0 if it never times out */
@@ -124,7 +124,8 @@ struct request {
     uint64_t advance_until_ms; /* time limit once advance_clock is set */
     uint64_t asked_ms;         /* read: when the barrier was requested */
     struct stamp stamp; /* identifies a gateway's write, so that it runs once */
-    /* Time already waited on other nodes, before a gateway repeated it here. */
+    /* Time already waited on other nodes, before a gateway (a proxy) repeated
+     * it here. */
     uint32_t waited_ms;
     uint64_t write_id;
     /* An EXEC without a read barrier: no watched key has changed through this
@@ -140,8 +141,8 @@ struct request {
     /* The estimated bytes of the reply, as counted in the session's
      * replies_cost. */
     uint64_t cost;
-    struct reply_turn turn;
-    struct buffer reply; /* any file may append to it */
+    struct reply_turn turn; /* its wait for memory for a large reply */
+    struct buffer reply;    /* any file may append to it */
     /* Holds a short reply, as most writes have, without an allocation. It is
      * delivered before the contents of `reply`. */
     uint8_t short_reply[REQUEST_SHORT_BYTES];

@@ -2,7 +2,8 @@
  * settings that requests depend on, and the requests (request.h). It is the
  * first member of a struct client, which node/service/open.c allocates. The
  * "owner" of a session is the code that opened it and sends its output, usually
- * node/net.
+ * node/net. A gateway is a proxy that carries many clients over one connection,
+ * its "link".
  *
  * Thread: the loop. */
 #ifndef NODE_SESSION_SESSION_H
@@ -62,8 +63,8 @@ struct session {
     struct buffer output; /* any file may append to it */
     struct reply_progress reply_progress;
     struct request_queue requests;
-    struct wake wake;
-    struct busy_session busy;
+    struct wake wake; /* its wait for the blocked clients that it has woken */
+    struct busy_session busy; /* what it refuses after a slow script */
     /* Size of the request that session_admit last refused, which the client's
      * connection still holds; or 0. */
     uint64_t next_bytes;
@@ -80,8 +81,10 @@ struct session {
     /* For CLIENT REPLY SKIP: how many commands get no reply, including the one
      * that is being submitted. */
     uint8_t n_skipped;
-    uint32_t n_holder_writes; /* that it may still send; see holder.h */
-    uint64_t id;              /* unique in this process */
+    /* Writes that may still exceed the memory limit, because the client has
+     * popped a job (holder.h). */
+    uint32_t n_holder_writes;
+    uint64_t id; /* unique in this process */
     uint64_t opened_ms, used_ms;
     const struct command *last_command;  /* or NULL */
     struct bytes labels[SESSION_LABELS]; /* allocated with malloc */
@@ -162,11 +165,11 @@ enum link_input session_input(const struct session *session);
 /* Run and answer no more requests, and close once the existing output is
  * sent. */
 void session_cut(struct session *session);
-/* Mark the session as "stranded": a request has failed because this node cannot
- * serve requests, although another node may. The owner should then end the
- * session, so that the client connects to another node. */
+/* Record that a request has failed because this node cannot serve requests,
+ * although another node may. The owner should then end the session, so that the
+ * client connects to another node. */
 void session_set_stranded(struct session *session);
-/* Mark the session as stranded if its client is behind a gateway and `reply` is
+/* Call session_set_stranded if its client is behind a gateway and `reply` is
  * -CLUSTERDOWN or -UNKNOWN. */
 void session_note_error(struct session *session, struct bytes reply);
 /* Let the owner close the session at once. */

@@ -1,3 +1,5 @@
+/* Raises the "feature level": the newest release whose log entries all members
+ * can apply (node/command/level.h). */
 #include "node/session/upgrade.h"
 
 #include "node/session/core.h"

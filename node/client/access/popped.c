@@ -1,3 +1,7 @@
+/* Records the pops of clients that use a gateway (a proxy), so that the gateway
+ * may push undelivered elements back. Such a push has `restores` set.
+ * session.relay is set for the clients of a gateway, and stamp.session
+ * identifies the gateway that has sent a write (node/command/stamp.h). */
 #include "node/client/access/popped.h"
 
 #include <stdlib.h>

@@ -1,3 +1,6 @@
+/* An "attempt" is the write by which a blocked client, such as one in BLPOP,
+ * tries to pop. If no client receives the popped elements, they are put back by
+ * one or more writes, each called a "piece". */
 #include "node/client/blocking/attempt.h"
 
 #include <assert.h>
@@ -60,6 +63,8 @@ static void release(struct request *r)
     attempt_free(r->ctx);
 }
 
+/* Whether to keep waiting and retrying: the time is not up, and this node is
+ * not about to exit. */
 static bool is_patient(const struct attempt *a)
 {
     return !a->core->drained && core_now_ms(a->core) < a->until_ms;
@@ -273,6 +278,9 @@ int attempt_send(const struct request *r, uint32_t argc,
                          .argv = (struct bytes *)(uintptr_t)argv};
     int rv;
 
+    /* With an idempotency token (ONCE), the leader first runs the pop in a
+     * trial, which it undoes, to log the reply together with the token
+     * (node/leader/trial.h). */
     if (r->trial != NULL) {
         p.needs_trial = true;
         p.trial = *r->trial;

@@ -1,3 +1,9 @@
+/* Begins and ends blocking commands such as BLPOP. An "attempt" is a write that
+ * tries the blocked client's pop without waiting (attempt.h). A waiting client
+ * has a "place" in the queue of each of its keys (waiter.h), and a "turn" among
+ * the waiters of all nodes (turn.h). session.relay is set for a client that is
+ * connected through a gateway, the proxy that repeats requests after a
+ * failover. */
 #include "node/client/blocking/blocked.h"
 
 #include <stdio.h>
@@ -42,8 +48,8 @@ static bool attempt_at_once(struct blocked *b)
         if (q->kind == BLOCKING_GROUP && !is_gone) {
             waiter_set_served(q, &supply);
         }
-        /* With ONCE, always send an attempt: an earlier try may have stored a
-         * reply under the token. */
+        /* With ONCE (r->trial is set), always send an attempt: an earlier try
+         * may have stored a reply under the idempotency token. */
         is_due =
             r->trial != NULL || is_gone || supply.state == BLOCKING_OTHER_TYPE;
         if (!is_due && !(blocked_may_claim(q, supply.n) &&
@@ -153,10 +159,11 @@ static bool confirmed(struct request *r)
     return true;
 }
 
-/* Let the followers extend their timeout for a call with many keys. Returns
- * false until that notice has left, in a later iteration of the loop. */
-static bool has_given_notice(struct request *r,
-                             const struct blocking_call *call)
+/* A call with many keys blocks the loop, so ask the followers to extend their
+ * election timeout. Returns false until that message has been sent, in a later
+ * iteration of the loop. */
+static bool has_warned_followers(struct request *r,
+                                 const struct blocking_call *call)
 {
     if (r->arrived_ms == 0) {
         blocked_give_notice(r->core, call);
@@ -179,7 +186,7 @@ static void begin(struct request *r)
         session_cut(r->session);
         return;
     }
-    if (blocked_has_many_keys(&call) && !has_given_notice(r, &call)) {
+    if (blocked_has_many_keys(&call) && !has_warned_followers(r, &call)) {
         return;
     }
     request_time(r);

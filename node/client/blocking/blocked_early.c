@@ -1,3 +1,9 @@
+/* Finds the writes that may wake blocked clients ("waiters"), and sends their
+ * pops ("attempts") right after such a write, before its commit. A write is
+ * "foreseen" if each waiter that it wakes gets such an early attempt. A script
+ * is logged as its "effects", the writes that the leader has recorded in a
+ * "trial" run of it (node/leader/trial.h). A waiter has a "place" in the queue
+ * of each key, and a "turn" among the waiters of all nodes (turn.h). */
 #include "node/client/blocking/blocked_early.h"
 
 #include "node/client/blocking/blocked_serve.h"
@@ -123,7 +129,9 @@ bool blocked_early_added(struct core *s, const struct write *w,
                          const struct proposal *p)
 {
     struct scan scan = {.core = s, .db = p->db};
-    /* No request follows a batch closely, so a wrong "yes" costs it little. */
+    /* A batch is several requests that a gateway (a proxy) sends as one write.
+     * No request follows it closely, so wrongly assuming that it wakes a client
+     * costs little. */
     size_t bytes_max =
         p->transaction.is_batch ? SERVICE_SMALL_BYTES : EXAMINED_BYTES_MAX;
     struct proposal decoded;
@@ -172,6 +180,8 @@ void blocked_early_applied(struct core *s, const struct proposal *p)
         w != NULL && wake_is_awaited(w->request) ? examine_all(s, p).peers : 0;
 
     if (peers != 0) {
+        /* Delay the client's next requests until the woken clients of these
+         * peers have their elements (round.h). */
         wake_await_round(w->request->session, peers);
     }
 }
@@ -192,7 +202,8 @@ static bool may_be_early(const struct core *s, const struct blocked *b)
               is_pending(s, s->clients->blocked.unforeseen_id)));
 }
 
-/* The kind of the takers that a command supplies; BLOCKING_READ: none. */
+/* The kind of blocking pop for which a command adds elements; BLOCKING_READ:
+ * none. */
 static enum blocking_kind supplied_by(const struct command *c)
 {
     return c->code == COMMAND_CODE_LPUSH || c->code == COMMAND_CODE_RPUSH
@@ -303,7 +314,8 @@ void blocked_early_proposed(struct core *s, const struct write *w)
             (p.transaction.flags & COMMAND_TRIAL) == 0) {
             proposal_visit(&p, visit, &scan);
         }
-        /* With a used token or a broken watch, the push does not run. */
+        /* The push does not run if its ONCE token was used before, or a watched
+         * key has changed. */
         scan.is_foreseen &=
             scan.peers == 0 && !p.needs_trial && p.transaction.n_watches == 0;
         proposal_clear(&p);

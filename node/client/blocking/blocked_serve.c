@@ -1,3 +1,8 @@
+/* Wakes blocked clients ("waiters"). A "reader" waits in XREAD; a "taker"
+ * removes elements with an "attempt", a write that tries its pop without
+ * waiting (attempt.h). A waiter has a "place" in the queue of each of its keys,
+ * and a queue is "marked" when it must be served (waiter.h). The "turn" orders
+ * the waiters of all nodes by age (turn.h). */
 #include "node/client/blocking/blocked_serve.h"
 
 #include "node/client/client.h"
@@ -125,9 +130,10 @@ static bool has_work(const struct core *s)
            blocked_may_serve(s);
 }
 
-/* Send an attempt for each waiter whose ONCE token may have a stored reply; the
- * attempt returns that reply. A waiter whose attempt is already in progress
- * needs no other: that attempt runs after the token was stored. */
+/* Send an attempt for each waiter whose idempotency token (ONCE) may have a
+ * stored reply; the attempt returns that reply. A waiter whose attempt is
+ * already in progress needs no other: that attempt runs after the token was
+ * stored. */
 static void serve_answered(struct core *s)
 {
     const struct list *answered = &s->clients->blocked.answered;
@@ -243,8 +249,9 @@ void blocked_timer(struct core *s)
 {
     uint64_t now_ms = core_real_ms(s);
 
-    /* Such a wait can end at any time. While a client waits, this runs every
-     * SERVICE_FOLLOW_CHECK_MS. */
+    /* Ending a wait for many keys blocks the loop, and can happen at any time,
+     * so keep the election timeout of the followers extended. While a client
+     * waits, this runs every SERVICE_FOLLOW_CHECK_MS. */
     if (s->clients->blocked.n_many_keys > 0) {
         replica_expect_bytes(s->replica, s->clients->blocked.n_many_keys *
                                              BLOCKED_KEY_BYTES);

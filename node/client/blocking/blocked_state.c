@@ -1,3 +1,8 @@
+/* The state of one blocked client ("waiter"). An "attempt" is a write that
+ * tries the blocked client's pop without waiting (attempt.h). It "claims" the
+ * elements that it expects, and is "early" if it is sent before the push is
+ * committed (blocked_early.h). The "turn" orders the waiters of all nodes by
+ * age (turn.h). */
 #include "node/client/blocking/blocked_state.h"
 
 #include <assert.h>
@@ -26,7 +31,8 @@ void blocked_give_notice(struct core *s, const struct blocking_call *call)
 {
     replica_expect_bytes(s->replica,
                          (uint64_t)call->n_keys * BLOCKED_KEY_BYTES);
-    /* The next budget can begin before the loop has sent its messages. */
+    /* n_budgets counts loop iterations. Add 2, because it can rise once before
+     * the loop has sent its messages. */
     s->clients->blocked.notice_budget = s->n_budgets + 2;
 }
 
@@ -87,6 +93,8 @@ bool blocked_has_turn(struct blocked *b, const struct waiter_queue *q,
 
 /* ---- waiters with a token ---- */
 
+/* ONCE runs a write at most once, by storing its reply under a token that the
+ * client chooses. The token is in request.trial. */
 static uint64_t token_hash(struct bytes key)
 {
     return checksum(key.data, key.size, 0);
@@ -272,6 +280,8 @@ void blocked_disconnect(struct blocked *b)
     struct request *r = b->request;
     struct session *session = r->session;
 
+    /* The client has left its gateway (a proxy), so no retry will fetch the
+     * stored reply. */
     if (session->relay != NULL && session->relay->has_left) {
         b->call.undo_code = b->undo_code;
         if (b->attempt != NULL) {
@@ -468,8 +478,9 @@ struct blocked *blocked_new(struct request *r, const struct blocking_call *call)
     b = malloc(sizeof *b);
     if (b != NULL) {
         *b = (struct blocked){.request = r, .call = *call};
-        /* With a ONCE token or a gateway's stamp, do not put popped elements
-         * back: the reply is stored, and a retry returns it. */
+        /* With a ONCE token or a stamp (the id that a gateway gives to a
+         * write), do not put popped elements back: the reply is stored, and a
+         * retry returns it. */
         b->undo_code = r->trial != NULL ? 0 : call->undo_code;
         b->call.undo_code = r->stamp.session != 0 ? 0 : b->undo_code;
         b->waiter = waiter_new(waiters_of(s), r->db, call, b);

@@ -2,6 +2,10 @@
  * joining its queues, sending an attempt to pop, and leaving. blocked.h
  * describes the design.
  *
+ * A waiter has a "place" in the queue of each key (waiter.h), and a "turn"
+ * among the waiters of all nodes (turn.h). ONCE gives a command an idempotency
+ * token, under which its reply is stored.
+ *
  * Thread: the loop. */
 #ifndef NODE_CLIENT_BLOCKING_BLOCKED_STATE_H
 #define NODE_CLIENT_BLOCKING_BLOCKED_STATE_H
@@ -22,7 +26,8 @@ enum {
 
 enum { BLOCKED_CLAIMS_MAX = 256 }; /* attempts in progress for one queue */
 enum { BLOCKED_RETRY_MS = 1000 };  /* after an attempt has got -OOM */
-/* These take as long to copy as a key to add to the index of waiters. */
+/* Adding a key to the index of waiters takes as long as copying this many
+ * bytes. */
 enum { BLOCKED_KEY_BYTES = 3 * REPLICA_KEY_BYTES };
 
 struct blocked_clients {
@@ -35,7 +40,8 @@ struct blocked_clients {
     struct list refused;
     /* The keys of all calls with blocked_has_many_keys. */
     uint64_t n_many_keys;
-    /* The core.n_budgets by which the last blocked_give_notice has left. */
+    /* The loop iteration (core.n_budgets) by which the message of the last
+     * blocked_give_notice has been sent. */
     uint64_t notice_budget;
     /* The last write that may give elements to a waiter without an early
      * attempt; see blocked_early.h. */
@@ -61,8 +67,9 @@ struct blocked {
     bool was_refused;  /* the refusal of this command has been counted */
     uint64_t retry_ms; /* no attempt before this time; 0: not refused */
     uint64_t due_ms;   /* of core_real_ms; 0: no timeout */
-    /* Replaces call.undo_code when the client has left its gateway. Until then
-     * nothing is put back, because the gateway can fetch the stored reply. */
+    /* Replaces call.undo_code when the client has left its gateway (a proxy).
+     * Until then nothing is put back, because the gateway can fetch the stored
+     * reply. */
     uint16_t undo_code;
     bool is_counted; /* in blocked_clients.n */
     /* The client has had to wait, so each attempt names only the key that woke
@@ -83,7 +90,8 @@ void blocked_start_waiting(struct blocked *b);
 void blocked_release(struct request *r);
 /* Whether the beginning and the end of the wait may block the loop. */
 bool blocked_has_many_keys(const struct blocking_call *call);
-/* Ask the followers to tolerate that before such a call begins. */
+/* Ask the followers to extend their election timeout, before such a call
+ * begins. */
 void blocked_give_notice(struct core *s, const struct blocking_call *call);
 /* Whether the client still waits, and has no attempt in progress. */
 bool blocked_is_idle(const struct blocked *b);
@@ -91,7 +99,8 @@ bool blocked_is_idle(const struct blocked *b);
 bool blocked_may_attempt(const struct blocked *b);
 /* When the next refused waiter may try again; UINT64_MAX: there is none. */
 uint64_t blocked_retry_ms(const struct core *s);
-/* Mark the queues of the refused waiters whose time to try again has come. */
+/* Let blocked_serve check the queues of the refused waiters whose time to try
+ * again has come. */
 void blocked_retry(struct core *s);
 /* The environment in which to inspect a database of the local store. */
 struct command_env blocked_env_for(struct core *s, unsigned db);
@@ -117,8 +126,9 @@ void blocked_send_attempt(struct blocked *b, struct waiter_queue *q,
 /* Wake a waiter that takes elements: send its attempt, for the key of this
  * place only. `bytes` is the estimated size of the reply. */
 void blocked_wake_taker(const struct waiter_place *place, uint64_t bytes);
-/* The same for elements that are only expected. */
+/* The same for the elements of a push that is not committed yet. */
 void blocked_wake_early(const struct waiter_place *place, uint64_t bytes);
+/* Set blocked_clients.unforeseen_id. */
 void blocked_set_unforeseen(struct core *s, uint64_t write_id);
 /* Answer a waiting XREAD from the local store. Returns false if there is no
  * memory for the reply; the client then keeps waiting. */

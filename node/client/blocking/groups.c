@@ -1,3 +1,6 @@
+/* Finds the consumer groups whose blocked clients ("waiters") a write may wake.
+ * To "mark" the queue of a group is to let blocked_serve.c check it
+ * (waiter.h). */
 #include "node/client/blocking/groups.h"
 
 #include "node/client/blocking/blocked_state.h"
@@ -25,8 +28,9 @@ static void mark_group(struct core *s, struct bytes key, struct bytes group)
 
 /* Mark the groups that one applied command affects (a proposal_visit_cb).
  * XGROUP can give a group entries to read although the stream is unchanged.
- * XREADGROUP may take the entries that another node's waiter had the turn for,
- * so the local waiters need not wait for that waiter any longer. */
+ * XREADGROUP may take the entries that were left to an older waiter of another
+ * node (turn.h), so the local waiters need not wait for that waiter any
+ * longer. */
 static void note_command(void *ctx, const struct command *c, uint32_t argc,
                          const struct bytes *argv)
 {

@@ -6,8 +6,12 @@
  * it has applied the entries, and its pops are committed. If a pop may wake a
  * further client, as BLMOVE can, all nodes with waiters are asked again.
  *
- * A peer that does not answer within half of peers_patience_ms loses its places
- * (turn.h). So it is not asked again until it has caught up.
+ * A peer that does not answer within half of peers_patience_ms loses the
+ * positions of its waiters in the cluster-wide order (turn.h). So it is not
+ * asked again until it has caught up.
+ *
+ * A "note" is a message between nodes outside the Raft log, and a "slot" is the
+ * index of a connected peer (node/client/peers.h).
  *
  * Thread: the loop. */
 #ifndef NODE_CLIENT_BLOCKING_ROUND_H
@@ -18,7 +22,7 @@
 struct round_question {
     uint64_t index;     /* serve the waiters through this entry */
     uint64_t pop_id;    /* the last pop, once is_served */
-    uint64_t waking_id; /* forward.waking_id when one was last served */
+    uint64_t waking_id; /* forward.waking_id when is_served was last set */
     bool is_served, wakes;
 };
 

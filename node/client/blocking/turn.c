@@ -1,4 +1,10 @@
-/* Format of the notes:
+/* Decides whose "turn" it is to pop, among the blocked clients ("waiters") of
+ * all nodes. A "place" records that a waiter is in the queue of a key, and its
+ * "ticket" is the Lamport time at which it began to wait. A "note" is a message
+ * between nodes outside the Raft log, and a "slot" is the index of a connected
+ * peer (node/client/peers.h).
+ *
+ * Format of the notes:
  * - PEERS_TURNS: `number` is 1 if the note replaces all places of its sender,
  *   and 0 if it only lists changes. The body has four u64 for each change: the
  *   hash of the queue; the waiter's ticket; the most elements that it takes, or

@@ -13,7 +13,7 @@
  *
  * Invariant: while a waiter lets an older place go first, at least one such
  * place has a time limit or only awaits a committed entry. When a place is
- * dropped, the local queue of its key is marked to be served.
+ * dropped, the local queue of its key is served again.
  *
  * Failure cases:
  * - A peer disconnects: its places are dropped.
@@ -22,6 +22,9 @@
  * - A waiter has more than TURN_KEYS_MAX keys, or a peer more than
  *   TURN_PLACES_MAX places: the excess places are unknown here, so the pops of
  *   several nodes may compete for an element.
+ *
+ * A "note" is a message between nodes outside the Raft log, and a "slot" is the
+ * index of a connected peer (node/client/peers.h).
  *
  * Thread: the loop. */
 #ifndef NODE_CLIENT_BLOCKING_TURN_H
@@ -96,7 +99,8 @@ void turn_rest(struct core *s, const struct waiter_queue *q);
  * first. */
 bool turn_is_awaited(const struct core *s);
 /* The set of peers with a waiter for this key, or for any if key is NULL. It is
- * empty below feature level 6, where peers take no part in rounds (round.h). */
+ * empty below feature level 6, where peers cannot be asked whether their
+ * waiters have popped (round.h). */
 uint32_t turn_peers(const struct core *s, unsigned db, const struct bytes *key);
 /* A log index at or after all answered pops of this node. */
 uint64_t turn_popped_index(const struct core *s);

@@ -1,3 +1,8 @@
+/* The command CHANGES. It reads the "feed", the recent changes of keys in
+ * memory (feed.h), by "revision", the rising number of a change. A "watcher" is
+ * a client that waits in CHANGES, as an operation (node/session/operation.h). A
+ * "step" is the unit in which the work of a loop iteration is limited
+ * (node/session/core.h). */
 #include "node/client/changes/changes.h"
 
 #include <inttypes.h>
@@ -145,6 +150,7 @@ static bool put_page(struct request *r, struct changes_call *call,
     struct buffer changes = {0};
     uint64_t n;
 
+    /* Clients cannot read while a backup is being restored. */
     if (store_source(machine_store(r->core->machine)) ==
         STORE_SOURCE_RESTORING) {
         resp_error(&r->reply, SOURCE_ERROR_RESTORING);
@@ -178,6 +184,7 @@ static bool put_page(struct request *r, struct changes_call *call,
 
 /* ---- watchers ---- */
 
+/* The size of the "head" of the prefix: the first bytes, which are hashed. */
 static size_t head_size(const struct watcher *w)
 {
     return w->call.prefix.size < CHANGES_HEAD_MAX ? w->call.prefix.size
@@ -212,6 +219,8 @@ static void wake(struct watcher *w, uint64_t seen)
     }
 }
 
+/* Whether the wait must end: this node is about to exit, the client has closed
+ * its input, or the timeout has passed. */
 static bool is_due(const struct watcher *w)
 {
     const struct request *r = w->operation.request;

@@ -1,3 +1,5 @@
+/* The "feed" keeps the latest changes of keys in a list of chunks. A "revision"
+ * is the rising number of a change. */
 #include "node/client/changes/feed.h"
 
 #include <stdlib.h>

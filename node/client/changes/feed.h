@@ -1,6 +1,7 @@
 /* The "feed": the latest changes of keys that this node has applied, without
- * their values, for the command CHANGES. A zeroed feed is empty. The oldest
- * changes are dropped when the feed reaches its memory limit.
+ * their values, for the command CHANGES. A "revision" is the rising number of a
+ * change. A zeroed feed is empty. The oldest changes are dropped when the feed
+ * reaches its memory limit.
  *
  * Thread: the loop. */
 #ifndef NODE_CLIENT_CHANGES_FEED_H
@@ -9,6 +10,7 @@
 #include "util/byte.h"
 #include "util/list.h"
 
+/* FEED_RESET: all keys of a database were deleted or replaced. */
 enum feed_event { FEED_SET, FEED_DEL, FEED_EXPIRED, FEED_RESET };
 
 struct feed_change {

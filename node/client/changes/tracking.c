@@ -1,3 +1,9 @@
+/* CLIENT TRACKING: invalidations for client-side caching. A key is "overdue" if
+ * it has expired, but the "sweep", the periodic deletion of expired keys, has
+ * not removed it yet. session.relay is set for a client that is connected
+ * through a gateway, the proxy that repeats requests after a failover. A "step"
+ * is the unit in which the work of a loop iteration is limited
+ * (node/session/core.h). */
 #include "node/client/changes/tracking.h"
 
 #include <stdlib.h>
@@ -21,8 +27,9 @@ struct read {
     uint64_t index;     /* the reply includes all changes through this entry */
     struct buffer keys; /* see tracking_put_name */
     bool lacks_keys;    /* its scripts have read too many */
-    /* The reply may be one that ONCE has stored for a script. The keys that the
-     * script has computed are not stored with it. */
+    /* The reply may be one that was stored for the idempotency token (ONCE) of
+     * a script. The keys that the script has computed are not stored with
+     * it. */
     bool may_be_stored;
 };
 
@@ -243,7 +250,9 @@ static void put_queued_keys(const struct tracking_mode *mode,
     free(argv);
 }
 
-/* The reply to a repeated token of ONCE may have any age. */
+/* Whether the request has an idempotency token (ONCE). If the token is
+ * repeated, the reply is the stored one, and may have any age. r->trial is set
+ * for a token or a script. */
 static bool has_token(const struct request *r)
 {
     return r->trial != NULL && r->trial->token.size > 0;
@@ -343,7 +352,7 @@ static const struct request *present_write(const struct core *s)
 }
 
 /* The request stores its token now, so its scripts have run. */
-static void note_first_run(const struct request *r)
+static void record_first_run(const struct request *r)
 {
     LIST_FOR_EACH (struct read, read, &tracker_of(r->session)->reads, link) {
         if (read->request == r) {
@@ -369,7 +378,7 @@ void tracking_applying(struct core *s, const struct proposal *p)
         if (e.kind == EFFECT_READ) {
             tracking_script_read(s, p->request_id, e.key);
         } else if (e.kind == EFFECT_KEEP_TOKEN) {
-            note_first_run(r);
+            record_first_run(r);
         }
     }
 }
@@ -406,7 +415,8 @@ static void broadcast(struct tracking *all, const struct bytes *key,
     }
 }
 
-/* Invalidate a key that the entry with this index has changed. */
+/* Invalidate a key that the entry with this index has changed, for all clients
+ * except `spared`, the writer if it has NOLOOP. */
 static void key_changed(struct tracking *all, struct bytes key, uint64_t index,
                         const struct session *spared)
 {
@@ -463,7 +473,8 @@ void tracking_touched(struct core *s, unsigned db, const struct bytes *key,
 }
 
 /* A transaction may change a key after reading it. A script counts as reading
- * last: rueidislock would answer each invalidation with another write. */
+ * last: the Go library rueidislock would answer each invalidation with another
+ * write. */
 static void set_index(const struct request *r, uint64_t index)
 {
     bool reads_first = r->command->code == COMMAND_CODE_EXEC &&
@@ -519,7 +530,8 @@ void tracking_installed(struct core *s)
     tracking_lost_log(s);
 }
 
-/* Name the keys if possible: rueidisaside can deadlock at TRACKING_DROP_ALL. */
+/* Name the keys if possible: the Go library rueidisaside can deadlock at
+ * TRACKING_DROP_ALL. */
 static void invalidate_cache(struct session *session)
 {
     struct tracking *all = &session->core->clients->tracking;

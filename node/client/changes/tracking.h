@@ -9,11 +9,11 @@
  * invalidation follows at once.
  *
  * A key changes when the replicated clock passes its expiry, however much later
- * a sweep deletes it.
+ * the periodic deletion of expired keys removes it. Until then it is "overdue".
  *
  * Where this node cannot know which keys have changed, it invalidates the whole
  * cache: after FLUSHDB, SWAPDB or a snapshot, and without a leader. It does the
- * same after a reply that ONCE has stored for a script.
+ * same after a script's reply that was stored for an idempotency token (ONCE).
  *
  * Thread: the loop. All pointers are borrowed. */
 #ifndef NODE_CLIENT_CHANGES_TRACKING_H
@@ -50,7 +50,7 @@ struct tracking {
     struct list due;        /* clients with unsent invalidations */
     struct tracked_index index;
     struct store_overdue overdue;
-    bool has_overdue; /* the timer continues that walk */
+    bool has_overdue; /* the timer has more overdue keys to visit */
     /* These describe the entry that is being applied: the id of its write on
      * this node, the hash of its last key, and its work on prefixes. 0: none.
      */
@@ -70,7 +70,8 @@ void tracking_end(struct session *session);
 void tracking_submitted(struct session *session, const struct command *command,
                         uint32_t argc, const struct bytes *argv);
 /* If the client has BCAST, name the keys that have changed after this log
- * index, as far as they are kept (watch.h). The store must be committed. */
+ * index, as far as they are kept (watch.h). The store must hold only completely
+ * applied entries. */
 void tracking_replay(struct session *session, uint64_t index);
 /* A script of this node's write has read a key that it has not declared. */
 void tracking_script_read(struct core *s, uint64_t write_id, struct bytes key);
@@ -78,8 +79,8 @@ void tracking_script_read(struct core *s, uint64_t write_id, struct bytes key);
 void tracking_rights_changed(struct session *session);
 
 /* The events of node/service. tracking_applied must follow
- * gateway_clients_applied: a frame tells a gateway that the client has all
- * messages of the entry. */
+ * gateway_clients_applied: a message to a gateway (a proxy) reports that the
+ * client has all messages of the entry. */
 void tracking_applying(struct core *s, const struct proposal *p);
 void tracking_touched(struct core *s, unsigned db, const struct bytes *key,
                       bool present);

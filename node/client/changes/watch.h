@@ -17,8 +17,8 @@
 struct watch_table {
     struct table by_key;
     uint64_t n_sessions; /* the sessions that watch a key */
-    /* The latest changes, for the watches and caches that a gateway brings from
-     * another node; NULL: none are kept. */
+    /* The latest changes, for the watches and caches of clients that a gateway
+     * (a proxy) moves here from another node; NULL: none are kept. */
     struct watch_changes *changes;
     uint64_t n_changes, names_end; /* changes and bytes of names ever added */
     uint64_t after; /* changes through this log index may be missing */
@@ -35,8 +35,8 @@ struct watch_set {
     struct list_link broken_link;
 };
 
-/* Execute WATCH on the current state. On an error, or if env->due is set, no
- * watch is added. */
+/* Execute WATCH on the current state. On an error, or if env->due is set (a key
+ * must expire first), no watch is added. */
 void watch_keys(struct session *session, struct command_env *env, uint32_t argc,
                 const struct bytes *argv, struct buffer *reply);
 /* Drop all watches and clear `broken`. */

@@ -1,5 +1,8 @@
 /* A node answers a peer's CLIENT LIST with the text of the list, and the other
- * subcommands with a u64: the number of clients that it killed or unblocked. */
+ * subcommands with a u64: the number of clients that it killed or unblocked.
+ *
+ * A "face" is the kind of Redis server that a port presents
+ * (node/session/options.h). */
 #include "node/client/commands/client_list.h"
 
 #include "node/client/client.h"
@@ -43,7 +46,7 @@ void client_list_answer(struct core *s, uint32_t argc, const struct bytes *argv,
                         struct buffer *answer)
 {
     uint64_t now_ms = core_now_ms(s);
-    /* Ignore a PAUSE that is read right after this process was frozen: the
+    /* Ignore a PAUSE that is read right after this process was suspended: the
      * pause may already be over on the other nodes. */
     bool is_stale = command_is(argv[1], "PAUSE") &&
                     freeze_delay_ms(&s->clients->freeze, now_ms, now_ms) > 0;

@@ -1,6 +1,7 @@
 /* The subcommands of CLIENT that also affect the clients of other nodes. LIST,
- * KILL and UNBLOCK cover the caller's scope (scope.h); PAUSE and UNPAUSE apply
- * to all nodes. All other subcommands are passed to local_handler.
+ * KILL and UNBLOCK cover the other nodes if the caller regards this node as the
+ * Redis master (scope.h); PAUSE and UNPAUSE apply to all nodes. All other
+ * subcommands are passed to local_handler.
  *
  * Thread: the loop. */
 #ifndef NODE_CLIENT_COMMANDS_CLIENT_LIST_H

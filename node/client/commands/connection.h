@@ -20,8 +20,8 @@ bool session_client_searches(const struct bytes *argv);
 
 /* Run a checked CLIENT LIST, KILL or UNBLOCK on the clients of this node.
  * `caller` is NULL if the command came from another node; it then covers only
- * the shared clients (scope.h). The last two functions return the number of
- * clients affected. */
+ * the clients that regard this node as the Redis master (scope.h). The last two
+ * functions return the number of clients affected. */
 void connection_list(struct core *s, const struct session *caller,
                      uint32_t argc, const struct bytes *argv,
                      struct buffer *text);

@@ -1,3 +1,6 @@
+/* The cluster's time is in "dispute" while the wall clocks of the voters
+ * disagree (node/replica/cluster_time.h). Commands that read the time wait for
+ * the end of the dispute. */
 #include "node/client/commands/dispute.h"
 
 #include "node/command/once.h"
@@ -14,6 +17,7 @@ bool dispute_is_open(const struct core *s)
                            CLUSTER_TIME_TOLERANCE_MS;
 }
 
+/* Whether a script's source has the word TIME in quotes. */
 static bool names_time(struct bytes source)
 {
     for (size_t i = 0; i + 5 < source.size; i++) {
@@ -56,7 +60,8 @@ static bool needs_time(struct core *s, uint32_t argc, const struct bytes *argv)
     }
 }
 
-/* The index of the command that ONCE wraps; otherwise 0. */
+/* The index of the command that ONCE, the prefix with an idempotency token,
+ * wraps; otherwise 0. */
 static uint32_t find_command(uint32_t argc, const struct bytes *argv)
 {
     struct once_call once = {.command_at = 0};

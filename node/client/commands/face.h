@@ -2,7 +2,7 @@
  * presents itself as a Sentinel, a standalone Redis, or a member of a cluster
  * (node/session/options.h).
  *
- * Pure. All pointers are borrowed. */
+ * The functions keep no state. All pointers are borrowed. */
 #ifndef NODE_CLIENT_COMMANDS_FACE_H
 #define NODE_CLIENT_COMMANDS_FACE_H
 

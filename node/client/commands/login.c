@@ -1,6 +1,10 @@
 /* While a login is unanswered, its session accepts no further commands. The
- * login begins when it is first in the session. It waits for the read barrier,
- * so that it sees the current users, unless it is for the default user. */
+ * login begins when it is first in the session. It waits for the read barrier
+ * (ReadIndex), so that it sees the current users, unless it is for the default
+ * user.
+ *
+ * session.relay is set for a client that is connected through a gateway, the
+ * proxy that repeats requests after a failover. */
 #include "node/client/commands/login.h"
 
 #include "node/client/client.h"
@@ -144,8 +148,9 @@ const struct handler login_reset_handler = {.submit = submit_reset};
 
 /* ---- the read barrier before a request ---- */
 
-/* Whether a request would be refused, or administers. Any other request has a
- * place in the log, or changes only its own connection. */
+/* Whether a request would be refused by the rights that this node knows, or is
+ * an administrative command. Any other request is ordered by the log, or
+ * changes only its own connection. */
 static bool depends_on_rights(struct session *session, uint32_t argc,
                               const struct bytes *argv)
 {

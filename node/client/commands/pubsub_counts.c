@@ -1,7 +1,13 @@
 /* The answers that nodes send each other:
  * - NUMSUB: a u64 count for each channel.
  * - CHANNELS, NUMPAT: u64 number of names | u64 1 if the names follow, 0 if
- *   there are too many to list | for each name: u64 size, name. */
+ *   there are too many to list | for each name: u64 size, name.
+ *
+ * A subscriber is "shared" if other nodes count it too, because it regards its
+ * own node as the Redis master (node/client/scope.h). A "step" is the unit in
+ * which the work of a loop iteration is limited (node/session/core.h). An
+ * "operation" is a request that waits, and whose `poll` is called until it ends
+ * (node/session/operation.h). */
 #include "node/client/commands/pubsub_counts.h"
 
 #include <stdlib.h>
@@ -19,8 +25,8 @@ enum {
     ROUND_BYTES = PEER_QUERY_QUESTION_BYTES_MAX / 2,
     NAME_STEPS = 4 * SERVICE_ARGUMENT_STEPS, /* to find or merge a name */
     /* A list may take LIST_STEPS more for each of the first LIST_CHANNELS_MAX
-     * channels. The loop does not pause, so peer_query_expect_stall precedes
-     * it. */
+     * channels. The loop does not pause, so peer_query_expect_stall first asks
+     * the followers to extend their election timeout. */
     LIST_STEPS = 256,
     LIST_CHANNELS_MAX = 1 << 20
 };
@@ -351,7 +357,8 @@ static void merge_begin(struct request *r)
         peer_query_ask(&m->peer_query, r->argc, r->argv, add_names);
     }
     if (peer_query_expect_stall(r->core)) {
-        m->own_ms = core_now_ms(r->core) + 1; /* after the notice has left */
+        /* List the names after the message to the followers has been sent. */
+        m->own_ms = core_now_ms(r->core) + 1;
     } else {
         add_own_names(m);
     }

@@ -1,5 +1,6 @@
 /* The command PUBSUB across nodes: it counts the channels and subscribers of
- * all nodes that the client's scope covers (scope.h).
+ * all nodes, if the client regards this node as the Redis master (scope.h), and
+ * otherwise those of this node.
  *
  * NUMSUB asks all nodes about CHANNEL_STEP channels at a time. The nodes' lists
  * of channels and patterns are also merged in steps, so that the event loop is

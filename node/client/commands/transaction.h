@@ -25,14 +25,16 @@ struct command_queue {
      * when EXEC is answered (local.h). */
     struct list locals;
     uint64_t flags; /* the flags of all queued commands, ORed */
-    /* Owned. Set if the transaction has a script or a ONCE token; else NULL. */
+    /* Owned. Set if the transaction has a script or an idempotency token
+     * (ONCE), so that the leader must run it before logging its effects; else
+     * NULL. */
     struct proposal_trial *trial;
     uint32_t n, argc_max;
     uint32_t n_keys; /* a command without keys counts as one key */
     /* The estimated bytes that the commands copy; see session_command_cost. */
     uint64_t cost;
-    /* What the commands do with the keys of job workers (enum worker_action);
-     * used to decide on -OOM. */
+    /* What the commands do with the keys of job queues (enum worker_action).
+     * Clients that work off a queue may be exempt from -OOM. */
     unsigned actions;
     /* A queued command was added after release 0.2 (command_is_new). */
     bool is_new;

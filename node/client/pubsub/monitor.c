@@ -68,7 +68,7 @@ static bool is_allowed(const struct client *client)
                                          &n_steps) == RIGHTS_ALLOWED;
 }
 
-/* An empty line is one that had no memory. */
+/* An empty line means that there was no memory to build it. */
 static void send_line(struct client *to, uint64_t now_ms, struct bytes line)
 {
     struct session *session = &to->session;
@@ -90,6 +90,8 @@ static void send_line(struct client *to, uint64_t now_ms, struct bytes line)
     session_output_added(session);
 }
 
+/* Send the line to all monitoring clients except `spared`, which may be
+ * NULL. */
 static void send_to_all(struct core *s, const struct session *spared,
                         struct bytes line)
 {

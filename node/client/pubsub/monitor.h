@@ -37,7 +37,7 @@ extern const struct handler monitor_handler;
 void monitor_show(const struct session *from, const struct command *command,
                   uint32_t argc, const struct bytes *argv);
 void monitor_show_call(struct core *s, const struct eval_call *call);
-/* Send the lines that a transaction has kept. */
+/* Send the lines of the commands that MULTI has queued. */
 void monitor_send(struct core *s, struct bytes lines);
 /* Stop monitoring, after RESET or when the session is closed. */
 void monitor_end(struct session *session);

@@ -1,3 +1,7 @@
+/* Delivers published messages to the subscribers of this node. A "trial" is the
+ * leader's run of a request, undone afterwards, that finds the effects to log
+ * (node/leader/trial.h). session.relay is set for a client that is connected
+ * through a gateway, the proxy that repeats requests after a failover. */
 #include "node/client/pubsub/publish.h"
 
 #include <string.h>
@@ -10,7 +14,7 @@
 enum {
     /* Limit of the work to match one pattern against one message's channel. */
     MATCH_STEPS_MAX = 1000 * 1000,
-    SEND_WORK = 4 /* see store_pace */
+    SEND_WORK = 4 /* the work to report for one subscriber */
 };
 
 struct message {
@@ -28,7 +32,9 @@ void publish_put_head(const struct session *session, size_t n,
     }
 }
 
-/* The client could not read the held parts of a reply any earlier. */
+/* The limit of unread output. It is raised by the parts of a reply that were
+ * held back from the gateway, because the client could not read them any
+ * earlier. */
 static uint64_t unread_max(const struct session *session)
 {
     return PUBLISH_OUTPUT_MAX +
@@ -87,14 +93,15 @@ static void send_to(const struct subscription *to, const struct message *m)
 
 /* ---- entries ---- */
 
+/* Report work, so that a long delivery can pause here for heartbeats. */
 static void pace(struct core *s, uint64_t work)
 {
     store_pace(machine_store(s->machine), work);
 }
 
-/* Send m to the subscribers of the pinned channel, and return their number. In
- * a trial, only count them. If m is NULL, their pattern was too slow to match,
- * so disconnect them. */
+/* Send m to the subscribers of the channel given to channel_pin, and return
+ * their number. In a trial, only count them. If m is NULL, their pattern was
+ * too slow to match, so disconnect them. */
 static uint64_t serve(struct core *s, const struct message *m)
 {
     bool is_trial = s->clients->publisher.is_trial;
@@ -301,6 +308,8 @@ bool publish_replay(struct session *session, uint64_t index)
 
 /* ---- events of this node ---- */
 
+/* Send m to the subscribers of the audience: those whose port presents the same
+ * kind of server (`face`), and the same internal or external addresses. */
 static void send_event(const struct channel *c, struct audience audience,
                        const struct message *m)
 {

@@ -7,7 +7,7 @@
  * if it has too much unread output, if its pattern takes too long to match, or
  * through publish_close_all.
  *
- * Thread: the loop. A long delivery may pause the entry; see store_pace. */
+ * Thread: the loop. A long delivery may pause, so that heartbeats continue. */
 #ifndef NODE_CLIENT_PUBSUB_PUBLISH_H
 #define NODE_CLIENT_PUBSUB_PUBLISH_H
 
@@ -24,8 +24,9 @@ enum { PUBLISH_OUTPUT_MAX = 32 * 1024 * 1024 }; /* unread bytes, as in Redis */
 /* The state of publishing that all sessions share. */
 struct publisher {
     struct command_events events;
-    bool is_trial;
-    bool is_own_transaction; /* the entry that is being applied */
+    bool is_trial; /* see publish_events */
+    /* The entry that is being applied is a transaction from this node. */
+    bool is_own_transaction;
     struct pubsub_history history;
     struct buffer channel; /* scratch space for a notification's channel name */
 };
@@ -33,14 +34,14 @@ struct publisher {
 /* Call it before an entry is applied. */
 void publish_applying(struct core *s, const struct proposal *p);
 /* The callbacks through which the next applied command publishes messages and
- * notifications; NULL if nobody would receive them. With is_trial, receivers
- * are only counted. Trials and this node's transactions also count the
- * receivers on other nodes (remote_subscribers.h). Implements
- * replica_events.listeners. */
+ * notifications; NULL if nobody would receive them. With is_trial, the leader
+ * runs a script only to record its effects (a "trial"), so receivers are only
+ * counted. Trials and this node's transactions also count the receivers on
+ * other nodes (remote_subscribers.h). Implements replica_events.listeners. */
 const struct command_events *publish_events(struct core *s, bool is_trial);
 /* Publish a Sentinel event, such as +switch-master, to the subscribers whose
- * face and kind of addresses (internal or external) match `to`. to.resp3 is
- * ignored. The texts are borrowed. */
+ * kind of port (`face`) and kind of addresses (internal or external) match
+ * `to`. to.resp3 is ignored. The texts are borrowed. */
 void publish_event(struct core *s, struct audience to, const char *channel,
                    const char *message);
 /* Set whether to keep the messages of the entries applied from now on, for

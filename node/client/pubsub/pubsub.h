@@ -1,9 +1,9 @@
 /* The commands of publish/subscribe.
  *
- * A subscription takes effect only after the read barrier, so a lagging node
- * does not deliver messages that were published before the client subscribed.
- * The session accepts no further commands until the subscription is confirmed,
- * because being subscribed restricts which commands are allowed.
+ * A subscription takes effect only after the read barrier (ReadIndex), so a
+ * lagging node does not deliver messages that were published before the client
+ * subscribed. The session accepts no further commands until the subscription is
+ * confirmed, because being subscribed restricts which commands are allowed.
  *
  * Thread: the loop. */
 #ifndef NODE_CLIENT_PUBSUB_PUBSUB_H
@@ -14,8 +14,8 @@
 #define PUBSUB_ERROR_TOO_MANY                                                  \
     "ERR too many channels; use PUBSUB NUMSUB" LIMIT_MARK_COUNT
 
-/* Limit of the work to list channels without notice to the followers, as in a
- * transaction. pubsub_counts.c lists more. */
+/* Limit of the work to list channels without asking the followers to extend
+ * their election timeout, as in a transaction. pubsub_counts.c lists more. */
 enum { PUBSUB_LIST_STEPS_MAX = 16 << 20 };
 
 /* The progress of a session's (un)subscribe command that has too many channels
@@ -38,13 +38,14 @@ bool session_subscribed(struct session *session, const struct command *command,
  * reply to RESET next. */
 void pubsub_reset(struct session *session);
 /* Whether the session passes the read barrier before it ends a subscription. So
- * a gateway's client gets each message that any node has acknowledged. */
+ * a client of a gateway (a proxy) gets each message that any node has
+ * acknowledged. */
 bool pubsub_must_catch_up(const struct session *session);
 /* Whether the session's user still has the rights to all channels that the
  * session subscribes to. */
 bool pubsub_is_allowed(const struct session *session);
-/* Execute PUBSUB, without asking other nodes. If the session's scope is wide,
- * their channels come from remote_subscribers.h. */
+/* Execute PUBSUB, without asking other nodes. If the reply must include their
+ * channels (scope.h), these come from remote_subscribers.h. */
 void pubsub_describe(const struct session *session, uint32_t argc,
                      const struct bytes *argv, struct buffer *reply);
 

@@ -1,3 +1,5 @@
+/* Keeps the latest published messages, for subscribers that move here from
+ * another node. */
 #include "node/client/pubsub/pubsub_history.h"
 
 #include <stdlib.h>

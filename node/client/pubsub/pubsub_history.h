@@ -1,6 +1,7 @@
 /* The latest published messages, in the order of the log. A subscriber that a
- * gateway moves to this node gets the messages that it has missed from here.
- * Messages are kept only while the store has a session of a gateway.
+ * gateway (a proxy) moves to this node gets the messages that it has missed
+ * from here. Messages are kept only while a gateway is registered in the
+ * cluster.
  *
  * A zeroed history is empty and off. Thread: the loop. */
 #ifndef NODE_CLIENT_PUBSUB_PUBSUB_HISTORY_H

@@ -4,17 +4,21 @@
  * (publish_count.h) and PUBSUB (pubsub_counts.h) do on their own. So it counts
  * their subscribers here.
  *
- * From level 7 on, a node sends all its counts to a peer that connects, and
- * then each change. A gateway's client on a follower gets the reply to a change
- * of its subscriptions only when the peers have that change. The leader need
- * not wait, because its note precedes all later entries and confirmed reads.
+ * From feature level 7 on, a node sends all its counts to a peer that connects,
+ * and then each change. A client of a gateway (a proxy) on a follower gets the
+ * reply to a change of its subscriptions only when the peers have that change.
+ * The leader need not wait, because its note precedes all later entries and
+ * confirmed reads.
  *
  * Failure cases, in which a count is wrong:
  * - A peer is disconnected, or silent for PUBLISH_COUNT_LEASE_MS: its
- * subscribers are not counted.
+ *   subscribers are not counted.
  * - A note is still on its way, for a direct client or to a silent peer.
  * - The channels of a node exceed REMOTE_SUBSCRIBERS_BYTES_MAX, or a quarter of
  *   total_input_bytes: it reports no further channels.
+ *
+ * A "note" is a message between nodes outside the Raft log, and a "slot" is the
+ * index of a connected peer (node/client/peers.h).
  *
  * Thread: the loop. */
 #ifndef NODE_CLIENT_REMOTE_SUBSCRIBERS_H
@@ -31,7 +35,7 @@ struct remote_channel {
     struct table_link link;
     struct list_link kind_link;
     uint8_t kind, slot;
-    uint32_t n_listening, n_shared; /* as in struct channel */
+    uint32_t n_listening, n_shared; /* see struct channel in channel.h */
     struct bytes name;              /* in the same allocation */
 };
 
@@ -69,7 +73,9 @@ struct remote_counts {
 struct remote_counts remote_subscribers_count(const struct core *s,
                                               enum channel_kind kind,
                                               struct bytes name);
-/* Whether c stands for its name among the peers' channels with n_shared > 0. */
+/* Whether c is the first of the peers' channels with its name that has
+ * subscribers for PUBSUB to count (n_shared > 0), so that each name is listed
+ * once. */
 bool remote_subscribers_is_first_shared(const struct core *s,
                                         const struct remote_channel *c);
 /* Visit the patterns, from the first if `restarts`; NULL at the end. Notes may

@@ -1,3 +1,7 @@
+/* CLIENT TRACKING with REDIRECT: the invalidations of one client, the "source",
+ * go to another, the "target". session.relay is set for a client that is
+ * connected through a gateway, the proxy that repeats requests after a
+ * failover. */
 #include "node/client/pubsub/tracking_redirect.h"
 
 #include <inttypes.h>
@@ -42,6 +46,8 @@ bool tracking_redirect_find(struct session *source, uint32_t argc,
     if (source->relay == NULL) {
         *out = find_direct(source->core, id);
     }
+    /* A gateway puts TRACKING_KNOWN_MARK before the id if the target is one of
+     * its own clients. */
     if (*out == NULL && (source->relay == NULL || id <= 0 ||
                          argv[at].data[0] != TRACKING_KNOWN_MARK)) {
         resp_error(reply, TRACKING_NO_TARGET);
