@@ -1,3 +1,6 @@
+/* Writes the beacons of the server that is about to start, which is a node or a
+ * gateway (a proxy to a cluster). A beacon is a small file or named pipe that
+ * tells concordctl the address and the login of that server (util/beacon.h). */
 #include "dropin/beacon.h"
 
 #include <arpa/inet.h>
@@ -136,7 +139,8 @@ static void describe_gateway(struct beacon *b)
         option(b, "--tls-name", "CONCORDKV_GATEWAY_TLS_NAME"));
 }
 
-/* Fill the first beacon of the folder that no other server has locked. */
+/* Write to the first of the numbered beacon files in the folder that no other
+ * server has locked. */
 static bool publish(const struct beacon *b, const char *folder, bool is_pipe)
 {
     for (int slot = 1; slot <= BEACON_SLOTS; slot++) {
@@ -202,7 +206,8 @@ void beacon_publish(const struct settings *s, const struct launch *l,
         return; /* a URL with a login */
     }
     (void)publish(&b, volume, false);
-    /* Then the usual volume is anonymous, and no other container has it. */
+    /* If `dir` is outside the usual Docker volume, that volume is anonymous,
+     * and no other container has it. */
     if (!bytes_starts(bytes_of(dir), bytes_of(volume)) ||
         strchr("/", dir[strlen(volume)]) == NULL) {
         (void)publish(&b, dir, false);

@@ -1,4 +1,5 @@
-/* Starts the other programs of ConcordKV for the launcher. */
+/* Starts the other programs of ConcordKV as child processes of
+ * concordkv-dropin. */
 #ifndef DROPIN_CHILD_H
 #define DROPIN_CHILD_H
 

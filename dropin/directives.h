@@ -1,4 +1,6 @@
-/* The table of all directives of Redis and Valkey. Pure. */
+/* The table of all configuration directives of Redis and Valkey, and what
+ * concordkv-dropin does with each. That program starts a node or a gateway (a
+ * proxy to a cluster). */
 #ifndef DROPIN_DIRECTIVES_H
 #define DROPIN_DIRECTIVES_H
 
@@ -25,7 +27,8 @@ struct directive {
     const char *names; /* separated by spaces */
     enum directive_effect effect;
     enum directive_form form;
-    /* Separated by '|': those of a choice, or those that are not refused. */
+    /* Separated by '|': the values of a choice, or the values with which a
+     * refused directive is accepted. */
     const char *values;
     uint64_t max;
     const char *text; /* why it is ignored, or the remedy of a refusal */

@@ -1,3 +1,8 @@
+/* Completes the move of a container from its single node to a cluster; see
+ * growth.h. Afterwards the container runs a gateway, a proxy to that cluster.
+ *
+ * The record is the file of NAME=VALUE lines in which `concordctl grow` has
+ * written how to reach that cluster. */
 #include "dropin/growth.h"
 
 #include <libgen.h>
@@ -212,7 +217,7 @@ int growth_forget(const char *data_dir, struct err_info *info)
     if (rc != 0 || !has_moved(&m)) {
         return rc;
     }
-    /* The record goes last, so that no start serves an old folder. */
+    /* Delete the record last, so that no start serves an old folder. */
     rc = set_aside(&m, m.moved);
     if (rc == 0 && is_of_recorded_cluster(&m)) {
         rc = set_aside(&m, m.folder);

@@ -1,4 +1,6 @@
-/* The move of the service from its own node to a cluster.
+/* Growth: the move of a service, a container that runs concordkv-dropin, from
+ * its single node to a cluster. Afterwards the container runs a gateway, a
+ * proxy to that cluster.
  *
  *   DIR/concordkv          the folder of the node: data_dir below
  *   DIR/concordkv.cluster  the record of the move (util/growth_record.h)
@@ -18,8 +20,8 @@
 
 #include "dropin/launch.h"
 
-/* Set the variables of the record, such as CONCORDKV_ENDPOINTS, except those
- * that have a value. Does nothing without a record. */
+/* Set the environment variables of the record, such as CONCORDKV_ENDPOINTS,
+ * except those that have a value. Does nothing without a record. */
 int growth_load(const char *data_dir, struct err_info *info);
 
 /* Return 0 if this node or gateway may start. For a gateway, complete a move,

@@ -1,3 +1,10 @@
+/* redis-server --to-redis: exports the data as an RDB file and an AOF, so that
+ * Redis can serve them again; see hand_back.h.
+ *
+ * struct volume describes the files in the directory of Redis, and a source is
+ * its RDB file or its AOF (volume.h). The file concordkv.returned shows that
+ * this command has run since the last start. The growth record is the file
+ * which shows that the data has moved to a cluster (growth.h). */
 #include "dropin/hand_back.h"
 
 #include <errno.h>
@@ -126,8 +133,9 @@ static int copy_as_aof(const struct hand_back *h, struct err_info *info)
     return rc;
 }
 
-/* concordkv.returned comes last: before it, the files may be older than the
- * node, so what Redis makes of them must not replace the node. */
+/* Write concordkv.returned last. Until then, the files may be older than the
+ * node's data, so files that Redis derives from them must not replace that
+ * data. */
 static int install(const struct hand_back *h, struct err_info *info)
 {
     const struct volume *v = &h->volume;

@@ -1,10 +1,12 @@
 /* redis-server --to-redis: writes the files from which Redis starts with the
- * data of the stopped node, or of the cluster behind the stopped gateway.
+ * data of the stopped node, or of the cluster behind the stopped gateway (a
+ * proxy).
  *
  * The node keeps its data. If Redis then writes its files, the next start
- * imports them; otherwise the node serves again. The record of a move to a
- * cluster is deleted, so the next start imports in any case. A failure or a
- * kill changes no data, and the command can be repeated. */
+ * imports them; otherwise the node serves again. If the data had moved to a
+ * cluster, the file that records this (growth.h) is deleted, so the next start
+ * imports in any case. A failure or a kill changes no data, and the command can
+ * be repeated. */
 #ifndef DROPIN_HAND_BACK_H
 #define DROPIN_HAND_BACK_H
 

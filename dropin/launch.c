@@ -1,3 +1,5 @@
+/* Turns the settings of Redis into the command line of a node or a gateway (a
+ * proxy to a cluster), and runs it; see launch.h. */
 #include "dropin/launch.h"
 
 #include <assert.h>
@@ -198,7 +200,7 @@ static void plan_peers(struct launch *l)
     }
     listen = listen != NULL ? listen : "0.0.0.0:7379";
     add(l, "--listen-peer", listen);
-    add(l, "--join", ""); /* growth_admit applies its variable */
+    add(l, "--join", ""); /* only growth_admit uses CONCORDKV_JOIN */
     /* Otherwise the node would keep the loopback address of its first start. */
     add(l, "--advertise-peer", advertise != NULL ? advertise : listen);
 }

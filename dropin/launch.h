@@ -1,4 +1,5 @@
-/* Turns the settings of Redis into the command line of a node or gateway. */
+/* Turns the settings of Redis into the command line of a node or a gateway (a
+ * proxy to a cluster). */
 #ifndef DROPIN_LAUNCH_H
 #define DROPIN_LAUNCH_H
 

@@ -1,5 +1,6 @@
 /* concordkv-dropin: takes the arguments of redis-server, and becomes a node or
- * a gateway. As in Redis, a refused configuration has the exit code 1. */
+ * a gateway (a proxy to a cluster). As in Redis, a refused configuration has
+ * the exit code 1. */
 #include <errno.h>
 #include <signal.h>
 #include <stdio.h>
@@ -74,12 +75,15 @@ static int run(int argc, char **argv, struct err_info *info)
         file_path(data, dir, "concordkv") != 0) {
         return err_set(info, ERR_IO, "cannot use dir: %s", strerror(errno));
     }
+    /* If `concordctl grow` has moved the data to a cluster, use its
+     * endpoints. */
     rc = growth_load(data, info);
     endpoints = getenv("CONCORDKV_ENDPOINTS");
     endpoints = endpoints != NULL && endpoints[0] != '\0' ? endpoints : NULL;
     rc = rc != 0 ? rc : settings_export(&s, endpoints != NULL, info);
     rc = rc != 0 ? rc : launch_plan(&s, endpoints, data, &launch, info);
-    /* A gateway leaves no trace, so any of its starts may be a later one. */
+    /* A gateway creates no data directory, so it never counts as starting for
+     * the first time. */
     rc = rc != 0
              ? rc
              : variables_check(&variables, &s, &launch,
@@ -91,8 +95,10 @@ static int run(int argc, char **argv, struct err_info *info)
     }
     (void)setenv(WORDING_VARIABLE, launch.is_gateway ? "gateway" : "node", 1);
     settings_log_ignored(&s, launch.is_gateway);
-    /* Before the import, so that concordctl waits for the server. */
+    /* The beacon is a file that tells concordctl how to reach the server. Write
+     * it before the import, so that concordctl waits for the server. */
     beacon_publish(&s, &launch, dir);
+    /* Import the RDB file or AOF that Redis has left, if necessary. */
     rc = takeover_run(
         &(struct takeover){
             .dir = dir,

@@ -1,3 +1,5 @@
+/* Imports an RDB file or AOF with two child programs: a temporary node on
+ * loopback, and `concordctl import`; see private_node.h. */
 #include "dropin/private_node.h"
 
 #include <arpa/inet.h>
@@ -75,8 +77,9 @@ static int prepare_child(void *ctx)
 
 /* ---- the messages of the programs ---- */
 
-/* The user of the image cannot give them options. So a line loses its advice
- * from the first clause on that names one. */
+/* Print a line of a child program. The user of the Docker image cannot give
+ * these programs options, so cut the line at the first clause that names an
+ * option. */
 static void print_line(struct run *r)
 {
     char *line = r->line, *option;
@@ -91,7 +94,7 @@ static void print_line(struct run *r)
         char *clause = memrchr(line, ';', (size_t)(option - line) + 1);
         *(clause != NULL ? clause : option) = '\0';
     }
-    /* The only command to audit is that of `measure`. */
+    /* Omit the audit line for the CONFIG SET that `measure` sends. */
     if (line[0] != '\0' && strstr(line, " admin_command ") == NULL) {
         fprintf(stderr, "%s\n", line);
     }

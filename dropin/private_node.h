@@ -1,5 +1,6 @@
-/* Fills a data directory from a file of Redis, with concordctl and a node that
- * has a random password and a free port on loopback. */
+/* Fills a data directory from an RDB file or AOF of Redis. It runs concordctl
+ * against a temporary node that has a random password and a free port on
+ * loopback. */
 #ifndef DROPIN_PRIVATE_NODE_H
 #define DROPIN_PRIVATE_NODE_H
 

@@ -1,3 +1,5 @@
+/* Parses the command line and the configuration files of redis-server into
+ * directives; see reader.h. */
 #include "dropin/reader.h"
 
 #include <ctype.h>

@@ -1,3 +1,5 @@
+/* Checks and stores the configuration directives of Redis; see settings.h. They
+ * configure a node or a gateway (a proxy to a cluster). */
 #include "dropin/settings.h"
 
 #include <ctype.h>
@@ -203,7 +205,8 @@ int settings_add(void *settings, size_t n_words, char **words,
         return refuse(words[0], d, info);
     }
     out = open_memstream(&new.value, &size);
-    /* The points of `save` add up, and only "" removes them. */
+    /* The save points of several `save` lines add up, and only "" removes
+     * them. */
     if (out != NULL && strcmp(words[0], "save") == 0 && n_words > 1 &&
         words[1][0] != '\0' && !settings_is(s, "save", "") &&
         strlen(s->given[i].value) < SAVE_BYTES_MAX) {
@@ -314,7 +317,9 @@ void settings_log_ignored(const struct settings *s, bool is_gateway)
         int used = 0;
 
         for (size_t i = 0; is_ignored && i < s->n_given; i++) {
-            /* Only its points apply: no `save` turns durability off. */
+            /* A node applies save points, so do not list them as ignored. An
+             * empty `save` is listed, because it does not turn durability
+             * off. */
             bool has_points = !is_gateway &&
                               strcmp(s->given[i].name, "save") == 0 &&
                               s->given[i].value[0] != '\0';

@@ -1,3 +1,10 @@
+/* Imports the RDB file or AOF that Redis has left, before a node or a gateway
+ * (a proxy to a cluster) starts; see takeover.h.
+ *
+ * struct volume has the paths in the directory of Redis, and a source is its
+ * RDB file or its AOF (volume.h). A source is NEW if only Redis has served its
+ * data, and OWN if ConcordKV wrote it. The file v->returned exists after
+ * --to-redis (hand_back_run) has exported the data for Redis. */
 #include "dropin/takeover.h"
 
 #include <errno.h>
@@ -29,7 +36,8 @@ static const struct source *ignored(const struct volume *v)
     return v->names.appendonly ? &v->rdb : &v->aof;
 }
 
-/* Let the node in data_dir keep the RDB file current. */
+/* Let the node in data_dir keep the RDB file current. `note` records where the
+ * file came from; it is empty for a file that the node does not know. */
 static void adopt_rdb(const struct volume *v, const char *data_dir,
                       const char *note)
 {
@@ -42,7 +50,8 @@ static void adopt_rdb(const struct volume *v, const char *data_dir,
     }
 }
 
-/* A name that cannot change must not stop the server. */
+/* Rename the files of Redis that will become outdated. A failure must not stop
+ * the server. */
 static void retire_files(const struct volume *v, bool is_gateway)
 {
     struct err_info info;
@@ -62,7 +71,8 @@ static void retire_files(const struct volume *v, bool is_gateway)
 
 /* ---- the import ---- */
 
-/* The record goes first: without the directory, it would count as valid. */
+/* Delete the file concordkv.imported first: without the directory
+ * concordkv.importing, it would count as valid. */
 static bool discard_import(const struct volume *v)
 {
     return (unlink(v->imported) == 0 || errno == ENOENT) &&
@@ -239,9 +249,10 @@ static int drop_outdated_node(const struct volume *v, struct err_info *info)
 }
 
 /* Servers of Redis can share a directory, but it has only one node. Returns 0
- * with a warning if release 0.7 has served the node, and then sets *is_guest.
- */
-static int check_owner(struct volume *v, bool *is_guest, struct err_info *info)
+ * with a warning if release 0.7 has served the node, and then sets
+ * *is_other_server, because the node may belong to another server. */
+static int check_owner(struct volume *v, bool *is_other_server,
+                       struct err_info *info)
 {
     const struct volume_names *now = &v->names;
     struct volume_names last;
@@ -267,15 +278,15 @@ static int check_owner(struct volume *v, bool *is_guest, struct err_info *info)
     if (last.is_adopted) {
         WARN("%s", info->message);
     }
-    *is_guest = true;
+    *is_other_server = true;
     return last.is_adopted ? 0 : ERR_EXISTS;
 }
 
 static int start_node(const struct takeover *t, struct volume *v,
                       struct err_info *info)
 {
-    bool is_guest = false;
-    int rc = check_owner(v, &is_guest, info);
+    bool is_other_server = false;
+    int rc = check_owner(v, &is_other_server, info);
 
     rc = rc != 0 ? rc : drop_outdated_node(v, info);
     if (rc != 0) {
@@ -286,7 +297,7 @@ static int start_node(const struct takeover *t, struct volume *v,
                        strerror(errno));
     }
     rc = volume_has(v->node) ? start_again(v, info) : start_first(t, v, info);
-    if (rc == 0 && !is_guest) {
+    if (rc == 0 && !is_other_server) {
         (void)volume_save_names(v); /* a full disk must not stop the node */
     }
     return rc;

@@ -1,12 +1,13 @@
 /* Takes over the data of the Redis that has used the same directory (volume.h).
  *
- * A node that only this process can use imports the file that Redis would load.
- * Then concordkv.imported is written, and concordkv.importing is renamed. A
- * start that finds concordkv.importing deletes both, and begins again.
+ * A node that only this process can use imports the file that Redis would load
+ * into the directory concordkv.importing. Then the file concordkv.imported is
+ * written, and the directory is renamed. A start that finds concordkv.importing
+ * deletes both, and begins again.
  *
  * No file of Redis may then look current while it is not. The node keeps the
  * RDB file current (node/daemon/saver.h). The AOF is renamed, and for a gateway
- * the RDB file too.
+ * (a proxy to a cluster) the RDB file too.
  *
  * A start is refused if it would hide data, import the same data twice, or
  * serve those of another server. */

@@ -1,3 +1,5 @@
+/* Translates the environment variables and mounted files of the Docker images
+ * of Bitnami and Redis Stack into directives of Redis; see variables.h. */
 #include "dropin/variables.h"
 
 #include <stdarg.h>
@@ -11,7 +13,8 @@
 #include "node/net/server_log.h"
 #include "util/file.h"
 
-/* The script sets these two for the launcher alone. */
+/* scripts/internal/image-dropin-server sets these two for this program
+ * alone. */
 #define IMAGE "CONCORDKV_DROPIN_IMAGE"
 #define PASSWORD "CONCORDKV_DROPIN_PASSWORD"
 
@@ -228,7 +231,8 @@ int variables_read(struct variables *v, struct reader *r,
     rc = rc != 0 ? rc : put(r, NULL, "requirepass", password, info);
     size_t n_passwords = s->n_passwords;
     rc = rc != 0 ? rc : reader_read_options(r, argc, argv, info);
-    /* An option decides between the two. */
+    /* A --requirepass option overrides both passwords, so there is no
+     * conflict. */
     v->replaces_other &= s->n_passwords == n_passwords;
     (void)unsetenv(IMAGE);
     (void)unsetenv(PASSWORD);
@@ -245,7 +249,7 @@ struct check {
 
 /* Refuse the start, or only warn. */
 __attribute__((format(printf, 3, 4))) static int
-object(const struct check *c, bool always, const char *format, ...)
+complain(const struct check *c, bool always, const char *format, ...)
 {
     char text[ERR_MESSAGE_MAX], quoted[2 * ERR_MESSAGE_MAX];
     va_list args;
@@ -261,13 +265,13 @@ object(const struct check *c, bool always, const char *format, ...)
     return 0;
 }
 
-static int object_to_bitnami(const struct check *c, bool always,
-                             const char *name, const char *directive)
+static int complain_of_bitnami_variable(const struct check *c, bool always,
+                                        const char *name, const char *directive)
 {
-    return object(c, always,
-                  "%s applies only with Bitnami's volume or command: give "
-                  "--%s instead, or use the command " RUN_SH,
-                  name, directive);
+    return complain(c, always,
+                    "%s applies only with Bitnami's volume or command: give "
+                    "--%s instead, or use the command " RUN_SH,
+                    name, directive);
 }
 
 /* As in Bitnami's image, a directive replaces its variable. */
@@ -275,18 +279,18 @@ static int check_rows(const struct check *c)
 {
     char name[NAME_BYTES];
     int rc = wants_tls(name) && settings_text(c->s, "tls-port", NULL) == NULL
-                 ? object_to_bitnami(c, true, name, "tls-port")
+                 ? complain_of_bitnami_variable(c, true, name, "tls-port")
                  : 0;
 
     for (const struct row *row = rows; rc == 0 && row < rows + N_ROWS; row++) {
         const char *value = translate(row, name);
 
         if (value != NULL && row->usual == NULL) {
-            rc = object(c, row->form == TEXT, "%s is not supported: %s", name,
-                        directives_find(row->directive)->text);
+            rc = complain(c, row->form == TEXT, "%s is not supported: %s", name,
+                          directives_find(row->directive)->text);
         } else if (value != NULL && strcmp(value, row->usual) != 0 &&
                    settings_text(c->s, row->directive, NULL) == NULL) {
-            rc = object_to_bitnami(c, false, name, row->directive);
+            rc = complain_of_bitnami_variable(c, false, name, row->directive);
         }
     }
     return rc;
@@ -300,8 +304,8 @@ static int check_indirect(const struct check *c, const char *variable)
     (void)snprintf(end, sizeof end, "%s_FILE", variable);
     return find(end, name) == NULL
                ? 0
-               : object(c, false, "%s is not read: set %.*s to the value", name,
-                        (int)(strlen(name) - strlen("_FILE")), name);
+               : complain(c, false, "%s is not read: set %.*s to the value",
+                          name, (int)(strlen(name) - strlen("_FILE")), name);
 }
 
 /* A shared file of variables may name the folder of the host, which does not
@@ -316,10 +320,11 @@ static int check_data_dir(const struct check *c)
                    stat(".", &used) != 0 ||
                    (named.st_dev == used.st_dev && named.st_ino == used.st_ino)
                ? 0
-               : object(c, false,
-                        "%s is not the folder of the data: give --dir with the "
-                        "right one, and remove the variable",
-                        name);
+               : complain(
+                     c, false,
+                     "%s is not the folder of the data: give --dir with the "
+                     "right one, and remove the variable",
+                     name);
 }
 
 static int check_unsupported(const struct check *c)
@@ -341,8 +346,8 @@ static int check_unsupported(const struct check *c)
         const char *value = getenv(modules[i]);
 
         if (value != NULL && value[0] != '\0') {
-            rc = object(c, false, "%s is not supported: %s", modules[i],
-                        directives_find("loadmodule")->text);
+            rc = complain(c, false, "%s is not supported: %s", modules[i],
+                          directives_find("loadmodule")->text);
         }
     }
     return rc;
@@ -360,22 +365,23 @@ int variables_check(const struct variables *v, const struct settings *s,
     }
     if (v->is_bitnami && l->is_open &&
         !is_yes(getenv("ALLOW_EMPTY_PASSWORD"))) {
-        return object(&c, true,
-                      "there is no password: set REDIS_PASSWORD, or "
-                      "ALLOW_EMPTY_PASSWORD=yes");
+        return complain(&c, true,
+                        "there is no password: set REDIS_PASSWORD, or "
+                        "ALLOW_EMPTY_PASSWORD=yes");
     }
     if (v->replaces_other) {
-        rc = object(&c, false,
-                    "REDIS_PASSWORD or VALKEY_PASSWORD would replace the other "
-                    "requirepass of the file: remove the one that clients do "
-                    "not use");
+        rc = complain(
+            &c, false,
+            "REDIS_PASSWORD or VALKEY_PASSWORD would replace the other "
+            "requirepass of the file: remove the one that clients do "
+            "not use");
     }
     if (rc == 0 && v->unnamed != NULL) {
-        rc = object(&c, false, "%.200s is not read: use the command '%s'",
-                    v->unnamed,
-                    strcmp(v->unnamed, "/redis-stack.conf") == 0
-                        ? "redis-server /redis-stack.conf --dir /data"
-                        : RUN_SH);
+        rc = complain(&c, false, "%.200s is not read: use the command '%s'",
+                      v->unnamed,
+                      strcmp(v->unnamed, "/redis-stack.conf") == 0
+                          ? "redis-server /redis-stack.conf --dir /data"
+                          : RUN_SH);
     }
     rc = rc == 0 && !v->is_bitnami ? check_rows(&c) : rc;
     return rc != 0 ? rc : check_unsupported(&c);

@@ -1,6 +1,7 @@
-/* The variables and mounted files by which the images of Bitnami and Redis
- * Stack are configured. scripts/internal/image-dropin-server says which image
- * is imitated; without that script, these functions do nothing.
+/* The environment variables and mounted files by which the Docker images of
+ * Bitnami and Redis Stack are configured. scripts/internal/image-dropin-server
+ * says which image is imitated; without that script, these functions do
+ * nothing.
  *
  * Bitnami's settings become directives if the command or the volume is
  * Bitnami's. Otherwise a setting without effect stops a first start. A later

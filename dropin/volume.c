@@ -1,3 +1,6 @@
+/* Examines and renames the files in the data volume of Redis; see volume.h. A
+ * source is the RDB file or the AOF. It is OWN if ConcordKV wrote it, and NEW
+ * if only Redis has served its data. */
 #include "dropin/volume.h"
 
 #include <errno.h>
@@ -17,7 +20,8 @@ enum { CHUNK_BYTES = 256 * 1024, OPEN_DIRS_MAX = 8, COPIES_MAX = 1000 };
 
 static const char names_file[] = "concordkv.names";
 
-/* Redis exits at an unknown command of its AOF, and prints the name. */
+/* The guard is a stub AOF that keeps Redis from starting empty: Redis exits at
+ * an unknown command of its AOF, and prints the name. */
 static const char guard[] =
     "*1\r\n$72\r\n"
     "the data is in ConcordKV; first run redis-server --to-redis in its image"
@@ -46,6 +50,7 @@ void volume_pass_lock(const struct volume *v)
 
 /* ---- concordkv.names ---- */
 
+/* "adopted" is 1 if release 0.7, which wrote no such file, has served here. */
 bool volume_load_names(const char *dir, struct volume_names *out)
 {
     char path[FILE_PATH_MAX];
@@ -222,7 +227,8 @@ static bool has_end(const char *name, const char *end)
     return n > m && strcmp(name + n - m, end) == 0;
 }
 
-/* Also of a file that was set aside. */
+/* Whether the name has this extension, perhaps followed by the suffix of
+ * volume_set_aside. */
 static bool has_kind(const char *name, const char *kind)
 {
     const char *at = strstr(name, kind);
@@ -296,8 +302,9 @@ static int find_foreign_part(void *ctx, const char *name)
             strcmp(name + strlen(own), ".manifest") != 0);
 }
 
-/* Without its manifest, Redis ignores the other files. That must do where the
- * directory is a mount point, or has the AOF of another server too. */
+/* Without its manifest, Redis ignores the other files. Renaming only the
+ * manifest must suffice where the directory is a mount point, or has the AOF of
+ * another server too. */
 static int set_parts_aside(const struct volume *v, const char *suffix,
                            struct err_info *info)
 {

@@ -1,11 +1,12 @@
-/* The files in `dir`: those of Redis, and those that the launcher adds.
+/* The files in `dir`, the data volume: those of Redis, and those that
+ * concordkv-dropin adds.
  *
  *   concordkv            the data directory of the node
  *   concordkv.importing  the same during the import
  *   concordkv.imported   a line "KIND CHECKSUM" for the RDB file and the AOF,
  *                        as they were at the import
  *   concordkv.names      the settings of the last start that name these files
- *   concordkv.returned   exists from hand_back_run to the next start
+ *   concordkv.returned   exists from an export by --to-redis to the next start
  *
  * Data are never deleted here, only renamed. All functions block. */
 #ifndef DROPIN_VOLUME_H
@@ -32,7 +33,8 @@ struct source {
     char line[VOLUME_LINE_BYTES]; /* for concordkv.imported */
     enum {
         SOURCE_NONE,
-        SOURCE_GUARD,    /* has no data; see volume_retire_aof */
+        /* A stub AOF that stops Redis; see volume_retire_aof. */
+        SOURCE_GUARD,
         SOURCE_OWN,      /* written by ConcordKV, and not changed since */
         SOURCE_IMPORTED, /* as in concordkv.imported */
         SOURCE_NEW       /* has data that only Redis has served */
@@ -60,7 +62,7 @@ static inline bool source_has_data(const struct source *s)
 int volume_lock(struct volume *v, bool is_shared);
 /* Let the program that replaces this process keep the lock. */
 void volume_pass_lock(const struct volume *v);
-/* False if there are none. */
+/* Read concordkv.names. Returns false if it is missing or invalid. */
 bool volume_load_names(const char *dir, struct volume_names *out);
 /* Errors: those of file_replace. */
 int volume_save_names(const struct volume *v);
@@ -75,9 +77,10 @@ bool volume_find_other(const struct volume *v, char out[NAME_MAX + 1]);
  * A missing path is no error. Errors: ERR_IO. */
 int volume_set_aside(const struct volume *v, const char *path,
                      const char *suffix, struct err_info *info);
-/* Set the AOF aside. Redis would then start empty, so `guards` leaves a file
- * that stops it with advice. A single AOF of Redis 6 gets none, because a
- * backup job would copy that file in its place. Errors: ERR_IO. */
+/* Rename the AOF. Redis would then start empty, so if `guards` is set, leave a
+ * stub AOF that makes Redis exit with advice. A single AOF of Redis 6 gets
+ * none, because a backup job would copy that file in its place. Errors:
+ * ERR_IO. */
 int volume_retire_aof(const struct volume *v, bool guards,
                       struct err_info *info);
 

@@ -1,5 +1,9 @@
 /* Sends one command for a client, and retries it where that is safe; see
- * client.h. */
+ * client.h.
+ *
+ * A write may carry a token, a random id given with the command ONCE (once.h).
+ * The cluster stores the reply under the token, so a retry does not execute the
+ * write again. */
 #include "cli/cluster/client.h"
 
 #include <stdlib.h>
@@ -14,7 +18,7 @@ enum {
     /* Results of a try that are not exit codes: repeat the request, or repeat
      * it without its token. */
     TRY_AGAIN = -1,
-    TRY_PLAINLY = -2,
+    TRY_WITHOUT_TOKEN = -2,
     /* A blocking write without a timeout is sent again after this time. Its
      * token can then have a finite lifetime. */
     ENDLESS_TRY_MS = 30000,
@@ -125,7 +129,7 @@ static int take_error(struct call *k, const redisReply *reply,
         return TRY_AGAIN;
     }
     k->is_doubtful = false;
-    return once == ONCE_UNFIT ? TRY_PLAINLY : EXIT_CODE_REFUSED;
+    return once == ONCE_UNFIT ? TRY_WITHOUT_TOKEN : EXIT_CODE_REFUSED;
 }
 
 /* After a failed try of a blocking command, restart the timeout, because
@@ -206,7 +210,7 @@ static int try_call(struct call *k, redisReply **reply, struct err_info *info)
         freeReplyObject(*reply);
         *reply = NULL;
     }
-    if (code == TRY_PLAINLY) {
+    if (code == TRY_WITHOUT_TOKEN) {
         return code;
     }
     if (code == TRY_AGAIN && sent && k->traits.reads_from_now) {
@@ -233,7 +237,7 @@ static int try_until_deadline(struct call *k, redisReply **reply,
         if (code == EXIT_CODE_OK) {
             code = try_call(k, reply, info);
         }
-        if (code == TRY_PLAINLY) {
+        if (code == TRY_WITHOUT_TOKEN) {
             drop_token(k);
             continue;
         }

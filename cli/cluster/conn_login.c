@@ -43,10 +43,10 @@ static int authenticate(struct conn *c, const struct credentials *own,
 {
     int rc = 0;
     if (own->tls != NULL) {
-        bool is_nameless = own->tls_name == NULL &&
-                           c->peer.port == own->nameless.port &&
-                           strcmp(c->peer.host, own->nameless.host) == 0;
-        rc = conn_tls_start(c, own->tls, is_nameless ? "" : own->tls_name,
+        bool skips_name_check = own->tls_name == NULL &&
+                                c->peer.port == own->nameless.port &&
+                                strcmp(c->peer.host, own->nameless.host) == 0;
+        rc = conn_tls_start(c, own->tls, skips_name_check ? "" : own->tls_name,
                             deadline_ms, info);
     }
     if (rc == 0 && (own->tls != NULL || own->password != NULL)) {

@@ -1,3 +1,4 @@
+/* A cache of DNS lookups, which run in the background; see conn_names.h. */
 #include "cli/cluster/conn_names.h"
 
 #include <netdb.h>

@@ -1,5 +1,6 @@
-/* The verb doctor: checks whether a running cluster is ready for production.
- * It only reads. A check that cannot be made is a finding. */
+/* `concordctl doctor`: checks whether a running cluster is ready for
+ * production. It only reads. Each problem is a finding, and so is a check that
+ * cannot be made. */
 #ifndef CLI_CLUSTER_DOCTOR_H
 #define CLI_CLUSTER_DOCTOR_H
 

@@ -1,5 +1,9 @@
-/* The checks of the verb doctor. To add one, write its function, add it to
- * `checks`, and plant its mistake in tests/cluster/test_doctor.py. */
+/* The checks of `concordctl doctor`; each problem that they report is a
+ * finding. To add one, write its function, add it to `checks`, and add a case
+ * that triggers it to tests/cluster/test_doctor.py.
+ *
+ * A gateway is the proxy concordkv-gateway; the nodes keep the replies to its
+ * writes in a session, so that a retry after a failover is safe. */
 #include "cli/cluster/doctor_private.h"
 
 #include <inttypes.h>
@@ -133,6 +137,8 @@ static void check_versions(struct doctor *d)
     }
 }
 
+/* The feature level is the newest release whose log entries all members can
+ * apply (node/command/level.h). */
 static void check_level(struct doctor *d)
 {
     const struct node_info *info = &d->node->info;
@@ -253,7 +259,8 @@ static double optional_field(const struct doctor *d, const char *name)
     return strtod(info_text(d->info->str, name, text, sizeof text), NULL);
 }
 
-static void note_machine(struct doctor *d)
+/* Add the node to the totals of the host that it runs on. */
+static void count_on_machine(struct doctor *d)
 {
     char id[INFO_TEXT_MAX] = "";
 
@@ -427,8 +434,8 @@ static void check_metrics(struct doctor *d)
                    "set it, and load the alerts; see docs/MONITORING.md");
 }
 
-/* Whether a session is from a backup, or was last renewed before any of the
- * nodes started. */
+/* Whether a gateway's session is from a backup, or was last renewed before any
+ * of the nodes started. */
 static bool is_inherited(const struct doctor *d, const char *line)
 {
     /* Both times are rounded, and the expiry is by the node's own clock. */
@@ -501,7 +508,7 @@ static void check_move(struct doctor *d)
     }
 }
 
-static void note_backup(struct doctor *d)
+static void collect_backup_times(struct doctor *d)
 {
     double at;
 
@@ -514,8 +521,9 @@ static void note_backup(struct doctor *d)
     }
 }
 
-/* A restart resets both times, and a continuous backup sets that of its log
- * long before its next state. */
+/* A restart of a node resets the times of both the last snapshot backup and the
+ * last log backup. A continuous backup sets the second long before it copies
+ * its next snapshot. */
 void doctor_check_backup(struct doctor *d)
 {
     const char *advice = "keep 'concordctl backup DIRECTORY --follow' running; "
@@ -540,7 +548,9 @@ void doctor_check_backup(struct doctor *d)
     }
 }
 
-/* A sick node may not answer, so this check uses the report of another. */
+/* A voter is sick if it runs, but a majority without it commits clearly faster.
+ * It may not answer, so this check uses the report of one node, `witness`,
+ * which is normally the leader. */
 void doctor_check_sickness(struct doctor *d)
 {
     const struct node_info *witness = cluster_view_witness(&d->view);
@@ -584,10 +594,10 @@ static const struct {
     {"disk", check_disk, true},          {"clock", check_clock, true},
     {"logins", check_logins, true},      {"tls", check_tls, true},
     {"secret", check_secret, true},      {"metrics", check_metrics, true},
-    {"gateways", check_gateways, false}, {"backup", note_backup, true},
+    {"gateways", check_gateways, false}, {"backup", collect_backup_times, true},
     {"join", check_join, true},          {"files", check_files, true},
     {"address", check_address, true},    {"restore", check_restore, false},
-    {"machine", note_machine, true},     {"move", check_move, false},
+    {"machine", count_on_machine, true}, {"move", check_move, false},
     {"volume", check_file_system, true}};
 
 void doctor_check_node(struct doctor *d)

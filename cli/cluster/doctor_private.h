@@ -1,4 +1,5 @@
-/* What the verb doctor and its checks share. */
+/* What `concordctl doctor` and its checks share. A finding is a problem that a
+ * check reports. */
 #ifndef CLI_CLUSTER_DOCTOR_PRIVATE_H
 #define CLI_CLUSTER_DOCTOR_PRIVATE_H
 
@@ -26,13 +27,14 @@ struct doctor {
     const char *check;               /* its name */
     const struct cluster_node *node; /* being checked; NULL: the cluster */
     redisReply *info, *config;       /* of that node */
-    bool is_of_image;                /* the launcher has started that node */
+    bool is_of_image;                /* concordkv-dropin started that node */
     /* The node with which the others are compared; the leader, if possible. */
     const struct cluster_node *first;
     redisReply *first_config;
     double first_secret_id;              /* 0: unknown */
     double backup_time, log_backup_time; /* the latest of all nodes */
-    bool has_log_backup; /* one has contacted a node in the last 10 minutes */
+    /* A continuous backup has contacted a node in the last 10 minutes. */
+    bool has_log_backup;
     /* Facts that may be intended, and so are no findings; NULL: none. */
     const char *backup_note, *gateway_note;
     char link_notes[CLUSTER_MEMBERS_MAX][2 * EXPLAIN_MAX]; /* "": none */
@@ -53,7 +55,8 @@ redisReply *doctor_ask(struct doctor *d, int type, int n_args,
 
 /* Check d->node, whose `info` and `config` are set. */
 void doctor_check_node(struct doctor *d);
-/* Check each voter by the report of one node. Changes d->node. */
+/* Report the sick voters: those that run, but slow down commits. Uses the
+ * report of one node. Changes d->node. */
 void doctor_check_sickness(struct doctor *d);
 /* Judge the times of backups that doctor_check_node has collected. */
 void doctor_check_backup(struct doctor *d);

@@ -1,10 +1,15 @@
+/* Sentences about the health of voters and the last change of the leader; see
+ * explain.h.
+ *
+ * A voter is "sick" if it runs, but a majority without it commits clearly
+ * faster (node/replica/sickness.h). */
 #include "cli/cluster/explain.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
-/* Each table ends with the row for a name of a later release. */
+/* The last row of each table is for a name that this release does not know. */
 struct meaning {
     const char *name, *text, *remedy;
 };

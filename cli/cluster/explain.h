@@ -1,5 +1,8 @@
-/* The sentences with which status and doctor describe the voters and the last
- * change of the leader. Pure.
+/* The sentences with which `concordctl status` and `doctor` describe the voters
+ * and the last change of the leader. No state and no I/O.
+ *
+ * A voter is "sick" if it runs, but a majority without it commits clearly
+ * faster (node/replica/sickness.h).
  *
  * The functions that return bool write `out` only if they return true, which
  * means that there is something to report. Nodes before release 0.7 report
@@ -14,8 +17,10 @@ enum { EXPLAIN_MAX = 240 };
 bool explain_sickness(const struct info_voter *voter, char out[EXPLAIN_MAX]);
 /* What an operator can do about a sick voter; static. */
 const char *explain_remedy(const struct info_voter *voter);
-/* Report that voters are not healthy, if the others are at most a majority. */
+/* Name the unhealthy voters, if the healthy ones are at most a bare
+ * majority. */
 bool explain_tolerance(const struct node_info *info, char out[EXPLAIN_MAX]);
+/* Say which node last lost the leadership, when and why. */
 bool explain_change(const struct node_info *info, char out[EXPLAIN_MAX]);
 
 #endif

@@ -1,5 +1,9 @@
-/* Checks, for `concordctl grow`, that new nodes will serve the clients of the
- * image that replaces Redis as its own node does. It changes nothing. */
+/* The checks of `concordctl grow`, which moves the data of a service to a
+ * cluster of new nodes. They verify that the new nodes will serve the same
+ * clients in the same way, and change nothing.
+ *
+ * The "service" is a container of the Docker image that replaces Redis, in
+ * which concordkv-dropin runs a single node. */
 #ifndef CLI_CLUSTER_GROW_CHECK_H
 #define CLI_CLUSTER_GROW_CHECK_H
 
@@ -15,7 +19,7 @@ struct grow_node {
 };
 
 /* Ask the node, or ask it again. `like` is the service's node, or NULL for that
- * node itself. Errors: ERR_ACCESS, which does not pass; those of conn_call. */
+ * node itself. Errors: ERR_ACCESS, which is permanent; those of conn_call. */
 int grow_node_ask(struct grow_node *n, const struct grow_node *like,
                   struct err_info *info);
 void grow_node_close(struct grow_node *n);
@@ -25,8 +29,8 @@ const char *grow_option(const redisReply *config, const char *name);
 /* Whether these are the options that concordkv-dropin gives its node. */
 bool grow_is_of_image(const redisReply *config);
 
-/* Check the service's node, its folder, and the variables of its container.
- * Errors: ERR_INVALID. */
+/* Check the service's node, its data directory, and the environment variables
+ * of its container. Errors: ERR_INVALID. */
 int grow_check_service(const struct grow_node *service, struct err_info *info);
 /* Compare a new node with the service's node. Errors: ERR_INVALID. */
 int grow_check_node(const struct grow_node *n, const struct grow_node *service,

@@ -1,3 +1,4 @@
+/* Classifies a command as a read, which is safe to repeat, or a write. */
 #include "cli/cluster/kind.h"
 
 #include "node/command/command.h"

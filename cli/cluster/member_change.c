@@ -1,3 +1,5 @@
+/* The steps that add, promote and remove members; see member_change.h. An empty
+ * node is one that has no data yet, and waits to be added. */
 #include "cli/cluster/member_change.h"
 
 #include <inttypes.h>

@@ -1,5 +1,6 @@
-/* The steps of the verbs that change the members. All can be repeated: the
- * leader accepts a change that was already made. Each returns an exit code. */
+/* The steps of the concordctl subcommands that change the members of a cluster.
+ * All can be repeated: the leader accepts a change that was already made. Each
+ * returns an exit code. */
 #ifndef CLI_CLUSTER_MEMBER_CHANGE_H
 #define CLI_CLUSTER_MEMBER_CHANGE_H
 
@@ -24,7 +25,8 @@ int member_parse_id(const char *text, uint64_t *id);
 int member_check_address(const char *address);
 
 /* Update c->view and c->members. If address is not NULL, also make the leader
- * look for an empty node there; a later call lists that node. */
+ * look there for an empty node, one that has no data yet; a later call lists
+ * that node. */
 int member_call_ask(struct member_call *c, const char *address);
 /* Return the info of a member if it is reachable and follows the leader; else
  * NULL. */

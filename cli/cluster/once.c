@@ -1,3 +1,6 @@
+/* Tokens for the command ONCE; see once.h. A token is a random id of one write.
+ * The cluster stores the reply under it, so a retry does not execute the write
+ * again. */
 #include "cli/cluster/once.h"
 
 #include <inttypes.h>

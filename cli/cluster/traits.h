@@ -1,5 +1,5 @@
 /* The properties of a command that decide how long to wait for its reply, and
- * how to repeat it. Pure. */
+ * how to repeat it. No state and no I/O. */
 #ifndef CLI_CLUSTER_TRAITS_H
 #define CLI_CLUSTER_TRAITS_H
 
@@ -10,7 +10,8 @@
 #define TRAITS_FOREVER_MS (INT64_MAX / 4)
 
 struct traits {
-    bool takes_token; /* a write that ONCE accepts */
+    /* A write that can be made safe to repeat with a token (once.h). */
+    bool takes_token;
     bool is_script;
     /* The command reads a stream from "$", so a retry would skip the entries
      * that were added in between. */

@@ -1,10 +1,15 @@
-/* The verb grow: move the node of the image that replaces Redis to new nodes.
+/* `concordctl grow`: move the data of a service to a cluster of new nodes.
+ *
+ * The "service" is a container of the Docker image that replaces Redis, in
+ * which concordkv-dropin runs a single node. After the move and a restart, that
+ * container runs a gateway, a proxy to the new nodes.
  *
  * After the checks, it adds the nodes as learners, and waits until all have the
  * data. Only then does it promote them, so that the service never depends on a
  * node that is still copying. The service's own node then gives up its vote,
  * but stays a member, and so keeps serving its clients. Last, the verb records
- * the move; dropin/growth.h describes what the next start does with the record.
+ * the move in a file; dropin/growth.h describes what the next start does with
+ * the record.
  *
  * Each step is skipped or harmless if it was done, so the verb can be repeated.
  */
@@ -153,7 +158,7 @@ static int check_finished(struct growth *g, struct err_info *info)
     return 0;
 }
 
-/* Errors: ERR_INVALID and ERR_ACCESS; any other may pass. */
+/* Errors: ERR_INVALID and ERR_ACCESS; any other may be temporary. */
 static int check_once(struct growth *g, struct err_info *info)
 {
     struct member_call *c = &g->call;

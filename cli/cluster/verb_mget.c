@@ -1,5 +1,5 @@
-/* The verb mget, which has existed since release 0.1: prints several keys with
- * their values. */
+/* `concordctl mget`, which has existed since release 0.1: prints several keys
+ * with their values. */
 #include <stdlib.h>
 #include <string.h>
 

@@ -1,4 +1,5 @@
-/* The verb member replace: remove a member, add an empty node, promote it.
+/* `concordctl member replace`: remove a member, add an empty node (one that has
+ * no data yet), and promote it.
  *
  * The verb keeps no state. If it is repeated, the list of members shows which
  * step comes next:
@@ -18,6 +19,7 @@ enum { START_MS = 60000 /* how long to wait for the new node to start */ };
 
 struct replacement {
     struct member_call call;
+    /* The node id that the user has given. */
     uint64_t number;
     /* The address of the new node; NULL if the user gave none. */
     const char *address;
@@ -83,7 +85,7 @@ static const struct member *find_waiting(const struct replacement *r,
 /* Correct r->number if an earlier call has removed a member that release 0.2
  * had renumbered. For example, after member 102 was removed, continue with the
  * new node 2. */
-static void follow_machine(struct replacement *r)
+static void undo_renumbering(struct replacement *r)
 {
     const struct members *m = &r->call.members;
     bool is_gone = members_find(m, r->number) == NULL &&
@@ -140,7 +142,8 @@ static int refuse_missing(struct replacement *r, const struct member *old)
 /* Return true if `old` is not the member to replace, but the placeholder that
  * an earlier call has added for `fresh`, which the leader has not reached yet.
  * Do not remove it: the leader may assign it to the new node at any moment. */
-static bool is_seat_of(const struct member *old, const struct member *fresh)
+static bool is_placeholder_for(const struct member *old,
+                               const struct member *fresh)
 {
     return member_is_unreached(old) && old->id == fresh->id &&
            strcmp(old->address, fresh->address) == 0;
@@ -156,7 +159,7 @@ static int find_nodes(struct replacement *r)
         if (code != EXIT_CODE_OK) {
             return code;
         }
-        follow_machine(r);
+        undo_renumbering(r);
         const struct member *old = find_old(r);
         int64_t waited = clock_now_ms() - begin;
         bool is_late = clock_now_ms() + CLUSTER_NODE_MS >= c->deadline_ms;
@@ -180,9 +183,10 @@ static int find_nodes(struct replacement *r)
                           r->number);
             }
             r->fresh = *fresh;
-            r->old = old != NULL && old != fresh && !is_seat_of(old, fresh)
-                         ? *old
-                         : (struct member){0};
+            r->old =
+                old != NULL && old != fresh && !is_placeholder_for(old, fresh)
+                    ? *old
+                    : (struct member){0};
             return code;
         }
         if (waited >= (old != NULL || r->address != NULL ? START_MS

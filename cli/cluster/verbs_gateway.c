@@ -1,4 +1,7 @@
-/* The verbs for the sessions of gateways: gateway list, gateway end. */
+/* `concordctl gateway list` and `gateway end`.
+ *
+ * A gateway is the proxy concordkv-gateway. The nodes keep the replies to its
+ * writes in a session, so that it can safely retry them after a failover. */
 #include <string.h>
 
 #include "cli/cluster/client.h"

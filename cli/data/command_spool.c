@@ -1,6 +1,6 @@
-/* Stores the commands of one collection; see command_spool.h. In a spool, a
- * command is the sizes of its parts before and after the key, followed by the
- * bytes of both. */
+/* Buffers the commands that build one collection, such as a list, in memory and
+ * in temporary files; see command_spool.h. In a spool, a command is the sizes
+ * of its parts before and after the key, followed by the bytes of both. */
 #include "cli/data/command_spool.h"
 
 #include <errno.h>
@@ -110,6 +110,7 @@ void command_spool_add_command(void *spool,
                                const struct keyless_command *command)
 {
     struct command_spool *p = spool;
+    /* Commands marked `early` are replayed before all others. */
     struct command_spool_file *s = &p->spools[command->early ? 0 : 1];
     size_t sizes[] = {command->before.size, command->after.size};
 

@@ -1,10 +1,12 @@
-/* A command spool holds one collection of an import, as the commands that build
- * it. They are stored without their key, so that they can build it under any
- * key.
+/* A command spool holds one collection of an import (a hash, list, set, sorted
+ * set or stream), as the commands that build it. They are stored without their
+ * key, so that they can build it under any key.
  *
- *   command_spool_begin, command_spool_add or command_spool_add_command for
- * each part, command_spool_end; then as often as needed: command_spool_rewind,
- * and command_spool_take until it returns 0
+ *   command_spool_begin
+ *   command_spool_add or command_spool_add_command, for each element or command
+ *   command_spool_end
+ *   as often as needed: command_spool_rewind, then command_spool_take until it
+ *   returns 0
  *
  * Memory is constant: a large collection is kept in unnamed files in $TMPDIR.
  * It stays in memory only if no file can be created there. */

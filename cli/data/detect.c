@@ -1,4 +1,5 @@
-/* The format of a text input; see detect.h. */
+/* Detects whether the input of an import is JSON, Redis commands or a table
+ * (CSV or TSV); see detect.h. */
 #include "cli/data/detect.h"
 
 #include <stdlib.h>
@@ -204,6 +205,8 @@ static void row_stats_rows(const struct sample *s, char *copy,
     }
 }
 
+/* Choose how quotes and backslashes are read. h->wide means that the input is
+ * UTF-16 or UTF-32, as spreadsheets write it. */
 static enum table_style style_of(const struct detect_hints *h, char delimiter)
 {
     if (h->format == RECORD_TSV) {

@@ -1,4 +1,4 @@
-/* Detects the format of a text input from its first lines. Pure.
+/* Detects the format of a text input from its first lines. No state and no I/O.
  *
  * JSON and commands are recognized by their first line. Any other input is a
  * table. If the table has a header, which may follow title rows, the header

@@ -6,7 +6,8 @@
  * JSON  objects with "type". All but the last have "more", and all but the
  *       first have a number in "part"; see gather_json.c.
  *
- * Numbers of lines are those of record_reader.h. */
+ * A record is one command or JSON object of the input. Line numbers are those
+ * of record_reader.h. */
 #ifndef CLI_DATA_GATHER_H
 #define CLI_DATA_GATHER_H
 

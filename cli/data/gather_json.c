@@ -1,6 +1,9 @@
 /* Reads a collection from JSON; see gather.h, and "Collections" in
  * docs/reference/IMPORT.md. An object's members may have any order, so the
- * object is first parsed into tokens. */
+ * object is first parsed into tokens.
+ *
+ * A large collection spans several objects, which are numbered in "part". A
+ * struct rdb_part is something else: one element, or one item of a stream. */
 #include <stdlib.h>
 
 #include "cli/data/gather.h"

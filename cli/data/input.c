@@ -111,6 +111,7 @@ struct expiries {
 static bool amends_expiring(struct expiries *e, const struct record *r)
 {
     uint64_t key = rdb_checksum(1, r->key, r->key_size);
+    /* r->amends: the command keeps the value or the expiry of its key. */
     bool found = r->amends && e->seen && key != e->fresh_key;
     e->seen |= r->expire_at_ms != 0;
     e->fresh_key = r->amends || r->expire_at_ms != 0 ? 0 : key;

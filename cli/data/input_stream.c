@@ -1,4 +1,5 @@
-/* The bytes of an input; see input_stream.h. */
+/* Reads the input of an import, decompresses gzip, and converts the text to
+ * UTF-8; see input_stream.h. */
 #include "cli/data/input_stream.h"
 
 #include <errno.h>
@@ -171,8 +172,8 @@ static int fill_plain(struct input_stream *s, struct err_info *info)
     return rc != 0 ? rc : unpack(s, info);
 }
 
-static int refuse_foreign(const struct input_stream_buffer *b,
-                          struct err_info *info)
+static int refuse_other_formats(const struct input_stream_buffer *b,
+                                struct err_info *info)
 {
     static const struct magic rows[] = {
         MAGIC("PK\3\4", "a ZIP archive or a workbook (xlsx, ods); unpack it, "
@@ -197,6 +198,7 @@ static int refuse_foreign(const struct input_stream_buffer *b,
                : err_set(info, ERR_INVALID, "the input is %s", found->name);
 }
 
+/* Detect the encoding from a byte order mark, or else from zero bytes. */
 static int choose_encoding(struct input_stream *s, struct err_info *info)
 {
     static const struct magic marks[] = {
@@ -261,7 +263,7 @@ int input_stream_read(struct input_stream *s, void *out, size_t size, size_t *n,
     int rc = fill_plain(s, info);
     *n = 0;
     if (rc == 0 && !s->knows_encoding && has_head(&s->plain)) {
-        rc = refuse_foreign(&s->plain, info);
+        rc = refuse_other_formats(&s->plain, info);
         rc = rc != 0 ? rc : choose_encoding(s, info);
     }
     if (rc == 0 && s->knows_encoding) {

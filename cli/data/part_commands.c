@@ -1,3 +1,10 @@
+/* Turns the parts of a collection into the Redis commands that build it; see
+ * part_commands.h. A part is one element, or one entry, group or other item of
+ * a stream.
+ *
+ * XCLAIM needs an entry that exists, so each pending entry of a group gets a
+ * temporary placeholder entry. Commands marked `early` must run before all
+ * others, while the stream is empty. */
 #include "cli/data/part_commands.h"
 
 #include <inttypes.h>
@@ -161,6 +168,7 @@ static void add_pending(struct part_commands *c, const struct rdb_part *part)
     emit(c, "XCLAIM", NULL, true);
 }
 
+/* Set the last id and the counters of a stream. */
 static void add_state(struct part_commands *c, const struct rdb_part *part)
 {
     remove_placeholder(c);

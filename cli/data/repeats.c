@@ -1,3 +1,5 @@
+/* A set of key hashes, which finds the duplicate keys of an import; see
+ * repeats.h. */
 #include "cli/data/repeats.h"
 
 #include <stdlib.h>

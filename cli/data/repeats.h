@@ -1,4 +1,5 @@
-/* Finds the records of an input that repeat the key of an earlier record. Pure.
+/* Finds the records of an input that repeat the key of an earlier record. No
+ * I/O.
  *
  * Keys are compared by a 64-bit hash. To bound the memory at 16 MiB, each key
  * is compared only with the first REPEATS_KEYS_MAX keys and with the key of the

@@ -1,4 +1,6 @@
-/* What is not imported; see skipped.h. */
+/* Counts, by kind, the contents of an RDB file or AOF that are not imported;
+ * see skipped.h. A loss is a key that Redis would load, but that cannot be
+ * imported. */
 #include "cli/data/skipped.h"
 
 #include <inttypes.h>

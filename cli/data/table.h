@@ -1,4 +1,4 @@
-/* Parses rows of CSV (RFC 4180) with any delimiter, and their header. Pure; a
+/* Parses rows of CSV (RFC 4180) with any delimiter, and their header. No I/O; a
  * row is decoded in place.
  *
  * Without a header, a row is a key and a value. A header names the columns

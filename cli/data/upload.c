@@ -1,3 +1,10 @@
+/* Imports a large collection in several transactions, the pieces, under a
+ * temporary key that the last piece renames; see upload.h.
+ *
+ * The name of that key has a random tag. A second key, `note`, stores the tag,
+ * so that a later import can delete the temporary key of a killed one. If ACL
+ * rules forbid such names, imports share one name, and a random expiry time,
+ * the `mark`, shows which import wrote the key last. */
 #include "cli/data/upload.h"
 
 #include <inttypes.h>
@@ -92,7 +99,8 @@ static void replace_earlier(struct upload *u, const struct command_spool *p,
     int n = sizeof args / sizeof *args;
     struct buffer earlier = {0};
 
-    /* Release 0.6 builds the collection under the plain checksum. */
+    /* Invert the checksum, because release 0.6 uses the plain one to name its
+     * temporary key. */
     set_name(&u->note, p, ~p->sum);
     (void)number_format(text, (int64_t)tag);
     (void)number_format(keep, u->transfer->timeout_ms + KEEP_MS);
@@ -127,7 +135,8 @@ static void begin(struct upload *u, const struct command_spool *p)
 }
 
 /* After a refusal, start again in the way that needs fewer rights. */
-static void lower_guard(struct upload *u, const struct command_spool *p)
+static void use_weaker_protection(struct upload *u,
+                                  const struct command_spool *p)
 {
     set_name(&u->temporary, p, 0);
     u->is_first = true;
@@ -137,6 +146,8 @@ static void lower_guard(struct upload *u, const struct command_spool *p)
 static void add_ending(struct upload *u, const struct record *collection,
                        struct bytes key)
 {
+    /* is_staged: the caller wants the collection to stay under the temporary
+     * key. */
     struct bytes target =
         u->is_staged ? key : command_spool_key(collection->spool);
 
@@ -275,7 +286,7 @@ static bool send_watched(struct upload *u, const struct record *collection)
     bool is_done = reply != NULL && reply->type == REDIS_REPLY_ARRAY &&
                    upload_take_reply(u, reply);
     if (reply != NULL && client_classify(reply) == REPLY_REFUSED) {
-        lower_guard(u, collection->spool);
+        use_weaker_protection(u, collection->spool);
     }
     if (!is_done) {
         u->is_first = true;
@@ -336,7 +347,7 @@ bool upload_take_refusal(struct upload *u, const struct record *collection,
          strstr(reply->str, "unknown command") == NULL)) {
         return false;
     }
-    lower_guard(u, collection->spool);
+    use_weaker_protection(u, collection->spool);
     return true;
 }
 

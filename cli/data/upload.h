@@ -1,8 +1,9 @@
-/* Builds the transactions that replace a key with the collection of a spool.
+/* Builds the transactions that replace a key with an imported collection, such
+ * as a list. Its commands are buffered in a spool (command_spool.h).
  *
  * A small collection is one transaction, which is safe to repeat. A large one
- * is built in pieces under a temporary key, and the last piece renames that
- * key. Only one piece is in flight at a time.
+ * is built by several transactions, the pieces, under a temporary key, and the
+ * last piece renames that key. Only one piece is in flight at a time.
  *
  * Each piece reads the number of elements before and after its commands. The
  * upload starts again if that number has changed between two pieces, for
@@ -11,14 +12,15 @@
  * so it counts its pieces instead, in a field with the temporary key's name.
  *
  * The temporary key has a random tag in its name, so it has one writer. Each
- * piece renews its expiry time. A string, the note, holds the tag under a name
- * with the checksum of the collection. So a repeated import finds and deletes
- * the key of a killed one; if that one still runs, it starts again.
+ * piece renews its expiry time. A second key, `note`, stores the tag; its name
+ * contains the checksum of the collection. So a repeated import finds and
+ * deletes the temporary key of a killed import; if that import still runs, it
+ * starts again.
  *
  * The rights of a user may allow only the name without a tag, which all imports
- * share. Each piece then sets a random expiry time as its mark, and the upload
- * starts again if it finds another. WATCH covers the time between the last
- * check and the RENAME. */
+ * share. Each piece then sets a random expiry time as a mark of ownership, and
+ * the upload starts again if it finds another time. WATCH covers the time
+ * between the last check and the RENAME. */
 #ifndef CLI_DATA_UPLOAD_H
 #define CLI_DATA_UPLOAD_H
 
@@ -28,7 +30,8 @@
 #include "cli/data/record.h"
 #include "cli/data/transfer.h"
 
-/* What keeps other imports from the temporary key. */
+/* How the temporary key is protected from other imports: by the random tag in
+ * its name, by its expiry time, or only by the count of its elements. */
 enum upload_guard {
     UPLOAD_OWN_NAME,
     UPLOAD_MARK,

@@ -1,3 +1,6 @@
+/* Writes the value of one key as RESP, JSON or TSV; see value_write.h. A part
+ * is one element of a collection, or one entry, group or other item of a stream
+ * (struct rdb_part). */
 #include "cli/data/value_write.h"
 
 #include <inttypes.h>

@@ -1,16 +1,17 @@
-/* The verb lock: run a command while holding a key as a lock.
+/* `concordctl lock`: run a command while holding a key as a lock.
  *
  * The value of the key is unique and names this process. Each step (acquire,
  * renew, release) is one transaction of a conditional write, GET and REVISION.
  * If the write has no effect but the key still has this value, an earlier try
- * was executed; the step is then repeated with the new revision. So no step
- * needs a token of ONCE.
+ * was executed; the step is then repeated with the new revision. So steps are
+ * safe to repeat as they are. A key's revision is a number that rises with each
+ * change, and IFREV makes a write conditional on it.
  *
  * The lease is the time for which the lock is held after a write, --ttl. This
  * process counts it from the moment it sent the acknowledged write, so the
- * lease ends here before the key expires in the cluster. The fence, which the
- * command gets in CONCORDCTL_FENCE, is a revision that the key had while this
- * process held it. So each later holder gets a higher fence. */
+ * lease ends here before the key expires in the cluster. The fencing token,
+ * which the command gets in CONCORDCTL_FENCE, is a revision that the key had
+ * while this process held it. So each later holder gets a higher token. */
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -224,8 +225,8 @@ static int acquire(struct lock *l, bool *is_doubtful)
     }
 }
 
-/* Renew the lease until the guard exits. Returns false if the key was deleted
- * or taken by another process. */
+/* Renew the lease until the guard, the watchdog process of the command, exits.
+ * Returns false if the key was deleted or taken by another process. */
 static bool keep(struct lock *l, const struct guard *g)
 {
     int64_t due_ms = lease_time_ms(l, RENEW_AT);

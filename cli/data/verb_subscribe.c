@@ -1,4 +1,4 @@
-/* The verbs subscribe and psubscribe: print the messages of channels.
+/* `concordctl subscribe` and `psubscribe`: print the messages of channels.
  *
  * A node keeps no message for a subscriber that has lost its connection. So the
  * verb subscribes again, and reports the gap on stderr. */

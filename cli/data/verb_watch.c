@@ -1,7 +1,9 @@
-/* The verb watch: print the changes of a prefix.
+/* `concordctl watch`: print the changes of the keys with a prefix.
  *
- * Each page of CHANGES names the revision to ask for next, and any node can
- * continue from it. So a failure can neither skip nor repeat a change. */
+ * A revision is a number that rises with each change of the data. Each reply to
+ * the command CHANGES, a page, lists changes and names the revision to ask for
+ * next, and any node can continue from it. So a failure can neither skip nor
+ * repeat a change. */
 #include <inttypes.h>
 #include <string.h>
 

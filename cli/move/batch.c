@@ -1,3 +1,9 @@
+/* Sends the commands of a move in batches; see batch.h. A move is a live
+ * migration from a running Redis, the source, into the cluster.
+ *
+ * A batch is one transaction, and a part is a group of commands that is never
+ * split. The cluster applies a batch only if it has the current `run`, the
+ * random id of the copying process, and the next `step`, a sequence number. */
 #include "cli/move/batch.h"
 
 #include <inttypes.h>
@@ -265,6 +271,7 @@ static int fail_part(struct batch *b, size_t at)
         text = bytes_after(text, used);
     }
     resp_parser_close(&parser);
+    /* `online`: the batches are those of `concordctl restore --online`. */
     return b->move->in->options.online ? EXIT_CODE_REFUSED
                                        : move_diverge(b->move, b->run);
 }

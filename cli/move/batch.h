@@ -1,11 +1,13 @@
 /* Sends the commands of a move to the cluster, so that each takes effect
- * exactly once.
+ * exactly once. A move is a live migration from a running Redis, the source,
+ * into the cluster.
  *
- * A batch is one transaction that carries the next step number of the run. It
- * is repeated until it gets a reply, and the cluster ignores a step that it has
- * already applied. Only one batch is in flight, so batches grow when the
- * cluster is slow. A batch that reaches a limit is split in halves; if a single
- * command still fails, the error names it. */
+ * A batch is one transaction that carries a run and a step. The run is the
+ * random id of the copying process, and the step is the sequence number of the
+ * batch. A batch is repeated until it gets a reply, and the cluster ignores a
+ * step that it has already applied. Only one batch is in flight, so batches
+ * grow when the cluster is slow. A batch that reaches a limit is split in
+ * halves; if a single command still fails, the error names it. */
 #ifndef CLI_MOVE_BATCH_H
 #define CLI_MOVE_BATCH_H
 
@@ -15,7 +17,8 @@
 struct batch_part {
     size_t end; /* the offset in batch.text at which the commands end */
     size_t n_commands;
-    /* The position in the stream of the source after these commands. */
+    /* The position in the replication stream of the source after these
+     * commands. */
     uint64_t offset, db;
 };
 

@@ -1,7 +1,7 @@
-/* Compares the cluster with a source Redis that no longer accepts writes. It
- * checks the number of keys in each database, and as many random keys as 100 ms
- * allow. For a large value, it compares only the size and a sample of the
- * contents.
+/* Compares the cluster with the source of a migration (a "move"), a Redis that
+ * no longer accepts writes. It checks the number of keys in each database, and
+ * as many random keys as 100 ms allow. For a large value, it compares only the
+ * size and a sample of the contents.
  *
  * The source still deletes expired keys, and these deletions reach the cluster
  * later. So the cluster's number of keys may be anywhere between the source's
@@ -17,8 +17,8 @@ struct comparison {
     bool differs; /* the comparison failed because the data differ */
 };
 
-/* Compare the stores, and return an exit code. The cluster must already have
- * applied the source's writes up to before->offset. */
+/* Compare the data of both, and return an exit code. The cluster must already
+ * have applied the source's writes up to before->offset. */
 int compare_stores(struct move *m, struct conn *master,
                    const struct origin_facts *before, struct comparison *out);
 /* Check that the source has every key of the cluster that has not expired, with

@@ -1,5 +1,6 @@
 /* The first phase of a move: copies the keys of the RDB file that the source
- * has sent.
+ * has sent. A move is a live migration from a running Redis, the source, into
+ * the cluster.
  *
  * Keys whose expiry time has passed are copied too, because a later write of
  * the source can extend that time. The functions return an exit code; fd is
@@ -9,8 +10,8 @@
 
 #include "cli/move/batch.h"
 
-/* Read the whole file, count its keys, and name those that a node cannot take.
- */
+/* Read the whole file, count its keys, and print those that a node cannot
+ * store. */
 int copy_check(struct move *m, int fd, uint64_t *n_keys);
 int copy_keys(struct batch *b, int fd, uint64_t n_keys);
 

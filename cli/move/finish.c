@@ -1,6 +1,11 @@
-/* import --finish and --abort. The order of their steps ensures that the source
- * and the cluster never both accept writes, wherever the program is killed.
- * Words in capitals are subcommands of IMPORT (node/command/source.h).
+/* `concordctl import --finish` and `--abort`, which end a move. A move is a
+ * live migration from a running Redis, the source, into the cluster.
+ *
+ * The order of the steps ensures that the source and the cluster never both
+ * accept writes, wherever the program is killed. Words in capitals are
+ * subcommands of IMPORT (node/command/source.h). The finisher id is a random id
+ * of this --finish, and `run` is that of the copying process. The gate is the
+ * setting that makes the source refuse writes while it is "shut".
  *
  * finish:
  *   1. STOP stores the settings of the source in the cluster.
@@ -77,7 +82,7 @@ static int check_state(struct move *m)
 
 /* ---- waiting for the cluster ---- */
 
-static int follow_here(struct finish *f)
+static int replicate_in_this_process(struct finish *f)
 {
     if (f->follower.link != NULL) {
         return follower_step(&f->follower);
@@ -121,7 +126,7 @@ static int catch_up(struct finish *f, int64_t deadline_ms)
                              "time; wait until --follow shows a small lag");
         }
         if (is_alone || f->follower.link != NULL) {
-            code = follow_here(f);
+            code = replicate_in_this_process(f);
         } else {
             clock_pause(POLL_MS, deadline_ms);
         }
@@ -131,7 +136,7 @@ static int catch_up(struct finish *f, int64_t deadline_ms)
 
 /* Catch up with the source repeatedly, until one round takes little time. The
  * pause of the writes that follows lasts about as long as the last round. */
-static int come_near(struct finish *f)
+static int reduce_lag(struct finish *f)
 {
     int64_t deadline_ms = verb_deadline_ms(f->move->in);
 
@@ -228,7 +233,7 @@ static int undo(struct finish *f, int code)
 static int open_cluster(struct finish *f)
 {
     struct move *m = f->move;
-    int code = come_near(f);
+    int code = reduce_lag(f);
     const uint64_t finishers[] = {m->state.finisher, transfer_random()};
 
     if (code != EXIT_CODE_OK) {

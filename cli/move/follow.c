@@ -1,4 +1,10 @@
-/* import --follow: runs a follower until the move ends, and shows its lag. */
+/* `concordctl import --follow`: runs a follower until the move ends, and shows
+ * its lag.
+ *
+ * A move is a live migration from a running Redis, the source, into the
+ * cluster. The follower is not that of Raft: it acts as a replica of the
+ * source, and passes its writes to the cluster (follower.h). A run is the
+ * random id of the concordctl process that currently copies. */
 #include <inttypes.h>
 
 #include "cli/move/follower.h"
@@ -173,13 +179,14 @@ static int conclude(struct move *m, const struct follower *f, int code)
     return EXIT_CODE_REFUSED;
 }
 
-/* Refuse to follow a source whose move is already finished. Workers may have
- * emptied the cluster since, and a supervisor may restart --follow; the source
- * would then bring back its old jobs. */
+/* Refuse to follow a source whose move is already finished. The workers of a
+ * job queue may have emptied the cluster since, and a supervisor may restart
+ * --follow; the source would then bring back its old jobs. */
 static int check_second_move(struct move *m)
 {
     static struct gate gate;
     int rc = gate_connect(&gate, &m->origin, &m->transfer.info);
+    /* The gate is shut if --finish has made the source refuse writes. */
     bool was_shut = rc == 0 && gate_was_shut(&gate);
 
     gate_disconnect(&gate);

@@ -1,3 +1,10 @@
+/* Acts as a replica of the source, and passes its keys and writes to the
+ * cluster; see follower.h.
+ *
+ * A move is a live migration from a running Redis, the source, into the
+ * cluster. The link is the replication connection to that Redis (link.h). A run
+ * is the random id of the concordctl process that currently copies
+ * (node/command/source.h). */
 #include "cli/move/follower.h"
 
 #include <inttypes.h>
@@ -233,7 +240,7 @@ static bool take_other(struct follower *f, uint32_t argc,
 }
 
 /* Return true if a node can execute the command; otherwise set the error of the
- * move. */
+ * move. Scripts (COMMAND_TRIAL) and IMPORT are refused. */
 static bool node_takes(struct follower *f, uint32_t argc,
                        const struct bytes *argv)
 {
@@ -266,8 +273,8 @@ static bool node_takes(struct follower *f, uint32_t argc,
 
 /* Warn once about SORT BY ALPHA. Redis replicates the command instead of its
  * result, and does not define the order of equal weights. */
-static void name_unstable_sort(struct follower *f, uint32_t argc,
-                               const struct bytes *argv)
+static void warn_of_unstable_sort(struct follower *f, uint32_t argc,
+                                  const struct bytes *argv)
 {
     bool has_by = false, has_alpha = false;
     char shown[120];
@@ -289,15 +296,16 @@ static void name_unstable_sort(struct follower *f, uint32_t argc,
     }
 }
 
-/* Rewrite the parsed command, and warn once of each form that nodes lack. */
+/* Rewrite the parsed command, and warn once of each feature that nodes lack. */
 static uint32_t simplify(struct follower *f, uint32_t argc)
 {
     struct transfer *t = &f->move->transfer;
     size_t n_named = f->lacking.n_rows;
     const char *lacking;
 
-    /* Level 4 lacks HSETEX, but the level may have risen since this
-     * program has connected. */
+    /* A cluster at feature level 4, which has only the commands of release 0.4,
+     * lacks HSETEX. But the level may have risen since this program has
+     * connected. */
     argc = aof_command_simplify(
         argc, f->parser.argv,
         f->move->needs_level_5 || t->client.info.level != LEVEL_4, &lacking);
@@ -345,7 +353,7 @@ static int parse(struct follower *f)
             if (!node_takes(f, argc, argv)) {
                 return move_diverge(f->move, f->batch.run);
             }
-            name_unstable_sort(f, argc, argv);
+            warn_of_unstable_sort(f, argc, argv);
             batch_add(&f->batch, argc, argv, &f->parsed);
             f->n_commands++;
         }

@@ -1,5 +1,7 @@
 /* Keeps the cluster equal to the source: copies its keys if necessary, and then
- * passes on its writes.
+ * passes on its writes. A move is a live migration from a running Redis, the
+ * source, into the cluster. This follower is not that of Raft: it acts as a
+ * replica of the source.
  *
  *   follower_start; follower_step until it fails; follower_close
  *
@@ -15,11 +17,13 @@
 /* The caller zeroes this struct. */
 struct follower {
     struct move *move;
-    struct link *link; /* NULL: not started */
+    /* The replication connection to the source; NULL: not started. */
+    struct link *link;
     struct link_status status;
     struct batch batch;
     struct resp_parser parser;
-    /* Received bytes of the stream that follow the position `parsed`. */
+    /* Received bytes of the replication stream that follow the position
+     * `parsed`. */
     struct buffer input;
     /* The position after the last command that was parsed. */
     struct position parsed;
@@ -27,8 +31,9 @@ struct follower {
     bool in_transaction, has_begun_copy;
     /* Each flag is set once its message has been shown to the user. */
     bool is_down, has_named_functions, has_named_sort;
-    uint64_t n_commands;    /* commands passed on so far */
-    struct skipped lacking; /* the forms of which it has warned */
+    uint64_t n_commands; /* commands passed on so far */
+    /* Unsupported features that were already reported. */
+    struct skipped lacking;
 };
 
 /* Continue the move that m->state describes; m->state must be up to date. If

@@ -1,3 +1,8 @@
+/* Makes the source of a move refuse writes ("shuts the gate") by raising
+ * min-replicas-to-write, and restores that setting; see gate.h.
+ *
+ * A move is a live migration from a running Redis, the source, into the
+ * cluster. struct origin has the addresses and the login of its servers. */
 #include "cli/move/gate.h"
 
 #include <inttypes.h>
@@ -62,7 +67,7 @@ static int save_settings(struct gate_server *s, struct err_info *info)
                            "it has no configuration file", info);
 }
 
-/* ---- the note: the text `undo`, with the earlier settings ---- */
+/* ---- the text `undo`, which records the earlier settings ---- */
 
 /* Read a line, and advance *text. False at the end. */
 static bool next_line(const char **text, struct endpoint *address,
@@ -127,8 +132,8 @@ int gate_check_note(const struct origin *o, const char *undo,
 /* ---- all servers ---- */
 
 /* Check that the servers are replicas of the master, and that they include the
- * n_connected replicas which have a link. Addresses cannot show that, because a
- * server can have several. */
+ * n_connected replicas which are connected to a master. Addresses cannot show
+ * that, because a server can have several. */
 static int check_replicas(const struct gate *g, uint64_t n_connected,
                           struct err_info *info)
 {

@@ -1,5 +1,6 @@
-/* import --keep-copy: ends a move whose source is gone, and lets the cluster
- * accept writes.
+/* `concordctl import --keep-copy`: ends a move whose source is gone, and lets
+ * the cluster accept writes. A move is a live migration from a running Redis,
+ * the source, into the cluster.
  *
  * No server of the source may be running. A master would accept writes that the
  * cluster never gets, and a replica can have later writes or become a master.
@@ -63,7 +64,8 @@ static int check_gone(struct move *m, const struct endpoint *address)
 }
 
 /* A --follow can use a server that the user has not named here, or still hold
- * the last writes of the source. */
+ * the last writes of the source. So check that neither `run`, the id of the
+ * copying process, nor `step`, the number of its last batch, changes. */
 static int check_quiet(struct move *m)
 {
     const uint64_t run = m->state.run, step = m->state.step;
@@ -94,6 +96,7 @@ static int release(struct move *m)
     int code = check_copy(m);
 
     if (code == EXIT_CODE_OK) {
+        /* The user must name every server whose writes --finish has stopped. */
         code = move_code_of(
             gate_check_note(&m->origin, m->state.undo, &m->transfer.info));
     }

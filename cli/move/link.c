@@ -1,3 +1,6 @@
+/* The link: a replication connection (PSYNC) to the source, the Redis that is
+ * being migrated; see link.h. struct origin has the addresses and the login of
+ * that Redis, and struct origin_facts the fields of its INFO. */
 #include "cli/move/link.h"
 
 #include <errno.h>
@@ -319,7 +322,7 @@ static int handshake(struct link *l)
         return begin_copy(l, line);
     }
     /* Take the replication id from "+CONTINUE <id>", because after a failover
-     * the same history has a new id. */
+     * the same replication stream has a new id. */
     if (strncmp(line, "+CONTINUE ", strlen("+CONTINUE ")) != 0 ||
         strlen(line) != strlen("+CONTINUE ") + ORIGIN_ID_SIZE - 1) {
         return fail_line(l, line);

@@ -1,4 +1,5 @@
-/* The connection over which the source treats this program as its replica.
+/* The link: the connection over which the source, the Redis that is being
+ * migrated, treats this program as its replica.
  *
  * A thread receives the RDB file and the stream of writes into files in
  * $TMPDIR. So the source keeps nothing for this program while the cluster is
@@ -13,7 +14,8 @@
  * polls INFO on a second connection, and leaves a master that is stopping.
  *
  * A link copies the keys at most once. If the source cannot continue the stream
- * after that, the link ends with ERR_GAP. Source: replication.c of Redis. */
+ * after that, the link ends with ERR_GAP. The protocol follows replication.c of
+ * Redis. */
 #ifndef CLI_MOVE_LINK_H
 #define CLI_MOVE_LINK_H
 
@@ -31,7 +33,7 @@ struct link_status {
     uint64_t first; /* the offset where the stream begins */
     /* The position after the last byte received; db is not set. */
     struct position end;
-    struct origin_facts facts;     /* the latest of the master */
+    struct origin_facts facts;     /* the master's latest INFO */
     struct origin_facts rdb_facts; /* of the master that sent the RDB file */
     struct endpoint peer;
     struct err_info info;

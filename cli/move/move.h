@@ -1,5 +1,6 @@
-/* A move from a running Redis: the state that the modes of import share,
- * and their calls of the command IMPORT.
+/* A move is a live migration from a running Redis, the source, into the
+ * cluster. This is the state that the modes of `concordctl import` share, and
+ * their calls of the command IMPORT.
  *
  * The cluster stores the complete state of a move (node/command/source.h). So
  * each mode can be killed and run again, also on another machine.
@@ -15,6 +16,8 @@
 /* The state of the move, from the last reply to IMPORT. */
 struct move_state {
     enum store_source phase;
+    /* run: the random id of the process that copies. step: the number of its
+     * last batch. finisher: the random id of the last --finish. */
     uint64_t run, step, finisher, n_keys;
     bool was_open;
     struct position position;
@@ -26,12 +29,15 @@ struct move_state {
 
 struct move {
     const struct invocation *in;
+    /* The addresses and the login of the source. */
     struct origin origin;
     /* Holds the client of the cluster, the progress and the last error. */
     struct transfer transfer;
     struct move_state state;
-    bool may_discard;   /* --discard-copy was given, and is not used up */
-    bool needs_level_5; /* for a command that this program has sent */
+    bool may_discard; /* --discard-copy was given, and is not used up */
+    /* A command that was sent needs feature level 5: release 0.5 or later on
+     * all nodes. */
+    bool needs_level_5;
     /* The Redis process that was found to have all keys, and the state of the
      * copy at that time. */
     struct {
@@ -60,9 +66,9 @@ static inline int move_read(struct move *m)
 int move_diverge(struct move *m, uint64_t run);
 
 /* Refuse to delete the keys of the cluster, unless `master` has all their
- * writes or the user has allowed it. If its history does not prove that, all
- * keys are compared. With NULL, no master answers, for the reason in
- * m->transfer.info. */
+ * writes or the user has allowed it. If its replication id and offset do not
+ * prove that, all keys are compared. With NULL, no master answers, for the
+ * reason in m->transfer.info. */
 int move_may_delete(struct move *m, const struct origin_facts *master);
 
 static inline bool move_is_finished(const struct move *m)
@@ -76,8 +82,9 @@ int move_fail(struct move *m, int code, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 /* The exit code for an error of the source or of this machine. */
 int move_code_of(int error);
-/* Return a random id for a run that copies the history with this replication
- * id. Its high bits identify that history while the copy has no position. */
+/* Return a random id for a run that copies from a master with this replication
+ * id. Its high bits hold the start of that id, which identifies the master
+ * while the copy has no position. */
 uint64_t move_copy_run(const char *id);
 
 enum { POSITION_TEXT_MAX = ORIGIN_ID_SIZE + 2 * 21 };

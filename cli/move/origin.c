@@ -1,3 +1,6 @@
+/* Connects to the origin, and parses its INFO into struct origin_facts; see
+ * origin.h. The origin, or source, is the Redis from which a live migration (a
+ * "move") takes its keys. */
 #include "cli/move/origin.h"
 
 #include <stdio.h>
@@ -156,6 +159,7 @@ void key_counts_parse(struct key_counts *out, const char *text)
         (void)snprintf(name, sizeof(name), "db%u", db);
         info_text(text, name, value, sizeof(value));
         out->all[db] = member_of(value, "keys=");
+        /* The keys without an expiry. */
         out->lasting[db] = out->all[db] - member_of(value, ",expires=");
     }
 }
@@ -209,9 +213,9 @@ static void parse_facts(struct origin_facts *f, const char *text)
     f->backlog_first = number_of(text, "repl_backlog_first_byte_offset");
     f->backlog_bytes = number_of(text, "repl_backlog_size");
     key_counts_parse(&f->counts, text);
-    /* Count the links of concordctl separately from real replicas. They are
-     * recognized by port 0: a link announces no port, so that no Sentinel can
-     * promote it. */
+    /* Count the links, the replication connections of concordctl, separately
+     * from real replicas. They are recognized by port 0: a link announces no
+     * port, so that no Sentinel can promote it. */
     for (unsigned i = 0;; i++) {
         (void)snprintf(name, sizeof(name), "slave%u", i);
         if (*info_text(text, name, value, sizeof(value)) == '\0') {

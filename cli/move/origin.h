@@ -1,5 +1,6 @@
-/* The Redis from which a move takes its keys: the addresses of its master and
- * replicas, their login, and the facts in their INFO.
+/* The origin is the Redis from which a live migration (a "move") takes its
+ * keys: the addresses of its master and replicas, their login, and the facts in
+ * their INFO.
  *
  * An origin does not change after origin_init, so any thread may use it.
  * ERR_ACCESS and ERR_INVALID are permanent errors; after any other, a retry may
@@ -28,6 +29,7 @@ struct position {
 };
 
 struct key_counts {
+    /* For each database: all keys, and those without an expiry. */
     uint64_t all[STORE_DATABASES], lasting[STORE_DATABASES];
     bool has_field_expiry; /* a hash field of any database has an expiry */
 };
@@ -49,7 +51,8 @@ struct origin_facts {
     bool may_evict, has_evicted;
     uint64_t n_expired_fields;
     int64_t clock_offset_ms; /* its time of day minus clock_now_ms() */
-    /* Connected replicas, not counting concordctl's own links (n_links). */
+    /* Connected replicas, not counting the replication connections of
+     * concordctl (n_links). */
     uint64_t n_replicas;
     uint64_t n_links;
     struct key_counts counts;

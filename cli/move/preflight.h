@@ -1,5 +1,6 @@
-/* The checks of the source with which --follow begins: memory, eviction,
- * commands, clock, and the replicas and rights that --finish will need.
+/* The checks with which `concordctl import --follow` begins a live migration (a
+ * "move") from a Redis, the source: memory, eviction, commands, clock, and the
+ * replicas and rights that --finish will need.
  *
  * They change nothing on the source, and print their findings to stderr. Only a
  * copy that would cost data is refused; other findings are warnings. */
@@ -8,7 +9,7 @@
 
 #include "cli/move/move.h"
 
-/* Wait up to --timeout for a master, and check it before a link starts at
+/* Wait up to --timeout for a master, and check it before replication starts at
  * `from`, which is borrowed. Returns an exit code. */
 int preflight_source(struct move *m, const struct position *from);
 /* Check that the source has the memory to fill its backlog. Errors:

@@ -1,5 +1,5 @@
-/* The verb import: moves from a running Redis if the source is a URL, and
- * imports a file otherwise. */
+/* `concordctl import`: imports a file, or if the source is a URL, performs a
+ * move, which is a live migration from a running Redis. */
 #include <signal.h>
 
 #include "cli/data/import.h"
