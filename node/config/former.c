@@ -1,3 +1,4 @@
+/* The options of release 0.1 that were renamed or have no effect. */
 #include "node/config/former.h"
 
 #include <assert.h>
@@ -5,7 +6,8 @@
 
 #include "node/config/private.h"
 
-/* Set the successor of f, or record that f was ignored. */
+/* Set the option that has replaced f (its successor), or record that f was
+ * ignored. */
 static int set(const struct flag *f, void *target, struct bytes text,
                struct err_info *info)
 {

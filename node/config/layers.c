@@ -1,4 +1,5 @@
-/* The values that are computed from options; see layers.h. */
+/* Computes the options of the layers node/service and node/replica from the
+ * configuration and from the size of the memory; see layers.h. */
 #include "node/config/layers.h"
 
 #include <assert.h>
@@ -30,13 +31,14 @@ static uint64_t client_share(const struct config *c, uint64_t memory,
                : client_memory(c, memory) / share;
 }
 
-/* The least budget of input. It holds two of the largest requests,
- * because one client may take half of it, unless the option is too low. A
- * request above HELD_MAX needs a higher --client-memory-bytes. */
+/* The memory for the input of all clients. One client may take half of it, so
+ * it is raised to hold two of the largest requests, unless
+ * --client-memory-bytes is too low for that. A request above HELD_MAX needs a
+ * higher --client-memory-bytes. */
 static uint64_t input_bytes(const struct config *c, uint64_t memory,
                             uint64_t request_bytes)
 {
-    enum { HELD_MAX = 272 * 1024 * 1024 }; /* 256 MiB, with their frames */
+    enum { HELD_MAX = 272 * 1024 * 1024 }; /* 256 MiB, plus protocol overhead */
     uint64_t bytes = client_share(c, memory, INPUT_SHARE);
     uint64_t least = 2 * number_min(request_bytes, HELD_MAX);
 
@@ -89,6 +91,8 @@ struct service_options config_service_options(const struct config *c,
     o.input_uses_free_memory =
         c->client_memory_bytes >= CONFIG_CLIENT_MEMORY_DEFAULT;
     o.changes_bytes = number_min(o.changes_bytes, memory / 16);
+    /* The face is what the port looks like to clients: with FACE_STANDALONE, a
+     * plain Redis instead of a member of a cluster. */
     o.face = strcmp(c->present_as, "standalone") == 0 ? FACE_STANDALONE
                                                       : FACE_DEFAULT;
     o.sentinel[0] = config_sentinel_port(c, false);

@@ -1,8 +1,10 @@
-/* Makes the options of the service and of the replica: a copy of their struct
+/* Makes the options of two layers: the service, which handles the commands of
+ * clients, and the replica, which runs Raft. Each result is a copy of a struct
  * in struct config, with the values that follow from other options or from
- * `memory`, the bytes that the process may use. The results retain texts of c.
+ * `memory`, the bytes that the process may use. The results point to strings of
+ * c.
  *
- * Pure. */
+ * The functions have no side effects. */
 #ifndef NODE_CONFIG_LAYERS_H
 #define NODE_CONFIG_LAYERS_H
 
@@ -14,6 +16,9 @@ struct service_options config_service_options(const struct config *c,
 /* The caller adds the identity of the cluster and its first members. */
 struct replica_options config_replica_options(const struct config *c,
                                               uint64_t memory);
+/* The port of --listen-sentinel, or with `external` that of
+ * --listen-external-sentinel, and its distance from the matching client
+ * port. */
 struct sentinel_port config_sentinel_port(const struct config *c,
                                           bool external);
 

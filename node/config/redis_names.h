@@ -1,4 +1,5 @@
-/* Advice for those who give a node an option of Redis. Pure. */
+/* Names the equivalent when a node is given an option of Redis, such as
+ * --maxmemory. The functions have no side effects. */
 #ifndef NODE_CONFIG_REDIS_NAMES_H
 #define NODE_CONFIG_REDIS_NAMES_H
 

@@ -1,7 +1,7 @@
 /*
  * Runs a node that has no data yet. The node connects to the initial members,
- * or to those of --join, until it founds a cluster or is admitted to one
- * (node/wire/founding.h).
+ * or to those of --join, until it founds (bootstraps) a new cluster or is
+ * admitted to an existing one (node/wire/founding.h).
  *
  * During that time it runs a replica without members, so that it can answer
  * INFO and hold the requests that arrive while the cluster forms.
@@ -75,6 +75,8 @@ int daemon_joining_open(struct daemon *d, struct err_info *info)
     return decide(d, info);
 }
 
+/* Handle a failed handshake. Nodes without data refuse each other, and learn
+ * each other's ids in this way. */
 void daemon_joining_refused(struct daemon *d, const struct transport_refused *r)
 {
     if (r->reason == HANDSHAKE_EMPTY) {
@@ -116,6 +118,8 @@ void daemon_joining_sync(struct daemon *d)
     }
 }
 
+/* List the nodes to connect to: those of --join, or else the initial
+ * members. */
 unsigned daemon_joining_contacts(const struct daemon *d,
                                  struct cluster_member out[CLUSTER_MEMBERS_MAX])
 {
@@ -129,6 +133,8 @@ unsigned daemon_joining_contacts(const struct daemon *d,
     return n;
 }
 
+/* Fill in the node's standing: the reason why it does not take part in a
+ * cluster yet, and whether it refuses clients. */
 void daemon_joining_describe(const struct daemon *d, struct standing *out)
 {
     const struct founding *f = &d->founding;

@@ -1,5 +1,5 @@
-/* Applies --keyspace-events: a session without a socket sends CONFIG SET, and
- * repeats it until the cluster has accepted it. */
+/* Applies --keyspace-events: an internal client session without a socket sends
+ * CONFIG SET, and repeats it until the cluster has accepted it. */
 #include "node/daemon/private.h"
 
 #include "node/client/access/access.h"

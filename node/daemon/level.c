@@ -1,11 +1,12 @@
 /*
  * Collects the feature levels that the members announce in their handshakes,
- * for node/session/upgrade.h.
+ * for node/session/upgrade.h. The feature level of the cluster is the newest
+ * release whose log entries all members can apply; it only rises.
  *
  * A member's level is known only while it is connected, because a member that
  * is down may return with an older release. Learners count like voters. A seat
- * (a member that has no node yet) is ignored: once the level has risen, no node
- * of an older release can fill it.
+ * (a placeholder member that has an address, but no node yet) is ignored: once
+ * the level has risen, no node of an older release can fill it.
  */
 #include "node/daemon/private.h"
 
@@ -19,8 +20,8 @@ uint8_t daemon_level_allowed(const struct daemon *d)
 }
 
 /* The feature levels of a member. A new cluster may elect its leader before all
- * founders are connected. For a founder that has not connected yet, use the
- * levels that it announced during the founding. */
+ * its initial members, the founders, are connected. For a founder that has not
+ * connected yet, use the levels that it announced during the founding. */
 static struct handshake_levels levels_of(const struct daemon *d, uint64_t id)
 {
     struct transport_peer peer;

@@ -1,3 +1,5 @@
+/* A nap is a short sleep of the event loop, during which the writes of clients
+ * accumulate; see nap.h. */
 #include "node/daemon/nap.h"
 
 #include <assert.h>

@@ -1,13 +1,14 @@
 /*
  * Serves the status page, and exchanges with the other members the summaries
- * that the page shows.
+ * that the page shows. A summary has the main statistics of one node
+ * (node/report/summary.h), and the overview collects those of all members.
  *
  * The page is static (page/) and reads /status.json. If its node dies, the page
  * reads the data from another member. Browsers allow such a cross-origin
  * request only if the server permits it, and a node permits it for one secret
- * path. That path is derived from the cluster id, so only a page of this
- * cluster knows it. Other web sites therefore cannot use a visitor's browser to
- * read the status.
+ * path, called `share` below. That path is derived from the cluster id, so only
+ * a page of this cluster knows it. Other web sites therefore cannot use a
+ * visitor's browser to read the status.
  */
 #include "node/daemon/private.h"
 
@@ -23,11 +24,11 @@
 /* The files of page/ as strings; see node/layers.cmake. */
 extern const unsigned char page_html[], page_css[], page_js[];
 
-enum { SHARE_MAX = 64, SHARE_HASH_BYTES = 12 };
+enum { SHARE_MAX = 64, SECRET_PATH_HASH_BYTES = 12 };
 
 /* ---- data ---- */
 
-static void find_share(const struct daemon *d, char out[SHARE_MAX])
+static void find_secret_path(const struct daemon *d, char out[SHARE_MAX])
 {
     uint8_t hash[SHA256_DIGEST_LENGTH];
     int at = 0;
@@ -39,7 +40,7 @@ static void find_share(const struct daemon *d, char out[SHARE_MAX])
         return;
     }
     at += sprintf(out, "/status-");
-    for (unsigned i = 0; i < SHARE_HASH_BYTES; i++) {
+    for (unsigned i = 0; i < SECRET_PATH_HASH_BYTES; i++) {
         at += sprintf(out + at, "%02x", hash[i]);
     }
     sprintf(out + at, ".json");
@@ -91,7 +92,7 @@ static void updated(void *ctx, const struct info_facts *f)
     if (u->json == NULL) {
         return;
     }
-    find_share(d, share);
+    find_secret_path(d, share);
     for (unsigned i = 0; i < f->status->n_servers; i++) {
         self.addresses[i] = f->status->servers[i].address;
     }
@@ -112,6 +113,8 @@ static void update(struct daemon *d, struct buffer *json)
     service_describe(d->service, &process, updated, &u);
 }
 
+/* Record the current leader, and for how long it has been stuck (has reached no
+ * majority), for the page's list of leader changes. */
 void daemon_status_note(struct daemon *d)
 {
     struct machine *machine = replica_machine(d->replica);
@@ -125,12 +128,16 @@ void daemon_status_note(struct daemon *d)
     if (replica_is_leader(d->replica)) {
         overview_hear(&d->overview, leader, now_ms);
     }
+    /* Copy the phase of a migration from another server, the source. The store
+     * is readable only while the state machine has no work in progress. */
     if (machine_is_committed(machine)) {
         d->source = store_source(machine_store(machine));
     }
     gateways_set_restored(service_core(d->service), d->self.restored_ms);
 }
 
+/* Find the condition of each voter: healthy, sick (clearly slower than the
+ * others), full, recovering or absent (node/report/condition.h). */
 void daemon_status_assess(struct daemon *d, const struct replica_status *st,
                           struct info_process *p)
 {
@@ -184,6 +191,8 @@ void daemon_summary_received(void *daemon, uint64_t from, struct bytes body)
     struct daemon *d = daemon;
     struct summary summary;
 
+    /* From release 0.8 on, a peer understands the limits of disk space in a
+     * health report (node/replica/health.h). */
     if (d->replica != NULL && summary_decode(body, &summary) == 0 &&
         strverscmp(summary.version, "0.8") >= 0) {
         replica_peer_reads_limits(d->replica, from);
@@ -239,7 +248,7 @@ bool daemon_status_page(struct daemon *d, const char *path,
         put_page(d, page);
         return true;
     }
-    find_share(d, share);
+    find_secret_path(d, share);
     page->is_shared = share[0] != '\0' && strcmp(path, share) == 0;
     if (!page->is_shared && strcmp(path, "/status.json") != 0) {
         return false;

@@ -37,15 +37,15 @@ int daemon_password_load(struct daemon *d, struct err_info *info)
 {
     const struct config *c = d->config;
     struct passwords passwords;
-    struct err_info note = {0, ""};
-    int rc = password_read(c->password_file, &passwords, &note);
+    struct err_info remark = {0, ""};
+    int rc = password_read(c->password_file, &passwords, &remark);
 
     if (rc != 0) {
-        return err_set(info, rc, "%s", note.message);
+        return err_set(info, rc, "%s", remark.message);
     }
-    if (note.message[0] != '\0') {
+    if (remark.message[0] != '\0') {
         server_log_event(EVENT_WARN, "password_comment_ignored error=\"%s\"",
-                         note.message);
+                         remark.message);
     }
     if (passwords.first[0] == '\0' && c->tls_client_ca_file[0] != '\0' &&
         c->tls_client_login) {

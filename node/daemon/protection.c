@@ -1,3 +1,5 @@
+/* Refuses to start a node if its last start had a password, TLS or a cluster
+ * secret that is now missing; see protection.h. */
 #include "node/daemon/protection.h"
 
 #include <stdio.h>

@@ -1,3 +1,4 @@
+/* Adds advice to the error message of a failed start. */
 #include "node/daemon/remedy.h"
 
 #include <stdlib.h>
@@ -44,7 +45,9 @@ static char *add_word(char *end, const char *word)
     return stpcpy(end, "'");
 }
 
-/* The identity may be unreadable, and with it the name of the cluster. */
+/* Append the command `concordctl salvage`, which recovers the data before the
+ * damage. It gets the name of the cluster, because the file `identity`, which
+ * stores that name, may be unreadable. */
 static void add_salvage(const struct config *c, char *end)
 {
     char dir[FILE_PATH_MAX];

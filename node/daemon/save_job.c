@@ -1,3 +1,5 @@
+/* Writes the RDB file in a child process. The struct save_order says what to
+ * save, and where. */
 #include "node/daemon/save_job.h"
 
 #include <errno.h>
@@ -132,7 +134,8 @@ static int put(void *ctx, const void *data, size_t size)
     return rc;
 }
 
-/* A second name keeps PATH in place, where the file system has such links. */
+/* Keep an RDB file that the node has imported as PATH.imported. Use a hard link
+ * if the file system has them, so that PATH stays in place. */
 static int keep_imported(const struct output *o)
 {
     (void)file_unlink(o->kept);
@@ -141,8 +144,10 @@ static int keep_imported(const struct output *o)
                : file_rename(o->order->path, o->kept);
 }
 
-/* The record names both files during the rename, so that a crash leaves a file
- * that the node knows. */
+/* Rename the new file to PATH. The data directory records which RDB file is the
+ * node's own, with a note: the hash of the saved data, or "imported"
+ * (rdb_known.h). During the rename, that record names both files, so that the
+ * node recognizes either after a crash. */
 static int install(const struct output *o)
 {
     const struct save_order *order = o->order;

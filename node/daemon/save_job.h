@@ -1,8 +1,9 @@
 /* Writes the RDB file in a child process, which has a copy-on-write image of
- * the store, as in Redis. So the file has one moment, and the node serves on.
+ * the store, as in Redis. So the file is a point-in-time copy, and the node
+ * continues to serve.
  *
- * The child writes PATH.part, syncs it, and renames it. A file that was
- * imported is first kept as PATH.imported.
+ * The child writes PATH.part, syncs it, and renames it. An RDB file that the
+ * node has imported is first kept as PATH.imported.
  *
  * Failure cases, after each of which PATH is unchanged:
  *   the disk or the memory becomes short   the child gives up, before the node
@@ -20,9 +21,12 @@
 #include "node/store/store.h"
 #include "util/err.h"
 
+/* What to save, and where. */
 struct save_order {
     const char *path, *data_dir;
-    const char *note; /* for rdb_known.h */
+    /* The hash of the data, which is recorded for the new file
+     * (rdb_known.h). */
+    const char *note;
     struct store *store;
     uint64_t clock_ms;
     uint64_t memory_limit; /* of both processes together */

@@ -1,3 +1,4 @@
+/* Decides when the node writes its RDB file; see saver.h. */
 #include "node/daemon/saver.h"
 
 #include <inttypes.h>
@@ -20,7 +21,8 @@ static bool is_enabled(const struct daemon *d)
     return d->config->rdb_file[0] != '\0';
 }
 
-static struct saver_mark present_mark(const struct daemon *d)
+/* The hash of the data, and the number of changes so far. */
+static struct saver_mark current_data_version(const struct daemon *d)
 {
     struct store_stats stats;
     struct saver_mark m;
@@ -36,7 +38,7 @@ static struct saver_mark present_mark(const struct daemon *d)
  * a file of an earlier run is current. */
 static uint64_t count_changes(struct daemon *d)
 {
-    struct saver_mark now = present_mark(d), *file = &d->saver.file;
+    struct saver_mark now = current_data_version(d), *file = &d->saver.file;
 
     if (strcmp(now.hash, file->hash) == 0) {
         *file = now;
@@ -66,8 +68,9 @@ static void start(struct daemon *d)
     s->n_started++;
     s->job_is_requested = s->is_requested;
     s->is_requested = false;
-    s->next = present_mark(d);
+    s->next = current_data_version(d);
     s->started_ms = daemon_now_ms();
+    /* store_source is the phase of a migration or restore into this cluster. */
     if (store_source(order.store) == STORE_SOURCE_RESTORING) {
         err_set(&s->failure, ERR_AGAIN,
                 "cannot write %s: a restore is in progress; finish it first",
@@ -98,6 +101,7 @@ static void reap(struct daemon *d, bool waits)
                      daemon_now_ms() - s->started_ms);
 }
 
+/* No job may be running, and the store must hold only committed changes. */
 static bool can_start(const struct daemon *d)
 {
     return d->saver.job.pid == 0 &&
@@ -171,6 +175,8 @@ static bool is_at_save_point(struct daemon *d)
     return false;
 }
 
+/* Whether the RDB file exists, and this node has written or imported it. For
+ * any other file, rdb_known_read leaves the field `note` empty. */
 static bool may_refresh(struct daemon *d)
 {
     const struct config *c = d->config;
@@ -230,7 +236,8 @@ void saver_take_shutdown(struct daemon *d, uint32_t argc,
     }
 }
 
-/* The other members of a cluster write on, so its file could not be current. */
+/* By default, a member of a larger cluster does not save when it stops: the
+ * other members continue to write, so its file could not be current. */
 void saver_plan_stop(struct daemon *d)
 {
     struct saver *s = &d->saver;

@@ -18,7 +18,7 @@ struct daemon;
 
 enum saver_stop { SAVER_STOP_DEFAULT, SAVER_STOP_SAVE, SAVER_STOP_NOSAVE };
 
-/* A state of the store. */
+/* Identifies the contents of the store at one moment. */
 struct saver_mark {
     char hash[RDB_KNOWN_TEXT_BYTES];
     uint64_t n_changes; /* of the store until then */

@@ -3,8 +3,9 @@
  * learns of such a node when the node connects to it, or when the node answers
  * at the address of a member or at an address that an operator has given.
  *
- * A seat is a member that has a number and an address, but no node yet. The
- * leader assigns the seat to the empty node that answers at that address.
+ * A seat is a placeholder in the Raft configuration: a member that has a number
+ * and an address, but no node yet. The leader assigns the seat to the empty
+ * node that answers at that address.
  */
 #include "node/daemon/private.h"
 

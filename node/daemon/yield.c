@@ -1,3 +1,5 @@
+/* Decides whether the event loop calls sched_yield. `debt` is the cost of
+ * recent yields that took long, counted in reads; see yield.h. */
 #include "node/daemon/yield.h"
 
 bool yield_is_due(struct yield *y, uint64_t now_us, uint64_t n_reads,

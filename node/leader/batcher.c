@@ -2,7 +2,11 @@
  *
  * Writes that arrive while a batch is being committed are submitted together
  * afterwards, because each batch costs a message and a sync on each follower.
- */
+ *
+ * A trial runs queued writes on the leader's store and then undoes them, to
+ * find their effects before they are logged (trial.h). A poll is a write that
+ * changes nothing, such as LPOP on an empty list (polls.h). The origin of a
+ * write is the node that received it from its client. */
 #include "node/leader/private.h"
 
 #include <assert.h>
@@ -11,8 +15,9 @@
 
 enum { BATCH_BYTES = 1024 * 1024 }; /* are submitted without a delay */
 
-/* Whether long work keeps all queued writes from running, so that their keys
- * would age in the log. A long read delays only the clients of this node. */
+/* Whether a long command or script on the state machine keeps all queued writes
+ * from running. If they were logged now, their times to live would already run
+ * while they wait. A long read delays only the clients of this node. */
 static bool awaits_work(const struct leader *l)
 {
     bool waits = machine_work_us(l->machine) > LEADER_LONG_WORK_US;
@@ -86,6 +91,9 @@ static size_t n_ready(struct leader *l)
     return n;
 }
 
+/* Whether any of the first n writes needs a log entry. A write that has changed
+ * nothing needs none, but its result is kept until the origin confirms it with
+ * a receipt (receipts.h), and the size of such results is limited. */
 static bool needs_entries(const struct leader *l, size_t n)
 {
     uint64_t kept_bytes = l->receipts.bytes;
@@ -142,6 +150,8 @@ void batcher_submit(struct leader *l, bool force)
     if (l->writes.n == 0 || !may_submit(l) || (!force && should_wait(l))) {
         return;
     }
+    /* After the wall clock has jumped ahead, wait until the voters have
+     * reported their clocks. */
     l->awaits_time = !force && cluster_time_checks_step(l->replica);
     if (l->awaits_time) {
         return;

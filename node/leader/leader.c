@@ -1,5 +1,9 @@
 /* Admits writes, and passes the calls of the replica to the parts of a leader.
- */
+ *
+ * A trial runs queued writes on the leader's store and then undoes them, to
+ * find their effects before they are logged (trial.h). A sweep is a log entry
+ * that deletes expired keys. The origin of a write is the node that received it
+ * from its client. */
 #include "node/leader/private.h"
 
 #include <assert.h>
@@ -34,8 +38,8 @@ bool leader_lacks_space(struct leader *l)
 }
 
 /* proposal_visit_cb */
-static void note_flush(void *ctx, const struct command *c, uint32_t argc,
-                       const struct bytes *argv)
+static void detect_flush(void *ctx, const struct command *c, uint32_t argc,
+                         const struct bytes *argv)
 {
     (void)argc;
     (void)argv;
@@ -43,8 +47,11 @@ static void note_flush(void *ctx, const struct command *c, uint32_t argc,
         c->code == COMMAND_CODE_FLUSHALL || c->code == COMMAND_CODE_FLUSHDB;
 }
 
-/* A request with a script or token is judged by its effects, after its trial.
- * It may be a repeated ONCE, which must get its stored reply. */
+/* Decide how much of a filling disk a write may use. WRITE_SPACE_JOB is for
+ * queue workers that take or record a job, and WRITE_SPACE_LAST may use the
+ * last reserve. A request with a script or an idempotency token (ONCE) is
+ * judged by its effects, after its trial. It may be a retry, which must get its
+ * stored reply. */
 enum write_space leader_space_of(const struct leader *l,
                                  const struct proposal *p)
 {
@@ -57,7 +64,7 @@ enum write_space leader_space_of(const struct leader *l,
                    ? WRITE_SPACE_JOB
                    : WRITE_SPACE_GROWS;
     }
-    proposal_visit(p, note_flush, &flushes);
+    proposal_visit(p, detect_flush, &flushes);
     return flushes || proposal_changes_users(p) ? WRITE_SPACE_LAST
                                                 : WRITE_SPACE_DELETES;
 }
@@ -107,6 +114,8 @@ int leader_propose(struct leader *l, uint64_t term, void *payload,
     return rv;
 }
 
+/* Remove a write from the queue at the request of its origin, unless a trial
+ * has run it. */
 bool leader_recall(struct leader *l, uint64_t term, uint64_t origin,
                    uint64_t request_id)
 {
@@ -162,6 +171,7 @@ static void on_applied(void *ctx, uint64_t term, const struct proposal *p,
     users_applied(l, p);
     memory_applied(l, term, p);
     memory_count_jobs(l, p, outcome);
+    /* Record whether the write was a poll: one that has changed nothing. */
     polls_note(&l->polls, p,
                outcome->after.n_changes != outcome->before.n_changes);
     trial_applied(l, term, p);
@@ -197,6 +207,7 @@ static uint64_t on_clock_ms(void *ctx)
     return leader_clock(ctx);
 }
 
+/* Advance the replicated clock by a log entry, for the read barrier. */
 static bool on_settle(void *ctx, uint64_t clock_ms)
 {
     return expiry_advance_clock(ctx, clock_ms);

@@ -1,6 +1,9 @@
 /* Owns a write from its arrival at the leader until it is logged, or answered
  * without an entry. Every node has a struct leader, which holds writes only
- * while that node leads. README.md has the design.
+ * while that node leads. README.md has the design. A trial runs queued writes
+ * on the leader's store and then undoes them, to find their effects before they
+ * are logged (trial.h). The origin of a write is the node that received it from
+ * its client.
  *
  * Calling sequence: leader_new, leader_configure, leader_attach; then the
  * replica drives it. Close the replica before leader_free.
@@ -15,18 +18,23 @@
 
 struct leader;
 
+/* The last macro appends the name of the limit, " (limit disk)". */
 #define LEADER_ERROR_NOSPACE                                                   \
     "NOSPACE the disk of the leader is full, or those of too many followers; " \
     "free space there (reads continue)" LIMIT_MARK_DISK
 
 struct leader_options {
-    uint64_t memory_max;            /* of the data; 0: no limit */
-    unsigned script_timeout_ms;     /* for the scripts of a request */
-    uint64_t script_memory_max;     /* of Lua; 0: 128 MiB */
-    uint64_t token_memory_max;      /* 0: a share of memory_max */
-    uint64_t request_bytes_max;     /* of a reply, or the writes of a script */
-    struct worker_keys worker_keys; /* the lists are retained */
-    bool entry_may_grow, lua_may_grow; /* as in struct eval_host */
+    uint64_t memory_max;        /* of the data; 0: no limit */
+    unsigned script_timeout_ms; /* for the scripts of a request */
+    uint64_t script_memory_max; /* of Lua; 0: 128 MiB */
+    /* For the idempotency tokens of ONCE; 0: a share of memory_max. */
+    uint64_t token_memory_max;
+    uint64_t request_bytes_max; /* of a reply, or the writes of a script */
+    /* Patterns for the keys of job queues; the lists are retained. */
+    struct worker_keys worker_keys;
+    /* Whether a script may use free memory to exceed request_bytes_max, and to
+     * exceed script_memory_max. */
+    bool entry_may_grow, lua_may_grow;
 };
 
 /* Proposals are borrowed. Each callback may be NULL; `unlogged` only if
@@ -37,22 +45,27 @@ struct leader_events {
      * changes nothing. */
     bool (*may_skip_log)(void *ctx, const struct proposal *request);
     /* Such a request is done, and p has its reply. This precedes any entry of a
-     * later request. is_applying: an entry is about to be applied, so no task
-     * may begin before replica_events.applied; a request of another node has
-     * got an entry by then (receipts.h). */
+     * later request. is_applying: an entry is about to be applied, so no long
+     * read or trial may begin before replica_events.applied; a request of
+     * another node has got an entry by then (receipts.h). */
     void (*unlogged)(void *ctx, const struct proposal *p, bool is_applying);
-    /* A trial has run a script for so long. The callback must not use the
-     * store. */
+    /* A trial has run a script for `us` microseconds. The callback must not use
+     * the store. */
     void (*tried)(void *ctx, const struct proposal *request, uint64_t us);
-    /* Like replica_events.listeners, but messages are only counted. */
+    /* The subscribers, as in replica_events.listeners. A trial only counts
+     * them, and sends no messages. */
     const struct command_events *(*listeners)(void *ctx);
-    void (*caught)(void *ctx, struct bytes error); /* as in struct eval_host */
+    /* A command has failed, and its script has continued, as after
+     * redis.pcall. */
+    void (*caught)(void *ctx, struct bytes error);
     /* A script has run a command. The callback must not use the store. */
     void (*called)(void *ctx, const struct eval_call *call);
     /* A trial has run the reads of a request, which no entry will repeat. */
     void (*looked_up)(void *ctx, const struct command_env *env);
-    /* eval_host.track, for a write of this node. */
+    /* For CLIENT TRACKING: a script from a client of this node has read a key
+     * that it has not declared. */
     void (*track)(void *ctx, uint64_t request_id, struct bytes key);
+    /* Whether a write may wake a blocked client. */
     eval_wakes_cb *wakes;
     /* A trial has replaced a write of this node by `result`, an encoded
      * proposal. Writes that the callback proposes can join that trial. */
@@ -63,7 +76,7 @@ struct leader_events {
 struct leader *leader_new(const struct leader_events *events);
 /* Set or change the options, which are copied. */
 void leader_configure(struct leader *l, const struct leader_options *options);
-/* Become the writer of a replica that has just opened. */
+/* Begin to submit the log entries of a replica that has just opened. */
 void leader_attach(struct leader *l, struct replica *r);
 void leader_free(struct leader *l);
 
@@ -77,8 +90,8 @@ bool leader_lacks_space(struct leader *l);
  * replica_events.room; ERR_MEMORY; ERR_INVALID; ERR_NOMEM. */
 int leader_propose(struct leader *l, uint64_t term, void *payload,
                    uint32_t size);
-/* As leader: whether a write that is proposed now finds the users of a group
- * (user_group) as they were after the entry `index`. */
+/* As leader: whether a write that is proposed now finds the ACL users whose
+ * names hash to `group` (user_group) as they were after the entry `index`. */
 bool leader_has_same_user(const struct leader *l, unsigned group,
                           uint64_t index);
 /* As leader: true only if no entry after `index` that a client can have seen
@@ -96,14 +109,15 @@ int leader_kill_script(struct leader *l);
 uint64_t leader_n_replayed_trials(const struct leader *l);
 /* The memory of Lua; 0 until this node has run a script. */
 uint64_t leader_lua_bytes(const struct leader *l);
-/* The clock for the next write; in a term, only a rewind decreases it. */
+/* The clock for the next write; in a term, it decreases only by a rewind, a log
+ * entry that sets the replicated clock back. */
 uint64_t leader_clock(struct leader *l);
 
 /* For oom_refuses. It includes the queued writes only while this node leads. */
 struct oom_memory leader_memory(const struct leader *l);
 /* Lower memory_max until the next call, so that the data can grow by at most
  * free_bytes. Fragmentation and buffers take memory that it does not count.
- * Above that limit, workers can add at most last_bytes. */
+ * Above that limit, the workers of job queues can add at most last_bytes. */
 void leader_set_free_memory(struct leader *l, uint64_t free_bytes,
                             uint64_t last_bytes);
 /* Send memory_max to the peers, and take over a lower one of a connected voter.

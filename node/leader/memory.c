@@ -1,3 +1,10 @@
+/* Counts the memory of the data and of unapplied writes, and admits writes.
+ *
+ * A trial runs queued writes on the leader's store and then undoes them, to
+ * find their effects before they are logged (trial.h). A step is the unit by
+ * which the workers of job queues may exceed the memory limit: about 1/16 of
+ * that limit, at most 96 MiB (node/machine/oom.h). A token is the idempotency
+ * key of a ONCE request, stored with its reply. */
 #include "node/leader/memory.h"
 
 #include "node/command/bound.h"
@@ -84,7 +91,8 @@ static void report_full(struct leader *l, uint64_t smallest_voter)
     }
 }
 
-/* Return leader_memory, and store its base for the next call. */
+/* Return leader_memory, and store its base (the size at which the steps begin)
+ * for the next call. */
 static struct oom_memory follow_limit(struct leader *l)
 {
     struct oom_memory memory = leader_memory(l);
@@ -146,9 +154,9 @@ static bool surely_fits(const struct leader *l, uint64_t more_bytes)
                shared_limit(l);
 }
 
-/* The steps must also fit into a voter with less memory, wherever they begin on
- * this node. If that voter is short of memory, its limit is a store_memory_min.
- */
+/* The most data that the processes can hold. The steps must also fit into a
+ * voter with less memory, wherever they begin on this node. If that voter is
+ * short of memory, its limit is a store_memory_min. */
 static uint64_t ceiling(const struct leader *l, const struct store_size *size)
 {
     struct oom_memory voter = {.max = l->memory.voters_max};
@@ -330,8 +338,9 @@ static bool must_wait_for_growth(const struct leader *l,
 /* Whether the process lacks the memory to copy a large request, and those
  * before it, into the log and into the store. A trial would find that out too
  * late. */
-static bool lacks_copies(const struct leader *l,
-                         const struct oom_memory *memory, uint64_t size)
+static bool lacks_memory_for_copies(const struct leader *l,
+                                    const struct oom_memory *memory,
+                                    uint64_t size)
 {
     return size > LARGE_BYTES && l->memory.ceiling > 0 &&
            memory->used + queued_bytes(l) + 2 * size > l->memory.ceiling;
@@ -447,13 +456,15 @@ int memory_admit(struct leader *l, const struct proposal *p,
         expiry_frees_memory(l, bytes)) {
         return ERR_BUSY;
     }
-    /* Popped elements return above all steps, if the processes can hold them. A
-     * gateway tries again; a node would not. */
+    /* Popped elements may be put back even above all steps. If the processes
+     * cannot hold them, refuse only the write of a gateway (a proxy for
+     * clients; its writes have a stamp.session). A gateway tries again, and a
+     * node would not. */
     if (p->restores && p->stamp.session != 0 && memory.ceiling > 0 &&
         memory.used + size > memory.ceiling) {
         return ERR_MEMORY;
     }
-    if (lacks_copies(l, &memory, size)) {
+    if (lacks_memory_for_copies(l, &memory, size)) {
         if (queued_bytes(l) > LARGE_BYTES) {
             return ERR_BUSY;
         }
@@ -474,7 +485,8 @@ int memory_admit(struct leader *l, const struct proposal *p,
             return ERR_MEMORY;
         }
     } else if (growth_bytes(&growth) > oom_free_bytes(&memory)) {
-        /* bound_may_exceed ignores the pending entries of a group. */
+        /* bound_may_exceed ignores the pending entries of a stream's consumer
+         * group. */
         is_measured = proposal_calls(p, COMMAND_DRAINS);
     }
     if (!is_measured && (must_wait(l, &memory, &growth) ||

@@ -1,7 +1,9 @@
 /*
  * Counts the memory that node/machine/oom.h needs to decide which requests get
  * -OOM: the limit of the voter with the least memory, and the bytes that
- * proposals will add when they are applied. Thread: the loop.
+ * proposals will add when they are applied. A trial runs queued writes on the
+ * leader's store and then undoes them, to find their effects before they are
+ * logged (trial.h). Thread: the loop.
  */
 #ifndef NODE_LEADER_MEMORY_H
 #define NODE_LEADER_MEMORY_H
@@ -26,23 +28,28 @@ struct memory {
     } peers[CLUSTER_MEMBERS_MAX]; /* by replica_peer_in */
     /* The lowest memory limit of the other voters; 0: no limit. */
     uint64_t voters_max;
-    /* A lower limit for the data while the machine is short of memory (see
+    /* A lower limit for the data while the process is short of memory (see
      * leader_set_free_memory); 0: unknown. */
     uint64_t fitting_bytes;
-    uint64_t base, ceiling, follow_up_bytes; /* see struct oom_memory */
+    /* As in struct oom_memory: the size from which queue workers may exceed the
+     * limit, the most data that the processes can hold, and the bytes of jobs
+     * that other jobs have enqueued above the limit. */
+    uint64_t base, ceiling, follow_up_bytes;
+    /* The ids of the jobs that queue workers have taken. */
     struct job_ids job_ids;
 
     uint64_t report_ms; /* when memory_full may be logged again */
     uint64_t shared_ms; /* when this node last sent its limit to peers */
 };
 
-/* The bytes that count towards the limit. Deleted data and the
- * tokens do not count: no command can free them, and they have other limits. */
+/* The bytes that count towards the limit. Deleted data and the idempotency
+ * tokens of ONCE do not count: no command can free them, and they have other
+ * limits. */
 uint64_t memory_data_bytes(const struct store_size *size);
 /* Store the memory limit that a peer has sent. */
 void memory_peer_limit(struct leader *l, uint64_t id, uint64_t memory_max);
 /* leader_memory for the next request of a trial. Queued requests count only up
- * to the limit: above it, each is measured in its own turn. */
+ * to the limit: above it, each is measured when the trial runs it. */
 struct oom_memory memory_in_trial(const struct leader *l);
 /* The limits of size, time and memory for a request that the leader is about to
  * run in a trial (trial.h). */
@@ -50,9 +57,10 @@ struct command_limits memory_request_limits(const struct leader *l,
                                             const struct oom_memory *memory);
 
 /* Decide whether a write may enter the queue. If so, set its growth, count
- * that, and set its state: ready, undecided or in need of a trial. p is its
- * decoded form. Errors: ERR_MEMORY if it must get -OOM; ERR_BUSY if it must be
- * proposed again after earlier writes are applied. */
+ * that, and set its state: ready, in need of a trial, or undecided until the
+ * trials of earlier writes have run. p is its decoded form. Errors: ERR_MEMORY
+ * if it must get -OOM; ERR_BUSY if it must be proposed again after earlier
+ * writes are applied. */
 int memory_admit(struct leader *l, const struct proposal *p,
                  struct queued_write *w);
 /* Whether an undecided write with this growth could reach a limit
@@ -74,9 +82,9 @@ void memory_submitted(struct leader *l, uint64_t last_index);
 void memory_release(struct leader *l, const struct write_growth *growth);
 /* Stop counting the expected growth of an applied entry of the given term. */
 void memory_applied(struct leader *l, uint64_t term, const struct proposal *p);
-/* Count the jobs that an applied entry has popped, or pushed as a follow-up,
- * and keep their ids. Every node counts, so that a new leader gives the same
- * answers. */
+/* Count the jobs that an applied entry has popped, or pushed on behalf of
+ * another job, and keep their ids. Every node counts, so that a new leader
+ * gives the same answers. */
 void memory_count_jobs(struct leader *l, const struct proposal *p,
                        const struct machine_outcome *outcome);
 /* Stop counting all proposals, after a change of role or term dropped them. */

@@ -1,5 +1,7 @@
-/* The state of a leader. Only the file that a part is named after changes it;
- * tests/tidy/owners.sh checks this. Thread: the loop. */
+/* The state of a leader. Each part of struct leader is changed only by the file
+ * of the same name; tests/tidy/owners.sh checks this. A trial runs queued
+ * writes on the leader's store and then undoes them, to find their effects
+ * before they are logged (trial.h). Thread: the loop. */
 #ifndef NODE_LEADER_PRIVATE_H
 #define NODE_LEADER_PRIVATE_H
 
@@ -17,27 +19,28 @@
 #include "node/replica/cluster_time.h"
 #include "node/replica/writer.h"
 
-/* A write that waits behind longer work gets its time after that work. */
+/* If a command or script runs for longer than this, the writes that wait for it
+ * get their timestamps only after it has ended. */
 enum { LEADER_LONG_WORK_US = 100000 };
 
 struct leader {
     struct replica *replica;
-    struct machine *machine;  /* of the replica */
-    const struct node_io *io; /* likewise */
+    struct machine *machine;  /* the state machine of the replica */
+    const struct node_io *io; /* clocks, network and server log */
     uint64_t id;              /* of this node */
     struct leader_options options;
     struct leader_events events;
     struct writes writes;
     struct batch_delay delay; /* batcher.c */
-    bool awaits_time;         /* likewise; see cluster_time_checks_step */
+    bool awaits_time; /* batcher.c waits because the wall clock has jumped */
     struct trial trial;
-    struct unlogged unlogged;
-    struct receipts receipts;
-    struct polls polls;
-    struct memory memory;
-    struct expiry expiry;
-    struct users users;
-    struct touched touched;
+    struct unlogged unlogged; /* replies of writes that need no log entry */
+    struct receipts receipts; /* such replies that other nodes must confirm */
+    struct polls polls;       /* predicts which writes will change nothing */
+    struct memory memory;     /* decides about -OOM */
+    struct expiry expiry;     /* the replicated clock, and expired keys */
+    struct users users;       /* the latest changes of ACL users */
+    struct touched touched;   /* the keys of the latest entries, for WATCH */
 };
 
 /* replica_check_space for one more write of this size, after those that wait.
@@ -47,7 +50,8 @@ int leader_check_space(struct leader *l, uint64_t size, enum write_space use);
  * for this one, so it would wait forever. */
 int leader_check_space_at(struct leader *l, size_t i, uint64_t size,
                           enum write_space use);
-/* Classify a decoded proposal. Changes p->argv unless it is a command. */
+/* Decide how much of a filling disk a decoded proposal may use. Changes p->argv
+ * unless it is a command. */
 enum write_space leader_space_of(const struct leader *l,
                                  const struct proposal *p);
 

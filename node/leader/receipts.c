@@ -1,3 +1,6 @@
+/* Keeps the results of writes that changed nothing and got no log entry, until
+ * the origin, the node that forwarded the write, confirms the result with a
+ * message called a receipt; see receipts.h. */
 #include "node/leader/receipts.h"
 
 #include <assert.h>
@@ -66,6 +69,8 @@ void receipts_message(struct leader *l, const struct wire_message *m)
 {
     struct receipts *all = &l->receipts;
 
+    /* A receipt uses the fields of `as.stop`. A status other than 0 asks for a
+     * log entry instead of the result. */
     if (m->as.stop.term != replica_term(l->replica)) {
         return;
     }

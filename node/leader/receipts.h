@@ -43,7 +43,7 @@ void receipts_message(struct leader *l, const struct wire_message *m);
 /* The time at which the unconfirmed results must be logged; UINT64_MAX: there
  * are none. */
 uint64_t receipts_deadline_ms(const struct leader *l);
-/* Stage all results as entries. */
+/* Add all results to the next batch of log entries. */
 void receipts_stage(struct leader *l);
 /* Drop all results. The nodes that still wait for them send their writes again,
  * to the next leader. */

@@ -1,4 +1,5 @@
-/* The keys that the latest entries have written; see touched.h. */
+/* Finds out whether the latest log entries may have written a key that a
+ * transaction watches; see touched.h. */
 #include "node/leader/private.h"
 
 #include <stdlib.h>
@@ -9,7 +10,8 @@
 
 enum {
     N_HASHES = 16384,
-    /* One transaction causes no more reading, which takes a few ms. */
+    /* At most this much of the log is read for one transaction, which takes a
+     * few ms. */
     ENTRIES_MAX = 4096,
     BYTES_MAX = 1024 * 1024
 };
@@ -26,9 +28,11 @@ static uint64_t *index_of(const struct touched *t, struct bytes key)
 }
 
 /* proposal_visit_cb. The writes that do not name their keys are FLUSHALL,
- * FLUSHDB, SWAPDB and IMPORT, which all have COMMAND_NO_TRIAL. */
-static void note_command(void *ctx, const struct command *c, uint32_t argc,
-                         const struct bytes *argv)
+ * FLUSHDB, SWAPDB and IMPORT, which all have the flag COMMAND_NO_TRIAL. Here
+ * that flag only serves to recognize them, and they count as writes of all
+ * keys. */
+static void record_written_keys(void *ctx, const struct command *c,
+                                uint32_t argc, const struct bytes *argv)
 {
     const struct reading *r = ctx;
     struct command_keys keys;
@@ -60,7 +64,7 @@ static void read_entry(struct leader *l, struct reading *r, uint64_t index)
     }
     r->index = index;
     r->bytes += size;
-    proposal_visit(&p, note_command, r);
+    proposal_visit(&p, record_written_keys, r);
     proposal_clear(&p);
     block_unref(block);
 }

@@ -1,9 +1,10 @@
 /* Finds out whether the latest entries may have written a watched key, so that
- * EXEC needs no read barrier. README.md has the proof.
+ * EXEC needs no read barrier (ReadIndex). README.md has the proof.
  *
- * The answer errs only on one side. Keys are told apart by a hash of their
- * name, in any database, and a write counts even if it has changed nothing. An
- * entry that is not read counts as a write of all keys.
+ * The answer can be a false positive, but never a false negative. Keys are told
+ * apart by a hash of their name, in any database, and a write counts even if it
+ * has changed nothing. An entry that is too large to read, or not readable,
+ * counts as a write of all keys.
  *
  * Entries are read only when a transaction asks for them, and normally once.
  *

@@ -1,3 +1,10 @@
+/* Runs trials. A trial executes queued writes on the leader's store, records
+ * their effects and replies for the log, and undoes all changes; see trial.h.
+ *
+ * The trial runs on a second stack (a fiber), so that it can pause: "pace"
+ * functions pause it if it has run for long, and let the event loop run. A poll
+ * is a write that changes nothing, such as LPOP on an empty list (polls.h). The
+ * origin of a write is the node that received it from its client. */
 #include "node/leader/private.h"
 
 #include <assert.h>
@@ -246,9 +253,10 @@ static void drop_log(void *ctx, enum script_log_level level, struct bytes text)
     (void)text;
 }
 
-/* A request has changed nothing, but its TIME needs an entry. Run it again with
- * a TIME that the log covers. If the result is the same, the request counts as
- * having got that TIME. Returns false if the second run has left changes. */
+/* A script has changed nothing, but has read a TIME after the replicated clock,
+ * which would need a log entry. Run it again with a TIME that is not after that
+ * clock. If the result is the same, the request counts as having got that TIME.
+ * Returns false if the second run has left changes. */
 static bool try_logged_time(struct leader *l, const struct proposal *p,
                             struct command_env *env, struct eval_host host,
                             struct effects *effects)
@@ -355,6 +363,7 @@ static bool try_poll(struct leader *l, size_t i, const struct proposal *p,
 {
     struct trial *t = &l->trial;
     uint64_t before = store_n_changes(env->store);
+    /* Detects whether the write would send a keyspace notification. */
     struct notify_probe probe;
     bool more = true;
 
@@ -379,7 +388,8 @@ static bool try_poll(struct leader *l, size_t i, const struct proposal *p,
     return more;
 }
 
-/* Whether a trial gives exactly the state that applying this entry gives. */
+/* Whether a trial gives exactly the state that applying this entry gives. It
+ * does not for a rewind, an entry that sets the replicated clock back. */
 static bool is_exact(const struct proposal *p)
 {
     return !p->rewinds && !proposal_calls(p, COMMAND_NO_TRIAL);
@@ -392,7 +402,8 @@ static struct command_env env_for(struct leader *l, const struct proposal *p)
                            number_max(p->clock_ms, l->trial.clock_ms));
 }
 
-/* Make the changes of an entry, only so that later requests see them. */
+/* Make the changes of an entry, only so that later requests see them. A sweep
+ * is an entry that deletes expired keys. */
 static void run_silently(struct trial *t, const struct proposal *p,
                          struct command_env *env)
 {

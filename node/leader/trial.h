@@ -1,6 +1,6 @@
 /*
- * Replaces queued requests that have scripts or ONCE tokens by log entries with
- * their effects.
+ * Replaces queued requests that have scripts or ONCE tokens (idempotency keys)
+ * by log entries with their effects.
  *
  * The leader replays the unapplied entries of its log, runs the queued requests
  * up to the last such request, records their effects, and undoes all changes.
@@ -18,7 +18,8 @@
  * head of the queue run in a trial if they will probably change nothing
  * (polls.h).
  *
- * A trial runs as a task of the machine, which undoes its changes.
+ * A trial runs as a task of the state machine (node/machine/machine.h), which
+ * undoes its changes.
  */
 #ifndef NODE_LEADER_TRIAL_H
 #define NODE_LEADER_TRIAL_H
@@ -33,9 +34,10 @@ struct leader;
 
 enum { TRIAL_RESULTS_MAX = 16 }; /* trials whose entries are not applied */
 
-/* The state hash that the trial of a request has reached. Applying the logged
- * effects of the request must give the same hash. */
+/* The hash of the whole store that the trial of a request has reached. Applying
+ * the logged effects of the request must give the same hash. */
 struct trial_result {
+    /* origin is the node that received the request from its client. */
     uint64_t term, origin, request_id;
     struct checksum128 hash;
 };
@@ -59,10 +61,11 @@ struct trial {
     int error; /* an error after which the node must exit */
     /* The replicated clock after the requests that have run so far. */
     uint64_t clock_ms;
-    /* The time limit of the running request, in the time that machine_pace
-     * returns. */
+    /* The time limit of the running request, as the running time of the trial
+     * without its pauses. */
     uint64_t end_us;
     uint64_t retry_ms; /* no trial begins before this time; 0: no delay */
+    /* Limits the rate of redis.log: each line moves this time ahead. */
     uint64_t logged_until_ms;
     /* The next trial waits until the whole log is applied. */
     bool awaits_log;

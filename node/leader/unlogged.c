@@ -1,3 +1,6 @@
+/* Answers writes that have changed nothing, without a log entry. The reply (a
+ * result) waits until a commit, or a round of the read barrier (ReadIndex),
+ * confirms that this node still leads; see unlogged.h. */
 #include "node/leader/unlogged.h"
 
 #include <assert.h>
@@ -14,8 +17,9 @@ struct result {
     uint32_t size;
 };
 
-/* A result waits for the entry before it, or else for the next. A round for the
- * latter would be sooner, but delays the commit. */
+/* A result waits for the commit of the entry before it in its batch, or else
+ * for that of the next entry. In the second case, a round of the read barrier
+ * would confirm it sooner, but would delay the commit. */
 void unlogged_add(struct leader *l, void *block, uint32_t size, bool is_batched)
 {
     struct unlogged *u = &l->unlogged;
@@ -122,7 +126,8 @@ void unlogged_flush(struct leader *l)
         index_of(u->reads.results.last) <= replica_last_index(l->replica)) {
         return;
     }
-    /* A round does not prove that the replayed entries are committed. */
+    /* The requests may have seen entries that are not applied yet, and a round
+     * does not prove that those are committed. */
     if (replica_applied(l->replica) < replica_last_index(l->replica)) {
         return;
     }

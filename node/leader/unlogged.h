@@ -1,12 +1,13 @@
 /*
  * Answers writes and scripts that have changed nothing, without a log entry.
  *
- * The trial of such a request gives a result: a proposal with a reply and no
+ * The leader first runs such a request in a trial, a run that is undone
+ * afterwards (trial.h). That gives a result: a proposal with a reply and no
  * effects. The result waits here until it is certain that the request saw the
  * current data. A committed entry of the same term confirms this, and so does a
- * round of the read barrier. If an entry of a later term is applied first, the
- * result is dropped, and the service sends the request again. README.md has the
- * proof.
+ * round of the read barrier (ReadIndex). If an entry of a later term is applied
+ * first, the result is dropped, and the service sends the request again.
+ * README.md has the proof.
  *
  * Thread: the loop.
  */
@@ -41,8 +42,8 @@ struct unlogged {
 };
 
 /* As leader: keep a result until it is confirmed. is_batched: its batch has
- * entries, and those before it are staged. Takes ownership of the block. The
- * node exits if it has no memory for the result. */
+ * entries, and those before it were passed to replica_stage. Takes ownership of
+ * the block. The node exits if it has no memory for the result. */
 void unlogged_add(struct leader *l, void *block, uint32_t size,
                   bool is_batched);
 /* Start a round of the read barrier for the results that no entry will confirm.

@@ -1,4 +1,6 @@
-/* The latest changes of users; see users.h. */
+/* Tracks the latest changes of ACL users; see users.h. A group is one of 64
+ * buckets into which the names of users are hashed, and `groups` has a bit for
+ * each. */
 #include "node/leader/private.h"
 
 #include <string.h>

@@ -1,4 +1,4 @@
-/* Keeps a write out of the log if its user changes between the check of its
+/* Keeps a write out of the log if its ACL user changes between the check of its
  * rights and its place in the log.
  *
  * The node of the client checks the rights, and reports through which index it
@@ -7,8 +7,9 @@
  * again (node/client/access/revoke.h), and repeats the write if it is still
  * allowed.
  *
- * Users are told apart only by user_group, so a change can also delay the
- * writes of another user until it is applied.
+ * The names of users are hashed into 64 groups (user_group), and changes are
+ * tracked only by group. So a change can also delay the writes of another user
+ * until it is applied.
  *
  * Thread: the loop. */
 #ifndef NODE_LEADER_USERS_H

@@ -1,4 +1,9 @@
-/* The queue of writes, and the transitions of their states; see writes.h. */
+/* The queue of writes, and the transitions of their states; see writes.h.
+ *
+ * A trial runs queued writes on the leader's store and then undoes them, to
+ * find their effects before they are logged (trial.h). A poll is a write that
+ * changes nothing, such as LPOP on an empty list (polls.h). A rewind is a log
+ * entry that sets the replicated clock back. */
 #include "node/leader/private.h"
 
 #include <assert.h>
@@ -114,6 +119,8 @@ static void release(struct leader *l, struct queued_write *w)
     block_unref(w->block);
 }
 
+/* While the clocks of the voters disagree, an entry also carries the latest
+ * time that may be right. Encode the write again with that time. */
 static void set_latest(struct leader *l, struct queued_write *w,
                        uint64_t latest_ms)
 {
@@ -205,6 +212,8 @@ static void drop(struct leader *l, size_t i)
     memmove(q->all + i, q->all + i + 1, (q->n - i) * sizeof *q->all);
 }
 
+/* Drop a write at the request of its origin, the node that received it from its
+ * client. */
 bool writes_recall(struct leader *l, size_t first, uint64_t origin,
                    uint64_t request_id)
 {

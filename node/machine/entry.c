@@ -1,4 +1,8 @@
-/* Applies one committed entry to the store. */
+/* Applies one committed entry to the store.
+ *
+ * `machine` is the replicated state machine. A sweep is an entry that deletes
+ * expired keys, and a rewind is a sweep that also sets the replicated clock
+ * back (node/command/proposal.h). */
 #include <assert.h>
 
 #include "node/command/notify.h"

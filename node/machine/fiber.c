@@ -1,4 +1,6 @@
-/* Only the first entry into a stack uses ucontext, which makes a system call
+/* A second stack, on which a function can pause and return to its caller.
+ *
+ * Only the first entry into a stack uses ucontext, which makes a system call
  * for the signal mask. Later switches use _longjmp, whose fortified version
  * would take another stack for a corrupt one. */
 #undef _FORTIFY_SOURCE
@@ -50,7 +52,8 @@ static void arrived(struct side *from, void *frames)
 #endif
 }
 
-/* start: where `to` begins; NULL: it continues. */
+/* Switch to the other stack. start is the context in which `to` begins; NULL:
+ * it continues where it paused. */
 static void change(struct side *from, struct side *to, const ucontext_t *start)
 {
     if (_setjmp(from->place) != 0) {

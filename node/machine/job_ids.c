@@ -1,3 +1,6 @@
+/* Keeps the ids of the jobs that workers have taken from job queues, so that
+ * their later writes with those ids can be allowed above the memory limit; see
+ * job_ids.h. */
 #include "node/machine/job_ids.h"
 
 #include <ctype.h>
@@ -19,6 +22,8 @@ struct job_id {
 };
 
 struct scan {
+    /* What to do with each id that is found: look it up; also count a write for
+     * it; add it as that of a taken job; or add it and reset its count. */
     enum { MATCH, COUNT, TAKE, RENEW } purpose;
     struct job_id *slots;
     size_t n_bytes;

@@ -1,7 +1,8 @@
 /*
- * Keeps the ids of the jobs that workers have taken, for oom.h. A worker with a
- * pool of connections records its job on any of them, so only the id connects
- * that write with the pop.
+ * Keeps the ids of the jobs that the workers of job queues, such as Sidekiq,
+ * have popped. Writes with such an id may exceed the memory limit (oom.h). A
+ * worker with a pool of connections writes the state of its job on any of them,
+ * so only the id connects that write with the pop.
  *
  * An id is a UUID, or 24 or more hexadecimal digits. Only the first 16 ids of a
  * string count, and only the first 16 MiB of a request or reply. The table

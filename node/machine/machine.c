@@ -1,6 +1,6 @@
 /*
- * Creates and frees a machine, and replaces its store when a snapshot is
- * loaded.
+ * Creates and frees the replicated state machine, and replaces its store when a
+ * snapshot is loaded.
  */
 #include <assert.h>
 #include <stdlib.h>
@@ -54,8 +54,10 @@ void machine_set_space(struct machine *m, const struct machine_space *space)
     m->space = *space;
 }
 
-/* Whether a snapshot holds a quarter of a step, and the process has fewer than
- * n_steps left. */
+/* Whether the snapshot that is being written holds more than a quarter of a
+ * step in old versions of keys, and the process has fewer than n_steps of
+ * memory left. A step is about 1/16 of the memory limit, at most 96 MiB
+ * (oom.h). */
 static bool snapshot_leaves_less(const struct machine *m, uint64_t held_bytes,
                                  unsigned n_steps)
 {
@@ -66,11 +68,14 @@ static bool snapshot_leaves_less(const struct machine *m, uint64_t held_bytes,
                s->allocated_max;
 }
 
+/* Whether the snapshot must ignore its rate limit, to free its memory
+ * sooner. */
 bool machine_hurries_snapshot(const struct machine *m, uint64_t held_bytes)
 {
     return snapshot_leaves_less(m, held_bytes, 2 * OOM_STEPS);
 }
 
+/* Whether the next entry must wait for the snapshot. */
 bool machine_awaits_snapshot(const struct machine *m, uint64_t held_bytes)
 {
     return snapshot_leaves_less(m, held_bytes, 1);

@@ -30,7 +30,9 @@ enum machine_state {
     /* The store holds some of the changes of the entry that is being
      * applied. */
     MACHINE_APPLYING,
-    MACHINE_TRIAL,   /* the store has changes that will be undone */
+    /* A trial runs: the leader executes requests to find their effects, and
+     * will undo their changes. */
+    MACHINE_TRIAL,
     MACHINE_READING, /* a read has paused; the store must not change */
     /* A snapshot is being loaded; the machine holds only a copy of the
      * users. */
@@ -71,7 +73,7 @@ struct store *machine_store(struct machine *m);
 /* The other functions of this section work in every state. */
 
 /* The replicated clock in ms: the latest time of all entries since the last
- * rewind. It decides which keys have expired. */
+ * entry that set the clock back. It decides which keys have expired. */
 uint64_t machine_clock(const struct machine *m);
 /* store_next_expiry of the last committed state. */
 uint64_t machine_next_expiry(const struct machine *m);
@@ -110,7 +112,9 @@ void machine_on_touch(struct machine *m, store_touch_cb cb, void *ctx);
 /* The memory that the process has for the store; 0: unknown. */
 struct machine_space {
     uint64_t fitting_bytes; /* for the data */
-    uint64_t allocated_max; /* with deleted data, and all steps of oom.h */
+    /* With deleted data, and all that queue workers may add above the limit. */
+    uint64_t allocated_max;
+    /* The unit in which they may exceed the limit; see oom.h. */
     uint64_t step_bytes;
 };
 void machine_set_space(struct machine *m, const struct machine_space *space);
@@ -134,10 +138,11 @@ struct machine_outcome {
     int error;
     /* The reply for the client; the callback may empty the buffer. */
     struct buffer *reply;
-    /* The expired keys, fields and tokens that the entry has deleted. */
+    /* The expired keys, fields and idempotency tokens (ONCE) that the entry has
+     * deleted. */
     uint64_t n_expired;
     uint64_t n_expired_keys;
-    bool hit_new_limit; /* see struct command_env */
+    bool hit_new_limit; /* refused for a limit that release 0.1 lacked */
     struct store_counts before, after;
 };
 /* Called when an entry has been applied or abandoned. outcome is borrowed. */
@@ -160,7 +165,8 @@ const struct command_env *machine_applied_env(const struct machine *m);
 
 struct machine_task {
     void *ctx;
-    /* Runs on the second stack, and may pause in store_pace. */
+    /* Runs on the second stack, and may pause whenever the store reports
+     * progress (store_pace). */
     void (*run)(void *ctx);
     /* Called when the task has ended and the store is committed again. If error
      * is not 0, the changes of a trial could not be undone, and the store can

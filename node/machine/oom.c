@@ -1,10 +1,21 @@
+/* Decides which requests get -OOM; oom.h has the rules.
+ *
+ * The workers of job queues may exceed the memory limit, so that they can drain
+ * the queues. Above the limit are four thresholds, called lines, which are one
+ * step (oom_step_bytes) apart. Each kind of request may take the data up to its
+ * line. */
 #include "node/machine/oom.h"
 
 #include "node/command/category.h"
 #include "node/machine/machine.h"
 #include "util/number.h"
 
-enum line { LINE_ANYONE = 1, LINE_HOLDER, LINE_TAKER, LINE_RECORD };
+enum line {
+    LINE_ANYONE = 1, /* an ordinary write */
+    LINE_HOLDER,     /* a write of a client that has just popped a job */
+    LINE_TAKER,      /* a request that removes, moves or delivers an element */
+    LINE_RECORD      /* a write to a key in which workers record their jobs */
+};
 
 /* Four steps fit in the headroom of the process (node/daemon/options.c). */
 enum {
@@ -110,8 +121,8 @@ struct queue_search {
 };
 
 /* proposal_visit_cb */
-static void note_queue(void *ctx, const struct command *c, uint32_t argc,
-                       const struct bytes *argv)
+static void measure_queue(void *ctx, const struct command *c, uint32_t argc,
+                          const struct bytes *argv)
 {
     const struct queue_search *s = ctx;
 
@@ -124,7 +135,7 @@ struct oom_demand oom_begin(const struct oom_memory *memory,
     struct oom_demand d = {OOM_BEGIN, .holds_job = p->holds_job};
 
     if (oom_is_near(memory)) {
-        proposal_visit(p, note_queue,
+        proposal_visit(p, measure_queue,
                        &(struct queue_search){memory, p->db, &d.queue_bytes});
         d.actions = worker_actions_of(memory->keys, p) |
                     job_ids_actions(memory->job_ids, p);
@@ -168,7 +179,8 @@ static bool bars(const struct oom_memory *memory, const struct oom_demand *d)
            memory->used > memory->max + grace_bytes(memory, d->queue_bytes);
 }
 
-/* The data stop just below a line, so its stage begins a little earlier. */
+/* The data stop just below a line, so the stage of refusals that INFO reports
+ * for that line begins a little earlier. */
 struct oom_status oom_status(struct oom_memory memory)
 {
     uint64_t margin = oom_step_bytes(&memory) / STEP_SHARE;

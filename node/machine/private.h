@@ -1,4 +1,7 @@
-/* The state of a machine, for the files of this folder. */
+/* The fields of the replicated state machine, for the files of this folder. Its
+ * work is either a log entry that is applied, or a task: a long read, or a run
+ * of requests that is undone afterwards. Work runs in steps, between which it
+ * pauses for the event loop. */
 #ifndef NODE_MACHINE_PRIVATE_H
 #define NODE_MACHINE_PRIVATE_H
 
@@ -36,6 +39,7 @@ struct machine {
     /* The statistics of the last committed state, saved before work that can
      * pause and before a snapshot is loaded. */
     struct store_stats committed;
+    /* Called for each key that changes, for WATCH. */
     store_touch_cb touch;
     void *touch_ctx;
     struct machine_work work;

@@ -1,4 +1,8 @@
-/* The states of a machine, and the access to its store that each allows. */
+/* The states of the replicated state machine, and the access to its store that
+ * each allows.
+ *
+ * A trial is a run of requests on the leader's store that is undone afterwards
+ * (node/leader/trial.h). */
 #include <assert.h>
 
 #include "node/command/notify.h"

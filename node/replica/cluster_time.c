@@ -1,4 +1,9 @@
-/* Samples the clocks of the voters, and follows their majority. */
+/* Samples the clocks of the voters, and follows their majority.
+ *
+ * A sample gives a range for the wall clock of one voter. If the clocks of a
+ * majority do not agree, the time is called disputed; a node can also adopt the
+ * time of a voter that has seen them agree. A step is a jump of a wall
+ * clock. */
 #include "node/replica/cluster_time.h"
 
 #include <stdlib.h>
@@ -104,7 +109,8 @@ static void follow_majority(struct replica *r)
         t->source = CLUSTER_TIME_AGREED;
         t->base_ms = wall_ms(r) - monotonic_ms(r);
     } else if (t->source <= CLUSTER_TIME_DISPUTED) {
-        /* In doubt take the earliest time, which ends no stored key early. */
+        /* In doubt take the earliest time, which expires no stored key
+         * early. */
         t->source = CLUSTER_TIME_DISPUTED;
         t->base_ms = range.low_ms;
         t->latest_ms = range.high_ms;
@@ -198,6 +204,7 @@ static void send_clock(struct replica *r, uint64_t to,
     struct wire_frame frame;
 
     wire_encode(m, &frame);
+    /* A lane is one of the connections to a peer. */
     frame.lane = outbound_fastest_lane(r, to);
     outbound_send(r, to, &frame);
 }
@@ -239,6 +246,7 @@ bool cluster_time_checks_step(struct replica *r)
     return t->step_ms != 0;
 }
 
+/* Record the highest feature level that the release of a peer supports. */
 void replica_peer_supports(struct replica *r, uint64_t id, unsigned level)
 {
     struct replica_peer *peer;
@@ -265,7 +273,7 @@ static void answer(struct replica *r, const struct wire_message *request)
 
     m.as.clock.asked_ms = request->as.clock.asked_ms;
     m.as.clock.wall_ms = (uint64_t)wall_ms(r);
-    /* An adopted time is not passed on, because each step adds an error. */
+    /* An adopted time is not passed on, because each hop adds an error. */
     if (r->time.source == CLUSTER_TIME_AGREED) {
         m.as.clock.agreed_ms = (uint64_t)(monotonic_ms(r) + r->time.base_ms);
     }
@@ -292,6 +300,7 @@ static void take_sample(struct replica *r, struct cluster_time_peer *peer,
             (int64_t)m->as.clock.agreed_ms - asked_ms - trip_ms / 2;
     }
     follow_majority(r);
+    /* Writes that were refused for lack of a time can now be retried. */
     if (was_unknown) {
         writer_report_space(r);
     }

@@ -55,15 +55,15 @@ struct cluster_time {
 /* The time in ms since 1970; 0: unknown. It can decrease. */
 uint64_t cluster_time_now(struct replica *r);
 /* The time for TIME outside the log, in microseconds. It is the clock of this
- * node while the time is unknown, or a step of that clock is being checked. */
+ * node while the time is unknown, or a jump of that clock is being checked. */
 uint64_t cluster_time_shown_us(struct replica *r);
 /* If the time is disputed, the latest time that may be right; otherwise 0. */
 uint64_t cluster_time_latest(const struct replica *r);
 /* The width of the disputed range; 0: there is no dispute. */
 uint64_t cluster_time_dispute_ms(const struct replica *r);
-/* Whether the wall clock of this node has just stepped ahead, and the voters
- * are being asked whether theirs have too, as after the pause of a virtual
- * machine. That takes a round trip, at most 1 s. Writes should wait for it. */
+/* Whether the wall clock of this node has just jumped ahead, and the voters are
+ * being asked whether theirs have too, as after the pause of a virtual machine.
+ * That takes a round trip, at most 1 s. Writes should wait for it. */
 bool cluster_time_checks_step(struct replica *r);
 /* Whether there is a time. A leader serves no request without one. */
 bool cluster_time_is_known(struct replica *r);

@@ -1,3 +1,6 @@
+/* Detects a leader whose commit index stands still although entries wait. A
+ * follower learns this from the leader's periodic report on itself (`fitness`,
+ * diagnosis.h). */
 #include "node/replica/commit_stall.h"
 
 #include "node/replica/state.h"
@@ -24,6 +27,8 @@ bool replica_is_stalled(struct replica *r)
         return leader != NULL && leader->id != 0 &&
                leader->report.fitness.is_stalled;
     }
+    /* pulse_grace_ms is the extra time that is allowed while a large entry is
+     * in progress. */
     return s->since_ms != 0 && s->commit == r->apply.commit &&
            r->driver.tick_ms >=
                s->since_ms + COMMIT_STALL_MS + pulse_grace_ms(r);

@@ -3,8 +3,9 @@
  * entries that are not committed, and its commit index stands still.
  *
  * Heartbeats can pass where entries do not, so the followers cannot see that.
- * They learn it from the leader's report (diagnosis.h). The time counts across
- * terms, because such a leader is often elected again. Thread: the loop.
+ * They learn it from the leader's periodic report on itself (diagnosis.h). The
+ * time counts across terms, because such a leader is often elected again.
+ * Thread: the loop.
  */
 #ifndef NODE_REPLICA_COMMIT_STALL_H
 #define NODE_REPLICA_COMMIT_STALL_H
@@ -14,7 +15,9 @@
 
 struct replica;
 
-enum { COMMIT_STALL_MS = 5000 }; /* plus the grace period of pulse.h */
+/* Plus the extra time that is allowed while a large entry is in progress
+ * (pulse_grace_ms). */
+enum { COMMIT_STALL_MS = 5000 };
 
 struct commit_stall {
     uint64_t commit;

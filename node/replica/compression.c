@@ -1,8 +1,12 @@
+/* Compresses the entries that this node sends. A piece is the compressed body
+ * of one AppendEntries, which is cached for the other followers; see
+ * compression.h. */
 #include "node/replica/state.h"
 
 #include "node/command/version.h"
 #include "util/block.h"
 
+/* Only a peer of feature level 7 (release 0.7) or later can decompress. */
 static bool is_enabled(const struct replica *r, const struct replica_peer *peer)
 {
     return r->options.compresses_links && peer->level >= LEVEL_7;

@@ -1,4 +1,10 @@
-/* The body of a report has one item for each link: u64 id of the other voter,
+/* Exchanges reports between the voters, and judges from them whether a voter is
+ * sick: clearly slower than a majority without it (sickness.h). A report has a
+ * voter's `fitness` (the delays of its loop and disk, and its priority) and the
+ * round trips of its links to the other voters. Probes measure those: messages
+ * that the voters return to each other, in rounds of about 100 ms (probe.h).
+ *
+ * The body of a report has one item for each link: u64 id of the other voter,
  * u32 trip_us, u32 wait_ms, u8 is_large. One byte of flags follows. Release 0.7
  * omits it, and ignores it because it is no complete item. */
 #include "node/replica/diagnosis.h"
@@ -145,6 +151,8 @@ void diagnosis_received(struct replica *r, const struct wire_message *m)
     report->fitness.is_stalled = (flags & FLAG_STALLED) != 0;
 }
 
+/* The peer may return as a new process, so its --leader-priority stops counting
+ * (is_settled) until it reports again. */
 void diagnosis_peer_lost(struct replica *r, struct replica_peer *peer)
 {
     peer->report.fitness.is_settled = false;

@@ -1,12 +1,15 @@
 /*
- * Exchanges the results of the probes between the voters, and keeps each
- * voter's diagnosis (sickness.h) up to date.
+ * Exchanges measurements between the voters, and keeps each voter's diagnosis
+ * up to date: whether it is sick, that is, clearly slower than a majority
+ * without it (sickness.h). A probe is a message that one voter returns to
+ * another, to measure their link; a round of probes begins about every 100 ms
+ * (probe.h).
  *
  * A voter reports once a second. While one of its probes is overdue, it reports
  * in each round, and only such fresh reports count: a leader must not give up
- * for peers that have just failed. Reports are small and use the urgent lane,
- * so they reach a node that loses large packets. Learners get them too, for
- * commit_stall.h.
+ * for peers that have just failed. Reports are small and use the separate
+ * connection for urgent messages, so they reach a node that loses large
+ * packets. Learners get them too, for commit_stall.h.
  *
  * A report is a hint; no rule of Raft depends on it. Thread: the loop.
  */
@@ -22,8 +25,9 @@
 struct replica;
 struct replica_peer;
 
-/* A voter is sick once it has had a cause for this long. Reports are up to a
- * second old, so a fault of all nodes first looks like one of this node. */
+/* A voter is sick once its measurements have shown a cause of sickness for this
+ * long. Reports are up to a second old, so a fault of all nodes first looks
+ * like one of this node. */
 enum { DIAGNOSIS_CONFIRM_MS = 2000 };
 /* It is healthy again after this long without a cause, so that random loss does
  * not switch the diagnosis back and forth. */
@@ -42,7 +46,10 @@ struct diagnosis_voter {
 
 /* The last report of a peer. */
 struct diagnosis_report {
-    uint64_t heard_ms; /* by probe.awake_ms; 0: none */
+    /* By probe.awake_ms, a clock that stops while this process is paused; 0:
+     * none. */
+    uint64_t heard_ms;
+    /* The delays of its loop and disk, and its priority as a leader. */
     struct wire_fitness fitness;
     unsigned n_links;
     uint64_t ids[CLUSTER_MEMBERS_MAX];

@@ -1,3 +1,7 @@
+/* Lets a follower commit an entry without a second round trip. With at most
+ * three voters, the leader and one follower are a majority. So the leader sends
+ * its persisted index, in a message called an offer, and the follower commits
+ * the entries that it has persisted too; see early_commit.h. */
 #include "node/replica/early_commit.h"
 
 #include <assert.h>
@@ -32,10 +36,10 @@ uint64_t early_commit_visible(const struct replica *r)
                : r->apply.commit;
 }
 
-/* Whether offers would make writes faster. They do not if a voter is near,
- * because the leader then commits just as early. They do harm if the disk of a
- * voter is full: reads could wait for an offered entry that is never
- * committed. */
+/* Whether offers would make writes faster. They do not if a voter has a short
+ * round trip (pulse_trip_us), because the leader then commits just as early.
+ * They do harm if the disk of a voter is full: reads could wait for an offered
+ * entry that is never committed. */
 static bool is_useful(const struct replica *r)
 {
     for (unsigned i = 0; i < CLUSTER_MEMBERS_MAX; i++) {
@@ -60,6 +64,8 @@ static void offer(struct replica *r, struct replica_peer *peer, uint64_t index)
     assert(r->raft.configuration_uncommitted_index == 0 &&
            replica_n_voters(r) <= 3);
     r->early = peer->early.sent = (struct early_commit){replica_term(r), index};
+    /* The message has the fields of a ReadIndex result, with the id that marks
+     * it as the answer to no read. */
     m.as.read_index.id = WIRE_NOTICE_ID;
     m.as.read_index.term = replica_term(r);
     m.as.read_index.index = index;

@@ -1,3 +1,7 @@
+/* Decides when a leader gives up its leadership; handover.h has the rules. A
+ * move is such a change of the leader, and a leader is placed if an operator
+ * has chosen it. A voter is sick if a majority without it is clearly faster,
+ * and stuck if its probes (test messages) reach no majority (sickness.h). */
 #include "node/replica/handover.h"
 
 #include "node/replica/state.h"
@@ -5,9 +9,10 @@
 
 enum {
     STALL_TIMEOUTS = 3, /* for HANDOVER_STUCK and HANDOVER_DISK_STALL */
-    SLOW_MOVE_MS = 10 * 60 * 1000, /* a move that did not help counts so long */
-    /* Then the probes of a former leader show only its time as a follower, even
-       if its queues took some seconds to drain. */
+    /* A move that did not help counts for this long. */
+    SLOW_MOVE_MS = 10 * 60 * 1000,
+    /* After this time, the measurements of a former leader show only its time
+     * as a follower, even if its queues took some seconds to drain. */
     FOLLOWER_MS = (PROBE_SECONDS + 3) * 1000
 };
 
@@ -30,6 +35,8 @@ static bool takes_priority(const struct successor *next,
 struct handover_verdict handover_decide(const struct handover_facts *f)
 {
     const struct sickness *s = &f->sickness;
+    /* grace_ms is the extra time that is allowed while a large entry is in
+     * progress. */
     uint64_t stall_ms = STALL_TIMEOUTS * f->timeout_ms + f->grace_ms;
     bool is_slow = f->replaces_sick && s->is_slow;
 
@@ -134,7 +141,8 @@ static void update_placement(struct replica *r)
 
 /* ---- acting ---- */
 
-/* The other voters may have seen moves from before this process. */
+/* The commit time up to which a slow leader stays. The other voters are asked
+ * too, because they may have seen moves before this process started. */
 static uint32_t tolerated_us(const struct replica *r)
 {
     uint64_t us = handover_tolerated_us(r);

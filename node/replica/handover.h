@@ -1,6 +1,7 @@
 /*
  * Decides when a leader gives up its leadership. handover_decide has the rules,
- * successor.h says who follows, and leader_transfer.h how.
+ * successor.h chooses the next leader, and leader_transfer.h hands over to it.
+ * A probe is a test message that one voter returns to another (probe.h).
  *
  * An operator's request and a shutdown need no decision. Otherwise the first of
  * these reasons counts:
@@ -15,14 +16,16 @@
  *   slow        a majority without it is clearly faster (sickness.h)
  *   priority    the successor is healthy, reaches no fewer voters, and has a
  *               higher --leader-priority
- * The last four need a successor that would not have to hand back.
+ * The last four need a successor that would not have to give up the leadership
+ * again.
  *
- * Slowness can follow the role, as with a full network card. So after two moves
- * that did not help, a slow leader stays until the first is ten minutes old. A
- * move has helped if the former leader stays slow as a follower.
+ * Slowness can follow the role, as with a full network card. So after two
+ * changes of the leader (moves) that did not help, a slow leader stays until
+ * the first is ten minutes old. A move has helped if the former leader stays
+ * slow as a follower.
  *
- * A leader that an operator has placed ignores priorities, and counts as slow
- * only at twice the commit time that it had then.
+ * A leader that an operator has chosen is called placed. It ignores priorities,
+ * and counts as slow only at twice the commit time that it had then.
  *
  * Safety depends on none of this. Thread: the loop.
  */
@@ -47,10 +50,12 @@ struct handover_facts {
     bool follows_backlog; /* its predecessor has given up for that reason */
     bool has_failed;      /* its last transfer, a moment ago */
     bool is_loading;
-    uint64_t timeout_ms, grace_ms; /* see pulse.h */
-    uint64_t led_ms;               /* since its election */
-    uint64_t write_ms;             /* age of the write in progress */
-    uint64_t full_ms, slow_ms;     /* how long it has been full, and slow */
+    /* The election timeout, and its extension while a large entry is in
+     * progress (pulse.h). */
+    uint64_t timeout_ms, grace_ms;
+    uint64_t led_ms;           /* since its election */
+    uint64_t write_ms;         /* age of the write in progress */
+    uint64_t full_ms, slow_ms; /* how long it has been full, and slow */
     struct sickness sickness;
     uint32_t tolerated_us; /* a slow leader stays up to this commit time */
     struct successor self, next;
@@ -75,7 +80,7 @@ struct handover {
     uint64_t space_ms;     /* when it last could have led with space */
 };
 
-/* Pure. */
+/* Apply the rules; this has no side effects. */
 struct handover_verdict handover_decide(const struct handover_facts *f);
 /* Begin a handover if one is due. Call it regularly. */
 void handover_tick(struct replica *r);

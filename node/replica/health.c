@@ -1,3 +1,8 @@
+/* The health reports with which each node tells its peers whether it is ready,
+ * and how much disk space it has. A disk counts as small if it has less than
+ * SMALL_BYTES of space, and its report then has two limits. growth_bytes is
+ * what may be added to the data if the node compacts when it has to, and
+ * spare_bytes is what may be added at once. */
 #include "node/replica/health.h"
 
 #include "node/replica/state.h"
@@ -18,7 +23,7 @@ enum { LIMIT_BITS = 31, LIMIT_MAX = 1 << 30 };
 /* With more space, no load fills a disk between two reports. */
 enum { SMALL_BYTES = 256 * 1024 * 1024 };
 
-/* The plain bytes of the log after an entry. */
+/* The uncompressed bytes of the log after an entry. */
 static uint64_t bytes_after_entry(const struct replica *r, uint64_t index)
 {
     return raftlog_plain_bytes(
@@ -64,6 +69,7 @@ void replica_peer_reads_limits(struct replica *r, uint64_t id)
     }
 }
 
+/* Whether the peer runs release 0.8 or later. */
 bool replica_peer_has_0_8(struct replica *r, uint64_t id)
 {
     const struct replica_peer *peer = replica_find_peer(r, id);
@@ -118,6 +124,7 @@ bool replica_peer_is_ready(struct replica *r, uint64_t id)
     return peer != NULL && peer->health.ready;
 }
 
+/* Whether the disk is full, and no compaction frees space in its log. */
 bool health_is_stuck(const struct health *h)
 {
     return h->full && h->space_bytes != log_has_space;

@@ -1,7 +1,8 @@
 /*
  * The health report that each node sends to its peers: whether the node is
- * ready for clients. If its disk is small, the report says how much the data
- * may grow; if it is full, how many bytes its log can still store.
+ * ready for clients. If its disk is small (has less than 256 MiB of space), the
+ * report says how much the data may grow; if it is full, how many bytes its log
+ * can still store.
  *
  * A report is a hint, and valid until the next report or the end of the
  * connection. No rule of Raft depends on it: the leader uses it only to refuse
@@ -20,13 +21,15 @@ struct wire_message;
 struct health {
     bool known; /* the peer has sent a report */
     bool ready;
-    bool reads_limits; /* see replica_peer_reads_limits */
+    bool reads_limits; /* its release understands the limits of a small disk */
     bool full;
     /* The bytes that the peer's log can still store; valid only if `full` is
      * set. */
     uint64_t space_bytes;
-    /* Its struct snapshots_limits are valid. They count from this value of the
-     * leader's raftlog_stats.plain_bytes. */
+    /* Its disk is small, and the next three fields are valid. growth_bytes may
+     * be added to its data if it compacts when it has to, and spare_bytes may
+     * be added at once. Both count from the moment at which the leader had
+     * logged logged_bytes, before compression. */
     bool is_small;
     uint64_t growth_bytes, spare_bytes, logged_bytes;
 };

@@ -1,3 +1,5 @@
+/* Keeps a copy of the last Raft configuration in a file outside the log, for
+ * the repair of a damaged log; see last_members.h. */
 #include "node/replica/state.h"
 
 #include <stdlib.h>

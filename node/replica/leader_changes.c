@@ -1,3 +1,7 @@
+/* Records why the leader has changed. A move is a change of the leader, and a
+ * handover is one that the old leader has begun itself. If it did so because it
+ * was slow or cut off, the sickness cause says why, such as its link or its
+ * disk (sickness.h). */
 #include "node/replica/leader_changes.h"
 
 #include "node/replica/state.h"
@@ -36,7 +40,8 @@ void leader_changes_note(struct replica *r)
     c->since_ms = replica_now(r);
 }
 
-/* In the main lane, the announcement of a transfer precedes its TimeoutNow. */
+/* A lane is one of the connections to a peer. The announcement of a transfer
+ * uses the main lane, so that it precedes its TimeoutNow. */
 void leader_changes_announce(struct replica *r, enum handover_reason reason,
                              bool has_resigned)
 {
@@ -69,7 +74,7 @@ void leader_changes_received(struct replica *r, const struct wire_message *m)
     struct leader_change move = {m->as.handover.term, m->from, HANDOVER_FAILURE,
                                  SICKNESS_NONE};
 
-    /* A later release may have more of both. */
+    /* A later release may have more reasons and causes. */
     if (m->as.handover.reason < HANDOVER_N_REASONS) {
         move.reason = (enum handover_reason)m->as.handover.reason;
     }

@@ -16,26 +16,29 @@
 struct replica;
 struct wire_message;
 
-/* See handover.h. The values are sent to other nodes, so they never change. */
+/* Why a leader has given up; see handover.h. The values are sent to other
+ * nodes, so they never change. */
 enum handover_reason {
     HANDOVER_NONE,
-    HANDOVER_REQUEST,
+    HANDOVER_REQUEST, /* an operator has asked for it */
     HANDOVER_SHUTDOWN,
-    HANDOVER_DISK_STALL,
-    HANDOVER_LOADING,
-    HANDOVER_BACKLOG,
-    HANDOVER_STUCK,
-    HANDOVER_SLOW,
-    HANDOVER_PRIORITY,
-    HANDOVER_FAILURE, /* no handover: the leader died, or was silent */
-    HANDOVER_FULL,
+    HANDOVER_DISK_STALL, /* a write to its log takes too long */
+    HANDOVER_LOADING,    /* it loads a snapshot */
+    HANDOVER_BACKLOG,    /* another voter has applied far more of the log */
+    HANDOVER_STUCK,      /* its messages reach no majority */
+    HANDOVER_SLOW,       /* a majority without it is clearly faster */
+    HANDOVER_PRIORITY,   /* another voter has a higher --leader-priority */
+    HANDOVER_FAILURE,    /* no handover: the leader died, or was silent */
+    HANDOVER_FULL,       /* it lacks disk space */
     HANDOVER_N_REASONS
 };
 
 struct leader_change {
     uint64_t term, from; /* of the old leader */
     enum handover_reason reason;
-    enum sickness_cause cause; /* for HANDOVER_STUCK and HANDOVER_SLOW */
+    /* For HANDOVER_STUCK and HANDOVER_SLOW: the likely fault, such as its link
+     * or its processor. */
+    enum sickness_cause cause;
 };
 
 struct leader_changes {

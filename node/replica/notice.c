@@ -1,3 +1,6 @@
+/* A notice is a message that reports a new commit index to a follower at once,
+ * instead of with the next heartbeat. A follower asks for notices while it is
+ * listening: while its clients wait, as in BLPOP or SUBSCRIBE. See notice.h. */
 #include "node/replica/notice.h"
 
 #include "node/replica/state.h"
@@ -16,6 +19,8 @@ void notice_requested(struct replica *r, uint64_t from)
     }
 }
 
+/* Record the commit index that came with the leader's result for a forwarded
+ * write. */
 void notice_result(struct replica *r, uint64_t term, uint64_t index)
 {
     r->notice.result_term = term;

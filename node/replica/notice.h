@@ -7,7 +7,8 @@
  * next heartbeat. A follower with waiting clients asks the leader for notices
  * every NOTICE_RENEW_MS. For NOTICE_LEASE_MS after each request, the leader
  * sends it every new commit index that no message with entries has carried, and
- * does not delay its entries (spare.h).
+ * sends it entries without the delay for followers that the majority does not
+ * need (spare.h).
  *
  * The request is a WIRE_READ_INDEX and the notice is its result, both with the
  * id WIRE_NOTICE_ID. Raft does not depend on notices: if one is lost, the

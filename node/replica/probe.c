@@ -1,3 +1,8 @@
+/* Measures the links to the other voters, and this node's event loop and disk,
+ * to find a slow ("sick") voter; see probe.h. A probe is a message that the
+ * peer returns, and a round is one run of the timer that sends the probes,
+ * about every 100 ms. A lane is one of the three connections to a peer: main,
+ * bulk or urgent (node/wire/wire.h). */
 #include "node/replica/probe.h"
 
 #include <string.h>
@@ -48,12 +53,14 @@ uint32_t probe_result_us(const struct probe_series *series)
 
 /* ---- links ---- */
 
+/* A clock that does not count long pauses of this process. */
 static uint64_t awake_now_ms(struct replica *r)
 {
     return r->probe.awake_ms +
            number_min(replica_now(r) - r->probe.round_ms, INTERVAL_MS_MAX);
 }
 
+/* Probes need two voters, and a peer of feature level 7 (release 0.7). */
 bool probe_includes(const struct replica *r, const struct replica_peer *peer)
 {
     return peer->level >= LEVEL_7 && replica_is_voter(r, peer->id) &&
@@ -237,8 +244,9 @@ uint64_t probe_deadline_ms(const struct replica *r)
     return r->probe.due_ms != 0 ? r->probe.due_ms : UINT64_MAX;
 }
 
-/* Split the delay of this round into work and stall. Returns the time at which
- * the round would have begun without the stall. */
+/* Split the delay of this round into work (processor time of the loop) and
+ * stall (the rest). Returns the time at which the round would have begun
+ * without the stall. */
 static uint64_t measure_loop(struct replica *r)
 {
     struct probe *p = &r->probe;

@@ -5,9 +5,10 @@
  * second, and the other returns it. The probe carries the measured round trip,
  * so both know it. Every tenth probe and its answer fill a whole packet.
  *
- * Probes use the bulk lane, where they do not wait behind entries, and where a
- * lost one delays no heartbeat. Only one is unanswered at a time. So a lost
- * packet costs a retransmission timeout, as it does for a lone request.
+ * Probes use the separate connection for snapshots (the bulk lane), where they
+ * do not wait behind entries, and where a lost one delays no heartbeat. Only
+ * one is unanswered at a time. So a lost packet costs a retransmission timeout,
+ * as it does for a lone request.
  *
  * The intervals are random, or they could fall in step with the period of a
  * processor quota. A round trip counts from the time at which its probe was
@@ -16,7 +17,8 @@
  * Each result is the mean of a second, because a minimum would hide loss. Of
  * the last PROBE_SECONDS, the PROBE_RANK-th highest mean counts.
  *
- * Only peers that support LEVEL_7 take part. Thread: the loop.
+ * A round is one run of the timer that sends the probes. Only peers of release
+ * 0.7 or later (LEVEL_7) take part. Thread: the loop.
  */
 #ifndef NODE_REPLICA_PROBE_H
 #define NODE_REPLICA_PROBE_H
@@ -48,8 +50,9 @@ struct probe_link {
     uint64_t sequence; /* of the last probe */
     /* By probe.awake_ms: when the last new probe was sent or received. */
     uint64_t begun_ms;
-    uint64_t broken_until_ms; /* likewise; see probe_peer_found */
-    uint64_t found_ms;        /* likewise: when it last connected */
+    /* Likewise: it has reconnected, and counts as broken until then. */
+    uint64_t broken_until_ms;
+    uint64_t found_ms; /* likewise: when it last connected */
     uint32_t trip_us;
     /* Only on the node that sends the probes: */
     bool is_unanswered;
@@ -69,6 +72,8 @@ struct probe {
      */
     uint64_t cpu_us, cpu_read_ms;
     uint64_t n_writes, write_us_total; /* of the log, when the second began */
+    /* How late the loop runs a timer because of its own work, and for other
+     * reasons; and the time of a write to the log. */
     struct probe_series work, stall, disk;
 };
 
@@ -84,6 +89,7 @@ uint64_t probe_deadline_ms(const struct replica *r);
 /* Send the probes that are due. Returns whether that was a new round. */
 bool probe_timer(struct replica *r);
 
+/* The measurements of a link, from which sickness.h finds slow voters. */
 struct sickness_link probe_link_result(const struct replica *r,
                                        const struct replica_peer *peer);
 /* The result of probe.work, probe.stall or probe.disk; 0: none yet. */

@@ -1,3 +1,5 @@
+/* Frees the memory of deleted data in the background, and then defragments the
+ * store. */
 #include "node/replica/reclaim.h"
 
 #include "node/replica/state.h"
@@ -37,6 +39,7 @@ static void trimmed(void *arg)
 
 void reclaim_tick(struct replica *r)
 {
+    /* Try again later if the state machine is in the middle of other work. */
     bool more = !machine_is_committed(r->machine) || reclaim(r) ||
                 machine_defragment(r->machine);
     r->reclaim.due_ms = more ? replica_now(r) + RECLAIM_INTERVAL_MS : 0;

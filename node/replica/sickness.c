@@ -1,3 +1,6 @@
+/* Decides whether a voter is sick: it runs, but a majority without it would
+ * commit clearly faster; see sickness.h. A link's wait_ms is the time for which
+ * a probe, a test message between two voters, has been overdue. */
 #include "node/replica/sickness.h"
 
 #include <assert.h>
@@ -58,6 +61,7 @@ static uint32_t commit_us(const struct sickness_cluster *c, unsigned leader)
                      WORK_FACTOR * (uint64_t)c->voters[leader].work_us);
 }
 
+/* Whether a voter other than `excluded` votes and can store entries. */
 static bool can_help(const struct sickness_cluster *c, unsigned index,
                      unsigned excluded)
 {
@@ -65,6 +69,8 @@ static bool can_help(const struct sickness_cluster *c, unsigned index,
            c->voters[index].can_help;
 }
 
+/* The best commit time of any other leader, in a majority without
+ * `excluded`. */
 static uint32_t others_us(const struct sickness_cluster *c, unsigned excluded)
 {
     uint32_t us[CLUSTER_MEMBERS_MAX] = {0}, best_us = SICKNESS_UNKNOWN;
@@ -84,7 +90,8 @@ static uint32_t others_us(const struct sickness_cluster *c, unsigned excluded)
     return best_us;
 }
 
-/* only_large: count only the links that wait for a full packet. */
+/* For how long the probes of a voter have reached no majority. only_large:
+ * count only the links that wait for a full packet. */
 static uint32_t stuck_ms(const struct sickness_cluster *c, unsigned index,
                          bool only_large)
 {

@@ -10,7 +10,7 @@
  * A leader works more than its followers, and would do so on any node. So the
  * delay by a voter's own work does not count against it.
  *
- * All values are durations. Pure: no I/O and no state.
+ * All values are durations. The functions have no I/O and no state.
  */
 #ifndef NODE_REPLICA_SICKNESS_H
 #define NODE_REPLICA_SICKNESS_H
@@ -33,7 +33,8 @@ enum sickness_cause {
     SICKNESS_N_CAUSES
 };
 
-/* What a voter has measured of its link to another one (probe.h). */
+/* What a voter has measured of its link to another one, with probes: messages
+ * that the other voter returns (probe.h). */
 struct sickness_link {
     uint32_t trip_us;
     uint32_t wait_ms; /* for an overdue probe or answer; 0: none is overdue */

@@ -1,3 +1,7 @@
+/* Ranks the voters as candidates for the next leader; see successor.h. A voter
+ * is sick if it runs, but a majority without it is clearly faster (sickness.h).
+ * It has a backlog if it has applied far less of the log than is committed, and
+ * is fit if it is neither sick nor out of disk space, and has no backlog. */
 #include "node/replica/successor.h"
 
 #include "node/replica/state.h"
@@ -159,6 +163,8 @@ bool successor_is_fit(struct replica *r)
            !is_sick(r, replica_diagnosis(r, r->options.id));
 }
 
+/* This node's --leader-priority counts only after this delay. Its reports
+ * (`fitness`) then have is_settled. */
 static void delay_priority(struct replica *r, uint64_t ms)
 {
     r->successor.priority_ms =

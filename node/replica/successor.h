@@ -1,6 +1,7 @@
 /*
- * Decides who leads next. Every handover uses this ranking, whatever its reason
- * (handover.h). The first criterion in which two voters differ decides:
+ * Decides which voter leads next. Every transfer of leadership uses this
+ * ranking, whatever its reason (handover.h). The first criterion in which two
+ * voters differ decides:
  *
  *   ready     its /readyz succeeds
  *   majority  it reaches a majority of the voters
@@ -13,8 +14,11 @@
  *   priority  its --leader-priority is not 0, counts already, and is higher
  *   speed     it would commit faster
  *
- * A priority counts once the node has been fit for 10 s: neither full nor sick,
- * and without a backlog. A leader that had to give up waits ten minutes.
+ * A backlog is a large number of committed entries that are not applied. A
+ * voter is sick if it runs, but a majority without it is clearly faster
+ * (sickness.h). A priority counts once the node has been fit for 10 s: neither
+ * full nor sick, and without a backlog. A leader that had to give up waits ten
+ * minutes.
  *
  * An election after a failure cannot wait for a ranking, so the longest log
  * wins it (leader_loss.h). Among equal logs, a fit voter is preferred.
@@ -55,7 +59,7 @@ struct successor {
     uint32_t commit_us;
 };
 
-/* This node's own standing, by the monotonic clock. */
+/* The times that affect this node's own rank, by the monotonic clock. */
 struct successor_state {
     uint64_t backlog_until_ms;
     uint64_t priority_ms; /* its priority counts from this time on; 0: unset */

@@ -1,4 +1,6 @@
-/* Takes the batches of the writer, and answers its questions; see writer.h. */
+/* The replica's interface for its writer: the layer that puts commands into the
+ * log while this node leads (node/leader). The writer stages commands, which
+ * collects them, and then submits them to Raft as one batch; see writer.h. */
 #include "node/replica/writer.h"
 
 #include <assert.h>
@@ -9,7 +11,9 @@
 #include "util/block.h"
 #include "util/number.h"
 
-enum { LAST_RESERVE_BYTES = 64 * 1024 }; /* for WRITE_SPACE_LAST */
+/* Space of the log that only flushes and changes of users or settings may use
+ * (WRITE_SPACE_LAST). */
+enum { LAST_RESERVE_BYTES = 64 * 1024 };
 
 const struct node_io *replica_set_writer(struct replica *r,
                                          const struct replica_writer *w)
@@ -49,6 +53,7 @@ int replica_check_space(struct replica *r, uint64_t queued_bytes, uint64_t size,
     return rv == 0 && !raftlog_has_space(r->log, bytes) ? ERR_BUSY : rv;
 }
 
+/* Whether the limits on uncommitted entries allow another write. */
 bool replica_has_window(const struct replica *r, uint64_t n, uint64_t bytes)
 {
     return n + number_excess(r->driver.last_submitted, r->apply.commit) <
@@ -89,8 +94,8 @@ size_t replica_n_staged(const struct replica *r)
     return r->writer.n_staged;
 }
 
-/* The step may apply entries, which can lead to another batch. So this one
- * leaves r->writer first. */
+/* The call of libraft may apply entries, which can lead to another batch. So
+ * this one leaves r->writer first. */
 void replica_submit(struct replica *r)
 {
     struct writer *w = &r->writer;
@@ -114,6 +119,8 @@ void replica_flush_reads(struct replica *r)
     read_barrier_flush(r->barrier);
 }
 
+/* Whether a majority has a short round trip, as the leader's pulses (small,
+ * frequent messages) have measured it. */
 bool replica_has_near_majority(const struct replica *r)
 {
     unsigned n_near = 1;
@@ -157,6 +164,8 @@ uint64_t replica_entry_bytes(struct replica *r, uint64_t index)
     return raftlog_get(r->log, index, &entry) == 0 ? entry.size : 0;
 }
 
+/* The commit index, or a higher index that a follower may have committed before
+ * the leader (early_commit.h). */
 uint64_t replica_visible(const struct replica *r)
 {
     return early_commit_visible(r);

@@ -1,9 +1,10 @@
 /* The interface between a replica and its writer: the layer that puts commands
  * into the log while this node leads (node/leader).
  *
- * The writer stages and submits batches, confirms results by the read barrier,
- * and reads the indexes and the free space of the log. The replica calls it as
- * struct replica_writer says. Thread: the loop. */
+ * The writer stages (collects) commands and submits them as batches, confirms
+ * results by the read barrier (ReadIndex), and reads the indexes and the free
+ * space of the log. The replica calls it as struct replica_writer says. Thread:
+ * the loop. */
 #ifndef NODE_REPLICA_WRITER_H
 #define NODE_REPLICA_WRITER_H
 
@@ -22,11 +23,14 @@ struct replica_writer {
     void (*applied)(void *ctx, uint64_t term, const struct proposal *p,
                     const struct machine_outcome *outcome);
     /* Role or term has changed, or the replica closes: drop all that is not
-     * submitted, and let a paused trial end soon. */
+     * submitted, and let a paused trial end soon. A trial is a run of requests
+     * that is undone afterwards (node/leader/trial.h). */
     void (*reset)(void *ctx);
     /* A message that is meant for the writer; borrowed. */
     void (*message)(void *ctx, const struct wire_message *m);
-    /* As in struct read_barrier_node. */
+    /* For the read barrier: clock_ms returns the leader's clock, and settle
+     * advances the replicated clock to that time by a log entry. See struct
+     * read_barrier_node. */
     uint64_t (*clock_ms)(void *ctx);
     bool (*settle)(void *ctx, uint64_t clock_ms);
 };
@@ -52,8 +56,9 @@ const struct node_io *replica_set_writer(struct replica *r,
 int replica_check_term(const struct replica *r, uint64_t term);
 /* How much of a filling disk a write may use; each more than the one before. */
 enum write_space {
-    WRITE_SPACE_GROWS,   /* it may add data */
-    WRITE_SPACE_JOB,     /* it moves or records a job, which adds little */
+    WRITE_SPACE_GROWS, /* it may add data */
+    /* A queue worker moves or records a job, which adds little. */
+    WRITE_SPACE_JOB,
     WRITE_SPACE_DELETES, /* it adds no data, so it needs only the log */
     WRITE_SPACE_LAST     /* it flushes, or changes users or settings */
 };
@@ -111,7 +116,8 @@ bool replica_is_writing(const struct replica *r);
 uint64_t replica_peer_in(const struct replica *r, unsigned slot);
 void replica_send_message(struct replica *r, uint64_t to,
                           const struct wire_message *m);
-/* Whether the followers were warned by replica_expect_stall. */
+/* Whether the followers were warned that this node's loop may block
+ * (replica_expect_stall). */
 bool replica_expects_stall(struct replica *r);
 /* Report an error that ends the process. */
 void replica_fail(struct replica *r, int code, const char *text);

@@ -1,3 +1,8 @@
+/* Assesses the condition of each voter, for INFO, the metrics and the status
+ * page. A voter is sick if it runs, but a majority without it is clearly faster
+ * (node/replica/sickness.h). The evidence is its diagnosis, which comes from
+ * test messages (probes) between the voters, and its summary, the statistics
+ * that it sends once a second. */
 #include "node/report/condition.h"
 
 #include <assert.h>
@@ -14,7 +19,7 @@ bool condition_is_stuck(const struct diagnosis_voter *v)
 }
 
 /* The priority 0 declares that a follower is far away by design. So does a
- * raised one, if distance does not decide who leads. */
+ * priority above the default, if slow leaders are not replaced. */
 static bool is_far_by_design(const struct condition_evidence *e)
 {
     uint32_t priority = e->diagnosis->report.priority;
@@ -59,6 +64,7 @@ static enum condition_state state_of(const struct condition_evidence *e)
     if (e->summary != NULL && e->summary->numbers[SUMMARY_log_no_space] != 0) {
         return CONDITION_FULL;
     }
+    /* can_help: the voter votes, and can store entries. */
     return d->is_known && !d->report.can_help ? CONDITION_RECOVERING
                                               : CONDITION_HEALTHY;
 }

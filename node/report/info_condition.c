@@ -1,4 +1,7 @@
-/* The part of the section Replication that shows condition.h. */
+/* The part of the section Replication of INFO that shows the condition of the
+ * voters, and the changes of the leader (condition.h). A voter is sick if it
+ * runs, but a majority without it is clearly faster
+ * (node/replica/sickness.h). */
 #include "node/report/info_private.h"
 
 #include <inttypes.h>

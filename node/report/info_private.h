@@ -9,6 +9,8 @@
 #include "node/report/info.h"
 #include "node/report/report.h"
 
+/* The face is what the port looks like to its clients: a member of a cluster, a
+ * plain Redis or a Sentinel. */
 static inline enum face info_face(const struct info_facts *f)
 {
     return f->process != NULL ? f->process->face : FACE_DEFAULT;
@@ -22,7 +24,7 @@ void info_put_keyspace(struct report *r, const struct info_facts *f);
 /* info_replication.c */
 void info_put_replication(struct report *r, const struct info_facts *f);
 
-/* info_condition.c */
+/* info_condition.c: the health of the voters, and the changes of the leader */
 void info_put_condition(struct report *r, const struct condition *c);
 
 /* info_stats.c */

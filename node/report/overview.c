@@ -1,3 +1,7 @@
+/* Collects the data of the status page, and writes them as JSON. A summary has
+ * the statistics that each member sends once a second (summary.h). A silence is
+ * a time in which the leader was not heard, or was stuck: its messages reached
+ * no majority. */
 #include "node/report/overview.h"
 
 #include <inttypes.h>
@@ -238,7 +242,8 @@ int overview_receive(struct overview *o, uint64_t id, struct bytes body,
 }
 
 /* A silence that overlaps or closely follows another one continues it. */
-static void note_silence(struct overview *o, uint64_t begin_ms, uint64_t now_ms)
+static void record_silence(struct overview *o, uint64_t begin_ms,
+                           uint64_t now_ms)
 {
     if (begin_ms >= o->silence_end_ms + o->silence_ms_min ||
         begin_ms < o->silence_begin_ms) {
@@ -251,9 +256,9 @@ void overview_note_stuck(struct overview *o, uint64_t stuck_ms, uint64_t now_ms)
 {
     if (stuck_ms > 0) {
         /* The time before its election belongs to the previous change. */
-        note_silence(o,
-                     now_ms - number_min(stuck_ms, overview_led_ms(o, now_ms)),
-                     now_ms);
+        record_silence(
+            o, now_ms - number_min(stuck_ms, overview_led_ms(o, now_ms)),
+            now_ms);
     }
 }
 
@@ -263,7 +268,7 @@ void overview_hear(struct overview *o, uint64_t id, uint64_t now_ms)
         return;
     }
     if (now_ms >= o->heard_ms + o->silence_ms_min) {
-        note_silence(o, o->heard_ms, now_ms);
+        record_silence(o, o->heard_ms, now_ms);
     }
     o->heard_ms = now_ms;
 }
@@ -420,6 +425,8 @@ static void put_lag(struct buffer *b, const struct overview *o,
     }
 }
 
+/* Write the condition of a voter. Its sickness is the likely reason why it is
+ * clearly slower than the others (node/replica/sickness.h). */
 static void put_voter(struct buffer *b, const struct condition_voter *v)
 {
     if (v == NULL) {
@@ -522,6 +529,8 @@ static void put_history(struct buffer *b, const struct overview *o,
     put_end(b, "},");
 }
 
+/* A gateway is a proxy for clients. The nodes store the replies to its writes
+ * in a session. */
 void overview_put_gateway(struct buffer *b, const struct overview_gateway *g)
 {
     char prefix[8] = "";
@@ -548,9 +557,13 @@ void overview_json(const struct overview *o, const struct overview_self *self,
 
     buffer_printf(text, "{");
     put_text(text, "cluster", self->cluster_name);
+    /* The secret path at which the pages of other members may read these
+     * data. */
     put_text(text, "share", self->share);
     put_id(text, "node", st->id);
     put_text(text, "state", self->unready != NULL ? self->unready : "ready");
+    /* `source` is the phase of a migration or restore, which refuses
+     * clients. */
     if (f->process->source >= STORE_SOURCE_COPYING) {
         put_text(text, "closed_by", info_closed_by(f->process->source));
     }

@@ -1,6 +1,7 @@
 /*
- * The data of the status page: the last summary of each member, the traffic of
- * the cluster in the last minutes, and the last changes of its leader.
+ * The data of the status page: the last summary of each member (the statistics
+ * that it sends once a second), the traffic of the cluster in the last minutes,
+ * and the last changes of its leader.
  *
  * Every node keeps all these data, so that the page can switch to any other
  * node when its own node dies. struct overview has a fixed size, and a zeroed
@@ -35,6 +36,7 @@ struct overview_change {
     /* How long this node had no leader before the change, or a silent one. */
     uint64_t gap_ms;
     enum handover_reason reason;
+    /* Why the previous leader was slow or cut off, if that was the reason. */
     enum sickness_cause cause;
 };
 
@@ -65,13 +67,15 @@ struct overview {
     uint64_t silence_begin_ms, silence_end_ms, silence_ms_min;
 };
 
+/* A gateway is a proxy for clients (concordkv-gateway). The nodes store the
+ * replies to its writes in a session, so that it can retry them safely. */
 struct overview_gateway {
     struct stamp_session session; /* id 0: the gateway has only read */
     uint64_t expires_in_s;
     /* The session is from a backup, and no gateway has used it since. */
     bool is_restored;
-    /* The state and address of its link; without one, address is "" and node is
-     * 0. */
+    /* The state and address of its connection to a node; without one, address
+     * is "" and node is 0. */
     const char *state, *address;
     uint64_t node;
 };
@@ -111,7 +115,8 @@ void overview_note_stuck(struct overview *o, uint64_t stuck_ms,
  */
 void overview_explain_change(struct overview *o,
                              const struct leader_changes *h);
-/* The evidence on a voter, with only its id and what its summary shows. */
+/* The input for assessing the health of a voter (condition.h), with only its id
+ * and what its summary shows. */
 struct condition_evidence overview_evidence(const struct overview *o,
                                             uint64_t id, uint64_t now_ms);
 /* The time since the last change of the leader; 0: there was none. */

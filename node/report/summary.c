@@ -1,3 +1,5 @@
+/* Encodes and decodes the summary: the statistics that a node sends to the
+ * other members once a second, for the status page. */
 #include "node/report/summary.h"
 
 #include <assert.h>

@@ -1,7 +1,8 @@
 /*
  * The summary that a node sends to the other members once a second, so that the
- * status page of any node shows the whole cluster. Only its version has
- * another use: see replica_peer_reads_limits.
+ * status page of any node shows the whole cluster. Only its version has another
+ * use: it shows whether the peer understands limits of disk space
+ * (replica_peer_reads_limits).
  *
  * Layout of the body of WIRE_SUMMARY:
  *   u8 n, n * varint: the numbers of SUMMARY_NUMBERS
@@ -18,9 +19,12 @@
 #include "node/replica/replica.h"
 #include "util/byte.h"
 
-/* The numbers of a summary, as X(name in JSON). Add new numbers only at the
- * end, because their order is that of the message. Rates and times cover the
- * last second. */
+/* The numbers of a summary, as X(name in JSON). verified_index is the last
+ * entry after which a majority had the same data as this node. A base is a full
+ * snapshot, and a delta an incremental one. memory_stage says which writes a
+ * full memory refuses, and sickness_code why the node is clearly slower than
+ * the other voters. Add new numbers only at the end, because their order is
+ * that of the message. Rates and times cover the last second. */
 #define SUMMARY_NUMBERS(X)                                                     \
     X(writes_per_s)                                                            \
     X(reads_per_s)                                                             \

@@ -1,4 +1,5 @@
-/* Encodes and decodes entries for a backup; see backup_log.h. */
+/* Encodes and decodes log entries for a backup; see backup_log.h. The label of
+ * an entry is its kind, term and size, which precede its data. */
 #include "node/snapshots/backup_log.h"
 
 #include <string.h>

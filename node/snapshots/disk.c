@@ -1,7 +1,10 @@
 /* Decides whether the data may grow on a disk that is nearly full.
  *
- * The log's budget (raftlog/budget.h) says how much may be added. A write that
- * exceeds it waits while compaction can free space, and is refused only then:
+ * A base is a full snapshot, a delta is an incremental one, and the chain is a
+ * base with its deltas. The log's budget (raftlog/budget.h) says how much may
+ * be added: growth_bytes if the node compacts when it has to, and spare_bytes
+ * at once. A write that exceeds it waits while compaction can free space, and
+ * is refused only then:
  *
  *   lacks_space  retention.c releases what it retains, compaction.c takes a
  *                snapshot, and merger.c merges the chain, all without a limit
@@ -22,7 +25,8 @@ bool snapshots_is_freeing(const struct snapshots *s)
            merger_frees_space(s);
 }
 
-/* The most that a write may add now. */
+/* The most that a write may add now. ends_job: the write is that of a queue
+ * worker that moves or records a job, and may use more of the disk. */
 static uint64_t limit_bytes(const struct snapshots *s, bool ends_job)
 {
     const struct budget *b = raftlog_budget(s->log);
@@ -31,8 +35,9 @@ static uint64_t limit_bytes(const struct snapshots *s, bool ends_job)
                     : number_min(b->spare_bytes, b->growth_bytes);
 }
 
-/* The same by the likely size of the next base, while that is being found out.
- * Data that compress would otherwise stop all writes during each such base. */
+/* The same limit by the estimated size of the next base, until that base is
+ * written. Compressible data would otherwise stop all writes during each such
+ * base. */
 static uint64_t likely_limit_bytes(const struct snapshots *s)
 {
     const struct budget *b = raftlog_budget(s->log);
@@ -106,7 +111,7 @@ bool snapshots_is_full(const struct snapshots *s)
            (raftlog_space(s->log) != UINT64_MAX && !snapshots_is_freeing(s));
 }
 
-static void note_data(struct snapshots *s)
+static void record_data_size_when_full(struct snapshots *s)
 {
     if (!s->disk.is_full) {
         s->disk.full_data_bytes = 0;
@@ -123,7 +128,7 @@ void disk_chain_changed(struct snapshots *s, bool is_base)
     s->disk.is_full |= is_base && snapshot_chain_bytes(&s->chain, 0) >=
                                       raftlog_budget(s->log)->base_bytes_max;
     update(s);
-    note_data(s);
+    record_data_size_when_full(s);
 }
 
 /* The write that follows a deletion must not be judged by the last tick. */
@@ -135,8 +140,10 @@ void disk_data_shrank(struct snapshots *s)
     }
 }
 
-/* Deltas would then fill the disk. Without them the node stops following, and
- * keeps the space for the leader's snapshot, should the data shrink again. */
+/* Whether the data of a follower have grown by 1/16 since its disk became full.
+ * Further deltas would then fill the disk. Without them the node stops
+ * following, and keeps the space for the leader's snapshot, should the data
+ * shrink again. */
 bool disk_is_outgrown(const struct snapshots *s)
 {
     uint64_t then = s->disk.full_data_bytes;
@@ -150,6 +157,6 @@ void disk_tick(struct snapshots *s)
 {
     compaction_measure(s, false);
     update(s);
-    note_data(s);
+    record_data_size_when_full(s);
     s->disk.wanted_bytes = 0;
 }

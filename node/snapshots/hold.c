@@ -2,12 +2,14 @@
  * copy the data directory, file by file and in any order.
  *
  * While the log only grows, such a copy has the snapshots of the SAVE and the
- * log up to some later moment. A release, a merge or another snapshot would
- * delete files that the copy has listed and not read yet.
+ * log up to some later moment. Releasing log segments, merging snapshot files
+ * or taking another snapshot would delete files that the copy has listed and
+ * not read yet.
  *
- * A hold ends after the time that a slow copy needs, and earlier if the disk is
- * full or the log has grown by snapshot_log_bytes. Another SAVE extends only
- * the time, so frequent ones cannot make the log grow without bound. */
+ * The time for which the files stay in place is called a hold. It ends after
+ * the time that a slow copy needs, and earlier if the disk is full or the log
+ * has grown by snapshot_log_bytes. Another SAVE extends only the time, so
+ * frequent ones cannot make the log grow without bound. */
 #include "node/snapshots/private.h"
 
 enum { HOLD_MS_MIN = 60 * 1000, COPY_BYTES_PER_MS = 10 * 1024 };

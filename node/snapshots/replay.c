@@ -13,9 +13,10 @@
  * A node that stops after at least W / 4 of work takes a snapshot. It waits for
  * the snapshot no longer than the work has taken, and at most W.
  *
- * A follower asks the leader for its snapshot chain if loading the chain is
- * faster by W than applying the backlog. fetch.c and installer.c then skip the
- * entries that the chain covers.
+ * A follower asks the leader for its snapshot chain (a full snapshot and the
+ * incremental ones after it) if loading the chain is faster by W than applying
+ * the backlog. fetch.c and installer.c then skip the entries that the chain
+ * covers.
  *
  * The time for the backlog is estimated from the entries applied last. A wrong
  * estimate causes a needless fetch or a longer replay, but loses no data.
