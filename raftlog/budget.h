@@ -26,13 +26,14 @@
 /* What the owner of a log knows about its snapshots. All 0: it takes none, or
  * makes space for them itself. */
 struct budget_snapshots {
-    uint64_t index;       /* the last entry that they cover */
-    uint64_t plain_mark;  /* raftlog_stats.plain_bytes when the last began */
-    uint64_t chain_bytes; /* of their files */
-    uint64_t base_bytes;  /* of the next base, at most */
-    uint64_t next_bytes;  /* of the smallest file that would cover the log */
-    uint64_t data_bytes;  /* of keys and values */
-    uint64_t live_bytes;  /* the same as plain records of a snapshot */
+    uint64_t index;                        /* the last entry that they cover */
+    uint64_t plain_bytes_at_last_snapshot; /* raftlog_stats.plain_bytes when the
+                                              last began */
+    uint64_t chain_bytes;                  /* of their files */
+    uint64_t base_bytes;                   /* of the next base, at most */
+    uint64_t next_bytes; /* of the smallest file that would cover the log */
+    uint64_t data_bytes; /* of keys and values */
+    uint64_t live_bytes; /* the same as plain records of a snapshot */
     uint64_t cycle_bytes_max; /* of plain log between two snapshots */
     bool is_writing;          /* an unfinished file takes space */
 };

@@ -66,7 +66,8 @@ void sizing_update(struct raftlog *log)
         .frame_plain_bytes = z->frame_plain_sum / MEAN_FRAMES,
         .volume_bytes = z->volume_bytes,
         .pool_bytes = space_pool_bytes(log),
-        .new_plain_bytes = log->stats.plain_bytes - z->snapshots.plain_mark,
+        .new_plain_bytes =
+            log->stats.plain_bytes - z->snapshots.plain_bytes_at_last_snapshot,
         .new_bytes = raftlog_frame_bytes(log, z->snapshots.index + 1),
         .snapshots = z->snapshots};
 

@@ -169,7 +169,7 @@ static int take_index(void *ctx, const char *name)
     return 0;
 }
 
-uint64_t archive_last_named(const char *chain)
+uint64_t archive_max_index_in_names(const char *chain)
 {
     uint64_t last = 0;
     return file_list(chain, take_index, &last) == 0 ? last : 0;

@@ -46,7 +46,7 @@ bool archive_is_chain(const char *dir);
 int archive_read_manifest(const char *dir, struct snapshot_manifest *out,
                           struct err_info *info);
 /* Return the highest index in the names of a chain's files; 0: unknown. */
-uint64_t archive_last_named(const char *chain);
+uint64_t archive_max_index_in_names(const char *chain);
 /* Whether a chain has all its files. *begun is when the first was received: the
  * time in a snapshot is that of its last write, which may be much earlier. */
 bool archive_is_complete(const char *chain, time_t *begun);

@@ -38,8 +38,8 @@ uint64_t clock_skew_expiry_ms(const struct clock_skew *d)
     return d->differs ? 0 : number_min(d->own_ms, d->cluster_ms);
 }
 
-void clock_skew_stamp(const struct clock_skew *d, const char *dir,
-                      const char *name)
+void clock_skew_set_mtime(const struct clock_skew *d, const char *dir,
+                          const char *name)
 {
     uint64_t ms = number_max(d->own_ms, d->cluster_ms);
     struct timespec time = {(time_t)(ms / 1000), (long)(ms % 1000) * 1000000};

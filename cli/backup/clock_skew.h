@@ -34,8 +34,8 @@ uint64_t clock_skew_now_ms(const struct clock_skew *d);
 uint64_t clock_skew_expiry_ms(const struct clock_skew *d);
 /* Give the file dir/name the later of the two times, so that it expires early
  * by neither clock. If the file system refuses, the file keeps its time. */
-void clock_skew_stamp(const struct clock_skew *d, const char *dir,
-                      const char *name);
+void clock_skew_set_mtime(const struct clock_skew *d, const char *dir,
+                          const char *name);
 /* If the clocks differ, print a warning that ends with `effect`. If they
  * are unchecked, warn once in a process. */
 void clock_skew_warn(const struct clock_skew *d, const char *effect);

@@ -204,7 +204,7 @@ int history_correct_name(const char *dir, char *history, uint64_t now_ms,
 {
     char path[FILE_PATH_MAX];
     struct walk w = {.status = 0};
-    struct log_mark end;
+    struct log_position end;
     uint64_t ms = walk_all(&w, dir) == 1 ? history_began_ms(w.name) : 0;
     if (ms == 0 ||
         (ms <= now_ms + AHEAD_MS_MAX &&

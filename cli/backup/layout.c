@@ -66,7 +66,7 @@ int layout_check(const char *dir, struct err_info *info)
                          dir, format, known);
 }
 
-int layout_mark(const char *dir, struct err_info *info)
+int layout_write_format(const char *dir, struct err_info *info)
 {
     static const char text[] = "Use concordctl 0.6 or later for this backup.\n";
     char path[FILE_PATH_MAX];

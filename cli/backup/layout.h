@@ -23,7 +23,7 @@
  * ERR_VERSION; those of file_list. */
 int layout_check(const char *dir, struct err_info *info);
 /* Record the present format durably. Errors: those of file.h. */
-int layout_mark(const char *dir, struct err_info *info);
+int layout_write_format(const char *dir, struct err_info *info);
 
 enum layout_links { LAYOUT_AS_BEFORE, LAYOUT_WITH_LINKS, LAYOUT_WITHOUT_LINKS };
 

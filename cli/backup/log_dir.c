@@ -128,8 +128,8 @@ static int by_index(const void *x, const void *y)
                               : a->name.is_pack - b->name.is_pack;
 }
 
-static int read_mark(const char *dir, const char *name, struct log_mark *out,
-                     struct err_info *info)
+static int read_mark(const char *dir, const char *name,
+                     struct log_position *out, struct err_info *info)
 {
     char path[FILE_PATH_MAX];
     struct log_reader r;
@@ -144,7 +144,7 @@ static int read_mark(const char *dir, const char *name, struct log_mark *out,
     return rv;
 }
 
-static bool is_later(const struct log_mark *a, const struct log_mark *b)
+static bool is_later(const struct log_position *a, const struct log_position *b)
 {
     return a->index != b->index ? a->index > b->index
                                 : a->complete_ms > b->complete_ms;
@@ -153,7 +153,7 @@ static bool is_later(const struct log_mark *a, const struct log_mark *b)
 static int take_mark(void *ctx, const char *name)
 {
     struct log_dir *d = ctx;
-    struct log_mark m = {.index = 0};
+    struct log_position m = {.index = 0};
     char plain[NAME_SIZE], *rest;
     if (strncmp(name, kept_end, strlen(kept_end)) != 0) {
         return 0;
@@ -173,7 +173,7 @@ static int take_mark(void *ctx, const char *name)
     return 0;
 }
 
-bool log_dir_read_end(const char *backup, struct log_mark *out)
+bool log_dir_read_end(const char *backup, struct log_position *out)
 {
     struct log_dir d;
     bool has_log = log_dir_open(&d, backup, NULL) != 0 || !log_dir_is_empty(&d);
@@ -183,7 +183,7 @@ bool log_dir_read_end(const char *backup, struct log_mark *out)
 }
 
 bool log_dir_end_at(const struct log_dir *d, uint64_t index,
-                    struct log_mark *out)
+                    struct log_position *out)
 {
     *out = d->end;
     for (size_t i = 0; i < d->n_marks; i++) {
@@ -336,7 +336,7 @@ int log_dir_lock(const char *backup, struct file **lock, struct err_info *info)
     return rv == 0 ? sync_last_hour(backup, info) : rv;
 }
 
-void log_dir_begin(const char *backup, const struct log_mark *before,
+void log_dir_begin(const char *backup, const struct log_position *before,
                    struct log_writer *w)
 {
     char path[FILE_PATH_MAX];
@@ -346,7 +346,8 @@ void log_dir_begin(const char *backup, const struct log_mark *before,
 
 /* Finish the incoming file, and rename it to `to` in the folder `dir`. */
 static int place(const char *backup, struct log_writer *w,
-                 const struct log_mark *end, const char *dir, const char *to)
+                 const struct log_position *end, const char *dir,
+                 const char *to)
 {
     char from[FILE_PATH_MAX];
     int rv = log_writer_finish(w, end);
@@ -356,7 +357,7 @@ static int place(const char *backup, struct log_writer *w,
 }
 
 int log_dir_commit(const char *backup, struct log_writer *w,
-                   const struct log_mark *end, uint64_t now_ms,
+                   const struct log_position *end, uint64_t now_ms,
                    struct err_info *info)
 {
     struct log_dir_file f = {.name = {w->before.index + 1, end->index,
@@ -373,7 +374,7 @@ int log_dir_commit(const char *backup, struct log_writer *w,
 }
 
 static int write_mark(const char *backup, const char *name,
-                      const struct log_mark *end, struct err_info *info)
+                      const struct log_position *end, struct err_info *info)
 {
     char log[FILE_PATH_MAX], path[FILE_PATH_MAX];
     struct log_writer w;
@@ -385,19 +386,19 @@ static int write_mark(const char *backup, const char *name,
     return fail_write(backup, rv, info);
 }
 
-int log_dir_write_end(const char *backup, const struct log_mark *end,
+int log_dir_write_end(const char *backup, const struct log_position *end,
                       struct err_info *info)
 {
     return write_mark(backup, "END", end, info);
 }
 
-static void name_mark(char out[NAME_SIZE], const struct log_mark *m)
+static void name_mark(char out[NAME_SIZE], const struct log_position *m)
 {
     (void)snprintf(out, NAME_SIZE, "%s%016" PRIu64 "-%" PRIu64, kept_end,
                    m->index, m->complete_ms);
 }
 
-int log_dir_keep_end(const char *backup, const struct log_mark *end,
+int log_dir_keep_end(const char *backup, const struct log_position *end,
                      struct err_info *info)
 {
     char name[NAME_SIZE];
@@ -405,7 +406,7 @@ int log_dir_keep_end(const char *backup, const struct log_mark *end,
     return write_mark(backup, name, end, info);
 }
 
-void log_dir_delete_end(const char *backup, const struct log_mark *end)
+void log_dir_delete_end(const char *backup, const struct log_position *end)
 {
     char name[NAME_SIZE], log[FILE_PATH_MAX], path[FILE_PATH_MAX];
     name_mark(name, end);
@@ -416,7 +417,7 @@ void log_dir_delete_end(const char *backup, const struct log_mark *end)
 
 /* Record that the log begins after m on purpose. incoming.tmp belongs to the
  * writer of the log, so write in place: readers ignore a partial mark. */
-static void mark_start(const char *log, const struct log_mark *m)
+static void mark_start(const char *log, const struct log_position *m)
 {
     char name[NAME_SIZE], path[FILE_PATH_MAX];
     struct log_writer w;
@@ -454,7 +455,7 @@ int log_dir_delete_through(const char *backup, uint64_t index,
     char path[FILE_PATH_MAX];
     struct log_dir d;
     int rv = log_dir_open(&d, backup, info);
-    struct log_mark start = {.index = 0};
+    struct log_position start = {.index = 0};
     for (size_t i = 0; rv == 0 && i < d.n_files; i++) {
         const struct log_dir_file *f = &d.files[i];
         if (f->name.last > index ||

@@ -50,10 +50,10 @@ struct log_dir {
     /* Sorted by first index; their ranges may overlap. */
     struct log_dir_file *files;
     size_t n_files, capacity;
-    struct log_mark *marks; /* of the files END-* */
+    struct log_position *marks; /* of the files END-* */
     size_t n_marks, marks_capacity;
     /* The last position that the stored log reaches; index 0: none. */
-    struct log_mark end;
+    struct log_position end;
     /* The error from reading END; code 0 if END is valid or there is no log. */
     struct err_info end_damage;
 };
@@ -78,10 +78,10 @@ uint64_t log_dir_start(const struct log_dir *d);
 int log_dir_mark_prefix(char out[FILE_PATH_MAX], const struct log_dir *d,
                         uint64_t index);
 /* Get the end as in struct log_dir. Returns false if there is no log. */
-bool log_dir_read_end(const char *backup, struct log_mark *out);
+bool log_dir_read_end(const char *backup, struct log_position *out);
 /* Get the latest mark of END or END-* for this index. False: there is none. */
 bool log_dir_end_at(const struct log_dir *d, uint64_t index,
-                    struct log_mark *out);
+                    struct log_position *out);
 /* Open file i as log_reader_open does, and check that it holds the entries that
  * its name says. `path` receives the file's path, and must outlive the
  * reader. */
@@ -102,20 +102,20 @@ uint64_t log_dir_last_gap(const struct log_dir *d);
  * after an error. */
 int log_dir_lock(const char *backup, struct file **lock, struct err_info *info);
 /* Call log_writer_open for the next file. */
-void log_dir_begin(const char *backup, const struct log_mark *before,
+void log_dir_begin(const char *backup, const struct log_position *before,
                    struct log_writer *w);
 /* Finish the file of log_dir_begin, and durably rename it into the folder for
  * the hour of now_ms. */
 int log_dir_commit(const char *backup, struct log_writer *w,
-                   const struct log_mark *end, uint64_t now_ms,
+                   const struct log_position *end, uint64_t now_ms,
                    struct err_info *info);
-int log_dir_write_end(const char *backup, const struct log_mark *end,
+int log_dir_write_end(const char *backup, const struct log_position *end,
                       struct err_info *info);
 /* Save the present end as END-<index>-<time>. */
-int log_dir_keep_end(const char *backup, const struct log_mark *end,
+int log_dir_keep_end(const char *backup, const struct log_position *end,
                      struct err_info *info);
 /* Delete a file of log_dir_keep_end. After an error it stays, without harm. */
-void log_dir_delete_end(const char *backup, const struct log_mark *end);
+void log_dir_delete_end(const char *backup, const struct log_position *end);
 /* Delete the log files that end at or before the index. The files are in one
  * folder for each hour, and the newest folder is kept whole. This is safe while
  * `backup --follow` writes. */

@@ -28,7 +28,7 @@ static uint64_t first_seed(const uint8_t *cluster_id, uint64_t first)
 /* ---- writing ---- */
 
 void log_writer_open(struct log_writer *w, const char *path,
-                     const struct log_mark *before)
+                     const struct log_position *before)
 {
     memset(w, 0, sizeof *w);
     buffer_init(&w->raw);
@@ -92,7 +92,7 @@ void log_writer_begin_entry(struct log_writer *w, const struct raftlog_entry *e)
     log_writer_add(w, (struct bytes){label, (size_t)(out.at - label)});
 }
 
-int log_writer_finish(struct log_writer *w, const struct log_mark *end)
+int log_writer_finish(struct log_writer *w, const struct log_position *end)
 {
     uint8_t trailer[TRAILER_SIZE];
     struct byte_writer out = byte_writer(trailer, sizeof trailer);

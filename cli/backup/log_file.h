@@ -15,7 +15,7 @@
 enum { LOG_FILE_TRAILER_SIZE = 132 };
 
 /* A position in the log of a cluster. Fields that are not known are 0. */
-struct log_mark {
+struct log_position {
     uint8_t cluster_id[SNAPSHOT_CLUSTER_ID_SIZE];
     uint64_t index, term;
     uint64_t clock_ms; /* replicated clock after the entry */
@@ -27,7 +27,7 @@ struct log_mark {
     uint64_t complete_ms;
 };
 
-static inline bool log_mark_has_hash(const struct log_mark *m)
+static inline bool log_position_has_hash(const struct log_position *m)
 {
     return m->state_hash.low != 0 || m->state_hash.high != 0;
 }
@@ -37,12 +37,12 @@ struct log_file_meta {
     uint64_t first;
     /* The term and clock of the entry before `first`. */
     uint64_t previous_term, previous_clock_ms;
-    struct log_mark end;
+    struct log_position end;
 };
 
 struct log_writer {
     struct file *file;
-    struct log_mark before;
+    struct log_position before;
     struct buffer raw;
     struct snapshot_buffer stored;
     uint64_t offset, sum;
@@ -54,13 +54,13 @@ struct log_writer {
  * Errors are returned later, by log_writer_finish. The caller calls
  * log_writer_close. */
 void log_writer_open(struct log_writer *w, const char *path,
-                     const struct log_mark *before);
+                     const struct log_position *before);
 /* Add kind, term and size of an entry. Its data must follow. */
 void log_writer_begin_entry(struct log_writer *w,
                             const struct raftlog_entry *e);
 void log_writer_add(struct log_writer *w, struct bytes data);
 /* Write the trailer and sync. Errors: those of file.h; ERR_NOMEM. */
-int log_writer_finish(struct log_writer *w, const struct log_mark *end);
+int log_writer_finish(struct log_writer *w, const struct log_position *end);
 void log_writer_close(struct log_writer *w);
 
 struct log_reader {

@@ -59,7 +59,7 @@ static bool follows_recent(struct archive_walk w, time_t limit, uint64_t now_ms)
 static bool skip_kept(const struct retention *r, struct archive_walk *w,
                       struct retention_cover *out)
 {
-    struct log_mark end;
+    struct log_position end;
     /* With a log, keep at least an hour: a FLUSHALL begins a new chain, and
      * undoing it needs the chain before. */
     bool has_log = log_dir_read_end(w->dir, &end);

@@ -114,7 +114,7 @@ static int take_error(struct call *k, const redisReply *reply,
     /* A node never stores the error of a transaction under its token, so this
      * error is not the result of an earlier try. */
     if (k->n_queued > 0 && k->wrapped != NULL) {
-        once = ONCE_UNFIT;
+        once = ONCE_REFUSED_TOKEN;
     }
     err_escape(why->message, sizeof(why->message), reply->str, reply->len);
     why->code = ERR_INVALID;
@@ -129,7 +129,7 @@ static int take_error(struct call *k, const redisReply *reply,
         return TRY_AGAIN;
     }
     k->is_doubtful = false;
-    return once == ONCE_UNFIT ? TRY_WITHOUT_TOKEN : EXIT_CODE_REFUSED;
+    return once == ONCE_REFUSED_TOKEN ? TRY_WITHOUT_TOKEN : EXIT_CODE_REFUSED;
 }
 
 /* After a failed try of a blocking command, restart the timeout, because

@@ -24,7 +24,7 @@ void doctor_report(struct doctor *d, const char *advice, const char *format,
 {
     char text[2 * ERR_MESSAGE_MAX], node[ENDPOINT_TEXT_MAX] = "cluster";
     char worded[2][3 * ERR_MESSAGE_MAX];
-    const char *role = d->is_of_image ? "node" : NULL;
+    const char *role = d->is_dropin_node ? "node" : NULL;
     va_list args;
 
     va_start(args, format);
@@ -104,7 +104,7 @@ static void visit_node(struct doctor *d, const struct cluster_node *node)
                     ? NULL
                     : doctor_ask(d, REDIS_REPLY_ARRAY, 3,
                                  (const char *[]){"CONFIG", "GET", "*"});
-    d->is_of_image = d->config != NULL && grow_is_of_image(d->config);
+    d->is_dropin_node = d->config != NULL && grow_is_dropin_node(d->config);
     if (d->config != NULL && d->first == NULL) {
         d->first = node;
         d->first_config = d->config;
@@ -112,7 +112,7 @@ static void visit_node(struct doctor *d, const struct cluster_node *node)
     if (d->config != NULL) {
         doctor_check_node(d);
     }
-    d->is_of_image = false;
+    d->is_dropin_node = false;
     freeReplyObject(d->info);
     if (node != d->first) {
         freeReplyObject(d->config);

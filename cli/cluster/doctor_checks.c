@@ -97,7 +97,7 @@ static void check_voters(struct doctor *d)
     if (n < 3 || n % 2 == 0) {
         doctor_report(
             d,
-            d->is_of_image
+            d->is_dropin_node
                 ? "run three: use 'concordctl grow'; see docs/IMAGE.md"
                 : "run three or five: use 'concordctl member add', 'member "
                   "promote' or 'member demote'",
@@ -209,7 +209,7 @@ static void check_options(struct doctor *d)
         }
     }
     if (strcmp(option_of(d->config, "allow-unprotected", ""), "yes") == 0 &&
-        !d->is_of_image) {
+        !d->is_dropin_node) {
         doctor_report(
             d, "restart the node without that option",
             "--allow-unprotected lets the node start without its secrets");
@@ -421,7 +421,7 @@ static void check_files(struct doctor *d)
 
 static void check_join(struct doctor *d)
 {
-    if (has_peer_port(d) && !d->is_of_image) {
+    if (has_peer_port(d) && !d->is_dropin_node) {
         require_option(d, "join",
                        "restart with it, so that empty nodes never begin a "
                        "second cluster; see docs/RECOVERY.md");

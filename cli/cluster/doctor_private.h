@@ -27,7 +27,7 @@ struct doctor {
     const char *check;               /* its name */
     const struct cluster_node *node; /* being checked; NULL: the cluster */
     redisReply *info, *config;       /* of that node */
-    bool is_of_image;                /* concordkv-dropin started that node */
+    bool is_dropin_node;             /* concordkv-dropin started that node */
     /* The node with which the others are compared; the leader, if possible. */
     const struct cluster_node *first;
     redisReply *first_config;

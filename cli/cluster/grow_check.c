@@ -140,7 +140,7 @@ const char *grow_option(const redisReply *config, const char *name)
     return "";
 }
 
-bool grow_is_of_image(const redisReply *config)
+bool grow_is_dropin_node(const redisReply *config)
 {
     return strcmp(grow_option(config, "present-as"), "standalone") == 0 &&
            strcmp(grow_option(config, "users-need-password"), "yes") == 0 &&

@@ -27,7 +27,7 @@ void grow_node_close(struct grow_node *n);
 /* The value of an option in a reply to CONFIG GET, borrowed; "": none. */
 const char *grow_option(const redisReply *config, const char *name);
 /* Whether these are the options that concordkv-dropin gives its node. */
-bool grow_is_of_image(const redisReply *config);
+bool grow_is_dropin_node(const redisReply *config);
 
 /* Check the service's node, its data directory, and the environment variables
  * of its container. Errors: ERR_INVALID. */

@@ -52,17 +52,19 @@ enum once_reply once_classify(const redisReply *reply, bool is_script)
         const char *prefix;
         enum once_reply plain, script;
     } rows[] = {
-        {"ERR unknown command", ONCE_UNFIT, ONCE_UNFIT},
-        {"ERR a node runs an older version", ONCE_UNFIT, ONCE_UNFIT},
-        {"ERR the reply is too long for ONCE", ONCE_UNFIT, ONCE_UNFIT},
+        {"ERR unknown command", ONCE_REFUSED_TOKEN, ONCE_REFUSED_TOKEN},
+        {"ERR a node runs an older version", ONCE_REFUSED_TOKEN,
+         ONCE_REFUSED_TOKEN},
+        {"ERR the reply is too long for ONCE", ONCE_REFUSED_TOKEN,
+         ONCE_REFUSED_TOKEN},
         /* A write with a token runs like a script, so it can reach the limits
          * of scripts. */
-        {"ERR script exceeded ", ONCE_UNFIT, ONCE_REFUSED},
-        {"ERR script found no free memory", ONCE_UNFIT, ONCE_REFUSED},
-        {"ERR script wrote ", ONCE_UNFIT, ONCE_REFUSED},
+        {"ERR script exceeded ", ONCE_REFUSED_TOKEN, ONCE_REFUSED},
+        {"ERR script found no free memory", ONCE_REFUSED_TOKEN, ONCE_REFUSED},
+        {"ERR script wrote ", ONCE_REFUSED_TOKEN, ONCE_REFUSED},
         /* Retry without the token, so that DEL works even if the token does not
          * fit in memory. */
-        {"OOM ", ONCE_UNFIT, ONCE_REFUSED},
+        {"OOM ", ONCE_REFUSED_TOKEN, ONCE_REFUSED},
         {"ERR the write was ", ONCE_REFUSED, ONCE_REFUSED},
         {"ERR out of memory", ONCE_REFUSED, ONCE_REFUSED},
         {"ERR max number of clients", ONCE_REFUSED, ONCE_REFUSED},

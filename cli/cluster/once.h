@@ -38,7 +38,7 @@ enum once_reply {
     /* This try had no effect, but an earlier try may have been executed. */
     ONCE_REFUSED,
     /* Like ONCE_REFUSED, but the write may succeed without a token. */
-    ONCE_UNFIT
+    ONCE_REFUSED_TOKEN
 };
 
 /* Classify the reply to a write with a token. is_script: the write is a script,

@@ -164,7 +164,7 @@ static int check_once(struct growth *g, struct err_info *info)
     struct member_call *c = &g->call;
     int rc = grow_node_ask(&g->service, NULL, info);
 
-    if (rc != 0 || !grow_is_of_image(g->service.config)) {
+    if (rc != 0 || !grow_is_dropin_node(g->service.config)) {
         return rc != 0 ? rc : check_finished(g, info);
     }
     if (grow_check_service(&g->service, info) != 0) {
@@ -418,7 +418,7 @@ int verb_grow(const struct invocation *in)
         g.nodes[g.n_nodes].endpoint = named.items[g.n_nodes];
     }
     int code = check(&g);
-    bool moves = code == EXIT_CODE_OK && grow_is_of_image(g.service.config);
+    bool moves = code == EXIT_CODE_OK && grow_is_dropin_node(g.service.config);
     code = moves ? move(&g) : code;
     if (code == EXIT_CODE_OK) {
         print_result(&g, moves);

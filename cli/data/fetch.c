@@ -524,7 +524,7 @@ static void read_pages(struct reading *r)
         kind++;
     }
     if (kind > STORE_STREAM) {
-        r->fetch->n_foreign += !bytes_is(name, "none");
+        r->fetch->n_module_keys += !bytes_is(name, "none");
     } else if (kind != STORE_STRING) {
         read_collection(r, (enum rdb_kind)kind);
     } else if ((value = call(r, "GET k")) != NULL) {

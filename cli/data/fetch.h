@@ -16,7 +16,7 @@ struct fetch {
     /* Counters that fetch_value raises: keys that were seen to change while
      * their pages were read, and keys that were skipped because they belong to
      * a module. */
-    uint64_t n_changed, n_foreign;
+    uint64_t n_changed, n_module_keys;
     bool lacks_field_expiry; /* the server does not know HPEXPIRETIME */
     bool hides_field_expiry; /* the user may not call it */
     bool hides_keyspace;  /* nor INFO, so fields are written without expiry */

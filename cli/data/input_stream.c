@@ -133,11 +133,11 @@ static int gunzip(struct input_stream *s, struct err_info *info)
 static int unpack(struct input_stream *s, struct err_info *info)
 {
     int rc = 0;
-    if (!s->knows_packing) {
+    if (!s->knows_compression) {
         if (!has_head(&s->raw)) {
             return 0;
         }
-        s->knows_packing = true;
+        s->knows_compression = true;
         if (s->raw.end >= 3 && memcmp(s->raw.data, "\x1f\x8b\x08", 3) == 0) {
             s->gzip = calloc(1, sizeof(*s->gzip));
             if (s->gzip == NULL || inflateInit2(s->gzip, GZIP_WINDOW) != Z_OK) {

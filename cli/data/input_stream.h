@@ -39,7 +39,7 @@ struct input_stream {
     bool at_end; /* input_stream_read has returned everything */
 
     struct input_stream_buffer raw, plain;
-    bool knows_packing, knows_encoding;
+    bool knows_compression, knows_encoding;
     struct z_stream_s *gzip; /* NULL: not compressed */
     bool in_member; /* inside a gzip member, whose checksum is still to come */
     bool has_mark;  /* a byte order mark was dropped */

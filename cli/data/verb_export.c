@@ -17,9 +17,9 @@ static int report(const struct invocation *in, struct export *ex,
     struct transfer *t = &ex->transfer;
     FILE *out = atomic_file_is_stdout(file) ? stderr : stdout;
     char missing[160] = "";
-    if (ex->n_other_types + ex->fetch.n_foreign > 0) {
+    if (ex->n_other_types + ex->fetch.n_module_keys > 0) {
         (void)snprintf(missing, sizeof(missing), "%" PRIu64 " keys %s",
-                       ex->n_other_types + ex->fetch.n_foreign,
+                       ex->n_other_types + ex->fetch.n_module_keys,
                        ex->n_other_types > 0
                            ? "are not strings, which CSV and TSV cannot hold; "
                              "use --format jsonl or resp"

@@ -75,7 +75,7 @@ static int get_collection(const struct invocation *in, struct client *client)
     if (code != EXIT_CODE_OK) {
         return verb_fail_call(in, code, &f.info);
     }
-    if (f.n_foreign > 0) {
+    if (f.n_module_keys > 0) {
         return verb_fail(EXIT_CODE_REFUSED, "the key has the type of a module");
     }
     if (f.n_changed > 0) {

@@ -54,7 +54,7 @@ struct inspect {
     uint64_t clock_ms;                         /* after the last entry */
     uint64_t n_listed;                         /* entries */
     const char *advice;                        /* in case of damage; borrowed */
-    uint64_t complete_index, incomplete_index; /* see verify_note_state */
+    uint64_t complete_index, incomplete_index; /* see verify_record_state */
 };
 
 void inspect_open(struct inspect *i, const struct invocation *in);

@@ -44,7 +44,7 @@ int local_open(const struct invocation *in, struct local *l, bool lock)
                          "%s", info.message);
     }
     /* Nodes can be stopped without a login. */
-    (void)local_password_recall(l, &info);
+    (void)local_password_use_linked(l, &info);
     return EXIT_CODE_OK;
 }
 

@@ -18,7 +18,7 @@ bool local_password_link(const struct local *l, char *out)
     return lstat(local_file(l, "password-file", out), &st) == 0;
 }
 
-int local_password_recall(const struct local *l, struct err_info *info)
+int local_password_use_linked(const struct local *l, struct err_info *info)
 {
     static struct passwords passwords; /* too large for the stack */
     char link[LOCAL_PATH_MAX + 64];
@@ -73,7 +73,7 @@ int local_password_prepare(const struct invocation *in, const struct local *l)
     (void)local_password_link(l, link);
     if (!has_password_of_nodes() ||
         (path == NULL && variable("CONCORDKV_PASSWORD") == NULL)) {
-        return local_password_recall(l, &info) == 0
+        return local_password_use_linked(l, &info) == 0
                    ? EXIT_CODE_OK
                    : verb_fail(EXIT_CODE_REFUSED,
                                "the cluster has a password: %s; name its file "

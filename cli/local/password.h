@@ -17,7 +17,7 @@
 bool local_password_link(const struct local *l, char *out);
 /* Log in with the linked file, unless a password is given. Errors: ERR_INVALID,
  * ERR_NOMEM. */
-int local_password_recall(const struct local *l, struct err_info *info);
+int local_password_use_linked(const struct local *l, struct err_info *info);
 /* Call this before starting nodes. If a password file is given, link to it. If
  * no password is given, use the file that is already linked. */
 int local_password_prepare(const struct invocation *in, const struct local *l);

@@ -283,7 +283,7 @@ static int take_password(const struct invocation *in, const struct local *l)
     struct err_info info;
     for (uint64_t node = 1; node <= l->config.n_nodes; node++) {
         if (node_set_has(&running, node)) {
-            (void)local_password_recall(l, &info);
+            (void)local_password_use_linked(l, &info);
             return local_password_check_node(l, node);
         }
     }

@@ -90,8 +90,9 @@ void batch_close(struct batch *b)
     b->n_parts = b->capacity = b->n_commands = 0;
 }
 
-void batch_name(struct move *m, uint32_t argc, const struct bytes *argv,
-                uint64_t db, const char *why)
+void batch_set_command_error(struct move *m, uint32_t argc,
+                             const struct bytes *argv, uint64_t db,
+                             const char *why)
 {
     const struct command *c = command_find(argv[0]);
     struct bytes key = argc > 1 ? argv[1] : bytes_of("");
@@ -264,7 +265,8 @@ static int fail_part(struct batch *b, size_t at)
                                                     UINT64_MAX, false});
     while (resp_parse(&parser, text.data, text.size, &used, &argc, &argv) ==
            RESP_REQUEST) {
-        batch_name(b->move, argc, argv, b->parts[at].db, why.message);
+        batch_set_command_error(b->move, argc, argv, b->parts[at].db,
+                                why.message);
         if (!command_is(argv[0], "SELECT")) {
             break;
         }

@@ -51,8 +51,9 @@ int batch_send(struct batch *b, const struct position *end);
 void batch_close(struct batch *b);
 
 /* Set `info` to "cannot move <command> on key <key>...: <why>". */
-void batch_name(struct move *m, uint32_t argc, const struct bytes *argv,
-                uint64_t db, const char *why);
+void batch_set_command_error(struct move *m, uint32_t argc,
+                             const struct bytes *argv, uint64_t db,
+                             const char *why);
 /* Append a number as a word of a command. */
 void batch_put_number(struct buffer *out, uint64_t n);
 

@@ -241,7 +241,7 @@ static int open_cluster(struct finish *f)
     }
     f->finisher = finishers[1];
     memcpy(f->undo, m->state.undo, sizeof(f->undo));
-    gate_note(&f->gate, f->undo);
+    gate_record_settings(&f->gate, f->undo);
     code = move_call(m, "STOP", 2, finishers, f->undo);
     if (code != EXIT_CODE_OK) {
         return code;
@@ -316,7 +316,7 @@ int move_finish(struct move *m)
                          "RELEASE; stop the source yourself");
     }
     if (code == EXIT_CODE_OK) {
-        int rc = gate_check_note(&m->origin, m->state.undo, info);
+        int rc = gate_check_undo_addresses(&m->origin, m->state.undo, info);
         code = move_code_of(rc == 0 ? gate_connect(&f.gate, &m->origin, info)
                                     : rc);
     }
@@ -366,7 +366,7 @@ static int give_up(struct move *m, bool *is_restored)
             "and the source lacks those writes; see \"Return to Redis\" "
             "in MIGRATION.md");
     }
-    if (gate_check_note(&m->origin, m->state.undo, info) != 0) {
+    if (gate_check_undo_addresses(&m->origin, m->state.undo, info) != 0) {
         return EXIT_CODE_REFUSED;
     }
     int code = check_source(m);
@@ -374,7 +374,7 @@ static int give_up(struct move *m, bool *is_restored)
     if (code != EXIT_CODE_OK) {
         return code;
     }
-    int rc = gate_check_note(&m->origin, m->state.undo, &why);
+    int rc = gate_check_undo_addresses(&m->origin, m->state.undo, &why);
     rc = rc == 0 ? gate_restore(&m->origin, m->state.undo, m->state.was_open,
                                 m->may_discard ? clock_now_ms() + GONE_MS
                                                : verb_deadline_ms(m->in),

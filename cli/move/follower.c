@@ -222,8 +222,9 @@ static bool take_other(struct follower *f, uint32_t argc,
     } else if (c->code == COMMAND_CODE_SELECT && argc == 2 &&
                number_parse(argv[1], &db)) {
         f->parsed.db = (uint64_t)db;
-    } else if (c->code == COMMAND_CODE_FUNCTION && !f->has_named_functions) {
-        f->has_named_functions = true;
+    } else if (c->code == COMMAND_CODE_FUNCTION &&
+               !f->has_warned_of_functions) {
+        f->has_warned_of_functions = true;
         progress_note(&f->move->transfer.progress,
                       "import: the functions of the source are not moved; a "
                       "node has no FCALL");
@@ -266,7 +267,7 @@ static bool node_takes(struct follower *f, uint32_t argc,
     f->move->needs_level_5 |= c != NULL && c->level >= LEVEL_5;
     buffer_close(&error);
     if (why != NULL) {
-        batch_name(f->move, argc, argv, f->parsed.db, why);
+        batch_set_command_error(f->move, argc, argv, f->parsed.db, why);
     }
     return why == NULL;
 }
@@ -279,15 +280,15 @@ static void warn_of_unstable_sort(struct follower *f, uint32_t argc,
     bool has_by = false, has_alpha = false;
     char shown[120];
 
-    if (f->has_named_sort || !command_is(argv[0], "SORT")) {
+    if (f->has_warned_of_sort || !command_is(argv[0], "SORT")) {
         return;
     }
     for (uint32_t i = 2; i < argc; i++) {
         has_by |= command_is(argv[i], "BY");
         has_alpha |= command_is(argv[i], "ALPHA");
     }
-    f->has_named_sort = has_by && has_alpha;
-    if (f->has_named_sort) {
+    f->has_warned_of_sort = has_by && has_alpha;
+    if (f->has_warned_of_sort) {
         progress_note(
             &f->move->transfer.progress,
             "import: SORT BY ALPHA of key '%s' can store elements "

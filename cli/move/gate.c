@@ -85,7 +85,7 @@ static bool next_line(const char **text, struct endpoint *address,
     return true;
 }
 
-void gate_note(const struct gate *g, char undo[SOURCE_TEXT_MAX + 1])
+void gate_record_settings(const struct gate *g, char undo[SOURCE_TEXT_MAX + 1])
 {
     struct endpoint_list noted = {.n_items = 0};
     char address[ENDPOINT_TEXT_MAX];
@@ -111,8 +111,8 @@ void gate_note(const struct gate *g, char undo[SOURCE_TEXT_MAX + 1])
 
 /* An address in `undo` is never contacted unless the user has named it too,
  * because it would receive the password of the source. */
-int gate_check_note(const struct origin *o, const char *undo,
-                    struct err_info *info)
+int gate_check_undo_addresses(const struct origin *o, const char *undo,
+                              struct err_info *info)
 {
     char text[ENDPOINT_TEXT_MAX];
     struct gate_settings ignored;

@@ -37,10 +37,10 @@ struct gate {
 int gate_connect(struct gate *g, const struct origin *o, struct err_info *info);
 void gate_disconnect(struct gate *g);
 /* Append a line to `undo` for each server that is not in it yet. */
-void gate_note(const struct gate *g, char undo[SOURCE_TEXT_MAX + 1]);
+void gate_record_settings(const struct gate *g, char undo[SOURCE_TEXT_MAX + 1]);
 /* Check that the user has named every server of `undo`. Errors: ERR_INVALID. */
-int gate_check_note(const struct origin *o, const char *undo,
-                    struct err_info *info);
+int gate_check_undo_addresses(const struct origin *o, const char *undo,
+                              struct err_info *info);
 
 /* Return true if the master already refused writes by this setting when
  * gate_connect read it. */

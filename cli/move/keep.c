@@ -97,8 +97,8 @@ static int release(struct move *m)
 
     if (code == EXIT_CODE_OK) {
         /* The user must name every server whose writes --finish has stopped. */
-        code = move_code_of(
-            gate_check_note(&m->origin, m->state.undo, &m->transfer.info));
+        code = move_code_of(gate_check_undo_addresses(&m->origin, m->state.undo,
+                                                      &m->transfer.info));
     }
     for (size_t i = 0; code == EXIT_CODE_OK && i < servers->n_items; i++) {
         code = check_gone(m, &servers->items[i]);

@@ -31,7 +31,7 @@ static void answer_single(struct caller *c, struct bytes reply)
     struct call *call = caller_first(c);
     uint64_t index =
         call->queued.state == CALL_SENT ? c->attachment.position : 0;
-    bool has_undeclared = call->stamp.has_undeclared;
+    bool has_undeclared_keys = call->stamp.has_undeclared_keys;
     bool is_final = call->role == CALL_FINAL;
     bool lacks_login = gate_has_failed(c, &reply);
     struct buffer space = {0};
@@ -55,7 +55,7 @@ static void answer_single(struct caller *c, struct bytes reply)
         }
     }
     if (!list_is_empty(&c->settings.tracking) && !caller_has_ended(c)) {
-        cached_note(c, call, has_undeclared);
+        cached_note(c, call, has_undeclared_keys);
     }
     if (!settings_note(&c->settings, call, reply, index)) {
         ending_finish(c, "memory");
@@ -143,7 +143,7 @@ bool answer_select(struct caller *c)
 
 static void answer_batch(struct caller *c, struct bytes reply)
 {
-    unsigned n = queue_dissolve(c);
+    unsigned n = queue_split_batch(c);
 
     if (bytes_starts(reply, bytes_of("*"))) {
         unsigned n_left = answer_parts(c, n, resp_elements(reply));

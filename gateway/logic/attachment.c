@@ -233,8 +233,8 @@ void attachment_detach(struct caller *c, bool may_have_run)
     }
     for (struct call *call = caller_first(c); c->queue.n_sent > 0;
          call = call_after(call)) {
-        bool is_in_doubt =
-            may_have_run && (call->stamp.sequence != 0 || call->is_single_try);
+        bool is_in_doubt = may_have_run &&
+                           (call->stamp.sequence != 0 || call->is_unrepeatable);
 
         if (is_in_doubt && is_left_to_node(c, call)) {
             returns_count_unknown(c);

@@ -2,7 +2,7 @@
  * and sends their invalidations.
  *
  * A caller is a client of the gateway, and a call is one of its requests.
- * has_undeclared means that a script has read keys outside its KEYS, whose
+ * has_undeclared_keys means that a script has read keys outside its KEYS, whose
  * names the gateway does not know. */
 #include "gateway/logic/cached.h"
 
@@ -88,7 +88,8 @@ static bool add_keys(struct caller *c, const struct call *call)
     return is_done;
 }
 
-void cached_note(struct caller *c, const struct call *call, bool has_undeclared)
+void cached_note(struct caller *c, const struct call *call,
+                 bool has_undeclared_keys)
 {
     const struct settings *s = &c->settings;
     bool is_done;
@@ -104,7 +105,7 @@ void cached_note(struct caller *c, const struct call *call, bool has_undeclared)
          queued = call_after(queued)) {
         is_done &= add_keys(c, queued);
     }
-    if (!is_done || has_undeclared) {
+    if (!is_done || has_undeclared_keys) {
         invalidate(c, NULL);
     }
 }

@@ -299,7 +299,7 @@ static void classify_plain(struct call *call, uint32_t argc,
     call->holds_writes = !call->is_write || call->is_blocking ||
                          c->code == COMMAND_CODE_SCRIPT ||
                          !is_valid(c, argc, argv);
-    call->is_single_try = call->administers;
+    call->is_unrepeatable = call->administers;
     call->kills_script =
         c->code == COMMAND_CODE_SCRIPT && command_is(argv[1], "KILL");
 }

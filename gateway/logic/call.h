@@ -41,7 +41,7 @@ struct call {
     bool is_blocking;
     bool is_setting;            /* it changes the state of the connection */
     bool changes_subscriptions; /* SUBSCRIBE, UNSUBSCRIBE or a variant */
-    bool is_single_try;         /* it has no stamp, and must not be repeated */
+    bool is_unrepeatable;       /* it has no stamp, and must not be repeated */
     bool administers; /* it changes users, options, members or clients */
     bool kills_script;
     bool drops_reply;

@@ -65,7 +65,8 @@ static uint64_t transfer_ms(const struct gateway *g)
 }
 
 /* The silence after which the active node is left. This limit doubles with each
- * move within CALM_MS, because one request may stall one node after another. */
+ * move within MOVE_BACKOFF_MS, because one request may stall one node after
+ * another. */
 static uint64_t silence_limit_ms(const struct gateway *g, uint64_t now_ms)
 {
     return now_ms < g->choice.silence_until_ms ? g->choice.silence_ms
@@ -194,7 +195,7 @@ static bool is_unreachable(const struct gateway *g, const struct node *other,
 static bool delays_move(struct gateway *g, uint64_t stay_ms, uint64_t now_ms)
 {
     stay_ms = stay_ms != 0 ? stay_ms : now_ms + STAY_MS;
-    if (g->window.n_single_tries == 0 || now_ms >= stay_ms ||
+    if (g->window.n_unrepeatable == 0 || now_ms >= stay_ms ||
         nodes_silent_ms(g->choice.active, now_ms) >= PROBE_MS) {
         return false;
     }
@@ -232,7 +233,7 @@ static void choose(struct gateway *g)
     } else if (active != NULL && is_unreachable(g, best, limit_ms)) {
         active->record.avoided_term = active->term;
         active->record.avoided_ms = g->choice.silence_until_ms =
-            now_ms + CALM_MS;
+            now_ms + MOVE_BACKOFF_MS;
         g->choice.silence_ms =
             limit_ms < SILENCE_MAX_MS ? 2 * limit_ms : limit_ms;
         activate(g, best, "silence");
@@ -259,7 +260,7 @@ void choice_note_status(struct gateway *g, struct node *node)
 
 void choice_note_replies(struct gateway *g)
 {
-    if (g->choice.stay_ms != 0 && g->window.n_single_tries == 0) {
+    if (g->choice.stay_ms != 0 && g->window.n_unrepeatable == 0) {
         choose(g);
     }
 }

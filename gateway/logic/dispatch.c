@@ -54,7 +54,7 @@ static const char *refusal_of(const struct caller *c, const struct node *node,
         return "NOAUTH Authentication required.";
     }
     return call->size + FRAME_BYTES > c->gateway->choice.request_max
-               ? "ERR request is too large" LIMIT_MARK_REQUEST
+               ? "ERR request is too large" LIMIT_SUFFIX_REQUEST
                : NULL;
 }
 
@@ -123,7 +123,7 @@ static bool is_held(const struct caller *c, const struct call *call,
                     bool is_refused)
 {
     return (c->queue.n_holding > 0 && (call->is_write || is_refused)) ||
-           (c->queue.n_sent_writes > 0 && call->is_single_try);
+           (c->queue.n_sent_writes > 0 && call->is_unrepeatable);
 }
 
 /* Send the first unsent call. False: the call must wait. */
@@ -179,7 +179,7 @@ static void send_calls(struct caller *c, struct node *node)
         !caller_is_anonymous(c, node)) {
         batch_form(c, node);
     } else if (c->queue.unsent != NULL && c->queue.unsent->role == CALL_BATCH) {
-        (void)queue_dissolve(c);
+        (void)queue_split_batch(c);
     }
     while (c->queue.unsent != NULL && send_next(c, node)) {
     }

@@ -217,7 +217,7 @@ void ending_finish_if_due(struct caller *c)
 {
     const struct call *call = caller_first(c);
 
-    if (redirect_is_orphan(c)) {
+    if (redirect_has_lost_target(c)) {
         ending_drain(c);
     }
     if (ending_takes_requests(c) || caller_has_ended(c)) {
@@ -253,7 +253,7 @@ void ending_finish(struct caller *c, const char *reason)
     while (!list_is_empty(&c->queue.calls)) {
         returns_abandon(c);
         if (caller_first(c)->role == CALL_BATCH) {
-            (void)queue_dissolve(c);
+            (void)queue_split_batch(c);
         } else {
             call_free(queue_pop(c));
         }

@@ -21,7 +21,7 @@ void gather_add(struct caller *c, const struct call *call)
 {
     struct gather *x = &c->gateway->gather;
 
-    if (!call->is_blocking && c->gather.n_prompt++ == 0) {
+    if (!call->is_blocking && c->gather.n_nonblocking++ == 0) {
         x->n_waiting++;
     }
     if (x->n_waiting * PEAK_UNIT > x->peak) {
@@ -32,8 +32,8 @@ void gather_add(struct caller *c, const struct call *call)
 
 void gather_remove(struct caller *c, const struct call *call)
 {
-    assert(call->is_blocking || c->gather.n_prompt > 0);
-    if (!call->is_blocking && --c->gather.n_prompt == 0) {
+    assert(call->is_blocking || c->gather.n_nonblocking > 0);
+    if (!call->is_blocking && --c->gather.n_nonblocking == 0) {
         c->gateway->gather.n_waiting--;
     }
 }

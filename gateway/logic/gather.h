@@ -13,7 +13,7 @@
 #include "gateway/logic/call.h"
 
 struct gather {
-    unsigned n_waiting; /* clients with n_prompt above 0 */
+    unsigned n_waiting; /* clients with n_nonblocking above 0 */
     unsigned peak;      /* of n_waiting, in 256ths; decays */
     /* The calls in the output of the active link. */
     struct gathered {
@@ -24,7 +24,8 @@ struct gather {
 };
 
 struct gather_share {
-    uint64_t n_prompt; /* the calls of a client on the link that cannot block */
+    uint64_t
+        n_nonblocking; /* the calls of a client on the link that cannot block */
 };
 
 /* Count a call that has entered CALL_SENT, or left it. */

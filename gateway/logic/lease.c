@@ -113,7 +113,7 @@ void lease_changed(struct gateway *g, struct bytes reply)
         if (!l->is_current) {
             failover_hold_writes(g);
         }
-        if (!l->is_current || g->returns.has_orphans) {
+        if (!l->is_current || g->returns.awaits_stored_replies) {
             l->is_current = true;
             resolve_all(g);
         }
@@ -143,7 +143,8 @@ static int next_change(const struct gateway *g)
     if (l->session == 0) {
         return l->is_wanted ? STAMP_OPEN : 0;
     }
-    return !l->is_current || g->returns.has_orphans || age_ms >= RENEW_MS ||
+    return !l->is_current || g->returns.awaits_stored_replies ||
+                   age_ms >= RENEW_MS ||
                    (g->slots.large_bytes >= RELEASE_BYTES &&
                     age_ms >= RELEASE_MS)
                ? STAMP_RENEW
@@ -173,7 +174,8 @@ void lease_flush(struct gateway *g)
     frames_put_text(
         node,
         &(struct link_head){.kind = LINK_SESSION,
-                            .flags = l->is_current && !g->returns.has_orphans
+                            .flags = l->is_current &&
+                                             !g->returns.awaits_stored_replies
                                          ? 0
                                          : LINK_RESUMES,
                             .slot = (uint16_t)l->change,

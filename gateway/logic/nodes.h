@@ -36,7 +36,7 @@ struct node {
     uint64_t ping_ms, settled;
     uint64_t opened_ms;
     uint64_t retry_ms, delay_ms;
-    bool has_complained; /* its present failure is in the server log */
+    bool has_logged_failure; /* its present failure is in the server log */
     struct choice_record record;
     struct route_record route;
 };

@@ -118,7 +118,7 @@ void pieces_confirm(struct caller *c)
     }
     if (g->pieces.downloader != c &&
         g->memory.bytes > g->options.memory_max / 8) {
-        g->pieces.lacks_download = true;
+        g->pieces.has_waiting_download = true;
         return;
     }
     frames_put(g->choice.active,
@@ -139,10 +139,10 @@ struct buffer pieces_take(struct caller *c)
         0; /* the node counts again from 0 for the next frame */
     if (g->pieces.downloader == c) {
         g->pieces.downloader = NULL;
-        if (g->pieces.lacks_download) {
+        if (g->pieces.has_waiting_download) {
             callers_wake_all(g);
         }
-        g->pieces.lacks_download = false;
+        g->pieces.has_waiting_download = false;
     }
     return pieces;
 }

@@ -24,9 +24,9 @@ struct pieces_link {
     struct list uploads;
     uint64_t sent_bytes; /* not confirmed yet */
     struct caller
-        *downloader;     /* gets pieces even if memory is short; or NULL */
-    bool lacks_download; /* another client waits for that */
-    uint64_t moved_ms;   /* when a large frame last made progress */
+        *downloader; /* gets pieces even if memory is short; or NULL */
+    bool has_waiting_download; /* another client waits for that */
+    uint64_t moved_ms;         /* when a large frame last made progress */
 };
 
 /* Like frames_put for the active node, but in the order of the client's frames,

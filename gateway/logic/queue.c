@@ -41,8 +41,8 @@ static void enter_link(struct caller *c, struct call *call)
     call->queued.was_sent = true;
     gather_add(c, call);
     window_take(c->gateway, 1, call->size);
-    if (call->is_single_try) {
-        window_count_single_try(c->gateway, true);
+    if (call->is_unrepeatable) {
+        window_count_unrepeatable(c->gateway, true);
     }
 }
 
@@ -62,8 +62,8 @@ static void leave_link(struct caller *c, const struct call *call)
     }
     gather_remove(c, call);
     window_release(c->gateway, 1, call->size);
-    if (call->is_single_try) {
-        window_count_single_try(c->gateway, false);
+    if (call->is_unrepeatable) {
+        window_count_unrepeatable(c->gateway, false);
     }
 }
 
@@ -74,7 +74,7 @@ void queue_set_state(struct caller *c, struct call *call, enum call_state to)
     assert((transitions[from] & 1U << to) != 0);
     assert(to != CALL_IN_DOUBT ||
            ((from == CALL_SENT || c->is_push_back_client) &&
-            (call->stamp.sequence != 0 || call->is_single_try)));
+            (call->stamp.sequence != 0 || call->is_unrepeatable)));
     if (from == CALL_SENT) {
         leave_link(c, call);
     }
@@ -92,7 +92,7 @@ bool queue_has_write_in_doubt(const struct caller *c)
 {
     for (const struct call *call = caller_first(c);
          call != NULL && c->queue.n_in_doubt > 0; call = call_after(call)) {
-        if (call->queued.state == CALL_IN_DOUBT && !call->is_single_try) {
+        if (call->queued.state == CALL_IN_DOUBT && !call->is_unrepeatable) {
             return true;
         }
     }
@@ -188,7 +188,7 @@ void queue_add_part(struct caller *c, struct call *part)
     add_memory(&c->queue, part);
 }
 
-unsigned queue_dissolve(struct caller *c)
+unsigned queue_split_batch(struct caller *c)
 {
     struct call *last = NULL;
     unsigned n = 0;
@@ -227,7 +227,7 @@ void queue_note_reply(struct caller *c)
     c->queue.progress_ms = gateway_now_ms(c->gateway);
 }
 
-void queue_note_turn(struct caller *c)
+void queue_note_first_begins(struct caller *c)
 {
     struct call *first = caller_first(c);
 

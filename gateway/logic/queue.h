@@ -63,7 +63,7 @@ void queue_insert(struct caller *c, struct call *after, struct call *call,
 struct call *queue_pop(struct caller *c);
 /* Change the state of a call, with its slot and all counts. */
 void queue_set_state(struct caller *c, struct call *call, enum call_state to);
-/* Unlike n_in_doubt, this omits the calls with is_single_try, which are never
+/* Unlike n_in_doubt, this omits the calls with is_unrepeatable, which are never
  * repeated. */
 bool queue_has_write_in_doubt(const struct caller *c);
 /* Replace a waiting call by a refusal. False: out of memory. */
@@ -74,14 +74,14 @@ void queue_reserve(struct caller *c, struct call *call, uint64_t bytes);
 void queue_rewrite(struct caller *c, struct call *call);
 void queue_add_part(struct caller *c, struct call *part);
 /* Replace the first call, a CALL_BATCH, by its parts. Returns their number. */
-unsigned queue_dissolve(struct caller *c);
+unsigned queue_split_batch(struct caller *c);
 
 /* For how long the first call has had no service; 0: there is none. */
 uint64_t queue_waited_ms(const struct caller *c);
 /* A node has answered a call, directly or from its slot. */
 void queue_note_reply(struct caller *c);
 /* The node begins the first call only now, if that call blocks. */
-void queue_note_turn(struct caller *c);
+void queue_note_first_begins(struct caller *c);
 /* The active link is lost. served_ms: when its node was last known to serve. */
 void queue_note_lost_link(struct caller *c, uint64_t served_ms);
 /* Send nothing before this time; 0 ends the delay. */

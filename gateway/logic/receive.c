@@ -31,7 +31,7 @@ static void replied(struct caller *c, struct bytes reply)
     }
     queue_note_reply(c);
     answer_first(c, reply);
-    queue_note_turn(c);
+    queue_note_first_begins(c);
 }
 
 /* Replace the arguments of the first call by those of a request in RESP. */

@@ -33,10 +33,10 @@ static void fail_first(struct caller *c, const char *cause)
     char text[ERR_MESSAGE_MAX];
 
     assert(c->queue.n_sent == 0);
-    for (unsigned n = is_batch ? queue_dissolve(c) : 1;
+    for (unsigned n = is_batch ? queue_split_batch(c) : 1;
          n > 0 && !caller_has_ended(c); n--) {
         bool may_have_run = is_in_doubt && (caller_first(c)->is_write ||
-                                            caller_first(c)->is_single_try);
+                                            caller_first(c)->is_unrepeatable);
 
         if (is_batch && answer_select(c)) {
             continue;
@@ -132,7 +132,7 @@ void recovery_resolve(struct caller *c)
         cached_invalidate(c); /* no node tracks the keys of a stored reply */
     }
     LIST_FOR_EACH (struct call, call, &c->queue.calls, link) {
-        if (call->queued.state == CALL_IN_DOUBT && !call->is_single_try) {
+        if (call->queued.state == CALL_IN_DOUBT && !call->is_unrepeatable) {
             queue_set_state(c, call, CALL_WAITING);
         }
     }
@@ -206,7 +206,8 @@ void recovery_answer(struct caller *c)
         if (call_is_local(call)) {
             (void)call_next_arg(&rest, &reply);
             answer_first(c, reply);
-        } else if (call->queued.state == CALL_IN_DOUBT && call->is_single_try) {
+        } else if (call->queued.state == CALL_IN_DOUBT &&
+                   call->is_unrepeatable) {
             fail_unsent(c, "the node failed before it replied");
         } else if (ending_fails_unsent(c)) {
             fail_unsent(c, "the client closed its connection while it waited");

@@ -257,7 +257,7 @@ void redirect_messages(struct caller *c, struct bytes body)
     }
 }
 
-bool redirect_is_orphan(const struct caller *c)
+bool redirect_has_lost_target(const struct caller *c)
 {
     return c->redirect.id != 0 && c->redirect.to == NULL && !c->settings.resp3;
 }

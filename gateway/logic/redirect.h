@@ -66,7 +66,7 @@ void redirect_messages(struct caller *c, struct bytes body);
 /* Deliver one invalidation, which is in RESP3. */
 void redirect_invalidate(struct caller *c, struct bytes message);
 /* Whether the client must be closed, because its target has. */
-bool redirect_is_orphan(const struct caller *c);
+bool redirect_has_lost_target(const struct caller *c);
 /* End both roles of a finished client. */
 void redirect_end(struct caller *c);
 

@@ -271,12 +271,12 @@ void returns_count_push(const struct caller *c, struct bytes reply)
 void returns_await_renewal(struct caller *c)
 {
     c->returns.change = c->gateway->lease.n_changes;
-    c->gateway->returns.has_orphans |= c->queue.n_in_doubt > 0;
+    c->gateway->returns.awaits_stored_replies |= c->queue.n_in_doubt > 0;
 }
 
 void returns_note_renewal(struct gateway *g)
 {
-    g->returns.has_orphans = false;
+    g->returns.awaits_stored_replies = false;
 }
 
 /* A renewal follows the writes of all clients that had been detached from the
@@ -286,7 +286,7 @@ bool returns_needs_renewal(struct caller *c)
     bool is_newer = c->is_push_back_client && c->queue.n_in_doubt > 0 &&
                     c->returns.change == c->gateway->lease.n_changes;
 
-    c->gateway->returns.has_orphans |= is_newer;
+    c->gateway->returns.awaits_stored_replies |= is_newer;
     return is_newer;
 }
 

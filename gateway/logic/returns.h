@@ -36,9 +36,10 @@ struct returns {
 };
 
 struct returns_total {
-    bool has_orphans;    /* a push-back client waits for the stored replies */
-    uint64_t n_unlogged; /* lost elements */
-    const char *loss_reason; /* of the last loss */
+    bool awaits_stored_replies; /* a push-back client waits for the stored
+                                   replies */
+    uint64_t n_unlogged;        /* lost elements */
+    const char *loss_reason;    /* of the last loss */
 };
 
 /* Whether the client waits for the reply to a pop or a blocking command. Here

@@ -101,7 +101,7 @@ static bool harms_client(const struct gateway *g)
 {
     LIST_FOR_EACH (struct caller, c, &g->callers.all, entry.link) {
         LIST_FOR_EACH (struct call, call, &c->queue.calls, link) {
-            if (call->is_single_try) {
+            if (call->is_unrepeatable) {
                 return true;
             }
         }
@@ -141,9 +141,9 @@ void route_note_move(struct gateway *g)
     struct route *r = &g->route;
     uint64_t now_ms = gateway_now_ms(g);
 
-    r->calm_ms = r->calm_ms == 0 || now_ms >= r->move_ms + CALM_MAX_MS
-                     ? CALM_MS / 2
-                     : number_min(2 * r->calm_ms, CALM_MAX_MS);
+    r->calm_ms = r->calm_ms == 0 || now_ms >= r->move_ms + MOVE_BACKOFF_MAX_MS
+                     ? MOVE_BACKOFF_MS / 2
+                     : number_min(2 * r->calm_ms, MOVE_BACKOFF_MAX_MS);
     r->move_ms = now_ms + r->calm_ms +
                  g->io.base.random(g->io.base.ctx) % (r->calm_ms / 2);
     r->unfit_ms = 0;

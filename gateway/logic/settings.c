@@ -467,7 +467,7 @@ bool settings_note(struct settings *s, struct call *call, struct bytes reply,
         note_watch(s, call, index);
         return true;
     } else if (call->is_setting) {
-        s->named_index = s->is_bcast ? s->named_index : index;
+        s->invalidated_index = s->is_bcast ? s->invalidated_index : index;
         is_done = apply(s, call);
     }
     call_free(call);
@@ -481,13 +481,13 @@ bool settings_note(struct settings *s, struct call *call, struct bytes reply,
 void settings_note_messages(struct caller *c, uint64_t index, bool is_empty)
 {
     if (index != 0 && c->queue.n_sent == 0 && caller_is_attached(c)) {
-        c->settings.named_index = is_empty ? index : index - 1;
+        c->settings.invalidated_index = is_empty ? index : index - 1;
     }
 }
 
 void settings_drop_indexes(struct settings *s)
 {
-    s->watch_index = s->named_index = 0;
+    s->watch_index = s->invalidated_index = 0;
 }
 
 /* Send LINK_MOVED to a node of release 0.6 or later (is_detailed). It gives the
@@ -497,7 +497,7 @@ static void put_moved(struct caller *c, const struct node *node)
     const struct link_head head = {
         .kind = LINK_MOVED,
         .client = c->attachment.by_id.hash,
-        .number = c->settings.named_index,
+        .number = c->settings.invalidated_index,
         .small = caller_first(c) == NULL ? (uint32_t)(caller_quiet_ms(c) / 1000)
                                          : 0};
 

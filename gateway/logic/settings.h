@@ -37,7 +37,7 @@ struct settings {
     bool is_bcast, is_optin; /* options of the last of them */
     int64_t redirect;        /* likewise; 0: none */
     /* With BCAST, the client has all invalidations through this log index. */
-    uint64_t named_index;
+    uint64_t invalidated_index;
     bool is_watching, is_monitor, resp3, has_written;
     uint8_t db;
     uint64_t memory;

@@ -50,7 +50,7 @@ void slots_release(struct gateway *g, struct call *call)
     }
     assert(s->calls[call->stamp.slot] == call && s->n_free < s->n_used);
     call->stamp.sequence = 0;
-    call->stamp.has_undeclared = false;
+    call->stamp.has_undeclared_keys = false;
     s->calls[call->stamp.slot] = NULL;
     s->free[s->n_free++] = call->stamp.slot;
     if (s->has_waiter) {
@@ -79,7 +79,7 @@ void slots_store(struct gateway *g, const struct link_head *head,
     /* Only a call in doubt, whose reply was lost, needs the stored one. */
     if (call != NULL && call->queued.state == CALL_IN_DOUBT &&
         call->stamp.sequence == head->number) {
-        call->stamp.has_undeclared = (head->flags & LINK_UNDECLARED) != 0;
+        call->stamp.has_undeclared_keys = (head->flags & LINK_UNDECLARED) != 0;
         buffer_clear(&call->stamp.stored);
         buffer_append(&call->stamp.stored, reply.data, reply.size);
     }

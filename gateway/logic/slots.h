@@ -44,8 +44,8 @@ struct slots {
 struct slots_claim {
     uint64_t session, sequence; /* sequence 0: the call has no slot */
     uint16_t slot;
-    bool has_undeclared;  /* its script has read keys outside KEYS */
-    struct buffer stored; /* its reply from the slot; empty: none */
+    bool has_undeclared_keys; /* its script has read keys outside KEYS */
+    struct buffer stored;     /* its reply from the slot; empty: none */
 };
 
 /* Give a call a slot. is_pipelined: its client has another write on the link.

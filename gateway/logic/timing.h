@@ -46,7 +46,7 @@ enum {
      * needs one message of its successor for a transfer of leadership. */
     STAY_MS = SILENCE_MIN_MS,
     /* Avoid a leader that was silent, so that a bad link causes few moves. */
-    CALM_MS = 10000,
+    MOVE_BACKOFF_MS = 10000,
     /* Between tries to connect. The first is quick, for a link that a node has
      * ended. The delay then doubles, for a node that is down. */
     CONNECT_MIN_MS = 10,
@@ -67,7 +67,7 @@ enum {
      */
     UNFIT_MS = 400,
     /* The time between moves for distance doubles up to this limit. */
-    CALM_MAX_MS = 160000,
+    MOVE_BACKOFF_MAX_MS = 160000,
 
     /* ---- clients that wait (recovery.h, ending.h, timeouts.h) ---- */
     /* Without --wait-ms. It outlasts the restart of all nodes. */

@@ -27,11 +27,11 @@ void window_release(struct gateway *g, uint64_t n, uint64_t bytes)
     }
 }
 
-void window_count_single_try(struct gateway *g, bool enters)
+void window_count_unrepeatable(struct gateway *g, bool enters)
 {
-    assert(enters || g->window.n_single_tries > 0);
-    g->window.n_single_tries += enters;
-    g->window.n_single_tries -= !enters;
+    assert(enters || g->window.n_unrepeatable > 0);
+    g->window.n_unrepeatable += enters;
+    g->window.n_unrepeatable -= !enters;
 }
 
 bool window_is_below(struct gateway *g, uint64_t bytes)

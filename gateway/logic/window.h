@@ -14,14 +14,14 @@
 
 struct window {
     uint64_t n_sent, sent_bytes;
-    uint64_t n_single_tries; /* calls that cannot be repeated */
+    uint64_t n_unrepeatable; /* calls that cannot be repeated */
     bool has_waiter;         /* a caller waits until sent_bytes falls */
 };
 
 void window_take(struct gateway *g, uint64_t n, uint64_t bytes);
 void window_release(struct gateway *g, uint64_t n, uint64_t bytes);
-/* Count a call with is_single_try that enters or leaves the link. */
-void window_count_single_try(struct gateway *g, bool enters);
+/* Count a call with is_unrepeatable that enters or leaves the link. */
+void window_count_unrepeatable(struct gateway *g, bool enters);
 /* Whether fewer bytes are unanswered. If not, the next release of bytes wakes
  * all callers. */
 bool window_is_below(struct gateway *g, uint64_t bytes);

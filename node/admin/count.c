@@ -81,7 +81,7 @@ static void count_poll(struct operation *o)
     }
     store_visit(machine_store(s->machine), o->request->db, after, count_key,
                 &slice);
-    core_spend(s, (uint64_t)slice.n_visited * COMMAND_VISIT_STEPS);
+    core_charge_work(s, (uint64_t)slice.n_visited * COMMAND_VISIT_STEPS);
     if (slice.more) {
         store_item_ref(slice.last);
         count_cleanup(o);

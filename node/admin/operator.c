@@ -139,7 +139,7 @@ static void save_begin(struct request *r)
 {
     access_audit(r->session, r->argc, r->argv);
     if (r->core->options.saver != NULL) {
-        request_ask(r);
+        request_await_read_barrier(r);
     } else {
         compact_begin(r, r->argc, r->argv);
     }
@@ -163,7 +163,7 @@ static void bgsave_begin(struct request *r)
                          "backup' or 'concordctl export dump.rdb'");
     } else {
         access_audit(r->session, r->argc, r->argv);
-        request_ask(r);
+        request_await_read_barrier(r);
     }
 }
 
@@ -337,4 +337,4 @@ static void operator_begin(struct request *r)
 }
 
 const struct handler operator_handler = {.begin = operator_begin,
-                                         .passes_work = true};
+                                         .runs_during_long_work = true};

@@ -87,8 +87,8 @@ static void begin(struct request *r)
 
 const struct handler script_kill_handler = {
     .begin = begin,
-    .passes_snapshot = true,
-    .passes_work = true,
+    .runs_while_loading = true,
+    .runs_during_long_work = true,
 };
 
 void script_kill_message(struct core *s, const struct wire_message *m)

@@ -121,8 +121,8 @@ static void sentinel_delivered(const struct request *r, size_t from)
 
 const struct handler sentinel_handler = {.begin = sentinel_begin,
                                          .delivered = sentinel_delivered,
-                                         .passes_snapshot = true,
-                                         .passes_work = true};
+                                         .runs_while_loading = true,
+                                         .runs_during_long_work = true};
 
 /* ---- events ---- */
 

@@ -82,7 +82,7 @@ void peer_query_ask(struct peer_query *v, uint32_t argc,
     command_encode(r->command->code, argc, argv, &w);
     v->id = ++all->last_id;
     v->take = take;
-    v->until_ms = core_now_ms(s) + peers_patience_ms(s);
+    v->until_ms = core_now_ms(s) + peers_timeout_ms(s);
     for (unsigned slot = 0; slot < PEERS_MAX; slot++) {
         bool is_silent = (all->silent & peers_bit(slot)) != 0;
 
@@ -119,7 +119,7 @@ void peer_query_finish(struct peer_query *v)
     if (v->lacks_memory) {
         buffer_clear(&r->reply);
         resp_error(&r->reply, "BUSY the answers of other nodes exceed the "
-                              "memory for clients; retry" LIMIT_MARK_CLIENTS);
+                              "memory for clients; retry" LIMIT_SUFFIX_CLIENTS);
     }
     operation_done(&v->operation);
 }
@@ -192,7 +192,7 @@ static void receive_question(struct core *s, unsigned slot,
     }
     *q = (struct question){.slot = slot,
                            .id = m->as.note.number,
-                           .until_ms = core_now_ms(s) + peers_patience_ms(s),
+                           .until_ms = core_now_ms(s) + peers_timeout_ms(s),
                            .size = body.size};
     memcpy(q->body, body.data, body.size);
     list_append(&all->questions, &q->link);
@@ -222,8 +222,8 @@ static void answer_question(struct core *s, const struct question *q,
         /* Send an empty answer: the command may be from a newer release. */
         buffer_clear(&out);
     }
-    core_spend(s, (uint64_t)argc * SERVICE_ARGUMENT_STEPS +
-                      buffer_size(&out) / SERVICE_STEP_BYTES);
+    core_charge_work(s, (uint64_t)argc * SERVICE_ARGUMENT_STEPS +
+                            buffer_size(&out) / SERVICE_STEP_BYTES);
     if (!out.failed) {
         (void)peers_send(s, q->slot, PEERS_ANSWER, q->id, buffer_bytes(&out));
     }

@@ -9,7 +9,7 @@
  *
  * Failure cases:
  * - A peer disconnects: the query stops waiting for it.
- * - A peer does not answer within peers_patience_ms: the query ends without
+ * - A peer does not answer within peers_timeout_ms: the query ends without
  *   it. Later queries still ask that peer, but do not wait for it until it has
  *   answered a question again.
  * - The answers exceed the memory for clients: peer_query_finish replies -BUSY.

@@ -89,7 +89,7 @@ bool peers_is_congested(const struct core *s, unsigned slot)
                               WIRE_LANE_MAIN) > CONGESTED_BYTES;
 }
 
-uint64_t peers_patience_ms(const struct core *s)
+uint64_t peers_timeout_ms(const struct core *s)
 {
     uint64_t ms = s->options.request_timeout_ms / 10;
 

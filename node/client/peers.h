@@ -78,7 +78,7 @@ bool peers_send(struct core *s, unsigned slot, enum peers_topic topic,
 bool peers_is_congested(const struct core *s, unsigned slot);
 /* How long a client's command waits for a peer: a tenth of request_timeout_ms,
  * at most 2 s. */
-uint64_t peers_patience_ms(const struct core *s);
+uint64_t peers_timeout_ms(const struct core *s);
 /* Append a u64 to the body of a note. The receiver reads it with
  * byte_get_u64. */
 void peers_put(struct buffer *body, uint64_t number);

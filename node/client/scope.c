@@ -32,7 +32,7 @@ bool scope_is_shared(const struct session *session)
             client_of(session)->scope.began_at_leader);
 }
 
-bool scope_is_wide(const struct session *session)
+bool scope_covers_peers(const struct session *session)
 {
     if (session->face != FACE_DEFAULT || session->relay != NULL ||
         session->core->options.redirect) {
@@ -44,5 +44,5 @@ bool scope_is_wide(const struct session *session)
 
 bool scope_omits_shared(const struct session *session)
 {
-    return session->readonly && !scope_is_wide(session);
+    return session->readonly && !scope_covers_peers(session);
 }

@@ -31,7 +31,7 @@ struct scope {
 void scope_open(struct session *session);
 bool scope_is_shared(const struct session *session);
 /* Whether the session's commands cover the shared clients of other nodes. */
-bool scope_is_wide(const struct session *session);
+bool scope_covers_peers(const struct session *session);
 /* Whether the session's counts leave out the shared clients of this node. They
  * do for a READONLY client of a follower: such a client adds the count of the
  * leader, which already includes them. */

@@ -21,7 +21,7 @@ bool command_bit_fits(const struct command_env *env, uint64_t offset,
 {
     if (offset / 8 >= env->limits->value_max) {
         resp_error(reply, "ERR bit offset is not an integer or out of "
-                          "range" LIMIT_MARK_VALUE);
+                          "range" LIMIT_SUFFIX_VALUE);
         return false;
     }
     return true;
@@ -419,7 +419,7 @@ static bool find_sources(struct command_env *env, uint32_t n,
     if (n_bytes > env->limits->processed_max) {
         resp_errorf(reply,
                     "ERR values of BITOP have more than %llu bytes together; "
-                    "combine fewer keys at a time" LIMIT_MARK_MEMORY,
+                    "combine fewer keys at a time" LIMIT_SUFFIX_MEMORY,
                     (unsigned long long)env->limits->processed_max);
         return false;
     }

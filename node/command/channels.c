@@ -1,6 +1,6 @@
 /* PUBLISH, and the arguments of subscriptions.
  *
- * A LIMIT_MARK_* is the suffix of an error text that names the exceeded limit
+ * A LIMIT_SUFFIX_* is the suffix of an error text that names the exceeded limit
  * (node/resp/limit.h). */
 #include "node/command/channels.h"
 
@@ -67,7 +67,7 @@ static bool names_fit(uint32_t n, const struct bytes *names,
     for (uint32_t i = 0; i < n; i++) {
         if (names[i].size > STORE_KEY_MAX) {
             resp_errorf(reply,
-                        "ERR channel is larger than %d bytes" LIMIT_MARK_KEY,
+                        "ERR channel is larger than %d bytes" LIMIT_SUFFIX_KEY,
                         STORE_KEY_MAX);
             return false;
         }

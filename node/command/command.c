@@ -82,9 +82,9 @@ const char command_error_float[] = "ERR value is not a valid float";
 const char command_error_type[] =
     "WRONGTYPE Operation against a key holding the wrong kind of value";
 const char command_error_pattern[] =
-    "ERR pattern is too long" LIMIT_MARK_PATTERN;
-const char command_error_slow[] =
-    "ERR pattern takes too long to match a key; simplify it" LIMIT_MARK_PATTERN;
+    "ERR pattern is too long" LIMIT_SUFFIX_PATTERN;
+const char command_error_slow[] = "ERR pattern takes too long to match a key; "
+                                  "simplify it" LIMIT_SUFFIX_PATTERN;
 
 /* ---- the table ---- */
 
@@ -275,7 +275,8 @@ static bool keys_fit(const struct command *c, uint32_t argc,
 
     for (uint32_t i = 0; i < keys.n; i++) {
         if (argv[command_key_at(&keys, i)].size > STORE_KEY_MAX) {
-            resp_errorf(reply, "ERR key is larger than %d bytes" LIMIT_MARK_KEY,
+            resp_errorf(reply,
+                        "ERR key is larger than %d bytes" LIMIT_SUFFIX_KEY,
                         STORE_KEY_MAX);
             return false;
         }
@@ -295,7 +296,7 @@ static bool sizes_fit(const struct command *c, uint32_t argc,
     for (uint32_t i = 1; i < argc; i++) {
         if (argv[i].size > size_max) {
             resp_errorf(reply,
-                        "ERR value is larger than %d bytes" LIMIT_MARK_VALUE,
+                        "ERR value is larger than %d bytes" LIMIT_SUFFIX_VALUE,
                         STORE_VALUE_MAX);
             return false;
         }
@@ -303,7 +304,7 @@ static bool sizes_fit(const struct command *c, uint32_t argc,
     }
     if (argc > COMMAND_ARGS_MAX) {
         resp_errorf(reply,
-                    "ERR request has more than %d arguments" LIMIT_MARK_COUNT,
+                    "ERR request has more than %d arguments" LIMIT_SUFFIX_COUNT,
                     COMMAND_ARGS_MAX);
         return false;
     }
@@ -413,7 +414,7 @@ static bool fits_trial(const struct command *c, const struct command_env *env,
 {
     if (env->runner != NULL && !command_since(env, c->level) &&
         command_call_writes(c, argc, argv)) {
-        resp_errorf(reply, "ERR %s needs feature level %u" LIMIT_MARK_LEVEL,
+        resp_errorf(reply, "ERR %s needs feature level %u" LIMIT_SUFFIX_LEVEL,
                     c->name, (unsigned)c->level);
         return false;
     }
@@ -503,7 +504,7 @@ void command_reply_too_long(const struct command_env *env, struct buffer *reply)
 {
     resp_errorf(
         reply,
-        "ERR reply is longer than the limit of %llu bytes" LIMIT_MARK_REPLY,
+        "ERR reply is longer than the limit of %llu bytes" LIMIT_SUFFIX_REPLY,
         (unsigned long long)(command_since(env, LEVEL_4)
                                  ? env->limits->reply_max
                                  : env->reply_max));
@@ -595,7 +596,7 @@ bool command_stored(struct command_env *env, int rc, struct buffer *reply)
     if (rc == ERR_TOOBIG) {
         resp_error(
             reply,
-            "ERR key or value is larger than the limit" LIMIT_MARK_VALUE);
+            "ERR key or value is larger than the limit" LIMIT_SUFFIX_VALUE);
     } else if (rc != 0) {
         command_out_of_memory(env, reply);
     }
@@ -639,7 +640,7 @@ bool command_may_process(struct command_env *env, uint64_t n_bytes,
         env->is_too_long |= must_pause;
         env->hit_new_limit = true;
         resp_error(reply, "ERR transaction processes too many bytes; split "
-                          "it" LIMIT_MARK_MEMORY);
+                          "it" LIMIT_SUFFIX_MEMORY);
         return false;
     }
     env->n_processed += n_bytes;

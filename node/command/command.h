@@ -136,7 +136,7 @@ enum {
     "OOM command not allowed when used memory > 'maxmemory'."
 /* For a request that Redis does not refuse, such as a pop. */
 #define COMMAND_ERROR_FULL                                                     \
-    COMMAND_ERROR_MEMORY " The request had no effect." LIMIT_MARK_MEMORY
+    COMMAND_ERROR_MEMORY " The request had no effect." LIMIT_SUFFIX_MEMORY
 
 #define COMMAND_ERROR_DISPUTED                                                 \
     "TRYAGAIN the time is unknown, because the clocks of the voters "          \

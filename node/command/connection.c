@@ -169,7 +169,7 @@ static bool check_client_name(struct bytes name, struct buffer *reply)
     }
     if (name.size > COMMAND_CLIENT_NAME_MAX) {
         resp_errorf(reply,
-                    "ERR client name is larger than %d bytes" LIMIT_MARK_KEY,
+                    "ERR client name is larger than %d bytes" LIMIT_SUFFIX_KEY,
                     COMMAND_CLIENT_NAME_MAX);
         return false;
     }
@@ -236,7 +236,7 @@ static bool check_setinfo(const struct bytes *argv, struct buffer *reply)
         return false;
     }
     if (argv[3].size > COMMAND_CLIENT_NAME_MAX) {
-        resp_errorf(reply, "ERR %.*s is larger than %d bytes" LIMIT_MARK_KEY,
+        resp_errorf(reply, "ERR %.*s is larger than %d bytes" LIMIT_SUFFIX_KEY,
                     name.size, name.text, COMMAND_CLIENT_NAME_MAX);
         return false;
     }
@@ -276,7 +276,7 @@ static bool check_client_list(uint32_t argc, const struct bytes *argv,
         return false;
     }
     if (argc > 3 + CLIENT_LIST_IDS_MAX) {
-        resp_errorf(reply, "ERR more than %d client IDs" LIMIT_MARK_COUNT,
+        resp_errorf(reply, "ERR more than %d client IDs" LIMIT_SUFFIX_COUNT,
                     CLIENT_LIST_IDS_MAX);
         return false;
     }

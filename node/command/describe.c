@@ -156,7 +156,7 @@ static void describe_info_all(const struct command_env *env,
 static bool names_fit(uint32_t argc, struct buffer *reply)
 {
     if (argc > 2 + NAMES_MAX) {
-        resp_errorf(reply, "ERR more than %d command names" LIMIT_MARK_COUNT,
+        resp_errorf(reply, "ERR more than %d command names" LIMIT_SUFFIX_COUNT,
                     NAMES_MAX);
         return false;
     }

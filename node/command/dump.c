@@ -179,7 +179,8 @@ static bool restore_parse(const struct bytes *argv,
         return false;
     }
     if (r->dump.size > r->value_max) {
-        resp_errorf(reply, "ERR value is larger than %d bytes" LIMIT_MARK_VALUE,
+        resp_errorf(reply,
+                    "ERR value is larger than %d bytes" LIMIT_SUFFIX_VALUE,
                     (int)r->value_max);
         return false;
     }
@@ -234,7 +235,7 @@ static bool may_decode(void *ctx, uint64_t n_bytes)
 
 static void reply_excess(struct buffer *reply, const char *what)
 {
-    resp_errorf(reply, "%s: %s cannot be restored" LIMIT_MARK_VALUE,
+    resp_errorf(reply, "%s: %s cannot be restored" LIMIT_SUFFIX_VALUE,
                 error_format, what);
 }
 

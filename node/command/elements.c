@@ -1,7 +1,7 @@
 /* What the commands on collections share; see elements.h.
  *
  * "Work" is an estimate of running time, which is limited for each request. A
- * LIMIT_MARK_* is the suffix of an error text that names the exceeded limit
+ * LIMIT_SUFFIX_* is the suffix of an error text that names the exceeded limit
  * (node/resp/limit.h). A "hidden" field of a hash has expired, but is not
  * deleted yet. */
 #include "node/command/elements.h"
@@ -189,7 +189,7 @@ static bool take_work(struct command_env *env, uint64_t work)
 static void reply_too_much_work(struct buffer *reply)
 {
     resp_error(reply, "ERR command or transaction visits too many elements; "
-                      "use smaller ranges or a cursor" LIMIT_MARK_TIME);
+                      "use smaller ranges or a cursor" LIMIT_SUFFIX_TIME);
 }
 
 bool command_may_work(struct command_env *env, uint64_t work,
@@ -209,7 +209,7 @@ bool command_may_add(struct command_env *env, uint64_t n_elements,
 
     if (n_bytes > left || n_elements > (left - n_bytes) / ELEMENT_OVERHEAD) {
         resp_error(reply, "ERR command or transaction creates too many "
-                          "elements; add them in parts" LIMIT_MARK_MEMORY);
+                          "elements; add them in parts" LIMIT_SUFFIX_MEMORY);
         return false;
     }
     env->n_processed += n_bytes + n_elements * ELEMENT_OVERHEAD;
@@ -225,7 +225,7 @@ bool command_may_allocate(const struct command_env *env, uint64_t n_bytes,
             reply,
             "ERR command needs more than %llu bytes to combine its keys%s",
             (unsigned long long)env->limits->processed_max,
-            env->is_unlogged ? LIMIT_MARK_REQUEST : LIMIT_MARK_MEMORY);
+            env->is_unlogged ? LIMIT_SUFFIX_REQUEST : LIMIT_SUFFIX_MEMORY);
         return false;
     }
     return true;

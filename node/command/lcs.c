@@ -263,7 +263,8 @@ void command_lcs(struct command_env *env, uint32_t argc,
     }
     /* It cannot pause, so its limit does not grow with the memory. */
     if (command_since(env, LEVEL_4) && cost_bytes(&l) > COMMAND_PROCESSED_MAX) {
-        resp_error(reply, "ERR strings are too long for LCS" LIMIT_MARK_COUNT);
+        resp_error(reply,
+                   "ERR strings are too long for LCS" LIMIT_SUFFIX_COUNT);
         return;
     }
     if (!command_may_process(env, cost_bytes(&l), reply) ||

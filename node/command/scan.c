@@ -292,9 +292,9 @@ static uint64_t page_count(const struct scan *s, const struct collection *c)
 /* An entry must have the same reply on a node of release 0.5. */
 static enum collection_cursors cursors_for(const struct command_env *env)
 {
-    return level_get(env->store) >= LEVEL_6 ? CURSORS_SHORT
+    return level_get(env->store) >= LEVEL_6 ? CURSORS_31_BIT
            : env->is_unlogged               ? CURSORS_UNTAGGED
-                                            : CURSORS_WIDE;
+                                            : CURSORS_32_BIT;
 }
 
 /* As in Redis, the options of an absent key are not checked. */

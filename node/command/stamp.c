@@ -303,7 +303,7 @@ static bool may_open(const struct stamp *stamp, struct bytes user,
     const uint8_t mark = MARK_SESSION;
     struct session_count session_count = {user, env->now_ms, 0};
     /* Log entries from before release 0.6 (LEVEL_6) have a lower limit.
-     * LIMIT_MARK_CLIENTS is a suffix that names the limit in the error. */
+     * LIMIT_SUFFIX_CLIENTS is a suffix that names the limit in the error. */
     unsigned n_max = command_since(env, LEVEL_6) ? STAMP_USER_SESSIONS_MAX
                                                  : STAMP_OLD_SESSIONS_MAX;
 
@@ -312,7 +312,7 @@ static bool may_open(const struct stamp *stamp, struct bytes user,
     if (session_count.n >= n_max) {
         resp_errorf(reply,
                     "BUSY this user has %u gateway sessions; those of dead "
-                    "gateways expire within 10 minutes" LIMIT_MARK_CLIENTS,
+                    "gateways expire within 10 minutes" LIMIT_SUFFIX_CLIENTS,
                     n_max);
         return false;
     }

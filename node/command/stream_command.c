@@ -165,11 +165,11 @@ bool stream_require_group(const struct stream *s, struct bytes name,
 bool stream_may_add_name(struct command_env *env, struct bytes name,
                          struct buffer *reply)
 {
-    /* LIMIT_MARK_KEY is a suffix that names the limit in the error. */
+    /* LIMIT_SUFFIX_KEY is a suffix that names the limit in the error. */
     if (name.size > STREAM_NAME_MAX) {
         resp_errorf(reply,
                     "ERR name of a group or consumer is larger than %d "
-                    "bytes" LIMIT_MARK_KEY,
+                    "bytes" LIMIT_SUFFIX_KEY,
                     STREAM_NAME_MAX);
         return false;
     }

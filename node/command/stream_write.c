@@ -295,13 +295,13 @@ static uint64_t trim(struct command_env *env, struct stream *s,
 
 /* ---- XADD ---- */
 
-/* LIMIT_MARK_VALUE is a suffix that names the limit in the error. */
+/* LIMIT_SUFFIX_VALUE is a suffix that names the limit in the error. */
 static bool entry_fits(uint32_t n_words, const struct bytes *words,
                        uint64_t max, struct buffer *reply)
 {
     return stream_entry_size(n_words / 2, words) <= max ||
            fail(reply,
-                "ERR Elements are too large to be stored" LIMIT_MARK_VALUE);
+                "ERR Elements are too large to be stored" LIMIT_SUFFIX_VALUE);
 }
 
 bool command_check_xadd(uint32_t argc, const struct bytes *argv,

@@ -330,7 +330,7 @@ static bool put_part_within(struct command_env *env, struct bytes key,
             reply,
             "ERR string exceeds maximum allowed size (proto-max-bulk-len)%s",
             offset + part.size > COMMAND_REDIS_VALUE_MAX ? ""
-                                                         : LIMIT_MARK_VALUE);
+                                                         : LIMIT_SUFFIX_VALUE);
         return false;
     }
     if (item != NULL) {

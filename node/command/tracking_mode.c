@@ -1,6 +1,6 @@
 /* The options of CLIENT TRACKING and CLIENT CACHING; see tracking_mode.h.
  *
- * A LIMIT_MARK_* is the suffix of an error text that names the exceeded limit
+ * A LIMIT_SUFFIX_* is the suffix of an error text that names the exceeded limit
  * (node/resp/limit.h). */
 #include "node/command/tracking_mode.h"
 
@@ -85,7 +85,7 @@ static bool add_prefix(struct buffer *prefixes, size_t old_size,
     if (rest.size + sizeof(uint32_t) + prefix.size >
         TRACKING_PREFIX_BYTES_MAX) {
         resp_error(reply, "ERR the prefixes of a client may have 8 KiB; use "
-                          "fewer or shorter ones" LIMIT_MARK_COUNT);
+                          "fewer or shorter ones" LIMIT_SUFFIX_COUNT);
         return false;
     }
     while (!prefixes->failed && tracking_next_name(&rest, &other)) {

@@ -194,7 +194,7 @@ static void save(struct command_env *env, struct bytes name,
     if (w.failed || r->n > USER_RULES_MAX || r->n == 0) {
         resp_errorf(reply,
                     "ERR a user has at most %d rules of %d bytes in total; use "
-                    "categories and wider patterns" LIMIT_MARK_COUNT,
+                    "categories and wider patterns" LIMIT_SUFFIX_COUNT,
                     USER_RULES_MAX, USER_RULES_BYTES_MAX);
     } else if (command_store(env, name,
                              (struct bytes){text, (size_t)(w.at - text) - 1},
@@ -271,7 +271,7 @@ bool command_check_acl(uint32_t argc, const struct bytes *argv,
     if (argc > 3 + USER_RULES_MAX) {
         resp_errorf(
             reply,
-            "ERR ACL has more than %d arguments; split it" LIMIT_MARK_COUNT,
+            "ERR ACL has more than %d arguments; split it" LIMIT_SUFFIX_COUNT,
             2 + USER_RULES_MAX);
         return false;
     }

@@ -196,11 +196,11 @@ static bool reserve(struct combination *k, uint64_t n, bool with_table)
 static bool append(struct combination *k, struct bytes name, double score)
 {
     if (k->output != TO_COUNT) {
-        /* LIMIT_MARK_MEMORY is a suffix that names the limit in the error. */
+        /* LIMIT_SUFFIX_MEMORY is a suffix that names the limit in the error. */
         if (k->n_members == MEMBERS_MAX && !command_since(k->env, LEVEL_4)) {
             resp_errorf(k->reply,
                         "ERR result has more than %d members; combine smaller "
-                        "sets" LIMIT_MARK_MEMORY,
+                        "sets" LIMIT_SUFFIX_MEMORY,
                         MEMBERS_MAX);
             return false;
         }

@@ -191,7 +191,7 @@ static void get(const struct config *c, unsigned notify_flags, uint32_t argc,
     struct answer a;
 
     if (argc > 2 + GET_PATTERNS_MAX) {
-        resp_errorf(reply, "ERR more than %d patterns" LIMIT_MARK_COUNT,
+        resp_errorf(reply, "ERR more than %d patterns" LIMIT_SUFFIX_COUNT,
                     GET_PATTERNS_MAX);
         return;
     }
@@ -210,7 +210,7 @@ static void get(const struct config *c, unsigned notify_flags, uint32_t argc,
         resp_error(reply, "ERR out of memory");
     } else if (a.n_steps >= GLOB_STEPS_MAX) {
         resp_error(reply, "ERR the patterns take too long to match; simplify "
-                          "them" LIMIT_MARK_PATTERN);
+                          "them" LIMIT_SUFFIX_PATTERN);
     } else {
         resp_array(reply, a.n);
         buffer_append(reply, buffer_data(&a.pairs), buffer_size(&a.pairs));
@@ -372,7 +372,7 @@ static void set(struct config *c, const struct config_hooks *hooks,
         return;
     }
     if (argc > 2 + 2 * SET_PAIRS_MAX) {
-        resp_errorf(reply, "ERR more than %d pairs" LIMIT_MARK_COUNT,
+        resp_errorf(reply, "ERR more than %d pairs" LIMIT_SUFFIX_COUNT,
                     SET_PAIRS_MAX);
         return;
     }

@@ -122,9 +122,9 @@ void daemon_status_note(struct daemon *d)
 
     overview_set_leader(&d->overview, leader, replica_term(d->replica), now_ms);
     overview_explain_change(&d->overview, replica_leader_changes(d->replica));
-    overview_note_stuck(&d->overview,
-                        replica_diagnosis(d->replica, leader)->now.stuck_ms,
-                        now_ms);
+    overview_record_stuck(&d->overview,
+                          replica_diagnosis(d->replica, leader)->now.stuck_ms,
+                          now_ms);
     if (replica_is_leader(d->replica)) {
         overview_hear(&d->overview, leader, now_ms);
     }

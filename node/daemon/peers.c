@@ -40,7 +40,8 @@ static void set_peer(struct daemon *d, const struct cluster_member *server)
 
     /* Another member at this address has moved, and is found elsewhere. */
     if (strcmp(server->address, d->self.peer_address) == 0 &&
-        (member_is_seat(server->id) || admission_means(&d->self, server->id))) {
+        (member_is_seat(server->id) ||
+         admission_is_own_number(&d->self, server->id))) {
         return;
     }
     rc = transport_set_peer(d->transport, server->id, server->address);

@@ -22,10 +22,10 @@ static bool is_enabled(const struct daemon *d)
 }
 
 /* The hash of the data, and the number of changes so far. */
-static struct saver_mark current_data_version(const struct daemon *d)
+static struct saver_data_version current_data_version(const struct daemon *d)
 {
     struct store_stats stats;
-    struct saver_mark m;
+    struct saver_data_version m;
 
     machine_get_stats(replica_machine(d->replica), &stats);
     (void)snprintf(m.hash, sizeof m.hash, "%016" PRIx64 "%016" PRIx64,
@@ -38,7 +38,8 @@ static struct saver_mark current_data_version(const struct daemon *d)
  * a file of an earlier run is current. */
 static uint64_t count_changes(struct daemon *d)
 {
-    struct saver_mark now = current_data_version(d), *file = &d->saver.file;
+    struct saver_data_version now = current_data_version(d),
+                              *file = &d->saver.file;
 
     if (strcmp(now.hash, file->hash) == 0) {
         *file = now;

@@ -19,7 +19,7 @@ struct daemon;
 enum saver_stop { SAVER_STOP_DEFAULT, SAVER_STOP_SAVE, SAVER_STOP_NOSAVE };
 
 /* Identifies the contents of the store at one moment. */
-struct saver_mark {
+struct saver_data_version {
     char hash[RDB_KNOWN_TEXT_BYTES];
     uint64_t n_changes; /* of the store until then */
 };
@@ -30,8 +30,9 @@ struct saver {
     uint64_t last_good; /* the number of the last job that succeeded */
     bool is_requested;  /* by a client; no job has started for it */
     bool job_is_requested;
-    struct err_info failure;      /* of the last attempt; code 0: none */
-    struct saver_mark file, next; /* of the file, and of the running job */
+    struct err_info failure; /* of the last attempt; code 0: none */
+    struct saver_data_version file,
+        next;                     /* of the file, and of the running job */
     uint64_t saved_s, started_ms; /* wall clock; daemon_now_ms */
     uint64_t retry_ms;            /* no automatic attempt before */
     enum saver_stop stop;

@@ -1,10 +1,10 @@
 /* EVAL, its variants and SCRIPT, and the commands that a script calls.
  *
  * Only the leader runs a script, and logs its effects: the writes that the
- * script has made (node/command/effects.h). A LIMIT_MARK_* is the suffix of an
- * error text that names the limit that was reached (node/resp/limit.h). Feature
- * level n means that all members can apply the log entries of release 0.n
- * (node/command/level.h). */
+ * script has made (node/command/effects.h). A LIMIT_SUFFIX_* is the suffix of
+ * an error text that names the limit that was reached (node/resp/limit.h).
+ * Feature level n means that all members can apply the log entries of release
+ * 0.n (node/command/level.h). */
 #include <ctype.h>
 #include <stdio.h>
 #include <string.h>
@@ -118,7 +118,7 @@ static bool host_pace(void *ctx)
     if (allowance_lua_is_exceeded(e)) {
         record_limit(e, "ERR script exceeded its memory limit, because its "
                         "writes took memory that Lua needed, and had no "
-                        "effect" LIMIT_MARK_LUA);
+                        "effect" LIMIT_SUFFIX_LUA);
         return false;
     }
     e->is_late = !e->request.host->pace(e->request.host->ctx);
@@ -142,7 +142,7 @@ static bool fits_feature_level(struct eval *e, uint32_t argc,
          i++) {
         if (argv[i].size > COMMAND_OLD_VALUE_MAX) {
             record_limit(e, "ERR value is larger than 8388608 bytes; the "
-                            "request had no effect" LIMIT_MARK_LEVEL);
+                            "request had no effect" LIMIT_SUFFIX_LEVEL);
             return false;
         }
     }

@@ -172,8 +172,8 @@ static void on_applied(void *ctx, uint64_t term, const struct proposal *p,
     memory_applied(l, term, p);
     memory_count_jobs(l, p, outcome);
     /* Record whether the write was a poll: one that has changed nothing. */
-    polls_note(&l->polls, p,
-               outcome->after.n_changes != outcome->before.n_changes);
+    polls_record(&l->polls, p,
+                 outcome->after.n_changes != outcome->before.n_changes);
     trial_applied(l, term, p);
 }
 

@@ -21,7 +21,7 @@ struct leader;
 /* The last macro appends the name of the limit, " (limit disk)". */
 #define LEADER_ERROR_NOSPACE                                                   \
     "NOSPACE the disk of the leader is full, or those of too many followers; " \
-    "free space there (reads continue)" LIMIT_MARK_DISK
+    "free space there (reads continue)" LIMIT_SUFFIX_DISK
 
 struct leader_options {
     uint64_t memory_max;        /* of the data; 0: no limit */

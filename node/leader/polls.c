@@ -23,7 +23,8 @@ static uint16_t code_of(const struct proposal *p)
     return p->kind == PROPOSAL_COMMAND ? p->code : COMMAND_CODE_EXEC;
 }
 
-void polls_note(struct polls *polls, const struct proposal *p, bool has_changed)
+void polls_record(struct polls *polls, const struct proposal *p,
+                  bool has_changed)
 {
     if (is_plain_write(p)) {
         uint16_t *history = &polls->history[code_of(p)];

@@ -24,8 +24,8 @@ struct polls {
 
 /* Record whether a write has changed data, after it was applied or run in a
  * trial. p must be decoded. */
-void polls_note(struct polls *polls, const struct proposal *p,
-                bool has_changed);
+void polls_record(struct polls *polls, const struct proposal *p,
+                  bool has_changed);
 /* Predict whether a write will change nothing; if not, it is WRITE_READY. size
  * is that of the encoded proposal. May overwrite p->argv if p is a transaction.
  */

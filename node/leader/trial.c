@@ -373,7 +373,7 @@ static bool try_poll(struct leader *l, size_t i, const struct proposal *p,
     if (env->error != 0 || t->cancelled) {
         more = false;
     } else if (probe.has_notified) {
-        polls_note(&l->polls, p, true);
+        polls_record(&l->polls, p, true);
         pass(l, i);
     } else if (store_n_changes(env->store) != before || env->shows_clock ||
                t->reply.failed || buffer_size(&t->reply) > POLL_REPLY_MAX) {
@@ -381,7 +381,7 @@ static bool try_poll(struct leader *l, size_t i, const struct proposal *p,
     } else {
         more = replace(
             l, i, p, &(struct effects){.reply = buffer_bytes(&t->reply)}, true);
-        polls_note(&l->polls, p, false);
+        polls_record(&l->polls, p, false);
         report_lookups(l, env);
     }
     buffer_clear(&t->reply);

@@ -126,7 +126,7 @@ static bool may_join(struct session *session, const struct command *c,
         enum rights_result result =
             rights_check(rights, c, p->argc, p->argv, &denied, &n_steps);
 
-        core_spend(s, n_steps);
+        core_charge_work(s, n_steps);
         *cost += n_steps;
         if (result != RIGHTS_ALLOWED ||
             (!is_in_multi &&

@@ -189,7 +189,8 @@ static bool count_unread(struct gateway_client *g)
     g->n_counted = size;
     g->relay.unread_bytes = g->outbox.n_unread;
     if (!has_grown || max == 0 ||
-        gateway_clients_of(s)->unread_bytes <= max + reply_space_spare(s)) {
+        gateway_clients_of(s)->unread_bytes <=
+            max + reply_space_extra_bytes(s)) {
         return true;
     }
     core_count_eviction(s);

@@ -291,5 +291,6 @@ static void submit(struct session *session, const struct command *command,
                            argv);
 }
 
-const struct handler gateways_handler = {
-    .submit = submit, .begin = request_ask, .confirmed = confirmed};
+const struct handler gateways_handler = {.submit = submit,
+                                         .begin = request_await_read_barrier,
+                                         .confirmed = confirmed};

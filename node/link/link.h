@@ -25,7 +25,7 @@
 
 #define LINK_ERROR_MEMORY                                                      \
     "OOM the stored replies of gateways exceed their memory limit; "           \
-    "retry" LIMIT_MARK_CLIENTS
+    "retry" LIMIT_SUFFIX_CLIENTS
 
 /* The limit of all stored replies is a share of --memory-max. Above the limit,
  * each session has an equal part of it. The writes of a session above its part

@@ -101,9 +101,9 @@ uint64_t oom_free_bytes(const struct oom_memory *memory)
     return memory->max == 0 ? UINT64_MAX : number_excess(end, memory->used);
 }
 
-void oom_note_queue(const struct oom_memory *memory, unsigned db,
-                    const struct command *c, uint32_t argc,
-                    const struct bytes *argv, uint64_t *bytes)
+void oom_measure_queue(const struct oom_memory *memory, unsigned db,
+                       const struct command *c, uint32_t argc,
+                       const struct bytes *argv, uint64_t *bytes)
 {
     if (oom_exceeds(memory, 0) && memory->machine != NULL && argc > 1 &&
         (c->categories & QUEUE_CATEGORIES) != 0 &&
@@ -126,7 +126,7 @@ static void measure_queue(void *ctx, const struct command *c, uint32_t argc,
 {
     const struct queue_search *s = ctx;
 
-    oom_note_queue(s->memory, s->db, c, argc, argv, s->bytes);
+    oom_measure_queue(s->memory, s->db, c, argc, argv, s->bytes);
 }
 
 struct oom_demand oom_begin(const struct oom_memory *memory,

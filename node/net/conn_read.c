@@ -132,7 +132,7 @@ static void drop_input(struct conn *c)
 {
     static const char error[] =
         "ERR too many bytes of incomplete commands are "
-        "held in this node; retry later" LIMIT_MARK_CLIENTS;
+        "held in this node; retry later" LIMIT_SUFFIX_CLIENTS;
 
     c->server->stats.n_query_refused++;
     c->server->stats.query_bytes -= c->in_counted;

@@ -161,7 +161,7 @@ struct admission_known peer_known(const struct transport *t,
             strcmp(t->peers[i]->address.text, node->peer_address) == 0;
 
         if (member_has_number(id, member_number(node->id)) ||
-            (is_there && admission_means(node, id))) {
+            (is_there && admission_is_own_number(node, id))) {
             known.with_number = id;
         } else if (is_there && !member_is_seat(id)) {
             known.at_address = id;

@@ -633,7 +633,7 @@ void driver_report_change(struct replica *r)
     d->reported_term = term;
     d->reported_leader = leader;
     d->reported_accepts = accepts;
-    leader_changes_note(r);
+    leader_changes_update(r);
     read_barrier_changed(r->barrier);
     r->events.changed(r->events.ctx);
 }

@@ -204,7 +204,7 @@ void handover_tick(struct replica *r)
     struct handover_verdict v;
     struct successor self;
 
-    leader_changes_note(r);
+    leader_changes_update(r);
     count_slow_moves(r);
     self = successor_self(r);
     if (self.has_space || !self.reaches_majority) {

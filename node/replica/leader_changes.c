@@ -17,7 +17,7 @@ static bool is_forced(enum handover_reason reason)
            reason != HANDOVER_PRIORITY;
 }
 
-void leader_changes_note(struct replica *r)
+void leader_changes_update(struct replica *r)
 {
     struct leader_changes *c = &r->changes;
 

@@ -50,7 +50,7 @@ struct leader_changes {
 };
 
 /* Call when the term or the leader may have changed. */
-void leader_changes_note(struct replica *r);
+void leader_changes_update(struct replica *r);
 /* As leader: report to the voters why this node gives up. HANDOVER_NONE: it
  * stays after all. has_resigned: they are to elect another leader now. */
 void leader_changes_announce(struct replica *r, enum handover_reason reason,

@@ -252,7 +252,8 @@ static void record_silence(struct overview *o, uint64_t begin_ms,
     o->silence_end_ms = now_ms;
 }
 
-void overview_note_stuck(struct overview *o, uint64_t stuck_ms, uint64_t now_ms)
+void overview_record_stuck(struct overview *o, uint64_t stuck_ms,
+                           uint64_t now_ms)
 {
     if (stuck_ms > 0) {
         /* The time before its election belongs to the previous change. */

@@ -109,8 +109,8 @@ void overview_set_leader(struct overview *o, uint64_t leader, uint64_t term,
                          uint64_t now_ms);
 /* Record that the leader's entries have reached no majority for stuck_ms. To
  * clients, that is the same as a silence. */
-void overview_note_stuck(struct overview *o, uint64_t stuck_ms,
-                         uint64_t now_ms);
+void overview_record_stuck(struct overview *o, uint64_t stuck_ms,
+                           uint64_t now_ms);
 /* Record why the leader has changed, which may become known after the change.
  */
 void overview_explain_change(struct overview *o,

@@ -9,7 +9,7 @@ enum { END_OF_LINE_BYTES = 2 };
 static const struct {
     const char *label, *suffix;
 } limits[] = {
-#define LIMIT_ROW(name, label) {label, LIMIT_MARK_##name},
+#define LIMIT_ROW(name, label) {label, LIMIT_SUFFIX_##name},
     LIMITS(LIMIT_ROW)
 #undef LIMIT_ROW
 };
@@ -19,7 +19,7 @@ const char *limit_label(enum limit limit)
     return limits[limit].label;
 }
 
-const char *limit_mark(enum limit limit)
+const char *limit_suffix(enum limit limit)
 {
     return limits[limit].suffix;
 }

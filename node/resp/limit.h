@@ -11,22 +11,22 @@
 
 #include "util/byte.h"
 
-#define LIMIT_MARK_REQUEST " (limit request: --request-bytes-max)"
-#define LIMIT_MARK_REPLY " (limit reply: --request-bytes-max)"
-#define LIMIT_MARK_MEMORY " (limit memory: --memory-max)"
-#define LIMIT_MARK_TIME " (limit time: --script-timeout-ms)"
-#define LIMIT_MARK_LUA " (limit lua: --script-memory-max)"
-#define LIMIT_MARK_TOKENS " (limit tokens: --token-memory-max)"
-#define LIMIT_MARK_CLIENTS " (limit clients: --client-memory-bytes)"
+#define LIMIT_SUFFIX_REQUEST " (limit request: --request-bytes-max)"
+#define LIMIT_SUFFIX_REPLY " (limit reply: --request-bytes-max)"
+#define LIMIT_SUFFIX_MEMORY " (limit memory: --memory-max)"
+#define LIMIT_SUFFIX_TIME " (limit time: --script-timeout-ms)"
+#define LIMIT_SUFFIX_LUA " (limit lua: --script-memory-max)"
+#define LIMIT_SUFFIX_TOKENS " (limit tokens: --token-memory-max)"
+#define LIMIT_SUFFIX_CLIENTS " (limit clients: --client-memory-bytes)"
 /* For a limit of release 0.3, which applies until the cluster reaches feature
  * level 4. */
-#define LIMIT_MARK_LEVEL " (limit level: --feature-level-max)"
+#define LIMIT_SUFFIX_LEVEL " (limit level: --feature-level-max)"
 /* No option changes these limits. */
-#define LIMIT_MARK_DISK " (limit disk)"
-#define LIMIT_MARK_KEY " (limit key)"
-#define LIMIT_MARK_VALUE " (limit value)"
-#define LIMIT_MARK_COUNT " (limit count)"
-#define LIMIT_MARK_PATTERN " (limit pattern)"
+#define LIMIT_SUFFIX_DISK " (limit disk)"
+#define LIMIT_SUFFIX_KEY " (limit key)"
+#define LIMIT_SUFFIX_VALUE " (limit value)"
+#define LIMIT_SUFFIX_COUNT " (limit count)"
+#define LIMIT_SUFFIX_PATTERN " (limit pattern)"
 
 /* X(name, label in metrics and the server log) */
 #define LIMITS(X)                                                              \
@@ -53,7 +53,7 @@ enum limit {
 };
 
 const char *limit_label(enum limit limit);
-const char *limit_mark(enum limit limit);
+const char *limit_suffix(enum limit limit);
 /* The limit whose suffix ends this complete reply; LIMIT_NONE if the reply is
  * not such an error. */
 enum limit limit_of_reply(struct bytes reply);

@@ -100,7 +100,7 @@ static enum resp_status refuse_size(struct resp_parser *p)
         return resp_fail(p, "too big request");
     }
     (void)snprintf(p->error, sizeof p->error,
-                   "ERR request is larger than %llu bytes" LIMIT_MARK_REQUEST,
+                   "ERR request is larger than %llu bytes" LIMIT_SUFFIX_REQUEST,
                    (unsigned long long)p->limits.request_max);
     (void)resp_discard(p);
     return RESP_REFUSED;
@@ -109,7 +109,7 @@ static enum resp_status refuse_size(struct resp_parser *p)
 static enum resp_status refuse_count(struct resp_parser *p)
 {
     (void)snprintf(p->error, sizeof p->error,
-                   "ERR request has more than %u arguments" LIMIT_MARK_COUNT,
+                   "ERR request has more than %u arguments" LIMIT_SUFFIX_COUNT,
                    p->limits.n_args_max);
     (void)resp_discard(p);
     return RESP_REFUSED;

@@ -3,7 +3,7 @@
  *
  * An image is a copy of the Lua heap right after compiling (images.h). The host
  * is the caller, whose callback `pace` checks the time limit and may pause the
- * script (script.h). A LIMIT_MARK_* is the suffix of an error text that names
+ * script (script.h). A LIMIT_SUFFIX_* is the suffix of an error text that names
  * the limit that was reached (node/resp/limit.h). */
 #include "node/script/script.h"
 
@@ -235,7 +235,7 @@ static bool compile(struct vm *v, struct bytes source, struct buffer *reply)
     if (source.size > SCRIPT_SOURCE_MAX) {
         resp_errorf(reply,
                     "ERR script has %zu bytes; the limit is %d; the request "
-                    "had no effect" LIMIT_MARK_VALUE,
+                    "had no effect" LIMIT_SUFFIX_VALUE,
                     source.size, SCRIPT_SOURCE_MAX);
         return false;
     }
@@ -349,20 +349,20 @@ static void report_limit(const struct vm *v, struct buffer *reply)
     } else if (v->limit == SCRIPT_LIMIT_HEAP) {
         resp_errorf(reply,
                     "ERR script exceeded its memory limit of %zu bytes and had "
-                    "no effect" LIMIT_MARK_LUA,
+                    "no effect" LIMIT_SUFFIX_LUA,
                     v->arena.limit);
     } else if (v->limit == SCRIPT_LIMIT_STRING) {
         resp_errorf(reply,
                     "ERR script exceeded the limit of %d bytes for a string "
-                    "and had no effect" LIMIT_MARK_VALUE,
+                    "and had no effect" LIMIT_SUFFIX_VALUE,
                     SCRIPT_STRING_MAX);
     } else if (v->limit == SCRIPT_NO_MEMORY) {
         resp_error(reply, "ERR script got no memory from the system and had no "
-                          "effect" LIMIT_MARK_LUA);
+                          "effect" LIMIT_SUFFIX_LUA);
     } else if (v->limit == SCRIPT_LIMIT_REPLY) {
         resp_errorf(reply,
                     "ERR script exceeded its reply limit of %" PRIu64
-                    " bytes and had no effect" LIMIT_MARK_REPLY,
+                    " bytes and had no effect" LIMIT_SUFFIX_REPLY,
                     v->host->reply_max);
     } else if (!host_reply->failed && buffer_size(host_reply) > 0 &&
                buffer_data(host_reply)[0] == '-') {

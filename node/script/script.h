@@ -34,9 +34,9 @@ enum {
     SCRIPT_STACK_BYTES = 1024 * 1024
 };
 
-/* LIMIT_MARK_TIME is a suffix that names the limit (node/resp/limit.h). */
+/* LIMIT_SUFFIX_TIME is a suffix that names the limit (node/resp/limit.h). */
 #define SCRIPT_ERROR_TIME                                                      \
-    "ERR script exceeded its time limit and had no effect" LIMIT_MARK_TIME
+    "ERR script exceeded its time limit and had no effect" LIMIT_SUFFIX_TIME
 
 /* The flags that a script declares in a first line such as `#!lua
  * flags=no-writes,allow-oom`. This module only parses them; the host enforces

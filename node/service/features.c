@@ -180,7 +180,7 @@ static void answer_peers(struct core *s)
     ROW(e, x, true, .replied = popped_applied, .close = popped_close)          \
     ROW(e, x, c->tracking.n_clients > 0,                                       \
         .touched = tracking_touched, .advanced = tracking_applied,             \
-        .installed = tracking_installed, .lost_log = tracking_lost_log)        \
+        .installed = tracking_installed, .lost_log = tracking_invalidate_all)  \
     ROW(e, x, !list_is_empty(&c->tracking.index.dropped) ||                    \
               c->tracking.has_overdue,                                         \
         .has_work = tracking_has_work, .timer = tracking_timer,                \

@@ -91,9 +91,9 @@ struct service_buffers service_buffers(const struct service *service)
     return (struct service_buffers){
         .input_max = core_input_max(s),
         .input_bytes = s->stats.transaction_bytes,
-        .turn_bytes = core_turn_bytes(s, core_input_max(s)),
+        .turn_bytes = core_throttle_bytes(s, core_input_max(s)),
         .gateway_client_bytes = service->gateway_clients.unread_bytes,
-        .spare_output_bytes = reply_space_spare(s),
+        .spare_output_bytes = reply_space_extra_bytes(s),
         .is_short_of_memory = s->is_short_of_memory};
 }
 

@@ -129,7 +129,7 @@ static bool refuse_outside(struct session *session,
     }
     s->stats.n_clusterdown++;
     resp_errorf(&s->scratch, "CLUSTERDOWN %s", s->refusal);
-    session_set_stranded(session);
+    session_advise_reconnect(session);
     return true;
 }
 
@@ -156,7 +156,7 @@ static bool refuse_late(struct session *session, const struct command *command,
     resp_error(&session->core->scratch,
                "CLUSTERDOWN this node was frozen, so the ONCE token of the "
                "request may have expired; retry on a new connection");
-    session_set_stranded(session);
+    session_advise_reconnect(session);
     return true;
 }
 
@@ -340,7 +340,7 @@ static const struct command *check(struct session *session, uint32_t argc,
         if (c != NULL) {
             core_calls(s, c)->n_rejected++;
         } else if (access_is_authenticated(session)) {
-            core_note_missing(s, argc, argv);
+            core_log_missing_command(s, argc, argv);
         }
         return NULL;
     }
@@ -353,7 +353,7 @@ static const struct command *check(struct session *session, uint32_t argc,
         if (!list_is_empty(&s->clients->monitors.all)) {
             monitor_show(session, c, argc, argv);
         }
-        core_note_missing(s, argc, argv);
+        core_log_missing_command(s, argc, argv);
         return NULL;
     }
     return c;

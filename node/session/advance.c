@@ -120,7 +120,7 @@ static bool start_more(struct session *session)
             if (!session_start(session, r, r->argc, r->argv)) {
                 break;
             }
-            core_spend(session->core, n_steps);
+            core_charge_work(session->core, n_steps);
             progress = true;
         }
         if (r->holds_later) {

@@ -273,10 +273,11 @@ void core_count_limit(struct core *s, struct bytes reply)
 void core_count_eviction(struct core *s)
 {
     core_count_limit(s, bytes_of("-ERR a client was disconnected for lack of "
-                                 "memory" LIMIT_MARK_CLIENTS "\r\n"));
+                                 "memory" LIMIT_SUFFIX_CLIENTS "\r\n"));
 }
 
-void core_note_missing(struct core *s, uint32_t argc, const struct bytes *argv)
+void core_log_missing_command(struct core *s, uint32_t argc,
+                              const struct bytes *argv)
 {
     char name[COMMAND_FULL_NAME_MAX];
 

@@ -224,20 +224,21 @@ uint64_t core_input_max(const struct core *s);
 
 /* The part of a memory limit above which large requests or replies wait for
  * each other. */
-static inline uint64_t core_turn_bytes(const struct core *s, uint64_t budget)
+static inline uint64_t core_throttle_bytes(const struct core *s,
+                                           uint64_t budget)
 {
     return s->is_short_of_memory ? budget / 8 : budget / 2;
 }
 
 /* The bytes of watched keys and subscriptions. The node cannot free them, so
  * they stay within total_input_bytes. */
-static inline uint64_t core_lasting_bytes(const struct core *s)
+static inline uint64_t core_unevictable_bytes(const struct core *s)
 {
     return s->stats.transaction_bytes - s->stats.queued_bytes;
 }
 
 /* Count work of this loop iteration. */
-static inline void core_spend(struct core *s, uint64_t n_steps)
+static inline void core_charge_work(struct core *s, uint64_t n_steps)
 {
     s->steps_used += n_steps;
 }
@@ -258,7 +259,8 @@ void core_count_limit(struct core *s, struct bytes reply);
 void core_count_eviction(struct core *s);
 /* Log the name of a Redis command that is not implemented here, at its first
  * call. */
-void core_note_missing(struct core *s, uint32_t argc, const struct bytes *argv);
+void core_log_missing_command(struct core *s, uint32_t argc,
+                              const struct bytes *argv);
 /* Count an error reply that a client gets, and call core_count_limit. */
 void core_count_error(struct core *s, struct bytes reply);
 

@@ -108,7 +108,7 @@ static int ring_grow(struct core *s)
     return 0;
 }
 
-void forward_rewind(struct core *s, uint64_t id)
+void forward_mark_unsent(struct core *s, uint64_t id)
 {
     for (uint64_t i = id; i < s->forward.next_id; i++) {
         struct write *w = forward_slot(s, i);
@@ -165,7 +165,7 @@ bool forward_ids_returned(struct core *s)
 
 void forward_resume(struct core *s)
 {
-    s->forward.write_hold_ms = 0;
+    s->forward.no_send_before_ms = 0;
 }
 
 void forward_checked(struct core *s, uint64_t index, bool has_changed)

@@ -68,11 +68,11 @@ struct forward {
     uint64_t sent_bytes;
     uint64_t window_bytes;
     uint64_t n_live; /* writes that the leader may still execute (n_out > 0) */
-    uint64_t write_hold_ms; /* send nothing before this time */
-    uint64_t applied_term;  /* highest term of an applied entry */
-    uint64_t stamped_id;    /* last write from a gateway (a proxy); 0: none */
-    uint64_t own_id;        /* the same for forward_add_own */
-    uint64_t waking_id;     /* the last of those that may wake a client */
+    uint64_t no_send_before_ms; /* send nothing before this time */
+    uint64_t applied_term;      /* highest term of an applied entry */
+    uint64_t stamped_id; /* last write from a gateway (a proxy); 0: none */
+    uint64_t own_id;     /* the same for forward_add_own */
+    uint64_t waking_id;  /* the last of those that may wake a client */
     /* All writes are allowed by the ACL as it is after the entry checked_index.
      * users_index is the last entry that has changed a user. */
     uint64_t checked_index, users_index;

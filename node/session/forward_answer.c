@@ -41,7 +41,7 @@ static void answer(struct core *s, uint64_t id, const void *reply, size_t size,
         request_error(
             request,
             "UNKNOWN the write was applied, but too many "
-            "bytes of replies wait on this connection" LIMIT_MARK_CLIENTS);
+            "bytes of replies wait on this connection" LIMIT_SUFFIX_CLIENTS);
         return;
     }
     is_long = size > REQUEST_SHORT_BYTES || request_is_own(request);
@@ -66,8 +66,8 @@ static void abandon_term(struct core *s)
         forward_slot(s, id)->n_in_flight = 0;
     }
     s->forward.n_live = 0;
-    s->forward.write_hold_ms = 0;
-    forward_rewind(s, s->forward.first_id);
+    s->forward.no_send_before_ms = 0;
+    forward_mark_unsent(s, s->forward.first_id);
 }
 
 /* Refuse the writes before applied_id. The leader proposes each write once, in
@@ -221,8 +221,8 @@ void forward_peer(struct core *s, uint64_t id)
     for (uint64_t i = s->forward.first_id; i != s->forward.end_id; i++) {
         forward_slot(s, i)->n_in_flight = 0;
     }
-    s->forward.write_hold_ms = 0;
-    forward_rewind(s, s->forward.first_id);
+    s->forward.no_send_before_ms = 0;
+    forward_mark_unsent(s, s->forward.first_id);
 }
 
 static void receive_refusal(struct core *s, const struct wire_message *m)
@@ -252,9 +252,9 @@ static void receive_refusal(struct core *s, const struct wire_message *m)
          * leader with a full queue may have dropped an earlier refusal. No
          * write of a gateway (a proxy; the last has stamped_id) may be skipped
          * for that, so all are sent again. */
-        forward_rewind(s, s->forward.stamped_id >= s->forward.first_id
-                              ? s->forward.first_id
-                              : id);
+        forward_mark_unsent(s, s->forward.stamped_id >= s->forward.first_id
+                                   ? s->forward.first_id
+                                   : id);
         s->forward.window_bytes /= 2;
         if (s->forward.window_bytes < FORWARD_WINDOW_MIN) {
             s->forward.window_bytes = FORWARD_WINDOW_MIN;
@@ -262,7 +262,7 @@ static void receive_refusal(struct core *s, const struct wire_message *m)
         /* Do not wait if the leader or the users have changed since. */
         if (replica_term(s->replica) == s->forward.sent_term &&
             w->checked_index >= s->forward.users_index) {
-            forward_hold(s);
+            forward_delay_sending(s);
         }
     }
 }

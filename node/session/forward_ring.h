@@ -13,11 +13,11 @@ static inline struct write *forward_slot(const struct core *s, uint64_t id)
 }
 
 /* Mark the writes from id on as not sent. */
-void forward_rewind(struct core *s, uint64_t id);
+void forward_mark_unsent(struct core *s, uint64_t id);
 /* Remove a write and return its request. */
 struct request *forward_take(struct core *s, uint64_t id);
 /* Send nothing for SERVICE_RETRY_MS. */
-void forward_hold(struct core *s);
+void forward_delay_sending(struct core *s);
 /* Answer a write that was refused permanently and was not executed. text: the
  * reason that the leader gave, if any. */
 void forward_refuse(struct core *s, uint64_t id, int status, struct bytes text);

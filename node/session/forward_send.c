@@ -10,9 +10,9 @@
 #include "node/session/reads.h"
 #include "util/block.h"
 
-void forward_hold(struct core *s)
+void forward_delay_sending(struct core *s)
 {
-    s->forward.write_hold_ms = core_now_ms(s) + SERVICE_RETRY_MS;
+    s->forward.no_send_before_ms = core_now_ms(s) + SERVICE_RETRY_MS;
     core_arm_retry(s);
 }
 
@@ -49,11 +49,11 @@ void forward_refuse(struct core *s, uint64_t id, int status, struct bytes text)
                       oom);
     } else if (status == ERR_VERSION && text.size > 0) {
         err_escape(info.message, sizeof info.message, text.data, text.size);
-        request_error(request, "ERR %s" LIMIT_MARK_LEVEL, info.message);
+        request_error(request, "ERR %s" LIMIT_SUFFIX_LEVEL, info.message);
     } else if (status == ERR_VERSION ||
                (status == ERR_INVALID && level > core_level(s))) {
         /* A leader of an older release cannot decode the write. */
-        request_error(request, "ERR %s" LIMIT_MARK_LEVEL,
+        request_error(request, "ERR %s" LIMIT_SUFFIX_LEVEL,
                       upgrade_explain(s, &info));
     } else {
         request_error(request, "ERR the write was refused: %s",
@@ -133,7 +133,7 @@ static bool propose_next(struct core *s)
     if (names_user(w) &&
         !leader_has_same_user(s->leader, w->request->user->group,
                               s->forward.checked_index)) {
-        forward_hold(s);
+        forward_delay_sending(s);
         return false;
     }
     if (w->shared) {
@@ -141,7 +141,7 @@ static bool propose_next(struct core *s)
          * gets a copy, in which it sets the clock. */
         void *copy = block_new(w->size);
         if (copy == NULL) {
-            forward_hold(s);
+            forward_delay_sending(s);
             return false;
         }
         memcpy(copy, w->payload, w->size);
@@ -163,7 +163,7 @@ static bool propose_next(struct core *s)
         forward_refuse(s, s->forward.next_id, rv, (struct bytes){NULL, 0});
         return true;
     }
-    forward_hold(s);
+    forward_delay_sending(s);
     return false;
 }
 
@@ -185,7 +185,7 @@ static bool forward_next(struct core *s)
         m.as.forward.user_group = w->request->user->group;
     }
     if (!send_write(s, w, &m)) {
-        forward_hold(s);
+        forward_delay_sending(s);
         return false;
     }
     s->stats.n_forwarded++;
@@ -242,7 +242,8 @@ void forward_dispatch(struct core *s)
         return;
     }
     /* A transaction may have been queued before the node refused clients. */
-    if (core_now_ms(s) < s->forward.write_hold_ms || s->refusal[0] != '\0') {
+    if (core_now_ms(s) < s->forward.no_send_before_ms ||
+        s->refusal[0] != '\0') {
         core_arm_retry(s);
         return;
     }
@@ -252,7 +253,7 @@ void forward_dispatch(struct core *s)
         if (s->forward.n_live > 0) {
             return; /* forward_applied resumes it */
         }
-        forward_rewind(s, s->forward.first_id);
+        forward_mark_unsent(s, s->forward.first_id);
         assert(s->forward.n_live == 0 && s->forward.sent_bytes == 0);
         s->forward.sent_term = term;
     }

@@ -31,13 +31,14 @@ struct handler {
     void (*run)(const struct request *r);
 
     /* Called when a REQUEST_LATER is first in its session. Must answer the
-     * request, make it wait and be polled (operation_new), or call request_ask
-     * or request_skip_barrier. */
+     * request, make it wait and be polled (operation_new), or call
+     * request_await_read_barrier or request_skip_barrier. */
     void (*begin)(struct request *r);
     /* Called for a REQUEST_LATER after request_skip_barrier, or when the read
-     * barrier (ReadIndex) of request_ask is confirmed. Must answer, propose or
-     * block the request. It may return false if forward_has_ids or
-     * session_has_space is false, and is then called again later. */
+     * barrier (ReadIndex) of request_await_read_barrier is confirmed. Must
+     * answer, propose or block the request. It may return false if
+     * forward_has_ids or session_has_space is false, and is then called again
+     * later. */
     bool (*confirmed)(struct request *r);
 
     /* Run a read and append its reply to the output. Called for a confirmed
@@ -76,10 +77,10 @@ struct handler {
 
     /* Run the command even while this node loads a snapshot. Otherwise a health
      * check would get no answer, and the node might be restarted. */
-    bool passes_snapshot;
+    bool runs_while_loading;
     /* Run the command even while a script, a log entry or a long read is paused
      * halfway. The callbacks must then not use machine_store. */
-    bool passes_work;
+    bool runs_during_long_work;
     /* The request stands for several commands; `delivered` counts them. */
     bool has_parts;
     /* The node has added the request, so it has no reply. An error must close

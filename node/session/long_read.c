@@ -87,7 +87,7 @@ static void done(void *ctx, int error)
     }
     session_activate_stalled(l->core);
     if (r != NULL && l->env.due) {
-        request_ask_to_advance(r);
+        request_await_newer_clock(r);
     } else if (r != NULL) {
         buffer_move(&r->reply, &l->reply);
         request_done(r);

@@ -14,7 +14,7 @@ bool session_reply_scratch_with(struct session *session,
         session_kill(session);
         return false;
     }
-    session_note_error(session, (struct bytes){data, size});
+    session_check_cluster_error(session, (struct bytes){data, size});
     if (session_first(session) == NULL) {
         core_count_reply(s, (struct bytes){data, size});
         buffer_append(&session->output, data,
@@ -55,14 +55,16 @@ void session_submit_in_line(struct session *session,
     }
 }
 
-void session_submit_gate(struct session *session, const struct command *command,
-                         enum request_kind kind, const struct handler *handler,
-                         uint32_t argc, const struct bytes *argv)
+void session_submit_exclusive(struct session *session,
+                              const struct command *command,
+                              enum request_kind kind,
+                              const struct handler *handler, uint32_t argc,
+                              const struct bytes *argv)
 {
     struct request *r =
         request_new(session, command, kind, handler, argc, argv);
     if (r != NULL) {
-        request_set_gate(r);
+        request_set_exclusive(r);
         request_time(r);
         request_line_up(r);
     }

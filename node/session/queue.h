@@ -28,8 +28,10 @@ void session_submit_in_line(struct session *session,
 /* Queue a request with a copy of argv and a time limit. The session accepts no
  * further command until this request is answered (see request_queue.blocking).
  */
-void session_submit_gate(struct session *session, const struct command *command,
-                         enum request_kind kind, const struct handler *handler,
-                         uint32_t argc, const struct bytes *argv);
+void session_submit_exclusive(struct session *session,
+                              const struct command *command,
+                              enum request_kind kind,
+                              const struct handler *handler, uint32_t argc,
+                              const struct bytes *argv);
 
 #endif

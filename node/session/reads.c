@@ -25,8 +25,8 @@
  * estimated from the current values of their keys, or from the largest earlier
  * write. Such a write always waits for reads of unknown size, such as KEYS. The
  * estimate misses values that other clients enlarge later: once the output
- * exceeds session_bytes_max plus reply_space_spare, errors are sent instead of
- * values. */
+ * exceeds session_bytes_max plus reply_space_extra_bytes, errors are sent
+ * instead of values. */
 #include "node/session/reads.h"
 
 #include <assert.h>
@@ -210,7 +210,7 @@ bool session_is_full(const struct session *session)
 {
     return session->requests.bytes + buffer_size(&session->output) >
            2 * session->core->options.session_bytes_max +
-               reply_space_spare(session->core);
+               reply_space_extra_bytes(session->core);
 }
 
 void session_confirm_deferred(struct session *session)
@@ -253,9 +253,9 @@ static bool answer_read(struct request *r)
     struct session *session = r->session;
     struct core *s = session->core;
     if (buffer_size(&session->output) >
-        s->options.session_bytes_max + reply_space_spare(s)) {
+        s->options.session_bytes_max + reply_space_extra_bytes(s)) {
         request_error(r, "BUSY too many bytes of replies wait on this "
-                         "connection; retry" LIMIT_MARK_CLIENTS);
+                         "connection; retry" LIMIT_SUFFIX_CLIENTS);
     } else {
         request_confirm(r, machine_clock(s->machine));
     }

@@ -33,8 +33,8 @@ bool session_write_may_pass(struct session *session, bool returns_value);
  * (reply_turn_delays_write). That wait has no time limit. */
 bool session_write_awaits_turn(struct request *r, uint64_t cost);
 /* Whether the session's requests and unsent replies together exceed twice
- * session_bytes_max plus reply_space_spare. That happens only if replies were
- * larger than estimated; requests alone cannot reach this size. */
+ * session_bytes_max plus reply_space_extra_bytes. That happens only if replies
+ * were larger than estimated; requests alone cannot reach this size. */
 bool session_is_full(const struct session *session);
 /* Request the read barrier (ReadIndex) for the reads in REQUEST_DEFERRED,
  * because all writes before them are answered. */

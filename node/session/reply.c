@@ -49,7 +49,7 @@ static void make_env(struct core *s, bool uses_store, unsigned db,
  * (env->due) do not count. */
 static void count_env(struct core *s, const struct command_env *env)
 {
-    core_spend(s, env->n_steps);
+    core_charge_work(s, env->n_steps);
     if (!env->due) {
         s->stats.n_hits += env->n_hits;
         s->stats.n_misses += env->n_misses;
@@ -138,7 +138,7 @@ static bool run_read(struct session *session, struct request *r)
     }
     buffer_truncate(&session->output, from);
     if (!is_long) {
-        request_ask_to_advance(r);
+        request_await_newer_clock(r);
     }
     return false;
 }
@@ -147,8 +147,8 @@ static bool run_read(struct session *session, struct request *r)
  * is written to newly allocated memory and then to a socket. */
 void session_count_work(const struct request *r, size_t reply_bytes)
 {
-    core_spend(r->core, SERVICE_ARGUMENT_STEPS * (r->argc + 2) +
-                            r->bytes / SERVICE_STEP_BYTES + reply_bytes);
+    core_charge_work(r->core, SERVICE_ARGUMENT_STEPS * (r->argc + 2) +
+                                  r->bytes / SERVICE_STEP_BYTES + reply_bytes);
 }
 
 /* ---- delivery ---- */
@@ -235,8 +235,8 @@ static bool may_run_without_store(const struct request *r)
         buffer_size(&r->session->output) >= SESSION_OUTPUT_BYTES) {
         return false;
     }
-    return replica_is_loading(replica) ? r->handler->passes_snapshot
-                                       : r->handler->passes_work;
+    return replica_is_loading(replica) ? r->handler->runs_while_loading
+                                       : r->handler->runs_during_long_work;
 }
 
 static void count_errors(const struct request *r, struct bytes reply)

@@ -89,7 +89,7 @@ static void count(struct core *s)
     }
 }
 
-/* Whether a reply of this size keeps unsent replies within core_turn_bytes.
+/* Whether a reply of this size keeps unsent replies within core_throttle_bytes.
  * If little memory is in use, a reply of any size fits, so that a very large
  * reply is not refused forever. */
 static bool fits(const struct core *s, uint64_t bytes)
@@ -99,7 +99,7 @@ static bool fits(const struct core *s, uint64_t bytes)
     uint64_t total = s->options.total_output_bytes;
 
     return total == 0 || used < total / UNCOUNTED_SHARE ||
-           used + bytes <= core_turn_bytes(s, total);
+           used + bytes <= core_throttle_bytes(s, total);
 }
 
 bool reply_space_fits(struct core *s, uint64_t bytes)
@@ -179,7 +179,7 @@ void reply_space_timer(struct core *s)
     }
 }
 
-uint64_t reply_space_spare(const struct core *s)
+uint64_t reply_space_extra_bytes(const struct core *s)
 {
     return s->is_short_of_memory ? 0 : s->options.writes.memory_max;
 }

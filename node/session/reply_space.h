@@ -3,7 +3,8 @@
  * Many clients can ask for a large value at once, and one write can wake
  * thousands of blocked clients. When unsent replies exceed total_output_bytes,
  * the network code disconnects clients. So a large reply is built only while
- * unsent replies take less than core_turn_bytes; otherwise the client waits.
+ * unsent replies take less than core_throttle_bytes; otherwise the client
+ * waits.
  *
  * Nobody waits for a stalled client, unless the process is short of memory. The
  * reply to a write may be the only copy of a popped element, so its client
@@ -67,7 +68,7 @@ bool reply_space_admits(struct core *s, uint64_t bytes);
 void reply_space_reserve(struct core *s, uint64_t bytes);
 void reply_space_release(struct core *s, uint64_t bytes);
 /* Count a reply that was built for a woken client. Call it after the work for
- * the reply was charged with core_spend. */
+ * the reply was charged with core_charge_work. */
 void reply_space_add(struct core *s, uint64_t bytes);
 
 /* Whether the unsent replies leave space for this many bytes. */
@@ -80,7 +81,7 @@ void reply_space_delivered(struct session *session, size_t from, bool is_write);
 /* The bytes by which the replies of writes may exceed the limits of clients.
  * Such a reply can be the only copy of deleted data, and the size of a script's
  * reply is unknown until the script has run. 0 while memory is short. */
-uint64_t reply_space_spare(const struct core *s);
+uint64_t reply_space_extra_bytes(const struct core *s);
 
 /* Whether a client that reply_space_admits has refused may try again now. */
 bool reply_space_is_open(const struct core *s);

@@ -52,7 +52,7 @@ static bool cut_if_gone(struct request *r)
     }
     if (!r->session->runs_no_more) {
         core_count_eviction(r->core);
-        session_cut(r->session);
+        session_stop_requests(r->session);
     }
     return true;
 }

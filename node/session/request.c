@@ -255,7 +255,7 @@ void request_set_popped(struct request *r)
     r->has_popped = true;
 }
 
-void request_set_gate(struct request *r)
+void request_set_exclusive(struct request *r)
 {
     r->session->requests.blocking = r;
 }
@@ -483,7 +483,7 @@ void request_error(struct request *r, const char *format, ...)
     va_end(args);
     resp_error(&r->reply, text);
     if (r->session != NULL && r->state != REQUEST_OPERATING) {
-        session_note_error(r->session, buffer_bytes(&r->reply));
+        session_check_cluster_error(r->session, buffer_bytes(&r->reply));
     }
     request_done(r);
 }

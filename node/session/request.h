@@ -243,7 +243,7 @@ void request_user_init(struct request_user *user, struct bytes name);
 void request_set_user(struct request *r, struct request_user *user);
 void request_set_popped(struct request *r);
 /* Accept no requests in the session until the reply of r is delivered. */
-void request_set_gate(struct request *r);
+void request_set_exclusive(struct request *r);
 /* Add bytes to the memory that r is charged for. */
 void request_count(struct request *r, uint64_t bytes);
 /* Let a new request begin in request order, and activate its session. */
@@ -287,11 +287,11 @@ void request_begin_read(struct request *r);
  * if this follower's data is recent enough. */
 void session_start_read(struct request *r);
 /* Read: request the read barrier. */
-void request_ask(struct request *r);
+void request_await_read_barrier(struct request *r);
 /* Request the read barrier again, and ask the leader to log its clock. The read
  * r found a key that has expired by the leader's clock, but not by the clock in
  * the applied log. */
-void request_ask_to_advance(struct request *r);
+void request_await_newer_clock(struct request *r);
 /* Mark a read as confirmed without the read barrier, because a later write of
  * its session is about to be applied. The caller must run the read at once. */
 void request_confirm(struct request *r, uint64_t clock_ms);

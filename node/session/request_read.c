@@ -57,7 +57,7 @@ static void read_confirmed(void *ctx, int status, uint64_t clock_ms)
     s->advance(s);
 }
 
-void request_ask(struct request *r)
+void request_await_read_barrier(struct request *r)
 {
     struct core *s = r->core;
     r->asked_ms = core_real_ms(s);
@@ -94,7 +94,7 @@ void session_start_read(struct request *r)
         request_untime(r);
         s->stats.n_stale++;
     } else {
-        request_ask(r);
+        request_await_read_barrier(r);
     }
 }
 
@@ -143,11 +143,11 @@ void request_repeat(struct request *r, bool is_current)
         request_skip_barrier(r);
         session_activate(r->session);
     } else {
-        request_ask(r);
+        request_await_read_barrier(r);
     }
 }
 
-void request_ask_to_advance(struct request *r)
+void request_await_newer_clock(struct request *r)
 {
     struct core *s = r->core;
     uint64_t now = core_now_ms(s);
@@ -155,7 +155,7 @@ void request_ask_to_advance(struct request *r)
     if (!r->advance_clock) {
         r->advance_clock = true;
         r->advance_until_ms = now + s->options.request_timeout_ms;
-        request_ask(r);
+        request_await_read_barrier(r);
     } else if (now >= r->advance_until_ms) {
         request_expire(r);
     } else {
@@ -189,7 +189,7 @@ void request_retry_all(struct core *s)
             if (r->state == REQUEST_RETRY) {
                 n--;
                 s->stats.n_retried++;
-                request_ask(r);
+                request_await_read_barrier(r);
             }
         }
     }

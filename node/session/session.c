@@ -159,18 +159,18 @@ enum link_input session_input(const struct session *session)
                                     : LINK_INPUT_OPEN;
 }
 
-void session_cut(struct session *session)
+void session_stop_requests(struct session *session)
 {
     session->ending = session->runs_no_more = true;
     session_mark_dirty(session);
 }
 
-void session_set_stranded(struct session *session)
+void session_advise_reconnect(struct session *session)
 {
     session->stranded = true;
 }
 
-void session_note_error(struct session *session, struct bytes reply)
+void session_check_cluster_error(struct session *session, struct bytes reply)
 {
     if (session->relay != NULL &&
         (bytes_starts(reply, bytes_of("-CLUSTERDOWN ")) ||
@@ -234,9 +234,9 @@ void session_set_tracking(struct session *session, session_tracking_cb cb)
     session->tracking = cb;
 }
 
-void session_set_holder_writes(struct session *session, uint32_t n)
+void session_set_oom_exempt_writes(struct session *session, uint32_t n)
 {
-    session->n_holder_writes = n;
+    session->n_oom_exempt_writes = n;
 }
 
 void session_set_gateway_link(struct session *session, struct link *link)

@@ -83,7 +83,7 @@ struct session {
     uint8_t n_skipped;
     /* Writes that may still exceed the memory limit, because the client has
      * popped a job (holder.h). */
-    uint32_t n_holder_writes;
+    uint32_t n_oom_exempt_writes;
     uint64_t id; /* unique in this process */
     uint64_t opened_ms, used_ms;
     const struct command *last_command;  /* or NULL */
@@ -164,14 +164,14 @@ void session_end_input(struct session *session);
 enum link_input session_input(const struct session *session);
 /* Run and answer no more requests, and close once the existing output is
  * sent. */
-void session_cut(struct session *session);
+void session_stop_requests(struct session *session);
 /* Record that a request has failed because this node cannot serve requests,
  * although another node may. The owner should then end the session, so that the
  * client connects to another node. */
-void session_set_stranded(struct session *session);
-/* Call session_set_stranded if its client is behind a gateway and `reply` is
- * -CLUSTERDOWN or -UNKNOWN. */
-void session_note_error(struct session *session, struct bytes reply);
+void session_advise_reconnect(struct session *session);
+/* Call session_advise_reconnect if its client is behind a gateway and `reply`
+ * is -CLUSTERDOWN or -UNKNOWN. */
+void session_check_cluster_error(struct session *session, struct bytes reply);
 /* Let the owner close the session at once. */
 void session_kill(struct session *session);
 
@@ -185,7 +185,7 @@ void session_set_relay(struct session *session, struct relay *relay);
 void session_set_gateway_link(struct session *session, struct link *link);
 void session_set_user(struct session *session, struct request_user *user);
 void session_set_tracking(struct session *session, session_tracking_cb cb);
-void session_set_holder_writes(struct session *session, uint32_t n);
+void session_set_oom_exempt_writes(struct session *session, uint32_t n);
 void session_mark_external(struct session *session);
 void session_mark_sentinel(struct session *session);
 /* Store a copy of the text; an empty one unsets it. False: out of memory, the

@@ -57,7 +57,7 @@ static void expire(struct request *r)
         return;
     }
     if (r->session != NULL && !core_can_serve(s)) {
-        session_set_stranded(r->session);
+        session_advise_reconnect(r->session);
     }
     /* forward_recall removes a write from the leader's queue. A write of a
      * gateway (a proxy; it sets r->stamp) stays there: the later writes of its

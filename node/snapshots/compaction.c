@@ -221,7 +221,7 @@ void compaction_update_budget(struct snapshots *s)
     struct store_stats stats = snapshots_stats(s);
     struct budget_snapshots facts = {
         .index = s->index,
-        .plain_mark = s->log_written,
+        .plain_bytes_at_last_snapshot = s->log_written,
         .chain_bytes = snapshot_chain_bytes(&s->chain, 0),
         .base_bytes = base_bytes_max(s),
         .data_bytes = stats.size.counts.data_bytes,

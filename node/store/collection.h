@@ -120,9 +120,9 @@ bool collection_remove(struct collection *c, struct bytes name);
 
 /* The cursors that a scan returns; see unpacked_scan. */
 enum collection_cursors {
-    CURSORS_WIDE,     /* 32 bits, exactly those of release 0.5 */
+    CURSORS_32_BIT,   /* 32 bits, exactly those of release 0.5 */
     CURSORS_UNTAGGED, /* 32 bits, but never equal to a 31-bit cursor */
-    CURSORS_SHORT     /* 31 bits; 32-bit cursors are still accepted */
+    CURSORS_31_BIT    /* 31 bits; 32-bit cursors are still accepted */
 };
 
 /* Scan a hash, set or sorted set: visit at least `count` elements, or all that

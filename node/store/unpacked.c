@@ -210,7 +210,7 @@ static void element_of(const struct collection *c,
 
 /* ---- scans ----
  *
- * A cursor of the form CURSORS_WIDE is the 32-bit hash of the next name. A
+ * A cursor of the form CURSORS_32_BIT is the 32-bit hash of the next name. A
  * short cursor has the upper 23 bits of that hash, called its bucket, and then
  * a constant tag of 8 bits. A page, the result of one call, ends only between
  * elements with different cursors. So the next cursor is never 0, which means
@@ -271,8 +271,8 @@ static uint64_t hash_of_cursor(const struct collection *c, uint64_t cursor)
 static bool may_end_page(const struct collection *c,
                          enum collection_cursors form, uint64_t cursor)
 {
-    return form == CURSORS_SHORT ? first_hash_from(c, cursor) != cursor
-                                 : form == CURSORS_WIDE || !has_tag(cursor);
+    return form == CURSORS_31_BIT ? first_hash_from(c, cursor) != cursor
+                                  : form == CURSORS_32_BIT || !has_tag(cursor);
 }
 
 uint64_t unpacked_scan(const struct collection *c, enum collection_cursors form,
@@ -285,7 +285,7 @@ uint64_t unpacked_scan(const struct collection *c, enum collection_cursors form,
         return 0;
     }
     seek_hash(&it, c,
-              form == CURSORS_SHORT ? hash_of_cursor(c, cursor) : cursor);
+              form == CURSORS_31_BIT ? hash_of_cursor(c, cursor) : cursor);
     for (uint64_t n = 0;; n++) {
         const struct store_item *item = tree_next(&it);
         uint64_t hash = hash_in(c, item), previous = cursor;
@@ -294,7 +294,7 @@ uint64_t unpacked_scan(const struct collection *c, enum collection_cursors form,
         if (hash == NO_HASH) {
             break;
         }
-        cursor = form == CURSORS_SHORT
+        cursor = form == CURSORS_31_BIT
                      ? (hash >> BUCKET_SHIFT) << TAG_BITS | TAG
                      : hash;
         if (n > 0 && n >= count && cursor != previous &&

@@ -26,7 +26,7 @@ static enum handshake_reason reject(char *text, enum handshake_reason reason,
 
 /* member_succeeds covers release 0.2, which added 100 to the number of a node
  * when it was replaced. */
-bool admission_means(const struct handshake_node *self, uint64_t to)
+bool admission_is_own_number(const struct handshake_node *self, uint64_t to)
 {
     uint64_t number = member_number(self->id);
 
@@ -114,7 +114,7 @@ check_other_cluster(const struct admission_self *self,
 {
     const struct handshake_node *node = &self->node;
     bool is_claimed = other->name == node->name && !member_is_seat(to) &&
-                      admission_means(node, to);
+                      admission_is_own_number(node, to);
     unsigned long long mine = member_number(node->id);
 
     if (is_claimed && supersedes(self, other)) {

@@ -59,6 +59,6 @@ enum handshake_reason admission_check(const struct admission_self *self,
 
 /* Whether the id `to`, which another node expects at this address, has this
  * node's number (--id). The tag of the data directory is ignored. */
-bool admission_means(const struct handshake_node *self, uint64_t to);
+bool admission_is_own_number(const struct handshake_node *self, uint64_t to);
 
 #endif

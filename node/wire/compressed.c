@@ -43,7 +43,7 @@ void compressed_attach(struct wire_frame *f, const struct compressed_body *body)
     assert(f->body == NULL &&
            f->head_size <= sizeof f->head - COMPRESSED_PREFIX_SIZE);
     memmove(f->head + COMPRESSED_PREFIX_SIZE, f->head, f->head_size);
-    byte_put_u8(&w, COMPRESSED_MARK);
+    byte_put_u8(&w, COMPRESSED_MAGIC);
     byte_put_u32(&w, body->raw_size);
     byte_put_u8(&w, (uint8_t)f->head_size);
     f->head_size += COMPRESSED_PREFIX_SIZE;
@@ -56,7 +56,7 @@ uint64_t compressed_plain_size(const struct wire_frame *f)
 {
     struct byte_reader r = byte_reader(f->head, f->head_size);
 
-    return byte_get_u8(&r) == COMPRESSED_MARK
+    return byte_get_u8(&r) == COMPRESSED_MAGIC
                ? (uint64_t)byte_get_u32(&r) + f->head_size -
                      COMPRESSED_PREFIX_SIZE
                : (uint64_t)f->head_size + f->body_size;
@@ -80,7 +80,7 @@ int compressed_expand(struct bytes message, void **out, struct err_info *info)
     uint8_t *block;
     int rv;
 
-    if (r.failed || magic != COMPRESSED_MARK) {
+    if (r.failed || magic != COMPRESSED_MAGIC) {
         return err_set(info, ERR_PROTOCOL,
                        "compressed message has a malformed head");
     }

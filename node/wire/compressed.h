@@ -1,7 +1,7 @@
 /* The compressed form of a message to a peer, or of a reply to a backup.
  *
  * Layout (integers little-endian):
- *   u8 COMPRESSED_MARK | u32 raw size of the body | u8 size of the head |
+ *   u8 COMPRESSED_MAGIC | u32 raw size of the body | u8 size of the head |
  *   head, not compressed | body as one LZ4 block
  * The plain message is the head followed by the raw body. It never begins with
  * that first byte. Only the body is compressed, so that frames with different
@@ -16,7 +16,7 @@
 #include "util/lz4_block.h"
 
 enum {
-    COMPRESSED_MARK = 128,
+    COMPRESSED_MAGIC = 128,
     COMPRESSED_PREFIX_SIZE = 6, /* the bytes before the head */
     /* Limits of a raw body. A smaller one fits into a packet; a larger one
      * would block the loop. A receiver checks only the upper limit. */
@@ -44,7 +44,7 @@ uint64_t compressed_plain_size(const struct wire_frame *f);
 
 static inline bool compressed_is(struct bytes message)
 {
-    return message.size > 0 && message.data[0] == COMPRESSED_MARK;
+    return message.size > 0 && message.data[0] == COMPRESSED_MAGIC;
 }
 
 /* Decode a compressed message into a block with exactly the plain one; the

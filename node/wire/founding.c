@@ -133,7 +133,7 @@ void founding_met(struct founding *f, const struct handshake_node *self,
         admitted(f, self, other);
     } else if (member_is_seat(to)) {
         exclude(f);
-    } else if (admission_means(self, to)) {
+    } else if (admission_is_own_number(self, to)) {
         f->is_replacement = true;
         exclude(f);
     }

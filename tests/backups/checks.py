@@ -27,19 +27,19 @@ def judge(life, place, result, wanted, is_stored, at_least, must_warn=True):
 
 
 def check_newest(life, place, source):
-    wanted, result = place.last_named(), life.restore(source)
+    wanted, result = place.max_index_in_names(), life.restore(source)
     own = place.of(wanted.cluster)
     may_refuse = any(h.lacks_end or h.last_unlisted > wanted.index for h in own)
     judge(life, place, result, wanted, wanted in place.restorable and not may_refuse,
           place.restorable)
     life.reached['later writes in an older folder'] += (
-        result[0] is not None and own[-1].last_named < wanted.index)
+        result[0] is not None and own[-1].max_index_in_names < wanted.index)
     return result[0]
 
 
 def check_index(life, place, source):
     """An index belongs to the newest cluster."""
-    cluster = place.last_named().cluster
+    cluster = place.max_index_in_names().cluster
     wanted = life.rng.choice([m for m in life.moments if m.cluster == cluster])
     keys, messages = result = life.restore(source, '--at', wanted.index)
     is_stored = any(wanted.index in h.indexes for h in place.of(cluster))
@@ -75,7 +75,7 @@ def verify(life, place, *words):
 
 def check_verify(life, place, newest):
     """`newest` has the keys that a restore gave."""
-    last, (passes, report) = place.last_named(), verify(life, place)
+    last, (passes, report) = place.max_index_in_names(), verify(life, place)
     expect(not passes or newest == last.keys, 'verify passes, but the last write is lost')
     expect(report['restorable'] == (newest is not None), 'verify and restore disagree')
     history, = (h for h in place.histories if h.path.name == report['history'])
@@ -88,13 +88,13 @@ def check_verify(life, place, newest):
         life.reached['gap outside the period'] += passes and history.has_gap
 
     since = life.rng.choice([m for m in life.moments if m.cluster == last.cluster])
-    if since.index > history.last_named or not history.entries:
+    if since.index > history.max_index_in_names or not history.entries:
         return
     passes, report = verify(life, place, '--since', f'@{since.time + STEP_S / 2:.0f}')
     expect(not passes or history.is_damaged or 'does not reach back' in report['messages'] or
-           since.is_among(range(min(history.indexes), history.last_named + 1)),
+           since.is_among(range(min(history.indexes), history.max_index_in_names + 1)),
            f'verify passes without a warning, although it begins after {since}')
-    period = set(range(since.index, history.last_named + 1))
+    period = set(range(since.index, history.max_index_in_names + 1))
     if period <= history.indexes and period - {since.index} <= history.entries:
         expect(passes or history.is_damaged, f'verify fails, although all from {since} is stored')
         life.reached['gap outside the period'] += passes and history.has_gap

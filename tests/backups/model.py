@@ -42,7 +42,7 @@ class History:
         self.has_manifest = any(path.glob('chain-*/MANIFEST*'))  # which names its cluster
         self.states, self.entries = set(), set()
         unreadable = set()
-        self.last_named = 0  # the highest index in the name of a manifest or a log file
+        self.max_index_in_names = 0  # the highest index in the name of a manifest or a log file
         self.last_unlisted = 0  # the same in the chains without a manifest
         self.has_damaged_file = any(path in file.parents for file in damaged)
         self.has_damaged_data = False  # in a file that a manifest lists, or in the log
@@ -51,11 +51,11 @@ class History:
             self.add_chain(chain, damaged, manifests)
         for file in path.glob('log/*/*.lz4'):
             first, last = numbers(file)[:2]
-            self.last_named = max(self.last_named, last)
+            self.max_index_in_names = max(self.max_index_in_names, last)
             (unreadable if file in damaged else self.entries).update(range(first, last + 1))
         self.has_damaged_data |= not unreadable <= self.entries  # a pack can replace a round
         marks = [numbers(file)[0] for file in path.glob('log/END-*')]
-        self.last_named = max([self.last_named, *marks]) or self.last_unlisted
+        self.max_index_in_names = max([self.max_index_in_names, *marks]) or self.last_unlisted
         # Without any END, nothing shows that the last file of the log has arrived.
         self.lacks_end = any(path.glob('log/*/*.lz4')) and damaged >= {*path.glob('log/END-*')}
         self.is_damaged |= self.lacks_end
@@ -76,7 +76,7 @@ class History:
         for file in chain.glob('*.lz4'):
             start, end = ([0] * file.name.startswith('base') + numbers(file))[:2]
             # A file that no manifest lists is part of an upload that has not ended.
-            self.last_named = max(self.last_named, listed)
+            self.max_index_in_names = max(self.max_index_in_names, listed)
             self.last_unlisted = max(self.last_unlisted, 0 if listed else end)
             self.is_damaged |= end > listed
             self.has_damaged_data |= file in damaged and end <= listed
@@ -98,7 +98,7 @@ class Place:
         self.histories = [History(folder, life.cluster_of[folder.name], damaged, life.manifests)
                           for folder in sorted(path.glob('history-*'))
                           if folder.name not in life.ignored]
-        self.histories = [h for h in self.histories if h.last_named]
+        self.histories = [h for h in self.histories if h.max_index_in_names]
         self.restorable = [m for m in life.moments
                            if any(m.is_among(h.indexes) for h in self.of(m.cluster))]
 
@@ -114,9 +114,9 @@ class Place:
     def of(self, cluster):
         return [h for h in self.histories if h.cluster == cluster]
 
-    def last_named(self):
+    def max_index_in_names(self):
         """Return the latest moment of which the directory has any trace."""
-        cluster, index = max((h.cluster, h.last_named) for h in self.histories)
+        cluster, index = max((h.cluster, h.max_index_in_names) for h in self.histories)
         moments = [m for m in self.life.moments if m.cluster == cluster]
         # A cut upload can leave only a base that is older than the cluster's first moment.
         return next((m for m in moments if m.is_among([index])), moments[0])

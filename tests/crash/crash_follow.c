@@ -9,7 +9,7 @@ struct model {
     uint64_t stored; /* the index that was reported; 0: none */
 };
 
-static void store_round(const char *dir, struct log_mark *at)
+static void store_round(const char *dir, struct log_position *at)
 {
     struct err_info info = {0};
     struct log_writer w;
@@ -30,7 +30,7 @@ static void store_round(const char *dir, struct log_mark *at)
 static void play(void *model, struct sim_clock *clock)
 {
     static const char dir[] = "/n1/backup";
-    struct log_mark at = {.index = START, .term = 1};
+    struct log_position at = {.index = START, .term = 1};
     struct err_info info = {0};
     struct file *lock = NULL;
     (void)clock;

@@ -8,7 +8,7 @@
 struct sums {
     uint64_t n_clients, n_push_back_clients, n_dirty, n_attached, n_uploads,
         n_waiting;
-    uint64_t n_sent, sent_bytes, n_restoring, n_slots, n_single_tries;
+    uint64_t n_sent, sent_bytes, n_restoring, n_slots, n_unrepeatable;
     uint64_t memory, write_reply_bytes, subscription_bytes;
     bool has_downloader;
 };
@@ -29,7 +29,7 @@ static void check_counts(const struct caller *c)
     const struct queue *q = &c->queue;
     const struct call *first = caller_first(c);
     struct queue sum = {0};
-    uint64_t n_prompt = 0;
+    uint64_t n_nonblocking = 0;
 
     LIST_FOR_EACH (struct call, call, &q->calls, link) {
         assert(call == first || call->role != CALL_BATCH);
@@ -46,7 +46,7 @@ static void check_counts(const struct caller *c)
         sum.n_sent_writes += call->is_write;
         sum.n_holding += call->holds_writes;
         sum.sent_bytes += call->size;
-        n_prompt += !call->is_blocking;
+        n_nonblocking += !call->is_blocking;
     }
     LIST_FOR_EACH (struct call, part, &q->batched, link) {
         assert(part->queued.state == CALL_WAITING && part->stamp.sequence == 0);
@@ -60,7 +60,7 @@ static void check_counts(const struct caller *c)
     assert(q->n_sent_writes == sum.n_sent_writes &&
            q->n_holding == sum.n_holding);
     assert(q->n_in_doubt == sum.n_in_doubt);
-    assert(c->gather.n_prompt == n_prompt);
+    assert(c->gather.n_nonblocking == n_nonblocking);
 }
 
 /* dispatch.h: recovery.c can answer each call before a write on the link,
@@ -102,7 +102,8 @@ static uint64_t check_stamps(const struct caller *c)
             assert(call->queued.state == CALL_SENT || c->queue.n_sent == 0);
             n++;
         } else {
-            assert(call->queued.state != CALL_IN_DOUBT || call->is_single_try);
+            assert(call->queued.state != CALL_IN_DOUBT ||
+                   call->is_unrepeatable);
         }
     }
     return n;
@@ -141,7 +142,7 @@ static void check_ending(const struct caller *c)
     }
     /* Else nothing would ever ask for the stored reply of its pop. */
     if (c->is_push_back_client && c->queue.n_in_doubt > 0) {
-        assert(c->gateway->returns.has_orphans ||
+        assert(c->gateway->returns.awaits_stored_replies ||
                !c->gateway->lease.is_current);
     }
     assert(list_is_empty(&c->returns.taken) == (c->returns.bytes == 0));
@@ -159,13 +160,13 @@ static void check_caller(const struct caller *c, struct sums *sum)
     sum->n_dirty += c->entry.is_dirty;
     sum->n_attached += c->attachment.stage != CALLER_DETACHED;
     sum->n_uploads += buffer_size(&c->pieces.upload) > 0;
-    sum->n_waiting += c->gather.n_prompt > 0;
+    sum->n_waiting += c->gather.n_nonblocking > 0;
     sum->n_sent += c->queue.n_sent + c->attachment.n_restoring;
     sum->sent_bytes += c->queue.sent_bytes + c->attachment.restoring_bytes;
     sum->n_restoring += c->attachment.n_restoring;
     for (const struct call *call = caller_first(c); call != c->queue.unsent;
          call = call_after(call)) {
-        sum->n_single_tries += call->is_single_try;
+        sum->n_unrepeatable += call->is_unrepeatable;
     }
     sum->n_slots += check_stamps(c);
     sum->memory += c->memory.bytes;
@@ -220,7 +221,7 @@ static void check(const struct gateway *g)
            g->attachments.n_restoring == sum.n_restoring);
     assert(g->window.n_sent == sum.n_sent &&
            g->window.sent_bytes == sum.sent_bytes);
-    assert(g->window.n_single_tries == sum.n_single_tries);
+    assert(g->window.n_unrepeatable == sum.n_unrepeatable);
     assert(g->gather.n_waiting == sum.n_waiting);
     assert(length(&g->pieces.uploads) == sum.n_uploads &&
            (g->pieces.downloader != NULL) == sum.has_downloader);

@@ -40,7 +40,7 @@ static bool io_send(void *ctx, uint64_t to, const struct wire_frame *f)
     if (f->body_size > 0) {
         memcpy(block + f->head_size, f->body_at, f->body_size);
     }
-    sent->is_compressed = f->head[0] == COMPRESSED_MARK;
+    sent->is_compressed = f->head[0] == COMPRESSED_MAGIC;
     if (sent->is_compressed) {
         struct bytes message = {block, block_size(block)};
         void *plain = NULL;

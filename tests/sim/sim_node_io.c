@@ -120,7 +120,7 @@ static bool io_send(void *ctx, uint64_t id, const struct wire_frame *frame)
     if (n->dying || n->stopping || !n->up) {
         return false;
     }
-    if (frame->head[0] == COMPRESSED_MARK) {
+    if (frame->head[0] == COMPRESSED_MAGIC) {
         COVER(message_compressed);
         if (to == n->sim->options.old_node ||
             to == n->sim->options.level_6_node) {

@@ -25,8 +25,8 @@ enum { HEAD_BYTES = 2048 }; /* holds the header of any usual snapshot file */
 
 /* ---- states ---- */
 
-void catalog_note_damage(struct catalog_history *h, size_t chain, unsigned file,
-                         const struct err_info *why)
+void catalog_record_damage(struct catalog_history *h, size_t chain,
+                           unsigned file, const struct err_info *why)
 {
     for (size_t i = 0; i < h->n_states; i++) {
         struct catalog_state *s = &h->states[i];
@@ -70,7 +70,7 @@ uint64_t catalog_clock(struct catalog *c, struct catalog_history *h, size_t i)
         (void)download_fetch(&c->source);
         if (restore_meta(h->chains[s->chain].path, &m, &meta, &why) != 0) {
             meta.clock_ms = 0;
-            catalog_note_damage(h, s->chain, s->file, &why);
+            catalog_record_damage(h, s->chain, s->file, &why);
         }
     }
     s->has_clock = true;
@@ -123,8 +123,8 @@ static int add_chain(struct catalog *c, struct catalog_history *h,
                                    .is_missing = rv != 0};
     }
     if (rv != 0) {
-        catalog_note_damage(h, at, SNAPSHOT_FILES_MAX, &why);
-        chain->last_named = archive_last_named(path);
+        catalog_record_damage(h, at, SNAPSHOT_FILES_MAX, &why);
+        chain->max_index_in_names = archive_max_index_in_names(path);
     }
     return 0;
 }

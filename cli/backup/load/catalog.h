@@ -34,7 +34,7 @@ struct catalog_chain {
     struct snapshot_manifest manifest; /* has no files if it is unreadable */
     struct err_info damage;            /* the first; code 0: none */
     /* Without a manifest: the highest index in the names of its files. */
-    uint64_t last_named;
+    uint64_t max_index_in_names;
 };
 
 /* The end of one file of a chain. It needs that file and all earlier ones. */
@@ -101,8 +101,8 @@ int catalog_find_time(struct catalog *c, struct catalog_history *h, uint64_t ms,
                       struct err_info *info);
 void catalog_read_start(struct catalog *c, struct catalog_history *h);
 /* Mark the state at a file of a chain as damaged, and all later ones there. */
-void catalog_note_damage(struct catalog_history *h, size_t chain, unsigned file,
-                         const struct err_info *why);
+void catalog_record_damage(struct catalog_history *h, size_t chain,
+                           unsigned file, const struct err_info *why);
 
 /* Choose the files of state i for the next catalog_fetch. */
 void catalog_want_state(struct catalog *c, const struct catalog_history *h,

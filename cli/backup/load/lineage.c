@@ -12,7 +12,7 @@
 
 /* Compare a state with the term, hash and clock that the log records at the
  * same index. */
-static enum lineage compare_position(const struct log_mark *m,
+static enum lineage compare_position(const struct log_position *m,
                                      struct catalog *c,
                                      struct catalog_history *h, size_t i)
 {
@@ -20,7 +20,7 @@ static enum lineage compare_position(const struct log_mark *m,
     if (m->term != file->to_term) {
         return LINEAGE_OTHER;
     }
-    if (log_mark_has_hash(m)) {
+    if (log_position_has_hash(m)) {
         return checksum128_equal(m->state_hash, file->state_hash)
                    ? LINEAGE_SAME
                    : LINEAGE_OTHER;
@@ -33,7 +33,7 @@ static enum lineage compare_position(const struct log_mark *m,
 /* Read the term and clock that log file i records for an index. The index may
  * also be the one before the first entry of the file. */
 static bool read_position(const struct log_dir *log, size_t i, uint64_t index,
-                          struct log_mark *out)
+                          struct log_position *out)
 {
     char path[FILE_PATH_MAX];
     struct err_info ignored;
@@ -42,9 +42,9 @@ static bool read_position(const struct log_dir *log, size_t i, uint64_t index,
     bool ok = log_dir_open_file(log, i, path, &r, &ignored) == 0;
     *out = index == r.meta.end.index
                ? r.meta.end
-               : (struct log_mark){.index = r.index,
-                                   .term = r.meta.previous_term,
-                                   .clock_ms = r.meta.previous_clock_ms};
+               : (struct log_position){.index = r.index,
+                                       .term = r.meta.previous_term,
+                                       .clock_ms = r.meta.previous_clock_ms};
     while (ok && out->index < index) {
         ok = log_reader_next(&r, &e, &ignored) == 1;
         if (ok) {
@@ -62,7 +62,7 @@ static enum lineage compare(struct catalog *c, struct catalog_history *h,
 {
     const struct log_dir *log = &h->log;
     uint64_t index = h->states[state].index;
-    struct log_mark m;
+    struct log_position m;
     catalog_want_log(c, h, index, index + 1);
     (void)catalog_fetch(c, h);
     for (size_t i = 0; i < log->n_files; i++) {
@@ -82,12 +82,13 @@ static enum lineage compare(struct catalog *c, struct catalog_history *h,
 static uint64_t next_hash(struct catalog *c, const struct catalog_history *h,
                           uint64_t index)
 {
-    struct log_mark m;
+    struct log_position m;
     for (size_t i = 0; i < h->log.n_files; i++) {
         uint64_t last = h->log.files[i].last;
         if (last > index) {
             catalog_fetch_trailer(c, h, i);
-            if (read_position(&h->log, i, last, &m) && log_mark_has_hash(&m)) {
+            if (read_position(&h->log, i, last, &m) &&
+                log_position_has_hash(&m)) {
                 return last;
             }
         }

@@ -82,13 +82,13 @@ struct plan load_choose(struct catalog *c, const struct plan_request *r)
     return p;
 }
 
-struct log_mark load_last_mark(struct catalog *c,
-                               const struct catalog_history *h)
+struct log_position load_last_position(struct catalog *c,
+                                       const struct catalog_history *h)
 {
     struct plan_need need = {.fact = NEED_NOTHING};
-    struct log_mark m;
+    struct log_position m;
     do {
-        m = plan_last_mark(h, &need);
+        m = plan_last_position(h, &need);
     } while (learn_clock(c, &need));
     return m;
 }
@@ -284,7 +284,7 @@ static bool drop_empty_cluster(struct load *l, const struct state *s)
     bool is_empty = c->n_histories > 1 &&
                     plan_is_connected(&l->request, l->history) &&
                     store_count(s->store) == 0 &&
-                    load_last_mark(c, l->history).clock_ms ==
+                    load_last_position(c, l->history).clock_ms ==
                         catalog_clock(c, l->history, 0);
     if (is_empty) {
         memset(l->request.cluster_id, 0, sizeof l->request.cluster_id);

@@ -56,8 +56,8 @@ int load_check(const struct catalog *c, int rv, struct err_info *info);
 
 /* These run the function of plan.h, and read what it needs. */
 struct plan load_choose(struct catalog *c, const struct plan_request *r);
-struct log_mark load_last_mark(struct catalog *c,
-                               const struct catalog_history *h);
+struct log_position load_last_position(struct catalog *c,
+                                       const struct catalog_history *h);
 struct plan_window load_window(struct catalog *c,
                                const struct catalog_history *h,
                                uint64_t since_ms);

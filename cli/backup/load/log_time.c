@@ -74,7 +74,7 @@ int log_time_find(const struct log_dir *log, uint64_t ms, struct log_time *out,
             /* Only a round that has copied all entries of its node records a
              * hash. */
             f.until_ms =
-                log_mark_has_hash(&r.meta.end) ? previous_ms + ROUND_MS : 0;
+                log_position_has_hash(&r.meta.end) ? previous_ms + ROUND_MS : 0;
         }
         out->before = is_over(&f, ms) ? f.last : out->before;
         bool is_known = !is_open || is_over(&f, ms) || search(&r, &f, ms, out);
@@ -88,7 +88,7 @@ int log_time_find(const struct log_dir *log, uint64_t ms, struct log_time *out,
         }
     }
     for (size_t k = 0; k < log->n_marks; k++) {
-        const struct log_mark *m = &log->marks[k];
+        const struct log_position *m = &log->marks[k];
         if (m->complete_ms != 0 && m->complete_ms + ROUND_MS <= ms &&
             out->before < m->index && m->index < out->after) {
             out->before = m->index;

@@ -111,10 +111,10 @@ uint64_t plan_newest_index(const struct catalog_history *h)
                       number_max(h->log.end.index, last_file(h)->last));
 }
 
-struct log_mark plan_last_mark(const struct catalog_history *h,
-                               struct plan_need *need)
+struct log_position plan_last_position(const struct catalog_history *h,
+                                       struct plan_need *need)
 {
-    struct log_mark m = {.index = 0};
+    struct log_position m = {.index = 0};
     size_t i = last_backup(h, true);
     if (i != none) {
         memcpy(m.cluster_id, h->chains[h->states[i].chain].manifest.cluster_id,
@@ -122,7 +122,7 @@ struct log_mark plan_last_mark(const struct catalog_history *h,
         m.index = h->states[i].index;
         m.clock_ms = m.complete_ms = clock_of(h, i, need);
     }
-    struct log_mark end = h->log.end;
+    struct log_position end = h->log.end;
     if (end.clock_ms == 0 &&
         end.index >= m.index) { /* no write since its start */
         end.clock_ms = m.clock_ms;
@@ -134,7 +134,7 @@ struct plan_period plan_period(const struct catalog_history *h, size_t state)
 {
     struct plan_period p = {.last_index = h->states[state].index};
     const struct log_dir *log = &h->log;
-    struct log_mark end;
+    struct log_position end;
     for (size_t i = 0;
          i < log->n_files && log->files[i].first <= p.last_index + 1; i++) {
         if (log->files[i].last >= p.last_index) {
@@ -173,7 +173,7 @@ static uint64_t find_horizon(const struct comparison *c)
     uint64_t ms = c->request->now_ms + CLOCK_SKEW_TOLERANCE_MS;
     for (size_t i = 0; i < n && all[n - 1].began_ms > ms; i++) {
         if (all[i].began_ms <= ms && plan_newest_index(&all[i]) > 0 &&
-            plan_last_mark(&all[i], c->need).clock_ms <= ms) {
+            plan_last_position(&all[i], c->need).clock_ms <= ms) {
             return ms;
         }
     }
@@ -191,7 +191,7 @@ static struct last_write last_write(const struct comparison *c,
                                     const struct catalog_history *h)
 {
     const struct log_dir_file *f = last_file(h);
-    struct log_mark m = plan_last_mark(h, c->need);
+    struct log_position m = plan_last_position(h, c->need);
     struct last_write w = {m.index, m.clock_ms, m.clock_ms, m.complete_ms};
     if (f->last > w.index && f->until_ms > w.ms) { /* the file is damaged */
         w = (struct last_write){f->last, f->until_ms, f->until_ms, f->since_ms};
@@ -496,7 +496,8 @@ static bool may_hide_state(const struct catalog_history *h, size_t i,
 {
     const struct catalog_chain *chain = &h->chains[i];
     return chain->manifest.n_files == 0 &&
-           (i == 0 || chain->last_named == 0 || chain->last_named > index);
+           (i == 0 || chain->max_index_in_names == 0 ||
+            chain->max_index_in_names > index);
 }
 
 /* Choose the state if there is no log and --at is not a time. All chains are

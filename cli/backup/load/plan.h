@@ -94,8 +94,8 @@ bool plan_is_connected(const struct plan_request *r,
 uint64_t plan_newest_index(const struct catalog_history *h);
 /* Return where a history ends, in its log or in its last state; zeroes if it
  * has neither. */
-struct log_mark plan_last_mark(const struct catalog_history *h,
-                               struct plan_need *need);
+struct log_position plan_last_position(const struct catalog_history *h,
+                                       struct plan_need *need);
 
 /* The moments that follow a state without a gap. */
 struct plan_period {

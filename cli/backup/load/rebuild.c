@@ -37,7 +37,7 @@ int rebuild_state(struct catalog *c, struct catalog_history *h, size_t i,
     (void)catalog_fetch(c, h);
     int rv = state_load(chain->path, s->index, out, info);
     if (rv == ERR_CORRUPT) {
-        catalog_note_damage(h, s->chain, find_damage(chain, s->file), info);
+        catalog_record_damage(h, s->chain, find_damage(chain, s->file), info);
     }
     return rv;
 }
@@ -58,7 +58,7 @@ static int replay_file(const struct catalog_history *h, struct log_reader *file,
                        struct state *s, struct rebuild_replay *r,
                        struct buffer *reply, struct err_info *info)
 {
-    const struct log_mark *end = &file->meta.end;
+    const struct log_position *end = &file->meta.end;
     uint64_t term = file->meta.previous_term;
     struct raftlog_entry e;
     int rv = 0;
@@ -89,7 +89,7 @@ static int replay_file(const struct catalog_history *h, struct log_reader *file,
     if (s->index < end->index || s->index > r->limit.index) {
         return 0; /* the hash is that of the complete file */
     }
-    if (log_mark_has_hash(end) &&
+    if (log_position_has_hash(end) &&
         !checksum128_equal(end->state_hash, store_hash(s->store))) {
         return fail_history(file, s, info);
     }
@@ -131,7 +131,7 @@ int rebuild_replay(struct catalog *c, struct catalog_history *h,
             log_reader_close(&file);
         }
     }
-    struct log_mark end;
+    struct log_position end;
     if (rv == 0 && log_dir_end_at(log, s->index, &end) && s->term == end.term) {
         r->complete_ms = end.complete_ms;
     }

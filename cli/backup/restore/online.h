@@ -40,11 +40,12 @@ int online_all(struct online *o);
 int online_match(struct online *o);
 
 /* Append a command that creates the key with its expiry. False, with nothing
- * appended: the key is a large collection, and needs online_pack. */
+ * appended: the key is a large collection, and needs online_spool_collection.
+ */
 bool online_put_key(struct online *o, const struct store_item *item,
                     struct buffer *out);
 /* Put the commands that build a collection into o->spool. */
-int online_pack(struct online *o, const struct store_item *item);
+int online_spool_collection(struct online *o, const struct store_item *item);
 /* Append the start of a command that has argc words. */
 void online_put(struct buffer *out, unsigned argc, const char *name,
                 struct bytes key);

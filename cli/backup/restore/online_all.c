@@ -132,7 +132,7 @@ static int add_key(struct online *o, struct batch *b,
     if (online_put_key(o, item, &b->text)) {
         return end_part(o, b, 1);
     }
-    int code = online_pack(o, item), n;
+    int code = online_spool_collection(o, item), n;
     while (code == EXIT_CODE_OK &&
            (n = command_spool_take(&o->spool, store_item_key(item), &b->text,
                                    &t->info)) != 0) {

@@ -66,7 +66,7 @@ bool online_put_key(struct online *o, const struct store_item *item,
     return true;
 }
 
-int online_pack(struct online *o, const struct store_item *item)
+int online_spool_collection(struct online *o, const struct store_item *item)
 {
     struct buffer dump = {0};
     struct collection c;

@@ -97,7 +97,7 @@ static int send_large(struct online *o, struct group *g,
     bool replaces = o->move.in->options.replace;
     struct upload u = {&o->move.transfer, .is_staged = true};
     struct bytes key = store_item_key(item);
-    int code = online_pack(o, item);
+    int code = online_spool_collection(o, item);
 
     code = code == EXIT_CODE_OK ? upload(o, &u) : code;
     if (code == EXIT_CODE_OK) {

@@ -88,8 +88,8 @@ struct follow {
     bool has_state;
     struct follow_job backup, exec;
     struct offsite offsite;
-    bool is_log_new;          /* this run has begun the log */
-    struct log_mark idle_end; /* the last that save_idle_end has saved */
+    bool is_log_new;              /* this run has begun the log */
+    struct log_position idle_end; /* the last that save_idle_end has saved */
     int64_t backup_due_ms, free_due_ms, check_due_ms;
     /* The end of an ordinary backup that --exec has yet to copy; 0: none. */
     int64_t uncopied_ms;
@@ -170,7 +170,7 @@ static int try_node(struct follow *f, struct follow_node *node, bool may_skip,
         }
     }
     if (rv == 0 && !f->has_begun) {
-        rv = layout_mark(f->in->args[0], info);
+        rv = layout_write_format(f->in->args[0], info);
         f->copy.cannot_write = rv != 0;
     }
     rv = rv == 0 ? log_copy_round(&f->copy, s, clock_skew_now_ms(&began), info)
@@ -315,7 +315,7 @@ static void plan_backup(struct follow *f)
  * moments since the last write. It replaces the previous such file. */
 static int save_idle_end(struct follow *f)
 {
-    const struct log_mark *end = &f->copy.end;
+    const struct log_position *end = &f->copy.end;
     int rv = log_dir_keep_end(f->copy.dir, end, NULL);
     if (rv != 0) {
         return rv;

@@ -71,7 +71,7 @@ static void explain(const struct cluster_view *view, struct err_info *info)
             why[0] != '\0' ? ": " : "", why);
 }
 
-int follow_nodes_connect(struct follow_nodes *f, const struct log_mark *end,
+int follow_nodes_connect(struct follow_nodes *f, const struct log_position *end,
                          const char *dir, struct err_info *info)
 {
     struct endpoint_list all = f->members;

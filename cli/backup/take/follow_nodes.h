@@ -33,7 +33,7 @@ struct follow_nodes {
  * that `end` names. If end->index is 0, accept any cluster. Errors: ERR_IO no
  * node is reachable; ERR_ACCESS; ERR_CLUSTER only another cluster answers, or
  * two clusters answer and end->index is 0. */
-int follow_nodes_connect(struct follow_nodes *f, const struct log_mark *end,
+int follow_nodes_connect(struct follow_nodes *f, const struct log_position *end,
                          const char *dir, struct err_info *info);
 /* Report the stored index to each node (source_stored), and with is_done also a
  * completed backup (source_done). */

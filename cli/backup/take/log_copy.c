@@ -89,7 +89,7 @@ int log_copy_check(const struct log_copy *c, struct source *s,
                : compare_entry(c, s, info);
 }
 
-static int write_end(struct log_copy *c, const struct log_mark *end,
+static int write_end(struct log_copy *c, const struct log_position *end,
                      struct err_info *info)
 {
     int rv = log_dir_write_end(c->dir, end, info);
@@ -103,9 +103,9 @@ static int write_end(struct log_copy *c, const struct log_mark *end,
 int log_copy_skip_to(struct log_copy *c, const struct backup_log_head *head,
                      struct err_info *info)
 {
-    struct log_mark end = {.index = head->index,
-                           .term = head->term,
-                           .state_hash = head->state_hash};
+    struct log_position end = {.index = head->index,
+                               .term = head->term,
+                               .state_hash = head->state_hash};
     memcpy(end.cluster_id, head->cluster_id, sizeof end.cluster_id);
     int rv = log_dir_keep_end(c->dir, c->end.index != 0 ? &c->end : &end, info);
     c->cannot_write = rv != 0;
@@ -121,7 +121,7 @@ struct round {
     struct source_log log;
     struct log_writer writer;
     /* The position of the last entry that was added to the writer. */
-    struct log_mark at;
+    struct log_position at;
 };
 
 static int copy_entry(struct round *r, struct err_info *info)

@@ -10,7 +10,7 @@
 struct log_copy {
     /* Not copied; the caller must have locked it with log_dir_lock. */
     const char *dir;
-    struct log_mark end; /* the last stored entry; index 0: none yet */
+    struct log_position end; /* the last stored entry; index 0: none yet */
     bool is_behind; /* the node has more entries than the last round copied */
     /* The functions below set these flags; the caller clears them. */
     bool has_new_members; /* an entry that changes the members was copied */

@@ -267,8 +267,8 @@ static int continue_chain(struct backup_run *b, struct err_info *info)
     rv = rv == 0 ? update_chain(b, w.path, &present, &wanted, info) : rv;
     rv = rv == 0 ? archive_save_manifest(w.path, info) : rv;
     if (rv == 0) {
-        clock_skew_stamp(&b->clock_skew, w.path,
-                         "MANIFEST"); /* see neighbor.h */
+        clock_skew_set_mtime(&b->clock_skew, w.path,
+                             "MANIFEST"); /* see neighbor.h */
     }
     if (rv == ERR_GAP && present.n_files > 0) {
         drop_transfer(w.path, &present);
@@ -290,9 +290,9 @@ static int begin_chain(struct backup_run *b, struct err_info *info)
     rv = rv == 0 ? update_chain(b, dir, &empty, &b->offered, info) : rv;
     if (rv == 0) {
         drop_transfer(dir, &b->chain); /* a base from the log replaces it */
-        clock_skew_stamp(&b->clock_skew, dir,
-                         b->chain.files[0].name); /* for --keep */
-        clock_skew_stamp(&b->clock_skew, dir, "MANIFEST");
+        clock_skew_set_mtime(&b->clock_skew, dir,
+                             b->chain.files[0].name); /* for --keep */
+        clock_skew_set_mtime(&b->clock_skew, dir, "MANIFEST");
         rv = archive_finish_chain(b->dir, info);
     }
     snapshot_manifest_clear(&empty);
@@ -303,7 +303,7 @@ static int begin_chain(struct backup_run *b, struct err_info *info)
 static int check_cluster(const struct backup_run *b, struct err_info *info)
 {
     const uint8_t *id = b->offered.cluster_id;
-    struct log_mark end;
+    struct log_position end;
     return log_dir_read_end(b->dir, &end) && end.index != 0 &&
                    memcmp(end.cluster_id, id, sizeof end.cluster_id) != 0
                ? err_set(info, ERR_CLUSTER, ARCHIVE_OTHER_CLUSTER, b->dir)
@@ -328,7 +328,7 @@ static int back_up(struct backup_run *b, struct err_info *info)
     rv = rv == 0 ? check_cluster(b, info) : rv;
     /* New states alone leave the history "top" readable for all releases. */
     if (rv == 0 && strcmp(b->dir, b->in->args[0]) != 0) {
-        rv = layout_mark(b->in->args[0], info);
+        rv = layout_write_format(b->in->args[0], info);
     }
     rv = rv == 0 ? continue_chain(b, info) : rv;
     rv = rv == ERR_GAP ? begin_chain(b, info) : rv;

@@ -28,7 +28,7 @@ const struct catalog_history *neighbor_find_own(const struct catalog *c,
 
 uint64_t neighbor_active_ms(struct catalog *c, const struct catalog_history *h)
 {
-    struct log_mark end = load_last_mark(c, h);
+    struct log_position end = load_last_position(c, h);
     char path[FILE_PATH_MAX];
     uint64_t ms =
         number_max(h->began_ms, number_max(end.complete_ms, end.clock_ms));

@@ -46,7 +46,7 @@ void drill_prepare(const struct invocation *in, struct load *l)
 
 /* Return the time up to which a history has all writes; 0: unknown. A time in
  * the future is from a wrong clock, and proves nothing. */
-static uint64_t complete_until(struct log_mark end, uint64_t began_ms)
+static uint64_t complete_until(struct log_position end, uint64_t began_ms)
 {
     uint64_t latest_ms = began_ms + (uint64_t)(clock_now_ms() - prepared_ms) +
                          CLOCK_SKEW_TOLERANCE_MS;
@@ -58,7 +58,8 @@ static uint64_t complete_until(struct log_mark end, uint64_t began_ms)
     return end.clock_ms <= latest_ms ? end.clock_ms : 0;
 }
 
-int drill_run(struct inspect *inspect, struct log_mark end, uint64_t began_ms)
+int drill_run(struct inspect *inspect, struct log_position end,
+              uint64_t began_ms)
 {
     const struct invocation *in = inspect->in;
     char id[2 * sizeof end.cluster_id + 1], age[TEXT_NUMBER_MAX];

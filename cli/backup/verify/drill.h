@@ -17,6 +17,7 @@ void drill_prepare(const struct invocation *in, struct load *l);
 /* Print whether a history that ends at `end` is of the cluster, and its age at
  * began_ms, the time before it was read. Its newest moment must load.
  * Returns an exit code, after reporting a failure on stderr. */
-int drill_run(struct inspect *inspect, struct log_mark end, uint64_t began_ms);
+int drill_run(struct inspect *inspect, struct log_position end,
+              uint64_t began_ms);
 
 #endif

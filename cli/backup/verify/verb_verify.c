@@ -85,7 +85,8 @@ static void verify_file(struct inspect *inspect, struct listing *l,
     if (rv == 0 && *store != NULL) {
         store_on_touch(*store, state_count_write, NULL);
         rv = restore_files(dir, m, i, i + 1, *store, NULL, &info);
-        row.state = rv == 0 ? verify_note_state(inspect, file->to, *store) : "";
+        row.state =
+            rv == 0 ? verify_record_state(inspect, file->to, *store) : "";
     }
     if (rv != 0) {
         row.state = "damaged";
@@ -132,7 +133,7 @@ static void verify_node_files(struct inspect *inspect, struct listing *l,
     if (s.is_under_repair) {
         verb_fail(0, STATE_UNDER_REPAIR, source);
     }
-    row.state = verify_note_state(inspect, s.index, s.store);
+    row.state = verify_record_state(inspect, s.index, s.store);
     row.index = s.index;
     row.term = s.term;
     row.clock_ms = s.clock_ms;
@@ -174,7 +175,7 @@ static int verify_node(const struct invocation *in)
     file_close(lock);
     check_newest_is_complete(&inspect, dir);
     if (inspect.problems.n_all == 0 && drill_is_wanted(in)) {
-        code = drill_run(&inspect, (struct log_mark){.index = 0}, 0);
+        code = drill_run(&inspect, (struct log_position){.index = 0}, 0);
     }
     int found = inspect_finish(&inspect);
     return found != EXIT_CODE_OK ? found : code;
@@ -325,8 +326,8 @@ static int verify_history(const struct invocation *in, struct load *l,
     bool is_restorable = try_restore(&inspect, l);
     if (is_restorable && drill_is_wanted(in)) {
         code = drill_run(&inspect,
-                         h->is_chain ? (struct log_mark){.index = 0}
-                                     : load_last_mark(&l->catalog, h),
+                         h->is_chain ? (struct log_position){.index = 0}
+                                     : load_last_position(&l->catalog, h),
                          l->request.now_ms);
     }
     if (is_restorable && check_since(in, l, w, since_ms) != EXIT_CODE_OK) {

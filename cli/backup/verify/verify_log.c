@@ -133,8 +133,8 @@ static uint64_t list_range(struct inspect_problems *p, struct listing *l,
     return r.checked_index;
 }
 
-const char *verify_note_state(struct inspect *inspect, uint64_t index,
-                              struct store *store)
+const char *verify_record_state(struct inspect *inspect, uint64_t index,
+                                struct store *store)
 {
     bool is_complete = store_source(store) != STORE_SOURCE_RESTORING;
     uint64_t *newest =
@@ -164,7 +164,7 @@ static void list_ranges(struct inspect *inspect, struct catalog *c,
         }
         if (rebuild_state(c, h, i, &s, &info) == 0) {
             reached = list_range(p, &l, c, h, &s);
-            (void)verify_note_state(inspect, s.index, s.store);
+            (void)verify_record_state(inspect, s.index, s.store);
             state_close(&s);
             /* If a problem is already listed, the check of the chains has
              * reported this damage. */

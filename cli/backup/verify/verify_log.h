@@ -24,7 +24,7 @@ void verify_name_source(struct inspect_problems *p, const struct download *d);
 /* Record the index of the newest complete data set, or of the newest that was
  * saved in the middle of `restore --online`. Returns the word for the
  * listing. */
-const char *verify_note_state(struct inspect *inspect, uint64_t index,
-                              struct store *store);
+const char *verify_record_state(struct inspect *inspect, uint64_t index,
+                                struct store *store);
 
 #endif

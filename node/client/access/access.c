@@ -307,7 +307,7 @@ static enum rights_result check_rights(struct session *session,
     uint64_t n = 0;
     enum rights_result result =
         rights_check(&login->user->rights, command, argc, argv, denied, &n);
-    core_spend(s, n);
+    core_charge_work(s, n);
     login->n_steps = login->budget == s->n_budgets ? login->n_steps + n : n;
     login->budget = s->n_budgets;
     if (result == RIGHTS_NO_COMMAND &&
@@ -362,7 +362,7 @@ void access_refuse(struct core *s, const struct session *session,
     const char *reason = result == RIGHTS_NO_KEY ? "key" : "channel";
     if (result == RIGHTS_TOO_SLOW) {
         resp_error(reply, "ERR the keys take too long to match the patterns of "
-                          "this user; split the command" LIMIT_MARK_PATTERN);
+                          "this user; split the command" LIMIT_SUFFIX_PATTERN);
         return;
     }
     if (result == RIGHTS_NO_COMMAND) {

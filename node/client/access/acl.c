@@ -133,7 +133,7 @@ static bool check_name(struct bytes name, struct buffer *reply)
                           "removed; its password is set by --password-file");
     } else if (name.size > USER_NAME_MAX) {
         resp_errorf(reply,
-                    "ERR user name is larger than %d bytes" LIMIT_MARK_KEY,
+                    "ERR user name is larger than %d bytes" LIMIT_SUFFIX_KEY,
                     USER_NAME_MAX);
     } else if (!is_word(name)) {
         resp_error(reply,
@@ -146,8 +146,8 @@ static void propose(struct session *session, uint32_t argc,
                     const struct bytes *argv)
 {
     access_audit(session, argc, argv);
-    session_submit_gate(session, command_by_code(COMMAND_CODE_ACL),
-                        REQUEST_WRITE, NULL, argc, argv);
+    session_submit_exclusive(session, command_by_code(COMMAND_CODE_ACL),
+                             REQUEST_WRITE, NULL, argc, argv);
 }
 
 /* Returns false after writing an error reply, as does delete_users. */
@@ -289,7 +289,7 @@ static void dry_run(struct request *r)
     }
     rights_init(&rights, rules);
     result = rights_check(&rights, c, argc, argv, &key, &n_steps);
-    core_spend(r->core, n_steps);
+    core_charge_work(r->core, n_steps);
     switch (result) {
     case RIGHTS_ALLOWED:
         resp_simple(&r->reply, "OK");
@@ -404,8 +404,8 @@ static void acl_submit(struct session *session, const struct command *command,
     } else if (command_is(argv[1], "DELUSER")) {
         queued = delete_users(session, argc, argv, reply);
     } else {
-        session_submit_gate(session, command, REQUEST_LATER, &acl_handler, argc,
-                            argv);
+        session_submit_exclusive(session, command, REQUEST_LATER, &acl_handler,
+                                 argc, argv);
     }
     if (!queued) {
         session_reply_scratch(session);
@@ -424,7 +424,7 @@ static void acl_begin(struct request *r)
     } else if (command_is(r->argv[1], "HELP")) {
         help(&r->reply);
     } else {
-        request_ask(r);
+        request_await_read_barrier(r);
         return;
     }
     request_done(r);
@@ -442,7 +442,7 @@ static bool acl_show(struct request *r)
     } else {
         list(r);
     }
-    core_spend(r->core, buffer_size(&r->reply) / SERVICE_STEP_BYTES);
+    core_charge_work(r->core, buffer_size(&r->reply) / SERVICE_STEP_BYTES);
     request_done(r);
     return true;
 }

@@ -100,7 +100,7 @@ static void add(struct core *s, const struct session *session,
     d->updated_ms = now_ms;
     buffer_close(&d->client);
     if (session != NULL) {
-        core_spend(s, DESCRIPTION_STEPS);
+        core_charge_work(s, DESCRIPTION_STEPS);
         description_put(&d->client, session);
     }
     if (log->n > DENIALS_MAX) {

@@ -32,7 +32,7 @@ static bool is_allowed(const struct request *r, uint32_t argc,
         result = rights_check(&user_of(r)->rights, r->command, argc, argv,
                               &denied, &n_steps);
     }
-    core_spend(r->core, n_steps);
+    core_charge_work(r->core, n_steps);
     if (result != RIGHTS_ALLOWED) {
         access_refuse(r->core, r->session, result, r->command, argc, argv,
                       denied, error);

@@ -159,7 +159,7 @@ static bool put_back(struct attempt *a, struct buffer *reply)
     a->counted =
         buffer_size(&a->reply) + a->undo.capacity * sizeof *a->undo.texts;
     a->core->stats.pending_bytes += a->counted;
-    a->until_ms = core_now_ms(a->core) + ATTEMPT_PATIENCE_MS;
+    a->until_ms = core_now_ms(a->core) + ATTEMPT_GIVE_UP_MS;
     make_pending(a, 0);
     return true;
 }
@@ -256,7 +256,7 @@ static struct attempt *attempt_new(const struct request *r, uint16_t undo_code)
     if (a != NULL) {
         *a = (struct attempt){.core = r->core,
                               .until_ms =
-                                  core_now_ms(r->core) + ATTEMPT_PATIENCE_MS,
+                                  core_now_ms(r->core) + ATTEMPT_GIVE_UP_MS,
                               .db = r->db,
                               .undo.code = undo_code};
         buffer_init(&a->reply);

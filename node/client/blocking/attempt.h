@@ -11,7 +11,7 @@
  * Elements can be lost in these cases, which service_stats.n_unreturned counts:
  * - The result of an attempt, or of a write that puts elements back, stays
  *   unknown: a snapshot replaces its entry, the node shuts down, or
- *   ATTEMPT_PATIENCE_MS pass.
+ *   ATTEMPT_GIVE_UP_MS pass.
  * - The key holds another type by the time the elements are put back.
  *
  * Thread: the loop. */
@@ -20,7 +20,7 @@
 
 #include "node/session/request.h"
 
-enum { ATTEMPT_PATIENCE_MS = 60 * 60 * 1000, ATTEMPT_RETRY_MS = 100 };
+enum { ATTEMPT_GIVE_UP_MS = 60 * 60 * 1000, ATTEMPT_RETRY_MS = 100 };
 
 struct attempt;
 

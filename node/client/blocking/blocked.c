@@ -105,7 +105,7 @@ static void read_at_once(struct blocked *b)
     if (!session_run_command(r->core, r->command, r->argc, r->argv, r->db,
                              r->clock_ms, r->resp3, &r->reply)) {
         buffer_clear(&r->reply);
-        request_ask_to_advance(r);
+        request_await_newer_clock(r);
         return;
     }
     session_count_work(r, buffer_size(&r->reply));
@@ -166,7 +166,7 @@ static bool has_warned_followers(struct request *r,
                                  const struct blocking_call *call)
 {
     if (r->arrived_ms == 0) {
-        blocked_give_notice(r->core, call);
+        blocked_warn_followers(r->core, call);
         request_time(r);
     } else if (r->core->n_budgets >= r->core->clients->blocked.notice_budget) {
         return true;
@@ -183,7 +183,7 @@ static void begin(struct request *r)
 
     (void)blocking_describe(r->command, r->argc, r->argv, &call);
     if (r->session->input_ended) {
-        session_cut(r->session);
+        session_stop_requests(r->session);
         return;
     }
     if (blocked_has_many_keys(&call) && !has_warned_followers(r, &call)) {
@@ -192,10 +192,10 @@ static void begin(struct request *r)
     request_time(r);
     b = blocked_new(r, &call);
     if (b != NULL && call.kind == BLOCKING_READ) {
-        request_ask(r);
+        request_await_read_barrier(r);
     } else if (b != NULL && !attempt_at_once(b)) {
         turn_announce(r->core, &b->turn);
-        request_ask(r);
+        request_await_read_barrier(r);
     }
 }
 
@@ -265,7 +265,7 @@ void blocked_give_up(struct core *s)
     LIST_FOR_EACH (struct session, at, &s->sessions.all, link) {
         if (blocked_of(at) != NULL && blocked_is_idle(blocked_of(at))) {
             s->stats.n_clusterdown++;
-            session_set_stranded(at);
+            session_advise_reconnect(at);
             request_error(session_first(at), SERVICE_ERROR_NOT_FOLLOWING,
                           s->options.request_timeout_ms);
         }

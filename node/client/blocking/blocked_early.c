@@ -36,7 +36,7 @@ static bool has_idle_waiter(struct core *s, const struct list *queues)
 {
     LIST_FOR_EACH (struct waiter_queue, q, queues, link) {
         LIST_FOR_EACH (struct waiter_place, place, &q->places, link) {
-            core_spend(s, BLOCKED_PLACE_STEPS);
+            core_charge_work(s, BLOCKED_PLACE_STEPS);
             if (blocked_may_attempt(place->waiter->ctx)) {
                 return true;
             }
@@ -228,7 +228,7 @@ static bool wake(const struct scan *scan, struct waiter_queue *q, uint64_t n)
     LIST_FOR_EACH (struct waiter_place, place, &q->places, link) {
         struct blocked *b = place->waiter->ctx;
 
-        core_spend(s, BLOCKED_PLACE_STEPS);
+        core_charge_work(s, BLOCKED_PLACE_STEPS);
         if ((scan->is_pipelined && b->is_early &&
              !attempt_is_unsent(b->attempt)) ||
             (b->waiter->claim == q && b->call.count == 1 &&
@@ -241,7 +241,7 @@ static bool wake(const struct scan *scan, struct waiter_queue *q, uint64_t n)
             return n == 0;
         }
         if (!turn_has_come(s, &b->turn, q, 1)) {
-            turn_rest(s, q);
+            turn_stop_time_limits(s, q);
             return false;
         }
         blocked_wake_early(place, bytes);

@@ -30,7 +30,7 @@ static enum outcome serve_readers(struct core *s, struct waiter_queue *q)
         return DELAYED;
     }
     LIST_FOR_EACH (struct waiter_place, place, &q->places, link) {
-        core_spend(s, BLOCKED_PLACE_STEPS);
+        core_charge_work(s, BLOCKED_PLACE_STEPS);
         if (!blocked_is_idle(place->waiter->ctx)) {
             continue;
         }
@@ -66,7 +66,7 @@ static enum outcome serve_takers(struct core *s, struct waiter_queue *q)
         waiter_set_served(q, &supply);
     }
     if (supply.n == 0) {
-        turn_rest(s, q);
+        turn_stop_time_limits(s, q);
     }
     LIST_FOR_EACH (struct waiter_place, place, &q->places, link) {
         struct blocked *b = place->waiter->ctx;
@@ -75,7 +75,7 @@ static enum outcome serve_takers(struct core *s, struct waiter_queue *q)
         if (!is_gone && !blocked_may_claim(q, supply.n)) {
             break;
         }
-        core_spend(s, BLOCKED_PLACE_STEPS);
+        core_charge_work(s, BLOCKED_PLACE_STEPS);
         if (!blocked_may_attempt(b)) {
             continue;
         }

@@ -14,7 +14,7 @@
 #include "node/session/reply.h"
 
 #define ERROR_WAITS                                                            \
-    "OOM a blocking command waits for free memory" LIMIT_MARK_MEMORY
+    "OOM a blocking command waits for free memory" LIMIT_SUFFIX_MEMORY
 
 static bool has_client(const struct blocked *b)
 {
@@ -27,7 +27,7 @@ bool blocked_has_many_keys(const struct blocking_call *call)
     return call->n_keys > COMMAND_SHORT_KEYS_MAX;
 }
 
-void blocked_give_notice(struct core *s, const struct blocking_call *call)
+void blocked_warn_followers(struct core *s, const struct blocking_call *call)
 {
     replica_expect_bytes(s->replica,
                          (uint64_t)call->n_keys * BLOCKED_KEY_BYTES);
@@ -60,7 +60,7 @@ struct blocking_supply blocked_supply_of(struct core *s,
 {
     struct command_env env = blocked_env_for(s, q->key->db);
 
-    core_spend(s, BLOCKED_KEY_STEPS);
+    core_charge_work(s, BLOCKED_KEY_STEPS);
     return blocking_supply(&env, q->kind, q->key->name, q->group);
 }
 
@@ -158,7 +158,7 @@ static void wait_again(struct blocked *b)
 
     b->earlier_id = s->forward.end_id - 1;
     turn_announce(s, &b->turn);
-    core_spend(s, (uint64_t)b->call.n_keys * BLOCKED_PLACE_STEPS);
+    core_charge_work(s, (uint64_t)b->call.n_keys * BLOCKED_PLACE_STEPS);
     waiter_mark_own(waiters_of(s), b->waiter);
 }
 
@@ -256,7 +256,7 @@ void blocked_end_if_due(struct blocked *b)
         resp_null_array(&r->reply);
         request_done(r);
     } else if (r->core->drained) {
-        session_cut(r->session);
+        session_stop_requests(r->session);
     }
 }
 
@@ -290,7 +290,7 @@ void blocked_disconnect(struct blocked *b)
     }
     leave(b);
     if (r->state != REQUEST_DONE || attempt_undo(r, b->call.undo_code)) {
-        session_cut(session);
+        session_stop_requests(session);
     }
 }
 
@@ -356,12 +356,12 @@ static void attempted(void *ctx, struct buffer *reply)
         return;
     }
     if (!attempt_has_elements(text) && !core_can_serve(s)) {
-        session_set_stranded(r->session);
+        session_advise_reconnect(r->session);
     }
     /* The gateway needs this error to repeat the command in its next session.
      */
     if (!bytes_starts(text, bytes_of("-" STAMP_ERROR_PREFIX))) {
-        session_note_error(r->session, text);
+        session_check_cluster_error(r->session, text);
     }
     reply_space_add(s, text.size);
     buffer_move(&r->reply, reply);
@@ -471,10 +471,10 @@ struct blocked *blocked_new(struct request *r, const struct blocking_call *call)
     if (!core_may_hold(r->bytes, size, s->stats.pending_bytes,
                        s->options.total_pending_bytes)) {
         request_error(r, "BUSY too many keys are waited for in this node; "
-                         "retry" LIMIT_MARK_CLIENTS);
+                         "retry" LIMIT_SUFFIX_CLIENTS);
         return NULL;
     }
-    core_spend(s, (uint64_t)call->n_keys * BLOCKED_KEY_STEPS);
+    core_charge_work(s, (uint64_t)call->n_keys * BLOCKED_KEY_STEPS);
     b = malloc(sizeof *b);
     if (b != NULL) {
         *b = (struct blocked){.request = r, .call = *call};

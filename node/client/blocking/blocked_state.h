@@ -41,7 +41,7 @@ struct blocked_clients {
     /* The keys of all calls with blocked_has_many_keys. */
     uint64_t n_many_keys;
     /* The loop iteration (core.n_budgets) by which the message of the last
-     * blocked_give_notice has been sent. */
+     * blocked_warn_followers has been sent. */
     uint64_t notice_budget;
     /* The last write that may give elements to a waiter without an early
      * attempt; see blocked_early.h. */
@@ -92,7 +92,7 @@ void blocked_release(struct request *r);
 bool blocked_has_many_keys(const struct blocking_call *call);
 /* Ask the followers to extend their election timeout, before such a call
  * begins. */
-void blocked_give_notice(struct core *s, const struct blocking_call *call);
+void blocked_warn_followers(struct core *s, const struct blocking_call *call);
 /* Whether the client still waits, and has no attempt in progress. */
 bool blocked_is_idle(const struct blocked *b);
 /* Whether an idle client may send an attempt when its key has elements. */

@@ -13,7 +13,7 @@ void groups_check(struct core *s, struct waiter_key *k)
     struct blocking_supply now =
         blocking_supply(&env, BLOCKING_READ, k->name, (struct bytes){NULL, 0});
 
-    core_spend(s, (uint64_t)4 * SERVICE_ARGUMENT_STEPS);
+    core_charge_work(s, (uint64_t)4 * SERVICE_ARGUMENT_STEPS);
     waiter_mark_groups(waiters_of(s), k, &now);
 }
 

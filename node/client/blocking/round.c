@@ -88,7 +88,7 @@ static void ask(struct core *s, struct round *x, uint32_t peers, uint64_t index)
     x->awaited = peers_bit(OWN);
     x->index = index;
     x->again = 0;
-    x->due_ms = core_now_ms(s) + peers_patience_ms(s) / 2 + 1;
+    x->due_ms = core_now_ms(s) + peers_timeout_ms(s) / 2 + 1;
     take_question(x, OWN, index);
     for (unsigned slot = 0; slot < PEERS_MAX; slot++) {
         if ((peers & peers_bit(slot)) != 0 && ask_peer(s, slot, index)) {

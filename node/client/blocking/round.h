@@ -6,7 +6,7 @@
  * it has applied the entries, and its pops are committed. If a pop may wake a
  * further client, as BLMOVE can, all nodes with waiters are asked again.
  *
- * A peer that does not answer within half of peers_patience_ms loses the
+ * A peer that does not answer within half of peers_timeout_ms loses the
  * positions of its waiters in the cluster-wide order (turn.h). So it is not
  * asked again until it has caught up.
  *

@@ -254,7 +254,7 @@ static uint64_t count_before(struct core *s, const struct line *l,
             list_append(&turns_of(s)->timed, &p->wait_link);
         }
     }
-    core_spend(s, n_visited * PLACE_STEPS);
+    core_charge_work(s, n_visited * PLACE_STEPS);
     return sum;
 }
 
@@ -293,12 +293,12 @@ bool turn_has_come(struct core *s, const struct turn *t,
      * waiter misses it, all places of its node are dropped. */
     for (unsigned i = 0; i < n_lines; i++) {
         (void)count_before(s, lines[i], t, 1,
-                           core_now_ms(s) + peers_patience_ms(s) / 2 + 1);
+                           core_now_ms(s) + peers_timeout_ms(s) / 2 + 1);
     }
     return false;
 }
 
-void turn_rest(struct core *s, const struct waiter_queue *q)
+void turn_stop_time_limits(struct core *s, const struct waiter_queue *q)
 {
     struct turn_index *x = turns_of(s);
     struct line *lines[PEERS_MAX + 1];

@@ -17,7 +17,7 @@
  *
  * Failure cases:
  * - A peer disconnects: its places are dropped.
- * - A peer does not use its turn within half of peers_patience_ms: all its
+ * - A peer does not use its turn within half of peers_timeout_ms: all its
  *   places are dropped. The peer sends them again when it has caught up.
  * - A waiter has more than TURN_KEYS_MAX keys, or a peer more than
  *   TURN_PLACES_MAX places: the excess places are unknown here, so the pops of
@@ -94,7 +94,7 @@ bool turn_has_come(struct core *s, const struct turn *t,
                    const struct waiter_queue *q, uint64_t n);
 /* Stop the time limits of the peers' waiters for this queue, because its key
  * has no elements that they could take. */
-void turn_rest(struct core *s, const struct waiter_queue *q);
+void turn_stop_time_limits(struct core *s, const struct waiter_queue *q);
 /* Whether a waiter of this node may currently be letting another waiter go
  * first. */
 bool turn_is_awaited(const struct core *s);

@@ -136,7 +136,7 @@ static uint64_t put_changes(const struct request *r, struct changes_call *call,
         }
     }
     call->after = more ? call->after : store_revision(store);
-    core_spend(s, n_steps + buffer_size(out) / SERVICE_STEP_BYTES);
+    core_charge_work(s, n_steps + buffer_size(out) / SERVICE_STEP_BYTES);
     return n;
 }
 
@@ -171,7 +171,7 @@ static bool put_page(struct request *r, struct changes_call *call,
     if (n == UINT64_MAX) {
         resp_error(&r->reply, "ERR the changes of one revision are too large "
                               "for a reply; omit WITHVALUES, or use a longer "
-                              "prefix" LIMIT_MARK_REPLY);
+                              "prefix" LIMIT_SUFFIX_REPLY);
     } else {
         resp_array(&r->reply, 2);
         resp_integer(&r->reply, (int64_t)call->after);
@@ -187,8 +187,9 @@ static bool put_page(struct request *r, struct changes_call *call,
 /* The size of the "head" of the prefix: the first bytes, which are hashed. */
 static size_t head_size(const struct watcher *w)
 {
-    return w->call.prefix.size < CHANGES_HEAD_MAX ? w->call.prefix.size
-                                                  : CHANGES_HEAD_MAX;
+    return w->call.prefix.size < CHANGES_HASHED_BYTES_MAX
+               ? w->call.prefix.size
+               : CHANGES_HASHED_BYTES_MAX;
 }
 
 static void make_idle(struct watcher *w)
@@ -335,7 +336,7 @@ static void wake_all(struct core *s, const struct feed_change *reset)
 
 static void wake_matching(struct changes *all, const struct feed_change *c)
 {
-    for (size_t n = 0; n <= c->key.size && n <= CHANGES_HEAD_MAX; n++) {
+    for (size_t n = 0; n <= c->key.size && n <= CHANGES_HASHED_BYTES_MAX; n++) {
         struct list_link *next =
             all->n_by_head[n] == 0
                 ? NULL
@@ -388,7 +389,7 @@ void changes_give_up(struct core *s)
     while (o != NULL) {
         struct operation *next = operation_find(s, o, poll_watcher);
         s->stats.n_clusterdown++;
-        session_set_stranded(o->request->session);
+        session_advise_reconnect(o->request->session);
         resp_errorf(&o->request->reply, SERVICE_ERROR_NOT_FOLLOWING,
                     s->options.request_timeout_ms);
         operation_done(o);
@@ -422,7 +423,7 @@ static void begin(struct request *r)
 {
     r->core->stats.n_reads++;
     request_time(r);
-    request_ask(r);
+    request_await_read_barrier(r);
 }
 
 static bool confirmed(struct request *r)

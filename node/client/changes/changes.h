@@ -15,7 +15,7 @@
 #include "util/table.h"
 #include "node/session/request.h"
 
-enum { CHANGES_HEAD_MAX = 256 }; /* bytes of a prefix that are hashed */
+enum { CHANGES_HASHED_BYTES_MAX = 256 }; /* bytes of a prefix that are hashed */
 
 /* The state of CHANGES that all sessions share. */
 struct changes {
@@ -23,7 +23,7 @@ struct changes {
     uint64_t newest; /* the latest revision in the feed; 0: none */
     struct table waiting;
     /* The number of waiting watchers for each length of hashed prefix. */
-    uint32_t n_by_head[CHANGES_HEAD_MAX + 1];
+    uint32_t n_by_head[CHANGES_HASHED_BYTES_MAX + 1];
     struct list woken;
     /* Clients that were woken, but must wait for memory for their replies. */
     struct list delayed;

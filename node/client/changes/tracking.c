@@ -210,7 +210,7 @@ static void delivered(const struct request *r, bool is_current)
                 invalidate(r->session, NULL);
                 break;
             }
-            core_spend(r->core, SERVICE_ARGUMENT_STEPS);
+            core_charge_work(r->core, SERVICE_ARGUMENT_STEPS);
             track(r->session, key, is_current ? UINT64_MAX : read->index);
         }
         pop_read(t);
@@ -527,7 +527,7 @@ void tracking_installed(struct core *s)
 {
     s->clients->tracking.all_changed = applied_index(s);
     store_overdue_clear(&s->clients->tracking.overdue);
-    tracking_lost_log(s);
+    tracking_invalidate_all(s);
 }
 
 /* Name the keys if possible: the Go library rueidisaside can deadlock at
@@ -545,7 +545,7 @@ static void invalidate_cache(struct session *session)
     send_unsent(session);
 }
 
-void tracking_lost_log(struct core *s)
+void tracking_invalidate_all(struct core *s)
 {
     LIST_FOR_EACH (struct session, at, &s->sessions.all, link) {
         invalidate_cache(at);
@@ -600,7 +600,7 @@ static bool replay_key(struct session *session, unsigned db, struct bytes key)
     if (buffer_size(&tracker_of(session)->unsent) >= REPLAY_MESSAGE_BYTES) {
         send_unsent(session);
     }
-    core_spend(session->core, REPLAY_KEY_STEPS + key.size);
+    core_charge_work(session->core, REPLAY_KEY_STEPS + key.size);
     /* Only slow prefixes or rights end the replay before the history ends. */
     all->n_steps = number_excess(all->n_steps, REPLAY_KEY_STEPS + key.size);
     return all->n_steps < GLOB_STEPS_MAX / 2;
@@ -615,7 +615,7 @@ void tracking_replay(struct session *session, uint64_t index)
     }
     (void)watch_visit_changes(session, index, replay_key);
     send_unsent(session);
-    core_spend(session->core, all->n_steps);
+    core_charge_work(session->core, all->n_steps);
     all->n_steps = 0;
     /* Expired keys that await their sweep were named without this client. */
     store_overdue_clear(&all->overdue);

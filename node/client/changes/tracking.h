@@ -86,7 +86,7 @@ void tracking_touched(struct core *s, unsigned db, const struct bytes *key,
                       bool present);
 void tracking_applied(struct core *s);
 void tracking_installed(struct core *s);
-void tracking_lost_log(struct core *s);
+void tracking_invalidate_all(struct core *s);
 bool tracking_has_work(const struct core *s);
 void tracking_timer(struct core *s);
 void tracking_close(struct core *s);

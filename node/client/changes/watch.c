@@ -163,8 +163,8 @@ bool watch_visit_changes(struct session *session, uint64_t index,
         if (c->index <= index) {
             break;
         }
-        core_spend(session->core,
-                   COMMAND_VISIT_STEPS + key.size / COMMAND_STEP_BYTES);
+        core_charge_work(session->core,
+                         COMMAND_VISIT_STEPS + key.size / COMMAND_STEP_BYTES);
         if (t->names_end - c->offset > NAMES_BYTES ||
             !cb(session, c->db, key)) {
             return false;
@@ -287,10 +287,11 @@ static const char *add(struct session *session, struct command_env *env,
     if (client_of(session)->watches.n >= s->options.watched_max ||
         client_of(session)->watches.bytes + entry_bytes >
             WATCH_ENTRY_BYTES_MAX) {
-        return "ERR too many watched keys for one client" LIMIT_MARK_COUNT;
+        return "ERR too many watched keys for one client" LIMIT_SUFFIX_COUNT;
     }
     if (!core_may_hold(client_of(session)->watches.bytes, sizeof *w + key.size,
-                       core_lasting_bytes(s), s->options.total_input_bytes)) {
+                       core_unevictable_bytes(s),
+                       s->options.total_input_bytes)) {
         return WATCH_ERROR_BUSY;
     }
     w = malloc(sizeof *w + key.size);

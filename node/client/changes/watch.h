@@ -11,7 +11,7 @@
 
 #define WATCH_ERROR_BUSY                                                       \
     "BUSY too many watched keys and queued commands in this node; "            \
-    "retry" LIMIT_MARK_CLIENTS
+    "retry" LIMIT_SUFFIX_CLIENTS
 
 /* The watches of all sessions, by key */
 struct watch_table {

@@ -106,7 +106,7 @@ static void begin(struct request *r)
         PEER_QUERY_QUESTION_BYTES_MAX) {
         request_error(r,
                       "ERR the arguments of CLIENT are larger than %d "
-                      "bytes" LIMIT_MARK_VALUE,
+                      "bytes" LIMIT_SUFFIX_VALUE,
                       PEER_QUERY_QUESTION_BYTES_MAX);
         return;
     }
@@ -143,9 +143,9 @@ static void submit(struct session *session, const struct command *command,
         session_reply_scratch(session);
     } else if (is_about_pause(argv)) {
         /* The pause applies to the next commands of this client too. */
-        session_submit_gate(session, command, REQUEST_LATER,
-                            &client_list_handler, argc, argv);
-    } else if (session_client_searches(argv) && scope_is_wide(session) &&
+        session_submit_exclusive(session, command, REQUEST_LATER,
+                                 &client_list_handler, argc, argv);
+    } else if (session_client_searches(argv) && scope_covers_peers(session) &&
                peers_all(session->core) != 0) {
         session_submit_in_line(session, command, REQUEST_LATER,
                                &client_list_handler, argc, argv);
@@ -157,6 +157,6 @@ static void submit(struct session *session, const struct command *command,
 const struct handler client_list_handler = {
     .submit = submit,
     .begin = begin,
-    .passes_snapshot = true,
-    .passes_work = true,
+    .runs_while_loading = true,
+    .runs_during_long_work = true,
 };

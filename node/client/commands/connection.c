@@ -161,9 +161,9 @@ void connection_list(struct core *s, const struct session *caller,
     for (struct list_link *link = s->sessions.all.last; link != NULL;
          link = link->previous) {
         struct session *at = LIST_ITEM(link, struct session, link);
-        core_spend(s, SEARCH_STEPS * argc);
+        core_charge_work(s, SEARCH_STEPS * argc);
         if (is_in_scope(at, caller) && is_listed(at, argc, argv)) {
-            core_spend(s, DESCRIPTION_STEPS);
+            core_charge_work(s, DESCRIPTION_STEPS);
             put_client(text, at);
         }
     }
@@ -270,7 +270,7 @@ uint64_t connection_kill(struct core *s, const struct session *caller,
     struct kill_filter filter;
     uint64_t n = 0;
     read_filter(argc, argv, &filter);
-    core_spend(s, SEARCH_STEPS * s->stats.n_sessions);
+    core_charge_work(s, SEARCH_STEPS * s->stats.n_sessions);
     LIST_FOR_EACH (struct session, at, &s->sessions.all, link) {
         if (!is_in_scope(at, caller) || !is_meant(at, &filter) || at->failed ||
             (at == caller && filter.skip_me)) {
@@ -315,7 +315,7 @@ uint64_t connection_unblock(struct core *s, const struct session *caller,
     struct session *at = session_newest(s);
     int64_t id = 0;
     (void)number_parse(argv[2], &id);
-    core_spend(s, SEARCH_STEPS * s->stats.n_sessions);
+    core_charge_work(s, SEARCH_STEPS * s->stats.n_sessions);
     while (at != NULL && client_id(at) != (uint64_t)id) {
         at = session_older(at);
     }

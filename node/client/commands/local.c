@@ -48,7 +48,8 @@ static void set_for_all_nodes(struct session *session,
 {
     if (notify_check(argv[3], &session->core->scratch)) {
         access_audit(session, argc, argv);
-        session_submit_gate(session, command, REQUEST_WRITE, NULL, argc, argv);
+        session_submit_exclusive(session, command, REQUEST_WRITE, NULL, argc,
+                                 argv);
     } else {
         session_reply_scratch(session);
     }
@@ -60,7 +61,8 @@ static void call_daemon(const struct request *r, struct buffer *reply)
     struct core *s = r->core;
     uint64_t from_us = node_io_now_us(&s->io);
     session_run_local(r, reply);
-    core_spend(s, (node_io_now_us(&s->io) - from_us) * SERVICE_STEPS_PER_US);
+    core_charge_work(s,
+                     (node_io_now_us(&s->io) - from_us) * SERVICE_STEPS_PER_US);
 }
 
 static void run_in_daemon(struct session *session, const struct request *r)
@@ -146,8 +148,8 @@ static void submit(struct session *session, const struct command *command,
 const struct handler local_handler = {
     .submit = submit,
     .run = run,
-    .passes_snapshot = true,
-    .passes_work = true,
+    .runs_while_loading = true,
+    .runs_during_long_work = true,
 };
 
 /* ---- in a transaction ---- */
@@ -205,7 +207,7 @@ const char *queued_local_add(struct list *locals, uint32_t position,
     }
     if (n == LOCALS_MAX || size > LOCAL_BYTES_MAX) {
         return "ERR a transaction may have 16 commands about the node, of 4 "
-               "KiB each; send this one outside" LIMIT_MARK_COUNT;
+               "KiB each; send this one outside" LIMIT_SUFFIX_COUNT;
     }
     local = malloc(size);
     if (local == NULL) {

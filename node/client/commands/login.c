@@ -50,8 +50,8 @@ void login_use_certificate(struct session *session, uint32_t argc,
     if (is_login(argc, argv)) {
         access_set_certificate(session, "");
     } else {
-        session_submit_gate(session, command_by_code(COMMAND_CODE_AUTH),
-                            REQUEST_LATER, &login_handler, 0, NULL);
+        session_submit_exclusive(session, command_by_code(COMMAND_CODE_AUTH),
+                                 REQUEST_LATER, &login_handler, 0, NULL);
     }
 }
 
@@ -69,7 +69,7 @@ static void begin(struct request *r)
     if (bytes_is(name_in(r), ACCESS_DEFAULT_USER)) {
         request_skip_barrier(r);
     } else {
-        request_ask(r);
+        request_await_read_barrier(r);
     }
 }
 
@@ -121,8 +121,8 @@ static void submit(struct session *session, const struct command *command,
                    uint32_t argc, const struct bytes *argv)
 {
     if (is_login(argc, argv)) {
-        session_submit_gate(session, command, REQUEST_LATER, &login_handler,
-                            argc, argv);
+        session_submit_exclusive(session, command, REQUEST_LATER,
+                                 &login_handler, argc, argv);
     } else {
         connection_handler.submit(session, command, argc, argv);
     }
@@ -133,8 +133,8 @@ const struct handler login_handler = {
     .begin = begin,
     .confirmed = confirmed,
     .delivered = delivered,
-    .passes_snapshot = true,
-    .passes_work = true,
+    .runs_while_loading = true,
+    .runs_during_long_work = true,
 };
 
 static void submit_reset(struct session *session, const struct command *command,
@@ -171,7 +171,7 @@ static bool depends_on_rights(struct session *session, uint32_t argc,
             ((command_called_flags(c, argc, argv) & COMMAND_ADMIN) != 0 ||
              rights_check(access_rights(session), c, argc, argv, &denied,
                           &n_steps) != RIGHTS_ALLOWED);
-    core_spend(session->core, n_steps);
+    core_charge_work(session->core, n_steps);
     return needs;
 }
 
@@ -192,7 +192,7 @@ static bool barrier_confirmed(struct request *r)
 }
 
 static const struct handler barrier_handler = {
-    .begin = request_ask,
+    .begin = request_await_read_barrier,
     .confirmed = barrier_confirmed,
     .is_silent = true,
 };
@@ -208,8 +208,8 @@ bool login_is_current(struct session *session, uint32_t argc,
         access_set_confirmed(session, false);
         return true;
     }
-    session_submit_gate(session, command_by_code(COMMAND_CODE_AUTH),
-                        REQUEST_LATER, &barrier_handler, 0, NULL);
+    session_submit_exclusive(session, command_by_code(COMMAND_CODE_AUTH),
+                             REQUEST_LATER, &barrier_handler, 0, NULL);
     return false;
 }
 

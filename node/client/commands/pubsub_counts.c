@@ -76,7 +76,7 @@ static void put_names(struct core *s, uint32_t argc, const struct bytes *argv,
         }
     }
     is_complete = n_steps <= n_steps_max;
-    core_spend(s, is_complete ? n_steps : n_steps_max);
+    core_charge_work(s, is_complete ? n_steps : n_steps_max);
     peers_put(answer, is_complete ? n : x->n[kind]);
     peers_put(answer, is_complete);
     if (is_complete) {
@@ -99,7 +99,7 @@ void pubsub_counts_answer(struct core *s, uint32_t argc,
             channel_find(&s->clients->channels, kind, argv[i]);
         peers_put(answer, c != NULL ? c->n_shared : 0);
     }
-    core_spend(s, (uint64_t)argc * NAME_STEPS);
+    core_charge_work(s, (uint64_t)argc * NAME_STEPS);
 }
 
 /* ---- NUMSUB ---- */
@@ -158,8 +158,8 @@ static void begin_round(struct pubsub_counts *c)
             found != NULL ? found->n - (omits_shared ? found->n_shared : 0) : 0;
         bytes += name.size;
     }
-    core_spend(r->core, (uint64_t)c->n * NAME_STEPS + bytes);
-    if (scope_is_wide(r->session)) {
+    core_charge_work(r->core, (uint64_t)c->n * NAME_STEPS + bytes);
+    if (scope_covers_peers(r->session)) {
         ask_for_round(c);
     }
 }
@@ -258,7 +258,8 @@ static void merge_next(struct merge *m)
         resp_bulk(&m->distinct, name.data, name.size);
     }
     m->n_merged += sizeof(uint64_t) + name.size;
-    core_spend(m->peer_query.operation.request->core, NAME_STEPS + name.size);
+    core_charge_work(m->peer_query.operation.request->core,
+                     NAME_STEPS + name.size);
 }
 
 /* Remove duplicates from the collected names. Returns false if the work budget
@@ -343,7 +344,7 @@ static void merge_cleanup(struct operation *o)
 
 static bool asks_peers(const struct session *session)
 {
-    return scope_is_wide(session) && peers_all(session->core) != 0;
+    return scope_covers_peers(session) && peers_all(session->core) != 0;
 }
 
 static void merge_begin(struct request *r)
@@ -391,6 +392,6 @@ static void begin(struct request *r)
 const struct handler pubsub_counts_handler = {
     .submit = submit,
     .begin = begin,
-    .passes_snapshot = true,
-    .passes_work = true,
+    .runs_while_loading = true,
+    .runs_during_long_work = true,
 };

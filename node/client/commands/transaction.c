@@ -191,7 +191,8 @@ static bool lacks_memory(struct session *session, const struct command *c,
         &memory,
         &(struct oom_demand){
             OOM_QUEUE, .flags = q->flags | command_called_flags(c, argc, argv),
-            .actions = q->actions, .holds_job = session->n_holder_writes > 0});
+            .actions = q->actions,
+            .holds_job = session->n_oom_exempt_writes > 0});
 }
 
 static bool queue_may_grow(const struct session *session, uint64_t size)
@@ -227,10 +228,10 @@ static const char *queue_add(struct session *session,
         }
     }
     if (buffer_size(&q->commands) + size > s->options.queued_bytes_max) {
-        return "ERR too many bytes in a transaction" LIMIT_MARK_REQUEST;
+        return "ERR too many bytes in a transaction" LIMIT_SUFFIX_REQUEST;
     }
     if (q->n_keys + n_keys > s->options.queued_keys_max) {
-        return "ERR too many keys in a transaction" LIMIT_MARK_COUNT;
+        return "ERR too many keys in a transaction" LIMIT_SUFFIX_COUNT;
     }
     if (!queue_may_grow(session, size)) {
         return WATCH_ERROR_BUSY;
@@ -470,7 +471,7 @@ static void exec_begin(struct request *r)
         request_set_watch_index(r, replica_applied(r->core->replica));
     }
     if (watches->n > 0 && r->watch_index == 0) {
-        request_ask(r);
+        request_await_read_barrier(r);
     } else {
         request_skip_barrier(r); /* also without watches, or with broken ones */
     }
@@ -582,7 +583,7 @@ static void submit_exec(struct session *session, const struct command *command)
     client_of(session)->transaction.queue = NULL;
     request_set_ctx(r, q, !list_is_empty(&q->locals));
     if (q->exec_bytes > 0) {
-        request_set_gate(r); /* MONITOR shows later commands after it */
+        request_set_exclusive(r); /* MONITOR shows later commands after it */
     }
     request_set_trial(r, q->trial);
     q->trial = NULL;

@@ -305,7 +305,7 @@ bool wait_settle(struct request *r, bool may_wait)
     }
     if (change->index == 0) {
         *change = (struct wait_change){.index = replica_applied(s->replica),
-                                       .until_ms = now + peers_patience_ms(s)};
+                                       .until_ms = now + peers_timeout_ms(s)};
     }
     asks = now >= change->asked_ms + WAIT_ASK_MS;
     change->asked_ms = asks ? now : change->asked_ms;

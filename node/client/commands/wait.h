@@ -47,7 +47,7 @@ extern const struct handler wait_handler;
 
 void wait_init(struct core *s);
 /* forward_settle_cb: delay the reply to a change of users until all connected
- * nodes have applied it. A node that misses peers_patience_ms delays no further
+ * nodes have applied it. A node that misses peers_timeout_ms delays no further
  * change until it has caught up. */
 bool wait_settle(struct request *r, bool may_wait);
 void wait_message(struct core *s, const struct wire_message *m);

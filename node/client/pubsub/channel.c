@@ -129,7 +129,7 @@ static bool may_hold(const struct session *session, uint64_t held,
                      uint64_t more)
 {
     uint64_t own = client_of(session)->subscriber.bytes + held;
-    uint64_t used = core_lasting_bytes(session->core) + held;
+    uint64_t used = core_unevictable_bytes(session->core) + held;
     uint64_t total = session->core->options.total_input_bytes;
 
     return core_may_hold(own, more, used, total) ||

@@ -182,13 +182,13 @@ static void run(const struct request *r)
 static void submit(struct session *session, const struct command *command,
                    uint32_t argc, const struct bytes *argv)
 {
-    session_submit_gate(session, command, REQUEST_LOCAL, &monitor_handler, argc,
-                        argv);
+    session_submit_exclusive(session, command, REQUEST_LOCAL, &monitor_handler,
+                             argc, argv);
 }
 
 const struct handler monitor_handler = {
     .submit = submit,
     .run = run,
-    .passes_snapshot = true,
-    .passes_work = true,
+    .runs_while_loading = true,
+    .runs_during_long_work = true,
 };

@@ -140,7 +140,7 @@ uint64_t publish_count_deadline_ms(const struct core *s)
 static bool is_overdue(const struct core *s,
                        const struct publish_count_peer *peer)
 {
-    return core_now_ms(s) >= peer->awaited_ms + peers_patience_ms(s);
+    return core_now_ms(s) >= peer->awaited_ms + peers_timeout_ms(s);
 }
 
 bool publish_count_has_peer(const struct core *s, unsigned slot)

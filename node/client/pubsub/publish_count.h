@@ -10,7 +10,7 @@
  * subscribers.
  *
  * Failure cases, in which the count is too low:
- * - A peer needs longer than peers_patience_ms: replies stop waiting for it,
+ * - A peer needs longer than peers_timeout_ms: replies stop waiting for it,
  *   until it reports in time again.
  * - This node accepts PUBLISH_COUNT_WRITES further writes before the reply is
  *   delivered, so the record of the count is overwritten.

@@ -40,8 +40,8 @@ static void put_change(struct request *r, struct bytes name, uint64_t left)
         resp_null(&r->reply);
     }
     resp_integer(&r->reply, (int64_t)(n - left));
-    core_spend(r->core, (uint64_t)4 * SERVICE_ARGUMENT_STEPS +
-                            NAME_BYTE_STEPS * name.size);
+    core_charge_work(r->core, (uint64_t)4 * SERVICE_ARGUMENT_STEPS +
+                                  NAME_BYTE_STEPS * name.size);
     client_of(r->session)->pubsub.n_changed++;
 }
 
@@ -72,7 +72,7 @@ static bool subscribe(struct request *r, uint32_t first)
     if (first == 1 &&
         !channel_reserve(r->session, kind, r->argc - 1, r->argv + 1)) {
         resp_error(&r->reply, "BUSY too many subscriptions in this node; "
-                              "retry" LIMIT_MARK_CLIENTS);
+                              "retry" LIMIT_SUFFIX_CLIENTS);
         return true;
     }
     for (; i < r->argc && step_continues(r, i - first); i++) {
@@ -124,8 +124,8 @@ static bool unsubscribe_all(struct request *r)
 static void submit(struct session *session, const struct command *command,
                    uint32_t argc, const struct bytes *argv)
 {
-    session_submit_gate(session, command, REQUEST_LATER, &pubsub_handler, argc,
-                        argv);
+    session_submit_exclusive(session, command, REQUEST_LATER, &pubsub_handler,
+                             argc, argv);
 }
 
 bool pubsub_must_catch_up(const struct session *session)
@@ -138,7 +138,7 @@ static void begin(struct request *r)
 {
     if (channels_subscribes(r->command) ? !is_for_sentinel(r)
                                         : pubsub_must_catch_up(r->session)) {
-        request_ask(r);
+        request_await_read_barrier(r);
     } else {
         request_skip_barrier(r);
     }
@@ -185,7 +185,7 @@ const struct handler pubsub_handler = {
     .submit = submit,
     .begin = begin,
     .confirmed = confirmed,
-    .passes_snapshot = true,
+    .runs_while_loading = true,
     .pushes = true,
 };
 
@@ -193,7 +193,8 @@ static bool continue_reset(struct request *r)
 {
     /* Freeing large hash tables may block the loop. */
     replica_expect_stall(r->core->replica);
-    core_spend(r->core, (uint64_t)CHANNEL_STEP * 4 * SERVICE_ARGUMENT_STEPS);
+    core_charge_work(r->core,
+                     (uint64_t)CHANNEL_STEP * 4 * SERVICE_ARGUMENT_STEPS);
     if (!channel_unsubscribe_some(r->session)) {
         session_activate(r->session);
         return false;
@@ -208,8 +209,8 @@ static bool continue_reset(struct request *r)
 static const struct handler reset_handler = {
     .begin = request_skip_barrier,
     .confirmed = continue_reset,
-    .passes_snapshot = true,
-    .passes_work = true,
+    .runs_while_loading = true,
+    .runs_during_long_work = true,
     .is_silent = true,
 };
 
@@ -220,8 +221,8 @@ void pubsub_reset(struct session *session)
     }
     if (!channel_unsubscribe_some(session)) {
         client_of(session)->pubsub.is_resetting = true;
-        session_submit_gate(session, command_by_code(COMMAND_CODE_RESET),
-                            REQUEST_LATER, &reset_handler, 0, NULL);
+        session_submit_exclusive(session, command_by_code(COMMAND_CODE_RESET),
+                                 REQUEST_LATER, &reset_handler, 0, NULL);
     }
     remote_subscribers_announce(session);
 }
@@ -310,7 +311,7 @@ static void visit_peers(const struct session *session, enum channel_kind kind,
 {
     const struct core *s = session->core;
 
-    if (!scope_is_wide(session)) {
+    if (!scope_covers_peers(session)) {
         return;
     }
     LIST_FOR_EACH (struct remote_channel, c, &s->clients->remote.by_kind[kind],
@@ -342,7 +343,7 @@ static void list_channels(const struct session *session, enum channel_kind kind,
         }
     }
     visit_peers(session, kind, &l);
-    core_spend(s, number_min(l.n_steps, PUBSUB_LIST_STEPS_MAX));
+    core_charge_work(s, number_min(l.n_steps, PUBSUB_LIST_STEPS_MAX));
     if (l.n_steps > PUBSUB_LIST_STEPS_MAX) {
         resp_error(reply, PUBSUB_ERROR_TOO_MANY);
     } else {
@@ -358,7 +359,7 @@ static void count_patterns(const struct session *session, struct buffer *reply)
         .n = session->core->clients->channels.n[CHANNEL_PATTERN]};
 
     visit_peers(session, CHANNEL_PATTERN, &l);
-    core_spend(session->core, l.n_steps);
+    core_charge_work(session->core, l.n_steps);
     resp_integer(reply, (int64_t)l.n);
 }
 
@@ -373,7 +374,7 @@ static void count_subscribers(const struct session *session,
         const struct channel *c =
             channel_find(&s->clients->channels, kind, names[i]);
         uint64_t n_others =
-            scope_is_wide(session)
+            scope_covers_peers(session)
                 ? remote_subscribers_count(s, kind, names[i]).n_shared
                 : 0;
 

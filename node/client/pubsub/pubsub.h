@@ -12,7 +12,7 @@
 #include "node/session/request.h"
 
 #define PUBSUB_ERROR_TOO_MANY                                                  \
-    "ERR too many channels; use PUBSUB NUMSUB" LIMIT_MARK_COUNT
+    "ERR too many channels; use PUBSUB NUMSUB" LIMIT_SUFFIX_COUNT
 
 /* Limit of the work to list channels without asking the followers to extend
  * their election timeout, as in a transaction. pubsub_counts.c lists more. */

@@ -160,8 +160,8 @@ static void confirm_begin(struct request *r)
 
 static const struct handler confirm_handler = {
     .begin = confirm_begin,
-    .passes_snapshot = true,
-    .passes_work = true,
+    .runs_while_loading = true,
+    .runs_during_long_work = true,
     .is_silent = true,
 };
 
@@ -176,8 +176,8 @@ void remote_subscribers_announce(struct session *session)
     remote_subscribers_flush(s);
     if (session->relay != NULL && !session->relay->is_resuming &&
         receivers(s) != 0 && !replica_is_leader(s->replica)) {
-        session_submit_gate(session, command_by_code(COMMAND_CODE_RESET),
-                            REQUEST_LATER, &confirm_handler, 0, NULL);
+        session_submit_exclusive(session, command_by_code(COMMAND_CODE_RESET),
+                                 REQUEST_LATER, &confirm_handler, 0, NULL);
     }
 }
 

@@ -22,7 +22,7 @@ static bool is_closing(const struct session *session)
 
 static struct session *find_direct(struct core *s, int64_t id)
 {
-    core_spend(s, COMMAND_VISIT_STEPS * s->stats.n_sessions);
+    core_charge_work(s, COMMAND_VISIT_STEPS * s->stats.n_sessions);
     LIST_FOR_EACH (struct session, at, &s->sessions.all, link) {
         if (client_id(at) == (uint64_t)id && at->relay == NULL &&
             at->gateway_link == NULL && !is_closing(at)) {

@@ -8,15 +8,15 @@ enum { BEFORE = 41, N_ENTRIES = 3, HOUR_MS = 3600 * 1000 };
 
 static struct temp_dir dir;
 static char path[FILE_PATH_MAX];
-static const struct log_mark before = {
+static const struct log_position before = {
     .cluster_id = "a cluster", .index = BEFORE, .term = 6, .clock_ms = 1000};
-static const struct log_mark end = {.cluster_id = "a cluster",
-                                    .index = BEFORE + N_ENTRIES,
-                                    .term = 7,
-                                    .clock_ms = 2000,
-                                    .entry_sum = 9,
-                                    .state_hash = {1, 2},
-                                    .complete_ms = 3000};
+static const struct log_position end = {.cluster_id = "a cluster",
+                                        .index = BEFORE + N_ENTRIES,
+                                        .term = 7,
+                                        .clock_ms = 2000,
+                                        .entry_sum = 9,
+                                        .state_hash = {1, 2},
+                                        .complete_ms = 3000};
 
 static int make_dir(void **state)
 {
@@ -119,7 +119,7 @@ static void test_log_file_damage_anywhere_is_reported(void **state)
 static void add_file(uint64_t index, uint64_t hour)
 {
     struct raftlog_entry e = {.term = 1};
-    struct log_mark at = {.index = index - 1};
+    struct log_position at = {.index = index - 1};
     struct log_writer w;
     log_dir_begin(dir.path, &at, &w);
     log_writer_begin_entry(&w, &e);

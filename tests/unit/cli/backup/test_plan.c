@@ -32,7 +32,7 @@ static struct {
     struct catalog_chain chains[MAX];
     struct catalog_state states[MAX];
     struct log_dir_file files[MAX];
-    struct log_mark marks[MAX];
+    struct log_position marks[MAX];
 } parts[3];
 static struct catalog_history histories[COUNT(parts)];
 static struct catalog catalog = {.histories = histories};
@@ -73,7 +73,7 @@ static void add_word(struct catalog_history *h, const char *word)
         h->n_chains++;
     } else if (kind == 'X') {
         h->damage.code = h->chains[h->n_chains - 1].damage.code = ERR_CORRUPT;
-        h->chains[h->n_chains - 1].last_named = index;
+        h->chains[h->n_chains - 1].max_index_in_names = index;
     } else if (kind == '@') {
         add_state(h, index, second * 1000, *rest);
     } else if (kind == '=') {
@@ -84,7 +84,7 @@ static void add_word(struct catalog_history *h, const char *word)
         uint64_t ms = strtoull(rest + 1, NULL, 10) * 1000;
         log->files[log->n_files++] = (struct log_dir_file){
             index, second, log->end.complete_ms, .until_ms = ms};
-        log->end = (struct log_mark){
+        log->end = (struct log_position){
             .index = second, .clock_ms = ms, .complete_ms = ms};
     }
 }

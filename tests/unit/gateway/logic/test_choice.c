@@ -134,7 +134,7 @@ static void test_gateway_silent_old_leader_is_left_at_once(void **state)
     (void)open_client("CONCORDKV LEADER TRANSFER\n");
     put_status(0, LEADS, 1);
     wait_until(now_ms + PING_BUSY_MS + PROBE_MS);
-    assert_int_equal(gateway->window.n_single_tries, 1);
+    assert_int_equal(gateway->window.n_unrepeatable, 1);
     put_status(1, LEADS, 2);
     assert_int_equal(active(), 1);
 }

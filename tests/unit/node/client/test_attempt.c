@@ -207,7 +207,7 @@ static void test_attempt_without_a_result_is_given_up(void **state)
         } else if (cause == 1) {
             n->events.drained(n->events.ctx);
         }
-        pass(n, cause == 2 ? ATTEMPT_PATIENCE_MS : TIMEOUT_MS);
+        pass(n, cause == 2 ? ATTEMPT_GIVE_UP_MS : TIMEOUT_MS);
         assert_int_equal(stats_of(n).n_unreturned, 1);
         assert_int_equal(n->replica.n_frames, 2);
         assert_nothing_pending(n);

@@ -587,7 +587,7 @@ static void test_blocked_store_is_not_read_during_an_entry(void **state)
     pipeline(n->b, "RPUSH o x", "RENAME o l");
     service_hold(n->service);
     /* Without a budget, the waiter is not served after its entry. */
-    core_spend(service_core(n->service), 2 * SERVICE_STEP_BUDGET);
+    core_charge_work(service_core(n->service), 2 * SERVICE_STEP_BUDGET);
     apply(n, 2);
     core_new_budget(service_core(n->service));
     submit(n->b, "RPUSH l y");

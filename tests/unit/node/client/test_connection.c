@@ -277,8 +277,8 @@ static void test_client_name_beyond_limit_is_refused(void **state)
     expect(n->a, OK);
     argv[2].size++;
     session_submit(n->a->session, 3, argv);
-    expect(n->a,
-           "-ERR client name is larger than 1024 bytes" LIMIT_MARK_KEY "\r\n");
+    expect(n->a, "-ERR client name is larger than 1024 bytes" LIMIT_SUFFIX_KEY
+                 "\r\n");
 }
 
 /* Client libraries send these after connecting. */

@@ -314,7 +314,7 @@ static void test_transaction_with_too_many_keys_is_refused(void **state)
     struct node *n = open_node(state, 1, OPTIONS(with.queued_keys_max = 2));
     multi(n->a, "SET k 1");
     run(n->a, "DEL a b",
-        "-ERR too many keys in a transaction" LIMIT_MARK_COUNT "\r\n");
+        "-ERR too many keys in a transaction" LIMIT_SUFFIX_COUNT "\r\n");
     assert_int_equal(stats_of(n).transaction_bytes, 0);
     run(n->a, "SET k 4", QUEUED); /* as Redis: EXEC tells */
     run(n->a, "EXEC", ABORTED);
@@ -322,7 +322,7 @@ static void test_transaction_with_too_many_keys_is_refused(void **state)
     multi(n->a, "SET k 1");
     run(n->a, "SET k 2", QUEUED);
     run(n->a, "SET k 3",
-        "-ERR too many keys in a transaction" LIMIT_MARK_COUNT "\r\n");
+        "-ERR too many keys in a transaction" LIMIT_SUFFIX_COUNT "\r\n");
     run(n->a, "EXEC", ABORTED);
 }
 
@@ -358,7 +358,7 @@ static void test_transaction_with_too_many_bytes_is_refused(void **state)
     run(n->a, "EXEC", "*2\r\n+OK\r\n+OK\r\n");
     multi(n->a, "SET k 1");
     run(n->a, "SET k 12",
-        "-ERR too many bytes in a transaction" LIMIT_MARK_REQUEST "\r\n");
+        "-ERR too many bytes in a transaction" LIMIT_SUFFIX_REQUEST "\r\n");
     run(n->a, "DISCARD", OK);
 }
 
@@ -391,7 +391,7 @@ static void test_transaction_memory_of_all_clients_is_bounded(void **state)
     }
     run(n->a, line,
         "-BUSY too many watched keys and queued commands in this node; "
-        "retry" LIMIT_MARK_CLIENTS "\r\n");
+        "retry" LIMIT_SUFFIX_CLIENTS "\r\n");
     run(n->a, "EXEC", ABORTED);
     multi(n->a, line);
     run(n->b, "WATCH j", OK);
@@ -451,7 +451,7 @@ static void test_transaction_reply_beyond_the_limit_tells_so(void **state)
     run(n->a, "GET k", QUEUED);
     run(n->a, "EXISTS k", QUEUED);
     run(n->a, "EXEC",
-        "-ERR reply is longer than the limit of 30 bytes" LIMIT_MARK_REPLY
+        "-ERR reply is longer than the limit of 30 bytes" LIMIT_SUFFIX_REPLY
         "\r\n");
 }
 

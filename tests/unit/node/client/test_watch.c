@@ -612,7 +612,7 @@ static void test_watch_and_exec_of_a_due_key_wait_for_the_clock(void **state)
 static void test_watch_beyond_its_limits_is_refused(void **state)
 {
     static const char refused[] =
-        "-ERR too many watched keys for one client" LIMIT_MARK_COUNT "\r\n";
+        "-ERR too many watched keys for one client" LIMIT_SUFFIX_COUNT "\r\n";
     struct node *n = open_node(state, 1, OPTIONS(with.watched_max = 2));
     static uint8_t key[STORE_KEY_MAX];
     struct bytes argv[2] = {{(const uint8_t *)"WATCH", 5}, {key, sizeof key}};

@@ -94,7 +94,7 @@ static void test_command_key_above_limit_is_rejected(void **state)
     argv[3].size++;
     run_args(f, 5, argv);
     assert_reply(f, "MSET",
-                 "-ERR key is larger than 65536 bytes" LIMIT_MARK_KEY "\r\n");
+                 "-ERR key is larger than 65536 bytes" LIMIT_SUFFIX_KEY "\r\n");
     assert_int_equal(store_count(f->env.store), 2);
     free(big);
 }
@@ -110,7 +110,7 @@ static void test_command_value_above_limit_is_rejected(void **state)
     assert_non_null(big);
     run_args(f, 3, argv);
     assert_reply(f, "SET",
-                 "-ERR value is larger than 67174400 bytes" LIMIT_MARK_VALUE
+                 "-ERR value is larger than 67174400 bytes" LIMIT_SUFFIX_VALUE
                  "\r\n");
     argv[2].size = COMMAND_OLD_VALUE_MAX;
     run_args(f, 3, argv);
@@ -158,9 +158,10 @@ static void test_command_keys_above_limit_are_rejected(void **state)
     run_args(f, COMMAND_ARGS_MAX, argv);
     assert_reply(f, "DEL", ":0\r\n");
     run_args(f, COMMAND_ARGS_MAX + 1, argv);
-    assert_reply(f, "DEL",
-                 "-ERR request has more than 2097152 arguments" LIMIT_MARK_COUNT
-                 "\r\n");
+    assert_reply(
+        f, "DEL",
+        "-ERR request has more than 2097152 arguments" LIMIT_SUFFIX_COUNT
+        "\r\n");
     free(argv);
 }
 

@@ -503,10 +503,10 @@ static void test_config_get_with_too_many_patterns_is_rejected(void **state)
     config_command(&config, &hooks, 2 + 128, argv, &b);
     buffer_append(&b, "", 1);
     assert_string_equal((const char *)buffer_data(&b),
-                        "-ERR more than 128 patterns" LIMIT_MARK_COUNT "\r\n"
-                        "-ERR pattern is too long" LIMIT_MARK_PATTERN "\r\n"
+                        "-ERR more than 128 patterns" LIMIT_SUFFIX_COUNT "\r\n"
+                        "-ERR pattern is too long" LIMIT_SUFFIX_PATTERN "\r\n"
                         "-ERR the patterns take too long to match; simplify "
-                        "them" LIMIT_MARK_PATTERN "\r\n");
+                        "them" LIMIT_SUFFIX_PATTERN "\r\n");
     buffer_close(&b);
 }
 

@@ -197,7 +197,7 @@ static void test_compression_piece_is_only_for_its_term_and_range(void **state)
 
 static void test_compression_damaged_message_is_dropped(void **state)
 {
-    static const uint8_t message[] = {COMPRESSED_MARK, 9, 0, 0, 0, 0, 0xf0};
+    static const uint8_t message[] = {COMPRESSED_MAGIC, 9, 0, 0, 0, 0, 0xf0};
     void *block = memcpy(block_new(sizeof message), message, sizeof message);
     (void)state;
     harness_follow(&s, 3);

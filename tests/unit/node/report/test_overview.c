@@ -167,8 +167,8 @@ static void test_overview_change_of_stuck_leader_is_explained(void **state)
     (void)state;
     overview_set_leader(&o, 2, 1, 1000);
     hear(2, 1000, 3000);
-    overview_note_stuck(&o, 300, 2300);
-    overview_note_stuck(&o, 900, 2950);
+    overview_record_stuck(&o, 300, 2300);
+    overview_record_stuck(&o, 900, 2950);
     overview_set_leader(&o, 3, 2, 3010);
     overview_explain_change(&o, &h);
     assert_true(shows("'before':'2','gap_ms':1010}"));

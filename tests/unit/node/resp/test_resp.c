@@ -360,16 +360,16 @@ static void check_discarded(const char *input, const char *want)
 static void test_resp_request_above_a_limit_is_discarded(void **state)
 {
     (void)state;
-    check_discarded("A\r\n*3\r\n$1\r\na\r\n$40\r\n"
-                    "*1\r\n$1\r\nx\r\n01234567890123456789012345678\r\n"
-                    "$0\r\n\r\n*1\r\n$1\r\nB\r\n",
-                    "<A>ERR request is larger than 24 bytes" LIMIT_MARK_REQUEST
-                    "<B>");
+    check_discarded(
+        "A\r\n*3\r\n$1\r\na\r\n$40\r\n"
+        "*1\r\n$1\r\nx\r\n01234567890123456789012345678\r\n"
+        "$0\r\n\r\n*1\r\n$1\r\nB\r\n",
+        "<A>ERR request is larger than 24 bytes" LIMIT_SUFFIX_REQUEST "<B>");
     check_discarded("*4\r\n$1\r\na\r\n$1\r\nb\r\n$1\r\nc\r\n$2\r\ndd\r\nB\r\n",
-                    "ERR request has more than 3 arguments" LIMIT_MARK_COUNT
+                    "ERR request has more than 3 arguments" LIMIT_SUFFIX_COUNT
                     "<B>");
     check_discarded("*4\r\n$1\r\na\r\n:1\r\nB\r\n",
-                    "ERR request has more than 3 arguments" LIMIT_MARK_COUNT
+                    "ERR request has more than 3 arguments" LIMIT_SUFFIX_COUNT
                     "ERR Protocol error: expected '$', got ':'");
 }
 

@@ -2,7 +2,7 @@
 #include "tests/unit/node/service/service_fixture.h"
 
 #define HELD "-ERR the write needs a feature level above 3, but node 3 "
-#define OLD HELD "runs an older release; upgrade it" LIMIT_MARK_LEVEL "\r\n"
+#define OLD HELD "runs an older release; upgrade it" LIMIT_SUFFIX_LEVEL "\r\n"
 
 enum { TERM = 5 }; /* of the fixture */
 
@@ -88,9 +88,9 @@ static void test_upgrade_member_without_the_level_is_named(void **state)
     } cases[] = {
         {LEVEL_MIN, LEVEL_MIN, OLD},
         {0, 0,
-         HELD "is not connected; start or remove it" LIMIT_MARK_LEVEL "\r\n"},
+         HELD "is not connected; start or remove it" LIMIT_SUFFIX_LEVEL "\r\n"},
         {LEVEL_MAX, LEVEL_MIN,
-         HELD "is capped; raise its --feature-level-max" LIMIT_MARK_LEVEL
+         HELD "is capped; raise its --feature-level-max" LIMIT_SUFFIX_LEVEL
               "\r\n"}};
     struct node *l = open_settled_leader(state);
 

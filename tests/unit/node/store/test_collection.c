@@ -173,7 +173,7 @@ static void assert_scan(const struct collection *c, const struct model_key *m)
     uint64_t cursor = 0;
 
     do {
-        cursor = collection_scan(c, CURSORS_SHORT, cursor, 1 + draw(60),
+        cursor = collection_scan(c, CURSORS_31_BIT, cursor, 1 + draw(60),
                                  count_visit, seen);
     } while (cursor != 0);
     for (unsigned i = 0; i < m->n; i++) {

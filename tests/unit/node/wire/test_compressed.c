@@ -21,7 +21,7 @@ static void test_compressed_entries_are_version_1(void **state)
     (void)state;
     message.data = golden_read(__FILE__, golden, &message.size);
     assert_true(compressed_is(message));
-    assert_true((int)WIRE_TYPE_MAX < (int)COMPRESSED_MARK);
+    assert_true((int)WIRE_TYPE_MAX < (int)COMPRESSED_MAGIC);
     assert_int_equal(compressed_expand(message, &plain, &info), 0);
     assert_int_equal(wire_decode(2, plain, block_size(plain), &m, &info), 0);
     assert_int_equal(ae->prev_log_index, 10);
@@ -83,7 +83,7 @@ static void test_compressed_oversized_message_is_rejected(void **state)
                                      message + COMPRESSED_PREFIX_SIZE);
     (void)state;
     assert_true(size > 0);
-    message[0] = COMPRESSED_MARK;
+    message[0] = COMPRESSED_MAGIC;
     set_raw_size(message, sizeof raw);
     expect_refusal(message, COMPRESSED_PREFIX_SIZE + size,
                    "claims 1048577 bytes; the limit is 1048576");
