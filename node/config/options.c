@@ -4,6 +4,7 @@
 #include "node/command/transaction.h"
 
 #include "node/machine/workers.h"
+#include "node/replica/successor.h"
 
 #ifdef CONCORDKV_DEBUG
 #define DEFAULT_LOG_LEVEL "debug"
