@@ -6,6 +6,7 @@ add_executable(raw_sync storage/raw_sync.c)
 add_executable(delay drivers/delay.c drivers/packet_queue.c)
 add_executable(bad_link drivers/bad_link.c drivers/packet_queue.c)
 add_executable(starve drivers/starve.c)
+add_executable(no_work drivers/no_work.c)
 add_executable(redis_rates drivers/redis_rates.c)
 target_link_libraries(redis_rates PRIVATE util PkgConfig::HIREDIS)
 

@@ -16,7 +16,9 @@ etcd    The clients use the leader or all nodes. They share one instance of the 
         clients share each, as in the measurements of etcd's manual.
 Valkey  SET and WAITAOF are sent together, with or without a WAIT between them. A replica answers
         the primary's request for its offset before it syncs, and reports again only after up to
-        1 s. After WAIT, the primary asks a second time, which avoids that pause."""
+        1 s. After WAIT, the primary asks a second time, which avoids that pause.
+
+For GET, drivers/no_work.c takes turns too. Its rate shows what the load and the kernel allow."""
 import argparse
 import contextlib
 import functools
@@ -40,7 +42,7 @@ from results import REDIS, Results, Row, Sample, arrow, table
 N_KEYS, VALUE_SIZE = 10000, 100  # as in the loads
 KEYS = [f'k{n}' for n in range(N_KEYS)]
 KINDS, CLIENTS = ('SET', 'GET'), (1, 50, 1000)
-ETCD, VALKEY = 'etcd', 'Valkey'
+ETCD, VALKEY, NO_WORK = 'etcd', 'Valkey', 'no work'
 REDIS_LOAD, ETCD_LOAD = common.BUILD / 'bench/redis_rates', etcd.PEERS / 'rates'
 # Under the name valkey-server, this program of the package valkey-tools is the server.
 VALKEY_PROGRAM = 'valkey-check-rdb'
@@ -70,7 +72,7 @@ def prepare(args: argparse.Namespace) -> None:
     for programs in args.builds.values():
         if not (programs / 'concordkv-dropin').exists():
             sys.exit(f'{programs}/concordkv-dropin is missing: run scripts/build in its tree')
-    for command in ('install-deps', 'valkey'), ('build', 'release', 'redis_rates'):
+    for command in ('install-deps', 'valkey'), ('build', 'release', 'redis_rates', 'no_work'):
         if subprocess.call([common.ROOT / 'scripts' / command[0], *command[1:]], stdout=sys.stderr):
             sys.exit(f'scripts/{" ".join(command)} has failed')
     etcd.build('rates')
@@ -136,6 +138,13 @@ def valkey_program() -> Path:
                 sys.exit(f'{VALKEY_PROGRAM} is missing: run scripts/install-deps valkey'))
 
 
+def store_without_work(stack: contextlib.ExitStack, port: int) -> Store:
+    server = stack.enter_context(common.running(common.BUILD / 'bench/no_work', port))
+    if not (server.stdout and server.stdout.readline()):
+        sys.exit('no_work did not start')
+    return Store(REDIS_LOAD, lambda *_: [(common.address_in(0, port), 'plain')], list)
+
+
 def start_stores(args: argparse.Namespace, stack: contextlib.ExitStack) -> dict[str, Store]:
     enter = stack.enter_context
     redis = enter(common.redis(args.port))
@@ -195,8 +204,10 @@ def measure(args: argparse.Namespace, results: Results) -> None:
         common.progress('   warming up')
         for name, store in stores.items():
             take_turn(name, store, store.ways('SET', 1000)[-1], 'SET', 1000, args.turn_ms)
+        stores_of = {'SET': stores,
+                     'GET': {**stores, NO_WORK: store_without_work(stack, args.port + 4)}}
         for kind, n_clients in itertools.product(KINDS, CLIENTS):
-            row = title_of(kind, n_clients)
+            row, stores = title_of(kind, n_clients), stores_of[kind]
             ways = {name: fastest_way(name, store, kind, n_clients, args.turn_ms)
                     for name, store in stores.items()}
             for name in args.rounds * list(stores):
@@ -226,12 +237,24 @@ def comparison_row(r: Results, c: Comparison, kind: str, n_clients: int) -> Row:
             *([arrow(ratios(r, row, 'gateway', c.peer))] if c.place == 'leader' else ()))
 
 
+def limit_table(r: Results) -> str:
+    rows = [title_of('GET', n) for n in CLIENTS if n > 1]
+    return table(
+        ('a server that does no work', 'per s',
+         *(f'ratio to {c.peer}' for c in COMPARISONS), "ConcordKV's three nodes, as a ratio to it"),
+        [(row, arrow(r.values(row, 'rate', NO_WORK)),
+          *(arrow(r.ratios(row, 'rate', NO_WORK, base=c.peer)) for c in COMPARISONS),
+          arrow(ratios(r, row, 'leader', NO_WORK)))
+         for row in rows if NO_WORK in r.rows.get(row, ())])
+
+
 def tables(r: Results) -> str:
     loads = [load for load in itertools.product(KINDS, CLIENTS) if title_of(*load) in r.rows]
     return ''.join(
         table((c.title, f'{peer_title(r, c.peer)}, per s', 'ms', 'ConcordKV, per s', 'ms', 'ratio',
                f'aim of {c.aim}', *['ratio with a gateway'] * (c.place == 'leader')),
-              [comparison_row(r, c, *load) for load in loads]) for c in COMPARISONS if loads)
+              [comparison_row(r, c, *load) for load in loads]) for c in COMPARISONS if loads
+    ) + limit_table(r)
 
 
 def chart(r: Results) -> str:
