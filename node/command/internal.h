@@ -192,7 +192,7 @@ bool command_bit_fits(const struct command_env *env, uint64_t offset,
 /* The value of an item, null for NULL. */
 void command_reply_item(const struct command_env *env,
                         const struct store_item *item, struct buffer *reply);
-/* Remove the mark of a limit from the reply at this offset. */
+/* Remove the suffix of a limit from the reply at this offset. */
 void command_unmark(struct buffer *reply, size_t start);
 /* A bulk string, or an error if it is longer than env->reply_max. */
 void command_reply_value(const struct command_env *env, struct bytes value,
