@@ -1,4 +1,5 @@
-/* Joins the pieces of a gateway client's large frames (LINK_PIECE_UP).
+/* Joins the pieces in which a gateway, a proxy for clients, sends the large
+ * requests (frames) of one client. A link_head is the header of a frame.
  *
  * Thread: the loop. */
 #ifndef NODE_LINK_INBOX_H
