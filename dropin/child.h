@@ -1,5 +1,5 @@
 /* Starts the other programs of ConcordKV as child processes of
- * concordkv-dropin. */
+ * concordkv-dropin, the replacement for redis-server. */
 #ifndef DROPIN_CHILD_H
 #define DROPIN_CHILD_H
 

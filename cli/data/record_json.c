@@ -1,4 +1,5 @@
-/* Parsing of a JSON object by YAJL; see record.h. */
+/* Parses a JSON object with YAJL into a record, one key of an import with its
+ * string value; see record.h. */
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>

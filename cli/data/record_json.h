@@ -1,4 +1,5 @@
-/* What the two parsers of JSON objects share. */
+/* Runs YAJL for the two parsers of imported JSON: that of keys with a string
+ * value, and that of collections. */
 #ifndef CLI_DATA_RECORD_JSON_H
 #define CLI_DATA_RECORD_JSON_H
 

@@ -1,4 +1,5 @@
-/* Temporary directories that never outlive the process. Thread: main. */
+/* Temporary directories that never outlive the process. Use them only on the
+ * main thread. */
 #ifndef CLI_OUTPUT_SCRATCH_H
 #define CLI_OUTPUT_SCRATCH_H
 
