@@ -1,5 +1,7 @@
 /* Raises the "feature level": the newest release whose log entries all members
- * can apply (node/command/level.h). */
+ * can apply (node/command/level.h). Each member has a level that its release
+ * supports, and one that its options allow; it is "capped" if the second is
+ * lower. `limit` is the highest level that all members allow. */
 #include "node/session/upgrade.h"
 
 #include "node/session/core.h"
@@ -41,6 +43,7 @@ void upgrade_reached(struct core *s, unsigned level)
  * log may hold an unapplied entry that raises the level. */
 static bool has_applied_own_term(const struct core *s)
 {
+    /* applied_term is the highest term of an applied entry. */
     return s->forward.applied_term == replica_term(s->replica);
 }
 
@@ -51,7 +54,8 @@ static bool has_proposed(const struct core *s, unsigned level)
 }
 
 /* Whether this node should propose a higher level now. A node that refuses
- * clients never does, because it must leave its data unchanged. */
+ * clients (`refusal` has the reason) never does, because it must leave its data
+ * unchanged. */
 static bool may_raise(const struct core *s)
 {
     const struct upgrade *u = &s->upgrade;
@@ -71,6 +75,7 @@ static int propose(struct core *s)
     int rv = payload != NULL ? leader_propose(s->leader, term, payload, size)
                              : ERR_NOMEM;
 
+    /* The payload is reference-counted. */
     block_unref(payload);
     if (rv == 0) {
         s->upgrade.proposed_level = p.level;
