@@ -32,6 +32,8 @@ struct scan {
 
 /* ---- writes that may wake a waiter ---- */
 
+/* Whether a waiter of these queues could send an attempt now. Each place is
+ * charged to the work budget of this loop iteration, in "steps". */
 static bool has_idle_waiter(struct core *s, const struct list *queues)
 {
     LIST_FOR_EACH (struct waiter_queue, q, queues, link) {
@@ -57,7 +59,10 @@ static void examine(void *ctx, const struct command *c, uint32_t argc,
         (c->code == COMMAND_CODE_MOVE && ascii_parse_digits(argv[2], &db)) ||
         c->code == COMMAND_CODE_RENAME || c->code == COMMAND_CODE_RENAMENX;
 
-    /* These may reach keys that they do not name, or have too many keys. */
+    /* These may reach keys that they do not name, or have too many keys to
+     * examine without a pause (COMMAND_SHORT_KEYS_MAX). COMMAND_TRIAL marks
+     * EVAL, its variants and SCRIPT; COMMAND_REPORTS marks those of them that
+     * cannot write. */
     if (c->code == COMMAND_CODE_SELECT ||
         (c->flags & (COMMAND_TRIAL | COMMAND_REPORTS)) == COMMAND_TRIAL ||
         c->code == COMMAND_CODE_SWAPDB ||
@@ -67,6 +72,7 @@ static void examine(void *ctx, const struct command *c, uint32_t argc,
         scan->peers = turn_peers(scan->core, 0, NULL);
     } else if ((c->flags & COMMAND_WRITE) != 0 &&
                (c->categories & (CATEGORY_STRING | CATEGORY_HASH)) == 0) {
+        /* The keys that the arguments name. */
         keys = command_effects(c, argc, argv).keys;
     }
     for (uint32_t i = 0; i < keys.n; i++) {
@@ -149,6 +155,8 @@ bool blocked_early_added(struct core *s, const struct write *w,
         proposal_clear(&decoded);
     }
     if (scan.wakes) {
+        /* Let the client's later requests wait for the pops that this write
+         * causes. wake_is_awaited tests for that wait. */
         wake_begin(w->request);
     }
     return scan.wakes;
@@ -188,12 +196,15 @@ void blocked_early_applied(struct core *s, const struct proposal *p)
 
 /* ---- early attempts ---- */
 
-/* Whether this write or an earlier one is unanswered. */
+/* Whether this write or an earlier one is unanswered. core.forward holds this
+ * node's unanswered writes, by rising id. */
 static bool is_pending(const struct core *s, uint64_t id)
 {
     return id >= s->forward.first_id && id < s->forward.end_id;
 }
 
+/* has_token: b has an idempotency token (ONCE). earlier_id is the last write
+ * from before b began to wait. */
 static bool may_be_early(const struct core *s, const struct blocked *b)
 {
     return blocked_may_attempt(b) && !b->has_token &&
@@ -215,7 +226,9 @@ static enum blocking_kind supplied_by(const struct command *c)
 
 /* Send the attempts for n elements. These are not stored yet, so the size of a
  * reply is estimated from all writes in progress. Returns false if a waiter may
- * have to be woken after the commit. */
+ * have to be woken after the commit. The "supply" is what the key holds now, a
+ * "claim" is an attempt in progress on a queue, and reply_space_* limits the
+ * memory of replies. */
 static bool wake(const struct scan *scan, struct waiter_queue *q, uint64_t n)
 {
     struct core *s = scan->core;
@@ -321,6 +334,7 @@ void blocked_early_proposed(struct core *s, const struct write *w)
         proposal_clear(&p);
     }
     if (scan.is_foreseen) {
+        /* The client's later writes need not wait any longer. */
         wake_queued(r);
     } else {
         blocked_set_unforeseen(s, r->write_id);

@@ -32,7 +32,8 @@ bool blocked_has_waiters(const struct core *s);
  * script (leader_events.wakes). */
 bool blocked_may_wake(void *core, unsigned db, const struct command *c,
                       uint32_t argc, const struct bytes *argv);
-/* A forward_wakes_cb: whether the new write w may wake a waiter. */
+/* Whether w, which was just added to this node's unanswered writes, may wake a
+ * waiter (a forward_wakes_cb). */
 bool blocked_early_added(struct core *s, const struct write *w,
                          const struct proposal *p);
 /* leader_events.recorded: the leader has run a script, and `result` has its
@@ -41,7 +42,8 @@ bool blocked_early_added(struct core *s, const struct write *w,
 void blocked_early_recorded(void *core, uint64_t id, struct bytes result);
 /* Let the client of an applied entry wait for the peers that it may wake. */
 void blocked_early_applied(struct core *s, const struct proposal *p);
-/* A forward_proposed_cb: send the early attempts for the write w. */
+/* Send the early attempts for the write w, which this node has accepted as the
+ * leader (a forward_proposed_cb). */
 void blocked_early_proposed(struct core *s, const struct write *w);
 
 #endif

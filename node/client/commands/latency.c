@@ -1,3 +1,5 @@
+/* LATENCY HISTOGRAM. core.calls has the statistics of each command, in the
+ * order of command_table. */
 #include "node/client/commands/latency.h"
 
 #include <stdlib.h>
