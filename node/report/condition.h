@@ -26,9 +26,11 @@ struct condition_voter {
     uint64_t id;
     enum condition_state state;
     enum sickness_cause cause; /* SICKNESS_NONE unless it is sick */
-    uint32_t commit_us;        /* or SICKNESS_UNKNOWN */
+    /* The time in which it would commit an entry as leader, or
+     * SICKNESS_UNKNOWN. */
+    uint32_t commit_us;
     bool has_priority;
-    uint32_t priority;
+    uint32_t priority; /* its --leader-priority */
 };
 
 /* Zeroed at first. */
@@ -46,6 +48,7 @@ struct condition_evidence {
     bool keeps_sick_leader;        /* --replace-sick-leader no */
     bool is_silent;                /* its last summary is out of date */
     const struct summary *summary; /* NULL: it has sent none */
+    /* Whether it is sick, by the voters' measurements of links and disks. */
     const struct diagnosis_voter *diagnosis;
 };
 
