@@ -4,7 +4,8 @@
  * one log file. The file's since_ms and until_ms bound the time in which its
  * entries were committed, by the clock of the backup's machine. The marks are
  * the END-* files, which record how far the log went at some time
- * (cli/backup/log_dir.h). */
+ * (cli/backup/log_dir.h). At such a position, the log has all writes until
+ * complete_ms. */
 #include "cli/backup/load/log_time.h"
 
 #include <inttypes.h>
@@ -23,7 +24,9 @@ static bool is_over(const struct log_dir_file *f, uint64_t ms)
     return f->until_ms != 0 && f->until_ms + TOLERANCE_MS <= ms;
 }
 
-/* Returns false if the moment has no known place among the entries of f. */
+/* Find the last index at or before the time ms (`before`), and the first after
+ * it (`after`). The result is disputed if the cluster's time in that entry
+ * contradicts the file's. Returns false if the two clocks leave it unknown. */
 static bool search(struct log_reader *r, const struct log_dir_file *f,
                    uint64_t ms, struct log_time *out)
 {
@@ -72,7 +75,7 @@ int log_time_find(const struct log_dir *log, uint64_t ms, struct log_time *out,
             f.since_ms = previous_ms;
             previous_ms = r.meta.end.complete_ms;
             /* Only a round that has copied all entries of its node records a
-             * hash. */
+             * hash of the data. */
             f.until_ms =
                 log_position_has_hash(&r.meta.end) ? previous_ms + ROUND_MS : 0;
         }

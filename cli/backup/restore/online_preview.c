@@ -3,7 +3,8 @@
  * the name, so ids are compared. They differ whenever the names do.
  *
  * A history is a folder of a backup with the snapshots and the log of one
- * cluster (cli/backup/history.h). */
+ * cluster (cli/backup/history.h). o->move holds the options, the connection and
+ * the last error. verb_fail(0, ...) only prints a line on stderr. */
 #include "cli/backup/restore/online.h"
 
 #include <inttypes.h>
@@ -33,6 +34,7 @@ static void print_scope(const struct options *o)
                   o->matches.items[i], db,
                   o->replace ? "are replaced" : "stay");
     }
+    /* A ONCE token is the id of a write, with the reply for its retries. */
     verb_fail(0, "        --match restores no users, scripts or ONCE tokens");
 }
 
