@@ -1,4 +1,5 @@
-/* The commands CONCORDKV, SAVE and BGSAVE.
+/* The commands SAVE, BGSAVE and CONCORDKV, whose subcommands let an operator
+ * manage the cluster.
  *
  * Thread: the loop. */
 #ifndef NODE_ADMIN_OPERATOR_H

@@ -1,7 +1,7 @@
 /* A question is a command that any node accepts but only the leader executes.
  *
  * The command calls question_new and question_start, then question_ask from its
- * `poll`, the callback of a waiting request (node/session/operation.h). The
+ * `poll`. That is the callback of an operation, a request that waits. The
  * leader of each term is asked once, unless the kind repeats the question or
  * the leader has answered. A leader executes only questions for its current
  * term. If this node leads, the same steps run without messages.
@@ -45,7 +45,8 @@ struct question_ids {
 };
 
 void question_init(struct core *s);
-/* As operation_new, for a struct that begins with a struct question. */
+/* Let r wait, with a new state of `size` bytes that begins with a struct
+ * question. NULL: out of memory. */
 void *question_new(struct request *r, size_t size,
                    const struct question_kind *kind, unsigned timeout_ms);
 /* Poll q for the first time. The text of the arguments is retained. */
