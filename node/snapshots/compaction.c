@@ -142,12 +142,15 @@ void compaction_wrote(struct compaction *c, enum compaction_output output,
     c->stats.written_bytes += file_bytes;
 }
 
-void compaction_failed(struct compaction *c, uint64_t now_ms)
+/* The size of a base is only an estimate. If it was too low, a delta follows at
+ * once, because deletions are refused while nothing can free the log. */
+void compaction_failed(struct compaction *c, uint64_t now_ms,
+                       bool is_base_too_large)
 {
     c->stats.n_failed++;
     c->stats.has_last_failed = true;
+    c->retry_ms = is_base_too_large && !c->has_failed ? 0 : now_ms + RETRY_MS;
     c->has_failed = true;
-    c->retry_ms = now_ms + RETRY_MS;
 }
 
 void compaction_reset(struct compaction *c)

@@ -170,7 +170,8 @@ void compaction_done(struct compaction *c, uint64_t us, uint64_t file_bytes,
 /* Count a file that is now part of the chain. */
 void compaction_wrote(struct compaction *c, enum compaction_output output,
                       uint64_t file_bytes, uint64_t raw_bytes);
-void compaction_failed(struct compaction *c, uint64_t now_ms);
+void compaction_failed(struct compaction *c, uint64_t now_ms,
+                       bool is_base_too_large);
 /* Another state replaced the one that was counted. */
 void compaction_reset(struct compaction *c);
 void compaction_reset_stats(struct compaction *c);

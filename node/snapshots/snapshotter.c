@@ -45,6 +45,7 @@ struct snapshotter {
     uint64_t work_us;     /* replay.total_us at the last slice */
     uint64_t log_written; /* of the log at the start */
     uint64_t raw_bytes;   /* keys and values collected so far */
+    uint64_t live_bytes;  /* the same as records, without the deleted keys */
     bool requested;       /* by an operator */
     bool working;         /* a pool thread has it */
     /* The records of the complete file, before compression. */
@@ -177,8 +178,12 @@ static void next_slice(struct snapshotter *t)
     t->finishing = !store_view_next(t->view, &t->db, t->items, n * SLICE_ITEMS,
                                     n * SLICE_BYTES, &t->n_items);
     for (size_t i = 0; i < t->n_items; i++) {
-        t->raw_bytes += store_item_key(t->items[i]).size +
-                        store_item_value(t->items[i]).size;
+        const struct store_item *item = t->items[i];
+        uint64_t size = store_item_key(item).size + store_item_value(item).size;
+        t->raw_bytes += size;
+        if (store_item_type(item) != STORE_DELETED) {
+            t->live_bytes += size + RECORD_OVERHEAD;
+        }
     }
     used = node_io_now_us(&s->io) - start;
     if (used > s->slice_us_max) {
@@ -221,8 +226,7 @@ static void complete(struct snapshots *s, struct snapshotter *t)
                      file->from == 0 ? COMPACTION_BASE : COMPACTION_DELTA,
                      file->size, t->file_raw_bytes);
     compaction_done(&s->compaction, node_io_now_us(&s->io) - t->started_us,
-                    file->size,
-                    t->raw_bytes + file->n_records * RECORD_OVERHEAD);
+                    file->size, t->live_bytes);
 }
 
 static void done(void *arg)
@@ -245,7 +249,8 @@ static void done(void *arg)
         node_io_event(&s->io, EVENT_WARN,
                       "snapshot_failed index=%llu error=\"%s\"",
                       (unsigned long long)t->meta.to, t->info.message);
-        compaction_failed(&s->compaction, snapshots_now_ms(s));
+        compaction_failed(&s->compaction, snapshots_now_ms(s),
+                          t->meta.from == 0 && t->status == ERR_NOSPACE);
     } else {
         complete(s, t);
     }

@@ -249,6 +249,56 @@ static void test_compaction_after_deletions_shrinks_the_files(void **state)
     fake_close(&n);
 }
 
+/* Tombstones compress well, but show nothing about the remaining values. */
+static void test_compaction_of_deletions_keeps_the_base_estimate(void **state)
+{
+    (void)state;
+    open_node();
+    change_keys(0, 100, false);
+    for (unsigned deletes = 0; deletes < 2; deletes++) {
+        for (unsigned i = 0; i < 3000; i++) {
+            char key[16];
+            snprintf(key, sizeof key, "small%u", i);
+            fake_set(&n, key, deletes ? NULL : "1");
+        }
+        fake_settle(&n);
+        assert_int_equal(snapshots_take(n.s), 0);
+        fake_advance(&n, 2 * FAKE_TICK_MS);
+    }
+    assert_int_equal(n.s->chain.n_files, 2);
+    assert_true(n.s->compaction.likely_base_bytes > 90 * VALUE);
+    fake_close(&n);
+}
+
+/* Values that compress well let the next base appear small. */
+static void test_compaction_after_a_base_without_space_takes_delta(void **state)
+{
+    (void)state;
+    open_node();
+    change_keys(0, 100, false);
+    assert_int_equal(snapshots_take(n.s), 0);
+    fake_settle(&n);
+    memset(value, 'v', VALUE);
+    write_keys(10, 10);
+    assert_int_equal(snapshots_take(n.s), 0);
+    write_keys(1, 1);
+    fault_file_limit_free(30 * VALUE);
+    n.jobs_deferred = true;
+    assert_int_equal(snapshots_take(n.s), 0);
+    assert_true(snapshotter_is_taking_base(n.s));
+    fault_file_arm(FAULT_WRITE, 1, ERR_NOSPACE, FAULT_ONCE);
+    n.jobs_deferred = false;
+    fake_settle(&n);
+    assert_true(fault_file_disarm());
+    assert_int_equal(fake_stats(&n).n_failed, 1);
+    assert_true(snapshotter_takes_changes(n.s));
+    n.options.snapshot_entries = 1;
+    fake_advance(&n, 2 * FAKE_TICK_MS);
+    assert_int_equal(fake_status(&n).index, n.view.applied_index);
+    fault_file_limit_free(UINT64_MAX);
+    fake_close(&n);
+}
+
 /* A fast writer could otherwise fill the disk between two ticks. */
 static void test_compaction_reserve_grows_with_the_data_at_once(void **state)
 {
@@ -413,6 +463,9 @@ int main(void)
         cmocka_unit_test(test_compaction_reserve_grows_with_the_data_at_once),
         cmocka_unit_test(test_compaction_during_a_replay_waits_for_its_end),
         cmocka_unit_test(test_compaction_after_deletions_shrinks_the_files),
+        cmocka_unit_test(test_compaction_of_deletions_keeps_the_base_estimate),
+        cmocka_unit_test(
+            test_compaction_after_a_base_without_space_takes_delta),
         cmocka_unit_test(test_compaction_requested_twice_is_done_once),
         cmocka_unit_test(test_compaction_is_recorded_in_histograms),
         cmocka_unit_test(test_compaction_is_limited_to_its_rate),
