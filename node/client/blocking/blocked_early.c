@@ -188,8 +188,8 @@ void blocked_early_applied(struct core *s, const struct proposal *p)
         w != NULL && wake_is_awaited(w->request) ? examine_all(s, p).peers : 0;
 
     if (peers != 0) {
-        /* Delay the client's next requests until the woken clients of these
-         * peers have their elements (round.h). */
+        /* Delay the client's next requests for a round: an exchange in which
+         * these peers confirm that their woken clients have elements. */
         wake_await_round(w->request->session, peers);
     }
 }
@@ -254,6 +254,8 @@ static bool wake(const struct scan *scan, struct waiter_queue *q, uint64_t n)
             return n == 0;
         }
         if (!turn_has_come(s, &b->turn, q, 1)) {
+            /* A peer's waiter has only a limited time to take its elements.
+             * Stop that clock, because none are left for it. */
             turn_stop_time_limits(s, q);
             return false;
         }
