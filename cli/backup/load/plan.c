@@ -367,15 +367,19 @@ static const struct catalog_history *choose_cluster(const struct comparison *c)
     return connected != NULL && plan_newest_index(best) > 0 ? connected : best;
 }
 
-/* Return the highest index that a history is known to have at the time. */
+/* A round is a period, so the index at a time within it has two bounds. */
+enum bound { AT_LEAST, AT_MOST };
+
+/* Return the highest index that a history has at the time of the limit. */
 static uint64_t index_by(const struct comparison *c,
-                         const struct catalog_history *h)
+                         const struct catalog_history *h, enum bound bound)
 {
     size_t state = state_by(h, c->request->limit, c->need);
     uint64_t index = state != none ? h->states[state].index : 0;
     for (size_t i = 0; i < h->log.n_files; i++) {
         const struct log_dir_file *f = &h->log.files[i];
-        if (f->until_ms != 0 && f->until_ms <= c->request->limit.clock_ms) {
+        uint64_t ms = bound == AT_LEAST ? f->until_ms : f->since_ms;
+        if (f->until_ms != 0 && ms <= c->request->limit.clock_ms) {
             index = number_max(index, f->last);
         }
     }
@@ -408,7 +412,7 @@ static bool has_that_time(const struct comparison *c,
     if (plan_is_same_cluster(h, best)) {
         /* After a rollback, h lacks the writes that were made by then. */
         return reach(c, h) > reach(c, best) &&
-               index_by(c, h) >= index_by(c, best);
+               index_by(c, h, AT_LEAST) >= index_by(c, best, AT_MOST);
     }
     size_t i = state_by(h, c->request->limit, c->need);
     return i != none && !plan_is_connected(c->request, best) &&
