@@ -10,7 +10,7 @@ import time
 import unittest
 
 from crypt_remote import crypt_variables
-from testbed import WAIT_S, Cluster, Ctl, take_programs
+from testbed import WAIT_S, Cluster, Ctl, take_programs, until
 
 CTL, SERVER = take_programs()
 
@@ -90,6 +90,18 @@ class Plain(Damage, unittest.TestCase):
         self.assertIn('cannot be repaired', self.back_up('--repair').stderr)
         self.assertNotIn('--repair', self.c.ctl('verify', self.remote, '--history',
                                                 base.parents[1].name, code=3))
+
+    def test_later_history_replaces_the_damaged_state_of_a_time(self):
+        self.add_chain()
+        wanted, moment = self.add_chain(), int(time.time()) + 1
+        until(lambda: time.time() > moment, 'that second has begun')
+        self.follow()
+        self.back_up()
+        flip(self.copied('chain-0002/base-*'))
+        self.restore('--at', f'@{moment}', code=1)
+        shutil.rmtree(self.dir)
+        self.back_up()
+        self.assertEqual(self.restored_index('--at', f'@{moment}'), wanted)
 
 
 class Crypt(Damage, unittest.TestCase):

@@ -279,7 +279,8 @@ int load_state(struct load *l, struct state *out, struct err_info *info)
 
 /* ---- a moment for a user ---- */
 
-/* After damage, another history can be as good as the chosen one. */
+/* Damage shows only while a history is loaded. Another one can then be better,
+ * also if the damage only left the chosen one short of the limit. */
 static bool has_better_history(struct load *l)
 {
     return l->catalog.part[0] == '\0' && !l->history->is_chain &&
@@ -314,10 +315,10 @@ static int load_backup(struct load *l, const char *source, struct state *s,
         }
         rv = load_state(l, s, info);
     }
-    for (size_t i = 1;
-         i < l->catalog.n_histories &&
-         (rv == ERR_CORRUPT || (rv == 0 && drop_empty_cluster(l, s))) &&
-         has_better_history(l);
+    for (size_t i = 1; i < l->catalog.n_histories &&
+                       (rv == ERR_CORRUPT || rv == ERR_NOTFOUND ||
+                        (rv == 0 && drop_empty_cluster(l, s))) &&
+                       has_better_history(l);
          i++) {
         verb_fail(0, "warning: %s",
                   rv == 0 ? "that history is empty" : info->message);
