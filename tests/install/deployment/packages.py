@@ -47,7 +47,7 @@ class Packages(Installation):
 
     def remove(self, host: str) -> None:
         self.shell(f'docker exec {self.name}-{host} journalctl >>{host}.log || :\n'
-                   f'docker rm -f {self.name}-{host}', self.folder)
+                   f'docker rm -fv {self.name}-{host}', self.folder)
 
     def start_machines(self) -> None:
         """The applications run on admin, with the libraries of that Debian."""
@@ -62,9 +62,10 @@ class Packages(Installation):
             self.start_machine(host)
 
     def start_machine(self, host: str) -> None:
+        """The data are in a volume, because doctor rejects a root that is a FUSE overlay."""
         self.env['MACHINE_IMAGE'] = f'{self.image}-apps' if host == 'admin' else self.image
         self.machine('machine_start', self.suite, f'{self.name}-{host}', '-h', host,
-                     '--network', self.name, '--network-alias', host,
+                     '--network', self.name, '--network-alias', host, '-v', '/var/lib',
                      '-v', f'{PROGRAMS}:/programs:ro', '-v', f'{self.folder}:/results')
 
     def app_prefix(self, name: str) -> list[str]:
