@@ -138,6 +138,13 @@ class Distrust(unittest.TestCase):
         back_up(self.c.dir / 'life0', 5)
         self.assertEqual(json.loads(self.restore(env=later).stdout)['keys'], 5)
 
+    def test_chain_of_a_clock_that_is_behind_keeps_its_old_predecessor(self):
+        self.add_chain()
+        first, = self.dir.glob('history-*/chain-*/base-*')
+        os.utime(first, (time.time() - 10 * DAY_S,) * 2)
+        self.add_chain(env=FakeTime(self.c.dir, time.time() - 8 * DAY_S).env)
+        self.assertEqual(json.loads(self.add_chain('--keep', '7d').stdout)['deleted_chains'], 0)
+
     def test_chain_is_not_older_than_its_predecessor(self):
         for _ in range(3):
             self.add_chain()
