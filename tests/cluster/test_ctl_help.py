@@ -36,7 +36,7 @@ STORY = [
     'lose_second', ('member replace', ''), 'lead_first', ('local kill', 'killed node 1'),
     ('local down', 'stopped'), 'restore_offline', 'start_restored', ('inspect log', ''),
     ('inspect snapshot', ''), ('inspect hardstate', ''), ('salvage', ''),
-    ('local delete', 'deleted'), ('local up', ''), ('restore', ''), ('mget', 'hello')]
+    ('local delete', 'deleted'), ('local up', ''), ('restore', ''), 'read_restored']
 
 
 def help_of(*words):
@@ -133,6 +133,9 @@ class Examples(unittest.TestCase):
     def restore_offline(self):
         example = re.search(r'^  (concordctl .* --data-dir .*)', help_of(CTL, 'restore'), re.M)[1]
         self.run_line(self.local(example))
+
+    def read_restored(self):
+        self.run_line('concordctl get visits', '^-5$')
 
     def start_restored(self):
         for old in self.added:  # the restored node would halt if one of them called
