@@ -153,12 +153,25 @@ void replication_reset(struct replica_peer *peer)
     memset(&peer->replication.range, 0, sizeof peer->replication.range);
 }
 
+/* The last entry of the range that may be sent now. B24: a learner gets a
+ * change of members only once it is committed. A demoted voter with the longest
+ * log would neither campaign nor grant a vote that the others still need. */
+static uint64_t sendable_end(const struct replica *r,
+                             const struct replica_peer *peer)
+{
+    uint64_t change = r->raft.configuration_uncommitted_index;
+    uint64_t end = peer->replication.range.end;
+    return change != 0 && change <= end && !replica_is_voter(r, peer->id)
+               ? change - 1
+               : end;
+}
+
 /* A leader never changes its entries, so a range is valid for its term. */
 static bool has_unsent(const struct replica *r, const struct replica_peer *peer)
 {
     const struct replication_range *range = &peer->replication.range;
-    return range->sent < range->end && replica_is_leader(r) && !r->failed &&
-           range->term == raft_current_term(&r->raft);
+    return range->sent < sendable_end(r, peer) && replica_is_leader(r) &&
+           !r->failed && range->term == raft_current_term(&r->raft);
 }
 
 /* Send a frame with the next n entries of the range. If it is dropped, so is
@@ -247,8 +260,9 @@ static void send_entries(struct replica *r, struct replica_peer *peer,
 static size_t send_cached(struct replica *r, struct replica_peer *peer)
 {
     const struct replication_range *range = &peer->replication.range;
+    uint64_t end = sendable_end(r, peer);
     const struct compression_piece *piece =
-        compression_find(r, peer, range->sent + 1, range->end);
+        compression_find(r, peer, range->sent + 1, end);
     struct raftlog_entry entries[PIECE_ENTRIES];
     size_t bytes = 0;
     size_t n = 0;
@@ -256,8 +270,7 @@ static size_t send_cached(struct replica *r, struct replica_peer *peer)
         (void)send_compressed(r, peer, piece);
         return piece->body.raw_size;
     }
-    while (n < PIECE_ENTRIES && range->sent + n < range->end &&
-           bytes < PIECE_BYTES &&
+    while (n < PIECE_ENTRIES && range->sent + n < end && bytes < PIECE_BYTES &&
            raftlog_get(r->log, range->sent + n + 1, &entries[n]) == 0) {
         bytes += entries[n++].size + sizeof *entries;
     }
@@ -271,7 +284,7 @@ static void read_done(void *ctx, int status, uint64_t first,
 {
     struct replica_peer *peer = ctx;
     const struct replication_range *range = &peer->replication.range;
-    uint64_t n_unsent = range->end - range->sent;
+    uint64_t n_unsent = sendable_end(peer->replica, peer) - range->sent;
     peer->replication.reading = false;
     if (status != 0) {
         replication_reset(peer);

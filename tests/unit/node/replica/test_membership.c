@@ -365,6 +365,32 @@ static void test_membership_change_needs_a_connected_majority(void **state)
     harness_close(&s);
 }
 
+static void
+test_membership_demotion_reaches_its_node_once_committed(void **state)
+{
+    struct err_info info;
+    uint64_t change;
+    (void)state;
+    harness_open(&s, 1, 3);
+    harness_lead(&s);
+    for (uint64_t id = 2; id <= 3; id++) {
+        harness_ack(&s, id, replica_term(s.r), raftlog_last_index(s.r->log));
+    }
+    assert_int_equal(replica_member_demote(s.r, 3, &info), 0);
+    change = raftlog_last_index(s.r->log);
+    harness_propose(&s, "k", "v");
+    harness_advance(&s, 50);
+    assert_int_equal(replica_find_peer(s.r, 2)->replication.range.sent,
+                     change + 1);
+    assert_int_equal(replica_find_peer(s.r, 3)->replication.range.sent,
+                     change - 1);
+    harness_ack(&s, 2, replica_term(s.r), change);
+    harness_advance(&s, 50);
+    assert_int_equal(replica_find_peer(s.r, 3)->replication.range.sent,
+                     change + 1);
+    harness_close(&s);
+}
+
 static void test_membership_learner_is_promoted_under_writes(void **state)
 {
     struct err_info info;
@@ -483,6 +509,8 @@ int main(void)
         cmocka_unit_test(test_membership_swap_of_addresses_succeeds),
         cmocka_unit_test(test_membership_old_probe_is_repeated),
         cmocka_unit_test(test_membership_change_needs_a_connected_majority),
+        cmocka_unit_test(
+            test_membership_demotion_reaches_its_node_once_committed),
         cmocka_unit_test(test_membership_learner_is_promoted_under_writes),
         cmocka_unit_test(test_membership_two_lost_voters_of_five_are_removed),
         cmocka_unit_test(test_membership_change_of_a_new_leader_is_rejected),
