@@ -199,8 +199,8 @@ static uint64_t writes_deadline_ms(const struct leader *l)
 
 uint64_t batcher_deadline_ms(const struct leader *l)
 {
-    uint64_t writes_ms = writes_deadline_ms(l);
-
-    return writes_ms < receipts_deadline_ms(l) ? writes_ms
-                                               : receipts_deadline_ms(l);
+    /* During a transfer, a timer could submit nothing, and would stay due. */
+    return replica_may_submit(l->replica)
+               ? number_min(writes_deadline_ms(l), receipts_deadline_ms(l))
+               : UINT64_MAX;
 }

@@ -531,6 +531,24 @@ static void test_unlogged_result_is_logged_on_request(void **state)
     expect_entry(last + 1, 7, PROPOSAL_EFFECTS);
 }
 
+static void test_unlogged_result_in_a_transfer_sets_no_timer(void **state)
+{
+    struct err_info info;
+    uint64_t last = last_index();
+    (void)state;
+    forward(7, READ);
+    answer_round();
+    commit();
+    assert_int_equal(replica_transfer(s.r, 2, &info), 0);
+    harness_advance(&s, 3);
+    assert_int_equal(raft_transferee(&s.r->raft), 2);
+    receipt(2, 7, ERR_AGAIN);
+    assert_int_equal(last_index(), last);
+    assert_true(replica_deadline_ms(s.r) > s.now_ms);
+    wait_for_receipts(); /* the target does not take over */
+    expect_entry(last + 1, 7, PROPOSAL_EFFECTS);
+}
+
 static void test_unlogged_results_for_other_nodes_are_bounded(void **state)
 {
     uint64_t last;
@@ -668,6 +686,7 @@ int main(void)
         TEST(test_unlogged_result_without_a_receipt_is_logged_in_time),
         TEST(test_unlogged_result_is_logged_before_a_later_write),
         TEST(test_unlogged_result_is_logged_on_request),
+        TEST(test_unlogged_result_in_a_transfer_sets_no_timer),
         TEST(test_unlogged_results_for_other_nodes_are_bounded),
         TEST(test_unlogged_script_with_an_effect_waits),
         TEST(test_unlogged_script_without_an_effect_waits),
