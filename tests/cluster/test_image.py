@@ -217,7 +217,8 @@ class Image(unittest.TestCase):
                     client.call('CONFIG', 'SET', 'requirepass', password)
                     client.call('CONFIG', 'REWRITE')
                 process.kill()
-            self.assertIn('user default on ' + ('#' if password else 'nopass'), file.read_text())
+            self.assertRegex(file.read_text(), 'user default on (sanitize-payload )?' +
+                             ('#' if password else 'nopass'))
             self.start('redis-server /opt/redis.conf --port {port} --dir /data')
             self.assertEqual('password_missing' in self.server.logged(), not password)
             self.server.stop()
