@@ -28,7 +28,6 @@
 #include "util/number.h"
 
 enum {
-    RECORD_OVERHEAD = 64, /* in a snapshot file, with its share of index */
     FILE_OVERHEAD = 256 * 1024,
     /* The budget is set again after this part of its spare space was used. */
     STEP_PART = 16,
@@ -175,7 +174,8 @@ static uint64_t live_bytes(const struct snapshots *s)
 {
     struct store_stats stats = snapshots_stats(s);
     return stats.size.counts.data_bytes +
-           (stats.n_keys + stats.size.counts.n_elements) * RECORD_OVERHEAD;
+           (stats.n_keys + stats.size.counts.n_elements) *
+               SNAPSHOT_RECORD_OVERHEAD;
 }
 
 /* Estimated size of the next base: the live data, compressed like the last

@@ -7,6 +7,8 @@
 #include "node/snapshots/snapshots.h"
 
 enum {
+    /* The extra bytes of a record in a file, with its share of the index. */
+    SNAPSHOT_RECORD_OVERHEAD = 64,
     SNAPSHOT_CHUNK_BYTES = 256 * 1024,
     SNAPSHOT_WINDOW = 8, /* chunks requested at a time */
     SNAPSHOT_FETCH_TIMEOUT_MS = 1000

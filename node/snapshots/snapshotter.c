@@ -25,8 +25,7 @@ enum {
     SLICE_ITEMS = 256, /* about 0.2 ms of the loop */
     SLICE_BYTES = 512 * 1024,
     SLICE_WORK_US = 2000, /* applying for this long adds one such slice */
-    SLICES_MAX = 8,
-    RECORD_OVERHEAD = 64 /* in a snapshot file, uncompressed */
+    SLICES_MAX = 8
 };
 
 struct snapshotter {
@@ -182,7 +181,7 @@ static void next_slice(struct snapshotter *t)
         uint64_t size = store_item_key(item).size + store_item_value(item).size;
         t->raw_bytes += size;
         if (store_item_type(item) != STORE_DELETED) {
-            t->live_bytes += size + RECORD_OVERHEAD;
+            t->live_bytes += size + SNAPSHOT_RECORD_OVERHEAD;
         }
     }
     used = node_io_now_us(&s->io) - start;
