@@ -160,7 +160,7 @@ def listing():
 
 def differing_replies():
     """The last section of the page, from differences.txt."""
-    text = read(DIFFERENCES)
+    text = read(DIFFERENCES) + read("docs", "reference", "DIFFERENCES.md")
     for s in differences():
         if s.get("see", "Redis 7.2") != "Redis 7.2" and "# %s\n" % s["see"] not in text:
             raise SystemExit("differences.txt: no heading '%s'" % s["see"])
