@@ -8,6 +8,7 @@ import signal
 import sys
 import threading
 import time
+import traceback
 from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 
@@ -235,6 +236,12 @@ def is_retriable(error):
     return word if word in RETRIABLE else None
 
 
+def found_no_master(error):
+    """Whether the Redis Cluster client has raised this IndexError as it read the slots.
+    Version 4.3 does so if there is no leader, or if it knew the new one as a replica."""
+    return traceback.extract_tb(error.__traceback__)[-1].name == "initialize"
+
+
 class Worker(threading.Thread):
     """A client, with the acknowledged value of each of its keys."""
 
@@ -268,6 +275,10 @@ class Worker(threading.Thread):
                 return CONFLICT, None
             # redis-py also reports this if the connection was lost.
             self.load.note("watch")
+        except IndexError as e:
+            if not found_no_master(e):
+                raise
+            self.load.note("no master")
         except (redis.RedisError, RedisClusterException) as e:
             name = is_retriable(e)
             if name is None:
