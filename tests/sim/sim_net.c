@@ -691,11 +691,25 @@ void sim_net_stop(struct sim_net *net, unsigned node, bool silent)
     }
 }
 
+/* A starved node runs only for moments, which the retries of notified_due can
+ * miss for seconds. It must learn of a new link before it reads from it. */
+static void notify_starved(struct sim_net *net, unsigned node, unsigned peer)
+{
+    const struct sim_net_link *link = link_of(net, node, peer);
+
+    if (net->is_starved[node] && link->connected &&
+        !link->notified[side_of(link, node)]) {
+        sim_clock_after(net->clock, 0, notified_due, net,
+                        stream_name(node, peer, 0), link->epoch);
+    }
+}
+
 void sim_net_pause(struct sim_net *net, unsigned node, bool paused)
 {
     net->paused[node] = paused;
     for (unsigned peer = 1; peer <= net->n_nodes && !paused; peer++) {
         if (peer != node) {
+            notify_starved(net, node, peer);
             pump_from(net, peer, node);
         }
     }
