@@ -500,10 +500,14 @@ static void fire_timeout(struct replica *r, uint64_t now)
     r->driver.timeout_ms = now;
     if (raft_state(&r->raft) == RAFT_CANDIDATE &&
         replica_n_voters_connected(r) < replica_n_voters(r) / 2 + 1) {
-        /* B11: it cannot win, only raise its term and depose the leader when it
-         * is connected again. */
+        /* It cannot win now, and tries soon after a majority has connected. */
         r->driver.timeout_ms = retry_ms;
         return;
+    }
+    if (raft_state(&r->raft) == RAFT_CANDIDATE) {
+        /* B11: if the others ignore it, it would raise its term at each
+         * timeout, and depose the leader as soon as that reaches it. */
+        libraft_return_to_pre_vote(&r->raft);
     }
     if (raft_state(&r->raft) == RAFT_FOLLOWER && !voting_may_campaign(r)) {
         /* libraft clears a leader only by a timeout; while there is one,

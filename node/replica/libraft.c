@@ -92,6 +92,13 @@ void libraft_clear_leader(struct raft *raft)
     raft->follower_state.current_leader.id = 0;
 }
 
+void libraft_return_to_pre_vote(struct raft *raft)
+{
+    assert(raft->state == RAFT_CANDIDATE);
+    raft->candidate_state.in_pre_vote = true;
+    raft->candidate_state.disrupt_leader = false;
+}
+
 void libraft_cancel_transfer(struct raft *raft)
 {
     assert(raft->state == RAFT_LEADER);

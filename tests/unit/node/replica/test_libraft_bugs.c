@@ -337,7 +337,25 @@ static void test_b11_isolated_candidate_keeps_its_term(void **state)
     assert_int_equal(replica_term(s.r), term);
     replica_peer(s.r, 2, true);
     harness_advance(&s, 2000);
-    assert_true(replica_term(s.r) > term);
+    harness_vote(&s, 2, term + 1, true);
+    assert_int_equal(replica_term(s.r), term + 1);
+    harness_close(&s);
+}
+
+/* The others are connected, but have a leader that this node does not hear. */
+static void test_b11_ignored_candidate_keeps_its_term(void **state)
+{
+    uint64_t term;
+    (void)state;
+    harness_open(&s, 1, 3);
+    harness_campaign(&s);
+    harness_vote(&s, 2, replica_term(s.r) + 1, true); /* pre-vote won */
+    harness_settle(&s);
+    term = replica_term(s.r);
+    harness_advance(&s, 5000);
+    assert_int_equal(replica_term(s.r), term);
+    harness_elect(&s);
+    assert_int_equal(replica_term(s.r), term + 1);
     harness_close(&s);
 }
 
@@ -539,6 +557,7 @@ int main(void)
         cmocka_unit_test(test_b9_deadline_is_in_the_future),
         cmocka_unit_test(test_b10_refused_pre_vote_returns_current_term),
         cmocka_unit_test(test_b11_isolated_candidate_keeps_its_term),
+        cmocka_unit_test(test_b11_ignored_candidate_keeps_its_term),
         cmocka_unit_test(test_b12_silent_leader_does_not_block_votes),
         cmocka_unit_test(test_b12_confirmed_leader_loss_starts_election),
         cmocka_unit_test(test_b12_shorter_log_does_not_campaign),
