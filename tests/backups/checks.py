@@ -60,10 +60,11 @@ def check_time(life, place, source):
     time = wanted.next.time - STEP_S / 2 if is_late else wanted.time + STEP_S / 2
     life.note(f'# the time of {wanted}')
     is_known = place.shows_cluster(wanted.cluster, time - 1)
+    must_warn = is_known and not place.has_forgotten(wanted)
     judge(life, place, life.restore(source, '--at', f'@{time:.0f}'), wanted,
           is_known and place.has_period(wanted),
           [m for m in life.moments if is_known and m.cluster == wanted.cluster and
-           any(m.index in h.states for h in place.of(m.cluster))], must_warn=is_known)
+           any(m.index in h.states for h in place.of(m.cluster))], must_warn)
 
 
 def verify(life, place, *words):

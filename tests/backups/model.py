@@ -111,6 +111,13 @@ class Place:
         own = self.of(cluster)
         return own == self.histories or any(h.began <= time for h in own)
 
+    def has_forgotten(self, moment):
+        """Whether a rollback has undone the moment, and no file shows that it ever existed."""
+        ids = self.life.id_of
+        return (all(h.max_index_in_names < moment.index for h in self.of(moment.cluster)) and
+                any(h.cluster > moment.cluster and ids[h.cluster] == ids[moment.cluster]
+                    for h in self.histories))
+
     def of(self, cluster):
         return [h for h in self.histories if h.cluster == cluster]
 
