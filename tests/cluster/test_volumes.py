@@ -8,6 +8,7 @@ import argparse
 import contextlib
 import os
 import random
+import re
 import subprocess
 import sys
 import time
@@ -16,6 +17,7 @@ from testbed import Cluster, Connection, Gateway, Node, Refusal, expect, until
 
 MIB = 1 << 20
 SHARE = 0.3  # docs/STORAGE.md states it
+RETRY_S = 5  # of a snapshot that had no space; docs/STORAGE.md states it
 KEY_BYTES = 64 + 8  # what a key counts in addition to its value
 UNSHARE = ['unshare', '--map-root-user', '--mount']
 
@@ -27,6 +29,17 @@ class DefaultNode(Node):
 
 class Bytes(Connection):
     string = staticmethod(bytes)
+
+
+def free_needed_space(nodes):
+    """Follow the advice of docs/STORAGE.md. False: no node has asked for space."""
+    needs = {node: int(found[-1]) for node in nodes
+             if (found := re.findall(r'snapshot_delayed .*need_bytes=(\d+)', node.logged()))}
+    for node, size in needs.items():
+        filler = node.dir / 'filler'
+        os.truncate(filler, max(0, filler.stat().st_size - size - MIB))
+    time.sleep(RETRY_S * bool(needs))
+    return bool(needs)
 
 
 class Run:
@@ -80,13 +93,22 @@ class Run:
                 return expect(data + n * size > SHARE * self.volume, f'full at {data} bytes')
         return expect(False, 'the volume holds more than its size')
 
-    def delete(self, keys):
+    def delete_all(self, keys):
+        """Return the refused keys."""
+        self.client.send(*(('DEL', key) for key in keys))
+        replies = [self.client.receive() for _ in keys]
+        expect(all(r == 1 or str(r).startswith('NOSPACE') for r in replies), replies)
+        return [key for key, reply in zip(keys, replies) if reply != 1]
+
+    def delete(self, keys, filled=()):
+        """`filled` has the nodes whose volume another program has filled."""
         self.dice.shuffle(keys)
         n = max(self.pipeline, len(keys) // 500)
         for first in range(0, len(keys), n):
-            self.client.send(*(('DEL', key) for key in keys[first:first + n]))
-            replies = {self.client.receive() for _ in keys[first:first + n]}
-            expect(replies == {1}, f'deletion {first} of {len(keys)} gets {replies}')
+            refused = self.delete_all(keys[first:first + n])
+            if refused and free_needed_space(filled):
+                refused, filled = self.delete_all(refused), []
+            expect(not refused, f'deletion {first} of {len(keys)} gets NOSPACE')
 
     def compare(self):
         expect(self.client.call('DBSIZE') == len(self.model), 'the number of keys differs')
@@ -135,7 +157,7 @@ class Run:
             self.client.call('FLUSHALL')
         for filler in fillers:
             os.truncate(filler, max(0, filler.stat().st_size - MIB))
-        self.delete(list(self.model) * (not self.flushes))
+        self.delete(list(self.model) * (not self.flushes), small * self.has_filler)
         self.model = {}
         for filler in fillers:
             os.truncate(filler, min(filler.stat().st_size, self.volume // 2))
