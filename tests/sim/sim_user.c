@@ -36,6 +36,8 @@ struct sim_moment sim_user_now(const struct sim_user *u)
         .us = g->sim->clock.now_us,
         .awake_us = g->sim->clock.now_us - g->frozen_us,
         .n_freezes = g->n_freezes,
+        .ends_freeze =
+            g->n_freezes > 0 && g->sim->clock.now_us < g->thaw_us + 1000,
         .n_failovers = gateway_get_stats(g->gateway).n_failovers,
         .n_gaps = g->n_sessions_lost +
                   sim_cover_counts[SIM_COVER_snapshot_installed]};

@@ -75,6 +75,7 @@ enum sim_step_kind {
 struct sim_moment {
     uint64_t us;
     uint64_t awake_us, n_freezes; /* the first excludes the freezes */
+    bool ends_freeze; /* the timer of the gateway may not have run since */
     uint64_t n_failovers;
     /* Events after which a node lacks the history of changed keys: its start,
      * an installed snapshot, a new session. */

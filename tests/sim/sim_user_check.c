@@ -92,7 +92,8 @@ static bool had_outage(const struct sim_user *u, const struct sim_moment *since)
 static bool is_overdue(const struct sim_user *u, const struct sim_moment *since)
 {
     uint64_t slack_us =
-        1000 + FREEZE_SLACK_US * (u->active.n_freezes - since->n_freezes);
+        1000 + FREEZE_SLACK_US * (u->active.n_freezes - since->n_freezes +
+                                  since->ends_freeze);
 
     return u->owner->may_fail && u->active.awake_us + slack_us >=
                                      since->awake_us + u->owner->wait_ms * 1000;
