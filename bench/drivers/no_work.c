@@ -1,6 +1,6 @@
 /* A server that answers the GET of redis_rates.c without doing any work: it has
- * no keys, and makes each value from the name of its key. Its rate shows what
- * that load and the kernel allow.
+ * no keys, and makes each value from the name of its key. Its rate shows the
+ * cost of that load and of TCP.
  *
  *     no_work PORT
  *

@@ -18,7 +18,7 @@ Valkey  SET and WAITAOF are sent together, with or without a WAIT between them. 
         the primary's request for its offset before it syncs, and reports again only after up to
         1 s. After WAIT, the primary asks a second time, which avoids that pause.
 
-For GET, drivers/no_work.c takes turns too. Its rate shows what the load and the kernel allow."""
+For GET, drivers/no_work.c takes turns too. Its rate shows the cost of the load and of TCP."""
 import argparse
 import contextlib
 import functools
