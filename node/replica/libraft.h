@@ -31,7 +31,7 @@ void libraft_expire_timer(struct raft *raft);
  * knows a leader. */
 void libraft_clear_leader(struct raft *raft);
 /* Make the next attempt of a candidate a pre-vote, which a voter with a leader
- * refuses. Call it only before a timeout: the candidate ignores votes then. */
+ * refuses. Call it only once the timer has expired: it ends the election. */
 void libraft_return_to_pre_vote(struct raft *raft);
 
 /* Cancel a transfer of leadership (RAFT_TRANSFER), so that the leader accepts

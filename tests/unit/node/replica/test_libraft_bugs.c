@@ -336,7 +336,9 @@ static void test_b11_isolated_candidate_keeps_its_term(void **state)
     harness_advance(&s, 5000);
     assert_int_equal(replica_term(s.r), term);
     replica_peer(s.r, 2, true);
-    harness_advance(&s, 2000);
+    harness_clear_sent(&s);
+    harness_advance(&s, 80); /* a quarter of the election timeout has passed */
+    assert_int_equal(harness_count(&s, 2, WIRE_REQUEST_VOTE), 1);
     harness_vote(&s, 2, term + 1, true);
     assert_int_equal(replica_term(s.r), term + 1);
     harness_close(&s);
@@ -356,6 +358,23 @@ static void test_b11_ignored_candidate_keeps_its_term(void **state)
     assert_int_equal(replica_term(s.r), term);
     harness_elect(&s);
     assert_int_equal(replica_term(s.r), term + 1);
+    harness_close(&s);
+}
+
+static void test_b11_second_attempt_does_not_disrupt_a_leader(void **state)
+{
+    const struct raft_request_vote *request;
+    (void)state;
+    harness_follow(&s, 3);
+    replica_peer(s.r, 2, false);
+    harness_leader_lost(&s, 3, 3);
+    harness_advance(&s, 14);
+    request = &harness_last(&s, 3, WIRE_REQUEST_VOTE)->as.raft.request_vote;
+    assert_true(request->disrupt_leader);
+    harness_advance(&s, 2000);
+    request = &harness_last(&s, 3, WIRE_REQUEST_VOTE)->as.raft.request_vote;
+    assert_true(request->pre_vote);
+    assert_false(request->disrupt_leader);
     harness_close(&s);
 }
 
@@ -558,6 +577,7 @@ int main(void)
         cmocka_unit_test(test_b10_refused_pre_vote_returns_current_term),
         cmocka_unit_test(test_b11_isolated_candidate_keeps_its_term),
         cmocka_unit_test(test_b11_ignored_candidate_keeps_its_term),
+        cmocka_unit_test(test_b11_second_attempt_does_not_disrupt_a_leader),
         cmocka_unit_test(test_b12_silent_leader_does_not_block_votes),
         cmocka_unit_test(test_b12_confirmed_leader_loss_starts_election),
         cmocka_unit_test(test_b12_shorter_log_does_not_campaign),
