@@ -322,15 +322,20 @@ static void test_b10_refused_pre_vote_returns_current_term(void **state)
     harness_close(&s);
 }
 
-static void test_b11_isolated_candidate_keeps_its_term(void **state)
+/* Returns the term in which node 1 then asks for votes. */
+static uint64_t open_and_win_pre_vote(void)
 {
-    uint64_t term;
-    (void)state;
     harness_open(&s, 1, 3);
     harness_campaign(&s);
-    harness_vote(&s, 2, replica_term(s.r) + 1, true); /* pre-vote won */
+    harness_vote(&s, 2, replica_term(s.r) + 1, true);
     harness_settle(&s);
-    term = replica_term(s.r);
+    return replica_term(s.r);
+}
+
+static void test_b11_isolated_candidate_keeps_its_term(void **state)
+{
+    uint64_t term = open_and_win_pre_vote();
+    (void)state;
     replica_peer(s.r, 2, false);
     replica_peer(s.r, 3, false);
     harness_advance(&s, 5000);
@@ -347,13 +352,8 @@ static void test_b11_isolated_candidate_keeps_its_term(void **state)
 /* The others are connected, but have a leader that this node does not hear. */
 static void test_b11_ignored_candidate_keeps_its_term(void **state)
 {
-    uint64_t term;
+    uint64_t term = open_and_win_pre_vote();
     (void)state;
-    harness_open(&s, 1, 3);
-    harness_campaign(&s);
-    harness_vote(&s, 2, replica_term(s.r) + 1, true); /* pre-vote won */
-    harness_settle(&s);
-    term = replica_term(s.r);
     harness_advance(&s, 5000);
     assert_int_equal(replica_term(s.r), term);
     harness_elect(&s);
