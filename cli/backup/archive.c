@@ -157,6 +157,23 @@ int archive_read_manifest(const char *dir, struct snapshot_manifest *out,
     return read_latest(dir, out, &is_stale, info);
 }
 
+bool archive_advise_saved_manifest(const char *chain, struct err_info *info)
+{
+    struct snapshot_manifest m = {.n_files = 0};
+    char latest[SAVED_SIZE] = "";
+    bool is_intact =
+        (info->code == ERR_NOTFOUND || info->code == ERR_CORRUPT) &&
+        file_list(chain, take_saved, latest) == 0 && latest[0] != '\0' &&
+        read_manifest(chain, latest, &m, NULL) == 0;
+    snapshot_manifest_clear(&m);
+    if (is_intact) {
+        err_set(info, info->code,
+                "%.250s/MANIFEST is %s; replace it by a copy of %s", chain,
+                info->code == ERR_NOTFOUND ? "missing" : "damaged", latest);
+    }
+    return is_intact;
+}
+
 static int take_index(void *ctx, const char *name)
 {
     uint64_t *last = ctx;

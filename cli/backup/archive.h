@@ -45,6 +45,9 @@ bool archive_is_chain(const char *dir);
  * ERR_NOMEM. */
 int archive_read_manifest(const char *dir, struct snapshot_manifest *out,
                           struct err_info *info);
+/* If a chain's MANIFEST is missing or damaged as *info says, but its latest
+ * saved version is intact, name that version in *info. False: it is not. */
+bool archive_advise_saved_manifest(const char *chain, struct err_info *info);
 /* Return the highest index in the names of a chain's files; 0: unknown. */
 uint64_t archive_max_index_in_names(const char *chain);
 /* Whether a chain has all its files. *begun is when the first was received: the

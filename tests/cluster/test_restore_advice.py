@@ -190,6 +190,50 @@ class Advice(Case):
         self.restore(*self.advice(r'choose another (--history)', said), old.name, into=new)
         self.check_users(new)
 
+    def add_history(self, folder):
+        history, = self.c.dir.glob(f'{folder}/history-*')
+        history.rename(self.dir / history.name)
+
+    def test_other_history_replaces_a_damaged_log(self):
+        with contextlib.ExitStack() as backups:
+            for self.dir in self.c.dir / 'other', self.dir:
+                backups.enter_context(self.following())
+            self.node.call('SET', 'user:1', 'followed')
+            index, moment = self.node.info()['raft_applied_index'], int(time.time()) + 1
+            until(lambda: time.time() > moment, 'that second has begun')
+        self.add_history('other')
+        for words in [], ['--at', index], ['--at', f'@{moment}']:
+            with self.subTest(words):
+                self.node.call('FLUSHALL')
+                chosen = self.advice(r'using (--history \S+)', self.restore('--dry-run', *words))
+                file = max(self.dir.glob(f'{chosen[1]}/log/*/*.lz4'))
+                intact = file.read_bytes()
+                file.write_bytes(bytes(20) + intact[20:])
+                self.assertIn(file.name, self.restore(*chosen, *words, code=3))
+                self.assertIn(file.name, self.restore(*words))
+                self.assertEqual(self.node.call('GET', 'user:1'), 'followed')
+                file.write_bytes(intact)
+
+    def test_saved_version_replaces_a_lost_manifest(self):
+        with self.following():
+            self.node.call('SET', 'user:1', 'old')
+        self.dir.rename(self.c.dir / 'old')
+        with self.following():
+            self.node.call('SET', 'user:1', 'new')
+            moment = int(time.time()) + 1
+            until(lambda: time.time() > moment, 'that second has begun')
+        manifest, = self.dir.glob('history-*/chain-*/MANIFEST')
+        self.add_history('old')
+        for lose in manifest.unlink, lambda: manifest.write_text('damaged'):
+            for words, code in ([], 3), (['--at', f'@{moment}'], 1):
+                lose()
+                self.node.call('FLUSHALL')
+                said = self.restore(*words, code=code)
+                saved, = self.advice(re.escape(str(manifest)) + r' is .* a copy of (\S+)', said)
+                shutil.copy(manifest.with_name(saved), manifest)
+                self.restore(*words)
+                self.assertEqual(self.node.call('GET', 'user:1'), 'new')
+
     def test_interrupted_first_upload_is_passed_over(self):
         index = json.loads(self.c.ctl('backup -o json', self.dir))['index']
         old, = self.dir.glob('history-*')

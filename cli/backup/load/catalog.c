@@ -114,6 +114,8 @@ static int add_chain(struct catalog *c, struct catalog_history *h,
     chain->number = number;
     (void)snprintf(chain->path, sizeof chain->path, "%s", path);
     int rv = archive_read_manifest(path, &chain->manifest, &why);
+    chain->has_saved_manifest =
+        rv != 0 && archive_advise_saved_manifest(path, &why);
     for (unsigned i = 0; i < chain->manifest.n_files; i++) {
         rv = rv == 0 ? check_size(c, h, at, i, &why) : rv;
         h->states[h->n_states++] =
@@ -271,7 +273,7 @@ static void clear(struct catalog_history *h)
     }
     h->n_states = 0;
     h->unreadable.code = h->damage.code = 0;
-    h->has_time = false;
+    h->has_time = h->has_damaged_log = false;
     log_dir_close(&h->log);
 }
 

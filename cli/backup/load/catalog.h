@@ -34,8 +34,10 @@ struct catalog_chain {
     char path[FILE_PATH_MAX];
     struct snapshot_manifest manifest; /* has no files if it is unreadable */
     struct err_info damage;            /* the first; code 0: none */
-    /* Without a manifest: the highest index in the names of its files. */
+    /* Without a manifest: the highest index in the names of its files, and
+     * whether `damage` names a saved version that can replace it. */
     uint64_t max_index_in_names;
+    bool has_saved_manifest;
 };
 
 /* The end of one file of a chain. It needs that file and all earlier ones. */
@@ -65,6 +67,7 @@ struct catalog_history {
     struct log_dir log;
     struct err_info unreadable; /* it cannot be listed; code 0: it can */
     struct err_info damage;     /* the first in any chain; code 0: none */
+    bool has_damaged_log;       /* a load has needed a damaged log file */
     /* Set by catalog_read_start: the log has never had earlier entries. */
     bool log_has_start;
     /* Set by catalog_find_time. */

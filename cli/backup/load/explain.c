@@ -92,7 +92,8 @@ static bool hides_others(const struct catalog *c, const struct plan_request *r,
 {
     return r->history == NULL && c->n_histories > 1 &&
            c->histories[p->history].n_states == 0 &&
-           (p->verdict == PLAN_DAMAGED || p->verdict == PLAN_MAY_BE_NEWER);
+           (p->verdict == PLAN_DAMAGED || p->verdict == PLAN_MAY_BE_NEWER) &&
+           !c->histories[p->history].chains[p->chain].has_saved_manifest;
 }
 
 int explain_verdict(struct catalog *c, const struct plan_request *r,
@@ -129,7 +130,7 @@ int explain_verdict(struct catalog *c, const struct plan_request *r,
                              "'concordctl verify' lists");
     case PLAN_MAY_BE_NEWER:
         return err_set(info, ERR_CORRUPT,
-                       "%.200s may have the state, but: %.200s; give --at an "
+                       "%.200s may have the state, but: %.300s; give --at an "
                        "index that 'concordctl verify' lists",
                        h->chains[p->chain].path,
                        h->chains[p->chain].damage.message);
@@ -184,6 +185,18 @@ void explain_replay(struct catalog *c, struct catalog_history *h,
                    r->checked_index);
     err_add(info, advice);
     add_next(c, h, s->index, info);
+}
+
+void explain_other_damage(const struct catalog *c,
+                          const struct catalog_history *chosen)
+{
+    for (size_t i = 0; i < c->n_histories; i++) {
+        const struct catalog_history *h = &c->histories[i];
+        if (h != chosen && h->damage.code != 0) {
+            explain_warn(c, "another history may have had that state: %s",
+                         h->damage.message);
+        }
+    }
 }
 
 void explain_lineage(const struct catalog *c, const struct catalog_history *h)

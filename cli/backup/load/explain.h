@@ -25,6 +25,10 @@ int explain_short(struct catalog *c, struct catalog_history *h,
 void explain_replay(struct catalog *c, struct catalog_history *h,
                     const struct state *s, const struct rebuild_replay *r,
                     struct err_info *info);
+/* After the chosen history has failed, print a warning for each other one that
+ * is damaged, because the planner may have passed over it for that reason. */
+void explain_other_damage(const struct catalog *c,
+                          const struct catalog_history *chosen);
 /* Print a warning if a state comes from another sequence of writes than the
  * log, as after a restart from older disks. */
 void explain_lineage(const struct catalog *c, const struct catalog_history *h);

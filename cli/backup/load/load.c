@@ -269,6 +269,7 @@ int load_state(struct load *l, struct state *out, struct err_info *info)
         catalog_want_range(c, h, h->states[l->plan.state].index + 1,
                            l->plan.last_index);
         rv = catalog_fetch(c, h) ? load_history(l, out, info) : rv;
+        h->has_damaged_log = rv == ERR_CORRUPT;
     }
     if (rv == 0) {
         (void)snprintf(out->history, sizeof out->history, "%s", h->name);
@@ -314,6 +315,10 @@ static int load_backup(struct load *l, const char *source, struct state *s,
             return rv;
         }
         rv = load_state(l, s, info);
+    }
+    if ((rv == ERR_CORRUPT || rv == ERR_NOTFOUND) &&
+        l->request.history == NULL) {
+        explain_other_damage(&l->catalog, l->history);
     }
     for (size_t i = 1; i < l->catalog.n_histories &&
                        (rv == ERR_CORRUPT || rv == ERR_NOTFOUND ||

@@ -270,7 +270,8 @@ static bool is_candidate(const struct comparison *c,
 }
 
 /* Return how near a history gets to the limit of --at, as an index or as a
- * time. */
+ * time. A damaged log keeps it just short of the limit, so that it loses only
+ * to a history that has the exact moment. */
 static uint64_t reach(const struct comparison *c,
                       const struct catalog_history *h)
 {
@@ -281,15 +282,16 @@ static uint64_t reach(const struct comparison *c,
         return 0;
     }
     struct plan_period p = plan_period(h, i);
+    uint64_t lack = h->has_damaged_log ? 1 : 0;
     return limit.clock_ms == UINT64_MAX
-               ? number_min(p.last_index, state_limit_last(limit))
+               ? number_min(p.last_index, state_limit_last(limit) - lack)
                : number_min(number_max(p.last_ms, clock_of(h, i, c->need)),
-                            limit.clock_ms);
+                            limit.clock_ms - lack);
 }
 
 static bool is_intact(const struct catalog_history *h)
 {
-    return h->n_states > 0 && h->damage.code == 0;
+    return h->n_states > 0 && h->damage.code == 0 && !h->has_damaged_log;
 }
 
 static bool is_clearly_later(struct last_write a, struct last_write b)
