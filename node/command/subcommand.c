@@ -16,7 +16,8 @@ const struct command_subcommand command_subcommands_client[] = {
     {"CACHING", 3, COMMAND_SETS_CONNECTION}, {"GETNAME", 2, REPORTS},
     {"GETREDIR", 2, REPORTS}, {"HELP", 2, REPORTS}, {"ID", 2, REPORTS},
     {"INFO", 2, REPORTS}, {"KILL", -3, ADMIN}, {"LIST", -2, ADMIN | REPORTS},
-    {"NO-EVICT", 3, ADMIN}, {"NO-TOUCH", 3, 0}, {"PAUSE", -3, ADMIN},
+    {"NO-EVICT", 3, ADMIN | REPORTS}, /* it has no effect */
+    {"NO-TOUCH", 3, 0}, {"PAUSE", -3, ADMIN},
     {"REPLY", 3, 0}, {"SETINFO", 4, COMMAND_SETS_CONNECTION},
     {"SETNAME", 3, COMMAND_SETS_CONNECTION},
     {"TRACKING", -3, COMMAND_SETS_CONNECTION}, {"TRACKINGINFO", 2, REPORTS},

@@ -185,6 +185,27 @@ static void test_gateway_read_before_a_lost_admin_command_succeeds(void **state)
     assert_int_equal(take_requests("CONFIG"), 0);
 }
 
+/* Libraries send it when they connect, although it needs an operator's right.
+ */
+static void test_gateway_lost_client_no_evict_is_repeated(void **state)
+{
+    struct caller *c = open_client("INCR n\n");
+
+    (void)state;
+    put_status(0, LEADS, 1);
+    put_changed("+OK\r\n");
+    put_to(c, LINK_REPLY, ":1\r\n");
+    caller_input(c, bytes_of("CLIENT NO-EVICT ON\n"));
+    gateway_check_flush(gateway);
+    assert_int_equal(take_requests("CLIENT"), 1);
+    gateway_node_failed(gateway, 0, "closed");
+    put_status(1, LEADS, 2);
+    put_changed("+OK\r\n");
+    assert_int_equal(take_requests("CLIENT"), 1);
+    put_to(c, LINK_REPLY, "+OK\r\n");
+    expect(c, ":1\r\n+OK\r\n");
+}
+
 static void test_gateway_silent_node_gets_no_request(void **state)
 {
     (void)state;
@@ -227,6 +248,7 @@ int main(void)
         TEST(test_gateway_write_just_before_a_timeout_is_delayed),
         TEST(test_gateway_pipe_that_ends_during_a_slow_commit_runs),
         TEST(test_gateway_read_before_a_lost_admin_command_succeeds),
+        TEST(test_gateway_lost_client_no_evict_is_repeated),
         TEST(test_gateway_silent_node_gets_no_request),
         TEST(test_gateway_busy_client_that_closes_in_an_outage_is_dropped),
     };
