@@ -411,14 +411,20 @@ static bool has_that_time(const struct comparison *c,
                           const struct catalog_history *h,
                           const struct catalog_history *best)
 {
-    if (plan_is_same_cluster(h, best)) {
-        /* After a rollback, h lacks the writes that were made by then. */
-        return reach(c, h) > reach(c, best) &&
-               index_by(c, h, AT_LEAST) >= index_by(c, best, AT_MOST);
-    }
     size_t i = state_by(h, c->request->limit, c->need);
-    return i != none && !plan_is_connected(c->request, best) &&
-           clock_of(h, i, c->need) > written_until_ms(c, best, h);
+    if (i == none) {
+        return false;
+    }
+    uint64_t clock_ms = clock_of(h, i, c->need);
+    if (plan_is_same_cluster(h, best)) {
+        /* With a lower index, h follows a rollback. It is right only if a write
+         * shows that the rollback was over by then. */
+        return reach(c, h) > reach(c, best) &&
+               (index_by(c, h, AT_LEAST) >= index_by(c, best, AT_MOST) ||
+                clock_ms > last_write(c, best).clock_ms);
+    }
+    return !plan_is_connected(c->request, best) &&
+           clock_ms > written_until_ms(c, best, h);
 }
 
 /* Whether the user must be told that `other` may have later writes. */
