@@ -72,6 +72,24 @@ static void test_blocked_waiting_writes_nothing(void **state)
     assert_int_equal(service_deadline_ms(n->service), UINT64_MAX);
 }
 
+static void test_blocked_move_affects_a_watch_only_when_it_runs(void **state)
+{
+    struct node *n = open_leader(state);
+
+    for (int pushes = 0; pushes < 2; pushes++) {
+        run(n->b, "WATCH m", "+OK\r\n");
+        if (pushes) {
+            run(n->b, "RPUSH l x", ":1\r\n");
+        } else {
+            block(n->a, "BRPOPLPUSH l m 0");
+        }
+        run(n->b, "MULTI", "+OK\r\n");
+        run(n->b, "LLEN m", "+QUEUED\r\n");
+        run(n->b, "EXEC", pushes ? "*-1\r\n" : "*1\r\n:0\r\n");
+    }
+    expect(n->a, "$1\r\nx\r\n");
+}
+
 static void test_blocked_present_element_needs_no_barrier(void **state)
 {
     struct node *n = open_leader(state);
@@ -764,6 +782,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(test_blocked_replies_match_redis),
         TEST(test_blocked_waiting_writes_nothing),
+        TEST(test_blocked_move_affects_a_watch_only_when_it_runs),
         TEST(test_blocked_present_element_needs_no_barrier),
         TEST(test_blocked_push_during_the_barrier_is_found),
         TEST(test_blocked_each_command_is_woken),
