@@ -250,20 +250,6 @@ void compaction_update_budget(struct snapshots *s)
         facts.live_bytes < c->live_peak - c->live_peak / CHANGED_PART;
 }
 
-void compaction_measure(struct snapshots *s, bool is_new_base)
-{
-    struct compaction *c = &s->compaction;
-    bool did_fit = c->base_fits;
-    uint64_t available;
-    c->live_peak = is_new_base ? 0 : c->live_peak;
-    compaction_update_budget(s);
-    c->base_fits = file_free_bytes(s->dir, &available) != 0 ||
-                   available >= c->likely_base_bytes;
-    if (c->base_fits && !did_fit && !c->has_failed) {
-        c->retry_ms = 0; /* it has waited for this space */
-    }
-}
-
 bool compaction_base_helps(const struct snapshots *s)
 {
     return s->compaction.has_changed_much && s->compaction.base_fits;
@@ -324,16 +310,48 @@ static uint64_t next_file_bytes(const struct snapshots *s)
 
 /* The log can hold more data than the disk could without compression, and only
  * a snapshot releases it. So the lower of two estimates counts. */
+static uint64_t needed_bytes(const struct snapshots *s)
+{
+    if (disk_is_outgrown(s)) {
+        return base_bytes_max(s);
+    }
+    return number_min(next_file_bytes(s), snapshotter_takes_changes(s)
+                                              ? added_bytes(s)
+                                              : base_bytes_max(s));
+}
+
+void compaction_measure_disk(struct snapshots *s)
+{
+    struct compaction *c = &s->compaction;
+    uint64_t available;
+    if (file_free_bytes(s->dir, &available) != 0) {
+        available = UINT64_MAX;
+    }
+    c->base_fits = available >= c->likely_base_bytes;
+    if (c->is_delayed && available >= c->needed_bytes) {
+        c->is_delayed = false;
+        c->retry_ms = 0;
+    }
+}
+
+void compaction_measure(struct snapshots *s, bool is_new_base)
+{
+    struct compaction *c = &s->compaction;
+    c->live_peak = is_new_base ? 0 : c->live_peak;
+    compaction_update_budget(s);
+    if (c->is_delayed) {
+        c->needed_bytes = needed_bytes(s);
+    }
+    compaction_measure_disk(s);
+}
+
 bool compaction_has_space(struct snapshots *s)
 {
-    uint64_t need = number_min(next_file_bytes(s), snapshotter_takes_changes(s)
-                                                       ? added_bytes(s)
-                                                       : base_bytes_max(s));
-    uint64_t available;
-    if (disk_is_outgrown(s)) {
-        need = base_bytes_max(s);
-    }
-    if (file_free_bytes(s->dir, &available) != 0 || available >= need) {
+    uint64_t need = needed_bytes(s), available;
+    s->compaction.needed_bytes = need;
+    s->compaction.is_delayed =
+        file_free_bytes(s->dir, &available) == 0 && available < need;
+    if (!s->compaction.is_delayed) {
         return true; /* if unknown, the write reports it */
     }
     s->compaction.stats.n_without_space++;

@@ -93,6 +93,8 @@ int snapshots_check_growth(struct snapshots *s, uint64_t queued_bytes,
         return queued_bytes + size <= limit ? 0 : ERR_BUSY;
     }
     s->disk.wanted_bytes = number_max(s->disk.wanted_bytes, need);
+    /* Space that was freed since the last tick can prevent the refusal. */
+    compaction_measure_disk(s);
     update(s);
     return (ends_job || !s->disk.is_full) && may_fit_soon(s, need, ends_job)
                ? ERR_BUSY

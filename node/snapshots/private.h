@@ -32,6 +32,8 @@ struct compaction {
     /* Stored, because a running trial cannot read the size of the store. */
     bool has_changed_much, base_fits;
     uint64_t likely_base_bytes;
+    uint64_t needed_bytes; /* of the next snapshot, while is_delayed */
+    bool is_delayed;       /* it waits for that much free space */
     bool requested;
     bool is_due;     /* it starts when the paused entry has been applied */
     bool has_failed; /* the last one */
@@ -177,8 +179,8 @@ void compaction_failed(struct compaction *c, uint64_t now_ms,
 /* Another state replaced the one that was counted. */
 void compaction_reset(struct compaction *c);
 void compaction_reset_stats(struct compaction *c);
-/* Whether the disk has space for the next snapshot. If not, none is taken for a
- * while. */
+/* Whether the disk has space for the next snapshot. If not, it is delayed
+ * until the space is free. */
 bool compaction_has_space(struct snapshots *s);
 /* Whether the chain is far larger than a new base would be. */
 bool compaction_has_shrunk(const struct snapshots *s);
@@ -191,6 +193,9 @@ void compaction_update_budget(struct snapshots *s);
 /* The same, and find out whether a base fits. is_new_base: one has just
  * replaced all files. */
 void compaction_measure(struct snapshots *s, bool is_new_base);
+/* Compare the free space with the sizes of the last compaction_measure. It does
+ * not read the store, so a running trial may call it. */
+void compaction_measure_disk(struct snapshots *s);
 /* Whether a base is expected to fit, and to free space. */
 bool compaction_base_helps(const struct snapshots *s);
 /* Whether a snapshot can start, and would free space. */

@@ -299,6 +299,45 @@ static void test_compaction_after_a_base_without_space_takes_delta(void **state)
     fake_close(&n);
 }
 
+/* Change a fifth of 2 MB of data, and leave no space for their snapshot. */
+static void delay_a_snapshot(void)
+{
+    fake_open(&n, 1, SEGMENT / 16);
+    n.options.snapshot_log_bytes = 0;
+    change_keys(0, 100, false);
+    assert_int_equal(snapshots_take(n.s), 0);
+    fake_settle(&n);
+    change_keys(0, 20, false);
+    fault_file_limit_free(VALUE);
+    assert_int_equal(snapshots_compact(n.s), 0);
+    fake_advance(&n, 10 * FAKE_TICK_MS);
+    assert_int_equal(fake_stats(&n).n_without_space, 1);
+}
+
+static void test_compaction_starts_when_its_space_is_free(void **state)
+{
+    (void)state;
+    delay_a_snapshot();
+    fault_file_limit_free(40 * VALUE); /* for a delta, but not for a base */
+    fake_advance(&n, 2 * FAKE_TICK_MS);
+    assert_int_equal(fake_status(&n).index, n.view.applied_index);
+    assert_int_equal(n.s->chain.n_files, 2);
+    fault_file_limit_free(UINT64_MAX);
+    fake_close(&n);
+}
+
+static void test_write_sees_space_that_was_freed_since_the_tick(void **state)
+{
+    (void)state;
+    delay_a_snapshot();
+    assert_int_equal(snapshots_check_growth(n.s, 0, VALUE, true), ERR_NOSPACE);
+    fault_file_limit_free(UINT64_MAX);
+    assert_int_equal(snapshots_check_growth(n.s, 0, VALUE, true), ERR_BUSY);
+    fake_advance(&n, 2 * FAKE_TICK_MS);
+    assert_int_equal(snapshots_check_growth(n.s, 0, VALUE, true), 0);
+    fake_close(&n);
+}
+
 /* A fast writer could otherwise fill the disk between two ticks. */
 static void test_compaction_reserve_grows_with_the_data_at_once(void **state)
 {
@@ -466,6 +505,8 @@ int main(void)
         cmocka_unit_test(test_compaction_of_deletions_keeps_the_base_estimate),
         cmocka_unit_test(
             test_compaction_after_a_base_without_space_takes_delta),
+        cmocka_unit_test(test_compaction_starts_when_its_space_is_free),
+        cmocka_unit_test(test_write_sees_space_that_was_freed_since_the_tick),
         cmocka_unit_test(test_compaction_requested_twice_is_done_once),
         cmocka_unit_test(test_compaction_is_recorded_in_histograms),
         cmocka_unit_test(test_compaction_is_limited_to_its_rate),
