@@ -29,16 +29,20 @@ struct edit {
     uint64_t new_id;     /* 0: as it is */
 };
 
-static bool can_append(struct replica *r, uint64_t id)
+static bool is_connected(struct replica *r, uint64_t id)
 {
     const struct replica_peer *peer = replica_find_peer(r, id);
+    return peer != NULL && peer->connected;
+}
+
+static bool can_append(struct replica *r, uint64_t id)
+{
     raft_index match = 0;
     if (id == r->options.id) {
         return raftlog_persisted_index(r->log) >= r->membership.probe_index;
     }
     raft_match_index(&r->raft, id, &match);
-    return peer != NULL && peer->connected &&
-           match >= r->membership.probe_index;
+    return is_connected(r, id) && match >= r->membership.probe_index;
 }
 
 /* Whether a change may start now. */
@@ -324,11 +328,13 @@ int replica_member_promote(struct replica *r, uint64_t id,
     }
     raft_match_index(&r->raft, id, &match);
     if (!has_caught_up(r, id, match)) {
-        return err_set(info, ERR_AGAIN,
-                       "node %llu has %llu of %llu entries; retry when it has "
-                       "caught up",
-                       member_number(id), match,
-                       (unsigned long long)r->apply.commit);
+        return err_set(
+            info, ERR_AGAIN,
+            "node %llu has %llu of %llu entries%s; retry when it "
+            "has caught up",
+            member_number(id), match, (unsigned long long)r->apply.commit,
+            is_connected(r, id) ? ""
+                                : ", and is down or cut off from the leader");
     }
     return submit_edit(r, &edit, NULL, info);
 }

@@ -399,9 +399,13 @@ static void test_membership_learner_is_promoted_under_writes(void **state)
     harness_open(&s, 1, 1);
     harness_settle(&s);
     assert_int_equal(replica_member_add(s.r, 2, "node2:1", &info), 0);
+    harness_settle(&s);
+    assert_int_equal(replica_member_promote(s.r, 2, &info), ERR_AGAIN);
+    assert_non_null(strstr(info.message, "is down"));
     replica_peer(s.r, 2, true);
     harness_settle(&s);
     assert_int_equal(replica_member_promote(s.r, 2, &info), ERR_AGAIN);
+    assert_null(strstr(info.message, "is down"));
     before = s.r->apply.commit;
     harness_propose(&s, "k", "v"); /* it lacks this one */
     harness_settle(&s);
