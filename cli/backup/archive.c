@@ -157,14 +157,23 @@ int archive_read_manifest(const char *dir, struct snapshot_manifest *out,
     return read_latest(dir, out, &is_stale, info);
 }
 
+/* Read the latest saved version of a chain's MANIFEST, and set its name. */
+static int read_saved(const char *chain, char name[SAVED_SIZE],
+                      struct snapshot_manifest *out)
+{
+    name[0] = '\0';
+    int rv = file_list(chain, take_saved, name);
+    rv = rv == 0 && name[0] == '\0' ? ERR_NOTFOUND : rv;
+    return rv == 0 ? read_manifest(chain, name, out, NULL) : rv;
+}
+
 bool archive_advise_saved_manifest(const char *chain, struct err_info *info)
 {
     struct snapshot_manifest m = {.n_files = 0};
-    char latest[SAVED_SIZE] = "";
+    char latest[SAVED_SIZE];
     bool is_intact =
         (info->code == ERR_NOTFOUND || info->code == ERR_CORRUPT) &&
-        file_list(chain, take_saved, latest) == 0 && latest[0] != '\0' &&
-        read_manifest(chain, latest, &m, NULL) == 0;
+        read_saved(chain, latest, &m) == 0;
     snapshot_manifest_clear(&m);
     if (is_intact) {
         err_set(info, info->code,
@@ -306,12 +315,10 @@ int archive_save_manifest(const char *chain, struct err_info *info)
 int archive_restore_manifest(const char *chain)
 {
     struct snapshot_manifest m = {.n_files = 0};
-    char latest[SAVED_SIZE] = "", path[FILE_PATH_MAX];
+    char latest[SAVED_SIZE], path[FILE_PATH_MAX];
     void *data = NULL;
     size_t size = 0;
-    int rv = file_list(chain, take_saved, latest);
-    rv = rv == 0 && latest[0] == '\0' ? ERR_NOTFOUND : rv;
-    rv = rv == 0 ? read_manifest(chain, latest, &m, NULL) : rv;
+    int rv = read_saved(chain, latest, &m);
     rv = rv == 0 ? snapshot_manifest_encode(&m, &data, &size) : rv;
     rv = rv == 0 ? file_path(path, chain, "MANIFEST") : rv;
     rv = rv == 0 ? file_replace(path, data, size) : rv;
