@@ -254,13 +254,19 @@ class Recovery(unittest.TestCase):
         node.start()
         self.agree(node)
         node.add_data(8)
+        node.inline(*(f'SET spare{i} 1' for i in range(10)))
         self.back_up(node)
-        node.inline('SET unsaved 1')  # the full disk may refuse all further writes
-        fill(disk / 'filler')
-        until(lambda: node.add_data(20) or '-NOSPACE' in node.inline(f'SET b {"x" * 30000}'))
-        self.assertTrue(self.back_up(node)['from_log'])
-        self.expect_backup_of(node)
-        (disk / 'filler').unlink()
+        for i in range(10):  # the node frees files of its own, after which a snapshot may fit
+            fill(disk / f'filler{i}')
+            node.inline(f'DEL spare{i}')  # the full disk may refuse all other writes
+            until(lambda: node.add_data(20) or '-NOSPACE' in node.inline(f'SET b {"x" * 30000}'))
+            from_log = self.back_up(node)['from_log']
+            self.expect_backup_of(node)
+            if from_log:
+                break
+        self.assertTrue(from_log)
+        for filler in disk.glob('filler*'):
+            filler.unlink()
         until(lambda: '+OK' in node.inline('DEL data1', 'SET later 1'))
         result = self.back_up(node)
         self.assertEqual((result['from_log'], result['notes']), (False, ''))
