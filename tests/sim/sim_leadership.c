@@ -63,6 +63,18 @@ static bool is_able(const struct run *r, unsigned id)
            n_reached(r, id, true) > r->n_nodes / 2;
 }
 
+/* Whether a majority hears a leader in time. A slow node receives its
+ * heartbeats late, and may take it for silent. */
+static bool is_heard(const struct run *r, unsigned id)
+{
+    unsigned n = 0;
+
+    for (unsigned to = 1; to <= r->n_nodes; to++) {
+        n += reaches(r, id, to) && !r->is_slow[to];
+    }
+    return n > r->n_nodes / 2;
+}
+
 /* An able node of the highest priority that no cut affects; 0: none. */
 static unsigned find_ideal(const struct run *r, unsigned except)
 {
@@ -102,6 +114,9 @@ static const char *judge_change(const struct run *r, unsigned from, unsigned to)
         return r->event == EVENT_NOTHING && r->has_failed[to] && ideal != 0
                    ? "it has had to give up before"
                    : NULL;
+    }
+    if (!is_heard(r, from)) {
+        return NULL;
     }
     COVER(leaders_priority_moved);
     if (!is_able(r, to)) {
