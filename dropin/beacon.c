@@ -21,8 +21,6 @@
 #include "util/password.h"
 
 struct beacon {
-    /* The command line (`words`) and the password with which the server
-     * starts. */
     const struct launch *launch;
     const char *dir;
     char fields[N_BEACON_FIELDS][PASSWORD_MAX + 1];
@@ -79,8 +77,6 @@ static void set_own_address(struct beacon *b, const char *port)
     freeifaddrs(all);
 }
 
-/* s holds the directives of the Redis configuration. The local address is for
- * the server's network namespace, and the remote one for other containers. */
 static void describe_node(struct beacon *b, const struct settings *s)
 {
     const char *listen = b->launch->listen, *port = strrchr(listen, ':');
@@ -185,7 +181,6 @@ void beacon_publish(const struct settings *s, const struct launch *l,
                     const char *dir)
 {
     static struct beacon b;
-    /* The container image sets this variable to the path of its data volume. */
     const char *volume = getenv(BEACON_VOLUME);
 
     if (volume == NULL || volume[0] == '\0') {
@@ -198,7 +193,6 @@ void beacon_publish(const struct settings *s, const struct launch *l,
     } else {
         describe_node(&b, s);
     }
-    /* The namespaces identify this container. BEACON_MEMORY is /dev/shm. */
     if (readlink("/proc/self/ns/mnt", b.fields[BEACON_CONTAINER], 64) < 0 ||
         readlink("/proc/self/ns/net", b.fields[BEACON_NETWORK], 64) < 0 ||
         !publish(&b, BEACON_MEMORY, true)) {

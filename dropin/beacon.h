@@ -6,9 +6,9 @@
 
 #include "dropin/launch.h"
 
-/* s is the Redis configuration, and l the command line of the server. Call it
- * in `dir`, the working directory. It leaves descriptors open for the server. A
- * failure is only logged, because the server does not need a beacon. */
+/* Call it in `dir`, the working directory. It leaves descriptors open for the
+ * server. A failure is only logged, because the server does not need a beacon.
+ */
 void beacon_publish(const struct settings *s, const struct launch *l,
                     const char *dir);
 

@@ -1,5 +1,5 @@
 /* Starts the other programs of ConcordKV as child processes of
- * concordkv-dropin, the replacement for redis-server. */
+ * concordkv-dropin. */
 #ifndef DROPIN_CHILD_H
 #define DROPIN_CHILD_H
 

@@ -1,7 +1,7 @@
 /* The configuration directives of Redis and Valkey, and whether
- * concordkv-dropin, the replacement for redis-server, applies, ignores or
- * refuses each; see directives.h. A directive that is OF_NODE is applied by a
- * node, and ignored by a gateway (a proxy to a cluster). */
+ * concordkv-dropin applies, ignores or refuses each; see directives.h. A
+ * directive that is OF_NODE is applied by a node, and ignored by a gateway (a
+ * proxy to a cluster). */
 #include "dropin/directives.h"
 
 #include <stdio.h>
@@ -9,7 +9,6 @@
 
 #include "util/value.h"
 
-/* `form` is the syntax of the value; WORDS means one or more values. */
 #define ROW(names_, effect_, form_, ...)                                       \
     {.names = (names_),                                                        \
      .effect = DIRECTIVE_##effect_,                                            \
@@ -40,8 +39,7 @@ const struct directive directives[] = {
     OF_NODE("maxmemory", UINT64_C(1) << 40),
     OF_NODE("timeout", INT32_MAX),
 
-    /* is_option: these are options of ConcordKV, not of Redis. Error replies
-     * name them, so they must be valid here. */
+    /* Error replies name these options, so they must be valid here. */
     ROW("memory-max password-file cluster-user cluster-password-file", APPLIED,
         TEXT, .is_option = true),
     ROW("request-bytes-max script-timeout-ms script-memory-max "

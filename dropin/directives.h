@@ -1,6 +1,6 @@
 /* The table of all configuration directives of Redis and Valkey, and what
- * concordkv-dropin does with each. That program replaces redis-server, and
- * starts a node or a gateway (a proxy to a cluster). */
+ * concordkv-dropin does with each. That program starts a node or a gateway (a
+ * proxy to a cluster). */
 #ifndef DROPIN_DIRECTIVES_H
 #define DROPIN_DIRECTIVES_H
 

@@ -96,7 +96,6 @@ static const char *recorded(const struct move *m, const char *name)
 
 static bool has_moved(const struct move *m)
 {
-    /* volume_has: whether the path exists. */
     return volume_has(m->record) || volume_has(m->moved);
 }
 
@@ -135,7 +134,6 @@ static int set_aside(const struct move *m, const char *folder)
 
 static bool is_of_recorded_cluster(const struct move *m)
 {
-    /* The file in a node's folder that names its cluster. */
     static struct identity identity; /* large */
     const char *wanted = recorded(m, GROWTH_CLUSTER_ID);
     char id[2 * IDENTITY_CLUSTER_ID_SIZE + 1];
@@ -240,7 +238,6 @@ static bool has_rdb_to_restore(const struct move *m)
     struct volume_names names;
     char path[FILE_PATH_MAX];
 
-    /* These are the file names, such as dbfilename, of the last start. */
     return volume_load_names(m->dir, &names) &&
            file_path(path, m->dir, names.rdb) == 0 && access(path, F_OK) == 0;
 }

@@ -1,6 +1,6 @@
-/* Growth: the move of a service, a container that runs concordkv-dropin in
- * place of redis-server, from its single node to a cluster. Afterwards the
- * container runs a gateway, a proxy to that cluster.
+/* Growth: the move of a service, a container that runs concordkv-dropin, from
+ * its single node to a cluster. Afterwards the container runs a gateway, a
+ * proxy to that cluster.
  *
  *   DIR/concordkv          the folder of the node: data_dir below
  *   DIR/concordkv.cluster  the record of the move (util/growth_record.h)
@@ -24,10 +24,10 @@
  * except those that have a value. Does nothing without a record. */
 int growth_load(const char *data_dir, struct err_info *info);
 
-/* Return 0 if the node or gateway whose command line is in l may start. For a
- * gateway, complete a move, which forks, and set its variables. Call
- * growth_load first. Errors: ERR_EXISTS a new node would follow a move, or
- * data_dir is not of the recorded cluster; ERR_LOCKED the node still runs. */
+/* Return 0 if this node or gateway may start. For a gateway, complete a move,
+ * which forks, and set its variables. Call growth_load first.
+ * Errors: ERR_EXISTS a new node would follow a move, or data_dir is not of the
+ * recorded cluster; ERR_LOCKED the node still runs. */
 int growth_admit(const char *data_dir, const struct launch *l,
                  struct err_info *info);
 

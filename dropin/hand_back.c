@@ -31,8 +31,7 @@ struct hand_back {
     bool is_from_cluster, writes_aof, is_done;
 };
 
-/* SOURCE_NEW: only Redis has served the file's data. After an earlier run,
- * Redis may have had the other setting of appendonly. */
+/* After an earlier run, Redis may have had the other setting of appendonly. */
 static bool is_newer(const struct volume *v, const struct source *s)
 {
     return s->state == SOURCE_NEW &&
@@ -43,8 +42,6 @@ static int plan(struct hand_back *h, struct err_info *info)
 {
     const struct volume *v = &h->volume;
     char record[FILE_PATH_MAX + sizeof GROWTH_RECORD_SUFFIX];
-    /* v->node is the node's data directory. Its growth record, if there is one,
-     * sets CONCORDKV_ENDPOINTS. */
     int rc = growth_load(v->node, info);
     const char *endpoints = getenv("CONCORDKV_ENDPOINTS");
 
@@ -69,8 +66,7 @@ static int plan(struct hand_back *h, struct err_info *info)
     if (h->is_from_cluster || volume_has(v->node)) {
         return 0;
     }
-    /* An earlier run has ended the move to a cluster. SOURCE_OWN: ConcordKV
-     * wrote the file. */
+    /* An earlier run has ended the move to a cluster. */
     h->is_done = volume_has(v->returned) && v->rdb.state == SOURCE_OWN;
     return h->is_done ? 0
                       : err_set(info, ERR_NOTFOUND,
@@ -151,8 +147,6 @@ static int install(const struct hand_back *h, struct err_info *info)
             v->rdb.state == SOURCE_IMPORTED ? "imported" : "old", info);
     }
     if (rc == 0 && h->writes_aof) {
-        /* Rename the old AOF; `true` asks for a stub that keeps Redis from
-         * starting empty. */
         rc = volume_retire_aof(v, true, info);
     }
     if (rc == 0 &&
@@ -165,8 +159,6 @@ static int install(const struct hand_back *h, struct err_info *info)
     return rc;
 }
 
-/* Export and install the files; growth_forget then deletes the growth
- * record. */
 static int write_files(const struct hand_back *h, char **options,
                        struct err_info *info)
 {

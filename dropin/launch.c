@@ -71,7 +71,6 @@ static int plan_password(const struct settings *s, struct launch *l,
     own = variable(l->password_variable);
     own = own != NULL ? own : variable("CONCORDKV_PASSWORD");
     l->password = given[0] != '\0' || own == NULL || file != NULL ? given : own;
-    /* Open: clients need no password. */
     l->is_open = l->password[0] == '\0' && file == NULL;
     add(l, "--password-file", file);
     return 0;
@@ -201,9 +200,7 @@ static void plan_peers(struct launch *l)
     }
     listen = listen != NULL ? listen : "0.0.0.0:7379";
     add(l, "--listen-peer", listen);
-    /* Override CONCORDKV_JOIN: here it only shows that the data may have moved
-     * to a cluster. */
-    add(l, "--join", "");
+    add(l, "--join", ""); /* only growth_admit uses CONCORDKV_JOIN */
     /* Otherwise the node would keep the loopback address of its first start. */
     add(l, "--advertise-peer", advertise != NULL ? advertise : listen);
 }
@@ -215,13 +212,11 @@ static void plan_node(const struct settings *s, const char *data_dir,
 
     add(l, "--data-dir", data_dir);
     add(l, "--id", "1");
-    /* Appear to clients as one Redis master without replicas. */
     add(l, "--present-as", "standalone");
     add(l, "--bootstrap-wait-ms", "0");
     add(l, "--tls-client-login", "no");
     add(l, "--users-need-password", "yes");
-    add(l, "--protected-mode", "no"); /* plan_listen has applied it */
-    /* Start even without a password or TLS that the last start had. */
+    add(l, "--protected-mode", "no");     /* plan_listen has applied it */
     add(l, "--allow-unprotected", "yes"); /* only the settings count */
     plan_peers(l);
     add(l, "--memory-max", nonzero(s, "maxmemory"));

@@ -62,7 +62,6 @@ static int run(int argc, char **argv, struct err_info *info)
     struct reader reader = {take, &s, 0};
     struct launch launch;
     struct variables variables;
-    /* Read the arguments, and the environment variables of Bitnami's image. */
     int rc = variables_read(&variables, &reader, &s, argc, argv, info);
 
     /* Every user can read the arguments, and an import may take long. */
@@ -81,7 +80,6 @@ static int run(int argc, char **argv, struct err_info *info)
     rc = growth_load(data, info);
     endpoints = getenv("CONCORDKV_ENDPOINTS");
     endpoints = endpoints != NULL && endpoints[0] != '\0' ? endpoints : NULL;
-    /* Pass on ConcordKV's own options as environment variables. */
     rc = rc != 0 ? rc : settings_export(&s, endpoints != NULL, info);
     rc = rc != 0 ? rc : launch_plan(&s, endpoints, data, &launch, info);
     /* A gateway creates no data directory, so it never counts as starting for
@@ -91,12 +89,10 @@ static int run(int argc, char **argv, struct err_info *info)
              : variables_check(&variables, &s, &launch,
                                !launch.is_gateway && access(data, F_OK) != 0,
                                info);
-    /* Complete such a move to a cluster, or refuse a new node after one. */
     rc = rc != 0 ? rc : growth_admit(data, &launch, info);
     if (rc != 0) {
         return rc;
     }
-    /* Let the server's errors name directives of Redis instead of options. */
     (void)setenv(WORDING_VARIABLE, launch.is_gateway ? "gateway" : "node", 1);
     settings_log_ignored(&s, launch.is_gateway);
     /* The beacon is a file that tells concordctl how to reach the server. Write
@@ -124,7 +120,6 @@ int main(int argc, char **argv)
     struct err_info info;
 
     if (strcmp(first, "-v") == 0 || strcmp(first, "--version") == 0) {
-        /* The Redis version whose commands the newest feature level has. */
         printf("Redis server v=%s concordkv=" CONCORDKV_VERSION "\n",
                info_redis_version(LEVEL_MAX));
         return fflush(stdout) != 0;

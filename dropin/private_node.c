@@ -221,9 +221,9 @@ static int check_memory(const struct run *r, const struct private_import *p,
 static bool start(struct run *r, const struct private_import *p)
 {
     uint64_t random[2];
-    /* The data directory records the advertised address, so use the one with
-     * which the node will serve. Only the memory of the container limits the
-     * data, so that check_memory can say how much they need. */
+    /* The directory keeps the advertised address, so it is that of launch.c.
+     * Only the memory of the container limits the data, so that check_memory
+     * can say how much they need. */
     const char *node[] = {"concordkv",
                           "--id=1",
                           "--log-level=warn",
@@ -292,8 +292,7 @@ int private_node_import(const struct private_import *p, struct err_info *info)
     close(r.port);
     close(r.output[0]);
     close(r.output[1]);
-    /* This file records that the node had a password. The next start would warn
-     * that the random one is gone. */
+    /* The next start would warn that the random password is gone. */
     if (rc == 0 && file_path(protection, p->data_dir, "protection") == 0) {
         (void)file_unlink(protection);
     }

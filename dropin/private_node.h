@@ -15,8 +15,7 @@ struct private_import {
 };
 
 /* Both programs report on stderr, and have exited when this returns. They are
- * killed if this process exits. The next start in data_dir needs
- * --allow-unprotected, which permits a start without the earlier password.
+ * killed if this process exits. The next start there needs --allow-unprotected.
  * Errors: ERR_IO; ERR_NOMEM also if the data leave no memory for writes. */
 int private_node_import(const struct private_import *p, struct err_info *info);
 

@@ -200,9 +200,7 @@ int settings_add(void *settings, size_t n_words, char **words,
         return 0;
     }
     s->n_passwords += strcmp(words[0], "requirepass") == 0;
-    /* d->values lists the values with which a refused directive is accepted.
-     * Those without any add to earlier lines, so no later line can take them
-     * back. */
+    /* These add to earlier lines, so no later line can take them back. */
     if (d->effect == DIRECTIVE_REFUSED && d->values == NULL) {
         return refuse(words[0], d, info);
     }
@@ -294,8 +292,6 @@ int settings_export(const struct settings *s, bool is_gateway,
     for (const struct setting *g = s->given; g < s->given + s->n_given; g++) {
         char name[80];
 
-        /* is_option: an option of ConcordKV, not a directive of Redis.
-         * DIRECTIVE_OF_NODE: a node applies it, and a gateway ignores it. */
         if (!g->row->is_option ||
             (g->row->effect == DIRECTIVE_OF_NODE && is_gateway)) {
             continue;

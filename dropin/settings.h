@@ -14,7 +14,7 @@ enum { SETTINGS_MAX = 320 };
 /* Begin with zeroes. */
 struct settings {
     struct setting {
-        const struct directive *row; /* in that table */
+        const struct directive *row;
         char *name, *value;
     } given[SETTINGS_MAX];
     size_t n_given;
@@ -23,8 +23,7 @@ struct settings {
     char default_hash[65];
 };
 
-/* Check and store a directive; words[0] is its name. Errors: ERR_INVALID,
- * ERR_NOMEM. */
+/* Check and store a directive; a reader_cb. Errors: ERR_INVALID, ERR_NOMEM. */
 int settings_add(void *settings, size_t n_words, char **words,
                  struct err_info *info);
 void settings_close(struct settings *s);

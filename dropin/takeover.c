@@ -3,9 +3,8 @@
  *
  * struct volume has the paths in the directory of Redis, and a source is its
  * RDB file or its AOF (volume.h). A source is NEW if only Redis has served its
- * data, IMPORTED if it is unchanged since its import, and OWN if ConcordKV
- * wrote it. v->node is the node's data directory. The file v->returned exists
- * after --to-redis (hand_back_run) has exported the data for Redis. */
+ * data, and OWN if ConcordKV wrote it. The file v->returned exists after
+ * --to-redis (hand_back_run) has exported the data for Redis. */
 #include "dropin/takeover.h"
 
 #include <errno.h>
@@ -44,7 +43,6 @@ static void adopt_rdb(const struct volume *v, const char *data_dir,
 {
     struct rdb_known file;
 
-    /* A node overwrites only the RDB file that its data directory records. */
     if (rdb_known_read(data_dir, v->rdb.path, &file) == 0 &&
         file.note[0] == '\0') {
         (void)snprintf(file.note, sizeof file.note, "%s", note);
@@ -61,7 +59,6 @@ static void retire_files(const struct volume *v, bool is_gateway)
                       (v->aof.state == SOURCE_IMPORTED && v->names.appendonly);
     bool is_rdb_imported = v->rdb.state == SOURCE_IMPORTED;
 
-    /* `true` asks for a stub AOF that keeps Redis from starting empty. */
     if (is_aof_old && volume_retire_aof(v, true, &info) != 0) {
         WARN("%s; it lacks all later writes", info.message);
     }
@@ -86,7 +83,6 @@ static bool discard_import(const struct volume *v)
 
 static int finish_import(struct volume *v, struct err_info *info)
 {
-    /* The line of a source has the checksum of its files. */
     char record[2 * VOLUME_LINE_BYTES];
     int n = snprintf(record, sizeof record, "%s%s", v->rdb.line, v->aof.line);
     int rc = file_replace(v->imported, record, (size_t)n);
@@ -106,7 +102,6 @@ static int finish_import(struct volume *v, struct err_info *info)
 static int import(const struct takeover *t, struct volume *v,
                   const struct source *s, struct err_info *info)
 {
-    /* A private node, temporary and on loopback, does the import. */
     struct private_import order = {v->importing, s->path, s == &v->aof,
                                    t->aof_load_truncated, t->maxmemory};
     char before[VOLUME_LINE_BYTES];
@@ -266,7 +261,6 @@ static int check_owner(struct volume *v, bool *is_other_server,
         return 0;
     }
     if (!volume_load_names(v->dir, &last)) {
-        /* Adopted: release 0.7 has served the node, and recorded no names. */
         v->names.is_adopted = true;
         return 0;
     }
@@ -390,7 +384,6 @@ int takeover_run(const struct takeover *t, struct err_info *info)
         (void)volume_save_names(&v); /* it may have no writable volume */
     }
     retire_files(&v, t->is_gateway);
-    /* Keep the directory locked across the exec of the server. */
     volume_pass_lock(&v);
     return pass_options(t, &v, info);
 }

@@ -21,9 +21,6 @@
 #define RUN_SH "/opt/bitnami/scripts/redis/run.sh"
 
 enum { NAME_BYTES = 64, VALUE_BYTES = 1024 };
-/* How a variable becomes the value of its directive. SWITCH: yes or no. POLICY:
- * save points. LOCAL: "no" binds to loopback. REPLICA: counts unless it is
- * master. TLS_*: counts only with TLS_ENABLED. */
 enum form { TEXT, SWITCH, POLICY, LOCAL, REPLICA, TLS_TEXT, TLS_SWITCH };
 
 /* Each name begins with REDIS_ or VALKEY_. `usual` is the value of the
@@ -366,7 +363,6 @@ int variables_check(const struct variables *v, const struct settings *s,
     if (!v->is_in_image) {
         return 0;
     }
-    /* is_open: the server would have no password. */
     if (v->is_bitnami && l->is_open &&
         !is_yes(getenv("ALLOW_EMPTY_PASSWORD"))) {
         return complain(&c, true,

@@ -18,15 +18,14 @@ struct variables {
     const char *unnamed; /* a mounted file that the arguments do not name */
 };
 
-/* Pass the arguments of redis-server to the reader, their parser, together with
- * the directives that the variables stand for. s: the settings that the reader
- * fills. Errors: those of reader_read_arguments. */
+/* Pass the arguments to the reader, together with the directives that the
+ * variables stand for. s: the settings that the reader fills.
+ * Errors: those of reader_read_arguments. */
 int variables_read(struct variables *v, struct reader *r,
                    const struct settings *s, int argc, char *const *argv,
                    struct err_info *info);
 
-/* Check that each variable and file has had its effect. l: the command line of
- * the server that will start. Call it in the directory of Redis's `dir`.
+/* Check that each variable and file has had its effect. Call it in `dir`.
  * Errors: ERR_INVALID. */
 int variables_check(const struct variables *v, const struct settings *s,
                     const struct launch *l, bool is_first_start,

@@ -43,7 +43,6 @@ int volume_lock(struct volume *v, bool is_shared)
                : 0;
 }
 
-/* Keep the lock across exec. */
 void volume_pass_lock(const struct volume *v)
 {
     (void)fcntl(v->lock, F_SETFD, 0);
@@ -155,8 +154,6 @@ static int add_file(const char *path, const struct stat *st, int type,
     return fclose(file) != 0 ? -1 : rc;
 }
 
-/* Whether the file v->imported lists s->line, the checksum of the source, and
- * the import has completed. */
 static bool is_imported(const struct volume *v, const struct source *s)
 {
     void *text = NULL;
@@ -200,7 +197,6 @@ int volume_examine(struct volume *v, struct err_info *info)
     if (file_path(v->node, v->dir, "concordkv") != 0 ||
         file_path(v->importing, v->dir, "concordkv.importing") != 0 ||
         file_path(v->imported, v->dir, "concordkv.imported") != 0 ||
-        /* Exists from an export for Redis to the next start. */
         file_path(v->returned, v->dir, "concordkv.returned") != 0 ||
         file_path(v->rdb.path, v->dir, n->rdb) != 0 ||
         file_path(v->rdb.files, v->dir, n->rdb) != 0 ||
@@ -306,9 +302,9 @@ static int find_foreign_part(void *ctx, const char *name)
             strcmp(name + strlen(own), ".manifest") != 0);
 }
 
-/* Rename a multi-part AOF. Without its manifest, Redis ignores the other files.
- * Renaming only the manifest must suffice where the directory is a mount point,
- * or has the AOF of another server too. */
+/* Without its manifest, Redis ignores the other files. Renaming only the
+ * manifest must suffice where the directory is a mount point, or has the AOF of
+ * another server too. */
 static int set_parts_aside(const struct volume *v, const char *suffix,
                            struct err_info *info)
 {

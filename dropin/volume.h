@@ -1,13 +1,12 @@
 /* The files in `dir`, the data volume: those of Redis, and those that
- * concordkv-dropin, the replacement of redis-server, adds.
+ * concordkv-dropin adds.
  *
  *   concordkv            the data directory of the node
  *   concordkv.importing  the same during the import
  *   concordkv.imported   a line "KIND CHECKSUM" for the RDB file and the AOF,
  *                        as they were at the import
  *   concordkv.names      the settings of the last start that name these files
- *   concordkv.returned   exists from an export for Redis (--to-redis) to the
- *                        next start
+ *   concordkv.returned   exists from an export by --to-redis to the next start
  *
  * Data are never deleted here, only renamed. All functions block. */
 #ifndef DROPIN_VOLUME_H
@@ -23,8 +22,8 @@ enum { VOLUME_LINE_BYTES = 32 };
 struct volume_names {
     char rdb[NAME_MAX + 1], aof[NAME_MAX + 1], aof_dir[NAME_MAX + 1];
     bool appendonly;
-    /* Release 0.7 has served the node, and recorded no names. */
-    bool is_adopted;
+    bool
+        is_adopted; /* release 0.7 has served the node, and recorded no names */
 };
 
 /* The RDB file or the AOF. */

@@ -36,8 +36,6 @@ static void client_close(struct client *c)
     uv_close((uv_handle_t *)&c->outlet.stream.tcp, closed);
 }
 
-/* A "transfer" reads many clients with one io_uring call. For a client that may
- * use one, an empty buffer makes libuv only report UV_ENOBUFS. */
 static void read_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *buf)
 {
     struct client *c = handle->data;
@@ -47,7 +45,7 @@ static void read_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *buf)
                        transfers_may_read(c) ? 0 : sizeof c->daemon->scratch);
 }
 
-/* n: the size of the data, or a code of libuv. */
+/* transfers_read_cb */
 static void received(struct client *c, const void *data, ssize_t n)
 {
     if (n != 0) {
@@ -114,8 +112,6 @@ void clients_serve(void *client)
     }
     struct buffer *output = caller_output(c->caller);
 
-    /* Elements are popped values in the output, which are pushed back to their
-     * keys if they stay unsent. */
     c->is_broken =
         c->is_broken ||
         outlet_write(&c->outlet, output, caller_has_elements(c->caller)) != 0;
@@ -124,7 +120,6 @@ void clients_serve(void *client)
         caller_break(c->caller);
     }
     caller_consumed(c->caller);
-    /* Evicted: the logic has dropped the output, so close at once. */
     if (set_reading(c, caller_wants_input(c->caller)) != 0 ||
         caller_is_evicted(c->caller) ||
         (caller_is_finished(c->caller) && c->is_broken)) {
@@ -254,7 +249,6 @@ static int listen_tcp(struct daemon *d, struct err_info *info)
                   &d->tls, info);
     rc = rc != 0 ? rc
                  : listen_start(&d->listener, o->listen, "listen", NULL, info);
-    /* The acceptor runs the TLS handshakes on its own thread. */
     return rc != 0 ? rc
                    : acceptor_start(&d->listener,
                                     &(struct acceptor_options){

@@ -60,7 +60,6 @@ static void tick(uv_timer_t *timer)
 /* Begin a clean stop. A second call stops the gateway at once. */
 static void stop(struct daemon *d)
 {
-    /* The run clock is the monotonic clock without pauses of this process. */
     uint64_t wait_ms =
         d->options->wait_ms != 0 ? d->options->wait_ms : STOP_WAIT_MS;
 
@@ -68,7 +67,6 @@ static void stop(struct daemon *d)
                  (d->stop_ms == 0 ? wait_ms + STOP_EXTRA_MS : 0);
     clients_stop_accepting(d);
     keyspace_events_close(d);
-    /* Lost elements were popped, but reached neither a client nor their key. */
     d->n_lost = gateway_get_stats(d->gateway).n_elements_lost;
     gateway_stop(d->gateway);
 }
@@ -83,7 +81,6 @@ static void stay_awake(uv_idle_t *idle)
  * each sleep. The timers of libuv are too coarse for that. */
 static void nap_if_gathering(struct daemon *d)
 {
-    /* held_fd is that socket; -1: no requests wait. */
     if (d->held_fd < 0) {
         uv_idle_stop(&d->gathering);
         return;
@@ -101,7 +98,6 @@ static void flush(uv_prepare_t *prepare)
     if (d->n_clients > 0) {
         d->used_ms = run_ms;
     }
-    /* After SIGTERM, serve until delay_ms, or until no client is left. */
     if (d->delay_ms != 0 && d->stop_ms == 0 &&
         (run_ms >= d->delay_ms || run_ms >= d->used_ms + UNUSED_MS)) {
         stop(d);
@@ -169,7 +165,6 @@ static int check_stop(const struct daemon *d, struct err_info *info)
         return err_set(info, ERR_AGAIN,
                        "stopped before all clients had their replies");
     }
-    /* n_returning: undelivered pops that are still being pushed back. */
     return stats.n_returning > 0 || stats.n_elements_lost > d->n_lost
                ? err_set(info, ERR_AGAIN,
                          "stopped before all popped elements were back in "
@@ -185,7 +180,6 @@ static int serve(struct daemon *d, struct err_info *info)
     rc = rc != 0 ? rc : secrets_open(d, info);
     rc = rc != 0 ? rc : add_endpoints(d, info);
     rc = rc != 0 ? rc : clients_listen(d, info);
-    /* The HTTP pages, such as /metrics. */
     rc = rc != 0 ? rc : pages_open(d, info);
     if (rc != 0) {
         return rc;
@@ -257,7 +251,6 @@ int daemon_run(const struct options *options, struct err_info *info)
         (d->gateway = gateway_new(&logic, &io)) == NULL) {
         return err_set(info, ERR_NOMEM, "cannot start: out of memory or files");
     }
-    /* Transfers read or write many clients with one io_uring call. */
     transfers_open(d);
     uv_idle_init(&d->loop, &d->gathering);
     uv_prepare_init(&d->loop, &d->flush);

@@ -25,7 +25,6 @@ struct uplink;
 /* n: the size of the borrowed data, or a code of libuv. */
 typedef void transfers_read_cb(struct client *c, const void *data, ssize_t n);
 
-/* Reads many clients with one system call; the ring is an io_uring. */
 struct transfers {
     struct ring *ring; /* or NULL */
     uv_check_t check;
@@ -60,8 +59,7 @@ struct daemon {
     uint64_t used_ms;  /* when a client was last connected */
     uint64_t delay_ms; /* the end of --stop-delay-ms; 0: no signal yet */
     uint64_t stop_ms;  /* the time limit of the stop; 0: running */
-    /* The count of lost popped elements when the stop began. */
-    uint64_t n_lost;
+    uint64_t n_lost;   /* n_elements_lost when the stop began */
     struct http *http; /* or NULL */
     struct secrets secrets;
     /* keyspace_events.c */
@@ -70,7 +68,7 @@ struct daemon {
     /* clients.c */
     struct listener listener;
     struct tls *tls;           /* or NULL */
-    struct acceptor *acceptor; /* runs the TLS handshakes; or NULL */
+    struct acceptor *acceptor; /* or NULL */
     uv_pipe_t unix_socket;
     bool has_unix_socket, is_accepting;
     struct list clients;
@@ -137,7 +135,7 @@ void clients_stop_accepting(struct daemon *d);
 void clients_close_all(struct daemon *d);
 /* Close the finished clients that have not closed their socket in time. */
 void clients_timer(struct daemon *d);
-/* For gateway_io, the callbacks of the logic. */
+/* For gateway_io. */
 void clients_serve(void *client);
 
 /* ---- transfers.c: reads or writes many clients with one system call ---- */
@@ -169,13 +167,13 @@ int secrets_open(struct daemon *d, struct err_info *info);
 /* Read the files again, if that is due. */
 void secrets_timer(struct daemon *d);
 
-/* ---- keyspace_events.c: sets notify-keyspace-events of the cluster ---- */
+/* ---- keyspace_events.c ---- */
 
 /* Call before each gateway_flush. */
 void keyspace_events_sync(struct daemon *d);
 void keyspace_events_close(struct daemon *d);
 
-/* ---- pages.c: the HTTP pages, such as /metrics ---- */
+/* ---- pages.c ---- */
 
 /* Errors: as http_listen. */
 int pages_open(struct daemon *d, struct err_info *info);

@@ -24,7 +24,6 @@ static void send_request(struct daemon *d)
     if (options_has_password(d->options)) {
         resp_array(&request, 2);
         resp_text(&request, "AUTH");
-        /* The password that the gateway requires from its clients. */
         resp_text(&request, d->secrets.used.own.first);
     }
     resp_array(&request, 4);
@@ -41,7 +40,6 @@ void keyspace_events_sync(struct daemon *d)
 {
     struct caller *c = d->events_caller;
 
-    /* Evicted: the gateway has closed the client and dropped its output. */
     if (c != NULL && (caller_is_finished(c) || caller_is_evicted(c))) {
         if (bytes_is(buffer_bytes(caller_output(c)),
                      options_has_password(d->options) ? "+OK\r\n+OK\r\n"

@@ -40,8 +40,6 @@ int main(int argc, char **argv)
     if (rc < 0) {
         char adapted[2 * ERR_MESSAGE_MAX];
 
-        /* If the gateway was started with the arguments of redis-server,
-         * wording_adapt names directives of Redis in place of options. */
         fprintf(stderr, "concordkv-gateway: %s\n",
                 wording_adapt(info.message, adapted, sizeof adapted));
     }

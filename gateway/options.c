@@ -1,5 +1,3 @@
-/* Parses the options of the gateway, a proxy that hides the failovers of a
- * cluster from its clients. */
 #include "gateway/options.h"
 
 #include <stdlib.h>
@@ -89,8 +87,7 @@ static const struct flag rows[] = {
     {0},
 };
 
-/* The rest of the RAM is for the replies to writes, and for the connections to
- * the nodes. */
+/* The rest of the RAM is for the replies to writes, and for the links. */
 enum { MEMORY_SHARE = 2, MEMORY_MIN = 1024 * 1024 };
 
 static const struct flag_table table = {

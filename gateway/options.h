@@ -16,7 +16,7 @@ struct options {
     const char *tls_cert_file, *tls_key_file, *tls_client_ca_file;
     const char *cacert, *cert, *key, *tls_name;
     const char *password_file, *cluster_user, *cluster_password_file;
-    bool other_users; /* users of the cluster may log in too */
+    bool other_users;
     const char *password, *cluster_password; /* only from variables */
     char log_level[8], route[8];
     bool io_uring, refuses_save;
@@ -24,7 +24,7 @@ struct options {
     uint64_t wait_ms, stop_delay_ms, stall_timeout_ms, max_clients, memory_max;
 };
 
-/* Returns FLAG_RUN, FLAG_HELP or FLAG_VERSION. Errors: ERR_INVALID. */
+/* Returns an enum flag_request. Errors: ERR_INVALID. */
 int options_parse(int argc, char **argv, struct options *out,
                   struct err_info *info);
 /* Whether clients must send a password of the gateway. */

@@ -29,8 +29,7 @@ static void written(uv_write_t *request, int status)
 /* The buffer may move before the write completes, so this writes a copy. If the
  * client fails, the elements of pop replies in the copy cannot be pushed back
  * to their keys. So with has_elements, copy only one byte, which suffices to
- * wait for the socket. With TLS, copy one TLS record, which is encrypted
- * already. */
+ * wait for the socket. With TLS, a record is encrypted already. */
 static int write_later(struct outlet *o, struct buffer *data, bool has_elements)
 {
     size_t max = !has_elements           ? CHUNK_BYTES

@@ -4,7 +4,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-enum { HTTP_LOOP_PERCENT = 5 }; /* of the event loop's time, at most */
+enum { HTTP_LOOP_PERCENT = 5 };
 
 static const char *unserved(const struct daemon *d)
 {
@@ -15,7 +15,6 @@ static const char *unserved(const struct daemon *d)
 
 static const char *unready(const struct daemon *d)
 {
-    /* delay_ms is set from the first signal on. */
     return d->delay_ms != 0
                ? "stopping: the gateway has received a signal to stop"
                : unserved(d);

@@ -37,7 +37,6 @@ static int load(const struct options *o, bool is_cluster, bool is_reload,
 static int load_both(const struct options *o, bool is_reload,
                      struct gateway_passwords *out, struct err_info *info)
 {
-    /* own: what clients must send. `second` is valid too during a change. */
     int rc = load(o, false, is_reload, &out->own, info);
 
     return load(o, true, is_reload, &out->cluster, info) != 0 ? ERR_INVALID

@@ -30,7 +30,6 @@ static bool is_plain(const struct client *c)
 
 bool transfers_may_read(const struct client *c)
 {
-    /* sends_little: its last read was below TRANSFER_BYTES. */
     return c->sends_little && c->is_reading && is_plain(c);
 }
 

@@ -87,7 +87,6 @@ void uplink_send(void *daemon, unsigned node)
     }
     /* Wait for more requests, to send them together (logic/gather.h). */
     if (gateway_gathers(d->gateway, node, uv_hrtime() / 1000)) {
-        /* The loop then sleeps briefly on held_fd alone. */
         (void)uv_fileno((uv_handle_t *)&u->outlet.stream.tcp, &d->held_fd);
         return;
     }

@@ -1,8 +1,7 @@
 /* Compresses and reads the body of a frame; see body.h.
  *
  * A frame is one write to the log: a header, and a body with the records of its
- * entries, padded to whole disk blocks (record.h). body_bytes is the stored
- * size of the body, and raw_bytes its size before compression. */
+ * entries, padded to whole disk blocks (record.h). */
 #include "raftlog/body.h"
 
 #include <assert.h>

@@ -3,8 +3,8 @@
  * A frame is one write to the log, padded to whole disk blocks, and a record is
  * one entry in it (record.h).
  *
- * Checksums cover the stored bytes. So a body is compressed before its checksum
- * is computed, and opened after that is verified. Thread: any. */
+ * Checksums cover the stored bytes. So a body is compressed before frame_seal,
+ * and opened after frame_body_valid. Thread: any. */
 #ifndef RAFTLOG_BODY_H
 #define RAFTLOG_BODY_H
 
@@ -33,8 +33,8 @@ struct body {
 };
 
 /* Start before the first record. *out borrows frame and buffer. Errors:
- * ERR_CORRUPT the body does not decompress to h->raw_bytes, its plain size, or
- * that exceeds FRAME_RAW_BYTES_MAX; ERR_NOMEM. */
+ * ERR_CORRUPT the body does not decompress to h->raw_bytes, or that exceeds
+ * FRAME_RAW_BYTES_MAX; ERR_NOMEM. */
 int body_open(const struct frame_header *h, const uint8_t *frame,
               struct body_buffer *buffer, struct body *out);
 /* Read the next record, as record_decode. False after the last one, or at a

@@ -2,10 +2,8 @@
  *
  * A frame is one write to the log, and a cycle is the log between two
  * snapshots; plain sizes are those before compression. A base is a full
- * snapshot, and the chain is a base with its deltas (incremental snapshots).
- * The pool holds the free segment files, which are reused. The "new" log is the
- * part that no snapshot covers, and a sealed segment is a completed one.
- * volume_bytes is the disk space for the log and the snapshots together. */
+ * snapshot, and the chain is a base with its deltas. The pool holds the free
+ * segment files, which are reused. */
 #include "raftlog/budget.h"
 
 #include <assert.h>
@@ -65,7 +63,6 @@ static uint64_t cycle_bytes(const struct budget_facts *f)
     uint64_t least =
         number_min(CYCLE_FRAMES * f->frame_plain_bytes, f->segment_bytes_max);
 
-    /* live_bytes: the current data, as plain records of a snapshot. */
     return number_min(
         number_max(CYCLE_DATA_FACTOR * f->snapshots.live_bytes, least),
         f->snapshots.cycle_bytes_max);
@@ -86,8 +83,7 @@ static bool is_due(const struct budget_facts *f, const struct budget *b)
 
 /* The disk must hold two bases, and half a base for the log, the deltas and a
  * wrong estimate. A write takes its size twice: in the log, and in the next
- * base. growth_bytes is what may be added to the data if the node compacts when
- * it has to, and spare_bytes what may be added at once. */
+ * base. */
 static void limit_growth(const struct budget_facts *f, struct budget *b)
 {
     uint64_t shortest = SHORTEST_SEGMENTS * f->segment_bytes_min;
@@ -120,8 +116,7 @@ struct budget budget_decide(const struct budget_facts *f)
         number_min(b.log_bytes / 2, number_excess(b.log_bytes, f->used_bytes)));
     /* If the free files would make space for no snapshot, they are needed for
      * the deletions after which one fits. So is half of the space: a short
-     * command such as COPY can add more data than the disk holds. next_bytes is
-     * the smallest snapshot file that would cover the log. */
+     * command such as COPY can add more data than the disk holds. */
     if (s->next_bytes > 0 &&
         space < f->used_bytes + s->next_bytes + f->segment_bytes_min) {
         if (space / 2 > number_max(f->used_bytes, b.log_bytes)) {

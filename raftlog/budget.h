@@ -29,7 +29,7 @@ struct budget_snapshots {
     uint64_t index;                        /* the last entry that they cover */
     uint64_t plain_bytes_at_last_snapshot; /* raftlog_stats.plain_bytes when the
                                               last began */
-    uint64_t chain_bytes;                  /* of all current snapshot files */
+    uint64_t chain_bytes;                  /* of their files */
     uint64_t base_bytes;                   /* of the next base, at most */
     uint64_t next_bytes; /* of the smallest file that would cover the log */
     uint64_t data_bytes; /* of keys and values */

@@ -3,11 +3,9 @@
  * n_prepared of them are called prepared, and are kept ready for the next
  * segments.
  *
- * A job, which runs on a worker thread, deletes a free file, or shortens a
- * prepared one. A prepared file is never deleted, because another program could
- * take its space. The active segment, to which the log appends, ends early if
- * it is too large. It becomes a free file when it is released, once its entries
- * are no longer needed.
+ * A job deletes a free file, or shortens a prepared one. A prepared file is
+ * never deleted, because another program could take its space. An active
+ * segment that is too large ends early; after its release it is a free file.
  *
  * The pool holds no data, so every state that a crash leaves is valid. A job
  * that fails leaves its file to the next start. */
@@ -26,7 +24,7 @@ struct shrink_job {
     int status;
 };
 
-/* The new size is durable before a segment header can record it. */
+/* The new size is durable before a header can record it. */
 static void shrink_run(struct job *job)
 {
     struct shrink_job *j = (struct shrink_job *)job;
@@ -56,7 +54,6 @@ static void shrink_finish(struct job *job)
     }
     log->prepare_at_ms = 0; /* there is space again */
     log->changed = true;
-    /* Update the budget, and create free files if there are too few. */
     sizing_job_done(log, j->file.bytes);
     space_maintain(log);
 }
@@ -115,8 +112,7 @@ void shrink_pool(struct raftlog *log, uint64_t needed_bytes)
 {
     size_t i = find_surplus(log, needed_bytes);
 
-    /* Entries that are not written yet (unframed_bytes) may need the pool,
-     * unless they fit well into the rest of the active segment. */
+    /* Pending entries were promised the space of the pool. */
     if (i < log->n_pool && !log->shrinking && !log->stopped && !log->closing &&
         (needed_bytes > 0 ||
          log->commit.unframed_bytes <= space_left(log) / 2)) {
@@ -126,15 +122,12 @@ void shrink_pool(struct raftlog *log, uint64_t needed_bytes)
 
 bool shrink_ends_segment(const struct raftlog *log)
 {
-    /* space_has_spare: a free file can become the active segment now. */
     return log->active->bytes > log->budget.file_bytes_max && !log->shrinking &&
            find_surplus(log, 0) == log->n_pool && space_has_spare(log);
 }
 
 bool raftlog_is_shrinking(const struct raftlog *log)
 {
-    /* rotating: the log is switching to a new segment. oldest_wanted: the
-     * segments before this id are no longer needed. */
     return !log->stopped &&
            (log->shrinking || log->releasing || log->rotating ||
             log->oldest_wanted > log->segments->id ||

@@ -3,11 +3,7 @@
  *
  * A frame is one write to the log, and plain sizes are those before
  * compression. The pool holds the free segment files. period_mark is the value
- * of stats.written_bytes when the present period of PERIOD_MS began. A base is
- * a full snapshot, and the chain is all current snapshot files. volume_bytes is
- * the disk space for the log and the snapshots together. job_bytes is the size
- * of the files that worker threads are creating, recycling, shortening or
- * deleting. */
+ * of stats.written_bytes when the present period of PERIOD_MS began. */
 #include "raftlog/internal.h"
 
 #include "util/number.h"
@@ -75,7 +71,6 @@ void sizing_update(struct raftlog *log)
         .new_bytes = raftlog_frame_bytes(log, z->snapshots.index + 1),
         .snapshots = z->snapshots};
 
-    /* new_sealed_bytes: the completed segments that no snapshot covers. */
     for (const struct segment *s = log->segments; s != NULL; s = s->next) {
         f.used_bytes += s->bytes;
         if (s != log->active && s->max_index > z->snapshots.index) {
@@ -91,8 +86,6 @@ void sizing_update(struct raftlog *log)
  * through a restart under load. */
 void sizing_start(struct raftlog *log, bool is_new)
 {
-    /* frame_sum is MEAN_FRAMES times the moving mean of the frame size. It
-     * starts with frames of one disk block (`align`). */
     log->sizing.frame_sum = MEAN_FRAMES * log->align;
     log->sizing.frame_plain_sum = MEAN_FRAMES * log->align;
     begin_period(log, is_new ? 0 : log->stats.bytes_on_disk);
@@ -157,9 +150,6 @@ const struct budget *raftlog_budget(const struct raftlog *log)
     return &log->budget;
 }
 
-/* After a requested compaction, treat a quiet log as idle, so that its budget
- * returns the free files. written_bytes: the counter when the compaction
- * began. */
 bool raftlog_shrink(struct raftlog *log, uint64_t written_bytes)
 {
     if (log->stats.written_bytes - written_bytes >= QUIET_BYTES) {

@@ -1,7 +1,7 @@
 /* A beacon is a small file in which a server publishes its address and login
- * for concordctl, the command-line tool. Only the server of the drop-in
- * container image, which replaces that of Redis, has one. dropin/beacon.c
- * writes it, and cli/local/beacon.c reads it.
+ * for concordctl. Only the server of the drop-in container image, which
+ * replaces that of Redis, has one. dropin/beacon.c writes it, and
+ * cli/local/beacon.c reads it.
  *
  * The server locks two of them while it runs:
  *
@@ -16,8 +16,8 @@
 #ifndef UTIL_BEACON_H
 #define UTIL_BEACON_H
 
-/* The variable with the path of the container's data volume. Without it, there
- * are no beacons. */
+/* The variable with the path of the volume. Without it, there are no beacons.
+ */
 #define BEACON_VOLUME "CONCORDCTL_VOLUME"
 #define BEACON_MEMORY "/dev/shm"
 /* The format takes a folder and a slot, a number from 1 to BEACON_SLOTS. The

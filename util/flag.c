@@ -1,7 +1,4 @@
-/* The parser of options; see flag.h. A row is one option of a table. `former`
- * has the options of earlier releases, which are accepted but never suggested.
- * A row's `unit` names its value in the help, or lists its choices; NULL: it
- * needs no value. */
+/* The parser of options; see flag.h. */
 #include "util/flag.h"
 
 #include <assert.h>
@@ -102,7 +99,6 @@ bool flag_is_unknown_variable(const struct flag_table *t, const char *entry,
             !is_of_kubernetes(name));
 }
 
-/* Report an entry "NAME=value" of the environment that sets no option. */
 int flag_fail_variable(const struct flag_table *t, const char *entry,
                        const char *name, const char *advice,
                        struct err_info *info)
@@ -333,8 +329,7 @@ int flag_load(const struct flag_table *t, void *target, int argc,
     int rc;
 
     flag_init(t->rows, target);
-    /* In this order, the variable of a renamed option overrides that of its
-     * former name. */
+    /* In this order, the variable of a successor overrides the former one. */
     rc = load_variables(t, t->former, target, env, info);
     rc = rc != 0 ? rc : load_variables(t, t->rows, target, env, info);
     for (int at = 1; rc == 0 && at < argc;) {

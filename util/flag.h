@@ -21,9 +21,7 @@ enum flag_kind {
 
 struct flag {
     const char *name;
-    /* Names the value in the help, or lists its choices; NULL: the option alone
-     * means "yes". */
-    const char *unit;
+    const char *unit;  /* of the value; NULL: the name alone means "yes" */
     const char *value; /* the default; NULL: the field is left as it is */
     const char *help;
     const char *section;   /* starts a section of the help; may be NULL */
@@ -45,10 +43,8 @@ struct flag {
 /* Each array ends with a row whose name is NULL. */
 struct flag_table {
     const struct flag *rows;
-    /* Options of earlier releases: accepted, but never suggested; may be
-     * NULL. */
-    const struct flag *former;
-    const char *prefix; /* of the variables */
+    const struct flag *former; /* accepted, but never suggested; may be NULL */
+    const char *prefix;        /* of the variables */
     /* An empty variable counts as unset, except for a FLAG_POINTER. */
     bool skips_empty;
     /* As getopt_long: accept a unique prefix of a name, and a final "--". */

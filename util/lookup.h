@@ -36,8 +36,7 @@ bool lookup_numeric(const char *host, struct lookup_result *out);
 void lookup_run(const char *host, struct lookup_result *out);
 
 /* Start a lookup; host is borrowed. *fd becomes readable when the lookup has
- * ended, and the caller closes *fd. Errors: ERR_FILES no file descriptor is
- * left; ERR_NOMEM. */
+ * ended, and the caller closes *fd. Errors: ERR_FILES, ERR_NOMEM. */
 int lookup_start(const char *host, int *fd);
 /* If the lookup has ended, update *known and return true. *known has the result
  * of the previous lookup, or is zeroed. It keeps its addresses if no name

@@ -40,8 +40,6 @@ int lz4_block_decode(const void *block, size_t block_size, void *raw,
     return 0;
 }
 
-/* Whether to try to compress the next data. After a poor result, n_skips tries
- * are skipped, of which n_left remain. */
 bool lz4_policy_tries(struct lz4_policy *p)
 {
     if (p->n_left == 0) {

@@ -30,9 +30,8 @@ int lz4_block_decode(const void *block, size_t block_size, void *raw,
                      size_t raw_size);
 
 /* Limits the time spent on data that does not compress. After a poor result, 1
- * batch (a log write or a message) is skipped; after each further one twice as
- * many, up to LZ4_POLICY_SKIPS_MAX. A good result ends that. Initialize with
- * zeroes. */
+ * batch is skipped; after each further one twice as many, up to
+ * LZ4_POLICY_SKIPS_MAX. A good result ends that. Initialize with zeroes. */
 enum { LZ4_POLICY_SKIPS_MAX = 64 };
 struct lz4_policy {
     unsigned n_skips; /* after the last poor result */

@@ -20,7 +20,6 @@
 #include "util/memory.h"
 
 enum {
-    /* One large page (transparent huge page) of 2 MiB. */
     CHUNK_BYTES = MEMORY_LARGE_BYTES,
     CHUNK_SLABS = 32, /* one slab for each bit of the masks in struct chunk */
     SLAB_BYTES = CHUNK_BYTES / CHUNK_SLABS,
@@ -30,7 +29,6 @@ enum {
      * second aligned address could be used. */
     SINGLE_BYTES = SLAB_BYTES / 8 * 7,
     SINGLE_HEAD_BYTES = 128,
-    /* To trim is to return the memory of free slabs to the system. */
     TRIM_SLABS_MIN = CHUNK_SLABS,
     /* From this many bytes on, one large page is cheaper than the page faults
      * of small pages. */
@@ -384,7 +382,6 @@ struct slab_stats slab_get_stats(void)
                                 .n_moved = heap.n_moved,
                                 .uses_malloc = uses_malloc};
     for (unsigned i = 0; i < N_SIZES; i++) {
-        /* The slabs that could be emptied by moving objects into gaps. */
         stats.sparse_bytes +=
             heap.pools[i].gap_bytes / slab_bytes() * slab_bytes();
     }

@@ -5,8 +5,7 @@
 
 #include "util/memory.h"
 
-/* From MAPPED_CHAINS on, the array of chains (hash buckets) is an anonymous
- * memory mapping, which grows without a copy. */
+/* From MAPPED_CHAINS on, the array is a mapping, which grows without a copy. */
 enum { CHAINS_MIN = 64, MAPPED_CHAINS = 1 << 16 };
 
 static struct list *chain_of(const struct table *t, uint64_t hash)
@@ -64,9 +63,8 @@ static bool double_capacity(struct table *t)
 }
 
 /* Add one chain, and split another between the two (linear hashing). To move a
- * million items at once would block the event loop, and delay Raft's
- * heartbeats. If the allocation fails, the table keeps working with longer
- * chains. */
+ * million items at once would delay heartbeats. If the allocation fails, the
+ * table keeps working with longer chains. */
 static void grow(struct table *t)
 {
     struct list old;

@@ -1,7 +1,6 @@
 /* Deletes a directory with its content.
  *
- * This bypasses file.h, which the simulator of the tests replaces with
- * simulated disks. So code that runs in the simulator must not use it. */
+ * This bypasses file.h, so code that runs in the simulator must not use it. */
 #ifndef UTIL_TREE_H
 #define UTIL_TREE_H
 

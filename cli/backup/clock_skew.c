@@ -15,8 +15,6 @@ int clock_skew_read(struct clock_skew *d, struct source *s,
                     struct err_info *info)
 {
     uint64_t before_ms = moment_now_ms(), ms = before_ms;
-    /* s is the node that the backup reads. ERR_BUSY: the time is disputed;
-     * ERR_NOTFOUND: the node refuses TIME. */
     int rv = source_time(s, &ms, info);
     if (rv != 0 && rv != ERR_BUSY && rv != ERR_NOTFOUND) {
         return rv;
@@ -35,7 +33,6 @@ uint64_t clock_skew_now_ms(const struct clock_skew *d)
     return d->differs ? d->cluster_ms : d->own_ms;
 }
 
-/* The present time, by which old backups expire; 0: delete nothing. */
 uint64_t clock_skew_expiry_ms(const struct clock_skew *d)
 {
     return d->differs ? 0 : number_min(d->own_ms, d->cluster_ms);

@@ -22,16 +22,15 @@ struct clock_skew {
     bool is_unchecked; /* the node does not tell its time */
 };
 
-/* Read this machine's clock, and the cluster's from the node s. A node of
- * release 0.7 or older may refuse the user its time; the clocks then count as
- * equal. Errors: those of conn_call. */
+/* Read both clocks. A node of release 0.7 or older may refuse the user its
+ * time; the clocks then count as equal. Errors: those of conn_call. */
 int clock_skew_read(struct clock_skew *d, struct source *s,
                     struct err_info *info);
 
 /* Return the time to record in the names and contents of backup files. */
 uint64_t clock_skew_now_ms(const struct clock_skew *d);
-/* Return the present time by which --keep deletes old backups; 0: nothing may
- * be deleted. */
+/* Return the present time for the retention of --keep; 0: nothing may be
+ * deleted. */
 uint64_t clock_skew_expiry_ms(const struct clock_skew *d);
 /* Give the file dir/name the later of the two times, so that it expires early
  * by neither clock. If the file system refuses, the file keeps its time. */

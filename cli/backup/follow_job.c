@@ -33,13 +33,12 @@ static void fail(struct follow_job *job, const char *why, int number)
 }
 
 /* Prepare the child process. Replace the inherited lock and connections by
- * /dev/null instead of closing them, because the DNS cache (conn_names.c) may
- * still read from one of these descriptors. */
+ * /dev/null instead of closing them, because conn_names.c may still read from
+ * one of these descriptors. */
 static void enter_child(pid_t parent)
 {
     (void)setpgid(0, 0);
-    /* Clear a SIGINT or SIGTERM that was meant for the parent. */
-    (void)clock_take_interrupt();
+    (void)clock_take_interrupt(); /* that signal was meant for the parent */
     if (prctl(PR_SET_PDEATHSIG, SIGTERM) != 0 || getppid() != parent) {
         _exit(EXIT_CODE_INTERRUPTED);
     }
@@ -84,7 +83,6 @@ bool follow_job_poll(struct follow_job *job)
 {
     int status = 0;
     int64_t run_ms = clock_now_ms() - job->started_ms;
-    /* With limit_adapts, a run may also take twice as long as the last one. */
     int64_t limit_ms = job->limit_adapts && 2 * job->took_ms > job->limit_ms
                            ? 2 * job->took_ms
                            : job->limit_ms;

@@ -57,8 +57,6 @@ static bool is_older(const char *a, const char *b)
     return strlen(a) != strlen(b) ? strlen(a) < strlen(b) : strcmp(a, b) < 0;
 }
 
-/* Whether this names a folder inside a history: a chain, the log, or a chain
- * that is still being written. */
 bool history_has_part(const char *name)
 {
     return strncmp(name, "chain-", strlen("chain-")) == 0 ||
@@ -68,7 +66,6 @@ bool history_has_part(const char *name)
 static int take_name(void *ctx, const char *name)
 {
     struct walk *w = ctx;
-    /* A symbolic link into another history is no part of "top". */
     if (history_has_part(name) && !layout_is_link(w->dir, name)) {
         name = top;
     } else if (strncmp(name, prefix, strlen(prefix)) != 0 ||
@@ -180,7 +177,6 @@ bool history_succeeds(const char *later, const char *earlier)
            is_older(earlier, later);
 }
 
-/* `left` names the history that is abandoned after the rollback. */
 int history_begin(const char *dir, const char *left, uint64_t now_ms)
 {
     char path[FILE_PATH_MAX];
@@ -196,8 +192,7 @@ int history_begin(const char *dir, const char *left, uint64_t now_ms)
     return rv == 0 ? file_make_dir_durable(path) : rv;
 }
 
-/* Fail if the folder has a chain. Ignore log/, which a continuous backup
- * creates before it reaches the cluster. */
+/* A continuous backup creates its folder before it reaches the cluster. */
 static int refuse_chain(void *ctx, const char *name)
 {
     (void)ctx;

@@ -21,8 +21,7 @@
 enum {
     HISTORY_NAME_SIZE =
         sizeof "history-2026-12-26T12-41-07.312Z-0123456789abcdef",
-    /* Instead of an exit code: the backup command must begin again, in a newer
-     * history. */
+    /* Instead of an exit code: a run must begin again, in a newer history. */
     HISTORY_WAS_LEFT = -1
 };
 
@@ -32,8 +31,7 @@ typedef int history_cb(void *ctx, const char *name, const char *path);
 int history_list(const char *dir, history_cb *take, void *ctx);
 /* Return the time in the name of a history; 0 for "top" and other names. */
 uint64_t history_began_ms(const char *name);
-/* Whether this names a folder inside a history: a chain, the log, or a chain
- * that is still being written. */
+/* Whether a history can have a folder of this name. */
 bool history_has_part(const char *name);
 /* Get the path of the newest history; create dir and a history if there is
  * none. Errors: those of file.h. */

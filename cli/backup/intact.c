@@ -30,7 +30,6 @@ static bool is_intact_manifest(const char *path)
 static bool is_intact_snapshot(const char *path, const char *name)
 {
     struct snapshot_manifest m = {.n_files = 0};
-    /* The folder of a base snapshot, its deltas, and their manifest. */
     char chain[FILE_PATH_MAX];
     bool ok = false;
     memcpy(chain, path, strlen(path) + 1);

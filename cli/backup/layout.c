@@ -2,9 +2,8 @@
  * layout.h.
  *
  * A history is a folder of a backup with the snapshots and the log of one
- * cluster (cli/backup/history.h). The links `log` and chain-* (each a base
- * snapshot and its deltas) lead into the newest history, for programs that use
- * the paths of format 1, which has these folders at the top. */
+ * cluster (cli/backup/history.h). The links `log` and chain-* lead into the
+ * newest history, for programs that use the paths of format 1. */
 #include "cli/backup/layout.h"
 
 #include <errno.h>
@@ -16,7 +15,6 @@
 #include "cli/verb/verb.h"
 #include "util/file.h"
 
-/* This empty file records that a history wants the links. */
 static const char linked[] = "log/LINKED";
 
 static bool has(const char *dir, const char *name)

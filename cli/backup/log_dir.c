@@ -4,7 +4,7 @@
  * one log file; a pack joins many such files into one (cli/backup/log_pack.h).
  * A mark is a file END or END-*, which has no entries and records how far the
  * log went at some time. A stub is a local placeholder for a file that is not
- * yet downloaded from an rclone remote; that file is absent. */
+ * yet downloaded from a remote. */
 #include "cli/backup/log_dir.h"
 
 #include <inttypes.h>
@@ -21,7 +21,6 @@
 enum { NAME_SIZE = 128 };
 
 static const char incoming[] = "log/incoming.tmp";
-/* END is replaced by each round; a kept end is a copy of it that stays. */
 static const char kept_end[] = "END-";
 
 static void name_file(char out[NAME_SIZE], const struct log_name *n)
@@ -145,7 +144,6 @@ static int read_mark(const char *dir, const char *name,
     return rv;
 }
 
-/* At a position, the log has all writes until complete_ms. */
 static bool is_later(const struct log_position *a, const struct log_position *b)
 {
     return a->index != b->index ? a->index > b->index
@@ -234,7 +232,7 @@ int log_dir_open(struct log_dir *d, const char *backup, struct err_info *info)
 {
     memset(d, 0, sizeof *d);
     if (layout_is_link(backup, "log")) {
-        return 0; /* a symbolic link to the log of another folder */
+        return 0; /* that log belongs to another history */
     }
     /* Read END before listing the files, so that a running writer cannot make
      * END cover a file that the list lacks. */

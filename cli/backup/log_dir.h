@@ -3,8 +3,7 @@
  *   LOCK                 excludes a second writer
  *   <hour>/<name>.lz4    a round (log_file.h) or a pack (log_pack.h)
  *   END                  a file without entries: how far the log goes
- *   END-<index>-<time>   a copy of END, saved at a start, a stop or a gap, or
- *                        for the off-site copy while nothing is written
+ *   END-<index>-<time>   the END at a start, a stop, a gap or an idle upload
  *   LINKED               a symbolic link leads to the folder (layout.h)
  *   *.tmp                files that are being written
  *
@@ -24,8 +23,8 @@
 enum { LOG_DIR_HOUR_SIZE = sizeof "2026-12-26T12" };
 
 /* The suffix of a stub: a local placeholder for a file that is not yet
- * downloaded from an rclone remote (download.h). It is empty, or has only the
- * file's trailer. A mark that is a stub has only its index and time. */
+ * downloaded from a remote (download.h). It is empty, or has only the trailer.
+ * A mark that is a stub has only its index and time. */
 #define LOG_DIR_STUB ".stub"
 
 /* <first>-<last>[-<since>-<until>][.pack].lz4; release 0.4 wrote no times. */

@@ -86,16 +86,12 @@ void log_writer_add(struct log_writer *w, struct bytes data)
 
 void log_writer_begin_entry(struct log_writer *w, const struct raftlog_entry *e)
 {
-    /* The label is the kind, term and size of the entry. */
     uint8_t label[BACKUP_LOG_LABEL_MAX];
     struct byte_writer out = byte_writer(label, sizeof label);
     backup_log_put_label(&out, e);
     log_writer_add(w, (struct bytes){label, (size_t)(out.at - label)});
 }
 
-/* Of a position, clock_ms is the cluster's time, entry_sum identifies its
- * entry, state_hash is a checksum of all data, and the log has all writes until
- * complete_ms. */
 int log_writer_finish(struct log_writer *w, const struct log_position *end)
 {
     uint8_t trailer[TRAILER_SIZE];
@@ -154,7 +150,6 @@ static int decode_trailer(struct log_reader *r, const uint8_t *trailer)
         byte_get_u32(&in) != TRAILER_BODY_SIZE) {
         return ERR_CORRUPT;
     }
-    /* Check magic, version and checksum; `in` then reads the fields. */
     int rv = checksum_open(trailer + SKIP_SIZE, TRAILER_BODY_SIZE, magic,
                            VERSION, 0, &in);
     if (rv != 0) {

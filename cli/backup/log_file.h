@@ -18,13 +18,10 @@ enum { LOG_FILE_TRAILER_SIZE = 132 };
 struct log_position {
     uint8_t cluster_id[SNAPSHOT_CLUSTER_ID_SIZE];
     uint64_t index, term;
-    /* The cluster's time, which the leader writes into entries, after this
-     * entry. */
-    uint64_t clock_ms;
-    /* A checksum of the entry's first bytes, which tells it from another entry
-     * with the same index and term. */
+    uint64_t clock_ms; /* replicated clock after the entry */
+    /* A checksum of the entry's first bytes; see log_copy.c. */
     uint64_t entry_sum;
-    struct checksum128 state_hash; /* of all data after the entry */
+    struct checksum128 state_hash;
     /* The log up to this index has every write that was acknowledged before
      * this time. */
     uint64_t complete_ms;
@@ -46,8 +43,8 @@ struct log_file_meta {
 struct log_writer {
     struct file *file;
     struct log_position before;
-    struct buffer raw;             /* a block before compression */
-    struct snapshot_buffer stored; /* and after it */
+    struct buffer raw;
+    struct snapshot_buffer stored;
     uint64_t offset, sum;
     uint64_t raw_bytes; /* bytes added so far, before compression */
     int status;         /* the first error */

@@ -41,7 +41,6 @@ int log_pack_list(struct log_dir *d, const struct log_dir_file *pack)
     if (found != table_magic || size > byte_left(&in)) {
         return ERR_CORRUPT;
     }
-    /* Check magic, version and checksum; `in` then reads the rows. */
     rv = checksum_open(table + SKIP_SIZE, size, magic, VERSION, 0, &in);
     struct log_dir_file f = *pack;
     for (f.offset = SKIP_SIZE + size; rv == 0 && byte_left(&in) >= ROW_SIZE;
@@ -69,8 +68,6 @@ static bool is_replaced(const struct log_dir *d, size_t i)
 /* Count the files from `first` on that can form a pack, and set their sizes. */
 static size_t measure(struct log_dir *d, size_t first)
 {
-    /* Log files are in one folder for each hour; the newest is still
-     * growing. */
     const char *hour = d->files[first].hour;
     char path[FILE_PATH_MAX];
     size_t n = 0;

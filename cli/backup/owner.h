@@ -1,7 +1,6 @@
-/* Lets root add to the backup that a service writes as another user, without
- * leaving files that the service cannot read. For other users, the functions do
- * nothing. Thread: main; threads and processes that start later inherit the
- * effect. */
+/* Lets root add to the backup of a service, without leaving files that the
+ * service cannot read. For other users, the functions do nothing.
+ * Thread: main; threads and processes that start later inherit the effect. */
 #ifndef CLI_BACKUP_OWNER_H
 #define CLI_BACKUP_OWNER_H
 

@@ -1,9 +1,7 @@
 /* Deletes the old parts of a backup, for --keep; see retention.h.
  *
  * A chain is a base snapshot and its deltas, and a state is the data set at the
- * end of one of these files. A walk visits the chains from new to old. The
- * cover describes what remains: all times from since_ms on can be restored, and
- * the oldest chain that must be kept began at begun_ms. */
+ * end of one of these files. */
 #include "cli/backup/retention.h"
 
 #include <string.h>
@@ -56,8 +54,8 @@ static bool follows_recent(struct archive_walk w, time_t limit, uint64_t now_ms)
     return false;
 }
 
-/* Advance the walk to the oldest chain that is kept. Returns false if the
- * chains end before that; else sets the times. */
+/* Advance the walk, which goes from new to old, to the oldest chain that is
+ * kept. Returns false if the chains end before that; else sets the times. */
 static bool skip_kept(const struct retention *r, struct archive_walk *w,
                       struct retention_cover *out)
 {
@@ -99,7 +97,6 @@ static uint64_t oldest_state(const char *dir)
     return w.status != 0 || oldest == UINT64_MAX ? 0 : oldest;
 }
 
-/* Whether the backup reaches back as far as r asks. */
 bool retention_is_covered(const struct retention *r, const char *dir,
                           struct retention_cover *out)
 {

@@ -19,8 +19,8 @@ struct retention {
     uint64_t n_chains;
     /* Keep all chains back to the first that is at least this old. */
     uint64_t age_ms;
-    /* The present time. It is 0 while the clocks of this machine and the
-     * cluster differ; everything is then kept. */
+    /* The present, from clock_skew_expiry_ms. If it is 0, everything is kept.
+     */
     uint64_t now_ms;
 };
 
@@ -37,7 +37,7 @@ int retention_apply(const struct retention *r, const char *dir,
 
 /* What a backup holds, if it reaches back as far as a retention asks. */
 struct retention_cover {
-    uint64_t since_ms;    /* any later time can be restored */
+    uint64_t since_ms;    /* all moments from then on are kept */
     uint64_t begun_ms;    /* when the oldest chain that must be kept began */
     unsigned first_chain; /* the number of the oldest chain that exists */
     uint64_t index;       /* of the oldest snapshot; 0: unknown */

@@ -42,8 +42,6 @@ static int call(struct source *s, const struct request *request, int type,
         s->cannot_compact |= is_error(reply, "NOSPACE ") ||
                              is_error(reply, "ERR the snapshot failed");
         s->has_no_log_command |= is_error(reply, "ERR unknown subcommand");
-        /* Release 0.3 cannot send a large entry in pieces, from an offset
-         * on. */
         s->has_no_pieces |= is_error(reply, "ERR wrong number of arguments");
         rv = is_error(reply, "NOTFOUND ") ? ERR_NOTFOUND : ERR_PROTOCOL;
         rv = conn_fail_reply(&s->conn, rv, failure, reply, info);
@@ -56,8 +54,7 @@ static int call(struct source *s, const struct request *request, int type,
     return rv;
 }
 
-/* Nodes without a leader, or with a refusal (a reason why they do not take part
- * in their cluster), are ignored, because no backup is read from them. */
+/* Nodes without a leader are ignored, because no backup is read from them. */
 bool source_has_two_clusters(const struct cluster_view *view,
                              struct err_info *info)
 {
@@ -185,8 +182,6 @@ int source_done(struct source *s, struct err_info *info)
     return call(s, &request, REDIS_REPLY_STATUS, s->timeout_ms, NULL, info);
 }
 
-/* Report the last index that the continuous backup with this id has stored, and
- * the age of the newest time that it can restore; -1: none. */
 int source_stored(struct source *s, uint64_t reader_id, uint64_t index,
                   int64_t age_ms, struct err_info *info)
 {
@@ -269,7 +264,6 @@ static int read_log(struct source *s, uint64_t first, size_t offset,
         return rv;
     }
     out->entries = byte_reader(reply->str, reply->len);
-    /* The head has the index, term and hash of the node's applied data. */
     rv = backup_log_get_head(&out->entries, &out->head);
     if (rv != 0) {
         freeReplyObject(reply);
@@ -290,7 +284,6 @@ static int take_piece(struct source *s, struct source_log *log, size_t offset,
                       struct err_info *info)
 {
     struct byte_reader *r = &log->entries;
-    /* The label is the kind, term and size of the entry. */
     if (backup_log_get_label(r, e) != 0 || offset > e->size ||
         (e->size > 0 && byte_left(r) == 0)) {
         return conn_fail(&s->conn, ERR_PROTOCOL, failure, "an entry is missing",

@@ -23,8 +23,8 @@ struct source {
     bool hides_time; /* it lacks BACKUP TIME, and refuses TIME to this user */
 };
 
-/* Return true if the view, which lists what each node has reported, has working
- * nodes of different clusters; info then names two of them. */
+/* Return true if the view has working nodes of different clusters; info then
+ * names two of them. */
 bool source_has_two_clusters(const struct cluster_view *view,
                              struct err_info *info);
 
@@ -46,10 +46,9 @@ int source_read(struct source *s, const struct snapshot_range *range,
 
 /* Tell the node that a backup is complete, for its metrics. */
 int source_done(struct source *s, struct err_info *info);
-/* Report to the node the last index that a continuous backup has stored;
- * reader_id identifies that backup. age_ms is the age of the newest time that
- * the backup can restore; -1: none. A node of release 0.3 ignores the
- * report. */
+/* Report to the node the last index that a continuous backup has stored. age_ms
+ * is the age of the last moment that the backup can restore; -1: none. A node
+ * of release 0.3 ignores the report. */
 int source_stored(struct source *s, uint64_t reader_id, uint64_t index,
                   int64_t age_ms, struct err_info *info);
 
@@ -58,9 +57,8 @@ struct source_log {
     struct backup_log_head head;
     struct byte_reader entries; /* for source_take_entry */
 };
-/* Read entries from the index `first` on. If `first` is 0, read only the head:
- * the index, term and hash of the node's applied data. Can also fail with
- * ERR_VERSION. */
+/* Read entries from the index `first` on. If `first` is 0, read only the header
+ * that describes the node's state. Can also fail with ERR_VERSION. */
 int source_read_log(struct source *s, uint64_t first, struct source_log *out,
                     struct err_info *info);
 /* Take the next entry of the reply. *piece is its data, or only the first part

@@ -32,7 +32,7 @@ struct call {
     /* The commands of the transaction if command is EXEC; else empty. */
     struct bytes queued;
     size_t n_queued;
-    struct traits traits; /* how long it may block, and how to repeat it */
+    struct traits traits;
     struct once once;
     /* The command with its token; NULL: it has no token. */
     struct request *wrapped;
@@ -103,9 +103,6 @@ static int take_failure(struct call *k, int rc, bool sent)
     return may_repeat(k) || !sent ? TRY_AGAIN : EXIT_CODE_UNKNOWN;
 }
 
-/* Decide on an error reply. REPLY_UNKNOWN: the command may have run;
- * REPLY_NOT_NOW: it has not, but may succeed later. ONCE_REFUSED_TOKEN: it may
- * succeed without a token. */
 static int take_error(struct call *k, const redisReply *reply,
                       struct err_info *why)
 {
@@ -121,7 +118,6 @@ static int take_error(struct call *k, const redisReply *reply,
     }
     err_escape(why->message, sizeof(why->message), reply->str, reply->len);
     why->code = ERR_INVALID;
-    /* Add advice if the login or the rights were refused. */
     if (conn_access_remedy(reply) != NULL) {
         err_add(why, conn_access_remedy(reply));
     }
@@ -217,13 +213,11 @@ static int try_call(struct call *k, redisReply **reply, struct err_info *info)
     if (code == TRY_WITHOUT_TOKEN) {
         return code;
     }
-    /* The command reads a stream from "$". */
     if (code == TRY_AGAIN && sent && k->traits.reads_from_now) {
         err_add(&why, "; not repeated, because '$' would skip entries");
         code = EXIT_CODE_UNREACHABLE;
     }
     note_wait(k, begin_ms);
-    /* Keep an earlier cause if the deadline has cut this try short. */
     client_note_cause(info, &why,
                       rc == 0 || code >= 0 ? INT64_MAX : k->deadline_ms);
     /* If the node has refused the command, the connection remains usable. */
@@ -306,7 +300,6 @@ int client_call_transaction(struct client *c, struct bytes commands,
                      .n_queued = n_commands,
                      .deadline_ms = deadline_ms};
 
-    /* Strict: the user has given the timeout, so it never grows. */
     k.deadline_ms += c->is_strict ? 0 : upload_ms(commands);
     return run_call(&k, reply, info);
 }

@@ -25,8 +25,6 @@ static int log_in(struct conn *c, const struct credentials *own,
         command.n_args = 1;
     }
     int rc = conn_call(c, &command, deadline_ms, &reply, &sent, info);
-    /* `verbatim` is the password as release 0.2 reads it, with any byte order
-     * mark and line ends. */
     if (rc == 0 && own->verbatim != NULL && reply->type == REDIS_REPLY_ERROR &&
         strncmp(reply->str, "WRONGPASS ", strlen("WRONGPASS ")) == 0) {
         freeReplyObject(reply);
@@ -45,7 +43,6 @@ static int authenticate(struct conn *c, const struct credentials *own,
 {
     int rc = 0;
     if (own->tls != NULL) {
-        /* `nameless` is a server whose certificate may have any name. */
         bool skips_name_check = own->tls_name == NULL &&
                                 c->peer.port == own->nameless.port &&
                                 strcmp(c->peer.host, own->nameless.host) == 0;

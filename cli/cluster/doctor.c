@@ -24,9 +24,6 @@ void doctor_report(struct doctor *d, const char *advice, const char *format,
 {
     char text[2 * ERR_MESSAGE_MAX], node[ENDPOINT_TEXT_MAX] = "cluster";
     char worded[2][3 * ERR_MESSAGE_MAX];
-    /* concordkv-dropin starts a node with the arguments of redis-server. For
-     * such a node, wording_for replaces the options in a text by directives of
-     * Redis or environment variables. */
     const char *role = d->is_dropin_node ? "node" : NULL;
     va_list args;
 
@@ -108,7 +105,6 @@ static void visit_node(struct doctor *d, const struct cluster_node *node)
                     : doctor_ask(d, REDIS_REPLY_ARRAY, 3,
                                  (const char *[]){"CONFIG", "GET", "*"});
     d->is_dropin_node = d->config != NULL && grow_is_dropin_node(d->config);
-    /* The other nodes are compared with the first. */
     if (d->config != NULL && d->first == NULL) {
         d->first = node;
         d->first_config = d->config;
@@ -195,9 +191,6 @@ int verb_doctor(const struct invocation *in)
         json_close(&d.writer, ']');
         json_open(&d.writer, "notes", '[');
     }
-    /* The notes: voters with a slow network link, how many more failures the
-     * cluster tolerates, the last change of the leader, the backup, and old
-     * sessions of gateways (failover proxies). */
     for (size_t i = 0; i < CLUSTER_MEMBERS_MAX; i++) {
         print_note(&d, d.link_notes[i][0] != '\0' ? d.link_notes[i] : NULL);
     }

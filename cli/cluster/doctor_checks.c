@@ -3,9 +3,7 @@
  * that triggers it to tests/cluster/test_doctor.py.
  *
  * A gateway is the proxy concordkv-gateway; the nodes keep the replies to its
- * writes in a session, so that a retry after a failover is safe. A drop-in node
- * is one that concordkv-dropin has started with the arguments of redis-server.
- * d->first is the node with which the others are compared. */
+ * writes in a session, so that a retry after a failover is safe. */
 #include "cli/cluster/doctor_private.h"
 
 #include <inttypes.h>
@@ -303,8 +301,6 @@ static void check_disk(struct doctor *d)
     }
 }
 
-/* The weakness is the reason why the node's file system can lose new files in a
- * power failure. */
 static void check_file_system(struct doctor *d)
 {
     char reason[INFO_TEXT_MAX] = "";
@@ -323,7 +319,6 @@ static void check_file_system(struct doctor *d)
 
 static void check_clock(struct doctor *d)
 {
-    /* How far the clocks differ while no majority agrees on the time. */
     double ms = optional_field(d, "clock_dispute_ms");
 
     if (ms > CLOCK_OFFSET_MS_MAX) {
@@ -389,9 +384,7 @@ static bool has_peer_port(const struct doctor *d)
     return option_of(d->config, "listen-peer", "unknown")[0] != '\0';
 }
 
-/* Compare the ids (hashes) of the secret with which nodes authenticate each
- * other. Open connections outlive a change of the secret, and so hide a
- * difference. */
+/* Open connections outlive a change of the secret, and so hide a difference. */
 static void check_secret(struct doctor *d)
 {
     double id;
@@ -426,7 +419,6 @@ static void check_files(struct doctor *d)
     }
 }
 
-/* --join lists nodes that a node without data asks for the existing cluster. */
 static void check_join(struct doctor *d)
 {
     if (has_peer_port(d) && !d->is_dropin_node) {
@@ -443,8 +435,7 @@ static void check_metrics(struct doctor *d)
 }
 
 /* Whether a gateway's session is from a backup, or was last renewed before any
- * of the nodes started. A session expires STAMP_KEEP_MS after its last
- * renewal. */
+ * of the nodes started. */
 static bool is_inherited(const struct doctor *d, const char *line)
 {
     /* Both times are rounded, and the expiry is by the node's own clock. */
@@ -506,7 +497,6 @@ static void check_restore(struct doctor *d)
     freeReplyObject(error);
 }
 
-/* A move is a live migration from a running Redis. */
 static void check_move(struct doctor *d)
 {
     if (strcmp(d->node->info.closed_by, "move") == 0) {
@@ -522,7 +512,6 @@ static void collect_backup_times(struct doctor *d)
 {
     double at;
 
-    /* A log backup is a continuous one, `concordctl backup --follow`. */
     d->has_log_backup |= optional_field(d, "log_backups") > 0;
     if (read_field(d, "last_backup_time", &at) && at > d->backup_time) {
         d->backup_time = at;

@@ -21,25 +21,21 @@ struct doctor_machine {
 
 struct doctor {
     const struct invocation *in;
-    struct cluster_view view; /* what each node reports */
+    struct cluster_view view;
     struct json_writer writer;
     unsigned n_findings;
     const char *check;               /* its name */
     const struct cluster_node *node; /* being checked; NULL: the cluster */
     redisReply *info, *config;       /* of that node */
-    /* concordkv-dropin, the replacement for redis-server, started that node. */
-    bool is_dropin_node;
+    bool is_dropin_node;             /* concordkv-dropin started that node */
     /* The node with which the others are compared; the leader, if possible. */
     const struct cluster_node *first;
     redisReply *first_config;
-    /* A hash of its secret for connections between nodes. */
     double first_secret_id;              /* 0: unknown */
     double backup_time, log_backup_time; /* the latest of all nodes */
     /* A continuous backup has contacted a node in the last 10 minutes. */
     bool has_log_backup;
-    /* Facts that may be intended, and so are no findings; NULL: none. They are
-     * about the backup, old sessions of gateways (failover proxies), and voters
-     * with a slow network link. */
+    /* Facts that may be intended, and so are no findings; NULL: none. */
     const char *backup_note, *gateway_note;
     char link_notes[CLUSTER_MEMBERS_MAX][2 * EXPLAIN_MAX]; /* "": none */
     struct doctor_machine machines[ENDPOINT_LIST_MAX];
@@ -51,8 +47,7 @@ struct doctor {
 void doctor_report(struct doctor *d, const char *advice, const char *format,
                    ...) __attribute__((format(printf, 3, 4)));
 /* Ask the node for a string or an array of strings; the caller frees the reply.
- * Returns NULL after a finding. With the type REDIS_REPLY_ERROR, any other
- * result gives NULL without a finding. */
+ * Returns NULL after a finding. With REDIS_REPLY_ERROR, there is no finding. */
 redisReply *doctor_ask(struct doctor *d, int type, int n_args,
                        const char **args);
 

@@ -65,7 +65,6 @@ const char *explain_remedy(const struct info_voter *voter)
     return look_up(causes, voter->sickness)->remedy;
 }
 
-/* Name the unhealthy voters, if the cluster tolerates no further failure. */
 bool explain_tolerance(const struct node_info *info, char out[EXPLAIN_MAX])
 {
     char list[EXPLAIN_MAX / 2] = "";

@@ -140,8 +140,6 @@ const char *grow_option(const redisReply *config, const char *name)
     return "";
 }
 
-/* concordkv-dropin sets these options: appear as a plain Redis, refuse ACL
- * SETUSER without a password, and start even if an earlier password is gone. */
 bool grow_is_dropin_node(const redisReply *config)
 {
     return strcmp(grow_option(config, "present-as"), "standalone") == 0 &&
@@ -162,7 +160,6 @@ static uint64_t number(const struct grow_node *n, const char *field)
 /* Another container may have a folder at the same path. */
 static bool has_folder_here(const struct grow_node *service)
 {
-    /* The file of a data directory with its cluster and node ids. */
     static struct identity identity; /* large */
     char id[2 * IDENTITY_CLUSTER_ID_SIZE + 1];
     bool is_read = identity_read(grow_option(service->config, "data-dir"),
@@ -260,8 +257,6 @@ static int check_identity(const struct grow_node *n,
                       "the new nodes other values of CONCORDKV_ID",
                       n->address, n->info.node_id);
     }
-    /* A waiting node has no data, and is no member yet. A halted one has
-     * stopped taking part in its cluster. */
     if (n->info.role != INFO_ROLE_WAITING &&
         strcmp(n->info.cluster_id, service->info.cluster_id) != 0) {
         return REFUSE("%s has the data of another cluster; start it with an "
@@ -272,8 +267,6 @@ static int check_identity(const struct grow_node *n,
         return REFUSE("%s is %s; start it with an empty volume", n->address,
                       info_role_name(n->info.role));
     }
-    /* That id is a hash of the secret with which nodes authenticate each
-     * other. */
     if (number(n, "cluster_secret_id") !=
         number(service, "cluster_secret_id")) {
         return REFUSE("%s has another cluster secret, or none; give it the "

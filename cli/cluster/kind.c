@@ -5,8 +5,6 @@
 
 enum client_kind kind_of_request(const struct request *command)
 {
-    /* Besides reads of keys: commands that only report, such as INFO, or only
-     * change their connection, such as SELECT. */
     const uint64_t repeatable =
         COMMAND_READ | COMMAND_REPORTS | COMMAND_SETS_CONNECTION;
     const struct bytes names[] = {
@@ -14,7 +12,6 @@ enum client_kind kind_of_request(const struct request *command)
         bytes_of(command->n_args > 1 ? command->args[1] : "")};
     const struct command *c = command_find(names[0]);
 
-    /* The called flags are those of the command and its subcommand. */
     return c != NULL && (command_called_flags(c, 2, names) & repeatable) != 0
                ? CLIENT_READ
                : CLIENT_WRITE;

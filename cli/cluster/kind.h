@@ -5,8 +5,8 @@
 
 #include "cli/cluster/client.h"
 
-/* Classify a request. The reads include the subcommands that only report, such
- * as CONFIG GET, and commands that only change the connection. */
+/* Like client_kind_of, but also counts as reads the subcommands that only
+ * report, such as CONFIG GET, and commands that only change the connection. */
 enum client_kind kind_of_request(const struct request *command);
 
 #endif

@@ -85,8 +85,6 @@ const struct node_info *member_call_node(const struct member_call *c,
 {
     for (size_t i = 0; i < c->view.n_nodes; i++) {
         const struct cluster_node *node = &c->view.nodes[i];
-        /* A refusal is the reason why a node does not take part in its
-         * cluster. */
         if (node->reachable && node->info.node_id == id &&
             node->info.refusal[0] == '\0' &&
             node->info.leader_id == c->members.leader_id) {
@@ -104,8 +102,8 @@ int member_call_change(struct member_call *c, const char *verb, uint64_t id,
     (void)snprintf(number, sizeof(number), "%" PRIu64, id);
     int64_t limit = clock_now_ms() + APPEND_MS;
     int code;
-    /* Retry while too few voters can append entries to their logs: a voter that
-     * has just started needs a moment to catch up. */
+    /* Retry while too few voters can append: a voter that has just started
+     * needs a moment to catch up. */
     while ((code = call(c, CLIENT_READ, args, address != NULL ? 5 : 4)) ==
                EXIT_CODE_REFUSED &&
            strstr(c->info.message, "can append") != NULL &&
@@ -129,7 +127,6 @@ int member_call_add(struct member_call *c, const struct member *node)
     code = code == EXIT_CODE_OK ? member_call_ask(c, NULL) : code;
     while (code == EXIT_CODE_OK) {
         const struct member *now = members_find(&c->members, added.id);
-        /* Unreached: the leader has not yet found a node at that address. */
         if (now != NULL && !member_is_unreached(now)) {
             break;
         }

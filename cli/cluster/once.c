@@ -46,9 +46,6 @@ struct request *once_wrap(const struct once *o, const struct request *command)
     return r;
 }
 
-/* ONCE_RESULT: the reply is that of the write. ONCE_REFUSED: this try had no
- * effect. ONCE_REFUSED_TOKEN: likewise, but the write may succeed without a
- * token. */
 enum once_reply once_classify(const redisReply *reply, bool is_script)
 {
     static const struct {
@@ -84,6 +81,5 @@ enum once_reply once_classify(const redisReply *reply, bool is_script)
             return is_script ? rows[i].script : rows[i].plain;
         }
     }
-    /* Only an error that refuses the login or the rights has such a remedy. */
     return conn_access_remedy(reply) != NULL ? ONCE_REFUSED : ONCE_RESULT;
 }

@@ -22,15 +22,13 @@ static void find_wait(struct traits *t, uint32_t argc, const struct bytes *argv)
     struct blocking_call call;
     struct changes_call changes;
 
-    /* The command CHANGES lists the changes of keys, and can wait for one. */
     if (c != NULL && c->code == COMMAND_CODE_CHANGES) {
         if (changes_parse(argc, argv, &changes, &ignored) && changes.blocks) {
             t->wait_ms = wait_of(changes.block_ms);
         }
     } else if (c != NULL && blocking_describe(c, argc, argv, &call)) {
         t->wait_ms = wait_of(call.timeout_ms);
-        /* In the arguments of XREAD, the ids follow the keys. "$" means entries
-         * from now on, so a retry would skip some. */
+        /* In the arguments of XREAD, the ids follow the keys. */
         for (uint32_t i = 0; call.kind == BLOCKING_READ && i < call.n_keys;
              i++) {
             t->reads_from_now |= bytes_is(call.keys[call.n_keys + i], "$");
@@ -49,13 +47,12 @@ struct traits traits_of(const struct request *command)
     if (c == NULL) {
         return t;
     }
-    /* A token is the id with which the command ONCE makes a write safe to
-     * repeat. IMPORT, which copies in the data of a Redis or a backup, takes
-     * none. */
+    /* A token is the id with which ONCE makes a write safe to repeat
+     * (once.h). */
     t.takes_token =
         command_writes(c, argc) && (c->flags & COMMAND_IMPORTS) == 0;
-    /* COMMAND_TRIAL marks a command such as EVAL: the leader runs it and undoes
-     * it (a trial), and logs only its effects. */
+    /* COMMAND_TRIAL marks a command such as EVAL, of which only the effects are
+     * logged. */
     t.is_script = (c->flags & COMMAND_TRIAL) != 0;
     argv = (c->categories & CATEGORY_BLOCKING) != 0 ||
                    c->code == COMMAND_CODE_CHANGES

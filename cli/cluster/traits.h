@@ -10,8 +10,7 @@
 #define TRAITS_FOREVER_MS (INT64_MAX / 4)
 
 struct traits {
-    /* A write that can be made safe to repeat with a token, a random id under
-     * which the cluster stores its reply. */
+    /* A write that can be made safe to repeat with a token (once.h). */
     bool takes_token;
     bool is_script;
     /* The command reads a stream from "$", so a retry would skip the entries

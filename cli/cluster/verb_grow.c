@@ -7,12 +7,12 @@
  * After the checks, it adds the nodes as learners, and waits until all have the
  * data. Only then does it promote them, so that the service never depends on a
  * node that is still copying. The service's own node then gives up its vote,
- * but stays a member, and so keeps serving its clients. Last, the command
- * records the move in a file, from which the next start of the container learns
- * the new nodes (dropin/growth.h).
+ * but stays a member, and so keeps serving its clients. Last, the verb records
+ * the move in a file; dropin/growth.h describes what the next start does with
+ * the record.
  *
- * Each step is skipped or harmless if it was done, so the command can be
- * repeated. */
+ * Each step is skipped or harmless if it was done, so the verb can be repeated.
+ */
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -71,9 +71,7 @@ static int check_advertised(const struct grow_node *n,
                          n->address, address, cause.message);
 }
 
-/* The node must be a member, or the service's node must list it as waiting:
- * without data, and ready to be added. An unreached member was added, but the
- * leader has not yet found a node at its address. */
+/* The node must be a member, or the service's node must list it as waiting. */
 static int check_contact(const struct grow_node *n, const struct members *m,
                          struct err_info *info)
 {
@@ -276,7 +274,7 @@ static int promote_nodes(struct growth *g)
     return code;
 }
 
-/* A transfer of the leadership can fail, and the node can be elected again. */
+/* A transfer can fail, and the node can be elected again. */
 static int demote_service(struct growth *g)
 {
     struct member_call *c = &g->call;
@@ -361,7 +359,7 @@ static int write_record(struct growth *g)
     return rc == 0 ? EXIT_CODE_OK : EXIT_CODE_REFUSED;
 }
 
-/* ---- the command ---- */
+/* ---- the verb ---- */
 
 static int move(struct growth *g)
 {

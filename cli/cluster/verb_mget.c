@@ -1,4 +1,5 @@
-/* `concordctl mget`: prints several keys with their values. */
+/* `concordctl mget`, which has existed since release 0.1: prints several keys
+ * with their values. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -71,7 +72,6 @@ int verb_mget(const struct invocation *in)
     }
     args[0] = "MGET";
     memcpy(args + 1, in->args, (size_t)in->n_args * sizeof *args);
-    /* With --direct, use any endpoint instead of finding the leader. */
     client_init(&client, &in->endpoints, in->options.direct);
     client.db = in->options.db;
     code = client_call(&client, CLIENT_READ, &command, verb_deadline_ms(in),

@@ -1,5 +1,5 @@
-/* The verb (subcommand) `concordctl ping`: measures how long each endpoint
- * takes to answer.
+/* `concordctl ping`, which has existed since release 0.1: measures how long
+ * each endpoint takes to answer.
  *
  * Each round asks all endpoints in turn. A PING that gets no reply within the
  * timeout counts as lost, and the next PING opens a new connection. */

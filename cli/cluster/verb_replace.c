@@ -1,8 +1,8 @@
 /* `concordctl member replace`: remove a member, add an empty node (one that has
- * no data yet), and promote it. An empty node "waits" until it is added.
+ * no data yet), and promote it.
  *
- * This verb (subcommand) keeps no state. If it is repeated, the list of members
- * shows which step comes next:
+ * The verb keeps no state. If it is repeated, the list of members shows which
+ * step comes next:
  *
  *   an empty node waits            remove the old member if it is still there
  *   the new node is a learner      promote it
@@ -18,14 +18,12 @@
 enum { START_MS = 60000 /* how long to wait for the new node to start */ };
 
 struct replacement {
-    /* The members and the nodes as last seen, the deadline and the error. */
     struct member_call call;
-    /* The node id that the user has given, also called the node's number. */
+    /* The node id that the user has given. */
     uint64_t number;
     /* The address of the new node; NULL if the user gave none. */
     const char *address;
     struct member old; /* id 0: the old node is no longer a member */
-    /* The new node. */
     struct member fresh;
     /* An earlier call had already finished the replacement. */
     bool was_complete;
@@ -39,13 +37,10 @@ static const struct member *find_old(const struct replacement *r)
 {
     const struct members *m = &r->call.members;
     const struct member *old = members_find(m, r->number);
-    /* The member with such a higher number, if there is one. */
     const struct member *later = members_successor(m, r->number);
     if (old != NULL || later == NULL) {
         return old;
     }
-    /* members_at with `true` finds a waiting node. member_call_node returns the
-     * INFO of a member that is reachable and follows the leader. */
     return members_at(m, later->address, true) != NULL ||
                    member_call_node(&r->call, later->id) == NULL
                ? later
@@ -72,8 +67,8 @@ static const struct member *find_waiting(const struct replacement *r,
     }
     fresh = members_only_waiting(m, r->number);
     /* Accept any waiting node, except if `old` is itself the new node of an
-     * earlier replacement. Then is_replacement is set, and the user is only
-     * repeating a finished command. */
+     * earlier replacement. Then the user is only repeating a finished
+     * command. */
     const struct node_info *works =
         old != NULL ? member_call_node(&r->call, old->id) : NULL;
     if (fresh == NULL && old != NULL && has_waited && !member_is_learner(old) &&
@@ -98,13 +93,8 @@ static void undo_renumbering(struct replacement *r)
     for (size_t i = 0; i < m->n_items && is_gone; i++) {
         const struct member *at = &m->items[i];
         const struct member *member = members_find(m, at->id);
-        /* Unreached: added, but the leader has found no node at its address
-         * yet. */
         bool is_lost = member != NULL && !member_is_unreached(member) &&
                        members_only_waiting(m, at->id) != NULL;
-        /* `disk` is the random tag of a data directory; those of releases 0.1
-         * and 0.2 have none. member_succeeds: the first id can be a renumbered
-         * form of the second. */
         if (at->disk[0] != '\0' && !is_lost &&
             member_succeeds(r->number, at->id)) {
             r->number = at->id;
@@ -128,7 +118,6 @@ static const struct member *find_added(const struct replacement *r,
     if (node == NULL) {
         return NULL;
     }
-    /* has_joined: the node was added to an existing cluster. */
     bool is_new = r->address != NULL ? node->has_joined : node->is_replacement;
     return fresh != old || is_new || member_is_learner(fresh) ? fresh : NULL;
 }
@@ -173,8 +162,6 @@ static int find_nodes(struct replacement *r)
         undo_renumbering(r);
         const struct member *old = find_old(r);
         int64_t waited = clock_now_ms() - begin;
-        /* CLUSTER_NODE_MS is the time limit for asking one node. A node that
-         * has just started is listed within MEMBERS_FIND_MS. */
         bool is_late = clock_now_ms() + CLUSTER_NODE_MS >= c->deadline_ms;
         bool has_waited = waited >= MEMBERS_FIND_MS / 2 || is_late;
         const struct member *fresh = find_waiting(r, old, has_waited);
@@ -217,7 +204,7 @@ static int find_nodes(struct replacement *r)
 }
 
 /* Return the id of a member that runs release 0.2, which prevents adding nodes;
- * 0: none. The INFO of that release lacks the field has_joined. */
+ * 0: none. */
 static uint64_t find_outdated(const struct replacement *r)
 {
     const struct members *m = &r->call.members;
@@ -286,7 +273,6 @@ static int remove_old(struct replacement *r)
     struct member_call *c = &r->call;
     int code = member_call_ask(c, NULL);
     if (code == EXIT_CODE_OK && c->members.leader_id == r->old.id) {
-        /* Make another member the leader. */
         member_call_transfer(c);
     }
     return code == EXIT_CODE_OK

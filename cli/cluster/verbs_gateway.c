@@ -1,4 +1,4 @@
-/* The verbs (subcommands) `concordctl gateway list` and `gateway end`.
+/* `concordctl gateway list` and `gateway end`.
  *
  * A gateway is the proxy concordkv-gateway. The nodes keep the replies to its
  * writes in a session, so that it can safely retry them after a failover. */
@@ -35,7 +35,6 @@ static void put_row(struct listing *l, const char *line)
     do {
         const char *name = l->columns[l->column].name;
 
-        /* Fill this column from the line's "name=value" pair, if it has one. */
         if (listing_field(l, line)) {
             continue;
         }
@@ -60,8 +59,6 @@ int verb_gateway_list(const struct invocation *in)
         {"replies", "REPLIES", COLUMN_NUMBER},
         {"bytes", "SIZE", COLUMN_BYTES},
         {"expires_in_s", "TTL", COLUMN_NUMBER},
-        /* 1: the session is from a restored backup, and no gateway has it
-         * now. */
         {"restored", NULL, COLUMN_NUMBER},
         {0}};
     struct json_writer w = json_writer(stdout);

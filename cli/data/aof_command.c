@@ -1,5 +1,4 @@
-/* Classifies and rewrites the commands of a Redis AOF for a node, a server of
- * ConcordKV; see aof_command.h. */
+/* Commands of an AOF; see aof_command.h. */
 #include "cli/data/aof_command.h"
 
 #include <string.h>
@@ -25,8 +24,6 @@ static uint32_t find_option(uint32_t argc, const struct bytes *argv,
 
 bool aof_command_is_ignored(struct bytes name)
 {
-    /* The commands of modules have a dot. "AR*" matches any name that begins
-     * with AR. */
     return memchr(name.data, '.', name.size) != NULL ||
            command_is_among(
                name, "AR* PH* VADD VREM VSETATTR FUNCTION SCRIPT PUBLISH "
@@ -51,7 +48,7 @@ static uint32_t remove_arguments(uint32_t argc, struct bytes *argv, uint32_t at,
  * "=" with the exact result, but keeps LIMIT, which is invalid with "=".
  * KEEPREF of Redis 8.2 only names what a node always does. Redis 8.6 also logs
  * the XADD that it has ignored as a duplicate; only that one keeps "*" as its
- * id. *lacking is set to a feature that nodes do not support. */
+ * id. */
 static uint32_t simplify_trim(uint32_t argc, struct bytes *argv,
                               const char **lacking)
 {
@@ -86,7 +83,6 @@ static uint32_t simplify_trim(uint32_t argc, struct bytes *argv,
  * even if that entry is deleted. ACKED and DELREF delete entries after it. */
 bool aof_command_hides_trim(uint32_t argc, const struct bytes *argv)
 {
-    /* has_rule: ACKED or DELREF is given. */
     bool has_rule = false, has_id = false;
     for (uint32_t i = 2; i < argc && command_is_among(argv[0], "XADD XTRIM");
          i++) {
@@ -181,7 +177,6 @@ uint32_t aof_command_simplify(uint32_t argc, struct bytes *argv,
 
 bool aof_command_restores_module(uint32_t argc, const struct bytes *argv)
 {
-    /* RDB_NONE: the type is no hash, list, set, sorted set or stream. */
     return argc > 3 && command_is_among(argv[0], "RESTORE RESTORE-ASKING") &&
            argv[3].size > 0 && argv[3].data[0] != RDB_STRING &&
            rdb_value_kind(argv[3].data[0]) == RDB_NONE;
@@ -201,7 +196,6 @@ bool aof_command_needs_clock(uint32_t argc, const struct bytes *argv)
         return find_option(4, argv, 2, "EX PX") != 0; /* before the fields */
     }
     if (command_is(argv[0], "MSETEX")) {
-        /* The number of keys that this call names. */
         uint32_t n = command_effects(command_find(argv[0]), argc, argv).keys.n;
         return find_option(argc, argv, 2 + 2 * n, "EX PX") != 0;
     }

@@ -1,7 +1,6 @@
 /* Buffers the commands that build one collection, such as a list, in memory and
- * in temporary files; see command_spool.h. In such a buffer, a spool, a command
- * is the sizes of its parts before and after the key, followed by the bytes of
- * both. */
+ * in temporary files; see command_spool.h. In a spool, a command is the sizes
+ * of its parts before and after the key, followed by the bytes of both. */
 #include "cli/data/command_spool.h"
 
 #include <errno.h>
@@ -71,8 +70,6 @@ void command_spool_begin(struct command_spool *p, struct bytes key,
     p->size = 0;
     p->sum = checksum(key.data, key.size, kind);
     p->error = p->key.failed ? ENOMEM : 0;
-    /* `commands` turns each element or stream item (struct rdb_part) into
-     * commands. */
     part_commands_begin(&p->commands, kind, command_spool_add_command, p);
 }
 
@@ -113,13 +110,11 @@ void command_spool_add_command(void *spool,
                                const struct keyless_command *command)
 {
     struct command_spool *p = spool;
-    /* Commands marked `early` create the consumer groups of a stream, and are
-     * replayed before all others. */
+    /* Commands marked `early` are replayed before all others. */
     struct command_spool_file *s = &p->spools[command->early ? 0 : 1];
     size_t sizes[] = {command->before.size, command->after.size};
 
     p->size += sizes[0] + KEY_FRAME_MAX + buffer_size(&p->key) + sizes[1];
-    /* `discards`: the caller wants only the size. */
     if (p->discards || p->error != 0) {
         return;
     }
@@ -128,7 +123,6 @@ void command_spool_add_command(void *spool,
     buffer_append(&s->memory, command->before.data, sizes[0]);
     buffer_append(&s->memory, command->after.data, sizes[1]);
     note_error(p, s->memory.failed, ENOMEM);
-    /* A piece is the commands that are sent in one transaction. */
     if (p->error == 0 && buffer_size(&s->memory) > COMMAND_SPOOL_PIECE_BYTES) {
         spill(p, s);
     }

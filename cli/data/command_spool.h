@@ -18,8 +18,8 @@
 #include "cli/data/part_commands.h"
 #include "util/err.h"
 
-/* The size of a piece, the commands that are sent in one transaction, unless a
- * single command is larger. */
+/* The size of the commands in one transaction, unless a single command is
+ * larger. */
 enum { COMMAND_SPOOL_PIECE_BYTES = 256 * 1024 };
 
 /* A spool holds commands in the order of their arrival: the older ones in
@@ -39,10 +39,8 @@ struct command_spool {
     /* Bytes of all commands, including their key; 0: there are none. */
     uint64_t size;
     uint64_t sum; /* the checksum of the key and the stored commands */
-    /* Turns each element or stream item (struct rdb_part) into commands. */
     struct part_commands commands;
-    /* The commands that create the consumer groups of a stream, which run
-     * first, and all others. */
+    /* The commands marked `early`, which run first, and all others. */
     struct command_spool_file spools[2];
     int error; /* the errno of the first failure */
 };

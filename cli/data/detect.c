@@ -1,6 +1,5 @@
 /* Detects whether the input of an import is JSON, Redis commands or a table
- * (CSV or TSV); see detect.h. The formats RECORD_* are named after a record:
- * one key with its value, or one command. */
+ * (CSV or TSV); see detect.h. */
 #include "cli/data/detect.h"
 
 #include <stdlib.h>
@@ -9,7 +8,6 @@
 #include "node/command/command.h"
 
 struct sample {
-    /* `format` is from --format, and `named` from the file name. */
     const struct detect_hints *hints;
     const char *data;
     size_t size;
@@ -152,8 +150,8 @@ struct row_stats {
     uint64_t header_end; /* the last line of the header; 0: no header */
     /* The last line of the first row with several filled cells. */
     uint64_t first_end;
-    /* The first row with several cells has at least two that are not empty, and
-     * is not a header. */
+    /* The first row with several cells has at least two filled, and is not a
+     * header. */
     bool first_is_data;
     unsigned n_rows;
     unsigned n_pairs; /* rows that have a key and a value, and nothing else */
@@ -203,14 +201,12 @@ static void row_stats_rows(const struct sample *s, char *copy,
         }
         after_empty = row.n_filled == 0;
         v->n_split += row.n_cells >= 2;
-        /* n_used counts the cells up to the last one that is not empty. */
         v->n_pairs += row.n_cells >= 2 && row.n_used <= 2;
     }
 }
 
 /* Choose how quotes and backslashes are read. h->wide means that the input is
- * UTF-16 or UTF-32, as spreadsheets write it. TABLE_UNKNOWN reads quotes, but
- * refuses a backslash as ambiguous. */
+ * UTF-16 or UTF-32, as spreadsheets write it. */
 static enum table_style style_of(const struct detect_hints *h, char delimiter)
 {
     if (h->format == RECORD_TSV) {

@@ -11,7 +11,6 @@
 #include "cli/data/table.h"
 
 enum {
-    /* At most this many rows and bytes are examined. */
     DETECT_ROWS = 32,
     DETECT_BYTES = 256 * 1024 /* enough for the longest escaped key */
 };
@@ -32,8 +31,8 @@ struct detect_hints {
 
 struct detected {
     /* RECORD_CSV stands for any table, whatever its delimiter. RECORD_TSV
-     * stands for lines of key, tab and value with backslash escapes, which end
-     * with table.newline. */
+     * stands for lines that record_parse_tsv reads, which end with
+     * table.newline. */
     enum record_format format;
     struct table table;
     /* The lines of titles and the header, before the first record. */

@@ -37,8 +37,6 @@ static void fail(struct fetch *f, int rc, const char *problem)
 
 /* ---- DUMP ---- */
 
-/* One decoding of a DUMP. It writes either the consumer groups of a stream, or
- * all other parts. */
 struct pass {
     struct value_writer *writer;
     bool wants_groups;
@@ -62,7 +60,6 @@ static void write_dump(struct fetch *f, struct bytes dump)
     struct rdb_dump string;
     int rc = rdb_read_dump(dump, &string);
 
-    /* RDB_PLAIN: neither compressed nor stored as an integer. */
     if (rc == 0 && string.encoding == RDB_PLAIN) {
         value_write_string(w, string.data);
         return;
@@ -119,7 +116,6 @@ static int send_pattern(struct reading *r, const char *pattern,
     (void)snprintf(numbers[0], sizeof numbers[0], "%.*s", (int)sizes[0],
                    args[0]);
     args[0] = numbers[0];
-    /* CLIENT_READ lets the client retry the command. */
     return client_call(f->client, CLIENT_READ, &command,
                        clock_now_ms() + f->timeout_ms, reply, &f->info);
 }
@@ -265,8 +261,6 @@ static redisReply *read_expiries(struct reading *r, const redisReply *page)
     return reply;
 }
 
-/* Fail if INFO shows that a hash field expires. hides_field_expiry and
- * hides_keyspace mean that ACL rules forbid HPEXPIRETIME and INFO. */
 static void require_no_expiry(struct reading *r)
 {
     struct fetch *f = r->fetch;
@@ -463,7 +457,6 @@ static void emit_entry(struct reading *r, struct rdb_id id,
  * has delivered an entry that is newer than the exported ones. */
 static void read_stream(struct reading *r)
 {
-    /* The state of a stream is its last id and its counters. */
     struct rdb_part state = {.kind = RDB_PART_STATE};
     redisReply *reply = call(r, "XINFO GROUPS k");
     const redisReply *n_added;
@@ -554,7 +547,6 @@ int fetch_value(struct fetch *f, struct bytes key, uint64_t expire_at_ms,
         f->code =
             client_connect(f->client, clock_now_ms() + f->timeout_ms, &f->info);
     }
-    /* Send DUMP only to a node of ConcordKV; a Redis has the node_id 0. */
     if (dump == NULL && f->code == EXIT_CODE_OK &&
         f->client->info.node_id != 0) {
         int code = send_pattern(&r, "DUMP k", &own);

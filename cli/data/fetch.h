@@ -1,9 +1,8 @@
 /* Reads the value of a key of any type, and passes it to a writer.
  *
- * A node of ConcordKV is first asked for DUMP, which returns the value at one
- * moment but has a size limit. A larger collection, and every collection of a
- * Redis, is read in pages; it can change between them. A read is retried if its
- * server fails. */
+ * A node is first asked for DUMP, which returns the value at one moment but has
+ * a size limit. A larger collection, and every collection of a Redis, is read
+ * in pages; it can change between them. Reads are retried as in client.h. */
 #ifndef CLI_DATA_FETCH_H
 #define CLI_DATA_FETCH_H
 

@@ -1,8 +1,7 @@
 /* Joins the consecutive commands of an import that build one collection, such
  * as DEL and then RPUSH of the same key; see gather.h. They are buffered in a
- * spool, in memory or a temporary file. A record is one command of the input,
- * and its `role` says what it does to the key. RECORD_ADDS is safe to repeat,
- * like SADD; RECORD_APPENDS is not, like RPUSH. */
+ * spool (command_spool.h). A record's `role` says what its command does to the
+ * key (record.h). */
 #include "cli/data/gather.h"
 
 static struct bytes key_of(const struct record *r)
@@ -15,8 +14,6 @@ int gather_end(struct gather *g, struct record *record, struct err_info *info)
     struct bytes key = command_spool_key(&g->spool);
     int rc = command_spool_end(&g->spool, info);
 
-    /* In JSON, a collection can span several objects, its parts. n_parts is 0
-     * unless the last object had "more". */
     if (g->n_parts > 0) {
         return err_set(info, ERR_INVALID,
                        "part %llu of a collection is missing after \"more\"",
@@ -28,7 +25,6 @@ int gather_end(struct gather *g, struct record *record, struct err_info *info)
     g->is_open = false;
     *record =
         (struct record){.key_size = key.size, .has_db = g->has_db, .db = g->db};
-    /* RDB_NONE: nothing was added after the DEL, so return the DEL itself. */
     if (g->spool.kind == RDB_NONE) {
         record->command = (const char *)buffer_data(&g->deletion);
         record->command_size = buffer_size(&g->deletion);
@@ -46,7 +42,6 @@ static void add_command(struct gather *g, const struct record *r)
 {
     const uint8_t *start = (const uint8_t *)r->command;
     size_t key_end = (size_t)(r->key - r->command) + r->key_size + 2;
-    /* head_size is the number of bytes before the key and its length. */
     struct keyless_command command = {
         .before = {start, r->head_size},
         .after = {start + key_end, r->command_size - key_end}};
@@ -57,8 +52,6 @@ static void add_command(struct gather *g, const struct record *r)
     command_spool_add_command(&g->spool, &command);
 }
 
-/* Add r to the open collection, or end that collection. GATHER_BEFORE: it has
- * ended before r, so the caller must pass r again. */
 static int continue_open(struct gather *g, struct record *r, uint64_t line,
                          struct err_info *info)
 {
@@ -95,7 +88,6 @@ int gather_record(struct gather *g, struct record *record, uint64_t line,
             "precede it; or use --format aof, or redis-cli --pipe");
     }
     if (record->role != RECORD_DELETES) {
-        /* The caller uses the record as it is. */
         return GATHER_PASS;
     }
     g->is_open = true;

@@ -6,8 +6,8 @@
  * JSON  objects with "type". All but the last have "more", and all but the
  *       first have a number in "part"; see gather_json.c.
  *
- * A record is one command or JSON object of the input. The caller passes the
- * line number of each record. */
+ * A record is one command or JSON object of the input. Line numbers are those
+ * of record_reader.h. */
 #ifndef CLI_DATA_GATHER_H
 #define CLI_DATA_GATHER_H
 
@@ -34,7 +34,6 @@ struct gather {
     uint64_t expire_at_ms;
     bool has_db; /* the input names the database of the collection */
     uint64_t db;
-    /* Buffers the commands of the collection, in memory or a temporary file. */
     struct command_spool spool;
     struct buffer deletion; /* the DEL command that began the collection */
     size_t key_offset;      /* where the key begins in that command */

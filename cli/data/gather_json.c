@@ -34,8 +34,6 @@ struct parsing {
     size_t open[DEPTH_MAX], depth;
     struct bytes *pairs;
     size_t pairs_capacity;
-    /* Joins the objects of one collection. Its spool buffers the commands that
-     * build the collection. */
     struct gather *gather;
     struct err_info *info;
     int status;
@@ -282,7 +280,6 @@ static void read_of_stream(struct parsing *p, struct token *object,
         part->kind = RDB_PART_GROUP;
         part->count = get_count(p, object, "entries_read", -1);
     } else {
-        /* The last id and the counters of the stream. */
         part->kind = RDB_PART_STATE;
         part->count = get_count(p, object, "entries_added", -1);
         (void)get_id(p, object, "max_deleted_id", &part->max_deleted_id);
@@ -450,7 +447,5 @@ int gather_json(struct gather *g, char *text, size_t size, uint64_t line,
     if (p.status != 0 || rc != 0) {
         return p.status != 0 ? p.status : rc;
     }
-    /* GATHER_MORE: another object must follow. gather_end returns the complete
-     * collection in *record. */
     return g->n_parts > 0 ? GATHER_MORE : gather_end(g, record, info);
 }

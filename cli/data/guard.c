@@ -68,7 +68,6 @@ static void become_command(char *const *argv, const sigset_t *mask,
     }
     (void)sigprocmask(SIG_SETMASK, mask, NULL);
     execvp(argv[0], argv);
-    /* verb_fail prints the message, and returns its first argument. */
     _exit(verb_fail(errno == ENOENT ? CODE_NOT_FOUND : CODE_CANNOT_RUN,
                     "cannot run %s: %s", argv[0], strerror(errno)));
 }
@@ -228,7 +227,6 @@ int guard_start(struct guard *g, char *const *argv, int64_t deadline_ms,
                         .deadline_ms = deadline_ms,
                         .grace_ms = grace_ms,
                         .code = -1};
-    /* clock_interrupted: SIGINT or SIGTERM has arrived. */
     *g = (struct guard){clock_interrupted() ? -1 : fork(), fds[0]};
     if (g->pid == 0) {
         close(fds[0]);

@@ -1,6 +1,4 @@
-/* Opens and checks the input of an import; see input.h. A text is read as
- * records, each a key with its value or a command. An RDB file or AOF is read
- * as a struct redis_file. */
+/* The input of an import; see input.h. */
 #include "cli/data/input.h"
 
 #include <errno.h>
@@ -15,7 +13,7 @@
 #include "cli/verb/source_kind.h"
 #include "node/rdb/rdb.h"
 
-enum { SELECT_BYTES = 16 /* the RESP of SELECT that begins an AOF */ };
+enum { SELECT_BYTES = 16 /* see redis_file_may_be_aof */ };
 
 /* Start or restart the reader. A regular file is read again from its start. */
 static int start_reader(struct input *in, struct err_info *info)
@@ -30,10 +28,8 @@ static int start_reader(struct input *in, struct err_info *info)
         return err_set(info, ERR_NOMEM, "out of memory");
     }
     r->hints = in->options.hints;
-    /* The format that the file name suggests. */
     r->hints.named = record_format_choose(RECORD_AUTO, in->path);
     r->from_line = in->options.from_line;
-    /* --last-wins: if a table repeats a key, import its last row. */
     r->refuses_repeats = !in->options.last_wins;
     r->source.encoding = in->options.encoding;
     return 0;
@@ -131,11 +127,9 @@ static int check_records(struct input *in, bool may_be_aof,
     struct expiries expiries = {false, 0};
     struct record record;
     int rc = start_reader(in, info);
-    /* Do not buffer the commands of collections during this check. */
     in->reader->gather.spool.discards = true;
     while (rc >= 0) {
         rc = record_reader_next(in->reader, &record, info);
-        /* A kind other than RDB_NONE means a collection, such as a list. */
         if (rc > 0 && may_be_aof &&
             (record.kind != RDB_NONE || amends_expiring(&expiries, &record))) {
             return ERR_INVALID;
@@ -193,9 +187,7 @@ int input_open(struct input *in, const char *path,
     struct stat st;
     bool is_stdin = strcmp(path, "-") == 0;
     *in = (struct input){.path = path, .options = *options, .reader = reader};
-    /* Refuse a path that is for another subcommand, such as a backup. Accept an
-     * export or data of Redis (SOURCE_KEYS), any other file, and a missing one,
-     * for which open gives the cause. */
+    /* For a missing file, open gives the cause. */
     if (!is_stdin &&
         source_kind_check(path, SOURCE_KEYS | SOURCE_FILE | SOURCE_MISSING,
                           info) != 0) {

@@ -3,10 +3,10 @@
  *   input_open -> in.redis, or else in.reader, is at the first record
  *   input_close, also after a failure
  *
- * A record is a key with its value, or a command. A regular file is read to its
- * end first, so that an invalid file is refused before anything is written. A
- * pipe that delivers an RDB file or an AOF is copied to $TMPDIR for that
- * purpose. Any other pipe is imported as it arrives. */
+ * A regular file is read to its end first, so that an invalid file is refused
+ * before anything is written. A pipe that delivers an RDB file or an AOF is
+ * copied to $TMPDIR for that purpose. Any other pipe is imported as it
+ * arrives. */
 #ifndef CLI_DATA_INPUT_H
 #define CLI_DATA_INPUT_H
 
@@ -20,9 +20,8 @@ enum { INPUT_LINE_BYTES_MAX = 512 * 1024 * 1024 };
 struct input_options {
     struct detect_hints hints; /* format, header and delimiter */
     const char *encoding;      /* retained; NULL: detect it */
-    /* --from-line: the line at which an interrupted import resumes. */
     uint64_t from_line;
-    bool last_wins; /* of CSV or TSV rows with one key, import the last */
+    bool last_wins; /* accept any table that repeats a key */
     /* The database to import from an RDB file or AOF; SKIPPED_ANY_DB: all. */
     uint64_t db;
     uint64_t now_ms;

@@ -1,6 +1,5 @@
 /* Reads the input of an import, decompresses gzip, and converts the text to
- * UTF-8; see input_stream.h. The buffer `raw` holds the bytes as read, and
- * `plain` the decompressed ones. */
+ * UTF-8; see input_stream.h. */
 #include "cli/data/input_stream.h"
 
 #include <errno.h>
@@ -169,7 +168,6 @@ static int fill_plain(struct input_stream *s, struct err_info *info)
     if (s->raw.data == NULL || s->plain.data == NULL) {
         return err_set(info, ERR_NOMEM, "out of memory");
     }
-    /* `pending`: data is still buffered, so do not read the descriptor. */
     int rc = s->pending ? 0 : read_raw(s, info);
     return rc != 0 ? rc : unpack(s, info);
 }
@@ -281,7 +279,6 @@ int input_stream_read(struct input_stream *s, void *out, size_t size, size_t *n,
 static int await(const struct input_stream *s, struct err_info *info)
 {
     struct pollfd p = {s->fd, POLLIN, 0};
-    /* clock_interrupted: SIGINT or SIGTERM has arrived. */
     while (!clock_interrupted()) {
         if (s->pending || s->raw.at_end || poll(&p, 1, CLOCK_WAIT_MAX_MS) > 0) {
             return 0;

@@ -86,7 +86,6 @@ static void emit(struct part_commands *c, const char *name, const char *sub,
                        strlen(sub), sub);
     }
     if (!c->args.failed) {
-        /* The receiver inserts the key between the head and the arguments. */
         struct keyless_command command = {
             bytes_of(head),
             {buffer_data(&c->args), buffer_size(&c->args)},

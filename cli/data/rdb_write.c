@@ -11,7 +11,6 @@
 struct writer {
     FILE *out;
     const struct options *options;
-    /* The progress and the error of the export. */
     struct transfer *transfer;
 };
 
@@ -24,8 +23,6 @@ static int put(void *ctx, const void *data, size_t size)
                          strerror(errno));
 }
 
-/* Decide whether a key is exported. rdb_save calls this twice for each key:
- * first with is_counting to count it, then to write it. */
 static int choose(void *ctx, unsigned db, struct bytes key, bool is_counting,
                   bool *is_wanted)
 {
@@ -35,7 +32,6 @@ static int choose(void *ctx, unsigned db, struct bytes key, bool is_counting,
     uint64_t steps = 0;
     *is_wanted =
         (o->all_dbs || db == o->db) && match_key(&o->matches, key, &steps);
-    /* `steps` counts the work of matching, which gives up at a limit. */
     if (steps >= GLOB_GAVE_UP) {
         return err_set(&t->info, ERR_INVALID,
                        "the pattern of --match is too complex");
@@ -54,8 +50,6 @@ int rdb_write(FILE *out, struct store *store, uint64_t clock_ms,
               const struct options *o, struct transfer *t)
 {
     struct writer w = {out, o, t};
-    /* --field-expiry chooses how the expiry of hash fields is written: as in
-     * Redis, as in Valkey, or not at all. */
     int rv = rdb_save(&(struct rdb_save){
         store, clock_ms, (enum dumped_fields)o->field_expiry, &w, put, choose});
     return rv == ERR_NOMEM ? err_set(&t->info, rv, "out of memory") : rv;

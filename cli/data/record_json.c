@@ -1,5 +1,4 @@
-/* Parses a JSON object with YAJL into a record, one key of an import with its
- * string value; see record.h. */
+/* Parsing of a JSON object by YAJL; see record.h. */
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>

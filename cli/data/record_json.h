@@ -1,5 +1,4 @@
-/* Runs YAJL for the two parsers of imported JSON: that of keys with a string
- * value, and that of collections. */
+/* What the two parsers of JSON objects share. */
 #ifndef CLI_DATA_RECORD_JSON_H
 #define CLI_DATA_RECORD_JSON_H
 

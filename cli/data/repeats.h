@@ -12,8 +12,6 @@
 
 enum { REPEATS_KEYS_MAX = 1 << 20 };
 
-/* PREVIOUS: the record directly before has the same key. EARLIER: another
- * record has it. */
 enum repeat { REPEAT_NONE, REPEAT_EARLIER, REPEAT_PREVIOUS };
 
 /* The caller zeroes this struct. */

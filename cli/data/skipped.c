@@ -27,7 +27,6 @@ void skipped_count(struct skipped *s, const char *name)
     skipped_add(s, name, 1);
 }
 
-/* Count data of a module or a function, and keep the first such name. */
 void skipped_unsupported(struct skipped *s, const char *name)
 {
     skipped_count(s, name);
@@ -40,8 +39,6 @@ void skipped_lose(struct skipped *s, const char *name, uint64_t db,
                   struct bytes key, uint64_t offset)
 {
     char shown[80];
-    /* Ignore a database that is not imported. SKIPPED_ANY_DB: all are imported,
-     * or that of the key is unknown. */
     if (s->db != SKIPPED_ANY_DB && db != SKIPPED_ANY_DB && db != s->db) {
         return;
     }

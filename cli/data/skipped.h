@@ -18,20 +18,17 @@ enum { SKIPPED_NAMES_MAX = 64, SKIPPED_NAME_SIZE = 40 };
 
 struct skipped {
     uint64_t db; /* the database that is imported, or SKIPPED_ANY_DB */
-    /* A count for each kind of skipped content, such as "functions". */
     struct {
         char name[SKIPPED_NAME_SIZE];
         uint64_t n;
         /* The last row, "other", counts all further names. */
     } rows[SKIPPED_NAMES_MAX];
     size_t n_rows;
-    /* The first name given to skipped_unsupported; "": none. */
-    char unsupported[SKIPPED_NAME_SIZE];
+    char unsupported[SKIPPED_NAME_SIZE]; /* the first such name; "": none */
     bool is_cut_off; /* an AOF ends inside a command or transaction */
     uint64_t n_losses;
     struct err_info first_loss;
-    /* Names the key of an unknown type at which the reading has ended. */
-    struct err_info unknown;
+    struct err_info unknown; /* the key whose type has ended the reading */
 };
 
 void skipped_add(struct skipped *s, const char *name, uint64_t n);

@@ -1,6 +1,5 @@
 /* Rows of CSV; see table.h. libcsv decodes the cells. The end of a row is found
- * here, because records are read one by one and need their line number. A
- * record is the key, value and expiry of one row. */
+ * here, because records are read one by one and need their line number. */
 #include "cli/data/table.h"
 
 #include <string.h>
@@ -26,10 +25,7 @@ int table_scan_row(const struct table *t, struct table_scan *scan,
 {
     for (; scan->size < size; scan->size++) {
         char c = data[scan->size];
-        /* `padded`: spaces around a cell are not part of it. */
         bool pads = c == ' ' && t->padded;
-        /* The scan is at the START of a cell, in an unquoted (PLAIN) or QUOTED
-         * cell, or after a closing quote (CLOSED). */
         if (scan->state == TABLE_QUOTED) {
             scan->n_newlines += c == t->newline;
             scan->state = c == '"' ? TABLE_CLOSED : TABLE_QUOTED;
@@ -75,8 +71,6 @@ static void take_cell(void *data, size_t size, void *ctx)
     if (size > 0) {
         memcpy(s->to, data, size);
         s->to += size;
-        /* n_used extends to the last cell that is not empty, and n_filled
-         * counts such cells. */
         row->n_used = row->n_cells;
         row->n_filled++;
     }
@@ -102,8 +96,8 @@ int table_split(const struct table *t, char *data, size_t size,
     size -= size > 0 && data[size - 1] == '\r';
     (void)csv_init(&parser, 0);
     csv_set_delim(&parser, (unsigned char)t->delimiter);
-    /* TABLE_ESCAPES has backslash escapes instead of quotes. To turn quoting
-     * off, use the newline as the quote character: such a row contains none. */
+    /* To turn quoting off for TABLE_ESCAPES, use the newline as the quote
+     * character: such a row contains none. */
     csv_set_quote(
         &parser, (unsigned char)(t->style == TABLE_ESCAPES ? t->newline : '"'));
     csv_set_term_func(&parser, is_nothing);
@@ -199,7 +193,6 @@ static int decode(const struct table *t, struct table_cell *cell, bool escaped,
                    : err_set(info, ERR_INVALID,
                              "invalid escape; use \\t \\n \\r \\\\ or \\xNN");
     }
-    /* TABLE_UNKNOWN: the input may be CSV, or TSV with escapes. */
     if (t->style == TABLE_UNKNOWN &&
         memchr(cell->data, '\\', cell->size) != NULL) {
         return err_set(
@@ -228,7 +221,6 @@ static bool is_escaped(const struct table *t, const struct table_row *row)
            cell_is(cell_of(t, row, TABLE_ESCAPED), "yes");
 }
 
-/* Whether each row is one field of a hash. */
 bool table_has_fields(const struct table *t)
 {
     return t->columns[TABLE_FIELD] != TABLE_CELLS_MAX;

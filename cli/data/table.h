@@ -5,8 +5,7 @@
  * `key` and `value`, and optionally `expire_at_ms` and `escaped`, in any order
  * and letter case. If it also has the column `field`, each row is one field of
  * a hash. If the column `escaped` of a row is "yes", its key and value use the
- * escapes \t \n \r \\ and \xNN. A record is the key, value and expiry of one
- * row. */
+ * escapes of TSV (record.h). */
 #ifndef CLI_DATA_TABLE_H
 #define CLI_DATA_TABLE_H
 
@@ -62,8 +61,6 @@ struct table_scan {
      * newline. */
     size_t size;
     uint64_t n_newlines; /* the newlines inside quoted cells */
-    /* At the start of a cell, in an unquoted cell, in a quoted cell, or after a
-     * closing quote. */
     enum { TABLE_START, TABLE_PLAIN, TABLE_QUOTED, TABLE_CLOSED } state;
 };
 

@@ -1,13 +1,10 @@
 /* Imports a large collection in several transactions, the pieces, under a
- * temporary key that the last piece renames; see upload.h. A spool (struct
- * command_spool) buffers the commands that build the collection.
+ * temporary key that the last piece renames; see upload.h.
  *
  * The name of that key has a random tag. A second key, `note`, stores the tag,
  * so that a later import can delete the temporary key of a killed one. If ACL
  * rules forbid such names, imports share one name, and a random expiry time,
- * the `mark`, shows which import wrote the key last. `guard` says which
- * protection is used: the tag (UPLOAD_OWN_NAME), the mark, or only the count of
- * elements. */
+ * the `mark`, shows which import wrote the key last. */
 #include "cli/data/upload.h"
 
 #include <inttypes.h>
@@ -70,12 +67,10 @@ static int64_t deadline_in(int64_t a_ms, int64_t b_ms)
  * reply, which the caller frees, or NULL. */
 static redisReply *try_call(struct upload *u, struct request command)
 {
-    /* The client, the timeout and the progress of the import. */
     struct transfer *t = u->transfer;
     struct err_info ignored = {0, ""};
     redisReply *reply = NULL;
 
-    /* CLIENT_READ lets the client retry the command. */
     (void)client_call(&t->client, CLIENT_READ, &command,
                       deadline_in(t->timeout_ms / 4, CLEAN_MS), &reply,
                       &ignored);
@@ -133,9 +128,7 @@ static void begin(struct upload *u, const struct command_spool *p)
     u->is_active = u->is_first = true;
     u->has_note = false;
     u->n_attempts = 0;
-    /* is_staged: the caller wants the collection to stay under the temporary
-     * key. A stream gets no note, because its length would not show that
-     * another import has deleted its key. */
+    /* The length of a stream would not show that its key was deleted. */
     if (!u->is_staged && p->kind != RDB_STREAM) {
         replace_earlier(u, p, tag);
     }
@@ -153,10 +146,11 @@ static void use_weaker_protection(struct upload *u,
 static void add_ending(struct upload *u, const struct record *collection,
                        struct bytes key)
 {
+    /* is_staged: the caller wants the collection to stay under the temporary
+     * key. */
     struct bytes target =
         u->is_staged ? key : command_spool_key(collection->spool);
 
-    /* is_active: the collection is sent in pieces, not in one transaction. */
     if (u->is_active && u->has_note) {
         ADD(u, "DEL", buffer_bytes(&u->note));
     }
@@ -173,9 +167,6 @@ static void add_ending(struct upload *u, const struct record *collection,
     }
 }
 
-/* Append a command that shows whether another writer has changed the temporary
- * key: its length. A hash whose fields expire (has_expiry) counts its pieces
- * instead, in a field with the name of that key. */
 static void add_count(struct upload *u, const struct command_spool *p,
                       bool is_before)
 {
@@ -332,8 +323,6 @@ bool upload_take_reply(struct upload *u, const redisReply *reply)
 {
     bool has_mark = u->guard == UPLOAD_MARK;
     size_t n = reply->elements, n_ending = has_mark ? 3 : 2;
-    /* Disturbed: the piece may have run twice (is_doubtful), or the key has
-     * changed since the last piece. */
     bool is_disturbed =
         u->is_doubtful || n < n_ending ||
         (!u->is_first &&
@@ -368,7 +357,6 @@ static void abandon(struct upload *u)
     char shown[120];
 
     client_disconnect(&t->client);
-    /* Clear an earlier Ctrl-C, which would stop the cleanup. */
     (void)clock_take_interrupt();
     if (!try_delete(u, &u->temporary)) {
         progress_note(

@@ -1,6 +1,5 @@
 /* Builds the transactions that replace a key with an imported collection, such
- * as a list. Its commands are buffered in a spool, in memory or a temporary
- * file.
+ * as a list. Its commands are buffered in a spool (command_spool.h).
  *
  * A small collection is one transaction, which is safe to repeat. A large one
  * is built by several transactions, the pieces, under a temporary key, and the
@@ -43,9 +42,7 @@ enum { UPLOAD_DONE = 1 };
 
 /* The caller zeroes this struct, and sets the first two fields. */
 struct upload {
-    /* The client and the progress of the import; retained. It gets the cause of
-     * a failure. */
-    struct transfer *transfer;
+    struct transfer *transfer; /* retained; gets the cause of a failure */
     bool is_staged; /* leave the collection in `temporary`, for the caller */
     bool is_active; /* an upload in pieces is in progress */
     /* Set by the caller: the piece sent most recently may have run twice. */
@@ -56,12 +53,9 @@ struct upload {
     /* The count of elements or pieces after the most recent piece. */
     long long n_elements;
     long long mark; /* with UPLOAD_MARK: the expiry time after that piece */
-    /* The encoded transaction, and the names of the two keys. */
     struct buffer text, temporary, note;
 };
 
-/* A struct record is one item of the import: a collection, or encoded
- * commands. */
 static inline bool upload_has_pieces(const struct record *collection)
 {
     return collection->spool->size > COMMAND_SPOOL_PIECE_BYTES;

@@ -67,7 +67,6 @@ static void put_id(struct value_writer *w, const char *name, struct rdb_id id)
 
 static void open_line(struct value_writer *w)
 {
-    /* RECORD_JSON is one array of all objects, unlike JSON Lines. */
     if (w->format == RECORD_JSON) {
         (void)putc(w->n_written + w->n_lines > 0 ? ',' : ' ', w->out);
     }
@@ -130,7 +129,6 @@ static void put_of_stream(struct value_writer *w, const struct rdb_part *part)
         }
         json_close(&w->json, ']');
     } else if (part->kind == RDB_PART_STATE) {
-        /* The counters of the stream itself. */
         put_id(w, "last_id", part->id);
         json_int(&w->json, "entries_added", part->count);
         put_id(w, "max_deleted_id", part->max_deleted_id);
@@ -154,7 +152,6 @@ static void put_of_stream(struct value_writer *w, const struct rdb_part *part)
 
 static void write_json(struct value_writer *w, const struct rdb_part *part)
 {
-    /* is_alone: the output is this one value, for `concordctl get`. */
     if (w->has_begun && w->line_bytes >= LINE_BYTES && !w->is_alone) {
         close_line(w, true);
         open_line(w);
@@ -234,7 +231,6 @@ void value_write_begin(struct value_writer *w, struct bytes key,
 
 void value_write_string(struct value_writer *w, struct bytes value)
 {
-    /* A record is one key of an export with its value. */
     struct record record = {.key = (char *)(uintptr_t)w->key.data,
                             .key_size = w->key.size,
                             .value = (char *)(uintptr_t)value.data,

@@ -6,9 +6,9 @@
  *   value_write_end
  *
  * Nothing is written for a collection without parts. RESP and JSON are as
- * `concordctl import` reads them; for RESP the groups of a stream must precede
- * its entries. TSV, which import cannot read, has a line for each part. The
- * caller checks ferror(out). */
+ * gather.h reads them; for RESP the groups of a stream must precede its
+ * entries. TSV, which import cannot read, has a line for each part. The caller
+ * checks ferror(out). */
 #ifndef CLI_DATA_VALUE_WRITE_H
 #define CLI_DATA_VALUE_WRITE_H
 
@@ -20,7 +20,7 @@
 struct value_writer {
     FILE *out;                 /* borrowed */
     enum record_format format; /* CSV can hold only strings */
-    /* For `concordctl get`: write one line of JSON, or TSV without the key. */
+    /* For the verb `get`: write one line of JSON, or TSV without the key. */
     bool is_alone;
     uint64_t n_written; /* the number of keys written */
     bool has_db;        /* value_write_select has set a database for the keys */

@@ -1,5 +1,4 @@
-/* The verb (subcommand) `concordctl lock`: run a command while holding a key as
- * a lock.
+/* `concordctl lock`: run a command while holding a key as a lock.
  *
  * The value of the key is unique and names this process. Each step (acquire,
  * renew, release) is one transaction of a conditional write, GET and REVISION.
@@ -153,11 +152,9 @@ static int run_step(struct lock *l, enum step step, bool *is_doubtful)
 
     for (;;) {
         int64_t left_ms = deadline_ms - clock_now_ms();
-        /* CLIENT_READ_TRY_MS is the usual limit of one try on one node. */
         int code = try_step(l, step,
                             left_ms < CLIENT_READ_TRY_MS ? left_ms
                                                          : CLIENT_READ_TRY_MS);
-        /* EXIT_CODE_UNKNOWN: the try may or may not have been executed. */
         *is_doubtful |= code == EXIT_CODE_UNKNOWN;
         if (code != EXIT_CODE_UNKNOWN && code != EXIT_CODE_UNREACHABLE) {
             return code;
@@ -290,7 +287,6 @@ static int run_guarded(struct lock *l)
         code = verb_fail(rc == ERR_STOPPED ? EXIT_CODE_INTERRUPTED
                                            : EXIT_CODE_REFUSED,
                          "%s", l->info.message);
-        /* Clear an earlier Ctrl-C, which would stop the release. */
         (void)clock_take_interrupt();
         (void)release(l);
         return code;
@@ -302,7 +298,6 @@ static int run_guarded(struct lock *l)
                          "the process that watched the command was killed; the "
                          "lock is left to expire");
     }
-    /* GUARD_STOPPED: the guard has stopped the command at its deadline. */
     if (outcome == GUARD_STOPPED && is_kept) {
         verb_fail(0,
                   "the command was stopped, because the lock was not renewed "
@@ -322,7 +317,6 @@ static int run_guarded(struct lock *l)
 int verb_lock(const struct invocation *in)
 {
     struct lock l = {.in = in, .ttl_ms = in->options.ttl_ms, .revision = "0"};
-    /* Used only for its `token`, a random text that makes the value unique. */
     struct once unique;
     char host[65] = "";
     bool is_doubtful = false;
@@ -338,10 +332,8 @@ int verb_lock(const struct invocation *in)
     (void)gethostname(host, sizeof host - 1);
     (void)snprintf(l.owner, sizeof l.owner, "%s pid %d %s", host, (int)getpid(),
                    unique.token);
-    /* --direct: use the first reachable node, even if it is not the leader. */
     client_init(&l.client, &in->endpoints, in->options.direct);
     l.client.db = in->options.db;
-    /* If the user has given --timeout, the client never extends it. */
     l.client.is_strict = in->options.timeout_ms > 0;
     int code = acquire(&l, &is_doubtful);
     if (code == EXIT_CODE_OK) {

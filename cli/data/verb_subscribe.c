@@ -1,5 +1,4 @@
-/* The verbs (subcommands) `concordctl subscribe` and `psubscribe`: print the
- * messages of channels.
+/* `concordctl subscribe` and `psubscribe`: print the messages of channels.
  *
  * A node keeps no message for a subscriber that has lost its connection. So the
  * verb subscribes again, and reports the gap on stderr. */
@@ -76,7 +75,6 @@ static int next_reply(struct subscription *s, redisReply **reply)
             idle_at_ms = clock_now_ms() + IDLE_MS;
             rc = conn_fill(conn, &s->info);
         } else if (clock_now_ms() >= idle_at_ms) {
-            /* CLIENT_READ_TRY_MS is the usual limit of one try on one node. */
             return conn_call(conn, &ping, clock_now_ms() + CLIENT_READ_TRY_MS,
                              reply, &sent, &s->info);
         }
@@ -142,7 +140,6 @@ int verb_subscribe(const struct invocation *in)
     args[0] = in->verb->name;
     memcpy(args + 1, in->args, (size_t)in->n_args * sizeof *args);
     s.n_left = in->options.limit > 0 ? in->options.limit : UINT64_MAX;
-    /* --direct: use the first reachable node, even if it is not the leader. */
     client_init(&s.client, &in->endpoints, in->options.direct);
     int code = run(&s);
     client_close(&s.client);

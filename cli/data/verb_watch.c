@@ -1,5 +1,4 @@
-/* The verb (subcommand) `concordctl watch`: print the changes of the keys with
- * a prefix.
+/* `concordctl watch`: print the changes of the keys with a prefix.
  *
  * A revision is a number that rises with each change of the data. Each reply to
  * the command CHANGES, a page, lists changes and names the revision to ask for
@@ -85,7 +84,6 @@ static int ask_members(struct watch *w, redisReply **reply)
     struct endpoint_list one = {.n_items = 1};
     bool all_refuse = true;
 
-    /* Ask all nodes for INFO, with the time limit CLIENT_PROBE_MS. */
     cluster_view_ask(&view, &w->in->endpoints, CLIENT_PROBE_MS);
     for (size_t i = 0; i < view.n_nodes; i++) {
         const struct cluster_node *node = &view.nodes[i];
@@ -187,8 +185,6 @@ static void print_page(struct watch *w, const redisReply *page)
             return;
         }
         const redisReply *key = change->element[2];
-        /* "reset" reports FLUSHDB, FLUSHALL or SWAPDB, which can change any
-         * key. */
         if (strcmp(change->element[1]->str, "reset") == 0 ||
             match_key(&w->in->options.matches,
                       (struct bytes){(const uint8_t *)key->str, key->len},
@@ -208,7 +204,6 @@ static int follow_page(struct watch *w)
     redisReply *reply = NULL;
     int code = ask_page(w, &w->client, verb_deadline_ms(w->in), &reply);
 
-    /* COMPACTED: this node no longer has these changes. */
     if (code == EXIT_CODE_REFUSED &&
         bytes_starts(bytes_of(w->info.message), bytes_of("COMPACTED "))) {
         code = search_page(w, &reply);
@@ -261,10 +256,8 @@ int verb_watch(const struct invocation *in)
 
     w.prefix = in->n_args > 0 ? bytes_of(in->args[0])
                               : common_prefix(&in->options.matches);
-    /* Warn if the prefix looks like a pattern. */
     effect_warn_literal(in);
     w.n_left = in->options.limit > 0 ? in->options.limit : UINT64_MAX;
-    /* --direct: use the first reachable node, even if it is not the leader. */
     client_init(&w.client, &in->endpoints, in->options.direct);
     w.client.db = in->options.db;
     int code = w.after == 0 ? ask_revision(&w) : EXIT_CODE_OK;

@@ -2,8 +2,7 @@
  *
  * A batch is one log entry with several pipelined requests of a client. Its
  * effects are the write commands that the leader logs in place of the requests,
- * as for a script. struct proposal is the decoded entry; it holds either
- * effects, or the requests themselves in `transaction`. */
+ * as for a script. */
 #include "cli/inspect/batch.h"
 
 struct bytes inspect_batch_requests(const struct proposal *p)
@@ -19,8 +18,7 @@ struct bytes inspect_batch_requests(const struct proposal *p)
                                    : (struct bytes){NULL, 0};
 }
 
-/* Read one command or effect, and return whether it begins a request.
- * *is_enclosed is true between MULTI and EXEC. */
+/* Read one command or effect, and return whether it begins a request. */
 static bool read_item(const struct proposal *p, struct byte_reader *r,
                       bool *is_enclosed)
 {

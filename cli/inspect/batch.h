@@ -10,8 +10,7 @@
 
 #include "node/command/proposal.h"
 
-/* The encoded requests of p, a decoded log entry; empty if it is not a
- * batch. */
+/* The encoded requests of a decoded entry; empty if it is not a batch. */
 struct bytes inspect_batch_requests(const struct proposal *p);
 /* Remove the first n requests from *rest, and reduce p to these, with the
  * database in which they begin. *rest starts as inspect_batch_requests of p.

@@ -8,7 +8,6 @@
 static int parse_time(const char *name, const char *text, uint64_t *out,
                       struct err_info *info)
 {
-    /* A moment is a point in time, such as "12:41" or "10m ago". */
     struct err_info why;
     return text == NULL || moment_parse(text, moment_now_ms(), out, &why) == 0
                ? 0
@@ -61,7 +60,6 @@ int inspect_filter_init(struct inspect_filter *f, const struct options *o,
 static bool has_key(const struct option_list *patterns, const struct command *c,
                     uint32_t argc, const struct bytes *argv)
 {
-    /* The positions of the keys among the arguments. */
     struct command_keys keys = command_effects(c, argc, argv).keys;
     for (uint32_t i = 0; i < keys.n; i++) {
         if (match_key(patterns, argv[command_key_at(&keys, i)], NULL)) {
@@ -79,7 +77,7 @@ struct search {
     bool found;
 };
 
-/* Called for each command of a proposal, a decoded log entry. */
+/* proposal_visit_cb */
 static void visit(void *ctx, const struct command *c, uint32_t argc,
                   const struct bytes *argv)
 {

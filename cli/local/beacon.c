@@ -40,7 +40,6 @@ static bool is_set(const char *text)
 
 bool beacon_is_expected(void)
 {
-    /* Only that image sets this variable, to the path of its data volume. */
     return is_set(getenv(BEACON_VOLUME));
 }
 
@@ -110,7 +109,6 @@ static void search_folder(const char *folder, bool is_pipe)
  * mount. */
 static void search_all(void)
 {
-    /* BEACON_MEMORY is /dev/shm. */
     search_folder(BEACON_MEMORY, true);
     search_folder(getenv(BEACON_VOLUME), false);
 
@@ -161,15 +159,11 @@ static void take_login(struct invocation *in, struct endpoint_login *login)
         fill(&o->key, "CONCORDKV_KEY", BEACON_KEY);
     }
     fill(&o->tls_name, "CONCORDKV_TLS_NAME", BEACON_TLS_NAME);
-    /* Only a gateway, a proxy to a cluster, publishes endpoints. For a node,
-     * check the issuer of its TLS certificate, but not the name. */
     if (!is_set(fields[BEACON_ENDPOINTS])) {
         credentials_accept_any_name(&in->endpoints.items[0]);
     }
 }
 
-/* The local address is for the server's network namespace, and the remote one
- * for other containers. */
 static const char *find_address(void)
 {
     const char *const *fields = search.beacon.fields;

@@ -1,8 +1,7 @@
-/* Starts and stops the gateway of a local cluster, which `concordctl local`
- * runs on this machine; see gateway.h.
+/* Starts and stops the gateway of a local cluster; see gateway.h.
  *
- * The gateway is a proxy that retries the requests of clients after a failover.
- * LOCAL_GATEWAY stands for it in place of a node's number. */
+ * The gateway is a proxy that keeps the requests of clients through a
+ * failover. */
 #include "cli/local/gateway.h"
 
 #include <inttypes.h>
@@ -41,7 +40,6 @@ static int check(const struct local *l, uint64_t port)
     char program[LOCAL_PATH_MAX + 64];
 
     if (access(program_of(l, program), X_OK) != 0) {
-        /* verb_fail prints the message, and returns its first argument. */
         return verb_fail(EXIT_CODE_REFUSED,
                          "%s is missing; install the package concordkv-gateway",
                          program);
@@ -58,7 +56,6 @@ static int check(const struct local *l, uint64_t port)
 int local_gateway_configure(const struct invocation *in, struct local *l)
 {
     struct local_config *c = &l->config;
-    /* The ports of node 1. Each further node has the next higher ones. */
     const uint64_t firsts[] = {c->client_port, c->peer_port, c->http_port,
                                c->sentinel_port};
     uint64_t port = in->options.gateway_port != 0 ? in->options.gateway_port

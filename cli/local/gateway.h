@@ -1,4 +1,4 @@
-/* The gateway of a local cluster (`concordctl local`) that has a gateway_port:
+/* The gateway of a local cluster that has a gateway_port:
  *
  *   <dir>/gateway/log    its stderr and stdout, appended
  *   <dir>/gateway/pid    its process (process.h)

@@ -1,6 +1,3 @@
-/* The password of a local cluster, which `concordctl local` runs on this
- * machine. "The link" is a symbolic link in the cluster's directory to the
- * password file of an earlier start. */
 #include "cli/local/password.h"
 
 #include <errno.h>
@@ -58,7 +55,6 @@ static int replace_link(const char *link, const char *target)
 
     (void)snprintf(next, sizeof next, "%s.new", link);
     (void)unlink(next);
-    /* verb_fail prints the message, and returns its first argument. */
     return symlink(target, next) == 0 && rename(next, link) == 0
                ? EXIT_CODE_OK
                : verb_fail(EXIT_CODE_REFUSED, "cannot create %s: %s", link,
@@ -111,7 +107,6 @@ int local_password_check_node(const struct local *l, uint64_t node)
     struct err_info info;
     redisReply *reply = NULL;
     bool sent;
-    /* Open: the node has no password. */
     bool is_open =
         has_password_of_nodes() &&
         conn_open(&conn, &peer, deadline_ms, &info) == 0 &&

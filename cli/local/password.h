@@ -1,11 +1,11 @@
-/* The password of a local cluster, whose nodes run on this machine.
+/* The password of a local cluster.
  *
  * <dir>/password-file is a symbolic link to the password file that was given at
  * a start. Later starts pass that file to the nodes, and the subcommands of
  * `concordctl local` log in with it. A password from CONCORDKV_PASSWORD or a
  * pipe is never stored; a node that had such a password refuses to start
- * without it. The last two functions report failures on stderr and return exit
- * codes. */
+ * without it. The functions that return an int report failures on stderr and
+ * return exit codes. */
 #ifndef CLI_LOCAL_PASSWORD_H
 #define CLI_LOCAL_PASSWORD_H
 

@@ -1,5 +1,5 @@
-/* The verb (subcommand) `concordctl local logs`: prints the end of the server
- * log of one node or of all nodes, and with --follow also new lines. */
+/* `concordctl local logs`: prints the end of the server log of one node or of
+ * all nodes, and with --follow also new lines. */
 #include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
@@ -133,7 +133,6 @@ int verb_local_logs(const struct invocation *in)
     uint64_t n_open = 0;
     uint64_t n_lines =
         in->options.lines > 0 ? in->options.lines : LOGS_LINES_DEFAULT;
-    /* Load the settings of the cluster on this machine, without locking it. */
     int code = local_open(in, &l, false);
     uint64_t last = l.config.n_nodes;
     if (code == EXIT_CODE_OK && in->n_args > 0) {

@@ -3,10 +3,7 @@
  *
  * A batch is one transaction, and a part is a group of commands that is never
  * split. The cluster applies a batch only if it has the current `run`, the
- * random id of the copying process, and the next `step`, a sequence number. A
- * position is an offset in the replication stream of the source, with the
- * database that is selected there. struct transfer holds the client of the
- * cluster, the progress and the last error. */
+ * random id of the copying process, and the next `step`, a sequence number. */
 #include "cli/move/batch.h"
 
 #include <inttypes.h>
@@ -102,11 +99,9 @@ void batch_set_command_error(struct move *m, uint32_t argc,
     char name[40], shown[120];
 
     if (c != NULL && command_arity_fits(c->arity, argc)) {
-        /* The positions of the keys among the arguments. */
         struct command_keys keys = command_effects(c, argc, argv).keys;
         key = keys.n > 0 ? argv[keys.first] : key;
     }
-    /* `online`: the batches are those of `concordctl restore --online`. */
     move_fail(m, 0, "cannot %s %s on key '%s' of database %" PRIu64 ": %.200s",
               m->in->options.online ? "run" : "move",
               err_escape(name, sizeof(name), argv[0].data, argv[0].size),
@@ -137,7 +132,6 @@ static size_t encode(struct batch *b, size_t first, size_t n,
     buffer_truncate(out, 0);
     resp_array(out, 1);
     resp_text(out, "MULTI");
-    /* IMPORT AT checks the run and the step, and stores the position. */
     resp_array(out, 5);
     resp_text(out, "IMPORT");
     resp_text(out, "AT");
@@ -196,7 +190,6 @@ static int try_request(struct batch *b, size_t n_replies, int64_t try_ms,
     if (conn_call_all(&t->client.conn, buffer_bytes(&b->request), n_replies,
                       limit_ms < end_ms ? limit_ms : end_ms, &reply,
                       &why) != 0) {
-        /* Keep "no space" as the cause if end_ms has cut this try short. */
         client_note_cause(&t->info, &why,
                           t->info.code == ERR_NOSPACE ? end_ms : INT64_MAX);
         code = clock_interrupted() ? EXIT_CODE_INTERRUPTED : TRY_AGAIN;
@@ -230,7 +223,6 @@ static int send_parts(struct batch *b, size_t first, size_t n,
     int64_t begin_ms = clock_now_ms(), deadline_ms = begin_ms + t->timeout_ms;
     int64_t try_ms =
         CLIENT_READ_TRY_MS + (int64_t)(buffer_size(&b->request) / BYTES_PER_MS);
-    /* is_strict: the user has given --timeout, so no try may outlast it. */
     int64_t end_ms =
         t->client.is_strict ? verb_deadline_ms(b->move->in) : INT64_MAX;
     bool is_doubtful = false;
@@ -281,7 +273,7 @@ static int fail_part(struct batch *b, size_t at)
         text = bytes_after(text, used);
     }
     resp_parser_close(&parser);
-    /* move_diverge records that the copy no longer matches the source. */
+    /* `online`: the batches are those of `concordctl restore --online`. */
     return b->move->in->options.online ? EXIT_CODE_REFUSED
                                        : move_diverge(b->move, b->run);
 }

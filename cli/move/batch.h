@@ -45,13 +45,12 @@ void batch_add(struct batch *b, uint32_t argc, const struct bytes *argv,
 bool batch_is_full(const struct batch *b, unsigned factor);
 
 /* Send the batch, even if it is empty, and clear it. The cluster stores `end`
- * as its position in the stream; end->id, the replication id, is empty during
- * the initial copy. Returns an exit code. */
+ * as its position in the stream; end->id is empty during the initial copy.
+ * Returns an exit code. */
 int batch_send(struct batch *b, const struct position *end);
 void batch_close(struct batch *b);
 
-/* Set the error of the move to "cannot move <command> on key <key>...:
- * <why>". */
+/* Set `info` to "cannot move <command> on key <key>...: <why>". */
 void batch_set_command_error(struct move *m, uint32_t argc,
                              const struct bytes *argv, uint64_t db,
                              const char *why);

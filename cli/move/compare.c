@@ -1,8 +1,7 @@
 /* Compares the data of the cluster with those of the source; see compare.h. A
  * move is a live migration from a running Redis, the source, into the cluster.
  * The origin_* functions call that Redis, and struct origin_facts holds the
- * fields of its INFO. struct transfer holds the client of the cluster, the
- * progress and the last error. */
+ * fields of its INFO. */
 #include "cli/move/compare.h"
 
 #include <inttypes.h>
@@ -75,8 +74,6 @@ static redisReply *ask(struct compare *c, bool of_source)
     if (c->code != EXIT_CODE_OK) {
         return NULL;
     }
-    /* move_code_of turns an error into an exit code. CLIENT_READ lets the
-     * client retry. */
     c->code = of_source ? move_code_of(origin_call(c->master, &c->request,
                                                    &reply, &t->info))
                         : client_call(&t->client, CLIENT_READ, &c->request,
@@ -452,7 +449,6 @@ static bool has_expired(struct compare *c)
 {
     set_request(c, "PEXPIRETIME @");
     redisReply *time = ask(c, false);
-    /* clock_offset_ms turns clock_now_ms() into the Unix time of the source. */
     bool is_past = time != NULL && time->integer != -1 &&
                    time->integer <= clock_now_ms() + c->before->clock_offset_ms;
 
@@ -535,7 +531,6 @@ static void compare_counts(struct compare *c, const struct key_counts *before,
     for (unsigned db = 0; c->code == EXIT_CODE_OK && db < STORE_DATABASES;
          db++) {
         out->n_keys += ours.all[db];
-        /* `lasting` counts the keys without an expiry. */
         if (!is_between(after.counts.all[db], ours.all[db], before->all[db]) ||
             !is_between(after.counts.lasting[db], ours.lasting[db],
                         before->lasting[db])) {
@@ -565,7 +560,6 @@ int compare_check_rights(struct conn *master, struct err_info *info)
 
     if (rc == 0 && facts.counts.has_field_expiry) {
         set_request(&c, "HPEXPIRETIME @ FIELDS 1 @");
-        /* origin_probe checks only that the command exists and is allowed. */
         rc = origin_probe(master, &c.request, info);
     }
     for (size_t i = 0; rc == 0 && i < sizeof(requests) / sizeof(*requests);

@@ -18,8 +18,7 @@ struct comparison {
 };
 
 /* Compare the data of both, and return an exit code. The cluster must already
- * have applied the source's writes up to before->offset. struct origin_facts
- * holds the fields of the source's INFO. */
+ * have applied the source's writes up to before->offset. */
 int compare_stores(struct move *m, struct conn *master,
                    const struct origin_facts *before, struct comparison *out);
 /* Check that the source has every key of the cluster that has not expired, with

@@ -1,7 +1,5 @@
 /* Copies the keys of the RDB file that the source has sent; see copy.h. A move
- * is a live migration from a running Redis, the source, into the cluster. A
- * batch is one transaction to the cluster. Its position in the replication
- * stream is empty during the copy, except for the database. */
+ * is a live migration from a running Redis, the source, into the cluster. */
 #include "cli/move/copy.h"
 
 #include <inttypes.h>
@@ -19,9 +17,7 @@ struct copy {
     struct redis_input input;
     struct rdb_file rdb;
     struct rdb_key key;
-    /* Counts the contents of the file that are not copied. */
     struct skipped skipped;
-    /* Buffers the commands that build one collection. */
     struct command_spool spool;
     struct err_info error;
 };
@@ -38,7 +34,6 @@ static void copy_open(struct copy *c, struct move *m, int fd, const char *label,
     (void)lseek(fd, 0, SEEK_SET);
     redis_input_init(&c->input, fd, "the RDB file of the source", &c->error);
     rdb_file_open(&c->rdb, &c->input, &c->skipped);
-    /* Return the keys of modules too, so that copy_check can name them. */
     c->rdb.names_modules = true;
 }
 
@@ -76,8 +71,6 @@ int copy_check(struct move *m, int fd, uint64_t *n_keys)
 
     copy_open(&c, m, fd, "checking", 0);
     while (copy_next(&c)) {
-        /* RDB_NONE is a string. Otherwise read the elements ("parts") of the
-         * collection, which checks their limits. */
         if (c.key.kind != RDB_NONE) {
             rdb_file_parts(&c.rdb, &c.key, NULL, NULL);
         }

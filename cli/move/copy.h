@@ -13,8 +13,6 @@
 /* Read the whole file, count its keys, and print those that a node cannot
  * store. */
 int copy_check(struct move *m, int fd, uint64_t *n_keys);
-/* Send the keys to the cluster through b, which groups commands into
- * transactions. */
 int copy_keys(struct batch *b, int fd, uint64_t n_keys);
 
 #endif

@@ -5,9 +5,7 @@
  * accept writes, wherever the program is killed. Words in capitals are
  * subcommands of IMPORT (node/command/source.h). The finisher id is a random id
  * of this --finish, and `run` is that of the copying process. The gate is the
- * setting that makes the source refuse writes while it is "shut". The cluster
- * is "open" once it accepts writes. The origin_* functions call the source, and
- * struct origin_facts holds the fields of its INFO.
+ * setting that makes the source refuse writes while it is "shut".
  *
  * finish:
  *   1. STOP stores the settings of the source in the cluster.
@@ -42,7 +40,6 @@ enum {
     /* After this long without progress, assume that the --follow process has
      * died. */
     STALL_MS = 5000,
-    /* The time limit for STOP in undo, if OPEN was never sent. */
     FENCE_MS = 2000,
     GONE_MS = 2000, /* how long --discard-copy waits for a server */
     POLL_MS = 2
@@ -51,15 +48,12 @@ enum {
 struct finish {
     struct move *move;
     struct gate gate;
-    /* Passes the source's writes to the cluster over `link`, a replication
-     * connection. Used only if no --follow is running. */
-    struct follower follower;
+    struct follower follower; /* used only if no --follow is running */
     uint64_t finisher;
     /* OPEN was sent, so the cluster may already accept writes. */
     bool may_be_open;
     struct comparison comparison;
     int64_t pause_ms;
-    /* The earlier settings of the source, as text. */
     char undo[SOURCE_TEXT_MAX + 1];
 };
 
@@ -67,9 +61,6 @@ static int check_state(struct move *m)
 {
     const struct move_state *s = &m->state;
 
-    /* STORE_SOURCE_* are the phases of a move. ABORTING follows CANCEL,
-     * FOLLOWING a complete copy, and DONE the first write to the open
-     * cluster. */
     if (s->phase == STORE_SOURCE_ABORTING) {
         return move_fail(
             m, EXIT_CODE_REFUSED,
@@ -97,7 +88,6 @@ static int replicate_in_this_process(struct finish *f)
         return follower_step(&f->follower);
     }
     int code = follower_start(&f->follower, f->move, false);
-    /* A gap: the source cannot continue its replication stream. */
     if (code != EXIT_CODE_OK && follower_has_gap(&f->follower)) {
         err_add(&f->move->transfer.info, "; run --follow again");
     }
@@ -123,8 +113,6 @@ static int catch_up(struct finish *f, int64_t deadline_ms)
             break;
         }
         moved_ms = at->offset != before ? clock_now_ms() : moved_ms;
-        /* No --follow seems to run. n_links counts the replication connections
-         * of concordctl to the master. */
         bool is_alone =
             f->follower.link == NULL && (master->facts.n_links == 0 ||
                                          clock_now_ms() - moved_ms > STALL_MS);
@@ -204,7 +192,6 @@ static int undo(struct finish *f, int code)
     const uint64_t clear[] = {fence[1], transfer_random()};
     const struct err_info why = t->info;
 
-    /* Clear an earlier Ctrl-C, which would stop these calls. */
     (void)clock_take_interrupt();
     t->timeout_ms = f->may_be_open ? verb_timeout_ms(m->in) : FENCE_MS;
     int fenced = move_call(m, "STOP", 2, fence, f->undo);
@@ -215,7 +202,6 @@ static int undo(struct finish *f, int code)
     }
     bool is_given_up = is_known && (m->state.phase == STORE_SOURCE_NONE ||
                                     m->state.phase == STORE_SOURCE_ABORTING);
-    /* Another --finish has sent STOP since. */
     bool has_rival = is_known && m->state.finisher != f->finisher &&
                      m->state.finisher != fence[1];
     if (fenced != EXIT_CODE_OK && !is_given_up &&
@@ -238,7 +224,6 @@ static int undo(struct finish *f, int code)
     }
     t->info = why;
     if (f->comparison.differs) {
-        /* Record in the cluster that the copy differs from the source. */
         (void)move_diverge(m, m->state.run);
     }
     err_add(&t->info, "; the source accepts writes");
@@ -283,7 +268,6 @@ static int keep_source_shut(struct finish *f)
             "again: %.300s; stop it, or run --finish again",
             why.message);
     }
-    /* gate_save runs CONFIG REWRITE. */
     if (gate_save(&f->gate, &why) != 0) {
         progress_note(&m->transfer.progress,
                       "import: %s; it would accept writes after a restart",
@@ -332,7 +316,6 @@ int move_finish(struct move *m)
                          "RELEASE; stop the source yourself");
     }
     if (code == EXIT_CODE_OK) {
-        /* The user must name every server that has saved settings in `undo`. */
         int rc = gate_check_undo_addresses(&m->origin, m->state.undo, info);
         code = move_code_of(rc == 0 ? gate_connect(&f.gate, &m->origin, info)
                                     : rc);
@@ -359,8 +342,6 @@ static int check_source(struct move *m)
     struct origin_facts facts;
     struct conn c;
 
-    /* The copy may be deleted if it is empty, if --discard-copy was given
-     * (may_discard), or if the source has all its data. */
     if (move_may_delete(m, NULL) == EXIT_CODE_OK) {
         return EXIT_CODE_OK;
     }

@@ -4,9 +4,7 @@
  * A move is a live migration from a running Redis, the source, into the
  * cluster. The follower is not that of Raft: it acts as a replica of the
  * source, and passes its writes to the cluster (follower.h). A run is the
- * random id of the concordctl process that currently copies. A batch is one
- * transaction of writes, and `step` is its number. struct transfer holds the
- * client of the cluster, the progress and the last error. */
+ * random id of the concordctl process that currently copies. */
 #include <inttypes.h>
 
 #include "cli/move/follower.h"
@@ -19,7 +17,6 @@
 enum {
     /* After this long without a batch, ask whether the move has ended. */
     IDLE_MS = 250,
-    /* Below this lag, the cluster counts as caught up. */
     NEAR_MS = 1000,
     /* The interval over which the rate of the stream is measured. */
     RATE_MS = 5000,
@@ -30,7 +27,6 @@ enum {
 /* Measures the lag: the time from receiving an offset of the stream until the
  * cluster has stored it. */
 struct meter {
-    /* `sample` is the offset whose lag is being measured. */
     uint64_t sample, rate_offset;
     int64_t sample_ms, lag_ms, rate_ms;
     bool is_near, has_warned, lacks_memory;
@@ -42,13 +38,11 @@ static void check_backlog(struct meter *e, const struct follower *f,
 {
     uint64_t wanted = (f->status.end.offset - e->rate_offset) * 1000 *
                       BACKLOG_S / (uint64_t)(now_ms - e->rate_ms);
-    /* The fields of the source's INFO. */
     const struct origin_facts *facts = &f->status.facts;
     struct progress *p = &f->move->transfer.progress;
     uint64_t wanted_mib = (wanted >> 20) + 1;
     struct err_info why;
 
-    /* Check that the source has the memory to fill its backlog. */
     if (!e->lacks_memory && preflight_check_backlog(facts, &why) != 0) {
         e->lacks_memory = true;
         progress_note(p, "import: warning: %s", why.message);
@@ -80,8 +74,6 @@ static void show(struct meter *e, const struct follower *f)
     uint64_t end = f->status.end.offset;
     int64_t now_ms = clock_now_ms(), waited_ms = now_ms - e->sample_ms;
 
-    /* The cluster has stored the stream up to `stored`, and this process has
-     * received it up to `end`. */
     if (f->stored.offset >= e->sample) {
         e->lag_ms = f->stored.offset >= end ? 0 : waited_ms;
         e->sample = end;
@@ -132,9 +124,6 @@ static int follow_stream(struct follower *f)
         if (step != f->batch.step) {
             idle_ms = clock_now_ms();
         } else if (clock_now_ms() - idle_ms >= IDLE_MS) {
-            /* Read m->state from the cluster. STORE_SOURCE_* are the phases of
-             * a move. FOLLOWING comes after the copy, OPEN after --finish, and
-             * DONE after the first write of a client. */
             code = move_read(m);
             idle_ms = clock_now_ms();
             if (m->state.run != f->batch.run || m->state.failure[0] != '\0' ||
@@ -185,7 +174,6 @@ static int conclude(struct move *m, const struct follower *f, int code)
     if (m->state.failure[0] != '\0' && strstr(why.message, "--abort") == NULL) {
         move_fail(m, 0, "%s",
                   code == EXIT_CODE_OK ? m->state.failure : why.message);
-        /* Record in the cluster that the copy no longer matches the source. */
         return move_diverge(m, f->batch.run);
     }
     return EXIT_CODE_REFUSED;
@@ -238,9 +226,8 @@ int move_follow(struct move *m)
 
     while (code == EXIT_CODE_OK) {
         code = follower_start(&f, m, true);
-        m->may_discard = false; /* --discard-copy applies only once */
+        m->may_discard = false; /* it does not cover a later loss */
         code = code == EXIT_CODE_OK ? follow_stream(&f) : code;
-        /* After a gap, the source cannot continue its stream, so copy again. */
         if (code == EXIT_CODE_OK || !follower_has_gap(&f)) {
             break;
         }

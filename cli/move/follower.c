@@ -3,10 +3,8 @@
  *
  * A move is a live migration from a running Redis, the source, into the
  * cluster. The link is the replication connection to that Redis (link.h). A run
- * is the random id of the concordctl process that currently copies. A batch is
- * one transaction to the cluster, and move_call sends a subcommand of IMPORT,
- * which changes the state of the move there. struct transfer holds the client
- * of the cluster, the progress and the last error. */
+ * is the random id of the concordctl process that currently copies
+ * (node/command/source.h). */
 #include "cli/move/follower.h"
 
 #include <inttypes.h>
@@ -59,7 +57,6 @@ static int watch_link(struct follower *f, uint64_t offset)
     return EXIT_CODE_OK;
 }
 
-/* A gap: the source cannot continue its stream, so a new copy is needed. */
 bool follower_has_gap(const struct follower *f)
 {
     return f->status.has_ended && f->status.info.code == ERR_GAP &&
@@ -93,20 +90,14 @@ static int await_stream(struct follower *f)
 static int copy_all(struct follower *f)
 {
     struct move *m = f->move;
-    /* The old run, and a new one that encodes the start of the replication
-     * id. */
     const uint64_t runs[] = {m->state.run, move_copy_run(f->status.end.id)};
     char count[TEXT_NUMBER_MAX];
     uint64_t n_keys = 0;
     int code = copy_check(m, link_rdb(f->link), &n_keys);
 
-    /* BEGIN deletes an earlier copy. Check again that the source has its data,
-     * because it may have restarted since preflight_source checked it.
-     * rdb_facts is its INFO from before the RDB file. */
+    /* The source may have restarted since the preflight. */
     code =
         code == EXIT_CODE_OK ? move_may_delete(m, &f->status.rdb_facts) : code;
-    /* STORE_SOURCE_* are the phases of a move. From COPYING on, the cluster
-     * holds a copy; up to DONE, no move is in progress. */
     if (code == EXIT_CODE_OK && m->state.phase >= STORE_SOURCE_COPYING &&
         m->state.run != f->batch.run) {
         progress_note(&m->transfer.progress,
@@ -172,7 +163,6 @@ static int connect_and_copy(struct follower *f, bool may_copy)
     }
     if (code == EXIT_CODE_OK) {
         f->stored = f->parsed;
-        /* Free the temporary disk space of what the cluster has stored. */
         link_release(f->link, f->stored.offset);
     }
     return code;
@@ -251,8 +241,7 @@ static bool take_other(struct follower *f, uint32_t argc,
 }
 
 /* Return true if a node can execute the command; otherwise set the error of the
- * move. Scripts and IMPORT are refused. Scripts have the flag COMMAND_TRIAL,
- * because the leader runs them tentatively to find their writes. */
+ * move. Scripts (COMMAND_TRIAL) and IMPORT are refused. */
 static bool node_takes(struct follower *f, uint32_t argc,
                        const struct bytes *argv)
 {
@@ -275,7 +264,6 @@ static bool node_takes(struct follower *f, uint32_t argc,
         why = "Redis does not replicate which entries MINID ~ deletes with "
               "ACKED or DELREF, so write MINID without ~ or =";
     }
-    /* A command of level 5 needs release 0.5 or later on all nodes. */
     f->move->needs_level_5 |= c != NULL && c->level >= LEVEL_5;
     buffer_close(&error);
     if (why != NULL) {
@@ -358,8 +346,6 @@ static int parse(struct follower *f)
                       "cannot read the write of the source at offset %" PRIu64
                       ": %s",
                       f->parsed.offset, f->parser.error);
-            /* Record in the cluster that the copy no longer matches the
-             * source. */
             return move_diverge(f->move, f->batch.run);
         }
         f->parsed.offset += used;

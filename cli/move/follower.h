@@ -20,7 +20,6 @@ struct follower {
     /* The replication connection to the source; NULL: not started. */
     struct link *link;
     struct link_status status;
-    /* Collects the writes for one transaction to the cluster. */
     struct batch batch;
     struct resp_parser parser;
     /* Received bytes of the replication stream that follow the position
@@ -33,7 +32,7 @@ struct follower {
     /* Each flag is set once its message has been shown to the user. */
     bool is_down, has_warned_of_functions, has_warned_of_sort;
     uint64_t n_commands; /* commands passed on so far */
-    /* Counts by name the unsupported features that were already reported. */
+    /* Unsupported features that were already reported. */
     struct skipped lacking;
 };
 

@@ -2,8 +2,7 @@
  * min-replicas-to-write, and restores that setting; see gate.h.
  *
  * A move is a live migration from a running Redis, the source, into the
- * cluster. struct origin has the addresses and the login of its servers. The
- * origin_* functions call them, and `facts` holds the fields of their INFO. */
+ * cluster. struct origin has the addresses and the login of its servers. */
 #include "cli/move/gate.h"
 
 #include <inttypes.h>
@@ -144,8 +143,6 @@ static int check_replicas(const struct gate *g, uint64_t n_connected,
     for (size_t i = 0; i < g->n_servers; i++) {
         const struct gate_server *s = &g->servers[i];
 
-        /* old_id is the replication id before the last failover. is_linked: the
-         * replica is connected to its master. */
         if (strcmp(s->facts.id, master->id) != 0 &&
             (s->facts.is_linked || strcmp(s->facts.id, master->old_id) != 0)) {
             return conn_fail(
@@ -202,12 +199,10 @@ int gate_connect(struct gate *g, const struct origin *o, struct err_info *info)
         rc = origin_open(o, &o->addresses.items[g->n_servers++], &s->conn,
                          &s->facts, info);
         rc = rc == 0 ? get_settings(&s->conn, &s->settings, info) : rc;
-        /* Check that CONFIG SET is allowed; this call changes nothing. */
         rc = rc == 0 ? origin_probe(&s->conn, &(struct request){4, probe, NULL},
                                     info)
                      : rc;
     }
-    /* An error is permanent if a retry cannot help. */
     if (rc != 0 && !origin_is_permanent(rc) && o->addresses.n_items > 1) {
         err_add(info, "; start it, or leave it out if it stays down");
     }

@@ -1,6 +1,6 @@
 /* Makes the source of a move refuse writes ("shuts the gate"), and accept them
  * again. A move is a live migration from a running Redis, the source, into the
- * cluster. struct origin has the addresses and the login of its servers.
+ * cluster.
  *
  * With min-replicas-to-write at 1000, Redis refuses every write, including pops
  * and the writes of scripts, but still serves reads. The replicas get that
@@ -22,7 +22,7 @@ struct gate_settings {
 
 struct gate_server {
     struct conn conn;
-    struct origin_facts facts; /* the fields of its INFO */
+    struct origin_facts facts;
     struct gate_settings settings;
 };
 

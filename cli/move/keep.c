@@ -20,14 +20,11 @@ enum {
 
 static int check_copy(struct move *m)
 {
-    /* STORE_SOURCE_NONE: no move has begun. */
     if (m->state.phase == STORE_SOURCE_NONE) {
         return move_fail(m, EXIT_CODE_REFUSED,
                          "the cluster has no copy of a source; check "
                          "--endpoints");
     }
-    /* The position in the source's replication stream has an id only once all
-     * keys are copied. */
     if (m->state.position.id[0] == '\0') {
         return move_fail(
             m, EXIT_CODE_REFUSED,
@@ -42,7 +39,6 @@ static int check_copy(struct move *m)
 static int check_gone(struct move *m, const struct endpoint *address)
 {
     static const struct credentials none;
-    /* Holds the progress and the last error. */
     struct transfer *t = &m->transfer;
     char text[ENDPOINT_TEXT_MAX];
     struct conn c;
@@ -96,14 +92,11 @@ static int check_quiet(struct move *m)
 
 static int release(struct move *m)
 {
-    /* The servers of the source that the user has named. */
     const struct endpoint_list *servers = &m->origin.addresses;
     int code = check_copy(m);
 
     if (code == EXIT_CODE_OK) {
-        /* The user must name every server whose writes --finish has stopped
-         * ("shut the gate"). The text `undo` lists them with their earlier
-         * settings. */
+        /* The user must name every server whose writes --finish has stopped. */
         code = move_code_of(gate_check_undo_addresses(&m->origin, m->state.undo,
                                                       &m->transfer.info));
     }
@@ -111,7 +104,6 @@ static int release(struct move *m)
         code = check_gone(m, &servers->items[i]);
     }
     code = code == EXIT_CODE_OK ? check_quiet(m) : code;
-    /* IMPORT RELEASE lets clients write to the cluster. */
     return code == EXIT_CODE_OK ? move_call(m, "RELEASE", 0, NULL, NULL) : code;
 }
 
@@ -124,7 +116,6 @@ int move_keep(struct move *m)
     if (code != EXIT_CODE_OK) {
         return code;
     }
-    /* Diverged: the copy had stopped matching the source. */
     if (m->state.failure[0] != '\0') {
         progress_note(&m->transfer.progress,
                       "import: warning: the copy had diverged: %s",

@@ -51,8 +51,8 @@ struct link {
     uint64_t released;
     bool has_released_rdb;
     /* Used only by the link's thread. */
-    struct conn conn, watch; /* `watch` polls the master's INFO */
-    struct link_status own;  /* publish copies it to `status` */
+    struct conn conn, watch;
+    struct link_status own;
     int64_t heard_ms, down_ms, watch_ms;
     uint8_t data[READ_BYTES];
     /* Shared by both threads, under the lock. */
@@ -196,7 +196,6 @@ static int fail_line(struct link *l, const char *line)
     char shown[LINE_MAX_BYTES];
 
     err_escape(shown, sizeof(shown), line, strlen(line));
-    /* Busy: a temporary error, such as LOADING. */
     if (line[0] != '-' || origin_is_busy(line + 1)) {
         return conn_fail(&l->conn, ERR_AGAIN, "unexpected reply from", shown,
                          &l->own.info);
@@ -243,7 +242,6 @@ static int receive_file(struct link *l)
     return rc;
 }
 
-/* A gap: the source cannot continue the stream where it has stopped. */
 static int fail_gap(struct link *l)
 {
     return conn_fail(&l->conn, ERR_GAP, "cannot continue with",
@@ -308,8 +306,7 @@ static int handshake(struct link *l)
         return rc;
     }
     /* Without a version, Valkey aborts the copy at the first field that
-     * expires. Redis refuses this option, which origin_probe does not count as
-     * an error. */
+     * expires. Redis refuses this option. */
     rc = origin_probe(&l->conn, &(struct request){3, version, NULL}, &s->info);
     if (rc != 0) {
         return rc;
@@ -427,7 +424,6 @@ int link_start(const struct origin *o, const struct position *from,
     pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);
     pthread_cond_init(&l->changed, &monotonic);
     pthread_condattr_destroy(&monotonic);
-    /* Create unnamed files in $TMPDIR. */
     l->rdb_fd = command_spool_temporary_file(&l->folder);
     l->stream_fd =
         l->rdb_fd >= 0 ? command_spool_temporary_file(&l->folder) : -1;

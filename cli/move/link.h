@@ -42,9 +42,8 @@ struct link_status {
 struct link;
 
 /* Start the thread. It continues the stream at `from`; if the source cannot do
- * that and may_copy is set, it fetches all keys. o, the addresses and the login
- * of the source, is retained. The link ends after timeout_ms without a
- * connection. Errors: ERR_IO, ERR_NOMEM. */
+ * that and may_copy is set, it fetches all keys. o is retained. The link ends
+ * after timeout_ms without a connection. Errors: ERR_IO, ERR_NOMEM. */
 int link_start(const struct origin *o, const struct position *from,
                bool may_copy, int64_t timeout_ms, struct link **out,
                struct err_info *info);

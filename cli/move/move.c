@@ -3,10 +3,7 @@
  * A move is a live migration from a running Redis, the source, into the
  * cluster. `run` is the random id of the process that copies, `step` the number
  * of its last batch, and `finisher` the random id of the last --finish. A
- * history is the sequence of writes that one replication id of Redis names. The
- * origin_* functions call the source, and struct origin_facts holds the fields
- * of its INFO. struct transfer holds the client of the cluster, the progress
- * and the last error. */
+ * history is the sequence of writes that one replication id of Redis names. */
 #include "cli/move/move.h"
 
 #include <inttypes.h>
@@ -62,17 +59,12 @@ static bool parse_state(struct move_state *s, const redisReply *reply)
     s->run = number_of(reply, SOURCE_RUN);
     s->step = number_of(reply, SOURCE_STEP);
     s->finisher = number_of(reply, SOURCE_FINISHER);
-    /* was_open: the move has let clients write to the cluster. */
     s->was_open = number_of(reply, SOURCE_WAS_OPEN) != 0;
     s->n_keys = number_of(reply, SOURCE_KEYS);
     s->position = position_parse(text_of(reply, SOURCE_POSITION));
-    /* `undo` has the settings of the source from before its writes were
-     * stopped. */
     (void)snprintf(s->undo, sizeof(s->undo), "%s", text_of(reply, SOURCE_UNDO));
     (void)snprintf(s->failure, sizeof(s->failure), "%s",
                    text_of(reply, SOURCE_FAILURE));
-    /* STORE_SOURCE_* are the phases. The last is that of `concordctl restore
-     * --online`, which uses IMPORT too. */
     for (unsigned i = 0; i <= STORE_SOURCE_RESTORING; i++) {
         s->phase = (enum store_source)i;
         if (strcmp(text_of(reply, SOURCE_PHASE), source_phase_name(s->phase)) ==
@@ -127,7 +119,6 @@ int move_call(struct move *m, const char *verb, unsigned n_numbers,
     return code;
 }
 
-/* Record in the cluster that the copy no longer matches the source. */
 int move_diverge(struct move *m, uint64_t run)
 {
     struct err_info why = m->transfer.info;
@@ -189,8 +180,6 @@ int move_may_delete(struct move *m, const struct origin_facts *master)
     const struct move_state *s = &m->state;
     bool is_complete = s->position.id[0] != '\0';
 
-    /* may_discard is --discard-copy. origin_contains: the master has every
-     * write up to that position. */
     if (s->n_keys == 0 || m->may_discard ||
         (master != NULL &&
          (is_complete ? origin_contains(master, &s->position)

@@ -15,15 +15,11 @@
 
 /* The state of the move, from the last reply to IMPORT. */
 struct move_state {
-    /* OPEN: the move has ended, and clients may write. DONE: one has
-     * written. */
     enum store_source phase;
     /* run: the random id of the process that copies. step: the number of its
-     * last batch, a transaction of copied writes. finisher: the random id of
-     * the last --finish. */
+     * last batch. finisher: the random id of the last --finish. */
     uint64_t run, step, finisher, n_keys;
-    bool was_open; /* the move has reached the phase OPEN */
-    /* How far the cluster has the source's replication stream. */
+    bool was_open;
     struct position position;
     /* The settings that the Redis servers had before their writes were stopped;
      * see gate.h. */
@@ -71,8 +67,8 @@ int move_diverge(struct move *m, uint64_t run);
 
 /* Refuse to delete the keys of the cluster, unless `master` has all their
  * writes or the user has allowed it. If its replication id and offset do not
- * prove that, all keys are compared. `master` holds the fields of its INFO;
- * with NULL, no master answers, for the reason in m->transfer.info. */
+ * prove that, all keys are compared. With NULL, no master answers, for the
+ * reason in m->transfer.info. */
 int move_may_delete(struct move *m, const struct origin_facts *master);
 
 static inline bool move_is_finished(const struct move *m)

@@ -122,7 +122,6 @@ int origin_call(struct conn *c, const struct request *command,
 int origin_probe(struct conn *c, const struct request *command,
                  struct err_info *info)
 {
-    /* Only check that the command exists and is allowed. */
     int rc = origin_call(c, command, NULL, info);
 
     return rc == ERR_INVALID && strstr(info->message, "unknown command") == NULL
@@ -200,7 +199,6 @@ static void parse_facts(struct origin_facts *f, const char *text)
         *info_text(text, "config_file", value, sizeof(value)) != '\0';
     f->is_stopping = *info_text(text, "shutdown_in_milliseconds", value,
                                 sizeof(value)) != '\0';
-    /* A replica that is connected to its master. */
     f->is_linked =
         strcmp(info_text(text, "master_link_status", value, sizeof(value)),
                "up") == 0;
@@ -268,8 +266,6 @@ int origin_ask(struct conn *c, struct origin_facts *facts,
     return rc;
 }
 
-/* Whether the server has executed every write before `at`, a position in the
- * replication stream. */
 bool origin_contains(const struct origin_facts *facts,
                      const struct position *at)
 {
@@ -309,7 +305,6 @@ int origin_open_master(const struct origin *o, const char *id, struct conn *c,
     int rc = ERR_AGAIN;
 
     c->redis = NULL;
-    /* An error is permanent if a retry cannot help. */
     for (size_t i = 0; i < o->addresses.n_items && !origin_is_permanent(rc);
          i++) {
         struct origin_facts found;

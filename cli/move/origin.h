@@ -16,9 +16,9 @@ enum { ORIGIN_ID_SIZE = 41, ORIGIN_CALL_MS = 5000 };
 
 struct origin {
     struct endpoint_list addresses;
-    struct endpoint_login login;    /* from the URLs */
-    struct passwords passwords;     /* from --source-password-file */
-    struct credentials credentials; /* the login and TLS in use */
+    struct endpoint_login login;
+    struct passwords passwords;
+    struct credentials credentials;
 };
 
 /* A place in the stream that a master sends to its replicas. */
@@ -38,12 +38,11 @@ struct origin_facts {
     bool is_master, has_config_file;
     bool is_stopping; /* it waits for its replicas before a shutdown */
     bool is_linked;   /* a replica that is connected to its master */
-    char process_id[ORIGIN_ID_SIZE]; /* run_id */
-    char id[ORIGIN_ID_SIZE];         /* the replication id */
+    char process_id[ORIGIN_ID_SIZE];
+    char id[ORIGIN_ID_SIZE];
     /* The id before the last failover; valid up to the offset old_end. */
     char old_id[ORIGIN_ID_SIZE];
     uint64_t offset, old_end;
-    /* The first offset in the replication backlog, and repl-backlog-size. */
     uint64_t backlog_first, backlog_bytes;
     /* The largest backlog that fits into maxmemory, or else into the RAM. */
     uint64_t backlog_bytes_max;
@@ -77,7 +76,6 @@ int origin_open(const struct origin *o, const struct endpoint *address,
  * one that has or had the replication id `id`. */
 int origin_open_master(const struct origin *o, const char *id, struct conn *c,
                        struct origin_facts *facts, struct err_info *info);
-/* Send INFO, and parse it into *facts. */
 int origin_ask(struct conn *c, struct origin_facts *facts,
                struct err_info *info);
 /* Send a command. On success the caller frees *reply, which is never an error

@@ -1,7 +1,6 @@
 /* The checks before a move; see preflight.h. A move is a live migration from a
  * running Redis, the source, into the cluster. The origin_* functions call that
- * Redis, and struct origin_facts holds the fields of its INFO. struct transfer
- * holds the client of the cluster, the progress and the last error. */
+ * Redis, and struct origin_facts holds the fields of its INFO. */
 #include "cli/move/preflight.h"
 
 #include <inttypes.h>
@@ -147,8 +146,6 @@ static int report_clocks(struct move *m, const struct origin_facts *f)
 
     if (code == EXIT_CODE_OK && time->elements == 2 &&
         time->element[0]->str != NULL && time->element[1]->str != NULL) {
-        /* clock_offset_ms turns clock_now_ms() into the Unix time of the
-         * source. */
         int64_t skew_ms = strtoll(time->element[0]->str, NULL, 10) * 1000 +
                           strtoll(time->element[1]->str, NULL, 10) / 1000 -
                           clock_now_ms() - f->clock_offset_ms;
@@ -200,9 +197,6 @@ int preflight_source(struct move *m, const struct position *from)
         report_commands(m, &master);
     }
     conn_close(&master);
-    /* If the source cannot continue its stream at `from`, all keys are copied
-     * again. move_may_delete refuses that if it would lose data of the earlier
-     * copy. */
     if (code == EXIT_CODE_OK && !origin_continues(&f, from)) {
         code = move_may_delete(m, &f);
         if (code == EXIT_CODE_OK) {

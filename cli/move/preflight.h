@@ -10,10 +10,10 @@
 #include "cli/move/move.h"
 
 /* Wait up to --timeout for a master, and check it before replication starts at
- * `from`, a position in its stream, which is borrowed. Returns an exit code. */
+ * `from`, which is borrowed. Returns an exit code. */
 int preflight_source(struct move *m, const struct position *from);
-/* Check that the source has the memory to fill its replication backlog. f holds
- * the fields of its INFO. Errors: ERR_INVALID. */
+/* Check that the source has the memory to fill its backlog. Errors:
+ * ERR_INVALID. */
 int preflight_check_backlog(const struct origin_facts *f,
                             struct err_info *info);
 

@@ -1,7 +1,5 @@
-/* The verb (subcommand) `concordctl import`: imports a file, or if the source
- * is a URL, performs a move, which is a live migration from a running Redis.
- * --follow copies its keys and writes, and --finish switches to the cluster.
- * --abort deletes the copy, and --keep-copy keeps it if the Redis is gone. */
+/* `concordctl import`: imports a file, or if the source is a URL, performs a
+ * move, which is a live migration from a running Redis. */
 #include <signal.h>
 
 #include "cli/data/import.h"
@@ -52,7 +50,6 @@ int verb_import(const struct invocation *in)
 {
     const char *source = in->n_args > 0 ? in->args[0] : "";
     static struct move m; /* too large for the stack */
-    /* The client of the cluster, the progress and the last error. */
     struct transfer *t = &m.transfer;
 
     if (!is_url(source) &&
@@ -64,17 +61,14 @@ int verb_import(const struct invocation *in)
         return code;
     }
     m.in = in;
-    /* --discard-copy allows deleting a copy whose data the Redis has lost. */
     m.may_discard = in->options.discard_copy;
     transfer_init(t, "import", in, 0);
-    /* The origin is the addresses and the login of the Redis. */
     if (origin_init(&m.origin, source, &in->options, &t->info) != 0) {
         return verb_fail(EXIT_CODE_USAGE, "%s", t->info.message);
     }
     /* Ignore SIGPIPE, so that a closed output cannot kill --finish halfway
      * through the switch. */
     (void)signal(SIGPIPE, SIG_IGN);
-    /* Read the state of the move from the cluster. */
     code = move_read(&m);
     if (code == EXIT_CODE_OK) {
         code = in->options.follow   ? move_follow(&m)
@@ -82,7 +76,6 @@ int verb_import(const struct invocation *in)
                : in->options.abort  ? move_abort(&m)
                                     : move_keep(&m);
     }
-    /* STORE_SOURCE_FOLLOWING: the cluster has a complete copy. */
     if (code == EXIT_CODE_UNREACHABLE &&
         m.state.phase == STORE_SOURCE_FOLLOWING &&
         (in->options.follow || in->options.finish)) {

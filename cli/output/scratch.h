@@ -1,5 +1,4 @@
-/* Temporary directories that never outlive the process. Use them only on the
- * main thread. */
+/* Temporary directories that never outlive the process. Thread: main. */
 #ifndef CLI_OUTPUT_SCRATCH_H
 #define CLI_OUTPUT_SCRATCH_H
 

@@ -1,4 +1,3 @@
-/* Prints the summary and the syntax of a Redis command for the shell's help. */
 #include "cli/shell/command_help.h"
 
 #include "node/command/syntax.h"

@@ -15,8 +15,7 @@
 static int unread = EOF;
 static bool has_replaced;
 static volatile sig_atomic_t was_resized, was_continued;
-/* The caller's signal mask. It is "open" because it lacks the signals that
- * keyboard_read_line blocks. */
+/* The caller's signal mask; see keyboard_read_line. */
 static sigset_t open_mask;
 
 static void on_signal(int number)
@@ -64,7 +63,6 @@ static int read_byte(EditLine *edit, char *byte)
         return 1;
     }
     for (;;) {
-        /* clock_interrupted: SIGINT or SIGTERM has arrived. */
         int n = clock_interrupted() ? -1 : wait_for_input();
         int error = errno;
         restore_terminal(edit);
@@ -134,7 +132,6 @@ const char *keyboard_read_line(EditLine *edit, int *size)
     return line;
 }
 
-/* Whether read_key has replaced invalid UTF-8 in this line by U+FFFD. */
 bool keyboard_is_damaged(const char *line)
 {
     return has_replaced && strstr(line, "\xef\xbf\xbd") != NULL;

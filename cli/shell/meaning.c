@@ -28,9 +28,8 @@ bool meaning_is_verb(const struct verb_table *table, const struct words *w,
     const struct command *command = command_find(bytes_of(w->words[0]));
     char name[64];
 
-    /* Lower-case `import` is always the verb. The command IMPORT, which
-     * controls a migration from Redis, exists only to support that verb, and
-     * must be typed in capitals. */
+    /* Lower-case `import` is always the verb. The command IMPORT exists only to
+     * support that verb, and must be typed in capitals. */
     if (command == NULL || command->code == COMMAND_CODE_IMPORT) {
         return verb_begins_with(table, w->words[0]);
     }
@@ -47,7 +46,6 @@ bool meaning_is_verb(const struct verb_table *table, const struct words *w,
             return true;
         }
     }
-    /* command_line_fits: the verb accepts this number of arguments. */
     return !in_transaction && command_line_fits(verb, w->n_words - n_named) &&
            (n_named == 2 || (command->categories & CATEGORY_PUBSUB) != 0 ||
             !command_takes_arguments(command, w));

@@ -1,10 +1,9 @@
 /* Keeps a copy of the shell's open transaction; see queue.h.
  *
- * The command ONCE wraps a request with a token, a random id, so that the
- * cluster executes a repeated request only once. For that, the leader first
- * runs the request in a trial, which it then undoes. COMMAND_NO_TRIAL marks a
- * command whose trial would differ from its real effect, and COMMAND_LOCAL one
- * that the receiving node answers without the log. */
+ * With a token of the command ONCE, the cluster executes a repeated request
+ * only once. COMMAND_NO_TRIAL marks a command that the leader cannot run
+ * tentatively with exactly its real effect, which ONCE requires
+ * (node/leader/trial.h). */
 #include "cli/shell/queue.h"
 
 #include "node/command/command.h"

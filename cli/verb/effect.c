@@ -1,6 +1,4 @@
-/* Warns of command-line options that have no effect; see effect.h. A verb is a
- * subcommand of concordctl; verb_fail with the code 0 only prints its
- * message. */
+/* Warns of command-line options that have no effect; see effect.h. */
 #include "cli/verb/effect.h"
 
 #include <string.h>
@@ -47,8 +45,7 @@ void effect_warn_literal(const struct invocation *in)
     }
 }
 
-/* Only a known name is printed, because other text can be a password. A habit
- * is an option of another tool, such as redis-cli. */
+/* Only a known name is printed, because other text can be a password. */
 void effect_warn_argument(const char *word, const char *advice)
 {
     if ((habit_is_option(word) || option_find(word) >= 0) && may_warn()) {
@@ -58,8 +55,7 @@ void effect_warn_argument(const char *word, const char *advice)
     }
 }
 
-/* The values are not printed, because a URL can have a password. An option is
- * overridden if it is given again with another value. */
+/* The values are not printed, because a URL can have a password. */
 static void warn_overridden(const struct options *o)
 {
     for (int id = 0; id < OPTION_N; id++) {
@@ -82,7 +78,6 @@ void effect_check(const struct invocation *in)
     struct option_set connection = {OPTION(ENDPOINTS), OPTION(DIRECT)};
     const struct options *o = &in->options;
     warn_overridden(o);
-    /* `connects` returns whether this call contacts a node. */
     if (in->verb->connects != NULL && !in->verb->connects(in)) {
         option_set_add(&connection, &option_credentials);
         effect_warn(in, &connection, "here, because no node is contacted");

@@ -2,9 +2,9 @@
  * container; see ephemeral.h.
  *
  * BEACON_VOLUME names a variable that is set only in the drop-in container
- * image, which replaces that of Redis. A verb (a subcommand of concordctl) has
- * can_be_drill if users also run it for practice, such as a test of a restore,
- * and do not need its files afterwards. */
+ * image, which replaces that of Redis. A verb (a subcommand of concordctl) can
+ * be a drill if it may be run as a rehearsal, whose result is meant to be
+ * deleted. */
 #include "cli/verb/ephemeral.h"
 
 #include <fcntl.h>
@@ -91,8 +91,6 @@ int ephemeral_check(const struct invocation *in, struct err_info *info)
 {
     const char *ephemeral = getenv("CONCORDCTL_EPHEMERAL");
     const char *volume = getenv(BEACON_VOLUME);
-    /* One-off: this is the main process of a container that is run with
-     * --rm. */
     bool is_one_off = ephemeral != NULL && strcmp(ephemeral, "yes") == 0 &&
                       getenv("CONCORDCTL_CONTAINER") != NULL;
     bool is_dropin = volume != NULL && volume[0] != '\0';

@@ -6,8 +6,8 @@
  * two variables: a compose file sets CONCORDCTL_EPHEMERAL for a service that is
  * run with --rm, and scripts/internal/image-cli sets CONCORDCTL_CONTAINER for
  * the main process. Then a tmpfs of the container and an anonymous volume are
- * refused. A verb that users also run for practice, such as a test of a
- * restore, gets a warning instead.
+ * refused. A verb that may be run as a rehearsal, whose result is meant to be
+ * deleted, gets a warning instead.
  *
  * In the drop-in container image, which replaces that of Redis, those places
  * and the container's own file system get a warning. */

@@ -1,11 +1,9 @@
 /* Translates the options of release 0.1 that were renamed or have no effect any
- * more; see former.h. A verb is a subcommand of concordctl. */
+ * more; see former.h. */
 #include "cli/verb/former.h"
 
 #include <string.h>
 
-/* What replaces the option: nothing, --binary (the path of the server program),
- * or a positional argument. */
 enum successor { NO_EFFECT, BINARY, ARGUMENT };
 
 static const struct {

@@ -7,8 +7,7 @@
 #include "cli/verb/verb.h"
 
 /* Replace each former option of the verb by its successor, or drop it with a
- * warning on stderr. Call this after parsing, before the options and arguments
- * are checked. */
+ * warning on stderr. Call this after parsing, before command_line_check. */
 void former_translate(struct invocation *in);
 
 #endif

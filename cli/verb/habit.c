@@ -1,14 +1,11 @@
 /* The table of habits; see habit.h.
  *
  * A habit is an option or subcommand that users know from another tool, such as
- * redis-cli or etcdctl. concordctl accepts it, or names its own form. A verb is
- * a subcommand of concordctl. */
+ * redis-cli or etcdctl. concordctl accepts it, or names its own form. */
 #include "cli/verb/habit.h"
 
 #include <string.h>
 
-/* ADVICE is refused with a hint. HOST, PORT, URL and PASSWORD give that part of
- * the connection. */
 enum kind { ADVICE, IGNORED, RENAMED, HOST, PORT, URL, PASSWORD };
 
 static const struct habit {
@@ -217,8 +214,7 @@ int habit_finish(const struct habits *h, struct invocation *in,
     }
     in->password = h->password;
     if (names_node) {
-        /* As with redis-cli, INFO is that of this node, not of the leader:
-         * --direct uses the named node, whatever its role. */
+        /* As with redis-cli, INFO is that of this node, not of the leader. */
         o->direct |= !o->seen.has[OPTION_DIRECT] &&
                      (in->verb == NULL || in->verb->options.has[OPTION_DIRECT]);
         o->seen.has[OPTION_ENDPOINTS] = true;

@@ -10,7 +10,7 @@
 /* What the options of one line have given; borrowed from argv. */
 struct habits {
     const char *host, *port, *url, *password;
-    bool is_used; /* the line has an option of another tool */
+    bool is_used;
 };
 
 /* The form of concordctl for one or two words, such as "snapshot save" or
@@ -19,8 +19,8 @@ const char *habit_advice(const char *first, const char *second);
 
 bool habit_is_option(const char *word);
 
-/* Parse the option at args[at]. Returns the number of words used, or 0 if it is
- * no option of another tool. Errors: ERR_INVALID; no message has a password. */
+/* Like option_take, but returns 0 if args[at] is no option of another tool.
+ * No message has a password. */
 int habit_take(struct habits *h, struct options *o, char **args, int n_args,
                int at, struct err_info *info);
 

@@ -23,13 +23,11 @@ static struct call read_call(char *const *words, int n_words)
         const char *word = words[at];
         int id = has_options ? option_find(word) : -1;
         if (id >= 0) {
-            /* Skip the value, if this option takes one. */
             at += option_value((enum option_id)id) != NULL &&
                   strchr(word, '=') == NULL;
         } else if (has_options && strcmp(word, "--") == 0) {
             has_options = false;
         } else {
-            /* A habit is an option that users know from another tool. */
             call.has_foreign_option |= has_options && habit_is_option(word);
             call.second = call.n_words++ == 1 ? word : call.second;
         }
@@ -62,7 +60,6 @@ static bool is_one_call(const struct verb_table *table, struct call call)
     if (begins_call(table, call.second)) {
         return false;
     }
-    /* command_line_fits: the verb accepts this number of arguments. */
     return is_subcommand ||
            (pair != NULL && command_line_fits(pair, call.n_words - 2)) ||
            (verb != NULL && command_line_fits(verb, call.n_words - 1)) ||

@@ -6,8 +6,7 @@
 #include "node/command/glob.h"
 
 /* Whether the key matches one of the patterns, or there are none. The work of
- * matching is added to *steps, unless that is NULL. If a pattern is too costly,
- * matching gives up and adds GLOB_GAVE_UP. */
+ * matching is added to *steps, unless that is NULL; see glob_match. */
 static inline bool match_key(const struct option_list *patterns,
                              struct bytes key, uint64_t *steps)
 {

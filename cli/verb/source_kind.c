@@ -18,9 +18,6 @@ struct signature {
     unsigned kind;
 };
 
-/* Names in a directory. "identity" is a file of each data directory,
- * "unfinished" a chain that a backup is still writing, and "END" records how
- * far the log of a backup goes. SOURCE_KEYS is an export or data of Redis. */
 static const struct signature entries[] = {{"identity", SOURCE_NODE},
                                            {"history-*", SOURCE_BACKUP},
                                            {"chain-*", SOURCE_BACKUP},
@@ -33,8 +30,7 @@ static const struct signature entries[] = {{"identity", SOURCE_NODE},
                                            {"appendonly*", SOURCE_REDIS_DIR},
                                            {NULL, 0}};
 
-/* In these first bytes of files, a dot stands for NUL. SOURCE_LOG_FILE is one
- * compressed file of the log of a backup. */
+/* In these first bytes of files, a dot stands for NUL. */
 static const struct signature heads[] = {
     {"CKVSEG\r\n*", SOURCE_LOG},
     {"[Z-\\\\]\\*M\x18*", SOURCE_LOG_FILE},
@@ -76,8 +72,7 @@ static unsigned kinds_of_directory(const char *path)
     if (file_list(path, take_entry, &kinds) != 0) {
         return 0;
     }
-    /* MANIFEST is a file that lists the snapshots of a chain. But a backup
-     * directory has a folder of this name; see cli/backup/layout.h. */
+    /* A backup directory has a folder of this name; see backup/layout.h. */
     if (file_path(manifest, path, "MANIFEST") == 0 &&
         stat(manifest, &st) == 0 && S_ISDIR(st.st_mode)) {
         return (kinds & ~(unsigned)SOURCE_CHAIN) | SOURCE_BACKUP;
@@ -103,7 +98,6 @@ static unsigned kind_of_file(const char *path)
     return kind != 0 ? kind : SOURCE_FILE;
 }
 
-/* A remote is a storage location of rclone, written as NAME:PATH. */
 static bool has_remote_form(const char *path)
 {
     return path[strcspn(path, ":/")] == ':';

@@ -16,13 +16,13 @@ enum source_kind {
     SOURCE_NODE = 1 << 0,     /* a data directory */
     SOURCE_BACKUP = 1 << 1,   /* a backup directory, or one of its histories */
     SOURCE_CHAIN = 1 << 2,    /* a chain of a backup, or snapshots/ of a node */
-    SOURCE_LOG = 1 << 3,      /* log/ of a node or backup, or one log segment */
+    SOURCE_LOG = 1 << 3,      /* log/ of a node or backup, or one segment */
     SOURCE_LOG_FILE = 1 << 4, /* one file of the log of a backup */
     SOURCE_SNAPSHOT = 1 << 5, /* one base or delta */
     SOURCE_HARDSTATE = 1 << 6, /* one of a node's two hard state files */
     SOURCE_KEYS = 1 << 7,      /* an export, RDB file, AOF or appendonlydir */
     SOURCE_REDIS_DIR = 1 << 8, /* the parent of an RDB file or appendonlydir */
-    SOURCE_REMOTE = 1 << 9,    /* an rclone remote, NAME:PATH */
+    SOURCE_REMOTE = 1 << 9,    /* no path, and a colon before any slash */
     SOURCE_FILE = 1 << 10, /* any other file, also a damaged one or a pipe */
     SOURCE_MISSING = 1 << 11,
 

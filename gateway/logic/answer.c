@@ -17,7 +17,6 @@ static bool retries_push(struct caller *c, struct bytes reply)
     const struct call *call = caller_first(c);
 
     for (size_t i = 0; i < sizeof temporary / sizeof *temporary; i++) {
-        /* A call in doubt may have run. ending_postpone schedules the retry. */
         if (bytes_starts(reply, bytes_of(temporary[i])) &&
             call->queued.state != CALL_IN_DOUBT && ending_postpone(c, false)) {
             return true;
@@ -30,20 +29,13 @@ static bool retries_push(struct caller *c, struct bytes reply)
 static void answer_single(struct caller *c, struct bytes reply)
 {
     struct call *call = caller_first(c);
-    /* The attachment is the client's state on the link; its position is the log
-     * index through which the client has all messages. */
     uint64_t index =
         call->queued.state == CALL_SENT ? c->attachment.position : 0;
-    /* Whether its script has read keys outside KEYS. The stamp identifies a
-     * write in the cluster. */
     bool has_undeclared_keys = call->stamp.has_undeclared_keys;
-    /* CALL_FINAL: the connection ends after this reply, as for QUIT. */
     bool is_final = call->role == CALL_FINAL;
-    /* The gate is the gateway's own password check. */
     bool lacks_login = gate_has_failed(c, &reply);
     struct buffer space = {0};
 
-    /* CALL_RETURN is such a push; returns_* keeps track of popped elements. */
     if (call->role == CALL_RETURN) {
         if (retries_push(c, reply)) {
             return;
@@ -52,7 +44,6 @@ static void answer_single(struct caller *c, struct bytes reply)
     }
     call = queue_pop(c);
     batch_note_answer(c);
-    /* Record the client ids in the reply, for CLIENT TRACKING REDIRECT. */
     reply = redirect_note_reply(c, call, reply, &space);
     if (call->drops_reply) {
         ending_note_traffic(c);
@@ -60,17 +51,13 @@ static void answer_single(struct caller *c, struct bytes reply)
         returns_note(c, call, reply);
         output_write_reply(c, reply, call->is_write);
         if (call->changes_subscriptions) {
-            /* A confirmation is the reply to SUBSCRIBE or UNSUBSCRIBE. */
             output_note_confirmations(c);
         }
     }
-    /* The settings are the state of the connection. cached_* records the keys
-     * that the client may have cached. */
     if (!list_is_empty(&c->settings.tracking) && !caller_has_ended(c)) {
         cached_note(c, call, has_undeclared_keys);
     }
     if (!settings_note(&c->settings, call, reply, index)) {
-        /* Close the client, with this reason in the server log. */
         ending_finish(c, "memory");
     } else if (is_final || lacks_login) {
         ending_finish(c, lacks_login ? "login" : NULL);

@@ -1,6 +1,5 @@
-/* A client's attachment is its id and state on the gateway's node in use
- * (choice.active). This file opens the client there, restores the state of its
- * connection (its settings), and removes it again.
+/* Opens a gateway's client on the node in use, restores the state of its
+ * connection (its settings) there, and removes it again.
  *
  * A caller is a client, a call is one of its requests, and the link is the
  * connection to a node that carries all clients. The window limits the
@@ -49,7 +48,6 @@ static void put_control(struct caller *c, enum link_up_kind kind,
     const struct bytes none = {NULL, 0};
 
     if (kind == LINK_END || kind == LINK_EOF) {
-        /* Queue it after the client's large frames, which go in pieces. */
         pieces_put(c, &head, 0, none);
     } else {
         frames_put(c->gateway->choice.active, &head, 0, none);
@@ -61,9 +59,6 @@ void attachment_note_frame(struct caller *c, const struct link_head *head,
 {
     struct attachment *a = &c->attachment;
 
-    /* position: the log index through which the client has all messages.
-     * n_unreported: its bytes that no LINK_READ has confirmed to the node yet.
-     * LINK_REWRITE only replaces a request, so the client never reads it. */
     a->position = head->number != 0 ? head->number : a->position;
     a->n_unreported += head->kind != LINK_REWRITE ? size : 0;
 }
@@ -77,8 +72,6 @@ void attachment_report_read(struct caller *c)
     }
 }
 
-/* LINK_EOF: the client has closed its side; `input` says whether requests still
- * follow. */
 void attachment_report_input(struct caller *c, enum link_input input)
 {
     if (input != c->attachment.sent_input) {
@@ -87,7 +80,6 @@ void attachment_report_input(struct caller *c, enum link_input input)
     }
 }
 
-/* LINK_END: the node must end the wait of the client's blocking call. */
 void attachment_report_end(struct caller *c)
 {
     if (!c->attachment.has_sent_end) {
@@ -123,9 +115,6 @@ static bool open_on(struct caller *c, struct node *node)
     const struct settings *s = &c->settings;
     const struct call *login = s->calls[SETTING_LOGIN];
     struct gateway *g = c->gateway;
-    /* RESUMES: hold messages until the subscriptions are restored. NO_JOB: the
-     * client cannot have popped an element. RESTORES: it is a push-back client,
-     * which only pushes undelivered popped elements back. */
     struct link_head head = {
         .kind = LINK_OPEN,
         .flags = (list_is_empty(&s->subscribed) ? 0 : LINK_RESUMES) |
@@ -140,8 +129,7 @@ static bool open_on(struct caller *c, struct node *node)
     set_stage(c, CALLER_OPENED);
     /* A node of release 0.4 does not report LINK_EXTENDED. */
     c->attachment.node_undoes_pops = (node->flags & LINK_EXTENDED) == 0;
-    /* From release 0.6 on (is_detailed), a node takes the client's age and the
-     * local address. */
+    /* From release 0.6 on, a node takes the age and the local address. */
     if (node->is_detailed) {
         head.number = gateway_real_ms(g) - c->opened_ms;
     }
@@ -151,7 +139,6 @@ static bool open_on(struct caller *c, struct node *node)
     if (login != NULL) {
         head = (struct link_head){.kind = LINK_REQUEST, .client = head.client};
         if (g->options.passwords != NULL) {
-            /* The gate, the gateway's own password check, chooses the login. */
             gate_put_login(c, node, &head);
         } else {
             frames_put(node, &head, login->argc, call_args(login));
@@ -182,10 +169,7 @@ static bool begin_restoring(struct caller *c)
 const char *attachment_advance(struct caller *c, struct node *node)
 {
     struct attachment *a = &c->attachment;
-    /* Trusted: some client of the link has logged in, or none needs to. Until
-     * then, a node accepts only a small budget of frames. */
     bool is_trusted = (node->flags & LINK_TRUSTED) != 0;
-    /* Anonymous: the node demands a login that this client has not made. */
     bool is_anonymous = caller_is_anonymous(c, node);
 
     if (a->stage == CALLER_RESTORED) {
@@ -201,7 +185,6 @@ const char *attachment_advance(struct caller *c, struct node *node)
     }
     if (a->stage == CALLER_OPENED && !queue_has_write_in_doubt(c) &&
         (is_trusted || is_anonymous) && begin_restoring(c)) {
-        /* Ask for the client's new id, which CLIENT TRACKING REDIRECT needs. */
         bool asks_id = redirect_ask_id(c, node);
         uint64_t n = asks_id + settings_restore(c, node, &a->n_optional);
 
@@ -214,8 +197,6 @@ const char *attachment_advance(struct caller *c, struct node *node)
 
 bool attachment_note_restored(struct caller *c, struct bytes reply)
 {
-    /* n_restoring counts the replies that are due. The last n_optional may be
-     * errors, and the one at n_from_id has the client's new id. */
     bool is_optional = c->attachment.n_restoring <= c->attachment.n_optional;
 
     if (c->attachment.n_restoring == c->attachment.n_from_id) {
@@ -224,8 +205,7 @@ bool attachment_note_restored(struct caller *c, struct bytes reply)
     }
     release_restoring(c, 1);
     if (c->attachment.n_restoring == 0) {
-        /* The node may have missed invalidations of CLIENT TRACKING. */
-        cached_invalidate(c);
+        cached_invalidate(c); /* the node may have missed invalidations */
     }
     return is_optional || !bytes_starts(reply, bytes_of("-"));
 }
@@ -236,7 +216,6 @@ bool attachment_note_restored(struct caller *c, struct bytes reply)
  * Using its stored reply as well would double the elements. */
 static bool is_left_to_node(const struct caller *c, const struct call *call)
 {
-    /* undo_code is not 0 for a pop. */
     return c->attachment.node_undoes_pops && call->is_blocking &&
            call->undo_code != 0 &&
            (c->attachment.has_sent_end || c->gateway->choice.active != NULL);
@@ -254,12 +233,10 @@ void attachment_detach(struct caller *c, bool may_have_run)
     }
     for (struct call *call = caller_first(c); c->queue.n_sent > 0;
          call = call_after(call)) {
-        /* A write has a stamp, by which the cluster stores its reply. */
         bool is_in_doubt = may_have_run &&
                            (call->stamp.sequence != 0 || call->is_unrepeatable);
 
         if (is_in_doubt && is_left_to_node(c, call)) {
-            /* Count its popped element as lost. */
             returns_count_unknown(c);
             is_in_doubt = false;
         }
@@ -274,6 +251,5 @@ void attachment_detach(struct caller *c, bool may_have_run)
     c->attachment.n_optional = c->attachment.n_unreported = 0;
     c->attachment.n_from_id = 0;
     c->attachment.sent_input = LINK_INPUT_OPEN;
-    /* Let the next flush serve the client. */
     callers_wake(c);
 }

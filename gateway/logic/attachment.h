@@ -1,5 +1,5 @@
-/* A client's attachment to the gateway's active link: its id there, and the
- * restoring of its settings.
+/* A client's place on the active link: its id there, and the restoring of its
+ * settings.
  *
  * A caller is a client, a call is one of its requests, and the link is the
  * connection to a node that carries all clients. The settings of a client are
@@ -29,23 +29,18 @@ enum attachment_stage {
 
 struct attachment {
     enum attachment_stage stage;
-    struct table_link by_id; /* the hash is its id */
-    /* Its unanswered settings; how many of the last of them may fail. */
-    uint64_t n_restoring, n_optional;
-    /* n_restoring when the reply with its new CLIENT ID is next; 0: none. */
-    uint64_t n_from_id;
+    struct table_link by_id;          /* the hash is its id */
+    uint64_t n_restoring, n_optional; /* see settings_restore */
+    uint64_t n_from_id; /* n_restoring at the reply to redirect_ask_id */
     /* The size of its open transaction, counted as unanswered (window.h). */
     uint64_t restoring_bytes;
-    /* Bytes received for the client, and not yet reported to the node as
-     * read. */
+    /* Bytes received for the client, and not yet confirmed by LINK_READ. */
     uint64_t n_unreported;
-    /* The last report to the node of whether the client's input has ended. */
-    enum link_input sent_input;
+    enum link_input sent_input; /* in the last LINK_EOF */
     /* These outlast the link. */
     uint64_t position; /* it has all messages through this log index */
     bool has_sent_end;
-    /* The node itself pushes back undelivered pops, as release 0.4 does. */
-    bool node_undoes_pops;
+    bool node_undoes_pops; /* the node is of release 0.4 */
 };
 
 struct attachment_table {
@@ -71,7 +66,7 @@ bool attachment_note_restored(struct caller *c, struct bytes reply);
 
 /* Report to the node how much the client has read, if that is due. */
 void attachment_report_read(struct caller *c);
-/* Report to the node whether the client's input has ended, if that changed. */
+/* Send LINK_EOF, if the state of the input has changed. */
 void attachment_report_input(struct caller *c, enum link_input input);
 /* Send LINK_END once, which ends the wait of a blocking call. */
 void attachment_report_end(struct caller *c);

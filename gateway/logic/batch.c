@@ -20,8 +20,7 @@ enum {
     WRITES_MIN = 4 /* fewer cost less singly */
 };
 
-/* Whether a call may be a part of a batch. call_runs_after_exec: like INFO, it
- * is answered from the state of a node, and not logged. */
+/* Whether a call may be a part of a batch. */
 static bool may_join(const struct call *call)
 {
     return call->command != NULL && call->size <= PART_BYTES_MAX &&
@@ -44,8 +43,7 @@ static bool is_batched_script(const struct node *node, const struct call *call)
 bool batch_delays(const struct caller *c, const struct node *node,
                   const struct call *call)
 {
-    /* The node drops the scripts of a closed client only if it has them all.
-     * n_unbatched calls must be sent singly. */
+    /* The node drops the scripts of a closed client only if it has them all. */
     return c->ending.client == CLIENT_OPEN &&
            c->queue.n_sent > c->batch.n_unbatched &&
            is_batched_script(node, call) &&
@@ -76,10 +74,8 @@ static unsigned count_parts(const struct caller *c, const struct node *node)
             continue;
         }
         n_writes += call->is_write;
-        /* COMMAND_LONG: it may work on many more elements than it names. */
         is_cheap &=
             (call->command->flags & (COMMAND_TRIAL | COMMAND_LONG)) == 0;
-        /* holds_writes: sent singly, it would make later writes wait. */
         is_needed |= (call->is_write ? follows_time : call->holds_writes) ||
                      (n > 1 && is_batched_script(node, call));
         if (n_writes >= (is_needed ? 1 : WRITES_MIN) &&
@@ -98,8 +94,6 @@ void batch_form(struct caller *c, const struct node *node)
     unsigned n;
 
     assert(c->queue.n_sent == 0);
-    /* A call in doubt may have run, but its reply was lost. The settings are
-     * the state of the client's connection. */
     if (c->queue.calls.first == c->queue.calls.last ||
         caller_first(c)->role == CALL_QUEUED || c->batch.n_unbatched > 0 ||
         c->queue.n_in_doubt > 0 || s->is_watching ||

@@ -18,8 +18,7 @@
  * memory_max / NAMES_SHARE. */
 enum { NAMES_BYTES_MAX = 128 * 1024 * 1024, NAMES_SHARE = 8 };
 
-/* Send an invalidation to the client, or to the target of its REDIRECT. key
- * NULL: all keys. */
+/* tracked_cb; key NULL: all keys. */
 static void invalidate(void *caller, const struct bytes *key)
 {
     struct buffer message = {0};
@@ -70,14 +69,12 @@ static bool add_keys(struct caller *c, const struct call *call)
     for (uint32_t i = 0; is_done && i < call->argc; i++) {
         (void)call_next_arg(&rest, &argv[i]);
     }
-    /* ONCE TOKEN COMMAND runs a command at most once; use that command. */
     if (command != NULL && command->code == COMMAND_CODE_ONCE &&
         once_parse(call->argc, argv, &once, &error) &&
         once.command_at < call->argc) {
         command = command_check_form(call->argc - once.command_at,
                                      argv + once.command_at, &error);
     }
-    /* Only the keys of reads and scripts are tracked. */
     if (command != NULL && (command->flags & TRACKING_COMMANDS) != 0) {
         keys = command_effects(command, call->argc - once.command_at,
                                argv + once.command_at)
@@ -97,8 +94,6 @@ void cached_note(struct caller *c, const struct call *call,
     const struct settings *s = &c->settings;
     bool is_done;
 
-    /* The settings are the state of the connection; SETTING_CACHING is its
-     * pending CLIENT CACHING. CALL_PLAIN: a command outside a transaction. */
     if (s->is_bcast || s->is_optin != (s->calls[SETTING_CACHING] != NULL) ||
         (call->role != CALL_PLAIN && call->role != CALL_EXEC)) {
         return;

@@ -12,10 +12,10 @@
 #include "gateway/logic/call.h"
 #include "node/command/tracked.h"
 
-/* Record the keys of a call, after its reply and before settings_note updates
- * the state of the connection. has_undeclared_keys: the reply was recovered
- * after a failover, and its script has read keys outside KEYS, whose names are
- * lost. All keys are then invalidated. */
+/* Record the keys of a call, after its reply and before settings_note.
+ * has_undeclared_keys: the reply was recovered after a failover, and its script
+ * has read keys outside KEYS, whose names are lost. All keys are then
+ * invalidated. */
 void cached_note(struct caller *c, const struct call *call,
                  bool has_undeclared_keys);
 /* Record a key outside KEYS that a script has read, as a node reports it with

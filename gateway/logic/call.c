@@ -150,7 +150,6 @@ struct call *call_copy_unqueued(const struct call *queued)
     if (call != NULL) {
         call->role = CALL_PLAIN;
         call->holds_writes = true;
-        /* is_setting: the call changes the state of its connection. */
         call->is_setting = call->drops_reply = false;
     }
     return call;
@@ -187,8 +186,6 @@ void call_drop_reply(struct call *call)
     call->drops_reply = true;
 }
 
-/* Whether the command, like INFO, is answered from the state of a node. In a
- * transaction it is not logged, and runs after EXEC. */
 bool call_runs_after_exec(const struct call *call)
 {
     struct bytes rest = {call->args, call->size}, names[2];
@@ -264,14 +261,12 @@ static bool may_block(const struct command *c, uint32_t argc,
 {
     struct blocking_call blocking;
 
-    /* CHANGES reads the feed of changed keys, and can wait for one. */
     return is_valid(c, argc, argv) &&
            (c->code == COMMAND_CODE_CHANGES ||
             blocking_describe(c, argc, argv, &blocking));
 }
 
-/* ONCE TOKEN COMMAND runs a command at most once. Whether that command may
- * block. */
+/* Whether the command after ONCE and its token may block. */
 static bool once_may_block(uint32_t argc, const struct bytes *argv)
 {
     struct buffer error = {0};
@@ -310,8 +305,8 @@ static void classify_plain(struct call *call, uint32_t argc,
 }
 
 /* Whether the command may remove an element from a queue, which then exists
- * only in the client: a job. Includes pops (TAKES), LMOVE and the like (MOVES),
- * reads of a stream's group (DRAINS), and scripts (TRIAL). */
+ * only in the client: a job. Includes all that node/session/holder.h counts as
+ * a pop, and scripts (COMMAND_TRIAL). */
 static bool may_take_job(const struct command *c, bool is_in_multi)
 {
     return (c->flags & (COMMAND_TAKES | COMMAND_MOVES | COMMAND_DRAINS |
@@ -331,12 +326,9 @@ static void classify(struct call_context *x, struct call *call, uint32_t argc,
     call->is_setting = (flags & COMMAND_SETS_CONNECTION) != 0 &&
                        subcommand_fits(c, argc, argv);
     call->changes_subscriptions = call_is_about_subscriptions(c);
-    /* An operator's command that a node answers itself (LOCAL), and that does
-     * more than report. */
     call->administers =
         (flags & (COMMAND_LOCAL | COMMAND_ADMIN | COMMAND_REPORTS)) ==
         (COMMAND_LOCAL | COMMAND_ADMIN);
-    /* For a pop, the command that pushes its elements back; else 0. */
     call->undo_code = undo_code_of(c, argc, argv);
     x->may_hold_job |= may_take_job(c, was_in_multi);
     switch (c->code) {
@@ -407,9 +399,6 @@ struct call *call_classify(struct call_context *context, uint32_t argc,
     struct call *call;
 
     context->skips_reply = false;
-    /* The gateway itself answers CALL_LOCAL and CALL_FINAL with their text, and
-     * closes the client after CALL_FINAL. For CALL_REFUSED, the node replies
-     * with the text as an error. */
     if (code == COMMAND_CODE_QUIT) {
         call = call_new_text(CALL_FINAL, bytes_of("+OK\r\n"));
     } else if (code == COMMAND_CODE_SHUTDOWN) {

@@ -23,7 +23,7 @@ enum call_role {
     CALL_DISCARD,
     CALL_WATCH,
     CALL_UNWATCH,
-    CALL_BATCH,   /* several pipelined calls, sent as one write */
+    CALL_BATCH,   /* stands for the calls in queue.batched */
     CALL_RETURN,  /* pushes elements back for a push-back client */
     CALL_REFUSED, /* the node must answer with the argument as an error */
     CALL_LOCAL,   /* the gateway answers with the argument */
@@ -45,10 +45,10 @@ struct call {
     bool administers; /* it changes users, options, members or clients */
     bool kills_script;
     bool drops_reply;
-    uint16_t undo_code;  /* of a pop: the command that pushes back; else 0 */
+    uint16_t undo_code;  /* of a pop (node/command/undo.h); else 0 */
     uint32_t n_elements; /* that CALL_RETURN pushes; of an EXEC: its pops */
     uint32_t argc;
-    struct queue_entry queued; /* its state among the client's calls */
+    struct queue_entry queued;
     struct slots_claim stamp;
     size_t size;
     uint8_t args[]; /* as bulk strings of RESP */

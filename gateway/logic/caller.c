@@ -19,8 +19,6 @@ struct caller *caller_open(struct gateway *g, const char *address,
 
     if (c != NULL) {
         input_init(c);
-        /* ending_* decides when a connection ends; traffic restarts its
-         * timers. */
         ending_note_traffic(c);
     }
     return c;
@@ -40,7 +38,6 @@ void caller_input(struct caller *c, struct bytes data)
     ending_note_traffic(c);
     input_add(c, data);
     memory_enforce(c);
-    /* Let the next gateway_flush serve the client. */
     callers_wake(c);
 }
 
@@ -75,7 +72,6 @@ struct buffer *caller_output(struct caller *c)
     return &c->output.buffer;
 }
 
-/* The socket has failed, so discard the output. */
 void caller_break(struct caller *c)
 {
     returns_discard(c, true);
@@ -91,9 +87,7 @@ void caller_consumed(struct caller *c)
     ending_set_paused(c, buffer_size(&c->output.buffer) > 0 ||
                              !caller_wants_input(c));
     memory_count(c);
-    /* Report to the node how much the client has read. */
     attachment_report_read(c);
-    /* Busy clients keep the gateway's timer ticking. */
     callers_count_busy(c);
 }
 
@@ -107,7 +101,6 @@ bool caller_has_elements(const struct caller *c)
     return !list_is_empty(&c->returns.taken);
 }
 
-/* Whether its output was dropped, so that it must be closed at once. */
 bool caller_is_evicted(const struct caller *c)
 {
     return c->ending.gateway == ENDING_EVICTED;

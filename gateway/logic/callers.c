@@ -26,7 +26,6 @@ struct caller *callers_add(const struct caller *initial, const char *address,
     (void)snprintf(c->local, sizeof c->local, "%s", local);
     if (c->is_push_back_client) {
         list_prepend(&g->callers.all, &c->entry.link);
-        /* n_returning counts the push-back clients. */
         g->stats.n_returning++;
         callers_wake_all(g);
     } else {
@@ -61,9 +60,6 @@ static bool is_idle(const struct caller *c)
     const struct gateway *g = c->gateway;
     const struct call *call = caller_first(c);
 
-    /* is_paused: its input or its output is not being read. ENDING_SERVING: it
-     * is not being closed. The last test asks whether the node in use has sent
-     * anything since the call began to block. */
     return !c->ending.is_paused && buffer_size(&c->input.buffer) == 0 &&
            c->ending.gateway == ENDING_SERVING && c->queue.retry_ms == 0 &&
            list_is_empty(&c->settings.tracking) &&

@@ -1,5 +1,4 @@
 /* The list of all callers, and of those that the next gateway_flush must serve.
- * To wake a caller is to add it to the latter list, `dirty`.
  *
  * A caller is a client of the gateway. A push-back client is an internal client
  * that pushes popped elements back when their reply cannot be delivered

@@ -40,13 +40,10 @@ void choice_drop(struct gateway *g, struct node *node, const char *reason)
     }
     g->choice.active = NULL;
     g->choice.stay_ms = 0;
-    /* Reset the transfer of large frames (pieces), and the state of the
-     * gateway's session in the cluster (the lease). */
     pieces_link_lost(g);
     failover_begin(g);
     lease_link_lost(g);
     LIST_FOR_EACH (struct caller, c, &g->callers.all, entry.link) {
-        /* Its sent writes may have run; the next node shows which. */
         recovery_link_lost(c, number_min(alive_ms, g->choice.served_ms));
     }
 }
@@ -63,7 +60,6 @@ void choice_leave_unready(struct gateway *g)
 /* The time that the active node gets for the bytes that it has not answered. */
 static uint64_t transfer_ms(const struct gateway *g)
 {
-    /* The window counts these bytes; a piece is a part of a large frame. */
     return g->window.sent_bytes / TRANSFER_BYTES_PER_MS +
            (g->pieces.sent_bytes > 0 ? PIECE_MS : 0);
 }
@@ -82,7 +78,6 @@ static bool is_of_cluster(const struct gateway *g, const struct node *node)
     return node->cluster == g->choice.cluster || g->choice.cluster == 0;
 }
 
-/* A leader that the gateway has left for its silence is avoided for a while. */
 static bool leads(const struct node *node, uint64_t now_ms)
 {
     return (node->flags & LINK_LEADS) != 0 &&
@@ -161,8 +156,6 @@ static void activate(struct gateway *g, struct node *node, const char *reason)
         node_io_event(&g->io.base, EVENT_WARN, "cluster_changed address=%s",
                       node->address);
         LIST_FOR_EACH (struct caller, c, &g->callers.all, entry.link) {
-            /* The log indexes in the state of its connection are now
-             * invalid. */
             settings_drop_indexes(&c->settings);
             if (!list_is_empty(&c->settings.subscribed)) {
                 ending_finish(c, "other_cluster");
@@ -192,8 +185,6 @@ static bool is_unreachable(const struct gateway *g, const struct node *other,
     uint64_t end_ms = other->status_ms;
 
     limit_ms += transfer_ms(g);
-    /* asked_ms: since when a ping is unanswered. excused_ms: when a follower
-     * last reported this leader as silent too. */
     return end_ms > active->heard_ms && end_ms > active->asked_ms &&
            nodes_silent_ms(active, end_ms) >= limit_ms &&
            end_ms >= active->record.excused_ms + limit_ms;
@@ -218,8 +209,6 @@ static void choose(struct gateway *g)
     struct node *active = g->choice.active, *best = best_other(g, now_ms);
     uint64_t limit_ms = silence_limit_ms(g, now_ms),
              stay_ms = g->choice.stay_ms;
-    /* With --route nearest, the active node may be a follower, which is kept
-     * until it lags. */
     bool keeps = route_keeps_follower(g), lags = route_leaves_follower(g, best);
 
     choice_note_time(g);
@@ -320,8 +309,6 @@ static bool needs_new_connection(const struct gateway *g,
 
 static bool awaits_answer(const struct gateway *g)
 {
-    /* A client waits, a client's login or other state is being restored on the
-     * node, or the gateway's session is being opened, renewed or closed. */
     return g->callers.n_busy > 0 || g->attachments.n_restoring > 0 ||
            g->lease.change != 0;
 }
@@ -342,13 +329,11 @@ static uint64_t next_ping_ms(const struct gateway *g, const struct node *node,
     if (route_is_measuring(node)) {
         return node->status_ms + TICK_MS;
     }
-    /* Unfit: the active follower is behind, or much slower than the leader. */
     if (active == NULL || g->route.unfit_ms != 0) {
         return node->status_ms + SILENCE_MIN_MS;
     }
     if (is_used ? awaits_answer(g)
                 : nodes_silent_ms(active, now_ms) >= PROBE_MS) {
-        /* woke_ms: when an event last ended the idle sleep of the timer. */
         return number_min(idle_ms,
                           number_max(node->status_ms, g->ticker.woke_ms) +
                               PING_BUSY_MS);

@@ -12,9 +12,8 @@
  *   that node has. Large requests and recent moves extend that time. A leader
  *   is not left while its followers report it as silent too: they either
  *   replace it, or know that it is busy.
- * - distance, lag: with --route nearest, that node is nearer, or the active
- *   follower is behind or slow. These replace the first two reasons while a
- *   follower is in use.
+ * - distance, lag: see route.h. These replace the first two reasons while
+ *   --route nearest uses a follower.
  *
  * A move loses the replies to calls that cannot be repeated, such as a transfer
  * of leadership. So for leader and lag, it waits up to STAY_MS for these
@@ -62,19 +61,19 @@ struct choice_record {
 };
 
 void choice_init(struct gateway *g);
-/* Close the link to any node. reason: for the log; NULL: it has not failed. */
+/* Close the link to any node. reason: as for nodes_close. */
 void choice_drop(struct gateway *g, struct node *node, const char *reason);
 /* Close the active link if its node does not serve, so that the node drops
  * the requests that it has not begun. */
 void choice_leave_unready(struct gateway *g);
-/* Update served_ms. Call it before a node's new status is recorded, as the
- * timer may sleep. */
+/* Update served_ms. Call it before nodes_note_status, as the timer may sleep.
+ */
 void choice_note_time(struct gateway *g);
 /* Whether a node serves, and nothing waits for its answer. */
 bool choice_is_idle(const struct gateway *g);
 /* When a link next needs the timer; at most IDLE_TICK_MS ahead. */
 uint64_t choice_deadline_ms(const struct gateway *g);
-/* Choose again, after a node's new status has been recorded. */
+/* Choose again, after nodes_note_status. */
 void choice_note_status(struct gateway *g, struct node *node);
 /* Make a delayed move if the replies that it waits for have arrived. */
 void choice_note_replies(struct gateway *g);

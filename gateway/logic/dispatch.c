@@ -32,8 +32,7 @@ static bool has_window(struct caller *c, const struct call *call)
         LIST_ITEM(call->link.previous, struct call, link);
 
     /* Send nothing after a blocking call: it would occupy the window of the
-     * link for as long as that call waits. A batch is several calls sent as one
-     * write, of which only a part may run. */
+     * link for as long as that call waits. Of a batch, only a part may run. */
     if (c->queue.n_sent >= CALLER_CALLS_MAX ||
         c->queue.sent_bytes >= CALLER_BYTES_MAX ||
         (c->queue.n_sent > 0 &&
@@ -50,7 +49,6 @@ static bool has_window(struct caller *c, const struct call *call)
 static const char *refusal_of(const struct caller *c, const struct node *node,
                               const struct call *call)
 {
-    /* Anonymous: the node demands a login that the client has not made. */
     if (caller_is_anonymous(c, node) &&
         (call->size > SMALL_BYTES || call->argc > SMALL_ARGS)) {
         return "NOAUTH Authentication required.";
@@ -64,8 +62,6 @@ static const char *refusal_of(const struct caller *c, const struct node *node,
 static bool stamp(struct caller *c, struct call *call, struct link_head *head)
 {
     struct gateway *g = c->gateway;
-    /* Delay a write whose client is about to time out and retry. A push-back
-     * client, which pushes undelivered popped elements back, has no timeout. */
     uint64_t delay_ms = c->queue.n_sent_writes == 0 && !c->is_push_back_client
                             ? timeouts_delay_ms(g, call)
                             : 0;
@@ -80,8 +76,7 @@ static bool stamp(struct caller *c, struct call *call, struct link_head *head)
         return false;
     }
     /* A watching or aborted EXEC may fail without an entry. A write that is
-     * alone may skip its entry too, if later writes wait for it, which
-     * holds_writes and LINK_LAST mean. */
+     * alone may skip its entry too, if later writes wait for it. */
     if ((call->role == CALL_EXEC &&
          (c->settings.is_watching || c->settings.is_aborted)) ||
         (call_after(call) == NULL && c->queue.n_sent_writes == 0)) {
@@ -100,7 +95,6 @@ static bool awaits_lease(struct caller *c, const struct node *node,
                          const struct call *call)
 {
     struct gateway *g = c->gateway;
-    /* is_setting: the call changes the state of its connection. */
     bool subscribes = call->is_setting && channels_subscribes(call->command);
 
     if (!subscribes && call->role != CALL_WATCH) {
@@ -115,8 +109,7 @@ static bool awaits_lease(struct caller *c, const struct node *node,
     return !lease_is_ready(g) && buffer_size(&g->lease.refusal) == 0;
 }
 
-/* SCRIPT KILL must not wait for the session, which waits for the script.
- * LINK_EXTENDED: the node is newer than release 0.4. */
+/* SCRIPT KILL must not wait for the session, which waits for the script. */
 static bool needs_stamp(const struct caller *c, const struct node *node,
                         const struct call *call)
 {
@@ -139,8 +132,6 @@ static bool send_next(struct caller *c, struct node *node)
     struct gateway *g = c->gateway;
     struct call *call = c->queue.unsent;
     const char *refusal = refusal_of(c, node, call);
-    /* LINK_REFUSE: the node replies with the given error. The attachment has
-     * the client's id on the link. */
     struct link_head head = {.kind = call->role == CALL_REFUSED ? LINK_REFUSE
                                      : call->role == CALL_BATCH ? LINK_BATCH
                                                                 : LINK_REQUEST,
@@ -148,9 +139,8 @@ static bool send_next(struct caller *c, struct node *node)
                                  call->role == CALL_QUEUED ? LINK_QUEUED : 0,
                              .client = c->attachment.by_id.hash};
 
-    /* The gateway answers a local call itself. A call in doubt may have run
-     * already. The budget is the traffic that a node accepts before any login.
-     * The gate, the gateway's password check, holds calls behind a login. */
+    /* A call in doubt may have run already. The budget and the gate limit a
+     * client that has not logged in (frames.h, gate.h). */
     if (call_is_local(call) || call->queued.state == CALL_IN_DOUBT ||
         !has_window(c, call) || !frames_has_budget(node) ||
         is_held(c, call, refusal != NULL) || gate_holds(c, call) ||
@@ -169,10 +159,8 @@ static bool send_next(struct caller *c, struct node *node)
     if (call->is_blocking && call->queued.was_sent) {
         uint64_t ms = gateway_real_ms(g) - call->queued.first_ms;
 
-        /* Report how long the call has blocked on earlier links. */
         head.small = ms < UINT32_MAX ? (uint32_t)ms : UINT32_MAX;
     }
-    /* pieces_put sends a frame, in pieces if it is large. */
     if (refusal != NULL) {
         call_hold_writes(call);
         head.kind = LINK_REFUSE;
@@ -205,8 +193,6 @@ void dispatch_run(struct caller *c)
     struct node *node = gateway_serving(g);
     const char *failure;
 
-    /* Push back the pops of a client that has left, answer the calls that need
-     * no node, and close the client if that is due. */
     ending_return_elements(c);
     recovery_answer(c);
     ending_finish_if_due(c);
@@ -214,7 +200,6 @@ void dispatch_run(struct caller *c)
     if (node == NULL || caller_has_ended(c)) {
         return;
     }
-    /* Open the client on the node, and restore the state of its connection. */
     failure = attachment_advance(c, node);
     if (failure != NULL) {
         ending_finish(c, failure);

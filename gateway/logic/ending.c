@@ -53,8 +53,6 @@ void ending_note_traffic(struct caller *c)
 
 void ending_set_paused(struct caller *c, bool is_paused)
 {
-    /* Paused: its input or its output is not being read, which is no
-     * waiting. */
     if (c->ending.is_paused) {
         ending_note_traffic(c);
     }
@@ -82,8 +80,6 @@ static bool waits_in_outage(const struct caller *c)
 static bool has_waited_in_vain(const struct caller *c)
 {
     const struct gateway *g = c->gateway;
-    /* The patience is the wait after which a close counts as a timeout. It is
-     * shorter if the client awaits popped elements. */
     uint64_t patience_ms = has_outage(g) || returns_awaits_elements(c)
                                ? SHORT_PATIENCE_MS
                                : PATIENCE_MS;
@@ -99,14 +95,11 @@ static void expect_retry(const struct caller *c)
 {
     struct gateway *g = c->gateway;
 
-    /* closes_overdue: --wait-ms is not set, so unserved clients are closed. */
     if (!g->closes_overdue || g->ending.refuses_ms != 0 ||
         gateway_serving(g) != NULL) {
         return;
     }
     LIST_FOR_EACH (struct call, call, &c->queue.calls, link) {
-        /* A sent write has a stamp, its id in the cluster; undo_code is not 0
-         * for a pop. */
         if (call->stamp.sequence != 0 && !call->is_blocking &&
             call->undo_code == 0) {
             g->ending.refuses_ms = gateway_now_ms(g);
@@ -140,8 +133,6 @@ void ending_close_input(struct caller *c)
 
 bool ending_may_send(const struct caller *c)
 {
-    /* The attachment is the client's state on the link. has_sent_end: the node
-     * was asked, by LINK_END, to end the client's blocking call. */
     return !has_given_up(c) && !c->attachment.has_sent_end;
 }
 
@@ -165,7 +156,6 @@ void ending_report_input(struct caller *c)
     if (c->ending.client == CLIENT_OPEN || c->queue.n_sent == 0) {
         return;
     }
-    /* LINK_EXTENDED: the node is newer than release 0.4. */
     if (ending_has_abandoned_writes(c) &&
         (c->gateway->choice.active->flags & LINK_EXTENDED) != 0) {
         attachment_report_input(c, LINK_INPUT_ABANDONED);
@@ -180,7 +170,6 @@ void ending_report_input(struct caller *c)
  * output of a push-back client is discarded anyway. */
 void ending_return_elements(struct caller *c)
 {
-    /* returns_intercept cuts unsent pops off the output, and undoes them. */
     if (c->ending.client != CLIENT_OPEN && !c->is_push_back_client &&
         returns_intercept(c, !has_given_up(c))) {
         ending_finish(c, NULL);
@@ -221,15 +210,13 @@ bool ending_takes_requests(const struct caller *c)
             buffer_size(&c->input.buffer) > 0);
 }
 
-/* Finish an ending client that has no call left, has given up while a large
- * request is still being sent in pieces, or only waits for elements. If its
- * blocking call is on the link, ask the node to end the wait. The node still
- * sends the elements that it has taken. */
+/* Finish an ending client that has no call left, has given up an upload, or
+ * only waits for elements. If its blocking call is on the link, ask the node to
+ * end the wait. The node still sends the elements that it has taken. */
 void ending_finish_if_due(struct caller *c)
 {
     const struct call *call = caller_first(c);
 
-    /* The target of its CLIENT TRACKING REDIRECT has closed. */
     if (redirect_has_lost_target(c)) {
         ending_drain(c);
     }
@@ -264,9 +251,7 @@ void ending_finish(struct caller *c, const char *reason)
     cached_clear(c);
     attachment_detach(c, true);
     while (!list_is_empty(&c->queue.calls)) {
-        /* If the call is a pop in doubt, a push-back client takes it over. */
         returns_abandon(c);
-        /* A batch is several calls that are sent as one write. */
         if (caller_first(c)->role == CALL_BATCH) {
             (void)queue_split_batch(c);
         } else {
@@ -276,9 +261,8 @@ void ending_finish(struct caller *c, const char *reason)
     assert(c->queue.n_sent == 0 && c->queue.n_in_doubt == 0 &&
            c->queue.unsent == NULL);
     if (list_is_empty(&c->returns.taken)) {
-        /* Free the state of the connection. With undelivered pops (`taken`), a
-         * push-back client may still need the login. */
-        settings_clear(&c->settings);
+        settings_clear(
+            &c->settings); /* else a push-back client may need the login */
     }
     callers_wake(c);
 }
@@ -293,7 +277,6 @@ void ending_finish_overdue(struct caller *c)
     ending_finish(c, "not_served");
 }
 
-/* Close a client at once, and drop its output. */
 void ending_evict(struct caller *c, const char *reason, bool has_memory)
 {
     returns_discard(c, has_memory);
@@ -312,7 +295,6 @@ void ending_check_time(struct caller *c)
     uint64_t stall_ms = g->options.stall_timeout_ms;
     bool has_output = buffer_size(&c->output.buffer) > 0;
 
-    /* Dirty: the next flush serves it. */
     if (c->is_push_back_client || c->entry.is_dirty ||
         (caller_first(c) != NULL && !has_output)) {
         return; /* it waits for the gateway */
@@ -350,7 +332,6 @@ bool ending_postpone(struct caller *c, bool may_have_run)
     }
     attachment_detach(c, may_have_run);
     queue_delay(c, gateway_now_ms(g) + RETRY_MS);
-    /* The next renewal of the gateway's session shows if the push has run. */
     returns_await_renewal(c);
     return true;
 }

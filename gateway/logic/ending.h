@@ -47,7 +47,7 @@ enum ending_gateway {
 struct ending {
     enum ending_client client;
     enum ending_gateway gateway;
-    uint64_t heard_tick; /* the timer's tick at which bytes last moved */
+    uint64_t heard_tick; /* gateway_n_ticks when bytes last moved */
     bool is_paused; /* its input is not read, or it does not read its output */
 };
 
@@ -106,7 +106,7 @@ void ending_evict(struct caller *c, const char *reason, bool has_memory);
 /* Close a client that is idle for the timeout of the active node, or has
  * stalled in a request or a reply for stall_timeout_ms. */
 void ending_check_time(struct caller *c);
-/* The node has closed the client. */
+/* Handle LINK_CLOSED. */
 void ending_note_closed(struct caller *c, bool has_lost_replies);
 /* Detach a push-back client that a node has refused or closed, and let it try
  * again later. False: it has tried long enough. */

@@ -30,15 +30,12 @@ void failover_note_subscriber(struct gateway *g)
 
 void failover_end_if_due(struct gateway *g)
 {
-    /* is_current: the session is renewed on this node. n_restoring: unanswered
-     * requests that restore the clients' logins, subscriptions and so on. */
     bool is_restored = gateway_serving(g) != NULL && g->lease.is_current &&
                        g->attachments.n_restoring == 0;
 
     if (g->failover.resume_ms != 0 &&
         (is_restored || gateway_now_ms(g) >= g->failover.resume_ms)) {
         g->failover.resume_ms = 0;
-        /* Let all clients send their waiting writes. */
         callers_wake_all(g);
     }
     if (is_restored && g->failover.settled != 0) {

@@ -25,7 +25,7 @@ void failover_begin(struct gateway *g);
 void failover_hold_writes(struct gateway *g);
 /* A client is about to subscribe. */
 void failover_note_subscriber(struct gateway *g);
-/* Call it when each client with pending work has sent what it can. */
+/* Call it when each client with pending work has had its dispatch_run. */
 void failover_end_if_due(struct gateway *g);
 
 #endif

@@ -45,7 +45,6 @@ static bool is_other_user(const struct caller *c, struct bytes user)
 static bool accepts(struct caller *c, struct bytes user, struct bytes password)
 {
     struct gateway *g = c->gateway;
-    /* `second` is also valid while the password is being changed. */
     const struct passwords *own = &g->options.passwords->own;
 
     if (is_other_user(c, user)) {
@@ -130,7 +129,6 @@ static struct call *log_in(struct caller *c, struct call_context *context,
             login[1] = user;
             login[2] = password;
         }
-        /* call_classify makes the call for a request. */
         return call_classify(context, n_sent, sent);
     } else if (c->gate.is_open) {
         return call_classify(context, argc, argv);
@@ -154,7 +152,6 @@ static struct call *refuse(struct caller *c, struct call_context *context,
         return call_refuse_next(context,
                                 (const char *)buffer_bytes(reply).data + 1);
     }
-    /* The gateway answers both itself; CALL_FINAL also closes the client. */
     return ++c->gate.n_refused > REFUSED_MAX
                ? call_new_text(CALL_FINAL, bytes_of(TOO_MANY))
                : call_new_text(CALL_LOCAL, buffer_bytes(reply));
@@ -175,7 +172,6 @@ struct call *gate_classify(struct caller *c, struct call_context *context,
         }
     } else if (!gate_is_closed(c) || code == COMMAND_CODE_QUIT) {
         c->gate.is_open &= code != COMMAND_CODE_RESET || argc > 1;
-        /* As call_classify, but also handles CLIENT TRACKING REDIRECT. */
         return redirect_classify(c, context, argc, argv);
     } else if (command_check_form(argc, argv, &reply) != NULL) {
         if (code == COMMAND_CODE_RESET) {
@@ -192,9 +188,7 @@ struct call *gate_classify(struct caller *c, struct call_context *context,
     return call;
 }
 
-/* The settings are the recorded state of the connection. A push-back client,
- * which pushes undelivered popped elements back, is internal and inherits its
- * login. */
+/* A push-back client is internal, and inherits its login (returns.h). */
 static bool lacks_login(const struct caller *c)
 {
     return c->settings.calls[SETTING_LOGIN] == NULL && !c->is_push_back_client;

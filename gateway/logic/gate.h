@@ -34,7 +34,7 @@ struct gate_log {
 
 /* Whether the client has yet to send the password. */
 bool gate_is_closed(const struct caller *c);
-/* Make the call for a client's next request, and apply the password to it. */
+/* Like call_classify, but applies the password first. */
 struct call *gate_classify(struct caller *c, struct call_context *context,
                            uint32_t argc, const struct bytes *argv);
 /* Whether the call must wait for the reply to a login or RESET before it. */
@@ -42,8 +42,8 @@ bool gate_holds(const struct caller *c, const struct call *call);
 /* Whether this reply to the first call leaves the client without a login, so
  * that it must be closed. May replace the reply by a static text. */
 bool gate_has_failed(const struct caller *c, struct bytes *reply);
-/* Log a client in again, after it is opened on a new node: as its own user, or
- * with the gateway's present login. */
+/* Log a client in again, after LINK_OPEN: as its own user, or with the
+ * gateway's present login. */
 void gate_put_login(struct caller *c, struct node *node,
                     const struct link_head *head);
 

@@ -24,8 +24,6 @@ struct gateway *gateway_new(const struct gateway_options *options,
         *g = (struct gateway){.options = used,
                               .closes_overdue = options->wait_ms == 0,
                               .io = *io};
-        /* The ticker is the gateway's timer. The choice selects the active
-         * node, which gets all requests. */
         ticker_init(g);
         choice_init(g);
     }
@@ -40,7 +38,6 @@ void gateway_free(struct gateway *g)
             LIST_ITEM(g->callers.all.first, struct caller, entry.link));
     }
     nodes_free(g);
-    /* Log the popped elements that could not be pushed back. */
     returns_log(g);
     lease_link_lost(g);
     free(g);
@@ -67,7 +64,6 @@ static void serve(struct caller *c)
     } else if (caller_has_ended(c)) {
         caller_close(c);
     } else {
-        /* Discard the output, as for a failed socket. */
         caller_break(c);
         caller_consumed(c);
     }
@@ -97,13 +93,11 @@ static void flush_once(struct gateway *g)
 {
     callers_collect(g);
     LIST_FOR_EACH (struct caller, c, &g->callers.dirty, entry.dirty_link) {
-        /* Send its requests. A busy client keeps the timer ticking. */
         dispatch_run(c);
         memory_enforce(c);
         callers_count_busy(c);
     }
     failover_end_if_due(g);
-    /* Send the next pieces of large frames. */
     pieces_flush(g);
     flush_links(g);
     if (g->io.write != NULL) {
@@ -149,17 +143,13 @@ static void check_caller(struct caller *c)
         queue_delay(c, 0);
         callers_wake(c);
     }
-    /* It has timed out with writes on the link. If that node has no leader,
-     * close the link, so that the node drops them. */
     if (ending_has_abandoned_writes(c)) {
         choice_leave_unready(c->gateway);
     }
-    /* Paused: its input or its output was not being read. */
     if (c->ending.is_paused && caller_wants_input(c) &&
         buffer_size(&c->output.buffer) == 0) {
         callers_wake(c);
     }
-    /* Fail its overdue requests, and close it if it is idle or stalled. */
     recovery_answer(c);
     ending_check_time(c);
     callers_count_busy(c);
@@ -187,8 +177,6 @@ bool gateway_has_stopped(const struct gateway *g)
 {
     const struct node *node = gateway_serving(g);
 
-    /* Only a trusted link can close the session: one on which a client has
-     * logged in, or none needs to. */
     return g->ending.is_stopping && list_is_empty(&g->callers.all) &&
            (g->lease.session == 0 || node == NULL ||
             (node->flags & LINK_TRUSTED) == 0);

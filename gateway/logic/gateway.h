@@ -55,9 +55,9 @@ struct gateway_options {
     /* A request fails if no node serves it this long. 0: its client is closed
      * after WAIT_DEFAULT_MS (timing.h). */
     uint64_t wait_ms;
-    uint64_t memory_max;       /* bytes for the buffers of all clients */
-    uint64_t stall_timeout_ms; /* to close a stuck client; 0: none */
-    bool uses_nearest;         /* use the nearest node, even a follower */
+    uint64_t memory_max;       /* in bytes; see memory.h */
+    uint64_t stall_timeout_ms; /* see ending_check_time; 0: none */
+    bool uses_nearest;         /* --route nearest; see route.h */
     bool refuses_save;         /* and BGSAVE */
     /* The passwords that the gateway checks itself (gate.h); NULL: none.
      * Retained; the owner may change the passwords. */

@@ -41,10 +41,8 @@ void gather_remove(struct caller *c, const struct call *call)
 static bool wants_more(const struct gateway *g)
 {
     const struct gather *x = &g->gather;
-    /* n_waiting: the clients that await a reply; peak: its recent maximum. */
     unsigned n_busy = x->peak / PEAK_UNIT;
 
-    /* held: the calls that wait in frames.out, the output to the node. */
     return n_busy >= CLIENTS_MIN &&
            100 * x->n_waiting < WAITING_PERCENT * n_busy &&
            x->held.n_calls < CALLS_MAX &&

@@ -23,9 +23,9 @@ struct gather {
     } held;
 };
 
-/* The counts of one client. */
 struct gather_share {
-    uint64_t n_nonblocking; /* its calls on the link that cannot block */
+    uint64_t
+        n_nonblocking; /* the calls of a client on the link that cannot block */
 };
 
 /* Count a call that has entered CALL_SENT, or left it. */

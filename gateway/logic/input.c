@@ -12,8 +12,7 @@
 void input_init(struct caller *c)
 {
     resp_parser_init(&c->input.parser, &resp_client_limits);
-    /* The gateway adds one argument when it passes a request to a node. */
-    c->input.parser.limits.n_args_max--;
+    c->input.parser.limits.n_args_max--; /* for the head of its frame */
 }
 
 void input_drop(struct caller *c)
@@ -24,8 +23,6 @@ void input_drop(struct caller *c)
     input_init(c);
 }
 
-/* Whether the client still takes requests. ending_drain ends that, and
- * ending_finish also drops its calls and closes it. */
 static bool is_serving(const struct caller *c)
 {
     return c->ending.gateway == ENDING_SERVING;
@@ -43,7 +40,6 @@ static void add_call(struct caller *c, struct call *call, uint64_t now_ms)
     }
     queue_insert(c, LIST_ITEM(c->queue.calls.last, struct call, link), call,
                  now_ms);
-    /* The gateway answers this call itself, and then closes the client. */
     if (call->role == CALL_FINAL) {
         ending_drain(c);
     }
@@ -73,7 +69,6 @@ static size_t take_requests(struct caller *c, struct bytes data)
     size_t done = 0, used;
     uint32_t argc;
 
-    /* Use the limit that the chosen node has reported, if there is one. */
     limits.request_max = g->choice.request_max > 0 ? g->choice.request_max
                                                    : g->options.memory_max;
     while (done < data.size && is_serving(c)) {

@@ -21,8 +21,6 @@ bool lease_is_ready(struct gateway *g)
     struct lease *l = &g->lease;
 
     l->is_wanted = true;
-    /* Current: the session is open or renewed on this link. After a failover,
-     * writes wait for the restoring of the clients, until resume_ms at most. */
     return l->is_current && g->failover.resume_ms == 0;
 }
 
@@ -42,8 +40,6 @@ static bool says_ended(struct bytes reply, uint64_t session)
  * run. */
 static void resolve_all(struct gateway *g)
 {
-    /* returns_* undoes pops whose client has left; it may need a later renewal
-     * to get their stored replies. */
     returns_note_renewal(g);
     LIST_FOR_EACH (struct caller, c, &g->callers.all, entry.link) {
         if (!returns_needs_renewal(c)) {
@@ -171,12 +167,10 @@ void lease_flush(struct gateway *g)
         l->session = g->io.base.random(g->io.base.ctx) | 1;
         l->is_open = false;
     }
-    /* A new epoch keeps the writes of earlier links from running. */
     l->epoch += !l->is_current;
     l->n_changes++;
     l->asked_ms = gateway_real_ms(g);
     size = slots_list_used(g, in_use);
-    /* LINK_RESUMES asks for the stored replies of the slots in use. */
     frames_put_text(
         node,
         &(struct link_head){.kind = LINK_SESSION,

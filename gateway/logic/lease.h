@@ -26,7 +26,7 @@ struct lease {
     bool is_wanted;     /* a client has written or subscribed */
     bool is_open;       /* the cluster has confirmed this session */
     bool is_current;    /* the active link has this epoch */
-    int change;         /* the open, renewal or close in progress; 0: none */
+    int change;         /* the kind of stamp_change in progress; 0: none */
     uint64_t n_changes; /* that were sent */
     uint64_t asked_ms, renewed_ms; /* real time */
     /* The error of the last change, which is repeated at retry_ms. */
@@ -35,7 +35,7 @@ struct lease {
 };
 
 /* Whether writes can be sent. If not, the session is opened or renewed, and all
- * callers try again afterwards. */
+ * callers are woken afterwards. */
 bool lease_is_ready(struct gateway *g);
 /* Note the reply to a stamped call. True: the call has not run, because its
  * session has ended. */
@@ -43,7 +43,7 @@ bool lease_note_reply(struct gateway *g, const struct call *call,
                       struct bytes reply);
 /* Call it when the active link is lost, and before the gateway is freed. */
 void lease_link_lost(struct gateway *g);
-/* Handle the node's reply to an open, renewal or close. */
+/* Handle LINK_CHANGED. */
 void lease_changed(struct gateway *g, struct bytes reply);
 /* Open, renew or close the session if that is due. */
 void lease_flush(struct gateway *g);

@@ -19,8 +19,6 @@ static struct call *piece_new(struct bytes text)
  * therefore not wait for a node. */
 static bool gets_messages(const struct caller *c)
 {
-    /* The settings are the state of its connection. Sources are the clients
-     * that name it in CLIENT TRACKING REDIRECT. */
     return !list_is_empty(&c->settings.subscribed) ||
            !list_is_empty(&c->settings.tracking) ||
            !list_is_empty(&c->redirect.sources);
@@ -30,7 +28,6 @@ static bool gets_messages(const struct caller *c)
 static struct call *substitute_new(const struct caller *c,
                                    const struct call *queued)
 {
-    /* administers: it changes users, options, members or clients. */
     if (queued->administers || gets_messages(c)) {
         return piece_new(bytes_of("-UNKNOWN the transaction was applied, but "
                                   "the reply of this command is lost\r\n"));
@@ -60,7 +57,6 @@ static bool split(const struct caller *c, struct bytes reply, struct list *out)
         size_t n =
             resp_skip(bytes_after(reply, size), call->role != CALL_MULTI);
 
-        /* Whether it is a local command. */
         if (call_runs_after_exec(call)) {
             is_done &= add(out, piece_new((struct bytes){reply.data, size})) &&
                        add(out, substitute_new(c, call));
@@ -106,7 +102,6 @@ void locals_answer(struct caller *c, struct bytes reply)
         queue_insert(c, NULL, call, gateway_now_ms(c->gateway));
     }
     if (!is_done || caller_has_ended(c)) {
-        /* Close the client. */
         ending_finish(c, "memory");
     }
 }

@@ -34,9 +34,6 @@ static uint64_t pubsub_request_bytes(const struct caller *c)
 /* The memory of their replies, also of those that follow a failover. */
 static uint64_t confirmation_bytes(const struct caller *c)
 {
-    /* n_restoring: unanswered requests that restore the state of the client's
-     * connection (its settings) on a new node. The download is the received
-     * part of a large reply. */
     bool is_confirming =
         c->attachment.n_restoring > 0 ||
         (c->queue.n_sent > 0 && caller_first(c)->changes_subscriptions);
@@ -49,9 +46,9 @@ void memory_count(struct caller *c)
 {
     struct gateway *g = c->gateway;
     struct memory_share *m = &c->memory;
+    /* The received part of a large reply (pieces.h). */
     uint64_t download = buffer_size(&c->pieces.download);
     uint64_t unsent = buffer_size(&c->output.buffer);
-    /* reserved: for the subscriptions that unanswered calls will add. */
     uint64_t live = c->settings.subscription_bytes + c->queue.reserved;
     uint64_t confirmations = confirmation_bytes(c);
     uint64_t subscriptions = number_max(
@@ -172,7 +169,6 @@ static void evict(struct caller *c)
     count_refusal(c->gateway);
     if (caller_has_ended(c) || c->output.buffer.failed ||
         buffer_size(&c->output.buffer) > c->memory.bytes / 2) {
-        /* Unlike ending_finish, this also drops the output. */
         ending_evict(c, "memory", false);
     } else {
         ending_finish(c, "memory");
@@ -226,7 +222,6 @@ void memory_enforce(struct caller *c)
 {
     struct gateway *g = c->gateway;
 
-    /* The upload is the unsent part of a large request. */
     if (c->input.buffer.failed || c->output.buffer.failed ||
         c->pieces.upload.failed) {
         evict(c);

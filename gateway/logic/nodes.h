@@ -20,8 +20,8 @@ struct node {
     /* gateway_io.connect was called, and disconnect not yet. */
     bool has_socket;
     enum { NODE_DOWN, NODE_CONNECTING, NODE_UP } state;
-    struct buffer in;     /* an incomplete frame */
-    struct frames frames; /* the messages to send to it */
+    struct buffer in; /* an incomplete frame */
+    struct frames frames;
     /* From the node's last LINK_STATUS. */
     uint8_t flags;
     uint64_t term, cluster, cluster_name, request_max;
@@ -31,14 +31,14 @@ struct node {
     uint64_t heard_ms, status_ms; /* of its last bytes; of its last status */
     bool is_asked;                /* a ping is unanswered, since asked_ms */
     uint64_t asked_ms;
-    /* The time of the last ping, and what it has reported of the term in which
-     * the gateway's subscribers were last all on a node. */
+    /* The time of the last ping, and the state of the subscribers that it has
+     * reported (failover.h). */
     uint64_t ping_ms, settled;
     uint64_t opened_ms;
     uint64_t retry_ms, delay_ms;
-    bool has_logged_failure;     /* its present failure is in the server log */
-    struct choice_record record; /* of its past silences */
-    struct route_record route;   /* its round trips, for --route nearest */
+    bool has_logged_failure; /* its present failure is in the server log */
+    struct choice_record record;
+    struct route_record route;
 };
 
 void nodes_ping(const struct gateway *g, struct node *node);

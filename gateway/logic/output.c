@@ -56,8 +56,7 @@ void output_truncate(struct caller *c, uint64_t offset)
 
 void output_drop(struct caller *c)
 {
-    /* returns.taken lists the pops, such as LPOP, whose replies are unsent.
-     * Their elements must have been pushed back to their keys. */
+    /* The elements of undelivered pops must have been pushed back. */
     assert(list_is_empty(&c->returns.taken));
     buffer_close(&c->output.buffer);
 }

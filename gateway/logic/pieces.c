@@ -49,7 +49,6 @@ void pieces_flush(struct gateway *g)
                                      struct caller, pieces.upload_link);
         struct bytes piece = buffer_bytes(&c->pieces.upload);
 
-        /* The attachment is the client's id and state on the link. */
         assert(c->attachment.stage == CALLER_RESTORED &&
                !c->pieces.upload.failed);
         piece.size =
@@ -75,7 +74,6 @@ static void note_progress(struct gateway *g)
     }
 }
 
-/* The node has confirmed this many bytes of pieces. */
 void pieces_taken(struct gateway *g, uint64_t size)
 {
     g->pieces.sent_bytes -=
@@ -89,8 +87,6 @@ bool pieces_receive(struct caller *c, struct bytes piece, uint64_t rest)
 {
     struct gateway *g = c->gateway;
 
-    /* The downloader is the one client that gets pieces even if memory is
-     * short. */
     if (g->pieces.downloader == NULL) {
         g->pieces.downloader = c;
     }
@@ -100,12 +96,10 @@ bool pieces_receive(struct caller *c, struct bytes piece, uint64_t rest)
     buffer_append(&c->pieces.download, piece.data, piece.size);
     c->pieces.n_unconfirmed += piece.size;
     note_progress(g);
-    /* Let the next flush confirm the piece. */
     callers_wake(c);
     return !c->pieces.download.failed;
 }
 
-/* Bytes have arrived of a reply that the cluster had stored for a failover. */
 void pieces_note_stored(struct gateway *g)
 {
     g->pieces.moved_ms = g->choice.active->heard_ms;
@@ -141,8 +135,8 @@ struct buffer pieces_take(struct caller *c)
     struct buffer pieces = c->pieces.download;
 
     buffer_init(&c->pieces.download);
-    /* The node counts again from 0 for the next frame. */
-    c->pieces.n_unconfirmed = 0;
+    c->pieces.n_unconfirmed =
+        0; /* the node counts again from 0 for the next frame */
     if (g->pieces.downloader == c) {
         g->pieces.downloader = NULL;
         if (g->pieces.has_waiting_download) {

@@ -15,22 +15,22 @@
 #include "util/list.h"
 
 struct pieces {
-    struct buffer upload, download; /* to the node; from the node */
+    struct buffer upload, download;
     struct list_link upload_link;
-    uint64_t n_unconfirmed; /* received bytes that are not confirmed yet */
+    uint64_t n_unconfirmed; /* bytes for LINK_PIECE_READ */
 };
 
 struct pieces_link {
     struct list uploads;
     uint64_t sent_bytes; /* not confirmed yet */
-    /* Gets pieces even if memory is short; or NULL. */
-    struct caller *downloader;
+    struct caller
+        *downloader; /* gets pieces even if memory is short; or NULL */
     bool has_waiting_download; /* another client waits for that */
     uint64_t moved_ms;         /* when a large frame last made progress */
 };
 
-/* Queue a frame for the active node, in the order of the client's frames, and
- * in pieces if it is large. */
+/* Like frames_put for the active node, but in the order of the client's frames,
+ * and in pieces if it is large. */
 void pieces_put(struct caller *c, const struct link_head *head, uint32_t argc,
                 struct bytes args);
 void pieces_put_text(struct caller *c, const struct link_head *head,
@@ -38,10 +38,9 @@ void pieces_put_text(struct caller *c, const struct link_head *head,
 /* Send pieces of each client in turn, while less than LINK_PIECES_BYTES_MAX is
  * unconfirmed. */
 void pieces_flush(struct gateway *g);
-/* The node has confirmed this many bytes of pieces. */
+/* Handle LINK_PIECE_TAKEN. */
 void pieces_taken(struct gateway *g, uint64_t size);
-/* Take a piece from the node. rest: the bytes that remain, with this piece.
- * False: out of memory. */
+/* Handle LINK_PIECE_DOWN. False: out of memory. */
 bool pieces_receive(struct caller *c, struct bytes piece, uint64_t rest);
 /* Bytes have arrived of a reply that the cluster had stored for a failover
  * (slots.h). Such a reply is never sent in pieces. */

@@ -26,12 +26,10 @@ static void enter_link(struct caller *c, struct call *call)
 {
     struct queue *q = &c->queue;
 
-    /* Attached: the node has the state of the client's connection. */
     assert(call == q->unsent && caller_is_attached(c));
     q->unsent = call_after(call);
     q->n_sent++;
     q->n_sent_writes += call->is_write;
-    /* holds_writes: later writes wait for the reply to this call. */
     q->n_holding += call->holds_writes;
     q->sent_bytes += call->size;
     if (call->stamp.sequence != 0) {
@@ -41,8 +39,6 @@ static void enter_link(struct caller *c, struct call *call)
         call->queued.first_ms = gateway_real_ms(c->gateway);
     }
     call->queued.was_sent = true;
-    /* Count it for gather, which delays calls to send them together, and in the
-     * window, the total that is unanswered on the link. */
     gather_add(c, call);
     window_take(c->gateway, 1, call->size);
     if (call->is_unrepeatable) {
@@ -109,7 +105,6 @@ static void add_memory(struct queue *q, const struct call *call)
 {
     q->bytes += call_memory(call);
     q->pubsub_bytes += call->changes_subscriptions ? call_memory(call) : 0;
-    /* reserved: bytes for the subscriptions that the call will add. */
     q->reserved += call->queued.reserved;
 }
 
@@ -187,7 +182,6 @@ void queue_rewrite(struct caller *c, struct call *call)
     replace(c, old, call);
 }
 
-/* A batch is several calls, its parts, that are sent as one write. */
 void queue_add_part(struct caller *c, struct call *part)
 {
     list_append(&c->queue.batched, &part->link);
@@ -210,7 +204,6 @@ unsigned queue_split_batch(struct caller *c)
         last = part;
     }
 
-    /* Let the next flush serve the client. */
     callers_wake(c);
     return n;
 }
@@ -247,7 +240,6 @@ void queue_note_lost_link(struct caller *c, uint64_t served_ms)
 {
     struct queue *q = &c->queue;
 
-    /* n_restoring: unanswered requests that restore its connection's state. */
     if (q->n_sent + c->attachment.n_restoring == 0) {
         return;
     }

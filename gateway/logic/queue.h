@@ -72,7 +72,6 @@ bool queue_refuse(struct caller *c, struct call *old, const char *error);
 void queue_reserve(struct caller *c, struct call *call, uint64_t bytes);
 /* Replace the first call, which is sent, by a result of call_copy_with. */
 void queue_rewrite(struct caller *c, struct call *call);
-/* Append a call to `batched`. */
 void queue_add_part(struct caller *c, struct call *part);
 /* Replace the first call, a CALL_BATCH, by its parts. Returns their number. */
 unsigned queue_split_batch(struct caller *c);

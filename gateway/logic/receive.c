@@ -20,17 +20,13 @@ static void replied(struct caller *c, struct bytes reply)
     struct gateway *g = c->gateway;
     const struct call *call = caller_first(c);
 
-    /* The lease is the state of the gateway's session; true: that has ended.
-     * The attachment is the client's state on the link, which detaching
-     * drops. */
     if (call->stamp.sequence != 0 && lease_note_reply(g, call, reply)) {
         attachment_detach(c, false); /* repeat this call and all later ones */
         return;
     }
     if (c->attachment.has_sent_end && call->is_blocking &&
         reply_is_null(reply)) {
-        /* The gateway has ended this wait, so the null is no timeout. */
-        attachment_detach(c, false);
+        attachment_detach(c, false); /* LINK_END is no timeout */
         return;
     }
     queue_note_reply(c);
@@ -38,8 +34,7 @@ static void replied(struct caller *c, struct bytes reply)
     queue_note_first_begins(c);
 }
 
-/* Replace the arguments of the first call by those of a request in RESP, which
- * the node wants to be sent if the call is repeated. */
+/* Replace the arguments of the first call by those of a request in RESP. */
 static void rewrite(struct caller *c, struct bytes request)
 {
     struct call *old = caller_first(c), *call = NULL;
@@ -65,8 +60,6 @@ static void take_frame(struct caller *c, const struct link_head *head,
 {
     attachment_note_frame(c, head, body.size);
     if (head->kind == LINK_MESSAGES) {
-        /* Deliver pub/sub messages and invalidations, which CLIENT TRACKING may
-         * redirect. The settings are the state of the client's connection. */
         redirect_messages(c, body);
         settings_note_messages(c, head->number, body.size == 0);
     } else if (head->kind == LINK_REPLY && c->attachment.n_restoring > 0) {
@@ -78,13 +71,11 @@ static void take_frame(struct caller *c, const struct link_head *head,
     } else if (head->kind == LINK_REWRITE && c->queue.n_sent > 0) {
         rewrite(c, body);
     } else if (head->kind == LINK_TRACKED) {
-        /* A script has read this key outside KEYS; the client may cache it. */
         cached_note_key(c, body);
     } else {
         ending_note_closed(c, head->flags == LINK_REPLIES_LOST);
     }
     if (body.size > 0 || head->kind != LINK_MESSAGES) {
-        /* Let the next flush serve the client. */
         callers_wake(c);
     }
 }
@@ -126,7 +117,6 @@ static void take_from_active(struct gateway *g, const struct link_head *head,
     } else if (head->kind == LINK_STORED) {
         slots_store(g, head, body);
     } else if (head->kind == LINK_CHANGED) {
-        /* The reply to an open, renewal or close of the session. */
         lease_changed(g, body);
     } else {
         take_for_client(g, head, body);
@@ -167,7 +157,6 @@ static struct bytes take_frames(struct gateway *g, struct node *node,
             break;
         }
         head = link_decode_down(rest.data);
-        /* head.small is the size of the body. */
         if (head.small > g->options.memory_max && node != g->choice.active) {
             choice_drop(g, node, "its frame is too large");
             break;
@@ -187,7 +176,6 @@ static struct bytes take_frames(struct gateway *g, struct node *node,
         } else if (head.kind == LINK_OPTIONS) {
             nodes_note_options(node, &head);
         } else if (head.kind == LINK_DELAY) {
-            /* The node's latency, for --route nearest. */
             route_note_delay(g, node, &head);
         } else if (node == g->choice.active) {
             take_from_active(g, &head, body);

@@ -18,15 +18,13 @@
 void recovery_link_lost(struct caller *c, uint64_t served_ms)
 {
     queue_note_lost_link(c, served_ms);
-    /* Take the client off the link; `true`: its sent writes may have run. */
     attachment_detach(c, true);
     if (c->settings.is_monitor) {
-        /* Close the client. Its settings are the state of its connection. */
         ending_finish(c, "monitor");
     }
 }
 
-/* Fail the first call, or all parts of a batch: calls sent as one write. */
+/* Fail the first call, or all parts of a batch. */
 static void fail_first(struct caller *c, const char *cause)
 {
     struct gateway_stats *stats = &c->gateway->stats;
@@ -49,7 +47,6 @@ static void fail_first(struct caller *c, const char *cause)
                 ? "-UNKNOWN the write may or may not have been applied: %s\r\n"
                 : "-CLUSTERDOWN %s; retry\r\n",
             cause);
-        /* A push-back client is internal, and undoes an undelivered pop. */
         stats->n_unknown += may_have_run && !c->is_push_back_client;
         stats->n_clusterdown += !may_have_run && !c->is_push_back_client;
         answer_first(c, bytes_of(text));
@@ -70,7 +67,6 @@ static bool has_stored_reply(const struct call *call)
 /* Whether the gateway cannot find out any more if a write has run. */
 static bool is_lost(const struct gateway *g, const struct call *call)
 {
-    /* The lease is the gateway's present session. */
     return call->stamp.sequence != 0 &&
            (call->stamp.session != g->lease.session ||
             call->stamp.stored.failed);
@@ -90,14 +86,11 @@ static void answer_without_repeating(struct caller *c)
             resp3_convert(&reply, 0);
         }
         if (bytes_starts(buffer_bytes(&reply), bytes_of("-UNKNOWN "))) {
-            /* Count the elements that it may have popped as lost. */
             returns_count_unknown(c);
         }
         c->gateway->stats.n_recovered++;
-        /* Large stored replies bring forward the renewal that deletes them. */
         slots_count_large(c->gateway, buffer_size(&reply));
         queue_note_reply(c);
-        /* locals_answer adds the results of queued commands such as INFO. */
         (call->role == CALL_EXEC ? locals_answer
                                  : answer_first)(c, buffer_bytes(&reply));
         buffer_close(&reply);
@@ -152,7 +145,6 @@ void recovery_resolve(struct caller *c)
 static void fail_unsent(struct caller *c, const char *cause)
 {
     attachment_detach(c, false);
-    /* If it is a pop in doubt, a push-back client takes it over. */
     returns_abandon(c);
     fail_first(c, cause);
 }
@@ -167,9 +159,8 @@ static bool needs_no_node(const struct caller *c, const struct call *call)
             list_is_empty(&c->settings.transaction));
 }
 
-/* A call that waits for the large frames of other clients is being served.
- * pieces.moved_ms is when these last made progress. A push-back client has no
- * such time limit. */
+/* A call that waits for the large frames of other clients is being served. A
+ * push-back client, which undoes a pop (returns.h), has no such time limit. */
 static bool is_overdue(const struct caller *c)
 {
     const struct gateway *g = c->gateway;
@@ -213,7 +204,6 @@ void recovery_answer(struct caller *c)
         struct bytes rest = call_args(call), reply;
 
         if (call_is_local(call)) {
-            /* The gateway answers a local call itself, with its argument. */
             (void)call_next_arg(&rest, &reply);
             answer_first(c, reply);
         } else if (call->queued.state == CALL_IN_DOUBT &&
@@ -222,7 +212,6 @@ void recovery_answer(struct caller *c)
         } else if (ending_fails_unsent(c)) {
             fail_unsent(c, "the client closed its connection while it waited");
         } else if (ending_may_be_retry(c, call)) {
-            /* It may repeat a write that a client abandoned in this outage. */
             c->gateway->stats.n_clusterdown++;
             ending_finish(c, NULL);
         } else if (lacks_session(c, call)) {

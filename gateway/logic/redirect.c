@@ -112,8 +112,6 @@ struct call *redirect_classify(struct caller *c, struct call_context *context,
     struct call *call = NULL;
     int64_t id;
 
-    /* has_asked: the client has used REDIRECT. call_classify makes the call for
-     * a request. */
     c->redirect.has_asked |= at != 0;
     if (at == 0 || !number_parse(argv[at], &id) ||
         find(c->gateway, id) == NULL) {
@@ -193,9 +191,6 @@ static void set_target(struct caller *c, struct caller *to)
 
 static void put(struct caller *to, struct bytes message)
 {
-    /* has_missed: a RESP2 target got an invalidation before it subscribed.
-     * dropped_all: the output offset after its last invalidation of all
-     * keys. */
     bool is_slow = buffer_size(&to->output.buffer) > UNREAD_BYTES_MAX;
     struct buffer text = {0};
 
@@ -210,7 +205,6 @@ static void put(struct caller *to, struct bytes message)
                             is_slow ? bytes_of(TRACKING_DROP_ALL) : message);
     output_write_buffer(to, &text);
     to->redirect.dropped_all = is_slow ? to->output.n_written : 0;
-    /* Let the next flush write to that client. */
     callers_wake(to);
 }
 
@@ -219,7 +213,6 @@ void redirect_update(struct caller *c)
     if (caller_has_ended(c)) {
         return;
     }
-    /* The settings are the state of the connection that a node confirmed. */
     if (c->redirect.id != c->settings.redirect) {
         c->redirect.id = c->settings.redirect;
         c->redirect.is_broken = false;

@@ -29,10 +29,9 @@ struct redirect_id {
 
 struct redirect {
     /* As a source. */
-    int64_t id;        /* given to REDIRECT; 0: none */
+    int64_t id;        /* follows settings.redirect */
     struct caller *to; /* NULL: it has no target, or that has closed */
     struct list_link link;
-    /* It has used REDIRECT; an invalidation has found its target closed. */
     bool has_asked, is_broken;
     /* As a target. Its ids: the first and the latest that it has read, the
      * last one used, and the one in CLIENT LIST since the last failover. */
@@ -53,16 +52,16 @@ struct node;
  * whether a request was sent; pass its reply to redirect_note_id. */
 bool redirect_ask_id(struct caller *c, struct node *node);
 void redirect_note_id(struct caller *c, struct bytes reply);
-/* Make the call for a request, with '@' before a known id. */
+/* call_classify, with '@' before a known id. */
 struct call *redirect_classify(struct caller *c, struct call_context *context,
                                uint32_t argc, const struct bytes *argv);
 /* Record the ids in the reply to a call. Returns the reply for the client,
  * which may be in `space`; the caller closes that buffer. */
 struct bytes redirect_note_reply(struct caller *c, const struct call *call,
                                  struct bytes reply, struct buffer *space);
-/* Apply a change of the client's REDIRECT, after its reply is recorded. */
+/* Follow the client's settings, after settings_note. */
 void redirect_update(struct caller *c);
-/* Deliver the pub/sub messages and invalidations that a node has sent. */
+/* Deliver the body of a LINK_MESSAGES. */
 void redirect_messages(struct caller *c, struct bytes body);
 /* Deliver one invalidation, which is in RESP3. */
 void redirect_invalidate(struct caller *c, struct bytes message);

@@ -42,7 +42,6 @@ void returns_log(struct gateway *g)
 
 static bool is_pop(const struct call *call)
 {
-    /* undo_code is the command that pushes the elements back; 0: none. */
     return call->undo_code != 0 && !call->drops_reply;
 }
 
@@ -61,7 +60,6 @@ static uint64_t n_pops(const struct caller *c)
 {
     const struct call *call = caller_first(c);
 
-    /* A batch is several calls that are sent as one write. */
     return call->role == CALL_BATCH  ? count_pops(&c->queue.batched)
            : call->role == CALL_EXEC ? call->n_elements
                                      : is_pop(call);
@@ -78,9 +76,9 @@ bool returns_awaits_elements(const struct caller *c)
            !list_is_empty(&c->returns.taken);
 }
 
-/* With CLIENT_GAVE_UP, the push-back client never sends its calls. It is
- * draining: it ends when its calls are answered. It inherits the login from the
- * settings, the state of the client's connection. NULL: out of memory. */
+/* With CLIENT_GAVE_UP, the push-back client never sends its calls. NULL: out of
+ * memory.
+ */
 static struct caller *push_back_client_new(const struct caller *client,
                                            unsigned db, enum ending_client side)
 {
@@ -272,8 +270,6 @@ void returns_count_push(const struct caller *c, struct bytes reply)
 
 void returns_await_renewal(struct caller *c)
 {
-    /* The lease is the gateway's state of its session. n_changes counts the
-     * opens, renewals and closes that were sent. */
     c->returns.change = c->gateway->lease.n_changes;
     c->gateway->returns.awaits_stored_replies |= c->queue.n_in_doubt > 0;
 }
@@ -333,7 +329,6 @@ void returns_abandon(struct caller *c)
 {
     const struct call *call = caller_first(c);
 
-    /* CALL_RETURN is a push of a push-back client. */
     if (call->role == CALL_RETURN) {
         count_lost(c->gateway, call->n_elements, "not_pushed");
     } else if (call->queued.state == CALL_IN_DOUBT && n_pops(c) > 0 &&

@@ -29,9 +29,9 @@ struct call;
 struct returns {
     struct list taken; /* pops whose reply has not left completely */
     uint64_t bytes;    /* their memory */
-    size_t n_unsent;   /* bytes taken from the output, but not yet sent */
-    /* Of a push-back client: how many opens, renewals and closes of the session
-     * had been sent when it began to wait for a stored reply. */
+    size_t n_unsent;   /* see caller_set_unsent */
+    /* Of a push-back client: lease.n_changes when it began to wait for a stored
+     * reply */
     uint64_t change;
 };
 
@@ -71,7 +71,7 @@ void returns_note_renewal(struct gateway *g);
  * requested. */
 bool returns_needs_renewal(struct caller *c);
 
-/* Count the final reply to the first call, which pushes elements back. */
+/* Count the final reply to the first call, a CALL_RETURN. */
 void returns_count_push(const struct caller *c, struct bytes reply);
 /* Count what the first call loses, whose result stays unknown. */
 void returns_count_unknown(const struct caller *c);

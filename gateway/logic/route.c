@@ -16,7 +16,6 @@ void route_note_delay(const struct gateway *g, struct node *node,
                       const struct link_head *head)
 {
     struct route_record *r = &node->route;
-    /* head->client echoes the time of the ping, plus 1. */
     uint64_t us = node_io_now_us(&g->io.base) + 1 - head->client;
 
     if (node->heard_ms >= r->period_end_ms) {
@@ -89,7 +88,6 @@ bool route_leaves_follower(struct gateway *g, const struct node *best)
         r->unfit_ms = 0;
         return false;
     }
-    /* unfit_ms: since when the active follower has not been fit. */
     r->unfit_ms = r->unfit_ms != 0 ? r->unfit_ms : gateway_now_ms(g);
     return is_current(active, best)
                ? number_min(best->status_ms, active->status_ms) >=
@@ -101,7 +99,6 @@ bool route_leaves_follower(struct gateway *g, const struct node *best)
  * repeated. */
 static bool harms_client(const struct gateway *g)
 {
-    /* A caller is a client, and a call is one of its requests. */
     LIST_FOR_EACH (struct caller, c, &g->callers.all, entry.link) {
         LIST_FOR_EACH (struct call, call, &c->queue.calls, link) {
             if (call->is_unrepeatable) {
@@ -128,7 +125,6 @@ struct node *route_nearer(struct gateway *g, struct node *leader)
         if (route_is_measuring(n) && !nodes_is_silent(g, n)) {
             return NULL;
         }
-        /* is_asked: a ping is unanswered. */
         if (is_measured(n) && n->cluster == leader->cluster && !n->is_asked &&
             is_fit(n, leader) && is_nearer(g, n, best)) {
             best = n;

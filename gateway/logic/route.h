@@ -24,10 +24,10 @@ struct route {
 struct route_record {
     uint64_t trip_us[2]; /* the shortest of this period, and of the last */
     uint64_t period_end_ms, n_trips;
-    uint64_t delay_us; /* as the node last reported it */
+    uint64_t delay_us; /* see LINK_DELAY */
 };
 
-/* Record a node's answer to a ping: the round trip, and its delay. */
+/* Handle LINK_DELAY. */
 void route_note_delay(const struct gateway *g, struct node *node,
                       const struct link_head *head);
 /* Whether the node should get its next ping soon, to complete its distance. */

@@ -430,7 +430,6 @@ static bool ends_caching(const struct call *call, bool is_open,
     if (is_open) {
         return call->role == CALL_EXEC || call->role == CALL_DISCARD;
     }
-    /* The gateway answers a local call itself. */
     return call->role == CALL_MULTI
                ? is_error(reply)
                : !call_is_local(call) && call_next_arg(&rest, &name) &&
@@ -453,9 +452,6 @@ bool settings_note(struct settings *s, struct call *call, struct bytes reply,
         return true;
     }
     if (call->role == CALL_QUEUED || call->role == CALL_REFUSED) {
-        /* is_aborted: a node on which the transaction is restored must fail its
-         * EXEC. CALL_REFUSED is a request that the gateway has made an
-         * error. */
         s->is_aborted |= is_open;
     } else if (call->role == CALL_EXEC || call->role == CALL_DISCARD) {
         is_done = call->role == CALL_DISCARD || apply_queued(s, reply);
@@ -500,13 +496,11 @@ static void put_moved(struct caller *c, const struct node *node)
 {
     const struct link_head head = {
         .kind = LINK_MOVED,
-        /* The attachment is the client's id and state on the link. */
         .client = c->attachment.by_id.hash,
         .number = c->settings.invalidated_index,
         .small = caller_first(c) == NULL ? (uint32_t)(caller_quiet_ms(c) / 1000)
                                          : 0};
 
-    /* Anonymous: the node demands a login that the client has not made. */
     if (node->is_detailed && !caller_is_anonymous(c, node) &&
         (c->settings.is_bcast || head.small > 0)) {
         pieces_put_text(c, &head, "");
@@ -532,7 +526,6 @@ uint64_t settings_restore(struct caller *c, struct node *node,
         at = restore_subscriptions(at, node, &head);
     }
     if (!list_is_empty(&s->subscribed)) {
-        /* Ask for the messages after the last log index that the client has. */
         frames_put_text(node,
                         &(struct link_head){.kind = LINK_RESUME,
                                             .client = head.client,
@@ -543,7 +536,6 @@ uint64_t settings_restore(struct caller *c, struct node *node,
         pieces_put(c, &head, call->argc, call_args(call));
     }
     if (s->is_watching) {
-        /* EXEC must fail if a watched key has changed after this log index. */
         pieces_put_text(c,
                         &(struct link_head){.kind = LINK_LOSE_WATCH,
                                             .client = head.client,

@@ -55,8 +55,7 @@ bool settings_note(struct settings *s, struct call *call, struct bytes reply,
  * NULL for these, all its names count as new. */
 uint64_t settings_subscribe_bytes(const struct settings *s,
                                   const struct call *call);
-/* Record that a node has sent the client's pub/sub messages through this log
- * index. */
+/* Record a LINK_MESSAGES with this log index. */
 void settings_note_messages(struct caller *c, uint64_t index, bool is_empty);
 /* Give new settings the login of `from`, and a database. False: out of memory.
  */

@@ -14,8 +14,6 @@ bool slots_take(struct gateway *g, struct call *call, bool is_pipelined)
 {
     struct slots *s = &g->slots;
 
-    /* The lease is the gateway's state of the session; current: it is open or
-     * renewed on the node in use. */
     assert(g->lease.is_current && g->lease.session != 0 &&
            call->stamp.sequence == 0);
     /* A node sends no replies for a client that has much unread output, so its
@@ -57,7 +55,6 @@ void slots_release(struct gateway *g, struct call *call)
     s->free[s->n_free++] = call->stamp.slot;
     if (s->has_waiter) {
         s->has_waiter = false;
-        /* Let all clients try again. */
         callers_wake_all(g);
     }
 }
@@ -82,7 +79,6 @@ void slots_store(struct gateway *g, const struct link_head *head,
     /* Only a call in doubt, whose reply was lost, needs the stored one. */
     if (call != NULL && call->queued.state == CALL_IN_DOUBT &&
         call->stamp.sequence == head->number) {
-        /* Whether its script has read keys outside KEYS. */
         call->stamp.has_undeclared_keys = (head->flags & LINK_UNDECLARED) != 0;
         buffer_clear(&call->stamp.stored);
         buffer_append(&call->stamp.stored, reply.data, reply.size);
@@ -97,8 +93,6 @@ struct buffer slots_take_stored(struct call *call)
     return reply;
 }
 
-/* Count a large stored reply; many bring forward the renewal of the session,
- * which deletes them. */
 void slots_count_large(struct gateway *g, uint64_t bytes)
 {
     g->slots.large_bytes += bytes;

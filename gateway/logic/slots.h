@@ -55,16 +55,15 @@ bool slots_take(struct gateway *g, struct call *call, bool is_pipelined);
 void slots_release(struct gateway *g, struct call *call);
 /* Give the slot of a call to its copy. */
 void slots_move(struct gateway *g, struct call *from, struct call *to);
-/* Keep a stored reply that a node has sent, if it is that of a call in
- * doubt. */
+/* Keep the reply of a LINK_STORED, if it is that of a call in doubt. */
 void slots_store(struct gateway *g, const struct link_head *head,
                  struct bytes reply);
 /* Take the stored reply of a call; the caller closes the buffer. */
 struct buffer slots_take_stored(struct call *call);
 /* Count a reply that is worth deleting soon from the memory of the nodes. */
 void slots_count_large(struct gateway *g, uint64_t bytes);
-/* For a renewal of the session, set one bit for each slot whose reply must
- * stay. Returns the number of bytes. */
+/* For a change of the session, set one bit for each slot whose reply must stay.
+ * Returns the number of bytes. */
 size_t slots_list_used(struct gateway *g, uint8_t bits[STAMP_SLOTS / 8]);
 
 #endif

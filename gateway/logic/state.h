@@ -44,32 +44,32 @@ struct caller {
     struct callers_entry entry;
     struct ending ending; /* how far its connection has ended */
     struct input input;
-    struct gate gate;           /* whether it has sent the gateway's password */
-    struct queue queue;         /* its unanswered calls */
-    struct batch batch;         /* for sending a pipeline as one write */
-    struct gather_share gather; /* see gateway.gather */
+    struct gate gate; /* whether it has sent the gateway's password */
+    struct queue queue;
+    struct batch batch;
+    struct gather_share gather;   /* see gateway.gather */
     struct attachment attachment; /* its id and state on the link */
     struct pieces pieces;         /* large frames in transfer */
     struct output output;
     struct returns returns;   /* pops whose reply is not delivered yet */
     struct settings settings; /* login, database, subscriptions, ... */
-    struct redirect redirect; /* of CLIENT TRACKING */
+    struct redirect redirect;
     struct memory_share memory;
-    struct tracked_set *cached; /* the keys that it may have cached */
+    struct tracked_set *cached; /* cached.c */
 };
 
 struct gateway {
     struct gateway_options options;
-    bool closes_overdue; /* close an unserved client, instead of an error */
+    bool closes_overdue; /* see gateway_options.wait_ms */
     struct gateway_io io;
     struct gateway_stats stats;
     struct ticker ticker; /* the clock and its timer */
     struct callers callers;
     struct ending_total ending;
-    struct timeout timeouts[N_TIMEOUTS]; /* after which clients gave up */
+    struct timeout timeouts[N_TIMEOUTS];
     struct memory_total memory;
     struct returns_total returns;
-    struct tracked_index cached; /* the keys that clients may have cached */
+    struct tracked_index cached; /* cached.c */
     struct redirect_table redirects;
     struct choice choice; /* which node is active: gets all calls */
     struct route route;   /* for --route nearest */
@@ -89,7 +89,7 @@ static inline uint64_t gateway_real_ms(const struct gateway *g)
     return g->io.base.now_ms(g->io.base.ctx);
 }
 
-/* The clock of all time limits, which omits pauses of the process. */
+/* The clock of all time limits; see ticker.h. */
 static inline uint64_t gateway_now_ms(const struct gateway *g)
 {
     uint64_t now_ms = gateway_real_ms(g) - g->ticker.paused_ms;
@@ -132,7 +132,7 @@ static inline uint64_t caller_quiet_ms(const struct caller *c)
     return (gateway_n_ticks(c->gateway) - c->ending.heard_tick) * TICK_MS;
 }
 
-/* Whether it is to be closed: after its output is sent, or at once. */
+/* Whether it is finished or evicted. */
 static inline bool caller_has_ended(const struct caller *c)
 {
     return c->ending.gateway >= ENDING_FINISHED;

@@ -11,11 +11,10 @@ struct gateway_stats {
     uint64_t n_repeated; /* requests that were sent again */
     /* Replies that were lost in a failover, and that the cluster had stored. */
     uint64_t n_recovered;
-    /* Requests that failed without an effect; that failed and may have run. */
     uint64_t n_clusterdown, n_unknown;
     uint64_t n_closed; /* clients that the gateway or a node has closed */
     uint64_t n_memory_refusals;
-    uint64_t n_batches; /* pipelines that were sent as one write */
+    uint64_t n_batches;
     /* Elements that were popped for a client which did not get them: those
      * pushed back, and those lost. A pop whose result stays unknown counts as
      * one lost element. */

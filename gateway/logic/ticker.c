@@ -24,7 +24,6 @@ uint64_t gateway_deadline_ms(const struct gateway *g)
     return g->ticker.paused_ms + g->ticker.due_ms;
 }
 
-/* Skip the ticks before this time; a past time ends the sleep. */
 void ticker_sleep(struct gateway *g, uint64_t until_ms)
 {
     struct ticker *t = &g->ticker;
@@ -44,7 +43,6 @@ void ticker_sleep(struct gateway *g, uint64_t until_ms)
     }
 }
 
-/* The same, but only up to the next scan. */
 void ticker_skip(struct gateway *g, uint64_t until_ms)
 {
     struct ticker *t = &g->ticker;

@@ -23,8 +23,6 @@ void timeouts_note(struct gateway *g, uint64_t waited_ms)
 
 uint64_t timeouts_delay_ms(const struct gateway *g, const struct call *call)
 {
-    /* waiting_ms: when the call began to wait. tick_ms: the timer's last
-     * tick. */
     if (call->queued.waiting_ms >= g->ticker.tick_ms || call->is_blocking) {
         return 0;
     }

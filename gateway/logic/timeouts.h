@@ -18,8 +18,7 @@ struct timeout {
 
 /* A client has closed its connection after waiting this long in an outage. */
 void timeouts_note(struct gateway *g, uint64_t waited_ms);
-/* For how long after the last tick of the gateway's timer a write (`call`) must
- * not be sent; usually 0. */
+/* For how long after the last tick a write must not be sent; usually 0. */
 uint64_t timeouts_delay_ms(const struct gateway *g, const struct call *call);
 
 #endif

@@ -89,8 +89,7 @@ enum {
     TIMEOUT_JITTER_MS = 100,
 
     /* ---- the session (lease.h, failover.h, returns.h) ---- */
-    /* The cluster keeps a session for STAMP_KEEP_MS after a renewal. So it
-     * survives one renewal that fails for a whole period. */
+    /* The session survives one renewal that fails for a whole period. */
     RENEW_MS = STAMP_KEEP_MS / 3,
     /* Each renewal is a log entry, so those that only free large replies are
      * spaced. */
@@ -135,7 +134,7 @@ enum {
     /* Between two reads of the certificates, so that a renewal needs no signal.
      */
     RELOAD_MS = IDLE_TICK_MS - LATE_MS,
-    /* For an HTTP page; Prometheus gives up after this time by default. */
+    /* For a page; Prometheus gives up after this time by default. */
     HTTP_TIMEOUT_MS = 10000
 };
 

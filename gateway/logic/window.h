@@ -22,8 +22,8 @@ void window_take(struct gateway *g, uint64_t n, uint64_t bytes);
 void window_release(struct gateway *g, uint64_t n, uint64_t bytes);
 /* Count a call with is_unrepeatable that enters or leaves the link. */
 void window_count_unrepeatable(struct gateway *g, bool enters);
-/* Whether fewer bytes are unanswered. If not, the next release of bytes lets
- * all callers try again. */
+/* Whether fewer bytes are unanswered. If not, the next release of bytes wakes
+ * all callers. */
 bool window_is_below(struct gateway *g, uint64_t bytes);
 
 #endif

@@ -1,7 +1,7 @@
-/* The state of node/admin that is kept between commands; the node's shared
- * state, struct core, points to this struct. Each member is changed only by the
- * file whose header declares its type. A "question" is a command that is passed
- * to the leader, and a "transfer" is one of leadership.
+/* The state of node/admin that is kept between commands; core.admin points to
+ * this struct. Each member is changed only by the file whose header declares
+ * its type. A "question" is a command that is passed to the leader, and a
+ * "transfer" is one of leadership.
  *
  * Thread: the loop. */
 #ifndef NODE_ADMIN_ADMIN_H
@@ -16,7 +16,7 @@
 struct admin {
     struct transfer_list transfers;
     struct question_ids questions;
-    struct sentinel_state sentinel; /* for clients of Redis Sentinel */
+    struct sentinel_state sentinel;
 };
 
 #endif

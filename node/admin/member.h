@@ -9,12 +9,10 @@
 #include "node/session/request.h"
 
 void member_add(struct request *r, uint32_t argc, const struct bytes *argv);
-/* FIND HOST:PORT: look for an empty node at this peer address. */
 void member_find(struct request *r, uint32_t argc, const struct bytes *argv);
 void member_promote(struct request *r, uint32_t argc, const struct bytes *argv);
 void member_demote(struct request *r, uint32_t argc, const struct bytes *argv);
 void member_remove(struct request *r, uint32_t argc, const struct bytes *argv);
-/* Handle such a message. struct core is the node's shared state. */
 void member_message(struct core *s, const struct wire_message *m);
 
 #endif

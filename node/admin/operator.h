@@ -1,5 +1,4 @@
-/* The commands SAVE, BGSAVE and CONCORDKV, whose subcommands let an operator
- * manage the cluster.
+/* The commands CONCORDKV, SAVE and BGSAVE.
  *
  * Thread: the loop. */
 #ifndef NODE_ADMIN_OPERATOR_H

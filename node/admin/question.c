@@ -59,7 +59,6 @@ static bool send_message(struct core *s, uint64_t to, enum wire_type type,
     bool is_sent;
 
     if (q->text.size > 0) {
-        /* A block is a reference-counted buffer. */
         body = block_new(q->text.size);
         if (body == NULL) {
             return false;
@@ -77,7 +76,6 @@ void question_answer(struct core *s, const struct question_kind *kind,
     char text[ERR_MESSAGE_MAX];
     struct question *q = NULL;
 
-    /* For some kinds, the asking node expects no answer with this status. */
     if ((answer->status == 0 && kind->omits_success) ||
         (answer->status == ERR_NOTLEADER && kind->omits_not_leader)) {
         return;
@@ -93,7 +91,6 @@ void question_answer(struct core *s, const struct question_kind *kind,
     if (q == NULL || q->asked == 0 || q->sent.term != answer->term) {
         return;
     }
-    /* `asked` is the leader whose answer is awaited; 0: none. */
     q->asked = 0;
     poll_soon(q);
     if (answer->status != ERR_NOTLEADER) {

@@ -1,7 +1,7 @@
 /* A question is a command that any node accepts but only the leader executes.
  *
  * The command calls question_new and question_start, then question_ask from its
- * `poll`. That is the callback of an operation, a request that waits. The
+ * `poll`, the callback of a waiting request (node/session/operation.h). The
  * leader of each term is asked once, unless the kind repeats the question or
  * the leader has answered. A leader executes only questions for its current
  * term. If this node leads, the same steps run without messages.
@@ -45,8 +45,7 @@ struct question_ids {
 };
 
 void question_init(struct core *s);
-/* Let r wait, with a new state of `size` bytes that begins with a struct
- * question. NULL: out of memory. */
+/* As operation_new, for a struct that begins with a struct question. */
 void *question_new(struct request *r, size_t size,
                    const struct question_kind *kind, unsigned timeout_ms);
 /* Poll q for the first time. The text of the arguments is retained. */

@@ -20,8 +20,6 @@ static int execute(struct core *s, uint64_t from, const struct wire_question *q,
 
 static void answered(struct question *q, int status, const char *text)
 {
-    /* The operation is the waiting request; its poll is called until it
-     * ends. */
     struct operation *o = &q->operation;
 
     (void)text;
@@ -37,7 +35,6 @@ static void expire(struct operation *o)
 {
     struct core *s = o->request->core;
 
-    /* A leader has been asked, and has not answered. */
     if (((struct question *)o)->asked != 0) {
         s->stats.n_unknown++;
         resp_error(&o->request->reply,
@@ -56,7 +53,6 @@ static void kill_poll(struct operation *o)
     struct core *s = o->request->core;
     bool leads = replica_is_leader(s->replica);
 
-    /* core_level is the feature level: the version that all members support. */
     if (!leads && question_is_late(q)) {
         expire(o);
     } else if (!leads && replica_leader(s->replica) != 0 &&
@@ -76,9 +72,7 @@ static const struct question_kind kind = {
     .poll = kill_poll,
     .execute = execute,
     .answered = answered,
-    /* A node that no longer leads sends no answer, because an asking node of
-     * release 0.4 would reply -NOTBUSY. */
-    .omits_not_leader = true,
+    .omits_not_leader = true, /* release 0.4 would reply -NOTBUSY */
 };
 
 static void begin(struct request *r)
@@ -94,7 +88,7 @@ static void begin(struct request *r)
 const struct handler script_kill_handler = {
     .begin = begin,
     .runs_while_loading = true,
-    .runs_during_long_work = true, /* such as a script that is paused */
+    .runs_during_long_work = true,
 };
 
 void script_kill_message(struct core *s, const struct wire_message *m)

@@ -39,7 +39,6 @@ enum { MESSAGE_MAX = 4 * ADDRESS_TEXT_MAX + 128 };
 static bool has_leader(const struct core *s)
 {
     uint64_t leader = s->replica != NULL ? replica_leader(s->replica) : 0;
-    /* lost_id is a leader that has disconnected. */
     return leader != 0 && leader != s->admin->sentinel.lost_id;
 }
 
@@ -58,7 +57,6 @@ static void update_leader_wait(struct core *s)
     }
 }
 
-/* An operation is a request that waits; this is called until it ends. */
 static void sentinel_poll(struct operation *o)
 {
     struct request *r = o->request;
@@ -68,7 +66,6 @@ static void sentinel_poll(struct operation *o)
         operation_due(o, until_ms);
         return;
     }
-    /* Answer from this node's own state. */
     session_run_local(r, &r->reply);
     operation_done(o);
 }
@@ -122,7 +119,6 @@ static void sentinel_delivered(const struct request *r, size_t from)
     }
 }
 
-/* Long work is a script, log entry or long read that is paused halfway. */
 const struct handler sentinel_handler = {.begin = sentinel_begin,
                                          .delivered = sentinel_delivered,
                                          .runs_while_loading = true,
@@ -133,8 +129,6 @@ const struct handler sentinel_handler = {.begin = sentinel_begin,
 static void publish_to_faces(struct core *s, bool external, const char *channel,
                              const char *message)
 {
-    /* The audience selects the subscribers: face, RESP3, external. The default
-     * face is a data port, which also acts as a Sentinel. */
     publish_event(s, (struct audience){FACE_DEFAULT, false, external}, channel,
                   message);
     publish_event(s, (struct audience){FACE_SENTINEL, false, external}, channel,
@@ -176,7 +170,6 @@ static void announce_to(struct core *s, struct audience to, const char *channel,
         return;
     }
     if (as_sentinel && to.face == FACE_SENTINEL) {
-        /* distance: the Sentinel port minus the data port, on every node. */
         cluster_shift_port(&node, s->options.sentinel[to.external].distance);
     }
     (void)snprintf(message, sizeof message, "%s %s:%s %s %s @ %s %s %s",

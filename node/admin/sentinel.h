@@ -30,7 +30,7 @@ struct sentinel_state {
     /* The leader that was last announced to subscribers as the master; 0:
      * none. */
     uint64_t leader_id;
-    /* That leader's client address, and the one of --advertise-external. */
+    /* That leader's internal and external address. */
     struct address addresses[2];
     bool is_master_down;
     unsigned n_members;

@@ -16,8 +16,8 @@ struct transfer_list {
 
 void transfer_begin(struct request *r, uint32_t argc, const struct bytes *argv);
 void transfer_message(struct core *s, const struct wire_message *m);
-/* Handle Raft's report that a transfer has ended. `done` is false if it timed
- * out. */
+/* Handle the replica's event `transferred`: a transfer has ended. `done` is
+ * false if it timed out. */
 void transfer_ended(struct core *s, bool done);
 
 #endif

@@ -58,7 +58,6 @@ struct clients {
     struct attempt_list attempts; /* popped elements to put back */
     struct peers peers;
     struct peer_query_list peer_queries;
-    /* The receivers on other nodes, for the reply of PUBLISH. */
     struct publish_count publish_count;
     struct remote_subscribers remote;
     struct turn_index turns; /* the order of the blocked clients of all nodes */
@@ -86,7 +85,6 @@ static inline struct waiter_index *waiters_of(const struct core *s)
  * id fits exactly into a double, as JavaScript and Lua clients need. */
 static inline uint64_t client_id(const struct session *session)
 {
-    /* The node's --id, without the random tag of its data directory. */
     uint64_t number = member_number(session->core->self_id);
 
     return (number > 0 ? (number - 1) % 9000000 : 0) * 1000000000000 +
@@ -107,8 +105,7 @@ static inline bool client_is_subscriber(const struct session *of)
     return subscriber_count(&client_of(of)->subscriber) > 0;
 }
 
-/* Whether the reads of the client's next command may be tracked (CLIENT
- * TRACKING). TRACKING_YES: it has sent CLIENT CACHING YES. */
+/* Whether the reads of the client's next command may be tracked. */
 static inline bool client_tracks_next(const struct session *session)
 {
     return session->tracking != NULL &&

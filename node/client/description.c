@@ -1,4 +1,3 @@
-/* The line that describes a client in CLIENT LIST, CLIENT INFO and ACL LOG. */
 #include "node/client/description.h"
 
 #include <inttypes.h>
@@ -25,7 +24,6 @@ static void put_name(struct buffer *b, const char *label, struct bytes name)
 static void put_memory(struct buffer *b, const struct session *of)
 {
     const struct command_queue *q = client_of(of)->transaction.queue;
-    /* `counted` is the memory of the commands that MULTI has queued. */
     uint64_t multi = q != NULL ? q->counted : 0;
     size_t output = buffer_size(&of->output);
     buffer_printf(b,
@@ -37,8 +35,7 @@ static void put_memory(struct buffer *b, const struct session *of)
 }
 
 /* The field flags=, with the letters of Redis. "b" also covers a client that
- * CLIENT PAUSE holds back, and one that waits in a command such as WAIT
- * (REQUEST_OPERATING). */
+ * CLIENT PAUSE holds back, and one that waits in a command such as WAIT. */
 static const char *flags_of(const struct session *of)
 {
     const struct request *r = session_first(of);

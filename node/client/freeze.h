@@ -20,9 +20,8 @@ struct freeze {
     uint64_t length_ms, end_ms;
 };
 
-/* Record that the event loop is running; io is retained. Call it at least at
- * the interval of the node's periodic work (REPLICA_TICK_MS); a long gap
- * between two calls counts as a freeze. */
+/* Record that the event loop is running; io is retained. Call it at least every
+ * REPLICA_TICK_MS; a long gap between two calls counts as a freeze. */
 void freeze_note_running(struct freeze *f, const struct node_io *io);
 /* The length of a freeze that may have delayed the input of a connection which
  * was opened at opened_ms; 0: there was none. */

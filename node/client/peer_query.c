@@ -1,9 +1,7 @@
 /* Asks the other nodes to run a command, such as CLIENT LIST, on their own
  * clients. A "note" is a message between nodes outside the Raft log, and a
  * "slot" is the index of a connected peer (node/client/peers.h). core.drained
- * means that this node is about to exit. A query is an "operation": a waiting
- * request that is polled until it ends. A "step" is the unit in which the work
- * of a loop iteration is limited.
+ * means that this node is about to exit.
  *
  * In both a question and its answer, the note's `number` is the id of the
  * query. The body of a question is a command, encoded as in
@@ -86,8 +84,6 @@ void peer_query_ask(struct peer_query *v, uint32_t argc,
     v->take = take;
     v->until_ms = core_now_ms(s) + peers_timeout_ms(s);
     for (unsigned slot = 0; slot < PEERS_MAX; slot++) {
-        /* A peer is "silent" if it has missed a time limit and not answered
-         * since; "congested" if much output is queued for it. */
         bool is_silent = (all->silent & peers_bit(slot)) != 0;
 
         if (!(is_silent && peers_is_congested(s, slot)) &&
@@ -122,7 +118,6 @@ void peer_query_finish(struct peer_query *v)
 
     if (v->lacks_memory) {
         buffer_clear(&r->reply);
-        /* LIMIT_SUFFIX_* ends the error text with the name of the limit. */
         resp_error(&r->reply, "BUSY the answers of other nodes exceed the "
                               "memory for clients; retry" LIMIT_SUFFIX_CLIENTS);
     }

@@ -1,7 +1,7 @@
 /* A "note" is a message between nodes about their clients, outside the Raft
  * log. A "slot" is the index of a connected peer, and its bit in a set of
- * peers. Below feature level 4, a member may be older than release 0.4, so only
- * a peer that has sent a note is known to understand notes. */
+ * peers. Below feature level 4 (node/command/level.h), only a peer that has
+ * sent a note is known to understand notes. */
 #include "node/client/peers.h"
 
 #include <string.h>
@@ -70,7 +70,6 @@ bool peers_send(struct core *s, unsigned slot, enum peers_topic topic,
         return false;
     }
     if (body.size > 0) {
-        /* A block is a buffer with a reference count. */
         block = block_new(body.size);
         if (block == NULL) {
             return false;
@@ -83,7 +82,6 @@ bool peers_send(struct core *s, unsigned slot, enum peers_topic topic,
     return is_sent;
 }
 
-/* A "lane" is one of the connections to a peer; notes use the main one. */
 bool peers_is_congested(const struct core *s, unsigned slot)
 {
     return (s->clients->peers.connected & peers_bit(slot)) != 0 &&

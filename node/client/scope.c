@@ -13,7 +13,6 @@ static bool leads(const struct core *s)
 
 void scope_open(struct session *session)
 {
-    /* options.redirect: followers reply -MOVED, as in Redis Cluster. */
     client_of(session)->scope.began_at_leader =
         leads(session->core) && !session->core->options.redirect;
 }

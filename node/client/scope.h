@@ -7,12 +7,11 @@
  * that acts as a standalone Redis, every client is shared. So are the clients
  * of gateways (proxies).
  *
- * On a default port, which acts as a member of a cluster, a client is shared if
- * it connected while its node was the leader. Clients of Sentinel do so, and
- * stay connected when another node becomes leader. A client of Redis Cluster
- * connects to all nodes and adds up their counts, so a follower must leave out
- * what the leader has counted. With --redirect (followers reply -MOVED), no
- * client of a default port is shared.
+ * On a default port, a client is shared if it connected while its node was the
+ * leader. Clients of Sentinel do so, and stay connected when another node
+ * becomes leader. A client of Redis Cluster connects to all nodes and adds up
+ * their counts, so a follower must leave out what the leader has counted. With
+ * --redirect, no client of a default port is shared.
  *
  * Thread: the loop. */
 #ifndef NODE_CLIENT_SCOPE_H

@@ -1,5 +1,3 @@
-/* The commands of Redis 7.0 that ConcordKV may not have ("absent"). An ACL rule
- * may name them. */
 #include "node/command/absent.h"
 
 #include "util/err.h"
@@ -43,8 +41,6 @@ static const char names[] =
     "zremrangebyscore zrevrange zrevrangebylex zrevrangebyscore zrevrank zscan "
     "zscore zunion zunionstore ";
 
-/* Whether this is the first call of an absent command. If so, `name` is its
- * name, safe for the server log. */
 bool absent_is_first(struct absent_seen *seen, uint32_t argc,
                      const struct bytes *argv, char name[COMMAND_FULL_NAME_MAX])
 {

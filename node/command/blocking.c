@@ -40,8 +40,8 @@ static bool parse_timeout(struct bytes text, uint64_t *ms, struct buffer *reply)
 }
 
 /* Open the collection of a key. If the key is absent or has another type, open
- * an empty collection instead. The result is a "supply", which describes what a
- * key holds for waiting clients; its `state` says which case applies. */
+ * an empty collection instead. The `state` of the result says which case
+ * applies. */
 static struct blocking_supply open_key(struct command_env *env,
                                        struct bytes key, uint8_t type,
                                        struct collection *c)
@@ -81,7 +81,6 @@ void command_blpop(struct command_env *env, uint32_t argc,
 static void pop_member(struct command_env *env, struct collection *c,
                        bool highest, struct buffer *reply)
 {
-    /* The member and its score, without an array around them. */
     const struct element_form *form = &element_form_scored_flat;
     uint64_t rank = highest ? c->count - 1 : 0;
     struct element e = collection_at(c, rank);
@@ -90,8 +89,6 @@ static void pop_member(struct command_env *env, struct collection *c,
     resp_array(reply, 3);
     resp_bulk(reply, c->key.data, c->key.size);
     command_reply_element(env, form, &e, reply);
-    /* Check the limits on reply size and on "work", an estimate of running
-     * time. */
     if (command_reply_fits(env, command_shown_work(form, &e), reply, start)) {
         command_remove_range(env, c, rank, 1);
         command_save_replied(env, c, highest ? "zpopmax" : "zpopmin", reply,
@@ -150,8 +147,6 @@ bool command_check_bzmpop(uint32_t argc, const struct bytes *argv,
            command_check_blpop(2, argv, reply);
 }
 
-/* The "effects" of a call are its keys and reply size, as known before it
- * runs. */
 void command_effects_bmpop(uint32_t argc, const struct bytes *argv,
                            struct command_effects *effects)
 {
@@ -256,7 +251,6 @@ static bool describe_pop(const struct command *c, uint32_t argc,
     } else if (c->run == command_blmove) {
         out->n_keys = 1;
     }
-    /* The command that puts popped elements back; 0: none. */
     out->undo_code = undo_code_of(c, argc, argv);
     return parse_timeout(argv[is_counted ? 1 : argc - 1], &out->timeout_ms,
                          error);
@@ -284,8 +278,7 @@ static void add_argument(struct blocking_narrowed *n, struct bytes argument)
     n->argv[n->argc++] = argument;
 }
 
-/* Append the arguments of an XREAD or XREADGROUP that reads only `key`. To
- * "narrow" a call is to rewrite it for one of its keys. */
+/* Append the arguments of an XREAD or XREADGROUP that reads only `key`. */
 static void narrow_stream(const struct blocking_call *call, struct bytes key,
                           struct stream_id after, struct blocking_narrowed *out)
 {

@@ -3,8 +3,7 @@
  *
  * "Work" is an estimate of running time (elements.h). A proposal is the payload
  * of a log entry. A write that may reach a limit needs a trial: the leader runs
- * it and undoes it before logging it. The "effects" of a command are its keys,
- * reply size and growth of the data, as known before it runs. */
+ * it and undoes it before logging it. */
 #include "node/command/bound.h"
 
 #include <string.h>
@@ -119,8 +118,6 @@ static uint64_t reply_bytes(const struct bound *b, const struct command *c,
             bound_times(b->value_bytes + FRAME_BYTES, STREAM_REPLY_RATIO);
 
         returned = bound_times(returned, STREAM_REPLY_RATIO);
-        /* COMMAND_DRAINS: it adds pending entries or consumers, as XREADGROUP
-         * does, and may exceed the memory limit so that a queue can drain. */
         if (b->returns_parts && (c->flags & COMMAND_DRAINS) != 0) {
             returned = number_min(returned,
                                   PART_BYTES + bound_times(entry, e->keys.n));
@@ -130,8 +127,7 @@ static uint64_t reply_bytes(const struct bound *b, const struct command *c,
 }
 
 /* The most bytes of stored data that a command reads. A key counts as often as
- * it is named. is_long: a write that may work on many more elements than it has
- * arguments. */
+ * it is named. */
 static uint64_t visited_bytes(const struct command *c,
                               const struct command_effects *e, uint64_t keys,
                               uint64_t returned)
@@ -155,9 +151,7 @@ static uint64_t bytes_per_work(const struct command *c)
     if (c->code == COMMAND_CODE_DUMP) {
         return 1; /* a field of a stream entry costs a unit */
     }
-    /* Sorting elements and formatting scores cost more than a search.
-     * COMMAND_BUILDS: it stores a result that it computes from other keys, as
-     * SUNIONSTORE does. */
+    /* Sorting elements and formatting scores cost more than a search. */
     return (c->flags & COMMAND_BUILDS) != 0 ||
                    ((c->categories & CATEGORY_SORTEDSET) != 0 &&
                     c->reply != COMMAND_REPLY_SMALL)
@@ -194,7 +188,8 @@ static uint64_t stored_bytes(const struct command *c,
 
 /* The most bytes that a command can add to the data. Pending entries and
  * consumers of stream groups count as 0, because the leader checks them
- * separately. */
+ * separately. The commands that add them, such as XREADGROUP, have the flag
+ * COMMAND_DRAINS. */
 static uint64_t created_bytes(const struct command *c,
                               const struct command_effects *e, uint64_t keys,
                               uint64_t arguments)
@@ -202,10 +197,11 @@ static uint64_t created_bytes(const struct command *c,
     if ((c->flags & COMMAND_DRAINS) != 0) {
         return 0;
     }
-    /* COMMAND_DUMPED: it takes a payload of DUMP, as RESTORE does. */
     if ((c->flags & COMMAND_DUMPED) != 0 && e->is_long) {
         return bound_times(arguments, DUMP_RATIO_MAX);
     }
+    /* COMMAND_BUILDS: it stores a result that it computes from other keys, as
+     * SUNIONSTORE does. */
     if ((c->flags & COMMAND_BUILDS) != 0) {
         /* A member of a set takes twice the space in a sorted set. */
         return c->code == COMMAND_CODE_ZUNIONSTORE ? 2 * keys : keys;
@@ -332,8 +328,7 @@ static void check_small(void *ctx, const struct command *c, uint32_t argc,
 
 /* Test quickly whether a write is too small to reach any limit. A write that
  * returns one element passes even if that element is large, because the limit
- * on replies always allows a single value. A batch is several requests that a
- * gateway (a proxy) sends as one write. */
+ * on replies always allows a single value. */
 bool bound_is_small(const struct proposal *p, uint32_t size,
                     struct command_growth *growth)
 {
@@ -357,7 +352,6 @@ bool bound_is_small(const struct proposal *p, uint32_t size,
 bool bound_may_exceed(const struct proposal *p, const struct bound_state *state,
                       const struct command_limits *limits)
 {
-    /* LEVEL_4: the entry has the behavior of release 0.4 or later. */
     struct bound b = {.key_bytes = state->largest.key_bytes,
                       .value_bytes = state->largest.value_bytes,
                       .all_bytes = state->all_bytes,

@@ -47,14 +47,13 @@ struct bound_state {
 struct bound_state bound_state_of(struct store_largest largest,
                                   const struct store_size *size);
 /* Whether a decoded write of `size` bytes is far below all limits, whatever the
- * store holds. If so, *growth is set to the most that it adds beyond its
- * arguments, and the slower bound_may_exceed is not needed. Most writes pass
- * this test. */
+ * store holds. If so, *growth is set as by proposal_growth, and the slower
+ * bound_may_exceed is not needed. Most writes pass this test. */
 bool bound_is_small(const struct proposal *p, uint32_t size,
                     struct command_growth *growth);
 /* Whether the write may reach one of the limits, and so needs a trial. `p` must
- * be decoded and must not have needs_trial set (a script always has). Its argv
- * is overwritten, unless it is a single command. */
+ * be decoded and must not have needs_trial set. Its argv is overwritten, unless
+ * it is a single command. */
 bool bound_may_exceed(const struct proposal *p, const struct bound_state *state,
                       const struct command_limits *limits);
 

@@ -73,7 +73,6 @@ static uint64_t earliest_expiry(struct writing *w, const struct collection *c)
     struct element e;
     uint64_t first_ms = 0;
 
-    /* head.first_ms is the earliest expiry of any field; 0: none expires. */
     if (c->type != STORE_HASH || c->head.first_ms == 0 ||
         !goes_on(w, c->count * COMMAND_WORK_SEARCH)) {
         return 0;
@@ -143,7 +142,6 @@ static void put_raw_id(struct writing *w, struct stream_id id)
 
 static void add_item(struct node *n, struct rdb_item item)
 {
-    /* The "frame" is what a listpack item needs besides its string. */
     size_t size = item.text.size + RDB_LISTPACK_FRAME_MAX;
     uint8_t *space = buffer_reserve(&n->items, size);
 
@@ -400,8 +398,6 @@ void dumped_open(struct dumped *d)
     }
 }
 
-/* A "part" is one decoded item of an RDB value: an element, or a stream's
- * entry, counters (RDB_PART_STATE), group, consumer or pending entry. */
 static int add_element(struct collection *c, const struct rdb_part *part)
 {
     uint8_t number[SCORE_SIZE];

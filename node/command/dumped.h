@@ -26,9 +26,8 @@ enum dumped_fields { DUMPED_AS_REDIS, DUMPED_AS_VALKEY, DUMPED_NO_EXPIRY };
 unsigned dumped_export(const struct collection *c, enum dumped_fields fields,
                        struct buffer *out);
 
-/* Builds a collection from the "parts" of an RDB value: its elements, or the
- * entries, groups and consumers of a stream. Call collection_create on the
- * field `stream.c`, with the type that rdb_value_kind gives. Then call
+/* Builds a collection from the parts of an RDB value. Call collection_create on
+ * the field `stream.c`, with the type that rdb_value_kind gives. Then call
  * dumped_open, dumped_add for each part, and finally dumped_save or
  * collection_discard. */
 struct dumped {

@@ -46,9 +46,6 @@ static void put_number(struct buffer *out, uint64_t number)
     buffer_append(out, bytes, sizeof bytes);
 }
 
-/* begins_request: the command begins the next request of an entry that has
- * several. `fingerprint` is a checksum of the request, which detects a reused
- * token. */
 void effect_put(struct buffer *out, const struct effect *e)
 {
     uint8_t head =
@@ -98,7 +95,7 @@ static int get_command(struct byte_reader *r, struct bytes *argv,
         return rc;
     }
     /* An effect is a write, or a read that turns on the revision numbers of
-     * keys (COMMAND_REVISES). It is never EVAL, one of its variants, or SCRIPT
+     * keys (COMMAND_REVISES). It is never a script or ONCE itself
      * (COMMAND_TRIAL). */
     return (out->command->flags & (COMMAND_WRITE | COMMAND_REVISES)) != 0 &&
                    (out->command->flags & COMMAND_TRIAL) == 0 &&
@@ -183,7 +180,6 @@ static int keep_token(const struct command_env *env, const struct effect *e)
 
     put_number(&value, e->fingerprint);
     buffer_append(&value, e->value.data, e->value.size);
-    /* command_reply_type is the type of a store item that holds a reply. */
     rc = value.failed
              ? ERR_NOMEM
              : store_set(env->store, STORE_TOKENS, e->key, buffer_bytes(&value),
@@ -225,15 +221,12 @@ void effect_run(const struct effect *e, uint64_t seed, uint64_t position,
         return;
     }
     if (e->begins_request) {
-        /* Give the following changes of keys the next revision number. */
         store_next_change(env->store);
     }
     env->db = e->db;
     env->resp3 = e->resp3;
     env->random = (seed + position) * COMMAND_SEED_FACTOR;
     env->reply_max = env->limits->reply_max;
-    /* Reset the counts of running time and bytes, so that each command gets its
-     * own limits. */
     env->n_work = env->n_steps = env->n_processed = 0;
     command_run(e->command, env, e->argc, e->argv, reply);
 }

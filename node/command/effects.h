@@ -10,14 +10,13 @@
  *   KEEP_SCRIPT  varint size, SHA-1 | varint size, value in STORE_SCRIPTS
  *   DROP_SCRIPT  varint size, SHA-1
  *   KEEP_TOKEN   varint size, key in STORE_TOKENS | u64 expiry, ms |
- *                u64 fingerprint (a checksum of the request); the value is
- *                that, and the reply
+ *                u64 fingerprint; the value is that, and the reply
  *   KEEP_REPLY   a stamp (stamp.h): the id of a write from a gateway proxy,
  *                which says where to store the reply; from version 3
  *   NEXT_COMMAND as COMMAND, but with the next revision (the number that
  *                orders the changes of keys); from version 4
  *   READ         varint size, key that a script has read; from version 5. It
- *                changes nothing; it is for CLIENT TRACKING.
+ *                changes nothing; the client's node tracks the key.
  *
  * Each command gets fresh limits, as if it were a log entry of its own, and
  * random numbers that depend only on the entry's seed and its position in the

@@ -13,7 +13,6 @@
  * name and value. */
 enum { ELEMENT_OVERHEAD = 96 };
 
-/* head.first_ms is the earliest expiry of a field; 0: none expires. */
 static inline void hide(struct command_env *env, struct collection *c)
 {
     if (c->head.first_ms != 0 && command_has_passed(env, c->head.first_ms)) {
@@ -166,12 +165,9 @@ void command_did_work(struct command_env *env, uint64_t work)
 
     work = work <= max ? work : max + 1;
     env->n_work += work;
-    /* The same work in "steps", the unit of the budget of a loop iteration. */
     env->n_steps += work * COMMAND_VISIT_STEPS;
 }
 
-/* A read outside the log (is_unlogged) gets less, unless it can pause for
- * heartbeats. */
 static uint64_t work_max(const struct command_env *env)
 {
     return env->is_unlogged && !env->may_pause ? COMMAND_READ_WORK_MAX
@@ -209,7 +205,6 @@ bool command_may_work(struct command_env *env, uint64_t work,
 bool command_may_add(struct command_env *env, uint64_t n_elements,
                      uint64_t n_bytes, struct buffer *reply)
 {
-    /* processed_max limits the bytes that a request creates or scans. */
     uint64_t left = env->limits->processed_max - env->n_processed;
 
     if (n_bytes > left || n_elements > (left - n_bytes) / ELEMENT_OVERHEAD) {
@@ -306,8 +301,6 @@ uint64_t command_clamp_range(int64_t start, int64_t stop, uint64_t count,
     return start <= stop ? (uint64_t)(stop - start) + 1 : 0;
 }
 
-/* The "effects" of a call are its keys and reply size, as known before it runs.
- * "Counted" keys follow a numkeys argument. */
 void command_counted_keys(uint32_t argc, const struct bytes *argv, uint32_t at,
                           uint8_t access, struct command_effects *effects)
 {
@@ -331,7 +324,6 @@ void command_counted_reply(uint32_t argc, const struct bytes *argv, uint32_t at,
         n = 1;
     }
     effects->n_elements = n < 0 ? 0 - (uint64_t)n : (uint64_t)n;
-    /* It may work on many more elements than it has arguments. */
     effects->is_long = effects->n_elements > 1;
 }
 
@@ -356,8 +348,6 @@ void command_effects_mpop(uint32_t argc, const struct bytes *argv,
 
 /* ---- replies ---- */
 
-/* An element "form" says how a reply shows an element: the function that writes
- * it, its number of RESP values, and the shape of the reply in RESP3. */
 static void write_name(const struct command_env *env, const struct element *e,
                        struct buffer *reply)
 {

@@ -153,8 +153,6 @@ struct element_form {
      * with one nested array for each element. */
     enum { FORM_ARRAY, FORM_MAP, FORM_SET, FORM_NESTED } resp3;
 };
-/* Forms that show the name (a field or member) in an array, the name in a RESP3
- * set, and the value. */
 extern const struct element_form element_form_name, element_form_member,
     element_form_value;
 /* Forms that show a member with its score. The two are wrapped in an array only

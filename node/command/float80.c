@@ -1,6 +1,5 @@
-/* The numbers of INCRBYFLOAT, with the 80-bit precision of x87. Each operation
- * computes its exact result as a ratio of large integers, and rounds it
- * once. */
+/* Each operation computes its exact result as a ratio of large integers, and
+ * rounds it once. */
 #include "node/command/float80.h"
 
 #include <assert.h>
@@ -18,7 +17,7 @@ enum {
     /* An exponent this large puts any number out of range, so parsing stops
      * counting there. */
     EXPONENT_HUGE = 1000000,
-    PLACES = 17, /* decimal places that are printed */
+    PLACES = 17,
     LIMB_BITS = 32,
     /* The largest integer is 5^(FLOAT80_TEXT_MAX - DECIMAL_TOP_MIN), which has
      * 23,385 bits. */

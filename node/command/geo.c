@@ -3,8 +3,7 @@
  *
  * "Work" is an estimate of running time, which is limited for each request
  * (elements.h). store_pace reports it, so that a long command can pause for
- * heartbeats. The globe_* functions compute with positions on the earth, which
- * are stored as the scores of a sorted set. */
+ * heartbeats. */
 #include "node/command/geo.h"
 
 #include <stdio.h>
@@ -19,8 +18,6 @@ bool geo_parse_point(const struct bytes *argv, struct globe_point *p,
 {
     if (!score_parse(argv[0], &p->longitude) ||
         !score_parse(argv[1], &p->latitude)) {
-        /* geo_accept and command_accept reply with the error and return false,
-         * unless the error is NULL. */
         return geo_accept(command_error_float, reply);
     }
     if (!globe_is_valid(*p) && reply != NULL) {

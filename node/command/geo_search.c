@@ -45,9 +45,8 @@ struct match {
     uint64_t number;
 };
 
-/* ---- arguments. Each function returns false after an error. geo_accept
- * returns whether its error is NULL, and else writes it to `reply`, if any.
- * ---- */
+/* ---- arguments. Each function returns false after an error, as in geo.h. ----
+ */
 
 struct cursor {
     const struct bytes *argv;
@@ -237,7 +236,6 @@ void command_effects_georadius(uint32_t argc, const struct bytes *argv,
     struct query q;
     bool is_valid = parse(radius_form(argv[0]), argc, argv, &q, NULL);
 
-    /* The result is stored in the key at this index; with 0, it is returned. */
     command_optional_destination(is_valid ? q.store : 0, effects);
 }
 
@@ -285,8 +283,6 @@ static bool search_range(struct search *s, const struct collection *c,
     struct element e;
 
     (void)score_encode((double)range.first, number);
-    /* Start at the first member with at least this score; a "number" is an
-     * encoded score. */
     collection_seek(&it, c, collection_rank_of_number(c, number, bytes_of("")),
                     false);
     while (!has_enough(s) && collection_next(&it, &e)) {
@@ -295,8 +291,6 @@ static bool search_range(struct search *s, const struct collection *c,
         if (m.score >= (double)range.end) {
             break;
         }
-        /* GEO_NUMBER_WORK is the work of computing or printing one distance or
-         * coordinate. */
         store_pace(s->env->store, GEO_NUMBER_WORK);
         if (!command_may_work(s->env, GEO_NUMBER_WORK, s->reply) ||
             (globe_contains(&s->query.shape, globe_point_of(m.score),
@@ -333,7 +327,6 @@ static bool find_matches(struct search *s, const struct collection *c)
         return command_accept("ERR could not decode requested zset member",
                               s->reply);
     }
-    /* Find ranges of scores (geohashes) that contain the whole shape. */
     n_ranges = globe_cover(&q->shape, ranges);
     for (unsigned i = 0; i < n_ranges; i++) {
         if (!command_may_work(s->env, COMMAND_WORK_SEARCH, s->reply) ||
@@ -414,8 +407,6 @@ static void store_matches(const struct search *s, struct bytes key)
 
         (void)collection_put(&result, m->name, score_encode(score, number));
     }
-    /* Store the result, send this keyspace notification, and reply with the
-     * number of elements. */
     command_save_result(env, &result,
                         q->form.stores == STORES_ALWAYS ? "geosearchstore"
                                                         : "georadiusstore",

@@ -1,5 +1,3 @@
-/* Distances and searches on the earth. A "score" is the geohash under which a
- * sorted set stores a position. The suffix _m means meters. */
 #include "node/command/globe.h"
 
 #include <math.h>

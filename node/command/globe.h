@@ -1,6 +1,6 @@
 /* Positions on the earth as Redis has them: a sphere, and a grid of 2^26 by
- * 2^26 cells. The score of a position in a sorted set interleaves the bits of
- * its column and row, so a square of cells is a range of scores.
+ * 2^26 cells. The score of a position interleaves the bits of its column and
+ * row, so a square of cells is a range of scores.
  *
  * All nodes must compute exactly the same results. The sine and arc sine of the
  * C library differ between versions and processors, so this module uses only
@@ -18,7 +18,7 @@ struct globe_point {
 };
 
 /* A box or a circle. For a circle, half_width_m and half_height_m are both the
- * radius. Sizes are in meters, and may be infinite. */
+ * radius. Sizes may be infinite. */
 struct globe_shape {
     struct globe_point center;
     bool is_box;

@@ -14,8 +14,6 @@ static void write_pair(const struct command_env *env, const struct element *e,
     resp_bulk(reply, e->value.data, e->value.size);
 }
 
-/* How a reply shows the fields: the writer, the RESP values for each field, and
- * the shape in RESP3 (a map, a flat array, or an array of pairs). */
 static const struct element_form form_map = {write_pair, 2, FORM_MAP};
 static const struct element_form form_flat = {write_pair, 2, FORM_ARRAY};
 static const struct element_form form_nested = {write_pair, 2, FORM_NESTED};
@@ -47,7 +45,6 @@ void command_hset(struct command_env *env, uint32_t argc,
     for (uint32_t i = 2; i < argc; i += 2) {
         n_new += collection_put(&c, argv[i], argv[i + 1]);
     }
-    /* command_save stores the changes, and sends this keyspace notification. */
     if (!command_save(env, &c, "hset", reply)) {
         return;
     }
@@ -58,8 +55,7 @@ void command_hset(struct command_env *env, uint32_t argc,
     }
 }
 
-/* An existing field keeps its expiry. command_may_add counts the field against
- * the memory limit of the request. */
+/* An existing field keeps its expiry. */
 static bool put_and_save(struct command_env *env, struct collection *c,
                          struct bytes name, struct bytes value,
                          const char *event, struct buffer *reply)
@@ -133,7 +129,6 @@ void command_hincrby(struct command_env *env, uint32_t argc,
 bool command_check_hincrbyfloat(uint32_t argc, const struct bytes *argv,
                                 struct buffer *reply)
 {
-    /* The 80-bit long double of x86, emulated so that all nodes agree. */
     struct float80 by;
 
     (void)argc;
@@ -186,7 +181,6 @@ void command_hget(struct command_env *env, uint32_t argc,
     bool found;
 
     (void)argc;
-    /* Open a hash of which only named fields are read. */
     if (!command_open_fields(env, argv[1], &c, reply)) {
         return;
     }

@@ -39,8 +39,7 @@ static struct command_expiry expiry_of_name(struct bytes name)
                                                command_is(rest, "EXPIRETIME")};
 }
 
-/* Set at_ms and `deletes`. name is that of the command. command_accept replies
- * with the error and returns false, unless the error is NULL. */
+/* Set at_ms and `deletes`. name is that of the command. */
 static bool parse_time(const struct command_env *env,
                        const struct command_expiry *e, struct bytes name,
                        struct call *call, struct buffer *reply)
@@ -56,17 +55,14 @@ static bool parse_time(const struct command_env *env,
         return command_accept("ERR invalid expire time, must be >= 0", reply);
     }
     if (n > 0 && !e->absolute) {
-        /* If the clocks of the voters disagree, count from the latest
-         * (command_grant_ms), so that no field expires early. */
+        /* If the clocks of the voters disagree, count from the latest, so that
+         * no field expires early. */
         base = command_grant_ms(env);
     }
-    /* number_excess(a, b) is a - b, but at least 0. */
     if ((uint64_t)n <= number_excess(COLLECTION_EXPIRY_MAX, base) / unit) {
         call->at_ms = base + (uint64_t)n * unit;
         call->at_ms += call->at_ms == 0; /* which would mean no expiry */
-    } else if (env->is_of_source) {
-        /* The write is copied from the source of a migration, which may be a
-         * Valkey that accepts later times. */
+    } else if (env->is_of_source) { /* imported; Valkey accepts later times */
         call->at_ms = COLLECTION_EXPIRY_MAX;
     } else {
         (void)command_name_lower(command_find(name)->name, lower);
@@ -109,8 +105,7 @@ static bool open_plain(struct command_env *env, uint32_t argc,
 
 /* ---- changing the expiry ---- */
 
-/* Each name that gets an expiry is stored again in an index. Check that against
- * the memory limit of the request. */
+/* Each name that gets an expiry is stored again in an index. */
 static bool may_index(struct command_env *env, const struct call *call,
                       struct buffer *reply)
 {
@@ -159,8 +154,6 @@ static void change_fields(struct command_env *env, struct call *call,
     for (uint32_t i = 0; i < call->n; i++) {
         resp_integer(reply, change_field(call, call->names[i], condition));
     }
-    /* Store the changes and send the keyspace notification. If that fails, an
-     * error replaces the reply. */
     command_save_replied(env, &call->hash, event_of(call), reply, start);
 }
 
@@ -302,7 +295,6 @@ static bool parse_set(const struct command_env *env, uint32_t argc,
         } else if (fields != ANY) {
             o->fields = fields;
         } else if (option == 0 && !command_is(argv[i], "KEEPTTL")) {
-            /* resp_shown shortens an argument for an error text. */
             struct resp_shown shown = resp_shown(argv[i]);
 
             resp_errorf(reply, "ERR unknown argument: %.*s", shown.size,

@@ -1,4 +1,3 @@
-/* HyperLogLog in the dense and sparse encodings of Redis. */
 #include "node/command/hll.h"
 
 #include <math.h>
@@ -18,8 +17,6 @@ enum {
     ENCODING_SPARSE = 1,
     /* A larger value, with its header, becomes dense; the default of Redis. */
     SPARSE_SIZE_MAX = 3000,
-    /* The sparse encoding consists of runs of equal registers. These two bits
-     * mark the opcodes that Redis calls VAL and XZERO; a short run is ZERO. */
     RUN_OF_VALUE = 0x80,
     RUN_LONG = 0x40,
     RUN_VALUE_MAX = 32,
@@ -111,7 +108,6 @@ static uint32_t dense_group(struct bytes value, size_t i)
     return at[0] | (uint32_t)at[1] << 8 | (uint32_t)at[2] << 16;
 }
 
-/* Whether adding the element would change this dense value. */
 bool hll_dense_lacks(struct bytes value, struct bytes element)
 {
     uint64_t hash = hash_of(element);

@@ -35,7 +35,7 @@ static bool find(struct command_env *env, struct bytes key,
 }
 
 /* Merge the value of `item` into h; NULL stands for an absent key. Returns
- * false after writing an error reply, as command_accept does. */
+ * false after writing an error reply. */
 static bool merge(struct command_env *env, struct hll *h,
                   const struct store_item *item, struct buffer *reply)
 {
@@ -86,7 +86,6 @@ void command_effects_pfadd(uint32_t argc, const struct bytes *argv,
 {
     (void)argc;
     (void)argv;
-    /* The most that the call can add to the stored data. */
     effects->growth.bytes = HLL_DENSE_SIZE;
 }
 
@@ -174,7 +173,6 @@ void command_pfmerge(struct command_env *env, uint32_t argc,
 void command_pfdebug(struct command_env *env, uint32_t argc,
                      const struct bytes *argv, struct buffer *reply)
 {
-    /* resp_shown shortens an argument for an error text. */
     struct resp_shown shown = resp_shown(argv[1]);
     size_t start = buffer_size(reply);
     struct hll h = {{0}, false};

@@ -26,13 +26,12 @@ int level_raise(struct store *store, uint8_t level)
     }
     rc = store_set(store, STORE_SETTINGS, bytes_of(key),
                    (struct bytes){&level, 1}, STORE_STRING, 0);
-    /* The store keeps the replies to some writes, to answer their retries. From
-     * level 5 on, it leaves them out of the hash by which nodes compare their
-     * data; store_begin_replies records that. */
+    /* From level 5 on, the replies that are stored for retries are left out of
+     * the hash by which nodes compare their data. */
     if (rc == 0 && !version_of_level(level)->hashes_replies) {
         rc = store_begin_replies(store);
     }
-    /* From level 4 on, new large collections are "movable": the command MOVE
-     * need not copy their elements. */
+    /* From level 4 on, new collections use a layout in which MOVE need not copy
+     * the elements. */
     return rc == 0 ? store_begin_movable(store) : rc;
 }

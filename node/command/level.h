@@ -1,9 +1,8 @@
 /* The feature level of a cluster: the newest release whose log entries all its
  * members can apply. Level n is release 0.n; version.h lists the levels.
  *
- * The level is part of the replicated state, and only a special log entry
- * (PROPOSAL_LEVEL) raises it. node/session/upgrade.h decides when to propose
- * that entry. */
+ * The level is part of the replicated state, and only an entry of the kind
+ * PROPOSAL_LEVEL raises it. node/session/upgrade.h decides when. */
 #ifndef NODE_COMMAND_LEVEL_H
 #define NODE_COMMAND_LEVEL_H
 

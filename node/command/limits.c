@@ -1,8 +1,7 @@
 /* The limits of a request, and the errors that report them.
  *
- * "Work" is an estimate of running time (elements.h). "Processed" bytes are
- * those that a request reads or creates beyond its arguments and its reply.
- * command_limits_old applies to the log entries of releases before 0.4. */
+ * "Work" is an estimate of running time (elements.h). command_limits_old
+ * applies to the log entries of releases before 0.4. */
 #include "node/command/internal.h"
 
 enum { WORK_PER_MS = 1 << 14 };
@@ -36,7 +35,7 @@ struct command_limits command_limits_for(uint64_t request_bytes,
 }
 
 /* If the reply at `start` is an error that ends with the name of a limit, such
- * as "(limit key)", remove that suffix (the "mark"). */
+ * as "(limit key)", remove that suffix. */
 void command_unmark(struct buffer *reply, size_t start)
 {
     struct bytes error = bytes_after(buffer_bytes(reply), start);

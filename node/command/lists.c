@@ -16,8 +16,7 @@ static bool is_end(struct bytes text)
     return command_is(text, "LEFT") || command_is(text, "RIGHT");
 }
 
-/* The rank (position from the left, from 0) of the leftmost of the n elements
- * at this end of the list. */
+/* The position of the leftmost of the n elements at this end of the list. */
 static uint64_t rank_at(const struct collection *c, enum lists_end end,
                         uint64_t n)
 {
@@ -44,14 +43,12 @@ static void push(struct command_env *env, bool may_create, uint32_t argc,
         resp_integer(reply, 0);
         return;
     }
-    /* Count the new elements against the memory limit of the request. */
     if (!command_may_add_arguments(env, argc - 2, 2, argc, argv, reply)) {
         return;
     }
     for (uint32_t i = 2; i < argc; i++) {
         collection_insert(&c, rank_at(&c, end, 0), argv[i]);
     }
-    /* command_save stores the changes, and sends this keyspace notification. */
     if (command_save(env, &c, push_events[end], reply)) {
         resp_integer(reply, (int64_t)c.count);
     }
@@ -87,8 +84,6 @@ static void pop_from(struct command_env *env, struct collection *c,
                    : command_reply_range(env, c, rank, n, end == LISTS_RIGHT,
                                          &element_form_value, reply, start)) {
         command_remove_range(env, c, rank_at(c, end, n), n);
-        /* Store the changes and send the keyspace notification. If that fails,
-         * an error replaces the reply. */
         command_save_replied(env, c, pop_events[end], reply, start);
     }
 }
@@ -148,7 +143,6 @@ void command_lmpop(struct command_env *env, uint32_t argc,
     struct pop pop;
 
     if (pop_parse(STORE_LIST, argc, argv, &pop, reply)) {
-        /* Pop from the first of the keys that exists. */
         pop_first(env, &pop, reply);
     }
 }
@@ -198,8 +192,6 @@ bool command_check_lmove(uint32_t argc, const struct bytes *argv,
                          struct buffer *reply)
 {
     (void)argc;
-    /* command_accept replies with the error and returns false, unless the error
-     * is NULL. */
     return command_accept(
         is_end(argv[3]) && is_end(argv[4]) ? NULL : command_error_syntax,
         reply);

@@ -15,8 +15,8 @@ void command_llen(struct command_env *env, uint32_t argc,
     command_reply_count(env, argv[1], STORE_LIST, reply);
 }
 
-/* Convert an index, which counts from the end if negative, into a rank: a
- * position from 0. Returns false if the list has no such element. */
+/* Convert an index, which counts from the end if negative, into a position.
+ * Returns false if the list has no such element. */
 static bool find_rank(const struct collection *c, int64_t index, uint64_t *rank)
 {
     *rank = (uint64_t)index + (index < 0 ? c->count : 0);
@@ -59,8 +59,6 @@ void command_lset(struct command_env *env, uint32_t argc,
                    c.count == 0 ? "ERR no such key" : "ERR index out of range");
     } else if (command_may_add(env, 1, argv[3].size, reply)) {
         collection_replace(&c, rank, argv[3]);
-        /* command_save stores the changes, and sends this keyspace
-         * notification. */
         if (command_save(env, &c, "lset", reply)) {
             resp_simple(reply, "OK");
         }
@@ -340,8 +338,7 @@ static bool parse_search(uint32_t argc, const struct bytes *argv,
     return valid;
 }
 
-/* With COUNT, the reply can have an index for each element, so it may be as
- * large as the key's whole value (COMMAND_REPLY_VALUES). */
+/* With COUNT, the reply can have an index for each element. */
 void command_effects_lpos(uint32_t argc, const struct bytes *argv,
                           struct command_effects *effects)
 {
@@ -385,7 +382,6 @@ void command_lpos(struct command_env *env, uint32_t argc,
         }
     }
     if (s.count >= 0) {
-        /* Insert the array header before the n indexes. */
         command_insert_head(env, &element_form_value, n, reply, start);
     } else if (n == 0) {
         resp_null(reply);

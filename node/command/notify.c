@@ -71,8 +71,7 @@ void notify_expired(const struct command_env *env, struct bytes key,
     }
 }
 
-/* ---- the setting: the flags as u32, in the internal database of replicated
- * settings (STORE_SETTINGS) ---- */
+/* ---- the setting: an item of STORE_SETTINGS, with the flags as u32 ---- */
 
 unsigned notify_setting(struct store *store)
 {
@@ -127,8 +126,8 @@ bool notify_check(struct bytes text, struct buffer *reply)
     return true;
 }
 
-/* Before a call runs, set is_new if releases before 0.3 cannot apply it, so
- * that it needs a log entry of at least format version 2. */
+/* Mark the calls that need a log entry of at least format version 2
+ * (is_new). */
 void command_effects_config(uint32_t argc, const struct bytes *argv,
                             struct command_effects *effects)
 {
@@ -136,8 +135,7 @@ void command_effects_config(uint32_t argc, const struct bytes *argv,
 }
 
 /* Run CONFIG SET notify-keyspace-events, which is stored through the log. The
- * daemon executes all other forms of CONFIG. command_stored turns a failure of
- * the store into an error reply. */
+ * daemon executes all other forms of CONFIG. */
 void command_config(struct command_env *env, uint32_t argc,
                     const struct bytes *argv, struct buffer *reply)
 {

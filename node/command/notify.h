@@ -68,8 +68,8 @@ struct notify_probe {
     bool has_notified;
 };
 
-/* Return the command_env.events for commands other than PUBLISH and SPUBLISH;
- * NULL if notifications are off. The result points into the probe. */
+/* Return the command_env.events for commands without COMMAND_PUBLISHES; NULL if
+ * notifications are off. The result points into the probe. */
 const struct command_events *notify_probe_init(struct notify_probe *probe,
                                                struct store *store);
 

@@ -66,7 +66,6 @@ int once_delete_all(struct store *store, struct bytes user)
         item = NULL;
         /* Let a long deletion pause for heartbeats. */
         store_pace(store, 2 * STORE_WORK_SEARCH);
-        /* STORE_TOKENS is the internal database of tokens and their replies. */
         store_visit_prefix(store, STORE_TOKENS, prefix, none, take_first,
                            &item);
         if (item != NULL) {
@@ -77,8 +76,7 @@ int once_delete_all(struct store *store, struct bytes user)
 }
 
 /* Report the keys of the wrapped command as the keys of ONCE, for COMMAND
- * GETKEYS. The "effects" are what is known about a call before it runs; `first`
- * and `second` are the indexes in argv of its first two keys. */
+ * GETKEYS. */
 void command_effects_once(uint32_t argc, const struct bytes *argv,
                           struct command_effects *effects)
 {

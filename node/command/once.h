@@ -27,12 +27,11 @@ struct once_call {
 /* False after writing an error reply. */
 bool once_parse(uint32_t argc, const struct bytes *argv, struct once_call *out,
                 struct buffer *reply);
-/* Build the key under which a user's token is stored in the internal database
- * STORE_TOKENS. The result points into `space`. */
+/* Build the key under which a user's token is stored in STORE_TOKENS. The
+ * result points into `space`. */
 struct bytes once_key(struct bytes user, struct bytes token,
                       uint8_t space[ONCE_KEY_MAX]);
-/* Delete the tokens of a user. May pause, so that the node can send Raft
- * heartbeats. Errors: ERR_NOMEM. */
+/* Delete the tokens of a user. May pause for heartbeats. Errors: ERR_NOMEM. */
 int once_delete_all(struct store *store, struct bytes user);
 
 #endif

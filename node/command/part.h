@@ -35,7 +35,7 @@ static inline bool part_applies(const struct command_env *env)
  * not fit. The first element always fits. */
 static inline bool part_take(struct part *p, uint64_t bytes)
 {
-    bytes += STORE_ELEMENT_BYTES; /* the fixed overhead of a stored element */
+    bytes += STORE_ELEMENT_BYTES;
     if (p->has_element && bytes > p->bytes_left) {
         return false;
     }

@@ -30,8 +30,6 @@ bool pop_parse(uint8_t type, uint32_t argc, const struct bytes *argv,
         }
     }
     pop->count = (uint64_t)count;
-    /* command_accept replies with the error and returns false, unless the error
-     * is NULL. */
     return command_accept(at + 1 < argc ? command_error_syntax : NULL, reply);
 }
 

@@ -1,4 +1,4 @@
-/* Random elements. They are chosen by position (rank), with the random number
+/* Random elements. They are chosen by position, with the random number
  * generator in struct command_env, so all nodes choose the same elements.
  *
  * "Work" is an estimate of running time, which is limited for each request
@@ -44,8 +44,7 @@ static int compare_ranks(const void *a, const void *b, void *store)
     return x < y ? -1 : x > y;
 }
 
-/* Choose n different ranks below `count`, in ascending order, with Floyd's
- * algorithm: Bentley, "A Sample of Brilliance", CACM 30(9). */
+/* Floyd's algorithm: Bentley, "A Sample of Brilliance", CACM 30(9). */
 uint64_t *command_sample(struct command_env *env, uint64_t count, uint64_t n,
                          struct buffer *reply)
 {
@@ -115,9 +114,6 @@ static struct element element_at(struct command_env *env,
     return all[rank];
 }
 
-/* Reply with the elements at these ranks; if `ranks` is NULL, with n random
- * ones. `form` says how the reply shows an element, such as with its score, and
- * command_shown_work is the work of writing it so. */
 bool command_reply_ranks(struct command_env *env, const struct collection *c,
                          const uint64_t *ranks, uint64_t n,
                          const struct element_form *form, struct buffer *reply)
@@ -223,7 +219,6 @@ void command_reply_random(struct command_env *env, uint8_t type,
     }
 }
 
-/* The count in argv[2], if any, is the number of elements in the reply. */
 void command_effects_counted(uint32_t argc, const struct bytes *argv,
                              struct command_effects *effects)
 {

@@ -10,7 +10,6 @@ struct writer {
     struct buffer value;
     struct bytes key; /* of that value */
     bool has_key;     /* the key is already written */
-    /* The value may be written out before it is completely encoded. */
     bool is_in_pieces;
     uint64_t crc, n_keys[STORE_DATABASES];
     unsigned db, version;
@@ -39,7 +38,6 @@ static bool open_key(struct writer *w, const struct store_item *item,
                      bool is_counting, struct collection *c)
 {
     const struct rdb_save *s = w->s;
-    /* When the key or its last field expires; 0: never. */
     uint64_t end_ms = store_item_end_ms(item);
     bool is_wanted = end_ms == 0 || end_ms > s->clock_ms;
 
@@ -61,9 +59,6 @@ static bool count_key(void *ctx, struct store_item *item)
     struct collection c;
 
     if (open_key(w, item, true, &c)) {
-        /* dumped_export encodes a collection as DUMP does; with NULL, it only
-         * returns the RDB version that is needed. `fields` says how to encode
-         * the expiry of hash fields. */
         unsigned version = dumped_export(&c, w->s->fields, NULL);
 
         w->version = version > w->version ? version : w->version;
@@ -113,7 +108,6 @@ static void put_collection(struct writer *w, const struct collection *c)
     w->is_in_pieces = c->type != STORE_STREAM;
     (void)dumped_export(c, w->s->fields, &w->value);
     w->is_in_pieces = false;
-    /* The store reports whether reading the collection ran out of memory. */
     w->value.failed |= store_take_failure(w->s->store);
     put_piece(w);
 }

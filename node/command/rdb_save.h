@@ -1,7 +1,7 @@
 /* Encodes the keys of a store as an RDB file. Values are encoded as by DUMP,
  * and the file gets the oldest version that has these encodings. Unlike a file
- * of Redis, it has no auxiliary fields; the launcher that replaces redis-server
- * (dropin/volume.h) recognizes it by that.
+ * of Redis, it has no auxiliary fields; dropin/volume.h uses that to recognize
+ * it.
  *
  * Needs memory for the largest stream; other values are written in pieces.
  * Thread: that of the store. */
@@ -15,8 +15,6 @@ struct rdb_save {
     struct store *store;
     /* Keys and fields that have expired by then are left out. */
     uint64_t clock_ms;
-    /* How the expiry of hash fields is written: as by Redis, as by Valkey, or
-     * not at all. */
     enum dumped_fields fields;
     void *ctx;
     /* Takes the next bytes, borrowed. size may be 0 during long work. */

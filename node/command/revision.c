@@ -33,7 +33,6 @@ static bool use_revisions(struct command_env *env, struct buffer *reply)
                           "retry");
         return false;
     }
-    /* command_stored turns a failure of the store into an error reply. */
     return command_stored(env, store_begin_revisions(env->store, env->now_ms),
                           reply);
 }

@@ -16,8 +16,6 @@ bool revision_check(struct bytes text, struct buffer *reply);
 bool revision_compare(struct command_env *env, struct bytes key,
                       struct bytes text, bool *is_equal, struct buffer *reply);
 
-/* CHANGES prefix AFTER revision [COUNT n] [BLOCK ms] [WITHVALUES], which lists
- * the changes of the keys that begin with the prefix. */
 struct changes_call {
     struct bytes prefix; /* borrowed */
     uint64_t after, count;

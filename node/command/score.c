@@ -54,8 +54,6 @@ double score_decode(const uint8_t number[SCORE_SIZE])
 
 /* ---- text ---- */
 
-/* is_bound: the text is the minimum or maximum of a range, for which Redis
- * accepts more forms. */
 static bool parse(struct bytes text, bool is_bound, double *out)
 {
     char copy[SCORE_INPUT_MAX], *end;
@@ -121,7 +119,6 @@ struct bytes score_format(double score, char text[SCORE_TEXT_MAX])
 
 uint64_t score_parse_work(struct bytes text)
 {
-    /* Each text costs WORK_SHORT, plus one unit for every 4 characters. */
     enum { WORK_SHORT = 8, DIGITS_OF_UNIT = 4 };
 
     return WORK_SHORT +

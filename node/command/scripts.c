@@ -29,7 +29,6 @@ static void find_keys(uint32_t argc, const struct bytes *argv, uint8_t access,
     int64_t n;
 
     if (number_parse(argv[2], &n) && n > 0 && n <= (int64_t)argc - 3) {
-        /* n keys: at the indexes 3 and 4 of argv, and on in steps of 1. */
         effects->keys =
             (struct command_keys){(uint32_t)n, 3, 4, 1, access, access};
     }

@@ -17,8 +17,6 @@ static bool add(struct collection *c, struct bytes name)
            collection_put(c, name, (struct bytes){NULL, 0});
 }
 
-/* command_may_add* counts new elements against the memory limit of the
- * request. */
 void command_sadd(struct command_env *env, uint32_t argc,
                   const struct bytes *argv, struct buffer *reply)
 {
@@ -32,7 +30,6 @@ void command_sadd(struct command_env *env, uint32_t argc,
     for (uint32_t i = 2; i < argc; i++) {
         n_new += add(&c, argv[i]);
     }
-    /* command_save stores the changes, and sends this keyspace notification. */
     if (command_save(env, &c, "sadd", reply)) {
         resp_integer(reply, n_new);
     }
@@ -64,21 +61,17 @@ void command_smove(struct command_env *env, uint32_t argc,
         resp_integer(reply, 1);
         (void)collection_remove(&from, argv[3]);
         (void)add(&to, argv[3]);
-        /* Store the changes and send the keyspace notification. If that fails,
-         * an error replaces the reply. */
         command_save_replied(env, &from, "srem", reply, start);
         command_save_replied(env, &to, "sadd", reply, start);
     }
 }
 
 /* Reply with n random members, where n is less than the size of the set. Remove
- * them only if the reply is within the limits. element_form_member makes the
- * reply a set in RESP3. */
+ * them only if the reply is within the limits. */
 static void pop_some(struct command_env *env, struct collection *c, uint64_t n,
                      struct buffer *reply)
 {
     size_t start = buffer_size(reply);
-    /* Choose n different random positions, in ascending order. */
     uint64_t *ranks = command_sample(env, c->count, n, reply);
 
     if (ranks != NULL &&

@@ -41,7 +41,6 @@ struct combination {
     bool failed; /* the reply is an error */
 };
 
-/* Count work, and check the limits on work and on the size of the reply. */
 static bool take_work(struct combination *k, uint64_t work)
 {
     k->failed =
@@ -52,8 +51,7 @@ static bool take_work(struct combination *k, uint64_t work)
 /* ---- members that were seen ---- */
 
 /* The work of adding one member to the table `seen`. In a log entry the cost is
- * higher than in a read outside the log (is_unlogged), so that COMMAND_WORK_MAX
- * also limits the table to 48 MiB. */
+ * higher, so that COMMAND_WORK_MAX also limits the table to 48 MiB. */
 static uint64_t seen_work(const struct command_env *env)
 {
     return env->is_unlogged ? 3 * COMMAND_WORK_VISIT : COMMAND_WORK_SEARCH;
@@ -308,7 +306,6 @@ void command_sinter(struct command_env *env, uint32_t argc,
 
     combine(&k, argv + 1, argc - 1);
     if (!k.failed) {
-        /* Insert the header of the reply before its members. */
         command_insert_head(env, &element_form_member, k.n_found, reply,
                             k.start);
     }
@@ -331,8 +328,6 @@ void command_sinterstore(struct command_env *env, uint32_t argc,
     if (k.failed) {
         collection_discard(&k.result);
     } else {
-        /* Store the result, send this keyspace notification, and reply with the
-         * number of elements. */
         command_save_result(env, &k.result, events[k.operation], reply);
     }
 }
@@ -340,7 +335,6 @@ void command_sinterstore(struct command_env *env, uint32_t argc,
 void command_effects_sintercard(uint32_t argc, const struct bytes *argv,
                                 struct command_effects *effects)
 {
-    /* The keys follow their number, which is in argv[1]. */
     command_counted_keys(argc, argv, 1, COMMAND_ACCESS_READ, effects);
 }
 

@@ -28,7 +28,7 @@ struct entry {
      * nothing. */
     struct bytes text;
     double number;
-    uint64_t rank; /* the position before sorting; breaks ties */
+    uint64_t rank;
 };
 
 struct sort {
@@ -94,7 +94,6 @@ void command_effects_sort(uint32_t argc, const struct bytes *argv,
     struct options o;
     bool is_valid = parse(argc, argv, &o, NULL) == NULL;
 
-    /* The result is stored in the key at this index; with 0, it is returned. */
     command_optional_destination(is_valid ? o.store : 0, effects);
     effects->n_patterns = o.n_gets + (o.by != 0 && !o.keeps_order);
     effects->reads_any_key = o.reads_any_key;
@@ -134,9 +133,7 @@ static struct bytes read_key(struct command_env *env, struct bytes key,
     struct bytes value = {NULL, 0};
     struct collection hash;
 
-    /* command_lookup counts keyspace hits and misses only in a command that
-     * just reads (is_reading). Count them also with STORE. */
-    env->n_hits += !env->is_reading && item != NULL;
+    env->n_hits += !env->is_reading && item != NULL; /* also with STORE */
     env->n_misses += !env->is_reading && item == NULL;
     if (item == NULL ||
         store_item_kind(item) != (field.size > 0 ? STORE_HASH : STORE_STRING)) {
@@ -220,8 +217,7 @@ static bool parse_number(struct bytes text, double *number)
 }
 
 /* Find the text or number by which an entry is sorted, and count the work of
- * comparing it n_rounds times. command_accept writes its error and returns
- * false. */
+ * comparing it n_rounds times. */
 static bool weigh(struct sort *s, struct entry *e, uint64_t n_rounds)
 {
     const struct options *o = &s->options;
@@ -386,8 +382,6 @@ static void store_values(struct sort *s, const struct entry *entries,
                    sizeof value);
             collection_insert(&list, list.count, present(value));
         }
-        /* Store the result, send this keyspace notification, and reply with the
-         * number of elements. */
         command_save_result(env, &list, "sortstore", s->reply);
     }
     buffer_close(&values);

@@ -19,12 +19,8 @@ enum { FIXED_BYTES = 2 + 3 * 8, VARINT_BYTES_MAX = 10, SHOWN_KEY_MAX = 160 };
 enum { SHA_TEXT_SIZE = 40 };
 
 struct source {
-    /* Copying: the initial copy runs. Following: it is complete, and the writes
-     * of the source are applied. Open: clients may write. Done: one has.
-     * Aborting: the move is canceled, but its keys remain. Restoring: a backup
-     * is loaded into the running cluster. */
     enum store_source phase;
-    bool was_open; /* clients have been allowed to write */
+    bool was_open;
     /* The stored state remains after a restore, so that late calls of its
      * program are recognized. */
     bool is_restore;
@@ -42,8 +38,7 @@ struct source {
 struct call {
     uint64_t numbers[4], now_ms;
     struct bytes text;
-    /* IMPORT RELEASE may change the phase from "aborting" to "open". True in
-     * log entries of release 0.5 (LEVEL_5) or later. */
+    /* RELEASE may end "aborting"; in entries of release 0.5 on. */
     bool releases_aborting;
 };
 
@@ -167,7 +162,6 @@ static bool is_following(const struct source *s)
     return s->phase == STORE_SOURCE_FOLLOWING && s->failure.size == 0;
 }
 
-/* IMPORT BEGIN run new-run: delete an earlier copy, and start a new one. */
 static const char *begin(struct store *store, struct source *s,
                          const struct call *call)
 {
@@ -194,8 +188,6 @@ static const char *begin(struct store *store, struct source *s,
     return NULL;
 }
 
-/* The keys of tokens begin with the length of a user name. Other keys of the
- * internal database STORE_TOKENS begin with a higher byte. */
 bool source_is_token(struct bytes key)
 {
     return key.size > 0 && key.data[0] <= USER_NAME_MAX;
@@ -219,8 +211,6 @@ static const char *discard(struct store *store)
     return NULL;
 }
 
-/* IMPORT RESTORE run new-run keys ms: begin to load a backup. store_is_copy is
- * true in the phases copying, following, aborting and restoring. */
 static const char *restore(struct store *store, struct source *s,
                            const struct call *call)
 {
@@ -253,7 +243,6 @@ static const char *restore(struct store *store, struct source *s,
     return is_repeated ? discard(store) : NULL;
 }
 
-/* IMPORT CLAIM run new-run: take the move over from another program. */
 static const char *claim(struct store *store, struct source *s,
                          const struct call *call)
 {
@@ -304,8 +293,6 @@ static const char *fail(struct store *store, struct source *s,
     return NULL;
 }
 
-/* IMPORT STOP finisher new-finisher undo: record which program stops the writes
- * to the source, and how to undo that. */
 static const char *stop(struct store *store, struct source *s,
                         const struct call *call)
 {
@@ -319,7 +306,6 @@ static const char *stop(struct store *store, struct source *s,
     return NULL;
 }
 
-/* IMPORT RELEASE: let clients write, whichever program runs the move. */
 static const char *release(struct store *store, struct source *s,
                            const struct call *call)
 {
@@ -431,8 +417,7 @@ static bool is_keep(uint32_t argc, const struct bytes *argv)
     return argc == 6 && command_is(argv[1], "KEEP");
 }
 
-/* IMPORT KEEP: store a script or a token from a backup. It is valid only inside
- * a batch (is_of_source). */
+/* IMPORT KEEP: store a script or a token from a backup. */
 static void keep(struct command_env *env, const struct bytes *argv,
                  struct buffer *reply)
 {
@@ -495,9 +480,6 @@ void command_import(struct command_env *env, uint32_t argc,
 
 /* ---- other commands ---- */
 
-/* Whether the phase lets a command run. Of the flags, COMMAND_IMPORTS marks
- * IMPORT, and COMMAND_MAY_REPLICATE marks a logged command that changes no key
- * itself, such as EVAL. */
 bool source_admit(const struct command *c, struct command_env *env,
                   uint32_t argc, const struct bytes *argv, struct buffer *reply)
 {
@@ -577,8 +559,6 @@ static bool run_next(struct byte_reader *r, struct command_env *env,
                           "command, and with AT");
         return false;
     }
-    /* The leader sets `runner` when it runs a request tentatively, before
-     * logging it. */
     (env->runner != NULL ? env->runner : command_run)(*c, env, *argc, argv,
                                                       reply);
     if (reply->failed && env->error == 0) {
@@ -610,7 +590,6 @@ void source_run_batch(const struct transaction *t, struct command_env *env,
         env->events = NULL; /* subscribers see no part of a restore either */
     }
     while (env->is_of_source && ok && c != NULL) {
-        /* Allow a pause for heartbeats before each command. */
         store_pace(env->store, STORE_WORK_PACE);
         ok = run_next(&r, env, &c, &argc, argv, reply);
     }

@@ -61,18 +61,18 @@ enum source_field {
     SOURCE_RUN,
     SOURCE_STEP,
     SOURCE_FINISHER,
-    SOURCE_WAS_OPEN, /* whether clients have been allowed to write */
-    SOURCE_KEYS,     /* the number of keys in all databases */
-    SOURCE_POSITION, /* how far the source is copied */
-    SOURCE_UNDO,     /* how to reopen the source to its clients */
+    SOURCE_WAS_OPEN,
+    SOURCE_KEYS, /* the number of keys in all databases */
+    SOURCE_POSITION,
+    SOURCE_UNDO,
     SOURCE_FAILURE,
     SOURCE_FIELDS
 };
 
 const char *source_phase_name(enum store_source phase);
-/* Whether a key of the internal database STORE_TOKENS is a token: the id under
- * which the command ONCE, which runs a write at most once, stores the reply.
- * Its other keys belong to the sessions of failover proxies (stamp.h). */
+/* Whether a key of STORE_TOKENS is a token (the id under which ONCE stores a
+ * reply for retries), and not part of the session of a gateway proxy
+ * (stamp.h). */
 bool source_is_token(struct bytes key);
 
 /* Whether a command with COMMAND_READ or COMMAND_WRITE may run in the current
@@ -81,9 +81,9 @@ bool source_is_token(struct bytes key);
 bool source_admit(const struct command *c, struct command_env *env,
                   uint32_t argc, const struct bytes *argv,
                   struct buffer *reply);
-/* Like transaction_run, for a batch (a transaction that has IMPORT). The reply
- * is OK or an error. A command that fails ends the batch, and is recorded as
- * the `failure` of the move. */
+/* Like transaction_run, for a batch (a transaction with COMMAND_IMPORTS). The
+ * reply is OK or an error. A command that fails ends the batch, and is recorded
+ * as the `failure` of the move. */
 void source_run_batch(const struct transaction *t, struct command_env *env,
                       struct bytes *argv, struct buffer *reply);
 

@@ -14,9 +14,8 @@
 #include "util/err.h"
 
 /* A "mark" is the first byte of a key, which says whether the item is a session
- * or a slot. The internal database STORE_TOKENS also holds the replies of ONCE,
- * the command that runs a write at most once. Their keys begin with the length
- * of a user name. */
+ * or a slot. STORE_TOKENS also holds the keys of ONCE, which begin with the
+ * length of a user name. */
 enum { MARK_SESSION = 0xff, MARK_SLOT = 0xfe, KEY_MAX = 11, PREFIX_SIZE = 9 };
 
 typedef char
@@ -42,9 +41,6 @@ void stamp_encode(const struct stamp *stamp, struct byte_writer *w)
     byte_put_u8(w, stamp->flags);
 }
 
-/* The flags are STAMP_LAST (the client sends no further write before the
- * reply), STAMP_BRIEF (store only a small reply) and STAMP_UNDECLARED (a script
- * may have read keys that it did not declare). */
 bool stamp_decode(struct byte_reader *r, struct stamp *out)
 {
     uint64_t session = byte_get_u64(r);
@@ -60,8 +56,6 @@ bool stamp_decode(struct byte_reader *r, struct stamp *out)
            flags <= (STAMP_LAST | STAMP_BRIEF | STAMP_UNDECLARED);
 }
 
-/* A "change" opens, renews or closes a session. Its argument is the user, a
- * bitmap of the slots to keep, or empty. */
 bool stamp_change_is_valid(const struct stamp_change *change)
 {
     size_t size = change->argument.size;
@@ -84,8 +78,7 @@ static struct bytes key_of(uint8_t mark, uint64_t session, unsigned slot,
     return (struct bytes){space, mark == MARK_SLOT ? KEY_MAX : PREFIX_SIZE};
 }
 
-/* The value of an item is a u64 and a text: the epoch and the user for a
- * session, or the sequence number and the reply for a slot. */
+/* The value of an item is a u64 and a text; see stamp.h. */
 static uint64_t number_in(const struct store_item *item)
 {
     struct byte_reader r =
@@ -276,8 +269,6 @@ void stamp_keep(const struct stamp *stamp, struct command_env *env,
         return;
     }
     expire_ms = store_item_expire_ms(session);
-    /* The item's type says whether the reply counts in the hash by which nodes
-     * compare their data. */
     put_item(env, key_of(MARK_SLOT, stamp->session, stamp->slot, space),
              command_reply_type(env), stamp->sequence, reply, expire_ms);
     if ((stamp->flags & STAMP_UNDECLARED) != 0) {
@@ -365,8 +356,8 @@ static void renew_slots(const struct stamp *stamp,
 void stamp_change(const struct stamp *stamp, const struct stamp_change *change,
                   struct command_env *env, struct buffer *reply)
 {
-    /* If the clocks of the voters disagree, count from the latest
-     * (command_grant_ms), so that no session expires early. */
+    /* If the clocks of the voters disagree, count from the latest, so that no
+     * session expires early. */
     uint64_t expire_ms = command_grant_ms(env) + STAMP_KEEP_MS;
     uint8_t space[KEY_MAX];
     struct bytes key = key_of(MARK_SESSION, stamp->session, 0, space);

@@ -8,9 +8,8 @@
  * failover, the gateway raises the epoch. From then on no earlier try can run,
  * and the slots show which have run.
  *
- * The items share the internal database STORE_TOKENS with those of ONCE, the
- * command that runs a write at most once; its keys never begin with 0xfe or
- * 0xff. A session and its slots expire together.
+ * The items share the internal database STORE_TOKENS with the keys of ONCE,
+ * which never begin with 0xfe or 0xff. A session and its slots expire together.
  *   0xff | u64 session              u64 epoch | name of the user who opened it
  *   0xfe | u64 session | u16 slot   u64 sequence number | reply
  * A write with STAMP_UNDECLARED also stores its sequence number, without a
@@ -46,10 +45,9 @@ enum {
 
 enum stamp_flag {
     /* The client sends no further write before the reply. So the write can be
-     * repeated if it changes nothing, and then needs no slot and no log
-     * entry. */
+     * repeated if it changes nothing, and then needs no slot and no entry. */
     STAMP_LAST = 1,
-    /* Memory is short: store the error -UNKNOWN instead of a reply above
+    /* Memory is short: store -UNKNOWN instead of a reply above
      * STAMP_BRIEF_BYTES. */
     STAMP_BRIEF = 2,
     /* The client may cache the reply, which may depend on keys that a script

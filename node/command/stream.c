@@ -98,8 +98,6 @@ name_of_text(struct name *name, const struct stream_group *g, struct bytes text)
     return bytes_in(name);
 }
 
-/* Build the name of the element (TAG_NAME) that maps the number of a consumer
- * to the consumer's name. */
 static struct bytes name_of_number(struct name *name,
                                    const struct stream_group *g,
                                    uint64_t consumer)
@@ -155,8 +153,6 @@ static struct bytes written(const struct byte_writer *w, const uint8_t *start)
 
 /* ---- the last id and the counters of a stream ---- */
 
-/* The collection keeps these in its "state": HEAD_STATE_SIZE bytes next to its
- * elements. */
 void stream_load(struct stream *s)
 {
     struct byte_reader r =
@@ -200,8 +196,8 @@ static struct stream_range between(uint64_t rank, uint64_t end, bool by_owner)
     return (struct stream_range){rank, end > rank ? end - rank : 0, by_owner};
 }
 
-/* The rank (position, from 0) of the first element whose id is at least `id`
- * or, with `after`, above `id`. */
+/* The rank of the first element whose id is at least `id` or, with `after`,
+ * above `id`. */
 static uint64_t rank_of_id(const struct stream *s, const struct stream_group *g,
                            uint64_t consumer, struct stream_id id, bool after)
 {
@@ -215,8 +211,6 @@ static uint64_t rank_of_id(const struct stream *s, const struct stream_group *g,
     if (consumer == 0) {
         return collection_rank_of_name(&s->c, bytes_in(&name));
     }
-    /* Encode the consumer's number in big-endian, and search the index of
-     * pending entries by owner. */
     place_put_number(owner, consumer);
     return collection_rank_of_number(&s->c, owner, bytes_in(&name));
 }
@@ -643,8 +637,6 @@ static void decode_pending(struct stream_id id, struct bytes value,
     out->n_deliveries = byte_get_varint(&r);
 }
 
-/* An iterator over the index by owner (by_number) returns no complete value, so
- * the value is looked up. */
 bool stream_next_pending(struct stream_iter *it, struct stream_pending *out)
 {
     struct element e;

@@ -1,5 +1,4 @@
-/* How a stream is stored in a collection (a key's elements, sorted by name),
- * and functions to read and build it.
+/* How a stream is stored in a collection, and functions to read and build it.
  *
  * element    name              value
  * entry      'e' id            varint n | n * (text field, text value), or
@@ -66,8 +65,8 @@ struct stream {
     /* The last number given to a group or consumer; numbers are never
      * reused. */
     uint64_t last_number;
-    bool has_read_shared; /* `shared` has a copy of the shared fields */
-    size_t shared_size;   /* 0: there are no shared fields */
+    bool has_read_shared;
+    size_t shared_size; /* 0: there are no shared fields */
     uint8_t shared[STREAM_SHARED_MAX];
 };
 
@@ -113,7 +112,7 @@ int stream_save(struct stream *s);
 /* ---- ranges: found in O(log n), and valid until the next change ---- */
 
 struct stream_range {
-    uint64_t rank, n; /* n elements, from the position `rank` on */
+    uint64_t rank, n;
     /* `rank` counts in the index of pending entries by consumer. */
     bool by_owner;
 };

@@ -65,8 +65,7 @@ static uint64_t reply_claimed(const struct command_env *env, struct claim *c,
 }
 
 /* Count an entry against the size that one reply may have (part.h). Returns
- * false if it does not fit. A skipped entry takes no space. Log entries from
- * before release 0.4 have no such limit (part_applies). */
+ * false if it does not fit. A skipped entry takes no space. */
 static bool part_has_space(const struct command_env *env, struct claim *c,
                            struct stream_id id, enum verdict verdict)
 {
@@ -85,8 +84,6 @@ static void apply(const struct command_env *env, struct claim *c,
         return;
     }
     if (!c->has_claimed) {
-        /* Create the consumer if it is new, and update its seen and active
-         * times. */
         stream_touch_consumer(env, &c->s, &c->group, &c->consumer, true);
         c->has_claimed = true;
     }
@@ -175,7 +172,6 @@ static bool parse_claim(const struct command_env *env, uint32_t argc,
         } else if (has_next && command_is(word, "LASTID")) {
             ok = stream_parse_id(argv[++i], &c->last_id, reply);
         } else {
-            /* resp_shown shortens an argument for an error text. */
             struct resp_shown shown = resp_shown(word);
             resp_errorf(reply, "ERR Unrecognized XCLAIM option '%.*s'",
                         shown.size, shown.text);
@@ -255,7 +251,6 @@ void command_xclaim(struct command_env *env, uint32_t argc,
         }
         apply(env, &c, &p, verdict);
     }
-    /* Insert the array header before the n entries. */
     stream_reply_head(start, n, false, reply);
     (void)command_save_stream(env, &c.s, reply);
 }
@@ -396,7 +391,7 @@ void command_xautoclaim(struct command_env *env, uint32_t argc,
         return;
     }
     /* Apply the verdicts. Each pending entry is found by its id, because every
-     * change can shift the positions (ranks). */
+     * change can shift the ranks. */
     for (uint64_t left = n[CLAIM] + n[DROP];
          left > 0 && pending_from(&c, a.first, &p);) {
         enum verdict verdict = judge(env, &c, &p);

@@ -134,7 +134,6 @@ bool command_open_group(struct command_env *env, struct bytes key,
                         struct bytes name, const char *suffix, struct stream *s,
                         struct stream_group *g, struct buffer *reply)
 {
-    /* resp_shown shortens an argument for an error text. */
     struct resp_shown k = resp_shown(key), n = resp_shown(name);
 
     if (!command_open_stream(env, key, s, reply)) {
@@ -194,16 +193,11 @@ void stream_touch_consumer(const struct command_env *env, struct stream *s,
 
 int64_t stream_idle_ms(const struct command_env *env, uint64_t since_ms)
 {
-    /* The time of the log entry or, in a read, the leader's clock if that is
-     * later. */
     uint64_t now_ms = command_present_ms(env);
 
     return now_ms > since_ms ? (int64_t)(now_ms - since_ms) : 0;
 }
 
-/* How many entries were ever added up to and including `id`, which Redis calls
- * entries-read. n_known is the caller's own count; it is returned unless it is
- * unknown or XDEL has left a gap from `id` on. */
 int64_t stream_count_through(const struct stream *s, struct stream_id first_id,
                              struct stream_id id, int64_t n_known)
 {
@@ -320,8 +314,6 @@ bool stream_reply_entries(struct command_env *env, struct stream *s,
     return fits;
 }
 
-/* Insert the header of an array or map before its n elements, which begin at
- * the offset `at`. */
 void stream_reply_head(size_t at, uint64_t n, bool is_map, struct buffer *reply)
 {
     uint8_t head[NUMBER_TEXT_MAX + 3];
@@ -339,7 +331,6 @@ void stream_reply_head(size_t at, uint64_t n, bool is_map, struct buffer *reply)
     memcpy(data + at, head, size);
 }
 
-/* Remove the reply from `start` up to the error that begins at `at`. */
 void stream_reply_only_error(size_t start, size_t at, struct buffer *reply)
 {
     size_t size = buffer_size(reply) - at;

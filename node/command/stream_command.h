@@ -35,8 +35,8 @@ bool stream_id_advance(struct stream_id *id);
 
 /* ---- streams and groups ---- */
 
-/* Open the stream at a key, which is empty if the key is absent; store its
- * changes. Neither sends keyspace notifications. */
+/* Like command_open and command_save, but they send no keyspace
+ * notifications. */
 bool command_open_stream(struct command_env *env, struct bytes key,
                          struct stream *s, struct buffer *reply);
 bool command_save_stream(struct command_env *env, struct stream *s,
@@ -50,7 +50,7 @@ bool command_open_group(struct command_env *env, struct bytes key,
 bool stream_require_group(const struct stream *s, struct bytes name,
                           struct stream_group *g, struct buffer *reply);
 /* Check that a new group or consumer may be added: its name must not exceed
- * STREAM_NAME_MAX, and must fit the memory limit of the request. */
+ * STREAM_NAME_MAX, and command_may_add must accept it. */
 bool stream_may_add_name(struct command_env *env, struct bytes name,
                          struct buffer *reply);
 /* Record that a consumer is reading or claiming at the current time. A new
@@ -77,13 +77,12 @@ int64_t stream_count_through(const struct stream *s, struct stream_id first_id,
 struct stream_range stream_limit(struct stream_range range, uint64_t count,
                                  bool reverse);
 void stream_reply_id(struct stream_id id, struct buffer *reply);
-/* Reply with one entry. Returns the units of work, which the caller must
- * count. */
+/* Reply with one entry. Returns the units of work, for command_reply_fits. */
 uint64_t stream_reply_entry(const struct command_env *env,
                             struct stream_entry *e, struct buffer *reply);
-/* The bytes that an entry counts against a "part": the portion of a long queue
- * that one reply may hold (part.h). Like stream_reply_entry, it consumes the
- * fields of *e, so they cannot be read again. */
+/* The bytes that an entry counts against the size limit of one reply (part.h).
+ * Like stream_reply_entry, it consumes the fields of *e, so they cannot be read
+ * again. */
 uint64_t stream_part_bytes(const struct command_env *env,
                            struct stream_entry *e);
 /* Like stream_part_bytes, for the entry with this id; 0 if it was deleted. */

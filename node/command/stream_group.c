@@ -9,7 +9,7 @@
 
 struct group_options {
     bool makes_stream;
-    int64_t n_read; /* the option ENTRIESREAD */
+    int64_t n_read;
 };
 
 /* Parse the options from argv[5] on. Only XGROUP CREATE and XGROUP SETID can
@@ -81,7 +81,6 @@ static void set_group(struct command_env *env, uint32_t argc,
     if (creates && !stream_may_add_name(env, argv[3], reply)) {
         return;
     }
-    /* Send the notification "new" if this creates the key. */
     command_notify_change(env, argv[2], COMMAND_SETS);
     command_notify(env, NOTIFY_STREAM,
                    creates ? "xgroup-create" : "xgroup-setid", argv[2]);
@@ -128,7 +127,6 @@ static void change_consumer(struct command_env *env, const struct bytes *argv,
         if (!stream_may_add_name(env, argv[4], reply)) {
             return;
         }
-        /* Create the consumer, with the current time as its seen time. */
         stream_touch_consumer(env, s, &g, &consumer, false);
         n = 1;
     } else if (!creates && found) {
@@ -239,7 +237,6 @@ static void reply_owners(struct command_env *env, struct stream *s,
             return;
         }
     }
-    /* Insert the array header before the consumers. */
     stream_reply_head(at, n_owners, false, reply);
 }
 

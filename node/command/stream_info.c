@@ -4,8 +4,6 @@
  * (elements.h). */
 #include "node/command/stream_command.h"
 
-/* BLOCK_ENTRIES is the number of entries that Redis keeps in one radix tree key
- * by default. */
 enum { FULL_DEFAULT_COUNT = 10, BLOCK_ENTRIES = 100 };
 
 struct info {
@@ -54,8 +52,7 @@ static void put_if_known(struct info *in, const char *label, bool is_known,
     }
 }
 
-/* Write the three pairs that show how far a group has read.
- * stream_count_through counts the entries ever added up to an id. */
+/* Write the three pairs that show how far a group has read. */
 static void put_progress(struct info *in, const struct stream_group *g)
 {
     int64_t n_read =
@@ -173,7 +170,6 @@ static void reply_groups(struct info *in, bool full)
     }
 }
 
-/* Write the first or the last entry of the stream. */
 static bool put_end(struct info *in, const char *label, bool last)
 {
     struct stream_iter it;

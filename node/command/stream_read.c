@@ -27,7 +27,6 @@ void command_effects_xrange(uint32_t argc, const struct bytes *argv,
 {
     if (argc > 5) {
         effects->reply = COMMAND_REPLY_ELEMENTS;
-        /* The last argument, the count, bounds the entries in the reply. */
         command_counted_reply(argc, argv, argc - 1, effects);
     }
 }
@@ -177,9 +176,6 @@ void command_effects_xread(uint32_t argc, const struct bytes *argv,
         effects->reply =
             is_counted ? COMMAND_REPLY_ELEMENTS : COMMAND_REPLY_VALUES;
         effects->n_elements = r.count;
-        /* is_long: the call may visit many more entries than it has arguments.
-         * growth: the most that it can add to the data; without a count, that
-         * is taken as the fixed size COMMAND_PROCESSED_MAX. */
         effects->is_long = r.count != 1 || r.n_keys > 1;
         if (adds_pending(&r)) {
             effects->growth.n_elements = is_counted ? r.count * r.n_keys : 0;
@@ -319,8 +315,7 @@ struct plan {
     uint64_t share_bytes;
 };
 
-/* Like open_source, but shorten the range to what the plan allows for key i.
- * Log entries from before release 0.4 have no parts (part_applies). */
+/* Like open_source, but shorten the range to what the plan allows for key i. */
 static bool open_planned(struct command_env *env, const struct stream_read *r,
                          uint32_t i, struct plan *plan, struct source *out,
                          struct buffer *reply)
@@ -464,8 +459,6 @@ static void deliver_new(const struct command_env *env, struct source *from,
 static bool deliver(struct command_env *env, const struct stream_read *r,
                     struct source *from, struct buffer *reply)
 {
-    /* Create the consumer if it is new, and update its seen and active
-     * times. */
     stream_touch_consumer(env, &from->s, &from->group, &from->consumer,
                           !from->is_history);
     if (from->is_history) {
@@ -479,8 +472,7 @@ static bool deliver(struct command_env *env, const struct stream_read *r,
 /* ---- all streams ---- */
 
 /* Reset the counters of env to `before`, so that work is not counted twice when
- * another pass over the streams follows. n_processed counts bytes against the
- * memory limit of the request, and n_steps is the work in a finer unit. */
+ * another pass over the streams follows. */
 static void reset_counters(struct command_env *env,
                            const struct command_env *before)
 {
@@ -611,7 +603,6 @@ static bool read_sources(struct command_env *env, const struct stream_read *r,
     } else if (r->has_group && !deliver(env, r, &last, reply)) {
         return true;
     }
-    /* Insert the header of the array or map before the n streams. */
     stream_reply_head(start, n, env->resp3, reply);
     return true;
 }
@@ -624,7 +615,7 @@ void command_xread(struct command_env *env, uint32_t argc,
     size_t start = buffer_size(reply);
     struct stream_read r;
 
-    env->is_reading = true; /* so that lookups count keyspace hits and misses */
+    env->is_reading = true;
     if (stream_read_parse(argc, argv, &r, reply) &&
         !read_sources(env, &r, reply)) {
         resp_null_array(reply);

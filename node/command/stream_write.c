@@ -14,8 +14,8 @@
 enum { TRIM_DEFAULT_LIMIT = 10000 };
 /* With ACKED and a limit, trimming skips pending entries in at most LIMIT
  * steps, or TRIM_SKIPS_MIN if that is more. The first TRIM_SINGLE_SKIPS steps
- * skip one entry each, and the others a run of consecutive pending entries; see
- * count_run. These numbers are part of the meaning of log entries. */
+ * skip one entry each, and the others a run; see count_run. These numbers are
+ * part of the meaning of log entries. */
 enum { TRIM_SKIPS_MIN = 1000, TRIM_SINGLE_SKIPS = 100 };
 
 /* The arguments of XADD or XTRIM. */
@@ -164,8 +164,7 @@ static bool release_entry(struct command_env *env, struct stream *s,
     if (!removes && !command_is(rule, "ACKED")) {
         return true;
     }
-    /* A removal ends an iterator, but does not change the positions (ranks) of
-     * groups. */
+    /* A removal ends an iterator, but does not change the ranks of groups. */
     for (struct stream_range r = stream_groups(s); r.n > 0; r.rank++, r.n--) {
         stream_seek(&it, s, r, false);
         (void)stream_next_group(&it, g);
@@ -222,8 +221,8 @@ static uint64_t count_run(struct command_env *env, struct stream *s,
     return last + 1;
 }
 
-/* Remove up to n_max of the oldest entries that the rule allows to delete.
- * Returns their number. */
+/* Remove the n_max oldest entries that the rule releases. Returns their number.
+ */
 static uint64_t trim_by_rule(struct command_env *env, struct stream *s,
                              const struct add_args *a, uint64_t n_max)
 {
@@ -332,8 +331,6 @@ void command_effects_xadd(uint32_t argc, const struct bytes *argv,
     struct add_args a;
 
     buffer_init(&ignored);
-    /* The call adds one entry to the data. It is "long" if its trimming may
-     * visit many entries. */
     effects->growth.n_elements = 1;
     effects->is_long =
         parse_add(argc, argv, true, &a, &ignored) && a.trim != TRIM_NONE &&
@@ -385,7 +382,6 @@ void command_xadd(struct command_env *env, uint32_t argc,
         !command_may_add_arguments(env, 1, a.at + 1, argc, argv, reply)) {
         return;
     }
-    /* Send the notification "new" if this creates the key. */
     command_notify_change(env, argv[1], COMMAND_SETS);
     command_notify(env, NOTIFY_STREAM, "xadd", argv[1]);
     stream_add(&s, a.id, (argc - a.at) / 2, argv + a.at + 1);

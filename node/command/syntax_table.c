@@ -3,8 +3,8 @@
  *
  * Some commands are not in Redis. ONCE runs a command at most once for each
  * token that the client chooses. REVISION, CHANGES and IFREV use revisions, the
- * numbers that order the changes of keys. IMPORT controls a migration from
- * Redis or an online restore. */
+ * numbers that order the changes of keys. source.h explains the arguments of
+ * IMPORT. */
 #include "node/command/syntax.h"
 
 /* clang-format off */
@@ -232,9 +232,7 @@ static const struct syntax table[] = {
     {"HTTL", "key FIELDS numfields field [field ...]", NULL},
     {"HVALS", "key", NULL},
     /* `run` identifies the program that copies data in, and `finisher` the
-     * program that switches the clients over. `step` numbers the batches of
-     * data, `position` says how far the source is copied, and `undo` how to
-     * reopen the source to its clients. */
+     * program that switches the clients over. */
     {"IMPORT",
      "[BEGIN run new-run | CLAIM run new-run | AT run step position | FAIL run "
      "reason | STOP finisher new-finisher undo | OPEN run finisher | RELEASE | "

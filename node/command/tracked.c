@@ -4,10 +4,9 @@
 
 #include <stdlib.h>
 
-/* The keys of one client. The index has the keys of all clients. */
 struct tracked_set {
-    void *client;                  /* NULL: the set only waits to be freed */
-    struct list_link dropped_link; /* in the list of such sets */
+    void *client; /* NULL: the set only waits to be freed */
+    struct list_link dropped_link;
     struct list keys;
     /* Its own table, because popular keys have long buckets in the index. */
     struct table by_hash;
@@ -116,8 +115,6 @@ void tracked_drop(struct tracked_index *x, struct tracked_set **set)
     }
 }
 
-/* Free up to n keys of the sets that tracked_drop has detached from their
- * clients. */
 void tracked_collect(struct tracked_index *x, uint64_t n)
 {
     for (; n > 0 && !list_is_empty(&x->dropped); n--) {

@@ -20,8 +20,8 @@ struct tracked_index {
     uint64_t bytes;
 };
 
-/* Called when a key (borrowed) leaves the set of this client. Of the functions
- * below, the callback may call only tracked_drop. */
+/* A key (borrowed) leaves the set of this client. Of the functions below, the
+ * callback may call only tracked_drop. */
 typedef void tracked_cb(void *client, const struct bytes *key);
 
 /* Add a copy of a key to *set. client is retained until tracked_drop. False:
@@ -38,8 +38,7 @@ bool tracked_pop(struct tracked_index *x, struct tracked_set *set,
 /* Remove the oldest keys above bytes_max, and return their number. */
 uint64_t tracked_evict(struct tracked_index *x, uint64_t bytes_max,
                        tracked_cb *cb);
-/* Detach *set from its client in constant time, and set it to NULL.
- * tracked_collect frees it later. */
+/* Drop *set in constant time, and set it to NULL. */
 void tracked_drop(struct tracked_index *x, struct tracked_set **set);
 /* Free at most n keys of dropped sets. */
 void tracked_collect(struct tracked_index *x, uint64_t n);

@@ -55,8 +55,6 @@ bool tracking_parse_id(struct bytes text, int64_t *id)
     return number_parse(is_marked ? bytes_after(text, 1) : text, id);
 }
 
-/* Append invalidations for the target of REDIRECT. Each is a RESP3 push:
- * TRACKING_MESSAGE, then the keys. RESP2 gets Pub/Sub messages instead. */
 void tracking_put_redirected(struct buffer *out, bool resp3,
                              struct bytes messages)
 {
@@ -93,7 +91,6 @@ static bool add_prefix(struct buffer *prefixes, size_t old_size,
     while (!prefixes->failed && tracking_next_name(&rest, &other)) {
         if (bytes_starts(prefix, other) || bytes_starts(other, prefix)) {
             bool is_old = buffer_size(prefixes) - rest.size <= old_size;
-            /* resp_shown shortens an argument for an error text. */
             struct resp_shown a = resp_shown(is_old ? prefix : other),
                               b = resp_shown(is_old ? other : prefix);
 
@@ -191,7 +188,6 @@ bool tracking_mode_set(struct tracking_mode *m, uint32_t argc,
     return false;
 }
 
-/* Run CLIENT CACHING, whose choice is the flag TRACKING_YES or TRACKING_NO. */
 void tracking_mode_set_caching(struct tracking_mode *m, struct bytes choice,
                                struct buffer *reply)
 {

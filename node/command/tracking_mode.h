@@ -18,9 +18,9 @@
 /* A gateway (the failover proxy) puts this character before the id of REDIRECT
  * if that client is connected to it. */
 #define TRACKING_KNOWN_MARK '@'
-/* The flags of the commands whose keys are tracked: reads, and scripts. A
- * script has COMMAND_TRIAL: only the leader runs it, and logs its changes. So
- * its declared keys stand for its reads. */
+/* The flags of the commands whose keys are tracked: reads, and scripts
+ * (COMMAND_TRIAL). Only the leader runs a script, so its declared keys stand
+ * for its reads. */
 #define TRACKING_COMMANDS (COMMAND_READ | COMMAND_TRIAL)
 
 enum { TRACKING_PREFIX_BYTES_MAX = 8192 }; /* with 4 more for each prefix */

@@ -51,14 +51,13 @@ uint16_t undo_code_of(const struct command *c, uint32_t argc,
     }
 }
 
-/* The reply of a pop begins with the key if the command can take several keys,
- * that is, unless its last key is argv[1]. */
+/* The reply of a pop begins with the key if the command can take several
+ * keys. */
 bool undo_names_key(const struct command *pop)
 {
     return pop->last_key != 1;
 }
 
-/* A "text" is a string of the reply: the key, an element or a score. */
 static uint32_t texts_per_element(uint16_t code)
 {
     return code == COMMAND_CODE_ZADD ? 2 : 1;

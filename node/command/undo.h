@@ -1,6 +1,5 @@
-/* The writes that undo a pop whose reply cannot reach its client: they push its
- * elements back at the same end of the list, or with SADD or ZADD NX. The
- * functions do not use the store. */
+/* The writes that undo a pop: they push its elements back at the same end of
+ * the list, or with SADD or ZADD NX. The functions do not use the store. */
 #ifndef NODE_COMMAND_UNDO_H
 #define NODE_COMMAND_UNDO_H
 
@@ -23,9 +22,9 @@ struct undo_push {
     uint32_t argc, n_elements;
 };
 
-/* Return the code (the number in log entries) of the command that undoes this
- * call. The arity of the call must be valid. Returns 0 if the call is no pop,
- * or if its elements stay in the store, as with LMOVE. */
+/* Return the code (enum command_code) of the command that undoes this call. The
+ * arity of the call must be valid. Returns 0 if the call is no pop, or if its
+ * elements stay in the store, as with LMOVE. */
 uint16_t undo_code_of(const struct command *c, uint32_t argc,
                       const struct bytes *argv);
 /* Whether the reply of a pop begins with its key. */

@@ -14,15 +14,12 @@
 /* The flags in the head of an entry; see proposal.h. */
 enum version_flag {
     VERSION_FLAG_RESP3 = 1, /* the reply uses RESP3 */
-    /* A script, or a write with a token for retries (the command ONCE). The
-     * leader runs it in a "trial", undoes it, and logs only its changes. */
+    /* A script or ONCE; the leader logs only its changes. */
     VERSION_FLAG_TRIAL = 2,
     VERSION_FLAG_RESTORES = 4, /* puts popped elements back */
-    /* Has a "stamp": the session and sequence number with which a failover
-     * proxy retries the write. */
+    /* Has the session and sequence number of a gateway proxy. */
     VERSION_FLAG_STAMP = 8,
-    /* Its client has just popped a job from a queue, so the write may exceed
-     * the memory limit. */
+    /* Its client has just popped; may exceed the memory limit. */
     VERSION_FLAG_HOLDS_JOB = 16,
     VERSION_FLAG_BATCH = 32,   /* has several requests of one client */
     VERSION_FLAG_REWINDS = 64, /* sets the replicated clock back */
@@ -35,14 +32,11 @@ struct version {
     uint8_t level;  /* n: release 0.n is the first that can apply it */
     uint8_t flags;  /* those it may have; 0: it has no byte for flags */
     const struct command_limits *limits; /* with which it is applied */
-    /* The replies that it stores to answer retried writes count in the hash by
-     * which nodes compare their data. */
+    /* Replies that it stores for retries count in the hash of the data. */
     bool hashes_replies;
 };
 
-/* The columns are the fields of struct version. command_limits_old has fixed
- * limits on time and memory. Later versions have none, because the leader
- * checks the limits before it logs a request. */
+/* The columns are the fields of struct version. */
 #define VERSION_TABLE(X)                                                       \
     X(1, 2, 0x00, &command_limits_old, true)                                   \
     X(2, 3, 0x07, &command_limits_old, true)                                   \

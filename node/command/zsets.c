@@ -89,8 +89,6 @@ bool command_check_zadd(uint32_t argc, const struct bytes *argv,
         return true;
     }
     a = parse_options(argc, argv);
-    /* command_accept replies with the error and returns false, unless the error
-     * is NULL. */
     return command_accept(find_error(&a, argc, argv, NULL), reply);
 }
 
@@ -147,7 +145,6 @@ void command_zadd(struct command_env *env, uint32_t argc,
         outcome = add_member(&c, &a, argv[i + 1], &score);
         n += outcome == ADDED || (outcome == UPDATED && a.ch);
     }
-    /* command_save stores the changes, and sends this keyspace notification. */
     if (!command_save(env, &c, a.incr ? "zincr" : "zadd", reply)) {
         return;
     }
@@ -172,8 +169,7 @@ void command_zrem(struct command_env *env, uint32_t argc,
 
 /* Reply with up to `count` of the lowest or highest members, and remove them.
  * If the reply, which began at the offset `start`, exceeds a limit, nothing is
- * removed. `form` says whether a member and its score are wrapped in an array:
- * only in RESP3 (scored), never (scored_flat) or always (scored_pair). */
+ * removed. */
 static void pop_members(struct command_env *env, struct collection *c,
                         bool highest, uint64_t count,
                         const struct element_form *form, struct buffer *reply,
@@ -184,8 +180,6 @@ static void pop_members(struct command_env *env, struct collection *c,
     if (command_reply_range(env, c, highest ? c->count - 1 : 0, n, highest,
                             form, reply, start)) {
         command_remove_range(env, c, highest ? c->count - n : 0, n);
-        /* Store the changes and send the keyspace notification. If that fails,
-         * an error replaces the reply. */
         command_save_replied(env, c, highest ? "zpopmax" : "zpopmin", reply,
                              start);
     }
@@ -245,7 +239,6 @@ void command_zmpop(struct command_env *env, uint32_t argc,
     struct pop pop;
 
     if (pop_parse(STORE_ZSET, argc, argv, &pop, reply)) {
-        /* Pop from the first of the keys that exists. */
         pop_first(env, &pop, reply);
     }
 }
@@ -330,7 +323,6 @@ void command_zrank(struct command_env *env, uint32_t argc,
         (with_score ? resp_null_array : resp_null)(reply);
         return;
     }
-    /* The "number" of a member is its encoded score. */
     rank = collection_rank_of_number(&c, value.data, argv[2]);
     if (with_score) {
         resp_array(reply, 2);

@@ -61,8 +61,7 @@ struct combination {
     uint64_t n_slots;
 };
 
-/* Functions that return bool return false after writing an error reply.
- * command_accept does so unless its error is NULL. */
+/* Functions that return bool return false after writing an error reply. */
 
 static bool take_work(struct combination *k, uint64_t work)
 {
@@ -423,8 +422,6 @@ static int compare_members(const void *a, const void *b, void *store)
 
 static void reply_members(struct combination *k)
 {
-    /* `form` says how the reply shows a member, and command_shown_work is the
-     * work of writing it so. */
     const struct element_form *form =
         k->with_scores ? &element_form_scored : &element_form_name;
     size_t start = buffer_size(k->reply);
@@ -470,8 +467,6 @@ static void store_members(struct combination *k, struct bytes key)
         (void)collection_put(&c, k->members[i].name,
                              score_encode(k->members[i].score, number));
     }
-    /* Store the result, send this keyspace notification, and reply with the
-     * number of elements. */
     command_save_result(k->env, &c, events[k->operation], k->reply);
 }
 
@@ -510,7 +505,6 @@ static void combine(struct command_env *env, enum output output, uint32_t argc,
 void command_effects_zunion(uint32_t argc, const struct bytes *argv,
                             struct command_effects *effects)
 {
-    /* The keys follow their number, which is in argv[1]. */
     command_counted_keys(argc, argv, 1, COMMAND_ACCESS_READ, effects);
 }
 

@@ -150,14 +150,11 @@ bool command_check_zrange(uint32_t argc, const struct bytes *argv,
 {
     struct range r;
 
-    /* command_accept replies with the error and returns false, unless the error
-     * is NULL. */
     return command_accept(parse_range(argc, argv, &r), reply);
 }
 
 /* Bound the reply by the indexes or the LIMIT, so that reading a few members of
- * a large sorted set does not count as reading all of them. Only a bound of up
- * to PAGE_MAX members is used. */
+ * a large sorted set does not count as reading all of them. */
 void command_effects_zrange(uint32_t argc, const struct bytes *argv,
                             struct command_effects *effects)
 {
@@ -192,8 +189,7 @@ static uint64_t rank_of_score(const struct collection *c, double score,
 
     (void)score_encode(score, number);
     /* For or_equal, search for the next higher encoded score. Adding 1 cannot
-     * overflow, because even infinity is not encoded as the highest number. The
-     * place_* functions read and write a big-endian u64. */
+     * overflow, because even infinity is not encoded as the highest number. */
     place_put_number(number, place_get_number(number) + or_equal);
     return collection_rank_of_number(c, number, bytes_of(""));
 }
@@ -378,7 +374,5 @@ void command_zrangestore(struct command_env *env, uint32_t argc,
     }
     collection_create(&to, env->store, env->db, argv[1], STORE_ZSET);
     copy_span(&to, &from, s);
-    /* Store the result, send this keyspace notification, and reply with the
-     * number of elements. */
     command_save_result(env, &to, "zrangestore", reply);
 }

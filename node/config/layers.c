@@ -1,6 +1,5 @@
-/* Computes the options of the layers node/service (client commands) and
- * node/replica (Raft) from the configuration and from the size of the memory;
- * see layers.h. */
+/* Computes the options of the layers node/service and node/replica from the
+ * configuration and from the size of the memory; see layers.h. */
 #include "node/config/layers.h"
 
 #include <assert.h>
@@ -10,8 +9,7 @@
 #include "node/session/forward_leader.h"
 #include "util/number.h"
 
-/* Divisors of --client-memory-bytes: the shares for the input of clients, and
- * for their requests that wait for a reply (pending). */
+/* Shares of --client-memory-bytes, named in its help. */
 enum { INPUT_SHARE = 2, PENDING_SHARE = 8 };
 
 /* The default of --memory-max, in percent of the memory. The rest is for
@@ -57,10 +55,7 @@ struct sentinel_port config_sentinel_port(const struct config *c, bool external)
         number - config_port(external ? c->listen_external : c->listen_client)};
 }
 
-/* Replace the limits of 0 by shares of the memory. With *_may_grow, a script
- * may use free memory to exceed such a default: for its Lua heap, or for its
- * log entry and reply. COMMAND_OLD_REPLY_MAX is the fixed reply limit of
- * releases before 0.4. */
+/* Replace the limits of 0 by shares of the memory. */
 static void size_writes(struct leader_options *o, uint64_t memory)
 {
     if (o->memory_max == 0) {
@@ -85,23 +80,16 @@ struct service_options config_service_options(const struct config *c,
     struct service_options o = c->service;
 
     size_writes(&o.writes, memory);
-    /* Patterns for the keys of job queues, whose writes get special treatment
-     * above --memory-max: records of popped jobs, queues, and jobs due
-     * later. */
     o.writes.worker_keys = (struct worker_keys){
         c->worker_record_keys, c->worker_queue_keys, c->worker_schedule_keys};
     o.reply_bytes_max = o.writes.request_bytes_max;
-    /* The limit for the unsent replies of one client. */
     o.session_bytes_max = o.writes.request_bytes_max + 64 * MIB;
-    /* The commands of one MULTI must fit into one log entry when they are
-     * forwarded to the leader. */
     o.queued_bytes_max = forward_request_max(o.writes.request_bytes_max);
     o.total_output_bytes = client_share(c, memory, 1);
     o.total_pending_bytes = client_memory(c, memory) / PENDING_SHARE;
     o.total_input_bytes = input_bytes(c, memory, o.writes.request_bytes_max);
     o.input_uses_free_memory =
         c->client_memory_bytes >= CONFIG_CLIENT_MEMORY_DEFAULT;
-    /* The recent changes of keys that are kept for the command CHANGES. */
     o.changes_bytes = number_min(o.changes_bytes, memory / 16);
     /* The face is what the port looks like to clients: with FACE_STANDALONE, a
      * plain Redis instead of a member of a cluster. */
@@ -134,8 +122,6 @@ struct replica_options config_replica_options(const struct config *c,
         o.sync.policy++;
     }
     o.compresses_log = compresses(c, false);
-    /* The links are the connections to other nodes; a cluster secret gives them
-     * TLS. */
     o.compresses_links = compresses(c, c->cluster_secret_file[0] != '\0');
     o.compresses_backups = compresses(c, c->tls_cert_file[0] != '\0');
     o.snapshots.log_retention_ms = c->log_retention_s * 1000;

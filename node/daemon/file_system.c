@@ -23,8 +23,8 @@ static const struct {
 
 /* Whether the files of the log have copy-on-write turned off. Only the file
  * hardstate.0, with Raft's term and vote, is checked. It is as old as the
- * oldest file of the log, so it lacks the flag if the files were created
- * without it, or were copied. */
+ * oldest segment, so it lacks the flag if the files were created without
+ * FILE_IN_PLACE, or were copied. */
 static bool is_written_in_place(const char *data_dir)
 {
     char path[FILE_PATH_MAX];
@@ -40,7 +40,6 @@ static bool is_written_in_place(const char *data_dir)
     return (flags & FS_NOCOW_FL) != 0;
 }
 
-/* Why a power failure can lose new files on this file system. */
 static const char *weakness = "none";
 
 const char *file_system_weakness(void)

@@ -8,9 +8,8 @@
  * Call this after the log was opened; it blocks the thread. */
 void file_system_check(const char *data_dir);
 
-/* Why a power failure may lose the name of a new file: the reason that was
- * logged with file_system_weak, such as "fuse", or "none". Call it on the
- * thread that has called file_system_check. */
+/* The reason that was logged with file_system_weak, such as "fuse", or "none".
+ * Call it on the thread that has called file_system_check. */
 const char *file_system_weakness(void);
 
 #endif

@@ -32,8 +32,6 @@ static bool may_found(const struct daemon *d)
             address_is_loopback(d->config->listen_peer));
 }
 
-/* The founders, the initial members with their data directories, that this node
- * lists in its handshake. Empty while it must not found a cluster. */
 struct founders daemon_joining_announce(const struct daemon *d)
 {
     return may_found(d) ? founding_announce(&d->founding)
@@ -68,13 +66,10 @@ int daemon_joining_open(struct daemon *d, struct err_info *info)
     const struct config *c = d->config;
     bool met = (d->dir.identity.history.flags & IDENTITY_MET_CLUSTER) != 0;
 
-    /* Fill d->self, the identity that this node sends in handshakes. It is
-     * "empty" while the node belongs to no cluster. */
     data_dir_describe(&d->dir, c, &d->self);
     if (!handshake_is_empty(&d->self)) {
         return 0;
     }
-    /* The contacts are the addresses of --join. */
     founding_init(&d->founding, &d->self, c->initial, c->n_initial,
                   c->n_contacts == 0 && !met);
     return decide(d, info);
@@ -94,8 +89,7 @@ void daemon_joining_refused(struct daemon *d, const struct transport_refused *r)
 
 /* Store in the data directory that this node has met an existing cluster. The
  * node then founds no second cluster if it restarts while the members are
- * unreachable. It is a "replacement" if that cluster has a member with its
- * --id, but with another data directory. */
+ * unreachable. */
 static int record_flags(struct daemon *d, struct err_info *info)
 {
     uint32_t flags = (d->founding.met_cluster ? IDENTITY_MET_CLUSTER : 0U) |
@@ -106,8 +100,6 @@ static int record_flags(struct daemon *d, struct err_info *info)
                : 0;
 }
 
-/* Enter the cluster, if this node has none and has now founded or joined
- * one. */
 void daemon_joining_sync(struct daemon *d)
 {
     struct err_info info;
@@ -136,8 +128,6 @@ unsigned daemon_joining_contacts(const struct daemon *d,
 
     for (unsigned i = 0; i < n; i++) {
         out[i] = c->n_contacts > 0 ? c->contacts[i] : c->initial[i];
-        /* An id combines --id with a tag of the member's data directory. That
-         * tag is not known yet, so i + 1 is a placeholder. */
         out[i].id = member_id_make(out[i].id, i + 1);
     }
     return n;
@@ -153,7 +143,6 @@ void daemon_joining_describe(const struct daemon *d, struct standing *out)
     unsigned long long own = member_number(d->self.id);
 
     out->name = "waiting";
-    /* An excluded node must not found a cluster, and waits to be admitted. */
     out->refuses = f->state == FOUNDING_EXCLUDED;
     if (refusal[0] != '\0') {
         snprintf(out->text, sizeof out->text, "%s", refusal);

@@ -18,7 +18,6 @@ void daemon_events_close(struct daemon *d)
     }
 }
 
-/* Called regularly: send the command, or check its reply. */
 void daemon_events_sync(struct daemon *d)
 {
     const struct bytes argv[] = {bytes_of("CONFIG"), bytes_of("SET"),

@@ -19,9 +19,8 @@ uint8_t daemon_level_allowed(const struct daemon *d)
                                        : (uint8_t)cap;
 }
 
-/* The highest feature levels that a member's release supports, and that its
- * --feature-level-max allows. A new cluster may elect its leader before all its
- * initial members, the founders, are connected. For a founder that has not
+/* The feature levels of a member. A new cluster may elect its leader before all
+ * its initial members, the founders, are connected. For a founder that has not
  * connected yet, use the levels that it announced during the founding. */
 static struct handshake_levels levels_of(const struct daemon *d, uint64_t id)
 {
@@ -38,8 +37,6 @@ static struct handshake_levels levels_of(const struct daemon *d, uint64_t id)
     return founding_levels(&d->founding, id);
 }
 
-/* Report to the service, the layer that runs client commands, the highest level
- * that all members allow. */
 void daemon_level_sync(struct daemon *d)
 {
     struct upgrade_limit limit = {.level = LEVEL_MAX};

@@ -74,13 +74,10 @@ struct update {
     struct buffer *json;
 };
 
-/* `f` has the statistics of INFO. `unready` is the reason why clients should
- * use another node, or NULL. */
 static void updated(void *ctx, const struct info_facts *f)
 {
     const struct update *u = ctx;
     struct daemon *d = u->d;
-    /* The core is the state that all client sessions share. */
     struct core *core = service_core(d->service);
     struct buffer gateways = {0};
     char page[ADDRESS_TEXT_MAX + 1], share[SHARE_MAX];
@@ -99,9 +96,6 @@ static void updated(void *ctx, const struct info_facts *f)
     for (unsigned i = 0; i < f->status->n_servers; i++) {
         self.addresses[i] = f->status->servers[i].address;
     }
-    /* List the gateways: the proxies that retry the writes of their clients
-     * after a failover. Their sessions are in the store, which is readable only
-     * while the state machine has no work in progress (is committed). */
     if (core->machine != NULL && machine_is_committed(core->machine)) {
         (void)gateways_list(core, overview_put_gateway, &gateways);
         self.gateways = &gateways;
@@ -132,7 +126,6 @@ void daemon_status_note(struct daemon *d)
                           replica_diagnosis(d->replica, leader)->now.stuck_ms,
                           now_ms);
     if (replica_is_leader(d->replica)) {
-        /* The leader counts as having just heard from itself. */
         overview_hear(&d->overview, leader, now_ms);
     }
     /* Copy the phase of a migration from another server, the source. The store
@@ -140,14 +133,11 @@ void daemon_status_note(struct daemon *d)
     if (machine_is_committed(machine)) {
         d->source = store_source(machine_store(machine));
     }
-    /* Pass on when the cluster was restored from a backup; 0: never. */
     gateways_set_restored(service_core(d->service), d->self.restored_ms);
 }
 
 /* Find the condition of each voter: healthy, sick (clearly slower than the
- * others), full (out of space), recovering or absent (node/report/condition.h).
- * The evidence is its summary, and the diagnosis: what this node has measured
- * or heard of its delays. */
+ * others), full, recovering or absent (node/report/condition.h). */
 void daemon_status_assess(struct daemon *d, const struct replica_status *st,
                           struct info_process *p)
 {
@@ -167,7 +157,6 @@ void daemon_status_assess(struct daemon *d, const struct replica_status *st,
         }
     }
     p->condition.changes = replica_leader_changes(d->replica);
-    /* The time since the last change of the leader. */
     p->condition.led_ms = overview_led_ms(&d->overview, now_ms);
 }
 
@@ -180,8 +169,6 @@ void daemon_summary_send(struct daemon *d)
     struct wire_frame frame;
 
     update(d, NULL);
-    /* Send the peers the list of the gateways that are connected to this
-     * node. */
     gateways_announce(service_core(d->service));
     d->summary_due_ms = d->overview.sampled_ms + OVERVIEW_SAMPLE_MS;
     wire_encode(&m, &frame);
@@ -204,8 +191,8 @@ void daemon_summary_received(void *daemon, uint64_t from, struct bytes body)
     struct daemon *d = daemon;
     struct summary summary;
 
-    /* From release 0.8 on, a peer can tell a small disk from a full one in the
-     * reports of free space that this node sends (node/replica/health.h). */
+    /* From release 0.8 on, a peer understands the limits of disk space in a
+     * health report (node/replica/health.h). */
     if (d->replica != NULL && summary_decode(body, &summary) == 0 &&
         strverscmp(summary.version, "0.8") >= 0) {
         replica_peer_reads_limits(d->replica, from);

@@ -28,7 +28,6 @@ static bool is_regular(const char *path)
     return stat(path, &facts) == 0 && S_ISREG(facts.st_mode);
 }
 
-/* Returns whether the passwords have changed. */
 static bool use(struct daemon *d, const struct passwords *p)
 {
     return service_set_passwords(d->service, p);
@@ -48,8 +47,6 @@ int daemon_password_load(struct daemon *d, struct err_info *info)
         server_log_event(EVENT_WARN, "password_comment_ignored error=\"%s\"",
                          remark.message);
     }
-    /* The file has a second password only while the password is being changed.
-     * tls_client_login: a client certificate logs its user in. */
     if (passwords.first[0] == '\0' && c->tls_client_ca_file[0] != '\0' &&
         c->tls_client_login) {
         return err_set(info, ERR_INVALID,

@@ -15,8 +15,6 @@ static bool is_alone(const struct config *c)
     uint64_t index;
     bool is_voter = false;
 
-    /* Without the saved copy of the last Raft configuration, use the options:
-     * the initial members, and the contacts of --join. */
     if (last_members_load(c->data_dir, &index, &conf) != 0) {
         return c->n_initial <= 1 && c->n_contacts == 0;
     }
@@ -72,7 +70,6 @@ void remedy_find(const struct config *config, const struct err_info *failure,
                      "; the node stores every write, so give it a "
                      "writable volume, or a tmpfs if the data may be lost");
     } else if (failure->code == ERR_BUSY && names_file) {
-        /* An earlier salvage was interrupted. */
         add_salvage(config, stpcpy(out, "; to finish that, "));
     } else if ((failure->code == ERR_CORRUPT ||
                 (failure->code == ERR_IO && names_file)) &&

@@ -32,7 +32,6 @@ enum {
 
 struct output {
     const struct save_order *order;
-    /* The unfinished file PATH.part, PATH.imported, and their directory. */
     char part[FILE_PATH_MAX], kept[FILE_PATH_MAX], dir[FILE_PATH_MAX];
     struct file *file;
     uint64_t size, check_ns;
@@ -189,8 +188,6 @@ static int write_file(const struct save_order *order)
         rc = file_open(o.part, FILE_WRITE | FILE_CREATE, &o.file);
     }
     if (rc == 0) {
-        /* DUMPED_AS_REDIS: encode the expiry of hash fields as Redis does, not
-         * as Valkey does. */
         rc = rdb_save(&(struct rdb_save){order->store, order->clock_ms,
                                          DUMPED_AS_REDIS, &o, put, NULL});
     }

@@ -24,11 +24,11 @@
 /* What to save, and where. */
 struct save_order {
     const char *path, *data_dir;
-    /* The hash of the data, which the data directory records so that the node
-     * later recognizes the file as its own (rdb_known.h). */
+    /* The hash of the data, which is recorded for the new file
+     * (rdb_known.h). */
     const char *note;
     struct store *store;
-    uint64_t clock_ms;     /* keys that have expired by then are left out */
+    uint64_t clock_ms;
     uint64_t memory_limit; /* of both processes together */
 };
 

@@ -58,8 +58,6 @@ static void report_failure(struct saver *s)
                      server_log_quote(text, sizeof text, s->failure.message));
 }
 
-/* Start a job: a child process that writes the file. `order` says what it
- * saves; the machine is the Raft state machine, which owns the store. */
 static void start(struct daemon *d)
 {
     struct saver *s = &d->saver;
@@ -178,9 +176,8 @@ static bool is_at_save_point(struct daemon *d)
     return false;
 }
 
-/* Whether the RDB file exists, and this node has written or imported it. The
- * data directory records a `note` for such a file: the hash of its data, or
- * "imported". For any other file, rdb_known_read leaves the note empty. */
+/* Whether the RDB file exists, and this node has written or imported it. For
+ * any other file, rdb_known_read leaves the field `note` empty. */
 static bool may_refresh(struct daemon *d)
 {
     const struct config *c = d->config;
@@ -205,8 +202,7 @@ void saver_tick(struct daemon *d)
         return;
     }
     advance(d);
-    /* A node that is not ready for clients (daemon_unready) may have an older
-     * state than its file. */
+    /* A node that is not ready may have an older state than its file. */
     if (can_start(d) && daemon_now_ms() >= d->saver.retry_ms &&
         is_at_save_point(d) && daemon_unready(d) == NULL && may_refresh(d)) {
         start(d);

@@ -38,7 +38,6 @@ struct saver {
     enum saver_stop stop;
 };
 
-/* The callbacks through which SAVE and BGSAVE reach the saver. */
 extern const struct service_saver saver_calls; /* their ctx is the daemon */
 
 void saver_open(struct daemon *d);

@@ -25,8 +25,6 @@ static bool is_recent(uint64_t ms)
     return ms != 0 && daemon_now_ms() - ms < WAITING_MS;
 }
 
-/* Find the list entry of this id, or else an unused one; NULL: the list is
- * full. */
 static struct waiting_node *find_place(struct waiting *w, uint64_t id,
                                        const char *address)
 {
@@ -48,9 +46,7 @@ static struct waiting_node *find_place(struct waiting *w, uint64_t id,
 }
 
 /* Add or update a waiting node. An address at which the node has recently
- * answered is preferred to the address that it advertises. r describes a
- * refused handshake; r->dialed is the address that this node has connected to,
- * or NULL if the other node has connected. */
+ * answered is preferred to the address that it advertises. */
 static void record(struct waiting *w, const struct transport_refused *r)
 {
     const char *address =
@@ -71,9 +67,6 @@ static void record(struct waiting *w, const struct transport_refused *r)
     place->seen_ms = daemon_now_ms();
 }
 
-/* Record the other side of a refused handshake if it belongs to no cluster yet,
- * and has this cluster's name. An id has the member's number (--id) and a
- * random tag of its data directory. */
 void daemon_waiting_refused(struct daemon *d, const struct transport_refused *r)
 {
     if (r->other != NULL && handshake_is_empty(r->other) &&
@@ -154,7 +147,6 @@ unsigned daemon_waiting_list(const struct daemon *d,
     return n;
 }
 
-/* Try to connect to an address that an operator has given, for SEARCH_MS. */
 int daemon_waiting_search(struct daemon *d, struct bytes address,
                           struct err_info *info)
 {

@@ -1,7 +1,5 @@
-/* Decides whether the event loop calls sched_yield. Each yield that takes long
- * adds to `debt`, and each read request of a client subtracts 1. A high debt
- * stops the yields for a while. n_pending counts the requests without a
- * reply. */
+/* Decides whether the event loop calls sched_yield. `debt` is the cost of
+ * recent yields that took long, counted in reads; see yield.h. */
 #include "node/daemon/yield.h"
 
 bool yield_is_due(struct yield *y, uint64_t now_us, uint64_t n_reads,

@@ -33,7 +33,6 @@ static uint64_t free_bytes(const struct eval *e)
     const struct eval_request *q = &e->request;
     uint64_t written = buffer_size(&e->effects);
 
-    /* number_excess(a, b) is a - b, or 0 if b is larger. */
     return number_excess(q->host->memory.max,
                          q->host->memory.used + (q->added_bytes > written
                                                      ? q->added_bytes
@@ -54,8 +53,8 @@ uint64_t allowance_entry_max(const struct eval *e)
     const struct eval_request *q = &e->request;
     uint64_t max = q->entry_max;
 
-    /* Allow a larger entry only once all members run release 0.4 or later
-     * (LEVEL_4), because each must apply the entry. */
+    /* Allow a larger entry only from feature level 4 on. Below that level, a
+     * member may still run release 0.3, and would have to apply the entry. */
     if (q->has_script && q->host->entry_may_grow &&
         command_since(q->env, LEVEL_4)) {
         max += number_excess(free_bytes(e), lua_excess(e)) / 2;

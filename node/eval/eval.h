@@ -47,8 +47,7 @@ typedef bool eval_wakes_cb(void *ctx, unsigned db, const struct command *c,
 
 struct eval_host {
     void *ctx;
-    /* `pace` is called regularly while a script runs; false ends the script.
-     * now_us is a monotonic clock, and `log` serves redis.log. */
+    /* As in struct script_host. */
     bool (*pace)(void *ctx);
     uint64_t (*now_us)(void *ctx);
     void (*log)(void *ctx, enum script_log_level level, struct bytes text);
@@ -73,8 +72,7 @@ struct eval_host {
     uint64_t lua_bytes_max;
     /* Limit for all ONCE tokens together; 0: an eighth of memory.max. */
     uint64_t token_bytes_max;
-    /* While the clocks of the voters disagree, the latest time that may be
-     * right; otherwise 0. */
+    /* The clock of the request may be corrected up to this time; or 0. */
     uint64_t latest_ms;
     /* True if `pace` fails because the request was cancelled, and not because
      * its script was too slow. */
@@ -99,9 +97,8 @@ size_t eval_lua_bytes(const struct eval *e);
 
 /* Run a decoded request, and store its reply and effects in *out, which is
  * borrowed until eval_end. env has the store, the clock, the limits and the
- * events. A request without a script or token (needs_trial is false) is only
- * checked against the limits; *out is then valid only if eval_has_refused is
- * true.
+ * events. A request without needs_trial is only checked against the limits;
+ * *out is then valid only if eval_has_refused is true.
  *
  * Returns false if the store differs from what applying *out would give, as
  * after a script that wrote and then reached a limit. The trial must then be

@@ -31,8 +31,7 @@ struct call {
 
 /* Whether a script may call a command. COMMAND_TRIAL is set for the commands of
  * scripting, and COMMAND_NO_TRIAL for those that the leader cannot undo
- * exactly, such as FLUSHALL. ONCE wraps a write with an id that makes retries
- * safe. COMMAND_MULTI marks the node-local commands that MULTI can queue. */
+ * exactly, such as FLUSHALL. */
 static bool is_callable(const struct command *c)
 {
     if ((c->flags & (COMMAND_TRIAL | COMMAND_NO_TRIAL | COMMAND_TRANSACTION)) !=
@@ -98,8 +97,6 @@ static const char *refusal(const struct call *call, const struct command *c,
         (c->flags & COMMAND_WRITE) != 0) {
         return "ERR Write commands are not allowed from read-only scripts.";
     }
-    /* `actions` says what the command does with job queues, whose workers may
-     * exceed the memory limit. */
     if (eval_lacks_memory(
             call->eval,
             (struct oom_demand){
@@ -118,8 +115,6 @@ static bool host_pace(void *ctx)
 {
     struct eval *e = ((struct call *)ctx)->eval;
 
-    /* Lua may exceed its default limit only while the data leave that much
-     * memory free. */
     if (allowance_lua_is_exceeded(e)) {
         record_limit(e, "ERR script exceeded its memory limit, because its "
                         "writes took memory that Lua needed, and had no "
@@ -211,8 +206,7 @@ static void run_command(struct eval *e, const struct command *c, bool resp3,
 }
 
 /* For CLIENT TRACKING, report the keys of a read that are not in KEYS. Above
- * 16,384 such keys (COMMAND_SHORT_KEYS_MAX, the most that a command handles
- * without a pause), the client's node invalidates all keys, and needs no
+ * COMMAND_SHORT_KEYS_MAX, the client's node invalidates all keys, and needs no
  * further names. */
 static void track(const struct call *call, const struct command *c,
                   uint32_t argc, const struct bytes *argv)
@@ -228,7 +222,6 @@ static void track(const struct call *call, const struct command *c,
         while (k < call->n_keys && bytes_compare(call->keys[k], key) != 0) {
             k++;
         }
-        /* Count the work, so that a long loop can pause. */
         store_pace(q->env->store, k);
         q->n_tracked += k == call->n_keys;
         if (k == call->n_keys &&
@@ -239,7 +232,6 @@ static void track(const struct call *call, const struct command *c,
     }
 }
 
-/* Log the first call of each Redis command that ConcordKV does not have. */
 static void log_unsupported(struct eval *e, const struct bytes *argv)
 {
     const struct eval_host *host = e->request.host;
@@ -268,8 +260,6 @@ static bool host_call(void *ctx, uint32_t argc, const struct bytes *argv,
     } else if ((error = refusal(ctx, c, argc, argv)) == NULL &&
                fits_feature_level(e, argc, argv)) {
         run_command(e, c, resp3, argc, argv, reply);
-        /* is_tracked: the client uses CLIENT TRACKING. `trial` has the options
-         * for the leader's run of the request, which is undone afterwards. */
         if (e->request.proposal->trial.is_tracked &&
             (c->flags & COMMAND_READ) != 0) {
             track(ctx, c, argc, argv);
@@ -308,7 +298,6 @@ static void host_log(void *ctx, enum script_log_level level, struct bytes text)
     host->log(host->ctx, level, text);
 }
 
-/* is_redis_7_2: the commands of a script lack the options of Redis 7.4. */
 static struct script_host host_of(struct call *call)
 {
     return (struct script_host){

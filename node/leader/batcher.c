@@ -35,9 +35,7 @@ static bool needs_trial(const struct leader *l)
     return l->writes.n_in[WRITE_NEEDS_TRIAL] > 0;
 }
 
-/* Writes that are queued, or wait for a commit. `unlogged` holds the replies of
- * writes that need no log entry, until it is confirmed that this node still
- * leads. */
+/* Writes that are queued, or wait for a commit. */
 static uint64_t n_outstanding(const struct leader *l)
 {
     return l->writes.n + l->unlogged.batched.n +
@@ -60,8 +58,6 @@ static bool awaits_trial(const struct leader *l)
 static bool should_wait(struct leader *l)
 {
     if (awaits_trial(l)) {
-        /* A batch waits until its size is near the recent peak of outstanding
-         * writes. */
         batch_delay_raise_peak(&l->delay, n_outstanding(l));
         return true;
     }
@@ -83,9 +79,7 @@ static bool should_wait(struct leader *l)
             replica_now(l->replica) - l->writes.since_ms < BATCH_DELAY_MS);
 }
 
-/* The number of writes before the first that needs a trial. A write is
- * undecided if the trial of an earlier write determines whether it needs
- * one. */
+/* The number of writes before the first that needs a trial. */
 static size_t n_ready(struct leader *l)
 {
     size_t n =
@@ -115,7 +109,7 @@ static bool needs_entries(const struct leader *l, size_t n)
 }
 
 /* writes_take_cb. The results for other nodes are logged too, which costs no
- * further sync. replica_stage adds an entry to the next batch. */
+ * further sync. */
 static enum write_state take_with_entries(struct leader *l,
                                           const struct queued_write *w)
 {

@@ -57,9 +57,6 @@ enum write_space leader_space_of(const struct leader *l,
 {
     bool flushes = false;
 
-    /* OOM_TAKER_FLAGS: it removes or moves elements. WORKER_RECORDS: it saves a
-     * popped job. WORKER_FOLLOWS: it enqueues a job that follows from
-     * another. */
     if (!p->needs_trial && proposal_calls(p, COMMAND_DENYOOM)) {
         return proposal_calls(p, OOM_TAKER_FLAGS) ||
                        (worker_actions_of(&l->options.worker_keys, p) &
@@ -83,9 +80,7 @@ static int check_limits(struct leader *l, const struct proposal *p,
         rv = leader_check_space(l, size, leader_space_of(l, p));
     }
     /* While a snapshot is loaded, the size of the data is not known. Sweeps
-     * have their own limit, so that clients cannot crowd them out. The window
-     * limits the number and bytes of waiting writes, including those that
-     * changed nothing and get no log entry (`unlogged`). */
+     * have their own limit, so that clients cannot crowd them out. */
     if (rv == 0 &&
         (replica_is_loading(l->replica) || !cluster_time_is_known(l->replica) ||
          (p->kind != PROPOSAL_SWEEP &&
@@ -114,7 +109,6 @@ int leader_propose(struct leader *l, uint64_t term, void *payload,
     rv = rv == 0 ? writes_add(l, &p, payload, size) : rv;
     proposal_clear(&p);
     if (rv == ERR_BUSY || rv == ERR_NOSPACE) {
-        /* Ask for a callback when a write may be accepted again. */
         replica_await_space(l->replica);
     }
     return rv;
@@ -200,8 +194,6 @@ static void on_reset(void *ctx)
 
 static void on_message(void *ctx, const struct wire_message *m)
 {
-    /* A receipt confirms that a node has got the reply to a write without a log
-     * entry. */
     if (m->type == WIRE_RECEIPT) {
         receipts_message(ctx, m);
     } else {
@@ -267,8 +259,6 @@ void leader_free(struct leader *l)
         assert(l->writes.n == 0 && l->receipts.bytes == 0);
         trial_close(l);
         unlogged_close(l);
-        /* `touched` tracks the keys that the latest entries have written, for
-         * WATCH. */
         touched_close(l);
         job_ids_clear(&l->memory.job_ids);
         free(l);

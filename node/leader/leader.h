@@ -18,7 +18,7 @@
 
 struct leader;
 
-/* LIMIT_SUFFIX_DISK appends the name of the limit, " (limit disk)". */
+/* The last macro appends the name of the limit, " (limit disk)". */
 #define LEADER_ERROR_NOSPACE                                                   \
     "NOSPACE the disk of the leader is full, or those of too many followers; " \
     "free space there (reads continue)" LIMIT_SUFFIX_DISK
@@ -83,11 +83,11 @@ void leader_free(struct leader *l);
 /* Whether this node leads, and full disks refuse even a small entry. */
 bool leader_lacks_space(struct leader *l);
 /* Queue a payload (proposal.h) for `term`, and take a reference to its block.
- * The leader later sets the clock in that block, so no log may refer to it. The
- * outcome comes by replica_events.applied or leader_events.unlogged. It is
+ * The leader later sets the clock in that block, so no log may refer to it.
+ * The outcome comes by replica_events.applied or leader_events.unlogged. It is
  * never applied if an entry of a higher term is applied first. Errors: those of
- * replica_check_term and replica_check_space; ERR_BUSY retry when
- * replica_events.room reports space; ERR_MEMORY; ERR_INVALID; ERR_NOMEM. */
+ * replica_check_term and replica_check_space; ERR_BUSY retry after
+ * replica_events.room; ERR_MEMORY; ERR_INVALID; ERR_NOMEM. */
 int leader_propose(struct leader *l, uint64_t term, void *payload,
                    uint32_t size);
 /* As leader: whether a write that is proposed now finds the ACL users whose
@@ -113,8 +113,7 @@ uint64_t leader_lua_bytes(const struct leader *l);
  * entry that sets the replicated clock back. */
 uint64_t leader_clock(struct leader *l);
 
-/* The memory in use and its limit, to decide about -OOM. It includes the queued
- * writes only while this node leads. */
+/* For oom_refuses. It includes the queued writes only while this node leads. */
 struct oom_memory leader_memory(const struct leader *l);
 /* Lower memory_max until the next call, so that the data can grow by at most
  * free_bytes. Fragmentation and buffers take memory that it does not count.

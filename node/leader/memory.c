@@ -41,8 +41,6 @@ void leader_set_free_memory(struct leader *l, uint64_t free_bytes,
     machine_get_size(l->machine, &size);
     allocated =
         number_excess(allocated, size.counts.deleted_bytes + size.token_memory);
-    /* fitting_bytes: the limit that the free memory of the process sets for the
-     * data. ceiling: the same with all that workers may add above it. */
     l->memory.ceiling = allocated + last_bytes + 1;
     if (free_bytes > 0) {
         l->memory.fitting_bytes = allocated + free_bytes;
@@ -148,9 +146,7 @@ static uint64_t queued_bytes(const struct leader *l)
     return replica_unapplied_bytes(l->replica) + l->writes.bytes;
 }
 
-/* A cheap proof that leader_memory is at least more_bytes below its limit. The
- * state machine "is committed" if its store has no changes of a trial or of a
- * partly applied entry. */
+/* A cheap proof that leader_memory is at least more_bytes below its limit. */
 static bool surely_fits(const struct leader *l, uint64_t more_bytes)
 {
     return machine_is_committed(l->machine) &&
@@ -160,8 +156,7 @@ static bool surely_fits(const struct leader *l, uint64_t more_bytes)
 
 /* The most data that the processes can hold. The steps must also fit into a
  * voter with less memory, wherever they begin on this node. If that voter is
- * short of memory, its limit is a store_memory_min, a lower bound of the memory
- * that the data take on any node. */
+ * short of memory, its limit is a store_memory_min. */
 static uint64_t ceiling(const struct leader *l, const struct store_size *size)
 {
     struct oom_memory voter = {.max = l->memory.voters_max};
@@ -186,8 +181,6 @@ struct oom_memory leader_memory(const struct leader *l)
     machine_get_size(l->machine, &size);
     data = memory_data_bytes(&size);
     base = data < l->memory.base ? data : l->memory.base;
-    /* follow_up_bytes: the jobs that other jobs have enqueued above the
-     * limit. */
     return (struct oom_memory){.max = max,
                                .base = base > max ? base : max,
                                .ceiling = ceiling(l, &size),
@@ -253,7 +246,6 @@ void memory_tried(struct leader *l, uint64_t bytes)
     l->memory.tried_index = UINT64_MAX;
 }
 
-/* A trial has first run all unapplied entries, which have added these bytes. */
 void memory_replayed(struct leader *l, uint64_t bytes)
 {
     if (l->memory.tried_index != UINT64_MAX) {
@@ -275,8 +267,7 @@ void memory_submitted(struct leader *l, uint64_t last_index)
     }
 }
 
-/* proposal_visit_cb. COMMAND_MOVES: it moves an element to another key, as
- * LMOVE does. */
+/* proposal_visit_cb */
 static void count_move(void *ctx, const struct command *c, uint32_t argc,
                        const struct bytes *argv)
 {
@@ -379,9 +370,9 @@ struct command_limits memory_request_limits(const struct leader *l,
                               oom_free_bytes(memory));
 }
 
-/* Upper bounds (struct bound_state) of the sizes that the unapplied proposals
- * can leave: all of them extend the largest key or string. The sizes of the
- * store already cover the keys that trials have made. */
+/* The worst state that the unapplied proposals can leave: all of them extend
+ * the largest key or string. The sizes of the store already cover the keys that
+ * trials have made. */
 static struct bound_state worst_state(const struct leader *l)
 {
     const struct memory *m = &l->memory;
@@ -415,7 +406,6 @@ static bool may_reach_limit(const struct leader *l,
                             const struct proposal *p,
                             const struct command_growth *growth, bool is_late)
 {
-    /* An entry in the oldest format (LEVEL_MIN) has fixed limits. */
     struct command_limits limits = p->level > LEVEL_MIN
                                        ? memory_request_limits(l, memory)
                                        : command_limits_old;
@@ -466,10 +456,10 @@ int memory_admit(struct leader *l, const struct proposal *p,
         expiry_frees_memory(l, bytes)) {
         return ERR_BUSY;
     }
-    /* Popped elements may be put back (`restores`) even above all steps. If the
-     * processes cannot hold them, refuse only the write of a gateway (a proxy
-     * for clients; its writes have a stamp.session). A gateway tries again, and
-     * a node would not. */
+    /* Popped elements may be put back even above all steps. If the processes
+     * cannot hold them, refuse only the write of a gateway (a proxy for
+     * clients; its writes have a stamp.session). A gateway tries again, and a
+     * node would not. */
     if (p->restores && p->stamp.session != 0 && memory.ceiling > 0 &&
         memory.used + size > memory.ceiling) {
         return ERR_MEMORY;
@@ -488,7 +478,7 @@ int memory_admit(struct leader *l, const struct proposal *p,
         struct oom_demand demand = oom_begin(&memory, p);
 
         /* A trial shows what the request removes, and how much it adds. No
-         * trial can run an import from Redis. */
+         * trial can run an import. */
         is_measured = proposal_calls(p, OOM_GROWS);
         if (oom_refuses(&memory, &demand) ||
             (is_measured && proposal_calls(p, COMMAND_IMPORTS))) {
@@ -496,7 +486,7 @@ int memory_admit(struct leader *l, const struct proposal *p,
         }
     } else if (growth_bytes(&growth) > oom_free_bytes(&memory)) {
         /* bound_may_exceed ignores the pending entries of a stream's consumer
-         * group, which the commands with COMMAND_DRAINS add. */
+         * group. */
         is_measured = proposal_calls(p, COMMAND_DRAINS);
     }
     if (!is_measured && (must_wait(l, &memory, &growth) ||
@@ -518,7 +508,6 @@ int memory_admit(struct leader *l, const struct proposal *p,
     } else if (l->writes.n_in[WRITE_NEEDS_TRIAL] +
                    l->writes.n_in[WRITE_UNDECIDED] >
                0) {
-        /* Whether it needs a trial depends on the trials before it. */
         w->state = WRITE_UNDECIDED;
     } else {
         w->state = may_reach_limit(l, &memory, p, &growth, false)
@@ -564,9 +553,6 @@ void memory_applied(struct leader *l, uint64_t term, const struct proposal *p)
     }
 }
 
-/* Keep the ids of the jobs that an applied entry has taken from a queue
- * (OOM_TAKER_FLAGS), and update follow_up_bytes. OOM_BURST_BYTES is how much
- * the data may grow while a worker runs one job. */
 void memory_count_jobs(struct leader *l, const struct proposal *p,
                        const struct machine_outcome *outcome)
 {

@@ -25,7 +25,7 @@ struct memory {
     uint64_t tried_bytes, tried_index;
     struct {
         uint64_t id, max;
-    } peers[CLUSTER_MEMBERS_MAX]; /* in the order of the replica's peers */
+    } peers[CLUSTER_MEMBERS_MAX]; /* by replica_peer_in */
     /* The lowest memory limit of the other voters; 0: no limit. */
     uint64_t voters_max;
     /* A lower limit for the data while the process is short of memory (see
@@ -38,7 +38,7 @@ struct memory {
     /* The ids of the jobs that queue workers have taken. */
     struct job_ids job_ids;
 
-    uint64_t report_ms; /* when to log the event memory_full again */
+    uint64_t report_ms; /* when memory_full may be logged again */
     uint64_t shared_ms; /* when this node last sent its limit to peers */
 };
 

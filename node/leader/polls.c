@@ -6,9 +6,7 @@
 enum { POLL_BYTES_MAX = 16 * 1024 };
 
 /* Commands with these flags always get a log entry: they have effects outside
- * the keys, or cannot run in a trial. COMMAND_USERS changes ACL users or
- * settings, COMMAND_REVISES turns on the revision numbers of keys, and
- * COMMAND_IMPORTS controls a migration from Redis. */
+ * the keys, or cannot run in a trial. */
 #define NEEDS_ENTRY                                                            \
     (COMMAND_PUBLISHES | COMMAND_USERS | COMMAND_REVISES | COMMAND_IMPORTS |   \
      COMMAND_NO_TRIAL)

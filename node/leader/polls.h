@@ -26,9 +26,9 @@ struct polls {
  * trial. p must be decoded. */
 void polls_record(struct polls *polls, const struct proposal *p,
                   bool has_changed);
-/* Predict whether a write will change nothing; if not, it is WRITE_READY, to be
- * logged as it is. size is that of the encoded proposal. May overwrite p->argv
- * if p is a transaction. */
+/* Predict whether a write will change nothing; if not, it is WRITE_READY. size
+ * is that of the encoded proposal. May overwrite p->argv if p is a transaction.
+ */
 enum write_state polls_predict(const struct polls *polls,
                                const struct proposal *p, uint32_t size);
 

@@ -31,7 +31,7 @@ struct leader {
     struct leader_options options;
     struct leader_events events;
     struct writes writes;
-    struct batch_delay delay; /* batcher.c: waits for more writes */
+    struct batch_delay delay; /* batcher.c */
     bool awaits_time; /* batcher.c waits because the wall clock has jumped */
     struct trial trial;
     struct unlogged unlogged; /* replies of writes that need no log entry */
@@ -43,8 +43,8 @@ struct leader {
     struct touched touched;   /* the keys of the latest entries, for WATCH */
 };
 
-/* Check that the disks have space for one more write of this size, after those
- * that wait. `use` says how much of a filling disk it may take. */
+/* replica_check_space for one more write of this size, after those that wait.
+ */
 int leader_check_space(struct leader *l, uint64_t size, enum write_space use);
 /* The same for write i of the queue. The later writes do not count: they wait
  * for this one, so it would wait forever. */

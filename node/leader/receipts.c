@@ -69,8 +69,8 @@ void receipts_message(struct leader *l, const struct wire_message *m)
 {
     struct receipts *all = &l->receipts;
 
-    /* A receipt shares its fields with another message type, in `as.stop`. A
-     * status other than 0 asks for a log entry instead of the result. */
+    /* A receipt uses the fields of `as.stop`. A status other than 0 asks for a
+     * log entry instead of the result. */
     if (m->as.stop.term != replica_term(l->replica)) {
         return;
     }
@@ -95,7 +95,6 @@ uint64_t receipts_deadline_ms(const struct leader *l)
     return l->receipts.bytes > 0 ? l->receipts.due_ms : UINT64_MAX;
 }
 
-/* Add the unconfirmed results to the next batch of log entries. */
 void receipts_stage(struct leader *l)
 {
     struct receipts *all = &l->receipts;

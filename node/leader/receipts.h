@@ -1,8 +1,6 @@
 /*
  * Keeps the results that the leader has sent to other nodes for writes without
- * a log entry (unlogged.h), until those nodes confirm them with a message
- * called a receipt. Such a write has changed nothing, and its result is its
- * reply.
+ * a log entry (unlogged.h), until those nodes confirm them with a receipt.
  *
  * A node that has forwarded a write expects either the result or a log entry
  * for that write. So the leader logs the unconfirmed results, as entries

@@ -28,9 +28,9 @@ static uint64_t *index_of(const struct touched *t, struct bytes key)
 }
 
 /* proposal_visit_cb. The writes that do not name their keys are FLUSHALL,
- * FLUSHDB, SWAPDB and IMPORT, which all have the flag COMMAND_NO_TRIAL. Its
- * usual meaning, that the leader cannot undo them exactly, does not matter
- * here. They count as writes of all keys. */
+ * FLUSHDB, SWAPDB and IMPORT, which all have the flag COMMAND_NO_TRIAL. Here
+ * that flag only serves to recognize them, and they count as writes of all
+ * keys. */
 static void record_written_keys(void *ctx, const struct command *c,
                                 uint32_t argc, const struct bytes *argv)
 {
@@ -95,8 +95,6 @@ static bool read_entries(struct leader *l, uint64_t after, uint64_t last)
 bool leader_has_same_keys(struct leader *l, struct bytes payload,
                           uint64_t index)
 {
-    /* The last entry that a client can have seen: a follower may commit an
-     * entry before this leader knows of that. */
     uint64_t last = replica_visible(l->replica);
     struct transaction_watch watch;
     struct byte_reader watches;

@@ -155,8 +155,6 @@ static int check_space(struct leader *l, size_t i, const struct proposal *p)
     if (p->effects.list.size == 0 && bytes <= l->writes.all[i].size) {
         return 0;
     }
-    /* First try the strictest limit of disk space, that for writes that add
-     * data. */
     if (leader_check_space(l, bytes, WRITE_SPACE_GROWS) == 0) {
         return 0;
     }
@@ -172,9 +170,7 @@ static int check_space(struct leader *l, size_t i, const struct proposal *p)
 }
 
 /* Replace request i of the queue by a proposal with its recorded effects and
- * reply. Returns whether the trial may continue. holds_job: the client has just
- * popped a job from a queue, which matters for -OOM. latest_ms: the latest time
- * that may be right while the clocks of the voters disagree. */
+ * reply. Returns whether the trial may continue. */
 static bool replace(struct leader *l, size_t i, const struct proposal *request,
                     const struct effects *effects, bool skips_log)
 {
@@ -227,15 +223,12 @@ static bool run_killable(struct leader *l, const struct proposal *p,
     uint64_t from_us = node_io_now_us(l->io);
     bool more;
     t->is_killed = t->is_stopped = false;
-    /* COMMAND_TRIAL marks the scripting commands. */
     t->runs_script = proposal_calls(p, COMMAND_TRIAL);
     more = eval_run(t->eval, p, env, host, effects);
     if (t->runs_script && l->events.tried != NULL) {
         l->events.tried(l->events.ctx, p, node_io_now_us(l->io) - from_us);
     }
     t->runs_script = false;
-    /* Cut: the request is a batch of several that has ended early, and the
-     * reply already says so. */
     if (!t->is_killed || eval_has_cut(t->eval)) {
         return more;
     }
@@ -290,8 +283,6 @@ static bool try_logged_time(struct leader *l, const struct proposal *p,
     start_short_limit(l);
     is_clean = eval_run(t->eval, p, &again, &host, &other) &&
                other.list.size == 0 && again.error == 0;
-    /* shows_clock: the run found a key that has expired but is not deleted yet.
-     * shown_us: its last reply to TIME. */
     if (is_clean && !again.shows_clock &&
         bytes_compare(other.reply, effects->reply) == 0) {
         env->shown_us = again.shown_us;
@@ -328,14 +319,12 @@ static bool try_and_replace(struct leader *l, size_t i,
     const struct command_limits limits = memory_request_limits(l, &host.memory);
     struct effects effects;
     bool more;
-    /* An entry in the oldest format (LEVEL_MIN) has fixed limits. */
     env->limits = p->level > LEVEL_MIN ? &limits : env->version->limits;
     env->events =
         l->events.listeners != NULL ? l->events.listeners(l->events.ctx) : NULL;
     start_time_limit(l);
     more = run_killable(l, p, env, &host, &effects);
     skips_log = skips_log && effects.list.size == 0 && !env->shows_clock;
-    /* is_tracked: the client uses CLIENT TRACKING. */
     if (more && skips_log && env->shown_us / 1000 > t->clock_ms &&
         p->needs_trial && !p->trial.is_tracked && !t->is_slow &&
         env->error == 0 && effects.reply.size <= POLL_REPLY_MAX) {
@@ -481,7 +470,6 @@ static bool must_try(struct leader *l, size_t i)
     for (size_t k = i; queue->n_in[WRITE_UNDECIDED] > 0 && k < queue->n &&
                        (k == i || queue->n_in[WRITE_NEEDS_TRIAL] == 0);
          k++) {
-        /* Undecided: whether it needs a trial depended on earlier trials. */
         (void)writes_decide(l, k);
     }
     return queue->n_in[WRITE_NEEDS_TRIAL] > 0 ||
@@ -596,8 +584,7 @@ static unsigned next_slot(const struct trial *t)
 }
 
 /* Whether a trial may replay the unapplied entries; README.md has the reasons.
- * A near majority has such short round trips that waiting for the commit costs
- * little. */
+ */
 static bool may_replay(const struct leader *l)
 {
     const struct replica *r = l->replica;

@@ -18,8 +18,8 @@
  * head of the queue run in a trial if they will probably change nothing
  * (polls.h).
  *
- * A trial runs on the state machine (node/machine/machine.h), which can pause
- * it, and undoes its changes.
+ * A trial runs as a task of the state machine (node/machine/machine.h), which
+ * undoes its changes.
  */
 #ifndef NODE_LEADER_TRIAL_H
 #define NODE_LEADER_TRIAL_H
@@ -69,11 +69,11 @@ struct trial {
     uint64_t logged_until_ms;
     /* The next trial waits until the whole log is applied. */
     bool awaits_log;
-    uint64_t n_replayed; /* trials that have replayed unapplied entries */
+    uint64_t n_replayed; /* see leader_n_replayed_trials */
     /* A ring with the last result of each trial; term 0: it was checked. */
     struct trial_result results[TRIAL_RESULTS_MAX];
     unsigned slot;     /* of the latest trial */
-    struct eval *eval; /* runs scripts; NULL until it is needed */
+    struct eval *eval; /* NULL until it is needed */
     /* Receives the replies of writes that run without eval_run; cleared after
      * each. */
     struct buffer reply;

@@ -23,12 +23,8 @@ struct result {
 void unlogged_add(struct leader *l, void *block, uint32_t size, bool is_batched)
 {
     struct unlogged *u = &l->unlogged;
-    /* `reads` has the results of batches without entries, which are confirmed
-     * like reads. */
     struct unlogged_queue *q = is_batched ? &u->batched : &u->reads;
     struct result *result = malloc(sizeof *result);
-    /* Staged entries are those added so far to the batch that is submitted
-     * next. */
     size_t place = replica_n_staged(l->replica);
 
     assert(is_batched || place == 0);

@@ -6,7 +6,7 @@
  * effects. The result waits here until it is certain that the request saw the
  * current data. A committed entry of the same term confirms this, and so does a
  * round of the read barrier (ReadIndex). If an entry of a later term is applied
- * first, the result is dropped, and the client's node sends the request again.
+ * first, the result is dropped, and the service sends the request again.
  * README.md has the proof.
  *
  * Thread: the loop.
@@ -42,9 +42,8 @@ struct unlogged {
 };
 
 /* As leader: keep a result until it is confirmed. is_batched: its batch has
- * entries, and those before it were already added to the batch (replica_stage).
- * Takes ownership of the block. The node exits if it has no memory for the
- * result. */
+ * entries, and those before it were passed to replica_stage. Takes ownership of
+ * the block. The node exits if it has no memory for the result. */
 void unlogged_add(struct leader *l, void *block, uint32_t size,
                   bool is_batched);
 /* Start a round of the read barrier for the results that no entry will confirm.

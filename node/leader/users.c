@@ -33,7 +33,6 @@ static void set_all(uint64_t *indexes, uint64_t groups, uint64_t index)
     }
 }
 
-/* A write has left the leader's queue, as the entry `index`; 0: without one. */
 void users_taken(struct leader *l, uint64_t groups, uint64_t index)
 {
     set_all(l->users.submitted, index != 0 ? groups : 0, index);

@@ -35,8 +35,7 @@ uint64_t users_changed_by(const struct proposal *p);
  * that of its entry; 0: it has none. */
 void users_queued(struct leader *l, uint64_t groups);
 void users_taken(struct leader *l, uint64_t groups, uint64_t index);
-/* Called on every node: before an entry is applied, after it, and when the role
- * or term changes. */
+/* As the events of struct replica_writer, which every node gets. */
 void users_applying(struct leader *l, uint64_t index);
 void users_applied(struct leader *l, const struct proposal *p);
 void users_reset(struct leader *l);

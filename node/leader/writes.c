@@ -14,9 +14,6 @@
 #include "util/block.h"
 #include "util/number.h"
 
-/* UNDECIDED: whether the write needs a trial depends on earlier trials. TRIED
- * and UNCHANGED are the results of a trial. UNLOGGED: it is answered without a
- * log entry. */
 #define TO(state) (1U << WRITE_##state)
 
 /* The states that may follow each state. ARCHITECTURE.md has a picture. */
@@ -59,8 +56,6 @@ static void check(const struct writes *q)
     assert(bytes == q->bytes && memcmp(n_in, q->n_in, sizeof n_in) == 0);
 }
 
-/* user_groups has the ACL users that the write changes, as one bit for each
- * hash bucket of their names. */
 int writes_add(struct leader *l, const struct proposal *p, void *block,
                uint32_t size)
 {
@@ -157,8 +152,6 @@ void writes_set_time(struct leader *l, size_t i, uint64_t clock_ms,
         return;
     }
     proposal_set_clock(w->block, w->size, clock_ms);
-    /* Only the entry format of release 0.6 and later (LEVEL_6) has
-     * latest_ms. */
     if (latest_ms > clock_ms && proposal_level(w->block, w->size) >= LEVEL_6) {
         set_latest(l, w, latest_ms);
     }

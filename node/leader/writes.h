@@ -32,7 +32,7 @@ enum write_state {
     WRITE_UNCHANGED,   /* replaced by its reply, which needs no entry */
     /* It has left the queue. */
     WRITE_LOGGED,
-    WRITE_UNLOGGED, /* answered without a log entry */
+    WRITE_UNLOGGED, /* unlogged.h answers it */
     WRITE_DROPPED,
     WRITE_STATES
 };
@@ -50,8 +50,7 @@ struct queued_write {
     enum write_state state;
     bool rewinds;
     uint64_t origin, request_id; /* origin: the node that has the client */
-    /* The ACL users that it changes: one bit for each hash bucket of their
-     * names. */
+    /* The ACL users that it changes; see users_changed_by. */
     uint64_t user_groups;
     struct write_growth growth;
     uint64_t position; /* in its trial: writes.n_taken plus its index */
@@ -63,7 +62,6 @@ struct writes {
     size_t n_in[WRITE_STATES]; /* by state, also those that have left */
     uint64_t bytes;
     uint64_t since_ms; /* when the queue was last empty */
-    /* The writes that writes_take has removed so far. */
     uint64_t n_taken;
     uint64_t results_end; /* the position after that of the last result */
 };

@@ -5,9 +5,8 @@
  * own session is the carrier), and has the stamp: the ids under which the
  * cluster stores the reply (node/command/stamp.h). A trial is a run on the
  * leader that is undone afterwards, to find the effects to log; COMMAND_TRIAL
- * marks scripts (node/leader/trial.h). LEVEL_n means that all members run
- * release 0.n or later. A gateway is a proxy for clients, and `core` is the
- * state that all sessions of this node share. */
+ * marks scripts (node/leader/trial.h). LEVEL_n is a feature level of the
+ * cluster. */
 #include "node/link/batch.h"
 
 #include <stdlib.h>
@@ -74,8 +73,8 @@ bool batch_is_valid(uint32_t argc, const struct bytes *argv)
 
 /* Near the memory limit, the leader must judge each request alone. CLIENT
  * TRACKING does not cover the keys of a batch. With STAMP_BRIEF, a large reply
- * would not be stored. While the clocks of the voters disagree (a dispute), the
- * node refuses TIME (node/client/commands/dispute.h). */
+ * would not be stored. In a dispute about the cluster's time, the node refuses
+ * TIME (node/client/commands/dispute.h). */
 static bool takes_batches(const struct session *session)
 {
     const struct core *s = session->core;
@@ -96,9 +95,8 @@ static bool takes_batches(const struct session *session)
     return !oom_is_near(&memory);
 }
 
-/* In a batch, PUBLISH does not wait for other nodes to report their
- * subscribers, or for gateways to move theirs after a failover. It counts the
- * receivers on the leader if the batch has a script, or else on this node. */
+/* In a batch, PUBLISH does not wait for the reports of other nodes. It counts
+ * on the leader if the batch has a script, or else on this node. */
 static bool counts_all_receivers(struct core *s)
 {
     return !publish_count_has_peers(s) && !links_await_subscribers(s) &&
@@ -107,8 +105,7 @@ static bool counts_all_receivers(struct core *s)
 }
 
 /* Whether the leader can put -EXECABORT into the reply, and the gateway read
- * it. A gateway of release 0.6 or 0.7 puts no such transaction into a batch.
- * is_detailed: the gateway is of release 0.6 or later. */
+ * it. A gateway of release 0.6 or 0.7 puts no such transaction into a batch. */
 static bool may_abort_transaction(const struct session *session)
 {
     return session->relay->carrier->gateway_link->is_detailed &&
@@ -116,10 +113,7 @@ static bool may_abort_transaction(const struct session *session)
            forward_has_leader_0_8(session->core);
 }
 
-/* Whether a command may be part of the batch. Adds the work of the ACL check
- * (n_steps) to *cost. popped_needs_record excludes a pop whose user may not
- * push the elements back. COMMAND_AFTER_EXEC marks commands whose reply differs
- * between nodes. */
+/* Adds the work of the check to *cost. */
 static bool may_join(struct session *session, const struct command *c,
                      const struct part *p, bool is_in_multi, uint64_t *cost)
 {
@@ -154,7 +148,7 @@ static bool may_join(struct session *session, const struct command *c,
 }
 
 /* Every node runs the reads of a batch, so those that scan a large value, like
- * BITCOUNT, count too. The cost is an estimate in bytes. */
+ * BITCOUNT, count too. */
 static uint64_t cost_of(const struct session *session, const struct command *c,
                         const struct part *p)
 {
@@ -296,7 +290,6 @@ static int propose(struct request *r)
                          .transaction = {.n_commands = b->n,
                                          .commands = buffer_bytes(&b->encoded),
                                          .is_batch = true}};
-    /* forward_add queues the write for the leader. */
     int rv = b->encoded.failed ? ERR_NOMEM : forward_add(r->core, r, &p);
 
     if (rv != ERR_AGAIN) {
@@ -397,7 +390,6 @@ static void add_parts(struct session *session, const struct bytes *argv,
         writes = is_in_multi ? writes || (c->flags & COMMAND_WRITE) != 0
                              : command_call_writes(c, p.argc, p.argv);
         is_in_multi ^= transaction_encloses(c);
-        /* COMMAND_MULTI marks node-local commands such as SELECT. */
         if (!is_in_multi && (c->flags & COMMAND_MULTI) == 0 &&
             (c->check == NULL || c->check(p.argc, p.argv, &s->scratch))) {
             m->is_write = writes;
@@ -435,7 +427,6 @@ static void begin(struct session *session, const struct bytes *argv,
     if ((b->flags & COMMAND_PUBLISHES) != 0) {
         request_await_apply(r); /* it counts the subscribers of this node */
     }
-    /* Charge its memory, start its time limit, and queue it in its session. */
     request_count(r, buffer_size(&b->encoded));
     request_time(r);
     request_line_up(r);

@@ -1,8 +1,6 @@
-/* Runs several requests of a gateway's client as one write. A gateway is a
- * proxy for clients, and sends them in a message of the kind LINK_BATCH. The
- * requests share a log entry, and the reply that the cluster stores for a
- * failover (node/command/stamp.h). That reply includes the results of their
- * reads.
+/* Runs several requests of a gateway's client as one write (LINK_BATCH). They
+ * share a log entry, and the reply that the cluster stores for a failover
+ * (node/command/stamp.h). That reply includes the results of their reads.
  *
  * The batch ends before the first request that would fail a check, has a large
  * reply, or needs more than its log entry. It ends after a request that may
@@ -22,8 +20,8 @@
 
 /* Whether the arguments of a LINK_BATCH are well formed. */
 bool batch_is_valid(uint32_t argc, const struct bytes *argv);
-/* Call it between service_hold and service_release, which defer the processing
- * of sessions. argv is borrowed, and valid. */
+/* Call it between service_hold and service_release. argv is borrowed, and
+ * valid. */
 void batch_submit(struct session *session, const struct bytes *argv);
 
 #endif

@@ -1,8 +1,7 @@
-/* Measures this node's delay for gateways (proxies for clients): the time of a
- * read barrier (ReadIndex) plus that of a write to the log.
+/* Measures this node's delay for gateways: the time of a read barrier
+ * (ReadIndex) plus that of a write to the log.
  *
- * LEVEL_6 means that all members run release 0.6 or later. `links` is this
- * node's state for the connections of gateways. */
+ * LEVEL_6 is a feature level of the cluster. */
 #include "node/link/delay.h"
 
 #include "node/link/link.h"
@@ -59,7 +58,6 @@ uint64_t delay_report_us(struct core *s)
     }
     replica_log_stats(s->replica, &log);
     if (!d->is_reading && now_us - d->began_us >= MEASURE_EVERY_US) {
-        /* A frame is one write to the log. */
         log.n_frames -= log.oldest_write_ms > 0; /* it has not ended */
         if (log.n_frames > d->n_writes) {
             add_result(d->write_us, (log.write_us_total - d->write_us_total) /

@@ -1,5 +1,5 @@
-/* Measures how long this node delays a request, so that gateways (proxies for
- * clients) can leave a slow follower (gateway/logic/route.h).
+/* Measures how long this node delays a request, so that gateways can leave a
+ * slow follower (gateway/logic/route.h).
  *
  * The delay is the time of a read barrier plus that of a write to the log. The
  * barrier covers the way to the leader, and the entries that this node has not
@@ -21,7 +21,7 @@ struct delay {
     uint64_t n_writes, write_us_total; /* of the log, at began_us */
 };
 
-/* Return the delay to report to a gateway, or 0 if the gateway should use the
+/* Return the delay for the frame LINK_DELAY, or 0 if the gateway should use the
  * leader, and measure again if that is due. */
 uint64_t delay_report_us(struct core *s);
 

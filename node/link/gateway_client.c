@@ -1,5 +1,5 @@
-/* Serves the clients that a gateway (a proxy) carries over one connection, its
- * link (node/wire/link_frame.h).
+/* Serves the clients that a gateway carries over one connection, its link
+ * (node/wire/link_frame.h).
  *
  * The carrier is the session of that connection; each client has its own
  * session, tied to the carrier by a struct relay. A stamp names the gateway's
@@ -47,7 +47,7 @@ struct gateway_client {
     struct inbox inbox;
     struct outbox outbox;
     bool is_messaged;
-    uint64_t n_counted; /* its bytes in gateway_clients.unread_bytes */
+    uint64_t n_counted; /* its bytes in gateway clients.unread_bytes */
     unsigned n_before_login;
 };
 
@@ -87,13 +87,11 @@ static void replied(struct session *session)
     outbox_frame(&gateway_client_of(session)->outbox, LINK_REPLY);
 }
 
-/* The output has a CLIENT TRACKING invalidation. */
 static void pushed(struct session *session)
 {
     outbox_frame(&gateway_client_of(session)->outbox, LINK_MESSAGES);
 }
 
-/* Hold back the beginning of a reply until the reply is complete. */
 static void hold_part(struct session *session, struct buffer *part)
 {
     outbox_hold(&gateway_client_of(session)->outbox, part);
@@ -111,8 +109,7 @@ static struct buffer *messages(struct session *session)
     return &g->outbox.messages;
 }
 
-/* The Pub/Sub messages of an entry share a frame, so a gateway has all or
- * none. */
+/* The messages of an entry share a frame, so a gateway has all or none. */
 static void frame_messages(struct gateway_clients *all)
 {
     while (!list_is_empty(&all->messaged)) {
@@ -124,8 +121,6 @@ static void frame_messages(struct gateway_clients *all)
     }
 }
 
-/* Give the gateway the command to send instead of the client's oldest request,
- * if it repeats that request after a failover. */
 static void rewrite(struct session *session, struct bytes request)
 {
     struct gateway_client *g = gateway_client_of(session);
@@ -135,7 +130,6 @@ static void rewrite(struct session *session, struct bytes request)
     outbox_frame(&g->outbox, LINK_REWRITE);
 }
 
-/* Report a key outside KEYS that a script has read, for CLIENT TRACKING. */
 static void tracked(struct session *session, struct bytes key)
 {
     struct gateway_client *g = gateway_client_of(session);
@@ -183,8 +177,7 @@ static void gateway_client_close(struct gateway_client *g)
 }
 
 /* Count the output that waits until a gateway client reads. False: it has
- * grown, and the output of all gateway clients exceeds its limit, plus the
- * extra space for the replies of writes. */
+ * grown, and the output of all gateway clients exceeds its limit. */
 static bool count_unread(struct gateway_client *g)
 {
     struct core *s = g->session->core;
@@ -220,9 +213,7 @@ static void gateway_client_output(void *ctx)
     if (l->has_ended) {
         return;
     }
-    /* The link is trusted once one of its clients has logged in. */
     link_trust(l, session);
-    /* The output is held while other nodes learn of a changed subscription. */
     if (!session->failed && !remote_subscribers_holds_output(session)) {
         outbox_frame_rest(&g->outbox);
         outbox_send(&g->outbox);
@@ -238,7 +229,7 @@ static void gateway_client_output(void *ctx)
                  (struct bytes){NULL, 0});
         gateway_client_close(g);
     } else if (session->stalled && buffer_size(&session->output) < size) {
-        session_activate(session); /* its reads have waited for output space */
+        session_activate(session); /* see gateway_clients_have_work */
     }
 }
 
@@ -255,11 +246,9 @@ static void submit_request(struct gateway_client *g, const struct link_head *h,
             ->fail(g->session, "NOAUTH too many requests without a login");
         return;
     }
-    /* `number` is the stamp's sequence number. One below first_sequence belongs
-     * to a session of the gateway that has ended. */
     if (h->number != 0 && h->number < g->link->first_sequence) {
         buffer_clear(&g->session->core->scratch);
-        session_reply_scratch(g->session); /* empty: the write has not run */
+        session_reply_scratch(g->session); /* see LINK_REPLY */
         return;
     }
     if (h->number != 0 && g->link->stamp.session != 0 &&
@@ -267,9 +256,6 @@ static void submit_request(struct gateway_client *g, const struct link_head *h,
         host_of(g->session)->refuse(g->session, LINK_ERROR_MEMORY);
         return;
     }
-    /* `small` is the head's 32-bit number: here, how long a blocking command
-     * has waited on earlier links. LINK_QUEUED: it may run only inside
-     * MULTI. */
     relay->waited_ms = h->small;
     relay->is_queued = (h->flags & LINK_QUEUED) != 0;
     if (h->kind == LINK_BATCH) {
@@ -289,7 +275,6 @@ static void refuse(struct gateway_client *g, struct bytes text)
                  err_escape(error, sizeof error, text.data, text.size));
 }
 
-/* Send a subscriber that has moved here the messages after this log index. */
 static void resume(struct gateway_client *g, uint64_t index)
 {
     g->relay.is_resuming = false;
@@ -311,9 +296,7 @@ static bool counts_subscribers(struct bytes name)
 
 /* Whether a frame may run. LINK_RESUME, LINK_LOSE_WATCH and LINK_MOVED bypass
  * the queue of the session, so they wait until it is empty and the store has no
- * uncommitted or partly applied changes. They restore a client's messages,
- * WATCH and tracking after a failover. The budget limits the work of one loop
- * iteration. */
+ * uncommitted or partly applied changes. */
 static bool may_run(const struct gateway_client *g, const struct link_head *h,
                     const struct bytes *argv)
 {
@@ -351,7 +334,6 @@ static bool run(struct gateway_client *g, const struct link_head *h,
         tracking_replay(g->session, h->number);
         replied(g->session);
     } else {
-        /* Treat the watches as if they had begun at this log index. */
         watch_backdate(g->session, h->number);
         replied(g->session);
     }
@@ -574,8 +556,6 @@ static void gateway_client_open(struct link *l, const struct link_head *h,
     g->link = l;
     inbox_init(&g->inbox);
     outbox_init(&g->outbox, l, g->session, h->client);
-    /* LINK_RESTORES: the client only pushes back popped elements that were not
-     * delivered. */
     g->relay = (struct relay){.carrier = l->carrier,
                               .age_ms = h->number,
                               .is_resuming = (h->flags & LINK_RESUMES) != 0,
@@ -639,8 +619,7 @@ static bool to_gateway_client(struct gateway_client *g,
         outbox_confirm(&g->outbox, h);
         return true;
     case LINK_EOF:
-        /* Abandoned: no further request may begin, because it could follow the
-         * client's next try. */
+        /* A request that begins now could follow the client's next try. */
         if (h->number == LINK_INPUT_ABANDONED &&
             !blocked_is_waiting(g->session) &&
             (!list_is_empty(&g->waiting) ||
@@ -653,8 +632,6 @@ static bool to_gateway_client(struct gateway_client *g,
                 : LINK_INPUT_CLOSED;
         return true;
     case LINK_END:
-        /* has_left makes this node undo the client's pop; a newer gateway does
-         * that itself. An attempt is one try of a blocked command to pop. */
         g->relay.has_left = !g->link->is_extended;
         if (g->link->is_extended && blocked_end_after_attempt(g->session)) {
             session_end_input(g->session);
@@ -680,8 +657,7 @@ static bool take_joined(void *gateway_client, const struct link_head *h,
            to_gateway_client(gateway_client, h, argc, argv);
 }
 
-/* Handle a piece, a part of a large frame; the inbox joins them. g NULL: the
- * client is closed. False: the link must end. */
+/* g NULL: the client is closed. False: the link must end. */
 static bool take_piece(struct link *l, struct gateway_client *g,
                        struct bytes piece)
 {

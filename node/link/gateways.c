@@ -1,5 +1,5 @@
-/* Lists the gateways (proxies for clients) of the cluster, and ends their
- * sessions (CONCORDKV GATEWAY).
+/* Lists the gateways of the cluster, and ends their sessions (CONCORDKV
+ * GATEWAY).
  *
  * A link is a gateway's connection to a node, and its carrier is the client
  * session of that connection. A note is the message in which a node lists its
@@ -53,7 +53,6 @@ static struct bytes update_own_note(struct core *s)
         uint8_t record[RECORD_BYTES] = {0};
         struct byte_writer w = byte_writer(record, sizeof record);
 
-        /* has_served: the link has carried a client that has logged in. */
         if ((l->stamp.session != 0 || l->has_served) && !l->has_ended) {
             byte_put_u64(&w, l->stamp.session);
             byte_put_u64(&w, core_now_ms(s) - l->carrier->used_ms);
@@ -156,14 +155,12 @@ static struct overview_gateway describe(const struct core *s,
             g = with_link(g, note, record);
         }
     }
-    /* The session came from the backup from which the cluster was restored. */
     g.is_restored =
         g.node == 0 && session->expire_ms < all->restored_ms + STAMP_KEEP_MS;
     return g;
 }
 
-/* List the gateways whose clients have only read. They have no session, so
- * their records are the first of their note. */
+/* The records without a session are the first of their note. */
 static size_t list_readers(const struct core *s,
                            const struct gateways_note *note,
                            gateways_put_cb *put, struct buffer *out)
@@ -234,10 +231,8 @@ static void list(struct request *r)
     buffer_close(&lines);
 }
 
-/* Close the session in its present epoch, a number that the gateway raises at
- * each failover. LEVEL_4 is the entry format of release 0.4. A higher epoch
- * would also end the link of a live gateway, and lose the replies on their way.
- * False: call again. */
+/* Close the session in its present epoch. A higher one would also end the link
+ * of a live gateway, and lose the replies on their way. False: call again. */
 static bool end(struct request *r)
 {
     struct proposal p = {
@@ -266,7 +261,6 @@ static bool end(struct request *r)
     return rc != ERR_AGAIN;
 }
 
-/* Run the command after the read barrier (ReadIndex). False: call again. */
 static bool confirmed(struct request *r)
 {
     if (!session_has_space(r->session)) {

@@ -1,12 +1,12 @@
-/* The gateways (proxies for clients) as an operator sees them: CONCORDKV
- * GATEWAY LIST and END, and the table of the status page.
+/* The gateways as an operator sees them: CONCORDKV GATEWAY LIST and END, and
+ * the table of the status page.
  *
  * Each gateway has a session in the store, which keeps the replies to its
  * writes (node/command/stamp.h). Only one node knows its link, the connection
  * to that node. So every node lists its links for its peers in a note: a
  * message outside the Raft log, with the topic PEERS_GATEWAYS.
  * The body has one record for each link, in the order of memcmp:
- *   u64 session | u64 ms since its last input | 80 bytes: address, then NULs
+ *   u64 session | u64 ms since its last frame | 80 bytes: address, then NULs
  * The session is 0 if the clients of the link have only read.
  *
  * Thread: the loop. */
@@ -30,8 +30,7 @@ struct gateways {
 /* Takes CONCORDKV, and passes other subcommands to operator_handler. */
 extern const struct handler gateways_handler;
 
-/* Set when the cluster was restored from a backup, by the wall clock; 0:
- * never. */
+/* Set when the cluster was restored, by the wall clock; 0: never. */
 void gateways_set_restored(struct core *s, uint64_t restored_ms);
 /* Send the note. Call it every OVERVIEW_SAMPLE_MS. */
 void gateways_announce(struct core *s);

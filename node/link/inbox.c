@@ -1,5 +1,5 @@
-/* Joins the pieces in which a gateway (a proxy for clients) sends the large
- * requests (frames) of one client, and parses them (node/wire/link_frame.h). */
+/* Joins the pieces in which a gateway sends the large requests (frames) of one
+ * client, and parses them (node/wire/link_frame.h). */
 #include "node/link/inbox.h"
 
 #include "util/number.h"
@@ -31,8 +31,6 @@ bool inbox_add(struct inbox *in, struct core *s, struct bytes piece,
                                                    buffer_size(&in->input)) +
                                          piece.size);
     buffer_append(&in->input, piece.data, piece.size);
-    /* A large request may block the loop, so let the followers wait longer
-     * before an election. */
     if (buffer_size(&in->input) >= REPLICA_STALL_BYTES && s->replica != NULL) {
         replica_expect_bytes(s->replica, buffer_size(&in->input));
     }
@@ -45,7 +43,6 @@ bool inbox_add(struct inbox *in, struct core *s, struct bytes piece,
         if (argc == 0 || !link_is_frame(argv[0])) {
             return false;
         }
-        /* "Up" is the direction from the gateway to the node. */
         h = link_decode_up(argv[0].data);
         if (!cb(ctx, &h, argc - 1, argv + 1)) {
             return false;

@@ -1,5 +1,4 @@
-/* Joins the pieces in which a gateway, a proxy for clients, sends the large
- * requests (frames) of one client. A link_head is the header of a frame.
+/* Joins the pieces of a gateway client's large frames (LINK_PIECE_UP).
  *
  * Thread: the loop. */
 #ifndef NODE_LINK_INBOX_H

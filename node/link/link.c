@@ -1,11 +1,10 @@
-/* The node's side of a link: the connection over which a gateway (a proxy)
- * carries its clients (node/wire/link_frame.h).
+/* The node's side of a link: the connection over which a gateway carries its
+ * clients (node/wire/link_frame.h).
  *
  * The carrier is the client session of that connection, and a relay ties each
  * client's own session to it. A write's stamp names the gateway's session in
  * the cluster, a sequence number, and the slot in which the cluster stores the
- * reply (node/command/stamp.h). The session's epoch rises at each failover.
- * LEVEL_n means that all members run release 0.n or later. */
+ * reply (node/command/stamp.h). LEVEL_n is a feature level of the cluster. */
 #include "node/link/link.h"
 
 #include <string.h>
@@ -25,7 +24,6 @@ void link_put(struct link *l, struct link_head head, struct bytes body)
 {
     uint8_t encoded[LINK_DOWN_BYTES];
 
-    /* `small` is the head's 32-bit number. "Down" is towards the gateway. */
     head.small = (uint32_t)body.size;
     link_encode_down(&head, encoded);
     buffer_append(&l->carrier->output, encoded, sizeof encoded);
@@ -46,8 +44,6 @@ void link_end(struct link *l)
 
 /* ---- the state of this node ---- */
 
-/* drained: this node is about to exit. `refusal` is its reason to refuse all
- * clients, or empty. LINK_EXTENDED: it is of release 0.5 or later. */
 static uint8_t node_flags(const struct core *s)
 {
     bool is_ready = core_can_serve(s) && !s->drained && !s->stopping &&
@@ -62,7 +58,6 @@ static uint8_t node_flags(const struct core *s)
                  (core_level(s) >= LEVEL_5 ? LINK_TAKES_BATCHES : 0));
 }
 
-/* A link is trusted once one of its clients has logged in. */
 static uint8_t login_flags(const struct link *l)
 {
     return (
@@ -91,8 +86,6 @@ static void put_members(const struct session *carrier, struct buffer *out)
 
     replica_status(s->replica, &status);
     for (unsigned i = 0; i < status.n_servers; i++) {
-        /* external: the gateway uses --listen-external, so it gets those
-         * addresses. */
         const char *address = s->options.client_address(
             s->local_ctx, status.servers[i].id, carrier->external);
 
@@ -136,9 +129,7 @@ void link_put_status(struct link *l)
     buffer_close(&body);
 }
 
-/* A gateway can also move without an election. `settled` is 1 plus the term in
- * which all its subscribers were last on a node. LINK_UNSETTLED: they are on
- * none; 0: it has had none. */
+/* A gateway can also move without an election. */
 static void expect_subscribers(struct link *l)
 {
     struct core *s = l->carrier->core;
@@ -168,7 +159,6 @@ static void put_options(struct link *l, const struct link_head *h)
 {
     struct core *s = l->carrier->core;
     uint64_t idle_ms = s->options.idle_timeout_ms;
-    /* Stalled: there is a leader, but it commits nothing. */
     bool is_stalled = s->replica != NULL && replica_is_stalled(s->replica);
 
     /* A gateway reports LINK_DETAILED from release 0.6 on. */
@@ -226,9 +216,8 @@ void link_trust(struct link *l, const struct session *session)
 
 /* The lower of two ratios: all stored replies to their limit, and those of the
  * link's session to its equal part of that limit. They share a map with the
- * idempotency tokens of the command ONCE, and counting them visits each one. So
- * they are counted only if the whole map exceeds the limit. "Kept" in names
- * means these stored replies. */
+ * tokens of ONCE, and counting them visits each one. So they are counted only
+ * if the whole map exceeds the limit. */
 static uint64_t memory_use(struct link *l)
 {
     struct core *s = l->carrier->core;
@@ -271,8 +260,6 @@ bool link_stamp(struct link *l, const struct link_head *h, struct stamp *out)
     *out = l->stamp;
     out->sequence = h->number;
     out->slot = h->slot % STAMP_SLOTS;
-    /* LAST: the client sends no further write before the reply. BRIEF: a large
-     * reply is not stored. */
     out->flags = (uint8_t)(((h->flags & LINK_LAST) != 0 ? STAMP_LAST : 0) |
                            (use > 0 ? STAMP_BRIEF : 0));
     return true;
@@ -286,8 +273,6 @@ static bool is_never_final(struct bytes reply)
     return false;
 }
 
-/* Send the stored replies that the gateway has asked for. Undeclared: the reply
- * may depend on keys that a script has not listed in KEYS. */
 static void put_stored(struct link *l)
 {
     struct store *store = machine_store(l->carrier->core->machine);
@@ -368,8 +353,7 @@ bool link_change_session(struct link *l, const struct link_head *h,
 bool link_init(struct link *l, struct session *carrier,
                const struct link_head *first)
 {
-    /* The face is what the port presents itself as: a cluster member, a plain
-     * Redis or a Sentinel. */
+    /* The face says what the port presents itself as. */
     if (carrier->face == FACE_SENTINEL || carrier->last_command != NULL ||
         session_first(carrier) != NULL) {
         return false;
@@ -409,8 +393,7 @@ void links_end(struct core *s)
 }
 
 /* While any gateway has a session, its subscribers and watches may move here.
- * So keep a history of the latest messages and changed keys. has_gap: this node
- * has not seen some of them. */
+ * So keep a history of the latest messages and changed keys. */
 static void keep_history(struct core *s, bool has_gap)
 {
     bool is_on = stamp_any(machine_store(s->machine));
@@ -460,7 +443,6 @@ void links_announce(struct core *s)
         }
     }
     if (n_sent >= MANY_LINKS && (flags & LINK_LEADS) != 0) {
-        /* Let the followers wait longer before an election. */
         replica_expect_stall(s->replica);
     }
 }

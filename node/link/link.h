@@ -1,5 +1,4 @@
-/* Links: the connections of gateways, which are proxies for clients. The
- * messages on a link are frames, of the kinds LINK_* (node/wire/link_frame.h).
+/* Links: the connections of gateways (node/wire/link_frame.h).
  *
  * The session of such a connection is called the carrier. Each client on the
  * link has an ordinary session too (gateway_client.h). The link itself has no
@@ -11,8 +10,8 @@
  * sends no write of the link to a leader again, and undoes none of its pops.
  *
  * A gateway's session is its replicated record, with slots that store the
- * replies to its writes. A write's stamp names that session, its epoch (which
- * rises at each failover), a sequence number and a slot (node/command/stamp.h).
+ * replies to its writes. A write's stamp names that session, its epoch, a
+ * sequence number and a slot (node/command/stamp.h).
  *
  * Thread: the loop. */
 #ifndef NODE_LINK_LINK_H
@@ -24,16 +23,15 @@
 #include "node/session/core.h"
 #include "node/wire/link_frame.h"
 
-/* LIMIT_SUFFIX_CLIENTS appends the name of the limit. */
 #define LINK_ERROR_MEMORY                                                      \
     "OOM the stored replies of gateways exceed their memory limit; "           \
     "retry" LIMIT_SUFFIX_CLIENTS
 
-/* The limit of all stored ("kept") replies is a share of --memory-max. Above
- * the limit, each session has an equal part of it. The writes of a session
- * above its part get STAMP_BRIEF, so large replies are not stored. At
- * LINK_KEPT_EXCESS times both bounds, only its first LINK_KEPT_SLOTS slots take
- * writes. Some writes are always accepted, so that queues can drain. */
+/* The limit of all stored replies is a share of --memory-max. Above the limit,
+ * each session has an equal part of it. The writes of a session above its part
+ * get STAMP_BRIEF, so large replies are not stored. At LINK_KEPT_EXCESS times
+ * both bounds, only its first LINK_KEPT_SLOTS slots take writes. Some writes
+ * are always accepted, so that queues can drain. */
 enum {
     LINK_KEPT_SHARE = 8,
     LINK_KEPT_BYTES_MIN = 16 << 20,
@@ -52,8 +50,8 @@ struct link {
     /* It has carried a client that has logged in, unlike a gateway's idle links
      * to the other nodes. */
     bool has_served;
-    uint64_t idle_timeout_ms;        /* as last sent to the gateway */
-    bool is_stalled;                 /* likewise: the leader commits nothing */
+    uint64_t idle_timeout_ms;        /* of the last LINK_OPTIONS */
+    bool is_stalled;                 /* likewise */
     char user[USER_NAME_MAX + 1];    /* of the first login */
     struct stamp stamp;              /* the session and the epoch */
     struct request *change;          /* of the session, in progress; or NULL */
@@ -71,15 +69,12 @@ struct link {
 /* All links of a node; zeroed at first. */
 struct links {
     struct gateways gateways;
-    /* How long this node delays a request, as reported to gateways. */
     struct delay delay;
     struct list all;
-    uint64_t cluster;              /* 0: unknown */
-    uint64_t kept_bytes, count_ms; /* stored replies; when to count again */
-    uint64_t n_sessions;           /* at that count */
-    /* The last term in which this node reported that it serves, and until when
-     * links_await_subscribers may be true. */
-    uint64_t ready_term, settle_ms;
+    uint64_t cluster;               /* 0: unknown */
+    uint64_t kept_bytes, count_ms;  /* stored replies; when to count again */
+    uint64_t n_sessions;            /* at that count */
+    uint64_t ready_term, settle_ms; /* see links_await_subscribers */
 };
 
 /* Make a session the carrier of a zeroed link, before its first frame is

@@ -1,5 +1,5 @@
-/* Cuts the output of a client of a gateway (a proxy) into frames, and sends
- * them over the link, the gateway's connection (node/wire/link_frame.h).
+/* Cuts the output of a gateway's client into frames, and sends them over the
+ * link, the gateway's connection (node/wire/link_frame.h).
  *
  * A large frame is sent in pieces if the link is extended, which means a
  * gateway of release 0.5 or later. The relay is the part of the client's
@@ -29,9 +29,6 @@ static void add_head(struct outbox *o, enum link_down_kind kind)
     bool has_all_messages =
         s->replica != NULL && !o->session->relay->is_resuming && !o->is_holding;
     size_t size = buffer_size(&o->session->output);
-    /* `small` is the frame's size. `number` is the log index through which the
-     * client has all Pub/Sub messages. That is unknown while it is resuming: it
-     * has moved here, and lacks the messages that it missed. */
     const struct link_head head = {
         .kind = (uint8_t)kind,
         .small = (uint32_t)(size - o->n_framed),
@@ -131,8 +128,6 @@ void outbox_send(struct outbox *o)
             break;
         }
         buffer_consume(&o->heads, sizeof head);
-        /* LINK_REWRITE is for the gateway itself, so the client never reads
-         * it. */
         o->n_unread += head.kind != LINK_REWRITE ? head.small : 0;
         head.small -= (uint32_t)o->n_pieces;
         send_output(o, head);

@@ -2,8 +2,8 @@
  * far as the gateway has confirmed earlier ones. A large frame is sent in
  * pieces.
  *
- * A gateway is a proxy for clients. The link is its connection to this node;
- * node/wire/link_frame.h describes its frames.
+ * The link is the gateway's connection to this node; node/wire/link_frame.h
+ * describes its frames.
  *
  * Thread: the loop. */
 #ifndef NODE_LINK_OUTBOX_H
@@ -34,8 +34,8 @@ void outbox_close(struct outbox *o);
 /* Make one frame of the output that was added since the last frame. Without
  * memory, the session fails. */
 void outbox_frame(struct outbox *o, enum link_down_kind kind);
-/* The same with the kind LINK_MESSAGES, if there is output that is no reply,
- * like the lines of MONITOR. */
+/* The same as LINK_MESSAGES, if there is such output, like the lines of
+ * MONITOR. */
 void outbox_frame_rest(struct outbox *o);
 /* Make one frame of `messages`, unless they are held. */
 void outbox_frame_messages(struct outbox *o);
@@ -43,8 +43,7 @@ void outbox_frame_messages(struct outbox *o);
  * the next LINK_REPLY. */
 void outbox_hold(struct outbox *o, struct buffer *part);
 void outbox_send(struct outbox *o);
-/* Handle the gateway's confirmation of bytes that the client has read
- * (LINK_READ), or of pieces that have arrived (LINK_PIECE_READ). */
+/* Handle LINK_READ or LINK_PIECE_READ. */
 void outbox_confirm(struct outbox *o, const struct link_head *h);
 /* The bytes that wait until the client reads. A frame that has begun does not,
  * nor do the parts of outbox_hold. */

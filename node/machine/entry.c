@@ -45,8 +45,6 @@ static void clean_up(struct machine *m)
         store_reclaim_elements(m->store,
                                2 * (after->n_elements - before->n_elements));
     }
-    /* Likewise advance an urgent defragmentation, in proportion to the
-     * changes. */
     defrag_keep_up(&m->defrag, m->store,
                    store_n_changes(m->store) - before->n_changes);
 }
@@ -75,7 +73,6 @@ static void end(struct machine *m)
     if (e->proposal->rewinds && e->outcome.error == 0) {
         m->clock_ms = e->proposal->clock_ms;
     }
-    /* A write was refused for a limit that release 0.1 did not have. */
     e->outcome.hit_new_limit = e->env.hit_new_limit;
     store_get_counts(m->store, &e->outcome.after);
     e->done(e->ctx, &e->outcome);
@@ -83,7 +80,7 @@ static void end(struct machine *m)
 
 /* Whether the entry may take so long that it must be able to pause. Even a
  * short command takes long if it copies a large element, or notifies thousands
- * of subscribers. LEVEL_3 is the entry format of release 0.3. */
+ * of subscribers. */
 static bool may_take_long(const struct proposal *p,
                           const struct command_env *env)
 {

@@ -52,8 +52,6 @@ static void visit_id(struct scan *s, uint64_t hash)
         memmove(bucket + 1, bucket, i * sizeof id);
         bucket[0] = id;
     } else if (is_kept && bucket[i].n_writes < JOB_ID_WRITES) {
-        /* NEW: this is among the first writes with the id, which may exceed the
-         * memory limit by more than later ones. */
         s->actions |= bucket[i].n_writes < JOB_ID_FIRST_WRITES
                           ? WORKER_NAMES_NEW_JOB
                           : WORKER_NAMES_OLD_JOB;

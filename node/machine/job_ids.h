@@ -32,9 +32,8 @@ void job_ids_take(struct job_ids *ids, const struct proposal *p,
                   struct bytes reply);
 /* Count an applied entry as a write of each id in its arguments. */
 void job_ids_count_write(struct job_ids *ids, const struct proposal *p);
-/* Return whether the arguments of a decoded proposal have a kept id:
- * WORKER_NAMES_NEW_JOB for the first writes with that id, WORKER_NAMES_OLD_JOB
- * for later ones, or 0. ids may be NULL. */
+/* Return the bits WORKER_NAMES_* (workers.h) for the arguments of a decoded
+ * proposal. ids may be NULL. */
 unsigned job_ids_actions(const struct job_ids *ids, const struct proposal *p);
 void job_ids_clear(struct job_ids *ids);
 

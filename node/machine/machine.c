@@ -42,7 +42,6 @@ void machine_free(struct machine *m)
     free(m);
 }
 
-/* Set the callback for each key that changes, which WATCH needs. */
 void machine_on_touch(struct machine *m, store_touch_cb cb, void *ctx)
 {
     m->touch = cb;
@@ -57,8 +56,8 @@ void machine_set_space(struct machine *m, const struct machine_space *space)
 
 /* Whether the snapshot that is being written holds more than a quarter of a
  * step in old versions of keys, and the process has fewer than n_steps of
- * memory left. A step is about 1/16 of the memory limit, at most 96 MiB. The
- * workers of job queues may exceed that limit by OOM_STEPS steps (oom.h). */
+ * memory left. A step is about 1/16 of the memory limit, at most 96 MiB
+ * (oom.h). */
 static bool snapshot_leaves_less(const struct machine *m, uint64_t held_bytes,
                                  unsigned n_steps)
 {
@@ -90,7 +89,6 @@ bool machine_defragment(struct machine *m)
         URGENT_US = 2000,
         SHORT_US = 5000
     };
-    /* The most data that fit into the memory of the process; 0: unknown. */
     uint64_t fitting = m->space.fitting_bytes;
     bool is_short =
         fitting > 0 && machine_allocated_bytes(m) > fitting - fitting / 32;

@@ -75,7 +75,7 @@ struct store *machine_store(struct machine *m);
 /* The replicated clock in ms: the latest time of all entries since the last
  * entry that set the clock back. It decides which keys have expired. */
 uint64_t machine_clock(const struct machine *m);
-/* The earliest expiry in the last committed state. */
+/* store_next_expiry of the last committed state. */
 uint64_t machine_next_expiry(const struct machine *m);
 /* Get the statistics of the last committed state. */
 void machine_get_stats(const struct machine *m, struct store_stats *out);
@@ -106,18 +106,15 @@ struct machine_estimate machine_estimate(struct machine *m, unsigned db,
  * no client may see it. */
 struct store_largest machine_estimate_largest(const struct machine *m);
 
-/* Set the callback for each key that changes, which WATCH needs. It also
- * applies to the stores of later snapshots. */
+/* Call store_on_touch for this store, and for the stores of later snapshots. */
 void machine_on_touch(struct machine *m, store_touch_cb cb, void *ctx);
 
 /* The memory that the process has for the store; 0: unknown. */
 struct machine_space {
     uint64_t fitting_bytes; /* for the data */
-    /* With deleted data, and all that the workers of job queues may add above
-     * the memory limit. */
+    /* With deleted data, and all that queue workers may add above the limit. */
     uint64_t allocated_max;
-    /* The unit in which they may exceed the limit: about 1/16 of it, at most 96
-     * MiB. */
+    /* The unit in which they may exceed the limit; see oom.h. */
     uint64_t step_bytes;
 };
 void machine_set_space(struct machine *m, const struct machine_space *space);

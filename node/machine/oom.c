@@ -17,8 +17,7 @@ enum line {
     LINE_RECORD      /* a write to a key in which workers record their jobs */
 };
 
-/* Four steps fit in the memory that the process has above the limit
- * (node/daemon/options.c). */
+/* Four steps fit in the headroom of the process (node/daemon/options.c). */
 enum {
     STEP_SHARE = 16,
     STEP_BYTES = 1024 * 1024,
@@ -38,8 +37,6 @@ uint64_t oom_step_bytes(const struct oom_memory *memory)
     return bytes < STEP_BYTES_MAX ? bytes : STEP_BYTES_MAX;
 }
 
-/* Whether more_bytes would take the data above a line. The steps begin at
- * `base`, and `ceiling` is the most data that the processes can hold. */
 static bool crosses(const struct oom_memory *memory, uint64_t more_bytes,
                     enum line line)
 {
@@ -56,8 +53,7 @@ static bool crosses(const struct oom_memory *memory, uint64_t more_bytes,
 
 /* Whether a request has the id of a taken job, and fits into the space for such
  * requests. A producer can have that id too, so the space shrinks with the size
- * of the queue, as in grace_bytes. NEW_JOB: it is among the first writes with
- * that id; OLD_JOB: it is a later one. */
+ * of the queue, as in grace_bytes. */
 static bool fits_by_id(const struct oom_memory *memory,
                        const struct oom_demand *d)
 {
@@ -74,8 +70,6 @@ static bool fits_by_id(const struct oom_memory *memory,
     return !crosses(memory, d->bytes + 2 * step - space, LINE_HOLDER);
 }
 
-/* WORKER_FOLLOWS: it enqueues a job that follows from another. follow_up_bytes
- * counts such jobs above the limit. */
 static enum line line_of(const struct oom_memory *memory,
                          const struct oom_demand *d)
 {
@@ -152,9 +146,7 @@ struct oom_demand oom_begin(const struct oom_memory *memory,
 }
 
 /* Whether a job must stay in its key, because the next write of its client
- * could get -OOM. WORKER_UNSCHEDULES: the request removes it from a set of jobs
- * that are due later. has_holders: all members run a release that has
- * LINE_HOLDER. */
+ * could get -OOM. */
 static bool withholds_job(const struct oom_memory *memory,
                           const struct oom_demand *d)
 {
@@ -216,10 +208,6 @@ bool oom_refuses(const struct oom_memory *memory, const struct oom_demand *d)
     bool adds = (d->flags & COMMAND_DENYOOM) != 0;
     bool has_grown = (d->flags & OOM_GROWS) != 0 && d->bytes > 0;
 
-    /* Here `step` is the point that the request has reached. QUEUE: a command
-     * joins a MULTI. KEEP: a command has run, and its data are kept.
-     * has_pushed: the request has added data above the limit, subject to the
-     * check at END. */
     switch (d->step) {
     case OOM_BEGIN:
         return (is_barred && adds) || withholds_job(memory, d);

@@ -44,7 +44,6 @@ struct machine {
     void *touch_ctx;
     struct machine_work work;
     struct machine_entry entry;
-    /* The memory that the process has for the store. */
     struct machine_space space;
     struct defrag defrag;
     struct machine_task task;

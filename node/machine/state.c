@@ -107,7 +107,6 @@ struct machine_estimate machine_estimate(struct machine *m, unsigned db,
                                      collection_element_max(&c)};
 }
 
-/* Upper bounds of the size of any key, and of any string or element. */
 struct store_largest machine_estimate_largest(const struct machine *m)
 {
     return store_get_largest(m->store);

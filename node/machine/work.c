@@ -39,7 +39,7 @@ uint64_t machine_pause(struct machine *m)
     return pause_after(m, 0);
 }
 
-/* store_pace_cb: the store calls it regularly during long work. */
+/* store_pace_cb */
 static void pace(void *ctx)
 {
     (void)machine_pace(ctx);
@@ -51,8 +51,6 @@ static void end_work(struct machine *m)
 
     m->work.is_stopping = false;
     if (!is_abandoned) {
-        /* The store again has only the changes of completely applied
-         * entries. */
         machine_set_state(m, MACHINE_COMMITTED);
     }
     m->work.end(m);

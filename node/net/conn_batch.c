@@ -81,9 +81,8 @@ void conn_read_in_batch(struct conn *c)
 /* ---- writing ---- */
 
 /* Whether a connection's output can be sent in the batch: conn_flush would have
- * nothing to do but to write that output. It would end a stranded session: one
- * with a request that failed because this node cannot serve. `chunk` is the
- * buffer of a write in progress, and `finishing` means shutdown. */
+ * nothing to do but to write that output. It would end a stranded session,
+ * whose client must try another node. */
 static bool writes_in_batch(const struct conn *c)
 {
     const struct buffer *out;

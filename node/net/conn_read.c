@@ -12,9 +12,8 @@
 #include "node/net/run_clock.h"
 #include "node/resp/limit.h"
 
-/* A gateway is a proxy that carries many clients over one connection. The
- * replies to some of them must not stop the reading of the others' requests, or
- * of its pings. */
+/* A gateway carries many clients over one connection. The replies to some of
+ * them must not stop the reading of the others' requests, or of its pings. */
 static bool has_much_output(const struct conn *c)
 {
     return conn_waiting_bytes(c) > SESSION_OUTPUT_BYTES &&
@@ -84,8 +83,7 @@ static size_t submit_requests(struct conn *c, const uint8_t *data, size_t size)
             c->state = CONN_FINISHING;
             return size;
         }
-        /* Input that was read ahead continues after the next flush, so that one
-         * client submits about CONN_TURN_BYTES at a time. */
+        /* Input that was read ahead continues after the next flush. */
         if (has_much_output(c) ||
             (done >= CONN_TURN_BYTES && size - done > CONN_TURN_BYTES)) {
             conn_pause(c);
@@ -102,8 +100,6 @@ static size_t take_requests(struct conn *c, const uint8_t *data, size_t size)
     if (!c->anonymous && c->server->options.request_bytes_max > 0) {
         c->parser.limits.request_max = c->server->options.request_bytes_max;
     }
-    /* Defer the processing of sessions until all these requests are
-     * submitted. */
     service_hold(service);
     done = submit_requests(c, data, size);
     resp_release(&c->parser);
@@ -131,8 +127,7 @@ static void release_input(struct conn *c)
 }
 
 /* Refuse the unfinished request. A pipeline that was read ahead ends its
- * session, because each of its requests would need a reply.
- * LIMIT_SUFFIX_CLIENTS appends the name of the limit. */
+ * session, because each of its requests would need a reply. */
 static void drop_input(struct conn *c)
 {
     static const char error[] =
@@ -169,8 +164,6 @@ void conn_count_input(struct conn *c)
 
 static void take_from_in(struct conn *c)
 {
-    /* A large request may block the loop, so let the followers wait longer
-     * before an election. */
     service_expect_input(c->server->service, buffer_size(&c->in));
     buffer_consume(&c->in,
                    take_requests(c, buffer_data(&c->in), buffer_size(&c->in)));
@@ -178,8 +171,6 @@ static void take_from_in(struct conn *c)
     conn_count_input(c);
 }
 
-/* Submit input from the server's shared read buffer, and copy the rest to
- * c->in. */
 static void take_from_scratch(struct conn *c, const uint8_t *data, size_t size)
 {
     size_t done = take_requests(c, data, size);
@@ -221,8 +212,6 @@ static void read_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *buf)
 
     (void)suggested;
     if (have == 0 || c->state != CONN_OPEN) {
-        /* Without space, libuv leaves the read to io_uring, which reads many
-         * sockets in one batch. */
         space = conn_reads_in_batch(c) ? 0 : space;
         *buf = uv_buf_init((char *)s->scratch, (unsigned)space);
         return;
@@ -278,8 +267,6 @@ void conn_received(struct conn *c, const uint8_t *data, ssize_t n)
         }
         return;
     }
-    /* Deferred: the read waits for a later loop iteration, so that other
-     * clients come first. */
     if (n == UV_ENOBUFS &&
         (c->next_read == CONN_READ_DEFERRED || conn_has_sent_too_much(c))) {
         if (c->state == CONN_OPEN && conn_has_sent_too_much(c)) {
@@ -333,8 +320,7 @@ static void read_done(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
 /* Whether to read requests that cannot be executed yet. A client that sends a
  * complete pipeline before it reads the first reply would otherwise block. A
  * client that reads its replies is only slowed down. The end of the input of a
- * blocked client is seen only by reading. `chunk` is the buffer of a write in
- * progress, and CONN_SWEEP_MS the interval of the checks for timeouts. */
+ * blocked client is seen only by reading. */
 static bool may_read_ahead(const struct conn *c)
 {
     const struct server *s = c->server;

@@ -37,13 +37,11 @@ static bool is_input_memory_short(const struct server *s)
 {
     struct service_buffers b = service_buffers(s->service);
 
-    /* query_bytes is the input that connections buffer, and input_bytes the
-     * input that sessions hold. Above turn_bytes, clients take turns. */
     return s->stats.query_bytes + b.input_bytes > b.turn_bytes;
 }
 
-/* A paused client has a complete request. A gateway, a proxy for many clients,
- * would take the wait for a failure of this node. */
+/* A paused client has a complete request. A gateway would take the wait for a
+ * failure of this node. */
 bool conn_must_queue_upload(const struct conn *c)
 {
     return c->state == CONN_OPEN && !c->uploads && !c->paused &&
@@ -61,8 +59,7 @@ void conn_queue_upload(struct conn *c, size_t n)
         s->turn_end_ms += n / BYTES_PER_MS;
         s->turn_end_ms = s->turn_end_ms < max_ms ? s->turn_end_ms : max_ms;
     }
-    /* A small command adds little to its transaction, however large that is.
-     * sends_little: the last read was below 16 KiB. */
+    /* A small command adds little to its transaction, however large that is. */
     if (c->sends_little && buffer_size(&c->in) == 0) {
         return;
     }

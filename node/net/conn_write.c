@@ -62,8 +62,8 @@ static void written(uv_write_t *req, int status)
 }
 
 /* The socket buffer is full, or this iteration of the loop has written enough:
- * write a copy (`chunk`) asynchronously, because the session may move its
- * buffer before the write completes. */
+ * write a copy asynchronously, because the session may move its buffer before
+ * the write completes. */
 static void write_later(struct conn *c, struct buffer *out)
 {
     size_t size = buffer_size(out);
@@ -93,8 +93,7 @@ static void write_later(struct conn *c, struct buffer *out)
 /* At shutdown, end the session of a client that has sent nothing more. The
  * replies to its last requests and the end of the connection share a packet, so
  * a client that checks its connection before the next request loses none. If
- * some were sent before, the next request may be on its way: wait CONN_REST_MS
- * for it. `answered`: replies were sent since the last input. */
+ * some were sent before, the next request may be on its way: wait for it. */
 static void end_if_idle(struct conn *c)
 {
     bool replies = buffer_size(session_output(c->session)) > 0 &&
@@ -165,8 +164,6 @@ void conn_flush(struct conn *c)
     if (c->server->finishing && c->state == CONN_OPEN) {
         end_if_idle(c);
     }
-    /* Write about CONN_TURN_BYTES at once, so that other clients get their
-     * turn. */
     while (buffer_size(out) > 0) {
         uv_buf_t buf;
         int n;

@@ -309,8 +309,6 @@ static void read_group(struct decoding *d)
          n > 0 && d->reader->status == 0; n--) {
         n_owned += read_consumer(d, part.group);
     }
-    /* In a layout, "6" is 16 bytes, "l" a length, "s" a string, and "(...)" a
-     * counted list. */
     if (d->version < 5 || skip_new(d, "6") == 0) {
         (void)rdb_value_require(d->value, n_owned == d->n_pending,
                                 "a pending entry has no consumer");

@@ -96,8 +96,6 @@ static bool find_majority(const struct replica *r, int64_t since_ms,
     return true;
 }
 
-/* Move base_ms, the cluster's time minus the monotonic clock, into the range of
- * the majority. */
 static void follow_majority(struct replica *r)
 {
     struct cluster_time *t = &r->time;
@@ -145,7 +143,6 @@ uint64_t cluster_time_now(struct replica *r)
     return ms > 0 ? (uint64_t)ms : 0;
 }
 
-/* The time that the command TIME returns outside the log. */
 uint64_t cluster_time_shown_us(struct replica *r)
 {
     uint64_t from_ms = (uint64_t)wall_ms(r), ms = cluster_time_now(r);
@@ -249,8 +246,7 @@ bool cluster_time_checks_step(struct replica *r)
     return t->step_ms != 0;
 }
 
-/* Record the highest feature level that the release of a peer supports; LEVEL_5
- * is that of release 0.5. */
+/* Record the highest feature level that the release of a peer supports. */
 void replica_peer_supports(struct replica *r, uint64_t id, unsigned level)
 {
     struct replica_peer *peer;

@@ -33,7 +33,7 @@ struct cluster_time_range {
 };
 
 struct cluster_time_peer {
-    bool can_answer;  /* its release can report its clock */
+    bool can_answer;  /* its release knows WIRE_CLOCK */
     int64_t until_ms; /* `range` counts before this monotonic time */
     struct cluster_time_range range;
 };

@@ -6,8 +6,7 @@
 #include "node/command/version.h"
 #include "util/block.h"
 
-/* Only a peer of release 0.7 (LEVEL_7) or later can decompress. Links are the
- * connections between nodes. */
+/* Only a peer of feature level 7 (release 0.7) or later can decompress. */
 static bool is_enabled(const struct replica *r, const struct replica_peer *peer)
 {
     return r->options.compresses_links && peer->level >= LEVEL_7;
@@ -79,8 +78,6 @@ void compression_evict(struct replica *r, uint64_t index)
     }
 }
 
-/* Compress a reply to a backup that fetches data. The policy skips some
- * attempts after data that did not compress well. */
 bool compression_for_backup(struct replica *r, struct bytes reply,
                             struct wire_frame *out)
 {

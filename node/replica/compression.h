@@ -27,7 +27,6 @@ struct compression {
     struct compression_piece pieces[COMPRESSION_PIECES_MAX]; /* a ring */
     unsigned oldest, n_pieces;
     uint64_t n_bytes; /* given to LZ4 for followers */
-    /* Each skips some attempts after data that did not compress well. */
     struct lz4_policy followers, backups;
 };
 

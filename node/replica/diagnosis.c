@@ -5,9 +5,8 @@
  * that the voters return to each other, in rounds of about 100 ms (probe.h).
  *
  * The body of a report has one item for each link: u64 id of the other voter,
- * u32 trip_us, u32 wait_ms, u8 is_large. wait_ms is the age of an overdue
- * probe, and is_large says that it fills a packet. One byte of flags follows.
- * Release 0.7 omits it, and ignores it because it is no complete item. */
+ * u32 trip_us, u32 wait_ms, u8 is_large. One byte of flags follows. Release 0.7
+ * omits it, and ignores it because it is no complete item. */
 #include "node/replica/diagnosis.h"
 
 #include <string.h>
@@ -18,17 +17,14 @@
 
 enum {
     LINK_BYTES = 17,
-    /* The voter has many committed entries that are not applied. */
     FLAG_BACKLOG = 1,
-    /* It leads, but commits nothing. */
     FLAG_STALLED = 2,
     REPORT_INTERVAL_MS = 1000,
     REPORT_AGE_MS_MAX = 2500,
     /* From a peer whose probe is overdue, and which reports in each round. */
     FRESH_AGE_MS_MAX = 500,
-    /* The margin by which a voter must be slower is the election timeout
-     * divided by this: 10 ms by default. A longer timeout was chosen to
-     * tolerate pauses. */
+    /* Divides the election timeout: 10 ms by default. A longer timeout was
+     * chosen to tolerate pauses. */
     MARGINS_PER_TIMEOUT = 30
 };
 
@@ -45,8 +41,6 @@ const struct diagnosis_voter *replica_diagnosis(const struct replica *r,
     return &unknown;
 }
 
-/* awake_ms is a clock that stops while this process is paused. found_ms is when
- * the peer last connected. */
 bool diagnosis_misses_report(const struct replica *r,
                              const struct replica_peer *peer)
 {
@@ -72,9 +66,6 @@ static bool make_report(struct replica *r, struct diagnosis_report *out)
     struct wire_fitness *f = &out->fitness;
     bool is_overdue = false;
 
-    /* can_help: it votes, and can store entries. work_us and stall_us are
-     * delays of its loop. tolerated_us: the commit time up to which a slow
-     * leader should stay. */
     *f = (struct wire_fitness){
         .can_help = !r->voting.suspended && !r->install.active &&
                     !snapshots_is_full(r->snapshots),
@@ -83,7 +74,6 @@ static bool make_report(struct replica *r, struct diagnosis_report *out)
         .disk_us = probe_result_us(&r->probe.disk),
         .tolerated_us = handover_tolerated_us(r),
         .is_stalled = replica_is_leader(r) && replica_is_stalled(r)};
-    /* Add the fields by which voters rank this node as the next leader. */
     successor_describe(r, f);
     out->n_links = 0;
     for (unsigned i = 0; i < CLUSTER_MEMBERS_MAX; i++) {

@@ -9,7 +9,7 @@
  * in each round, and only such fresh reports count: a leader must not give up
  * for peers that have just failed. Reports are small and use the separate
  * connection for urgent messages, so they reach a node that loses large
- * packets. Learners get them too, to learn whether the leader commits nothing.
+ * packets. Learners get them too, for commit_stall.h.
  *
  * A report is a hint; no rule of Raft depends on it. Thread: the loop.
  */
@@ -40,7 +40,6 @@ struct diagnosis_voter {
     enum sickness_cause cause; /* SICKNESS_NONE unless the voter is sick */
     /* How long `now` has had a cause, has had none, and has been slow. */
     uint64_t cause_ms, healthy_ms, slow_ms;
-    /* The verdict of the latest reports alone. */
     struct sickness now;
     struct wire_fitness report;
 };

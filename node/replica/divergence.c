@@ -141,8 +141,6 @@ static void compare(struct replica *r, struct replica_peer *peer,
     }
 }
 
-/* REPLICA_UNDECIDED: a voter has another hash, and no majority confirms
- * either. */
 enum replica_divergence divergence_state(const struct replica *r)
 {
     if (r->divergence.has_diverged) {

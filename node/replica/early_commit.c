@@ -1,8 +1,7 @@
 /* Lets a follower commit an entry without a second round trip. With at most
  * three voters, the leader and one follower are a majority. So the leader sends
  * its persisted index, in a message called an offer, and the follower commits
- * the entries that it has persisted too; see early_commit.h. Persisted means
- * stored as far as the sync policy requires, so that Raft counts the entry. */
+ * the entries that it has persisted too; see early_commit.h. */
 #include "node/replica/early_commit.h"
 
 #include <assert.h>
@@ -24,15 +23,12 @@ bool early_commit_allows(struct replica *r, uint64_t id)
 {
     const struct replica_peer *peer = replica_find_peer(r, id);
 
-    /* health.known: the peer has sent a status report on this connection. */
     return peer != NULL && peer->health.known &&
            replica_own_term_committed(r) &&
            r->raft.configuration_uncommitted_index == 0 &&
            replica_n_voters(r) <= 3 && replica_is_voter(r, id);
 }
 
-/* The highest index that a client may have seen: the commit index, or the
- * highest offer. */
 uint64_t early_commit_visible(const struct replica *r)
 {
     return r->early.term == replica_term(r) && r->early.index > r->apply.commit
@@ -61,8 +57,7 @@ static void offer(struct replica *r, struct replica_peer *peer, uint64_t index)
 {
     struct wire_message m = {.type = WIRE_PERSISTED};
 
-    /* The leader has persisted the entry, which is of its term, and the
-     * configuration is committed and has at most three voters. */
+    /* Conditions 1 to 3 of README.md. */
     assert(index <= raftlog_persisted_index(r->log));
     assert(replica_is_leader(r) &&
            raftlog_term(r->log, index) == replica_term(r));

@@ -4,8 +4,7 @@
  * With at most three voters, the leader and one other voter are a majority. So
  * the leader sends its persisted index to a follower that forwards writes; that
  * message (WIRE_PERSISTED) is called an offer. The follower commits the offered
- * entries as soon as it has persisted them too. Persisted means stored as far
- * as the sync policy requires, so that Raft counts the entry.
+ * entries as soon as it has persisted them too.
  *
  * A client of that follower may then see an entry before the leader knows that
  * the entry is committed. Code that must cover all acknowledged writes
@@ -26,7 +25,7 @@ enum {
     /* Send no offers while a voter has a shorter round trip than this: the
      * additional message would cost more time than it saves. */
     EARLY_COMMIT_TRIP_US = 400,
-    /* Send no offers while more bytes than this are not applied. Reads wait for
+    /* Send no offers while more bytes than this are uncommitted. Reads wait for
      * the offered entries, so these must reach the followers soon. */
     EARLY_COMMIT_BYTES_MAX = 256 * 1024,
     /* A follower gets offers for this long after it has forwarded a write. */

@@ -12,8 +12,7 @@ enum {
     /* A move that did not help counts for this long. */
     SLOW_MOVE_MS = 10 * 60 * 1000,
     /* After this time, the measurements of a former leader show only its time
-     * as a follower, even if its queues took some seconds to drain.
-     * Measurements cover PROBE_SECONDS. */
+     * as a follower, even if its queues took some seconds to drain. */
     FOLLOWER_MS = (PROBE_SECONDS + 3) * 1000
 };
 
@@ -25,9 +24,6 @@ static struct handover_verdict verdict(enum handover_reason reason,
     return (struct handover_verdict){reason, target};
 }
 
-/* Whether `next`, the best candidate to lead, should lead for its higher
- * --leader-priority. That counts only once the voter has been healthy for a
- * while. n_reached is the number of voters that it reaches. */
 static bool takes_priority(const struct successor *next,
                            const struct successor *self)
 {
@@ -53,9 +49,6 @@ struct handover_verdict handover_decide(const struct handover_facts *f)
     if (f->is_loading) {
         return verdict(HANDOVER_LOADING, 0);
     }
-    /* Stay if the last transfer has just failed, or if the candidate ranks
-     * lower by the criteria from reaching a majority through backlog. A backlog
-     * is many committed entries that are not applied. */
     if (f->has_failed ||
         successor_compare(&f->next, &f->self, SUCCESSOR_MAJORITY,
                           SUCCESSOR_BACKLOG) < 0) {
@@ -64,8 +57,6 @@ struct handover_verdict handover_decide(const struct handover_facts *f)
     if (f->full_ms >= DIAGNOSIS_CONFIRM_MS && f->next.has_space) {
         return verdict(HANDOVER_FULL, f->next.id);
     }
-    /* is_ahead: it has applied far more of the log. follows_backlog: the
-     * previous leader has given up for that reason. */
     if (f->next.is_ahead && !(f->follows_backlog && f->next.has_backlog)) {
         return verdict(HANDOVER_BACKLOG, f->next.id);
     }

@@ -56,10 +56,8 @@ struct handover_facts {
     uint64_t led_ms;           /* since its election */
     uint64_t write_ms;         /* age of the write in progress */
     uint64_t full_ms, slow_ms; /* how long it has been full, and slow */
-    /* Its commit time, compared with that of a majority without it. */
     struct sickness sickness;
     uint32_t tolerated_us; /* a slow leader stays up to this commit time */
-    /* How well this node and the best other voter could lead. */
     struct successor self, next;
 };
 

@@ -23,7 +23,7 @@ enum { LIMIT_BITS = 31, LIMIT_MAX = 1 << 30 };
 /* With more space, no load fills a disk between two reports. */
 enum { SMALL_BYTES = 256 * 1024 * 1024 };
 
-/* The uncompressed ("plain") bytes of the log after an entry. */
+/* The uncompressed bytes of the log after an entry. */
 static uint64_t bytes_after_entry(const struct replica *r, uint64_t index)
 {
     return raftlog_plain_bytes(
@@ -60,7 +60,6 @@ void replica_send_health(struct replica *r, uint64_t id, bool ready)
     outbound_send_message(r, id, &m);
 }
 
-/* Record that the peer's release understands the two limits in a report. */
 void replica_peer_reads_limits(struct replica *r, uint64_t id)
 {
     struct replica_peer *peer = replica_find_peer(r, id);
@@ -139,7 +138,6 @@ static bool can_store(const struct replica *r, const struct replica_peer *peer,
 {
     raft_index match = 0;
 
-    /* own_term_index is the first entry of this leader's term. */
     (void)raft_match_index(&r->raft, peer->id, &match);
     return bytes <= peer->health.space_bytes && match >= r->apply.commit &&
            match >= r->driver.own_term_index;

@@ -34,7 +34,6 @@ struct health {
     uint64_t growth_bytes, spare_bytes, logged_bytes;
 };
 
-/* A write that health_check_space is to check. */
 struct health_write {
     bool grows;            /* it may add data */
     uint64_t size;         /* of its entry */

@@ -47,9 +47,9 @@ void last_members_save(struct replica *r)
     struct last_members *m = &r->last_members;
     struct last_members_job *job;
 
-    /* members_unknown: the log was damaged, and may lack a configuration. Do
-     * not write then. After a repair, the node receives its log again,
-     * including configurations that were replaced long ago. */
+    /* Do not write while members_unknown is set. After a repair, the node
+     * receives its log again, including configurations that were replaced long
+     * ago. */
     if (c->block == NULL || m->job != NULL ||
         checksum(c->block, c->size, c->index) == m->sum ||
         r->voting.members_unknown || replica_now(r) < m->retry_ms) {

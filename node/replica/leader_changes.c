@@ -33,7 +33,6 @@ void leader_changes_update(struct replica *r)
     c->n_moves[c->last.reason] += c->last.reason != HANDOVER_NONE;
     if (c->leader == r->options.id &&
         (c->last.from != c->leader || is_forced(c->last.reason))) {
-        /* Suspend this node's --leader-priority for ten minutes. */
         successor_forced_out(r);
     }
     c->term = replica_term(r);
@@ -42,9 +41,7 @@ void leader_changes_update(struct replica *r)
 }
 
 /* A lane is one of the connections to a peer. The announcement of a transfer
- * uses the main lane, so that it precedes its TimeoutNow. has_resigned: the
- * others are to elect a leader now, without a transfer. Only peers of release
- * 0.7 or later (LEVEL_7) get the message. */
+ * uses the main lane, so that it precedes its TimeoutNow. */
 void leader_changes_announce(struct replica *r, enum handover_reason reason,
                              bool has_resigned)
 {
@@ -52,8 +49,6 @@ void leader_changes_announce(struct replica *r, enum handover_reason reason,
                                  SICKNESS_NONE};
     struct wire_message m = {.type = WIRE_HANDOVER};
 
-    /* STUCK: its messages reach no majority. The diagnosis is the result of the
-     * voters' measurements of this node. */
     if (reason == HANDOVER_STUCK || reason == HANDOVER_SLOW) {
         move.cause = replica_diagnosis(r, r->options.id)->now.cause;
     }

@@ -1,7 +1,6 @@
 /*
  * Records why the leader has changed. A leader announces the reason of a
- * handover to the other nodes; a change without an announcement is a failure. A
- * handover is a change that the old leader begins itself.
+ * handover to the other nodes; a change without an announcement is a failure.
  *
  * Thread: the loop.
  */
@@ -37,8 +36,8 @@ enum handover_reason {
 struct leader_change {
     uint64_t term, from; /* of the old leader */
     enum handover_reason reason;
-    /* For HANDOVER_STUCK and HANDOVER_SLOW: the likely fault ("sickness") of
-     * the old leader, such as its link or its processor. */
+    /* For HANDOVER_STUCK and HANDOVER_SLOW: the likely fault, such as its link
+     * or its processor. */
     enum sickness_cause cause;
 };
 
@@ -47,7 +46,6 @@ struct leader_changes {
     uint64_t since_ms;              /* when it became known */
     struct leader_change announced; /* by a leader, which may still fail */
     struct leader_change last;      /* the change to `leader` */
-    /* The changes of the leader, counted by reason. */
     uint64_t n_moves[HANDOVER_N_REASONS];
 };
 

@@ -15,7 +15,6 @@ void notice_requested(struct replica *r, uint64_t from)
     struct replica_peer *peer = replica_find_peer(r, from);
 
     if (peer != NULL) {
-        /* The request is valid for NOTICE_LEASE_MS; the follower renews it. */
         replication_notify(r, peer, replica_now(r) + NOTICE_LEASE_MS);
     }
 }
@@ -33,14 +32,12 @@ void notice_apply_results(struct replica *r)
     uint64_t index = r->notice.result_index;
 
     r->notice.result_index = 0;
-    /* Pass the recorded commit index to libraft. */
     driver_learn_commit(r, r->notice.result_term, index);
 }
 
 static void ask_leader(struct replica *r)
 {
     uint64_t leader = replica_leader(r), term = replica_term(r);
-    /* A ReadIndex request with this special id asks for notices. */
     struct wire_message m = {
         .type = WIRE_READ_INDEX,
         .as.read_index = {.id = WIRE_NOTICE_ID, .term = term}};

@@ -27,8 +27,6 @@ enum {
 
 /* ---- series ---- */
 
-/* A series keeps the mean of its samples for each of the last PROBE_SECONDS.
- * Its result is the PROBE_RANK-th highest of these means. */
 static void add_sample(struct probe_series *s, uint64_t us)
 {
     s->sum_us += number_min(us, SAMPLE_US_MAX);
@@ -225,7 +223,6 @@ static void plan_round(struct replica *r)
     p->cpu_us = cpu_us(r);
 }
 
-/* Called at the end of each loop iteration. */
 void probe_flush(struct replica *r)
 {
     struct probe *p = &r->probe;
@@ -269,7 +266,6 @@ static void measure_disk(struct replica *r)
     uint64_t n_writes, mean_us = 0;
 
     raftlog_get_stats(r->log, &log);
-    /* A frame is one write to the log. Leave out a write in progress. */
     n_writes = log.n_frames - (log.oldest_write_ms > 0 && log.n_frames > 0);
     if (n_writes > p->n_writes) {
         mean_us = number_excess(log.write_us_total, p->write_us_total) /

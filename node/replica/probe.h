@@ -73,7 +73,7 @@ struct probe {
     uint64_t cpu_us, cpu_read_ms;
     uint64_t n_writes, write_us_total; /* of the log, when the second began */
     /* How late the loop runs a timer because of its own work, and for other
-     * reasons (stall); and the time of a write to the log. */
+     * reasons; and the time of a write to the log. */
     struct probe_series work, stall, disk;
 };
 
@@ -89,8 +89,7 @@ uint64_t probe_deadline_ms(const struct replica *r);
 /* Send the probes that are due. Returns whether that was a new round. */
 bool probe_timer(struct replica *r);
 
-/* The measurements of a link, from which sickness.h finds slow ("sick") voters.
- * trip_us is the round trip. */
+/* The measurements of a link, from which sickness.h finds slow voters. */
 struct sickness_link probe_link_result(const struct replica *r,
                                        const struct replica_peer *peer);
 /* The result of probe.work, probe.stall or probe.disk; 0: none yet. */

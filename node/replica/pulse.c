@@ -2,7 +2,7 @@
  * measures the round trip, and says how long a silence of the leader the voter
  * must tolerate; see pulse.h. A gap is the time between two messages of a
  * leader, and a grace period extends the timeout while a large entry is in
- * progress. A stall is a time in which the leader's event loop is blocked. */
+ * progress. */
 #include "node/replica/pulse.h"
 
 #include "node/replica/state.h"
@@ -12,12 +12,12 @@ enum {
     PULSES_PER_TIMEOUT = 4,
     INTERVAL_MS_MIN = 5,
     TRIPS_PER_TIMEOUT = 4,
-    PROBE_MS = 100, /* between two pulses that the voters must return */
+    PROBE_MS = 100,
     /* Take the shortest of this many round trips. Even under load, one of them
      * is then likely to find both nodes idle, and to measure only the
      * network. */
     TRIP_SAMPLES = 128,
-    SILENCE_STEPS = 3, /* a voter counts the silence in thirds */
+    SILENCE_STEPS = 3,
     /* Ignore gaps for this long after an outage, because TCP resumes each
      * connection to the peer at a different time. */
     RECOVERY_MS = 2000,
@@ -54,7 +54,6 @@ static void send_urgent(struct replica *r, uint64_t to,
 static bool gets_pulses(const struct replica *r,
                         const struct replica_peer *peer)
 {
-    /* health.known: the peer has sent a report of its readiness and disk. */
     return peer->health.known && replica_is_voter(r, peer->id);
 }
 

@@ -6,7 +6,7 @@
  * election_timeout_min_ms. The voter returns some pulses, which gives the round
  * trip. Each pulse says how long a silence the voter must tolerate: that
  * minimum plus four round trips, or the whole election timeout if the leader
- * expects to stall (to block its event loop).
+ * expects to stall.
  *
  * Nodes cannot pause while they copy a large entry. While such an entry is in
  * progress, a pulse also has a grace period, which grows with the size of the
@@ -21,8 +21,8 @@
  * The voter counts the silence in three steps, each with its own timer. So a
  * pause of the voter itself, of any length, counts as one third of the time.
  *
- * A node gets no pulses before it has reported its readiness and disk space
- * (health.h). Thread: the loop.
+ * A node gets no pulses before it has reported its health (health.h). Thread:
+ * the loop.
  */
 #ifndef NODE_REPLICA_PULSE_H
 #define NODE_REPLICA_PULSE_H

@@ -6,8 +6,7 @@
 #include "util/slab.h"
 
 enum {
-    /* Freeing an item (a key or an element) takes 0.2 us, but many times that
-     * in a large collection. */
+    /* An item takes 0.2 us, but many times that in a large collection. */
     RECLAIM_ITEMS = 256, /* between two readings of the clock */
     RECLAIM_ROUNDS_MAX = 40,
     RECLAIM_US = 5000,
@@ -44,8 +43,6 @@ void reclaim_tick(struct replica *r)
     bool more = !machine_is_committed(r->machine) || reclaim(r) ||
                 machine_defragment(r->machine);
     r->reclaim.due_ms = more ? replica_now(r) + RECLAIM_INTERVAL_MS : 0;
-    /* If the slab allocator has enough unused memory, return ("trim") it to the
-     * system, on a thread of the pool. */
     if (slab_plan_trim()) {
         r->io.work(r->io.ctx, trim, trimmed, NULL);
     }

@@ -1,8 +1,6 @@
 /* Decides whether a voter is sick: it runs, but a majority without it would
  * commit clearly faster; see sickness.h. A link's wait_ms is the time for which
- * a probe, a test message between two voters, has been overdue. trip_us is its
- * round trip. work_us and stall_us say how late a voter's loop runs a timer,
- * because of its own work and for other reasons. */
+ * a probe, a test message between two voters, has been overdue. */
 #include "node/replica/sickness.h"
 
 #include <assert.h>

@@ -36,7 +36,7 @@ enum sickness_cause {
 /* What a voter has measured of its link to another one, with probes: messages
  * that the other voter returns (probe.h). */
 struct sickness_link {
-    uint32_t trip_us; /* the round trip */
+    uint32_t trip_us;
     uint32_t wait_ms; /* for an overdue probe or answer; 0: none is overdue */
     bool is_large;    /* that message fills a packet */
 };

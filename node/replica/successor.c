@@ -58,9 +58,6 @@ static bool cause_counts(struct replica *r, enum sickness_cause cause)
            (cause != SICKNESS_LINK || r->options.replaces_sick_leader);
 }
 
-/* A diagnosis has what the voters' reports show about one voter. now.cause is
- * the cause of sickness at this moment; `cause` is set once one has lasted for
- * 2 s (is confirmed). */
 static bool is_sick(struct replica *r, const struct diagnosis_voter *v)
 {
     return cause_counts(r, v->now.cause) || cause_counts(r, v->cause);
@@ -90,7 +87,6 @@ static struct successor describe(struct replica *r, uint64_t id)
                           .is_ready = true,
                           .has_backlog = v->report.has_backlog,
                           .is_sick = is_sick(r, v),
-                          /* See delay_priority. */
                           .priority_counts = v->report.is_settled,
                           .commit_us = v->is_known ? v->now.commit_us
                                                    : SICKNESS_UNKNOWN};
@@ -116,8 +112,6 @@ static struct successor describe_peer(struct replica *r,
 
     s.priority = peer->report.heard_ms != 0 ? peer->report.fitness.priority
                                             : SUCCESSOR_PRIORITY_DEFAULT;
-    /* Ready: its /readyz succeeds. Ahead: it has applied far more of the log
-     * than this node, as its last report of state hashes shows. */
     s.is_ready = peer->health.ready || !peer->health.known;
     s.is_ahead = apply_is_far_from(r, peer->hashes.applied_index);
     return s;
@@ -169,8 +163,8 @@ bool successor_is_fit(struct replica *r)
            !is_sick(r, replica_diagnosis(r, r->options.id));
 }
 
-/* This node's --leader-priority counts only after this delay. Its reports to
- * the other voters (`fitness`) then have is_settled. */
+/* This node's --leader-priority counts only after this delay. Its reports
+ * (`fitness`) then have is_settled. */
 static void delay_priority(struct replica *r, uint64_t ms)
 {
     r->successor.priority_ms =
@@ -185,7 +179,6 @@ void successor_tick(struct replica *r)
     if (has_backlog(r)) {
         r->successor.backlog_until_ms = replica_now(r) + FIT_MS;
     }
-    /* can_help: this node votes, and can store entries. */
     if (!self->is_known || cause_counts(r, self->cause) ||
         !self->report.can_help || has_backlog(r) ||
         r->successor.priority_ms == 0) {
@@ -193,7 +186,6 @@ void successor_tick(struct replica *r)
     }
 }
 
-/* This node has lost the leadership by a fault of its own. */
 void successor_forced_out(struct replica *r)
 {
     delay_priority(r, FORCED_OUT_MS);

@@ -70,7 +70,7 @@ struct successor_state {
 int successor_compare(const struct successor *a, const struct successor *b,
                       enum successor_criterion first,
                       enum successor_criterion last);
-/* As leader: the connected voter of the highest rank that has stored the log
+/* As leader: the connected voter of the highest rank that has persisted the log
  * through `index`. This node and the voter `except` are left out. */
 struct successor successor_find(struct replica *r, uint64_t index,
                                 uint64_t except);
@@ -82,8 +82,7 @@ bool successor_is_fit(struct replica *r);
 void successor_tick(struct replica *r);
 /* This node has lost the leadership by a fault of its own. */
 void successor_forced_out(struct replica *r);
-/* Set the fields of this node's periodic report (struct wire_fitness) that the
- * other voters rank it by. */
+/* Set the fields of this node's report that the other voters rank it by. */
 void successor_describe(const struct replica *r, struct wire_fitness *out);
 
 #endif

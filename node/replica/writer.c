@@ -11,8 +11,8 @@
 #include "util/block.h"
 #include "util/number.h"
 
-/* Space of the log that only FLUSHDB, FLUSHALL and changes of users or settings
- * may use (WRITE_SPACE_LAST). */
+/* Space of the log that only flushes and changes of users or settings may use
+ * (WRITE_SPACE_LAST). */
 enum { LAST_RESERVE_BYTES = 64 * 1024 };
 
 const struct node_io *replica_set_writer(struct replica *r,
@@ -40,11 +40,8 @@ int replica_check_space(struct replica *r, uint64_t queued_bytes, uint64_t size,
                              .size = size,
                              .queued_bytes = queued_bytes,
                              .log_bytes = before + size + last};
-    /* Check the disk space that the peers have reported. */
     int rv = health_check_space(r, &w);
 
-    /* GROWS: the write may add data. JOB: a queue worker moves or records a
-     * job, and may use space that other writes must leave free. */
     if (rv == 0 && (use == WRITE_SPACE_GROWS || use == WRITE_SPACE_JOB)) {
         rv = snapshots_check_growth(r->snapshots, before, size,
                                     use == WRITE_SPACE_JOB);
@@ -78,7 +75,6 @@ void replica_stage(struct replica *r, void *block, uint32_t size)
 {
     struct writer *w = &r->writer;
 
-    /* The driver calls libraft; `stepping` is set during raft_step. */
     assert(replica_is_leader(r) && !r->driver.stepping);
     if (array_reserve(&w->staged, &w->capacity, w->n_staged + 1,
                       sizeof *w->staged) != 0) {
@@ -118,7 +114,6 @@ void replica_submit(struct replica *r)
     free(event.submit.entries);
 }
 
-/* Start a round of the read barrier (ReadIndex) for the reads that wait. */
 void replica_flush_reads(struct replica *r)
 {
     read_barrier_flush(r->barrier);
@@ -186,7 +181,6 @@ uint64_t replica_unapplied_bytes(const struct replica *r)
     return r->writer.unapplied_bytes;
 }
 
-/* Persisted: written as far as the sync policy requires. */
 bool replica_is_writing(const struct replica *r)
 {
     return r->driver.last_submitted > raftlog_persisted_index(r->log);
@@ -203,7 +197,6 @@ void replica_send_message(struct replica *r, uint64_t to,
     outbound_send_message(r, to, m);
 }
 
-/* Whether the followers were warned that this node's loop may block. */
 bool replica_expects_stall(struct replica *r)
 {
     return replica_now(r) < r->pulse.stall_until_ms;
@@ -240,7 +233,6 @@ void writer_report_space(struct replica *r)
 {
     if (r->writer.awaits_space) {
         r->writer.awaits_space = false;
-        /* Report that refused writes may be accepted now. */
         r->events.room(r->events.ctx);
     }
 }

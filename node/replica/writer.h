@@ -60,7 +60,7 @@ enum write_space {
     /* A queue worker moves or records a job, which adds little. */
     WRITE_SPACE_JOB,
     WRITE_SPACE_DELETES, /* it adds no data, so it needs only the log */
-    WRITE_SPACE_LAST     /* FLUSHDB, FLUSHALL, a change of users or settings */
+    WRITE_SPACE_LAST     /* it flushes, or changes users or settings */
 };
 /* Whether the disks can store an entry of `size` after the submitted entries
  * and queued_bytes more. Errors: ERR_NOSPACE this disk is full, or no majority
@@ -70,8 +70,7 @@ int replica_check_space(struct replica *r, uint64_t queued_bytes, uint64_t size,
 /* Whether another write may wait, in addition to n with this many bytes that
  * are not submitted. */
 bool replica_has_window(const struct replica *r, uint64_t n, uint64_t bytes);
-/* A write was refused for lack of space: call the replica's callback
- * events.room when it may be accepted. */
+/* A write was refused: call events.room when it may be accepted. */
 void replica_await_space(struct replica *r);
 
 /* ---- batches ---- */
@@ -96,7 +95,7 @@ bool replica_accepts(const struct replica *r);
 bool replica_is_voter(const struct replica *r, uint64_t id);
 unsigned replica_n_voters(const struct replica *r);
 /* Whether this node forms a majority with the voters whose round trip is known
- * to be below EARLY_COMMIT_TRIP_US (400 us). */
+ * to be below EARLY_COMMIT_TRIP_US. */
 bool replica_has_near_majority(const struct replica *r);
 /* The last index of the log, without the staged commands. */
 uint64_t replica_last_index(const struct replica *r);
@@ -111,8 +110,7 @@ uint64_t replica_entry_bytes(struct replica *r, uint64_t index);
 uint64_t replica_visible(const struct replica *r);
 uint64_t replica_applied_term(const struct replica *r);
 uint64_t replica_unapplied_bytes(const struct replica *r);
-/* Whether the log has entries that are not yet written as far as the sync
- * policy requires. */
+/* Whether the log has entries that are not persisted yet. */
 bool replica_is_writing(const struct replica *r);
 /* The peer in a slot below CLUSTER_MEMBERS_MAX; 0: none is connected there. */
 uint64_t replica_peer_in(const struct replica *r, unsigned slot);

@@ -12,16 +12,14 @@
 
 enum { STUCK_MS = 3000 };
 
-/* Stuck: the voter's probes have reached no majority for STUCK_MS, while a
- * majority works without it. */
 bool condition_is_stuck(const struct diagnosis_voter *v)
 {
     return v->cause != SICKNESS_NONE && v->now.is_slow &&
            v->now.stuck_ms >= STUCK_MS;
 }
 
-/* The --leader-priority 0 declares that a follower is far away by design. So
- * does a priority above the default, if slow leaders are not replaced. */
+/* The priority 0 declares that a follower is far away by design. So does a
+ * priority above the default, if slow leaders are not replaced. */
 static bool is_far_by_design(const struct condition_evidence *e)
 {
     uint32_t priority = e->diagnosis->report.priority;
@@ -37,7 +35,6 @@ static enum sickness_cause cause_of(const struct condition_evidence *e)
     const struct diagnosis_voter *d = e->diagnosis;
 
     if (!d->is_known) {
-        /* is_silent: its last summary is out of date. */
         uint64_t cause = e->summary != NULL && !e->is_self && !e->is_silent &&
                                  e->is_connected
                              ? e->summary->numbers[SUMMARY_sickness_code]

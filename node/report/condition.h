@@ -26,11 +26,9 @@ struct condition_voter {
     uint64_t id;
     enum condition_state state;
     enum sickness_cause cause; /* SICKNESS_NONE unless it is sick */
-    /* The time in which it would commit an entry as leader, or
-     * SICKNESS_UNKNOWN. */
-    uint32_t commit_us;
+    uint32_t commit_us;        /* or SICKNESS_UNKNOWN */
     bool has_priority;
-    uint32_t priority; /* its --leader-priority */
+    uint32_t priority;
 };
 
 /* Zeroed at first. */
@@ -48,7 +46,6 @@ struct condition_evidence {
     bool keeps_sick_leader;        /* --replace-sick-leader no */
     bool is_silent;                /* its last summary is out of date */
     const struct summary *summary; /* NULL: it has sent none */
-    /* Whether it is sick, by the voters' measurements of links and disks. */
     const struct diagnosis_voter *diagnosis;
 };
 

@@ -7,7 +7,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-/* member_number is the part of an id that operators see (--id). */
 static void put_voter(struct report *r, unsigned index,
                       const struct condition_voter *v)
 {
@@ -63,8 +62,6 @@ static void put_changes(struct report *r, const struct condition *c)
     const struct leader_change *last = &c->changes->last;
     char field[REPORT_METRIC_MAX], metric[REPORT_METRIC_MAX];
 
-    /* The handover reason says why the old leader gave up, or that it failed.
-     * led_ms is the time since then; n_moves counts the changes. */
     report_text(r, "raft_leader_change_reason",
                 handover_reason_name(last->reason));
     if (last->reason != HANDOVER_NONE) {

@@ -1,8 +1,7 @@
 /*
  * The sections of INFO that have a file of their own, and the code that they
- * share; internal to node/report. struct info_facts has the values to show. If
- * a pointer in it is NULL, a section omits the lines that need it, instead of
- * printing 0.
+ * share; internal to node/report. If a pointer in struct info_facts is NULL, a
+ * section omits the lines that need it, instead of printing 0.
  */
 #ifndef NODE_REPORT_INFO_PRIVATE_H
 #define NODE_REPORT_INFO_PRIVATE_H

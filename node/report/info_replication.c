@@ -77,7 +77,6 @@ static void put_peers(struct report *r, const struct info_facts *f)
     }
 }
 
-/* Write the bytes sent to each peer, before (raw) and after compression. */
 static void put_links(struct report *r, const struct replica_status *st)
 {
     unsigned n = 0;
@@ -113,9 +112,8 @@ static void put_waiting(struct report *r, const struct info_process *p)
     }
 }
 
-/* List the address at which clients reach each member, including the "hidden"
- * ones, which clients are not offered. INFO has these addresses because not
- * every port offers CLUSTER NODES. */
+/* List the address at which clients reach each member. INFO has these addresses
+ * because not every port offers CLUSTER NODES. */
 static void put_client_addresses(struct report *r,
                                  const struct cluster_facts *c)
 {
@@ -187,8 +185,7 @@ static void put_redis_role(struct report *r, const struct info_facts *f)
 }
 
 /* The feature level is the newest release whose log entries all members can
- * apply. A member holds it back if it is not connected, runs an old release, or
- * has set --feature-level-max (capped). */
+ * apply. */
 static void put_level(struct report *r, const struct upgrade *u)
 {
     static const char *const reasons[] = {
@@ -246,7 +243,6 @@ void info_put_replication(struct report *r, const struct info_facts *f)
                   "Last committed entry.");
     report_number(r, "raft_applied_index", st->applied_index,
                   "raft_applied_index", "Last applied entry.");
-    /* The replicated clock, by which keys expire. */
     report_field(r, "raft_clock_ms", st->clock_ms);
     report_signed_ms(r, "clock_offset_ms", st->clock_offset_ms,
                      "clock_offset_seconds",
@@ -280,9 +276,6 @@ void info_put_replication(struct report *r, const struct info_facts *f)
     }
     put_raft_servers(r, st);
     if (f->process != NULL) {
-        /* refusal: the reason for `standing`, as a text. has_joined: the node
-         * was added to an existing cluster. is_replacement: its number had
-         * another data directory before. */
         report_text(r, "raft_refusal", f->process->refusal);
         report_field(r, "raft_joined", f->process->has_joined);
         report_field(r, "raft_replacement", f->process->is_replacement);
@@ -290,7 +283,6 @@ void info_put_replication(struct report *r, const struct info_facts *f)
         put_client_addresses(r, f->process->cluster);
         put_peers(r, f);
         put_links(r, st);
-        /* The health of each voter, and the changes of the leader. */
         info_put_condition(r, &f->process->condition);
     }
 }

@@ -14,7 +14,6 @@ static void report_tls(struct report *r, const struct info_process *p)
                   "Connections whose TLS handshake failed.");
     report_number(r, "tls_refused_peers", p->n_tls_refused_peers,
                   "tls_refused_total{port=\"peer\"}", "");
-    /* A short hash of the secret that this node sends to its peers. */
     report_field(r, "cluster_secret_id", p->secret_id);
     report_number(r, "secret_files_unusable", p->has_unusable_secrets,
                   "secret_files_unusable",
@@ -50,8 +49,6 @@ static void put_process_stats(struct report *r, const struct info_process *p)
                   (double)p->net_in_bytes_per_s / 1024);
     report_printf(r, "instantaneous_output_kbps:%.2f\r\n",
                   (double)p->net_out_bytes_per_s / 1024);
-    /* The longest iteration of the event loop, in real and in processor
-     * time. */
     report_field(r, "loop_stall_us_max", p->loop_stall_us_max);
     report_field(r, "loop_cpu_us_max", p->loop_cpu_us_max);
 }
@@ -90,7 +87,6 @@ void info_put_stats(struct report *r, const struct info_facts *f)
                   "forwarded_writes_total", "Writes sent to the leader.");
     report_number(r, "retried_requests", s->n_retried, "request_retries_total",
                   "Requests that the node sent again.");
-    /* -UNKNOWN means that a write may or may not have been applied. */
     report_number(r, "unknown_replies", s->n_unknown,
                   "request_errors_total{reason=\"unknown\"}",
                   "Replies -UNKNOWN, -CLUSTERDOWN, and refusals such as -OOM.");
@@ -103,8 +99,6 @@ void info_put_stats(struct report *r, const struct info_facts *f)
                   "error_replies_total", "Replies that are errors.");
     report_number(r, "slow_requests", s->n_slow, "slow_requests_total",
                   "Requests that reached --slowlog-log-slower-than.");
-    /* If a blocked client disconnects before it gets the elements of its pop,
-     * the node pushes them back ("returns" them). */
     report_number(r, "returned_elements", s->n_returned,
                   "returned_elements_total",
                   "Elements put back because their blocked client had gone.");
@@ -143,9 +137,8 @@ void info_put_stats(struct report *r, const struct info_facts *f)
 static void put_call(struct report *r, const char *name,
                      const struct service_calls *c)
 {
-    /* n_rejected counts wrong syntax or missing rights, and n_refused errors
-     * such as -BUSY or -OOM. n_refused can exceed n if CONFIG RESETSTAT came
-     * between a request and its refusal. */
+    /* n_refused can exceed n if CONFIG RESETSTAT came between a request and its
+     * refusal. */
     uint64_t n = c->n > c->n_refused ? c->n - c->n_refused : 0;
     report_printf(r,
                   "cmdstat_%s:calls=%" PRIu64 ",usec=%" PRIu64

@@ -72,8 +72,8 @@ void info_put_memory(struct report *r, const struct info_facts *f)
         put_human(r, "used_memory_scripts_human", f->scripts_bytes);
         report_field(r, "used_memory_lua", f->lua_bytes);
         put_human(r, "used_memory_lua_human", f->lua_bytes);
-        /* The command ONCE runs a write at most once. It stores the reply under
-         * a token that the client chooses. */
+        /* Tokens are the idempotency keys of ONCE, stored with their
+         * replies. */
         report_field(r, "once_tokens", f->n_tokens);
         report_field(r, "used_memory_tokens", f->tokens_bytes);
         report_number(r, "used_memory_dataset", f->store_bytes,
@@ -81,8 +81,6 @@ void info_put_memory(struct report *r, const struct info_facts *f)
         report_number(r, "maxmemory_excess", f->oom.excess_bytes,
                       "memory_excess_bytes",
                       "Size of the data above their limit.");
-        /* A full memory refuses writes in stages, and those of the workers of
-         * job queues last, so that the queues can drain. */
         report_number(r, "maxmemory_stage", f->oom.stage, "memory_stage",
                       "What a full memory refuses: 0 nothing, 1 pushes to "
                       "large queues, 2 ordinary writes, 3 writes after a pop, "
@@ -142,8 +140,6 @@ static void put_compaction(struct report *r, const struct compaction_stats *c)
     report_ms(r, "restart_estimate_ms", c->restart_ms,
               "restart_estimate_seconds",
               "Estimated time to load the snapshot and apply the log.");
-    /* Superseded: overwritten or deleted by later entries. A compaction saves
-     * these bytes of the log. */
     report_field(r, "compaction_superseded_percent", c->superseded_percent);
     report_number(r, "compactions", c->n_done, "snapshots_total{result=\"ok\"}",
                   "Snapshots that were due.");
@@ -163,7 +159,6 @@ static void put_compaction(struct report *r, const struct compaction_stats *c)
     report_field(r, "compaction_ms_mean",
                  c->n_done == 0 ? 0 : c->ms_total / c->n_done);
     report_field(r, "compaction_ms_max", c->ms_max);
-    /* Disk space that is left free for the next snapshot. */
     report_field(r, "compaction_reserve_bytes", c->reserve_bytes);
     report_number(r, "snapshot_deltas", c->n_deltas, "snapshot_deltas",
                   "Deltas in the snapshot chain.");
@@ -174,8 +169,6 @@ static void put_compaction(struct report *r, const struct compaction_stats *c)
     report_number(r, "log_retained_bytes", c->kept_bytes, "log_retained_bytes",
                   "Log that is kept although a snapshot covers it.");
     report_field(r, "log_retained_s", c->kept_ms / 1000);
-    /* How often retained log was deleted before its retention ended, because
-     * the disk was full. */
     report_field(r, "log_early_releases", c->n_early_releases);
 }
 
@@ -256,8 +249,6 @@ static void put_backups_and_disk(struct report *r, const struct info_facts *f)
     }
     if (f->process != NULL) {
         report_field(r, "disk_free_bytes", f->process->disk_free_bytes);
-        /* Why a power failure may lose the name of a new file in the data
-         * directory, such as "fuse"; or "none". */
         if (f->process->file_system_weakness != NULL) {
             report_text(r, "file_system_weakness",
                         f->process->file_system_weakness);
@@ -281,7 +272,6 @@ void info_put_persistence(struct report *r, const struct info_facts *f)
         report_number(r, "log_size_bytes", l->bytes_on_disk, "log_size_bytes",
                       "Disk space of the log.");
         report_field(r, "log_segments", l->n_segments);
-        /* Segments are the files of the log; pooled ones are kept for reuse. */
         report_field(r, "log_segments_pooled", l->n_pooled);
         report_number(r, "log_pending_bytes", l->pending_bytes,
                       "log_pending_bytes", "Log that waits to be written.");
@@ -305,8 +295,6 @@ void info_put_persistence(struct report *r, const struct info_facts *f)
          * "aio". */
         report_text(r, "log_sync_method", "thread");
         report_text(r, "sync_policy", l->sync_policy);
-        /* Persisted: written as far as the sync policy requires, so that Raft
-         * counts it. Durable: synced, so that it survives a power failure. */
         report_number(r, "sync_pending_bytes", l->unsynced_bytes,
                       "log_unsynced_bytes",
                       "Log that is persisted but not durable.");
@@ -333,7 +321,6 @@ void info_put_persistence(struct report *r, const struct info_facts *f)
                       "Time of the last snapshot; 0: none.");
         report_number(r, "snapshot_in_progress", st->snapshot_running ? 1 : 0,
                       "snapshot_in_progress", "1 while a snapshot is taken.");
-        /* The longest time for which taking a snapshot has held the loop. */
         report_field(r, "snapshot_slice_us_max", st->snapshot_slice_us_max);
         report_number(r, "snapshot_install_in_progress", st->installing ? 1 : 0,
                       "snapshot_install_in_progress",
@@ -389,7 +376,6 @@ void info_put_keyspace(struct report *r, const struct info_facts *f)
             report_printf(
                 r, "db%u:keys=%" PRIu64 ",expires=%" PRIu64 ",avg_ttl=%" PRIu64,
                 i, k->n_keys, k->n_expires, k->mean_ttl_ms);
-            /* n_timed counts the hashes with a field that expires. */
             if (k->n_timed > 0) { /* else the line is that of release 0.4 */
                 report_printf(r, ",subexpiry=%" PRIu64, k->n_timed);
             }

@@ -121,15 +121,11 @@ static void describe_state(struct summary *s, const struct info_facts *f)
     n[SUMMARY_term] = st->term;
     n[SUMMARY_commit_index] = st->commit_index;
     n[SUMMARY_applied_index] = st->applied_index;
-    /* The last entry after which a majority had the same hash of the data as
-     * this node; and whether the hashes differ. */
     n[SUMMARY_verified_index] = st->verified_index;
     n[SUMMARY_divergence] =
         f->process->has_diverged ? REPLICA_DIVERGED : st->divergence;
-    /* A frame is a group of entries that is written to the log at once. */
     n[SUMMARY_log_used_bytes] = f->compaction->frame_bytes;
     n[SUMMARY_log_no_space] = f->log->no_space;
-    /* A base is a full snapshot, and a delta an incremental one. */
     n[SUMMARY_base_bytes] = st->snapshot_bytes - f->compaction->delta_bytes;
     n[SUMMARY_deltas] = f->compaction->n_deltas;
     n[SUMMARY_delta_bytes] = f->compaction->delta_bytes;
@@ -140,7 +136,6 @@ static void describe_state(struct summary *s, const struct info_facts *f)
     n[SUMMARY_data_bytes] = f->store_bytes;
     n[SUMMARY_data_bytes_max] = f->memory_max;
     n[SUMMARY_memory_excess_bytes] = f->oom.excess_bytes;
-    /* The stage says which kinds of writes a full memory refuses. */
     n[SUMMARY_memory_stage] = f->oom.stage;
     n[SUMMARY_resident_bytes] = f->process->rss_bytes;
     n[SUMMARY_clients] = f->service->n_sessions;
@@ -149,12 +144,10 @@ static void describe_state(struct summary *s, const struct info_facts *f)
         st->clock_offset_ms > 0 ? (uint64_t)st->clock_offset_ms : 0;
     n[SUMMARY_clock_behind_ms] =
         st->clock_offset_ms < 0 ? (uint64_t)-st->clock_offset_ms : 0;
-    /* Why this node is clearly slower than the other voters, if it is. */
     n[SUMMARY_sickness_code] = own != NULL ? own->cause : SICKNESS_NONE;
     summary_set_lags(s, st);
 }
 
-/* Count the requests that were refused at a limit, such as that of memory. */
 static void describe_refusals(struct overview *o, const struct info_facts *f,
                               uint64_t now_ms)
 {
@@ -212,7 +205,6 @@ void overview_update(struct overview *o, const struct overview_self *self,
     describe_state(s, f);
     describe_refusals(o, f, now_ms);
     describe_backup(o, f, SUMMARY_backup_time, f->service->backup_ms);
-    /* A log backup copies the log continuously. */
     describe_backup(o, f, SUMMARY_log_backup_time, f->process->log_backup_ms);
     snprintf(s->state, sizeof s->state, "%.*s", (int)strcspn(state, ":"),
              state);
@@ -327,8 +319,6 @@ void overview_explain_change(struct overview *o, const struct leader_changes *h)
     struct overview_change *last =
         &o->changes[(o->n_changes + OVERVIEW_CHANGES - 1) % OVERVIEW_CHANGES];
 
-    /* The reason says why the old leader gave up (a handover), or that it
-     * failed. */
     if (last->term == h->term) {
         last->reason = h->last.reason;
         last->cause = h->last.cause;
@@ -345,7 +335,6 @@ uint64_t overview_led_ms(const struct overview *o, uint64_t now_ms)
                : 0;
 }
 
-/* The input for assessing the health (condition) of a voter. */
 struct condition_evidence overview_evidence(const struct overview *o,
                                             uint64_t id, uint64_t now_ms)
 {
@@ -360,7 +349,6 @@ struct condition_evidence overview_evidence(const struct overview *o,
 
 /* ---- JSON ---- */
 
-/* Whether the address of a status page is safe to put into a URL. */
 bool overview_is_page(const char *address)
 {
     static const char allowed[] = "abcdefghijklmnopqrstuvwxyz0123456789"
@@ -543,8 +531,7 @@ static void put_history(struct buffer *b, const struct overview *o,
 }
 
 /* A gateway is a proxy for clients. The nodes store the replies to its writes
- * in a session. is_restored: the session is from a backup, and no gateway has
- * used it since. */
+ * in a session. */
 void overview_put_gateway(struct buffer *b, const struct overview_gateway *g)
 {
     char prefix[8] = "";

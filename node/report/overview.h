@@ -35,10 +35,8 @@ struct overview_change {
     uint64_t leader, before;
     /* How long this node had no leader before the change, or a silent one. */
     uint64_t gap_ms;
-    /* Why the previous leader gave up (a handover), or that it failed. */
     enum handover_reason reason;
-    /* Why the previous leader was slow or cut off ("sick"), if that was the
-     * reason. */
+    /* Why the previous leader was slow or cut off, if that was the reason. */
     enum sickness_cause cause;
 };
 
@@ -48,9 +46,8 @@ struct overview {
     /* The counters at the last sample. */
     uint64_t sampled_ms, n_writes, n_reads, n_failures;
     struct histogram write_us, read_us;
-    /* The number of refused requests for each limit, such as that of memory or
-     * of script time, at the last update, and when one of these numbers last
-     * rose. */
+    /* The number of refused requests for each limit at the last update, and
+     * when one of these numbers last rose. */
     uint64_t n_limited[N_LIMITS], limited_ms;
     /* Two ring buffers, of traffic samples and of leader changes. n_samples and
      * n_changes count all items that were ever added. */
@@ -73,7 +70,6 @@ struct overview {
 /* A gateway is a proxy for clients (concordkv-gateway). The nodes store the
  * replies to its writes in a session, so that it can retry them safely. */
 struct overview_gateway {
-    /* The session's id, and the number and size of its stored replies. */
     struct stamp_session session; /* id 0: the gateway has only read */
     uint64_t expires_in_s;
     /* The session is from a backup, and no gateway has used it since. */
@@ -88,7 +84,7 @@ struct overview_gateway {
 struct overview_self {
     const char *cluster_name;
     const char *page; /* host:port of this node's status page; "": none */
-    /* Why the node is not ready, as "reason: text"; NULL: it is ready. */
+    /* Why the node is not ready, as "token: text"; NULL: it is ready. */
     const char *unready;
     /* The secret path at which the pages of other members may read the data. */
     const char *share;

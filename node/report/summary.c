@@ -6,8 +6,6 @@
 
 #include "util/err.h"
 
-/* n requests were refused at a limit, such as that of memory. label names the
- * limit of the last refusal; NULL keeps the previous name. */
 void summary_set_refusals(struct summary *s, uint64_t n, const char *label,
                           uint64_t age_s)
 {
@@ -61,7 +59,6 @@ size_t summary_encode(const struct summary *s, uint8_t out[SUMMARY_BYTES_MAX])
     }
     put_text(&w, s->state);
     put_text(&w, s->version);
-    /* The address of this node's status page. */
     put_text(&w, s->page);
     put_text(&w, s->limit);
     assert(!w.failed);

@@ -16,16 +16,12 @@
 #define LIMIT_SUFFIX_MEMORY " (limit memory: --memory-max)"
 #define LIMIT_SUFFIX_TIME " (limit time: --script-timeout-ms)"
 #define LIMIT_SUFFIX_LUA " (limit lua: --script-memory-max)"
-/* Tokens are the idempotency keys under which the replies of writes are stored,
- * so that a retry does not run twice. */
 #define LIMIT_SUFFIX_TOKENS " (limit tokens: --token-memory-max)"
 #define LIMIT_SUFFIX_CLIENTS " (limit clients: --client-memory-bytes)"
 /* For a limit of release 0.3, which applies until the cluster reaches feature
- * level 4. The level is the newest release whose log entries all members can
- * apply. */
+ * level 4. */
 #define LIMIT_SUFFIX_LEVEL " (limit level: --feature-level-max)"
-/* No option changes these limits: disk space, the size of a key or value, a
- * number such as that of arguments, and the cost of a glob pattern. */
+/* No option changes these limits. */
 #define LIMIT_SUFFIX_DISK " (limit disk)"
 #define LIMIT_SUFFIX_KEY " (limit key)"
 #define LIMIT_SUFFIX_VALUE " (limit value)"

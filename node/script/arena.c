@@ -4,9 +4,7 @@
  * table can reuse its earlier space.
  *
  * A large heap has tens of thousands of holes, so they form a search tree by
- * address. A hash of the address is the priority that balances it (a treap).
- * The arena is the range of addresses that holds Lua's heap. Between scripts,
- * its first ARENA_KEPT_BYTES stay in memory. */
+ * address. A hash of the address is the priority that balances it (a treap). */
 #include "node/script/arena.h"
 
 #include <string.h>
@@ -97,7 +95,6 @@ static bool touch(struct arena *a, size_t size)
         end = end < a->reserved ? end : a->reserved;
         if (size > end || mprotect(a->base + a->writable, end - a->writable,
                                    PROT_READ | PROT_WRITE) != 0) {
-            /* The system has refused memory, although the limit allows it. */
             a->is_starved = true;
             return false;
         }

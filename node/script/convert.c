@@ -1,9 +1,8 @@
 /*
  * Converts between RESP replies and Lua values.
  *
- * The vm is the script's Lua state with its limits, which come from the host,
- * the code that runs the script. vm_work counts work toward the script's time
- * limit, and may pause the script. vm_leave ends the script by longjmp (vm.h).
+ * vm_work counts work toward the script's time limit, and may pause the script.
+ * vm_leave ends the script by longjmp (vm.h).
  */
 #include "node/script/convert.h"
 

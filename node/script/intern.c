@@ -3,8 +3,7 @@
  *
  * The internal_* names are private structs and functions of Lua (internals.h).
  * vm_work counts work toward the script's time limit, and may pause or end the
- * script (vm.h). vm_work_piece does so for the next part of a long string, and
- * returns its size. vm_leave ends the script by longjmp.
+ * script (vm.h).
  */
 #include "node/script/intern.h"
 

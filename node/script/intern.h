@@ -9,9 +9,8 @@
 
 #include "node/script/internals.h"
 
-/* Find or create a string. `lua` must belong to a struct vm, a script's state
- * with its limits. This counts toward the time limit, so it may pause the
- * script, or end it by longjmp. */
+/* Find or create a string. `lua` must belong to a struct vm. Like vm_work, this
+ * may pause, or end the script by longjmp. */
 struct internal_string *
 intern_string(lua_State *lua, const char *text,
               size_t size) __asm__("__wrap_luaS_newlstr");

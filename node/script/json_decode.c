@@ -2,7 +2,7 @@
  * string of Lua has after its last byte. Source: RFC 8259.
  *
  * vm_work counts work toward the script's time limit, and may pause or end the
- * script (vm.h). A vm_text is a string that is being built. */
+ * script (vm.h). */
 #include <ctype.h>
 #include <stdlib.h>
 #include <strings.h>

@@ -1,9 +1,7 @@
 /* Writes a Lua value as JSON.
  *
  * vm_work counts work toward the script's time limit, and may pause or end the
- * script (vm.h). vm_work_piece counts the next VM_PIECE_BYTES of a long string,
- * and vm_work_call one operation of Lua. A vm_text is a string that is being
- * built. */
+ * script (vm.h). */
 #include <limits.h>
 #include <math.h>
 

@@ -23,7 +23,6 @@ static int combine(lua_State *lua, char operation)
 {
     uint32_t bits = bits_of(lua, 1);
 
-    /* Count the bytes of string arguments toward the script's limits. */
     vm_work_arguments(lua);
     for (int i = lua_gettop(lua); i > 1; i--) {
         uint32_t other = bits_of(lua, i);

@@ -2,7 +2,7 @@
  * `ext`. Source: MessagePack specification.
  *
  * vm_work counts work toward the script's time limit, and may pause or end the
- * script (vm.h). A vm_text is a string that is being built. */
+ * script (vm.h). */
 #include "node/script/libraries.h"
 
 enum {

@@ -2,8 +2,7 @@
  *
  * The host is the code that runs the script's commands (script.h). vm_pace
  * checks the time limit, and may pause the script; vm_leave ends the script by
- * longjmp (vm.h). vm_work counts work toward that limit, and calls vm_pace
- * after each VM_PACE_WORK units. */
+ * longjmp (vm.h). */
 #include "node/script/convert.h"
 #include "node/script/libraries.h"
 
@@ -315,7 +314,6 @@ int lib_redis_open(lua_State *lua)
     return 1;
 }
 
-/* Make redis.REDIS_VERSION say 7.2.4 for this run of a script. */
 void lib_redis_report_7_2(lua_State *lua, int globals)
 {
     lua_getfield(lua, globals, "redis");

@@ -521,7 +521,6 @@ static int string_rep(lua_State *lua)
     uint64_t size = n > 0 ? (uint64_t)n * piece.size : 0;
     struct vm_text out;
 
-    /* The arena is Lua's heap. vm_leave ends the script by longjmp. */
     if (size > vm_of(lua)->arena.limit) {
         vm_leave(vm_of(lua), SCRIPT_LIMIT_HEAP);
     }
@@ -549,7 +548,6 @@ static int change_case(lua_State *lua, uint8_t first)
     vm_text_init(&out, lua);
     to = vm_text_extend(&out, text.size);
     for (size_t i = 0; i < text.size;) {
-        /* Take the next part of the string, and count it as work. */
         size_t end = i + vm_work_piece(vm_of(lua), text.size - i);
 
         for (; i < end; i++) {

@@ -7,7 +7,7 @@
  *     s     string with a NUL   cn              n bytes; c0: a counted string
  *
  * vm_work counts work toward the script's time limit, and may pause or end the
- * script (vm.h). A vm_text is a string that is being built. */
+ * script (vm.h). */
 #include <ctype.h>
 #include <limits.h>
 

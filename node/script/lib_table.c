@@ -28,7 +28,6 @@ static int table_insert(lua_State *lua)
     int end = length_of(lua) + 1;
     int position = end;
 
-    /* Raise an error for a read-only table: a library or the globals. */
     sandbox_check_writable(lua, 1);
     if (lua_gettop(lua) == 3) {
         position = vm_check_int(lua, 2);

@@ -86,7 +86,6 @@ static int raw_writer(lua_State *lua)
 
 static int variadic(lua_State *lua)
 {
-    /* Count the bytes of string arguments toward the script's limits. */
     vm_work_arguments(lua);
     return call_original(lua);
 }
@@ -211,7 +210,6 @@ static int math_randomseed(lua_State *lua)
 
 static int os_clock(lua_State *lua)
 {
-    /* The host is the code that runs the script. */
     const struct script_host *host = vm_of(lua)->host;
 
     lua_pushnumber(lua, (lua_Number)host->now_us(host->ctx) / 1e6);

@@ -4,8 +4,7 @@
  * An image is a copy of the Lua heap right after compiling (images.h). The host
  * is the caller, whose callback `pace` checks the time limit and may pause the
  * script (script.h). A LIMIT_SUFFIX_* is the suffix of an error text that names
- * the limit that was reached (node/resp/limit.h). The vm is the Lua state with
- * its limits, and the arena is the range of addresses of its heap. */
+ * the limit that was reached (node/resp/limit.h). */
 #include "node/script/script.h"
 
 #include <assert.h>
@@ -75,7 +74,6 @@ void script_engine_free(struct script_engine *e)
 
 size_t script_engine_memory(const struct script_engine *e)
 {
-    /* touched: the bytes of the arena that may occupy physical memory. */
     return e->images.bytes + e->vm.arena.touched;
 }
 
@@ -123,7 +121,6 @@ static struct bytes take_until(struct bytes *text, const char *separators)
 static bool refuse_word(const char *problem, struct bytes word,
                         struct buffer *reply)
 {
-    /* The first bytes of the word, to show in the error. */
     struct resp_shown shown = resp_shown(word);
 
     resp_errorf(reply, "ERR %s: %.*s", problem, shown.size, shown.text);
@@ -197,7 +194,6 @@ static const char *read_source(lua_State *lua, void *ctx, size_t *size)
     struct bytes *rest = ctx;
     const uint8_t *piece = rest->data;
 
-    /* Count work, and call `pace` when that is due. */
     vm_work(vm_of(lua), READ_BYTES);
     *size = rest->size < READ_BYTES ? rest->size : READ_BYTES;
     if (*size > 0) {
@@ -394,8 +390,8 @@ static void set_heap_limit(struct script_engine *e, uint64_t heap_max)
 
     limit = limit != 0 ? limit : SCRIPT_HEAP_DEFAULT;
     /* Reserve a new range of addresses if the limit has grown. Also try again
-     * if the last call ran out of a range that was too small (is_starved),
-     * because the system may have more addresses by now. */
+     * if the last call ran out of a range that was too small, because the
+     * system may have more addresses by now. */
     if (limit > a->wanted || (a->is_starved && a->reserved < limit)) {
         /* Images contain pointers into the old range. */
         images_clear(&e->images);

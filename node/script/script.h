@@ -26,7 +26,7 @@ enum {
     SCRIPT_HEAP_DEFAULT = 128 * 1024 * 1024,
     /* So that a position in a string fits an int. */
     SCRIPT_STRING_MAX = 1024 * 1024 * 1024,
-    /* The size of the cache of compiled scripts ("images"). */
+    /* The size of the cache of compiled scripts. */
     SCRIPT_IMAGES_MAX = 32 * 1024 * 1024,
     /* The C stack that script_compile and script_run need at most, also with a
      * sanitizer. It includes 256 KiB for the callbacks of the host. A script

@@ -4,9 +4,7 @@
  * `pace` is the callback of the engine's caller (the host) that checks the time
  * limit, and may pause the script (script.h). Work is counted in Lua
  * instructions or their equivalent in bytes. An image is a copy of the heap
- * right after compiling (images.h). The arena is the range of addresses of the
- * heap; its first ARENA_KEPT_BYTES stay in memory between scripts. The
- * internal_* names are private parts of Lua.
+ * right after compiling (images.h).
  */
 #include "node/script/vm.h"
 
@@ -55,7 +53,6 @@ void vm_pace(struct vm *v)
 void vm_copy(struct vm *v, void *to, const void *from, size_t size)
 {
     for (size_t done = 0, n; done < size; done += n) {
-        /* Take the next part of the bytes, and count it as work. */
         n = vm_work_piece(v, size - done);
         memcpy((uint8_t *)to + done, (const uint8_t *)from + done, n);
     }
@@ -142,7 +139,6 @@ static void *allocate(void *ctx, void *block, size_t old_size, size_t size)
     if (block != NULL && arena_resize(&v->arena, block, old_size, size)) {
         moved = block;
     } else if (size > 0 && (moved = arena_allocate(&v->arena, size)) == NULL) {
-        /* is_starved: the system has refused memory below the heap limit. */
         vm_leave(v, v->arena.is_starved ? SCRIPT_NO_MEMORY : SCRIPT_LIMIT_HEAP);
     } else if (block != NULL) {
         vm_copy(v, moved, block, old_size < size ? old_size : size);
@@ -189,7 +185,6 @@ void vm_create(struct vm *v)
     v->main = lua;
     (void)lua_gc(lua, LUA_GCSTOP, 0);
     (void)lua_atpanic(lua, panic);
-    /* Assert that Lua's private structs have the expected layout. */
     intern_check(lua);
     (void)lua_sethook(lua, hook, LUA_MASKCOUNT, VM_PACE_WORK);
 }

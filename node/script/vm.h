@@ -1,5 +1,4 @@
-/* The Lua state of an engine (which runs scripts) with its limits, as the
- * libraries use it. The arena is its heap.
+/* The Lua state of an engine with its limits, as the libraries use it.
  *
  * When a script reaches a limit, vm_leave jumps out of Lua with longjmp. That
  * can happen in any allocation and in vm_work. The Lua state is never used

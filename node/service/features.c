@@ -16,14 +16,13 @@
 /* The callbacks of a feature; each may be NULL. */
 struct feature {
     /* The frequent events, which only a feature in use gets. `touched` reports
-     * a change of a key, and `proposed` that this node, as leader, has accepted
-     * its own write. */
+     * a change of a key. */
     void (*touched)(struct core *s, unsigned db, const struct bytes *key,
                     bool present);
     forward_proposed_cb *proposed;
     /* These three follow each entry, in this order. Unused features get
-     * `applied` too if the entry has no proposal, that is, no write (p is
-     * NULL), or is for a session: the stored replies of a gateway (a proxy). */
+     * `applied` too if the entry has no proposal (p is NULL), or is for a
+     * gateway's session. */
     void (*advanced)(struct core *s);
     void (*applied)(struct core *s, const struct proposal *p);
     void (*replied)(struct core *s, uint64_t index, const struct proposal *p,
@@ -108,14 +107,7 @@ static void answer_peers(struct core *s)
  * In the rows, a "question" is a command that is passed to the leader, and a
  * "link" is the connection of a gateway (a proxy). "Turns" order the blocked
  * clients of all nodes, an "attempt" is the pop of such a client, and a "round"
- * waits for those pops (node/client/blocking). An "early" attempt is sent
- * before the push has committed, and `groups` are the consumer groups of
- * streams. `changes` is the command CHANGES, which reads recent changes of
- * keys; their numbers are "revisions". `remote` counts the subscribers of other
- * nodes. A "peer query" runs a command, such as CLIENT LIST, on all other
- * nodes. `denial` is the ACL LOG, and `access` has the ACL users. `popped`
- * records the pops that a gateway may undo. `reply_space` limits the memory of
- * replies. */
+ * waits for those pops (node/client/blocking). */
 /* clang-format off */
 #define FEATURES(e, x)                                                         \
     ROW(e, x, false, .init = question_init, .message = transfer_message,       \
@@ -248,7 +240,6 @@ uint64_t features_deadline_ms(const struct core *s, uint64_t ms)
 void features_timer(struct core *s)
 {
     CALL_ALL(timer, s);
-    /* Report a lag, unless this node's own long work explains it. */
     if (core_has_lost_log(s) && !busy_delays_log(s)) {
         CALL_ALL(lost_log, s);
     }
@@ -287,7 +278,6 @@ void features_peer(struct core *s, uint64_t id, bool connected)
         CALL_ALL(peer, s, slot);
     }
     sentinel_peer(s, id, connected);
-    /* Send the node's status to the gateways, if it has changed. */
     links_announce(s);
 }
 

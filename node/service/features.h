@@ -1,8 +1,6 @@
 /* Passes the events of the service to its features, such as blocking commands
  * and subscriptions. Each feature is one row of FEATURES in features.c, where
- * struct feature describes the events. All pointers are borrowed. The service
- * is the layer that serves clients, and struct core is the state that their
- * connections (sessions) share.
+ * struct feature describes the events. All pointers are borrowed.
  *
  * Thread: the loop. */
 #ifndef NODE_SERVICE_FEATURES_H
@@ -15,7 +13,6 @@ void features_close(struct core *s);
 /* A key has changed (a store_touch_cb); ctx is the struct core. */
 void features_touched(void *ctx, unsigned db, const struct bytes *key,
                       bool present);
-/* A log entry was applied. p is the write in it; NULL: it has none. */
 void features_applied(struct core *s, uint64_t index, const struct proposal *p,
                       const struct buffer *reply);
 /* As leader, this node has accepted its own write (a forward_proposed_cb). */

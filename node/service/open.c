@@ -21,10 +21,8 @@ int session_open(struct service *s, session_output_cb output, void *ctx,
         return ERR_NOMEM;
     }
     session_init(&client->session, service_core(s), output, ctx);
-    /* The access_ functions keep the session's login and ACL rights. */
     access_reset(&client->session);
-    /* The scope says whether CLIENT LIST and PUBSUB also cover clients of other
-     * nodes (scope.h). */
+    /* For the clients that CLIENT LIST and PUBSUB cover (scope.h). */
     scope_open(&client->session);
     *out = &client->session;
     return 0;
@@ -40,7 +38,6 @@ void session_set_address(struct session *session, const char *address,
         session_mark_sentinel(session);
     }
     if (port != 0 && port == ports[1].number) {
-        /* An external client gets the addresses of --advertise-external. */
         session_mark_external(session);
     }
     session_set_addresses(session, address, local);
@@ -72,7 +69,6 @@ void session_end(struct session *session)
 {
     session_end_input(session);
     blocked_end_session(session);
-    /* End a wait in CHANGES, the command that reads recent changes of keys. */
     changes_end_session(session);
 }
 
@@ -87,10 +83,6 @@ bool session_ready(const struct session *session)
          * arrives. */
         more += q->counted;
     }
-    /* requests.blocking is a request, such as a login, that must be answered
-     * first. next_db differs while an EXEC with a SELECT is unanswered.
-     * is_held: CLIENT PAUSE holds the client. core_may_hold checks its share of
-     * the memory for all waiting requests. */
     return !session->ending && !session->failed &&
            session->requests.blocking == NULL &&
            session->next_db == session->db && !access_must_wait(session) &&
@@ -107,16 +99,14 @@ bool session_admit(struct session *session, size_t size, uint32_t argc,
 {
     bool ready;
     /* Skip the certificate login and CLIENT PAUSE for a gateway's own
-     * connection, whose messages are "frames". A gateway's certificate must not
-     * log in the gateway or its clients. */
+     * connection. A gateway's certificate must not log in the gateway or its
+     * clients. */
     if (session->gateway_link == NULL &&
         (argc == 0 || !link_is_frame(argv[0]))) {
         login_use_certificate(session, argc, argv);
         pause_check(session, argc, argv);
     }
     session_set_next_bytes(session, size);
-    /* A gateway's client may have to wait until this follower knows the current
-     * ACL users. */
     ready = session_ready(session) && login_is_current(session, argc, argv);
     if (ready) {
         session_set_next_bytes(session, 0);
@@ -188,8 +178,6 @@ struct buffer *session_output(struct session *session)
 
 void session_resume(struct session *session)
 {
-    /* A session is "stalled" while it cannot run its requests, as when its
-     * output is full. advance_all runs the requests of activated sessions. */
     if (session->gateway_link != NULL &&
         !list_is_empty(&session->core->sessions.stalled)) {
         session_activate_stalled(session->core);

@@ -10,8 +10,7 @@
 /* Begin a read or a write. Returns false if the request cannot begin yet. */
 bool session_start(struct session *session, struct request *r, uint32_t argc,
                    const struct bytes *argv);
-/* The same for a write, on a running replica. cost: the estimated bytes of its
- * reply (session_reply_cost). */
+/* The same for a write, on a running replica. cost: see session_reply_cost. */
 bool session_start_write(struct session *session, struct request *r,
                          uint32_t argc, const struct bytes *argv,
                          uint64_t cost);
@@ -24,8 +23,8 @@ void session_start_in_trial(struct session *session);
  * use a session after calling advance_all. */
 void advance_all(struct core *s);
 /* Remove all requests of a session that is being closed. A write that the
- * leader may still execute stays in forward.c, which tracks the unanswered
- * writes, until its outcome is known, and its reply is dropped. */
+ * leader may still execute stays in forward.c until its outcome is known, and
+ * its reply is dropped. */
 void session_drop_requests(struct session *session);
 
 #endif

@@ -2,8 +2,7 @@
  * that to its followers. To "recall" a write is to remove it from the leader's
  * queue, so that it never runs. A "trial" is the leader's run of a script or of
  * a write with an idempotency token, before its effects are logged
- * (node/leader/trial.h); request.trial is set for such a write. An "own"
- * request is a write that this node issues itself, without a client. */
+ * (node/leader/trial.h). */
 #include "node/session/busy.h"
 
 #include "node/session/core.h"
@@ -76,8 +75,8 @@ bool busy_refuses(struct request *r)
     if (!b->refuses_writes && !(b->refuses_scripts && r->trial != NULL)) {
         return false;
     }
-    /* A batch (has_parts) is several requests that a gateway (a proxy) sends as
-     * one write. If it is refused, the gateway sends them again singly. */
+    /* A batch is several requests that a gateway (a proxy) sends as one write.
+     * If it is refused, the gateway sends them again singly. */
     b->refuses_writes |= r->handler == NULL || !r->handler->has_parts;
     refuse(r);
     return true;
@@ -110,7 +109,6 @@ static void leader_is_busy(struct core *s, uint64_t work_ms)
         return;
     }
     LIST_FOR_EACH (struct session, at, &s->sessions.all, link) {
-        /* The client has closed its side, and no request follows. */
         if (session_input(at) == LINK_INPUT_COMPLETE) {
             recall_after_end_of_input(at);
         }
@@ -122,8 +120,7 @@ static void leader_is_busy(struct core *s, uint64_t work_ms)
 
 /* Until when requests may keep waiting, if the node was last busy at busy_ms; 0
  * if it never was. A small script can produce a large log entry, so the time to
- * replicate such an entry is added. It is a multiple of the "grace", by which a
- * large entry extends the election timeout. */
+ * replicate such an entry is added. */
 static uint64_t excused_until_ms(const struct core *s, uint64_t busy_ms)
 {
     enum { TIME_PER_GRACE = 4 }; /* see request_deadline_ms */
@@ -147,7 +144,6 @@ bool busy_handle_overdue(struct request *r)
           (is_writing && forward_may_run(s, r->write_id)))) {
         return false;
     }
-    /* turn.has_waited: the write has waited for memory for its reply. */
     if (is_writing ? !request_is_own(r) && forward_recall(s, r->write_id)
                    : is_unsent_write(r) && r->turn.has_waited) {
         refuse_with_later(r);
@@ -157,8 +153,6 @@ bool busy_handle_overdue(struct request *r)
     return true;
 }
 
-/* Whether this node's own long work explains why it lags in applying the log.
- * s->refusal is set while the node refuses clients. */
 bool busy_delays_log(const struct core *s)
 {
     return core_can_serve(s) && s->refusal[0] == '\0' &&
@@ -205,7 +199,6 @@ void busy_timer(struct core *s)
         return;
     }
     work_ms = machine_work_us(s->machine) / 1000;
-    /* All members run release 0.4 or later, and so know the report. */
     if (core_level(s) >= LEVEL_4) {
         report(s, work_ms);
     }

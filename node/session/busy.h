@@ -20,7 +20,7 @@
  * - A recall or its reply is lost: the write waits, and is recalled again.
  * - The feature level is below 4 (a member may run release 0.3): no messages
  *   are sent, so a follower does not know that its leader is busy, and its
- *   writes expire with -UNKNOWN (they may or may not have been applied).
+ *   writes expire with -UNKNOWN.
  *
  * Thread: the loop. */
 #ifndef NODE_SESSION_BUSY_H
@@ -33,7 +33,6 @@ struct core;
 struct request;
 struct wire_message;
 
-/* The state of a closed client (a session) whose scripts were recalled. */
 struct busy_session {
     bool refuses_scripts;
     bool refuses_writes; /* they may depend on a refused script */

@@ -1,9 +1,9 @@
 /* The state that all sessions share.
  *
  * A "listener" is a client that waits for the writes of others, such as a
- * subscriber. The "budget" limits the work of one loop iteration, which is
- * counted in "steps". While the core is "held", requests are only collected, so
- * that they are handled together. */
+ * subscriber. The "budget" limits the work of one loop iteration. While the
+ * core is "held", requests are only collected, so that they are handled
+ * together. */
 #include "node/session/core.h"
 
 #include <assert.h>
@@ -37,7 +37,6 @@ int core_init(struct core *s, const struct node_io *io,
         return ERR_NOMEM;
     }
     s->io = *io;
-    /* `local` runs the commands that need the process, such as INFO. */
     s->local = local;
     s->local_ctx = local_ctx;
     s->retry_ms = UINT64_MAX;
@@ -45,8 +44,6 @@ int core_init(struct core *s, const struct node_io *io,
     return 0;
 }
 
-/* `advance` runs the requests that can proceed, and `serve` wakes blocked
- * clients. `links` are the connections of gateways (proxies). */
 void core_bind(struct core *s, void (*advance)(struct core *s),
                void (*serve)(struct core *s), struct clients *clients,
                struct admin *admin, struct links *links)
@@ -125,8 +122,6 @@ void core_set_stopping(struct core *s)
     s->stopping = true;
 }
 
-/* Unlike core_now_ms, this clock counts the times when the process was
- * frozen. */
 uint64_t core_real_ms(const struct core *s)
 {
     return core_now_ms(s) + node_io_paused_ms(&s->io);
@@ -162,8 +157,6 @@ void core_remove_listener(struct core *s)
     }
 }
 
-/* Whether this node has not kept up with ("followed") the leader's log for
- * request_timeout_ms, so that its listeners could wait forever. */
 bool core_has_lost_log(struct core *s)
 {
     uint64_t now_ms = core_now_ms(s);
@@ -206,8 +199,6 @@ bool core_send(struct core *s, uint64_t to, const struct wire_message *m,
     return replica_send(s->replica, to, &frame);
 }
 
-/* Whether a client that has `held` bytes may take `more`, when all clients have
- * `used` of the shared limit `total`. */
 bool core_may_hold(uint64_t held, uint64_t more, uint64_t used, uint64_t total)
 {
     return held + more <= SERVICE_SMALL_BYTES ||
@@ -290,7 +281,6 @@ void core_log_missing_command(struct core *s, uint32_t argc,
 {
     char name[COMMAND_FULL_NAME_MAX];
 
-    /* Only the first call of a Redis command that is not implemented. */
     if (absent_is_first(&s->missing, argc, argv, name)) {
         node_io_event(&s->io, EVENT_WARN, "command_missing name=%s", name);
     }
@@ -352,6 +342,5 @@ void core_reset_stats(struct core *s)
     s->stats.pending_bytes = old.pending_bytes;
     s->stats.transaction_bytes = old.transaction_bytes;
     s->stats.queued_bytes = old.queued_bytes;
-    /* Unanswered writes that gateways have sent in batches. */
     s->stats.n_batched_writes = old.n_batched_writes;
 }

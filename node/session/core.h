@@ -58,13 +58,13 @@ struct core {
     struct command_limits read_limits;
     struct node_io io;
     struct replica *replica; /* NULL: not attached yet */
-    struct leader *leader;   /* puts writes into the log; owned */
+    struct leader *leader;   /* owned */
     struct machine *machine; /* the replica's state machine */
     uint64_t self_id;
-    service_local_cb local; /* runs commands such as INFO and CONFIG */
+    service_local_cb local;
     void *local_ctx;
-    /* Runs the requests that can proceed. Points to advance_all, so that lower
-     * files can call it without including advance.h. */
+    /* Points to advance_all, so that lower files can call it without including
+     * advance.h. */
     void (*advance)(struct core *s);
     /* Called first by advance_all, to wake blocked clients. */
     void (*serve)(struct core *s);
@@ -101,17 +101,17 @@ struct core {
 
     struct session_list sessions;
     struct request_list requests;
-    struct reply_space reply_space;   /* limits the memory of unsent replies */
-    uint64_t data_bytes;              /* the memory of the stored data */
-    bool is_short_of_memory;          /* if set, buffers get lower limits */
-    struct reply_turns reply_turns;   /* throttles large replies */
-    struct forward forward;           /* this node's unanswered writes */
-    struct forward_leader forwarded;  /* as leader: those of other nodes */
-    struct wake_rounds wakes;         /* waits for the pops of woken clients */
-    struct operation_list operations; /* requests such as WAIT and SAVE */
+    struct reply_space reply_space;
+    uint64_t data_bytes; /* these two: see service_set_memory */
+    bool is_short_of_memory;
+    struct reply_turns reply_turns; /* throttles large replies */
+    struct forward forward;
+    struct forward_leader forwarded;
+    struct wake_rounds wakes; /* waits for the pops of woken clients */
+    struct operation_list operations;
     struct slowlog slowlog;
     struct timeout timeout;
-    struct upgrade upgrade; /* raises the feature level; see core_level */
+    struct upgrade upgrade;
 
     /* When commands_per_s was last computed, and n_commands at that time. */
     uint64_t rate_ms, rate_from;
@@ -125,7 +125,6 @@ struct core {
     struct histogram read_us, write_us; /* from request to reply */
     struct service_calls *calls;        /* in the order of command_table */
     struct buffer scratch; /* reply that session_submit is writing */
-    /* The unimplemented Redis commands that clients have called. */
     struct absent_seen missing;
 };
 

@@ -25,8 +25,7 @@ static void get_prefix(struct bytes error, char out[ERROR_PREFIX_MAX + 1])
 }
 
 /* Whether the state of the cluster has caused an error, and not the request.
- * Timeouts have counters of their own. A write that "needs a feature level"
- * needs a newer release on all members. */
+ * Timeouts have counters of their own. */
 static bool is_refusal(struct bytes error)
 {
     static const char *const starts[] = {
@@ -84,7 +83,6 @@ void errors_count_exec(struct service_stats *stats, struct bytes reply)
     }
 }
 
-/* n_refused counts the errors that mean that the command was not executed. */
 void errors_count_call(struct service_calls *calls, struct bytes error)
 {
     static const char *const refusals[] = {"BUSY",     "CLUSTERDOWN", "LOADING",

@@ -41,7 +41,7 @@ struct write {
     bool recalled;
     /* Its session had unanswered reads when the write was added. */
     bool follows_reads;
-    bool wakes;  /* it may give elements to a blocked client */
+    bool wakes;  /* see forward_wakes_cb */
     bool shared; /* payload may have other references: do not modify it */
 };
 
@@ -53,8 +53,8 @@ typedef bool forward_settle_cb(struct request *r, bool may_wait);
  * node has accepted its own write as the leader. It may add writes, which
  * invalidates w. */
 typedef void forward_proposed_cb(struct core *s, const struct write *w);
-/* Called for a new write and its proposal (its decoded log entry). Returns
- * whether the write may give elements to a blocked client. */
+/* Called for a new write and its proposal. Returns whether the write may give
+ * elements to a blocked client. */
 typedef bool forward_wakes_cb(struct core *s, const struct write *w,
                               const struct proposal *p);
 
@@ -70,10 +70,8 @@ struct forward {
     uint64_t n_live; /* writes that the leader may still execute (n_out > 0) */
     uint64_t no_send_before_ms; /* send nothing before this time */
     uint64_t applied_term;      /* highest term of an applied entry */
-    /* A gateway (a proxy) "stamps" its writes with ids, so that each runs
-     * once. */
-    uint64_t stamped_id; /* the last such write; 0: none */
-    uint64_t own_id;     /* the last write of forward_add_own; 0: none */
+    uint64_t stamped_id; /* last write from a gateway (a proxy); 0: none */
+    uint64_t own_id;     /* the same for forward_add_own */
     uint64_t waking_id;  /* the last of those that may wake a client */
     /* All writes are allowed by the ACL as it is after the entry checked_index.
      * users_index is the last entry that has changed a user. */
@@ -133,7 +131,6 @@ struct request *forward_recalled(struct core *s, const struct wire_message *m);
 /* The unanswered write with this id; NULL if it is answered or was never
  * added. */
 struct write *forward_find(const struct core *s, uint64_t id);
-/* Whether the leader may still execute this write. */
 bool forward_may_run(const struct core *s, uint64_t id);
 /* False only if r is an applied write whose reply waits for other nodes. */
 static inline bool forward_is_settled(const struct forward *f,
@@ -143,9 +140,7 @@ static inline bool forward_is_settled(const struct forward *f,
            (r->command->flags & (COMMAND_PUBLISHES | COMMAND_USERS)) == 0 ||
            f->settle(r, may_wait);
 }
-/* Send or propose the writes that are not sent yet. */
 void forward_dispatch(struct core *s);
-/* Call these two before and after the entry of p is applied. */
 void forward_applying(struct core *s, const struct proposal *p);
 void forward_applied(struct core *s, uint64_t index, uint64_t term,
                      const struct proposal *p, struct buffer *reply);
@@ -159,7 +154,6 @@ void forward_unlogged(struct core *s, const struct proposal *p);
 bool forward_awaits(const struct core *s, uint64_t index);
 void forward_snapshot_installed(struct core *s, uint64_t index, uint64_t term);
 void forward_message(struct core *s, const struct wire_message *m);
-/* A peer has connected or disconnected. */
 void forward_peer(struct core *s, uint64_t id);
 
 #endif

@@ -4,9 +4,7 @@
  * The "origin" of a write is the node of its client, and the "epoch" of its id
  * changes when that node restarts (forward_leader.h). A write that changes
  * nothing may be answered "unlogged", without a log entry; the origin confirms
- * that with a "receipt". A write is "live" while the leader may execute it:
- * n_out, the number of its sends that were not refused, is above 0. An "own"
- * request is a write that this node issues itself, without a client. */
+ * that with a "receipt". */
 #include "node/session/forward_ring.h"
 
 #include "node/session/holder.h"
@@ -20,7 +18,6 @@ static void answer(struct core *s, uint64_t id, const void *reply, size_t size,
     uint64_t bytes = forward_slot(s, id)->size;
     struct request *request = forward_take(s, id);
     bool is_long;
-    /* The window limits the bytes that are sent but not answered. */
     if (s->forward.window_bytes < FORWARD_WINDOW_MAX) {
         s->forward.window_bytes += bytes;
     }
@@ -28,9 +25,8 @@ static void answer(struct core *s, uint64_t id, const void *reply, size_t size,
     if (s->forward.n_live == 0) {
         forward_resume(s);
     }
-    /* An empty array means that the leader could not confirm that the watched
-     * keys are unchanged since watch_index, and has logged an empty transaction
-     * instead. So repeat the EXEC. */
+    /* An empty array means that the leader could not confirm the watches, and
+     * has logged an empty transaction instead. So repeat the EXEC. */
     if (request->watch_index != 0 && request->session != NULL &&
         bytes_is((struct bytes){reply, size}, "*0\r\n")) {
         request_repeat(request, owner != NULL);
@@ -39,7 +35,6 @@ static void answer(struct core *s, uint64_t id, const void *reply, size_t size,
     if (request->session == NULL && !request_is_own(request)) {
         size = 0;
     }
-    /* SESSION_COST_MIN is the lowest estimate of a reply's size. */
     if (size > SESSION_COST_MIN && request->session != NULL &&
         session_is_full(request->session)) {
         s->stats.n_unknown++;
@@ -49,7 +44,6 @@ static void answer(struct core *s, uint64_t id, const void *reply, size_t size,
             "bytes of replies wait on this connection" LIMIT_SUFFIX_CLIENTS);
         return;
     }
-    /* A short reply fits into the request, without an allocation. */
     is_long = size > REQUEST_SHORT_BYTES || request_is_own(request);
     if (owner != NULL && (is_long || owner->failed)) {
         buffer_move(&request->reply, owner);
@@ -123,7 +117,7 @@ void forward_applied(struct core *s, uint64_t index, uint64_t term,
     if (p != NULL && p->origin != s->self_id) {
         forward_send_result(s, index, term, p, reply);
     } else if (p != NULL && forward_find(s, p->request_id) != NULL) {
-        /* A holder, a client that has popped a job, may exceed the memory limit
+        /* A client that has popped a job may exceed the memory limit
          * (holder.h). */
         holder_applied(forward_slot(s, p->request_id)->request, p,
                        buffer_bytes(reply));
@@ -150,14 +144,11 @@ static bool accepts_unlogged(const struct write *w)
 bool forward_may_skip_log(const struct core *s, const struct proposal *p)
 {
     const struct write *w;
-    /* ONCE runs a write at most once, by storing its reply under a token. That
-     * needs an entry. A trial is the leader's run of such a write, or of a
-     * script, before it is logged. */
+    /* The idempotency token of ONCE must be stored by an entry. */
     if (p->needs_trial && p->trial.token.size > 0) {
         return false;
     }
     if (p->origin != s->self_id) {
-        /* The origin needs release 0.4, which this feature level guarantees. */
         return upgrade_logged_level(s) >= LEVEL_4;
     }
     w = forward_find(s, p->request_id);
@@ -268,8 +259,7 @@ static void receive_refusal(struct core *s, const struct wire_message *m)
         if (s->forward.window_bytes < FORWARD_WINDOW_MIN) {
             s->forward.window_bytes = FORWARD_WINDOW_MIN;
         }
-        /* Do not wait if the leader or the ACL users have changed since. The
-         * write was allowed by the users as of the entry checked_index. */
+        /* Do not wait if the leader or the users have changed since. */
         if (replica_term(s->replica) == s->forward.sent_term &&
             w->checked_index >= s->forward.users_index) {
             forward_delay_sending(s);
@@ -279,9 +269,7 @@ static void receive_refusal(struct core *s, const struct wire_message *m)
 
 /* Whether the leader's result must not complete a write. Earlier reads of its
  * session are answered when it is applied here, tracking needs its client
- * then, and only then does this node send the pops that the write causes
- * (wake_is_awaited). Near the memory limit, only the entry shows whether a
- * script has popped a job (holder_needs_entry). */
+ * then, and only then does this node send the pops that the write causes. */
 static bool awaits_apply(const struct request *r, struct bytes reply)
 {
     if (r->handler != NULL && r->handler->is_final != NULL) {

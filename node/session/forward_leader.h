@@ -19,7 +19,7 @@ enum {
     FORWARD_ORIGINS_MAX = 2 * CLUSTER_MEMBERS_MAX,
     FORWARD_PAYLOAD_MAX = RAFTLOG_ENTRY_BYTES_MAX,
     /* Space in a payload for all but the command: the header, a user name and
-     * the token of ONCE, the command that runs a write at most once. */
+     * an idempotency token (ONCE). */
     FORWARD_HEAD_MAX = 64 * 1024
 };
 
@@ -34,9 +34,9 @@ struct origin {
     /* A write was refused for now. Ids above `gate` are refused too, so that no
      * later write runs before the refused write is sent again. */
     bool gated;
-    uint64_t gate;   /* highest id refused while gated */
-    uint64_t epoch;  /* see forward_epoch */
-    int gate_status; /* the error that refuses writes while gated */
+    uint64_t gate;  /* highest id refused while gated */
+    uint64_t epoch; /* see forward_epoch */
+    int gate_status;
 };
 
 struct forward_leader {
@@ -62,15 +62,14 @@ static inline uint64_t forward_request_max(uint64_t request_bytes_max)
 /* Whether a refusal is final: the same write would be refused again, but a
  * later one may be accepted. */
 bool forward_is_final(int status);
-/* Encode an empty transaction, which takes the place of an EXEC if the leader
- * cannot confirm that its watched keys are unchanged. The caller releases the
- * block. NULL: out of memory. */
+/* Encode an empty transaction, which takes the place of a write whose watches
+ * the leader cannot confirm. The caller releases the block. NULL: out of
+ * memory. */
 void *forward_encode_empty(const struct core *s, uint64_t origin, uint64_t id,
                            uint32_t *size);
 /* As leader, propose a write like leader_propose, after checking that the
- * cluster's feature level allows it. The level is the newest release whose
- * entries all members can apply. Errors: those of leader_propose and
- * upgrade_admit. */
+ * cluster's feature level (node/command/level.h) allows it. Errors: those of
+ * leader_propose and upgrade_admit. */
 int forward_propose(struct core *s, uint64_t term, void *payload,
                     uint32_t size);
 /* The same for the empty transaction of this origin and id. */

@@ -1,6 +1,5 @@
-/* What the three parts of forwarding (passing writes to the leader) share:
- * forward.c keeps the ring buffer of unanswered writes, forward_send.c sends
- * them, and forward_answer.c ends them. */
+/* What the three parts of forwarding share: forward.c keeps the ring of writes,
+ * forward_send.c sends them, and forward_answer.c ends them. */
 #ifndef NODE_SESSION_FORWARD_RING_H
 #define NODE_SESSION_FORWARD_RING_H
 

@@ -2,8 +2,7 @@
  *
  * session.relay is set for a client that is connected through a gateway, the
  * proxy that repeats requests after a failover. ONCE runs a write at most once,
- * by storing its reply under a token that the client chooses. The feature level
- * is the newest release whose log entries all members can apply. */
+ * by storing its reply under a token that the client chooses. */
 #include "node/session/forward_ring.h"
 
 #include <string.h>
@@ -26,7 +25,6 @@ static const char *memory_error(const struct write *w)
         adds = proposal_calls(&p, COMMAND_DENYOOM);
         proposal_clear(&p);
     }
-    /* COMMAND_ERROR_FULL is the text that names the limit. */
     return adds ? COMMAND_ERROR_MEMORY : COMMAND_ERROR_FULL;
 }
 
@@ -68,15 +66,11 @@ static void mark_sent(struct core *s, struct write *w)
     /* Writes leave in order, and all that may still run are of one term. */
     assert(w->request->write_id == s->forward.next_id);
     assert(s->forward.sent_term == replica_term(s->replica));
-    /* n_out counts the sends that the leader may still execute, and n_live the
-     * writes that have any. n_in_flight counts those on the current
-     * connection. */
     if (w->n_out++ == 0) {
         w->index_min = replica_committed(s->replica) + 1;
         s->forward.n_live++;
     }
     w->n_in_flight++;
-    /* shared: the payload was sent before, and may have other references. */
     if (w->shared) {
         s->stats.n_retried++;
     }
@@ -88,8 +82,7 @@ static void mark_sent(struct core *s, struct write *w)
 }
 
 /* Whether the leader must check that the write's user has not changed since the
- * entry checked_index. The leader tracks such changes for each `group`, a hash
- * of the user's name. */
+ * entry checked_index. */
 static bool names_user(const struct write *w)
 {
     return w->may_name_user && w->request->user != NULL;
@@ -101,8 +94,7 @@ bool forward_has_leader_0_8(const struct core *s)
            replica_peer_has_0_8(s->replica, replica_leader(s->replica));
 }
 
-/* As leader: whether the write needs no check of its watches, or passes it: no
- * watched key has changed after the entry watch_index. */
+/* As leader: whether the write needs no check of its watches, or passes it. */
 static bool holds_watches(struct core *s, const struct write *w)
 {
     return w->request->watch_index == 0 ||
@@ -223,7 +215,6 @@ static void leave_to_gateway(struct core *s, uint64_t id)
  * The client may have repeated the write elsewhere, so it could run twice. */
 static bool may_outlive_token(const struct request *r)
 {
-    /* r->trial has the token of ONCE, and its lifetime keep_ms. */
     return r->trial != NULL && r->trial->token.size > 0 &&
            node_io_paused_ms(&r->core->io) - r->paused_ms >
                r->trial->keep_ms / 2;

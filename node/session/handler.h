@@ -6,8 +6,7 @@
  * calls the higher layers. Unused callbacks are NULL. node/service/README.md
  * shows how to add a handler.
  *
- * Thread: the loop. No callback may call advance_all, which runs the requests
- * of all sessions. */
+ * Thread: the loop. No callback may call advance_all. */
 #ifndef NODE_SESSION_HANDLER_H
 #define NODE_SESSION_HANDLER_H
 
@@ -22,37 +21,35 @@ struct session;
 
 struct handler {
     /* Called when the command has arrived and passed its checks; argv is
-     * borrowed. Must answer the command or queue it in its session (client
-     * connection). If NULL, the command is queued as a REQUEST_LATER with this
-     * handler. */
+     * borrowed. Must answer the command or queue it (queue.h). If NULL, the
+     * command is queued as a REQUEST_LATER with this handler. */
     void (*submit)(struct session *session, const struct command *command,
                    uint32_t argc, const struct bytes *argv);
 
-    /* Called when a REQUEST_LOCAL, which is answered at once like INFO, is
-     * first in its session. Must append the reply to the session's output. */
+    /* Called when a REQUEST_LOCAL is first in its session. Must append the
+     * reply to the session's output. */
     void (*run)(const struct request *r);
 
-    /* Called when a REQUEST_LATER, which may wait like BLPOP, is first in its
-     * session. Must answer the request, make it wait and be polled
-     * (operation_new), or call request_await_read_barrier or
-     * request_skip_barrier. */
+    /* Called when a REQUEST_LATER is first in its session. Must answer the
+     * request, make it wait and be polled (operation_new), or call
+     * request_await_read_barrier or request_skip_barrier. */
     void (*begin)(struct request *r);
     /* Called for a REQUEST_LATER after request_skip_barrier, or when the read
      * barrier (ReadIndex) of request_await_read_barrier is confirmed. Must
-     * answer, propose or block the request. It may return false if no write id
-     * is free (forward_has_ids) or no read may run now (session_has_space), and
-     * is then called again later. */
+     * answer, propose or block the request. It may return false if
+     * forward_has_ids or session_has_space is false, and is then called again
+     * later. */
     bool (*confirmed)(struct request *r);
 
     /* Run a read and append its reply to the output. Called for a confirmed
      * REQUEST_READ that is first in its session, and for a REQUEST_LATER that
      * `confirmed` has left in REQUEST_READY. If the read sets env->due (it met
      * a key that must expire first), the reply is dropped and the read is
-     * repeated. Returns true if long_read_begin has taken over the request, to
-     * run it with pauses; the reply is then dropped too. */
+     * repeated. Returns true if long_read_begin has taken over the request; the
+     * reply is then dropped too. */
     bool (*read)(struct request *r, struct command_env *env);
-    /* Called to begin a REQUEST_WRITE. Must call forward_add, which queues the
-     * write for the leader, and return its result. */
+    /* Called to begin a REQUEST_WRITE. Must call forward_add and return its
+     * result. */
     int (*propose)(struct request *r);
     /* Estimate the size of the reply of a read or write, like
      * session_reply_cost. `written` is the size of the largest write that may

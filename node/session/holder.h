@@ -4,8 +4,8 @@
  * then exists only in the client, so its next writes are admitted above the
  * memory limit (node/machine/oom.h).
  *
- * The node of the client counts these writes and sets a flag in their proposals
- * (log entries), so a change of leader loses nothing. Thread: the loop. */
+ * The node of the client counts these writes and sets a flag in their
+ * proposals, so a change of leader loses nothing. Thread: the loop. */
 #ifndef NODE_SESSION_HOLDER_H
 #define NODE_SESSION_HOLDER_H
 

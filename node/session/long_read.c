@@ -105,7 +105,7 @@ bool long_read_begin(struct request *r, const struct command_env *env,
         return false;
     }
     /* The reply may be large, so wait while other large replies fill the memory
-     * (reply_turn.h). Such reads take turns. */
+     * (reply_turn.h). */
     if (!r->turn.has_waited && reply_turn_delays_read(r)) {
         return true;
     }
@@ -113,9 +113,6 @@ bool long_read_begin(struct request *r, const struct command_env *env,
     if (l == NULL) {
         return false;
     }
-    /* `version` has the rules of command execution. The times are the
-     * replicated clock, the leader's, and the latest that may be right while
-     * the nodes' clocks disagree. is_unlogged: the read has no log entry. */
     l->env = (struct command_env){.store = env->store,
                                   .version = env->version,
                                   .limits = env->limits,
@@ -129,7 +126,6 @@ bool long_read_begin(struct request *r, const struct command_env *env,
                                   .may_pause = true,
                                   .reply_max = env->reply_max};
     request_set_running(r->core, r);
-    /* The state machine runs the task, and applies no entry until it ends. */
     machine_read(r->core->machine, &(struct machine_task){l, run, done});
     return true;
 }

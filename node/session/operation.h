@@ -28,9 +28,8 @@ struct operation {
 
 struct operation_list {
     struct list all;
-    uint64_t due_ms; /* earliest due_ms of all operations */
-    /* How long this process had been frozen, at the last operations_timer. */
-    uint64_t paused_ms;
+    uint64_t due_ms;    /* earliest due_ms of all operations */
+    uint64_t paused_ms; /* node_io_paused_ms at the last operations_timer */
 };
 
 void operation_init(struct core *s);

@@ -1,6 +1,5 @@
-/* The options of the service (the layer that serves client connections, or
- * sessions), and the callbacks that its owner (the daemon or a test)
- * provides. */
+/* The options of the service, and the callbacks that its owner (the daemon or a
+ * test) provides. */
 #ifndef NODE_SESSION_OPTIONS_H
 #define NODE_SESSION_OPTIONS_H
 
@@ -73,8 +72,7 @@ struct service_options {
     uint64_t stall_timeout_ms; /* of a client that does not read */
     /* The largest reply of a read. */
     uint64_t reply_bytes_max;
-    /* The options of the leader's writes. Their limits of size and time also
-     * bound requests and reads. */
+    /* Its limits of size and time also bound requests and reads. */
     struct leader_options writes;
     /* Answer commands with keys with -MOVED unless this node leads. */
     bool redirect;
@@ -94,10 +92,8 @@ struct service_options {
     /* Incomplete and queued commands, watched keys and subscriptions of all
      * sessions. */
     uint64_t total_input_bytes;
-    /* That limit rises to the memory that is free for data. */
-    bool input_uses_free_memory;
-    /* The bytes of recent changes that are kept for the command CHANGES, which
-     * reads the changes of keys. */
+    bool input_uses_free_memory; /* see core_input_max */
+    /* The bytes of recent changes that are kept for the command CHANGES. */
     uint64_t changes_bytes;
     uint64_t slowlog_us;       /* SLOWLOG records requests this slow */
     uint64_t slowlog_max;      /* entries that SLOWLOG keeps; 0: none */

@@ -14,12 +14,9 @@ bool session_reply_scratch_with(struct session *session,
         session_kill(session);
         return false;
     }
-    /* After -CLUSTERDOWN or -UNKNOWN, a proxied client is to use another
-     * node. */
     session_check_cluster_error(session, (struct bytes){data, size});
     if (session_first(session) == NULL) {
         core_count_reply(s, (struct bytes){data, size});
-        /* CLIENT REPLY OFF and SKIP drop the reply. */
         buffer_append(&session->output, data,
                       session_drops_reply(session) ? 0 : size);
         session_reply_added(session);
@@ -36,14 +33,12 @@ void session_reply_scratch(struct session *session)
 void session_begin_later(struct request *r)
 {
     struct core *s = r->core;
-    /* Start its time limit. */
     request_time(r);
     if (r->kind == REQUEST_READ) {
         s->stats.n_reads++;
     } else {
         s->stats.n_writes++;
     }
-    /* Let it begin after the earlier requests of its session ("in line"). */
     request_line_up(r);
 }
 
@@ -60,7 +55,6 @@ void session_submit_in_line(struct session *session,
     }
 }
 
-/* The session accepts no further command until this one is answered. */
 void session_submit_exclusive(struct session *session,
                               const struct command *command,
                               enum request_kind kind,

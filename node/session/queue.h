@@ -1,7 +1,6 @@
 /* Functions with which the `submit` callback of a handler adds a new command to
- * the list of requests of its session (client connection). A handler is the set
- * of callbacks that implements a command. argv is borrowed. If memory runs out,
- * the session is marked as failed and gets closed.
+ * its session's list of requests. argv is borrowed. If memory runs out, the
+ * session is marked as failed and gets closed.
  *
  * Thread: the loop. */
 #ifndef NODE_SESSION_QUEUE_H
@@ -9,9 +8,8 @@
 
 #include "node/session/request.h"
 
-/* Answer the command that is being submitted with the contents of core.scratch,
- * a buffer that all sessions share. The reply is delivered after those of
- * earlier requests. */
+/* Answer the command that is being submitted with the contents of core.scratch.
+ * The reply is delivered after those of earlier requests. */
 void session_reply_scratch(struct session *session);
 /* Like session_reply_scratch. Returns true if the reply must wait for earlier
  * requests; handler->delivered is then called when it is delivered. Otherwise

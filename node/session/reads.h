@@ -8,9 +8,7 @@
 #include "node/session/core.h"
 
 enum {
-    /* Cost of a command in bytes, see session_command_cost. The minimum is the
-     * work of one key lookup: its steps (units of work), times the bytes that
-     * one step copies. */
+    /* Cost of a command in bytes, see session_command_cost. */
     SESSION_COST_MIN = SERVICE_ARGUMENT_STEPS * SERVICE_STEP_BYTES,
     SESSION_COST_MAX = INT32_MAX /* unknown */
 };
@@ -32,20 +30,18 @@ uint64_t session_reply_cost(const struct request *r, uint32_t argc,
  * earlier reads are then answered right before the write is applied. */
 bool session_write_may_pass(struct session *session, bool returns_value);
 /* Whether the write must wait because other large replies fill the memory
- * and it is not its turn (reply_turn_delays_write). That wait has no time
- * limit. */
+ * (reply_turn_delays_write). That wait has no time limit. */
 bool session_write_awaits_turn(struct request *r, uint64_t cost);
 /* Whether the session's requests and unsent replies together exceed twice
- * session_bytes_max plus the allowance for replies of writes
- * (reply_space_extra_bytes). That happens only if replies were larger than
- * estimated; requests alone cannot reach this size. */
+ * session_bytes_max plus reply_space_extra_bytes. That happens only if replies
+ * were larger than estimated; requests alone cannot reach this size. */
 bool session_is_full(const struct session *session);
 /* Request the read barrier (ReadIndex) for the reads in REQUEST_DEFERRED,
  * because all writes before them are answered. */
 void session_confirm_deferred(struct session *session);
 /* Answer the session's reads that precede a write which is about to be applied.
- * A read of many elements may pause; if it has (machine_is_committed is false),
- * call this again before the write is applied. */
+ * A long read may pause; if it has (machine_is_committed is false), call this
+ * again before the write is applied. */
 void session_answer_reads_before(struct request *write);
 /* Answer the reads that precede `write` with -CLUSTERDOWN, because the write's
  * outcome is unknown. They must see the data from before the write, but the

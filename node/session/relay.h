@@ -26,20 +26,20 @@ struct relay {
      * identifies a write, so that it runs once even if the gateway repeats
      * it. */
     struct stamp stamp;
-    uint32_t waited_ms; /* on other nodes, before the gateway repeated it */
-    bool is_queued;     /* must run only inside MULTI; see LINK_QUEUED */
+    uint32_t waited_ms;
+    bool is_queued; /* must run only inside MULTI; see LINK_QUEUED */
     /* The client has left a gateway of release 0.4, so this node undoes its
      * pop. Later gateways do that themselves. */
     bool has_left;
     /* The client has moved here from another node, and gets no published
-     * messages until publish_replay has sent those that it has missed. */
+     * messages yet; see publish_replay. */
     bool is_resuming;
     bool restores; /* it only pushes back undelivered elements */
     /* Called when a complete reply has been appended to the session's
      * output. */
     void (*replied)(struct session *session);
-    /* Likewise for the invalidations of CLIENT TRACKING. NULL: the gateway is
-     * of release 0.4, and would lose the client's tracking in a failover. */
+    /* Likewise for invalidations. NULL: the gateway is of release 0.4, and
+     * would lose the client's tracking in a failover. */
     void (*pushed)(struct session *session);
     /* Take a leading part of a reply. It is held back with the messages that
      * follow it, because a gateway repeats a request without a whole reply. */

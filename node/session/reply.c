@@ -1,9 +1,7 @@
 /* Runs the first request of a session, and delivers its reply.
  *
  * Replies are delivered in request order, so only the first request writes to
- * the output. A request that is not a plain read is run by its handler, the
- * callbacks of its command. A REQUEST_LOCAL, such as INFO, is answered at once.
- * A REQUEST_LATER, such as BLPOP, begins when it is first, and may then wait.
+ * the output. A request that is not a plain read is run by its handler.
  *
  * A "step" is the unit in which the work of a loop iteration is limited
  * (node/session/core.h). session.relay is set for a client that is connected
@@ -25,7 +23,6 @@
 static void make_env(struct core *s, bool uses_store, unsigned db,
                      uint64_t clock_ms, struct command_env *env)
 {
-    /* Run by the rules of the newest release. */
     *env = command_env_for(NULL, LEVEL_MAX, 0);
     env->limits = &s->read_limits;
     env->reply_max = s->options.reply_bytes_max;
@@ -34,17 +31,16 @@ static void make_env(struct core *s, bool uses_store, unsigned db,
         env->now_ms = machine_clock(s->machine);
     }
     /* Raise the reply limit to fit the largest stored value, so that every
-     * value can be read. A limit below COMMAND_OLD_REPLY_MAX (32 MiB, the limit
-     * for entries of old releases) is left as configured. */
+     * value can be read. A limit below COMMAND_OLD_REPLY_MAX is left as
+     * configured. */
     if (env->store != NULL && env->reply_max >= COMMAND_OLD_REPLY_MAX) {
         uint64_t bytes =
             store_get_largest(env->store).value_bytes + STORE_KEY_MAX;
         env->reply_max = bytes > env->reply_max ? bytes : env->reply_max;
     }
     env->db = db;
-    env->is_unlogged = true; /* the command has no log entry */
+    env->is_unlogged = true;
     env->leader_ms = clock_ms;
-    /* While the nodes' clocks disagree, the latest time that may be right. */
     env->latest_ms = s->replica != NULL ? cluster_time_latest(s->replica) : 0;
 }
 
@@ -90,14 +86,12 @@ bool session_run_command(struct core *s, const struct command *command,
 void session_run_local(const struct request *r, struct buffer *reply)
 {
     struct core *s = r->core;
-    /* The audience has the client's properties that shape the reply. */
     s->local(s->local_ctx, r->command, session_audience(r->session, r->resp3),
              r->argc, r->argv, reply);
 }
 
-/* Drop the reply at the offset `from` and return false if the read must wait
- * for its turn, because large replies fill the memory. Only a new buffer frees
- * the memory of the reply. */
+/* Drop the reply at the offset `from` and return false if the read must wait.
+ * Only a new buffer frees the memory of the reply. */
 static bool keep_reply(struct request *r, size_t from)
 {
     struct buffer *output = &r->session->output,
@@ -115,9 +109,9 @@ static bool keep_reply(struct request *r, size_t from)
 }
 
 /* Run a confirmed read that is first in its session. Returns false, with the
- * output unchanged, if the read continues as a long read (with pauses), waits
- * for memory for a large reply (reply_turn.h), or must be repeated after a key
- * has expired. The session is then activated again later. */
+ * output unchanged, if the read continues as a long read, waits for memory for
+ * a large reply (reply_turn.h), or must be repeated after a key has expired.
+ * The session is then activated again later. */
 static bool run_read(struct session *session, struct request *r)
 {
     struct core *s = session->core;
@@ -171,7 +165,6 @@ static bool awaits_snapshot(const struct session *session)
 void session_time_waiting(struct request *r)
 {
     if (!awaits_snapshot(r->session)) {
-        /* Stop the time limit of r; request_time starts it. */
         request_untime(r);
     } else {
         request_time_if_first(r);
@@ -181,8 +174,7 @@ void session_time_waiting(struct request *r)
 bool session_has_space(struct session *session)
 {
     struct core *s = session->core;
-    /* A read must not see a part of a transaction. The carrier is the gateway's
-     * own connection. */
+    /* A read must not see a part of a transaction. */
     bool applying = s->replica != NULL && !machine_is_committed(s->machine);
     if (buffer_size(&session->output) < SESSION_OUTPUT_BYTES && !applying &&
         (session->relay == NULL ||
@@ -208,7 +200,6 @@ static bool put_reply(struct session *session, struct request *r)
         if (r->reply.failed) {
             session_kill(session);
         }
-        /* A reply of a few bytes is stored in the request itself. */
         buffer_append(output, r->short_reply, r->short_size);
         buffer_move(output, &r->reply);
         return true;
@@ -227,8 +218,7 @@ static bool put_reply(struct session *session, struct request *r)
     return true;
 }
 
-/* Whether r can begin or run now and will add to the output. r->passed: the
- * read must run regardless, because a later write is about to be applied. */
+/* Whether r can begin or run now and will add to the output. */
 static bool makes_output(const struct request *r)
 {
     return r->kind == REQUEST_READ
@@ -252,7 +242,6 @@ static bool may_run_without_store(const struct request *r)
 static void count_errors(const struct request *r, struct bytes reply)
 {
     struct core *s = r->core;
-    /* A request that stands for several commands counts their errors itself. */
     if (r->handler != NULL && r->handler->has_parts) {
         return;
     }
@@ -303,7 +292,6 @@ bool session_emit_first(struct session *session)
     if (!put_reply(session, r)) {
         return false;
     }
-    /* The node has added this request itself, so the client gets no reply. */
     if (r->handler != NULL && r->handler->is_silent) {
         buffer_truncate(&session->output, from);
         session_mark_dirty(session);
@@ -318,11 +306,8 @@ bool session_emit_first(struct session *session)
         core_count_call(s, r->command);
     }
     count_errors(r, reply);
-    /* A holder, a client that has popped a job, may exceed the memory limit
-     * (holder.h). */
+    /* A client that has popped a job may exceed the memory limit (holder.h). */
     holder_delivered(r, reply);
-    /* After CLIENT REPLY OFF, only the replies of a handler that `pushes` are
-     * sent, as those of SUBSCRIBE are. */
     if (r->drops_reply && (r->handler == NULL || !r->handler->pushes)) {
         buffer_truncate(&session->output, from);
     } else if (r->resp3) {

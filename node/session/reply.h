@@ -1,5 +1,4 @@
-/* Runs the first request of a session (client connection), and delivers its
- * reply.
+/* Runs the first request of a session, and delivers its reply.
  *
  * Thread: the loop. */
 #ifndef NODE_SESSION_REPLY_H
@@ -13,9 +12,8 @@
 bool session_run_command(struct core *s, const struct command *command,
                          uint32_t argc, const struct bytes *argv, unsigned db,
                          uint64_t clock_ms, bool resp3, struct buffer *reply);
-/* Charge the budget, which limits the work of this loop iteration, for the
- * arguments and the reply of r. The command counts only its own work on the
- * store. */
+/* Charge the budget of this loop iteration for the arguments and the reply of
+ * r. The command counts only its own work on the store. */
 void session_count_work(const struct request *r, size_t reply_bytes);
 /* Whether a read may run now: the session's output has space, and no work on
  * the store is paused halfway. If not, the session is tried again soon. */

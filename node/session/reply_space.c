@@ -14,8 +14,6 @@
  * unsent replies are summed up again. */
 enum { UNCOUNTED_SHARE = 16 };
 
-/* Whether another blocked client may be woken. owed_budget is the number of the
- * iteration that must first deliver the replies of those already woken. */
 bool reply_space_may_wake(const struct core *s)
 {
     uint64_t owed = s->reply_space.owed_budget;
@@ -43,8 +41,8 @@ static uint64_t memory_of(const struct buffer *b)
     return b->capacity > SERVICE_SMALL_BYTES ? b->capacity : b->end;
 }
 
-/* A gateway keeps the reply to a write as this node does, so that counts too,
- * once its client has left LINK_WINDOW_BYTES unread and so gets no more. */
+/* A gateway keeps the reply to a write as this node does, so that counts too.
+ */
 static uint64_t bytes_in_gateway(const struct session *session)
 {
     return session->relay != NULL && session->reply_progress.has_write &&
@@ -91,9 +89,9 @@ static void count(struct core *s)
     }
 }
 
-/* Whether a reply of this size keeps unsent replies within core_throttle_bytes:
- * half of their limit, or 1/8 if memory is short. If little memory is in use, a
- * reply of any size fits, so that a very large reply is not refused forever. */
+/* Whether a reply of this size keeps unsent replies within core_throttle_bytes.
+ * If little memory is in use, a reply of any size fits, so that a very large
+ * reply is not refused forever. */
 static bool fits(const struct core *s, uint64_t bytes)
 {
     const struct reply_space *space = &s->reply_space;
@@ -164,7 +162,6 @@ void reply_space_add(struct core *s, uint64_t bytes)
     }
 }
 
-/* Whether no client waits to retry after a refusal. */
 bool reply_space_is_open(const struct core *s)
 {
     return s->reply_space.retry_ms == 0;
@@ -182,7 +179,6 @@ void reply_space_timer(struct core *s)
     }
 }
 
-/* The bytes by which the replies of writes may exceed the limits of clients. */
 uint64_t reply_space_extra_bytes(const struct core *s)
 {
     return s->is_short_of_memory ? 0 : s->options.writes.memory_max;

@@ -3,8 +3,8 @@
  * Many clients can ask for a large value at once, and one write can wake
  * thousands of blocked clients. When unsent replies exceed total_output_bytes,
  * the network code disconnects clients. So a large reply is built only while
- * unsent replies take less than half of that, or 1/8 if memory is short
- * (core_throttle_bytes); otherwise the client waits.
+ * unsent replies take less than core_throttle_bytes; otherwise the client
+ * waits.
  *
  * Nobody waits for a stalled client, unless the process is short of memory. The
  * reply to a write may be the only copy of a popped element, so its client
@@ -16,7 +16,7 @@
  *   reply_space_reserve, _release  around a write that will bring the reply
  *   reply_space_add                when the reply is in its request
  *
- * Other reads and writes with large replies take turns (reply_turn.h).
+ * reply_turn.h decides for other reads and writes.
  *
  * Thread: the loop. */
 #ifndef NODE_SESSION_REPLY_SPACE_H

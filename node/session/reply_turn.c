@@ -25,12 +25,9 @@ static void await_retry(struct request *r)
         (r->turn.kind != NULL && !r->turn.kind->is_large)) {
         r->turn.since_ms = now_ms;
     }
-    /* LINK_INPUT_OPEN: the client has not closed its side. COMPLETE: it has,
-     * and no request follows. */
     r->turn.is_late |= session_input(r->session) == LINK_INPUT_OPEN &&
                        now_ms - r->turn.since_ms >= PATIENCE_MS;
     r->turn.has_waited = r->core->reply_turns.has_waiters = true;
-    /* A stalled session waits until it is activated again. */
     session_set_stalled(r->session, true);
     core_arm_retry(r->core);
 }
@@ -120,8 +117,6 @@ static uint64_t script_kind(const struct request *r)
 static struct reply_kind *kind_of(const struct request *r, uint64_t cost)
 {
     struct core *s = r->core;
-    /* COMMAND_TRIAL marks the commands that the leader runs before it logs
-     * their effects. `cost` is the estimated size of the reply. */
     bool is_script = (r->command->flags & COMMAND_TRIAL) != 0 && r->argc > 1;
 
     if (is_script) {

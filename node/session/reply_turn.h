@@ -1,6 +1,5 @@
 /* Lets reads and writes with large replies take turns, so that their replies
- * together stay within the "space": the memory for unsent replies
- * (reply_space.h).
+ * together stay within the limit of reply_space.h.
  *
  * A read can be repeated. If its reply is large and the space is tight, the
  * reply is dropped, and the read waits.
@@ -48,9 +47,8 @@ struct reply_turn {
 };
 
 /* These two return true if r must not continue now. Its session is then
- * activated again later, or closed. Call the first for a read that has a large
- * reply or visits many elements, or that has_waited. cost: the estimated bytes
- * of the reply. */
+ * activated again later, or closed. Call the first for a read that is large or
+ * long, or that has_waited. cost: see session_reply_cost. */
 bool reply_turn_delays_read(struct request *r);
 bool reply_turn_delays_write(struct request *r, uint64_t cost);
 /* Whether a write of this command, which is no script, could be delayed now. */

@@ -3,10 +3,7 @@
  *
  * The "read barrier" is Raft's ReadIndex: before a read runs, the leader
  * confirms that this node has applied every acknowledged write. The "ring"
- * holds the unanswered writes of this node (forward.h). struct core is the
- * state that all sessions share. To "activate" a session is to queue it for
- * processing. A gateway is a proxy that retries the writes of its clients after
- * a failover.
+ * holds the unanswered writes of this node (forward.h).
  *
  * Thread: the loop. */
 #ifndef NODE_SESSION_REQUEST_H
@@ -85,18 +82,16 @@ struct request {
     bool expired;
     bool asked;       /* the read barrier refers to this request */
     bool passed;      /* read: must run now, before a later write is applied */
-    bool prefetched;  /* read: its key was loaded into the CPU cache */
+    bool prefetched;  /* read: its key was passed to store_prefetch */
     bool resp3;       /* protocol of the session when it arrived */
-    bool readonly;    /* its client, not behind a gateway, had set READONLY */
+    bool readonly;    /* a direct client had set READONLY before it */
     bool drops_reply; /* CLIENT REPLY OFF or SKIP applied when it arrived */
     uint8_t db;       /* database selected when the request arrived */
     bool holds_later; /* later requests begin after its reply is delivered */
     /* Answer this write only when this node has applied its entry, even if the
      * leader's result arrives earlier. */
     bool awaits_apply;
-    /* Its script or EXEC has popped an element, so the next writes of the
-     * client may exceed the memory limit (holder.h). */
-    bool has_popped;
+    bool has_popped; /* its script or EXEC has popped (holder.h) */
     enum request_kind kind;
     enum request_state state;
     struct core *core;
@@ -112,9 +107,7 @@ struct request {
     /* Owned. Set for a script or a write with an idempotency token (ONCE),
      * which the leader runs before it logs the effects; else NULL. */
     struct proposal_trial *trial;
-    /* With `trial`: the total time for which this process had been stalled when
-     * the request arrived. */
-    uint64_t paused_ms;
+    uint64_t paused_ms; /* with `trial`: node_io_paused_ms at arrival */
     /* What the request waits for in the state REQUEST_OPERATING; else NULL. */
     struct operation *operation;
     uint64_t arrived_ms; /* when the request arrived; 0 if it never times out */
@@ -131,9 +124,9 @@ struct request {
     uint64_t advance_until_ms; /* time limit once advance_clock is set */
     uint64_t asked_ms;         /* read: when the barrier was requested */
     struct stamp stamp; /* identifies a gateway's write, so that it runs once */
-    /* Time already waited on other nodes, before a gateway repeated it here. */
+    /* Time already waited on other nodes, before a gateway (a proxy) repeated
+     * it here. */
     uint32_t waited_ms;
-    /* The number of a write in the ring. */
     uint64_t write_id;
     /* An EXEC without a read barrier: no watched key has changed through this
      * log index, and the leader must check the later entries. Otherwise 0. */
@@ -193,8 +186,7 @@ struct request_list {
      * still call back. */
     struct list orphans;
     unsigned n_orphan_logins;
-    /* The large read that is running as a task that can pause (long_read.c);
-     * NULL: none. */
+    /* The request that long_read.c is executing; NULL: none. */
     struct request *running;
     struct list free; /* unused structs, kept for reuse */
     uint64_t n, n_free;
@@ -221,7 +213,7 @@ void request_copy_args(struct bytes *to, uint32_t argc,
                        const struct bytes *argv);
 size_t request_args_size(uint32_t argc, const struct bytes *argv);
 /* Append a request to the session, with a copy of argv unless that is NULL.
- * Returns NULL if out of memory; the session must then be closed. */
+ * Returns NULL if out of memory; the session has then failed. */
 struct request *request_new(struct session *session,
                             const struct command *command,
                             enum request_kind kind,
@@ -321,13 +313,11 @@ struct request *request_first_open(struct session *session);
 
 /* ---- writes and operations ---- */
 
-/* Record that r was added to the ring. cost: the estimated bytes of its
- * reply. */
+/* Record that forward_add has accepted r. cost: see session_reply_cost. */
 void request_begin_write(struct request *r, uint64_t cost);
-/* Repeat the EXEC r, which has left the ring. The leader could not confirm that
- * its watched keys are unchanged, and has logged an empty transaction instead.
- * r continues at the callback handler.confirmed, after a read barrier.
- * is_current: r needs no barrier, because this node has applied that entry. */
+/* The leader has not confirmed the watches of r, which has left the ring. Let r
+ * continue at handler.confirmed, after a read barrier. is_current: it needs
+ * none, because this node has applied the entry that took its place. */
 void request_repeat(struct request *r, bool is_current);
 void request_begin_operation(struct request *r, struct operation *o);
 /* Let a REQUEST_LATER wait until its handler answers it. It has no time limit
@@ -395,13 +385,11 @@ void request_cancel(struct request *r);
 void request_abandon(struct request *r);
 /* Free a request that nothing but the list of time limits refers to. */
 void request_free(struct request *r);
-/* At shutdown, free request_list.orphans and request_list.free. */
 void request_close(struct core *s);
 
 /* ---- only for request*.c ---- */
 
-/* The only function that changes the state. It also updates n_retry and
- * n_deferred. */
+/* The only function that changes the state, and the counts of two states. */
 void request_set_state(struct request *r, enum request_state to);
 /* Add r to request_list.timed, with the deadline of request_deadline_ms. */
 void request_start_limit(struct request *r);

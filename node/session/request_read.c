@@ -2,9 +2,8 @@
  * later write of its session, or as a stale read.
  *
  * An "orphan" is a request that has left its session, but that the barrier will
- * still call back. advance_clock asks the leader to log its time, so that keys
- * expire. `fresh` means that a barrier was confirmed, and fresh_ms is when the
- * newest such barrier was requested. */
+ * still call back. To "advance" the clock is to let the leader log its time, so
+ * that keys expire. */
 #include "node/session/request.h"
 
 #include <assert.h>
@@ -23,7 +22,6 @@ static void orphan_free(struct request *r)
 static void ask_later(struct request *r)
 {
     request_set_state(r, REQUEST_RETRY);
-    /* Start the timer that calls request_retry_all. */
     core_arm_retry(r->core);
 }
 
@@ -48,7 +46,6 @@ static void read_confirmed(void *ctx, int status, uint64_t clock_ms)
     if (status == 0) {
         request_set_state(r, REQUEST_READY);
         r->clock_ms = clock_ms;
-        /* Stop the time limit, and queue the session for processing. */
         request_untime(r);
         session_activate(r->session);
     } else if (status == ERR_STOPPED) {
@@ -57,15 +54,12 @@ static void read_confirmed(void *ctx, int status, uint64_t clock_ms)
     } else {
         ask_later(r);
     }
-    /* Process the queued sessions. */
     s->advance(s);
 }
 
 void request_await_read_barrier(struct request *r)
 {
     struct core *s = r->core;
-    /* Unlike core_now_ms, this clock runs while the process is stalled.
-     * `refusal` is the reason why this node refuses clients, if it does. */
     r->asked_ms = core_real_ms(s);
     if (s->refusal[0] == '\0' &&
         (s->requests.n_orphan_logins < REQUEST_ORPHAN_LOGINS_MAX ||
@@ -141,8 +135,6 @@ void request_skip_barrier(struct request *r)
 void request_repeat(struct request *r, bool is_current)
 {
     assert(r->kind == REQUEST_LATER && r->state == REQUEST_WRITING);
-    /* r is an EXEC whose watched keys the leader could not check. Stop counting
-     * it among the writes that may get a large reply. */
     reply_turn_end(r);
     block_unref(r->payload);
     r->payload = NULL;
@@ -177,7 +169,6 @@ void request_confirm(struct request *r, uint64_t clock_ms)
 {
     request_set_state(r, REQUEST_READY);
     r->clock_ms = clock_ms;
-    /* A later write is about to be applied, so the read must run now. */
     r->passed = true;
     request_untime(r);
 }
@@ -189,7 +180,7 @@ void request_retry_all(struct core *s)
         return;
     }
     if (!replica_is_leader(s->replica) && replica_leader(s->replica) == 0) {
-        return; /* called again when there is a leader */
+        return; /* events.changed follows when there is a leader */
     }
     for (struct session *session = session_newest(s); session != NULL && n > 0;
          session = session_older(session)) {

@@ -1,6 +1,4 @@
-/* The time limits of requests, as a list that is sorted by deadline. A request
- * is "timed" while it is in that list. struct core is the state that all
- * sessions (client connections) share. */
+/* The time limits of requests, as a list that is sorted by deadline. */
 #include "node/session/request.h"
 
 #include "node/session/core.h"
@@ -19,8 +17,7 @@ void request_limit_all(struct core *s)
     }
 }
 
-/* A large request gets the time to reach the disks of a majority. progress_ms
- * is when the session last had a request answered in time. */
+/* A large request gets the time to reach the disks of a majority. */
 uint64_t request_deadline_ms(const struct request *r)
 {
     enum { BYTES_PER_MS = 16 * 1024 };
@@ -80,8 +77,6 @@ void request_time_if_first(struct request *r)
     }
 }
 
-/* Requests in these states have no time limit: READY may run now, OPERATING
- * waits as WAIT or SAVE does, and BLOCKED waits as BLPOP does. */
 bool request_can_expire(const struct request *r)
 {
     return r->arrived_ms != 0 && r->state != REQUEST_READY &&

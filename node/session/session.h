@@ -40,7 +40,7 @@ typedef void (*session_tracking_cb)(const struct request *r, bool is_current);
 struct session {
     struct core *core;
     struct list_link link; /* in the list of all sessions, newest first */
-    /* The lists of struct session_list; a session is in each at most once. */
+    /* Work lists; a session is in each at most once. */
     struct list_link active_link, dirty_link, stalled_link;
     bool active, dirty, stalled, ending, failed;
     /* A request has failed because this node cannot serve, so the session
@@ -52,27 +52,21 @@ struct session {
     /* The client uses --listen-external, so it gets the addresses of
      * --advertise-external. */
     bool external;
-    /* The kind of server that the client's port appears to be, such as a
-     * standalone Redis or a Sentinel. */
+    /* The kind of server that the client's port appears to be. */
     enum face face;
-    /* The state of a client behind a gateway; otherwise NULL. */
-    struct relay *relay;
+    struct relay *relay;       /* NULL unless its client is behind a gateway */
     struct link *gateway_link; /* NULL unless its client is a gateway */
-    /* The ACL user of its next request; NULL: not a user from the store. */
-    struct request_user *user;
+    struct request_user *user; /* of its next request; NULL: not a stored one */
     session_tracking_cb tracking; /* NULL unless CLIENT TRACKING is on */
     session_output_cb output_cb;
     void *ctx;
     struct buffer output; /* any file may append to it */
-    /* The size of the unsent output, and since when it has had that size. */
     struct reply_progress reply_progress;
     struct request_queue requests;
-    /* After a push, its wait until the blocked clients, as in BLPOP, have
-     * popped. */
-    struct wake wake;
+    struct wake wake; /* its wait for the blocked clients that it has woken */
     struct busy_session busy; /* what it refuses after a slow script */
-    /* Size of the request that last had to wait for admission, which the
-     * client's connection still holds; or 0. */
+    /* Size of the request that session_admit last refused, which the client's
+     * connection still holds; or 0. */
     uint64_t next_bytes;
     int fd;     /* for CLIENT LIST; -1 if its client is behind a gateway */
     uint8_t db; /* the selected database */
@@ -88,7 +82,7 @@ struct session {
      * that is being submitted. */
     uint8_t n_skipped;
     /* Writes that may still exceed the memory limit, because the client has
-     * popped an element, which now exists only in the client (holder.h). */
+     * popped a job (holder.h). */
     uint32_t n_oom_exempt_writes;
     uint64_t id; /* unique in this process */
     uint64_t opened_ms, used_ms;
@@ -111,10 +105,8 @@ struct session_list {
     uint64_t last_id;
 };
 
-/* Leave the next n session ids unused. */
 void session_skip_ids(struct core *s, uint64_t n);
-/* Add a zeroed session to the core, the state that all sessions share. ctx is
- * retained. */
+/* Add a zeroed session to the core. ctx is retained. */
 void session_init(struct session *session, struct core *s,
                   session_output_cb output, void *ctx);
 /* Remove a session that has no requests, and free what it holds. */
@@ -195,7 +187,6 @@ void session_set_user(struct session *session, struct request_user *user);
 void session_set_tracking(struct session *session, session_tracking_cb cb);
 void session_set_oom_exempt_writes(struct session *session, uint32_t n);
 void session_mark_external(struct session *session);
-/* The client has connected to a Sentinel port. */
 void session_mark_sentinel(struct session *session);
 /* Store a copy of the text; an empty one unsets it. False: out of memory, the
  * old text is unchanged. */

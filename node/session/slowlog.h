@@ -23,8 +23,7 @@ struct slowlog {
 /* Record a request that took at least options.slowlog_us. */
 void slowlog_add(const struct request *r, uint64_t us);
 /* Record a script that another node forwarded and that ran on this leader for
- * `us` microseconds, if that is at least options.slowlog_us. p is the forwarded
- * write; it is borrowed. */
+ * `us` microseconds, if that is at least options.slowlog_us. p is borrowed. */
 void slowlog_add_script(struct core *s, const struct proposal *p, uint64_t us);
 /* Keep only the newest n entries. */
 void slowlog_trim(struct core *s, uint64_t n);

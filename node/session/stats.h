@@ -34,18 +34,13 @@ struct error_kind {
 
 struct service_stats {
     uint64_t n_sessions, n_sessions_total;
-    /* n_forwarded: writes sent to the leader. n_retried: writes and read
-     * barriers that were sent again. */
     uint64_t n_commands, n_reads, n_writes, n_forwarded, n_retried;
-    /* n_unknown: writes answered -UNKNOWN, which may have been applied.
-     * n_refused: requests that were not executed, as with -BUSY or -OOM. */
     uint64_t n_unknown, n_clusterdown, n_refused;
     uint64_t n_error_replies;
     /* Those that refuse a valid request, such as -OOM. Unlike n_refused, this
      * counts only replies to clients of this node, and all of them. */
     uint64_t n_refusal_replies;
-    /* Error replies that report a reached resource limit, such as that of the
-     * disk, for each limit. */
+    /* Error replies that report a reached limit, for each limit. */
     uint64_t n_limited[N_LIMITS];
     uint64_t n_denied_auth, n_denied_command, n_denied_key, n_denied_channel;
     /* Unanswered writes that a gateway (a proxy) has sent in batches; not yet
@@ -62,7 +57,6 @@ struct service_stats {
     uint64_t n_stale;      /* reads answered without the leader */
     uint64_t n_slow;       /* requests that took at least slowlog_us */
     uint64_t n_moved;      /* answered -MOVED */
-    /* The memory of all unanswered requests. */
     uint64_t pending_bytes;
     /* The memory of all commands queued in MULTI, watched keys and
      * subscriptions. */
@@ -77,7 +71,7 @@ struct service_stats {
     uint64_t n_subscribers_closed;
     /* The data in replies to BACKUP, before and after compression. */
     uint64_t backup_raw_bytes, backup_sent_bytes;
-    uint64_t backup_ms; /* wall clock at the last completed backup; 0: none */
+    uint64_t backup_ms; /* wall clock at the last BACKUP DONE; 0: none */
     uint64_t saved_ms;  /* wall clock at the last completed SAVE; 0: none */
     unsigned n_error_kinds;
     struct error_kind error_kinds[ERROR_KINDS_MAX];

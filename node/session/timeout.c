@@ -23,8 +23,6 @@ static bool is_alone_with_slow_disk(struct core *s)
     for (unsigned i = 0; i < status.n_servers; i++) {
         n_voters += status.servers[i].role == RAFT_VOTER;
     }
-    /* persisted_index: the last entry that is written, and also synced if the
-     * sync policy requires that. */
     return n_voters == 1 && !log.no_space &&
            status.persisted_index < status.last_index;
 }
@@ -53,7 +51,6 @@ static bool waits_for_disk(struct request *r)
 static void expire(struct request *r)
 {
     struct core *s = r->core;
-    /* A write that this node has issued itself can restart its time limit. */
     if (request_is_own(r) && r->handler->overdue != NULL &&
         r->handler->overdue(r)) {
         request_time(r);
@@ -74,7 +71,6 @@ static void expire(struct request *r)
     request_set_expired(r);
     s->stats.n_unknown++;
     if (r->session != NULL) {
-        /* The earlier reads of the session must not see this write. */
         session_refuse_reads_before(r);
     }
     request_error(r,
@@ -89,8 +85,6 @@ void request_expire_due(struct core *s)
     struct request *r;
     while ((r = request_most_urgent(s)) != NULL && r->deadline_ms <= now) {
         struct request *next = request_after(r);
-        /* If long work, such as a script, has delayed r, the first call refuses
-         * r with -BUSY or extends its limit. */
         if (busy_handle_overdue(r) || waits_for_disk(r)) {
             continue;
         }

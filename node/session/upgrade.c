@@ -1,7 +1,5 @@
 /* Raises the "feature level": the newest release whose log entries all members
- * can apply (node/command/level.h). Each member has a level that its release
- * supports, and one that its options allow; it is "capped" if the second is
- * lower. `limit` is the highest level that all members allow. */
+ * can apply (node/command/level.h). */
 #include "node/session/upgrade.h"
 
 #include "node/session/core.h"
@@ -43,7 +41,6 @@ void upgrade_reached(struct core *s, unsigned level)
  * log may hold an unapplied entry that raises the level. */
 static bool has_applied_own_term(const struct core *s)
 {
-    /* applied_term is the highest term of an applied entry. */
     return s->forward.applied_term == replica_term(s->replica);
 }
 
@@ -54,8 +51,7 @@ static bool has_proposed(const struct core *s, unsigned level)
 }
 
 /* Whether this node should propose a higher level now. A node that refuses
- * clients (`refusal` has the reason) never does, because it must leave its data
- * unchanged. */
+ * clients never does, because it must leave its data unchanged. */
 static bool may_raise(const struct core *s)
 {
     const struct upgrade *u = &s->upgrade;
@@ -75,7 +71,6 @@ static int propose(struct core *s)
     int rv = payload != NULL ? leader_propose(s->leader, term, payload, size)
                              : ERR_NOMEM;
 
-    /* The payload is reference-counted. */
     block_unref(payload);
     if (rv == 0) {
         s->upgrade.proposed_level = p.level;

@@ -2,10 +2,10 @@
  * the writes that need a higher level. The level says which release's log
  * entries all members can apply.
  *
- * node/daemon, which has the connections to the members, reports the highest
- * level that all members allow. If that exceeds the cluster's level, the leader
- * proposes an entry with the new level, once in its term and before any further
- * write. The new level takes effect when that entry is applied.
+ * The daemon reports the highest level that all members allow. If that exceeds
+ * the cluster's level, the leader proposes an entry with the new level, once in
+ * its term and before any further write. The new level takes effect when that
+ * entry is applied.
  *
  * Failure cases:
  * - The entry is lost with its leader: the next leader decides again.
@@ -64,8 +64,8 @@ void upgrade_set_limit(struct core *s, const struct upgrade_limit *limit);
 void upgrade_poll(struct core *s);
 /* As leader, check that the cluster has the level that a write needs, before
  * proposing the write. Errors: ERR_VERSION a member holds the level back;
- * ERR_BUSY the level is about to rise or is not known yet, so retry; any error
- * of proposing the level entry. */
+ * ERR_BUSY the level is about to rise or is not known yet, so retry; those of
+ * leader_propose. */
 int upgrade_admit(struct core *s, unsigned level);
 /* As leader: the level that will be in effect when the next log entry is
  * applied. It includes a raise that is proposed but not applied yet. */

@@ -1,9 +1,7 @@
 /* Lets a client that has pushed wait for the pops of the blocked clients that
  * it wakes. This applies only to clients of a gateway (a proxy), for which
  * session.relay is set. A "round" asks all nodes with such blocked clients
- * whether their pops are committed (node/client/blocking/round.h). `peers` is a
- * set of such nodes, as a bit mask. A "stalled" session waits until it is
- * "activated": queued for processing again. */
+ * whether their pops are committed (node/client/blocking/round.h). */
 #include "node/session/wake.h"
 
 #include "node/session/core.h"
@@ -37,10 +35,7 @@ void wake_end_round(struct core *s)
     session_activate_stalled(s);
 }
 
-/* Call when this node has queued its pops for the awaited push. `forward` holds
- * the unanswered writes of this node, by rising id. own_id is the last write
- * that the node has issued itself, such as a pop, and waking_id the last of
- * those that may wake another client. */
+/* The pops of this node for the awaited push are queued. */
 static void await_pops(struct session *session)
 {
     const struct forward *f = &session->core->forward;
@@ -83,15 +78,13 @@ bool wake_delays(struct session *session, bool is_write)
     struct core *s = session->core;
     struct wake *w = &session->wake;
 
-    /* The push is answered. Its pops are then queued, because the node serves
-     * blocked clients before it processes any session. */
+    /* advance_all serves the blocked clients before any session. */
     if (w->awaited == WAKE_PUSH && forward_find(s, w->id) == NULL) {
         await_pops(session);
     }
     if (w->awaited == WAKE_ROUND ? s->wakes.n_ended < w->id
                                  : w->awaited == WAKE_POPS && !is_write &&
                                        forward_find(s, w->id) != NULL) {
-        /* Check again after the next applied entry, or after a short time. */
         session_await_store(s);
         session_set_stalled(session, true);
         core_arm_retry(s);

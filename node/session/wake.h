@@ -25,7 +25,7 @@ struct wake {
 
 struct wake_rounds {
     uint64_t n_wanted, n_begun, n_ended;
-    uint32_t peers; /* bit mask of the nodes that the next round asks */
+    uint32_t peers; /* the set that the next round asks */
 };
 
 /* The write r, which was just added, may wake blocked clients. */
@@ -37,7 +37,7 @@ void wake_cancel(const struct request *r);
 /* All pops for the write r are queued, before its commit. */
 void wake_queued(const struct request *r);
 /* Whether the session's next write or read must wait. If so, the session is
- * queued for processing when that may have changed. */
+ * activated when that may have changed. */
 bool wake_delays(struct session *session, bool is_write);
 
 /* Let the session wait for the next round, which asks at least these peers. */

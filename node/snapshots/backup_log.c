@@ -1,8 +1,5 @@
 /* Encodes and decodes log entries for a backup; see backup_log.h. The label of
- * an entry is its kind, term and size, which precede its data. The head begins
- * a reply, and describes the applied state of the node; state_hash is the
- * checksum of its data. A piece is a part of a large entry. A block is a
- * reference-counted buffer. */
+ * an entry is its kind, term and size, which precede its data. */
 #include "node/snapshots/backup_log.h"
 
 #include <string.h>

@@ -17,10 +17,6 @@
 
 #include "util/number.h"
 
-/* Whether work that frees space is running or can start. The snapshotter writes
- * a snapshot, and the merger merges files of the chain; each is NULL while
- * idle. To release early is to give up log segments that a snapshot covers, but
- * that the options would still retain. */
 bool snapshots_is_freeing(const struct snapshots *s)
 {
     return s->snapshotter != NULL || s->merger != NULL ||
@@ -41,7 +37,7 @@ static uint64_t limit_bytes(const struct snapshots *s, bool ends_job)
 
 /* The same limit by the estimated size of the next base, until that base is
  * written. Compressible data would otherwise stop all writes during each such
- * base. compaction_base_helps: a base is expected to fit, and to free space. */
+ * base. */
 static uint64_t likely_limit_bytes(const struct snapshots *s)
 {
     const struct budget *b = raftlog_budget(s->log);
@@ -113,7 +109,6 @@ struct snapshots_limits snapshots_limits(const struct snapshots *s)
 
 bool snapshots_is_full(const struct snapshots *s)
 {
-    /* raftlog_space is UINT64_MAX unless the log has found the disk full. */
     return s->disk.is_full ||
            (raftlog_space(s->log) != UINT64_MAX && !snapshots_is_freeing(s));
 }
@@ -131,8 +126,6 @@ static void record_data_size_when_full(struct snapshots *s)
  * It is full if its new base leaves no space, whatever the log holds. */
 void disk_chain_changed(struct snapshots *s, bool is_base)
 {
-    /* Update the budget from the current sizes of the snapshots and the
-     * data. */
     compaction_measure(s, is_base);
     s->disk.is_full |= is_base && snapshot_chain_bytes(&s->chain, 0) >=
                                       raftlog_budget(s->log)->base_bytes_max;
@@ -140,8 +133,7 @@ void disk_chain_changed(struct snapshots *s, bool is_base)
     record_data_size_when_full(s);
 }
 
-/* The write that follows a deletion must not be judged by the sizes of the last
- * periodic check (disk_tick). */
+/* The write that follows a deletion must not be judged by the last tick. */
 void disk_data_shrank(struct snapshots *s)
 {
     if (s->disk.is_full) {

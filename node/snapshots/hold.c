@@ -20,7 +20,6 @@ void snapshots_hold(struct snapshots *s, bool holds)
     uint64_t bytes;
 
     raftlog_get_stats(s->log, &log);
-    /* The chain is the last full snapshot and the incremental ones after it. */
     bytes = snapshot_chain_bytes(&s->chain, 0) + log.bytes_on_disk;
     if (s->hold.until_ms == 0) {
         s->hold.written_bytes = log.written_bytes;
@@ -38,8 +37,6 @@ bool hold_is_active(const struct snapshots *s)
         return false;
     }
     raftlog_get_stats(s->log, &log);
-    /* no_space: the log has found the disk full. lacks_space: the disk is so
-     * nearly full that writes wait for compaction. */
     return !log.no_space && !s->disk.lacks_space &&
            log.written_bytes - s->hold.written_bytes <
                s->options->snapshot_log_bytes;

@@ -75,8 +75,6 @@ bool replay_is_long(const struct snapshots *s)
 {
     const struct replay *p = &s->replay;
 
-    /* pending_us is the work since the last snapshot, and wear_us the work that
-     * the limit of disk wear demands before the next one. */
     return p->pending_us >= s->options->snapshot_work_us &&
            p->pending_us >= p->wear_us;
 }
@@ -121,7 +119,6 @@ static uint64_t load_us(const struct snapshot_manifest *chain)
 
 uint64_t snapshots_backlog_us(const struct snapshots *s, uint64_t index)
 {
-    /* The view is this node's current Raft role and log indexes. */
     uint64_t applied = snapshots_view(s).applied_index;
     double us = index > applied ? (double)(index - applied) *
                                       (double)s->replay.entry_ns / 1000
@@ -132,7 +129,6 @@ uint64_t snapshots_backlog_us(const struct snapshots *s, uint64_t index)
 
 uint64_t replay_restart_us(const struct snapshots *s)
 {
-    /* Plain bytes are those before compression. */
     uint64_t log_bytes =
         raftlog_plain_bytes(s->log, raftlog_first_index(s->log));
 
@@ -154,7 +150,6 @@ static uint64_t skip_us_min(const struct snapshots *s,
 
 static uint64_t last_index(const struct snapshot_manifest *chain)
 {
-    /* `to` is the last log index that a snapshot file covers. */
     return chain->files[chain->n_files - 1].to;
 }
 
@@ -208,8 +203,6 @@ bool snapshots_prepare_stop(struct snapshots *s)
     if (p->stop_ms == 0) {
         p->stop_ms = now + number_min(p->pending_us, work_us) / 1000;
     }
-    /* The snapshotter is set while a snapshot is being written. Otherwise one
-     * must be able to start now, and be expected to end in time. */
     p->is_stopping =
         now < p->stop_ms && p->pending_us >= work_us / 4 &&
         (s->snapshotter != NULL || compaction_is_quick(s, p->stop_ms - now));

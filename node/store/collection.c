@@ -3,10 +3,8 @@
  * a small collection (packed.h) or to the tree form (unpacked.h).
  *
  * In the tree form, the key's value is a head with the collection's id and
- * totals, and the elements are stored separately (head.h). head.first_ms is the
- * earliest expiry of a field, or 0. The rank of an element is its position,
- * from 0. A hidden field is a field of a hash that has expired, but is not
- * deleted yet.
+ * totals, and the elements are stored separately (head.h). A hidden field is a
+ * field of a hash that has expired, but is not deleted yet.
  */
 #include "node/store/collection.h"
 
@@ -49,8 +47,6 @@ void collection_open(struct collection *c, struct store *s, unsigned db,
     }
     assert(store_item_kind(item) == type);
     c->expire_ms = store_item_expire_ms(item);
-    /* An item's type has the bit STORE_TREE in the tree form; its kind is the
-     * type without that bit. */
     if (store_type_is_tree(store_item_type(item))) {
         (void)head_decode(store_item_type(item), store_item_value(item),
                           &c->head);
@@ -87,7 +83,6 @@ static int write_head(struct collection *c)
     if (c->head.first_ms != 0) {
         fields_update_head(c);
     }
-    /* Record in the store that it has collections. */
     rc = elements_begin(c->store, NULL);
     if (rc == 0) {
         rc = store_set(c->store, c->db, c->key,
@@ -95,7 +90,6 @@ static int write_head(struct collection *c)
                                     : head_encode(type, &c->head, space),
                        type, c->expire_ms);
     }
-    /* owns_id: the id is new, and no stored head has it yet. */
     c->owns_id &= rc != 0;
     return rc;
 }
@@ -109,7 +103,6 @@ int collection_save(struct collection *c)
         c->store->has_failed = true;
     }
     if (c->changed && !is_packed(c)) {
-        /* Update the store's upper bound for the size of a key's data. */
         largest_note_head(c->store, c->type, &c->head);
     }
     collection_discard(c);
@@ -172,7 +165,6 @@ uint64_t collection_memory(const struct collection *c, bool with_runs)
                : as_items;
 }
 
-/* The state is bytes in the head of a stream that the caller may use freely. */
 const uint8_t *collection_state(const struct collection *c)
 {
     return c->head.state;
@@ -187,7 +179,6 @@ void collection_set_state(struct collection *c,
 
 /* ---- changing the form ---- */
 
-/* The item type of an element; STORE_SCORED is a member with a score. */
 static uint8_t element_type(const struct collection *c)
 {
     return c->type == STORE_ZSET ? STORE_SCORED : STORE_ELEMENT;
@@ -370,7 +361,6 @@ bool collection_remove(struct collection *c, struct bytes name)
     return c->count < before;
 }
 
-/* `form` selects the encoding of cursors, which differs between releases. */
 uint64_t collection_scan(const struct collection *c,
                          enum collection_cursors form, uint64_t cursor,
                          uint64_t count, collection_visit_cb *cb, void *ctx)
@@ -413,7 +403,6 @@ void collection_seek(struct collection_iter *it, const struct collection *c,
                      uint64_t rank, bool reverse)
 {
     it->reverse = reverse;
-    /* by_number: use the index that sorts by score or by owner. */
     it->by_number = c->type == STORE_ZSET;
     seek(it, c, rank, c->count);
 }

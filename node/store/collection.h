@@ -17,8 +17,8 @@
  * Searches by name and by rank take O(log n). All nodes get the same results.
  *
  * After an allocation has failed, changes do nothing and reads may find
- * nothing, until store_take_failure clears the failure; collection_save reports
- * the failure too. So a loop that waits for `count` to change may never end.
+ * nothing, until store_take_failure; collection_save reports the failure too.
+ * So a loop that waits for `count` to change may never end.
  *
  * Every function may call store_pace, which lets a long command pause. A small
  * collection is packed into the value of its key (packed.h); a larger one has
@@ -49,7 +49,7 @@ enum {
 
 struct collection {
     /* The caller may read these fields. */
-    uint8_t type; /* enum store_type, without the bit for the tree form */
+    uint8_t type; /* enum store_type, without STORE_TREE */
     uint64_t count;
     bool changed;         /* collection_save will write or delete the key */
     uint64_t n_hidden;    /* expired fields, which `count` leaves out */
@@ -69,9 +69,8 @@ struct collection {
     bool owns_id;         /* head.id is new: no head in the store has it yet */
 };
 
-/* Open the collection at a key. item is the stored key with its value, which
- * must have this type, or NULL if the key is absent or has expired. key is
- * retained. */
+/* Open the collection at a key. item is the key's item, which must have this
+ * type, or NULL if the key is absent or has expired. key is retained. */
 void collection_open(struct collection *c, struct store *s, unsigned db,
                      struct bytes key, uint8_t type,
                      const struct store_item *item);
@@ -119,8 +118,7 @@ bool collection_put(struct collection *c, struct bytes name,
 /* Remove an element. True if it existed. */
 bool collection_remove(struct collection *c, struct bytes name);
 
-/* The cursors that a scan returns. A 31-bit cursor is "tagged": its last 8 bits
- * are a constant, which distinguishes it from a 32-bit cursor. */
+/* The cursors that a scan returns; see unpacked_scan. */
 enum collection_cursors {
     CURSORS_32_BIT,   /* 32 bits, exactly those of release 0.5 */
     CURSORS_UNTAGGED, /* 32 bits, but never equal to a 31-bit cursor */
@@ -159,8 +157,6 @@ bool collection_put_field(struct collection *c, struct bytes name,
  * collection. */
 struct collection_iter {
     const struct collection *collection;
-    /* by_number: in the order of scores, or of owners
-     * (collection_put_owned). */
     bool reverse, by_number;
     uint64_t n_left;
     struct packed_iter packed;

@@ -1,13 +1,11 @@
 /*
- * A pass visits all objects of the store, and moves them into the gaps of other
- * slabs (util/slab.h). It records its position in a tree as a count of items,
- * so it can skip items if the tree changes between two steps. That does no
- * harm: if many gaps remain, another pass follows.
+ * A pass records its position in a tree as a count of items, so it can skip
+ * items if the tree changes between two steps. That does no harm: if many gaps
+ * remain, another pass follows.
  *
  * A view is the frozen state of the store that a snapshot reads (store.h). A
  * mark is a key at which a SCAN cursor can continue, and the old marks are
- * recently deleted ones (mark.c). A map (struct store_db) is a database or an
- * internal table; it has MAP_TREES trees.
+ * recently deleted ones (mark.c).
  */
 #include "node/store/defrag.h"
 
@@ -42,8 +40,6 @@ enum defrag_need defrag_check(struct defrag *d, bool is_short)
         return DEFRAG_NONE;
     }
     heap = slab_get_stats();
-    /* is_short: memory is short. sparse_bytes: the slabs that a pass could
-     * empty. */
     is_due = is_short ? heap.sparse_bytes >= DEFRAG_SHORT_BYTES_MIN
                       : heap.sparse_bytes >= DEFRAG_BYTES_MIN &&
                             heap.sparse_bytes > heap.object_bytes / SLOW_SHARE;
@@ -57,10 +53,7 @@ enum defrag_need defrag_check(struct defrag *d, bool is_short)
 }
 
 /* Return the tree with this number; NULL for a tree of a view if no view is
- * open. `tree` has the items. The others are indexes (of keys that expire,
- * hashes whose fields expire, marks, collections by id, and elements by score),
- * records of deletions (deleted, unsaved, dropped), and old items that the view
- * still needs (base, aside). */
+ * open. */
 static struct tree *find_tree(struct store *s, unsigned number)
 {
     struct store_db *db = &s->dbs[number / MAP_TREES];
@@ -84,8 +77,7 @@ static struct tree *find_tree(struct store *s, unsigned number)
 }
 
 struct step {
-    /* In units of STORE_WORK_VISIT, the time to visit one item. */
-    uint64_t work;
+    uint64_t work; /* in units of STORE_WORK_VISIT */
     uint64_t n_moved;
 };
 
@@ -177,7 +169,6 @@ bool defrag_step(struct defrag *d, struct store *s, size_t n)
 
     /* Not during a trial, whose changes the leader will undo (trial.c). */
     assert(!s->in_trial && d->need != DEFRAG_NONE);
-    /* Clear the cache of the positions of keys in their leaves. */
     lookup_invalidate(s);
     while (d->tree < N_TREES && step.work < n) {
         struct tree *t = find_tree(s, d->tree);
@@ -219,7 +210,6 @@ void defrag_keep_up(struct defrag *d, struct store *s, uint64_t n_changes)
     }
     while (n_changes >= KEEP_UP_CHANGES && defrag_step(d, s, KEEP_UP_ITEMS)) {
         n_changes -= KEEP_UP_CHANGES;
-        /* Count the work, so that the caller can pause here. */
         store_pace(s, KEEP_UP_ITEMS);
     }
 }

@@ -55,7 +55,7 @@ enum defrag_need defrag_check(struct defrag *d, bool is_short);
 bool defrag_step(struct defrag *d, struct store *s, size_t n);
 /* Advance an urgent pass after the store has had n_changes changes, with work
  * in proportion to that number. So the pass ends even if writes leave no idle
- * time. May pause, as a long command does, to let the event loop run. */
+ * time. May pause, in store_pace. */
 void defrag_keep_up(struct defrag *d, struct store *s, uint64_t n_changes);
 
 #endif

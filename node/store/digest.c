@@ -4,9 +4,7 @@
  * The state hash is a checksum of all replicated data, built from the sum of
  * the hashes of the items in each map. A map is a database, an internal table,
  * or a table of the elements of large collections (store.h). The head of such a
- * collection is the value at its key (head.h). A digest holds the sum of each
- * map; the maps from STORE_ELEMENTS on are those of elements. heads_sums has,
- * for each of those, the total of the sums that the heads record. */
+ * collection is the value at its key (head.h). */
 #include "node/store/head.h"
 #include "node/store/internal.h"
 #include "util/err.h"
@@ -70,8 +68,6 @@ int store_digest_check(const struct store_digest *d,
 int store_digest_add(struct store_digest *d, unsigned db, struct bytes key,
                      struct bytes value, uint8_t type, uint64_t expire_ms)
 {
-    /* A snapshot appends the revision, the number of the key's last change, to
-     * the value. */
     uint64_t revision =
         db < STORE_DATABASES ? store_split_revision(&value, &type) : 0;
     struct checksum128 hash, old;
@@ -82,7 +78,6 @@ int store_digest_add(struct store_digest *d, unsigned db, struct bytes key,
         return ERR_NOMEM;
     }
     hash_add(&d->dbs[db], hash);
-    /* A "tree" type means that the value is a head. */
     if (db < STORE_DATABASES && store_type_is_tree(type) &&
         head_decode(type, value, &head)) {
         hash_add(&d->heads_sums[head_map(db, head.id) - STORE_ELEMENTS],

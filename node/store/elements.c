@@ -2,14 +2,11 @@
  * Stores the elements of large collections, under keys that begin with the id
  * of their collection. The value at the collection's own key is its head; a
  * movable collection has its elements in a map that all databases share
- * (head.h). A map (struct store_db) is a tree of items with its indexes. An
- * element has the type STORE_SCORED in a sorted set, STORE_TIMED if it expires,
- * and STORE_OWNED if it is a pending entry of a stream.
+ * (head.h).
  *
  * A run is one item that holds many neighboring elements of a list or stream
  * (run.h). A trial is an execution of a request on the leader's store that is
- * undone afterwards (node/leader/trial.h). An epoch is the time between the
- * starts of two snapshots; each item has the epoch of its last change.
+ * undone afterwards (node/leader/trial.h).
  */
 #include "node/store/elements.h"
 
@@ -22,8 +19,7 @@
 #include "util/err.h"
 
 static const struct bytes none = {NULL, 0};
-/* In STORE_SETTINGS, the map of internal settings. */
-static const char last_id_key[] = "last_id";
+static const char last_id_key[] = "last_id"; /* in STORE_SETTINGS */
 
 /* ---- ids and keys ---- */
 
@@ -32,7 +28,6 @@ bool store_has_collections(const struct store *s)
     return s->dbs[STORE_SETTINGS].tree.n_items > 0;
 }
 
-/* place_get_number and place_put_number read and write a big-endian u64. */
 static uint64_t get_last_id(struct store *s)
 {
     const struct store_item *item =
@@ -61,7 +56,6 @@ int elements_begin(struct store *s, uint64_t *id)
     return set_last_id(s, *id);
 }
 
-/* The old format is that of releases 0.1 and 0.2, which have no collections. */
 int store_leave_old_format(struct store *s)
 {
     return elements_begin(s, NULL);
@@ -79,8 +73,6 @@ int elements_replace_head(struct store *s, unsigned db, struct bytes key,
     struct store_db *old_map = &s->dbs[head_map(db, from->id)];
     struct tree *index = &s->dbs[db].movable;
 
-    /* A head has the sum of its elements' hashes, and heads_sum is the total of
-     * those sums. first_ms is the earliest expiry of a field. */
     hash_subtract(&old_map->heads_sum, from->sum);
     hash_add(&s->dbs[head_map(db, to->id)].heads_sum, to->sum);
     if (from->first_ms != to->first_ms &&
@@ -101,9 +93,6 @@ int elements_replace_head(struct store *s, unsigned db, struct bytes key,
             return ERR_NOMEM;
         }
     }
-    /* To drop an id is to mark its elements as deleted; elements_reclaim frees
-     * them later. keeps_elements is set during a rename, a move, a load or the
-     * undo of a trial. */
     return from->id != 0 && !s->keeps_elements
                ? elements_drop(s, old_map, from->id)
                : 0;
@@ -124,7 +113,6 @@ int elements_key(struct store *s, struct store_scratch *scratch, uint64_t id,
     byte_put(&w, a.data, a.size);
     byte_put(&w, b.data, b.size);
     *out = (struct bytes){scratch->data, size};
-    /* store_pace counts work, so that a long command can pause here. */
     store_pace(s, size / STORE_WORK_BYTES);
     return 0;
 }
@@ -284,7 +272,6 @@ static int set_item(struct store *s, struct store_db *map, struct bytes key,
     int rc = 0;
 
     if (slot != NULL) {
-        /* The leaf caches the sums of its hashes and sizes. */
         node_drop_totals(position.node);
     }
     if (is_own_entry(key, type) && slot == NULL) {
@@ -339,7 +326,6 @@ static int delete_item(struct store *s, struct store_db *map,
 {
     int rc = order_remove(s, map, item);
 
-    /* store_take deletes the item. */
     return rc == 0 ? store_take(s, map, item) : rc;
 }
 
@@ -375,7 +361,7 @@ int elements_drop(struct store *s, struct store_db *map, uint64_t id)
 
     place_put_number(encoded, id);
     if (tree_find(&map->dropped, key, 0) != NULL) {
-        /* The id is already dropped; an incremental snapshot can repeat the
+        /* The id is already dropped; a delta snapshot can repeat the
          * deletion. */
         return 0;
     }
@@ -390,8 +376,6 @@ int elements_drop(struct store *s, struct store_db *map, uint64_t id)
         store_item_unref(item);
         return ERR_NOMEM;
     }
-    /* Note that the map holds memory, and record the deletion for the next
-     * incremental snapshot. */
     store_use(s, map);
     deleted_add(s, map, item);
     return 0;
@@ -472,7 +456,6 @@ static size_t reclaim_batch(struct store *s, struct store_db *map,
     }
     if (n > 0) {
         tree_remove_at(is_index ? &map->order : &map->tree, &it, n);
-        /* Clear the cache of the positions of keys in their leaves. */
         lookup_invalidate(s);
     }
     for (unsigned i = 0; i < n; i++) {

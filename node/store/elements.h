@@ -2,8 +2,7 @@
  * The maps that hold the elements of large collections (the tree form): one map
  * for each database, and STORE_MOVABLE for the movable collections, which can
  * change their database without a copy. The value at a collection's own key is
- * its head (head.h). A map (struct store_db) is a tree of items with its
- * indexes. For the files of this folder.
+ * its head (head.h). For the files of this folder.
  *
  * The key of an element is the id of its collection, big-endian, followed by
  * its place: the bytes that identify it in the collection (unpacked.h).
@@ -45,22 +44,19 @@ int elements_begin(struct store *s, uint64_t *id);
 /* Call before the value of a key changes from the head `from` to the head `to`;
  * a zeroed head means that the value is no collection in the tree form. Deletes
  * the elements of the old head, unless the new head has the same id or
- * store.keeps_elements is set, as it is when a key is renamed. Errors:
- * ERR_NOMEM. */
+ * store.keeps_elements is set. Errors: ERR_NOMEM. */
 int elements_replace_head(struct store *s, unsigned db, struct bytes key,
                           const struct head *from, const struct head *to);
 /* Build the key of an element: the id, followed by the bytes of a and b. *out
  * is valid until the next call with the same scratch; a and b must not point
- * into that scratch. Calls store_pace, in which a long command can pause.
- * Errors: ERR_NOMEM. */
+ * into that scratch. May pause, in store_pace. Errors: ERR_NOMEM. */
 int elements_key(struct store *s, struct store_scratch *scratch, uint64_t id,
                  struct bytes a, struct bytes b, struct bytes *out);
 
 /* Add or replace an element. key and value may point into an item of the store.
  * For a large name, this function and elements_delete call store_pace before
  * they change the map. Errors: ERR_NOMEM; ERR_INVALID if the key or the value
- * is too short for the type. Only the type STORE_TIMED, a field of a hash, has
- * an expiry. */
+ * is too short for the type. Only STORE_TIMED has an expiry. */
 int elements_set(struct store *s, struct store_db *map, struct bytes key,
                  struct bytes value, uint8_t type, uint64_t expire_ms);
 /* Delete one element. Errors: ERR_NOTFOUND, ERR_NOMEM. */
@@ -79,7 +75,7 @@ struct store_item **elements_order_slot(const struct store_db *map,
 /* The next three functions undo the changes of a trial, the leader's tentative
  * execution of a request (trial.c). elements_delete_item deletes an item, which
  * may be a complete run. elements_undrop reverses elements_drop.
- * elements_restore adds a saved item again. */
+ * elements_restore adds a saved item again, as store_restore does. */
 int elements_delete_item(struct store *s, struct store_db *map,
                          struct bytes key);
 void elements_undrop(struct store_db *map, struct bytes id);

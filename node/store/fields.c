@@ -4,10 +4,7 @@
  * A hidden field has expired, but is not deleted yet. The head is the value at
  * the hash's key; its first_ms and last_ms are the earliest and latest expiry
  * (head.h). The place of an item is its key without the id of the hash; in the
- * index `order`, it is the expiry and the name. place_get_number and
- * place_put_number read and write a big-endian u64. map_of returns the map with
- * the fields: their tree, and that index. The unpacked_ functions work on a
- * hash that has one item for each field.
+ * index `order`, it is the expiry and the name.
  */
 #include "node/store/fields.h"
 
@@ -84,7 +81,6 @@ void fields_put(struct collection *c, const struct element *e,
     }
     if (old != NULL && store_item_value(old).data == e->value.data &&
         store_item_value(old).size == e->value.size) {
-        /* Share the old item's value, if large, instead of copying it. */
         c->store->source = old;
     }
     unpacked_put_field(c, e, expire_ms);
@@ -106,7 +102,6 @@ struct element fields_at(const struct collection *c, uint64_t rank)
         const struct store_item *item = item_at(c, &map_of(c)->tree, rank);
         struct bytes name = bytes_after(place_of(item), ELEMENTS_HASH_SIZE);
 
-        /* store_pace counts work, so that a long command can pause here. */
         store_pace(c->store, (uint64_t)2 * STORE_WORK_SEARCH);
         if (!is_hidden(c, item)) {
             return (struct element){name, store_item_value(item)};

@@ -13,12 +13,12 @@
 
 #include "node/store/collection.h"
 
-/* Add or replace a field with its expiry (0: none), in the tree form. */
+/* As collection_put_field, in the tree form. */
 void fields_put(struct collection *c, const struct element *e,
                 uint64_t expire_ms);
-/* Return the field at a rank (position), in a hash with hidden fields. Each
- * rank gives another field, but not in the order of an iterator. On average, it
- * takes n_hidden / count additional searches. */
+/* As collection_at, in a hash with hidden fields. Each rank gives another
+ * field, but not in the order of an iterator. On average, it takes
+ * n_hidden / count additional searches. */
 struct element fields_at(const struct collection *c, uint64_t rank);
 /* Set the earliest and latest expiry, first_ms and last_ms, in the value at the
  * hash's key (head.h). Between a change and this call, first_ms only says

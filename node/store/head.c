@@ -1,13 +1,9 @@
 /*
  * Encodes and decodes a head: the value at the key of a large collection, whose
- * elements are stored separately. Its type has the bit STORE_TREE. `sum` is the
- * sum of the hashes of the elements, and `state` is bytes that only the stream
- * commands interpret.
+ * elements are stored separately.
  *
- * A head is timed if it belongs to a hash with fields that expire. first_ms is
- * the earliest expiry; last_ms is the latest, or 0 unless every field has one.
- * An item is movable if it can change its database without copying any
- * elements.
+ * A head is timed if it belongs to a hash with fields that expire. An item is
+ * movable if it can change its database without copying any elements.
  */
 #include "node/store/head.h"
 
@@ -54,7 +50,6 @@ bool head_decode(uint8_t type, struct bytes value, struct head *out)
     return true;
 }
 
-/* When a key disappears: at its expiry, or with its last field. 0: never. */
 uint64_t store_item_end_ms(const struct store_item *item)
 {
     uint64_t expire_ms = store_item_expire_ms(item);

@@ -1,7 +1,6 @@
 /*
  * The head of a large collection (the tree form, unpacked.h): the value that is
- * stored at the collection's key, while the elements are in a separate map (an
- * ordered table of the store).
+ * stored at the collection's key, while the elements are in a separate map.
  *
  *   u64 id | u64 count | u64 bytes | u32 element_max | u64 low, u64 high of sum
  *     | in a stream: HEAD_STATE_SIZE bytes of state
@@ -53,7 +52,6 @@ struct head {
     uint64_t bytes;       /* the size of the keys and values of all elements */
     uint32_t element_max; /* the size of the largest element so far */
     struct checksum128 sum; /* the sum of the hashes of all elements */
-    /* Of a stream: bytes that only the stream commands interpret. */
     uint8_t state[HEAD_STATE_SIZE];
     uint64_t first_ms; /* the earliest expiry of a field; 0: none has one */
     uint64_t last_ms;  /* the latest; 0 unless every field has an expiry */

@@ -38,8 +38,6 @@ struct store_item **lookup_find(struct store *s, unsigned db, struct bytes key,
 
     if (last->tag == hash >> 32 && last->db == db &&
         last->generation == s->lookup_generation) {
-        /* Search only the cached leaf. It can also prove that the key is
-         * absent. */
         slot = tree_find_at(position, key, epoch);
         is_known = slot != NULL || tree_lacks_at(position, key);
     }
@@ -47,8 +45,6 @@ struct store_item **lookup_find(struct store *s, unsigned db, struct bytes key,
         slot = tree_locate(&s->dbs[db].tree, key, epoch, &position);
         cache_put(s, db, hash, position);
     }
-    /* A missing key is often added next. Keep the path from the root to its
-     * leaf, so that lookup_insert needs no search. */
     s->has_missed = slot == NULL;
     s->missed_path = position.path;
     return slot;

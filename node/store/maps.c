@@ -4,8 +4,7 @@
  * A map is a database, an internal table, or a table of the elements of large
  * collections (store.h). A trial is an execution of a request on the leader's
  * store that is undone afterwards (node/leader/trial.h). A view is the frozen
- * state that a snapshot reads. To reclaim is to free deleted data later, in
- * small steps; `garbage` holds the discarded trees until then. */
+ * state that a snapshot reads. */
 #include <assert.h>
 #include <stdlib.h>
 
@@ -29,13 +28,9 @@ int store_new(struct store **out)
         return ERR_NOMEM;
     }
     for (unsigned i = STORE_ELEMENTS; i < STORE_MAPS; i++) {
-        /* `order` is the index of elements by score, expiry or consumer. The
-         * leaves of `tree` cache the sums of their hashes and sizes. */
         s->dbs[i].order.by_number = true;
         s->dbs[i].tree.caches_totals = true;
     }
-    /* An epoch is the time between the starts of two snapshots. Changes are
-     * recorded only from epoch 1 on, so the first snapshot is a full one. */
     s->known_epoch = 1;
     s->deleted_bytes_max = DELETED_BYTES_MAX;
     *out = s;
@@ -50,9 +45,7 @@ void store_free(struct store *s)
     assert(s->view == NULL);
     for (unsigned i = 0; i < STORE_MAPS; i++) {
         tree_discard(&s->dbs[i].tree, &s->garbage);
-        /* `marks` is the index of SCAN cursors (mark.c), and `movable` that of
-         * the collections whose elements are in the map that all databases
-         * share. `dropped` has the ids of deleted collections. */
+        /* `marks` is the index of SCAN cursors (mark.c). */
         tree_discard(&s->dbs[i].marks, &s->garbage);
         tree_discard(&s->dbs[i].movable, &s->garbage);
         tree_discard(&s->dbs[i].order, &s->garbage);
@@ -62,8 +55,6 @@ void store_free(struct store *s)
     free(s->element_key.data);
     free(s->order_key.data);
     mark_free_old(s);
-    /* Discard the record of deleted keys, and free the elements that LTRIM and
-     * XTRIM have removed. */
     deleted_lose(s);
     (void)trimmed_reclaim(s, SIZE_MAX);
     while (tree_garbage_free(&s->garbage, SIZE_MAX)) {
@@ -84,7 +75,6 @@ static void store_all_touched(const struct store *s, unsigned db, bool present)
 static void clear_map(struct store *s, struct store_db *db)
 {
     assert(!s->in_trial);
-    /* Clear the cache of the positions of keys in their leaves. */
     lookup_invalidate(s);
     db->hash = db->heads_sum = (struct checksum128){0, 0};
     s->counts.data_bytes -= db->data_bytes;
@@ -116,7 +106,6 @@ static void clear_elements(struct store *s, struct store_db *map)
  * (head.h). */
 static void clear_db(struct store *s, unsigned number)
 {
-    /* The store numbers its changes; take the next such revision. */
     s->has_failed |= revision_take(s) != 0;
     if (s->in_trial) {
         s->has_failed |= trial_clear(s, &s->dbs[number]) != 0;
@@ -159,7 +148,6 @@ static void drop_movable(struct store *s, unsigned db)
         }
         hash_subtract(&map->heads_sum, head.sum);
         s->has_failed |= elements_drop(s, map, head.id) != 0;
-        /* store_pace counts work, so that a long command can pause here. */
         store_pace(s, 2 * STORE_WORK_SEARCH);
     }
 }
@@ -204,7 +192,6 @@ static void swap_maps(struct store *s, struct store_db *a, struct store_db *b)
     *a = *b;
     *b = db;
     lookup_invalidate(s);
-    /* Add both to used_maps, the maps that may hold memory. */
     store_use(s, a);
     store_use(s, b);
 }
@@ -292,8 +279,6 @@ uint64_t store_memory(const struct store *s)
     for (uint64_t left = s->used_maps; left != 0; left &= left - 1) {
         unsigned i = (unsigned)__builtin_ctzll(left);
         const struct store_db *db = &s->dbs[i];
-        /* `unsaved` has the deleted keys of a snapshot that was not saved, and
-         * `timed` is the index of hashes with fields that expire. */
         n += db->tree.n_bytes + db->expiry.n_bytes + db->deleted.n_bytes +
              db->unsaved.n_bytes + db->marks.n_bytes + db->order.n_bytes +
              db->dropped.n_bytes + db->movable.n_bytes + db->timed.n_bytes;

@@ -7,9 +7,9 @@
  *   list: value
  *   sorted set: name, number
  *
- * A name or value is its size as a varint, followed by its bytes; a number, the
- * score, is 8 bytes. This layout and the two limits below are part of the state
- * hash (the checksum of all data) and of snapshots, so they must not change.
+ * A name or value is its size as a varint, followed by its bytes; a number is 8
+ * bytes. This layout and the two limits below are part of the state hash and of
+ * snapshots, so they must not change.
  */
 #ifndef NODE_STORE_PACKED_H
 #define NODE_STORE_PACKED_H
@@ -34,7 +34,7 @@ struct packed {
     uint8_t *copy;
 };
 
-/* The position of an element, or of the end. The rank counts from 0. */
+/* The position of an element, or of the end. */
 struct packed_at {
     unsigned rank;
     size_t offset, size;

@@ -70,7 +70,6 @@ unsigned tree_seek_rank(struct tree_iter *it, const struct tree *t,
     return (unsigned)rank;
 }
 
-/* The first rank from `rank` on at which a leaf begins, or the tree ends. */
 uint64_t tree_leaf_boundary(const struct tree *t, uint64_t rank)
 {
     const struct tree_node *n = t->root;
@@ -119,7 +118,6 @@ void tree_recount(struct tree *t, const struct tree_iter *it, int n)
     for (unsigned depth = 0; depth < it->depth; depth++) {
         struct tree_node *node = it->path[depth].node;
 
-        /* Record the epoch, and discard the cached sums of hashes and sizes. */
         node_mark(node, epoch);
         node_drop_totals(node);
         if (!node->leaf) {

@@ -1,16 +1,15 @@
 /*
  * Revisions: the numbers that the store gives to its changes, in rising order.
- * Two items of STORE_SETTINGS, the map of internal settings, hold them, as
- * little-endian u64:
+ * Two items of STORE_SETTINGS hold them, as little-endian u64:
  *
  *   revision: the revision of the last change
  *   revision_min: for each database, the lowest revision that its keys report
  *
  * A key reports the minimum of its database if its own revision is missing or
- * lower. That applies to keys from before revisions began, keys that SWAPDB has
- * moved, and restored keys. The first revision is the time in microseconds. So
- * the revisions of a cluster that was restored, or created again from scratch,
- * exceed all earlier ones.
+ * lower. That applies to keys from before revisions began, keys that store_swap
+ * has moved, and restored keys. The first revision is the time in microseconds.
+ * So the revisions of a cluster that was restored, or created again from
+ * scratch, exceed all earlier ones.
  */
 #include "node/store/internal.h"
 #include "util/err.h"
@@ -34,9 +33,8 @@ static uint64_t get(struct store *s, const char *key, unsigned i)
 }
 
 /* Write numbers to a setting, as a side effect of another change. The write
- * must not count in n_replaced (items replaced or deleted), and must not share
- * the value of s->source, the item that an enclosing store_copy may be
- * copying. */
+ * must not count in n_replaced, and must not share the value of s->source, the
+ * item that an enclosing store_copy may be copying. */
 static int put(struct store *s, const char *key, const uint64_t *numbers,
                size_t n)
 {
@@ -100,8 +98,6 @@ int store_begin_revisions(struct store *s, uint64_t now_ms)
     return rc != 0 ? rc : raise_minimums(s, UINT16_MAX, first);
 }
 
-/* A change is all writes between two calls; they share one revision.
- * is_changing: the current change has taken its revision. */
 void store_next_change(struct store *s)
 {
     s->is_changing = false;
@@ -142,8 +138,6 @@ int revision_swapped(struct store *s, unsigned a, unsigned b)
                : raise_minimums(s, 1U << a | 1U << b, s->change.revision);
 }
 
-/* In a snapshot, the bit STORE_REVISED of the type means that the revision
- * follows the value. Remove both, and return the revision, or 0. */
 uint64_t store_split_revision(struct bytes *value, uint8_t *type)
 {
     struct byte_reader r;

@@ -1,10 +1,7 @@
 /*
  * A run is one item that holds many neighboring elements of a list or stream;
  * run.h has the layout. Its anchor is the item's own key, with which the keys
- * of the elements share a prefix. Each key begins with the id of the
- * collection. An element is stored as a record, to which its slot points.
- * heap_bytes counts all records, including those of removed elements;
- * record_bytes counts only the current ones.
+ * of the elements share a prefix.
  *
  * An epoch is the time between the starts of two snapshots. The slot of an
  * element has two dirty bits, for a change in the item's epoch and for an
@@ -282,8 +279,6 @@ bool run_needs_clone(const struct store_item *item, size_t extra)
     return extra > 0 ? free_bytes(r) < extra : used_bytes(r) < r->size / 2U;
 }
 
-/* Move a run to the current epoch before a change. A snapshot has saved the
- * changes before saved_epoch, so their dirty bits are cleared. */
 void run_touch(struct store_item *item, uint32_t epoch, uint32_t saved_epoch)
 {
     struct run *r = writable(item);
@@ -399,7 +394,6 @@ static struct store_item *allocate(struct bytes anchor, size_t size,
         step *= 2;
     }
     size = slab_space((size + step - 1) / step * step);
-    /* An item whose value is not written yet. */
     item = store_item_blank(anchor,
                             size - sizeof *item - BODY_HEADER - anchor.size,
                             STORE_RUN, epoch);
@@ -560,7 +554,7 @@ static void set_all_dirty(struct run *r)
 }
 
 /* The id is only added to each hash (item_hash_element), so the sum can be
- * corrected without hashing. place_get_number reads a big-endian u64. */
+ * corrected without hashing. */
 void run_set_id(struct store_item *item, uint64_t id, uint32_t epoch)
 {
     struct run *r = writable(item);
@@ -598,8 +592,6 @@ bool run_list_fits(unsigned n, size_t value_bytes)
                BYTES_MAX;
 }
 
-/* Create a run of n list elements, whose sort keys (places) count up from
- * `first`. */
 struct store_item *run_of_list(uint64_t id, uint64_t first,
                                const struct bytes *values, unsigned n,
                                uint32_t epoch, uint32_t *element_max)

@@ -1,7 +1,7 @@
 /*
  * A run: one item that holds many short, neighboring elements of a list or a
- * stream, to save memory. Runs exist only in memory; the checksum of the data
- * and snapshots see the single elements.
+ * stream, to save memory. Runs exist only in memory; the state hash and
+ * snapshots see the single elements.
  *
  *   item: header | key | struct run | slots, in key order | free | records
  *   slot: u16 with the distance of a record from the end, and two dirty bits
@@ -9,14 +9,14 @@
  *
  * The key of the item is called the anchor. It is the key of the element with
  * which the run began, and stays even if that element is removed. The key of an
- * element consists of the collection's id, with which the anchor begins, the
- * next `shared` bytes of the anchor, and the n bytes of the element's record.
+ * element consists of the anchor's id, the next `shared` bytes of the anchor,
+ * and the n bytes of the element's record.
  *
  * An epoch is the time between the starts of two snapshots (internal.h). One
  * dirty bit of a slot is set if the element has changed in the epoch of the
  * item. The other is set if it changed earlier, at the latest in
- * `earlier_epoch`, and may not be in a snapshot yet. So an incremental snapshot
- * gets only the changed elements of a run.
+ * `earlier_epoch`, and may not be in a snapshot yet. So a delta snapshot gets
+ * only the changed elements of a run.
  */
 #ifndef NODE_STORE_RUN_H
 #define NODE_STORE_RUN_H
@@ -91,8 +91,7 @@ struct bytes run_value(const struct store_item *item, unsigned i);
 unsigned run_find(const struct store_item *item, struct bytes key, bool *found);
 /* Return the index of the first element from i on that has changed in the epoch
  * `since` or later; the run's count if there is none. since must be 0, which
- * selects all elements, or the store's saved_epoch: the first epoch that no
- * saved snapshot covers. */
+ * selects all elements, or the store's saved_epoch. */
 unsigned run_next_change(const struct store_item *item, unsigned i,
                          uint32_t since);
 /* Copy element i into a new item, which the caller releases. With the type
@@ -118,10 +117,10 @@ struct store_item *run_slice(const struct store_item *item, unsigned i,
  * of hashes. */
 struct store_item *run_keys(const struct store_item *item);
 /* Copy a run for the collection with another id, and mark all elements as
- * changed in this epoch. An id from HEAD_MOVABLE_ID on (head.h) is movable: it
- * is only added to each element's hash. If both ids are movable, the elements
- * are not hashed again. Otherwise they are, and *element_max is raised to the
- * size of the largest element (key and value). */
+ * changed in this epoch. If both ids are movable, that is, at least
+ * HEAD_MOVABLE_ID (head.h), the elements are not hashed again. Otherwise they
+ * are, and *element_max is raised to the size of the largest element (key and
+ * value). */
 struct store_item *run_copy(const struct store_item *item, uint64_t id,
                             uint32_t epoch, uint32_t *element_max);
 /* Create a run of n list elements, whose sort keys (place.h) count up from

@@ -4,10 +4,7 @@
  * key, or anchor, is that of the element with which it began.
  *
  * A tree holds either the elements of collections, or the deleted keys that the
- * next incremental snapshot must record. A map (struct store_db) has such
- * trees, and the sum of the hashes of its elements. A spot is a position in a
- * tree: an item, and an index in it if it is a run. The weight of an item is
- * its number of elements.
+ * next incremental snapshot must record.
  */
 #include "node/store/runs.h"
 
@@ -157,7 +154,6 @@ static int attach(const struct target *t, struct store_item *run)
     }
     run_touch(run, s->epoch, s->saved_epoch);
     if (t->map != NULL) {
-        /* Note that the map holds memory. */
         store_use(s, t->map);
         rc = s->in_trial ? trial_save(s, t->map, store_item_key(run), NULL) : 0;
     }
@@ -180,7 +176,6 @@ static int split(const struct target *t, const struct runs_spot *spot)
         return rc;
     }
     (void)tree_remove(t->tree, store_item_key(run));
-    /* Clear the cache of the positions of keys in their leaves. */
     lookup_invalidate(t->store);
     if (spot->at > 0) {
         rc = attach(t, run_slice(run, 0, spot->at, t->map != NULL));
@@ -207,8 +202,7 @@ static bool has_hashed_name(struct bytes key)
 }
 
 /* Whether an item is a run to which an element with this key may be added. A
- * run holds only entries of one stream, or only elements of one list. The keys
- * of entries have COLLECTION_ENTRY_TAG after the id of their collection. */
+ * run holds only entries of one stream, or only elements of one list. */
 static bool may_join(const struct store_item *item, struct bytes key)
 {
     return item != NULL && item_is_run(item) && has_id_of(item, key) &&
@@ -326,7 +320,6 @@ static int erase(const struct target *t, struct runs_spot *spot, unsigned n)
     if (is_all) {
         (void)tree_remove(t->tree, store_item_key(spot->item));
         lookup_invalidate(s);
-        /* Subtract the run from the map's hash and the store's counts. */
         store_uncount(s, t->map, spot->item);
         store_item_unref(spot->item);
         return 0;

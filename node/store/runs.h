@@ -1,9 +1,9 @@
 /*
  * Finds and changes elements in a tree that has both runs and ordinary items. A
  * run is one item that holds many neighboring elements of a list or stream
- * (run.h). The tree holds either the elements of a map (struct store_db, a
- * table of the store), or its deleted keys, which the next incremental snapshot
- * must record. For the files of this folder.
+ * (run.h). The tree holds either the elements of a map (elements.h), or its
+ * deleted keys, which the next incremental snapshot must record. For the files
+ * of this folder.
  *
  * The span of a run is the smallest range of keys that contains its elements
  * and its own key. No other item of the tree reaches into that span. So an
@@ -20,9 +20,8 @@
 #include "node/store/run.h"
 
 /* Whether an element with this key may be stored in a run, or between the
- * elements of a run. That is true for the entries of a stream, whose keys have
- * COLLECTION_ENTRY_TAG after the collection's id, and for the elements of a
- * list, which have 0x7f or 0x80 there. */
+ * elements of a run. That is true for the entries of a stream, and for the
+ * elements of a list, whose keys have 0x7f or 0x80 after the id. */
 static inline bool runs_may_span(struct bytes key)
 {
     return key.size > RUN_ID_SIZE &&
@@ -45,8 +44,7 @@ uint64_t runs_rank(const struct tree *t, struct bytes key);
 
 /* ---- changing the elements of a map. These functions also update its counts,
  * its hash and its deleted keys, and save old data for a snapshot in progress
- * or for the undo of the leader's tentative run of a request (trial.c). Errors:
- * ERR_NOMEM. ---- */
+ * or for an undo (trial.c). Errors: ERR_NOMEM. ---- */
 
 /* Try to store an element of a list or stream in a run. Sets *is_set if that
  * has worked. Otherwise the caller must store the element as an item of its

@@ -1,8 +1,7 @@
 /*
  * The phase of a migration from another server, such as Redis, which is called
  * the source. The phase is the first byte of the item STORE_SOURCE_KEY of
- * STORE_SETTINGS, the map of internal settings. node/command/source.h owns that
- * item.
+ * STORE_SETTINGS. node/command/source.h owns that item.
  *
  * While the store is a copy of the source, only the source expires keys:
  * store_expire and store_next_expiry skip all databases. The ids with which
@@ -20,9 +19,7 @@ enum store_source {
     STORE_SOURCE_NONE,
     STORE_SOURCE_DONE, /* a client has written since the migration */
     STORE_SOURCE_OPEN, /* clients may write, but none has done so */
-    /* In the following phases, the store is a copy of the source: its data are
-     * being copied, its writes are being followed, or the migration was
-     * canceled and the copy is not deleted yet. */
+    /* In the following phases, the store is a copy of the source. */
     STORE_SOURCE_COPYING,
     STORE_SOURCE_FOLLOWING,
     STORE_SOURCE_ABORTING,

@@ -1,6 +1,4 @@
-/* Statistics of a store, as copies that stay valid while the store changes. A
- * map is a database or an internal table; the maps from STORE_ELEMENTS on hold
- * the elements of large collections. */
+/* Statistics of a store, as copies that stay valid while the store changes. */
 #include "node/store/head.h"
 #include "node/store/internal.h"
 #include "node/store/run.h"
@@ -14,7 +12,6 @@ void store_get_size(const struct store *s, struct store_size *out)
 {
     store_get_counts(s, &out->counts);
     out->memory = store_memory(s);
-    /* Tokens are the ids with which clients retry writes. */
     out->token_memory = store_map_memory(s, STORE_TOKENS);
 }
 
@@ -30,8 +27,7 @@ uint64_t store_memory_min(const struct store_counts *counts)
 }
 
 /* Raise s->largest, the upper bound for the size of any key's data, to cover a
- * large collection. Its head, the value at its key, has its totals; first_ms is
- * not 0 if a field expires. */
+ * large collection. Its head has its totals (head.h). */
 void largest_note_head(struct store *s, uint8_t kind, const struct head *head)
 {
     uint64_t each =
@@ -73,7 +69,6 @@ static struct store_map_stats map_stats(const struct store *s, unsigned map)
 {
     const struct store_db *db = &s->dbs[map];
 
-    /* `timed` is the index of the hashes with a field that expires. */
     return (struct store_map_stats){db->tree.n_items, db->expiry.n_items,
                                     db->timed.n_items, db->expiry_sum,
                                     store_map_memory(s, map)};
@@ -85,8 +80,6 @@ void store_get_stats(const struct store *s, struct store_stats *out)
     out->hash = store_hash(s);
     out->n_keys = store_count(s);
     out->next_expiry_ms = store_next_expiry(s);
-    /* knows_changes: an incremental snapshot is possible. has_many_deleted: the
-     * deleted keys that it must record use half of their memory limit. */
     out->knows_changes = store_knows_changes(s);
     out->has_many_deleted = store_has_many_deleted(s);
     for (unsigned i = 0; i < STORE_ELEMENTS; i++) {

@@ -3,10 +3,10 @@
  * learn what it would write.
  *
  * Before the first change of a key, its item is added to the tree `saved` of
- * its map (a database or an internal table). That reference keeps the item from
- * being changed in place. A key that did not exist, and the id of a collection
- * that the trial deletes, are saved as items of the type STORE_DELETED. A run,
- * which holds many elements of a list or stream (run.h), is saved as one item.
+ * its map. That reference keeps the item from being changed in place. A key
+ * that did not exist, and the id of a collection that the trial deletes, are
+ * saved as items of the type STORE_DELETED. A run, which holds many elements of
+ * a list or stream (run.h), is saved as one item.
  *
  * The undo deletes the current item of each saved key and inserts the saved
  * item. These are ordinary changes, so they also restore indexes, hashes and
@@ -51,7 +51,6 @@ int trial_save(struct store *s, struct store_db *db, struct bytes key,
         store_item_unref(item);
         return ERR_NOMEM;
     }
-    /* Add the map to used_maps, which the undo visits. */
     store_use(s, db);
     return 0;
 }
@@ -66,14 +65,11 @@ int trial_clear(struct store *s, struct store_db *db)
         /* Count the work, so that a long loop can pause. */
         store_pace(s, 2 * STORE_WORK_SEARCH);
         tree_seek(&it, &db->tree, NULL, false);
-        /* Delete the item. */
         rc = store_take(s, db, tree_next(&it));
     }
     return rc;
 }
 
-/* SWAPDB in a trial. numbers_before_trial has the original number of each
- * database. */
 void trial_swap(struct store *s, unsigned a, unsigned b)
 {
     uint8_t *numbers = s->numbers_before_trial, number = numbers[a];
@@ -91,7 +87,6 @@ static int undo_item(struct store *s, struct store_db *db,
     int rc;
 
     if (has_elements && key.size == ELEMENTS_ID_SIZE) {
-        /* The key is the id of a deleted collection; cancel that deletion. */
         elements_undrop(db, key);
         return 0;
     }
@@ -130,7 +125,6 @@ int store_trial_undo(struct store *s)
     int rc = 0;
 
     assert(s->in_trial);
-    /* keeps_elements: deleting a collection's key leaves its elements. */
     s->is_undoing = s->keeps_elements = true;
     for (unsigned i = 0; i < STORE_DATABASES; i++) {
         while (s->numbers_before_trial[i] != i) {

@@ -1,7 +1,5 @@
 /*
  * Removes whole leaves of a tree for LTRIM and XTRIM, and frees them later.
- * Until then they are in the queue `trimmed` of their map, a table of the
- * elements of collections.
  *
  * A view is the frozen state that a snapshot reads; opening one begins a new
  * epoch, and each item has the epoch of its last change. A run is one item that
@@ -17,8 +15,7 @@
 #include "util/err.h"
 
 /* Give the open view the items that it needs, from this leaf and those after
- * it in their queue. A leaf has the oldest and newest epoch of its items, and
- * the view reads only items from the epoch `since` on. */
+ * it in their queue. */
 static int keep_for_view(struct store *s, const struct store_db *map,
                          const struct tree_node *leaf)
 {
@@ -46,7 +43,6 @@ int trimmed_cut(struct store *s, struct store_db *map, uint64_t rank,
     uint64_t n = tree_cut(&map->tree, rank, n_max, &map->trimmed, &totals);
 
     assert(!s->in_trial);
-    /* Clear the cache of the positions of keys in their leaves. */
     lookup_invalidate(s);
     hash_subtract(&map->hash, totals.sum);
     map->data_bytes -= totals.data_bytes;
@@ -55,8 +51,6 @@ int trimmed_cut(struct store *s, struct store_db *map, uint64_t rank,
     s->counts.n_changes += n;
     s->n_trimmed += n;
     s->trimmed_bytes += totals.n_bytes;
-    /* If the deleted keys need too much memory, stop recording them; the next
-     * snapshot is then a full one. */
     deleted_check_limit(s);
     if (s->view == NULL) {
         return 0;
@@ -65,8 +59,7 @@ int trimmed_cut(struct store *s, struct store_db *map, uint64_t rank,
                          last != NULL ? last->next : map->trimmed.first);
 }
 
-/* Record the keys of n neighboring items as deleted, for the next incremental
- * snapshot. */
+/* Record the keys of n neighboring items as deleted. */
 static void record_keys(struct store *s, struct store_db *map,
                         struct store_item *const *items, unsigned n)
 {

@@ -5,9 +5,7 @@
  * The key of an element is that id and its place, the bytes that identify it in
  * the collection (unpacked.h). A run is one item that holds many neighboring
  * elements of a list or stream (run.h). A hidden field has expired, but is not
- * deleted yet. The rank of an element is its position, from 0. A spot is a
- * position in the tree: an item, and an index in it if it is a run. The weight
- * of an item is its number of elements.
+ * deleted yet.
  */
 #include "node/store/unpacked.h"
 
@@ -21,7 +19,6 @@
 
 static const struct bytes none = {NULL, 0};
 
-/* Whether the place of an element is the hash of its name, then the name. */
 static bool has_hashes(const struct collection *c)
 {
     return c->type != STORE_LIST && c->type != STORE_STREAM;
@@ -95,11 +92,9 @@ void unpacked_copy_item(struct collection *c, struct bytes place,
 {
     struct bytes key;
 
-    /* store_pace counts work, so that a long command can pause here. */
     store_pace(c->store, STORE_WORK_SEARCH + place.size / STORE_WORK_BYTES);
     if (succeeded(c, elements_key(c->store, &c->store->element_key, c->head.id,
                                   place, none, &key))) {
-        /* Share the value of `from`, if large, instead of copying it. */
         c->store->source = from;
         set_item(c, key, store_item_value(from), store_item_type(from),
                  store_item_expire_ms(from));
@@ -149,7 +144,6 @@ bool unpacked_get(const struct collection *c, struct bytes name,
     if (!key_of_name(c, name, &key)) {
         return false;
     }
-    /* runs_may_span: an element with this key may be in a run. */
     if (has_hashes(c) || !runs_may_span(key)) {
         slot = tree_find(&map_of(c)->tree, key, 0);
     } else if (runs_find(&map_of(c)->tree, key, &spot)) {
@@ -217,9 +211,8 @@ static void element_of(const struct collection *c,
 /* ---- scans ----
  *
  * A cursor of the form CURSORS_32_BIT is the 32-bit hash of the next name. A
- * short cursor (CURSORS_31_BIT) has the upper 23 bits of that hash, called its
- * bucket, and then a constant tag of 8 bits. The third form is a 32-bit cursor
- * that never has the tag. A page, the result of one call, ends only between
+ * short cursor has the upper 23 bits of that hash, called its bucket, and then
+ * a constant tag of 8 bits. A page, the result of one call, ends only between
  * elements with different cursors. So the next cursor is never 0, which means
  * the end. */
 
@@ -232,7 +225,6 @@ static void seek_hash(struct tree_iter *it, const struct collection *c,
     uint8_t start[ELEMENTS_ID_SIZE + 8];
     struct bytes from = {start, ELEMENTS_ID_SIZE + ELEMENTS_HASH_SIZE};
 
-    /* place_put_number writes a big-endian u64. */
     place_put_number(start, c->head.id);
     place_put_number(start + ELEMENTS_ID_SIZE, hash << 32);
     tree_seek(it, &map_of(c)->tree, &from, true);
@@ -320,8 +312,6 @@ uint64_t unpacked_scan(const struct collection *c, enum collection_cursors form,
 
 /* ---- by rank ---- */
 
-/* Move an iterator to the gap before the element of a rank. Returns the index
- * of that element in its run, or 0. */
 unsigned unpacked_seek_gap(struct tree_iter *it, const struct collection *c,
                            const struct tree *t, uint64_t rank)
 {
@@ -350,8 +340,8 @@ void unpacked_seek(struct collection_iter *it, uint64_t rank)
 }
 
 /* Decode an entry of the index by number (score, expiry or consumer). The entry
- * is either the member itself (STORE_SCORED), or an item whose key has the
- * number and the name. */
+ * is either the member itself, or an item whose key has the number and the
+ * name. */
 static void element_by_number(const struct store_item *item, struct element *e)
 {
     if (store_item_type(item) == STORE_SCORED) {

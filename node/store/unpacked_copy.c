@@ -4,10 +4,7 @@
  * (run.h). The head of a collection is the value at its key, with its id and
  * its totals (head.h). A movable collection has an id that is only added to the
  * hashes of its elements, so they can get another id without being hashed
- * again. The weight of an item is its number of elements, and its place is its
- * key without the id. A spot is a position in the tree: an item, and an index
- * in it if it is a run. The epoch counts the snapshots that have begun; each
- * item has that of its last change. */
+ * again. */
 #include "node/store/node.h"
 #include "node/store/unpacked_private.h"
 #include "util/slab.h"
@@ -39,14 +36,12 @@ void unpacked_copy(struct collection *to, const struct collection *from,
     if (head_id_is_movable(from->head.id)) {
         to->head.element_max = from->head.element_max;
     }
-    /* Announce the bytes to the allocator, so that it uses large pages. */
     slab_expect(n > 0 ? from->head.bytes / from->count * n : 0);
     while (rank < end && !to->store->has_failed) {
         /* Collected first, because adding the copies invalidates the iterator,
          * but not these pointers. */
         struct store_item *items[BATCH];
         struct tree_iter it;
-        /* Seek to the element at `rank`; `at` is its index in its run. */
         unsigned at = unpacked_seek_gap(&it, from, &map_of(from)->tree, rank);
         size_t n_items = 0;
 
@@ -74,8 +69,7 @@ void unpacked_copy(struct collection *to, const struct collection *from,
 }
 
 /* Whether an item may get the id of another collection in place, because only
- * its tree needs it, and no snapshot in progress (s->view). store_view_aside is
- * NULL if the snapshot does not need the item. */
+ * its tree needs it, and no snapshot in progress (s->view). */
 static bool may_take(const struct collection *from, struct store_item *item)
 {
     struct store *s = from->store;
@@ -86,8 +80,7 @@ static bool may_take(const struct collection *from, struct store_item *item)
 }
 
 /* Add an item that was removed from the tree of a movable collection, but still
- * counts in the totals of its map, the table that holds the elements. Takes
- * ownership of the item. */
+ * counts in the totals of its map. Takes ownership of the item. */
 static void adopt(struct collection *to, struct store_item *item,
                   uint64_t old_id)
 {
@@ -116,7 +109,7 @@ static void adopt(struct collection *to, struct store_item *item,
 
 /* Move complete items of one leaf with at most n elements, starting at `spot`.
  * Returns how many elements they have. Their old keys are not recorded as
- * deleted, because all of `from` will be deleted, by its id. */
+ * deleted, because the id of `from` will be dropped. */
 static uint64_t take_items(struct collection *to, const struct collection *from,
                            const struct runs_spot *spot, uint64_t n)
 {
@@ -133,13 +126,11 @@ static uint64_t take_items(struct collection *to, const struct collection *from,
     }
     if (n_items > 0) {
         tree_remove_at(&map_of(from)->tree, &spot->it, n_items);
-        /* Clear the cache of the positions of keys in their leaves. */
         lookup_invalidate(to->store);
     }
     for (unsigned i = 0; i < n_items; i++) {
         adopt(to, items[i], from->head.id);
     }
-    /* store_pace counts work, so that a long command can pause here. */
     store_pace(to->store, (uint64_t)n_items * STORE_WORK_SEARCH);
     return n_taken;
 }
@@ -165,8 +156,8 @@ static uint64_t count_untakable(const struct collection *from,
 void unpacked_take(struct collection *to, const struct collection *from,
                    uint64_t rank, uint64_t n)
 {
-    /* In a trial, the leader runs a request and then undoes it (trial.c), so
-     * the old items must stay as they are. */
+    /* The leader undoes the changes of a trial (trial.c), so the old items must
+     * stay as they are. */
     if (to->store->in_trial) {
         unpacked_copy(to, from, rank, n);
         return;

@@ -1,8 +1,7 @@
 /* Adds and replaces the elements of a list, whose places give their order. A
  * place is the sort key of an element: a sequence of numbers (place.h). A run
- * is one item that holds many neighboring elements of a list or stream (run.h).
- * A rank is a position in the list, and a spot a position in the tree of
- * elements: an item, and an index in it if it is a run. */
+ * is one item that holds many neighboring elements of a list or stream
+ * (run.h). */
 #include <stdlib.h>
 
 #include "node/store/place.h"
@@ -42,12 +41,10 @@ static void spread(struct collection *c, uint64_t first)
     items =
         c->store->has_failed ? NULL : calloc(n, sizeof(struct store_item *));
     if (items == NULL) {
-        /* Record the failure in has_failed. */
         (void)succeeded(c, ERR_NOMEM);
         return;
     }
     for (uint64_t i = 0; i < n; i++) {
-        /* store_pace counts work, so that a long command can pause here. */
         store_pace(c->store, STORE_WORK_SEARCH);
         unpacked_seek_spot(c, t, rank + i, &spot);
         items[i] = item_is_run(spot.item)
@@ -142,8 +139,6 @@ uint64_t unpacked_append(struct collection *c, const struct collection *from,
     if (n_values < RUN_MIN || !find_place(c, c->count, &place, &first)) {
         return 0;
     }
-    /* The head has the id and totals of the list. The epoch marks the run as
-     * changed for the next incremental snapshot. */
     unpacked_add_run(c, run_of_list(c->head.id, place_get_number(place.data),
                                     values, n_values, c->store->epoch,
                                     &c->head.element_max));

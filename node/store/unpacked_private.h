@@ -17,7 +17,6 @@
  * changed. */
 enum { BATCH = 64 };
 
-/* The table of the store that holds the elements of c. */
 static inline struct store_db *map_of(const struct collection *c)
 {
     return &c->store->dbs[head_map(c->db, c->head.id)];
@@ -28,8 +27,8 @@ static inline struct bytes place_of(const struct store_item *item)
     return bytes_after(store_item_key(item), ELEMENTS_ID_SIZE);
 }
 
-/* Return whether rc is 0. Otherwise record the failure in the store; the only
- * possible error is a lack of memory. */
+/* Return whether rc is 0. Otherwise record the failure for store_take_failure;
+ * the only possible error is a lack of memory. */
 static inline bool succeeded(const struct collection *c, int rc)
 {
     if (rc != 0) {
@@ -38,8 +37,8 @@ static inline bool succeeded(const struct collection *c, int rc)
     return rc == 0;
 }
 
-/* The rank (position) in a tree at which the elements of the collection with
- * this id begin. place_put_number writes a big-endian u64. */
+/* The rank in a tree at which the elements of the collection with this id
+ * begin. */
 static inline uint64_t first_rank(const struct tree *t, uint64_t id)
 {
     uint8_t encoded[ELEMENTS_ID_SIZE];
@@ -69,14 +68,13 @@ void unpacked_copy_item(struct collection *c, struct bytes place,
 /* Add a new run to a collection, which takes ownership of it. If run is NULL,
  * its allocation has failed, and the failure is recorded. */
 void unpacked_add_run(struct collection *c, struct store_item *run);
-/* Move an iterator to the gap before the element of a rank, so that its item
- * comes next. Returns the position of the element in that item if it is a run,
- * else 0. The start and the end of a collection need only one search. */
+/* Move an iterator to the item with the element of a rank. Returns the position
+ * of the element in that item if it is a run, else 0. The start and the end of
+ * a collection need only one search. */
 unsigned unpacked_seek_gap(struct tree_iter *it, const struct collection *c,
                            const struct tree *t, uint64_t rank);
-/* Set *spot to the item with the element at a rank, and to its index in that
- * item. The first element and the elements near the end need only one
- * search. */
+/* Set *spot to the element at a rank. The first element and the elements near
+ * the end need only one search. */
 void unpacked_seek_spot(const struct collection *c, const struct tree *t,
                         uint64_t rank, struct runs_spot *spot);
 /* Count the elements of c in t before the place that consists of a and b. */

@@ -1,6 +1,5 @@
-/* TLS to the client port of a node. concordctl (the command-line tool), the
- * benchmark and the gateway (a proxy for clients) all use it, so that they
- * accept the same certificates.
+/* TLS to the client port of a node. concordctl, the benchmark and the gateway
+ * all use it, so that they accept the same certificates.
  *
  * Thread: any. */
 #ifndef NODE_TLS_TLS_CLIENT_H

@@ -2,11 +2,7 @@
  *
  * A member's id consists of its number (--id) and a tag of its data directory.
  * A seat is the placeholder id of a member whose data directory is not known
- * yet (member_id.h). The instance id is a random id of a data directory. A node
- * is empty if it belongs to no cluster yet. A feature level names the newest
- * release whose log entries a node or cluster can apply. `to` is the id that
- * the other node expects here, and `known` is what this node's configuration
- * has about the other node. */
+ * yet (member_id.h). The instance id is a random id of a data directory. */
 #include "node/wire/admission.h"
 
 #include <stdarg.h>
@@ -103,8 +99,6 @@ static bool supersedes(const struct admission_self *self,
 {
     uint64_t restored_ms = self->node.restored_ms;
 
-    /* serves: this node is an active member. leads_alone: it is the only
-     * voter. */
     return self->serves && restored_ms > other->restored_ms &&
            (other->started_ms > restored_ms || !self->leads_alone);
 }
@@ -232,8 +226,6 @@ enum handshake_reason admission_check(const struct admission_self *self,
     bool is_empty = handshake_is_empty(node);
 
     text[0] = '\0';
-    /* A halted node has found a fault, and refuses all other nodes until an
-     * operator acts. */
     if (self->halted) {
         return reject(text, HANDSHAKE_HALTED,
                       "node %llu has halted; see its server log",

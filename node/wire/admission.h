@@ -5,8 +5,7 @@
  * Only nodes of the same cluster are accepted. A node that is not in this
  * node's configuration is accepted too, if this node may not have the change
  * that added it yet. A node that does not support the cluster's feature level
- * (the newest release whose log entries all members can apply) is refused with
- * VERSION. After some refusals, one of the nodes must act:
+ * is refused with VERSION. After some refusals, one of the nodes must act:
  *
  *   EMPTY: this node has no data, and records the other node (founding.h).
  *   UNKNOWN, INSTANCE: the other node is not a member. It waits to be added, or
@@ -59,8 +58,7 @@ enum handshake_reason admission_check(const struct admission_self *self,
                                       char *text);
 
 /* Whether the id `to`, which another node expects at this address, has this
- * node's number (--id). The rest of the id, a random tag of the data directory,
- * is ignored. */
+ * node's number (--id). The tag of the data directory is ignored. */
 bool admission_is_own_number(const struct handshake_node *self, uint64_t to);
 
 #endif

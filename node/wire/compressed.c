@@ -1,10 +1,7 @@
 /* Compresses the body of a message to a peer or a backup with LZ4; compressed.h
  * has the layout.
  *
- * A block is a reference-counted buffer (util/block.h). A frame is an encoded
- * message: a short head, which is never compressed, and a body. Raw and plain
- * sizes are those before compression. The policy skips bodies for a while after
- * one that did not compress well. */
+ * A block is a reference-counted buffer (util/block.h). */
 #include "node/wire/compressed.h"
 
 #include <assert.h>

@@ -4,12 +4,11 @@
  *   u8 COMPRESSED_MAGIC | u32 raw size of the body | u8 size of the head |
  *   head, not compressed | body as one LZ4 block
  * The plain message is the head followed by the raw body. It never begins with
- * that first byte. Only the body is compressed, so that frames (encoded
- * messages) with different heads can share it. The transport or TCP protects
- * the bytes.
+ * that first byte. Only the body is compressed, so that frames with different
+ * heads can share it. The transport or TCP protects the bytes.
  *
- * A node sends this form only to a peer that supports feature level 7 (release
- * 0.7), and to a backup that asks for it. Pure: no I/O. */
+ * A node sends this form only to a peer that supports feature level 7, and to a
+ * backup that asks for it. Pure: no I/O. */
 #ifndef NODE_WIRE_COMPRESSED_H
 #define NODE_WIRE_COMPRESSED_H
 
@@ -30,8 +29,7 @@ struct compressed_body {
     uint32_t size, raw_size;
 };
 
-/* Whether to call compressed_make for a body of this size. The policy skips
- * bodies for a while after one that did not compress well. */
+/* Whether to call compressed_make for a body of this size. */
 bool compressed_is_due(struct lz4_policy *policy, size_t raw_size);
 /* Compress a body; the caller drops the reference to out->block. False: that
  * saves less than an eighth, or there is no memory. */
@@ -49,9 +47,9 @@ static inline bool compressed_is(struct bytes message)
     return message.size > 0 && message.data[0] == COMPRESSED_MAGIC;
 }
 
-/* Decode a compressed message into a block (a reference-counted buffer) with
- * exactly the plain message; the caller drops the reference. The sizes are
- * checked before memory is allocated. Errors: ERR_PROTOCOL, ERR_NOMEM. */
+/* Decode a compressed message into a block with exactly the plain one; the
+ * caller drops the reference. The sizes are checked before memory is allocated.
+ * Errors: ERR_PROTOCOL, ERR_NOMEM. */
 int compressed_expand(struct bytes message, void **out, struct err_info *info);
 
 #endif

@@ -3,10 +3,8 @@
  *
  * The plan is a checksum of the cluster's name and its initial members. A seat
  * is the placeholder id of a member whose data directory is not known yet
- * (member_id.h). `levels` name the newest releases whose log entries a node
- * supports and allows. An id has the member's number (--id) and a tag of its
- * data directory; the instance id is a longer random id of that directory. A
- * node is empty if it belongs to no cluster yet. */
+ * (member_id.h). `levels` are the feature levels that a node supports and
+ * allows. */
 #include "node/wire/founding.h"
 
 #include <string.h>
@@ -74,7 +72,6 @@ struct founders founding_announce(const struct founding *f)
     return list;
 }
 
-/* A cluster exists, so this node must not found one. */
 static void exclude(struct founding *f)
 {
     f->met_cluster = true;
@@ -137,14 +134,11 @@ void founding_met(struct founding *f, const struct handshake_node *self,
     } else if (member_is_seat(to)) {
         exclude(f);
     } else if (admission_is_own_number(self, to)) {
-        /* The cluster has a member with this number, but another directory. */
         f->is_replacement = true;
         exclude(f);
     }
 }
 
-/* UNKNOWN: this node is not a member of the refusing cluster. INSTANCE: that
- * cluster has this member with another data directory. */
 void founding_refused(struct founding *f, enum handshake_reason reason)
 {
     if (f->state != FOUNDING_DECIDED &&

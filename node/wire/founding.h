@@ -5,11 +5,10 @@
  *
  * Founding takes two rounds of handshakes. In the first, each initial member
  * learns the ids of the others, which identify their data directories. In the
- * second, each member confirms that it is still empty (has no data) and has the
- * same list of ids. A node that has all confirmations founds the cluster, and
- * the others join when it connects to them. One round is not enough: a member
- * that was empty then may have founded a cluster since, with a disk that is now
- * lost.
+ * second, each member confirms that it is still empty and has the same list of
+ * ids. A node that has all confirmations founds the cluster, and the others
+ * join when it connects to them. One round is not enough: a member that was
+ * empty then may have founded a cluster since, with a disk that is now lost.
  *
  * An admitted node must be in a committed configuration, or among the founders.
  * A node that has met an existing cluster of its name never founds a cluster.
@@ -29,7 +28,6 @@ enum founding_state {
 
 struct founding_cluster {
     uint8_t id[RAFTLOG_CLUSTER_ID_SIZE];
-    /* When the cluster was restored from a backup; 0: never. */
     uint64_t restored_ms;
     /* Log index of a configuration in which this node is a member. */
     uint64_t configuration;
@@ -76,8 +74,7 @@ void founding_refused(struct founding *f, enum handshake_reason reason);
  * cluster. */
 struct founders founding_announce(const struct founding *f);
 /* The feature levels that another initial member has announced while it was
- * empty. They name the newest releases whose log entries it supports and
- * allows. */
+ * empty. */
 struct handshake_levels founding_levels(const struct founding *f, uint64_t id);
 /* The number (--id) of one initial member whose confirmation is missing; 0 if
  * all have confirmed. */

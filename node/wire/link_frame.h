@@ -1,5 +1,5 @@
 /* The frames of a link: one connection to a client port, over which a gateway
- * (a proxy) carries many clients. Integers are little-endian. No I/O.
+ * carries many clients. Integers are little-endian. Pure.
  *
  * A frame to the node ("up") is a request of RESP, so the limits of requests
  * apply. Its first argument is the head, and the frame's arguments follow:
@@ -15,8 +15,8 @@
  * LINK_DETAILED, and the node answers with LINK_OPTIONS.
  *
  * A gateway's session is its record in the cluster, with slots that store the
- * replies to its writes. A write's stamp names that session, its epoch (raised
- * at each failover), a sequence number and a slot (node/command/stamp.h). */
+ * replies to its writes. A write's stamp names that session, its epoch, a
+ * sequence number and a slot (node/command/stamp.h). */
 #ifndef NODE_WIRE_LINK_FRAME_H
 #define NODE_WIRE_LINK_FRAME_H
 
@@ -72,10 +72,10 @@ enum link_up_kind {
     LINK_READ,   /* the client has read this number of bytes */
     LINK_END,    /* the client sends no more, but reads its replies */
     LINK_CLOSE,  /* forget the client */
-    /* Open, renew or close the gateway's session. Slot: which of these, as in
-     * struct stamp_change. Client: the session. Number: the next sequence
-     * number. Small number: the epoch. Argument: one bit for each slot in use.
-     * Flags: LINK_RESUMES asks for the stored replies of these slots. */
+    /* Open, renew or close the gateway's session. Slot: the kind of
+     * stamp_change. Client: the session. Number: the next sequence number.
+     * Small number: the epoch. Argument: one bit for each slot in use. Flags:
+     * LINK_RESUMES asks for the stored replies of these slots. */
     LINK_SESSION,
     /* The client has closed its side. Unlike after LINK_END, the gateway still
      * repeats its requests after a failover. Number: an enum link_input. */
@@ -101,8 +101,7 @@ enum link_input {
 };
 
 enum link_up_flag {
-    /* The client sends no further write before the reply, so a write that
-     * changes nothing needs no stored reply. */
+    /* The client sends no further write before the reply; see STAMP_LAST. */
     LINK_LAST = 1,
     LINK_QUEUED = 2,  /* the command must not run outside a transaction */
     LINK_RESUMES = 4, /* in LINK_OPEN: send no messages before LINK_RESUME */
@@ -123,10 +122,8 @@ enum link_down_kind {
      * An empty reply to a write: it has not run, as its session has ended. */
     LINK_REPLY,
     LINK_MESSAGES,
-    /* The bytes to send in place of the client's oldest request, should the
-     * gateway have to repeat it. */
-    LINK_REWRITE,
-    LINK_CLOSED, /* the client is closed. Flags: LINK_REPLIES_LOST */
+    LINK_REWRITE, /* if the client's oldest request is repeated, send this */
+    LINK_CLOSED,  /* the client is closed. Flags: LINK_REPLIES_LOST */
     /* A stored reply. Client: slot. Number: sequence number. Flags:
      * LINK_UNDECLARED. */
     LINK_STORED,
@@ -140,14 +137,14 @@ enum link_down_kind {
     LINK_OPTIONS,
     /* Detailed: a key outside KEYS that a script of the client has read. */
     LINK_TRACKED,
-    /* Detailed: precedes the status. Client: that of the ping. Number: the time
-     * of a read barrier plus that of a log write on this node, in microseconds;
-     * 0: the gateway should use the leader. */
+    /* Detailed: precedes the status. Client: that of the ping. Number: see
+     * node/link/delay.h, in microseconds; 0: the gateway should use the leader.
+     */
     LINK_DELAY
 };
 
-/* The leader has committed none of its entries for seconds. A gateway before
- * release 0.8 ignores it. */
+/* The leader commits nothing; see replica_is_stalled. A gateway before 0.8
+ * ignores it. */
 enum link_options_flag { LINK_STALLED = 1 };
 enum link_closed_flag { LINK_REPLIES_LOST = 1 };
 /* The reply may depend on keys that a script has not declared in KEYS. */
@@ -156,11 +153,9 @@ enum link_stored_flag { LINK_UNDECLARED = 1 };
 enum link_status_flag {
     LINK_READY = 1, /* the node has a leader and serves */
     LINK_LEADS = 2,
-    LINK_TRUSTED = 4,     /* a client has logged in, or none needs to */
-    LINK_NEEDS_LOGIN = 8, /* a new client must log in */
-    /* The feature level is below 4: a member may be unable to apply the log
-     * entries of release 0.4. */
-    LINK_OLD_LEVEL = 16,
+    LINK_TRUSTED = 4,        /* a client has logged in, or none needs to */
+    LINK_NEEDS_LOGIN = 8,    /* a new client must log in */
+    LINK_OLD_LEVEL = 16,     /* the feature level is below 4 */
     LINK_LEADER_SILENT = 32, /* the node's leader has stalled or is cut off */
     LINK_EXTENDED = 64,
     LINK_TAKES_BATCHES = 128 /* the feature level allows LINK_BATCH */

@@ -27,7 +27,6 @@ int last_members_decode(const void *data, size_t size, uint64_t *index,
 {
     struct byte_reader r;
     uint64_t found;
-    /* Verify the magic, version and checksum; r then reads the fields. */
     int rv = checksum_open(data, size, magic, VERSION, 0, &r);
 
     if (rv != 0) {

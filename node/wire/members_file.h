@@ -1,6 +1,5 @@
-/* The file data_dir/members: a copy of the last Raft configuration, for the
- * time when the log is damaged. The replica (this node's Raft instance) writes
- * it. Thread: any.
+/* The file data_dir/members: a copy of the last configuration, for the time
+ * when the log is damaged. The replica writes it. Thread: any.
  *
  * Layout (little-endian): "CKVmembr" | u32 version 1 | u64 index |
  * configuration as in the log | u64 XXH3-64 of everything before.

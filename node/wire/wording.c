@@ -1,7 +1,6 @@
 /* Rewrites a message for the users of concordkv-dropin, which starts a node or
- * gateway (a proxy for a cluster) from the arguments of redis-server. Each
- * --option becomes the Redis directive or the environment variable that sets
- * it. */
+ * gateway from the arguments of redis-server. Each --option becomes the Redis
+ * directive or the environment variable that sets it. */
 #include "node/wire/wording.h"
 
 #include <ctype.h>
@@ -11,8 +10,7 @@
 #include <string.h>
 
 /* The options that dropin/launch.c sets, so that their variables are ignored.
- * `text` replaces the option in a message. is_of_node: not in the messages of a
- * gateway. */
+ */
 static const struct {
     const char *option, *text;
     bool is_of_node;
@@ -85,6 +83,5 @@ const char *wording_for(const char *role, const char *text, char *out,
 
 const char *wording_adapt(const char *text, char *out, size_t out_size)
 {
-    /* concordkv-dropin sets this variable to the role: "node" or "gateway". */
     return wording_for(getenv(WORDING_VARIABLE), text, out, out_size);
 }

@@ -1,7 +1,7 @@
 /* Words a message for the users of concordkv-dropin, the launcher that takes
  * the arguments of redis-server. They cannot give options to the node or
- * gateway (a proxy for a cluster), so an option is replaced by the directive of
- * Redis that sets it, or else by its environment variable. Thread: any. */
+ * gateway, so an option is replaced by the directive of Redis that sets it, or
+ * else by its environment variable. Thread: any. */
 #ifndef NODE_WIRE_WORDING_H
 #define NODE_WIRE_WORDING_H
 

@@ -4,8 +4,7 @@
  * cluster (cli/backup/history.h); the history "top" is the backup directory
  * itself, as old releases wrote it. A chain is a base snapshot and its deltas,
  * and a state is the data set at the end of one of these files. An absent log
- * file is one that is not yet downloaded from the rclone remote. To "want" a
- * file is to choose it for the next download. */
+ * file is one that is not yet downloaded from the remote. */
 #include "cli/backup/load/catalog.h"
 
 #include <inttypes.h>
@@ -48,7 +47,6 @@ static int state_path(char out[FILE_PATH_MAX], const struct catalog_history *h,
                      h->chains[chain].manifest.files[file].name);
 }
 
-/* Return the cluster's time at the last write of state i; 0: unknown. */
 uint64_t catalog_clock(struct catalog *c, struct catalog_history *h, size_t i)
 {
     struct catalog_state *s = &h->states[i];
@@ -199,7 +197,6 @@ void catalog_want_log(struct catalog *c, const struct catalog_history *h,
             reached = number_max(reached, f->last);
         }
     }
-    /* The marks are the END-* files, which record how far the log went. */
     if (log_dir_mark_prefix(path, log, reached) == 0) {
         download_want_all(&c->source, path);
     }
@@ -230,8 +227,7 @@ int catalog_find_time(struct catalog *c, struct catalog_history *h, uint64_t ms,
     int rv;
     do {
         rv = log_time_find(&h->log, ms, &h->time, info);
-        /* The search can need each file that may have begun by the time ms. A
-         * pack is many log files joined into one. */
+        /* The search can need each file that may have begun by the moment. */
         for (size_t i = h->time.absent; rv == ERR_AGAIN && i < h->log.n_files;
              i++) {
             want_file(c, &h->log, i);
@@ -314,8 +310,6 @@ static void scan(struct catalog *c, struct catalog_history *h)
 void catalog_rescan(struct catalog *c, struct catalog_history *h)
 {
     char path[FILE_PATH_MAX];
-    /* c->part is the folder, such as log or chain-0001, that the user has named
-     * within the backup; it means that of the chosen history. */
     if (c->part[0] != '\0' && file_path(path, h->path, c->part) == 0) {
         memcpy(h->path, path, strlen(path) + 1);
         c->part[0] = '\0';
@@ -338,8 +332,6 @@ static int add_history(void *ctx, const char *name, const char *path)
     (void)snprintf(h->name, sizeof h->name, "%s", name);
     (void)snprintf(h->path, sizeof h->path, "%s", path);
     h->began_ms = history_began_ms(name);
-    /* "top" only repeats another history if its log/ is a symbolic link into
-     * that one, or was copied through such a link. */
     h->is_duplicate =
         strcmp(name, HISTORY_TOP) == 0 && layout_has_linked_log(path);
     scan(c, h);
@@ -355,7 +347,6 @@ int catalog_open(struct catalog *c, const char *source, struct err_info *info)
     const char *last = basename(memcpy(name, dir, sizeof name));
     const char *parent = dirname(memcpy(copy, dir, sizeof copy));
     if (rv == 0 && history_began_ms(last) != 0) {
-        /* Check that this release knows the format of the backup. */
         rv = layout_check(parent, info);
     } else if (history_has_part(last) &&
                (access(dir, F_OK) != 0 || layout_is_link(parent, last))) {

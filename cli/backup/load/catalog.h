@@ -5,11 +5,11 @@
  * itself, as old releases wrote it. A chain is a base snapshot and its deltas,
  * and a state is the data set at the end of one of these files.
  *
- * catalog_open reads only names, sizes, manifests and the END files, which
- * record how far the log goes, so it is quick also for a remote of rclone. The
- * catalog makes no choice; plan.h does. Later findings, such as damage, are
- * added to it. A pointer to a log file is valid until the next fetch. After any
- * call, source.failure can be set. All functions block. */
+ * catalog_open reads only names, sizes, manifests and the END files of the log,
+ * so it is quick also for a remote of rclone. The catalog makes no choice;
+ * plan.h does. Later findings, such as damage, are added to it. A pointer to a
+ * log file is valid until the next fetch. After any call, source.failure can be
+ * set. All functions block. */
 #ifndef CLI_BACKUP_LOAD_CATALOG_H
 #define CLI_BACKUP_LOAD_CATALOG_H
 
@@ -24,8 +24,7 @@ enum lineage {
     LINEAGE_SAME, /* also if the log does not contain the state's index */
     /* The log records no clock at that index, as at its very start. */
     LINEAGE_UNKNOWN,
-    /* the clocks differ, and no checksum of the data can decide */
-    LINEAGE_DOUBTFUL,
+    LINEAGE_DOUBTFUL, /* the clocks differ, and no state hash can decide */
     LINEAGE_OTHER
 };
 
@@ -46,7 +45,7 @@ struct catalog_state {
     size_t chain;  /* its place in `chains` */
     unsigned file; /* its place in the manifest */
     bool has_clock;
-    uint64_t clock_ms; /* the cluster's time at its last write */
+    uint64_t clock_ms; /* of its last write */
     bool is_damaged;
     bool is_missing; /* also damaged: a file is absent or has another size */
     enum lineage lineage;
@@ -55,10 +54,8 @@ struct catalog_state {
 struct catalog_history {
     char name[HISTORY_NAME_SIZE], path[FILE_PATH_MAX];
     uint64_t began_ms; /* by the backup's clock; 0 for "top" */
-    /* It is "top", and only a copy of another history, made through the
-     * symbolic links that lead there. */
-    bool is_duplicate;
-    bool is_chain; /* the source names a single chain */
+    bool is_duplicate; /* it is "top", and was copied through links */
+    bool is_chain;     /* the source names a single chain */
     uint8_t cluster_id[SNAPSHOT_CLUSTER_ID_SIZE]; /* zeroes: unknown */
     struct catalog_chain *chains;                 /* the newest first */
     size_t n_chains, chains_capacity;
@@ -80,8 +77,8 @@ struct catalog {
     /* The oldest first. A source without any is itself the history "top". */
     struct catalog_history *histories;
     size_t n_histories, capacity;
-    /* If the user has named a folder in the backup, such as DIR/log or
-     * DIR/chain-0001, its name. It means that folder of the chosen history. */
+    /* The source is DIR/<part>, which means that folder of the chosen history;
+     * see layout.h. */
     char part[HISTORY_NAME_SIZE];
 };
 
@@ -123,7 +120,7 @@ void catalog_want_range(struct catalog *c, const struct catalog_history *h,
                         uint64_t first, uint64_t last);
 /* Download the chosen files. Returns whether there were any. */
 bool catalog_fetch(struct catalog *c, struct catalog_history *h);
-/* Download only the trailer of log file i, which describes its entries. */
+/* Make the trailer of log file i readable, without its entries. */
 void catalog_fetch_trailer(struct catalog *c, const struct catalog_history *h,
                            size_t i);
 

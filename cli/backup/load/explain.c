@@ -6,8 +6,7 @@
  * itself, as old releases wrote it. A chain is a base snapshot and its deltas,
  * and a state is the data set at the end of one of these files. A state's
  * lineage says whether it comes from the same sequence of writes as the stored
- * log (lineage.h); such a sequence is a line. A clock is the cluster's time at
- * a write. */
+ * log (lineage.h). */
 #include "cli/backup/load/explain.h"
 
 #include <inttypes.h>
@@ -40,7 +39,6 @@ void explain_history(const struct catalog *c, const struct plan_request *r,
                   i == p->history ? "using" : "there is also",
                   c->histories[i].name);
     }
-    /* The rival is another history, which may have later writes. */
     if (p->rival != NULL) {
         explain_warn(c,
                      "%s may have writes that the chosen history lacks; "
@@ -72,7 +70,6 @@ static int explain_no_state(struct catalog *c, struct catalog_history *h,
                             const struct plan *p, uint64_t index,
                             struct err_info *info)
 {
-    /* Without `replays`, the plan loads a snapshot and applies no log. */
     if (!p->replays && index != UINT64_MAX) {
         return err_set(info, ERR_NOTFOUND,
                        "%.300s has no state at or before index %" PRIu64
@@ -142,8 +139,6 @@ int explain_verdict(struct catalog *c, const struct plan_request *r,
     }
 }
 
-/* Describe a backup that lacks entries, or ends before --at. Its state has all
- * writes until r->complete_ms. */
 int explain_short(struct catalog *c, struct catalog_history *h,
                   const struct state *s, const struct rebuild_replay *r,
                   struct err_info *info)
@@ -179,7 +174,6 @@ void explain_replay(struct catalog *c, struct catalog_history *h,
                     struct err_info *info)
 {
     char advice[80];
-    /* checked_index ends the last log file that was replayed completely. */
     (void)snprintf(advice, sizeof advice,
                    "; --at %" PRIu64 " uses the state before",
                    r->checked_index);
@@ -228,8 +222,6 @@ void explain_result(const struct catalog *c, const struct plan_request *r,
         explain_warn(c, "the state comes from other files than this one: %s",
                      h->damage.message);
     }
-    /* Disputed: the cluster's clock and the backup's put an entry on different
-     * sides of --at. */
     if (h->time.is_disputed || s->clock_ms > r->limit.clock_ms) {
         explain_warn(c, "the clock of the cluster differed from that of the "
                         "backup's machine, which --at has used");

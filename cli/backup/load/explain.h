@@ -1,6 +1,5 @@
 /* The messages about the plan of a restore (plan.h). They name the nearest
- * times that can be restored, so a function may read the time of a state's last
- * write.
+ * moments that can be restored, so a function may read the clock of a state.
  *
  * A history is a folder of a backup with the snapshots and the log of one
  * cluster (cli/backup/history.h). A state is one snapshot in it. */
@@ -13,8 +12,7 @@
 /* List the histories on stderr, if one was chosen or is missing. */
 void explain_history(const struct catalog *c, const struct plan_request *r,
                      const struct plan *p);
-/* Describe why the plan cannot be loaded (a verdict other than PLAN_LOAD), and
- * return its error code. */
+/* Describe a verdict other than PLAN_LOAD, and return its error code. */
 int explain_verdict(struct catalog *c, const struct plan_request *r,
                     const struct plan *p, struct err_info *info);
 /* The same for PLAN_SHORT: the backup lacks entries, or ends too early. */

@@ -2,10 +2,8 @@
  * lineage.h.
  *
  * A line of writes is one version of the Raft log: a cluster that restarts from
- * older disks uses the same indexes for other writes. The lineage of a state
- * says whether it is of the log's line. A clock is the time that the leader
- * wrote into an entry, and a state hash is a checksum of all data. A history is
- * a folder of a backup with the snapshots and the log of one cluster
+ * older disks uses the same indexes for other writes. A history is a folder of
+ * a backup with the snapshots and the log of one cluster
  * (cli/backup/history.h). */
 #include "cli/backup/load/lineage.h"
 
@@ -65,7 +63,6 @@ static enum lineage compare(struct catalog *c, struct catalog_history *h,
     const struct log_dir *log = &h->log;
     uint64_t index = h->states[state].index;
     struct log_position m;
-    /* If the backup is remote, download the files that are needed. */
     catalog_want_log(c, h, index, index + 1);
     (void)catalog_fetch(c, h);
     for (size_t i = 0; i < log->n_files; i++) {

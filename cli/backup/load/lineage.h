@@ -8,8 +8,8 @@
  *
  * The check compares the state with the log at the state's index:
  * 1. A different term means another line.
- * 2. If the log records a state hash (a checksum of all data) there, that hash
- *    decides. The log has a hash only at the end of a file.
+ * 2. If the log records a state hash there, that hash decides. The log has a
+ *    hash only at the end of a file.
  * 3. Otherwise the time that the leader last wrote into the log is compared
  *    with the time in the state. Two lines are unlikely to reach one index
  *    in the same millisecond, so equal times count as the same line.
@@ -22,9 +22,8 @@
 
 #include "cli/backup/load/catalog.h"
 
-/* Compare state i of h, the folder with the backup of one cluster, with the
- * log. This may load other states, one at a time, and marks any damaged state
- * in the catalog, the list of the backup's files. Files that cannot be read are
+/* Compare state i with the log. This may load other states, one at a time, and
+ * marks any damaged state in the catalog. Files that cannot be read are
  * ignored. */
 enum lineage lineage_of(struct catalog *c, struct catalog_history *h, size_t i);
 

@@ -4,9 +4,7 @@
  * cluster (cli/backup/history.h). A state is the data set at one log index,
  * loaded from a snapshot and advanced by replaying the log. A snapshot's
  * lineage says whether it comes from the same sequence of writes as the log
- * (lineage.h). The catalog lists the backup's histories and files; its `source`
- * downloads those that are wanted from an rclone remote. A moment is the index
- * or time to restore. */
+ * (lineage.h). */
 #include "cli/backup/load/load.h"
 
 #include <inttypes.h>
@@ -22,8 +20,8 @@
 
 /* ---- --at ---- */
 
-/* Parse INDEX/N, the first N pipelined requests of an entry, such as 1204/3. It
- * has a slash because 1204.0 is a number and 12:04 is a time. */
+/* Parse INDEX/N, the first N requests of an entry, such as 1204/3. It has a
+ * slash because 1204.0 is a number and 12:04 is a time. */
 static bool parse_position(const char *text, struct state_limit *out)
 {
     const char *slash = strchr(text, '/');
@@ -62,8 +60,7 @@ static int parse_limit(const char *text, struct state_limit *out,
 
 /* ---- plans ---- */
 
-/* Read the time of a snapshot's last write, if the planner needs it. Returns
- * whether to plan again. */
+/* Read a clock that the planner needs. Returns whether to plan again. */
 static bool learn_clock(struct catalog *c, struct plan_need *need)
 {
     if (need->fact != NEED_CLOCK) {
@@ -96,8 +93,6 @@ struct log_position load_last_position(struct catalog *c,
     return m;
 }
 
-/* Return the oldest snapshot and log index that the moments since since_ms
- * need. */
 struct plan_window load_window(struct catalog *c,
                                const struct catalog_history *h,
                                uint64_t since_ms)
@@ -141,7 +136,6 @@ static int select_history(struct load *l, struct err_info *info)
     if (l->locks) {
         rv = state_lock(l->history->path, &l->lock, info);
     }
-    /* c->part is set if the user has named one folder within the history. */
     if (rv == 0 && (l->lock != NULL || c->part[0] != '\0')) {
         catalog_rescan(c, l->history);
     }
@@ -190,7 +184,6 @@ static int load_start(struct load *l, struct state *out, struct err_info *info)
         if (learn_clock(c, &need)) {
             continue;
         }
-        /* The planner needs the log index for the time of --at. */
         if (need.fact == NEED_TIME) {
             rv = catalog_find_time(c, h, l->request.limit.clock_ms, info);
             continue;
@@ -228,10 +221,8 @@ static int load_entries(struct load *l, struct state *s, struct err_info *info)
     if (!r.is_at_limit && limit.index < log_dir_start(&h->log)) {
         catalog_read_start(c, h);
     }
-    /* PLAN_SHORT: the backup lacks entries, or ends before --at. */
     enum plan_outcome outcome =
         plan_judge(h, limit, s->index, r.complete_ms, r.is_at_limit);
-    /* A batch is one entry with several pipelined requests. */
     s->precedes_batch = rebuild_precedes_batch(&h->log, limit.index);
     l->is_exact = outcome == PLAN_EXACT;
     return outcome == PLAN_SHORT ? explain_short(c, h, s, &r, info) : 0;
@@ -248,7 +239,6 @@ static int load_history(struct load *l, struct state *s, struct err_info *info)
     return rv;
 }
 
-/* Refuse a state that was saved in the middle of `restore --online`. */
 static int check_complete(const struct state *s, struct err_info *info)
 {
     return store_source(s->store) != STORE_SOURCE_RESTORING
@@ -288,9 +278,8 @@ static bool has_better_history(struct load *l)
            load_choose(&l->catalog, &l->request).history != l->plan.history;
 }
 
-/* Stop preferring the cluster that the command is connected to if its history
- * has never had a key. One that was flushed has a write after its first
- * state. */
+/* Stop preferring the connected cluster if its history has never had a key. One
+ * that was flushed has a write after its first state. */
 static bool drop_empty_cluster(struct load *l, const struct state *s)
 {
     struct catalog *c = &l->catalog;
@@ -333,9 +322,7 @@ static int load_backup(struct load *l, const char *source, struct state *s,
     }
     if (rv == 0) {
         explain_result(&l->catalog, &l->request, &l->plan, s);
-        /* Keep the downloaded files, because s->chain names a folder of
-         * them. */
-        l->catalog.source.is_kept = true;
+        l->catalog.source.is_kept = true; /* s->chain names a path in it */
     }
     if (l->catalog.source.failure.code == 0) {
         explain_lineage(&l->catalog, l->history);
@@ -366,7 +353,6 @@ static void warn(const char *dir, const struct options *o, const struct load *l,
                   "state before it",
                   dir, limit.clock_ms != UINT64_MAX ? "time" : "index");
     }
-    /* The node has set damaged files aside, and may lack their writes. */
     if (s->is_under_repair) {
         verb_fail(0, STATE_UNDER_REPAIR, dir);
     }

@@ -4,8 +4,7 @@
  *
  * A history is a folder of a backup with the snapshots and the log of one
  * cluster (cli/backup/history.h). A state is the data set at one log index
- * (state.h), and a moment is the index or time to restore. The catalog lists a
- * backup's histories and files, also at an rclone remote. */
+ * (state.h). */
 #ifndef CLI_BACKUP_LOAD_LOAD_H
 #define CLI_BACKUP_LOAD_LOAD_H
 
@@ -48,21 +47,17 @@ void load_prefer(struct load *l, const char *cluster_id);
  * catalog_open, explain_verdict and state_lock. */
 int load_open(struct load *l, const char *source, struct err_info *info);
 /* Load the planned moment of that history. Errors: those of explain.h,
- * rebuild.h and download.h; ERR_BUSY the state was saved in the middle of
- * `restore --online`. */
+ * rebuild.h and download.h; ERR_BUSY the state is incomplete. */
 int load_state(struct load *l, struct state *out, struct err_info *info);
 void load_close(struct load *l);
 /* Replace an error by that of a failed download, if any, and name the remote
  * in it. Returns the resulting code. */
 int load_check(const struct catalog *c, int rv, struct err_info *info);
 
-/* These three run the planner, and read what it needs. Choose a history. */
+/* These run the function of plan.h, and read what it needs. */
 struct plan load_choose(struct catalog *c, const struct plan_request *r);
-/* Return where a history ends. */
 struct log_position load_last_position(struct catalog *c,
                                        const struct catalog_history *h);
-/* Return the oldest snapshot and log index that the moments since since_ms
- * need. */
 struct plan_window load_window(struct catalog *c,
                                const struct catalog_history *h,
                                uint64_t since_ms);

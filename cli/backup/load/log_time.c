@@ -4,8 +4,7 @@
  * one log file. The file's since_ms and until_ms bound the time in which its
  * entries were committed, by the clock of the backup's machine. The marks are
  * the END-* files, which record how far the log went at some time
- * (cli/backup/log_dir.h). At such a position, the log has all writes until
- * complete_ms. */
+ * (cli/backup/log_dir.h). */
 #include "cli/backup/load/log_time.h"
 
 #include <inttypes.h>
@@ -24,9 +23,7 @@ static bool is_over(const struct log_dir_file *f, uint64_t ms)
     return f->until_ms != 0 && f->until_ms + TOLERANCE_MS <= ms;
 }
 
-/* Find the last index at or before the time ms (`before`), and the first after
- * it (`after`). The result is disputed if the cluster's time in that entry
- * contradicts the file's. Returns false if the two clocks leave it unknown. */
+/* Returns false if the moment has no known place among the entries of f. */
 static bool search(struct log_reader *r, const struct log_dir_file *f,
                    uint64_t ms, struct log_time *out)
 {
@@ -75,7 +72,7 @@ int log_time_find(const struct log_dir *log, uint64_t ms, struct log_time *out,
             f.since_ms = previous_ms;
             previous_ms = r.meta.end.complete_ms;
             /* Only a round that has copied all entries of its node records a
-             * hash of the data. */
+             * hash. */
             f.until_ms =
                 log_position_has_hash(&r.meta.end) ? previous_ms + ROUND_MS : 0;
         }

@@ -1,10 +1,9 @@
-/* Finds the index of a moment, a time to restore, in the log of a backup, from
- * two clocks.
+/* Finds the place of a moment in the log of a backup, from two clocks.
  *
  * An entry has the time of the cluster. Its log file has an interval in which
  * the entry was committed, by the clock of the backup's machine. The entry's
  * time counts if it is within 1 s of that interval. Otherwise only the interval
- * counts, and a moment inside it has no known index. */
+ * counts, and a moment inside it has no known place. */
 #ifndef CLI_BACKUP_LOAD_LOG_TIME_H
 #define CLI_BACKUP_LOAD_LOG_TIME_H
 
@@ -21,7 +20,7 @@ struct log_time {
 };
 
 /* Blocks. Skips unreadable files, which a replay reports. Errors: ERR_NOTFOUND
- * the clocks do not determine the index; ERR_AGAIN a file is not yet downloaded
+ * the clocks do not determine the place; ERR_AGAIN a file is not yet downloaded
  * from the remote. */
 int log_time_find(const struct log_dir *log, uint64_t ms, struct log_time *out,
                   struct err_info *info);

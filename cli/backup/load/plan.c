@@ -5,12 +5,7 @@
  * itself, as old releases wrote it. A chain is a base snapshot and its deltas,
  * and a state is the data set at the end of one of these files. A line of
  * writes is one version of the Raft log: a cluster that restarts from older
- * disks uses the same indexes for other writes. The lineage of a state says
- * whether it is of the log's line (cli/backup/load/lineage.h).
- *
- * The limit is the index or time of --at. A clock is the cluster's time at a
- * write. By the backup's own time, a log file's entries were committed between
- * since_ms and until_ms, and a position has all writes until complete_ms. */
+ * disks uses the same indexes for other writes (cli/backup/load/lineage.h). */
 #include "cli/backup/load/plan.h"
 
 #include <limits.h>
@@ -26,8 +21,6 @@ static const size_t none = SIZE_MAX;
 
 /* ---- facts ---- */
 
-/* Ask the caller to read a fact that the catalog of the backup lacks, and to
- * plan again. */
 static void ask(struct plan_need *need, struct plan_need fact)
 {
     if (need->fact == NEED_NOTHING) {
@@ -50,8 +43,7 @@ static bool is_usable(const struct catalog_state *s)
 }
 
 /* Count the states up to the last one whose clock is at most ms. Each unread
- * clock costs a request to an rclone remote, so those are searched by
- * halving. */
+ * clock costs a request to a remote, so those are searched by halving. */
 static size_t count_states_by(const struct catalog_history *h, uint64_t ms,
                               struct plan_need *need)
 {
@@ -89,8 +81,7 @@ static size_t state_by(const struct catalog_history *h,
 }
 
 /* Return the last state of the newest chain, or with skips_missing of the
- * newest that has one. A state is missing if one of its files is absent or has
- * another size. An older chain can have a higher index. */
+ * newest that has one. An older chain can have a higher index. */
 static size_t last_backup(const struct catalog_history *h, bool skips_missing)
 {
     size_t found = none;
@@ -139,7 +130,6 @@ struct log_position plan_last_position(const struct catalog_history *h,
     return !log_dir_is_empty(&h->log) && end.clock_ms >= m.clock_ms ? end : m;
 }
 
-/* Return how far the log continues a state without a gap. */
 struct plan_period plan_period(const struct catalog_history *h, size_t state)
 {
     struct plan_period p = {.last_index = h->states[state].index};
@@ -225,7 +215,6 @@ bool plan_is_same_cluster(const struct catalog_history *a,
             memcmp(a->cluster_id, b->cluster_id, sizeof a->cluster_id) == 0);
 }
 
-/* Whether h is of the cluster that the command is connected to. */
 bool plan_is_connected(const struct plan_request *r,
                        const struct catalog_history *h)
 {
@@ -255,7 +244,6 @@ static bool is_candidate(const struct comparison *c,
         newest = all[i].began_ms <= at_ms ? &all[i] : newest;
     }
     if (h->began_ms == 0 && h != newest) {
-        /* A duplicate is a "top" that only repeats another history. */
         return !h->is_duplicate && last_write(c, h).clock_ms > newest->began_ms;
     }
     /* A backup that never completed matters only while it may be the latest. */
@@ -323,8 +311,6 @@ static bool replaces(const struct comparison *c,
     if (reach_a != reach_b) {
         return reach_a > reach_b;
     }
-    /* `later` has replaced `earlier` after the backup directory was rolled
-     * back. */
     if (history_succeeds(later->name, earlier->name)) {
         return true;
     }
@@ -489,7 +475,6 @@ void plan_history(const struct catalog *catalog, const struct plan_request *r,
         p->rival = &all[newest];
         return;
     }
-    /* The rival is another history that may have later writes. */
     for (size_t i = 0; i < n && r->limit.clock_ms == UINT64_MAX; i++) {
         p->rival =
             may_have_later_writes(&c, &all[i], best) ? &all[i] : p->rival;
@@ -569,9 +554,7 @@ static enum plan_verdict choose_state(const struct catalog_history *h,
 }
 
 /* Whether state i is at or before the time ms. The clock of a state counts only
- * between h->time.before and h->time.after, the log indexes around that time,
- * and only if the clocks of cluster and backup agree there (not
- * is_disputed). */
+ * where the log has no evidence. */
 static bool is_by(const struct catalog_history *h, size_t i, uint64_t ms,
                   struct plan_need *need)
 {
@@ -624,8 +607,7 @@ void plan_state(const struct catalog_history *h, const struct plan_request *r,
     } else {
         p->verdict = p->replays ? choose_start(h, limit, p, need)
                                 : choose_state(h, limit.index, p);
-        /* Also read the entry after the limit: it shows that the time has
-         * passed, or can hold pipelined requests. */
+        /* The entry after the limit ends a time, and can be a pipeline. */
         p->last_index = has_time                    ? h->time.after
                         : limit.index == UINT64_MAX ? UINT64_MAX
                                                     : limit.index + 1;
@@ -654,9 +636,6 @@ static bool lacks_next_state(const struct catalog_history *h, uint64_t index)
     return false;
 }
 
-/* Judge a replay that has reached an index. PLAN_SHORT: the backup lacks
- * entries; PLAN_EARLIER: no log has the limit, so the state before it will do.
- * With log_has_start, the log has never had earlier entries. */
 enum plan_outcome plan_judge(const struct catalog_history *h,
                              struct state_limit limit, uint64_t reached,
                              uint64_t complete_ms, bool is_at_limit)
@@ -684,8 +663,6 @@ enum plan_outcome plan_judge(const struct catalog_history *h,
 
 /* ---- the files of recent moments ---- */
 
-/* Return the oldest chain and index that a restore to any time since since_ms
- * needs. */
 struct plan_window plan_window(const struct catalog_history *h,
                                uint64_t since_ms, struct plan_need *need)
 {

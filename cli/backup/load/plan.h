@@ -1,21 +1,17 @@
-/* Decides what a restore loads. These are pure functions of a catalog, the list
- * of a backup's files.
+/* Decides what a restore loads. These are pure functions of a catalog.
  *
  * A history is a folder with the log and the snapshots (states) of one cluster,
  * in chains of a base and its deltas. The limit is the index or time of --at. A
- * line of writes is one version of the Raft log: a cluster that restarts from
- * older disks uses the same indexes for other writes (lineage.h). A moment is
- * an index or time to restore.
+ * line of writes is one version of the Raft log (lineage.h).
  *
  * 1. The cluster: that of the request, if it has a history. Otherwise the one
  *    that wrote last, or whose first backup began last. With a time, only what
  *    had been written by then counts.
  * 2. The history of that cluster that gets nearest to the limit. Among equals,
  *    and without a limit, it is the one with the last write. The time at which
- *    a folder began only breaks a tie, but a history that began after the
- *    backup directory was rolled back beats those that it replaced. In both
- *    steps, a time in the future proves nothing, unless all histories end
- *    there.
+ *    a folder began only breaks a tie, but a history that began after a
+ *    rollback beats those that it succeeds (history.h). In both steps, a
+ *    time in the future proves nothing, unless all histories end there.
  * 3. The state: the newest at or before the limit. With a log or a time, it
  *    must be undamaged and of the log's line of writes, because an older state
  *    and a longer replay give the same result. Otherwise no older state can
@@ -40,8 +36,6 @@ struct plan_request {
 };
 
 struct plan_need {
-    /* CLOCK: the time of the last write of `state`. TIME: the log index for the
-     * time of --at. LINEAGE: whether `state` is of the log's line of writes. */
     enum { NEED_NOTHING, NEED_CLOCK, NEED_TIME, NEED_LINEAGE } fact;
     const struct catalog_history *history;
     size_t state;
@@ -63,8 +57,7 @@ enum plan_verdict {
 
 struct plan {
     enum plan_verdict verdict;
-    /* An array index in the catalog, like `state` and `chain`. */
-    size_t history;
+    size_t history; /* a place in the catalog, like `state` and `chain` */
     /* Another history that may have later writes; NULL: none. */
     const struct catalog_history *rival;
     size_t state, chain;

@@ -2,9 +2,7 @@
  *
  * A history is a folder of a backup with the snapshots and the log of one
  * cluster (cli/backup/history.h). A chain is a base snapshot and its deltas,
- * and a state is the data set at the end of one of these files. The catalog
- * lists the backup's files; those at an rclone remote are absent until they are
- * wanted and fetched. */
+ * and a state is the data set at the end of one of these files. */
 #include "cli/backup/load/rebuild.h"
 
 #include <inttypes.h>
@@ -46,8 +44,6 @@ int rebuild_state(struct catalog *c, struct catalog_history *h, size_t i,
 
 /* ---- entries ---- */
 
-/* Report a log file of another cluster, or of another version of its Raft
- * log. */
 static int fail_history(const struct log_reader *file, const struct state *s,
                         struct err_info *info)
 {
@@ -79,7 +75,6 @@ static int replay_file(const struct catalog_history *h, struct log_reader *file,
             if (term != s->term) {
                 return fail_history(file, s, info);
             }
-            /* time.after is the first index after the time to restore. */
             if (r->limit.clock_ms != UINT64_MAX &&
                 file->index >= h->time.after) {
                 r->is_at_limit = true;
@@ -98,8 +93,6 @@ static int replay_file(const struct catalog_history *h, struct log_reader *file,
         !checksum128_equal(end->state_hash, store_hash(s->store))) {
         return fail_history(file, s, info);
     }
-    /* The file is completely replayed. The state has all writes until
-     * complete_ms. */
     r->checked_index = s->index;
     r->checked_clock_ms = s->clock_ms;
     r->complete_ms = end->complete_ms;
@@ -146,7 +139,6 @@ int rebuild_replay(struct catalog *c, struct catalog_history *h,
     return rv;
 }
 
-/* A batch is one entry with several pipelined requests. */
 bool rebuild_precedes_batch(const struct log_dir *log, uint64_t index)
 {
     bool is_batch = false;

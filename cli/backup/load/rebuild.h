@@ -1,10 +1,9 @@
 /* Rebuilds data in memory from a state (a snapshot in a backup) and from the
- * stored log. rebuild_state and rebuild_replay first download the files that
- * they need. All functions block.
+ * stored log. Both functions first fetch the files that they need, and
+ * block.
  *
  * A history is a folder of a backup with the snapshots and the log of one
- * cluster (cli/backup/history.h). The catalog lists the backup's histories and
- * files. */
+ * cluster (cli/backup/history.h). */
 #ifndef CLI_BACKUP_LOAD_REBUILD_H
 #define CLI_BACKUP_LOAD_REBUILD_H
 
@@ -17,9 +16,7 @@ int rebuild_state(struct catalog *c, struct catalog_history *h, size_t i,
                   struct state *out, struct err_info *info);
 
 struct rebuild_replay {
-    /* The index or time at which to stop. For a time, h->time must hold its log
-     * index. */
-    struct state_limit limit;
+    struct state_limit limit; /* a time means the place in h->time */
     /* The results of rebuild_replay; it also sets them after an error. */
     bool is_at_limit;
     /* The state has all writes up to this time; 0: unknown. */
@@ -30,9 +27,9 @@ struct rebuild_replay {
 };
 
 /* Apply entries until the limit, a gap or the end, and compare each recorded
- * hash of the data. After an error *s can only be closed. Errors: ERR_CLUSTER a
- * file is of another cluster, or of another version of its log (lineage.h);
- * those of log_file.h and replay.h. */
+ * hash. After an error *s can only be closed. Errors: ERR_CLUSTER a file is of
+ * another cluster, or of another version of its log (lineage.h); those of
+ * log_file.h and replay.h. */
 int rebuild_replay(struct catalog *c, struct catalog_history *h,
                    struct state *s, struct rebuild_replay *r,
                    struct err_info *info);

@@ -52,8 +52,6 @@ static bool is_named(const char *path, const char *pattern)
 static int take_file(void *ctx, const char *path, uint64_t size)
 {
     struct download *d = ctx;
-    /* Take only the files of a backup. END* record how far its log goes; LINKED
-     * and format-* record its symbolic links and format number. */
     if (strstr(path, "../") != NULL ||
         !(is_named(path, "*.lz4") || is_named(path, "MANIFEST*") ||
           is_named(path, "format-*") || is_named(path, "END*") ||
@@ -198,7 +196,6 @@ void download_want_all(struct download *d, const char *prefix)
     }
 }
 
-/* Whether the next download must fetch the file. */
 static bool is_due(const struct download_file *f)
 {
     return f->is_wanted && !f->is_here;

@@ -37,9 +37,9 @@ struct download {
     struct err_info failure;
 };
 
-/* Also fetches the newest manifest of each chain (a base snapshot and its
- * deltas), and the newest END-* file, which records how far a log goes. Returns
- * failure.code. The caller calls download_close in any case. */
+/* Also fetches the newest manifest of each snapshot chain, and the newest END-*
+ * file (log_dir.h) of each log. Returns failure.code. The caller calls
+ * download_close in any case. */
 int download_open(struct download *d, const char *name);
 void download_close(struct download *d);
 

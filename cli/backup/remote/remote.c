@@ -57,8 +57,6 @@ static bool has_own_config(char path[FILE_PATH_MAX])
            has_file(path, "HOME", ".rclone.conf");
 }
 
-/* Whether RCLONE_CONFIG is only the default that the backup service sets, and
- * either its file is missing or rclone's own file is preferred. */
 static bool ignores_variable(bool prefers_own)
 {
     const char *config = getenv("RCLONE_CONFIG");
@@ -76,9 +74,8 @@ void remote_choose_config(bool prefers_own)
         return;
     }
     (void)unsetenv("RCLONE_CONFIG");
-    /* The systemd services hide the home of their user, and rclone fails if it
-     * may not search there. It needs no file for a remote that variables
-     * define. */
+    /* The services hide the home of their user, and rclone fails if it may not
+     * search there. It needs no file for a remote that variables define. */
     if (home != NULL && access(home, X_OK) != 0 && errno == EACCES) {
         (void)setenv("HOME", "/nonexistent", 1);
     }
@@ -158,9 +155,8 @@ static int become_rclone(const char *remote, const char *const *args,
         (void)unsetenv("RCLONE_PROGRESS"); /* it would be part of the output */
     }
     if (remote[0] == '/') {
-        /* A mounted disk must stay writable for the backup's service. So run as
-         * the disk's owner (owner_become). A disk needs no configuration, and
-         * rclone fails if it cannot read that file. */
+        /* A mounted disk must stay writable for the backup's service. It needs
+         * no configuration, and rclone fails if it cannot read that file. */
         owner_become(remote);
         config = "/dev/null";
     }
@@ -173,7 +169,6 @@ static int become_rclone(const char *remote, const char *const *args,
         (void)setenv("RCLONE_S3_NO_CHECK_BUCKET", "true", 0);
     }
     (void)umask(umask(0) | S_IWGRP | S_IRWXO); /* as private as the backup */
-    /* Stop creating files as the backup's owner, and die with the parent. */
     owner_leave(SIGKILL);
     (void)dup2(output, STDOUT_FILENO);
     /* With its defaults, rclone tries a dead server for many minutes. */
@@ -311,8 +306,7 @@ static int list_folder(const char *remote, const char *folder,
 {
     FILE *lines = NULL;
     int rv = ERR_AGAIN;
-    /* --trim-copy, which deletes expired files, can delete a folder during the
-     * listing. */
+    /* --trim-copy can delete a folder during the listing. */
     for (int i = 0; i < LISTINGS_MAX && rv == ERR_AGAIN; i++) {
         rv = capture(remote,
                      RCLONE("lsf", "-R", "--files-only", "--format=sp",
@@ -473,8 +467,6 @@ bool remote_has_others(const struct remote *r, char last[HISTORY_NAME_SIZE])
     }
     while (fgets(line, sizeof line, lines) != NULL) {
         line[strcspn(line, "/\n")] = '\0';
-        /* A part, such as log/, at the top level belongs to the history
-         * "top". */
         has_others |= history_began_ms(line) != 0
                           ? strcmp(line, r->history) != 0
                           : history_has_part(line) && r->history[0] != '\0';

@@ -41,8 +41,8 @@ int remote_read(const char *source, const char *path, uint64_t offset,
  * rclone would find a file in one of its own places. */
 void remote_choose_config(bool prefers_own);
 
-/* The copy of one history. The strings are retained. The functions below return
- * false after a failure. */
+/* The copy of one history. The texts are retained. The
+ * functions below return false after a failure. */
 struct remote {
     const char *name;
     const char *history; /* its folder; "" for the history "top" */
@@ -67,12 +67,11 @@ bool remote_put(struct remote *r, const char *history, const char *list);
 /* Copy the file `name` of the local history, also if the remote has it. */
 bool remote_replace(struct remote *r, const char *history, const char *name);
 /* Whether the remote is known to have another history. Sets `last` to the name
- * of the last one that has replaced r->history there after the backup directory
- * was rolled back, or else to r->history. */
+ * of the last one that has replaced r->history there after a rollback, or else
+ * to r->history. */
 bool remote_has_others(const struct remote *r, char last[HISTORY_NAME_SIZE]);
-/* Call `take`, with size 0, for the END files, which record how far the
- * history's log goes, and for the files in the log's first few hourly folders
- * from the time since_ms on. */
+/* Call `take`, with size 0, for the END files of the history's log (log_dir.h),
+ * and for the files in its first few folders from the time since_ms on. */
 bool remote_list_recent(const struct remote *r, uint64_t since_ms,
                         remote_file_cb *take, void *ctx);
 bool remote_delete(const struct remote *r, const char *list);

@@ -2,8 +2,7 @@
  *
  * The state is the data set that was loaded from the backup. The connection is
  * kept in a struct move, which is shared with the migration from Redis
- * (cli/move/move.h); its `transfer` holds the client, the progress and the last
- * error. */
+ * (cli/move/move.h). */
 #include "cli/backup/restore/online.h"
 
 #include <inttypes.h>
@@ -64,8 +63,6 @@ int online_restore(const struct invocation *in)
     if (code != EXIT_CODE_OK) {
         return verb_fail_call(in, code, &t->info);
     }
-    /* Load the index or time of --at, preferably from a backup of this
-     * cluster. */
     code = load_moment_for(t->client.info.cluster_id, in->args[0], &in->options,
                            &o.limit, &o.state);
     if (code == EXIT_CODE_OK) {
@@ -89,7 +86,6 @@ int online_restore(const struct invocation *in)
         }
     }
     client_close(&t->client);
-    /* The spool buffers the commands that build a large collection. */
     command_spool_close(&o.spool);
     state_close(&o.state);
     return verb_finish(code);

@@ -1,6 +1,6 @@
-/* restore --online: writes the data of a backup, at the index or time of --at,
- * into a running cluster, through its client port. online_all.c fills an empty
- * cluster, and online_match.c brings keys back into one that is in use.
+/* restore --online: writes a moment of a backup into a running cluster, through
+ * its client port. online_all.c fills an empty cluster, and online_match.c
+ * brings keys back into one that is in use.
  *
  * One thread. Functions return an exit code, and put the cause of a failure
  * into move.transfer.info. Items are borrowed from `state`, the data set that
@@ -13,14 +13,13 @@
 #include "cli/move/move.h"
 
 struct online {
-    /* The connection, and the calls of IMPORT, the command that fills a cluster
-     * from outside. Shared with the migration from Redis; its Redis side
-     * (`origin`) is unused. */
+    /* The connection and the IMPORT calls, shared with the migration from
+     * Redis; its Redis side (`origin`) is unused. */
     struct move move;
     struct state state;
-    struct state_limit limit;   /* of --at */
-    struct command_spool spool; /* buffers the commands of a large key */
-    unsigned db;                /* of the present key */
+    struct state_limit limit; /* of --at */
+    struct command_spool spool;
+    unsigned db; /* of the present key */
     uint64_t n_missing, n_existing, n_expired;
     char advice[ERR_MESSAGE_MAX / 2];
 };
@@ -28,12 +27,11 @@ struct online {
 /* Run the restore, and print its result or failure. */
 int online_restore(const struct invocation *in);
 
-/* Print source, target, index, time and the selection of keys on stderr. If
- * --match would mix two clusters, warn, and on a terminal ask the user. */
+/* Print source, target, moment and the selection of keys on stderr. If --match
+ * would mix two clusters, warn, and on a terminal ask the user. */
 int online_preview(struct online *o);
 /* Return advice for a state that lacks the wanted keys; it is borrowed from o.
- * It names the index before the last FLUSHALL or FLUSHDB, if the local log has
- * one. */
+ * It names the index before the last flush, if the local log has one. */
 const char *online_advise_at(struct online *o);
 
 /* Check that the cluster can take a complete restore. */
@@ -46,8 +44,7 @@ int online_match(struct online *o);
  */
 bool online_put_key(struct online *o, const struct store_item *item,
                     struct buffer *out);
-/* Put the commands that build a collection (any value but a string) into
- * o->spool. */
+/* Put the commands that build a collection into o->spool. */
 int online_spool_collection(struct online *o, const struct store_item *item);
 /* Append the start of a command that has argc words. */
 void online_put(struct buffer *out, unsigned argc, const char *name,

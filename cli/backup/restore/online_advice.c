@@ -36,7 +36,6 @@ static void search_file(const struct online *o, struct search *s,
            r.index <= o->state.index) {
         struct inspect_row row = {.entry = &e, .index = r.index};
         s->n_bytes += e.size;
-        /* Each row is a request of the entry that passes the filter. */
         while (inspect_entry_next(&s->inspect, &row)) {
             s->index = r.index;
             s->clock_ms = inspect_entry_clock(&e, 0);

@@ -1,7 +1,6 @@
-/* Fills an empty cluster; see online.h. IMPORT is the command that fills a
- * cluster from outside. The cluster is closed to clients from IMPORT RESTORE to
- * IMPORT OPEN (node/command/source.h). It stays closed after a failure, because
- * the first write of a client would prevent another try.
+/* Fills an empty cluster; see online.h. The cluster is closed to clients from
+ * IMPORT RESTORE to IMPORT OPEN (node/command/source.h). It stays closed after
+ * a failure, because the first write of a client would prevent another try.
  *
  * A move is a migration from a running Redis, whose code this restore shares
  * (cli/move/move.h). A run is the random number that identifies this program in
@@ -36,8 +35,6 @@ int online_all_check(struct online *o)
     const struct move_state *s = &o->move.state;
     int code = move_read(&o->move);
 
-    /* The phase is RESTORING after an interrupted restore, and else at least
-     * COPYING during a move. */
     if (code != EXIT_CODE_OK || s->phase == STORE_SOURCE_RESTORING) {
         return code;
     }
@@ -73,9 +70,8 @@ static int check_state(struct online *o)
 {
     const struct options *options = &o->move.in->options;
     uint64_t memory_max = ask_number(o, "maxmemory");
-    /* The feature level is the newest release that all members run; 6 is 0.6.
-     * Without --dry-run, a node of 0.6 checks that level itself, which may
-     * still rise. */
+    /* In a real run, a node of 0.6 checks the feature level, which may still
+     * rise. */
     uint64_t level = ask_number(
         o, options->dry_run ? "feature_level" : "feature_level_supported");
     struct store_size size;
@@ -112,8 +108,8 @@ static int check_state(struct online *o)
     return EXIT_CODE_OK;
 }
 
-/* End the group of commands that batch_begin has begun, and send the batch, one
- * transaction, if it is full. Its position matters only in a move. */
+/* End the group of commands that batch_begin has begun, and send the batch if
+ * it is full. */
 static int end_part(struct online *o, struct batch *b, size_t n_commands)
 {
     const struct position at = {"", 0, o->db};
@@ -136,7 +132,6 @@ static int add_key(struct online *o, struct batch *b,
     if (online_put_key(o, item, &b->text)) {
         return end_part(o, b, 1);
     }
-    /* The spool buffers the commands that build a large collection. */
     int code = online_spool_collection(o, item), n;
     while (code == EXIT_CODE_OK &&
            (n = command_spool_take(&o->spool, store_item_key(item), &b->text,
@@ -156,8 +151,6 @@ static int add_item(struct online *o, struct batch *b,
     if (o->db < STORE_DATABASES) {
         return add_key(o, b, item);
     }
-    /* Of the internal databases, IMPORT KEEP stores the scripts, and the
-     * tokens: the ids of writes, with the replies for their retries. */
     if (o->db != STORE_SCRIPTS &&
         !(o->db == STORE_TOKENS && source_is_token(key))) {
         return EXIT_CODE_OK;

@@ -1,6 +1,4 @@
-/* Turns a key of a backup into commands; see online.h. A collection is any
- * value but a string. o->move holds the options, the connection and the last
- * error. */
+/* Turns a key of a backup into commands; see online.h. */
 #include "cli/backup/restore/online.h"
 
 #include "cli/move/batch.h"
@@ -48,14 +46,12 @@ bool online_put_key(struct online *o, const struct store_item *item,
     }
     collection_open(&c, o->state.store, o->db, key, store_item_kind(item),
                     item);
-    /* Return false if the key is too large for one transaction. RESTORE also
-     * refuses the latest times that PEXPIREAT takes. */
+    /* RESTORE refuses the latest times that PEXPIREAT takes. */
     if (collection_bytes(&c) + c.count > COMMAND_SPOOL_PIECE_BYTES ||
         expire_ms > INT64_MAX / 2) {
         return false;
     }
-    /* Run DUMP locally, with all features of this release (LEVEL_MAX). At time
-     * 0 nothing has expired; the cluster decides that. */
+    /* At time 0 nothing has expired; the cluster decides that. */
     struct command_env env = command_env_for(o->state.store, LEVEL_MAX, 0);
     env.db = o->db;
     online_put(out, 5U + replaces, "RESTORE", key);
@@ -70,8 +66,6 @@ bool online_put_key(struct online *o, const struct store_item *item,
     return true;
 }
 
-/* Encode a collection in the RDB format, and decode that into the commands that
- * build it. The spool buffers these commands. */
 int online_spool_collection(struct online *o, const struct store_item *item)
 {
     struct buffer dump = {0};
@@ -89,7 +83,6 @@ int online_spool_collection(struct online *o, const struct store_item *item)
     int rv =
         dump.failed ? ERR_NOMEM : rdb_value_read(&value, byte_get_u8(&from));
     buffer_close(&dump);
-    /* `excess` names a size limit that the value exceeds. */
     if (rv != 0 || value.excess != NULL) {
         return move_fail(&o->move, EXIT_CODE_REFUSED,
                          "cannot encode a collection: %s",

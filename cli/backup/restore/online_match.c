@@ -2,8 +2,7 @@
  *
  * Each key appears by one command, which without --replace refuses to
  * overwrite. An EXISTS before it in the same transaction counts the key. A
- * large collection is first uploaded under a name that only this run uses.
- * o->move holds the options, the connection and the last error. */
+ * large collection is first uploaded under a name that only this run uses. */
 #include "cli/backup/restore/online.h"
 
 #include <inttypes.h>
@@ -66,8 +65,8 @@ static int flush(struct online *o, struct group *g)
     return code;
 }
 
-/* Send the commands that are buffered in o->spool, which build a collection
- * under the expiring key u->temporary. A piece is one transaction of them. */
+/* Send the commands in o->spool, which build a collection under the expiring
+ * key u->temporary. */
 static int upload(struct online *o, struct upload *u)
 {
     const size_t multi = strlen("*1\r\n$5\r\nMULTI\r\n"),
@@ -96,7 +95,6 @@ static int send_large(struct online *o, struct group *g,
                       const struct store_item *item)
 {
     bool replaces = o->move.in->options.replace;
-    /* Staged: the upload leaves the collection under its temporary key. */
     struct upload u = {&o->move.transfer, .is_staged = true};
     struct bytes key = store_item_key(item);
     int code = online_spool_collection(o, item);
@@ -156,8 +154,6 @@ static int send_database(struct online *o)
     for (uint64_t i = 0; code == EXIT_CODE_OK &&
                          (item = store_at(o->state.store, o->db, i)) != NULL;
          i++) {
-        /* A key ends at its expiry, or when its last field expires. n_steps
-         * counts the work of the pattern matching. */
         uint64_t end_ms = store_item_end_ms(item), n_steps = 0;
         bool matches = match_key(patterns, store_item_key(item), &n_steps);
         progress->done = ++progress->n_items;
@@ -186,7 +182,6 @@ int online_match(struct online *o)
 {
     const struct options *options = &o->move.in->options;
 
-    /* Give each write an id (the command ONCE), so that a retry is safe. */
     o->move.transfer.client.uses_once = !options->dry_run;
     for (o->db = 0; o->db < STORE_DATABASES; o->db++) {
         int code = !options->seen.has[OPTION_DB] || options->db == o->db

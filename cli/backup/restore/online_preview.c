@@ -3,8 +3,7 @@
  * the name, so ids are compared. They differ whenever the names do.
  *
  * A history is a folder of a backup with the snapshots and the log of one
- * cluster (cli/backup/history.h). o->move holds the options, the connection and
- * the last error. verb_fail(0, ...) only prints a line on stderr. */
+ * cluster (cli/backup/history.h). */
 #include "cli/backup/restore/online.h"
 
 #include <inttypes.h>
@@ -34,7 +33,6 @@ static void print_scope(const struct options *o)
                   o->matches.items[i], db,
                   o->replace ? "are replaced" : "stay");
     }
-    /* A ONCE token is the id of a write, with the reply for its retries. */
     verb_fail(0, "        --match restores no users, scripts or ONCE tokens");
 }
 

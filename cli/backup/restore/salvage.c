@@ -36,8 +36,7 @@ static int read_file(const char *dir, const char *name, void **data,
     return rv == 0 ? file_read_all(path, IDENTITY_SIZE_MAX, data, size) : rv;
 }
 
-/* Read the cluster and node ids from the file `identity`, or else from a hard
- * state (term and vote), which has them too. */
+/* Each hard state has the ids too. */
 static int find_ids(const char *dir, struct identity *id, struct err_info *info)
 {
     static const char *const names[] = {"hardstate.0", "hardstate.1"};
@@ -129,7 +128,6 @@ static int find_member(const char *dir, const struct identity *id,
     }
     out->member = *self;
     out->member.id = member_number(self->id);
-    /* The identity's history records how the node came into its cluster. */
     out->name_hash = id->history.name;
     out->n_others = n - 1;
     return 0;
@@ -141,11 +139,7 @@ static int check_files(const char *dir, const struct identity *id,
                        struct snapshot_manifest *chain, struct err_info *info)
 {
     struct cluster_member members[CLUSTER_MEMBERS_MAX];
-    /* The cover is the last index that the snapshots have. is_from_log: this
-     * log had those entries first, as on the only voter. */
     struct recover_cover cover = {0, false};
-    /* IDENTITY_NEW_LOG is set while the log is being replaced by an empty
-     * one. */
     struct raftlog_options options = {
         .node_id = id->node_id,
         .cover = &cover,
@@ -181,8 +175,7 @@ int salvage_check(const char *dir, struct err_info *info)
 
 /* ---- snapshots ---- */
 
-/* The intact snapshot files. One whose `to`, its last index, is 0 is not
- * used. */
+/* The intact snapshot files. One whose `to` is 0 is not used. */
 struct candidates {
     char dir[FILE_PATH_MAX];
     const uint8_t *cluster_id;

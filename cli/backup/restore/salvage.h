@@ -3,8 +3,7 @@
  *
  * The result is always a data set that once existed: the newest intact base
  * snapshot with its intact deltas, and the entries that follow it without a
- * gap. Neither the list of snapshots (the manifest) nor the hard state is
- * needed. */
+ * gap. Neither the manifest nor the hard state is needed. */
 #ifndef CLI_BACKUP_RESTORE_SALVAGE_H
 #define CLI_BACKUP_RESTORE_SALVAGE_H
 
@@ -15,8 +14,7 @@ struct salvage {
     struct state state;
     /* The last entry that any file shows; after state.index, it is lost. */
     struct replay_reach reach;
-    /* The node. Its id is that of --id, without the random tag that a Raft id
-     * has for the data directory. */
+    /* The node; its id is the plain node number. */
     struct cluster_member member;
     uint64_t name_hash; /* of the cluster's name; 0: unknown */
     unsigned n_others;  /* members, all of them learners */

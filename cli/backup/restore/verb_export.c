@@ -1,6 +1,6 @@
-/* `concordctl export`. An RDB file is written from a data set in memory: that
- * of a backup at the index or time of --at, or a new snapshot of the cluster.
- * Other formats are read key by key (cli/data/export.h).
+/* `concordctl export`. An RDB file is written from a data set in memory: one
+ * moment of a backup, or a new snapshot of the cluster. Other formats are read
+ * key by key (cli/data/export.h).
  *
  * A chain is a base snapshot and its deltas. A move is a migration from a
  * running Redis (cli/move/move.h). */
@@ -27,8 +27,6 @@ static int load_snapshot(struct source *source, const char *dir,
     struct snapshot_meta meta = {.to = 0};
     struct snapshot_range range;
     struct err_info *info = &t->info;
-    /* Let the node apply all acknowledged writes, take a snapshot, and list its
-     * files. */
     int rv = source_catch_up(source, info);
     rv = rv == 0 ? source_compact(source, info) : rv;
     rv = rv == 0 ? source_list(source, &chain, info) : rv;
@@ -46,7 +44,6 @@ static int load_snapshot(struct source *source, const char *dir,
     rv = rv == 0 ? snapshot_receiver_verify(r, info) : rv;
     snapshot_receiver_close(r);
     rv = rv == 0 ? restore_chain(dir, &chain, &s->store, &meta, info) : rv;
-    /* The snapshot is from the middle of `restore --online`. */
     if (rv == 0 && store_source(s->store) == STORE_SOURCE_RESTORING) {
         rv = err_set(info, ERR_BUSY, "the cluster " STATE_INCOMPLETE);
     }
@@ -56,8 +53,7 @@ static int load_snapshot(struct source *source, const char *dir,
     return rv;
 }
 
-/* Retry for --timeout after the first failure, which begins an outage. t holds
- * the client, the progress and the last error. Returns an exit code. */
+/* Retry for --timeout after the first failure. Returns an exit code. */
 static int load_cluster(struct transfer *t, struct state *s)
 {
     const char *dir = scratch_dir("/var/tmp", &t->info);
@@ -123,7 +119,6 @@ static void write_rdb(const struct invocation *in, struct export *ex)
     progress_init(&t->progress, stderr, "export", "records", clock_now_ms());
     t->progress.quiet = o->quiet;
     struct options wanted = *o;
-    /* An inherited database is from a URL or the shell, not from --db. */
     wanted.all_dbs |= !o->seen.has[OPTION_DB] || in->db_inherited;
     int version =
         t->code == 0 ? rdb_write(ex->out, s.store, s.clock_ms, &wanted, t) : 0;

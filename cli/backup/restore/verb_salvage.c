@@ -24,11 +24,9 @@
 
 enum { DIR_BYTES_MAX = FILE_PATH_MAX - 256 };
 
-/* The other files, such as `protection`, which records whether a password or
- * TLS was in use, also apply to the new node. REBUILD makes the next start
- * replace all data by the leader's. `rdb` names the RDB file that the node
- * wrote last; without it, the new node does not overwrite that file, which may
- * be the newer copy. */
+/* The other files, such as `protection` (node/daemon/protection.h), also apply
+ * to the new node. Without `rdb`, that node does not overwrite an RDB file,
+ * which may be the newer copy. */
 static const char *const node_files[] = {
     "identity", "hardstate.0", "hardstate.1", "log", "members",
     "peers",    "snapshots",   "REBUILD",     "rdb"};
@@ -138,7 +136,6 @@ static int run(struct job *j, const char *name, struct err_info *info)
 
 /* ---- the report ---- */
 
-/* The reach is the last log entry that any file shows, even a damaged one. */
 static void print_json(const struct job *j)
 {
     const struct state *s = &j->salvage.state;
@@ -198,7 +195,6 @@ int verb_salvage(const struct invocation *in)
                          "%.300s is not the data directory of a node", j.dir);
     }
     (void)file_path(j.folder, j.dir, IDENTITY_SALVAGE_FOLDER);
-    /* If this runs as root, give the new files to the directory's owner. */
     owner_adopt(j.dir);
     rv = identity_lock(j.dir, &lock, &info);
     if (rv == ERR_LOCKED) {

@@ -9,7 +9,7 @@
  * directory is gone, or if its first round or its login fails for --timeout.
  *
  * If all nodes have already deleted the next entry from their logs, the stored
- * log gets a gap and continues at their present state. A time after a gap can
+ * log gets a gap and continues at their present state. A moment after a gap can
  * be restored only from a snapshot that was taken at or after the gap. So the
  * loop takes an ordinary backup after each gap, and also at the first start and
  * each hour.
@@ -64,16 +64,13 @@ struct follow {
     const struct invocation *in;
     follow_backup_cb *back_up;
     char *history;
-    /* --copy-to has abandoned the history for a newer one, because the backup
-     * directory was rolled back. */
-    bool was_left;
+    bool was_left; /* --copy-to has begun a newer history */
     struct clock_skew
         clock_skew;         /* at the start of the last successful round */
     int64_t round_ended_ms; /* when that round has ended */
     /* The clock has jumped since the last run of --copy-to began. */
     bool has_jumped;
     int64_t every_ms;
-    /* Identifies this backup to the nodes, which keep entries for it. */
     uint64_t reader_id;
     struct log_copy copy;
     struct follow_nodes nodes;
@@ -82,8 +79,8 @@ struct follow {
     /* The error message that was printed last; empty after a successful
      * round. */
     char shown[ERR_MESSAGE_MAX];
-    /* The time since which all reachable nodes have released (deleted) the next
-     * entry of their logs; 0 while some node has it. */
+    /* The time since which no reachable node has the next entry in its log; 0
+     * while some node has it. */
     int64_t released_ms;
     /* Restoring the newest entries needs an ordinary backup at or after this
      * index. has_state is true if such a backup exists. */
@@ -109,7 +106,6 @@ struct follow {
 
 /* ---- rounds ---- */
 
-/* Let the stored log continue at `head`, the node's last applied entry. */
 static int begin_log(struct follow *f, const struct backup_log_head *head,
                      struct err_info *info)
 {
@@ -141,7 +137,6 @@ static void take_clock_skew(struct follow *f, const struct clock_skew *d)
         CLOCK_SKEW_TOLERANCE_MS) {
         f->has_jumped = true;
     }
-    /* Warn once that --keep deletes nothing while the two clocks differ. */
     if (!f->clock_skew.differs) {
         clock_skew_warn(d, CLOCK_SKEW_KEEPS_ALL);
     }
@@ -163,7 +158,6 @@ static int try_node(struct follow *f, struct follow_node *node, bool may_skip,
     rv = rv == 0 ? source_catch_up(s, info) : rv;
     s->timeout_ms = verb_timeout_ms(f->in);
     if (rv == 0 && f->copy.end.index == 0) {
-        /* The folder was named before the cluster's time was known. */
         rv = history_correct_name(f->in->args[0], f->history, began.cluster_ms,
                                   info);
         f->copy.cannot_write = rv != 0;
@@ -272,7 +266,6 @@ static uint64_t find_backup(const char *dir, uint64_t *taken_ms)
 {
     struct snapshot_manifest m = {.n_files = 0};
     char path[FILE_PATH_MAX];
-    /* The walk visits the folders of the snapshots, the newest first. */
     struct archive_walk w;
     struct stat st;
     uint64_t index = 0;
@@ -318,8 +311,8 @@ static void plan_backup(struct follow *f)
     }
 }
 
-/* Save the end of the log as a new file, from which a copy can restore any time
- * from the last write until complete_ms. It replaces the previous such file. */
+/* Save the end of the log as a new file, from which a copy can restore the
+ * moments since the last write. It replaces the previous such file. */
 static int save_idle_end(struct follow *f)
 {
     const struct log_position *end = &f->copy.end;
@@ -343,8 +336,8 @@ static void plan_exec(struct follow *f)
         f->copied_ms == f->stored_ms || clock_now_ms() < f->exec.retry_ms) {
         return;
     }
-    /* List all files of the copy at the start, after a failure or a jump of the
-     * clock, and after each hourly backup. */
+    /* At the start, after a failure or a jump of the clock, and after each
+     * hourly backup. */
     f->offsite.compares = f->copied_ms <= f->uncopied_ms ||
                           f->exec.pause_ms != 0 || f->has_jumped;
     f->offsite.checks_end = clock_now_ms() >= f->check_due_ms;
@@ -413,7 +406,6 @@ static void succeed(struct follow *f, int64_t began_ms)
     f->stored_ms = f->has_state && !f->copy.is_behind ? began_ms : f->stored_ms;
 }
 
-/* Report to the nodes how far the log is stored, and how old the backup is. */
 static void report(struct follow *f)
 {
     int64_t safe_ms = offsite_is_wanted(f->in) ? f->copied_ms : f->stored_ms;
@@ -487,7 +479,6 @@ static int finish(struct follow *f, struct err_info *info)
     int64_t deadline = verb_deadline_ms(f->in);
     int rv;
     (void)clock_take_interrupt();
-    /* Do not spend time on deleting expired files of the copy. */
     f->offsite.trims = false;
     f->copy.has_new_members = true; /* the signal may have cut a call short */
     do {

@@ -41,7 +41,6 @@ static void connect_node(struct follow_nodes *f, const struct cluster_node *n,
     }
 }
 
-/* A refusal is the reason why a node does not take part in its cluster. */
 static bool takes_part(const struct cluster_node *n)
 {
     return n->reachable && n->info.refusal[0] == '\0';
@@ -83,7 +82,6 @@ int follow_nodes_connect(struct follow_nodes *f, const struct log_position *end,
     for (size_t i = 0; i < f->given->n_items; i++) {
         add_endpoint(&all, &f->given->items[i]);
     }
-    /* Ask all nodes for INFO; the view lists their answers. */
     cluster_view_ask(&f->view, &all, CLUSTER_NODE_MS);
     if (cluster_view_refused(&f->view, info)) {
         return ERR_ACCESS;
@@ -113,8 +111,6 @@ int follow_nodes_connect(struct follow_nodes *f, const struct log_position *end,
                        : ERR_IO;
 }
 
-/* Report the stored index and the age of the backup, and with is_done also a
- * completed snapshot backup. reader_id identifies this backup to the nodes. */
 void follow_nodes_report(struct follow_nodes *f, uint64_t reader_id,
                          uint64_t index, int64_t age_ms, bool is_done)
 {

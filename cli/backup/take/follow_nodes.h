@@ -13,7 +13,7 @@
 
 struct follow_node {
     struct source source; /* its connection is closed after an error */
-    bool is_checked;      /* its log continues the stored log */
+    bool is_checked;      /* log_copy_check has passed on this connection */
 };
 
 /* The caller zeroes this struct and sets `given`. */
@@ -21,7 +21,7 @@ struct follow_nodes {
     /* The addresses from --endpoints; not copied. */
     const struct endpoint_list *given;
     struct endpoint_list members; /* the members that were last seen */
-    struct cluster_view view;     /* what each node has last reported */
+    struct cluster_view view;
     /* The connected nodes, in the order in which to read from them: followers
      * first. */
     struct follow_node items[2 * ENDPOINT_LIST_MAX];
@@ -35,9 +35,8 @@ struct follow_nodes {
  * two clusters answer and end->index is 0. */
 int follow_nodes_connect(struct follow_nodes *f, const struct log_position *end,
                          const char *dir, struct err_info *info);
-/* Report to each node the stored index, the age of the newest time that can be
- * restored (-1: none), and with is_done also a completed snapshot backup.
- * reader_id identifies this backup. */
+/* Report the stored index to each node (source_stored), and with is_done also a
+ * completed backup (source_done). */
 void follow_nodes_report(struct follow_nodes *f, uint64_t reader_id,
                          uint64_t index, int64_t age_ms, bool is_done);
 void follow_nodes_close(struct follow_nodes *f);

@@ -2,9 +2,7 @@
  *
  * A round is one pass of a continuous backup, which stores the new entries in
  * one log file. The cluster has another history if its log contradicts the
- * stored entries, as after a restart from older disks. The source is the node,
- * and its head has the index, term and hash of its applied data. A large entry
- * arrives in pieces. */
+ * stored entries, as after a restart from older disks. */
 #include "cli/backup/take/log_copy.h"
 
 #include <inttypes.h>
@@ -23,7 +21,7 @@ enum {
 
 /* Return a checksum that identifies an entry; never 0. Index and term are not
  * enough, because a cluster that has lost entries uses them again. The first
- * bytes suffice, because they hold the request id and the leader's time. */
+ * bytes suffice, because they hold the request id and the clock. */
 static uint64_t sum_entry(const struct raftlog_entry *e, struct bytes piece)
 {
     return checksum(piece.data,
@@ -109,7 +107,6 @@ int log_copy_skip_to(struct log_copy *c, const struct backup_log_head *head,
                                .term = head->term,
                                .state_hash = head->state_hash};
     memcpy(end.cluster_id, head->cluster_id, sizeof end.cluster_id);
-    /* Save a file END-*, which records where the log breaks off or begins. */
     int rv = log_dir_keep_end(c->dir, c->end.index != 0 ? &c->end : &end, info);
     c->cannot_write = rv != 0;
     return rv == 0 ? write_end(c, &end, info) : rv;
@@ -164,8 +161,7 @@ static int copy_entry(struct round *r, struct err_info *info)
 
 /* Copy entries into one new file, until it reaches goal->index or FILE_BYTES.
  * The file records a state hash only if it reaches goal->index, because the
- * hash is known only for that index. The log then has all writes until
- * complete_ms. */
+ * hash is known only for that index. */
 static int copy_file(struct round *r, const struct backup_log_head *goal,
                      uint64_t complete_ms, struct err_info *info)
 {

@@ -19,10 +19,10 @@ struct log_copy {
 };
 
 /* Check that the log of a node continues the stored log, and set *head to the
- * index, term and hash of the node's applied data. The node must have caught
- * up. Errors: those of source.h; ERR_NOTFOUND the node has deleted the next
- * entry from its log (*head is still set); ERR_CLUSTER the node belongs to
- * another cluster; ERR_GAP its log contradicts the stored one. */
+ * node's state. The node must have caught up. Errors: those of source.h;
+ * ERR_NOTFOUND the node has released the next entry (*head is still set);
+ * ERR_CLUSTER the node belongs to another cluster; ERR_GAP its log contradicts
+ * the stored one. */
 int log_copy_check(const struct log_copy *c, struct source *s,
                    struct backup_log_head *head, struct err_info *info);
 /* Move the end of the stored log to *head without copying entries, at the first
@@ -32,7 +32,7 @@ int log_copy_skip_to(struct log_copy *c, const struct backup_log_head *head,
 /* Copy the entries that the node has applied since the last round, up to about
  * 64 MiB. The node must have passed log_copy_check, and must have every write
  * that was acknowledged before the time complete_ms. If all its entries are
- * copied, the backup records that it can restore any time up to complete_ms.
+ * copied, the backup records that it can restore any moment up to complete_ms.
  * Errors: those of source.h and log_dir.h. */
 int log_copy_round(struct log_copy *c, struct source *s, uint64_t complete_ms,
                    struct err_info *info);

@@ -1,8 +1,7 @@
 /* Turns the end of a node's log into a snapshot file; see log_tail.h.
  *
  * A chain is a base snapshot and its deltas. A view is a frozen image of the
- * store, or of its changes, that is read in slices. The source is the node, and
- * `to`, its head, has the index, term and hash of its applied data. */
+ * store, or of its changes, that is read in slices. */
 #include "cli/backup/take/log_tail.h"
 
 #include <inttypes.h>
@@ -140,9 +139,6 @@ static bool write_view(struct store_view *view, struct snapshot_writer *writer)
 static int write_file(const char *dir, const struct state *s, uint64_t from,
                       struct snapshot_manifest *chain, struct err_info *info)
 {
-    /* Two flags choose the format version. has_elements: there are collections,
-     * such as hashes. omits_replies: the hash leaves out the replies that are
-     * stored for retries of writes. */
     struct snapshot_meta meta = {
         .from = from,
         .to = s->index,
@@ -187,8 +183,6 @@ int log_tail_append(struct source *source, const struct backup_log_head *to,
     s.clock_ms = meta.clock_ms;
     rv = rv == 0 ? apply_log(source, to, &s, chain, received, info) : rv;
     if (rv == 0 && s.index > meta.to) {
-        /* The store cannot list its changes after a flush, a swap of databases,
-         * or very many deletions. */
         bool is_delta =
             chain->n_files < SNAPSHOT_FILES_MAX && store_knows_changes(s.store);
         rv = is_delta || may_replace

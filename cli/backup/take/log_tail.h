@@ -7,10 +7,9 @@
 
 #include "cli/backup/source.h"
 
-/* Extend *chain, which may be empty, to the index `to` of the node `source`,
- * and compare the hash of the data with the node's. Write the new file below
- * dir; the caller then installs it with snapshot_chain_adopt. The file is a
- * delta if possible. Otherwise, if may_replace is set, it is a base that
+/* Extend *chain, which may be empty, to the state `to`, and check the state
+ * hash. Write the new file into dir, ready for snapshot_chain_adopt. The file
+ * is a delta if possible. Otherwise, if may_replace is set, it is a base that
  * replaces the other files of *chain. Add the bytes read to *received.
  *
  * After an error the caller may only clear *chain. Errors: ERR_GAP a base is

@@ -1,10 +1,8 @@
-/* Judges the neighbors of a backup, the other histories at its rclone remote;
- * see neighbor.h.
+/* Judges the other histories at a remote; see neighbor.h.
  *
  * A history is a folder of a backup with the snapshots and the log of one
  * cluster (cli/backup/history.h). A chain is a base snapshot and its deltas,
- * and a state is the data set at the end of one of these files. The catalog
- * lists the remote's histories and files. */
+ * and a state is the data set at the end of one of these files. */
 #include "cli/backup/upload/neighbor.h"
 
 #include <string.h>
@@ -28,8 +26,6 @@ const struct catalog_history *neighbor_find_own(const struct catalog *c,
     return NULL;
 }
 
-/* Return when a history was last continued. At its end, clock_ms is the time of
- * the last write, and it has all writes until complete_ms. */
 uint64_t neighbor_active_ms(struct catalog *c, const struct catalog_history *h)
 {
     struct log_position end = load_last_position(c, h);
@@ -45,7 +41,6 @@ uint64_t neighbor_active_ms(struct catalog *c, const struct catalog_history *h)
                : ms;
 }
 
-/* Whether h is of another cluster that was active after own's first backup. */
 bool neighbor_is_concurrent(struct catalog *c, const struct catalog_history *h,
                             const struct catalog_history *own)
 {
@@ -71,8 +66,6 @@ void neighbor_warn(const struct remote *r, uint64_t now_ms)
         const struct catalog_history *h = &c.histories[i];
         uint64_t ms =
             neighbor_is_concurrent(&c, h, own) ? neighbor_active_ms(&c, h) : 0;
-        /* A history succeeds one that it replaced after a rollback of the
-         * backup directory. */
         if (h->began_ms > latest_ms && h != own &&
             !history_succeeds(own->name, h->name)) {
             verb_fail(0,

@@ -7,16 +7,15 @@
  *
  * The backup of an idle cluster stores no new snapshot. So each one-time backup
  * sets the time of its newest MANIFEST, and uploads that file again if the
- * remote has other histories. A continuous backup uploads END-* files, which
- * record how far its log went and when, instead. All functions block. */
+ * remote has other histories. A continuous backup uploads END-* files
+ * (log_dir.h) instead. All functions block. */
 #ifndef CLI_BACKUP_UPLOAD_NEIGHBOR_H
 #define CLI_BACKUP_UPLOAD_NEIGHBOR_H
 
 #include "cli/backup/load/catalog.h"
 #include "cli/backup/remote/remote.h"
 
-/* Return the history of the catalog, the list of the remote's contents, that r
- * copies to, or NULL. */
+/* Return the history of the catalog that r copies to, or NULL. */
 const struct catalog_history *neighbor_find_own(const struct catalog *c,
                                                 const struct remote *r);
 /* Return the time of the last sign of life of a history; UINT64_MAX if that

@@ -4,9 +4,7 @@
  * A history is a folder of a backup with the snapshots and the log of one
  * cluster (cli/backup/history.h). A pack is many small log files joined into
  * one (cli/backup/log_pack.h). A trim deletes the expired files of the copy
- * (trim.h). A chain is a base snapshot and its deltas, and the files END-*
- * record how far the log went. The neighbors are the other histories at the
- * remote. */
+ * (trim.h). */
 #include "cli/backup/upload/offsite.h"
 
 #include <errno.h>
@@ -39,8 +37,7 @@
 
 /* New writes wait for the trim of a continuous backup. */
 enum { TRIM_MS = 10 * 1000 };
-/* More than the time between two runs that check the end of the log at the
- * remote (checks_end). */
+/* More than the time between two runs with checks_end. */
 enum { RECENT_MS = 15 * 60 * 1000 };
 
 static const char *const folders[] = {"chain-*[0-9]", "log", "log/*T??", NULL};
@@ -289,8 +286,8 @@ static int take_listed(void *offsite, const char *name, uint64_t size)
 }
 
 /* Begin a new history, because the directory was rolled back. `foreign` is a
- * path at the remote that it never had, and `last` is the newest history there
- * that has replaced this one, or else this one. */
+ * path at the remote that it never had, and `last` is from
+ * remote_has_others. */
 static void leave_history(const struct offsite *o, const char *foreign,
                           const char *last)
 {
@@ -397,7 +394,6 @@ static bool copy_to_remote(struct offsite o)
     char list[FILE_PATH_MAX];
     int64_t began_ms = clock_now_ms();
     int lock = lock_uploads(&o);
-    /* With `compares`, this run lists all files of the remote. */
     o.copied = o.compares ? (struct offsite_paths){.n = 0} : o.copied;
     bool has_neighbors = false;
     bool ok = o.compares ? compare(&o, &has_neighbors)
@@ -439,7 +435,6 @@ int offsite_run(const void *offsite)
     if (o->command == NULL) {
         return EXIT_CODE_OK;
     }
-    /* Stop creating files as the backup's owner, and die with the parent. */
     owner_leave(SIGTERM);
     remote_choose_config(true);
     if (setenv("BACKUP_DIR", o->dir, 1) != 0 ||
@@ -457,7 +452,7 @@ static bool may_differ(const struct offsite *o, const char *path)
     return is_new_in_history(o, path) && access(path, F_OK) == 0;
 }
 
-/* Add the files whose copy has the same bytes to o->copied. Returns the number
+/* Count the files whose copy has the same bytes as copied. Returns the number
  * of the others, or -1 after a failure. */
 static int compare_bytes(struct offsite *o)
 {
@@ -508,7 +503,6 @@ int offsite_repair(struct offsite *o)
                   "those cannot be repaired",
                   o->history);
     }
-    /* Also check the files that only the copy still has. */
     int expired = repair_expired(&o->remote, o->history);
     return expired != EXIT_CODE_OK ? expired : code;
 }

@@ -1,5 +1,4 @@
-/* Tracks which files of a history --copy-to (with rclone) and --exec (with a
- * command of the user) have copied off-site.
+/* Tracks which files of a history --copy-to and --exec have copied off-site.
  *
  * A history is a folder of a backup with the snapshots and the log of one
  * cluster (cli/backup/history.h).
@@ -29,12 +28,10 @@ struct offsite {
     const char *lists;    /* the folder for its lists of files; NULL: none */
     struct remote remote; /* its name is NULL without --copy-to */
     bool compares;        /* the next run asks the remote which files it has */
-    bool trims;           /* such a run also deletes expired files there */
+    bool trims;           /* such a run also begins to apply `keep` there */
     bool checks_end;      /* any other run first lists the end of the log */
     struct retention keep;
-    /* The times of this machine and the cluster; the caller sets them before
-     * offsite_run. */
-    struct clock_skew clock_skew;
+    struct clock_skew clock_skew; /* the caller sets it before offsite_run */
     bool is_continuous;
     const char *dir, *history; /* the second path begins with the first */
     struct offsite_paths found, copied;
@@ -51,11 +48,10 @@ void offsite_init(struct offsite *o, const struct invocation *in,
 /* List the files, and return 1 if any is new, else 0. Errors: those of
  * file_list. */
 int offsite_scan(struct offsite *o);
-/* Copy to the remote, and execute the command, in a child process. The command
- * gets BACKUP_DIR, and lists of the new files (BACKUP_NEW) and of those that
- * merged or later ones have replaced (BACKUP_PACKED). If the directory was
- * rolled back to an earlier time, it creates a newer history instead, and
- * fails. */
+/* A follow_job_cb that copies to the remote, and executes the command, with
+ * BACKUP_DIR, BACKUP_NEW and BACKUP_PACKED of docs/BACKUP.md. If the directory
+ * was rolled back (rollback.h), it creates a newer history instead, and fails.
+ */
 int offsite_run(const void *offsite);
 /* --repair, after offsite_run and instead of offsite_confirm: replace each file
  * of the copy that differs from an intact local file. Returns an exit code,

@@ -4,8 +4,7 @@
  * A history is a folder of a backup with the snapshots and the log of one
  * cluster (cli/backup/history.h). A chain is a base snapshot and its deltas,
  * and a state is the data set at the end of one of these files. A pack is many
- * small log files joined into one (cli/backup/log_pack.h). The catalog lists
- * the files of the copy, and downloads them on demand. */
+ * small log files joined into one (cli/backup/log_pack.h). */
 #include "cli/backup/upload/repair.h"
 
 #include <string.h>
@@ -54,16 +53,14 @@ static int open_copy(struct repair *r, struct err_info *info)
 {
     catalog_close(&r->catalog);
     int rv = catalog_open(&r->catalog, r->remote->name, info);
-    /* Find the copy of the local history among the histories at the remote. */
     r->copy = neighbor_find_own(&r->catalog, r->remote);
     return rv != 0 || r->copy != NULL
                ? rv
                : err_set(info, ERR_NOTFOUND, "its history has vanished");
 }
 
-/* Returns whether any manifest was replaced. A MANIFEST that is missing was
- * deleted by --trim-copy, which deletes expired files, and stays missing. Each
- * version of a MANIFEST is also saved under another name. */
+/* Returns whether any manifest was replaced. A MANIFEST that is missing is the
+ * leftover of --trim-copy, and stays missing. */
 static bool replace_manifests(struct repair *r)
 {
     bool has_replaced = false;

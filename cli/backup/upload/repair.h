@@ -6,10 +6,9 @@
 
 #include "cli/backup/remote/remote.h"
 
-/* Download and check the files that the local folder `history`, the backup of
- * one cluster, lacks. Replace a damaged MANIFEST (a list of snapshot files) by
- * the second copy that is saved with it. Returns an exit code, after naming the
- * remaining damage on stderr. */
+/* Download and check the files that the local folder `history` (history.h)
+ * lacks, and replace a damaged MANIFEST by its saved version. Returns an exit
+ * code, after naming the remaining damage on stderr. */
 int repair_expired(struct remote *r, const char *history);
 
 #endif

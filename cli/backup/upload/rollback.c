@@ -5,8 +5,7 @@
  * cluster (cli/backup/history.h). A file of the copy is foreign if the local
  * history never had it. A round is one pass of a continuous backup, which
  * stores the new entries in one log file; a pack joins many such files into one
- * (cli/backup/log_pack.h). A chain is a numbered folder with a base snapshot
- * and its deltas. The files END-<index>-* record how far the log went. */
+ * (cli/backup/log_pack.h). */
 #include "cli/backup/upload/rollback.h"
 
 #include <fnmatch.h>
@@ -67,7 +66,6 @@ const char *rollback_find(const char *history, char *const *paths,
     const char *found = NULL;
     struct archive_walk w;
     struct log_dir log;
-    /* Find the number of the newest chain. */
     archive_walk_init(&w, history);
     (void)archive_walk_next(&w);
     bool is_listed = log_dir_open(&log, history, NULL) == 0 && w.status == 0;

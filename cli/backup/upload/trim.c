@@ -5,7 +5,7 @@
  * cluster (cli/backup/history.h); the history "top" is the backup directory
  * itself, as old releases wrote it. A chain is a base snapshot and its deltas,
  * and a state is the data set at the end of one of these files. A window is the
- * oldest chain and log index that a restore to any kept time needs
+ * oldest chain and log index that the moments to be kept still need
  * (cli/backup/load/plan.h). */
 #include "cli/backup/upload/trim.h"
 
@@ -26,8 +26,6 @@ struct trim {
     const struct remote *remote;
     const char *history; /* the local path */
     const struct retention *keep;
-    /* What the local history keeps: all times from since_ms on, in chains of
-     * which the oldest needed one began at begun_ms. */
     struct retention_cover local;
     char **paths; /* at the remote, of the files to delete; owned */
     size_t n_paths, capacity;
@@ -53,8 +51,6 @@ static bool is_own(const struct trim *t, const char *name)
 
 static bool is_of_a_backup(const char *path)
 {
-    /* END* record how far the log went; LINKED, that links lead to the
-     * folder. */
     static const char *const patterns[] = {"chain-*/*.lz4", "chain-*/MANIFEST*",
                                            "log/*/*.lz4", "log/END*",
                                            "log/LINKED"};
@@ -109,9 +105,7 @@ static int take_expired(void *ctx, const char *path, uint64_t size)
     return 0;
 }
 
-/* Whether the copy of another history (a neighbor) can lose a path within it.
- * It must have been inactive since begun_ms. If its cluster ran at the same
- * time as this one, its newest state stays. */
+/* Whether the copy of another history can lose a path within it. */
 static bool has_ended(const struct trim *t, struct catalog *c,
                       const struct catalog_history *own, const char *name,
                       const char *path)
@@ -130,7 +124,6 @@ static bool has_ended(const struct trim *t, struct catalog *c,
 /* Drop the files from t->paths that the copy still needs. */
 static int exclude_needed(struct trim *t, struct err_info *info)
 {
-    /* The catalog lists the histories and files at the remote. */
     struct catalog c;
     char name[HISTORY_NAME_SIZE];
     size_t n = 0;

@@ -1,19 +1,18 @@
-/* Applies --keep, which deletes old backups, to the copy at an rclone remote,
- * for --trim-copy.
+/* Applies --keep to the copy at a remote, for --trim-copy.
  *
  * A history is a folder of a backup with the snapshots and the log of one
  * cluster (cli/backup/history.h). A chain is a base snapshot and its deltas.
  *
  * Nothing is deleted unless the local history covers the whole retention. A
  * file of that history is deleted only if --keep has deleted it locally, and
- * the listing of the copy shows that no restore to a kept time needs it. So a
- * lost local file or an incomplete upload causes no deletion.
+ * the listing of the copy shows that no kept moment needs it. So a lost local
+ * file or an incomplete upload causes no deletion.
  *
- * If --keep is a time, another history is deleted if it was last continued
- * before the oldest kept chain began. Another cluster that runs alongside this
- * one keeps its newest snapshot even then, because its backup may only be rare.
- * If --keep is a number, other histories stay, because one backup of an empty
- * cluster would satisfy --keep 1.
+ * If --keep is a time, another history is deleted if its last sign of life
+ * (neighbor.h) is before the oldest kept chain began. Another cluster that runs
+ * alongside this one keeps its newest snapshot even then, because its backup
+ * may only be rare. If --keep is a number, other histories stay, because one
+ * backup of an empty cluster would satisfy --keep 1.
  *
  * Each MANIFEST is deleted first, the oldest first. After an interruption, the
  * rest of its chain is a leftover that no restore loads, and the next run

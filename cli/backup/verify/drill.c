@@ -14,7 +14,6 @@
 #include "cli/output/text.h"
 #include "util/number.h"
 
-/* What each node reports. */
 static struct cluster_view view; /* large */
 static int64_t prepared_ms;      /* by clock_now_ms */
 
@@ -34,7 +33,6 @@ void drill_prepare(const struct invocation *in, struct load *l)
     if (view.leader < 0) {
         return;
     }
-    /* If the backup has several histories, prefer that of this cluster. */
     load_prefer(l, view.nodes[view.leader].info.cluster_id);
     if (conn_open(&source.conn, &view.nodes[view.leader].endpoint,
                   verb_deadline_ms(in), &ignored) == 0 &&
@@ -52,8 +50,6 @@ static uint64_t complete_until(struct log_position end, uint64_t began_ms)
 {
     uint64_t latest_ms = began_ms + (uint64_t)(clock_now_ms() - prepared_ms) +
                          CLOCK_SKEW_TOLERANCE_MS;
-    /* complete_ms is by the backup's clock; clock_ms is the cluster's time at
-     * the last write. */
     if (end.complete_ms <= latest_ms) {
         return end.complete_ms;
     }

@@ -9,15 +9,13 @@
 #include "cli/backup/load/load.h"
 #include "cli/inspect/inspect.h"
 
-/* Whether verify asks the cluster: for a backup at an rclone remote,
- * --endpoints or --max-age. */
+/* Whether verify asks the cluster: for a remote, --endpoints or --max-age. */
 bool drill_is_wanted(const struct invocation *in);
-/* Let l, which loads the backup, prefer the history of the cluster, and take
- * the present time from the cluster's clock if that differs. Does nothing if no
- * leader answers. */
+/* Let the request prefer the history of the cluster, and count its time by the
+ * cluster's clock if that differs. Does nothing if no leader answers. */
 void drill_prepare(const struct invocation *in, struct load *l);
 /* Print whether a history that ends at `end` is of the cluster, and its age at
- * began_ms, the time before it was read. The caller has loaded its newest data.
+ * began_ms, the time before it was read. Its newest moment must load.
  * Returns an exit code, after reporting a failure on stderr. */
 int drill_run(struct inspect *inspect, struct log_position end,
               uint64_t began_ms);

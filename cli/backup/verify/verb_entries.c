@@ -3,8 +3,7 @@
  *
  * A history is a folder of a backup with the snapshots and the log of one
  * cluster (cli/backup/history.h). An absent log file is one that is not
- * downloaded from the rclone remote. The catalog lists the backup's files, and
- * fetches those that are wanted. */
+ * downloaded from the remote. */
 
 #include "cli/backup/load/load.h"
 #include "cli/backup/verify/verify_log.h"
@@ -68,7 +67,6 @@ static void read_file(struct inspect *inspect, const struct download *d,
     inspect->clock_ms = r.meta.previous_clock_ms;
     while (more && (rv = log_reader_next(&r, &e, &info)) == 1) {
         inspect->clock_ms = inspect_entry_clock(&e, inspect->clock_ms);
-        /* A row is the entry, or one of its pipelined requests. */
         struct inspect_row row = {.entry = &e, .index = r.index};
         for (bool is_first = inspect->n_listed == 0;
              r.index > *last && inspect_entry_next(inspect, &row);
@@ -149,7 +147,6 @@ static int inspect_backup(const struct invocation *in, struct load *l)
         return load_fail(&info);
     }
     inspect.advice = "'concordctl verify' lists what can be restored";
-    /* Report the gaps that the file names show. */
     verify_log_names(&inspect.problems, log, 0);
     inspect_begin_entries(&inspect);
     for (size_t i = 0; i < log->n_files && !is_done(&inspect); i++) {
@@ -157,7 +154,6 @@ static int inspect_backup(const struct invocation *in, struct load *l)
             read_file(&inspect, &l->catalog.source, log, i, &last);
         }
     }
-    /* The log has all writes until complete_ms. */
     if (inspect.n_listed == 0 && log->end.complete_ms != 0 &&
         (in->options.command != NULL || in->options.match != NULL ||
          in->options.since != NULL)) {
@@ -166,7 +162,6 @@ static int inspect_backup(const struct invocation *in, struct load *l)
                   moment_format(time, log->end.complete_ms));
     }
     list_runs(&inspect, log);
-    /* In the problems, name the remote instead of its temporary folder. */
     verify_name_source(&inspect.problems, &l->catalog.source);
     int code = inspect_finish(&inspect);
     return clock_interrupted() ? EXIT_CODE_INTERRUPTED : code;
@@ -178,7 +173,6 @@ static bool has_log(struct catalog_history *h)
 {
     char end[FILE_PATH_MAX], parent[FILE_PATH_MAX];
     bool is_log = false;
-    /* Only a backup's log/ has the file END, which records how far it goes. */
     if (file_path(end, h->path, "END") == 0 && file_exists(end, &is_log) == 0 &&
         is_log && file_path(parent, h->path, "..") == 0) {
         log_dir_close(&h->log);
@@ -196,8 +190,6 @@ int verb_inspect_any_log(const struct invocation *in)
         .locks = false};
     struct err_info info;
     int code;
-    /* Check what kind of path this is. A chain is a folder with a base snapshot
-     * and its deltas. */
     if (source_kind_check(in->args[0],
                           SOURCE_NODE | SOURCE_BACKUP | SOURCE_CHAIN |
                               SOURCE_LOG | SOURCE_FILE | SOURCE_MISSING |

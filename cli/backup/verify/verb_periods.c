@@ -2,8 +2,7 @@
  * from the catalog (names, sizes and manifests) alone.
  *
  * A history is a folder of a backup with the snapshots and the log of one
- * cluster (cli/backup/history.h). A state is one snapshot in it, and its clock
- * is the time of its last write. A chain is a base snapshot and its deltas. */
+ * cluster (cli/backup/history.h). A state is one snapshot in it. */
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -56,8 +55,6 @@ static uint64_t log_bytes(const struct catalog *c, const struct log_dir *log,
     for (size_t i = 0; i < log->n_files; i++) {
         const struct log_dir_file *f = &log->files[i];
         uint64_t size = 0;
-        /* A file that joins several is listed once for each; count only the
-         * last. */
         if (f->last == f->name.last && after < f->last && f->last <= last &&
             log_dir_path(path, log->path, f) == 0) {
             (void)download_size(&c->source, path, &size);
@@ -73,7 +70,6 @@ static struct period take_period(struct catalog *c, size_t history,
                                  size_t *next)
 {
     struct catalog_history *h = &c->histories[history];
-    /* How far the log continues that state without a gap. */
     struct plan_period run = plan_period(h, *next);
     struct period p = {history, run.has_log ? KIND_LOG : KIND_STATES,
                        .first_index = h->states[*next].index,
@@ -121,7 +117,6 @@ static int find_periods(struct periods *all, size_t history)
         }
     }
     gap.last_index = plan_newest_index(h);
-    /* The log has all writes until complete_ms. */
     gap.last_ms = number_max(h->log.end.complete_ms, gap.first_ms);
     return rv == 0 && gap.first_index != 0 && gap.first_index <= gap.last_index
                ? add(all, gap)
@@ -138,7 +133,6 @@ static void list_histories(struct json_writer *w, bool json,
         {"cluster_id", NULL, COLUMN_TEXT}, {"cluster", "CLUSTER", COLUMN_TEXT},
         {"bytes", "BYTES", COLUMN_BYTES},  {0}};
     char id[2 * SNAPSHOT_CLUSTER_ID_SIZE + 1];
-    /* The plan names the history that a restore would load. */
     const char *chosen = plan->verdict == PLAN_LOAD
                              ? all->catalog.histories[plan->history].name
                              : "";

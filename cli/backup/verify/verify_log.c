@@ -2,8 +2,7 @@
  *
  * A history is a folder of a backup with the snapshots and the log of one
  * cluster (cli/backup/history.h). A chain is a base snapshot and its deltas,
- * and a state is the data set at the end of one of these files. The catalog
- * lists the backup's files. */
+ * and a state is the data set at the end of one of these files. */
 #include "cli/backup/verify/verify_log.h"
 
 #include <inttypes.h>
@@ -29,7 +28,6 @@ static void add_gap(struct inspect_problems *p, const struct log_dir *log,
                         before + 1, last);
 }
 
-/* In the problems, name the rclone remote instead of its temporary folder. */
 void verify_name_source(struct inspect_problems *p, const struct download *d)
 {
     for (size_t i = 0; i < p->n_items; i++) {
@@ -51,7 +49,6 @@ void verify_log_names(struct inspect_problems *p, const struct log_dir *log,
     if (log->end.index > last && log->end.index > after) {
         add_gap(p, log, last, log->end.index);
     }
-    /* The file END, which records how far the log goes, is unreadable. */
     if (log->end_damage.code != 0) {
         inspect_problem_report(p, log->path, &log->end_damage);
     }
@@ -100,8 +97,6 @@ static uint64_t list_range(struct inspect_problems *p, struct listing *l,
                            struct catalog *c, struct catalog_history *h,
                            struct state *s)
 {
-    /* checked_* follow the end of the last file that was replayed completely.
-     * The state has all writes until r.complete_ms. */
     struct rebuild_replay r = {.limit = STATE_NO_LIMIT,
                                .checked_index = s->index,
                                .checked_clock_ms = s->clock_ms};
@@ -141,7 +136,6 @@ static uint64_t list_range(struct inspect_problems *p, struct listing *l,
 const char *verify_record_state(struct inspect *inspect, uint64_t index,
                                 struct store *store)
 {
-    /* A state is incomplete if it was saved during `restore --online`. */
     bool is_complete = store_source(store) != STORE_SOURCE_RESTORING;
     uint64_t *newest =
         is_complete ? &inspect->complete_index : &inspect->incomplete_index;
@@ -201,7 +195,6 @@ static void check_start(struct inspect_problems *p, struct catalog *c,
     }
     if (marked != start && first < start) {
         catalog_read_start(c, h);
-        /* With log_has_start, the log has never had earlier entries. */
         if (!h->log_has_start) {
             add_gap(p, &h->log, first, start);
         }

@@ -2,8 +2,7 @@
  * backup.
  *
  * A history is a folder of a backup with the snapshots and the log of one
- * cluster (cli/backup/history.h). The catalog lists the backup's histories and
- * files, and `inspect` collects the output and the problems. */
+ * cluster (cli/backup/history.h). */
 #ifndef CLI_BACKUP_VERIFY_VERIFY_LOG_H
 #define CLI_BACKUP_VERIFY_VERIFY_LOG_H
 
@@ -12,15 +11,15 @@
 #include "node/store/source.h"
 
 /* Read each log file of a history, replay the entries, and list the ranges that
- * can be restored. Does nothing if it has no log. This function and the next
- * ignore the entries up to the index `after`. */
+ * can be restored. Does nothing if it has no log. Both functions ignore the
+ * entries up to the index `after`. */
 void verify_log(struct inspect *inspect, struct catalog *c,
                 struct catalog_history *h, uint64_t after);
-/* Add a problem for each gap that the file names show, and for a damaged file
- * END, which records how far the log goes. */
+/* Add a problem for each gap, and for a damaged file END, which records how far
+ * the log goes. */
 void verify_log_names(struct inspect_problems *p, const struct log_dir *log,
                       uint64_t after);
-/* Name the rclone remote in all problems, instead of its temporary folder. */
+/* Name the remote in all problems, instead of its temporary folder. */
 void verify_name_source(struct inspect_problems *p, const struct download *d);
 /* Record the index of the newest complete data set, or of the newest that was
  * saved in the middle of `restore --online`. Returns the word for the

@@ -100,7 +100,6 @@ static void add(struct core *s, const struct session *session,
     d->updated_ms = now_ms;
     buffer_close(&d->client);
     if (session != NULL) {
-        /* Charge this loop iteration for the client's line of CLIENT LIST. */
         core_charge_work(s, DESCRIPTION_STEPS);
         description_put(&d->client, session);
     }
@@ -127,11 +126,9 @@ void denial_add_call(struct core *s, const struct eval_call *call)
 {
     const struct proposal *p = call->request;
     /* The script's client is known only if this node is the write's origin: the
-     * node that the client is connected to. forward_find looks up an unanswered
-     * write of this node. */
+     * node that the client is connected to. */
     const struct write *w =
         p->origin == s->self_id ? forward_find(s, p->request_id) : NULL;
-    /* p->trial holds the user with whose rights the leader runs the script. */
     struct cause cause = {"key", "lua", text_of(call->denied),
                           text_of(p->trial.user)};
     char name[COMMAND_FULL_NAME_MAX];

@@ -55,8 +55,6 @@ static void record_pop(struct core *s, const struct proposal *p,
                        struct bytes reply)
 {
     const struct command *c = command_by_code(p->code);
-    /* The pushes that would put the popped elements back. undo.code is their
-     * command; 0: the request is no such pop. */
     struct undo undo = {.code = undo_code_of(c, p->argc, p->argv)};
     struct popped *x = &s->clients->popped;
     struct undo_push push;
@@ -99,7 +97,6 @@ bool popped_allows(const struct session *session, const struct rights *rights,
 {
     const struct popped *x = &session->core->clients->popped;
     const struct relay *relay = session->relay;
-    /* The work of matching key patterns; not used here. */
     uint64_t n_steps = 0;
 
     return relay != NULL && relay->restores &&

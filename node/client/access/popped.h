@@ -1,11 +1,11 @@
 /* Lets a user who may only pop return the elements of that pop.
  *
  * A gateway (the proxy in gateway/) pushes undelivered elements back with the
- * login of their client, and marks these pushes with the flag LINK_RESTORES.
- * Any client can pose as a gateway, so that flag alone must give no right.
- * Instead, each node records a hash of the push that undoes each pop of a
- * gateway. Only such a push, in the same session of the gateway, needs no right
- * to its command. Applying the push deletes the record.
+ * login of their client (LINK_RESTORES). Any client can pose as a gateway, so
+ * that flag alone must give no right. Instead, each node records a hash of the
+ * push that undoes each pop of a gateway. Only such a push, in the same session
+ * of the gateway, needs no right to its command. Applying the push deletes the
+ * record.
  *
  * The records are not replicated. A node has those of the last POPPED_MAX pops
  * that it has applied, and none while the cluster has only the default user.

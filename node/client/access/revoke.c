@@ -14,7 +14,6 @@ static const struct access_user *user_of(const struct request *r)
     return (const struct access_user *)r->user;
 }
 
-/* ACCESS_KEPT: the last change of users has taken no right from this one. */
 static bool has_lost_rights(const struct request *r)
 {
     return r->state != REQUEST_DONE && r->user != NULL &&
@@ -41,8 +40,7 @@ static bool is_allowed(const struct request *r, uint32_t argc,
     return result == RIGHTS_ALLOWED;
 }
 
-/* w: the record of r among this node's unanswered writes (core.forward), or
- * NULL. False after writing an error. */
+/* w: the write of r, or NULL. False after writing an error. */
 static bool may_continue(const struct request *r, const struct write *w,
                          struct buffer *error)
 {
@@ -77,9 +75,6 @@ static bool can_take_error(const struct request *r, const struct write *w)
     if (w != NULL) {
         return w->may_name_user;
     }
-    /* REQUEST_OPERATING: it waits in a command such as WAIT. REQUEST_LATER: a
-     * command such as BLPOP, which begins only when it is first in its session;
-     * REQUEST_READY: it has passed the read barrier (ReadIndex). */
     return r->state != REQUEST_BLOCKED && r->state != REQUEST_OPERATING &&
            !(r->kind == REQUEST_LATER && r->state == REQUEST_READY);
 }

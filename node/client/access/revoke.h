@@ -2,10 +2,9 @@
  * change that takes rights from that user.
  *
  * None of these requests has a log entry before the change, or it would be
- * answered. From feature level 7 on (all members can apply the log entries of
- * release 0.7), none has an entry after it either, because the leader refuses a
- * write that was checked before the change (node/leader/users.h). So each can
- * still be refused:
+ * answered. From feature level 7 on (node/command/level.h), none has an entry
+ * after it either, because the leader refuses a write that was checked before
+ * the change (node/leader/users.h). So each can still be refused:
  * - A request that is no longer allowed gets -NOPERM.
  * - EXEC gets -EXECABORT, whichever right was lost. So does a batch, several
  *   requests that a gateway (a proxy) sends as one write; the gateway then

@@ -64,14 +64,12 @@ static void release(struct request *r)
 }
 
 /* Whether to keep waiting and retrying: the time is not up, and this node is
- * not about to exit (`drained`). */
+ * not about to exit. */
 static bool is_patient(const struct attempt *a)
 {
     return !a->core->drained && core_now_ms(a->core) < a->until_ms;
 }
 
-/* Count a pop whose elements may be lost. undo.code is the command that puts
- * elements back; 0: they are never put back. */
 static void count_unreturned(const struct attempt *a)
 {
     a->core->stats.n_unreturned += a->undo.code != 0;
@@ -129,8 +127,7 @@ static const struct handler piece_handler = {
     .release = release,
 };
 
-/* Send one write that puts back elements; `restores` lets it exceed the memory
- * limit. forward_add_own queues a write without a session for the leader. */
+/* Send one write that puts back elements. */
 static int send_piece(struct attempt *a)
 {
     struct undo_push push = undo_next(&a->undo);
@@ -246,7 +243,6 @@ static bool overdue(struct request *r)
 }
 
 static const struct handler attempt_handler = {
-    /* Such a reply of the leader is used before this node applies the pop. */
     .is_final = attempt_has_elements,
     .answered = answered,
     .overdue = overdue,
@@ -272,8 +268,6 @@ int attempt_send(const struct request *r, uint32_t argc,
                  const struct bytes *argv, uint16_t undo_code, attempt_cb *cb,
                  void *ctx, struct attempt **out)
 {
-    /* r->stamp is the id that a gateway (a proxy) gives to a write, so that it
-     * runs only once. */
     struct attempt *a = attempt_new(r, undo_code);
     struct proposal p = {.kind = PROPOSAL_COMMAND,
                          .resp3 = r->resp3,

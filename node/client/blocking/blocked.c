@@ -43,13 +43,9 @@ static bool attempt_at_once(struct blocked *b)
         if (q == NULL) {
             continue;
         }
-        /* The supply is what the key holds for this queue. To claim elements is
-         * to count them as taken by an attempt in progress. */
         supply = blocked_supply_of(r->core, q);
         is_gone = q->kind == BLOCKING_GROUP && supply.state != BLOCKING_PRESENT;
         if (q->kind == BLOCKING_GROUP && !is_gone) {
-            /* Record which entries of the stream the group has been checked
-             * for. */
             waiter_set_served(q, &supply);
         }
         /* With ONCE (r->trial is set), always send an attempt: an earlier try
@@ -61,8 +57,6 @@ static bool attempt_at_once(struct blocked *b)
             continue;
         }
         bytes = blocked_estimate_reply(b, q, supply.n);
-        /* is_delayed: the queue already waits for memory for a reply. Marking
-         * the queues of b lets blocked_serve check them later. */
         if (!is_due && (q->is_delayed || !reply_space_admits(r->core, bytes))) {
             waiter_mark_own(waiters_of(r->core), b->waiter);
             return false;
@@ -111,8 +105,6 @@ static void read_at_once(struct blocked *b)
     if (!session_run_command(r->core, r->command, r->argc, r->argv, r->db,
                              r->clock_ms, r->resp3, &r->reply)) {
         buffer_clear(&r->reply);
-        /* A key has expired by the leader's clock, but not by the clock in the
-         * log. Read again when the leader has logged its time. */
         request_await_newer_clock(r);
         return;
     }
@@ -140,16 +132,14 @@ static void read_at_once(struct blocked *b)
 }
 
 /* Run an XREAD again after its first run returned an error. If the error was
- * that the read is too long, continue it as a long read, which pauses for
- * heartbeats; otherwise the client gets the error. */
+ * that the read is too long, continue it as a long read; otherwise the client
+ * gets the error. */
 static bool read_again(struct request *r, struct command_env *env)
 {
     command_run(r->command, env, r->argc, r->argv, &r->session->output);
     return long_read_begin(r, env, NULL);
 }
 
-/* Called after the read barrier (ReadIndex). Returns false, to be called again,
- * while the output is full or work on the store is paused. */
 static bool confirmed(struct request *r)
 {
     struct blocked *b = r->ctx;
@@ -171,8 +161,7 @@ static bool confirmed(struct request *r)
 
 /* A call with many keys blocks the loop, so ask the followers to extend their
  * election timeout. Returns false until that message has been sent, in a later
- * iteration of the loop (n_budgets counts them). Until then the session is
- * "stalled": it waits for a retry. */
+ * iteration of the loop. */
 static bool has_warned_followers(struct request *r,
                                  const struct blocking_call *call)
 {
@@ -215,7 +204,6 @@ const struct handler blocked_handler = {
     .confirmed = confirmed,
     .read = read_again,
     .release = blocked_release,
-    /* INFO counts the command at its reply, not at its arrival. */
     .counts_at_reply = true,
 };
 
@@ -263,7 +251,6 @@ void blocked_end_session(struct session *session)
     }
 }
 
-/* "Drained": this node is about to exit. */
 void blocked_drained(struct core *s)
 {
     LIST_FOR_EACH (struct session, at, &s->sessions.all, link) {
@@ -273,7 +260,6 @@ void blocked_drained(struct core *s)
     }
 }
 
-/* Called when this node has not kept up with the leader's log for too long. */
 void blocked_give_up(struct core *s)
 {
     LIST_FOR_EACH (struct session, at, &s->sessions.all, link) {

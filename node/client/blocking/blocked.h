@@ -4,10 +4,10 @@
  * Only its "attempts" are logged: writes that try to pop without waiting
  * (attempt.h). The command begins when it is first in its session. If one of
  * its keys has elements on this node, it sends an attempt; otherwise it waits
- * for the read barrier (ReadIndex) and checks again. After that, each change of
- * a key lets the oldest waiters send attempts, at most one for each element. A
- * waiter whose attempt found nothing keeps its place. Older waiters on other
- * nodes come first (turn.h). XREAD takes nothing, so it reads the local store
+ * for the read barrier and checks again. After that, each change of a key lets
+ * the oldest waiters send attempts, at most one for each element. A waiter
+ * whose attempt found nothing keeps its place. Older waiters on other nodes
+ * come first (turn.h). XREAD takes nothing, so it reads the local store
  * instead. On the leader, an attempt can directly follow a push that is not
  * committed yet (blocked_early.h).
  *
@@ -72,7 +72,7 @@ void blocked_end_session(struct session *session);
  * up with the leader's log for too long. */
 void blocked_give_up(struct core *s);
 /* Close the connections of the waiting clients, because the node is shutting
- * down ("drained"). */
+ * down. */
 void blocked_drained(struct core *s);
 
 #endif

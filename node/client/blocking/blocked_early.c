@@ -32,8 +32,6 @@ struct scan {
 
 /* ---- writes that may wake a waiter ---- */
 
-/* Whether a waiter of these queues could send an attempt now. Each place is
- * charged to the work budget of this loop iteration, in "steps". */
 static bool has_idle_waiter(struct core *s, const struct list *queues)
 {
     LIST_FOR_EACH (struct waiter_queue, q, queues, link) {
@@ -59,10 +57,7 @@ static void examine(void *ctx, const struct command *c, uint32_t argc,
         (c->code == COMMAND_CODE_MOVE && ascii_parse_digits(argv[2], &db)) ||
         c->code == COMMAND_CODE_RENAME || c->code == COMMAND_CODE_RENAMENX;
 
-    /* These may reach keys that they do not name, or have too many keys to
-     * examine without a pause (COMMAND_SHORT_KEYS_MAX). COMMAND_TRIAL marks
-     * EVAL, its variants and SCRIPT; COMMAND_REPORTS marks those of them that
-     * cannot write. */
+    /* These may reach keys that they do not name, or have too many keys. */
     if (c->code == COMMAND_CODE_SELECT ||
         (c->flags & (COMMAND_TRIAL | COMMAND_REPORTS)) == COMMAND_TRIAL ||
         c->code == COMMAND_CODE_SWAPDB ||
@@ -72,7 +67,6 @@ static void examine(void *ctx, const struct command *c, uint32_t argc,
         scan->peers = turn_peers(scan->core, 0, NULL);
     } else if ((c->flags & COMMAND_WRITE) != 0 &&
                (c->categories & (CATEGORY_STRING | CATEGORY_HASH)) == 0) {
-        /* The keys that the arguments name. */
         keys = command_effects(c, argc, argv).keys;
     }
     for (uint32_t i = 0; i < keys.n; i++) {
@@ -155,8 +149,6 @@ bool blocked_early_added(struct core *s, const struct write *w,
         proposal_clear(&decoded);
     }
     if (scan.wakes) {
-        /* Let the client's later requests wait for the pops that this write
-         * causes. wake_is_awaited tests for that wait. */
         wake_begin(w->request);
     }
     return scan.wakes;
@@ -188,23 +180,20 @@ void blocked_early_applied(struct core *s, const struct proposal *p)
         w != NULL && wake_is_awaited(w->request) ? examine_all(s, p).peers : 0;
 
     if (peers != 0) {
-        /* Delay the client's next requests for a round: an exchange in which
-         * these peers confirm that their woken clients have elements. */
+        /* Delay the client's next requests until the woken clients of these
+         * peers have their elements (round.h). */
         wake_await_round(w->request->session, peers);
     }
 }
 
 /* ---- early attempts ---- */
 
-/* Whether this write or an earlier one is unanswered. core.forward holds this
- * node's unanswered writes, by rising id. */
+/* Whether this write or an earlier one is unanswered. */
 static bool is_pending(const struct core *s, uint64_t id)
 {
     return id >= s->forward.first_id && id < s->forward.end_id;
 }
 
-/* has_token: b has an idempotency token (ONCE). earlier_id is the last write
- * from before b began to wait. */
 static bool may_be_early(const struct core *s, const struct blocked *b)
 {
     return blocked_may_attempt(b) && !b->has_token &&
@@ -226,9 +215,7 @@ static enum blocking_kind supplied_by(const struct command *c)
 
 /* Send the attempts for n elements. These are not stored yet, so the size of a
  * reply is estimated from all writes in progress. Returns false if a waiter may
- * have to be woken after the commit. The "supply" is what the key holds now, a
- * "claim" is an attempt in progress on a queue, and reply_space_* limits the
- * memory of replies. */
+ * have to be woken after the commit. */
 static bool wake(const struct scan *scan, struct waiter_queue *q, uint64_t n)
 {
     struct core *s = scan->core;
@@ -254,8 +241,6 @@ static bool wake(const struct scan *scan, struct waiter_queue *q, uint64_t n)
             return n == 0;
         }
         if (!turn_has_come(s, &b->turn, q, 1)) {
-            /* A peer's waiter has only a limited time to take its elements.
-             * Stop that clock, because none are left for it. */
             turn_stop_time_limits(s, q);
             return false;
         }
@@ -336,7 +321,6 @@ void blocked_early_proposed(struct core *s, const struct write *w)
         proposal_clear(&p);
     }
     if (scan.is_foreseen) {
-        /* The client's later writes need not wait any longer. */
         wake_queued(r);
     } else {
         blocked_set_unforeseen(s, r->write_id);

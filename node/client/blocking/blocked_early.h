@@ -32,8 +32,7 @@ bool blocked_has_waiters(const struct core *s);
  * script (leader_events.wakes). */
 bool blocked_may_wake(void *core, unsigned db, const struct command *c,
                       uint32_t argc, const struct bytes *argv);
-/* Whether w, which was just added to this node's unanswered writes, may wake a
- * waiter (a forward_wakes_cb). */
+/* A forward_wakes_cb: whether the new write w may wake a waiter. */
 bool blocked_early_added(struct core *s, const struct write *w,
                          const struct proposal *p);
 /* leader_events.recorded: the leader has run a script, and `result` has its
@@ -42,8 +41,7 @@ bool blocked_early_added(struct core *s, const struct write *w,
 void blocked_early_recorded(void *core, uint64_t id, struct bytes result);
 /* Let the client of an applied entry wait for the peers that it may wake. */
 void blocked_early_applied(struct core *s, const struct proposal *p);
-/* Send the early attempts for the write w, which this node has accepted as the
- * leader (a forward_proposed_cb). */
+/* A forward_proposed_cb: send the early attempts for the write w. */
 void blocked_early_proposed(struct core *s, const struct write *w);
 
 #endif

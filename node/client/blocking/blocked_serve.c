@@ -18,9 +18,6 @@ enum outcome {
     DELAYED      /* there is no memory for a reply yet */
 };
 
-/* The "supply" is what the key holds for a queue. A reader waits for entries
- * after place->after, and q->lowest is a lower bound of those ids. "Steps" are
- * the units of the work budget. */
 static enum outcome serve_readers(struct core *s, struct waiter_queue *q)
 {
     struct stream_id last = blocked_supply_of(s, q).last_id,
@@ -66,7 +63,6 @@ static enum outcome serve_takers(struct core *s, struct waiter_queue *q)
         q->kind == BLOCKING_GROUP && supply.state != BLOCKING_PRESENT;
 
     if (q->kind == BLOCKING_GROUP && !is_gone) {
-        /* Record which entries of the stream the group has been checked for. */
         waiter_set_served(q, &supply);
     }
     if (supply.n == 0) {
@@ -76,7 +72,6 @@ static enum outcome serve_takers(struct core *s, struct waiter_queue *q)
         struct blocked *b = place->waiter->ctx;
         uint64_t bytes;
 
-        /* Each attempt in progress "claims" the elements that it may take. */
         if (!is_gone && !blocked_may_claim(q, supply.n)) {
             break;
         }
@@ -122,8 +117,6 @@ static struct waiter_queue *next_delayed(const struct core *s)
                                   : NULL;
 }
 
-/* machine_is_committed: the store holds exactly the applied entries, and no
- * work on it is paused. forward_has_ids: an id is free for another write. */
 bool blocked_may_serve(const struct core *s)
 {
     return !s->stopping && machine_is_committed(s->machine) &&
@@ -254,7 +247,6 @@ static void time_out(struct core *s, struct blocked *b)
 
 void blocked_timer(struct core *s)
 {
-    /* core_real_ms also counts the time in which this process was suspended. */
     uint64_t now_ms = core_real_ms(s);
 
     /* Ending a wait for many keys blocks the loop, and can happen at any time,

@@ -10,10 +10,10 @@
 
 struct core;
 
-/* Whether the store may be read, and pops proposed for blocked clients. */
+/* Whether the store may be read, and attempts sent. */
 bool blocked_may_serve(const struct core *s);
-/* Serve the clients that wait for keys that have changed. advance_all, which
- * runs the requests of all sessions, calls this first. */
+/* Serve the clients that wait for keys that have changed. advance_all calls
+ * this through core.serve. */
 void blocked_serve(struct core *s);
 /* When blocked_timer must be called next, followed by advance_all. */
 uint64_t blocked_deadline_ms(const struct core *s);

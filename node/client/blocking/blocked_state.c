@@ -2,9 +2,7 @@
  * tries the blocked client's pop without waiting (attempt.h). It "claims" the
  * elements that it expects, and is "early" if it is sent before the push is
  * committed (blocked_early.h). The "turn" orders the waiters of all nodes by
- * age (turn.h). A waiter has a "place" in the queue of each key, and a queue is
- * "marked" when it must be served (waiter.h). A "step" is the unit in which the
- * work of a loop iteration is limited. */
+ * age (turn.h). */
 #include "node/client/blocking/blocked_state.h"
 
 #include <assert.h>
@@ -15,7 +13,6 @@
 #include "node/resp/resp.h"
 #include "node/session/reply.h"
 
-/* LIMIT_SUFFIX_* ends the error text with the name of the limit. */
 #define ERROR_WAITS                                                            \
     "OOM a blocking command waits for free memory" LIMIT_SUFFIX_MEMORY
 
@@ -25,8 +22,6 @@ static bool has_client(const struct blocked *b)
            !b->request->session->failed && !b->request->session->runs_no_more;
 }
 
-/* COMMAND_SHORT_KEYS_MAX: the most keys that a command handles without pausing
- * for heartbeats. */
 bool blocked_has_many_keys(const struct blocking_call *call)
 {
     return call->n_keys > COMMAND_SHORT_KEYS_MAX;
@@ -34,7 +29,6 @@ bool blocked_has_many_keys(const struct blocking_call *call)
 
 void blocked_warn_followers(struct core *s, const struct blocking_call *call)
 {
-    /* Extend their election timeout as for a request of this size. */
     replica_expect_bytes(s->replica,
                          (uint64_t)call->n_keys * BLOCKED_KEY_BYTES);
     /* n_budgets counts loop iterations. Add 2, because it can rise once before
@@ -61,7 +55,6 @@ struct command_env blocked_env_for(struct core *s, unsigned db)
     return env;
 }
 
-/* What the queue's key holds for its waiters. */
 struct blocking_supply blocked_supply_of(struct core *s,
                                          const struct waiter_queue *q)
 {
@@ -163,7 +156,6 @@ static void wait_again(struct blocked *b)
 {
     struct core *s = b->request->core;
 
-    /* core.forward holds this node's unanswered writes; take the latest id. */
     b->earlier_id = s->forward.end_id - 1;
     turn_announce(s, &b->turn);
     core_charge_work(s, (uint64_t)b->call.n_keys * BLOCKED_PLACE_STEPS);
@@ -264,7 +256,6 @@ void blocked_end_if_due(struct blocked *b)
         resp_null_array(&r->reply);
         request_done(r);
     } else if (r->core->drained) {
-        /* "Drained": this node is about to exit. */
         session_stop_requests(r->session);
     }
 }
@@ -404,7 +395,6 @@ void blocked_send_attempt(struct blocked *b, struct waiter_queue *q,
     }
 }
 
-/* Rewrite the waiter's command so that it names only the key of this place. */
 static void narrow(const struct waiter_place *place,
                    struct blocking_narrowed *call)
 {
@@ -432,7 +422,6 @@ void blocked_wake_early(const struct waiter_place *place, uint64_t bytes)
     b->is_early = b->attempt != NULL;
 }
 
-/* Record a write that may wake a waiter without an early attempt. */
 void blocked_set_unforeseen(struct core *s, uint64_t write_id)
 {
     s->clients->blocked.unforeseen_id = write_id;
@@ -503,9 +492,7 @@ struct blocked *blocked_new(struct request *r, const struct blocking_call *call)
     }
     if (call->timeout_ms > 0) {
         /* Add 1 ms, because the clock is rounded down and the timeout must not
-         * end early. Subtract the time already waited on other nodes.
-         * core_real_ms also counts the time in which this process was
-         * suspended. */
+         * end early. Subtract the time already waited on other nodes. */
         b->due_ms =
             core_real_ms(s) + 1 +
             (call->timeout_ms > r->waited_ms ? call->timeout_ms - r->waited_ms
@@ -514,8 +501,6 @@ struct blocked *blocked_new(struct request *r, const struct blocking_call *call)
     turn_init(s, &b->turn, b->waiter, call->count);
     request_set_ctx(r, b, false);
     request_count(r, size);
-    /* A listener waits for the writes of others; the leader then notifies this
-     * node of each commit at once. */
     core_add_listener(s);
     if (blocked_has_many_keys(call)) {
         s->clients->blocked.n_many_keys += call->n_keys;

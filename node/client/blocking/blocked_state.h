@@ -15,8 +15,8 @@
 #include "node/client/blocking/waiter.h"
 #include "node/session/core.h"
 
-/* The cost of checking one key and one waiter, in "steps", the unit in which
- * the work of a loop iteration is limited. */
+/* The cost of checking one key and one waiter, in the steps of
+ * SERVICE_STEP_BUDGET. */
 enum {
     BLOCKED_KEY_STEPS = 4 * SERVICE_ARGUMENT_STEPS,
     BLOCKED_PLACE_STEPS = 4
@@ -43,8 +43,8 @@ struct blocked_clients {
     /* The loop iteration (core.n_budgets) by which the message of the last
      * blocked_warn_followers has been sent. */
     uint64_t notice_budget;
-    /* The last write that may give elements to a waiter without an "early"
-     * attempt: one that is sent before that write is committed. */
+    /* The last write that may give elements to a waiter without an early
+     * attempt; see blocked_early.h. */
     uint64_t unforeseen_id;
 };
 
@@ -55,8 +55,8 @@ struct blocked {
     struct blocking_call call;
     struct waiter *waiter;   /* NULL: it has left its queues */
     struct attempt *attempt; /* or NULL */
-    uint64_t reserved;       /* memory for that attempt's reply */
-    bool is_early;           /* it was sent before its push committed */
+    uint64_t reserved;       /* reply space reserved for that attempt */
+    bool is_early;           /* that attempt; see blocked_early.h */
     /* The last write of this node before the client became idle. */
     uint64_t earlier_id;
     struct turn turn;
@@ -66,10 +66,10 @@ struct blocked {
     bool has_token, is_answered;
     bool was_refused;  /* the refusal of this command has been counted */
     uint64_t retry_ms; /* no attempt before this time; 0: not refused */
-    uint64_t due_ms;   /* when it times out; 0: never */
-    /* The command that puts popped elements back. Replaces call.undo_code when
-     * the client has left its gateway (a proxy). Until then nothing is put
-     * back, because the gateway can fetch the stored reply. */
+    uint64_t due_ms;   /* of core_real_ms; 0: no timeout */
+    /* Replaces call.undo_code when the client has left its gateway (a proxy).
+     * Until then nothing is put back, because the gateway can fetch the stored
+     * reply. */
     uint16_t undo_code;
     bool is_counted; /* in blocked_clients.n */
     /* The client has had to wait, so each attempt names only the key that woke
@@ -118,9 +118,8 @@ bool blocked_may_claim(const struct waiter_queue *q, uint64_t n_elements);
  * nodes have taken theirs. */
 bool blocked_has_turn(struct blocked *b, const struct waiter_queue *q,
                       uint64_t n_elements);
-/* Send an attempt for b, and "claim" elements of q for it: count them as taken.
- * `bytes` is the estimated size of the reply, which is reserved until the
- * attempt ends. */
+/* Send an attempt for b, and claim elements of q for it. `bytes` is the
+ * estimated size of the reply, which is reserved until the attempt ends. */
 void blocked_send_attempt(struct blocked *b, struct waiter_queue *q,
                           uint64_t bytes, uint32_t argc,
                           const struct bytes *argv);
@@ -149,9 +148,8 @@ void blocked_set_timed_out(struct blocked *b);
  * undelivered reply. */
 void blocked_disconnect(struct blocked *b);
 
-/* Record that a key has changed, so that blocked_serve checks its waiters. key
- * is NULL if a whole database has changed; `present` is false if the key was
- * deleted. */
+/* Record that a key has changed, so that blocked_serve checks its waiters. The
+ * arguments are those of store_touch_cb. */
 void blocked_touched(struct core *s, unsigned db, const struct bytes *key,
                      bool present);
 

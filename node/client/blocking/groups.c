@@ -7,15 +7,12 @@
 #include "node/client/client.h"
 #include "node/command/stream_read.h"
 
-/* Mark the groups of k if its stream has a new entry or was replaced. The
- * "supply" is what the key holds now. */
 void groups_check(struct core *s, struct waiter_key *k)
 {
     struct command_env env = blocked_env_for(s, k->db);
     struct blocking_supply now =
         blocking_supply(&env, BLOCKING_READ, k->name, (struct bytes){NULL, 0});
 
-    /* "Steps" are the units of the work budget of a loop iteration. */
     core_charge_work(s, (uint64_t)4 * SERVICE_ARGUMENT_STEPS);
     waiter_mark_groups(waiters_of(s), k, &now);
 }

@@ -5,10 +5,9 @@
  *
  * In both notes, `number` is the log index of the question. The body of
  * PEERS_POPS is a u64: an index at or after the pops if those may wake further
- * clients, or else 0. From feature level 7 on (all members have release 0.7 or
- * later), the body of PEERS_POPS_WANTED lists the waiters of other nodes that
- * have been served (turn_relay). The turn_* functions exchange the order of all
- * waiters between the nodes. */
+ * clients, or else 0. From feature level 7 on, the body of PEERS_POPS_WANTED
+ * lists the waiters of other nodes that have been served (turn_relay in
+ * turn.h). */
 #include "node/client/blocking/round.h"
 
 #include "node/client/client.h"
@@ -36,10 +35,7 @@ static void take_answer(struct round *x, unsigned slot, uint64_t index,
 }
 
 /* Whether the waiters have been served through the entry q->index, so that no
- * queue is left to check ("marked"), and their pops are answered. core.forward
- * holds the unanswered writes: own_id is the last that this node has issued
- * itself, such as a pop, and waking_id the last of those that may wake a
- * client. */
+ * queue is left to check ("marked"), and their pops are answered. */
 static bool has_popped(struct core *s, struct round_question *q)
 {
     if (!q->is_served &&
@@ -119,8 +115,6 @@ void round_serve(struct core *s)
     if (s->replica == NULL || s->stopping) {
         return;
     }
-    /* core.wakes counts the rounds that pushing clients want, and those that
-     * have ended. */
     if (x->due_ms == 0 && s->wakes.n_wanted > s->wakes.n_ended) {
         ask(s, x, wake_begin_round(s), replica_applied(s->replica));
     } else if (x->awaited == 0 && x->again != 0) {

@@ -22,10 +22,7 @@
 struct round_question {
     uint64_t index;     /* serve the waiters through this entry */
     uint64_t pop_id;    /* the last pop, once is_served */
-    uint64_t waking_id; /* see `wakes` */
-    /* is_served: the waiters have sent their pops. wakes: a pop since the
-     * previous question may wake a further client; waking_id is the id of the
-     * last such pop. */
+    uint64_t waking_id; /* forward.waking_id when is_served was last set */
     bool is_served, wakes;
 };
 

@@ -22,13 +22,10 @@
 #include "util/number.h"
 
 enum {
-    /* The slot that stands for this node. */
     OWN = PEERS_MAX,
     CHANGE_BYTES = 4 * sizeof(uint64_t),
     CHANGES_BYTES_MAX = TURN_PLACES_MAX * CHANGE_BYTES,
     SERVED_BYTES = 4 * sizeof(uint64_t),
-    /* The cost of one place, in units of the work budget of a loop
-     * iteration. */
     PLACE_STEPS = 4
 };
 
@@ -174,7 +171,6 @@ static void drop_place(struct core *s, struct place *p)
     if (p->index != 0) {
         list_remove(&x->gone, &p->wait_link);
     }
-    /* Let the local waiters of that queue be checked again. */
     waiter_mark_hash(&s->clients->blocked.waiters, l->queue);
     table_remove(&x->places, &p->link);
     list_remove(&l->places, &p->line_link);
@@ -214,7 +210,7 @@ static void drop_place_at(struct core *s, struct place *p, uint64_t index)
         return;
     }
     if (p->index != 0) {
-        return; /* both its node and a third node have reported it */
+        return; /* both its node and a relay have reported it */
     }
     untime(x, p);
     while (earlier != NULL && waiting_place(earlier)->index > index) {
@@ -325,7 +321,6 @@ uint32_t turn_peers(const struct core *s, unsigned db, const struct bytes *key)
     uint32_t peers = 0;
 
     for (unsigned slot = 0; x->lines.n > 0 && slot < PEERS_MAX; slot++) {
-        /* LEVEL_6: all members have release 0.6 or later. */
         if (x->n_places[slot] > 0 && core_level(s) >= LEVEL_6 &&
             (key == NULL ||
              find_line(x, waiter_hash(db, *key, BLOCKING_LIST), slot) ||
@@ -391,7 +386,6 @@ void turn_announce(struct core *s, struct turn *t)
  * them until `index` is applied. */
 static void hide_taken(struct core *s, const struct turn *t, uint64_t index)
 {
-    /* The queue from which t has popped. */
     const struct waiter_queue *q = t->waiter->claim;
     struct place *p;
 
@@ -562,7 +556,6 @@ void turn_note(struct core *s, unsigned slot, const struct wire_message *m)
     }
 }
 
-/* Pass on to this peer which waiters of the other peers have got elements. */
 void turn_relay(struct core *s, unsigned slot, struct buffer *body)
 {
     struct turn_index *x = turns_of(s);

@@ -54,9 +54,8 @@ struct turn {
 struct turn_index {
     uint64_t clock;
     struct list announced;
-    /* A "line" holds the places of one node's waiters in one queue. */
     struct table lines, places;
-    struct list by_peer[PEERS_MAX + 1]; /* each peer's items of `lines` */
+    struct list by_peer[PEERS_MAX + 1]; /* the struct line items of each peer */
     uint64_t n_places[PEERS_MAX + 1];
     /* Places whose turn has come, ordered by their time limit. */
     struct list timed;
@@ -86,8 +85,7 @@ void turn_announce(struct core *s, struct turn *t);
 /* Undo turn_announce. The waiter keeps its ticket. */
 void turn_withdraw(struct core *s, struct turn *t);
 /* Remove a waiter from the order; a second call has no effect. Set has_taken if
- * it got elements, and in that case call this before waiter_unclaim, which
- * clears the record of the queue that it popped from. */
+ * it got elements, and in that case call this before waiter_unclaim. */
 void turn_leave(struct core *s, struct turn *t, bool has_taken);
 /* Whether any of the n available elements remain for t after the older waiters
  * of the peers have taken theirs. If not, the time limit starts within which
@@ -101,8 +99,8 @@ void turn_stop_time_limits(struct core *s, const struct waiter_queue *q);
  * first. */
 bool turn_is_awaited(const struct core *s);
 /* The set of peers with a waiter for this key, or for any if key is NULL. It is
- * empty below feature level 6 (a member may be older than release 0.6), where
- * peers cannot be asked whether their waiters have popped (round.h). */
+ * empty below feature level 6, where peers cannot be asked whether their
+ * waiters have popped (round.h). */
 uint32_t turn_peers(const struct core *s, unsigned db, const struct bytes *key);
 /* A log index at or after all answered pops of this node. */
 uint64_t turn_popped_index(const struct core *s);

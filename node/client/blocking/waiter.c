@@ -182,8 +182,6 @@ void waiter_unclaim(struct waiter_index *x, struct waiter *w)
     }
 }
 
-/* An XREAD waits for entries after this id; `lowest` is the least in its
- * queue. */
 void waiter_set_after(struct waiter_place *place, struct stream_id after)
 {
     place->after = after;
@@ -301,9 +299,6 @@ struct waiter_queue *waiter_take_marked(struct waiter_index *x)
     return q;
 }
 
-/* Mark the queues of a key's groups, unless all were served from the stream as
- * it is `now`. k->stream identifies the stream that they were served from (0:
- * unknown), and k->served is the last entry that all were served for. */
 void waiter_mark_groups(struct waiter_index *x, struct waiter_key *k,
                         const struct blocking_supply *now)
 {
@@ -330,7 +325,6 @@ void waiter_set_served(struct waiter_queue *q,
     }
 }
 
-/* A queue is "delayed" while it waits for memory for a reply. */
 void waiter_set_delayed(struct waiter_index *x, struct waiter_queue *q,
                         bool is_delayed)
 {

@@ -127,8 +127,8 @@ struct waiter_queue *waiter_take_marked(struct waiter_index *x);
  * marked. NULL: there is none. Call waiter_mark_groups for the key next. */
 struct waiter_key *waiter_take_marked_key(struct waiter_index *x);
 /* Mark the queues of a key's consumer groups, unless all of them were already
- * served from the stream as it is now. `now` is what the key holds for an XREAD
- * (its "supply"). */
+ * served from the stream as it is now. `now` is the result of blocking_supply
+ * for the key with BLOCKING_READ. */
 void waiter_mark_groups(struct waiter_index *x, struct waiter_key *k,
                         const struct blocking_supply *now);
 /* Record the state of the stream from which a group's queue is being served,

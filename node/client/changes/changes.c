@@ -1,8 +1,8 @@
 /* The command CHANGES. It reads the "feed", the recent changes of keys in
  * memory (feed.h), by "revision", the rising number of a change. A "watcher" is
- * a client that waits in CHANGES, as an "operation": a waiting request whose
- * `poll` is called until it ends. A "step" is the unit in which the work of a
- * loop iteration is limited (node/session/core.h). */
+ * a client that waits in CHANGES, as an operation (node/session/operation.h). A
+ * "step" is the unit in which the work of a loop iteration is limited
+ * (node/session/core.h). */
 #include "node/client/changes/changes.h"
 
 #include <inttypes.h>
@@ -34,13 +34,12 @@ struct watcher {
         WATCHER_IDLE,
         WATCHER_WAITING,
         WATCHER_WOKEN,
-        /* Woken, but there is no memory for its reply yet. */
         WATCHER_DELAYED
     } state;
     struct table_link link; /* used in the state WATCHER_WAITING */
     /* Used in the states WATCHER_WOKEN and WATCHER_DELAYED. */
     struct list_link woken_link;
-    uint64_t due_ms; /* when it times out; 0: never */
+    uint64_t due_ms; /* of core_real_ms; 0: no timeout */
 };
 
 static struct changes *changes_of(const struct core *s)
@@ -169,7 +168,6 @@ static bool put_page(struct request *r, struct changes_call *call,
     if (n == 0 && may_wait && call->after == newest) {
         return false;
     }
-    /* LIMIT_SUFFIX_* ends the error text with the name of the limit. */
     if (n == UINT64_MAX) {
         resp_error(&r->reply, "ERR the changes of one revision are too large "
                               "for a reply; omit WITHVALUES, or use a longer "
@@ -222,9 +220,8 @@ static void wake(struct watcher *w, uint64_t seen)
     }
 }
 
-/* Whether the wait must end: this node is about to exit (`drained`), the client
- * has closed its input, or the timeout has passed. core_real_ms also counts the
- * time in which this process was suspended. */
+/* Whether the wait must end: this node is about to exit, the client has closed
+ * its input, or the timeout has passed. */
 static bool is_due(const struct watcher *w)
 {
     const struct request *r = w->operation.request;
@@ -254,8 +251,6 @@ static void poll_watcher(struct operation *o)
 static void end_watcher(struct operation *o)
 {
     make_idle((struct watcher *)o);
-    /* A listener waits for the writes of others; the leader then notifies this
-     * node of each commit at once. */
     core_remove_listener(o->request->core);
 }
 
@@ -286,8 +281,6 @@ static struct watcher *next_woken(const struct core *s)
                      struct watcher, woken_link);
 }
 
-/* machine_is_committed: the store holds exactly the applied entries, and no
- * work on it is paused. */
 bool changes_have_work(const struct core *s)
 {
     return next_woken(s) != NULL && !s->stopping &&
@@ -382,7 +375,6 @@ void changes_touched(struct core *s, unsigned db, const struct bytes *key,
     }
 }
 
-/* A snapshot has replaced the store. */
 void changes_installed(struct core *s)
 {
     feed_clear(&changes_of(s)->feed);
@@ -390,7 +382,6 @@ void changes_installed(struct core *s)
     wake_all(s, NULL);
 }
 
-/* This node has not kept up with the leader's log for too long. */
 void changes_give_up(struct core *s)
 {
     struct operation *o = operation_find(s, NULL, poll_watcher);
@@ -435,8 +426,6 @@ static void begin(struct request *r)
     request_await_read_barrier(r);
 }
 
-/* Called after the read barrier (ReadIndex). Returns false, to be called again,
- * while the output is full or work on the store is paused. */
 static bool confirmed(struct request *r)
 {
     struct changes_call call;
@@ -471,8 +460,6 @@ static const struct handler restricted_handler = {
 static void submit(struct session *session, const struct command *command,
                    uint32_t argc, const struct bytes *argv)
 {
-    /* REQUEST_LATER: `begin` runs when the earlier requests of the session are
-     * answered. */
     session_submit_in_line(session, command, REQUEST_LATER,
                            access_rights(session) != NULL ? &restricted_handler
                                                           : &changes_handler,

@@ -22,8 +22,7 @@ struct changes {
     struct feed feed;
     uint64_t newest; /* the latest revision in the feed; 0: none */
     struct table waiting;
-    /* The number of waiting watchers for each length of the "head", the part of
-     * a prefix that is hashed. */
+    /* The number of waiting watchers for each length of hashed prefix. */
     uint32_t n_by_head[CHANGES_HASHED_BYTES_MAX + 1];
     struct list woken;
     /* Clients that were woken, but must wait for memory for their replies. */
@@ -39,8 +38,7 @@ bool changes_is_waiting(const struct session *session);
 void changes_end_session(struct session *session);
 
 /* Add a changed key to the feed, and wake the watchers whose prefix matches.
- * key is NULL if a whole database has changed; `present` is false if the key
- * was deleted. */
+ * The arguments are those of store_touch_cb. */
 void changes_touched(struct core *s, unsigned db, const struct bytes *key,
                      bool present);
 /* Clear the feed and wake all watchers, because a snapshot has replaced the

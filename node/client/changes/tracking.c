@@ -14,12 +14,10 @@
 #include "util/checksum.h"
 #include "util/number.h"
 
-enum { COLLECTED_KEYS = 4096 }; /* freed in one loop iteration */
+enum { COLLECTED_KEYS = 4096 }; /* in one loop iteration */
 /* Expired keys: those that share a message and a limit of work, and the number
- * of such batches in one loop iteration. */
+ * of such steps in one loop iteration. */
 enum { OVERDUE_KEYS = 256, OVERDUE_STEPS = 32 };
-/* A "replay" sends a client that has moved here from another node the
- * invalidations that it has missed. */
 enum { REPLAY_MESSAGE_BYTES = 16 * 1024, REPLAY_KEY_STEPS = 128 };
 
 /* An unanswered request whose reply the client may cache. */
@@ -27,7 +25,7 @@ struct read {
     struct list_link link;
     const struct request *request;
     uint64_t index;     /* the reply includes all changes through this entry */
-    struct buffer keys; /* the names of the keys that it reads */
+    struct buffer keys; /* see tracking_put_name */
     bool lacks_keys;    /* its scripts have read too many */
     /* The reply may be one that was stored for the idempotency token (ONCE) of
      * a script. The keys that the script has computed are not stored with
@@ -161,8 +159,6 @@ static bool hides_next_expiry(const struct core *s, struct bytes key)
 {
     uint64_t next_ms, now_ms = machine_clock(s->machine);
 
-    /* machine_is_committed: the store holds exactly the applied entries, and no
-     * work on it is paused. */
     if (machine_is_committed(s->machine)) {
         return store_has_overdue_fields(machine_store(s->machine), key, now_ms);
     }
@@ -256,14 +252,12 @@ static void put_queued_keys(const struct tracking_mode *mode,
 
 /* Whether the request has an idempotency token (ONCE). If the token is
  * repeated, the reply is the stored one, and may have any age. r->trial is set
- * for a token or a script, which the leader runs in a "trial" to find the
- * effects to log. */
+ * for a token or a script. */
 static bool has_token(const struct request *r)
 {
     return r->trial != NULL && r->trial->token.size > 0;
 }
 
-/* COMMAND_TRIAL marks EVAL, its variants, and SCRIPT. */
 static bool has_script(const struct request *r)
 {
     const struct command_queue *q = r->ctx;
@@ -314,7 +308,6 @@ void tracking_submitted(struct session *session, const struct command *command,
         (argc > 0 && command_is(argv[0], "CLIENT"))) {
         return;
     }
-    /* Ask whether this command is tracked, which uses up CLIENT CACHING. */
     if (tracking_mode_take(&t->mode) && command != NULL && r != NULL &&
         r->command == command) {
         add_read(r, argc, argv);
@@ -349,8 +342,7 @@ void tracking_script_read(struct core *s, uint64_t write_id, struct bytes key)
 
 /* ---- entries ---- */
 
-/* The request of the present entry, if its client is on this node; or NULL.
- * forward_find looks up an unanswered write of this node. */
+/* The request of the present entry, if its client is on this node; or NULL. */
 static const struct request *present_write(const struct core *s)
 {
     uint64_t id = s->clients->tracking.write_id;
@@ -646,8 +638,6 @@ static void begin(struct session *session)
     list_append(&all->clients[has_flag(session, TRACKING_BCAST)],
                 &tracker_of(session)->link);
     session_set_tracking(session, delivered);
-    /* A listener waits for the writes of others; the leader then notifies this
-     * node of each commit at once. */
     core_add_listener(s);
 }
 

@@ -52,8 +52,8 @@ struct tracking {
     struct store_overdue overdue;
     bool has_overdue; /* the timer has more overdue keys to visit */
     /* These describe the entry that is being applied: the id of its write on
-     * this node, the hash of its last key, and its work on prefixes (n_steps).
-     * 0: none. */
+     * this node, the hash of its last key, and its work on prefixes. 0: none.
+     */
     uint64_t write_id, last_hash, n_steps;
     /* The log index of the last change: of all keys, and by hash of the key. */
     uint64_t all_changed, changed[TRACKING_BUCKETS];
@@ -70,16 +70,15 @@ void tracking_end(struct session *session);
 void tracking_submitted(struct session *session, const struct command *command,
                         uint32_t argc, const struct bytes *argv);
 /* If the client has BCAST, name the keys that have changed after this log
- * index, as far as this node has kept their names. The store must hold only
- * completely applied entries. */
+ * index, as far as they are kept (watch.h). The store must hold only completely
+ * applied entries. */
 void tracking_replay(struct session *session, uint64_t index);
 /* A script of this node's write has read a key that it has not declared. */
 void tracking_script_read(struct core *s, uint64_t write_id, struct bytes key);
 /* The client may have lost the right to read some keys. */
 void tracking_rights_changed(struct session *session);
 
-/* Events: an entry is about to be applied; a key has changed ("touched"); the
- * entry is applied; a snapshot is installed. tracking_applied must follow
+/* The events of node/service. tracking_applied must follow
  * gateway_clients_applied: a message to a gateway (a proxy) reports that the
  * client has all messages of the entry. */
 void tracking_applying(struct core *s, const struct proposal *p);

@@ -9,7 +9,6 @@
 #include "node/session/request.h"
 #include "util/list.h"
 
-/* LIMIT_SUFFIX_* ends the error text with the name of the limit. */
 #define WATCH_ERROR_BUSY                                                       \
     "BUSY too many watched keys and queued commands in this node; "            \
     "retry" LIMIT_SUFFIX_CLIENTS
@@ -54,8 +53,8 @@ bool watch_visit_changes(struct session *session, uint64_t index,
                          watch_change_cb *cb);
 /* Begin or stop keeping the latest changes. has_gap: some were not seen. */
 void watch_keep_changes(struct core *s, bool is_on, bool has_gap);
-/* Break the watches on a key that has changed. key is NULL if a whole database
- * has changed; `present` is false if the key was deleted. */
+/* Break the watches on a key that has changed. The arguments are those of
+ * store_touch_cb. */
 void watch_touched(struct core *s, unsigned db, const struct bytes *key,
                    bool present);
 /* Break all watches, because a snapshot has replaced the state. */

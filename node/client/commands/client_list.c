@@ -2,8 +2,7 @@
  * subcommands with a u64: the number of clients that it killed or unblocked.
  *
  * A "face" is the kind of Redis server that a port presents
- * (node/session/options.h). A "peer query" asks the other nodes; it is an
- * "operation", a waiting request whose `poll` is called until it ends. */
+ * (node/session/options.h). */
 #include "node/client/commands/client_list.h"
 
 #include "node/client/client.h"
@@ -103,7 +102,6 @@ static void begin(struct request *r)
 {
     struct client_list *client_list;
 
-    /* LIMIT_SUFFIX_* ends the error text with the name of the limit. */
     if (command_encoded_size(r->argc, r->argv) >
         PEER_QUERY_QUESTION_BYTES_MAX) {
         request_error(r,
@@ -142,18 +140,13 @@ static void submit(struct session *session, const struct command *command,
         resp_error(
             &session->core->scratch,
             "ERR this port cannot pause clients; use the port with data");
-        /* Reply with the error in core.scratch. */
         session_reply_scratch(session);
     } else if (is_about_pause(argv)) {
-        /* The pause applies to the next commands of this client too. So accept
-         * none until this one is answered ("exclusive"). REQUEST_LATER: `begin`
-         * runs when the earlier requests of the session are answered. */
+        /* The pause applies to the next commands of this client too. */
         session_submit_exclusive(session, command, REQUEST_LATER,
                                  &client_list_handler, argc, argv);
     } else if (session_client_searches(argv) && scope_covers_peers(session) &&
                peers_all(session->core) != 0) {
-        /* LIST, KILL or UNBLOCK from a client that regards this node as the
-         * Redis master, so that the command covers the other nodes too. */
         session_submit_in_line(session, command, REQUEST_LATER,
                                &client_list_handler, argc, argv);
     } else {
@@ -165,6 +158,5 @@ const struct handler client_list_handler = {
     .submit = submit,
     .begin = begin,
     .runs_while_loading = true,
-    /* Also while a script, a log entry or a long read is paused halfway. */
     .runs_during_long_work = true,
 };

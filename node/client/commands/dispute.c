@@ -7,8 +7,6 @@
 #include "node/replica/cluster_time.h"
 #include "node/session/core.h"
 
-/* cluster_time_latest is the latest time that may be right, or 0 without a
- * dispute. cluster_time_shown_us is the time that TIME would return. */
 bool dispute_is_open(const struct core *s)
 {
     uint64_t latest_ms =
@@ -33,8 +31,6 @@ static bool names_time(struct bytes source)
     return false;
 }
 
-/* The same for a stored script. machine_is_committed: the store holds exactly
- * the applied entries, and no work on it is paused. */
 static bool stored_names_time(struct core *s, struct bytes sha)
 {
     const struct store_item *item =

@@ -20,8 +20,7 @@ static inline bool face_is_neutral(const struct command *c)
 bool face_refuses(enum face face, uint32_t argc, const struct bytes *argv,
                   struct buffer *reply);
 /* Edit the reply to COMMAND so that it lists only the commands that the port
- * offers. The reply is the end of `output`, from offset `from` on. An
- * "audience" is a client's face, protocol and kind of addresses. Errors: sets
+ * offers. The reply is the end of `output`, from offset `from` on. Errors: sets
  * output->failed. */
 void face_filter_commands(struct audience to, uint32_t argc,
                           const struct bytes *argv, struct buffer *output,

@@ -1,5 +1,3 @@
-/* LATENCY HISTOGRAM. core.calls has the statistics of each command, in the
- * order of command_table. */
 #include "node/client/commands/latency.h"
 
 #include <stdlib.h>

@@ -9,8 +9,7 @@
 #include "node/session/request.h"
 #include "util/list.h"
 
-/* The handler of every such command (COMMAND_LOCAL) that has no other
- * handler. */
+/* The handler of every command with COMMAND_LOCAL that has no other handler. */
 extern const struct handler local_handler;
 
 /* The memory that queued_local_add needs for a command. */
@@ -20,9 +19,9 @@ size_t queued_local_size(uint32_t argc, const struct bytes *argv);
 bool queued_local_fits(struct session *session, const struct command *command,
                        uint32_t argc, const struct bytes *argv,
                        struct buffer *error);
-/* Append a copy of a command that runs when EXEC is answered
- * (COMMAND_AFTER_EXEC) to `locals`. `position` is the index of its reply in the
- * array that EXEC returns. Returns NULL on success, or the text of an error. */
+/* Append a copy of a command with COMMAND_AFTER_EXEC to `locals`. `position` is
+ * the index of its reply in the array that EXEC returns. Returns NULL on
+ * success, or the text of an error. */
 const char *queued_local_add(struct list *locals, uint32_t position,
                              const struct command *command, uint32_t argc,
                              const struct bytes *argv);

@@ -1,6 +1,5 @@
-/* While a login is unanswered, its session accepts no further commands (it is
- * "exclusive", and requests.blocking points to it). The login begins when it is
- * first in the session (REQUEST_LATER). It waits for the read barrier
+/* While a login is unanswered, its session accepts no further commands. The
+ * login begins when it is first in the session. It waits for the read barrier
  * (ReadIndex), so that it sees the current users, unless it is for the default
  * user.
  *
@@ -74,7 +73,6 @@ static void begin(struct request *r)
     }
 }
 
-/* Check the login, after the read barrier. */
 static bool confirmed(struct request *r)
 {
     struct session *session = r->session;
@@ -136,7 +134,6 @@ const struct handler login_handler = {
     .confirmed = confirmed,
     .delivered = delivered,
     .runs_while_loading = true,
-    /* Also while a script, a log entry or a long read is paused halfway. */
     .runs_during_long_work = true,
 };
 
@@ -144,7 +141,6 @@ static void submit_reset(struct session *session, const struct command *command,
                          uint32_t argc, const struct bytes *argv)
 {
     session_client(session, command, argc, argv, &session->core->scratch);
-    /* End an open MULTI, and send the reply that is in core.scratch. */
     session_discard_queue(session);
 }
 
@@ -162,7 +158,6 @@ static bool depends_on_rights(struct session *session, uint32_t argc,
     const struct command *c = command_check_form(argc, argv, error);
     struct once_call once;
     struct bytes denied;
-    /* The cost of the check, for the work budget of this loop iteration. */
     uint64_t n_steps = 0;
     bool needs;
     if (c != NULL && c->code == COMMAND_CODE_ONCE &&
@@ -180,8 +175,6 @@ static bool depends_on_rights(struct session *session, uint32_t argc,
     return needs;
 }
 
-/* pubsub_must_catch_up: the client must get all acknowledged messages before
- * its subscriptions end. */
 static bool needs_barrier(struct session *session, uint32_t argc,
                           const struct bytes *argv)
 {
@@ -201,7 +194,6 @@ static bool barrier_confirmed(struct request *r)
 static const struct handler barrier_handler = {
     .begin = request_await_read_barrier,
     .confirmed = barrier_confirmed,
-    /* The node has added this request, so it has no reply. */
     .is_silent = true,
 };
 
@@ -230,8 +222,6 @@ void login_users_changed(struct core *s, bool replaced)
     }
     revoke_requests(s);
     LIST_FOR_EACH (struct session, at, &s->sessions.all, link) {
-        /* True if the client stays logged in with fewer rights. Its open MULTI
-         * then fails. */
         if (access_revoke(at)) {
             session_abort_queue(at);
             tracking_rights_changed(at);
@@ -243,6 +233,5 @@ void login_users_changed(struct core *s, bool replaced)
             (void)channel_unsubscribe_some(at); /* it may close much later */
         }
     }
-    /* Send the new subscriber counts to the other nodes. */
     remote_subscribers_flush(s);
 }

@@ -10,8 +10,6 @@
 #include "node/client/client.h"
 #include "node/script/script.h"
 
-/* Build the data for a trial: the user, the token, how long to keep the token,
- * the fingerprint, and whether CLIENT TRACKING covers the reads. */
 struct proposal_trial *once_trial_new(struct session *session,
                                       const struct once_call *once)
 {

@@ -13,8 +13,7 @@ static void release_all(struct core *s)
     LIST_FOR_EACH (struct session, at, &s->sessions.all, link) {
         if (client_of(at)->hold.is_held) {
             client_of(at)->hold.is_held = false;
-            /* Report the session to its connection as if it had new output
-             * ("dirty"), so that the held command is submitted again. */
+            /* So that the connection submits the held command again. */
             session_mark_dirty(at);
         }
     }
@@ -38,9 +37,6 @@ void pause_command(struct core *s, uint32_t argc, const struct bytes *argv)
         return;
     }
     (void)number_parse(argv[2], &ms);
-    /* core_real_ms also counts the time in which this process was suspended.
-     * core_due_ms converts such a time to that of core_now_ms, which does
-     * not. */
     if (core_real_ms(s) + (uint64_t)ms >= p->until_ms) {
         p->until_ms = core_real_ms(s) + (uint64_t)ms + 1;
     }

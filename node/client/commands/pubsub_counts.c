@@ -140,8 +140,6 @@ static void begin_round(struct pubsub_counts *c)
 {
     const struct request *r = c->peer_query.operation.request;
     enum channel_kind kind = kind_of(r->argv);
-    /* A READONLY client of a follower adds the leader's count, which includes
-     * the shared subscribers. */
     bool omits_shared = scope_omits_shared(r->session);
     size_t bytes = 0;
 
@@ -150,7 +148,6 @@ static void begin_round(struct pubsub_counts *c)
          * loop. */
         replica_expect_stall(r->core->replica);
     }
-    /* CHANNEL_STEP is a number of channels: the most to handle at once. */
     while (c->first + c->n < r->argc && c->n < CHANNEL_STEP &&
            bytes < ROUND_BYTES) {
         struct bytes name = r->argv[c->first + c->n];
@@ -162,7 +159,6 @@ static void begin_round(struct pubsub_counts *c)
         bytes += name.size;
     }
     core_charge_work(r->core, (uint64_t)c->n * NAME_STEPS + bytes);
-    /* Ask the peers if the client regards this node as the Redis master. */
     if (scope_covers_peers(r->session)) {
         ask_for_round(c);
     }
@@ -381,8 +377,6 @@ static void submit(struct session *session, const struct command *command,
     if (counts_subscribers(argv)
             ? asks || argc > CHANNEL_STEP || scope_omits_shared(session)
             : (asks || has_many) && !command_is(argv[1], "HELP")) {
-        /* REQUEST_LATER: `begin` runs when the earlier requests of the session
-         * are answered. */
         session_submit_in_line(session, command, REQUEST_LATER,
                                &pubsub_counts_handler, argc, argv);
     } else {
@@ -399,6 +393,5 @@ const struct handler pubsub_counts_handler = {
     .submit = submit,
     .begin = begin,
     .runs_while_loading = true,
-    /* Also while a script, a log entry or a long read is paused halfway. */
     .runs_during_long_work = true,
 };

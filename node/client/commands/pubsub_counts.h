@@ -2,9 +2,9 @@
  * all nodes, if the client regards this node as the Redis master (scope.h), and
  * otherwise those of this node.
  *
- * NUMSUB asks all nodes about a limited number of channels (CHANNEL_STEP) at a
- * time. The nodes' lists of channels and patterns are also merged in steps, so
- * that the event loop is not blocked.
+ * NUMSUB asks all nodes about CHANNEL_STEP channels at a time. The nodes' lists
+ * of channels and patterns are also merged in steps, so that the event loop is
+ * not blocked.
  *
  * Thread: the loop. */
 #ifndef NODE_CLIENT_COMMANDS_PUBSUB_COUNTS_H

@@ -31,14 +31,12 @@ struct command_queue {
     struct proposal_trial *trial;
     uint32_t n, argc_max;
     uint32_t n_keys; /* a command without keys counts as one key */
-    /* The estimated bytes that the commands copy. */
+    /* The estimated bytes that the commands copy; see session_command_cost. */
     uint64_t cost;
-    /* What the commands do with keys that hold the jobs of workers, such as
-     * popping a job (bits of enum worker_action). Clients that work off a queue
-     * may be exempt from -OOM. */
+    /* What the commands do with the keys of job queues (enum worker_action).
+     * Clients that work off a queue may be exempt from -OOM. */
     unsigned actions;
-    /* A queued command was added after release 0.2, so the log entry needs
-     * format version 2 or later. */
+    /* A queued command was added after release 0.2 (command_is_new). */
     bool is_new;
     uint8_t db; /* the database that is selected after the last command */
     /* The reply of a queued command may contain a value or key. */
@@ -66,12 +64,11 @@ void session_queue(struct session *session, const struct command *command,
                    uint32_t argc, const struct bytes *argv);
 /* Make the EXEC of an open MULTI fail, and free the queued commands. */
 void session_abort_queue(struct session *session);
-/* Abort open transactions, about the largest first, while they exceed the
- * memory limit for queued commands (core_input_max). */
+/* Abort open transactions, about the largest first, while they exceed
+ * core_input_max. */
 void transactions_evict(struct core *s);
-/* Answer a refused command with the error in core.scratch, the buffer for the
- * reply to the command that has just arrived. If a MULTI is open, its EXEC will
- * fail. */
+/* Answer a refused command with the error in core.scratch. If a MULTI is open,
+ * its EXEC will fail. */
 void session_refused(struct session *session, struct bytes name);
 /* Drop the commands queued by MULTI, and answer the current command with
  * core.scratch. The watches are dropped when that reply is delivered, because

@@ -19,8 +19,7 @@ enum {
 
 /* A node's progress: the highest log index that it has both applied and
  * persisted, and the highest that it has both applied and made durable.
- * "Persisted" is stored as far as the sync policy requires for Raft; "durable"
- * survives a power failure. Release 0.6 does not report `applied`. */
+ * Release 0.6 does not report `applied`. */
 struct wait_progress {
     uint64_t persisted, durable, applied;
 };
@@ -39,7 +38,7 @@ struct wait_list {
     uint64_t missed_index[PEERS_MAX];
     uint64_t peers_asked_ms;
     /* Peers to send this node's progress to, once the read barrier (ReadIndex)
-     * in progress is confirmed. is_reading: one is in progress. */
+     * in progress is confirmed. */
     uint32_t askers;
     bool is_reading;
 };
@@ -47,9 +46,9 @@ struct wait_list {
 extern const struct handler wait_handler;
 
 void wait_init(struct core *s);
-/* Return false, if may_wait is set, to delay the reply to a change of users
- * until all connected nodes have applied it (a forward_settle_cb). A node that
- * misses peers_timeout_ms delays no further change until it has caught up. */
+/* forward_settle_cb: delay the reply to a change of users until all connected
+ * nodes have applied it. A node that misses peers_timeout_ms delays no further
+ * change until it has caught up. */
 bool wait_settle(struct request *r, bool may_wait);
 void wait_message(struct core *s, const struct wire_message *m);
 /* Handle a note with the topic PEERS_PROGRESS or PEERS_PROGRESS_WANTED. */

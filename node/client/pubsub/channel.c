@@ -124,8 +124,7 @@ struct subscription *channel_subscription(const struct session *session,
 }
 
 /* A client may take two thirds of the memory, instead of the usual half. That
- * holds a million channels with names of 100 bytes. The "unevictable" bytes are
- * those of all watched keys and subscriptions. */
+ * holds a million channels with names of 100 bytes. */
 static bool may_hold(const struct session *session, uint64_t held,
                      uint64_t more)
 {
@@ -137,8 +136,6 @@ static bool may_hold(const struct session *session, uint64_t held,
            (used < total && own / 2 <= total - used);
 }
 
-/* Reserve memory for subscriptions still to be added. stats.transaction_bytes
- * also counts subscriptions. */
 static void set_reserved(struct session *session, uint64_t bytes)
 {
     struct subscriber *own = &client_of(session)->subscriber;
@@ -222,11 +219,9 @@ bool channel_subscribe(struct session *session, enum channel_kind kind,
         s->channel->n_listening++;
         if (client_of(session)->subscriber.n_listening++ == 0) {
             index_of(session)->n_listeners++;
-            /* The leader then notifies this node of each commit at once. */
             core_add_listener(session->core);
         }
     }
-    /* is_reported: the other nodes get the counts of this channel. */
     s->channel->is_reported =
         remote_subscribers_changed(session->core, s->channel);
     return true;
@@ -260,8 +255,6 @@ void channel_unsubscribe(struct subscription *s)
     free_if_unused(x, c);
 }
 
-/* CHANNEL_STEP is the most subscriptions to remove at once. Returns whether
- * none is left. */
 bool channel_unsubscribe_some(struct session *session)
 {
     struct subscriber *own = &client_of(session)->subscriber;

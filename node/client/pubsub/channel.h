@@ -25,8 +25,8 @@ struct channel {
     enum channel_kind kind;
     struct list subscriptions; /* oldest first */
     uint64_t n;                /* number of subscriptions */
-    /* Subscriptions that other nodes count too, because their clients regard
-     * this node as the Redis master. */
+    /* Subscriptions of clients that other nodes count too; see
+     * scope_is_shared. */
     uint64_t n_shared;
     uint64_t n_listening; /* subscriptions without is_for_sentinel */
     bool is_reported;  /* the peers get its counts; see remote_subscribers.h */
@@ -48,8 +48,8 @@ struct subscriber {
     struct list subscriptions[CHANNEL_KINDS]; /* oldest first */
     uint64_t n[CHANNEL_KINDS];
     uint64_t n_listening; /* subscriptions without is_for_sentinel */
-    /* The memory of these subscriptions, as counted in stats.transaction_bytes
-     * together with watches and queued commands. */
+    /* The memory of these subscriptions, as counted in
+     * stats.transaction_bytes. */
     uint64_t bytes;
     uint64_t reserved_bytes; /* counted there too; see channel_reserve */
     struct list_link closed_link;

@@ -1,4 +1,3 @@
-/* MONITOR: sends a line for each command to the monitoring clients. */
 #include "node/client/pubsub/monitor.h"
 
 #include <inttypes.h>
@@ -62,7 +61,6 @@ static bool is_allowed(const struct client *client)
     const struct rights *rights = access_rights(&client->session);
     const struct command *command = client->monitor.command;
     struct bytes name = bytes_of(command->name), key;
-    /* The work of the check; not used here. */
     uint64_t n_steps = 0;
 
     return rights == NULL ? access_is_authenticated(&client->session)
@@ -74,7 +72,6 @@ static bool is_allowed(const struct client *client)
 static void send_line(struct client *to, uint64_t now_ms, struct bytes line)
 {
     struct session *session = &to->session;
-    /* The client has too much unread output. */
     bool is_slow = publish_is_slow(session);
 
     if (session->failed || session->ending) {
@@ -139,7 +136,6 @@ static void show(struct core *s, const struct session *from, unsigned db,
         put_arguments(&line, argc, argv);
     }
     buffer_append(&line, "\r\n", 2);
-    /* Inside MULTI, q->hold may keep the line until the transaction runs. */
     if (line.failed || q == NULL ||
         !q->hold(from, command, buffer_bytes(&line))) {
         send_to_all(s, command->code == COMMAND_CODE_RESET ? from : NULL,
@@ -182,8 +178,7 @@ static void run(const struct request *r)
 }
 
 /* Accept no further command until MONITOR has run. Otherwise a pipelined RESET,
- * which runs on arrival, would come first and not end the monitoring.
- * REQUEST_LOCAL: `run` answers it when it is first in its session. */
+ * which runs on arrival, would come first and not end the monitoring. */
 static void submit(struct session *session, const struct command *command,
                    uint32_t argc, const struct bytes *argv)
 {
@@ -195,6 +190,5 @@ const struct handler monitor_handler = {
     .submit = submit,
     .run = run,
     .runs_while_loading = true,
-    /* Also while a script, a log entry or a long read is paused halfway. */
     .runs_during_long_work = true,
 };

@@ -12,8 +12,7 @@
 #include "util/number.h"
 
 enum {
-    /* Limit of the work to match one pattern against one message's channel. A
-     * "step" is about one compared byte. */
+    /* Limit of the work to match one pattern against one message's channel. */
     MATCH_STEPS_MAX = 1000 * 1000,
     SEND_WORK = 4 /* the work to report for one subscriber */
 };
@@ -68,8 +67,6 @@ static void send_to(const struct subscription *to, const struct message *m)
     struct buffer *out = &session->output;
     bool is_pattern = to->channel->kind == CHANNEL_PATTERN;
 
-    /* is_resetting: RESET is ending its subscriptions. is_resuming: it has
-     * moved here from another node, and publish_replay has not run yet. */
     if (session->failed || session->ending ||
         client_of(session)->pubsub.is_resetting ||
         (session->relay != NULL && session->relay->is_resuming)) {
@@ -102,10 +99,9 @@ static void pace(struct core *s, uint64_t work)
     store_pace(machine_store(s->machine), work);
 }
 
-/* Send m to the subscribers of the channel given to channel_pin, which keeps it
- * allocated during pauses, and return their number. Subscriptions to Sentinel
- * events (is_for_sentinel) are skipped. In a trial, only count the subscribers.
- * If m is NULL, the pattern was too slow to match, so disconnect them. */
+/* Send m to the subscribers of the channel given to channel_pin, and return
+ * their number. In a trial, only count them. If m is NULL, their pattern was
+ * too slow to match, so disconnect them. */
 static uint64_t serve(struct core *s, const struct message *m)
 {
     bool is_trial = s->clients->publisher.is_trial;
@@ -169,9 +165,6 @@ static uint64_t deliver(struct core *s, struct bytes channel, struct bytes text,
     return n;
 }
 
-/* The receivers on other nodes, by their latest reports. n_listening counts the
- * subscribers that get published messages, and `slot` is the index of a
- * peer. */
 static uint64_t count_on_peers(struct core *s, struct bytes channel,
                                bool is_sharded)
 {

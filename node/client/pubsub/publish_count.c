@@ -27,15 +27,14 @@ static struct publish_count *publish_count_of(const struct core *s)
     return &s->clients->publish_count;
 }
 
-/* n_listeners leaves out the subscribers that get only Sentinel events. */
 static bool has_subscribers(const struct core *s)
 {
     return s->clients->channels.n_listeners > 0;
 }
 
-/* With --redirect (followers reply -MOVED), only a PUBLISH through a gateway (a
- * proxy; it sets p->stamp) counts the receivers of other nodes. That of a
- * direct client counts its own node, as in Redis Cluster. */
+/* With --redirect, only a PUBLISH through a gateway (a proxy; it sets p->stamp)
+ * counts the receivers of other nodes. That of a direct client counts its own
+ * node, as in Redis Cluster. */
 static bool is_counted(const struct core *s, const struct proposal *p)
 {
     return p != NULL && p->kind == PROPOSAL_COMMAND &&
@@ -177,8 +176,6 @@ static bool awaits(struct core *s, struct publish_count_peer *peer,
     return !peer->is_late;
 }
 
-/* Add the receivers on other nodes to the reply, which is in r->short_reply, a
- * small buffer inside the request. Returns false to wait for reports. */
 bool publish_count_settle(struct request *r, bool may_wait)
 {
     struct core *s = r->core;
@@ -228,14 +225,11 @@ void publish_count_note(struct core *s, unsigned slot,
         uint32_t n = (uint32_t)byte_get_u64(&r);
 
         /* Ignore the count of an old write, as a lagging peer may report it:
-         * its record would overwrite that of a newer write. forward.end_id is
-         * the id of this node's next write. */
+         * its record would overwrite that of a newer write. */
         if (s->forward.end_id - id <= PUBLISH_COUNT_WRITES) {
             record(t, id)->n += n;
         }
     }
-    /* The peer counts as having subscribers for this long, unless it reports
-     * again (a "lease"). */
     peer->until_ms =
         byte_get_u64(&r) == 1 ? core_now_ms(s) + PUBLISH_COUNT_LEASE_MS : 0;
     peer->index = m->as.note.number;
@@ -249,7 +243,6 @@ void publish_count_note(struct core *s, unsigned slot,
     /* If the peer has caught up with this node, let replies wait for it
      * again. */
     peer->is_late &= peer->index < replica_applied(s->replica);
-    /* Let the sessions whose replies wait for reports try again. */
     session_activate_stalled(s);
 }
 

@@ -1,12 +1,12 @@
 /* Adds the subscribers on other nodes to the count that PUBLISH and SPUBLISH
  * return.
  *
- * A node that has subscribers tells its peers so, and repeats this before the
- * statement expires, after PUBLISH_COUNT_LEASE_MS. When it has applied messages
- * that a peer's clients published, it reports to that peer how many subscribers
- * received each message, in one note per loop iteration. The reply to PUBLISH
- * waits until every node with subscribers has reported on that log entry. The
- * client's later writes do not wait, and no notes are sent while no node has
+ * A node that has subscribers tells its peers so, and repeats this before
+ * PUBLISH_COUNT_LEASE_MS pass. When it has applied messages that a peer's
+ * clients published, it reports to that peer how many subscribers received each
+ * message, in one note per loop iteration. The reply to PUBLISH waits until
+ * every node with subscribers has reported on that log entry. The client's
+ * later writes do not wait, and no notes are sent while no node has
  * subscribers.
  *
  * Failure cases, in which the count is too low:
@@ -59,13 +59,12 @@ struct publish_count {
 
 /* If the applied entry is a PUBLISH from another node, add its local receivers
  * to the next report for that node. If it is from this node, record its index.
- * p may be NULL. */
+ * The arguments are those of replica_events.applied. */
 void publish_count_applied(struct core *s, uint64_t index,
                            const struct proposal *p,
                            const struct buffer *reply);
-/* Make the reply of the PUBLISH r final ("settle" it) by adding the receivers
- * on other nodes. Returns false if reports are missing and may_wait is set (a
- * forward_settle_cb). */
+/* Add the receivers on other nodes to the reply of the PUBLISH r. Returns false
+ * if reports are missing and may_wait is set (a forward_settle_cb). */
 bool publish_count_settle(struct request *r, bool may_wait);
 /* Whether the peer in this slot, or any peer, has lately reported subscribers.
  */

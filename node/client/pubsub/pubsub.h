@@ -11,13 +11,11 @@
 
 #include "node/session/request.h"
 
-/* LIMIT_SUFFIX_* ends the error text with the name of the limit. */
 #define PUBSUB_ERROR_TOO_MANY                                                  \
     "ERR too many channels; use PUBSUB NUMSUB" LIMIT_SUFFIX_COUNT
 
 /* Limit of the work to list channels without asking the followers to extend
- * their election timeout, as in a transaction. It is in "steps" of a few
- * nanoseconds each. pubsub_counts.c lists more. */
+ * their election timeout, as in a transaction. pubsub_counts.c lists more. */
 enum { PUBSUB_LIST_STEPS_MAX = 16 << 20 };
 
 /* The progress of a session's (un)subscribe command that has too many channels
@@ -46,9 +44,8 @@ bool pubsub_must_catch_up(const struct session *session);
 /* Whether the session's user still has the rights to all channels that the
  * session subscribes to. */
 bool pubsub_is_allowed(const struct session *session);
-/* Execute PUBSUB, without asking other nodes. If the client regards this node
- * as the Redis master, the reply includes the channels that they have last
- * reported. */
+/* Execute PUBSUB, without asking other nodes. If the reply must include their
+ * channels (scope.h), these come from remote_subscribers.h. */
 void pubsub_describe(const struct session *session, uint32_t argc,
                      const struct bytes *argv, struct buffer *reply);
 

@@ -32,8 +32,6 @@ static struct remote_subscribers *remote_subscribers_of(const struct core *s)
 
 /* ---- the channels of this node ---- */
 
-/* The peers that take these notes. LEVEL_7: all members have release 0.7 or
- * later. */
 static uint32_t receivers(const struct core *s)
 {
     return core_level(s) >= LEVEL_7 ? peers_all(s) : 0;
@@ -68,7 +66,6 @@ bool remote_subscribers_changed(struct core *s, const struct channel *c)
         }
         m->bytes += size;
     }
-    /* `informed` is the set of peers that have all counts except m->changes. */
     if (m->informed != 0) {
         put_channel(&m->changes, c);
     }
@@ -82,8 +79,6 @@ static void send_all(struct core *s, unsigned slot)
     bool asks = (m->asked & peers_bit(slot)) == 0;
     struct buffer body = {0};
 
-    /* If this may block the loop, extend the election timeout of the
-     * followers. */
     (void)peer_query_expect_stall(s);
     for (unsigned kind = 0; kind < CHANNEL_KINDS; kind++) {
         LIST_FOR_EACH (struct channel, c, &s->clients->channels.by_kind[kind],
@@ -136,8 +131,7 @@ uint64_t remote_subscribers_deadline_ms(const struct core *s)
     return (receivers(s) & ~m->informed) != 0 ? m->retry_ms : UINT64_MAX;
 }
 
-/* Notes arrive in order, so the answer to any query confirms earlier ones. A
- * query is an "operation": a waiting request that is polled until it ends. */
+/* Notes arrive in order, so the answer to any query confirms earlier ones. */
 static void ignore_answer(struct peer_query *v, struct bytes answer)
 {
     (void)v;
@@ -167,17 +161,14 @@ static void confirm_begin(struct request *r)
 static const struct handler confirm_handler = {
     .begin = confirm_begin,
     .runs_while_loading = true,
-    /* Also while a script, a log entry or a long read is paused halfway. */
     .runs_during_long_work = true,
-    /* The node has added this request, so it has no reply. */
     .is_silent = true,
 };
 
 /* A client of a gateway (a proxy; `relay` is set) on a follower gets its reply
  * only when the peers have the new counts. A further request holds back the
- * output: if the reply waited in its own request, messages would overtake it.
- * That request is "exclusive" (requests.blocking): the session accepts no other
- * until it ends. is_resuming: the client is moving here from another node. */
+ * output: if the reply waited in its own request, messages would overtake
+ * it. */
 void remote_subscribers_announce(struct session *session)
 {
     struct core *s = session->core;

@@ -4,11 +4,11 @@
  * (publish_count.h) and PUBSUB (pubsub_counts.h) do on their own. So it counts
  * their subscribers here.
  *
- * From feature level 7 on (all members have release 0.7 or later), a node sends
- * all its counts to a peer that connects, and then each change. A client of a
- * gateway (a proxy) on a follower gets the reply to a change of its
- * subscriptions only when the peers have that change. The leader need not wait,
- * because its note precedes all later entries and confirmed reads.
+ * From feature level 7 on, a node sends all its counts to a peer that connects,
+ * and then each change. A client of a gateway (a proxy) on a follower gets the
+ * reply to a change of its subscriptions only when the peers have that change.
+ * The leader need not wait, because its note precedes all later entries and
+ * confirmed reads.
  *
  * Failure cases, in which a count is wrong:
  * - A peer is disconnected, or silent for PUBLISH_COUNT_LEASE_MS: its
@@ -35,10 +35,8 @@ struct remote_channel {
     struct table_link link;
     struct list_link kind_link;
     uint8_t kind, slot;
-    /* The subscribers that get published messages, not only Sentinel events;
-     * and those that PUBSUB on other nodes counts. */
-    uint32_t n_listening, n_shared;
-    struct bytes name; /* in the same allocation */
+    uint32_t n_listening, n_shared; /* see struct channel in channel.h */
+    struct bytes name;              /* in the same allocation */
 };
 
 /* A zeroed struct is the initial state. */
@@ -55,8 +53,8 @@ struct remote_subscribers {
 
 /* ---- the channels of this node ---- */
 
-/* Queue the new counts of a channel. Returns whether the peers get its counts
- * from now on, the new value of c->is_reported. */
+/* Queue the new counts of a channel. Returns the new value of c->is_reported.
+ */
 bool remote_subscribers_changed(struct core *s, const struct channel *c);
 /* Send what the peers lack. Call it at remote_subscribers_deadline_ms. */
 void remote_subscribers_flush(struct core *s);

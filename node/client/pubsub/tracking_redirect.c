@@ -20,9 +20,6 @@ static bool is_closing(const struct session *session)
     return session->failed || session->ending || session->runs_no_more;
 }
 
-/* Find a client that is neither behind a gateway nor a gateway itself
- * (gateway_link). The search is charged to the work budget of this loop
- * iteration, in "steps". */
 static struct session *find_direct(struct core *s, int64_t id)
 {
     core_charge_work(s, COMMAND_VISIT_STEPS * s->stats.n_sessions);
@@ -77,7 +74,6 @@ static void close_if_resp2(struct session *source)
 {
     if (!source->resp3) {
         session_set_ending(source);
-        /* Let its connection notice that. */
         session_mark_dirty(source);
     }
 }
@@ -98,7 +94,6 @@ bool tracking_redirect_send(struct session *source, struct bytes messages)
             session_output_added(source);
         }
     } else if (publish_is_slow(to)) {
-        /* The target has too much unread output. */
         publish_disconnect(to, "slow");
     } else if (!to->resp3 && !client_is_subscriber(to)) {
         redirect_of(to)->has_missed = true;
