@@ -21,7 +21,10 @@ import histories
 import launcher
 import limits
 import names
+import salvages
+import segments
 import stamped
+import volumes
 import writes
 from gateways import Link, gateway
 from nodes import HERE, HTTP_PORT, Client, Cluster, inspect, run, state_hash, until
@@ -230,10 +233,10 @@ def freeze_limits(top):
 
 
 def freeze_stamped(top):
-    """The node takes no snapshot, so a later release computes each stored reply again."""
+    """The node's snapshots are deleted, so a later release computes each stored reply again."""
     replies = {}
     with Cluster(PROGRAMS, top / 'stamped', 7, n_nodes=1, segment='20m') as cluster:
-        cluster.start(1)
+        cluster.start(1, '--log-retention-s=3600')
         cluster.wait_healthy()
         for session, (protocol, wraps) in enumerate(itertools.product((2, 3), (False, True)), 1):
             with cluster.client(1) as node:
@@ -244,7 +247,8 @@ def freeze_stamped(top):
         with cluster.client(1) as client, gateway(PROGRAMS, client) as caller:
             writes.write(caller, 'gateway:', 'KEA')
             wanted = stamped.of_table(client)
-    assert not any((top / 'stamped/1/snapshots').glob('base-*'))
+    shutil.rmtree(top / 'stamped/1/snapshots')
+    (top / 'stamped/1/snapshots').mkdir()
     missing = wanted - stamped.of_entries(writes.entries_after_snapshot(CTL, top / 'stamped/1'))
     assert not missing, f'no stamped entry has {sorted(missing)}: add them to stamped.py'
     return {'replies': replies, 'time': int(time.time())}
@@ -286,7 +290,8 @@ def check_files(top, expected):
     assert only_in_limits <= writes.of_entries(writes.entries_after_snapshot(CTL, top / 'limits/1'))
     return {name: state_hash(CTL, top / name)
             for name in (*filled, 'limits/1', 'stamped/1', 'move/1', 'rewound/1',
-                         'disputed/1', 'restored/1', 'compressed/1')}
+                         'disputed/1', 'restored/1', 'compressed/1', 'segments/1',
+                         'salvage/done/1', 'volumes/saved/concordkv')}
 
 
 def freeze_replaced(top):
@@ -329,7 +334,11 @@ def freeze_data(scratch):
                 'replaced': freeze_replaced(top), **freeze_embedded(top, scratch),
                 'compressed': compression.freeze(PROGRAMS, top),
                 'launcher': launcher.freeze(PROGRAMS, top),
-                'copy': copies.freeze(PROGRAMS, top, scratch)}
+                'copy': copies.freeze(PROGRAMS, top, scratch),
+                'family': copies.freeze_family(PROGRAMS, top, scratch),
+                'segments': segments.freeze(PROGRAMS, top, scratch),
+                'salvage': salvages.freeze(PROGRAMS, top, scratch),
+                'volumes': volumes.freeze(PROGRAMS, top)}
     expected['hashes'] = check_files(top, expected)
     (top / 'expected.json').write_text(json.dumps(expected, indent=1))
 
@@ -387,15 +396,15 @@ def freeze_names(scratch, verbs):
             cluster.start(n, *[f'--listen-http={cluster.host(n)}:{HTTP_PORT}'] * http)
         cluster.wait_healthy()
         with cluster.client(1) as client:
-            for flag in set(flags) - {'help', 'version'}:
-                value = client('CONFIG', 'GET', flag)[1].decode()
-                found.add(f'flag {flag}={"data" if flag == "data-dir" else value}')
+            options = {flag: client('CONFIG', 'GET', flag)[1].decode()
+                       for flag in set(flags) - {'help', 'version'}} | {'data-dir': 'data'}
+        found |= {f'flag {flag}={value}' for flag, value in options.items()}
         found |= names.of_nodes(cluster, http) | names.of_gateway(cluster)
         found |= names.of_json(cluster, verbs)
     with Cluster(PROGRAMS, scratch / 'launcher', launcher.NET) as cluster:
-        directives = launcher.list_directives(SOURCE, cluster)
+        directives = launcher.list_directives(SOURCE, cluster, options)
         launcher.check_directives(cluster, directives)
-    found |= directives | launcher.list_variables(SOURCE)
+    found |= directives | launcher.list_variables(SOURCE) | launcher.list_image_variables(SOURCE)
     (OUT / 'names.txt').write_text(''.join(f'{line}\n' for line in sorted(found)))
 
 

@@ -23,6 +23,10 @@ int main(void) {
     }
 }'''
 FORMER = ('replica', 'slave'), ('listpack', 'ziplist'), ('-cpulist', '_cpulist')
+IMAGE_SCRIPT = 'scripts/internal/image-dropin-server'
+BRANDS = 'REDIS', 'VALKEY'
+# The private variables of that script, and those that are frozen as flags of the gateway.
+NOT_OF_LAUNCHER = '_DROPIN_|_GATEWAY_(?!PASSWORD)'
 
 
 class Launcher(Node):
@@ -46,6 +50,14 @@ def connect(launcher):
         assert launcher.is_running(), f'the launcher has exited: {launcher.logged()}'
         return Client(launcher.address.split(':')[0])
     return until(attempt)
+
+
+def refusal(cluster, folder, *words, env=None):
+    """Return the log of a start that must fail."""
+    with started(cluster, folder, *words, env=env) as launcher:
+        until(lambda: not launcher.is_running() or '_started ' in launcher.logged())
+        assert launcher.process.poll(), f'the launcher has started: {launcher.logged()}'
+    return launcher.logged()
 
 
 def freeze_folder(programs, top, folder):
@@ -72,8 +84,10 @@ def freeze(programs, top):
     return {folder: freeze_folder(programs, top / 'launcher', folder) for folder in FOLDERS}
 
 
-def list_directives(source, cluster):
-    """Each accepted directive with each of its choices, or else with the default of Redis."""
+def list_directives(source, cluster, options):
+    """Each accepted directive with each of its choices, or else with the default of Redis.
+
+    options: the values of a node, for the directives that Redis lacks."""
     with tempfile.TemporaryDirectory() as name:
         program = Path(name) / 'list'
         program.with_suffix('.c').write_text(LISTER)
@@ -84,6 +98,7 @@ def list_directives(source, cluster):
         defaults = {name.decode(): value.decode()
                     for name, value in contents.pairs(redis('CONFIG', 'GET', '*'))}
     defaults |= {'dir': '.', 'bind': '127.0.0.1', 'save': '60 1'}  # these were given to Redis
+    defaults = {**options, 'cluster-password-file': '', **defaults}
     found = {'directive include /dev/null'}
     for names, values in rows:
         for name in names.split():
@@ -95,9 +110,20 @@ def list_directives(source, cluster):
 
 
 def list_variables(source):
-    """Those that the launcher reads, or passes to its import."""
+    """Those that the launcher reads, or passes to its import. The beacon only repeats options."""
     return {f'launcher-variable {name}' for path in source.glob('dropin/*.c')
-            for name in re.findall(r'(?<!setenv\()"(CONCORDKV_[A-Z_]+)"', path.read_text())}
+            for name in re.findall(r'(?<!setenv\()"(CONCORDKV_[A-Z_]+)"', path.read_text())
+            if path.name != 'beacon.c' and not re.search(NOT_OF_LAUNCHER, name)}
+
+
+def list_image_variables(source):
+    """Those of other images that take effect. DATA_DIR is only compared with `dir`."""
+    text = (source / 'dropin/variables.c').read_text()
+    ends = {*re.findall(r'\{"(\w+)", "[a-z-]+", "', text), *re.findall(r'\bfind\("(\w+)"', text)}
+    found = {f'{brand}_{end}' for brand in BRANDS for end in ends - {'DATA_DIR'}}.union(
+        re.findall(r'getenv\("(\w+)"', text),
+        re.findall(r'\$\{((?:REDIS|VALKEY)_\w+)', (source / IMAGE_SCRIPT).read_text()))
+    return {f'image-variable {name}' for name in found}
 
 
 def check_directives(cluster, lines):

@@ -147,13 +147,14 @@ class Cluster(contextlib.AbstractContextManager):
     def members(self):
         return ','.join(f'{n}={self.host(n)}:{PEER_PORT}' for n in self.numbers)
 
-    def start(self, n, *flags, env=None):
+    def start(self, n, *flags, env=None, enter=()):
         host = self.host(n)
         self.running[n] = Member(
             self.programs / 'concordkv', self.dir, n, '--initial-cluster', self.members(),
             '--segment-bytes', self.segment, '--trailing-entries', 1, '--request-timeout-ms', 60000,
-            label=str(n), addresses=(f'{host}:{CLIENT_PORT}', f'{host}:{PEER_PORT}', '')
-        ).start(*flags, env={**ENV, **(env or {})})
+            label=str(n), addresses=(f'{host}:{CLIENT_PORT}', f'{host}:{PEER_PORT}', ''))
+        self.running[n].enter = enter
+        self.running[n].start(*flags, env={**ENV, **(env or {})})
 
     def stop(self, n, kill=False):
         with self.running.pop(n) as node:

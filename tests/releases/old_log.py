@@ -1,35 +1,17 @@
 #!/usr/bin/env python3
 """While the feature level is capped, an earlier release opens a data directory of this tree.
-Release 0.6 refuses a compressed log without changing it.
 
     old_log.py NEW_BIN OLD_BIN..."""
-import json
 import random
 import signal
 import sys
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / 'lib'))
-from testbed import WAIT_S, Cluster, Ctl, expect, until  # noqa: E402
+from testbed import Cluster, Ctl, expect, until  # noqa: E402
 
 VALUE = 'a job record ' * 10000
-COMPRESSION_LEVEL = 7
 N_WRITES_MAX = 1000  # until a log has enough segments
-
-
-def contents(node):
-    return {path: path.read_bytes() for path in node.dir.rglob('*')
-            if path.is_file() and path.name != 'LOCK'}
-
-
-def write(node, name):
-    for i in range(30):
-        node.call('SET', f'{name}{i}', VALUE)
-
-
-def saves_bytes(node):
-    info = node.info()
-    return int(info['log_stored_bytes']) < int(info['log_raw_bytes'])
 
 
 def level_of(folder):
@@ -86,7 +68,7 @@ def check_capped(new, old, level, how):
 
 
 def check_shrinks(new, old):
-    """The old release has the segments of 64 MiB that were its default."""
+    """Release 0.7 gives each segment the full size of 64 MiB."""
     with Cluster(f'{old}/concordctl', f'{old}/concordkv', 1, '--segment-bytes', '64m') as c:
         node, = c.start().nodes
         for i in range(10):
@@ -100,29 +82,6 @@ def check_shrinks(new, old):
         expect_keys(c, new, 10)
 
 
-def check_refusal(new, old):
-    with Cluster(f'{new}/concordctl', f'{new}/concordkv', 1) as c:
-        node, = c.start().nodes
-        until(lambda: write(node, 'risen') or saves_bytes(node), 'a compressed segment begins')
-        node.stop(signal.SIGKILL, (-signal.SIGKILL,))
-        found = json.loads(Ctl(f'{new}/concordctl')('inspect log -o json', node.dir))
-        expect(any(s['compressed_frames'] for s in found['segments']), 'nothing is compressed')
-
-        before = contents(node)
-        node.program = f'{old}/concordkv'
-        expect(node.start().process.wait(WAIT_S) != 0, 'the old release has started')
-        expect('[NEWER_VERSION]' in node.last_line(), node.last_line())
-        Ctl(f'{old}/concordctl').run('inspect log', node.dir, code=3)
-        done = Ctl(f'{old}/concordctl').run(
-            'restore --cluster-name new --initial-cluster 1=127.0.0.1:1', node.dir,
-            '--data-dir', c.dir / 'restored', code=None)
-        expect(done.returncode != 0, f'the old release restores a part: {done.stdout}')
-        expect(contents(node) == before, 'the old release has changed the directory')
-
-        node.program = f'{new}/concordkv'
-        expect(c.start().nodes[0].call('DBSIZE') == 30, 'keys are lost')
-
-
 def main():
     if len(sys.argv) < 3:
         sys.exit(__doc__)
@@ -134,9 +93,6 @@ def main():
         print(f'  {old} opens a directory of level {level}, after a stop and after a kill')
         check_shrinks(new, old)
         print('  its own directory shrinks')
-        if level < COMPRESSION_LEVEL:
-            check_refusal(new, old)
-            print(f'  {old} refuses a compressed log')
 
 
 if __name__ == '__main__':

@@ -17,9 +17,12 @@ import disputes
 import histories
 import launcher
 import names
+import salvages
+import segments
+import volumes
 import writes
 from gateways import Link, gateway
-from nodes import (PEER_PORT, RELEASES, Client, Cluster, Refusal, clock_at, inspect, run,
+from nodes import (PEER_PORT, RELEASES, WAIT_S, Client, Cluster, Refusal, clock_at, inspect, run,
                    state_hash, until)
 
 BUILD, EMBEDDED = (Path(sys.argv.pop(1)).resolve() for _ in range(2))
@@ -314,6 +317,96 @@ class ReleaseWithCompression(ReleaseWithDisputes):
         self.assert_restores(self.dir / 'copy', self.expected['copy'])
 
 
+class ReleaseWithVolumes(ReleaseWithCompression):
+    def test_segments_of_several_sizes_keep_their_writes(self):
+        with Cluster(PROGRAMS, self.dir / 'segments', segments.NET, 1, segment='64m') as cluster:
+            for _ in range(2):
+                cluster.start(1)
+                self.assert_holds(cluster, 1, self.expected['segments'])
+                cluster.ctl('compact')
+                cluster.stop(1, kill=True)
+
+    def test_last_history_of_a_family_is_restored(self):
+        self.assert_restores(self.dir / 'family', self.expected['family'])
+
+    def test_salvaged_node_keeps_its_later_writes(self):
+        with Cluster(PROGRAMS, self.dir / 'salvage/done', salvages.NET, n_nodes=1) as cluster:
+            self.assertFalse(salvages.salvage(PROGRAMS, cluster.dir / '1')['damaged'])
+            cluster.start(1)
+            self.assert_holds(cluster, 1, self.expected['salvage']['done'])
+
+    def test_damaged_node_and_interrupted_salvages_are_salvaged(self):
+        def read_log(directory):
+            return {path.name: path.read_bytes() for path in directory.glob('log/*.seg')}
+
+        expected = self.expected['salvage']
+        old_log = read_log(self.unchanged / 'salvage/damaged/1')
+        for name in 'damaged', *salvages.INTERRUPTIONS:
+            with Cluster(PROGRAMS, self.dir / 'salvage' / name, salvages.NET, n_nodes=1) as cluster:
+                cluster.start(1)
+                self.assertEqual(cluster.running[1].process.wait(WAIT_S), 1)
+                self.assertIn('concordctl salvage', cluster.log(1))
+                report = salvages.salvage(PROGRAMS, cluster.dir / '1')
+                self.assertLessEqual(expected['report'].items(), report.items())
+                self.assertTrue(old_log and read_log(cluster.dir / '1/damaged-1') == old_log)
+                cluster.start(1)
+                self.assert_holds(cluster, 1, expected['kept'], is_restored=True)
+
+    def open_volumes(self):
+        """Return a cluster on a copy of the volumes, and what is expected of them."""
+        directory = Path(self.enterContext(tempfile.TemporaryDirectory())) / 'volumes'
+        shutil.copytree(self.dir / 'volumes', directory)
+        expected = self.expected['volumes']
+        volumes.relocate(directory, expected['place'])
+        return self.enterContext(Cluster(PROGRAMS, directory, volumes.NET)), expected
+
+    def test_saved_volume_keeps_its_names_its_beacon_and_its_rdb_file(self):
+        cluster, expected = self.open_volumes()
+        self.assertIn('dbfilename shop.rdb', launcher.refusal(cluster, 'saved'))
+        with volumes.served(cluster, 'saved', *volumes.NAMES) as (server, client):
+            self.assert_reads(client, expected['saved'])
+            self.assertEqual(client.info()['rdb_changes_since_last_save'], '0')
+            self.assertLessEqual({*expected['info']}, {*client.info()})
+            volumes.ask_by_beacon(cluster, 'saved', 'incr', 'n')
+            server.stop()  # it rewrites only a file that it knows
+        with cluster.redis('--dir', server.dir, '--dbfilename', 'shop.rdb') as (_, redis):
+            self.assertEqual(redis('GET', 'n'), b'2')
+
+    def test_saved_rdb_file_replaces_a_lost_node(self):
+        cluster, expected = self.open_volumes()
+        shutil.rmtree(cluster.dir / 'saved/concordkv')
+        with volumes.served(cluster, 'saved', *volumes.NAMES) as (_, client):
+            self.assertEqual(contents.read_exported(client, '*'), expected['exported'])
+
+    def test_saved_volume_returns_to_redis_under_its_names(self):
+        cluster, expected = self.open_volumes()
+        volumes.to_redis(cluster, 'saved')
+        with cluster.redis('--dir', cluster.dir / 'saved', *volumes.NAMES) as (_, redis):
+            self.assertEqual({*map(repr, redis('KEYS', '*'))}, {*expected['exported']})
+
+    def test_returned_volume_serves_what_redis_has_written(self):
+        cluster, expected = self.open_volumes()
+        with volumes.served(cluster, 'returned') as (server, client):
+            self.assertEqual(client('DECR', 'n'), 1)
+            self.assertEqual(contents.read_exported(client, '*'), expected['returned'])
+        self.assertTrue((server.dir / 'concordkv.old/identity').exists())
+
+    def test_grown_volume_becomes_the_gateway_of_its_cluster(self):
+        cluster, expected = self.open_volumes()
+        volumes.start_grown(cluster, *volumes.make_certificate(cluster.dir))
+        with volumes.served(cluster, 'grown') as (server, client):
+            self.assertIn('gateway_started', server.logged())
+            self.assert_reads(client, expected['grown'])
+            self.assertEqual(client('AUTH', 'shop', 'pw'), 'OK')
+        self.assertTrue((server.dir / 'concordkv.moved/identity').exists())
+        report = volumes.ask_by_beacon(cluster, 'moved', 'grow', cluster.endpoints())
+        self.assertLessEqual({**expected['report'], 'needs_restart': False}.items(), report.items())
+
+    def test_moved_volume_begins_no_empty_node(self):
+        cluster, _ = self.open_volumes()
+        self.assertIn('has moved to a cluster', launcher.refusal(cluster, 'moved'))
+
+
 class NextRelease(unittest.TestCase):
     def test_writes_to_freeze_log_every_write_command_of_this_tree(self):
         directory = Path(self.enterContext(tempfile.TemporaryDirectory()))
@@ -334,9 +427,9 @@ def load_tests(loader, *_):
     assert RELEASES
     kinds = {'0.1': Release, '0.2': ReleaseWithRecovery, '0.3': ReleaseWithTypes,
              '0.4': ReleaseWithGateways, '0.5': ReleaseWithHistories,
-             '0.6': ReleaseWithDisputes}
+             '0.6': ReleaseWithDisputes, '0.7': ReleaseWithCompression}
     cases = [type(f'Release {release.name}',
-                  (kinds.get(release.name, ReleaseWithCompression), unittest.TestCase),
+                  (kinds.get(release.name, ReleaseWithVolumes), unittest.TestCase),
                   {'release': release}) for release in RELEASES]
     return unittest.TestSuite(map(loader.loadTestsFromTestCase, [*cases, NextRelease]))
 

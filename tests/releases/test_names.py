@@ -3,6 +3,7 @@
 
 Arguments: the build directory, concordkv-bench, concordkv-check."""
 import re
+import shutil
 import socket
 import sys
 import tempfile
@@ -12,13 +13,16 @@ from pathlib import Path
 
 import launcher
 import names
-from nodes import HERE, HTTP_PORT, RELEASES, WAIT_S, Cluster, Refusal, encode, run, running, until
+import volumes
+from nodes import (HERE, HTTP_PORT, PEER_PORT, RELEASES, WAIT_S, Cluster, Refusal, encode, run,
+                   running, until)
 
 BUILD, *BENCHMARKS = (Path(sys.argv.pop(1)).resolve() for _ in range(3))
 PROGRAMS = BUILD / 'bin'
 CTL = PROGRAMS / 'concordctl'
 # With --match, these verbs have another first error after they have read all options.
 AFTER_OPTIONS = {'del': "--endpoints: '1' is not", 'watch': 'either PREFIX or --match'}
+OF_PEERS = 'SECRET|PEER|JOIN'  # variables of the launcher
 
 
 def lines_of(release):
@@ -129,7 +133,7 @@ class Names(unittest.TestCase):
     def test_launcher_passes_variables_to_its_import(self):
         """An invalid value shows that the node of the import has read it."""
         variables = {line.split()[1] for line in promised('launcher-variable')
-                     if not re.search('PASSWORD|ENDPOINTS', line)}
+                     if not re.search(f'PASSWORD|ENDPOINTS|{OF_PEERS}', line)}
         with Cluster(PROGRAMS, self.dir, launcher.NET) as cluster:
             for name in sorted(variables):
                 (self.dir / name).mkdir()
@@ -140,6 +144,49 @@ class Names(unittest.TestCase):
                 self.assertIn(name, server.logged())
                 if name != 'CONCORDKV_MEMORY_MAX':  # it is compared with the imported data
                     self.assertFalse((self.dir / name / launcher.MARK).exists(), name)
+
+    def test_launcher_reads_variables_of_peers(self):
+        """The value is invalid for each. A valid secret opens the port for peers."""
+        with Cluster(PROGRAMS, self.dir, launcher.NET) as cluster:
+            for _, name in map(str.split, sorted(promised('launcher-variable'))):
+                if re.search(OF_PEERS, name):
+                    env = {**({} if 'SECRET' in name else volumes.SECRETS),
+                           'CONCORDKV_LISTEN_PEER': f'{cluster.host(2)}:{PEER_PORT}', name: '/:/'}
+                    self.assertIn(name, launcher.refusal(cluster, name, env=env))
+
+    def assert_image_applies(self, env, options):
+        """Run Bitnami's command with a script as the node, which prints what it gets."""
+        folder = Path(tempfile.mkdtemp(dir=self.dir))
+        for program in PROGRAMS.glob('concordkv-dropin*'):
+            shutil.copy(program, folder)
+        script = (HERE.parents[1] / launcher.IMAGE_SCRIPT).read_text()
+        for name, text in (('run.sh', script.replace('/usr/libexec/concordkv', str(folder))),
+                           ('concordkv', '#!/bin/sh\necho "$@"; env; cat concordkv.names')):
+            (folder / name).write_text(text)
+            (folder / name).chmod(0o755)
+        printed = run(folder / 'run.sh', '--dir', folder, env=env).stdout
+        self.assertEqual([option for option in options if option not in printed], [], env)
+
+    def test_image_applies_variables_of_other_images(self):
+        (self.dir / 'password').write_text('stored')
+        (self.dir / 'overrides').write_text('maxclients 77')
+        tls = {'TLS_ENABLED': 'yes', 'PORT_NUMBER': 0, 'TLS_CERT_FILE': 'a', 'TLS_KEY_FILE': 'b'}
+        cases = (
+            ({'PASSWORD': 'given', 'PORT_NUMBER': 71, 'ALLOW_REMOTE_CONNECTIONS': 'no',
+              'AOF_ENABLED': 'no', 'RDB_POLICY': '9#8', 'OVERRIDES_FILE': self.dir / 'overrides'},
+             ['KV_PASSWORD=given', '127.0.0.1:71', 'appendonly 0', 'SAVE=9 8', '--max-clients 77']),
+            ({**tls, 'PASSWORD_FILE': self.dir / 'password', 'TLS_PORT': 72, 'TLS_CA_FILE': 'c'},
+             ['KV_PASSWORD=stored', ':72 ', '-cert-file a', '-key-file b', '-ca-file c']),
+            # With certificates of clients, this start would need a CA.
+            ({**tls, 'TLS_PORT_NUMBER': 73, 'TLS_AUTH_CLIENTS': 'no',
+              'EXTRA_FLAGS': '--requirepass extra'}, [':73 ', 'KV_PASSWORD=extra']))
+        cases = [({f'{brand}_{end}': str(value) for end, value in env.items()}, options)
+                 for brand in launcher.BRANDS for env, options in cases]
+        cases.append(({'ALLOW_EMPTY_PASSWORD': 'yes', 'REDIS_ARGS': '--port 74'}, [':74 ']))
+        for env, options in cases:
+            self.assert_image_applies(env, options)
+        self.assert_offers('image-variable',
+                           {f'image-variable {name}' for env, _ in cases for name in env})
 
     def test_former_flag_sets_successor_or_is_reported(self):
         with Cluster(PROGRAMS, self.dir, 3, n_nodes=1) as cluster:
