@@ -43,24 +43,26 @@ static void hard_submit(struct raftlog *log, bool mirror)
 {
     struct hard_write *h = &log->hard;
     struct hardstate next = h->wanted;
-    next.log_sequence = log->sync.durable.control;
+    next.log_sequence = watermark_next(log);
     hardstate_encode(&next, h->block, log->align);
     file_queue_write(log->queue, h->files[!h->slot], h->block, log->align, 0,
                      true, h);
     h->in_flight = true;
     h->in_flight_mirror = mirror;
     h->in_flight_sequence = h->wanted.sequence;
+    h->in_flight_watermark = next.log_sequence;
 }
 
 static void hard_complete(struct raftlog *log)
 {
     struct hard_write *h = &log->hard;
     h->in_flight = false;
+    h->slot = !h->slot;
+    watermark_written(log, h->in_flight_watermark);
     if (h->in_flight_mirror) {
         h->mirrored = true;
         return;
     }
-    h->slot = !h->slot;
     h->durable_sequence = h->in_flight_sequence;
     h->mirrored = false;
     log->changed = true;
@@ -222,6 +224,7 @@ static void frame_submit(struct raftlog *log, struct frame_header *h,
 static bool may_be_relaxed(const struct raftlog *log, const struct plan *p)
 {
     return sync_is_relaxed(log) && !log->closing && p->n > 0 && !p->durable &&
+           !watermark_lacks_segment(log) &&
            !log->commit.truncate_pending && !log->commit.reset_pending;
 }
 
@@ -348,6 +351,9 @@ void commit_pump(struct raftlog *log)
     if (hard_due(log) && !log->hard.in_flight) {
         hard_submit(log, false);
     }
+    if (log->commit.frame.awaits_watermark) {
+        commit_mirror(log);
+    }
     if (sync_is_due(log)) {
         sync_start(log);
     }
@@ -444,12 +450,12 @@ static void time_complete(struct raftlog *log, const struct frame_write *w,
     }
 }
 
-static void frame_complete(struct raftlog *log, uint64_t duration_us)
+static void frame_complete(struct raftlog *log)
 {
     struct frame_write *w = &log->commit.frame;
     w->active = false;
+    w->awaits_watermark = false;
     buffer_trim(log);
-    time_complete(log, w, duration_us);
     if (w->relaxed) {
         sync_written(log, w);
         return;
@@ -458,6 +464,17 @@ static void frame_complete(struct raftlog *log, uint64_t duration_us)
     sync_durable(log, w);
     space_update_oldest(log);
     space_release(log);
+}
+
+static void frame_written(struct raftlog *log, uint64_t duration_us)
+{
+    struct frame_write *w = &log->commit.frame;
+    time_complete(log, w, duration_us);
+    w->awaits_watermark =
+        w->header.n_entries > 0 && !w->relaxed && watermark_lacks_segment(log);
+    if (!w->awaits_watermark) {
+        frame_complete(log);
+    }
 }
 
 static void complete(struct raftlog *log, const struct file_completion *c)
@@ -469,6 +486,10 @@ static void complete(struct raftlog *log, const struct file_completion *c)
     if (c->tag == &log->hard) {
         if (c->status == 0) {
             hard_complete(log);
+            if (log->commit.frame.awaits_watermark &&
+                !watermark_lacks_segment(log)) {
+                frame_complete(log);
+            }
             return;
         }
         (void)err_set(&info, c->status,
@@ -485,7 +506,7 @@ static void complete(struct raftlog *log, const struct file_completion *c)
     } else if (c->tag == &log->sync.running) {
         sync_complete(log, c->duration_us);
     } else if (c->status == 0) {
-        frame_complete(log, c->duration_us);
+        frame_written(log, c->duration_us);
     } else {
         (void)err_set(&info, c->status,
                       "durable write to %s/%s at offset %" PRIu64

@@ -3,6 +3,7 @@
  *   raftlog.c       open, close, changes in memory
  *   commit_queue.c  writes: the hard state, then one frame at a time
  *   sync.c          sync policies; possible data loss
+ *   watermark.c     when the hard state records the end of the log
  *   space.c         creates, switches and releases segments
  *   sizing.c        measures the load and the disk, for budget.h
  *   shrink.c        returns surplus files to the disk
@@ -43,6 +44,8 @@ enum {
 struct frame_write {
     bool active;
     bool relaxed; /* not durable when it completes: sync.c */
+    /* It is durable, and completes when the hard state records it. */
+    bool awaits_watermark;
     struct frame_header header;
     struct segment *segment;
     uint64_t offset;
@@ -62,7 +65,15 @@ struct hard_write {
     bool mirrored; /* the other slot has it too */
     bool in_flight;
     bool in_flight_mirror;
-    uint64_t in_flight_sequence;
+    uint64_t in_flight_sequence, in_flight_watermark;
+};
+
+/* Owned by watermark.c. */
+struct watermark {
+    uint64_t durable; /* in the newest slot */
+    uint64_t due_ms;
+    bool is_held;
+    uint64_t held; /* then: the end of the log when the hold began */
 };
 
 /* The end of the frames that are written, or that a sync covers. */
@@ -149,6 +160,7 @@ struct raftlog {
 
     struct commit_queue commit;
     struct hard_write hard;
+    struct watermark watermark;
 
     struct sync sync;
 
@@ -215,6 +227,15 @@ bool commit_busy(const struct raftlog *log);
 /* Write the clean mark; copy the hard state to the other slot. */
 void commit_mark_clean(struct raftlog *log);
 void commit_mirror(struct raftlog *log);
+
+/* ---- watermark.c ---- */
+/* Whether no slot proves that the active segment exists. */
+bool watermark_lacks_segment(const struct raftlog *log);
+/* The watermark of a hard state that is written now. */
+uint64_t watermark_next(const struct raftlog *log);
+/* Whether to write the hard state only because the log has grown. */
+bool watermark_is_due(const struct raftlog *log);
+void watermark_written(struct raftlog *log, uint64_t sequence);
 
 /* ---- sync.c ---- */
 void sync_fill_defaults(struct raftlog_sync_policy *p);

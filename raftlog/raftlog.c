@@ -218,7 +218,7 @@ void raftlog_close(struct raftlog *log)
     drain(log);
     commit_mark_clean(log);
     drain(log);
-    if (log->commit.clean) {
+    if (log->commit.clean || watermark_next(log) > log->watermark.durable) {
         commit_mirror(log);
         drain(log);
     }
@@ -396,6 +396,9 @@ void raftlog_tick(struct raftlog *log)
     sizing_tick(log);
     commit_pump(log);
     commit_tick(log);
+    if (watermark_is_due(log)) {
+        commit_mirror(log);
+    }
     evict_released(log);
     space_release(log);
     space_maintain(log);

@@ -189,6 +189,10 @@ void raftlog_set_compression(struct raftlog *log, bool compresses);
 /* Write and sync all entries without delay. raftlog_durable_index reports the
  * progress. */
 void raftlog_force_sync(struct raftlog *log);
+/* Stop or continue to record the end of the log in the hard state. While that
+ * is held, the files can be copied in any order, but the loss of later segments
+ * goes unnoticed. */
+void raftlog_hold_watermark(struct raftlog *log, bool holds);
 /* Report data_loss at each open: entries that were acknowledged in this term or
  * earlier are missing. Errors: ERR_STOPPED. */
 int raftlog_set_data_loss(struct raftlog *log, uint64_t term);
@@ -214,8 +218,7 @@ int raftlog_reset(struct raftlog *log, uint64_t index, uint64_t term);
  * readable. */
 void raftlog_poll(struct raftlog *log);
 int raftlog_fd(const struct raftlog *log); /* -1 in the simulator */
-/* Periodic work: retry after a full disk, record the watermark of an idle log.
- */
+/* Periodic work: retry after a full disk, record the watermark. */
 void raftlog_tick(struct raftlog *log);
 
 /* The first entry that can be read, the last one appended, and the last one up

@@ -231,6 +231,7 @@ struct segment *recover_segment_new(struct recovery *r, struct found *f)
     s->refs = 1;
     s->id = f->id;
     s->first_index = f->first_index;
+    s->first_sequence = f->header.first_sequence;
     s->bytes = f->header.file_bytes;
     s->end = f->header.block_bytes;
     s->may_compress = f->header.may_compress;
@@ -302,6 +303,8 @@ static int refuse_at(struct recovery *r, enum recover_case c,
                    f->segment->end, r->replay.sequence, r->log->index.last + 1,
                    c == RECOVER_MISPLACED     ? "another one is there"
                    : c == RECOVER_UNDECODABLE ? "cannot be decompressed"
+                   : f == &r->found[r->n_found - 1]
+                       ? "is broken or missing, or was in a later segment"
                                               : "is broken or missing");
     return refuse(r, c, f->name, what);
 }
@@ -323,6 +326,7 @@ static bool is_earlier_version(struct recovery *r, const struct replay_frame *f,
 {
     enum { FRAMES_MIN = 4 };
     struct replay_end end;
+    r->replay.watermark = r->replay.recorded; /* not that of a newer file */
     return r->log->options.cover != NULL &&
            next->first_sequence >= r->replay.sequence + FRAMES_MIN &&
            replay_classify(&r->replay, f, NULL, &end) == 0 &&

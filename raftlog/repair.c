@@ -9,6 +9,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "util/number.h"
+
 enum { TORN_FILES_MAX = 8, TORN_BYTES_MAX = 16 * 1024 * 1024 };
 
 /* ---- repair ---------------------------------------------------------------*/
@@ -306,7 +308,13 @@ static int open_hard(struct recovery *r)
                sizeof state->cluster_id);
         state->node_id = log->options.node_id;
     }
-    if (r->hard.missing || !r->hard.both) {
+    /* finish_tail has made these frames durable. */
+    state->log_sequence =
+        number_max(r->hard.log_sequence, r->replay.control_sequence);
+    if (r->n_found == 0) {
+        state->log_sequence = 0; /* a new log counts its frames from 1 */
+    }
+    if (!r->hard.both || state->log_sequence < r->hard.log_sequence) {
         int rv =
             hardstate_create(log->data_dir, state,
                              r->hard.missing ? HARDSTATE_SLOTS : !r->hard.slot,
@@ -321,6 +329,7 @@ static int open_hard(struct recovery *r)
             return rv;
         }
     }
+    watermark_written(log, state->log_sequence);
     h->wanted = *state;
     h->durable_sequence = state->sequence;
     h->slot = r->hard.slot;

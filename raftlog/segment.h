@@ -26,6 +26,7 @@ struct segment {
     struct segment *next; /* the segment after it, by id */
     uint64_t id;
     uint64_t first_index; /* as in its name */
+    uint64_t first_sequence; /* as in its header */
     uint64_t bytes;       /* size of the file */
     uint64_t end;         /* offset after the last frame */
     /* Highest entry that recovery can still read from this file. */

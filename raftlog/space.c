@@ -332,6 +332,7 @@ static void rotate_describe(const struct raftlog *log, struct rotate_job *r,
     r->segment->may_compress = h->may_compress;
     r->segment->id = id;
     r->segment->first_index = h->first_index;
+    r->segment->first_sequence = h->first_sequence;
     r->segment->bytes = h->file_bytes;
     r->segment->end = h->block_bytes;
     segment_name(r->segment->name, h->first_index, id);

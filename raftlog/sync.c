@@ -150,8 +150,7 @@ static bool wait_for_hard(struct raftlog *log)
         while (h->in_flight && file_queue_reap(log->queue, &c)) {
             if (c.tag == h) {
                 h->in_flight = false;
-                h->slot =
-                    c.status == 0 && !h->in_flight_mirror ? !h->slot : h->slot;
+                h->slot = c.status == 0 ? !h->slot : h->slot;
             }
         }
     }
@@ -169,7 +168,7 @@ void sync_note_failure(struct raftlog *log)
     }
     next.data_loss = true;
     next.data_loss_term = next.term;
-    next.log_sequence = log->sync.durable.control;
+    next.log_sequence = watermark_next(log);
     change_hard(log, &next);
     hardstate_encode(&h->wanted, h->block, log->align);
     if (file_write_at(h->files[!h->slot], h->block, log->align, 0) == 0) {

@@ -8,6 +8,7 @@ static void node_view(void *ctx, struct snapshots_view *out)
     out->term = raft_current_term(&r->raft);
     out->leader_id = replica_leader(r);
     out->is_leader = replica_is_leader(r);
+    out->is_only_voter = out->is_leader && replica_n_voters(r) == 1;
     out->commit_index = r->apply.commit;
     out->applied_index = r->apply.index;
     out->applied_term = r->apply.term;

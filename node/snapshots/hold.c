@@ -14,6 +14,15 @@
 
 enum { HOLD_MS_MIN = 60 * 1000, COPY_BYTES_PER_MS = 10 * 1024 };
 
+/* A copy can also get a hard state that is newer than its log, which looks like
+ * a lost segment. Only the copy of the only voter may be started, so all other
+ * nodes continue to record where their logs end. */
+static void hold_watermark(struct snapshots *s)
+{
+    raftlog_hold_watermark(s->log, s->hold.until_ms != 0 &&
+                                       snapshots_view(s).is_only_voter);
+}
+
 void snapshots_hold(struct snapshots *s, bool holds)
 {
     struct raftlog_stats log;
@@ -27,6 +36,7 @@ void snapshots_hold(struct snapshots *s, bool holds)
     s->hold.until_ms =
         holds ? snapshots_now_ms(s) + HOLD_MS_MIN + bytes / COPY_BYTES_PER_MS
               : 0;
+    hold_watermark(s);
 }
 
 bool hold_is_active(const struct snapshots *s)
@@ -47,4 +57,5 @@ void hold_tick(struct snapshots *s)
     if (!hold_is_active(s)) {
         s->hold.until_ms = 0;
     }
+    hold_watermark(s);
 }

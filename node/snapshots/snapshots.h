@@ -54,6 +54,7 @@ struct snapshots_view {
     uint64_t term;
     uint64_t leader_id; /* 0: none known */
     bool is_leader;
+    bool is_only_voter;
     uint64_t commit_index;
     /* Of the applied state. */
     uint64_t applied_index, applied_term;

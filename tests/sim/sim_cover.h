@@ -18,6 +18,7 @@
     X(crash_of_all) \
     X(crash_after_vote) \
     X(crash_at_hardstate) \
+    X(crash_at_watermark) \
     X(crash_log_submitted) \
     X(crash_log_durable) \
     X(crash_at_segment_switch) \

@@ -8,6 +8,8 @@
 
 #include <string.h>
 
+#include "node/replica/inspect.h"
+
 struct failpoint_name {
     const char *name;
     struct sim_failpoint failpoint;
@@ -56,6 +58,7 @@ static const struct failpoint_name aims[] = {
                    1u << WIRE_SNAPSHOT_FETCH | 1u << WIRE_SNAPSHOT_CHUNK, false,
                    crash_in_install),
     FAILPOINT_DISK("hardstate", ANY_WRITE, "hardstate", crash_at_hardstate),
+    FAILPOINT_DISK("watermark", ANY_WRITE, "hardstate", crash_at_watermark),
     FAILPOINT_DISK("log-write", SIM_DISK_SUBMIT, "/log/", crash_log_submitted),
     FAILPOINT_DISK("log-durable", SIM_DISK_COMPLETE, "/log/",
                    crash_log_durable),
@@ -122,6 +125,12 @@ void sim_failpoint_disk(struct sim_node *n, enum sim_disk_operation operation,
 {
     const struct sim_failpoint *a = &n->failpoint;
 
+    /* Most writes of the hard state change only its watermark. */
+    if (a->cover == SIM_COVER_crash_at_hardstate && n->replica != NULL &&
+        !n->opening && !n->stopping && replica_inspect(n->replica).log != NULL &&
+        raftlog_hard_state_durable(replica_inspect(n->replica).log)) {
+        return;
+    }
     if (a->kind == SIM_AIM_DISK && (a->operations & operation) &&
         a->after == after && strstr(path, a->text) != NULL) {
         strike(n);

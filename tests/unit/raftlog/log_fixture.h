@@ -92,6 +92,14 @@ static inline void fixture_tick(struct log_owner *x)
     fixture_settle(x);
 }
 
+/* Open a log whose first frame does not wait for the watermark. */
+static inline void fixture_open_with_term(struct log_owner *x)
+{
+    fixture_open(x);
+    assert_int_equal(raftlog_set_hard_state(x->log, 1, 0), 0);
+    fixture_settle(x);
+}
+
 /* Crash and reopen. */
 static inline void fixture_restart(struct log_owner *x)
 {

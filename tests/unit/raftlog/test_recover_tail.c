@@ -50,7 +50,7 @@ static void test_recover_torn_on_a_full_disk_succeeds(void **s)
 {
     struct log_owner *x = *s;
     char tail[PATH];
-    fixture_open(x);
+    fixture_open_with_term(x);
     fixture_append_durable(x, 1, 2, 1, 3000);
     tail_path(x, tail);
     log_owner_kill(x);
@@ -94,7 +94,8 @@ static void test_recover_torn_deletes_old_saved_files(void **state)
 static void every_torn_write(struct log_owner *x, bool recycled)
 {
     uint8_t old[4 * BLOCK];
-    uint8_t *whole;
+    const char *const names[] = {"../hardstate.0", "../hardstate.1"};
+    uint8_t *whole, *slots[2];
     char tail[PATH];
     uint64_t offset;
     uint64_t last;
@@ -114,6 +115,9 @@ static void every_torn_write(struct log_owner *x, bool recycled)
     whole = read_whole(tail, &size);
     memcpy(old, whole + offset, sizeof old);
     free(whole);
+    for (unsigned i = 0; i < 2; i++) {
+        slots[i] = read_whole(log_path(x, names[i]), &size);
+    }
     fixture_append_durable(x, last, 2, 1, 3000);
     log_owner_kill(x);
     whole = read_whole(tail, &size);
@@ -125,6 +129,9 @@ static void every_torn_write(struct log_owner *x, bool recycled)
                         : step < 48 ? 1u << (step - 32)
                                     : step * 2654435761u >> 7;
         change(tail, offset, whole + offset, 2 * BLOCK);
+        for (unsigned i = 0; i < 2; i++) { /* an open records the frame */
+            change(log_path(x, names[i]), 0, slots[i], BLOCK);
+        }
         for (unsigned i = 0; i < 16; i++) {
             if (lost >> i & 1) {
                 change(tail, offset + i * SECTOR, old + i * SECTOR, SECTOR);
@@ -141,6 +148,8 @@ static void every_torn_write(struct log_owner *x, bool recycled)
         }
         log_owner_kill(x);
     }
+    free(slots[0]);
+    free(slots[1]);
     free(whole);
     fixture_open(x);
 }

@@ -44,7 +44,7 @@ static void test_truncate_lowers_durable_index_immediately(void **state)
 static void test_truncate_during_a_write_limits_durable_index(void **state)
 {
     struct log_owner *x = *state;
-    fixture_open(x);
+    fixture_open_with_term(x);
     assert_int_equal(fixture_append(x, 1, 10, 1, 100), 0);
     assert_true(x->log->commit.frame.active);
     assert_int_equal(fixture_append(x, 5, 6, 1, 100), 0); /* the same term */

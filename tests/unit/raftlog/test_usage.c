@@ -86,7 +86,7 @@ static void test_usage_space_is_available_on_a_full_disk(void **state)
 static void test_usage_wait_ends_with_a_completion(void **state)
 {
     struct log_owner *x = *state;
-    fixture_open(x);
+    fixture_open_with_term(x);
     fixture_settle(x);
     assert_int_equal(raftlog_wait(x->log, 0), ERR_AGAIN);
     assert_int_equal(fixture_append(x, 1, 1, 1, 100), 0);
