@@ -1,7 +1,7 @@
 # The deterministic simulator (README.md): the layers up to node/service unchanged, on simulated
 # disks, network and time.
 add_library(sim_disk STATIC sim_random.c sim_clock.c sim_inode.c sim_disk.c
-            sim_file.c)
+            sim_file.c sim_volume.c)
 target_link_libraries(sim_disk PUBLIC util)
 
 function(sim_unit name)
@@ -22,6 +22,7 @@ add_library(sim STATIC sim.c sim_node.c sim_node_io.c sim_node_pause.c sim_net.c
             sim_failpoint.c sim_fault.c sim_cover.c sim_plan.c sim_lives.c
             sim_daemon.c sim_transport.c sim_restore.c sim_model.c
             sim_collection.c sim_collection_draw.c sim_queue.c sim_worker.c
+            sim_space.c sim_space_check.c sim_space_load.c sim_space_plan.c
             sim_gateway.c sim_cache.c sim_wire.c sim_user.c sim_user_plan.c
             sim_user_check.c sim_refusal.c sim_time.c sim_path.c sim_sick.c
             sim_witness.c sim_leadership.c)

@@ -24,6 +24,7 @@ void sim_options_init(struct sim_options *o, uint64_t seed)
         .trailing_entries = 64,
         .inflight_entries = 32,
         .request_timeout_ms = 2000,
+        .health_ms = REPLICA_TICK_MS,
         .skew_ms_max = 1000,
     };
 }
@@ -67,6 +68,7 @@ void sim_close(struct sim *sim)
     for (unsigned id = 1; id <= sim->options.n_nodes; id++) {
         sim_node_close(&sim->nodes[id]);
     }
+    sim_space_close(sim);
     sim_gateway_close(sim);
     sim_clients_close(sim);
     sim_collections_close(sim);

@@ -29,6 +29,7 @@
 #include "tests/sim/sim_random.h"
 #include "tests/sim/sim_script.h"
 #include "tests/sim/sim_sick.h"
+#include "tests/sim/sim_space.h"
 #include "tests/sim/sim_time.h"
 
 enum { SIM_CLIENTS_MAX = 16, SIM_KEYS_MAX = 16, SIM_FAILURE_MAX = 1024 };
@@ -59,6 +60,7 @@ struct sim_options {
     uint64_t log_retention_bytes, log_retention_ms;
     unsigned inflight_entries;
     unsigned request_timeout_ms;
+    unsigned health_ms;         /* between the reports of a node */
     unsigned stale_read_max_ms; /* 0: no client is content with stale reads */
     bool relaxed_syncs;   /* nodes draw their sync policies, and new ones */
     bool majority_cuts;   /* power failures of more nodes than a minority */
@@ -189,6 +191,7 @@ struct sim_node {
     uint64_t log_first_seen;
     uint64_t segments_seen;
     uint64_t expired_seen;
+    uint64_t n_installed; /* snapshots, in all lifetimes */
     bool was_leader;
 };
 
@@ -569,6 +572,7 @@ struct sim {
     struct sim_faults faults;
     struct sim_lives lives;
     struct sim_gateway *gateway;    /* or NULL */
+    struct sim_space *space;        /* or NULL */
     struct sim_greeting *greetings; /* sim_transport.c */
     uint64_t n_acknowledged;
     uint64_t n_crashes;

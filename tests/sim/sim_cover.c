@@ -21,6 +21,7 @@ unsigned sim_cover_report(enum sim_mode mode, FILE *out, FILE *err)
     static const unsigned firsts[] = {0,
                                       SIM_COVER_life_grown,
                                       SIM_COVER_gateway_reply,
+                                      SIM_COVER_volumes_sized_own,
                                       SIM_COVER_sick_latency_checked,
                                       SIM_COVER_leaders_successor_checked,
                                       SIM_COVER_N};

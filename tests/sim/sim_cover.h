@@ -211,6 +211,26 @@
     X(gateway_session_lost) \
     X(gateway_lone_fault) \
     X(gateway_subscriber_closed) \
+    X(volumes_sized_own) \
+    X(volumes_sized_shared) \
+    X(volumes_sized_quota) \
+    X(volumes_enospc) \
+    X(volumes_edquot) \
+    X(volumes_leader_full) \
+    X(volumes_followers_full) \
+    X(volumes_write_uncommitted) \
+    X(volumes_full_deleted) \
+    X(volumes_full_flushed) \
+    X(volumes_full_restarted) \
+    X(volumes_full_follower_returned) \
+    X(volumes_writes_resumed) \
+    X(volumes_failed_job_rests) \
+    X(volumes_short_absence) \
+    X(volumes_snapshot_fetched) \
+    X(volumes_backup_after_restart) \
+    X(volumes_backup_given_up) \
+    X(volumes_deletion_undone) \
+    X(volumes_log_small) \
     X(sick_latency_checked) \
     X(sick_leader_stuck) \
     X(sick_leader_slow) \
@@ -228,7 +248,14 @@ enum sim_cover_point {
         SIM_COVER_N
 };
 
-enum sim_mode { SIM_FAULTS, SIM_LIVES, SIM_GATEWAY, SIM_SICK, SIM_LEADERS };
+enum sim_mode {
+    SIM_FAULTS,
+    SIM_LIVES,
+    SIM_GATEWAY,
+    SIM_VOLUMES,
+    SIM_SICK,
+    SIM_LEADERS
+};
 
 #define COVER(name) (sim_cover_counts[SIM_COVER_##name]++)
 
@@ -237,8 +264,8 @@ extern uint64_t sim_cover_counts[SIM_COVER_N];
 
 const char *sim_cover_name(enum sim_cover_point point);
 /* Print the table, and on err the points that were missed; returns how many.
- * Each mode needs only its own points: those named life_, gateway_, sick_ or
- * leaders_, or else the others. */
+ * Each mode needs only its own points: those named life_, gateway_, volumes_,
+ * sick_ or leaders_, or else the others. */
 unsigned sim_cover_report(enum sim_mode mode, FILE *out, FILE *err);
 
 #endif

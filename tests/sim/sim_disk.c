@@ -6,6 +6,7 @@
 #include "tests/sim/sim_disk.h"
 
 #include <assert.h>
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -155,6 +156,14 @@ static bool change_names(const struct sim_disk_change *c, const char *path)
            (c->from != NULL && strcmp(c->from, path) == 0);
 }
 
+static void set_named(struct sim_inode *inode, bool has_name)
+{
+    if (inode != NULL) {
+        inode->has_name = has_name;
+        sim_volume_charge(inode);
+    }
+}
+
 /* Change a visible name and record that it is not durable. */
 static void change(struct sim_disk *d, enum sim_change_kind kind,
                    const char *path, const char *from, struct sim_inode *inode)
@@ -168,6 +177,8 @@ static void change(struct sim_disk *d, enum sim_change_kind kind,
     c->path = copy(path);
     c->from = from != NULL ? copy(from) : NULL;
     c->inode = sim_inode_ref(inode);
+    set_named(sim_disk_find(d, path), false);
+    set_named(inode, kind != SIM_CHANGE_UNLINK);
     names_apply(&d->live, &d->n_live, c);
 }
 
@@ -393,7 +404,7 @@ void sim_disk_transfer_finish(struct sim_disk *d, struct sim_disk_transfer *t)
         c.os_error = 5; /* EIO */
     } else {
         c.status = transfer_take_effect(t);
-        c.os_error = c.status == ERR_NOSPACE ? 28 : 0; /* ENOSPC */
+        c.os_error = c.status == ERR_NOSPACE ? errno : 0;
     }
     if (c.status != 0) {
         q->failed = c.status;
@@ -488,6 +499,7 @@ static void power_failure(struct sim_disk *d)
     for (size_t i = 0; i < d->n_durable; i++) {
         names_put(&d->live, &d->n_live, d->durable[i].path,
                   d->durable[i].inode);
+        set_named(d->durable[i].inode, true);
         sim_inode_power_failure(d->durable[i].inode);
     }
     new_boot_id(d);

@@ -32,6 +32,7 @@
 #include "util/file.h"
 #include "tests/sim/sim_clock.h"
 #include "tests/sim/sim_random.h"
+#include "tests/sim/sim_volume.h"
 
 enum { SIM_DISKS_MAX = 9, SIM_SECTOR = 512 };
 
@@ -73,6 +74,9 @@ struct sim_disk_stats {
     uint64_t n_names_lost;
     uint64_t n_spoiled; /* sectors left with garbage */
     uint64_t n_errors_injected;
+    uint64_t n_without_space, n_over_quota; /* refused operations */
+    uint64_t n_snapshots_refused; /* of these, writes to a snapshot's files */
+    uint64_t n_measured;          /* calls of file_free_bytes */
 };
 
 struct sim_disk_name; /* sim_disk.c */
@@ -90,6 +94,7 @@ struct sim_disk {
     /* Faults and speed; changed at any time. */
     size_t alignment;
     uint64_t capacity_bytes;
+    struct sim_volume *volume; /* instead of that; or NULL */
     uint64_t write_us_min, write_us_max;
     uint64_t delay_us;       /* that a sickness adds to each queued write */
     uint64_t sync_us;        /* what a queued sync takes beyond that */

@@ -28,6 +28,9 @@ struct sim_inode {
     unsigned n_refs; /* names, changes and open files */
     bool is_dir;
     bool locked;
+    bool has_name; /* a visible one */
+    unsigned n_open;
+    uint64_t charged_bytes; /* to its volume */
     struct sim_disk *disk;
     uint8_t *data;
     uint64_t size;

@@ -26,7 +26,7 @@ static int fail(int code)
         errno = EEXIST;
         break;
     case ERR_NOSPACE:
-        errno = ENOSPC;
+        errno = errno == EDQUOT ? EDQUOT : ENOSPC;
         break;
     default:
         errno = EIO;
@@ -58,6 +58,7 @@ static struct file *handle_new(struct sim_inode *inode, unsigned flags,
 
     assert(f != NULL);
     f->inode = sim_inode_ref(inode);
+    inode->n_open++;
     f->flags = flags;
     f->path = strdup(path);
     assert(f->path != NULL);
@@ -79,6 +80,9 @@ static int find_or_create(struct sim_disk *d, const char *path, unsigned flags,
     }
     if (!(flags & FILE_CREATE) || !parent_exists(d, path)) {
         return ERR_NOTFOUND;
+    }
+    if (!sim_volume_admits_name(d)) {
+        return ERR_NOSPACE;
     }
     sim_disk_before(d, SIM_DISK_CREATE, path);
     if (d->frozen) {
@@ -114,6 +118,8 @@ void file_close(struct file *f)
     if (f->has_lock) {
         f->inode->locked = false;
     }
+    f->inode->n_open--;
+    sim_volume_charge(f->inode);
     sim_inode_unref(f->inode);
     free(f->path);
     free(f);
@@ -174,6 +180,8 @@ int file_write_at(struct file *f, const void *buf, size_t size, uint64_t offset)
         return fail(ERR_IO);
     }
     rv = sim_inode_write(f->inode, buf, size, offset);
+    d->stats.n_snapshots_refused +=
+        rv == ERR_NOSPACE && strstr(f->path, "/snapshots/") != NULL;
     sim_disk_after(d, SIM_DISK_WRITE, f->path);
     return done(d->frozen ? ERR_IO : rv);
 }
@@ -241,9 +249,7 @@ int file_fill(struct file *f, uint64_t offset, uint64_t size)
     if (d->frozen) {
         /* The crash came in the middle of it. */
         part = sim_random_below(&d->random, size + 1);
-    } else if (f->inode->size < offset + size &&
-               d->used_bytes + (offset + size - f->inode->size) >
-                   d->capacity_bytes) {
+    } else if (!sim_volume_admits(f->inode, offset + size)) {
         part = size / 2;
         rv = ERR_NOSPACE;
     }
@@ -268,7 +274,14 @@ int file_fill(struct file *f, uint64_t offset, uint64_t size)
 
 int file_reserve(struct file *f, uint64_t size)
 {
-    return file_fill(f, 0, size);
+    int rv;
+
+    if (f->inode->disk->volume == NULL) {
+        return file_fill(f, 0, size);
+    }
+    /* All or nothing, like fallocate at a quota. */
+    rv = size > f->inode->size ? file_truncate(f, size) : 0;
+    return rv == 0 ? file_sync(f) : rv;
 }
 
 void file_drop_cache(struct file *f)
@@ -288,6 +301,9 @@ int file_rename(const char *from, const char *to)
     }
     if (sim_disk_find(d, from) == NULL || !parent_exists(d, to)) {
         return fail(ERR_NOTFOUND);
+    }
+    if (!sim_volume_admits_name(d)) {
+        return fail(ERR_NOSPACE);
     }
     sim_disk_before(d, SIM_DISK_RENAME, to);
     if (d->frozen) {
@@ -436,8 +452,8 @@ int file_free_bytes(const char *path, uint64_t *out)
     if (d->frozen) {
         return fail(ERR_IO);
     }
-    *out = d->used_bytes < d->capacity_bytes ? d->capacity_bytes - d->used_bytes
-                                             : 0;
+    d->stats.n_measured++;
+    *out = sim_volume_free_bytes(d);
     return 0;
 }
 

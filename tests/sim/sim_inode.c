@@ -34,6 +34,7 @@ void sim_inode_unref(struct sim_inode *inode)
         return;
     }
     inode->disk->used_bytes -= inode->size;
+    sim_volume_charge(inode);
     clear_changes(inode);
     free(inode->data);
     free(inode);
@@ -56,17 +57,12 @@ static void set_size(struct sim_inode *inode, uint64_t size)
     }
     inode->disk->used_bytes += size - inode->size;
     inode->size = size;
+    sim_volume_charge(inode);
 }
 
 static int reserve(const struct sim_inode *inode, uint64_t end)
 {
-    const struct sim_disk *d = inode->disk;
-
-    if (end > inode->size &&
-        d->used_bytes + (end - inode->size) > d->capacity_bytes) {
-        return ERR_NOSPACE;
-    }
-    return 0;
+    return sim_volume_admits(inode, end) ? 0 : ERR_NOSPACE;
 }
 
 static void remember(struct sim_inode *inode, struct sim_change_data change,

@@ -555,7 +555,7 @@ static void count_timer(struct sim_node *n)
 static void send_health(struct sim_node *n, uint64_t now)
 {
     if (n->id == n->sim->options.old_node ||
-        now < n->health_ms + REPLICA_TICK_MS) {
+        now < n->health_ms + n->sim->options.health_ms) {
         return;
     }
     n->health_ms = now;

@@ -354,6 +354,7 @@ static void on_snapshot_installed(void *ctx, uint64_t index, uint64_t term)
     struct sim_node *n = ctx;
 
     COVER(snapshot_installed);
+    n->n_installed++;
     if (!n->life.is_stray) {
         sim_check_snapshot_installed(n, index, term);
     }

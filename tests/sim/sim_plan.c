@@ -144,6 +144,14 @@ static void draw_sick_options(struct sim_options *o)
     o->skew_ms_max = drawn.skew_ms_max;
 }
 
+static void draw_volume_options(struct sim_options *o)
+{
+    sim_options_init(o, o->seed);
+    sim_space_options(o);
+    o->n_nodes = o->seed % 7 < 2 ? 1 : o->seed % 13 == 0 ? 5 : 3;
+    o->n_members = o->n_nodes;
+}
+
 static void run_until(struct sim *sim, uint64_t limit_us)
 {
     while (sim_step(sim, limit_us)) {
@@ -501,6 +509,8 @@ bool sim_plan_run(uint64_t seed, enum sim_mode mode, FILE *trace, FILE *history,
         draw_life_options(&options);
     } else if (mode == SIM_GATEWAY) {
         draw_gateway_options(&options);
+    } else if (mode == SIM_VOLUMES) {
+        draw_volume_options(&options);
     } else if (mode == SIM_SICK || mode == SIM_LEADERS) {
         draw_sick_options(&options);
     }
@@ -509,6 +519,8 @@ bool sim_plan_run(uint64_t seed, enum sim_mode mode, FILE *trace, FILE *history,
     sim_open(sim, &options);
     if (options.lives) {
         has_majority = sim_lives_run(sim);
+    } else if (mode == SIM_VOLUMES) {
+        sim_space_run(sim);
     } else if (mode == SIM_SICK) {
         sim_sick_run(sim);
     } else if (mode == SIM_LEADERS) {

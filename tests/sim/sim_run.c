@@ -50,6 +50,7 @@ static int usage(FILE *out, int code)
           "Simulates clusters of real nodes. A seed replays exactly.\n"
           "  --lives       found, grow, shrink and repair the clusters\n"
           "  --gateway     add a gateway with its clients\n"
+          "  --volumes     limit and fill the disks, with the default sizing\n"
           "  --sick        make nodes sick, and check the service\n"
           "  --leaders     make nodes unfit to lead, and check who does\n"
           "  --trace       print every event of the run\n"
@@ -87,6 +88,9 @@ static bool parse(int argc, char **argv, struct arguments *a)
         } else if (strcmp(argv[i], "--gateway") == 0) {
             a->mode = SIM_GATEWAY;
             running_mode = " --gateway";
+        } else if (strcmp(argv[i], "--volumes") == 0) {
+            a->mode = SIM_VOLUMES;
+            running_mode = " --volumes";
         } else if (strcmp(argv[i], "--sick") == 0) {
             a->mode = SIM_SICK;
             running_mode = " --sick";

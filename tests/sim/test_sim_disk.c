@@ -1,4 +1,5 @@
 /* Simulated disks keep synced data, and lose the rest in every possible way. */
+#include <errno.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -416,6 +417,52 @@ static void test_sim_disk_full_disk_refuses_growth_only(void **state)
     fixture_close(&x);
 }
 
+static void test_sim_disk_volume_counts_file_until_closed(void **state)
+{
+    struct sim_volume volume = {.size_bytes = 16384, .foreign_bytes = 4096};
+    struct fixture x;
+    struct file *f;
+    uint64_t left;
+
+    (void)state;
+    fixture_open(&x, 1);
+    x.disk.volume = &volume;
+    assert_int_equal(file_open("/n1/a", FILE_WRITE | FILE_CREATE, &f), 0);
+    assert_int_equal(file_fill(f, 0, 4097), 0);
+    assert_int_equal(file_truncate(f, 12289), ERR_NOSPACE);
+    assert_int_equal(errno, ENOSPC);
+    assert_int_equal(file_unlink("/n1/a"), 0);
+    assert_int_equal(file_free_bytes("/n1", &left), 0);
+    assert_int_equal(left, 4096);
+    file_close(f);
+    assert_int_equal(file_free_bytes("/n1", &left), 0);
+    assert_int_equal(left, 12288);
+    fixture_close(&x);
+}
+
+static void test_sim_disk_quota_is_not_reported(void **state)
+{
+    struct sim_volume volume = {.size_bytes = 1 << 20, .quota_bytes = 1 << 19};
+    struct fixture x;
+    struct file *f;
+    uint64_t left;
+
+    (void)state;
+    fixture_open(&x, 1);
+    x.disk.volume = &volume;
+    assert_int_equal(file_open("/n1/a", FILE_WRITE | FILE_CREATE, &f), 0);
+    assert_int_equal(file_fill(f, 0, 1 << 19), 0);
+    assert_int_equal(file_write_at(f, "x", 1, 0), 0);
+    assert_int_equal(file_write_at(f, "x", 1, 1 << 19), ERR_NOSPACE);
+    assert_int_equal(errno, EDQUOT);
+    assert_int_equal(file_rename("/n1/a", "/n1/b"), ERR_NOSPACE);
+    assert_int_equal(file_free_bytes("/n1", &left), 0);
+    assert_int_equal(left, 1 << 19);
+    file_close(f);
+    fixture_close(&x);
+    assert_int_equal(volume.used_bytes, 0);
+}
+
 static void test_sim_disk_queued_write_is_durable_when_complete(void **state)
 {
     unsigned n_lost = 0, n_kept = 0;
@@ -543,6 +590,8 @@ int main(void)
         cmocka_unit_test(
             test_sim_disk_failed_write_is_visible_until_cache_is_dropped),
         cmocka_unit_test(test_sim_disk_full_disk_refuses_growth_only),
+        cmocka_unit_test(test_sim_disk_volume_counts_file_until_closed),
+        cmocka_unit_test(test_sim_disk_quota_is_not_reported),
         cmocka_unit_test(test_sim_disk_queued_write_is_durable_when_complete),
         cmocka_unit_test(test_sim_disk_buffer_changed_in_flight_is_misuse),
         cmocka_unit_test(test_sim_disk_stalled_disk_completes_when_it_ends),
