@@ -176,7 +176,8 @@ struct sim_node {
     bool flush_pending;
     struct sim_job *jobs;
     uint64_t n_jobs;
-    bool loads_next; /* its next job loads a snapshot */
+    uint64_t job_us_max; /* that a slow disk adds to each job */
+    bool loads_next;     /* its next job loads a snapshot */
     struct sim_deferred *deferred, **deferred_tail;
     uint64_t timers_window_us, timers_in_window;
 

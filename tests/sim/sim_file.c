@@ -180,8 +180,10 @@ int file_write_at(struct file *f, const void *buf, size_t size, uint64_t offset)
         return fail(ERR_IO);
     }
     rv = sim_inode_write(f->inode, buf, size, offset);
-    d->stats.n_snapshots_refused +=
-        rv == ERR_NOSPACE && strstr(f->path, "/snapshots/") != NULL;
+    if (rv == ERR_NOSPACE) {
+        d->stats.n_snapshots_refused += strstr(f->path, "/snapshots/") != NULL;
+        sim_volume_exhaust(d);
+    }
     sim_disk_after(d, SIM_DISK_WRITE, f->path);
     return done(d->frozen ? ERR_IO : rv);
 }
@@ -250,6 +252,7 @@ int file_fill(struct file *f, uint64_t offset, uint64_t size)
         /* The crash came in the middle of it. */
         part = sim_random_below(&d->random, size + 1);
     } else if (!sim_volume_admits(f->inode, offset + size)) {
+        sim_volume_exhaust(d);
         part = size / 2;
         rv = ERR_NOSPACE;
     }

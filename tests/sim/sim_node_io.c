@@ -169,6 +169,7 @@ static void io_work(void *ctx, void (*work)(void *arg), void (*done)(void *arg),
     job->next = n->jobs;
     n->jobs = job;
     n->loads_next = false;
+    load_us += sim_random_below(&n->disk.random, n->job_us_max);
     sim_node_schedule(n, load_us + sim_random_delay(&n->disk.random, 5, 5000),
                       SIM_NODE_WORK, job->number);
 }

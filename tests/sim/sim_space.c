@@ -181,6 +181,11 @@ static void do_compact(struct sim_space *s, unsigned id, uint64_t unused)
     (void)space_ask(s, &s->sim->nodes[id], "CONCORDKV COMPACT");
 }
 
+static void do_slow(struct sim_space *s, unsigned id, uint64_t us)
+{
+    s->sim->nodes[id].job_us_max = us;
+}
+
 static void do_retain(struct sim_space *s, uint64_t ms)
 {
     if (is_before_start(s->sim)) {
@@ -242,6 +247,7 @@ static const struct step {
     {"isolate", 0, NULL, do_isolate},
     {"start", 0, do_start, NULL},
     {"compact", 0, NULL, do_compact},
+    {"slow", MS, NULL, do_slow},
     {"retain", 1, do_retain, NULL},
     {"values", 1, do_values, NULL},
     {"zeroes", 1, do_zeroes, NULL},

@@ -228,10 +228,8 @@ void space_check_backup(struct sim_space *s, bool has_gap)
     const struct space_backup *b = &s->backup;
     uint64_t away_us = s->sim->clock.now_us - b->round_us;
     uint64_t n_missed = s->sim->check.commit - b->index;
-    bool is_kept = b->has_seen_restart
-                       ? away_us <= short_absence_us &&
-                             n_missed < s->sim->options.trailing_entries
-                       : away_us <= backup_absence_us;
+    bool is_kept =
+        away_us <= (b->has_seen_restart ? short_absence_us : backup_absence_us);
 
     if (!is_kept || !has_space_to_spare(s)) {
         sim_cover_counts[SIM_COVER_volumes_backup_given_up] += has_gap;

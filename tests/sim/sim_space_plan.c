@@ -109,6 +109,9 @@ static void start_with_load(struct plan *p)
     if (chance(p, 30)) {
         step_at(p, "via", draw_node(p), 0);
     }
+    if (chance(p, 50)) { /* snapshots then overlap, as those of more data do */
+        step_at_all(p, "slow", draw(p, 5, 60));
+    }
     if (chance(p, 15)) {
         step(p, "retain", 3600000);
     }
@@ -120,7 +123,7 @@ static void start_with_load(struct plan *p)
 }
 
 /* Data that are within the sizing of each node, also with a pipeline more. */
-static uint64_t draw_sized_kib(struct plan *p)
+static uint64_t sized_kib(struct plan *p)
 {
     const struct sim_space *s = p->sim->space;
     uint64_t bytes = UINT64_MAX;
@@ -130,7 +133,12 @@ static uint64_t draw_sized_kib(struct plan *p)
     }
     bytes = number_excess(
         bytes, s->pipeline * (s->value_bytes + SPACE_KEY_BYTES) + KIB);
-    return bytes / KIB * (chance(p, 50) ? 100 : draw(p, 30, 100)) / 100;
+    return bytes / KIB;
+}
+
+static uint64_t draw_sized_kib(struct plan *p)
+{
+    return sized_kib(p) * (chance(p, 50) ? 100 : draw(p, 30, 100)) / 100;
 }
 
 static void churn(struct plan *p)
@@ -168,9 +176,9 @@ static void recover(struct plan *p)
 }
 
 /* Snapshots on request, as for backups, make the chain long. */
-static void add_deltas(struct plan *p)
+static void add_deltas(struct plan *p, uint64_t n)
 {
-    for (uint64_t n = draw(p, 2, 6); n > 0; n--) {
+    for (; n > 0; n--) {
         step(p, "churn", p->volume_kib / 24);
         step_at_all(p, "compact", 0);
     }
@@ -199,10 +207,9 @@ static void tell_sized(struct plan *p)
         uint64_t kind = draw(p, p->n_nodes > 1 ? 0 : 3, 6);
 
         if (kind < 3) {
-            add_deltas(p);
             take_one_away(p);
             churn(p);
-            add_deltas(p);
+            add_deltas(p, draw(p, 0, 4));
             step(p, "start", 0);
         } else if (kind == 3) {
             restart_all(p);
@@ -220,6 +227,19 @@ static void tell_sized(struct plan *p)
         }
         recover(p);
     }
+}
+
+/* A follower returns with a long chain, and the leader has another one. */
+static void tell_chains(struct plan *p)
+{
+    draw_volumes(p, LAYOUT_SHARED);
+    start_with_load(p);
+    step(p, "grow", sized_kib(p) * draw(p, 75, 100) / 100);
+    add_deltas(p, draw(p, 4, 7));
+    take_one_away(p);
+    add_deltas(p, draw(p, 6, 12));
+    step(p, "start", 0);
+    recover(p);
 }
 
 static void tell_full(struct plan *p)
@@ -335,6 +355,10 @@ static void tell_absence(struct plan *p)
     if (is_backup && chance(p, 70)) {
         restart_all(p);
     }
+    if (is_backup && chance(p, 50)) { /* more than --trailing-entries */
+        step(p, "pipeline", 12);
+        step(p, "churn", 7000);
+    }
     step(p, "churn", draw(p, 400, 1000));
     step(p, "wait", draw(p, 0, 24000));
     if (is_backup) {
@@ -372,8 +396,8 @@ static void tell_mistake(struct plan *p)
     step(p, "start", 0);
 }
 
-/* The limits are the sizes of "Little data, and small volumes" in
- * BENCHMARKS.md, and one segment of an idle log more. */
+/* "Little data, and small volumes" in BENCHMARKS.md has 17.2 and 7.25 MiB.
+ * The moment of the last snapshot can add up to two segments of 2 MiB. */
 static void tell_small(struct plan *p)
 {
     start_small(p, 4000);
@@ -386,7 +410,7 @@ static void tell_small(struct plan *p)
     if (chance(p, 40)) {
         step(p, "values", 256);
         step(p, "churn", 1500);
-        step(p, "small", 19 * KIB);
+        step(p, "small", 21 * KIB);
         step(p, "start", 0);
         return;
     }
@@ -403,17 +427,17 @@ void sim_space_run(struct sim *sim)
     static const struct {
         const char *name;
         void (*tell)(struct plan *p);
-    } stories[] = {{"sized", tell_sized},      {"full", tell_full},
-                   {"filled", tell_filled},    {"absence", tell_absence},
-                   {"sized", tell_sized},      {"full", tell_full},
-                   {"filled", tell_filled},    {"mistake", tell_mistake},
-                   {"sized", tell_sized},      {"small", tell_small},
-                   {"outgrown", tell_outgrown}};
+    } stories[] = {{"sized", tell_sized},       {"full", tell_full},
+                   {"filled", tell_filled},     {"absence", tell_absence},
+                   {"sized", tell_sized},       {"full", tell_full},
+                   {"filled", tell_filled},     {"mistake", tell_mistake},
+                   {"sized", tell_sized},       {"small", tell_small},
+                   {"outgrown", tell_outgrown}, {"chains", tell_chains}};
     static const char *const layouts[] = {"own", "unequal", "shared", "quota"};
     struct plan p = {.sim = sim, .n_nodes = sim->options.n_nodes};
-    /* The last story needs followers. */
+    /* The last two stories need followers. */
     size_t i = sim->options.seed %
-               (sizeof stories / sizeof *stories - (p.n_nodes == 1));
+               (sizeof stories / sizeof *stories - (p.n_nodes == 1 ? 2 : 0));
 
     sim_random_fork(&sim->random, "plan", 0, &p.random);
     sim_trace(sim, "step: option seed %" PRIu64, sim->options.seed);

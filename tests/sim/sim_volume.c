@@ -6,11 +6,23 @@
 #include "tests/sim/sim_disk_private.h"
 #include "util/number.h"
 
-enum { BLOCK_BYTES = 4096, NAME_BYTES = 64 * 1024 };
+enum { BLOCK_BYTES = 4096, NAME_BYTES = 64 * 1024, EXHAUSTED_US = 5000 };
 
 static uint64_t in_blocks(uint64_t size)
 {
     return (size + BLOCK_BYTES - 1) / BLOCK_BYTES * BLOCK_BYTES;
+}
+
+void sim_volume_exhaust(struct sim_disk *d)
+{
+    if (d->volume != NULL) {
+        d->volume->exhausted_until_us = d->clock->now_us + EXHAUSTED_US;
+    }
+}
+
+static bool is_exhausted(const struct sim_disk *d)
+{
+    return d->clock->now_us < d->volume->exhausted_until_us;
 }
 
 uint64_t sim_volume_free_bytes(const struct sim_disk *d)
@@ -20,7 +32,7 @@ uint64_t sim_volume_free_bytes(const struct sim_disk *d)
     if (v == NULL) {
         return number_excess(d->capacity_bytes, d->used_bytes);
     }
-    return v->is_hogged
+    return v->is_hogged || (v->quota_bytes == 0 && is_exhausted(d))
                ? 0
                : number_excess(v->size_bytes, v->used_bytes + v->foreign_bytes);
 }
@@ -29,8 +41,8 @@ static bool is_within_quota(struct sim_disk *d, uint64_t more)
 {
     const struct sim_volume *v = d->volume;
 
-    if (v == NULL || v->quota_bytes == 0 ||
-        more <= number_excess(v->quota_bytes, v->used_bytes)) {
+    if (v == NULL || v->quota_bytes == 0 || more == 0 ||
+        (v->used_bytes + more <= v->quota_bytes && !is_exhausted(d))) {
         return true;
     }
     d->stats.n_over_quota++;

@@ -21,6 +21,7 @@ struct sim_volume {
     uint64_t foreign_bytes; /* of another program; outside the quota */
     bool is_hogged;         /* that program takes all space that is freed */
     uint64_t used_bytes;    /* by the files of the disks */
+    uint64_t exhausted_until_us;
 };
 
 /* The free space that the disk reports. */
@@ -29,6 +30,9 @@ uint64_t sim_volume_free_bytes(const struct sim_disk *d);
  * refusal sets errno to ENOSPC or EDQUOT. */
 bool sim_volume_admits(const struct sim_inode *inode, uint64_t size);
 bool sim_volume_admits_name(struct sim_disk *d);
+/* A write that fails has first taken all that was left. That space returns a
+ * few ms later, so other threads and nodes find none until then. */
+void sim_volume_exhaust(struct sim_disk *d);
 /* Call this when the size, the name or the handles of a file have changed. */
 void sim_volume_charge(struct sim_inode *inode);
 
