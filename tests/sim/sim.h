@@ -150,6 +150,7 @@ struct sim_node {
     bool data_was_lost;     /* its disk was wiped */
     struct sim_corruption corruption;
     bool had_power_failure; /* ever */
+    bool expects_quota;     /* as the daemon does on btrfs */
     bool was_full;          /* a fault has ever limited its disk */
     bool is_corrupted;      /* a scenario has changed its state */
     bool was_damaged;       /* and has not started without a loss since */

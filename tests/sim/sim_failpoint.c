@@ -127,7 +127,8 @@ void sim_failpoint_disk(struct sim_node *n, enum sim_disk_operation operation,
 
     /* Most writes of the hard state change only its watermark. */
     if (a->cover == SIM_COVER_crash_at_hardstate && n->replica != NULL &&
-        !n->opening && !n->stopping && replica_inspect(n->replica).log != NULL &&
+        !n->opening && !n->stopping &&
+        replica_inspect(n->replica).log != NULL &&
         raftlog_hard_state_durable(replica_inspect(n->replica).log)) {
         return;
     }

@@ -74,9 +74,15 @@ static void do_volume(struct sim_space *s, unsigned id, uint64_t bytes)
     volume_of(s, id)->size_bytes = bytes;
 }
 
-static void do_quota(struct sim_space *s, unsigned id, uint64_t bytes)
+static void do_user_quota(struct sim_space *s, unsigned id, uint64_t bytes)
 {
     volume_of(s, id)->quota_bytes = bytes;
+}
+
+static void do_quota(struct sim_space *s, unsigned id, uint64_t bytes)
+{
+    do_user_quota(s, id, bytes);
+    s->sim->nodes[id].expects_quota = true;
 }
 
 static void do_share(struct sim_space *s, unsigned id, uint64_t unused)
@@ -237,6 +243,7 @@ static const struct step {
 } steps[] = {
     {"volume", KIB, NULL, do_volume},
     {"quota", KIB, NULL, do_quota},
+    {"user-quota", KIB, NULL, do_user_quota},
     {"share", 0, NULL, do_share},
     {"fill", KIB, NULL, do_fill},
     {"hog", 0, NULL, do_hog},

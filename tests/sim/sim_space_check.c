@@ -131,6 +131,9 @@ static bool has_space_to_spare(const struct sim_space *s)
 void space_note_strain(struct sim_space *s, uint64_t more)
 {
     for (unsigned id = 1; id <= s->n_nodes; id++) {
+        /* A node finds such a quota only when it reaches it. */
+        s->nodes[id].is_strained |= volume_of(s, id)->quota_bytes > 0 &&
+                                    !s->sim->nodes[id].expects_quota;
         s->nodes[id].is_strained |=
             s->data_bytes + more >= space_data_max(s, id);
     }

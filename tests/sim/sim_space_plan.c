@@ -13,50 +13,51 @@ enum { VOLUME_KIB_MIN = 10 * 1024 };
 
 enum layout { LAYOUT_EQUAL, LAYOUT_UNEQUAL, LAYOUT_SHARED, LAYOUT_QUOTA };
 
-struct plan {
+struct story {
     struct sim *sim;
     struct sim_random random;
     unsigned n_nodes;
     enum layout layout;
+    const char *quota;   /* the step that sets one */
     uint64_t volume_kib; /* the least that a node has */
 };
 
-static uint64_t draw(struct plan *p, uint64_t low, uint64_t high)
+static uint64_t draw(struct story *p, uint64_t low, uint64_t high)
 {
     return sim_random_range(&p->random, low, high);
 }
 
-static bool chance(struct plan *p, unsigned percent)
+static bool chance(struct story *p, unsigned percent)
 {
     return sim_random_chance(&p->random, 10 * percent);
 }
 
-static void step(struct plan *p, const char *name, uint64_t amount)
+static void step(struct story *p, const char *name, uint64_t amount)
 {
     sim_space_step(p->sim, name, 0, amount);
 }
 
-static void step_at(struct plan *p, const char *name, unsigned id,
+static void step_at(struct story *p, const char *name, unsigned id,
                     uint64_t amount)
 {
     sim_space_step(p->sim, name, id, amount);
 }
 
-static void step_at_all(struct plan *p, const char *name, uint64_t amount)
+static void step_at_all(struct story *p, const char *name, uint64_t amount)
 {
     for (unsigned id = 1; id <= p->n_nodes; id++) {
         step_at(p, name, id, amount);
     }
 }
 
-static unsigned draw_node(struct plan *p)
+static unsigned draw_node(struct story *p)
 {
     return (unsigned)draw(p, 1, p->n_nodes);
 }
 
 /* ---- parts of stories ---- */
 
-static void size_volumes(struct plan *p, uint64_t kib)
+static void size_volumes(struct story *p, uint64_t kib)
 {
     unsigned smallest = draw_node(p);
 
@@ -68,18 +69,18 @@ static void size_volumes(struct plan *p, uint64_t kib)
     for (unsigned id = 1; id <= p->n_nodes; id++) {
         bool is_larger = p->layout == LAYOUT_UNEQUAL && id != smallest;
 
-        step_at(p, p->layout == LAYOUT_QUOTA ? "quota" : "volume", id,
+        step_at(p, p->layout == LAYOUT_QUOTA ? p->quota : "volume", id,
                 is_larger ? draw(p, kib, 2 * kib) : kib);
     }
 }
 
 /* Most volumes are near the smallest size, because a run costs its bytes. */
-static uint64_t draw_volume_kib(struct plan *p)
+static uint64_t draw_volume_kib(struct story *p)
 {
     return draw(p, VOLUME_KIB_MIN, (chance(p, 6) ? 64 : 16) * KIB);
 }
 
-static void draw_volumes(struct plan *p, enum layout last)
+static void draw_volumes(struct story *p, enum layout last)
 {
     p->layout = (enum layout)draw(p, LAYOUT_EQUAL, last);
     for (unsigned id = 2; id <= p->n_nodes && p->layout == LAYOUT_SHARED;
@@ -90,7 +91,7 @@ static void draw_volumes(struct plan *p, enum layout last)
 }
 
 /* A pipeline holds at most a fortieth of the volume. */
-static void start_with_load(struct plan *p)
+static void start_with_load(struct story *p)
 {
     uint64_t bytes = draw(p, p->volume_kib / 4, p->volume_kib / 2);
 
@@ -123,7 +124,7 @@ static void start_with_load(struct plan *p)
 }
 
 /* Data that are within the sizing of each node, also with a pipeline more. */
-static uint64_t sized_kib(struct plan *p)
+static uint64_t sized_kib(struct story *p)
 {
     const struct sim_space *s = p->sim->space;
     uint64_t bytes = UINT64_MAX;
@@ -136,30 +137,30 @@ static uint64_t sized_kib(struct plan *p)
     return bytes / KIB;
 }
 
-static uint64_t draw_sized_kib(struct plan *p)
+static uint64_t draw_sized_kib(struct story *p)
 {
     return sized_kib(p) * (chance(p, 50) ? 100 : draw(p, 30, 100)) / 100;
 }
 
-static void churn(struct plan *p)
+static void churn(struct story *p)
 {
     step(p, "churn", draw(p, p->volume_kib / 20, p->volume_kib / 2));
 }
 
-static const char *draw_end(struct plan *p)
+static const char *draw_end(struct story *p)
 {
     static const char *const ends[] = {"stop", "crash", "power"};
 
     return ends[draw(p, 0, 2)];
 }
 
-static void restart_all(struct plan *p)
+static void restart_all(struct story *p)
 {
     step_at_all(p, draw_end(p), 0);
     step(p, "start", 0);
 }
 
-static void take_one_away(struct plan *p)
+static void take_one_away(struct story *p)
 {
     unsigned id = draw_node(p);
 
@@ -167,7 +168,7 @@ static void take_one_away(struct plan *p)
 }
 
 /* A follower must return with writes and without. */
-static void recover(struct plan *p)
+static void recover(struct story *p)
 {
     if (chance(p, 30)) {
         step(p, "caught-up", 0);
@@ -176,7 +177,7 @@ static void recover(struct plan *p)
 }
 
 /* Snapshots on request, as for backups, make the chain long. */
-static void add_deltas(struct plan *p, uint64_t n)
+static void add_deltas(struct story *p, uint64_t n)
 {
     for (; n > 0; n--) {
         step(p, "churn", p->volume_kib / 24);
@@ -185,7 +186,7 @@ static void add_deltas(struct plan *p, uint64_t n)
 }
 
 /* Little data, on volumes with space to spare. */
-static void start_small(struct plan *p, uint64_t value_bytes)
+static void start_small(struct story *p, uint64_t value_bytes)
 {
     if (chance(p, 50)) {
         step_at_all(p, "volume", draw(p, 200, 2000) * KIB);
@@ -198,7 +199,7 @@ static void start_small(struct plan *p, uint64_t value_bytes)
 
 /* ---- stories ---- */
 
-static void tell_sized(struct plan *p)
+static void tell_sized(struct story *p)
 {
     draw_volumes(p, LAYOUT_QUOTA);
     start_with_load(p);
@@ -230,7 +231,7 @@ static void tell_sized(struct plan *p)
 }
 
 /* A follower returns with a long chain, and the leader has another one. */
-static void tell_chains(struct plan *p)
+static void tell_chains(struct story *p)
 {
     draw_volumes(p, LAYOUT_SHARED);
     start_with_load(p);
@@ -242,10 +243,13 @@ static void tell_chains(struct plan *p)
     recover(p);
 }
 
-static void tell_full(struct plan *p)
+static void tell_full(struct story *p)
 {
     uint64_t remedy = draw(p, 0, 2);
 
+    if (p->n_nodes == 1 && chance(p, 50)) {
+        p->quota = "user-quota";
+    }
     draw_volumes(p, LAYOUT_QUOTA);
     start_with_load(p);
     step(p, "grow", 4 * p->volume_kib);
@@ -271,12 +275,14 @@ static void tell_full(struct plan *p)
 }
 
 /* The data outgrow the volume of one node. */
-static void tell_outgrown(struct plan *p)
+static void tell_outgrown(struct story *p)
 {
     unsigned id = draw_node(p);
 
     p->volume_kib = draw_volume_kib(p);
-    step_at(p, chance(p, 25) ? "quota" : "volume", id, p->volume_kib);
+    p->layout = chance(p, 30) ? LAYOUT_QUOTA : LAYOUT_UNEQUAL;
+    step_at(p, p->layout == LAYOUT_QUOTA ? p->quota : "volume", id,
+            p->volume_kib);
     start_with_load(p);
     step(p, "grow", draw(p, p->volume_kib / 2, p->volume_kib * 3 / 2));
     step(p, "wait", draw(p, 0, 5000));
@@ -295,7 +301,7 @@ static void tell_outgrown(struct plan *p)
 
 /* Another program fills the volumes of the followers, of all nodes, or of one.
  */
-static void fill_some(struct plan *p)
+static void fill_some(struct story *p)
 {
     const struct sim_node *leader = sim_leader(p->sim);
     uint64_t kind = draw(p, p->n_nodes > 1 ? 0 : 2, 3);
@@ -309,7 +315,7 @@ static void fill_some(struct plan *p)
     }
 }
 
-static void tell_filled(struct plan *p)
+static void tell_filled(struct story *p)
 {
     draw_volumes(p, LAYOUT_SHARED);
     if (p->layout == LAYOUT_EQUAL && chance(p, 50)) {
@@ -340,7 +346,7 @@ static void tell_filled(struct plan *p)
     churn(p);
 }
 
-static void tell_absence(struct plan *p)
+static void tell_absence(struct story *p)
 {
     bool is_backup = p->n_nodes == 1 || chance(p, 40);
 
@@ -371,7 +377,7 @@ static void tell_absence(struct plan *p)
     recover(p);
 }
 
-static void tell_mistake(struct plan *p)
+static void tell_mistake(struct story *p)
 {
     unsigned id = draw_node(p);
 
@@ -398,7 +404,7 @@ static void tell_mistake(struct plan *p)
 
 /* "Little data, and small volumes" in BENCHMARKS.md has 17.2 and 7.25 MiB.
  * The moment of the last snapshot can add up to two segments of 2 MiB. */
-static void tell_small(struct plan *p)
+static void tell_small(struct story *p)
 {
     start_small(p, 4000);
     if (chance(p, 30)) {
@@ -426,7 +432,7 @@ void sim_space_run(struct sim *sim)
 {
     static const struct {
         const char *name;
-        void (*tell)(struct plan *p);
+        void (*tell)(struct story *p);
     } stories[] = {{"sized", tell_sized},       {"full", tell_full},
                    {"filled", tell_filled},     {"absence", tell_absence},
                    {"sized", tell_sized},       {"full", tell_full},
@@ -434,7 +440,8 @@ void sim_space_run(struct sim *sim)
                    {"sized", tell_sized},       {"small", tell_small},
                    {"outgrown", tell_outgrown}, {"chains", tell_chains}};
     static const char *const layouts[] = {"own", "unequal", "shared", "quota"};
-    struct plan p = {.sim = sim, .n_nodes = sim->options.n_nodes};
+    struct story p = {
+        .sim = sim, .n_nodes = sim->options.n_nodes, .quota = "quota"};
     /* The last two stories need followers. */
     size_t i = sim->options.seed %
                (sizeof stories / sizeof *stories - (p.n_nodes == 1 ? 2 : 0));
