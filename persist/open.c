@@ -117,9 +117,7 @@ static int open_log(struct wal_private *w, struct err_info *info)
     return rv;
 }
 
-/* Fail if the manifest is missing although the log has released entries.
- * Opening the chain deletes files that no manifest names, so check this
- * first. */
+/* Fail if the manifest is missing although the log has released entries. */
 static int check_manifest(const struct wal_private *w, struct err_info *info)
 {
     char path[WAL_PATH_MAX + 64];
@@ -148,7 +146,7 @@ static int open_chain(struct wal_private *w, struct err_info *info)
     int rv = check_manifest(w, info);
 
     if (rv == 0) {
-        rv = snapshot_chain_open(w->snapshot_dir, w->cluster_id,
+        rv = snapshot_chain_load(w->snapshot_dir, w->cluster_id,
                                  &w->compaction.chain, info);
     }
     if (rv != 0) {
@@ -164,6 +162,11 @@ static int open_chain(struct wal_private *w, struct err_info *info)
                        "backup",
                        w->dir, to, raftlog_first_index(w->log),
                        raftlog_last_index(w->log));
+    }
+    /* Only now, so that a refused open deletes nothing. */
+    rv = snapshot_chain_clean(w->snapshot_dir, &w->compaction.chain, info);
+    if (rv != 0) {
+        return rv;
     }
     estimate_init(&w->estimate, to, raftlog_last_index(w->log));
     compact_release(w);

@@ -54,6 +54,20 @@ static void leave(void *handle)
     pthread_mutex_unlock(&s->lock);
 }
 
+/* Files without a manifest remain after a crash in the first snapshot, but also
+ * after the loss of the manifest. So they are not deleted. */
+static int open_chain(struct snapshot_private *s, struct err_info *info)
+{
+    char aside[PATH_MAX];
+    int rv = path_of(s, "damaged", aside, info);
+
+    rv = rv == 0 ? snapshot_chain_load(s->dir, stream_id, &s->chain, info) : rv;
+    if (rv == 0 && s->chain.n_files == 0) {
+        rv = snapshot_chain_set_aside(s->dir, &s->chain, aside, info);
+    }
+    return rv == 0 ? snapshot_chain_clean(s->dir, &s->chain, info) : rv;
+}
+
 static int enter(struct snapshot_private *s, struct err_info *info)
 {
     char path[PATH_MAX];
@@ -67,7 +81,7 @@ static int enter(struct snapshot_private *s, struct err_info *info)
             (void)err_set(info, rv, "cannot lock %s: %s", path, err_text(rv));
         }
     }
-    rv = rv == 0 ? snapshot_chain_open(s->dir, stream_id, &s->chain, info) : rv;
+    rv = rv == 0 ? open_chain(s, info) : rv;
     if (rv != 0) {
         leave(s);
         return rv;

@@ -1,10 +1,10 @@
 /* raftlog_discard: moves the segments of a damaged log out of the way, so that
  * other nodes can send their entries again.
  *
- * Order: the hard state records that the log is discarded and what may be
- * missing; then the segments move; then raftlog_open creates an empty log.
- * After a crash in between, raftlog_open finds the damage again, the rest of
- * the log, or nothing. In each case it reports the loss.
+ * Order: the hard state is copied; it records that the log is discarded and
+ * what may be missing; then the segments move; then raftlog_open creates an
+ * empty log. After a crash in between, raftlog_open finds the damage again, the
+ * rest of the log, or nothing. In each case it reports the loss.
  *
  * Term and vote must be intact, or the node could vote twice in a term (Raft
  * paper, figure 2). So they are compared with all frames that can still be
@@ -107,6 +107,23 @@ static int check_segments(struct discard *d, struct err_info *info)
     return rv == 0 ? 0 : failed(info, rv, "read the log in", d->log_dir);
 }
 
+/* Keep the watermark with the segments: it shows whether their end is missing.
+ * After an earlier discard, the copy of that time stays. */
+static int save_watermark(const struct hardstate_loaded *hard,
+                          const char *to_dir, struct err_info *info)
+{
+    struct hardstate copy = hard->state;
+    int rv = file_make_dir_durable(to_dir);
+
+    if (rv != 0) {
+        return failed(info, rv, "create", to_dir);
+    }
+    copy.log_sequence = hard->log_sequence;
+    return copy.discarded
+               ? 0
+               : hardstate_create(to_dir, &copy, 0, RECORD_BLOCK_MIN, info);
+}
+
 /* Write both slots, so that no older state is found. */
 static int record_loss(const char *data_dir, struct hardstate_loaded *hard,
                        struct err_info *info)
@@ -136,13 +153,10 @@ static int record_loss(const char *data_dir, struct hardstate_loaded *hard,
 static int move_segments(const struct discard *d, const char *to_dir,
                          struct err_info *info)
 {
-    char from[FILE_PATH_MAX], to[FILE_PATH_MAX];
-    int rv = file_make_dir_durable(to_dir);
+    int rv = 0;
 
     for (size_t i = 0; rv == 0 && i < d->n_names; i++) {
-        rv = file_path(from, d->log_dir, d->names[i]);
-        rv = rv == 0 ? file_path(to, to_dir, d->names[i]) : rv;
-        rv = rv == 0 ? file_rename(from, to) : rv;
+        rv = file_move_aside(d->log_dir, d->names[i], to_dir);
     }
     rv = rv == 0 ? file_sync_dir(to_dir) : rv;
     rv = rv == 0 && d->n_names > 0 ? file_sync_dir(d->log_dir) : rv;
@@ -203,6 +217,7 @@ int raftlog_discard(const char *data_dir, const struct raftlog_options *options,
                      "a vote or term is lost",
                      data_dir);
     }
+    rv = rv == 0 ? save_watermark(&hard, to_dir, info) : rv;
     rv = rv == 0 ? record_loss(data_dir, &hard, info) : rv;
     rv = rv == 0 ? move_segments(&d, to_dir, info) : rv;
 out:

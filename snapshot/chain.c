@@ -424,25 +424,26 @@ static int keep_valid(const char *dir, struct snapshot_manifest *m,
     return rv;
 }
 
-/* Move the snapshot files that m does not name. */
-static int move_others(const char *dir, const struct snapshot_manifest *m,
-                       const char *to_dir)
+int snapshot_chain_set_aside(const char *dir,
+                             const struct snapshot_manifest *chain,
+                             const char *to_dir, struct err_info *info)
 {
     struct names s = {NULL, 0, 0};
-    char from[PATH_MAX], to[PATH_MAX];
+    bool has_moved = false;
     int rv = file_list(dir, add_name, &s);
 
     for (size_t i = 0; rv == 0 && i < s.n; i++) {
         const char *name = s.names[i];
         if ((begins(name, "base-") || begins(name, "delta-")) &&
-            !is_named(m, name)) {
-            rv = file_path(from, dir, name);
-            rv = rv == 0 ? file_path(to, to_dir, name) : rv;
-            rv = rv == 0 ? file_rename(from, to) : rv;
+            !is_named(chain, name)) {
+            rv = has_moved ? 0 : file_make_dir_durable(to_dir);
+            rv = rv == 0 ? file_move_aside(dir, name, to_dir) : rv;
+            has_moved = true;
         }
     }
     free(s.names);
-    return rv;
+    rv = rv == 0 && has_moved ? file_sync_dir(to_dir) : rv;
+    return rv == 0 ? 0 : failed(info, rv, "move snapshots to", to_dir);
 }
 
 int snapshot_chain_cut(const char *dir,
@@ -451,7 +452,6 @@ int snapshot_chain_cut(const char *dir,
                        struct err_info *info)
 {
     struct snapshot_manifest *m = calloc(1, sizeof *m);
-    char from[PATH_MAX], to[PATH_MAX];
     int rv = m == NULL ? err_set(info, ERR_NOMEM, "out of memory")
                        : snapshot_manifest_read(dir, cluster_id, m, info);
 
@@ -465,15 +465,12 @@ int snapshot_chain_cut(const char *dir,
     }
     /* The manifest last: until then, the next open finds the damage again. */
     rv = file_make_dir_durable(to_dir);
-    rv = rv == 0 ? move_others(dir, m, to_dir) : rv;
-    rv = rv == 0 ? file_sync_dir(to_dir) : rv;
+    rv = rv == 0 ? snapshot_chain_set_aside(dir, m, to_dir, info) : rv;
     if (rv == 0 && m->n_files > 0) {
         rv = write_manifest(dir, m, info);
         goto cleanup;
     }
-    rv = rv == 0 ? file_path(from, dir, manifest_name) : rv;
-    rv = rv == 0 ? file_path(to, to_dir, manifest_name) : rv;
-    rv = rv == 0 ? file_rename(from, to) : rv;
+    rv = rv == 0 ? file_move_aside(dir, manifest_name, to_dir) : rv;
     rv = rv == ERR_NOTFOUND ? 0 : rv;
     rv = rv == 0 ? file_sync_dir(to_dir) : rv;
     rv = rv == 0 ? file_sync_dir(dir) : rv;

@@ -240,6 +240,12 @@ int snapshot_chain_load(const char *dir,
                         struct snapshot_manifest *out, struct err_info *info);
 int snapshot_chain_clean(const char *dir, const struct snapshot_manifest *chain,
                          struct err_info *info);
+/* Between these steps, move the snapshot files that the chain does not name to
+ * to_dir, which is created for them. If the manifest is missing or old, they
+ * can be the only copy. Errors: those of util/file.h. */
+int snapshot_chain_set_aside(const char *dir,
+                             const struct snapshot_manifest *chain,
+                             const char *to_dir, struct err_info *info);
 /* Cut a damaged chain before its first damaged or missing file, or after n_max
  * files, if others have the rest. What is cut off moves to to_dir, which is
  * created. Blocks; the chain must not be open. Errors: as snapshot_chain_open,

@@ -97,6 +97,9 @@ int file_replace_with(const char *path, unsigned flags, const void *data,
  * earlier process may have been killed between the two steps. An existing
  * directory whose parent is not readable is accepted without the sync. */
 int file_make_dir_durable(const char *path);
+/* Move dir/name to to_dir, without a sync. If the name is taken there, the file
+ * becomes name~1, name~2 and so on; only name~99 is ever replaced. */
+int file_move_aside(const char *dir, const char *name, const char *to_dir);
 /* Read a file of at most size_max bytes; the caller frees *out, in which a NUL
  * follows the content. Errors: ERR_TOOBIG. */
 int file_read_all(const char *path, size_t size_max, void **out, size_t *size);

@@ -102,6 +102,24 @@ int file_replace_with(const char *path, unsigned flags, const void *data,
     return file_sync_dir(directory);
 }
 
+int file_move_aside(const char *dir, const char *name, const char *to_dir)
+{
+    enum { COPIES_MAX = 99 };
+    char from[FILE_PATH_MAX], to[FILE_PATH_MAX + sizeof "~99"];
+    bool is_taken = true;
+    int rv = file_path(from, dir, name);
+
+    rv = rv == 0 ? file_path(to, to_dir, name) : rv;
+    char *suffix = rv == 0 ? to + strlen(to) : to;
+    for (unsigned n = 1; rv == 0 && is_taken && n <= COPIES_MAX; n++) {
+        rv = file_exists(to, &is_taken);
+        if (is_taken) {
+            (void)snprintf(suffix, sizeof "~99", "~%u", n);
+        }
+    }
+    return rv == 0 ? file_rename(from, to) : rv;
+}
+
 int file_read_all(const char *path, size_t size_max, void **out, size_t *size)
 {
     struct file *f;

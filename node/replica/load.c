@@ -338,7 +338,7 @@ static int load_all(struct replica *r, const struct replica_options *o,
         unload(&r->loaded, 0);
         rv = rv == 0 ? load_log(r, o, report, info) : rv;
     }
-    return rv;
+    return rv == 0 && report->data_loss ? repair_save_unnamed(r, info) : rv;
 }
 
 int replica_load(struct replica *r, const struct replica_options *o,

@@ -11,7 +11,8 @@
  *   term and vote     not repaired: the node could vote twice in a term
  *
  * damaged/ is deleted when the node has everything again. Until then it may be
- * the last copy of an entry.
+ * the last copy of an entry, which `concordctl salvage` needs. So a second
+ * repair replaces no file there.
  *
  * A node whose committed entries contradict the leader's leaves a mark before
  * it ends. The next start moves all its data to contradicted/, where they stay:
@@ -146,6 +147,21 @@ int repair_log(struct replica *r, const struct replica_options *o,
     }
     report_start(r, "log", info);
     return discard_log(r, damaged, info);
+}
+
+int repair_save_unnamed(struct replica *r, struct err_info *info)
+{
+    struct snapshot_manifest chain = {.n_files = 0};
+    char dir[FILE_PATH_MAX], to[FILE_PATH_MAX];
+    int rv;
+
+    /* Longer paths in the directory have been opened. */
+    (void)file_path(dir, r->data_dir, "snapshots");
+    (void)file_path(to, r->data_dir, damaged);
+    rv = snapshot_manifest_read(dir, r->options.cluster_id, &chain, info);
+    rv = rv == 0 ? snapshot_chain_set_aside(dir, &chain, to, info) : rv;
+    snapshot_manifest_clear(&chain);
+    return rv;
 }
 
 void repair_request(struct replica *r)

@@ -264,6 +264,23 @@ static void test_refusals_invalid_entries_are_rejected(void **state)
 #define test(f)                                                                \
     cmocka_unit_test_setup_teardown(f, fixture_setup, fixture_teardown)
 
+static void test_refusals_log_behind_the_base_deletes_no_snapshot(void **state)
+{
+    struct fixture *x = *state;
+    char unnamed[TEMP_DIR_MAX + 64];
+    struct err_info info;
+    fixture_open(x, 0);
+    fixture_set(x, "key", "value");
+    assert_int_equal(wal_compact_logs(&x->wal, x, one_key, one_value), 0);
+    wal_destroy(&x->wal);
+    snprintf(unnamed, sizeof unnamed, "%s/snapshots/delta-newer", x->path);
+    assert_int_equal(file_replace(unnamed, "", 0), 0);
+    assert_int_equal(raftlog_erase(x->path, &info), 0);
+    assert_int_equal(wal_init(&x->wal, x->path, 0), -1);
+    assert_non_null(strstr(persist_errmsg(), "entries are missing"));
+    assert_int_equal(access(unnamed, F_OK), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -277,6 +294,7 @@ int main(void)
         test(test_refusals_damaged_log_names_the_remedy),
         test(test_refusals_failed_write_names_the_remedy),
         test(test_refusals_invalid_entries_are_rejected),
+        test(test_refusals_log_behind_the_base_deletes_no_snapshot),
     };
     return cmocka_run_group_tests_name("refusals", tests, NULL, NULL);
 }

@@ -3,6 +3,7 @@
 #include "tests/unit/persist/wal_fixture.h"
 
 #include <fcntl.h>
+#include <glob.h>
 #include <unistd.h>
 
 struct engine {
@@ -394,6 +395,25 @@ static void test_state_opens_log_and_snapshots(void **state)
     persist_destroy(NULL);
 }
 
+static void test_snapshot_without_its_manifest_is_kept(void **state)
+{
+    struct fixture *x = *state;
+    struct engine e = {.text = "hello", .repeat = 1};
+    char path[TEMP_DIR_MAX + 64];
+    snapshot_t snap;
+    glob_t found;
+    open_snap(x, &snap);
+    ok(snapshot_create(&snap, &e, save));
+    snprintf(path, sizeof path, "%s/MANIFEST", x->path);
+    assert_int_equal(unlink(path), 0);
+    e.text = "other";
+    ok(snapshot_create(&snap, &e, save));
+    snapshot_destroy(&snap);
+    snprintf(path, sizeof path, "%s/damaged/base-*", x->path);
+    assert_int_equal(glob(path, 0, NULL, &found), 0);
+    globfree(&found);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -410,6 +430,7 @@ int main(void)
         fixture_test(test_snapshot_increment_over_the_limit_is_rejected),
         fixture_test(test_snapshot_damaged_file_is_rejected),
         fixture_test(test_state_opens_log_and_snapshots),
+        fixture_test(test_snapshot_without_its_manifest_is_kept),
     };
     return cmocka_run_group_tests_name("snapshots", tests, NULL, NULL);
 }

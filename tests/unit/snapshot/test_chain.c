@@ -433,6 +433,23 @@ static void test_chain_cut_to_a_number_of_files_succeeds(void **state)
     assert_int_equal(fx->chain.n_files, 0);
 }
 
+static void test_chain_second_cut_replaces_no_file(void **state)
+{
+    struct fixture *fx = *state;
+
+    cut_at(fx, 0, SNAPSHOT_FILES_MAX);
+    cut_at(fx, 1, 0);
+    assert_int_equal(n_files_in(fixture_path(fx, "../damaged")), 6);
+    for (unsigned i = 0; i < 101; i++) { /* beyond the limit of copies */
+        assert_int_equal(file_replace(fixture_path(fx, "base-1.lz4"), "", 0),
+                         0);
+        assert_int_equal(file_move_aside(fx->dir, "base-1.lz4",
+                                         fixture_path(fx, "../damaged")),
+                         0);
+    }
+    assert_int_equal(n_files_in(fixture_path(fx, "../damaged")), 6 + 100);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -460,6 +477,7 @@ int main(void)
         FIXTURE_TEST(test_chain_cut_damaged_base_keeps_nothing),
         FIXTURE_TEST(test_chain_cut_damaged_manifest_keeps_nothing),
         FIXTURE_TEST(test_chain_cut_to_a_number_of_files_succeeds),
+        FIXTURE_TEST(test_chain_second_cut_replaces_no_file),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

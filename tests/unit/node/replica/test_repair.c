@@ -226,6 +226,20 @@ static void test_repair_log_without_its_snapshot_is_discarded(void **state)
     harness_close(&s);
 }
 
+static void test_repair_without_a_manifest_keeps_the_snapshots(void **state)
+{
+    (void)state;
+    harness_follow(&s, 9);
+    harness_snapshot(&s);
+    assert_int_equal(raftlog_reset(s.r->log, 9, 2), 0);
+    stop();
+    assert_int_equal(file_unlink(path_of("snapshots", "MANIFEST")), 0);
+    start();
+    assert_true(harness_status(&s).voting_suspended);
+    assert_non_null(path_of("damaged", "base-"));
+    harness_close(&s);
+}
+
 static void test_repair_damaged_votes_are_refused(void **state)
 {
     (void)state;
@@ -390,6 +404,7 @@ int main(void)
         cmocka_unit_test(test_repair_damaged_snapshot_is_replaced_by_the_log),
         cmocka_unit_test(test_repair_damaged_delta_keeps_the_base),
         cmocka_unit_test(test_repair_log_without_its_snapshot_is_discarded),
+        cmocka_unit_test(test_repair_without_a_manifest_keeps_the_snapshots),
         cmocka_unit_test(test_repair_damaged_votes_are_refused),
         cmocka_unit_test(test_repair_of_the_only_voter_is_refused),
         cmocka_unit_test(test_repair_after_growth_does_not_lead),
