@@ -538,17 +538,20 @@ static const struct verb verbs[] = {
      .run = verb_restore},
     {.name = "salvage",
      .group = "backup",
-     .usage = "DIR",
-     .summary = "make a damaged node start again, if it is the only voter",
-     .details = "Keeps every write before the damage in the data directory "
-                "DIR, and prints what\n"
-                "is lost. The old files move to DIR/damaged-1. The node must "
-                "be stopped. If the\n"
-                "command is interrupted, run it again. --cluster-name is "
-                "needed only if the name\n"
-                "is not the default, and DIR no longer has it.",
+     .usage = "DIR...",
+     .summary = "rescue a damaged node, or a cluster without a majority",
+     .details = "Joins the intact parts of the data directories of stopped "
+                "members, and prints\n"
+                "what is lost. The first DIR becomes the only node of a new "
+                "cluster; its old\n"
+                "files move to DIR/damaged-1. The others are only read. If the "
+                "command is\n"
+                "interrupted, run it again. --cluster-name is needed only if "
+                "the name is not\n"
+                "the default, and no DIR has it any more.",
      .example = "salvage /var/lib/concordkv",
-     .options = {OPTION(CLUSTER_NAME)},
+     .options = {OPTION(CLUSTER_NAME), OPTION(MAJORITY_LOST), OPTION(DRY_RUN),
+                 OPTION(QUIET)},
      .run = verb_salvage},
     {.name = "verify",
      .group = "backup",

@@ -107,19 +107,6 @@ static void check_header(struct log_walk *w, struct log_segment *s)
     }
 }
 
-/* Frames have their own checksums, so any header with the right ids finds them.
- */
-static void replace_header(const struct log_walk *w, struct log_segment *s)
-{
-    struct segment_header *h = &s->header;
-    *h = (struct segment_header){.file_bytes = s->file_bytes,
-                                 .block_bytes = RECORD_BLOCK_MIN,
-                                 .may_compress = true};
-    memcpy(h->cluster_id, w->cluster_id, sizeof h->cluster_id);
-    (void)segment_name_parse(s->name, &h->first_index, &h->segment_id);
-    s->header_valid = true;
-}
-
 static int read_header(struct log_walk *w, struct log_segment *s)
 {
     uint8_t data[SEGMENT_HEADER_SIZE];
@@ -131,7 +118,6 @@ static int read_header(struct log_walk *w, struct log_segment *s)
     }
     if (rc == 0) {
         rc = file_read_at(file, data, sizeof(data), 0, &n);
-        rc = rc == ERR_IO && w->cluster_id != NULL ? 0 : rc;
     }
     file_close(file);
     if (rc != 0) {
@@ -139,15 +125,7 @@ static int read_header(struct log_walk *w, struct log_segment *s)
     }
     int bad = segment_header_decode(data, n, &s->header);
     s->header_valid = bad == 0 && s->header.block_bytes >= RECORD_BLOCK_MIN;
-    if (w->cluster_id != NULL && bad == ERR_VERSION) {
-        return bad;
-    }
-    if (w->cluster_id != NULL &&
-        (!s->header_valid || s->header.segment_id != s->id ||
-         memcmp(s->header.cluster_id, w->cluster_id,
-                sizeof s->header.cluster_id) != 0)) {
-        replace_header(w, s);
-    } else if (bad == ERR_VERSION) {
+    if (bad == ERR_VERSION) {
         inspect_problem_add(w->problems, s->path, 8, "%s", err_text(bad));
     } else if (!s->header_valid) {
         inspect_problem_add(
@@ -188,7 +166,6 @@ int log_walk_open(struct log_walk *w, const char *path)
     }
     w->replay.index = &w->index;
     w->replay.watermark = w->watermark;
-    w->replay.skips_bad_blocks = w->cluster_id != NULL;
     return rc == 0 ? log_index_init(&w->index, 0, 0) : rc;
 }
 

@@ -35,9 +35,6 @@ struct log_walk {
     /* set by the caller */
     struct inspect_problems *problems;
     uint64_t watermark; /* last durable frame according to the hard state */
-    /* For a salvage: read only frames of this cluster, also those after a
-     * damaged header or an unreadable block. Borrowed; may be NULL. */
-    const uint8_t *cluster_id;
     /* Called for each segment, valid frame and entry; offset is that of the
      * frame or record in its file. All records of a compressed frame have the
      * offset of its body. May be NULL. */

@@ -142,6 +142,8 @@ enum output_format { OUTPUT_TABLE, OUTPUT_JSON };
       "with --match: also replace the keys that exist")                        \
     X(DRY_RUN, "dry-run", FLAG, dry_run, NULL, 0, 0,                           \
       "report what would be done, and change nothing")                         \
+    X(MAJORITY_LOST, "majority-lost", FLAG, majority_lost, NULL, 0, 0,         \
+      "confirm that the old cluster has stopped permanently")                  \
     X(KEEP, "keep", TEXT, keep, "TIME|N", 0, 0,                                \
       "then delete the chains that are not needed to go back this far (7d), "  \
       "or all but the newest N")                                               \

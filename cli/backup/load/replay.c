@@ -32,7 +32,6 @@ struct log_replay {
     bool conflicts;     /* its entry before first is not that of the state */
     /* The present frame follows damage, and continues other entries. */
     bool is_detached;
-    struct replay_reach *reach; /* NULL: damage is an error */
     struct buffer reply;
     int status;
     struct err_info *info;
@@ -59,9 +58,6 @@ static void truncate_entries(void *ctx, const struct log_segment *s,
     struct log_replay *r = ctx;
     (void)s;
     (void)offset;
-    if (r->reach != NULL) {
-        r->reach->index = h->first_index - 1 + h->n_entries;
-    }
     r->is_detached =
         h->first_index > r->first && h->first_index <= r->first + r->n &&
         (h->flags & FRAME_RESET) == 0 &&
@@ -88,9 +84,6 @@ static void find_entry(void *ctx, const struct log_segment *s, uint64_t offset,
     (void)s;
     (void)offset;
     r->n_entries++;
-    if (r->reach != NULL) {
-        r->reach->clock_ms = inspect_entry_clock(e, r->reach->clock_ms);
-    }
     if (index == r->state->index) {
         r->conflicts = e->term != r->state->term;
     }
@@ -209,17 +202,14 @@ static int run_pass(struct log_replay *r, struct log_walk *walk,
     inspect_problems_init(&problems);
     walk->problems = &problems;
     walk->watermark = log_walk_watermark(data_dir);
-    walk->cluster_id = r->reach != NULL ? r->state->cluster_id : NULL;
     walk->ctx = r;
     r->n_entries = 0;
     rv = log_walk_open(walk, data_dir);
     rv = rv == 0 ? log_walk_run(walk) : rv;
-    if (rv == ERR_NOTFOUND && r->reach != NULL) {
-        rv = 0;
-    } else if (rv != 0) {
+    if (rv != 0) {
         err_set(r->info, rv, "cannot read the log in %s: %s", data_dir,
                 err_text(rv));
-    } else if (problems.n_all > 0 && r->reach == NULL) {
+    } else if (problems.n_all > 0) {
         uint64_t valid = r->first - 1 + r->n;
         if (state_limit_last(r->limit) > valid) {
             rv = err_set(r->info, ERR_CORRUPT,
@@ -234,22 +224,18 @@ static int run_pass(struct log_replay *r, struct log_walk *walk,
     return rv != 0 ? rv : r->status;
 }
 
-static int run_passes(const char *data_dir, struct state_limit limit,
-                      struct state *s, struct replay_reach *reach,
-                      struct err_info *info)
+int replay_log(const char *data_dir, struct state_limit limit, struct state *s,
+               struct err_info *info)
 {
-    struct log_replay r = {.state = s,
-                           .first = s->index + 1,
-                           .limit = limit,
-                           .reach = reach,
-                           .info = info};
+    struct log_replay r = {
+        .state = s, .first = s->index + 1, .limit = limit, .info = info};
     struct log_walk find = {.on_frame = truncate_entries,
                             .on_entry = find_entry};
     struct log_walk run = {.on_entry = apply_entry};
     int rv;
     buffer_init(&r.reply);
     rv = run_pass(&r, &find, data_dir);
-    if (rv == 0 && r.gap && r.n == 0 && reach == NULL) {
+    if (rv == 0 && r.gap && r.n == 0) {
         rv = err_set(info, ERR_CORRUPT,
                      "%s: the entries after %" PRIu64 " are missing", data_dir,
                      s->index);
@@ -259,17 +245,4 @@ static int run_passes(const char *data_dir, struct state_limit limit,
     buffer_close(&r.reply);
     free(r.last_entry);
     return rv;
-}
-
-int replay_log(const char *data_dir, struct state_limit limit, struct state *s,
-               struct err_info *info)
-{
-    return run_passes(data_dir, limit, s, NULL, info);
-}
-
-int replay_damaged_log(const char *data_dir, struct state *s,
-                       struct replay_reach *reach, struct err_info *info)
-{
-    *reach = (struct replay_reach){0, 0};
-    return run_passes(data_dir, STATE_NO_LIMIT, s, reach, info);
 }

@@ -25,13 +25,4 @@ int replay_entry(struct state *s, const struct raftlog_entry *e,
 int replay_log(const char *data_dir, struct state_limit limit, struct state *s,
                struct err_info *info);
 
-/* The end of the last readable frame, and the clock of the last such entry. */
-struct replay_reach {
-    uint64_t index, clock_ms;
-};
-/* Apply the entries of the cluster s->cluster_id up to the first one that is
- * damaged or missing. Errors: as replay_log, but damage is none. */
-int replay_damaged_log(const char *data_dir, struct state *s,
-                       struct replay_reach *reach, struct err_info *info);
-
 #endif

@@ -62,7 +62,7 @@ void state_count_write(void *ctx, unsigned db, const struct bytes *key,
 /* A warning for the user, with the source as its argument. */
 #define STATE_UNDER_REPAIR                                                     \
     "warning: %s is under repair and may lack many writes, which its folder "  \
-    "'damaged' or another node has"
+    "'damaged' or another node has; 'concordctl salvage' joins them"
 
 #define STATE_INCOMPLETE "is in the middle of a restore, and lacks keys"
 

@@ -1,337 +1,383 @@
-/* Recovers the newest data set from a node's damaged data directory; see
- * salvage.h.
- *
- * A chain is a base snapshot and its deltas. The reach is the last log index
- * that any file shows, even a damaged one. A member's number is its Raft id
- * without the random tag of its data directory (node/wire/member_id.h). */
+/* Identifies the directories of a salvage, and refuses those that must not
+ * begin a new cluster. salvage_parts.h reads their data. */
 #include "cli/backup/restore/salvage.h"
 
-#include <stdio.h>
+#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "cli/backup/restore/salvage_parts.h"
+#include "cli/inspect/log_walk.h"
+#include "cli/output/clock.h"
 #include "node/snapshots/restore.h"
 #include "node/wire/members_file.h"
 #include "node/wire/wire.h"
-#include "raftlog/hardstate.h"
 #include "raftlog/identity.h"
-#include "raftlog/recover.h"
-#include "util/array.h"
 
-/* Other errors say nothing about the file, so they must not cost any data. */
-static bool is_damage(int rv)
-{
-    return rv == ERR_CORRUPT || rv == ERR_IO || rv == ERR_NOTFOUND ||
-           rv == ERR_CLUSTER || rv == ERR_TOOBIG;
-}
+/* A directory with data. */
+struct source {
+    const char *dir;
+    struct identity id;
+    bool lacks_end;
+};
 
-/* ---- the node ---- */
+struct sources {
+    struct salvage_parts parts;
+    unsigned n;
+    struct source all[];
+};
 
-/* The caller frees *data. */
-static int read_file(const char *dir, const char *name, void **data,
-                     size_t *size)
+bool salvage_has(const char *dir, const char *name)
 {
     char path[FILE_PATH_MAX];
-    int rv = file_path(path, dir, name);
-    return rv == 0 ? file_read_all(path, IDENTITY_SIZE_MAX, data, size) : rv;
+    bool exists = true;
+    (void)file_path(path, dir, name);
+    (void)file_exists(path, &exists);
+    return exists;
 }
 
-/* Each hard state has the ids too. */
+/* ---- ids ---- */
+
+static bool has_cluster(const struct identity *id)
+{
+    static const uint8_t none[sizeof id->cluster_id];
+    return memcmp(id->cluster_id, none, sizeof none) != 0;
+}
+
+static bool is_same_cluster(const struct identity *a, const struct identity *b)
+{
+    return memcmp(a->cluster_id, b->cluster_id, sizeof a->cluster_id) == 0;
+}
+
+static void read_ids_of_log(const char *dir, struct identity *id)
+{
+    struct inspect_problems ignored;
+    struct log_walk w = {.problems = &ignored};
+    inspect_problems_init(&ignored);
+    (void)log_walk_open(&w, dir);
+    for (size_t i = 0; i < w.n_segments; i++) {
+        const struct segment_header *h = &w.segments[i].header;
+        if (w.segments[i].header_valid) {
+            memcpy(id->cluster_id, h->cluster_id, sizeof id->cluster_id);
+            id->node_id = h->node_id;
+        }
+    }
+    log_walk_close(&w);
+    inspect_problems_close(&ignored);
+}
+
+/* Hard states and segments have the ids too. A directory without data gets no
+ * cluster id. */
 static int find_ids(const char *dir, struct identity *id, struct err_info *info)
 {
-    static const char *const names[] = {"hardstate.0", "hardstate.1"};
+    struct hardstate hard;
     int rv = identity_read(dir, id, info);
-    for (size_t i = 0; is_damage(rv) && i < HARDSTATE_SLOTS; i++) {
-        struct hardstate hard;
-        void *data = NULL;
-        size_t size = 0;
-        if (read_file(dir, names[i], &data, &size) == 0 &&
-            hardstate_decode(data, size, &hard) == 0) {
-            memset(id, 0, sizeof *id);
-            memcpy(id->cluster_id, hard.cluster_id, sizeof id->cluster_id);
-            id->node_id = hard.node_id;
-            rv = 0;
-        }
-        free(data);
+    if (rv == 0 ? has_cluster(id) : !salvage_is_damage(rv)) {
+        return rv;
     }
-    return rv;
-}
-
-/* Copy the members of conf, which is closed, and return their number. */
-static unsigned take_members(struct raft_configuration *conf,
-                             struct cluster_member out[CLUSTER_MEMBERS_MAX])
-{
-    unsigned n = 0;
-    for (; n < conf->n && n < CLUSTER_MEMBERS_MAX; n++) {
-        out[n].id = conf->servers[n].id;
-        out[n].role = conf->servers[n].role;
-        (void)snprintf(out[n].address, sizeof out[n].address, "%s",
-                       conf->servers[n].address);
+    memset(id, 0, sizeof *id);
+    if (salvage_read_hard_state(dir, &hard)) {
+        memcpy(id->cluster_id, hard.cluster_id, sizeof id->cluster_id);
+        id->node_id = hard.node_id;
+    } else {
+        read_ids_of_log(dir, id);
     }
-    raft_configuration_close(conf);
-    return n;
-}
-
-/* Read the members of a chain; 0: it has none. */
-static unsigned chain_members(const struct snapshot_manifest *chain,
-                              struct cluster_member out[CLUSTER_MEMBERS_MAX])
-{
-    struct raft_configuration conf;
-    return chain->n_files > 0 && wire_configuration_decode(
-                                     chain->configuration,
-                                     chain->configuration_size, &conf) == 0
-               ? take_members(&conf, out)
-               : 0;
-}
-
-/* The node, if it is the only voter; else NULL. */
-static const struct cluster_member *
-only_voter(const struct cluster_member *members, unsigned n, uint64_t id)
-{
-    const struct cluster_member *self = NULL;
-    for (unsigned i = 0; i < n; i++) {
-        if (members[i].role == RAFT_VOTER &&
-            member_number(members[i].id) != member_number(id)) {
-            return NULL;
-        }
-        self = members[i].role == RAFT_VOTER ? &members[i] : self;
-    }
-    return self;
-}
-
-/* The file `members` is the newest source, and the identity the oldest. */
-static int find_member(const char *dir, const struct identity *id,
-                       const struct snapshot_manifest *chain,
-                       struct salvage *out, struct err_info *info)
-{
-    struct cluster_member members[CLUSTER_MEMBERS_MAX];
-    const struct cluster_member *self;
-    struct raft_configuration conf;
-    uint64_t index;
-    unsigned n = last_members_load(dir, &index, &conf) == 0
-                     ? take_members(&conf, members)
-                     : chain_members(chain, members);
-    if (n == 0) {
-        (void)address_parse_cluster(id->membership, members,
-                                    CLUSTER_MEMBERS_MAX, &n, NULL);
-        for (unsigned i = 0; i < n; i++) {
-            members[i].role = RAFT_VOTER;
-        }
-    }
-    self = only_voter(members, n, id->node_id);
-    if (self == NULL) {
-        return err_set(info, ERR_CLUSTER,
-                       "the node of %s is not known as the only voter, so "
-                       "another node may have all writes; see 'Damaged files' "
-                       "in docs/RECOVERY.md",
+    if (rv != 0 && id->node_id == 0 &&
+        (salvage_has(dir, "log") || salvage_has(dir, "snapshots"))) {
+        return err_set(info, ERR_CORRUPT,
+                       "no intact file names the node of %s; use other "
+                       "directories, or restore a backup",
                        dir);
     }
-    out->member = *self;
-    out->member.id = member_number(self->id);
-    out->name_hash = id->history.name;
-    out->n_others = n - 1;
     return 0;
+}
+
+bool salvage_is_empty(const char *dir)
+{
+    struct identity *id = malloc(sizeof *id);
+    struct err_info ignored;
+    bool is_empty =
+        id != NULL && find_ids(dir, id, &ignored) == 0 && !has_cluster(id);
+    free(id);
+    return is_empty;
+}
+
+bool salvage_is_same_cluster(const char *a, const char *b)
+{
+    struct identity *ids = malloc(2 * sizeof *ids);
+    struct err_info ignored;
+    bool is_same = ids != NULL && find_ids(a, &ids[0], &ignored) == 0 &&
+                   find_ids(b, &ids[1], &ignored) == 0 && has_cluster(ids) &&
+                   is_same_cluster(&ids[0], &ids[1]);
+    free(ids);
+    return is_same;
 }
 
 /* ---- the check ---- */
 
-static int check_files(const char *dir, const struct identity *id,
-                       struct snapshot_manifest *chain, struct err_info *info)
+/* Closes conf. */
+static bool is_only_voter(struct raft_configuration *conf, uint64_t id)
 {
-    struct cluster_member members[CLUSTER_MEMBERS_MAX];
+    bool is_only = true;
+    for (unsigned i = 0; i < conf->n; i++) {
+        is_only &= conf->servers[i].role != RAFT_VOTER ||
+                   member_number(conf->servers[i].id) == member_number(id);
+    }
+    raft_configuration_close(conf);
+    return is_only;
+}
+
+static int check_files(const char *dir, const struct identity *id,
+                       struct snapshot_manifest *chain, bool *is_alone,
+                       struct err_info *info)
+{
     struct recover_cover cover = {0, false};
     struct raftlog_options options = {
         .node_id = id->node_id,
         .cover = &cover,
         .must_exist = (id->history.flags & IDENTITY_NEW_LOG) == 0};
+    struct raft_configuration conf;
     char snapshots[FILE_PATH_MAX];
+    uint64_t index;
     int rv;
     (void)file_path(snapshots, dir, "snapshots");
     memcpy(options.cluster_id, id->cluster_id, sizeof options.cluster_id);
     rv = snapshot_manifest_read(snapshots, id->cluster_id, chain, info);
     if (rv == 0 && chain->n_files > 0) {
         cover.index = chain->files[chain->n_files - 1].to;
-        cover.is_from_log = only_voter(members, chain_members(chain, members),
-                                       id->node_id) != NULL;
+        cover.is_from_log =
+            wire_configuration_decode(chain->configuration,
+                                      chain->configuration_size, &conf) == 0 &&
+            is_only_voter(&conf, id->node_id);
         rv = restore_check(snapshots, chain, info);
     }
+    *is_alone = last_members_load(dir, &index, &conf) == 0
+                    ? is_only_voter(&conf, id->node_id)
+                : cover.index > 0 ? cover.is_from_log
+                                  : id->history.n_founders == 1;
     return rv == 0 ? recover_check(dir, &options, info) : rv;
 }
 
-int salvage_check(const char *dir, struct err_info *info)
+int salvage_check(const char *dir, bool *is_alone, struct err_info *info)
 {
     struct snapshot_manifest chain = {.n_files = 0};
     struct identity *id = malloc(sizeof *id);
+    struct hardstate hard;
     int rv;
     if (id == NULL) {
         return err_set(info, ERR_NOMEM, "out of memory");
     }
-    rv = identity_read(dir, id, info);
-    rv = rv == 0 ? check_files(dir, id, &chain, info) : rv;
+    rv = salvage_read_hard_state(dir, &hard) && hard.discarded
+             ? err_set(info, ERR_CORRUPT, "%s is under repair", dir)
+             : identity_read(dir, id, info);
+    rv = rv == 0 ? check_files(dir, id, &chain, is_alone, info) : rv;
     snapshot_manifest_clear(&chain);
     free(id);
-    return is_damage(rv) ? ERR_CORRUPT : rv;
+    return salvage_is_damage(rv) ? ERR_CORRUPT : rv;
 }
 
-/* ---- snapshots ---- */
+/* ---- the members ---- */
 
-/* The intact snapshot files. One whose `to` is 0 is not used. */
-struct candidates {
-    char dir[FILE_PATH_MAX];
-    const uint8_t *cluster_id;
-    struct snapshot_file *files;
-    size_t n, capacity;
-    struct replay_reach reach; /* also of files with damaged records */
-    struct err_info *info;
-};
-
-/* Read all records of a file, and describe it. */
-static int read_candidate(struct candidates *c, const char *path,
-                          struct snapshot_file *out)
+static int find_sources(struct sources *s, const struct salvage_request *r,
+                        struct err_info *info)
 {
-    struct snapshot_reader *reader = NULL;
-    struct snapshot_record record;
-    const struct snapshot_meta *meta;
-    struct file *file = NULL;
-    int rv = file_open(path, FILE_READ, &file);
-    rv = rv == 0 ? file_size(file, &out->size) : rv;
-    file_close(file);
-    if (rv != 0) {
-        return err_set(c->info, rv, "cannot read %s: %s", path, err_text(rv));
-    }
-    rv = snapshot_reader_open(path, &reader, c->info);
-    if (rv != 0) {
-        return rv;
-    }
-    meta = snapshot_reader_meta(reader);
-    out->from = meta->from;
-    out->to = meta->to;
-    out->state_hash = meta->state_hash;
-    if (memcmp(meta->cluster_id, c->cluster_id, sizeof meta->cluster_id) != 0) {
-        rv = ERR_CLUSTER;
-    } else {
-        if (meta->to > c->reach.index) {
-            c->reach = (struct replay_reach){meta->to, meta->clock_ms};
+    for (unsigned i = 0; i < r->n_dirs; i++) {
+        struct source *next = &s->all[s->n++];
+        int rv = find_ids(r->dirs[i], &next->id, info);
+        next->dir = r->dirs[i];
+        if (rv != 0) {
+            return rv;
         }
-        while ((rv = snapshot_reader_next(reader, &record, c->info)) == 1) {
+        if (!has_cluster(&next->id)) {
+            return err_set(info, ERR_CLUSTER,
+                           "%s has no data; name a directory with data first",
+                           next->dir);
+        }
+        if (!is_same_cluster(&next->id, &s->all[0].id)) {
+            return err_set(info, ERR_CLUSTER,
+                           "%s and %s belong to different clusters; name only "
+                           "directories of one",
+                           r->dirs[0], next->dir);
         }
     }
-    snapshot_reader_close(reader);
-    return rv;
-}
-
-static int add_candidate(void *ctx, const char *name)
-{
-    struct candidates *c = ctx;
-    struct snapshot_file file = {.to = 0};
-    char path[FILE_PATH_MAX];
-    int rv;
-    if ((strstr(name, "base-") != name && strstr(name, "delta-") != name) ||
-        snprintf(file.name, sizeof file.name, "%s", name) >=
-            (int)sizeof file.name ||
-        file_path(path, c->dir, name) != 0) {
-        return 0;
-    }
-    rv = read_candidate(c, path, &file);
-    if (rv != 0) {
-        return is_damage(rv) ? 0 : rv;
-    }
-    if (array_reserve(&c->files, &c->capacity, c->n + 1, sizeof file) != 0) {
-        return err_set(c->info, ERR_NOMEM, "out of memory");
-    }
-    c->files[c->n++] = file;
     return 0;
 }
 
-/* Make the chain that reaches farthest. Returns its last file; NULL: none. */
-static struct snapshot_file *choose_chain(struct candidates *c,
-                                          struct snapshot_manifest *chain)
+/* The directory of a member; NULL: none. */
+static const struct source *source_of(const struct sources *s, uint64_t id)
 {
-    struct snapshot_file *last = NULL;
-    for (chain->n_files = 0; chain->n_files < SNAPSHOT_FILES_MAX;) {
-        uint64_t end = last != NULL ? last->to : 0;
-        struct snapshot_file *best = NULL;
-        for (size_t i = 0; i < c->n; i++) {
-            if (c->files[i].from <= end &&
-                c->files[i].to > (best != NULL ? best->to : end)) {
-                best = &c->files[i];
+    for (unsigned i = 0; i < s->n; i++) {
+        if (s->all[i].id.node_id == id ||
+            member_number(s->all[i].id.node_id) == id) {
+            return &s->all[i];
+        }
+    }
+    return NULL;
+}
+
+/* Describe the new node, and the voters whose last writes are unknown. */
+static int find_members(struct sources *s, struct salvage *out,
+                        struct err_info *info)
+{
+    struct salvage_parts *p = &s->parts;
+    uint64_t number = member_number(s->all[0].id.node_id);
+    unsigned n_voters = 0, n_unknown = 0;
+    if (p->n_members == 0) {
+        (void)address_parse_cluster(s->all[0].id.membership, p->members,
+                                    CLUSTER_MEMBERS_MAX, &p->n_members, NULL);
+        for (unsigned i = 0; i < p->n_members; i++) {
+            p->members[i].role = RAFT_VOTER;
+        }
+    }
+    for (unsigned i = 0; i < p->n_members; i++) {
+        const struct cluster_member *m = &p->members[i];
+        const struct source *source = source_of(s, m->id);
+        if (member_number(m->id) == number &&
+            (out->member.id == 0 || source == s->all)) {
+            out->member = *m;
+        }
+        n_voters += m->role == RAFT_VOTER;
+        n_unknown +=
+            m->role == RAFT_VOTER && (source == NULL || source->lacks_end);
+    }
+    if (out->member.id == 0) {
+        return err_set(info, ERR_CLUSTER,
+                       "the node of %s is not known as a member; name the "
+                       "directory of a member first",
+                       s->all[0].dir);
+    }
+    out->is_alone = s->n == 1 && n_voters == 1 &&
+                    out->member.role == RAFT_VOTER &&
+                    source_of(s, out->member.id) != NULL;
+    out->lacks_majority = 2 * n_unknown > n_voters;
+    out->member.id = number;
+    out->member.role = RAFT_VOTER;
+    out->n_others = p->n_members - 1;
+    return 0;
+}
+
+/* Refuse unless the files prove that the old cluster cannot elect a leader. A
+ * voter without a directory may be running. */
+static int check_majority(const struct sources *s, struct err_info *info)
+{
+    unsigned n_voters = 0, n_absent = 0, n_intact = 0;
+    if (s->n == 1) {
+        return err_set(info, ERR_CLUSTER,
+                       "the node of %s is not known as the only voter, so "
+                       "another node may have all writes; name all surviving "
+                       "directories, and add --majority-lost if the other "
+                       "nodes will never return",
+                       s->all[0].dir);
+    }
+    for (unsigned i = 0; i < s->parts.n_members; i++) {
+        const struct source *source = source_of(s, s->parts.members[i].id);
+        bool is_alone;
+        if (s->parts.members[i].role != RAFT_VOTER) {
+            continue;
+        }
+        int rv = source ? salvage_check(source->dir, &is_alone, info) : 0;
+        if (rv != 0 && rv != ERR_CORRUPT) {
+            return rv;
+        }
+        n_voters++;
+        n_absent += source == NULL;
+        n_intact += source != NULL && rv == 0;
+    }
+    if (2 * (n_intact + n_absent) > n_voters) {
+        return err_set(
+            info, ERR_CLUSTER,
+            "the cluster may still elect a leader (voters: %u, "
+            "intact: %u, without a directory here: %u); start its "
+            "nodes, or add --majority-lost if they will never return",
+            n_voters, n_intact, n_absent);
+    }
+    return 0;
+}
+
+/* A node with one of these files has found that its data or its cluster are not
+ * the valid ones. */
+static int check_marks(const struct sources *s, struct err_info *info)
+{
+    static const char *const marks[] = {"halted", "REBUILD"};
+    for (unsigned i = 0; i < s->n; i++) {
+        for (size_t k = 0; k < sizeof marks / sizeof *marks; k++) {
+            if (salvage_has(s->all[i].dir, marks[k])) {
+                return err_set(info, ERR_CLUSTER,
+                               "other nodes have contradicted or replaced the "
+                               "node of %s; leave it out, or delete its file "
+                               "'%s' to use it anyway",
+                               s->all[i].dir, marks[k]);
             }
         }
-        if (best == NULL) {
-            break;
-        }
-        last = best;
-        chain->files[chain->n_files++] = *best;
     }
-    return last;
+    return 0;
 }
 
-/* A chain whose state has the wrong hash is tried without its last file. */
-static int load_snapshots(struct candidates *c, struct snapshot_manifest *chain,
-                          struct state *s)
+/* ---- the state ---- */
+
+static int load_state(struct sources *s, struct salvage *out,
+                      struct err_info *info)
 {
-    struct snapshot_meta meta = {.to = 0};
-    int rv = file_list(c->dir, add_candidate, c);
-    if (rv != 0 && rv != ERR_NOTFOUND) {
-        return err_set(c->info, rv, "cannot read the files of %s: %s", c->dir,
-                       err_text(rv));
+    const struct salvage_line *line = &s->parts.line;
+    int rv = salvage_parts_join(&s->parts, &out->state);
+    if (rv != 0) {
+        return rv;
     }
-    for (;;) {
-        struct snapshot_file *last = choose_chain(c, chain);
-        rv = restore_chain(c->dir, chain, &s->store, &meta, c->info);
-        if (!is_damage(rv) || last == NULL) {
-            break;
-        }
-        last->to = 0;
+    if (line->conflict != 0 && s->n > 1) {
+        return err_set(info, ERR_CLUSTER,
+                       "the directories contradict each other at index %" PRIu64
+                       "; compare them one by one with --dry-run "
+                       "--majority-lost, and leave out the outdated ones",
+                       line->conflict);
     }
-    s->index = meta.to;
-    s->term = meta.to_term;
-    s->clock_ms = meta.clock_ms;
-    return rv;
+    if (out->state.index == 0) {
+        return err_set(info, ERR_CORRUPT,
+                       "no state in %s%s precedes the damage; restore a "
+                       "backup%s",
+                       s->all[0].dir, s->n > 1 ? " or the others" : "",
+                       out->is_alone
+                           ? ", or rename that directory to start without data"
+                           : "");
+    }
+    out->last_index = line->end;
+    out->last_clock_ms = s->parts.clock_ms;
+    out->is_unproven =
+        !out->is_alone &&
+        out->state.index > salvage_line_term(line, out->state.term)->proven;
+    return 0;
 }
 
-/* ---- all ---- */
-
-static int load_state(const char *dir, const struct identity *id,
-                      struct salvage *out, struct err_info *info)
+int salvage_load(const struct salvage_request *request, struct salvage *out,
+                 struct err_info *info)
 {
-    struct candidates c = {.cluster_id = id->cluster_id, .info = info};
-    struct snapshot_manifest chain = {.n_files = 0};
-    struct state *s = &out->state;
-    int rv;
-    (void)file_path(c.dir, dir, "snapshots");
-    memcpy(s->cluster_id, id->cluster_id, sizeof s->cluster_id);
-    (void)snapshot_manifest_read(c.dir, id->cluster_id, &chain, NULL);
-    if (chain.n_files > 0) {
-        c.reach.index = chain.files[chain.n_files - 1].to;
-    }
-    rv = find_member(dir, id, &chain, out, info);
-    rv = rv == 0 ? load_snapshots(&c, &chain, s) : rv;
-    rv = rv == 0 ? replay_damaged_log(dir, s, &out->reach, info) : rv;
-    if (c.reach.index > out->reach.index) {
-        out->reach = c.reach;
-    }
-    snapshot_manifest_clear(&chain);
-    free(c.files);
-    return rv;
-}
-
-int salvage_load(const char *dir, struct salvage *out, struct err_info *info)
-{
-    struct identity *id = malloc(sizeof *id);
-    int rv;
-    memset(out, 0, sizeof *out);
-    if (id == NULL) {
+    struct sources *s = calloc(1, sizeof *s + request->n_dirs * sizeof *s->all);
+    *out = (struct salvage){.lacks_end = true};
+    if (s == NULL) {
         return err_set(info, ERR_NOMEM, "out of memory");
     }
-    rv = find_ids(dir, id, info);
-    rv = rv == 0 ? load_state(dir, id, out, info) : rv;
-    if (rv == 0 && out->state.index == 0) {
-        rv = err_set(info, ERR_CORRUPT,
-                     "no state in %s precedes the damage; restore a backup, or "
-                     "rename that directory to start without data",
-                     dir);
+    s->parts.cluster_id = s->all[0].id.cluster_id;
+    s->parts.info = info;
+    progress_init(&s->parts.progress, stderr, "reading", "frames",
+                  clock_now_ms());
+    s->parts.progress.quiet = request->is_quiet;
+    s->parts.progress.tty = false; /* the load prints lines too */
+    state_show_progress(request->is_quiet);
+    int rv = find_sources(s, request, info);
+    for (unsigned i = 0; rv == 0 && i < s->n; i++) {
+        struct source *source = &s->all[i];
+        rv = salvage_parts_find(&s->parts, source->dir, &source->lacks_end);
+        out->lacks_end &= source->lacks_end;
+        if (out->name_hash == 0) {
+            out->name_hash = source->id.history.name;
+        }
     }
-    free(id);
+    rv = rv == 0 ? find_members(s, out, info) : rv;
+    if (rv == 0 && !out->is_alone) {
+        rv = check_marks(s, info);
+        rv = rv == 0 && !request->is_confirmed ? check_majority(s, info) : rv;
+    }
+    rv = rv == 0 ? load_state(s, out, info) : rv;
+    salvage_parts_close(&s->parts);
+    free(s);
     return rv;
 }

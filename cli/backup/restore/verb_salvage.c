@@ -1,18 +1,25 @@
-/* `concordctl salvage`: replaces the damaged files of the only voter by the
- * newest state that they have. The node then begins a new cluster, as after a
- * restore, because its lost entries and votes may be known elsewhere.
+/* `concordctl salvage`: replaces the files of the first directory by the newest
+ * state that all directories have together. That node then begins a new
+ * cluster, as after a restore, because lost entries and votes may be known
+ * elsewhere.
  *
  *   1. load the state; a refusal here has changed nothing
- *   2. move the node's files to the folder IDENTITY_SALVAGE_FOLDER
- *   3. create the file MOVED there
+ *   2. create the folder IDENTITY_SALVAGE_FOLDER; unless the node was alone,
+ *      write the position of the state to the file KEPT there
+ *   3. move the node's files to the folder, and create the file MOVED
  *   4. write the files of the new node
  *   5. rename the folder to damaged-N
  *
  * No node starts while the folder exists. After an interruption, the next call
- * finishes step 2 unless it finds MOVED. It then loads the state from the
- * folder, deletes what step 4 has left, and repeats that step. */
+ * finishes step 3 unless it finds MOVED. It then loads the state, with the
+ * folder as its first directory, deletes what step 4 has left, and repeats that
+ * step. The state must match KEPT, or a call with fewer directories could lose
+ * writes. */
+#include <errno.h>
 #include <inttypes.h>
+#include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include "cli/backup/owner.h"
 #include "cli/backup/restore/salvage.h"
@@ -22,34 +29,33 @@
 #include "raftlog/identity.h"
 #include "util/tree.h"
 
-enum { DIR_BYTES_MAX = FILE_PATH_MAX - 256 };
+enum {
+    DIR_BYTES_MAX = FILE_PATH_MAX - 256,
+    FOLDERS_MAX = 10000,
+    KEPT_BYTES_MAX = 64
+};
 
 /* The other files, such as `protection` (node/daemon/protection.h), also apply
  * to the new node. Without `rdb`, that node does not overwrite an RDB file,
  * which may be the newer copy. */
 static const char *const node_files[] = {
     "identity", "hardstate.0", "hardstate.1", "log", "members",
-    "peers",    "snapshots",   "REBUILD",     "rdb"};
+    "peers",    "snapshots",   "REBUILD",     "rdb", "damaged"};
 enum { N_NODE_FILES = sizeof node_files / sizeof *node_files };
 
 struct job {
-    const char *dir;
+    const struct options *options;
+    const char *dir; /* the first */
+    struct salvage_request request;
+    bool wants_rescue; /* an intact member is not the wanted result */
+    struct file *locks[SALVAGE_DIRS_MAX];
     char folder[FILE_PATH_MAX]; /* of the old files */
-    bool is_damaged;
+    /* INTACT_MEMBER has other voters; REPEATED was salvaged before. */
+    enum { SALVAGED, INTACT, INTACT_MEMBER, REPEATED } result;
     struct salvage salvage;
 };
 
 /* ---- files ---- */
-
-/* A name that cannot be examined counts, so that its use reports the cause. */
-static bool has(const char *dir, const char *name)
-{
-    char path[FILE_PATH_MAX];
-    bool exists = true;
-    (void)file_path(path, dir, name);
-    (void)file_exists(path, &exists);
-    return exists;
-}
 
 static int failed(const struct job *j, int rv, struct err_info *info)
 {
@@ -65,8 +71,9 @@ static int move_old_files(const struct job *j, struct err_info *info)
     for (size_t i = 0; rv == 0 && i < N_NODE_FILES; i++) {
         (void)file_path(from, j->dir, node_files[i]);
         (void)file_path(to, j->folder, node_files[i]);
-        rv = has(j->folder, node_files[i]) ? ERR_EXISTS : file_rename(from, to);
-        rv = rv != 0 && !has(j->dir, node_files[i]) ? 0 : rv;
+        rv = salvage_has(j->folder, node_files[i]) ? ERR_EXISTS
+                                                   : file_rename(from, to);
+        rv = rv != 0 && !salvage_has(j->dir, node_files[i]) ? 0 : rv;
     }
     rv = rv == 0 ? file_sync_dir(j->folder) : rv;
     rv = rv == 0 ? file_sync_dir(j->dir) : rv;
@@ -79,7 +86,7 @@ static int delete_new_files(const struct job *j, struct err_info *info)
     char path[FILE_PATH_MAX];
     for (size_t i = 0; i < N_NODE_FILES; i++) {
         (void)file_path(path, j->dir, node_files[i]);
-        int rv = has(j->dir, node_files[i])
+        int rv = salvage_has(j->dir, node_files[i])
                      ? tree_delete(path, TREE_ENTER_MOUNTS)
                      : 0;
         if (rv != 0) {
@@ -91,23 +98,54 @@ static int delete_new_files(const struct job *j, struct err_info *info)
 
 static int rename_folder(struct job *j, struct err_info *info)
 {
-    enum { FOLDERS_MAX = 10000 };
     char name[32], to[FILE_PATH_MAX];
     unsigned n = 0;
     int rv;
     do {
         (void)snprintf(name, sizeof name, "damaged-%u", ++n);
-    } while (n < FOLDERS_MAX && has(j->dir, name));
+    } while (n < FOLDERS_MAX && salvage_has(j->dir, name));
     (void)file_path(to, j->dir, name);
     rv = file_rename(j->folder, to);
     memcpy(j->folder, to, sizeof to);
     return failed(j, rv == 0 ? file_sync_dir(j->dir) : rv, info);
 }
 
+/* ---- the file KEPT ---- */
+
+static size_t format_kept(const struct state *s, char out[KEPT_BYTES_MAX])
+{
+    return (size_t)snprintf(out, KEPT_BYTES_MAX,
+                            "index %" PRIu64 ", term %" PRIu64 "\n", s->index,
+                            s->term);
+}
+
+static int write_kept(const struct job *j, struct err_info *info)
+{
+    char path[FILE_PATH_MAX], text[KEPT_BYTES_MAX];
+    size_t size = format_kept(&j->salvage.state, text);
+    int rv = file_make_dir_durable(j->folder);
+    (void)file_path(path, j->folder, "KEPT");
+    return failed(j, rv == 0 ? file_replace(path, text, size) : rv, info);
+}
+
+static bool matches_kept(const struct job *j)
+{
+    char path[FILE_PATH_MAX], text[KEPT_BYTES_MAX];
+    void *data = NULL;
+    size_t size;
+    (void)format_kept(&j->salvage.state, text);
+    (void)file_path(path, j->folder, "KEPT");
+    bool matches = file_read_all(path, sizeof text, &data, &size) == 0 &&
+                   strcmp(data, text) == 0;
+    free(data);
+    return matches;
+}
+
 /* ---- the steps ---- */
 
-static int write_node(struct job *j, const char *name, struct err_info *info)
+static int write_node(struct job *j, struct err_info *info)
 {
+    const char *name = j->options->cluster_name;
     struct new_node node = {.member = j->salvage.member,
                             .name = name != NULL ? name : CLUSTER_NAME_DEFAULT,
                             .name_hash = j->salvage.name_hash,
@@ -118,20 +156,92 @@ static int write_node(struct job *j, const char *name, struct err_info *info)
                    : rv;
 }
 
-static int run(struct job *j, const char *name, struct err_info *info)
+static int replace_node(struct job *j, struct err_info *info)
 {
-    bool resumes = has(j->dir, IDENTITY_SALVAGE_FOLDER);
-    const char *source = resumes ? j->folder : j->dir;
-    int rv = resumes ? ERR_CORRUPT : salvage_check(j->dir, info);
-    if (rv != ERR_CORRUPT) {
-        return rv;
-    }
-    j->is_damaged = true;
-    rv = resumes && !has(j->folder, "MOVED") ? move_old_files(j, info) : 0;
-    rv = rv == 0 ? salvage_load(source, &j->salvage, info) : rv;
-    rv = rv == 0 && !resumes ? move_old_files(j, info) : rv;
-    rv = rv == 0 ? write_node(j, name, info) : rv;
+    int rv = j->salvage.is_alone ? 0 : write_kept(j, info);
+    rv = rv == 0 && !salvage_has(j->folder, "MOVED") ? move_old_files(j, info)
+                                                     : rv;
+    rv = rv == 0 ? write_node(j, info) : rv;
     return rv == 0 ? rename_folder(j, info) : rv;
+}
+
+static int resume(struct job *j, struct err_info *info)
+{
+    bool has_kept = salvage_has(j->folder, "KEPT");
+    if (j->options->dry_run) {
+        return err_set(info, ERR_BUSY,
+                       "--dry-run cannot finish the interrupted salvage of %s",
+                       j->dir);
+    }
+    int rv = salvage_has(j->folder, "MOVED") ? 0 : move_old_files(j, info);
+    j->request.dirs[0] = j->folder;
+    j->request.is_confirmed |= has_kept;
+    rv = rv == 0 ? salvage_load(&j->request, &j->salvage, info) : rv;
+    if (has_kept && (rv == 0 || rv == ERR_CORRUPT) && !matches_kept(j)) {
+        return err_set(info, ERR_CLUSTER,
+                       "the interrupted salvage had other directories (name "
+                       "the same ones, or delete %s/KEPT if they are lost)",
+                       j->folder);
+    }
+    return rv == 0 ? replace_node(j, info) : rv;
+}
+
+/* Whether the first directory was salvaged from the cluster of another one. If
+ * so, j->folder becomes the folder of its old files. */
+static bool find_earlier(struct job *j)
+{
+    char name[32], folder[FILE_PATH_MAX];
+    for (unsigned n = 1; j->request.n_dirs > 1 && n <= FOLDERS_MAX; n++) {
+        (void)snprintf(name, sizeof name, "damaged-%u", n);
+        (void)file_path(folder, j->dir, name);
+        for (unsigned i = 1;
+             i < j->request.n_dirs && salvage_has(folder, "KEPT"); i++) {
+            if (salvage_is_same_cluster(folder, j->request.dirs[i]) &&
+                !salvage_is_same_cluster(folder, j->dir)) {
+                memcpy(j->folder, folder, sizeof folder);
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+/* The new node may have acknowledged writes, so it is never replaced. */
+static int repeat(struct job *j, struct err_info *info)
+{
+    j->result = REPEATED;
+    j->request.dirs[0] = j->folder;
+    j->request.is_confirmed = true;
+    int rv = salvage_load(&j->request, &j->salvage, info);
+    if (rv == 0 && !matches_kept(j)) {
+        return err_set(info, ERR_CLUSTER,
+                       "%s was salvaged before, with another result; to give "
+                       "up that node and its new writes, name another "
+                       "directory first, and %s among the others",
+                       j->dir, j->folder);
+    }
+    return rv;
+}
+
+static int run(struct job *j, struct err_info *info)
+{
+    bool is_alone = false;
+    if (salvage_has(j->dir, IDENTITY_SALVAGE_FOLDER)) {
+        return resume(j, info);
+    }
+    if (find_earlier(j)) {
+        return repeat(j, info);
+    }
+    int rv = j->request.n_dirs == 1 ? salvage_check(j->dir, &is_alone, info)
+                                    : ERR_CORRUPT;
+    if (rv == 0 && (is_alone || !j->wants_rescue)) {
+        j->result = is_alone ? INTACT : INTACT_MEMBER;
+        return 0;
+    }
+    if (rv == 0 || rv == ERR_CORRUPT) {
+        rv = salvage_load(&j->request, &j->salvage, info);
+    }
+    return rv == 0 && !j->options->dry_run ? replace_node(j, info) : rv;
 }
 
 /* ---- the report ---- */
@@ -139,81 +249,185 @@ static int run(struct job *j, const char *name, struct err_info *info)
 static void print_json(const struct job *j)
 {
     const struct state *s = &j->salvage.state;
-    const struct replay_reach *reach = &j->salvage.reach;
+    const struct salvage *v = &j->salvage;
     struct json_writer w = json_writer(stdout);
     json_open(&w, NULL, '{');
-    json_bool(&w, "damaged", j->is_damaged);
-    if (j->is_damaged) {
+    json_bool(&w, "damaged", j->result == SALVAGED);
+    if (j->result == SALVAGED) {
         json_uint(&w, "keys", store_count(s->store));
         json_uint(&w, "index", s->index);
         json_uint(&w, "clock_ms", s->clock_ms);
         json_uint(&w, "lost_entries",
-                  reach->index > s->index ? reach->index - s->index : 0);
-        json_text(&w, "folder", j->folder);
+                  v->last_index > s->index ? v->last_index - s->index : 0);
+        json_bool(&w, "lost_end", v->lacks_end);
+        json_bool(&w, "majority_missing", v->lacks_majority);
+        json_bool(&w, "unproven", v->is_unproven);
+        if (!j->options->dry_run) {
+            json_text(&w, "folder", j->folder);
+        }
     }
     json_close(&w, '}');
 }
 
-static void print_text(const struct job *j)
+static void print_state(const struct job *j)
 {
     const struct state *s = &j->salvage.state;
-    const struct replay_reach *reach = &j->salvage.reach;
+    const struct salvage *v = &j->salvage;
     char time[UTC_TEXT_MAX];
     printf("kept %" PRIu64 " keys: the state at index %" PRIu64
            ", last write %s\n",
            store_count(s->store), s->index, utc_format(time, s->clock_ms));
-    if (reach->index > s->index) {
+    if (v->last_index > s->index) {
         printf("lost: all later writes, at least the entries %" PRIu64
                " to %" PRIu64 "%s%s\n",
-               s->index + 1, reach->index,
-               reach->clock_ms > s->clock_ms ? ", until " : "",
-               reach->clock_ms > s->clock_ms ? utc_format(time, reach->clock_ms)
-                                             : "");
+               s->index + 1, v->last_index,
+               v->last_clock_ms > s->clock_ms ? ", until " : "",
+               v->last_clock_ms > s->clock_ms
+                   ? utc_format(time, v->last_clock_ms)
+                   : "");
+    } else if (v->lacks_end) {
+        printf("lost: all later writes; the end of the log is missing\n");
+    } else if (v->lacks_majority) {
+        printf("lost: any later writes; for most voters, the directory or the "
+               "end of the log is missing\n");
     } else {
         printf("lost: nothing, unless the end of the log was damaged; no file "
                "shows a later write\n");
     }
+    if (v->is_unproven) {
+        printf("the damage hides a change of the leader, so the last kept "
+               "writes may never have been acknowledged\n");
+    }
+}
+
+static void print_text(const struct job *j)
+{
+    const struct salvage *v = &j->salvage;
+    if (j->result != SALVAGED) {
+        printf("%s %s; nothing was changed\n", j->dir,
+               j->result == REPEATED ? "is already salvaged"
+                                     : "is not damaged");
+        if (j->result == INTACT_MEMBER) {
+            printf("if the other nodes will never return, add --majority-lost "
+                   "to continue without them\n");
+        }
+        return;
+    }
+    print_state(j);
+    if (j->options->dry_run) {
+        printf("this was a dry run; nothing was changed\n");
+        return;
+    }
     printf("the old files are in %s; delete it when you no longer need them\n",
            j->folder);
-    if (j->salvage.n_others > 0) {
+    if (!v->is_alone) {
+        printf("node %" PRIu64 " is the only member of a new cluster; add the "
+               "others again, with empty directories\n",
+               v->member.id);
+    } else if (v->n_others > 0) {
         printf("add the learners again, with empty directories\n");
     }
     printf("start the node as usual; give 'concordctl backup' a new "
            "directory\n");
 }
 
+/* ---- the arguments ---- */
+
+static int is_used(void *ctx, const char *name)
+{
+    (void)ctx;
+    return strcmp(name, "lost+found") == 0 ? 0 : ERR_EXISTS;
+}
+
+static bool is_node(const char *dir)
+{
+    return salvage_has(dir, "identity") || salvage_has(dir, "hardstate.0") ||
+           salvage_has(dir, "hardstate.1") || salvage_has(dir, "members") ||
+           salvage_has(dir, IDENTITY_SALVAGE_FOLDER);
+}
+
+/* Returns an exit code. The new disk of a lost node may be among the others. */
+static int take_dirs(struct job *j, const struct invocation *in)
+{
+    struct stat found[SALVAGE_DIRS_MAX];
+    if (in->n_args > SALVAGE_DIRS_MAX) {
+        return verb_fail(EXIT_CODE_USAGE, "name at most %d directories",
+                         SALVAGE_DIRS_MAX);
+    }
+    for (int i = 0; i < in->n_args; i++) {
+        const char *dir = in->args[i];
+        if (strlen(dir) > DIR_BYTES_MAX ||
+            !(is_node(dir) || (i > 0 && file_list(dir, is_used, NULL) == 0))) {
+            return verb_fail(EXIT_CODE_NOT_FOUND,
+                             "%.300s is not the data directory of a node", dir);
+        }
+        if (stat(dir, &found[i]) != 0) {
+            return verb_fail(EXIT_CODE_REFUSED, "cannot read %s: %s", dir,
+                             strerror(errno));
+        }
+        for (int k = 0; k < i; k++) {
+            if (found[k].st_dev == found[i].st_dev &&
+                found[k].st_ino == found[i].st_ino) {
+                return verb_fail(EXIT_CODE_USAGE, "%s is named twice", dir);
+            }
+        }
+        if (i > 0 && salvage_has(dir, IDENTITY_SALVAGE_FOLDER)) {
+            return verb_fail(EXIT_CODE_REFUSED,
+                             "the salvage of %s was interrupted; name it first",
+                             dir);
+        }
+        if (i == 0 || !salvage_is_empty(dir)) {
+            j->request.dirs[j->request.n_dirs++] = dir;
+        }
+    }
+    return EXIT_CODE_OK;
+}
+
+/* The other directories get no new file, and may be mounted read-only. */
+static int lock_dirs(struct job *j, struct err_info *info)
+{
+    for (unsigned i = 0; i < j->request.n_dirs; i++) {
+        const char *dir = j->request.dirs[i];
+        int rv = i == 0 || salvage_has(dir, "LOCK")
+                     ? identity_lock(dir, &j->locks[i], info)
+                     : 0;
+        if (rv == ERR_LOCKED) {
+            return err_set(info, rv, "%s is in use: stop its node first", dir);
+        }
+        if (rv != 0 && (i == 0 || rv != ERR_READONLY)) {
+            return rv;
+        }
+    }
+    return 0;
+}
+
 int verb_salvage(const struct invocation *in)
 {
-    struct job j = {.dir = in->args[0]};
+    struct job j = {.options = &in->options,
+                    .dir = in->args[0],
+                    .wants_rescue = in->n_args > 1 || in->options.majority_lost,
+                    .request = {.is_confirmed = in->options.majority_lost,
+                                .is_quiet = in->options.quiet}};
     struct err_info info = {0, ""};
-    struct file *lock = NULL;
-    int rv, code = EXIT_CODE_OK;
-    if (strlen(j.dir) > DIR_BYTES_MAX ||
-        !(has(j.dir, "identity") || has(j.dir, "hardstate.0") ||
-          has(j.dir, IDENTITY_SALVAGE_FOLDER))) {
-        return verb_fail(EXIT_CODE_NOT_FOUND,
-                         "%.300s is not the data directory of a node", j.dir);
+    int code = take_dirs(&j, in);
+    if (code != EXIT_CODE_OK) {
+        return code;
     }
     (void)file_path(j.folder, j.dir, IDENTITY_SALVAGE_FOLDER);
     owner_adopt(j.dir);
-    rv = identity_lock(j.dir, &lock, &info);
-    if (rv == ERR_LOCKED) {
-        err_set(&info, rv, "%s is in use: stop its node first", j.dir);
-    }
-    rv = rv == 0 ? run(&j, in->options.cluster_name, &info) : rv;
-    if (rv != 0) {
+    if (lock_dirs(&j, &info) != 0 || run(&j, &info) != 0) {
         code = verb_fail(EXIT_CODE_REFUSED, "%s; %s", info.message,
-                         has(j.dir, IDENTITY_SALVAGE_FOLDER)
+                         salvage_has(j.dir, IDENTITY_SALVAGE_FOLDER)
                              ? "remove that cause, and run the command again"
                              : "nothing was changed");
     } else if (verb_wants_json(in)) {
         print_json(&j);
-    } else if (j.is_damaged) {
-        print_text(&j);
     } else {
-        printf("%s is not damaged; nothing was changed\n", j.dir);
+        print_text(&j);
     }
     state_close(&j.salvage.state);
-    file_close(lock);
+    for (unsigned i = 0; i < j.request.n_dirs; i++) {
+        file_close(j.locks[i]);
+    }
     return verb_finish(code);
 }

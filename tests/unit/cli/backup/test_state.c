@@ -250,7 +250,6 @@ static void test_state_after_damage_mixes_no_histories(void **state)
 {
     static const char *const values[] = {"old", "new", "+"};
     static const uint8_t zeroes[4096];
-    struct replay_reach reach;
     struct err_info info;
     struct log_owner o;
     struct file *file;
@@ -274,9 +273,9 @@ static void test_state_after_damage_mixes_no_histories(void **state)
     assert_int_equal(
         file_write_at(file, zeroes, sizeof zeroes, segment.used_bytes), 0);
     file_close(file);
-    assert_int_equal(replay_damaged_log(dir.path, &s, &reach, &info), 0);
-    assert_value(&s, "a", "1old");
-    assert_int_equal(reach.index, INDEX + 2);
+    assert_int_equal(replay_log(dir.path, STATE_NO_LIMIT, &s, &info),
+                     ERR_CORRUPT);
+    assert_non_null(strstr(info.message, "--at 101 uses the state before"));
     state_close(&s);
 }
 
