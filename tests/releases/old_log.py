@@ -67,6 +67,10 @@ def check_capped(new, old, level, how):
             expect_keys(c, new, n_keys + 1)
 
 
+def size_of(folder):
+    return sum(path.stat().st_size for path in folder.rglob('*'))
+
+
 def check_shrinks(new, old):
     """Release 0.7 gives each segment the full size of 64 MiB."""
     with Cluster(f'{old}/concordctl', f'{old}/concordkv', 1, '--segment-bytes', '64m') as c:
@@ -76,9 +80,11 @@ def check_shrinks(new, old):
         node.stop()
         expect_keys(c, new, 10)
         c.ctl('compact')
-        until(lambda: int(node.info()['log_size_bytes']) <= 8 << 20, 'the log has shrunk')
+        # INFO omits a file while it is being released or shortened.
+        until(lambda: max(int(node.info()['log_size_bytes']), size_of(node.dir / 'log')) <= 8 << 20,
+              'the log has shrunk')
         node.stop()
-        expect(sum(path.stat().st_size for path in node.dir.rglob('*')) < 12 << 20, 'files remain')
+        expect(size_of(node.dir) < 12 << 20, 'files remain')
         expect_keys(c, new, 10)
 
 
