@@ -48,6 +48,7 @@ static void hard_submit(struct raftlog *log, bool mirror)
     file_queue_write(log->queue, h->files[!h->slot], h->block, log->align, 0,
                      true, h);
     h->in_flight = true;
+    h->n_writes++;
     h->in_flight_mirror = mirror;
     h->in_flight_sequence = h->wanted.sequence;
     h->in_flight_watermark = next.log_sequence;
@@ -224,8 +225,8 @@ static void frame_submit(struct raftlog *log, struct frame_header *h,
 static bool may_be_relaxed(const struct raftlog *log, const struct plan *p)
 {
     return sync_is_relaxed(log) && !log->closing && p->n > 0 && !p->durable &&
-           !watermark_lacks_segment(log) &&
-           !log->commit.truncate_pending && !log->commit.reset_pending;
+           !watermark_lacks_segment(log) && !log->commit.truncate_pending &&
+           !log->commit.reset_pending;
 }
 
 /* Record how long the first entry of the new frame has waited. more: others now
@@ -363,7 +364,7 @@ void commit_pump(struct raftlog *log)
         return;
     }
     p = plan_entries(log, space_left(log));
-    if (entries ? p.n > 0 && !rotates_early(log)
+    if (entries ? p.n > 0 && !rotates_early(log) && !damage_ends_segment(log)
                 : space_left(log) >= log->align) {
         entries_submit(log, &p);
         return;
@@ -578,7 +579,11 @@ void commit_tick(struct raftlog *log)
     if (!idle(log)) {
         tick_stuck(log);
     } else if (sync_is_pending(log)) {
-        return; /* the policy decides when to sync */
+        if (log->damage.n_segments > 0) { /* else the policy decides */
+            sync_start(log);
+        }
+    } else if (damage_ends_segment(log)) {
+        space_rotate(log, log->align);
     } else if ((release && blocks_left(log) >= SPACE_BLOCKS_RELEASE) ||
                (watermark && unchanged &&
                 blocks_left(log) >= SPACE_BLOCKS_WATERMARK)) {

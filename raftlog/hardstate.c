@@ -72,9 +72,14 @@ int hardstate_decode(const void *data, size_t size, struct hardstate *out)
     return 0;
 }
 
+const char *hardstate_name(unsigned slot)
+{
+    return slot == 0 ? "hardstate.0" : "hardstate.1";
+}
+
 static int slot_path(char *out, const char *data_dir, unsigned slot)
 {
-    return file_path(out, data_dir, slot == 0 ? "hardstate.0" : "hardstate.1");
+    return file_path(out, data_dir, hardstate_name(slot));
 }
 
 static int load_slot(const char *path, struct hardstate *out)

@@ -44,6 +44,9 @@ struct hardstate {
     bool discarded;
 };
 
+/* The name of a slot in the data directory. */
+const char *hardstate_name(unsigned slot);
+
 /* block has size bytes; those after the record are zeroed. */
 void hardstate_encode(const struct hardstate *h, void *block, size_t size);
 /* Errors: ERR_CORRUPT, ERR_VERSION. */

@@ -8,6 +8,8 @@
  *   sizing.c        measures the load and the disk, for budget.h
  *   shrink.c        returns surplus files to the disk
  *   reader.c        reads entries from disk
+ *   scrub.c         reads all files, to find damage
+ *   damage.c        which files are damaged; replaces slots
  *   recover.c       reads the log when it is opened
  *   usage.c         files, free space, release points
  *
@@ -66,6 +68,7 @@ struct hard_write {
     bool in_flight;
     bool in_flight_mirror;
     uint64_t in_flight_sequence, in_flight_watermark;
+    uint64_t n_writes; /* that have begun */
 };
 
 /* Owned by watermark.c. */
@@ -136,6 +139,27 @@ struct sizing {
     struct budget_snapshots snapshots;
 };
 
+/* Owned by scrub.c. */
+struct scrub {
+    struct scrub_place {
+        unsigned slot; /* HARDSTATE_SLOTS: both were read */
+        uint64_t id, offset;
+        uint64_t sequence; /* of the frame there; UINT64_MAX: after the last */
+        uint32_t frame_bytes; /* of that frame; 0: unknown */
+    } at;
+    uint64_t last_id; /* 0: there is no scrub */
+    bool is_urgent, is_working, starts_again;
+};
+
+/* Owned by damage.c. */
+struct damage {
+    bool slots[HARDSTATE_SLOTS];
+    unsigned n_segments; /* until their files are deleted */
+    uint64_t ending_id;  /* the segment to leave early */
+    uint64_t n_found;
+    struct err_info last;
+};
+
 struct pool_file {
     uint64_t id;
     uint64_t bytes;
@@ -180,6 +204,8 @@ struct raftlog {
     struct budget budget;                 /* set by sizing.c */
     uint64_t prepare_at_ms, rotate_at_ms; /* time of the next attempt */
     unsigned n_reads;
+    struct scrub scrub;
+    struct damage damage;
 
     uint32_t recovery_cases; /* bits of enum recover_case */
     struct raftlog_stats stats;
@@ -236,6 +262,19 @@ uint64_t watermark_next(const struct raftlog *log);
 /* Whether to write the hard state only because the log has grown. */
 bool watermark_is_due(const struct raftlog *log);
 void watermark_written(struct raftlog *log, uint64_t sequence);
+
+/* ---- scrub.c ---- */
+void scrub_continue(struct raftlog *log);
+
+/* ---- damage.c ---- */
+void damage_in_segment(struct raftlog *log, struct segment *s,
+                       const struct err_info *info);
+void damage_in_slot(struct raftlog *log, unsigned slot,
+                    const struct err_info *info);
+/* The files of this list have left the log. */
+void damage_released(struct raftlog *log, const struct segment *segments);
+/* Whether to switch to the next segment now. */
+bool damage_ends_segment(const struct raftlog *log);
 
 /* ---- sync.c ---- */
 void sync_fill_defaults(struct raftlog_sync_policy *p);

@@ -402,6 +402,7 @@ void raftlog_tick(struct raftlog *log)
     evict_released(log);
     space_release(log);
     space_maintain(log);
+    scrub_continue(log);
 }
 
 /* ---- queries --------------------------------------------------------------*/

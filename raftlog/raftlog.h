@@ -111,6 +111,10 @@ struct raftlog_io {
      * raftlog_open with that code. NULL is allowed. */
     int (*recovered)(void *ctx, uint64_t index,
                      const struct raftlog_entry *entry);
+    /* Whether the owner has the effect of the entries through index in memory.
+     * If so, a read that finds them damaged is not fatal, and the owner heals
+     * the log (damage.h). NULL: it has none. */
+    bool (*has_copy)(void *ctx, uint64_t index);
 };
 
 /* The result of recovery. */
@@ -243,16 +247,14 @@ int raftlog_get(struct raftlog *log, uint64_t index, struct raftlog_entry *out);
 /* Read entries from first through last, limited to bytes_max of memory or of
  * frames on disk, but at least one. cb is called later on the loop; entries are
  * borrowed during the call. status: 0, ERR_NOTFOUND released or truncated
- * during the read, ERR_STOPPED, ERR_NOMEM. Damage is fatal. Errors: ERR_BUSY
- * RAFTLOG_READS_MAX are waiting; ERR_NOTFOUND; ERR_NOMEM; ERR_STOPPED. */
+ * during the read, ERR_STOPPED, ERR_NOMEM. Damage is fatal, or ERR_NOTFOUND
+ * (raftlog_io.has_copy). Errors: ERR_BUSY RAFTLOG_READS_MAX are waiting;
+ * ERR_NOTFOUND; ERR_NOMEM; ERR_STOPPED. */
 enum { RAFTLOG_READS_MAX = 64 };
 typedef void (*raftlog_read_cb)(void *ctx, int status, uint64_t first,
                                 const struct raftlog_entry *entries, size_t n);
 int raftlog_read(struct raftlog *log, uint64_t first, uint64_t last,
                  size_t bytes_max, raftlog_read_cb cb, void *ctx);
-/* The same through the durable index, from disk even if they are in memory. */
-int raftlog_check(struct raftlog *log, uint64_t first, size_t bytes_max,
-                  raftlog_read_cb cb, void *ctx);
 
 /* Whether a payload of this size can be appended without waiting for disk
  * space. If not, refuse client writes and drop incoming entries. Some space

@@ -7,7 +7,7 @@
  *
  * A job has references to the segments, which keep the files open, and a copy
  * of the frames' positions. It reads only written frames; newer entries are in
- * the cache. An invalid frame is damage to persisted entries, and fatal. */
+ * the cache. An invalid frame is damage to persisted entries. */
 #include "raftlog/internal.h"
 
 #include <assert.h>
@@ -44,11 +44,13 @@ struct read_job {
     struct body_buffer buffer;
     int status;
     struct err_info info;
+    const struct wanted_frame *damaged; /* NULL: none */
 };
 
 static int fail(struct read_job *r, int code, const struct wanted_frame *frame,
                 const char *problem)
 {
+    r->damaged = frame;
     return err_set(&r->info, code,
                    "%s at offset %" PRIu64 " with entry %" PRIu64
                    " %s, but was durable",
@@ -184,10 +186,14 @@ static void read_finish(struct job *job)
     struct raftlog *log = job->log;
     int status = r->status;
     log->n_reads--;
-    drop_segments(r);
-    if (status == ERR_CORRUPT || status == ERR_IO) {
+    if (r->damaged != NULL && log->io.has_copy != NULL &&
+        log->io.has_copy(log->io.ctx, r->damaged->last)) {
+        damage_in_segment(log, r->damaged->segment, &r->info);
+        status = ERR_NOTFOUND;
+    } else if (r->damaged != NULL) {
         raftlog_internal_fail(log, &r->info);
     }
+    drop_segments(r);
     if (log->stopped || log->closing) {
         status = ERR_STOPPED;
     } else if (status == 0 &&
@@ -272,9 +278,8 @@ static int collect_frames(const struct raftlog *log, struct read_job *r,
     return 0;
 }
 
-static int read_start(struct raftlog *log, bool from_disk, uint64_t first,
-                      uint64_t last, size_t bytes_max, raftlog_read_cb cb,
-                      void *ctx)
+int raftlog_read(struct raftlog *log, uint64_t first, uint64_t last,
+                 size_t bytes_max, raftlog_read_cb cb, void *ctx)
 {
     struct read_job *r;
     int rv;
@@ -301,9 +306,7 @@ static int read_start(struct raftlog *log, bool from_disk, uint64_t first,
     r->bytes_max = bytes_max;
     r->align = log->align;
     memcpy(r->cluster_id, log->options.cluster_id, sizeof r->cluster_id);
-    if (from_disk) {
-        rv = collect_frames(log, r, first, last);
-    } else if (cache_get(&log->cache, first) != NULL) {
+    if (cache_get(&log->cache, first) != NULL) {
         rv = collect_cached(log, r, first, last);
     } else {
         if (last >= log->cache.first) {
@@ -318,17 +321,4 @@ static int read_start(struct raftlog *log, bool from_disk, uint64_t first,
     log->n_reads++;
     job_start(log, &r->job);
     return 0;
-}
-
-int raftlog_read(struct raftlog *log, uint64_t first, uint64_t last,
-                 size_t bytes_max, raftlog_read_cb cb, void *ctx)
-{
-    return read_start(log, false, first, last, bytes_max, cb, ctx);
-}
-
-int raftlog_check(struct raftlog *log, uint64_t first, size_t bytes_max,
-                  raftlog_read_cb cb, void *ctx)
-{
-    return read_start(log, true, first, raftlog_durable_index(log), bytes_max,
-                      cb, ctx);
 }

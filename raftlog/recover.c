@@ -305,7 +305,7 @@ static int refuse_at(struct recovery *r, enum recover_case c,
                    : c == RECOVER_UNDECODABLE ? "cannot be decompressed"
                    : f == &r->found[r->n_found - 1]
                        ? "is broken or missing, or was in a later segment"
-                                              : "is broken or missing");
+                       : "is broken or missing");
     return refuse(r, c, f->name, what);
 }
 

@@ -284,8 +284,7 @@ static int open_slot(struct recovery *r, unsigned slot)
     struct file **file = &log->hard.files[slot];
     char path[FILE_PATH_MAX];
     int rv;
-    (void)file_path(path, log->data_dir,
-                    slot == 0 ? "hardstate.0" : "hardstate.1");
+    (void)file_path(path, log->data_dir, hardstate_name(slot));
     rv = file_open(path, FILE_WRITE | FILE_DIRECT, file);
     if (rv == 0 && slot == r->hard.slot) {
         hardstate_encode(&r->hard.state, log->hard.block, log->align);

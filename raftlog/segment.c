@@ -173,6 +173,7 @@ int segment_activate(const char *log_dir, const char *pool_dir,
     char from[FILE_PATH_MAX];
     char to[FILE_PATH_MAX];
     struct file *file = NULL;
+    uint64_t bytes;
     int rv;
     segment_pool_name(name, pool_id);
     (void)file_path(from, pool_dir, name);
@@ -181,6 +182,11 @@ int segment_activate(const char *log_dir, const char *pool_dir,
     rv = file_open(from, FILE_WRITE | FILE_DIRECT, &file);
     if (rv != 0) {
         return fail(info, retriable(rv), "cannot open", from);
+    }
+    if (file_size(file, &bytes) == 0 && bytes < header->file_bytes) {
+        (void)file_unlink(from);
+        rv = fail(info, ERR_NOTFOUND, "cannot find the end of", from);
+        goto err_close;
     }
     rv = write_header(file, header);
     if (rv != 0) {
@@ -221,9 +227,12 @@ int segment_recycle(const char *log_dir, const char *pool_dir, const char *name,
     segment_pool_name(pool_name, id);
     (void)file_path(to, pool_dir, pool_name);
     rv = *keep ? file_rename(from, to) : file_unlink(from);
-    if (rv == ERR_NOSPACE && *keep) {
+    if ((rv == ERR_NOSPACE || rv == ERR_NOTFOUND) && *keep) {
         *keep = false;
         rv = file_unlink(from);
+    }
+    if (rv == ERR_NOTFOUND) {
+        return 0;
     }
     if (rv != 0) {
         return fail(info, rv, "cannot take out of the log:", from);

@@ -25,10 +25,10 @@ enum { SEGMENT_NAME_MAX = 64 };
 struct segment {
     struct segment *next; /* the segment after it, by id */
     uint64_t id;
-    uint64_t first_index; /* as in its name */
+    uint64_t first_index;    /* as in its name */
     uint64_t first_sequence; /* as in its header */
-    uint64_t bytes;       /* size of the file */
-    uint64_t end;         /* offset after the last frame */
+    uint64_t bytes;          /* size of the file */
+    uint64_t end;            /* offset after the last frame */
     /* Highest entry that recovery can still read from this file. */
     uint64_t max_index;
     /* When it became active, in io.now_ms. Negative if that was before the
@@ -37,6 +37,7 @@ struct segment {
     bool may_compress; /* as in its header */
     /* A frame that compresses well had to be written plain. */
     bool prevents_compression;
+    bool is_damaged; /* damage.h */
     struct file *file;
     unsigned refs; /* one of the list, one of each read */
     char name[SEGMENT_NAME_MAX];
@@ -65,15 +66,15 @@ int segment_fill(const char *pool_dir, uint64_t id, uint64_t bytes,
 /* Turn pool_dir/<pool_id>.free into an empty segment with this header. The
  * header becomes durable before the name in log_dir, and the name before this
  * returns. The caller closes *file, which is open for direct writes. Errors: as
- * above. */
+ * above; ERR_NOTFOUND the file is missing, or was cut and is now deleted. */
 int segment_activate(const char *log_dir, const char *pool_dir,
                      uint64_t pool_id, const struct segment_header *header,
                      struct file **file, struct err_info *info);
 
 /* Move log_dir/name to the pool if *keep, else delete it. If the pool's
- * directory has no space for the name, delete it and clear *keep. The change is
- * durable when this returns, so that a crash leaves no gap between segments.
- * Errors: ERR_IO. */
+ * directory has no space for the name or is missing, delete it and clear *keep.
+ * A missing file counts as deleted. The change is durable when this returns, so
+ * that a crash leaves no gap between segments. Errors: ERR_IO. */
 int segment_recycle(const char *log_dir, const char *pool_dir, const char *name,
                     uint64_t id, bool *keep, struct err_info *info);
 

@@ -139,6 +139,8 @@ static void prepare_finish(struct job *job)
         set_no_space(log, 0);
         log->changed = true;
         space_maintain(log);
+    } else if (p->status == ERR_NOTFOUND && log->io.has_copy != NULL) {
+        log->prepare_at_ms = later(log); /* the owner restores the folder */
     } else if (may_retry(p->status)) {
         set_no_space(log, p->status);
         log->prepare_at_ms = later(log);
@@ -264,6 +266,9 @@ static void rotate_finish(struct job *job)
             set_no_space(log, 0);
         }
         space_update_oldest(log);
+        space_maintain(log);
+    } else if (r->status == ERR_NOTFOUND) { /* take another file */
+        sizing_job_done(log, r->file.bytes);
         space_maintain(log);
     } else if (may_retry(r->status)) {
         space_pool_add(log, r->file.id, r->file.bytes);
@@ -406,7 +411,7 @@ static void release_run(struct job *job)
     for (struct segment *s = r->segments; s != NULL && r->status == 0;
          s = s->next) {
         bool keep = r->n_kept < r->n_keep && s->bytes >= r->keep_bytes_min &&
-                    s->bytes <= r->keep_bytes_max;
+                    s->bytes <= r->keep_bytes_max && !s->is_damaged;
         file_close(s->file);
         s->file = NULL;
         r->status = segment_recycle(r->log_dir, r->pool_dir, s->name, s->id,
@@ -424,6 +429,7 @@ static void release_finish(struct job *job)
     struct release_job *r = (struct release_job *)job;
     struct raftlog *log = job->log;
     log->releasing = false;
+    damage_released(log, r->segments);
     for (unsigned i = 0; i < r->n_kept; i++) {
         space_pool_add(log, r->kept[i].id, r->kept[i].bytes);
     }

@@ -6,6 +6,7 @@
 #ifndef UTIL_ERR_H
 #define UTIL_ERR_H
 
+#include <stdbool.h>
 #include <stddef.h>
 
 /* X(name, number, text) */
@@ -68,5 +69,13 @@ size_t err_find_password(const void *text, size_t size, size_t *offset);
  * that are not printable ASCII become \xNN, and the password of a URL becomes
  * "***". A text that is cut ends in "...". */
 char *err_escape(char *out, size_t out_size, const void *raw, size_t size);
+
+/* Whether this result of reading a file, which the process has written or read
+ * before, shows that the file is damaged. */
+static inline bool err_is_damage(int code)
+{
+    return code == ERR_CORRUPT || code == ERR_VERSION || code == ERR_NOTFOUND ||
+           code == ERR_IO;
+}
 
 #endif

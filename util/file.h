@@ -104,6 +104,11 @@ int file_move_aside(const char *dir, const char *name, const char *to_dir);
  * follows the content. Errors: ERR_TOOBIG. */
 int file_read_all(const char *path, size_t size_max, void **out, size_t *size);
 
+/* Whether dir/name is known not to exist. */
+bool file_is_missing(const char *dir, const char *name);
+/* As file_drop_cache, so that the next read of dir/name reaches the device. */
+void file_evict(const char *dir, const char *name);
+
 /* Alignment in bytes that buffers, offsets and sizes of direct writes need in
  * this directory: STATX_DIOALIGN if the kernel reports it, else 4096. */
 int file_direct_alignment(const char *dir, size_t *out);

@@ -158,6 +158,27 @@ cleanup:
     return rv;
 }
 
+bool file_is_missing(const char *dir, const char *name)
+{
+    char path[FILE_PATH_MAX];
+    bool exists = true;
+
+    return file_path(path, dir, name) == 0 && file_exists(path, &exists) == 0 &&
+           !exists;
+}
+
+void file_evict(const char *dir, const char *name)
+{
+    char path[FILE_PATH_MAX];
+    struct file *f;
+
+    if (file_path(path, dir, name) == 0 &&
+        file_open(path, FILE_READ, &f) == 0) {
+        file_drop_cache(f);
+        file_close(f);
+    }
+}
+
 int file_make_dir_durable(const char *path)
 {
     char dir[PATH_MAX];

@@ -43,7 +43,9 @@ static int call(struct source *s, const struct request *request, int type,
                              is_error(reply, "ERR the snapshot failed");
         s->has_no_log_command |= is_error(reply, "ERR unknown subcommand");
         s->has_no_pieces |= is_error(reply, "ERR wrong number of arguments");
-        rv = is_error(reply, "NOTFOUND ") ? ERR_NOTFOUND : ERR_PROTOCOL;
+        rv = is_error(reply, "NOTFOUND ")                    ? ERR_NOTFOUND
+             : is_error(reply, "ERR cannot read a snapshot") ? ERR_CORRUPT
+                                                             : ERR_PROTOCOL;
         rv = conn_fail_reply(&s->conn, rv, failure, reply, info);
     }
     if (rv == 0 && out != NULL) {
@@ -173,6 +175,17 @@ int source_read(struct source *s, const struct snapshot_range *range,
     }
     *out = reply;
     return 0;
+}
+
+void source_heal(struct source *s)
+{
+    const char *words[] = {"CONCORDKV", "BACKUP", "CHECK"};
+    struct request request = {3, words, NULL};
+    struct source probe = {.conn = s->conn}; /* an old node sets flags here */
+    struct err_info ignored;
+    s->n_healed += call(&probe, &request, REDIS_REPLY_STATUS, COMPACT_MS, NULL,
+                        &ignored) == 0;
+    s->conn = probe.conn;
 }
 
 int source_done(struct source *s, struct err_info *info)

@@ -19,8 +19,9 @@ struct source {
     /* The node runs release 0.3, whose BACKUP LOG takes no offset, so it cannot
      * send a large entry in pieces. */
     bool has_no_pieces;
-    bool has_no_lz4; /* it runs release 0.6 or an older one */
-    bool hides_time; /* it lacks BACKUP TIME, and refuses TIME to this user */
+    bool has_no_lz4;   /* it runs release 0.6 or an older one */
+    bool hides_time;   /* it lacks BACKUP TIME, and refuses TIME to this user */
+    unsigned n_healed; /* calls of source_heal that have succeeded */
 };
 
 /* Return true if the view has working nodes of different clusters; info then
@@ -43,6 +44,8 @@ int source_list(struct source *s, struct snapshot_manifest *out,
 /* Read a range of a listed file. The caller frees *out. */
 int source_read(struct source *s, const struct snapshot_range *range,
                 redisReply **out, struct err_info *info);
+/* After ERR_CORRUPT: wait until the node has checked and healed its files. */
+void source_heal(struct source *s);
 
 /* Tell the node that a backup is complete, for its metrics. */
 int source_done(struct source *s, struct err_info *info);

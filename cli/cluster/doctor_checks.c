@@ -317,6 +317,23 @@ static void check_file_system(struct doctor *d)
     }
 }
 
+static void check_damage(struct doctor *d)
+{
+    if (d->node->info.files_damaged != 0) {
+        doctor_report(d,
+                      "do not restart the node; see 'Damaged files' in "
+                      "docs/RECOVERY.md",
+                      "its log, snapshots or other files are damaged, and "
+                      "not yet written again from memory");
+    } else if (optional_field(d, "damage_found") > 0) {
+        doctor_report(d,
+                      "check the disk, and jobs that delete old files; see "
+                      "damage_found in the server log",
+                      "since its start, the node had to replace damaged or "
+                      "missing log, snapshot or other files");
+    }
+}
+
 static void check_clock(struct doctor *d)
 {
     double ms = optional_field(d, "clock_dispute_ms");
@@ -598,7 +615,7 @@ static const struct {
     {"join", check_join, true},          {"files", check_files, true},
     {"address", check_address, true},    {"restore", check_restore, false},
     {"machine", count_on_machine, true}, {"move", check_move, false},
-    {"volume", check_file_system, true}};
+    {"volume", check_file_system, true}, {"damage", check_damage, true}};
 
 void doctor_check_node(struct doctor *d)
 {

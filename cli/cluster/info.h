@@ -20,6 +20,7 @@
     X(commit_index, "raft_commit_index")                                       \
     X(applied_index, "raft_applied_index")                                     \
     X(commits_stalled, "raft_commits_stalled")                                 \
+    X(files_damaged, "files_damaged")                                          \
     X(has_joined, "raft_joined")                                               \
     X(is_replacement, "raft_replacement")                                      \
     X(level, "feature_level")                                                  \

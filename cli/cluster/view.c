@@ -441,6 +441,11 @@ bool cluster_view_healthy(const struct cluster_view *view, size_t n_nodes,
                     name, leader->node_id, leader->term);
             return false;
         }
+        if (info->files_damaged != 0) {
+            err_set(why, ERR_AGAIN,
+                    "%s has damaged files; see 'concordctl doctor'", name);
+            return false;
+        }
         if (info->applied_index < applied_min) {
             err_set(why, ERR_AGAIN,
                     "%s has applied %" PRIu64 " of %" PRIu64 " entries", name,

@@ -225,6 +225,35 @@ void backup_time(struct request *r, uint32_t argc, const struct bytes *argv)
     }
 }
 
+static void check_poll(struct operation *o)
+{
+    struct core *s = o->request->core;
+    struct compaction_stats stats;
+    if (snapshots_is_healing(replica_snapshots(s->replica))) {
+        operation_due(o, core_now_ms(s) + BUSY_MS);
+        return;
+    }
+    replica_compaction(s->replica, &stats);
+    if (stats.heal.is_damaged) {
+        resp_error(&o->request->reply, "ERR damaged files are not healed yet; "
+                                       "see damage_found in the server log");
+    } else {
+        resp_simple(&o->request->reply, "OK");
+    }
+    operation_done(o);
+}
+
+void backup_check(struct request *r, uint32_t argc, const struct bytes *argv)
+{
+    struct operation *o = operation_new(r, sizeof *o, check_poll, NULL);
+    (void)argc;
+    (void)argv;
+    if (o != NULL) {
+        snapshots_check(replica_snapshots(r->core->replica));
+        check_poll(o);
+    }
+}
+
 void backup_done(struct request *r, uint32_t argc, const struct bytes *argv)
 {
     struct core *s = r->core;

@@ -269,6 +269,8 @@ static const struct subcommand {
      "minutes."},
     {"BACKUP", "TIME", 3, 3, backup_time, "BACKUP TIME",
      "The time of the cluster in milliseconds, with the rights of a backup."},
+    {"BACKUP", "CHECK", 3, 3, backup_check, "BACKUP CHECK",
+     "Read all files of this node, and write damaged ones again from memory."},
     {"BACKUP", "DONE", 3, 3, backup_done, "BACKUP DONE",
      "Record that a backup was completed now, for INFO and the metrics."},
     /* Valid calls of these two go to node/link/gateways.c instead. */

@@ -332,6 +332,40 @@ void data_dir_close(struct data_dir *dir)
     dir->lock = NULL;
 }
 
+void data_dir_list(const struct data_dir *dir, struct node_files *files)
+{
+    static uint8_t data[IDENTITY_SIZE_MAX]; /* large */
+    size_t size;
+
+    if (!is_empty(&dir->identity)) {
+        identity_encode(&dir->identity, data, &size);
+        node_files_add(files, "identity", data, size);
+    }
+}
+
+int data_dir_claim(struct data_dir *dir, const struct config *config,
+                   struct err_info *info)
+{
+    static struct identity found; /* large */
+    const struct identity *own = &dir->identity;
+    struct file *lock;
+    int rc = 0;
+
+    if (identity_read(config->data_dir, &found, NULL) == 0 &&
+        (found.node_id != own->node_id ||
+         memcmp(found.cluster_id, own->cluster_id, sizeof own->cluster_id) !=
+             0)) {
+        return err_set(info, ERR_CLUSTER, "%s now belongs to another node",
+                       config->data_dir);
+    }
+    if (file_is_missing(config->data_dir, "LOCK") &&
+        (rc = identity_lock(config->data_dir, &lock, info)) == 0) {
+        file_close(dir->lock);
+        dir->lock = lock;
+    }
+    return rc;
+}
+
 void data_dir_describe(const struct data_dir *dir, const struct config *config,
                        struct handshake_node *self)
 {

@@ -18,6 +18,7 @@
 
 #include "node/config/config.h"
 #include "node/wire/founding.h"
+#include "node/wire/io.h"
 #include "raftlog/identity.h"
 #include "util/err.h"
 #include "util/file.h"
@@ -33,6 +34,13 @@ struct data_dir {
 int data_dir_open(struct data_dir *dir, struct config *config,
                   struct err_info *info);
 void data_dir_close(struct data_dir *dir);
+
+/* Add the identity, unless the directory is empty. Does not block. */
+void data_dir_list(const struct data_dir *dir, struct node_files *files);
+/* Make sure that the path still leads to the directory of this node, and lock
+ * it again if LOCK was deleted. Errors: ERR_CLUSTER; those of identity_lock. */
+int data_dir_claim(struct data_dir *dir, const struct config *config,
+                   struct err_info *info);
 
 /* Fill in the parts of a handshake that the directory and the config decide. */
 void data_dir_describe(const struct data_dir *dir, const struct config *config,

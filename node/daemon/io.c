@@ -6,6 +6,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "node/daemon/protection.h"
 #include "node/net/run_clock.h"
 #include "node/net/server_log.h"
 
@@ -177,6 +178,23 @@ static void io_event(void *ctx, enum event_level level, const char *line)
     server_log_line(level, line);
 }
 
+static void io_list_files(void *ctx, struct node_files *files)
+{
+    const struct daemon *d = ctx;
+
+    data_dir_list(&d->dir, files);
+    protection_list(files);
+}
+
+static int io_claim_dir(void *ctx, struct err_info *info)
+{
+    struct daemon *d = ctx;
+
+    return d->halt[0] != '\0'
+               ? err_set(info, ERR_STOPPED, "a halted node changes no file")
+               : data_dir_claim(&d->dir, d->config, info);
+}
+
 int daemon_io_init(struct daemon *d)
 {
     ssize_t n = getrandom(&d->random, sizeof d->random, 0);
@@ -201,6 +219,8 @@ int daemon_io_init(struct daemon *d)
     d->io.queued_bytes = io_queued_bytes;
     d->io.cpu_us = io_cpu_us;
     d->io.packet_bytes = io_packet_bytes;
+    d->io.list_files = io_list_files;
+    d->io.claim_dir = io_claim_dir;
     d->io.work = io_work;
     d->io.fatal = io_fatal;
     d->io.event = io_event;

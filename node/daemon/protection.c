@@ -19,6 +19,17 @@ static const struct {
                     {"client-certificates", "--tls-client-ca-file"},
                     {"cluster-secret", "--cluster-secret-file"}};
 
+/* The content of the file. */
+static char recorded[TEXT_BYTES_MAX];
+static size_t recorded_size;
+
+void protection_list(struct node_files *files)
+{
+    if (recorded_size > 0) {
+        node_files_add(files, "protection", recorded, recorded_size);
+    }
+}
+
 static unsigned kinds_in_force(const struct config *c, bool has_password)
 {
     return (has_password ? 1u : 0) | (c->tls_cert_file[0] != '\0' ? 2u : 0) |
@@ -37,6 +48,8 @@ static int read_kinds(const char *path, unsigned *out)
     if (rc != 0) {
         return rc == ERR_NOTFOUND ? 0 : rc;
     }
+    memcpy(recorded, text, size);
+    recorded_size = size;
     for (const char *word = strtok_r(text, "\r\n", &rest); word != NULL;
          word = strtok_r(NULL, "\r\n", &rest)) {
         for (unsigned i = 0; i < N_KINDS; i++) {
@@ -76,7 +89,10 @@ static void record(const char *path, unsigned set)
     if (rc != 0) {
         server_log_event(EVENT_WARN, "protection_not_recorded error=\"%s\"",
                          err_text(rc));
+        return;
     }
+    recorded_size = size + 1;
+    memcpy(recorded, text, recorded_size);
 }
 
 int protection_check(const struct config *config, bool has_password,

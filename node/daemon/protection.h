@@ -8,6 +8,7 @@
 #define NODE_DAEMON_PROTECTION_H
 
 #include "node/config/config.h"
+#include "node/wire/io.h"
 #include "util/err.h"
 
 /* Compare the protection of this start with that of the last start, and record
@@ -16,5 +17,7 @@
  * ERR_INVALID if protection is missing; those of file_read_all. */
 int protection_check(const struct config *config, bool has_password,
                      bool may_drop, struct err_info *info);
+/* Add the file, if this start has found or written one. */
+void protection_list(struct node_files *files);
 
 #endif

@@ -553,7 +553,6 @@ static void tick(struct replica *r, uint64_t now)
     cluster_time_tick(r);
     r->writer.calls.tick(r->writer.calls.ctx);
     snapshots_tick(r->snapshots);
-    repair_tick(r);
     last_members_save(r);
     reclaim_tick(r);
     writer_report_space(r);

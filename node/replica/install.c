@@ -1,5 +1,6 @@
 #include "node/replica/state.h"
 
+#include <stdio.h>
 #include <string.h>
 
 static void node_view(void *ctx, struct snapshots_view *out)
@@ -184,6 +185,16 @@ static void node_installed(void *ctx, struct store *store,
     driver_report_change(r);
 }
 
+static void node_list_files(void *ctx, struct node_files *files)
+{
+    const struct replica *r = ctx;
+    (void)snprintf(files->dir, sizeof files->dir, "%s", r->data_dir);
+    if (r->io.list_files != NULL) {
+        r->io.list_files(r->io.ctx, files);
+    }
+    last_members_list(r, files);
+}
+
 struct snapshots_node install_node(struct replica *r)
 {
     struct snapshots_node node = {r,
@@ -197,7 +208,8 @@ struct snapshots_node install_node(struct replica *r)
                                   node_adopted,
                                   node_installed,
                                   node_fatal,
-                                  node_is_disputed};
+                                  node_is_disputed,
+                                  node_list_files};
     return node;
 }
 

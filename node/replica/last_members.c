@@ -69,6 +69,21 @@ void last_members_save(struct replica *r)
     r->io.work(r->io.ctx, write_file, written, job);
 }
 
+void last_members_list(const struct replica *r, struct node_files *files)
+{
+    const struct configuration *c = configuration_latest(&r->configurations);
+    size_t size = c->size + LAST_MEMBERS_OVERHEAD;
+    uint8_t *data;
+
+    if (c->block != NULL && r->last_members.job == NULL &&
+        checksum(c->block, c->size, c->index) == r->last_members.sum &&
+        (data = malloc(size)) != NULL) {
+        last_members_encode(c->index, c->block, c->size, data);
+        node_files_add(files, LAST_MEMBERS_FILE, data, size);
+        free(data);
+    }
+}
+
 void last_members_close(struct last_members *m)
 {
     if (m->job != NULL) {

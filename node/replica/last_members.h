@@ -14,6 +14,7 @@
 
 #include "node/wire/members_file.h"
 
+struct node_files;
 struct replica;
 struct last_members_job;
 
@@ -26,6 +27,8 @@ struct last_members {
 /* Start to write the last configuration to the file, if it has changed since
  * the previous write. */
 void last_members_save(struct replica *r);
+/* Add the file, unless it is out of date or being written. */
+void last_members_list(const struct replica *r, struct node_files *files);
 void last_members_close(struct last_members *m);
 
 #endif

@@ -34,6 +34,12 @@ static void log_fatal(void *ctx, const struct err_info *info)
                        "check the disk, then start it again");
 }
 
+static bool log_has_copy(void *ctx, uint64_t index)
+{
+    const struct replica *r = ctx;
+    return index <= r->apply.index;
+}
+
 static uint64_t log_now_ms(void *ctx)
 {
     return replica_now(ctx);
@@ -151,8 +157,8 @@ static int open_log(struct replica *r, struct raftlog_report *report,
     struct recover_cover cover = {r->apply.index, is_only_voter(r)};
     struct raftlog_options o = {.cover = &cover};
     struct raftlog_io io = {
-        r,          log_work,   driver_log_progress, log_fatal,
-        log_now_ms, log_now_us, log_clock_ms,        load_entry};
+        r,          log_work,     driver_log_progress, log_fatal,   log_now_ms,
+        log_now_us, log_clock_ms, load_entry,          log_has_copy};
     memcpy(o.cluster_id, r->options.cluster_id, sizeof o.cluster_id);
     o.node_id = r->options.id;
     o.segment_bytes = r->options.segment_bytes;

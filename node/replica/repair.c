@@ -24,8 +24,6 @@
 
 #include "util/file.h"
 
-enum { CHECK_BYTES = 1024 * 1024 }; /* in each tick */
-
 static const char damaged[] = "damaged";
 static const char contradicted[] = "contradicted";
 static const char rebuild_mark[] = "REBUILD";
@@ -198,39 +196,6 @@ int repair_requested(struct replica *r, struct err_info *info)
                                err_text(rv));
     }
     return rv;
-}
-
-/* ---- the periodic check ---- */
-
-static void check_done(void *ctx, int status, uint64_t first,
-                       const struct raftlog_entry *entries, size_t n)
-{
-    struct replica *r = ctx;
-    (void)status; /* then n is 0, and the next tick continues */
-    (void)entries;
-    r->check.reading = false;
-    r->check.next = first + n;
-}
-
-/* Damage ends the process, so the check waits until the cluster can do without
- * this node. */
-void repair_tick(struct replica *r)
-{
-    struct repair_check *c = &r->check;
-    uint64_t first = raftlog_first_index(r->log);
-
-    if (c->reading ||
-        2 * replica_n_voters_connected(r) <= replica_n_voters(r) + 2) {
-        return;
-    }
-    if (replica_now(r) >= c->due_ms) {
-        c->next = first;
-        c->last = c->due_ms == 0 ? 0 : raftlog_durable_index(r->log);
-        c->due_ms = replica_now(r) + SNAPSHOTS_CHECK_MS;
-    }
-    first = c->next > first ? c->next : first;
-    c->reading = first <= c->last &&
-                 raftlog_check(r->log, first, CHECK_BYTES, check_done, r) == 0;
 }
 
 /* ---- the end --------------------------------------------------------------*/

@@ -164,6 +164,12 @@ static void put_compaction(struct report *r, const struct compaction_stats *c)
                   "Deltas in the snapshot chain.");
     report_number(r, "snapshot_delta_bytes", c->delta_bytes,
                   "snapshot_delta_size_bytes", "Disk space of these deltas.");
+    report_number(r, "files_damaged", c->heal.is_damaged, "files_damaged",
+                  "1 while a damaged or missing file is not written again.");
+    report_number(r, "damage_found", c->heal.n_found, "damage_found_total",
+                  "Times that this process has found damaged files.");
+    report_number(r, "file_checks", c->heal.n_checks, "file_checks_total",
+                  "Completed checks of all files.");
     report_field(r, "log_first_index", c->first_index);
     report_field(r, "log_used_bytes", c->frame_bytes);
     report_number(r, "log_retained_bytes", c->kept_bytes, "log_retained_bytes",

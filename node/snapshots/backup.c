@@ -24,6 +24,7 @@ enum { IDLE_MS = 60 * 1000, LARGE_TURN_MS = 2000, LARGE_IDLE_MS = 10 * 1000 };
 struct backup_chain {
     unsigned refs; /* of struct backups and of jobs; the loop's */
     uint64_t used_ms;
+    bool is_unreadable; /* a read has failed since the last tick */
     struct snapshot_manifest manifest;
     struct file *files[SNAPSHOT_FILES_MAX];
 };
@@ -133,7 +134,11 @@ static void done(void *arg)
             job->chain->refs++;
         } else if (job->status == ERR_NOTFOUND) {
             job->status = ERR_AGAIN; /* the chain was replaced during the job */
+            heal_look_up(s);
         }
+    }
+    if (job->chain != NULL && err_is_damage(job->status)) {
+        job->chain->is_unreadable = true;
     }
     if (job->freed) {
         job_free(job);
@@ -157,6 +162,9 @@ int snapshots_backup_list(struct snapshots *s, struct backup_job **out)
 
     if (s->chain.n_files == 0) {
         return ERR_NOTFOUND;
+    }
+    if (s->damaged) {
+        return ERR_CORRUPT;
     }
     if (s->backups.listing != NULL) {
         return ERR_AGAIN;
@@ -413,9 +421,15 @@ void backups_tick(struct snapshots *s)
     struct raftlog_stats log;
     raftlog_get_stats(s->log, &log);
     for (unsigned i = 0; i < BACKUP_CHAINS_MAX; i++) {
-        const struct backup_chain *c = s->backups.chains[i];
-        if (c != NULL && (snapshots_now_ms(s) - c->used_ms >= IDLE_MS ||
-                          (log.no_space && has_deleted_file(s, c)))) {
+        struct backup_chain *c = s->backups.chains[i];
+        if (c != NULL && c->is_unreadable) {
+            c->is_unreadable = false;
+            heal_suspect(s);
+        }
+        /* A new base can have the id of the damaged file that is open here. */
+        if (c != NULL &&
+            (s->damaged || snapshots_now_ms(s) - c->used_ms >= IDLE_MS ||
+             (log.no_space && has_deleted_file(s, c)))) {
             release(s, i);
         }
     }

@@ -1,7 +1,5 @@
-/* Finds damage to snapshot files while the node runs. The chain is read and its
- * state hash compared every SNAPSHOTS_CHECK_MS, one step in each tick, and at
- * once when a peer could not use it. The node has the state in memory, so it
- * repairs damage by a new base. */
+/* Finds damage to the chain while the node runs, for heal.c: reads its files
+ * from the device as a start would, and compares their state hash. */
 #include "node/snapshots/private.h"
 
 #include <stdlib.h>
@@ -10,7 +8,7 @@
 struct check {
     struct snapshots *owner; /* NULL: aborted, the job's done frees */
     bool working;            /* a pool thread has the fields from chain on */
-    bool urgent;             /* a peer waits */
+    bool urgent;
     struct node_io io;
     struct snapshot_manifest chain;
     char *dir;
@@ -30,16 +28,50 @@ static void check_free(void *arg)
 
 void check_failed(struct snapshots *s, const struct err_info *info)
 {
+    if (s->damaged) {
+        return;
+    }
     node_io_event(&s->io, EVENT_WARN, "snapshot_damaged error=\"%s\"",
                   info->message);
     s->damaged = true;
+    heal_found(s, "snapshots", info);
+}
+
+/* Pool thread. A newer manifest may name further files. */
+static int check_manifest(struct check *c)
+{
+    struct snapshot_manifest m = {.n_files = 0};
+    char path[FILE_PATH_MAX];
+    int rv;
+
+    file_evict(c->dir, "MANIFEST");
+    rv = snapshot_manifest_read(c->dir, c->chain.cluster_id, &m, &c->info);
+    for (unsigned i = 0; rv == 0 && i < c->chain.n_files; i++) {
+        const struct snapshot_file *file = &c->chain.files[i];
+
+        file_evict(c->dir, file->name);
+        if (snapshot_manifest_find(&m, file->id) == NULL) {
+            rv = err_set(&c->info, ERR_CORRUPT,
+                         "%s/MANIFEST is missing or outdated", c->dir);
+        } else if (file_is_missing(c->dir, file->name) ||
+                   snapshot_file_find(c->dir, file, path) == ERR_CORRUPT) {
+            rv = err_set(&c->info, ERR_CORRUPT,
+                         "%s/%s is missing or has another size", c->dir,
+                         file->name);
+        }
+    }
+    snapshot_manifest_clear(&m);
+    return rv;
 }
 
 /* Pool thread. */
 static void work(void *arg)
 {
     struct check *c = arg;
-    c->status = restore_check_step(&c->progress, c->dir, &c->chain, &c->info);
+    int rv = c->progress.source == NULL ? check_manifest(c) : 0;
+    c->status =
+        rv != 0 ? rv
+                : restore_check_step(&c->progress, c->dir, &c->chain, &c->info);
 }
 
 static void done(void *arg)
@@ -53,11 +85,12 @@ static void done(void *arg)
     }
 }
 
-static void begin(struct snapshots *s)
+void check_begin(struct snapshots *s, bool is_urgent)
 {
     struct check *c;
 
-    if (s->check != NULL || s->damaged || s->chain.n_files == 0 ||
+    check_abort(s);
+    if (s->damaged || s->chain.n_files == 0 ||
         (c = calloc(1, sizeof *c)) == NULL) {
         return;
     }
@@ -68,17 +101,16 @@ static void begin(struct snapshots *s)
     }
     c->owner = s;
     c->io = s->io;
-    c->status = 1;
+    c->urgent = is_urgent;
+    c->working = true;
     s->check = c;
+    s->io.work(s->io.ctx, work, done, c);
 }
 
 void check_start(struct snapshots *s, const uint8_t id[SNAPSHOT_ID_SIZE])
 {
     if (snapshot_manifest_find(&s->chain, id) != NULL) {
-        begin(s);
-        if (s->check != NULL) {
-            s->check->urgent = true;
-        }
+        heal_suspect(s);
     }
 }
 
@@ -88,38 +120,58 @@ static bool is_in_chain(const struct snapshots *s,
     return snapshot_manifest_find(&s->chain, file->id) != NULL;
 }
 
+/* Whether a job may have changed the files, but not yet s->chain. */
+static bool is_changing(const struct snapshots *s)
+{
+    return s->snapshotter != NULL || merger_is_adopting(s) ||
+           s->installer != NULL;
+}
+
+bool check_lacks_file(const struct snapshots *s)
+{
+    bool lacks = false;
+
+    for (unsigned i = 0; i < s->chain.n_files && !is_changing(s); i++) {
+        lacks |= file_is_missing(s->dir, s->chain.files[i].name) ||
+                 (i == 0 && file_is_missing(s->dir, "MANIFEST"));
+    }
+    return lacks;
+}
+
 /* An error counts only if no file was replaced, or is about to be. */
 static void finish(struct snapshots *s, const struct check *c)
 {
-    bool damaged = c->status == ERR_CORRUPT || c->status == ERR_VERSION ||
-                   c->status == ERR_NOTFOUND || c->status == ERR_IO;
+    bool is_current = true;
 
-    if (s->snapshotter != NULL || merger_is_adopting(s) ||
-        s->installer != NULL) {
-        return;
-    }
     for (unsigned i = 0; i < c->chain.n_files; i++) {
-        damaged &= is_in_chain(s, &c->chain.files[i]);
+        is_current &= is_in_chain(s, &c->chain.files[i]);
     }
-    if (damaged) {
+    if (!err_is_damage(c->status)) {
+        check_abort(s);
+    } else if (!is_current) {
+        check_begin(s, c->urgent);
+    } else if (!is_changing(s)) {
         check_failed(s, &c->info);
+        check_abort(s);
     }
-    check_abort(s);
 }
 
 void check_tick(struct snapshots *s)
 {
     struct check *c = s->check;
 
-    if (snapshots_now_ms(s) - s->checked_ms >= SNAPSHOTS_CHECK_MS) {
-        s->checked_ms = snapshots_now_ms(s);
-        begin(s);
-    }
     if (c == NULL || c->working) {
         return;
     }
     if (!is_in_chain(s, &c->chain.files[0])) {
-        check_abort(s); /* open files would keep their space */
+        /* Open files would keep their space. The new base needs no check, but
+         * a merge has not read the newest deltas. */
+        if (c->chain.n_files > 1 &&
+            is_in_chain(s, &c->chain.files[c->chain.n_files - 1])) {
+            check_begin(s, c->urgent);
+        } else {
+            check_abort(s);
+        }
     } else if (c->status == 1) {
         c->working = true;
         s->io.work(s->io.ctx, work, done, c);

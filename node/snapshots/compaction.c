@@ -152,6 +152,11 @@ void compaction_failed(struct compaction *c, uint64_t now_ms,
     c->has_failed = true;
 }
 
+void compaction_retry(struct compaction *c)
+{
+    c->retry_ms = 0;
+}
+
 void compaction_reset(struct compaction *c)
 {
     c->pending_bytes = 0;
@@ -391,7 +396,7 @@ static const char *find_reason(const struct snapshots *s,
     if (s->compaction.requested) {
         return "requested";
     }
-    if (s->damaged) {
+    if (heal_needs_base(s)) {
         return "damaged";
     }
     if (!is_replaying(s) && raftlog_budget(s->log)->is_due &&
@@ -430,7 +435,7 @@ bool compaction_must_wait(const struct snapshots *s)
     struct raftlog_stats log;
     raftlog_get_stats(s->log, &log);
     return serve_is_active(s) && !log.no_space && !s->disk.lacks_space &&
-           !s->damaged && !s->compaction.requested &&
+           !heal_needs_base(s) && !s->compaction.requested &&
            log.plain_bytes - s->log_written < serve_log_max(s);
 }
 
@@ -451,7 +456,7 @@ void compaction_tick(struct snapshots *s)
     s->compaction.is_due = false;
     if (s->snapshotter != NULL || snapshots_is_receiving(s) ||
         snapshots_now_ms(s) < s->compaction.retry_ms ||
-        (v.applied_index <= s->index && !s->damaged)) {
+        (v.applied_index <= s->index && !heal_needs_base(s))) {
         return;
     }
     raftlog_get_stats(s->log, &log);
@@ -504,6 +509,7 @@ void snapshots_get_compaction(const struct snapshots *s,
     out->kept_bytes = raftlog_kept_bytes(s->log, s->index, &out->kept_ms);
     out->reserve_bytes = base_bytes_max(s);
     out->n_early_releases = s->retention.n_early_releases;
+    out->heal = s->heal.stats;
     out->n_deltas = s->chain.n_files > 0 ? s->chain.n_files - 1 : 0;
     out->delta_bytes = snapshot_chain_bytes(&s->chain, 1);
 }

@@ -263,8 +263,8 @@ static void done(void *arg)
         s->merge_retry_ms = snapshots_now_ms(s) + RETRY_MS;
         if (m->status == ERR_CORRUPT) {
             check_failed(s, &m->info);
-        } else if (m->status == ERR_NOTFOUND) {
-            check_start(s, s->chain.files[0].id);
+        } else if (err_is_damage(m->status)) {
+            heal_suspect(s);
         }
     }
     s->merger = NULL;

@@ -72,6 +72,26 @@ struct retention {
     uint64_t n_early_releases;
 };
 
+/* heal.c */
+struct heal {
+    enum { HEAL_NONE, HEAL_SLOW, HEAL_URGENT } check; /* in progress */
+    bool is_suspect; /* an urgent check is to begin */
+    bool is_rewriting, is_stopping;
+    uint64_t check_ms, lookup_ms, rewrite_ms; /* when the next ones are due */
+    uint64_t n_rewrites, pause_ms;
+    uint64_t active_ms; /* the last progress of the rewrite */
+    uint64_t healed_ms;
+    uint64_t base_index; /* of a base that was completed during the rewrite */
+    uint64_t n_found_in_log;
+    struct heal_stats stats;
+};
+
+/* small_files.c */
+struct small_files {
+    struct small_files_job *job; /* NULL: checking none */
+    bool is_damaged;
+};
+
 /* hold.c */
 struct hold {
     uint64_t until_ms;      /* 0: none */
@@ -148,7 +168,8 @@ struct snapshots {
     struct fetch *fetch;             /* fetch.c; NULL: fetching none */
     struct installer *installer;     /* installer.c; NULL: installing none */
     struct check *check;             /* check.c; NULL: checking none */
-    uint64_t checked_ms;             /* check.c: when the last one was due */
+    struct heal heal;
+    struct small_files small_files;
     struct backups backups;
 };
 
@@ -176,6 +197,8 @@ void compaction_wrote(struct compaction *c, enum compaction_output output,
                       uint64_t file_bytes, uint64_t raw_bytes);
 void compaction_failed(struct compaction *c, uint64_t now_ms,
                        bool is_base_too_large);
+/* Do not delay the next snapshot because the last one has failed. */
+void compaction_retry(struct compaction *c);
 /* Another state replaced the one that was counted. */
 void compaction_reset(struct compaction *c);
 void compaction_reset_stats(struct compaction *c);
@@ -300,11 +323,36 @@ uint64_t serve_next_peer(const struct snapshots *s, uint64_t id);
 void serve_tick(struct snapshots *s);
 void serve_close(struct snapshots *s);
 
+/* ---- heal.c ---- */
+void heal_start(struct snapshots *s);
+/* Something has failed that damage would explain; a name was not found. */
+void heal_suspect(struct snapshots *s);
+void heal_look_up(struct snapshots *s);
+void heal_found(struct snapshots *s, const char *part,
+                const struct err_info *info);
+/* Whether to take a base now, even if nothing has changed. */
+bool heal_needs_base(const struct snapshots *s);
+void heal_base_taken(struct snapshots *s, uint64_t index);
+void heal_snapshot_failed(struct snapshots *s, int status,
+                          const struct err_info *info);
+/* The memory is about to be lost: whether the stop should wait. */
+bool heal_delays_stop(struct snapshots *s);
+void heal_tick(struct snapshots *s);
+
+/* ---- small_files.c ---- */
+bool small_files_lack_one(const struct snapshots *s);
+void small_files_check(struct snapshots *s);
+/* Errors: those of file_replace. */
+int small_files_rewrite(struct snapshots *s, struct err_info *info);
+void small_files_close(struct snapshots *s);
+
 /* ---- check.c ---- */
+bool check_lacks_file(const struct snapshots *s);
+/* Read the chain from its start: at full speed, or one step in each tick. */
+void check_begin(struct snapshots *s, bool is_urgent);
 /* A peer could not use this file: check the chain, if it has the file. */
 void check_start(struct snapshots *s, const uint8_t id[SNAPSHOT_ID_SIZE]);
-/* A file of the chain is damaged. Its state is in memory: the next snapshot is
- * a base, as soon as possible. */
+/* A file of the chain is damaged, so the next snapshot must be a base. */
 void check_failed(struct snapshots *s, const struct err_info *info);
 void check_tick(struct snapshots *s);
 void check_abort(struct snapshots *s);

@@ -209,5 +209,5 @@ bool snapshots_prepare_stop(struct snapshots *s)
     if (p->is_stopping) {
         compaction_tick(s);
     }
-    return p->is_stopping;
+    return heal_delays_stop(s) || p->is_stopping;
 }

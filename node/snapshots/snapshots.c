@@ -94,7 +94,7 @@ void snapshots_start(struct snapshots *s, struct raftlog *log,
     (void)snapshot_chain_clean(s->dir, &s->chain, NULL);
     s->log = log;
     s->found_index = raftlog_last_index(log);
-    s->checked_ms = snapshots_now_ms(s);
+    heal_start(s);
     s->log_written = 0 - uncovered_bytes; /* unsigned: differences are right */
     compaction_reset(&s->compaction);
     replay_reset(&s->replay, s->index);
@@ -114,6 +114,7 @@ void snapshots_close(struct snapshots *s)
     snapshotter_abort(s);
     merger_abort(s);
     check_abort(s);
+    small_files_close(s);
     snapshot_manifest_clear(&s->chain);
     free(s->dir);
     free(s);
@@ -145,7 +146,7 @@ void snapshots_tick(struct snapshots *s)
 {
     disk_tick(s);
     snapshotter_tick(s);
-    check_tick(s);
+    heal_tick(s);
     /* Before the next snapshot, which it may have to wait for. */
     merger_tick(s);
     retention_tick(s);

@@ -101,6 +101,8 @@ struct snapshots_node {
     void (*fatal)(void *ctx, const struct err_info *info);
     /* Whether a voter has another state, and no majority confirms this one. */
     bool (*is_disputed)(void *ctx);
+    /* Set the data directory, and add its small files. */
+    void (*list_files)(void *ctx, struct node_files *files);
 };
 
 /* Open dir/, create it if missing, and load its chain. io and node are copied;
@@ -121,7 +123,8 @@ void snapshots_set_cluster(struct snapshots *s, const uint8_t *cluster_id);
 void snapshots_start(struct snapshots *s, struct raftlog *log,
                      uint64_t uncovered_bytes);
 /* Take a snapshot if that is quick and shortens the next start. Call it every
- * few ms until it returns false, which takes at most snapshot_work_us. */
+ * few ms until it returns false, which takes at most snapshot_work_us, unless
+ * damaged files are being healed. */
 bool snapshots_prepare_stop(struct snapshots *s);
 /* Stop everything. Jobs in progress free their memory when they are done. */
 void snapshots_close(struct snapshots *s);
@@ -184,11 +187,22 @@ bool snapshots_is_freeing(const struct snapshots *s);
 /* Whether writes that add data are refused until space is freed. */
 bool snapshots_is_full(const struct snapshots *s);
 
+/* ---- damaged files (heal.c) ---- */
+
+/* Check all files of the node now, and heal those that are damaged. */
+void snapshots_check(struct snapshots *s);
+/* Whether such a check or its healing is making progress. */
+bool snapshots_is_healing(const struct snapshots *s);
+struct heal_stats {
+    bool is_damaged;            /* a restart may lose data or need a repair */
+    uint64_t n_found, n_checks; /* since the start */
+};
+
 /* ---- copying the chain, for a backup ----
  * Start a job: list the chain, or read a range of one of its files. Listed
  * files stay readable while they are used. Errors: ERR_AGAIN try again in a few
  * ms; ERR_NOTFOUND there is no snapshot, or the file must be listed again;
- * ERR_RANGE; ERR_NOMEM. */
+ * ERR_CORRUPT the chain is not healed yet; ERR_RANGE; ERR_NOMEM. */
 enum { SNAPSHOTS_BACKUP_READ_MAX = 512 * 1024 };
 struct backup_job;
 int snapshots_backup_list(struct snapshots *s, struct backup_job **out);
@@ -264,6 +278,7 @@ struct compaction_stats {
     uint64_t kept_ms;          /* since the oldest of them was sealed */
     uint64_t n_early_releases; /* because the disk was full */
     uint64_t n_deltas, delta_bytes; /* of the chain */
+    struct heal_stats heal;
 };
 void snapshots_get_compaction(const struct snapshots *s,
                               struct compaction_stats *out);

@@ -205,6 +205,7 @@ static void complete(struct snapshots *s, struct snapshotter *t)
     if (t->meta.from == 0) {
         merger_abort(s); /* its files are gone */
         s->damaged = false;
+        heal_base_taken(s, t->meta.to);
     }
     snapshots_set_chain(s, &t->next, s->io.clock_ms(s->io.ctx), t->log_written);
     file = &s->chain.files[s->chain.n_files - 1];
@@ -248,6 +249,7 @@ static void done(void *arg)
         node_io_event(&s->io, EVENT_WARN,
                       "snapshot_failed index=%llu error=\"%s\"",
                       (unsigned long long)t->meta.to, t->info.message);
+        heal_snapshot_failed(s, t->status, &t->info);
         compaction_failed(&s->compaction, snapshots_now_ms(s),
                           t->meta.from == 0 && t->status == ERR_NOSPACE);
     } else {
@@ -285,7 +287,7 @@ static int copy_state(struct snapshotter *t, const struct snapshots *s,
 
 bool snapshotter_takes_changes(const struct snapshots *s)
 {
-    return !s->damaged && s->chain.n_files > 0 &&
+    return !s->damaged && !heal_needs_base(s) && s->chain.n_files > 0 &&
            s->chain.n_files < SNAPSHOT_FILES_MAX &&
            snapshots_stats(s).knows_changes && !compaction_needs_base(s) &&
            !compaction_has_shrunk(s) && !compaction_has_doubled(s);
@@ -312,7 +314,7 @@ int snapshotter_start(struct snapshots *s, const char *reason, bool requested)
     /* Not all applied entries need to be in the log yet, which may be slow or
      * wait for space: node/replica/load.c resets a log that ends too early. */
     if (v.store == NULL || v.applied_index < s->index ||
-        (v.applied_index == s->index && !s->damaged) ||
+        (v.applied_index == s->index && !heal_needs_base(s)) ||
         v.configuration == NULL) {
         return ERR_AGAIN;
     }

@@ -1,7 +1,29 @@
 #include "node/wire/io.h"
 
+#include <assert.h>
 #include <stdarg.h>
 #include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+void node_files_add(struct node_files *files, const char *name,
+                    const void *data, size_t size)
+{
+    void *copy = malloc(size);
+
+    assert(files->n < NODE_FILES_MAX);
+    if (copy != NULL) {
+        files->at[files->n++] =
+            (struct node_file){name, memcpy(copy, data, size), size};
+    }
+}
+
+void node_files_clear(struct node_files *files)
+{
+    while (files->n > 0) {
+        free(files->at[--files->n].data);
+    }
+}
 
 uint64_t node_io_now_us(const struct node_io *io)
 {

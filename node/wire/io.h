@@ -13,6 +13,7 @@
 
 #include "node/wire/wire.h"
 #include "util/err.h"
+#include "util/file.h"
 
 /* Events of EVENT_AUDIT are written at every --log-level. */
 enum event_level {
@@ -22,6 +23,22 @@ enum event_level {
     EVENT_INFO,
     EVENT_DEBUG
 };
+
+/* Small files of a data directory, with the content that they should have. */
+enum { NODE_FILES_MAX = 4 };
+struct node_files {
+    char dir[FILE_PATH_MAX];
+    unsigned n;
+    struct node_file {
+        const char *name; /* static */
+        void *data;
+        size_t size;
+    } at[NODE_FILES_MAX];
+};
+/* data is copied. Without memory, the file is omitted. */
+void node_files_add(struct node_files *files, const char *name,
+                    const void *data, size_t size);
+void node_files_clear(struct node_files *files);
 
 struct node_io {
     void *ctx;
@@ -64,6 +81,10 @@ struct node_io {
     uint64_t (*cpu_us)(void *ctx);
     /* The bytes that fill a packet to this peer. NULL: those of Ethernet. */
     uint32_t (*packet_bytes)(void *ctx, uint64_t to);
+    /* Add the files that the environment reads at a start. NULL: none. */
+    void (*list_files)(void *ctx, struct node_files *files);
+    /* Make sure that damaged files may be replaced; blocks. NULL: they may. */
+    int (*claim_dir)(void *ctx, struct err_info *info);
 };
 
 uint64_t node_io_now_us(const struct node_io *io);

@@ -67,6 +67,9 @@ static int load_cluster(struct transfer *t, struct state *s)
                      : err_set(&t->info, ERR_INVALID,
                                "the server is no node of ConcordKV; for a "
                                "Redis, use 'redis-cli --rdb'");
+        if (rv == ERR_CORRUPT) {
+            source_heal(&source);
+        }
         t->client.conn = source.conn;
         if (rv == 0) {
             transfer_end_outage(t);
@@ -77,7 +80,7 @@ static int load_cluster(struct transfer *t, struct state *s)
             return EXIT_CODE_REFUSED;
         }
         if (rv != ERR_IO && rv != ERR_AGAIN && rv != ERR_PROTOCOL &&
-            rv != ERR_NOTFOUND) {
+            rv != ERR_NOTFOUND && rv != ERR_CORRUPT) {
             return EXIT_CODE_REFUSED;
         }
         transfer_begin_outage(t, clock_now_ms(), t->info.message);

@@ -353,6 +353,12 @@ static int try_node(struct backup_run *b, const struct cluster_node *node,
                        clock_now_ms() + CLUSTER_NODE_MS, info);
     if (rv == 0) {
         rv = back_up(b, info);
+        if (rv == ERR_CORRUPT && b->source.n_healed < b->view.n_nodes) {
+            progress_note(&b->progress, "%s; waiting for %s to check its files",
+                          info->message,
+                          endpoint_format(name, &node->endpoint));
+            source_heal(&b->source);
+        }
         conn_close(&b->source.conn);
     }
     if (rv == 0 && node->info.divergence == INFO_UNDECIDED) {
@@ -434,8 +440,8 @@ static int run(struct backup_run *b, struct err_info *info)
     uint64_t reached = 0;
     int rv;
     while (may_retry(rv = try_nodes(b, info)) && !clock_interrupted()) {
-        if (b->reached > reached) {
-            reached = b->reached;
+        if (b->reached + b->source.n_healed > reached) {
+            reached = b->reached + b->source.n_healed;
             deadline = verb_deadline_ms(b->in);
         } else if (clock_now_ms() >= deadline) {
             break;

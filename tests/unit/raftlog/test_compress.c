@@ -199,11 +199,12 @@ static void on_read(void *ctx, int status, uint64_t first,
 
 static void check_reads(struct log_owner *x, uint64_t last)
 {
+    cache_clear(&x->log->cache, last + 1);
     for (size_t max = 1; max < 8 * LARGE; max += 3000) {
         struct reading r = {1, max};
         while (r.next <= last) {
-            assert_int_equal(raftlog_check(x->log, r.next, max, on_read, &r),
-                             0);
+            assert_int_equal(
+                raftlog_read(x->log, r.next, last, max, on_read, &r), 0);
             fixture_run_jobs(x);
         }
     }

@@ -293,25 +293,6 @@ static void test_repair_contradicted_node_takes_the_leaders_data(void **state)
     harness_close(&s);
 }
 
-static void test_repair_background_check_waits_for_the_others(void **state)
-{
-    (void)state;
-    harness_follow(&s, 9);
-    harness_advance(&s, 200);
-    s.now_ms += SNAPSHOTS_CHECK_MS;
-    harness_advance(&s, 500);
-    assert_int_equal(s.r->check.next, 10);
-    flip(path_of("log", "0"), s.r->log->align + 20);
-    replica_peer(s.r, OTHER, false);
-    s.now_ms += SNAPSHOTS_CHECK_MS;
-    harness_advance(&s, 500);
-    assert_false(s.fatal);
-    replica_peer(s.r, OTHER, true);
-    harness_advance(&s, 500);
-    assert_non_null(strstr(s.fatal_message, "gets its log from the others"));
-    harness_close(&s);
-}
-
 static void test_repair_contradiction_without_entries_is_found(void **state)
 {
     (void)state;
@@ -411,7 +392,6 @@ int main(void)
         cmocka_unit_test(test_repair_after_shrinking_is_refused),
         cmocka_unit_test(test_last_members_golden_file_is_version_1),
         cmocka_unit_test(test_repair_contradicted_node_takes_the_leaders_data),
-        cmocka_unit_test(test_repair_background_check_waits_for_the_others),
         cmocka_unit_test(test_repair_contradiction_without_entries_is_found),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

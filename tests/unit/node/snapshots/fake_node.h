@@ -41,6 +41,7 @@ struct fake_node {
     bool rejects; /* what Raft answers to offered() */
     uint64_t installed_index;
     bool failed;
+    const char *note; /* the content of the small file "note"; NULL: none */
     bool is_disputed, is_applying;
     bool starts_between_ticks; /* a new segment can cause a snapshot */
 };
@@ -216,6 +217,20 @@ static inline void *fake_configuration(size_t *size)
     return block;
 }
 
+static inline void fake_list_files(void *ctx, struct node_files *files)
+{
+    const struct fake_node *n = ctx;
+    snprintf(files->dir, sizeof files->dir, "%s", n->dir.path);
+    if (n->note != NULL) {
+        node_files_add(files, "note", n->note, strlen(n->note));
+    }
+}
+
+static inline bool fake_has_copy(void *ctx, uint64_t index)
+{
+    return index <= ((struct fake_node *)ctx)->view.applied_index;
+}
+
 /* Run jobs and writes until nothing is left. */
 static inline void fake_settle(struct fake_node *n)
 {
@@ -252,9 +267,11 @@ static inline void fake_start(struct fake_node *n)
                                   fake_adopted,
                                   fake_installed,
                                   fake_fatal,
-                                  fake_is_disputed};
-    struct raftlog_io log_io = {n,        fake_work, fake_progress, fake_fatal,
-                                fake_now, NULL,      fake_clock,    NULL};
+                                  fake_is_disputed,
+                                  fake_list_files};
+    struct raftlog_io log_io = {n,          fake_work, fake_progress,
+                                fake_fatal, fake_now,  NULL,
+                                fake_clock, NULL,      fake_has_copy};
     struct raftlog_options options = {0};
     struct raftlog_report report;
     struct snapshot_meta meta;

@@ -1,0 +1,113 @@
+/* Records which files of an open log are damaged, and replaces the slots. */
+#include "raftlog/damage.h"
+
+#include "raftlog/internal.h"
+#include "util/number.h"
+
+static void note(struct raftlog *log, bool *is_damaged,
+                 const struct err_info *info)
+{
+    if (!*is_damaged) {
+        *is_damaged = true;
+        log->damage.n_found++;
+        log->damage.last = *info;
+    }
+}
+
+void damage_in_segment(struct raftlog *log, struct segment *s,
+                       const struct err_info *info)
+{
+    log->damage.n_segments += !s->is_damaged;
+    note(log, &s->is_damaged, info);
+}
+
+void damage_in_slot(struct raftlog *log, unsigned slot,
+                    const struct err_info *info)
+{
+    note(log, &log->damage.slots[slot], info);
+}
+
+void damage_released(struct raftlog *log, const struct segment *segments)
+{
+    for (const struct segment *s = segments; s != NULL; s = s->next) {
+        log->damage.n_segments -= s->is_damaged;
+    }
+}
+
+bool damage_ends_segment(const struct raftlog *log)
+{
+    return log->active->id == log->damage.ending_id && !log->closing &&
+           space_has_spare(log);
+}
+
+struct raftlog_damage raftlog_damage(const struct raftlog *log)
+{
+    const struct damage *d = &log->damage;
+    struct raftlog_damage out = {.n_found = d->n_found,
+                                 .last = &d->last,
+                                 .has_slot = d->slots[0] || d->slots[1],
+                                 .has_segment = d->n_segments > 0};
+    uint64_t index = 0;
+
+    for (const struct segment *s = log->segments; out.has_segment && s != NULL;
+         s = s->next) {
+        index = s == log->active ? UINT64_MAX : number_max(index, s->max_index);
+        out.index = s->is_damaged ? index : out.index;
+    }
+    return out;
+}
+
+bool raftlog_lacks_file(const struct raftlog *log)
+{
+    bool lacks = file_is_missing(log->data_dir, hardstate_name(0)) ||
+                 file_is_missing(log->data_dir, hardstate_name(1));
+
+    for (const struct segment *s = log->segments; s != NULL && !lacks;
+         s = s->next) {
+        lacks = file_is_missing(log->log_dir, s->name);
+    }
+    return lacks;
+}
+
+/* A new file, because the old one may be deleted or have a bad sector. */
+static int replace_slot(struct raftlog *log, unsigned slot,
+                        struct err_info *info)
+{
+    struct hardstate state = log->hard.wanted;
+    char path[FILE_PATH_MAX];
+    struct file *file = NULL;
+    int rv;
+
+    if (log->stopped || log->hard.in_flight ||
+        !raftlog_hard_state_durable(log)) {
+        return ERR_BUSY;
+    }
+    state.log_sequence = log->watermark.durable;
+    rv = hardstate_create(log->data_dir, &state, slot, log->align, info);
+    if (rv != 0) {
+        return rv;
+    }
+    (void)file_path(path, log->data_dir, hardstate_name(slot));
+    rv = file_open(path, FILE_WRITE | FILE_DIRECT, &file);
+    if (rv != 0) {
+        return err_set(info, rv, "cannot open %s: %s", path, err_text(rv));
+    }
+    file_close(log->hard.files[slot]);
+    log->hard.files[slot] = file;
+    log->hard.n_writes++;
+    log->damage.slots[slot] = false;
+    return 0;
+}
+
+int raftlog_rewrite(struct raftlog *log, struct err_info *info)
+{
+    int rv = 0;
+
+    if (log->active->is_damaged) {
+        log->damage.ending_id = log->active->id;
+    }
+    for (unsigned i = 0; rv == 0 && i < HARDSTATE_SLOTS; i++) {
+        rv = log->damage.slots[i] ? replace_slot(log, i, info) : 0;
+    }
+    return rv;
+}
