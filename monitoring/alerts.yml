@@ -104,6 +104,11 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A snapshot failed, so the log grows. Read the server log.
+      - alert: ConcordKVFilesDamaged
+        expr: concordkv_files_damaged == 1 or increase(concordkv_damage_found_total[6h]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: The node has found damaged or missing files. Run concordctl doctor before any restart, and check the disk.
       - alert: ConcordKVMemoryNearLimit
         expr: concordkv_memory_data_bytes > 0.8 * concordkv_memory_max_bytes
         for: 1m

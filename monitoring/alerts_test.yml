@@ -103,6 +103,16 @@ tests:
         exp_samples: [{labels: '{job="concordkv-bad"}', value: 1}]
   - interval: 15s
     input_series:
+      - {series: 'concordkv_files_damaged{job="concordkv-bad",instance="a"}', values: 1+0x80}
+      - {series: 'concordkv_files_damaged{job="concordkv-good"}', values: 0+0x80}
+      - {series: 'concordkv_damage_found_total{job="concordkv-bad",instance="b"}', values: 0+0x70 1+0x10}
+      - {series: 'concordkv_damage_found_total{job="concordkv-good"}', values: 0+0x80}
+    promql_expr_test:
+      - expr: sum by (job) (ALERTS{alertname="ConcordKVFilesDamaged",alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{job="concordkv-bad"}', value: 2}]
+  - interval: 15s
+    input_series:
       - {series: 'concordkv_memory_data_bytes{job="concordkv-bad"}', values: 81+0x80}
       - {series: 'concordkv_memory_data_bytes{job="concordkv-good"}', values: 79+0x80}
       - {series: 'concordkv_memory_max_bytes{job="concordkv-bad"}', values: 100+0x80}

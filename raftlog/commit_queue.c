@@ -590,8 +590,6 @@ void commit_tick(struct raftlog *log)
         idle_submit(log, 0);
     } else if (release || shrink_ends_segment(log)) {
         space_rotate(log, log->align);
-    } else if (unchanged && !log->hard.mirrored) {
-        commit_mirror(log);
     }
 }
 

@@ -1,7 +1,7 @@
 /* Term and vote on disk: the files (slots) hardstate.0 and hardstate.1.
  *
  * They are written alternately, so a torn write leaves the other one valid; the
- * valid slot with the highest sequence is used. While the log is idle, the
+ * valid slot with the highest sequence is used. In the next tick, the
  * newest record is copied to the other slot (mirrored), so that damage to one
  * slot loses nothing. If both are damaged, the log does not open: the node
  * could vote twice in a term (Raft paper, figure 2, persistent state).

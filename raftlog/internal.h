@@ -246,7 +246,7 @@ void commit_adopt(struct raftlog *log, uint64_t next_sequence, uint64_t chain,
                   bool clean, uint64_t hard_sequence);
 /* Process completed writes. */
 void commit_reap(struct raftlog *log);
-/* Idle work: mirror of the hard state, watermark, release. */
+/* Idle work: a frame with the watermark or a release. */
 void commit_tick(struct raftlog *log);
 /* Whether a write or sync is in flight. */
 bool commit_busy(const struct raftlog *log);

@@ -396,7 +396,7 @@ void raftlog_tick(struct raftlog *log)
     sizing_tick(log);
     commit_pump(log);
     commit_tick(log);
-    if (watermark_is_due(log)) {
+    if (watermark_is_due(log) || !log->hard.mirrored) {
         commit_mirror(log);
     }
     evict_released(log);

@@ -509,7 +509,7 @@ void snapshots_get_compaction(const struct snapshots *s,
     out->kept_bytes = raftlog_kept_bytes(s->log, s->index, &out->kept_ms);
     out->reserve_bytes = base_bytes_max(s);
     out->n_early_releases = s->retention.n_early_releases;
-    out->heal = s->heal.stats;
+    out->heal = s->heal.report;
     out->n_deltas = s->chain.n_files > 0 ? s->chain.n_files - 1 : 0;
     out->delta_bytes = snapshot_chain_bytes(&s->chain, 1);
 }

@@ -74,13 +74,13 @@ void heal_found(struct snapshots *s, const char *part,
 
     node_io_event(&s->io, EVENT_WARN, "damage_found part=%s error=\"%s\"", part,
                   info->message);
-    if (!h->stats.is_damaged &&
+    if (!h->report.is_damaged &&
         snapshots_now_ms(s) >= h->healed_ms + FORGIVE_MS) {
         h->n_rewrites = 0;
         h->rewrite_ms = 0;
     }
-    h->stats.is_damaged = true;
-    h->stats.n_found++;
+    h->report.is_damaged = true;
+    h->report.n_found++;
     h->is_rewriting = false;
     h->is_suspect |= h->check != HEAL_URGENT; /* damage rarely comes alone */
 }
@@ -93,7 +93,7 @@ static void advance_check(struct snapshots *s)
     if (h->check != HEAL_NONE && s->check == NULL &&
         s->small_files.job == NULL && !raftlog_is_scrubbing(s->log)) {
         h->check = HEAL_NONE;
-        h->stats.n_checks++;
+        h->report.n_checks++;
     }
     if (h->is_suspect ? h->check != HEAL_URGENT
                       : h->check == HEAL_NONE && now >= h->check_ms) {
@@ -211,9 +211,9 @@ void heal_tick(struct snapshots *s)
     }
     check_tick(s);
     advance_check(s);
-    if (h->stats.is_damaged && !h->is_rewriting && !is_searching(h)) {
+    if (h->report.is_damaged && !h->is_rewriting && !is_searching(h)) {
         if (!has_damage(s)) {
-            h->stats.is_damaged = false;
+            h->report.is_damaged = false;
             h->healed_ms = now;
             node_io_event(&s->io, EVENT_INFO, "damage_healed");
         } else if (now >= h->rewrite_ms) {
@@ -232,7 +232,7 @@ bool snapshots_is_healing(const struct snapshots *s)
 
     return is_searching(h) ||
            (h->is_rewriting ? now < h->active_ms + STUCK_MS
-                            : h->stats.is_damaged && now >= h->rewrite_ms);
+                            : h->report.is_damaged && now >= h->rewrite_ms);
 }
 
 bool heal_delays_stop(struct snapshots *s)

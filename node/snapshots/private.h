@@ -83,7 +83,7 @@ struct heal {
     uint64_t healed_ms;
     uint64_t base_index; /* of a base that was completed during the rewrite */
     uint64_t n_found_in_log;
-    struct heal_stats stats;
+    struct heal_stats report;
 };
 
 /* small_files.c */

@@ -25,7 +25,7 @@ add_library(sim STATIC sim.c sim_node.c sim_node_io.c sim_node_pause.c sim_net.c
             sim_space.c sim_space_check.c sim_space_load.c sim_space_plan.c
             sim_gateway.c sim_cache.c sim_wire.c sim_user.c sim_user_plan.c
             sim_user_check.c sim_refusal.c sim_time.c sim_path.c sim_sick.c
-            sim_witness.c sim_leadership.c)
+            sim_witness.c sim_leadership.c sim_damage.c)
 # sim_disk after the layers and before util: it implements util/file.h.
 target_link_libraries(sim PUBLIC bench_check cli_backup gateway_check node_daemon
                       cost_check store_check sim_disk)
@@ -79,6 +79,9 @@ add_test(NAME sim/sick
          COMMAND sim_run --sick --runs ${sim_sick} --from-seed 1 ${sim_cover})
 add_test(NAME sim/leaders
          COMMAND sim_run --leaders --runs ${sim_sick} --from-seed 1 ${sim_cover})
+add_test(NAME sim/damage
+         COMMAND sim_run --damage --runs ${sim_sick} --from-seed 1 ${sim_cover})
+set_tests_properties(sim/damage PROPERTIES LABELS sim TIMEOUT 900)
 set_tests_properties(sim/lives sim/lives_replay sim/gateway sim/sick sim/leaders
                      PROPERTIES LABELS sim TIMEOUT 900)
 # COST: the longest test starts first.

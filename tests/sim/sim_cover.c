@@ -24,6 +24,7 @@ unsigned sim_cover_report(enum sim_mode mode, FILE *out, FILE *err)
                                       SIM_COVER_volumes_sized_own,
                                       SIM_COVER_sick_latency_checked,
                                       SIM_COVER_leaders_successor_checked,
+                                      SIM_COVER_damage_newest_deleted,
                                       SIM_COVER_N};
     unsigned first = firsts[mode], end = firsts[mode + 1];
     unsigned n_missed = 0;

@@ -238,7 +238,14 @@
     X(leaders_successor_checked) \
     X(leaders_priority_moved) \
     X(leaders_full_replaced) \
-    X(leaders_slow_replaced)
+    X(leaders_slow_replaced) \
+    X(damage_newest_deleted) \
+    X(damage_tail_zeroed) \
+    X(damage_voting_suspended) \
+    X(damage_deletion_noticed) \
+    X(damage_healed_alone) \
+    X(damage_healed_on_all) \
+    X(damage_healing_interrupted)
 /* clang-format on */
 
 enum sim_cover_point {
@@ -254,7 +261,8 @@ enum sim_mode {
     SIM_GATEWAY,
     SIM_VOLUMES,
     SIM_SICK,
-    SIM_LEADERS
+    SIM_LEADERS,
+    SIM_DAMAGE
 };
 
 #define COVER(name) (sim_cover_counts[SIM_COVER_##name]++)
@@ -265,7 +273,7 @@ extern uint64_t sim_cover_counts[SIM_COVER_N];
 const char *sim_cover_name(enum sim_cover_point point);
 /* Print the table, and on err the points that were missed; returns how many.
  * Each mode needs only its own points: those named life_, gateway_, volumes_,
- * sick_ or leaders_, or else the others. */
+ * sick_, leaders_ or damage_, or else the others. */
 unsigned sim_cover_report(enum sim_mode mode, FILE *out, FILE *err);
 
 #endif

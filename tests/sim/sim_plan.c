@@ -11,6 +11,7 @@
 
 #include "node/replica/inspect.h"
 #include "node/replica/state.h"
+#include "tests/sim/sim_damage.h"
 #include "tests/sim/sim_gateway.h"
 
 enum {
@@ -513,6 +514,8 @@ bool sim_plan_run(uint64_t seed, enum sim_mode mode, FILE *trace, FILE *history,
         draw_volume_options(&options);
     } else if (mode == SIM_SICK || mode == SIM_LEADERS) {
         draw_sick_options(&options);
+    } else if (mode == SIM_DAMAGE) {
+        sim_damage_options(&options);
     }
     options.trace = trace != NULL;
     options.out = trace;
@@ -525,6 +528,8 @@ bool sim_plan_run(uint64_t seed, enum sim_mode mode, FILE *trace, FILE *history,
         sim_sick_run(sim);
     } else if (mode == SIM_LEADERS) {
         sim_leadership_run(sim);
+    } else if (mode == SIM_DAMAGE) {
+        sim_damage_run(sim);
     } else {
         work_under_faults(sim);
     }

@@ -53,6 +53,7 @@ static int usage(FILE *out, int code)
           "  --volumes     limit and fill the disks, with the default sizing\n"
           "  --sick        make nodes sick, and check the service\n"
           "  --leaders     make nodes unfit to lead, and check who does\n"
+          "  --damage      damage the files of killed and running nodes\n"
           "  --trace       print every event of the run\n"
           "  --history F   write operations and results as JSON lines\n"
           "  --keep-going  continue after a failure\n"
@@ -97,6 +98,9 @@ static bool parse(int argc, char **argv, struct arguments *a)
         } else if (strcmp(argv[i], "--leaders") == 0) {
             a->mode = SIM_LEADERS;
             running_mode = " --leaders";
+        } else if (strcmp(argv[i], "--damage") == 0) {
+            a->mode = SIM_DAMAGE;
+            running_mode = " --damage";
         } else if (strcmp(argv[i], "--twice") == 0) {
             a->twice = true;
         } else if (strcmp(argv[i], "--seed") == 0) {

@@ -3,6 +3,8 @@
 
 #include <fcntl.h>
 #include <signal.h>
+#include <sys/wait.h>
+#include <signal.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -390,6 +392,24 @@ static void test_wal_damaged_file_is_rejected_unchanged(void **state)
     assert_int_equal(x->n_ops, 5);
 }
 
+static void test_wal_missing_segment_after_a_kill_is_rejected(void **state)
+{
+    struct fixture *x = *state;
+    char path[512];
+    int status;
+    pid_t child = fork();
+    if (child == 0) {
+        fixture_open(x, 1);
+        fixture_set_numbered(x, 0, 1);
+        raise(SIGKILL);
+    }
+    assert_int_equal(waitpid(child, &status, 0), child);
+    assert_int_equal(WTERMSIG(status), SIGKILL);
+    find_segment(x, path, sizeof path);
+    assert_int_equal(unlink(path), 0);
+    check_refused(wal_init(&x->wal, x->path, 1), EBADMSG);
+}
+
 static void test_wal_failed_write_stops_the_handle(void **state)
 {
     struct fixture *x = *state;
@@ -494,6 +514,7 @@ int main(void)
         fixture_test(test_wal_forked_child_can_only_destroy),
         fixture_test(test_wal_relative_path_survives_chdir),
         fixture_test(test_wal_damaged_file_is_rejected_unchanged),
+        fixture_test(test_wal_missing_segment_after_a_kill_is_rejected),
         fixture_test(test_wal_failed_write_stops_the_handle),
         fixture_test(test_wal_full_disk_rejects_appends_until_space_is_free),
         fixture_test(test_wal_missing_identity_is_rejected),

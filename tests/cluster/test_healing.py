@@ -1,0 +1,174 @@
+#!/usr/bin/env python3
+"""Files that are damaged or deleted under running nodes, and logs that lose their end.
+Arguments: concordctl concordkv."""
+import json
+import os
+import shutil
+import subprocess
+import unittest
+
+from testbed import WAIT_S, Cluster, Connection, Ctl, Refusal, take_programs, until
+
+CTL, PROGRAM = take_programs()
+BLOCK = 4096
+ctl = Ctl(CTL)
+
+
+def flip(path, offset=40):
+    with open(path, 'r+b') as file:
+        os.pwrite(file.fileno(), bytes([os.pread(file.fileno(), 1, offset)[0] ^ 1]), offset)
+
+
+def segments(node):
+    return sorted(node.dir.glob('log/*.seg'))
+
+
+def base(node):
+    return next(node.dir.glob('snapshots/base-*'))
+
+
+def check(node):
+    return node.call('CONCORDKV', 'BACKUP', 'CHECK')
+
+
+class Healing(unittest.TestCase):
+    def begin(self, n):
+        """Start nodes that have a base, and entries after it."""
+        self.cluster = self.enterContext(Cluster(CTL, PROGRAM, n)).start()
+        self.nodes, self.values = self.cluster.nodes, {}
+        self.write(20)
+        ctl('compact', at=self.nodes)
+        self.write(5)
+        ctl('wait-healthy', at=self.nodes)
+        return self.nodes[0]
+
+    def write(self, n, size=1000):
+        with Connection(self.nodes[0].port) as c:
+            for _ in range(n):
+                key, value = f'k{len(self.values)}', os.urandom(size // 2).hex()
+                c.call('SET', key, value)
+                self.values[key] = value
+
+    def rotate(self, node):
+        newest = segments(node)[-1]
+        until(lambda: self.write(1, 100000) or segments(node)[-1] != newest, 'a new segment')
+        self.write(2)
+
+    def expect_all(self):
+        ctl('wait-healthy --timeout', WAIT_S, at=self.nodes)
+        for node in self.nodes:
+            self.assertTrue(node.call('MGET', *self.values) == [*self.values.values()])
+
+    def restart(self):
+        for node in self.nodes:
+            self.assertIn('damage_found', node.logged())
+            node.kill()
+        for node in self.nodes:
+            node.start()
+        self.expect_all()
+        self.assertNotIn('repair_started', ''.join(node.logged() for node in self.nodes))
+
+    def finding(self):
+        report = json.loads(ctl.run('doctor -o json', code=3, at=self.nodes).stdout)
+        return next(f['problem'] for f in report['findings'] if f['check'] == 'damage')
+
+    def test_every_file_of_every_node_is_written_again(self):
+        self.begin(3)
+        for node in self.nodes:
+            for name in 'identity', 'members', 'hardstate.?', 'log/*.seg', 'snapshots/[Mb]*':
+                for path in node.dir.glob(name):
+                    flip(path)
+        for node in self.nodes:
+            self.assertEqual(check(node), 'OK')
+            self.write(1)
+        self.assertIn('had to replace', self.finding())
+        self.restart()
+
+    def test_stop_waits_for_the_files_of_an_emptied_directory(self):
+        node = self.begin(1)
+        node.call('CONFIG', 'SET', 'drain-timeout-ms', WAIT_S * 1000)
+        node.dir.rename(node.dir.with_name('gone'))
+        node.dir.mkdir()
+        self.write(3)
+        node.stop()
+        self.restart()
+
+    def test_directory_of_another_node_is_not_written(self):
+        node = self.begin(1)
+        other = self.enterContext(Cluster(CTL, PROGRAM, 1)).start().nodes[0]
+        other.stop()
+        node.dir.rename(node.dir.with_name('moved'))
+        shutil.copytree(other.dir, node.dir)
+        self.assertRaisesRegex(Refusal, 'not healed', check, node)
+        self.assertIn('belongs to another node', node.logged())
+        self.assertIn('not yet written', self.finding())
+        self.assertIn('has damaged files', ctl('wait-healthy --timeout 2', code=5, at=[node]))
+        node.stop()
+        subprocess.run(['diff', '-r', other.dir, node.dir], check=True)
+
+    def test_backup_and_export_heal_the_base_that_they_need(self):
+        node = self.begin(1)
+        for i, (verb, spoil) in enumerate([('backup', flip), ('backup', os.unlink),
+                                           ('export', flip)]):
+            spoil(base(node))
+            ctl(verb, node.dir.with_name(f'{i}.rdb'), at=[node])
+            node.until_logged('damage_healed', i + 1)
+        ctl('verify', node.dir.with_name('0.rdb'))
+        self.restart()
+
+    def test_damage_below_the_page_cache_is_found(self):
+        node = self.begin(1)
+        node.stop()
+        image, block = node.dir.with_name('image'), base(node).read_bytes()[:BLOCK]
+        for command in (['/sbin/mkfs.ext4', '-b', str(BLOCK), '-d', node.dir, image, '32M'],
+                        ['mount', '-o', 'loop', image, node.dir]):
+            if not shutil.which(command[0]) or subprocess.run(command).returncode != 0:
+                self.skipTest('no loop device with ext4')
+        self.addCleanup(subprocess.run, ['umount', '-l', node.dir], check=True)
+        node.start()
+        self.expect_all()
+        flip(image, image.read_bytes().index(block) + 40)
+        self.assertEqual(check(node), 'OK')
+        self.restart()
+
+    def test_member_without_its_newest_segment_waits_for_the_intact_one(self):
+        self.begin(3)
+        intact, damaged, lagging = self.nodes
+        lagging.stop()
+        damaged.call('SAVE')
+        self.rotate(damaged)
+        damaged.kill()
+        intact.kill()
+        segments(damaged)[-1].unlink()
+        lagging.start()
+        damaged.start().until_logged('voting_suspended')
+        intact.start()
+        self.expect_all()
+
+    def test_only_node_without_its_newest_segment_names_salvage(self):
+        node = self.begin(1)
+        self.rotate(node)
+        node.kill()
+        segments(node)[-1].unlink()
+        self.assertEqual(node.start().process.wait(WAIT_S), 1)
+        self.assertIn('run: concordctl salvage', node.last_line())
+        self.assertIn('lost: all later writes', ctl('salvage', node.dir))
+
+    def test_copy_after_save_starts_with_a_much_later_hard_state(self):
+        node = self.begin(1)
+        node.call('SAVE')
+        saved = dict(self.values)
+        copy = shutil.copytree(node.dir, node.dir.with_name('copy'), ignore=lambda *_: ['pool'])
+        self.rotate(node)
+        node.kill()
+        for slot in node.dir.glob('hardstate.?'):
+            shutil.copy(slot, copy)
+        shutil.rmtree(node.dir)
+        copy.rename(node.dir)
+        self.values = saved
+        node.start()
+        self.expect_all()
+
+
+if __name__ == '__main__':
+    unittest.main()
