@@ -134,7 +134,9 @@ struct sizing {
     uint64_t period_mark; /* stats.written_bytes then */
     uint64_t last_period_bytes;
     uint64_t frame_sum, frame_plain_sum; /* multiples of the moving means */
-    uint64_t volume_bytes, measured_ms;
+    struct budget_limit limit;
+    bool has_owner_limit; /* or else the limit is the measured volume */
+    uint64_t measured_ms;
     uint64_t job_bytes; /* of files that jobs have: not in bytes_on_disk */
     struct budget_snapshots snapshots;
 };

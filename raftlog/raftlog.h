@@ -266,11 +266,26 @@ bool raftlog_exceeds_disk(const struct raftlog *log, size_t bytes);
 /* On a full disk, the bytes that still fit into existing files, without the
  * reserve. Otherwise UINT64_MAX. */
 uint64_t raftlog_space(const struct raftlog *log);
-/* Describe the owner's snapshots, whenever they or its data have changed. The
- * log then leaves space for the next one. snapshots is copied. */
+/* Describe the owner's snapshots, whenever they or its data have changed.
+ * snapshots is copied. */
 void raftlog_set_snapshots(struct raftlog *log,
                            const struct budget_snapshots *snapshots);
-/* How much of the disk the log and the data may take. Borrowed; it changes with
+/* Limit the files of the log. From then on, the owner measures the disk. limit
+ * is copied. */
+void raftlog_set_limit(struct raftlog *log, const struct budget_limit *limit);
+/* What the owner needs to know for that. */
+struct raftlog_usage {
+    uint64_t file_bytes; /* of all files */
+    uint64_t used_bytes; /* of these: the segments */
+    uint64_t job_bytes;  /* of these: being created, moved or deleted */
+    uint64_t segment_bytes, segment_bytes_min, segment_bytes_max;
+    uint64_t n_segments;
+    uint64_t n_refusals; /* as in raftlog_stats */
+    bool is_full;        /* no segment could be created */
+    bool is_shrinking;   /* as raftlog_is_shrinking */
+};
+struct raftlog_usage raftlog_usage(const struct raftlog *log);
+/* The sizes of the files of the log. Borrowed; it changes with
  * the log. */
 const struct budget *raftlog_budget(const struct raftlog *log);
 /* A compaction that the user has asked for is done. Return unused files to the
@@ -342,6 +357,7 @@ struct raftlog_stats {
     uint64_t bytes_on_disk; /* segments and pool */
     uint64_t n_segments;    /* without the pool */
     uint64_t n_pooled;
+    uint64_t n_refusals; /* new files for which the file system had no space */
     uint64_t zeroed_bytes;  /* written to prepare new files, after the open */
     uint64_t pending_bytes; /* appended, not written */
     uint64_t cache_bytes;

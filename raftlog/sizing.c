@@ -15,7 +15,6 @@ enum {
     /* A compaction during which the log writes less shows that it is quiet. */
     QUIET_BYTES = 1024 * 1024
 };
-static const uint64_t unknown_volume_bytes = UINT64_MAX / 16;
 
 /* ---- the facts ---- */
 
@@ -40,18 +39,19 @@ static void begin_period(struct raftlog *log, uint64_t last_bytes)
 static void measure_volume(struct raftlog *log)
 {
     struct sizing *z = &log->sizing;
-    uint64_t least, unknown = z->job_bytes;
+    uint64_t least;
 
     z->measured_ms = log->io.now_ms(log->io.ctx);
-    if (file_free_bytes(log->pool_dir, &least) != 0 ||
-        least > unknown_volume_bytes) {
-        z->volume_bytes = unknown_volume_bytes;
+    if (z->has_owner_limit) {
         return;
     }
-    least += log->stats.bytes_on_disk + z->snapshots.chain_bytes;
-    unknown += z->snapshots.is_writing ? 2 * z->snapshots.base_bytes : 0;
-    z->volume_bytes =
-        number_min(number_max(z->volume_bytes, least), least + unknown);
+    if (file_free_bytes(log->pool_dir, &least) != 0 ||
+        least > BUDGET_UNKNOWN_BYTES) {
+        least = BUDGET_UNKNOWN_BYTES;
+    }
+    least += log->stats.bytes_on_disk;
+    least = number_min(number_max(z->limit.bytes, least), least + z->job_bytes);
+    z->limit = (struct budget_limit){least, least, false};
 }
 
 void sizing_update(struct raftlog *log)
@@ -64,7 +64,8 @@ void sizing_update(struct raftlog *log)
         .recent_bytes = recent_bytes(log),
         .frame_bytes = z->frame_sum / MEAN_FRAMES,
         .frame_plain_bytes = z->frame_plain_sum / MEAN_FRAMES,
-        .volume_bytes = z->volume_bytes,
+        .written_bytes = log->stats.written_bytes,
+        .limit = z->limit,
         .pool_bytes = space_pool_bytes(log),
         .new_plain_bytes =
             log->stats.plain_bytes - z->snapshots.plain_bytes_at_last_snapshot,
@@ -134,15 +135,30 @@ void sizing_tick(struct raftlog *log)
 void raftlog_set_snapshots(struct raftlog *log,
                            const struct budget_snapshots *snapshots)
 {
-    const struct budget_snapshots *old = &log->sizing.snapshots;
-    bool has_other_files = old->chain_bytes != snapshots->chain_bytes ||
-                           old->is_writing != snapshots->is_writing;
-
     log->sizing.snapshots = *snapshots;
-    if (has_other_files) {
-        measure_volume(log);
-    }
     sizing_update(log);
+}
+
+void raftlog_set_limit(struct raftlog *log, const struct budget_limit *limit)
+{
+    log->sizing.limit = *limit;
+    log->sizing.has_owner_limit = true;
+    sizing_update(log);
+}
+
+struct raftlog_usage raftlog_usage(const struct raftlog *log)
+{
+    return (struct raftlog_usage){
+        .file_bytes = log->stats.bytes_on_disk + log->sizing.job_bytes,
+        .used_bytes = log->stats.bytes_on_disk - space_pool_bytes(log),
+        .job_bytes = log->sizing.job_bytes,
+        .segment_bytes = log->budget.segment_bytes,
+        .segment_bytes_min = log->options.segment_bytes_min,
+        .segment_bytes_max = log->options.segment_bytes,
+        .n_segments = log->n_segments,
+        .n_refusals = log->stats.n_refusals,
+        .is_full = log->no_space,
+        .is_shrinking = raftlog_is_shrinking(log)};
 }
 
 const struct budget *raftlog_budget(const struct raftlog *log)

@@ -142,6 +142,7 @@ static void prepare_finish(struct job *job)
     } else if (p->status == ERR_NOTFOUND && log->io.has_copy != NULL) {
         log->prepare_at_ms = later(log); /* the owner restores the folder */
     } else if (may_retry(p->status)) {
+        log->stats.n_refusals += p->status == ERR_NOSPACE;
         set_no_space(log, p->status);
         log->prepare_at_ms = later(log);
     } else {
@@ -156,14 +157,14 @@ static void prepare_destroy(struct job *job)
     free(p);
 }
 
-/* The largest new file that leaves space for the owner's next base. A log gets
+/* The largest new file within the owner's limit. A log gets
  * two files in any case, or it could not release one. */
 static uint64_t allowed_bytes(const struct raftlog *log)
 {
     uint64_t left =
-        number_excess(log->budget.log_bytes,
+        number_excess(log->sizing.limit.bytes,
                       log->stats.bytes_on_disk + log->sizing.job_bytes);
-    if (log->sizing.snapshots.base_bytes == 0) {
+    if (!log->sizing.has_owner_limit) {
         return UINT64_MAX;
     }
     if (log->n_segments + log->n_pool < 2) {
@@ -226,6 +227,13 @@ void space_maintain(struct raftlog *log)
         /* A release can fill the pool before a prepare job reports its failure.
          * No further job would then find that the disk has space again. */
         set_no_space(log, 0);
+    }
+    if (!log->no_space && !log->closing && !log->rotating && !log->releasing &&
+        !sync_is_relaxed(log) &&
+        space_pool_bytes(log) + log->budget.segment_bytes <=
+            log->budget.ahead_bytes) {
+        prepare_start(log, log->options.segment_bytes_min,
+                      log->budget.segment_bytes);
     }
 }
 
@@ -567,7 +575,7 @@ bool raftlog_exceeds_disk(const struct raftlog *log, size_t bytes)
            pool_find(log, bytes + 8 * log->align) == log->n_pool &&
            bytes + log->commit.unframed_bytes + log->active->bytes +
                    b->file_bytes_max >
-               b->log_bytes;
+               log->sizing.limit.bytes;
 }
 
 /* Unless the disk is full, the limit protects memory: entries are in the cache

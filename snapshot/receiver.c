@@ -214,11 +214,11 @@ static int check_space(const struct snapshot_receiver *r, struct err_info *info)
     return 0;
 }
 
-int snapshot_receiver_open(const char *dir,
-                           const struct snapshot_manifest *present,
-                           const struct snapshot_manifest *wanted,
-                           struct snapshot_receiver **out,
-                           struct err_info *info)
+static int open_receiver(const char *dir,
+                         const struct snapshot_manifest *present,
+                         const struct snapshot_manifest *wanted,
+                         bool checks_space, struct snapshot_receiver **out,
+                         struct err_info *info)
 {
     struct snapshot_receiver *r;
     const char *why;
@@ -249,7 +249,7 @@ int snapshot_receiver_open(const char *dir,
     }
     if (rv != 0) {
         failed(info, rv, "prepare a transfer into", dir);
-    } else {
+    } else if (checks_space) {
         rv = check_space(r, info);
     }
     rv = rv == 0 ? save_wanted(dir, wanted, info) : rv;
@@ -259,6 +259,36 @@ int snapshot_receiver_open(const char *dir,
     }
     *out = r;
     return 0;
+}
+
+int snapshot_receiver_open(const char *dir,
+                           const struct snapshot_manifest *present,
+                           const struct snapshot_manifest *wanted,
+                           struct snapshot_receiver **out,
+                           struct err_info *info)
+{
+    return open_receiver(dir, present, wanted, true, out, info);
+}
+
+int snapshot_receiver_open_unchecked(const char *dir,
+                                     const struct snapshot_manifest *present,
+                                     const struct snapshot_manifest *wanted,
+                                     struct snapshot_receiver **out,
+                                     struct err_info *info)
+{
+    return open_receiver(dir, present, wanted, false, out, info);
+}
+
+void snapshot_receiver_discard(const char *dir)
+{
+    struct snapshot_receiver *r = calloc(1, sizeof *r);
+    char path[PATH_MAX];
+
+    if (r != NULL && snapshot_dir_copy(r->dir, dir) == 0 &&
+        remove_unwanted(r) == 0 && file_path(path, dir, "incoming") == 0) {
+        (void)file_sync_dir(path);
+    }
+    free(r);
 }
 
 /* ---- chunks ---------------------------------------------------------------*/

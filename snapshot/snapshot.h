@@ -283,6 +283,14 @@ int snapshot_receiver_open(const char *dir,
                            const struct snapshot_manifest *wanted,
                            struct snapshot_receiver **out,
                            struct err_info *info);
+/* The same for a caller that decides itself whether the files fit. */
+int snapshot_receiver_open_unchecked(const char *dir,
+                                     const struct snapshot_manifest *present,
+                                     const struct snapshot_manifest *wanted,
+                                     struct snapshot_receiver **out,
+                                     struct err_info *info);
+/* Delete what closed transfers have left, as far as possible. */
+void snapshot_receiver_discard(const char *dir);
 /* The chain that the last transfer wanted; the caller clears *out. Errors:
  * ERR_NOTFOUND nothing of it is left to continue with. */
 int snapshot_receiver_last(const char *dir, struct snapshot_manifest *out);

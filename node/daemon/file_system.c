@@ -10,13 +10,15 @@
 #include "node/net/server_log.h"
 #include "util/file.h"
 
+#define TYPE_BTRFS UINT32_C(0x9123683e)
+
 /* File systems that copy on write, by f_type. */
 static const struct {
     uint32_t magic;
     const char *name;
     bool has_flag; /* the flag FS_NOCOW_FL turns copy-on-write off for a file */
 } copying[] = {
-    {0x9123683e, "btrfs", true},
+    {TYPE_BTRFS, "btrfs", true},
     {0xca451a4e, "bcachefs", true},
     {0x2fc12fc1, "zfs", false},
 };
@@ -38,6 +40,13 @@ static bool is_written_in_place(const char *data_dir)
         close(fd);
     }
     return (flags & FS_NOCOW_FL) != 0;
+}
+
+bool file_system_may_hide_quota(const char *data_dir)
+{
+    struct statfs st;
+
+    return statfs(data_dir, &st) == 0 && (uint32_t)st.f_type == TYPE_BTRFS;
 }
 
 static const char *weakness = "none";

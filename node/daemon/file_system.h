@@ -2,6 +2,11 @@
 #ifndef NODE_DAEMON_FILE_SYSTEM_H
 #define NODE_DAEMON_FILE_SYSTEM_H
 
+#include <stdbool.h>
+
+/* Whether the directory may have a quota that statvfs does not show. */
+bool file_system_may_hide_quota(const char *data_dir);
+
 /* Log the warning file_system_unsuitable if the file system copies on write.
  * Overwriting the log then needs free space, so a full disk stops the node.
  * Log file_system_weak if a power failure may lose the name of a new file.

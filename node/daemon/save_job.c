@@ -10,7 +10,6 @@
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
-#include <sys/statvfs.h>
 #include <sys/wait.h>
 #include <unistd.h>
 #include <uv.h>
@@ -24,16 +23,21 @@ enum {
     CHUNK_BYTES = 256 * 1024,
     /* Unsynced pages count as memory of a container, and delay the log. */
     SYNC_BYTES = 4 * 1024 * 1024,
-    /* This share of the disk and of the memory stays free for the node. */
+    /* This share of the memory stays free for the node. */
     RESERVE_SHARE = 16,
-    DISK_RESERVE_MAX = 128 * 1024 * 1024,
     CHECK_MIN_NS = 20 * 1000 * 1000
 };
 
+struct save_result {
+    struct err_info info;
+    bool has_replaced_import;
+};
+
 struct output {
+    struct save_result *result;
     const struct save_order *order;
     char part[FILE_PATH_MAX], kept[FILE_PATH_MAX], dir[FILE_PATH_MAX];
-    struct file *file;
+    struct file *file; /* NULL: it did not fit, and is deleted */
     uint64_t size, check_ns;
     unsigned n_puts;
     size_t n_buffered;
@@ -91,29 +95,31 @@ static int check_memory(struct output *o)
     return used > limit - limit / RESERVE_SHARE ? ERR_NOMEM : 0;
 }
 
-static bool has_space(const struct output *o)
+static int write_chunk(struct output *o, bool is_last)
 {
-    struct statvfs fs;
+    uint64_t end = o->size + o->n_buffered;
+    int rc = end <= o->order->bytes_max
+                 ? file_write_at(o->file, o->chunk, o->n_buffered, o->size)
+                 : ERR_NOSPACE;
 
-    return statvfs(o->dir, &fs) != 0 || fs.f_blocks == 0 ||
-           fs.f_bavail * fs.f_frsize >=
-               o->n_buffered +
-                   number_min(fs.f_blocks * fs.f_frsize / RESERVE_SHARE,
-                              DISK_RESERVE_MAX);
+    if (rc == 0 && (is_last || end % SYNC_BYTES == 0)) {
+        rc = file_sync(o->file);
+        file_drop_cache(o->file);
+    }
+    return rc;
 }
 
 static int flush(struct output *o, bool is_last)
 {
-    int rc = has_space(o)
-                 ? file_write_at(o->file, o->chunk, o->n_buffered, o->size)
-                 : ERR_NOSPACE;
+    int rc = o->file != NULL ? write_chunk(o, is_last) : 0;
 
+    if (rc == ERR_NOSPACE) {
+        file_close(o->file);
+        o->file = NULL;
+        rc = file_unlink(o->part);
+    }
     o->size += o->n_buffered;
     o->n_buffered = 0;
-    if (rc == 0 && (is_last || o->size % SYNC_BYTES == 0)) {
-        rc = file_sync(o->file);
-        file_drop_cache(o->file);
-    }
     return rc == 0 && !is_last ? check_memory(o) : rc;
 }
 
@@ -157,7 +163,8 @@ static int install(const struct output *o)
     (void)rdb_known_read(order->data_dir, order->path, &old);
     (void)snprintf(new.note, sizeof new.note, "%s", order->note);
     if (rc == 0 && strcmp(old.note, RDB_KNOWN_IMPORTED) == 0) {
-        rc = keep_imported(o);
+        o->result->has_replaced_import = o->size > order->keeping_bytes_max;
+        rc = o->result->has_replaced_import ? 0 : keep_imported(o);
     }
     if (rc == 0) {
         rc = rdb_known_write(order->data_dir, &new,
@@ -171,35 +178,56 @@ static int install(const struct output *o)
     return rc;
 }
 
-static int write_file(const struct save_order *order)
+static int write_file(struct output *o)
 {
-    static struct output o;
+    const struct save_order *order = o->order;
     char copy[FILE_PATH_MAX];
-    int rc = with_suffix(o.kept, order->path, ".imported");
+    int rc = with_suffix(o->kept, order->path, ".imported");
 
-    o.order = order;
-    rc = rc == 0 ? with_suffix(o.part, order->path, ".part") : rc;
+    rc = rc == 0 ? with_suffix(o->part, order->path, ".part") : rc;
     rc = rc == 0 ? with_suffix(copy, order->path, "") : rc;
-    rc = rc == 0 ? with_suffix(o.dir, dirname(copy), "") : rc;
+    rc = rc == 0 ? with_suffix(o->dir, dirname(copy), "") : rc;
     if (rc == 0) {
         save_job_clean(order->path);
         /* The permissions of Redis, because another user may copy the file. */
-        close(open(o.part, O_CREAT | O_EXCL | O_WRONLY | O_CLOEXEC, 0666));
-        rc = file_open(o.part, FILE_WRITE | FILE_CREATE, &o.file);
+        close(open(o->part, O_CREAT | O_EXCL | O_WRONLY | O_CLOEXEC, 0666));
+        rc = file_open(o->part, FILE_WRITE | FILE_CREATE, &o->file);
+        rc = rc == ERR_NOSPACE ? 0 : rc;
     }
     if (rc == 0) {
         rc = rdb_save(&(struct rdb_save){order->store, order->clock_ms,
-                                         DUMPED_AS_REDIS, &o, put, NULL});
+                                         DUMPED_AS_REDIS, o, put, NULL});
     }
-    rc = rc > 0 ? flush(&o, true) : rc;
-    return rc == 0 ? install(&o) : rc;
+    rc = rc > 0 ? flush(o, true) : rc;
+    rc = rc == 0 && o->file == NULL ? ERR_NOSPACE : rc;
+    return rc == 0 ? install(o) : rc;
+}
+
+static void describe(const struct output *o, int rc)
+{
+    enum { MIB = 1024 * 1024 };
+
+    if (rc == ERR_NOSPACE) {
+        err_set(&o->result->info, rc,
+                "cannot write %s: the disk is too full for its %.1f MiB, "
+                "next to the space that the node needs; free space, or enlarge "
+                "the volume",
+                o->order->path, (double)o->size / MIB);
+        return;
+    }
+    err_set(&o->result->info, rc, "cannot write %s: %s", o->order->path,
+            rc == ERR_NOMEM ? "memory is short; give the container more, or "
+                              "save while fewer keys change"
+                            : err_text(rc));
 }
 
 /* Other threads may have held locks at the fork. So the child must not write to
  * the server log, or change the store. Signals stay blocked. */
 static void run_child(pid_t parent, const struct save_order *order,
-                      struct err_info *result)
+                      struct save_result *result)
 {
+    static struct output o;
+
     closefrom(STDERR_FILENO + 1); /* sockets and locks must end with the node */
     if (prctl(PR_SET_PDEATHSIG, SIGKILL) != 0 || getppid() != parent) {
         _exit(1);
@@ -210,13 +238,10 @@ static void run_child(pid_t parent, const struct save_order *order,
         (void)fputs("1000", score);
         (void)fclose(score);
     }
-    int rc = write_file(order);
-    err_set(result, rc, "cannot write %s: %s", order->path,
-            rc == ERR_NOSPACE ? "the disk is too full; free space, or enlarge "
-                                "the volume"
-            : rc == ERR_NOMEM ? "memory is short; give the container more, or "
-                                "save while fewer keys change"
-                              : err_text(rc));
+    o.order = order;
+    o.result = result;
+    int rc = write_file(&o);
+    describe(&o, rc);
     _exit(rc != 0);
 }
 
@@ -225,13 +250,14 @@ static void run_child(pid_t parent, const struct save_order *order,
 int save_job_start(struct save_job *j, const struct save_order *order,
                    struct err_info *info)
 {
-    struct err_info *result = mmap(NULL, sizeof *result, PROT_READ | PROT_WRITE,
-                                   MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    struct save_result *result =
+        mmap(NULL, sizeof *result, PROT_READ | PROT_WRITE,
+             MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     pid_t parent = getpid(), pid = -1;
     sigset_t all, before;
 
     if (result != MAP_FAILED) {
-        err_set(result, ERR_STOPPED,
+        err_set(&result->info, ERR_STOPPED,
                 "cannot write %s: its process was killed, perhaps for lack of "
                 "memory",
                 order->path);
@@ -243,7 +269,7 @@ int save_job_start(struct save_job *j, const struct save_order *order,
         pthread_sigmask(SIG_SETMASK, &before, NULL);
     }
     if (pid > 0) {
-        *j = (struct save_job){pid, result, order->path};
+        *j = (struct save_job){pid, result, order->path, false};
         return 0;
     }
     err_set(info, ERR_NOMEM, "cannot write %s: no process can start: %s",
@@ -264,7 +290,8 @@ bool save_job_has_ended(struct save_job *j, bool waits, struct err_info *out)
     if (pid == 0) {
         return false;
     }
-    *out = *j->result;
+    *out = j->result->info;
+    j->has_replaced_import = j->result->has_replaced_import;
     munmap(j->result, sizeof *j->result);
     if (out->code != 0) {
         save_job_clean(j->path);

@@ -3,10 +3,12 @@
  * continues to serve.
  *
  * The child writes PATH.part, syncs it, and renames it. An RDB file that the
- * node has imported is first kept as PATH.imported.
+ * node has imported is first kept as PATH.imported, if there is space for it.
  *
  * Failure cases, after each of which PATH is unchanged:
- *   the disk or the memory becomes short   the child gives up, before the node
+ *   the file exceeds its limit             the child only counts the rest, and
+ *                                          reports the size
+ *   the memory becomes short               the child gives up, before the node
  *                                          has to refuse a write
  *   the kernel is out of memory            it kills the child first
  *   the node exits                         the child is killed, and the next
@@ -30,12 +32,16 @@ struct save_order {
     struct store *store;
     uint64_t clock_ms;
     uint64_t memory_limit; /* of both processes together */
+    uint64_t bytes_max;    /* of the file */
+    /* With a larger file, an imported one is replaced instead of kept. */
+    uint64_t keeping_bytes_max;
 };
 
 struct save_job {
-    pid_t pid;               /* 0: not running */
-    struct err_info *result; /* shared with the child */
+    pid_t pid;                  /* 0: not running */
+    struct save_result *result; /* shared with the child */
     const char *path;
+    bool has_replaced_import; /* valid after a success */
 };
 
 /* order is borrowed, and its path retained. Errors: ERR_NOMEM. */

@@ -2,6 +2,7 @@
 #include "node/daemon/saver.h"
 
 #include <inttypes.h>
+#include <libgen.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -12,6 +13,7 @@
 #include "node/net/memory_limit.h"
 #include "node/net/server_log.h"
 #include "node/store/source.h"
+#include "util/file.h"
 #include "util/number.h"
 
 enum { RETRY_MS = 60 * 1000 };
@@ -58,13 +60,47 @@ static void report_failure(struct saver *s)
                      server_log_quote(text, sizeof text, s->failure.message));
 }
 
+/* Limit the file by the plan of its volume. Returns what it may take from the
+ * volume of the node. */
+static uint64_t plan_space(struct daemon *d, struct save_order *order)
+{
+    struct snapshots *snapshots = replica_snapshots(d->replica);
+    struct disk_facts other = {.volume_bytes = BUDGET_UNKNOWN_BYTES};
+    struct stat data, folder, old;
+    char path[FILE_PATH_MAX];
+    struct disk_plan p;
+
+    (void)snprintf(path, sizeof path, "%s", order->path);
+    const char *dir = dirname(path);
+    bool is_shared = stat(order->data_dir, &data) == 0 &&
+                     stat(dir, &folder) == 0 && data.st_dev == folder.st_dev;
+    if (is_shared) {
+        snapshots_claim_rdb(snapshots, 0);
+        p = snapshots_plan(snapshots);
+    } else {
+        (void)file_free_bytes(dir, &other.volume_bytes);
+        p = disk_plan_decide(&other);
+    }
+    order->bytes_max =
+        number_min(p.loan_bytes, p.surplus_bytes + (stat(order->path, &old) == 0
+                                                        ? (uint64_t)old.st_size
+                                                        : 0));
+    /* Each later save needs the space of one more file. */
+    order->keeping_bytes_max = p.unneeded_bytes / 2;
+    return is_shared ? order->bytes_max : 0;
+}
+
 static void start(struct daemon *d)
 {
     struct saver *s = &d->saver;
     struct machine *m = replica_machine(d->replica);
-    struct save_order order = {d->config->rdb_file, d->config->data_dir,
-                               s->next.hash,        machine_store(m),
-                               machine_clock(m),    memory_limit()};
+    struct save_order order = {.path = d->config->rdb_file,
+                               .data_dir = d->config->data_dir,
+                               .note = s->next.hash,
+                               .store = machine_store(m),
+                               .clock_ms = machine_clock(m),
+                               .memory_limit = memory_limit()};
+    uint64_t claim = plan_space(d, &order);
 
     s->n_started++;
     s->job_is_requested = s->is_requested;
@@ -79,6 +115,8 @@ static void start(struct daemon *d)
         report_failure(s);
     } else if (save_job_start(&s->job, &order, &s->failure) != 0) {
         report_failure(s);
+    } else {
+        snapshots_claim_rdb(replica_snapshots(d->replica), claim);
     }
 }
 
@@ -89,9 +127,13 @@ static void reap(struct daemon *d, bool waits)
     if (s->job.pid == 0 || !save_job_has_ended(&s->job, waits, &s->failure)) {
         return;
     }
+    snapshots_claim_rdb(replica_snapshots(d->replica), 0);
     if (s->failure.code != 0) {
         report_failure(s);
         return;
+    }
+    if (s->job.has_replaced_import) {
+        server_log_event(EVENT_WARN, "rdb_import_replaced reason=no_space");
     }
     s->last_good = s->n_started;
     s->n_done++;

@@ -32,16 +32,21 @@ static uint64_t bytes_after_entry(const struct replica *r, uint64_t index)
 
 static uint64_t space_bytes(const struct replica *r, bool has_limits)
 {
-    struct snapshots_limits limits = snapshots_limits(r->snapshots);
+    struct disk_plan p = snapshots_plan(r->snapshots);
     uint64_t unapplied =
         bytes_after_entry(r, r->apply.index) + raftlog_pending_bytes(r->log);
-    uint64_t growth = number_excess(limits.growth_bytes, unapplied);
-    uint64_t spare = number_excess(limits.spare_bytes, unapplied);
+    /* The leader cannot make this node take the base that allows more. */
+    uint64_t growth = number_excess(
+        number_max(p.growth_bytes, number_min(p.wait_bytes, p.spare_bytes)),
+        unapplied);
+    uint64_t spare = number_excess(p.spare_bytes, unapplied);
 
-    if (snapshots_is_full(r->snapshots)) {
-        return snapshots_is_freeing(r->snapshots)
-                   ? log_has_space
-                   : number_min(raftlog_space(r->log), log_has_space);
+    if (p.state == DISK_FULL && p.is_freeing) {
+        return log_has_space;
+    }
+    if (p.state == DISK_FULL) {
+        return p.fetch_fits ? number_min(raftlog_space(r->log), log_has_space)
+                            : 0;
     }
     if (!has_limits || number_min(growth, spare) >= SMALL_BYTES) {
         return UINT64_MAX;
@@ -152,11 +157,13 @@ static int check_small(const struct replica *r, const struct health *h,
                       raftlog_pending_bytes(r->log) + queued_bytes;
 
     if (before + size <= h->growth_bytes &&
-        (before == 0 || before + size <= h->spare_bytes)) {
+        (before == 0 ? 1 : before + size) <= h->spare_bytes) {
         return 0;
     }
-    return before > 0 || size <= SNAPSHOTS_SMALL_WRITE_BYTES ? ERR_BUSY
-                                                             : ERR_NOSPACE;
+    return before > 0 ||
+                   size <= number_max(h->growth_bytes, DISK_SMALL_WRITE_BYTES)
+               ? ERR_BUSY
+               : ERR_NOSPACE;
 }
 
 static int check_peer(const struct replica *r, const struct replica_peer *peer,

@@ -33,14 +33,17 @@ static void node_stats(void *ctx, struct store_stats *out)
 static uint64_t node_match_index(void *ctx, uint64_t peer)
 {
     struct replica *r = ctx;
-    const struct replica_peer *p = replica_find_peer(r, peer);
     raft_index match = 0;
     (void)raft_match_index(&r->raft, peer, &match);
-    /* After deletions, such a peer may have space for a snapshot, but never for
-     * the entries that lead to it. */
-    return p != NULL && health_is_stuck(&p->health) && match < r->apply.commit
-               ? 0
-               : match;
+    return match;
+}
+
+static bool node_is_stuck(void *ctx, uint64_t peer)
+{
+    struct replica *r = ctx;
+    const struct replica_peer *p = replica_find_peer(r, peer);
+    return p != NULL && health_is_stuck(&p->health) && replica_is_leader(r) &&
+           node_match_index(r, peer) < r->apply.commit;
 }
 
 static bool node_send(void *ctx, uint64_t to, struct wire_frame *frame)
@@ -209,7 +212,8 @@ struct snapshots_node install_node(struct replica *r)
                                   node_installed,
                                   node_fatal,
                                   node_is_disputed,
-                                  node_list_files};
+                                  node_list_files,
+                                  node_is_stuck};
     return node;
 }
 

@@ -1,7 +1,6 @@
 /* Decides when to take a snapshot, after which the log segments that it covers
  * are released. One is taken for the first of these reasons that holds:
- *   space      the disk has no space for another segment or for more data, and
- *              retention.c has nothing left to release
+ *   space      the plan of the disk calls for it (disk_plan.h)
  *   requested  CONCORDKV COMPACT
  *   bytes      the log exceeds its budget (raftlog/budget.h); not while a start
  *              replays it
@@ -16,25 +15,26 @@
  * Since a snapshot is usually a delta, which costs what has changed, the log
  * stays small whatever the size of the data.
  *
- * Space: a new base, taken or merged, is written next to the old one, so a full
- * disk could make itself permanent. The log therefore leaves the size of the
- * next base free, and so do deltas: a base is taken instead. No base is started
- * that does not fit. */
+ * A base ends the chance to restore an earlier moment from the data directory.
+ * So when over half of the data are deleted, their former size counts for
+ * another UNDO_MS, or for log_retention_ms if that is longer. */
 #include "node/snapshots/private.h"
 
 #include <string.h>
 
-#include "util/file.h"
 #include "util/number.h"
 
 enum {
     FILE_OVERHEAD = 256 * 1024,
-    /* The budget is set again after this part of its spare space was used. */
+    LIKELY_FILE_OVERHEAD = 16 * 1024,
+    /* The plan is made again after this part of its spare space was used. */
     STEP_PART = 16,
     STEP_BYTES_MAX = 256 * 1024,
-    /* A base is taken to gain space if this part of the data has changed. */
-    CHANGED_PART = 16,
-    RETRY_MS = 5000,
+    SHRUNK_PART = 16,
+    UNDO_MS = 50 * 1000,
+    /* Bases for a full follower take at most a tenth of the time. */
+    REST_FACTOR = 10,
+    REST_MS_MIN = 1000,
     TICK_MS = 100,
     /* A merge after less growth costs little. */
     DOUBLED_BYTES_MIN = 16 * 1024 * 1024,
@@ -76,12 +76,11 @@ void snapshots_applied(struct snapshots *s, uint32_t size,
     if (after->n_cleared != before->n_cleared) {
         c->superseded_bytes = c->pending_bytes;
     }
-    /* By the next tick, the log could have taken the space for these data. */
-    if (changed_bytes(c) > c->budget_until_bytes) {
-        compaction_update_budget(s);
-    }
-    if (after->data_bytes < before->data_bytes) {
-        disk_data_shrank(s);
+    /* By the next tick, the log could have taken the space for these data. And
+     * the write that follows a deletion must not be judged by the last tick. */
+    if (changed_bytes(c) > c->described_until_bytes ||
+        (after->data_bytes < before->data_bytes && disk_is_short(s))) {
+        compaction_describe(s);
     }
     /* While long entries follow each other, no tick finds the store at rest. */
     if (c->is_due) {
@@ -102,6 +101,7 @@ void compaction_started(struct compaction *c, uint64_t data_bytes)
     c->pending_at_start = c->pending_bytes;
     c->superseded_at_start = c->superseded_bytes;
     c->unlogged_at_start = c->unlogged_bytes;
+    c->new_live_peak = 0;
     c->requested = false;
 }
 
@@ -113,7 +113,7 @@ void compaction_done(struct compaction *c, uint64_t us, uint64_t file_bytes,
         c->file_bytes = file_bytes;
         c->file_raw_bytes = raw_bytes;
     }
-    c->has_failed = false;
+    c->report_ms = 0;
     c->data_at_last = c->data_at_start;
     c->stats.has_last_failed = false;
     c->stats.n_done++;
@@ -141,20 +141,24 @@ void compaction_wrote(struct compaction *c, enum compaction_output output,
     c->stats.written_bytes += file_bytes;
 }
 
-/* The size of a base is only an estimate. If it was too low, a delta follows at
- * once, because deletions are refused while nothing can free the log. */
-void compaction_failed(struct compaction *c, uint64_t now_ms,
-                       bool is_base_too_large)
+/* A second lack of space suggests that the data compress worse than expected.
+ */
+void compaction_failed(struct snapshots *s, int status)
 {
+    struct compaction *c = &s->compaction;
     c->stats.n_failed++;
     c->stats.has_last_failed = true;
-    c->retry_ms = is_base_too_large && !c->has_failed ? 0 : now_ms + RETRY_MS;
-    c->has_failed = true;
+    if (status == ERR_NOSPACE && s->disk.n_failures > 0) {
+        c->file_raw_bytes = 0;
+    }
 }
 
-void compaction_retry(struct compaction *c)
+void compaction_has_new_base(struct snapshots *s, uint64_t ms)
 {
-    c->retry_ms = 0;
+    struct compaction *c = &s->compaction;
+    c->live_peak = c->new_live_peak;
+    c->due_live_bytes = c->due_data_bytes = 0;
+    c->rest_until_ms = snapshots_now_ms(s) + REST_MS_MIN + REST_FACTOR * ms;
 }
 
 void compaction_reset(struct compaction *c)
@@ -163,6 +167,7 @@ void compaction_reset(struct compaction *c)
     c->superseded_bytes = 0;
     c->unlogged_bytes = 0;
     c->data_at_last = 0;
+    c->live_peak = c->new_live_peak = 0;
 }
 
 void compaction_reset_stats(struct compaction *c)
@@ -172,7 +177,7 @@ void compaction_reset_stats(struct compaction *c)
     memset(&c->histograms, 0, sizeof c->histograms);
 }
 
-/* ---- space ---- */
+/* ---- the size of the data ---- */
 
 /* An upper bound for the records of a base, before compression. */
 static uint64_t live_bytes(const struct snapshots *s)
@@ -193,7 +198,7 @@ static uint64_t next_base_bytes(const struct snapshots *s)
         double packed = (double)c->file_bytes / (double)c->file_raw_bytes;
         raw = (uint64_t)((double)raw * packed);
     }
-    return raw + FILE_OVERHEAD;
+    return raw + LIKELY_FILE_OVERHEAD;
 }
 
 /* What the new entries add to a snapshot, if they compress there as in the log.
@@ -217,180 +222,106 @@ static uint64_t base_bytes_max(const struct snapshots *s)
            FILE_OVERHEAD;
 }
 
-/* With a margin, because the data change until the base is taken. */
-static uint64_t reserve_bytes(const struct snapshots *s)
+/* The deltas of deletions are small, so they cause no merge. A new base at
+ * least halves the chain, which bounds the bytes that this rule writes. */
+static bool has_shrunk(const struct snapshots *s, uint64_t live)
 {
-    return base_bytes_max(s) / 8 * 9;
+    uint64_t base = live + snapshots_stats(s).size.token_memory + FILE_OVERHEAD;
+    return snapshot_chain_bytes(&s->chain, 0) >
+               2 * base + raftlog_budget(s->log)->segment_bytes / 4 &&
+           !is_replaying(s);
 }
 
-void compaction_update_budget(struct snapshots *s)
+/* A base then writes the new data once instead of twice, but delays a stop. */
+static bool has_doubled(const struct snapshots *s, uint64_t data)
+{
+    uint64_t last = s->compaction.data_at_last;
+    return last > 0 && data >= 2 * last && data - last >= DOUBLED_BYTES_MIN &&
+           s->replay.stop_ms == 0;
+}
+
+/* Returns whether a large deletion is recent. */
+static bool update_due_sizes(struct snapshots *s, uint64_t live, uint64_t data)
+{
+    struct compaction *c = &s->compaction;
+    uint64_t now = snapshots_now_ms(s);
+    if (live < c->due_live_bytes / 2) {
+        if (now - c->undo_since_ms <
+            number_max(UNDO_MS, s->options->log_retention_ms)) {
+            return true;
+        }
+        c->due_live_bytes = c->due_data_bytes = 0;
+    }
+    c->due_live_bytes = number_max(c->due_live_bytes, live);
+    c->due_data_bytes = number_max(c->due_data_bytes, data);
+    c->undo_since_ms = now;
+    return false;
+}
+
+void compaction_describe(struct snapshots *s)
 {
     struct compaction *c = &s->compaction;
     struct store_stats stats = snapshots_stats(s);
-    struct budget_snapshots facts = {
+    uint64_t live = live_bytes(s), data = stats.size.counts.data_bytes;
+    bool may_undo = update_due_sizes(s, live, data);
+    struct budget_snapshots cycle = {
         .index = s->index,
         .plain_bytes_at_last_snapshot = s->log_written,
-        .chain_bytes = snapshot_chain_bytes(&s->chain, 0),
-        .base_bytes = base_bytes_max(s),
-        .data_bytes = stats.size.counts.data_bytes,
-        .live_bytes = live_bytes(s),
+        .data_bytes = c->due_data_bytes,
+        .live_bytes = c->due_live_bytes,
         .cycle_bytes_max = s->options->snapshot_log_bytes,
-        .is_writing = s->snapshotter != NULL || s->merger != NULL ||
-                      snapshots_is_receiving(s)};
-    facts.next_bytes = stats.knows_changes
-                           ? number_min(facts.base_bytes, added_bytes(s) + 1)
-                           : facts.base_bytes;
-    raftlog_set_snapshots(s->log, &facts);
-    c->budget_until_bytes =
+        .keeps_quiet_log = may_undo};
+    struct disk_data d = {
+        .base_bytes = base_bytes_max(s),
+        .added_bytes = added_bytes(s),
+        .allows_delta = !s->damaged && !heal_needs_base(s) &&
+                        stats.knows_changes && s->chain.n_files > 0 &&
+                        s->chain.n_files < SNAPSHOT_FILES_MAX,
+        .prefers_base =
+            (has_shrunk(s,
+                        may_undo && !c->requested ? c->due_live_bytes : live) ||
+             has_doubled(s, data)) &&
+            !serve_is_active(s),
+        .has_shrunk = live < c->live_peak - c->live_peak / SHRUNK_PART};
+
+    d.likely_base_bytes = number_min(next_base_bytes(s), d.base_bytes);
+    c->live_peak = number_max(c->live_peak, live);
+    c->new_live_peak = number_max(c->new_live_peak, live);
+    raftlog_set_snapshots(s->log, &cycle);
+    disk_set_data(s, &d, live);
+    c->described_until_bytes =
         changed_bytes(c) +
-        number_min(raftlog_budget(s->log)->spare_bytes / STEP_PART,
-                   STEP_BYTES_MAX);
-    c->likely_base_bytes = number_min(next_base_bytes(s), facts.base_bytes);
-    c->live_peak = number_max(c->live_peak, facts.live_bytes);
-    /* Only a base shows how small the data are on disk, and drops what the
-     * deltas have replaced or deleted. */
-    c->has_changed_much =
-        snapshot_chain_bytes(&s->chain, 1) + added_bytes(s) >
-            facts.base_bytes / CHANGED_PART ||
-        facts.live_bytes < c->live_peak - c->live_peak / CHANGED_PART;
+        number_min(s->disk.plan.spare_bytes / STEP_PART, STEP_BYTES_MAX);
 }
 
-bool compaction_base_helps(const struct snapshots *s)
-{
-    return s->compaction.has_changed_much && s->compaction.base_fits;
-}
-
-/* The deltas of deletions are small, so they cause no merge. A new base at
- * least halves the chain, which bounds the bytes that this rule writes. It
- * waits for a merge, for a peer that fetches the chain, and for free space. */
-bool compaction_has_shrunk(const struct snapshots *s)
-{
-    uint64_t base =
-        live_bytes(s) + snapshots_stats(s).size.token_memory + FILE_OVERHEAD;
-    uint64_t available;
-    return snapshot_chain_bytes(&s->chain, 0) >
-               2 * base + raftlog_budget(s->log)->segment_bytes / 4 &&
-           s->merger == NULL && !serve_is_active(s) &&
-           !s->compaction.has_failed && !is_replaying(s) &&
-           file_free_bytes(s->dir, &available) == 0 && available >= base;
-}
-
-/* A base then writes the new data once instead of twice. A delta stays the
- * choice whenever a base could fail, wait, abort a merge or delay a stop. */
-bool compaction_has_doubled(const struct snapshots *s)
-{
-    uint64_t last = s->compaction.data_at_last;
-    uint64_t data = snapshots_stats(s).size.counts.data_bytes;
-    uint64_t available;
-    return last > 0 && data >= 2 * last && data - last >= DOUBLED_BYTES_MIN &&
-           s->merger == NULL && !serve_is_active(s) &&
-           !s->compaction.has_failed && s->replay.stop_ms == 0 &&
-           file_free_bytes(s->dir, &available) == 0 &&
-           available >= live_bytes(s) + reserve_bytes(s);
-}
-
-bool compaction_needs_base(const struct snapshots *s)
-{
-    uint64_t base = number_min(next_base_bytes(s), base_bytes_max(s));
-    uint64_t delta = s->compaction.pending_bytes;
-    uint64_t available;
-    if (s->disk.lacks_space && compaction_base_helps(s) &&
-        !s->compaction.has_failed) {
-        return true;
-    }
-    /* If no base fits and none is being merged, a delta still frees the log. */
-    return file_free_bytes(s->dir, &available) == 0 &&
-           available < reserve_bytes(s) + (delta < base ? delta : base) &&
-           ((available >= base && !s->compaction.has_failed) ||
-            s->merger != NULL);
-}
-
-/* A delta takes about the space of the log that it replaces. */
-static uint64_t next_file_bytes(const struct snapshots *s)
-{
-    uint64_t base = next_base_bytes(s);
-    uint64_t delta = s->compaction.pending_bytes;
-    return snapshotter_takes_changes(s) && delta < base ? delta : base;
-}
-
-/* The log can hold more data than the disk could without compression, and only
- * a snapshot releases it. So the lower of two estimates counts. */
-static uint64_t needed_bytes(const struct snapshots *s)
-{
-    if (disk_is_outgrown(s)) {
-        return base_bytes_max(s);
-    }
-    return number_min(next_file_bytes(s), snapshotter_takes_changes(s)
-                                              ? added_bytes(s)
-                                              : base_bytes_max(s));
-}
-
-void compaction_measure_disk(struct snapshots *s)
+void compaction_delayed(struct snapshots *s)
 {
     struct compaction *c = &s->compaction;
-    uint64_t available;
-    if (file_free_bytes(s->dir, &available) != 0) {
-        available = UINT64_MAX;
+    if (snapshots_now_ms(s) < c->report_ms) {
+        return;
     }
-    c->base_fits = available >= c->likely_base_bytes;
-    if (c->is_delayed && available >= c->needed_bytes) {
-        c->is_delayed = false;
-        c->retry_ms = 0;
-    }
-}
-
-void compaction_measure(struct snapshots *s, bool is_new_base)
-{
-    struct compaction *c = &s->compaction;
-    c->live_peak = is_new_base ? 0 : c->live_peak;
-    compaction_update_budget(s);
-    if (c->is_delayed) {
-        c->needed_bytes = needed_bytes(s);
-    }
-    compaction_measure_disk(s);
-}
-
-bool compaction_has_space(struct snapshots *s)
-{
-    uint64_t need = needed_bytes(s), available;
-    s->compaction.needed_bytes = need;
-    s->compaction.is_delayed =
-        file_free_bytes(s->dir, &available) == 0 && available < need;
-    if (!s->compaction.is_delayed) {
-        return true; /* if unknown, the write reports it */
-    }
-    s->compaction.stats.n_without_space++;
-    s->compaction.stats.has_last_failed = true;
-    s->compaction.retry_ms = snapshots_now_ms(s) + RETRY_MS;
+    c->stats.n_without_space++;
+    c->stats.has_last_failed = true;
+    c->report_ms = snapshots_now_ms(s) + SNAPSHOT_RETRY_MS;
     node_io_event(&s->io, EVENT_WARN,
                   "snapshot_delayed reason=no_space need_bytes=%llu "
                   "free_bytes=%llu",
-                  (unsigned long long)need, (unsigned long long)available);
-    return false;
+                  (unsigned long long)s->disk.plan.snapshot_bytes,
+                  (unsigned long long)s->disk.plan.free_bytes);
 }
 
 /* ---- when ---- */
 
-bool compaction_frees_space(const struct snapshots *s)
-{
-    struct raftlog_stats log;
-    raftlog_get_stats(s->log, &log);
-    return snapshots_now_ms(s) >= s->compaction.retry_ms &&
-           snapshots_view(s).applied_index > s->index &&
-           (log.n_segments > 1 ||
-            (s->disk.lacks_space && compaction_base_helps(s)));
-}
-
 /* NULL: none is due. */
 static const char *find_reason(const struct snapshots *s,
-                               const struct snapshots_view *v,
-                               const struct raftlog_stats *log)
+                               const struct snapshots_view *v)
 {
     const struct snapshots_options *o = s->options;
     uint64_t entries = v->applied_index - s->index;
     struct store_stats stats = snapshots_stats(s);
-    if ((log->no_space || s->disk.lacks_space) && compaction_frees_space(s) &&
-        !retention_can_release_early(s)) {
+    const struct disk_plan *p = &s->disk.plan;
+    if (p->job == p->snapshot && !hold_is_active(s) &&
+        (disk_is_short(s) || !is_replaying(s))) {
         return "space";
     }
     if (s->compaction.requested) {
@@ -412,7 +343,8 @@ static const char *find_reason(const struct snapshots *s,
     if (s->replay.is_stopping) {
         return "stop";
     }
-    if (compaction_has_shrunk(s) && !hold_is_active(s)) {
+    if (p->base_fits && s->merger == NULL && s->disk.data.prefers_base &&
+        has_shrunk(s, live_bytes(s)) && !hold_is_active(s)) {
         return "shrunk";
     }
     return stats.has_many_deleted ? "deleted" : NULL;
@@ -423,9 +355,7 @@ bool compaction_is_too_fast(const struct snapshots *s, uint64_t bytes,
                             uint64_t started_ms)
 {
     uint64_t ms = snapshots_now_ms(s) - started_ms + TICK_MS;
-    struct raftlog_stats log;
-    raftlog_get_stats(s->log, &log);
-    return !log.no_space && !s->disk.lacks_space &&
+    return !disk_is_short(s) &&
            bytes / 1024 > ms * (s->options->compact_rate_bytes / 1024) / 1000;
 }
 
@@ -434,33 +364,37 @@ bool compaction_must_wait(const struct snapshots *s)
 {
     struct raftlog_stats log;
     raftlog_get_stats(s->log, &log);
-    return serve_is_active(s) && !log.no_space && !s->disk.lacks_space &&
-           !heal_needs_base(s) && !s->compaction.requested &&
+    return serve_is_active(s) && !disk_is_short(s) && !heal_needs_base(s) &&
+           !s->compaction.requested &&
            log.plain_bytes - s->log_written < serve_log_max(s);
 }
 
-bool compaction_is_quick(const struct snapshots *s, uint64_t ms)
+bool compaction_is_quick(struct snapshots *s, uint64_t ms)
 {
-    return !snapshots_is_receiving(s) &&
-           snapshots_now_ms(s) >= s->compaction.retry_ms &&
-           next_file_bytes(s) <= s->options->compact_rate_bytes / 1000 * ms;
+    const struct disk_plan *p = &s->disk.plan;
+    uint64_t bytes = next_base_bytes(s);
+    compaction_describe(s);
+    if (snapshotter_takes_changes(s)) {
+        bytes = number_min(bytes, s->compaction.pending_bytes);
+    }
+    return !snapshots_is_receiving(s) && p->snapshot != DISK_JOB_NONE &&
+           p->snapshot_bytes <= p->free_bytes &&
+           bytes <= s->options->compact_rate_bytes / 1000 * ms;
 }
 
 void compaction_tick(struct snapshots *s)
 {
     struct snapshots_view v = snapshots_view(s);
-    struct raftlog_stats log;
     const char *reason;
 
-    compaction_update_budget(s);
+    compaction_describe(s);
     s->compaction.is_due = false;
     if (s->snapshotter != NULL || snapshots_is_receiving(s) ||
-        snapshots_now_ms(s) < s->compaction.retry_ms ||
+        s->disk.plan.snapshot == DISK_JOB_NONE ||
         (v.applied_index <= s->index && !heal_needs_base(s))) {
         return;
     }
-    raftlog_get_stats(s->log, &log);
-    reason = find_reason(s, &v, &log);
+    reason = find_reason(s, &v);
     if (reason != NULL &&
         (snapshotter_takes_changes(s) || !compaction_must_wait(s))) {
         s->compaction.is_due = v.store == NULL;
@@ -488,7 +422,8 @@ int snapshots_compact(struct snapshots *s)
     }
     if (!s->compaction.requested) {
         s->compaction.requested = true; /* the tick starts it */
-        s->compaction.retry_ms = 0;
+        s->compaction.report_ms = 0;
+        disk_lift_bar(s);
     }
     return 0;
 }

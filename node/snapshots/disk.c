@@ -1,164 +1,264 @@
-/* Decides whether the data may grow on a disk that is nearly full.
+/* Measures the disk, collects the facts for its plan (disk_plan.h), and answers
+ * all questions about space from that plan.
  *
- * A base is a full snapshot, a delta is an incremental one, and the chain is a
- * base with its deltas. The log's budget (raftlog/budget.h) says how much may
- * be added: growth_bytes if the node compacts when it has to, and spare_bytes
- * at once. A write that exceeds it waits while compaction can free space, and
- * is refused only then:
+ * The volume is measured at each tick, and around each job. It includes the
+ * node's own files, so it stays valid while they grow and shrink: a write needs
+ * no new measurement.
  *
- *   lacks_space  retention.c releases what it retains, compaction.c takes a
- *                snapshot, and merger.c merges the chain, all without a limit
- *                of their rate
- *   is_full      that did not help: writes that add data are refused at once,
- *                and the leader learns of it (node/replica/health.h)
- *
- * Deletions never come here. They make a base smaller, so both states end. */
+ * If the file system refuses a job for lack of space, quota.c checks the
+ * measurement, and the job is barred for a random time. So the nodes on one
+ * volume do not repeat it together. */
 #include "node/snapshots/private.h"
 
+#include "util/file.h"
 #include "util/number.h"
 
-bool snapshots_is_freeing(const struct snapshots *s)
+enum {
+    /* Another node on the volume finishes a base within this time and rate. */
+    OTHERS_MS = 2000,
+    OTHERS_BYTES_PER_MS = 32 * 1024,
+    BARRED_MS_MIN = 300,
+    /* Writes wait for the repetition of a job that has failed this often. */
+    AWAITED_FAILURES = 2,
+    OFFER_MS = 5000, /* a leader repeats its offer sooner */
+    MANIFESTS_BYTES = 32 * 1024,
+    OUTGROWN_PART = 16
+};
+
+/* ---- the plan ---- */
+
+static uint64_t fetch_bytes(const struct snapshots *s,
+                            const struct snapshots_view *v)
+{
+    const struct disk *d = &s->disk;
+    bool is_needed = d->fetch_index > v->commit_index && !v->is_leader &&
+                     snapshots_now_ms(s) < d->fetch_until_ms;
+
+    return d->fetch_index > s->index && (snapshots_is_receiving(s) || is_needed)
+               ? d->fetch_bytes
+               : 0;
+}
+
+static bool is_writing(const struct snapshots *s)
 {
     return s->snapshotter != NULL || s->merger != NULL ||
-           snapshots_is_receiving(s) || raftlog_is_shrinking(s->log) ||
-           retention_can_release_early(s) || compaction_frees_space(s) ||
-           merger_frees_space(s);
+           snapshots_is_receiving(s);
 }
 
-/* The most that a write may add now. ends_job: the write is that of a queue
- * worker that moves or records a job, and may use more of the disk. */
-static uint64_t limit_bytes(const struct snapshots *s, bool ends_job)
+struct disk_plan snapshots_plan(const struct snapshots *s)
 {
-    const struct budget *b = raftlog_budget(s->log);
+    const struct disk *d = &s->disk;
+    struct snapshots_view v = snapshots_view(s);
+    uint64_t now = snapshots_now_ms(s);
+    struct disk_facts f = {
+        .volume_bytes = quota_limit(s, d->volume_bytes),
+        .recent_volume_bytes =
+            quota_limit(s, number_max(d->peak_bytes[0], d->peak_bytes[1])),
+        .log = raftlog_usage(s->log),
+        .chain_bytes = snapshot_chain_bytes(&s->chain, 0),
+        .chain_delta_bytes = snapshot_chain_bytes(&s->chain, 1),
+        .data = d->data,
+        .fetch_bytes = fetch_bytes(s, &v),
+        .rdb_bytes = d->rdb_bytes,
+        .write_bytes = number_max(d->write_bytes[0], d->write_bytes[1]),
+        .has_retained_log = retention_can_release_early(s),
+        .has_new_entries = v.applied_index > s->index,
+        .has_stuck_follower =
+            now >= s->compaction.rest_until_ms && serve_has_stuck_peer(s),
+        .is_merging = s->merger != NULL,
+        .barred = now < d->barred_until_ms ? d->barred : DISK_JOB_NONE,
+        .last_state = d->plan.state};
 
-    return ends_job ? b->spare_bytes
-                    : number_min(b->spare_bytes, b->growth_bytes);
+    f.is_working =
+        is_writing(s) || d->rdb_bytes > 0 ||
+        (f.barred != DISK_JOB_NONE && d->n_failures <= AWAITED_FAILURES);
+    return disk_plan_decide(&f);
 }
 
-/* The same limit by the estimated size of the next base, until that base is
- * written. Compressible data would otherwise stop all writes during each such
- * base. */
-static uint64_t likely_limit_bytes(const struct snapshots *s)
+void disk_update(struct snapshots *s)
 {
-    const struct budget *b = raftlog_budget(s->log);
-
-    if (s->disk.is_full || !(compaction_base_helps(s) ||
-                             s->snapshotter != NULL || s->merger != NULL)) {
-        return 0;
-    }
-    return number_min(
-        b->spare_bytes,
-        number_excess(b->base_bytes_max, s->compaction.likely_base_bytes));
+    s->disk.plan = snapshots_plan(s);
+    raftlog_set_limit(s->log, &s->disk.plan.log);
 }
 
-/* Whether compaction can make space for a write that exceeds the limit. A
- * shorter log does not help if the data are too large. */
-static bool may_fit_soon(const struct snapshots *s, uint64_t size,
-                         bool ends_job)
-{
-    return snapshots_is_freeing(s) &&
-           (ends_job || size <= raftlog_budget(s->log)->growth_bytes ||
-            s->snapshotter != NULL || s->merger != NULL ||
-            snapshots_is_receiving(s) || compaction_base_helps(s));
-}
-
-static void update(struct snapshots *s)
+void disk_set_data(struct snapshots *s, const struct disk_data *data,
+                   uint64_t live_bytes)
 {
     struct disk *d = &s->disk;
-    uint64_t limit = limit_bytes(s, false);
-    /* Once the data fit again, writes wait for the log to shrink. */
-    bool stays_full = d->is_full && raftlog_budget(s->log)->growth_bytes <
-                                        SNAPSHOTS_SMALL_WRITE_BYTES;
 
-    d->lacks_space =
-        limit < number_max(d->wanted_bytes, SNAPSHOTS_SMALL_WRITE_BYTES);
-    d->is_full =
-        limit < SNAPSHOTS_SMALL_WRITE_BYTES &&
-        (stays_full || !may_fit_soon(s, SNAPSHOTS_SMALL_WRITE_BYTES, false));
-}
-
-int snapshots_check_growth(struct snapshots *s, uint64_t queued_bytes,
-                           uint64_t size, bool ends_job)
-{
-    uint64_t limit =
-        number_max(limit_bytes(s, ends_job), likely_limit_bytes(s));
-    uint64_t need =
-        ends_job ? size : number_max(size, SNAPSHOTS_SMALL_WRITE_BYTES);
-
-    if (need <= limit) {
-        return queued_bytes + size <= limit ? 0 : ERR_BUSY;
+    if (data->likely_base_bytes <= d->plan.base_bytes_max ||
+        d->fitting_bytes == 0) {
+        d->fitting_bytes = live_bytes + 1;
     }
-    s->disk.wanted_bytes = number_max(s->disk.wanted_bytes, need);
-    /* Space that was freed since the last tick can prevent the refusal. */
-    compaction_measure_disk(s);
-    update(s);
-    return (ends_job || !s->disk.is_full) && may_fit_soon(s, need, ends_job)
-               ? ERR_BUSY
-               : ERR_NOSPACE;
+    d->live_bytes = live_bytes;
+    d->data = *data;
+    d->data.has_outgrown =
+        !snapshots_view(s).is_leader &&
+        live_bytes > d->fitting_bytes + d->fitting_bytes / OUTGROWN_PART;
+    disk_update(s);
 }
 
-struct snapshots_limits snapshots_limits(const struct snapshots *s)
+bool disk_is_short(const struct snapshots *s)
 {
-    const struct budget *b = raftlog_budget(s->log);
-    uint64_t more =
-        compaction_base_helps(s) ? b->spare_bytes : likely_limit_bytes(s);
-
-    return (struct snapshots_limits){number_max(b->growth_bytes, more),
-                                     b->spare_bytes};
+    return s->disk.plan.state >= DISK_SHORT;
 }
 
-bool snapshots_is_full(const struct snapshots *s)
+/* ---- the measurement ---- */
+
+uint64_t disk_own_bytes(const struct snapshots *s)
 {
-    return s->disk.is_full ||
-           (raftlog_space(s->log) != UINT64_MAX && !snapshots_is_freeing(s));
+    struct raftlog_usage log = raftlog_usage(s->log);
+
+    return log.file_bytes - log.job_bytes + snapshot_chain_bytes(&s->chain, 0);
 }
 
-static void record_data_size_when_full(struct snapshots *s)
+static uint64_t others_ms(const struct disk *d)
 {
-    if (!s->disk.is_full) {
-        s->disk.full_data_bytes = 0;
-    } else if (s->disk.full_data_bytes == 0) {
-        s->disk.full_data_bytes = snapshots_stats(s).size.counts.data_bytes + 1;
+    return OTHERS_MS + d->data.likely_base_bytes / OTHERS_BYTES_PER_MS;
+}
+
+/* Unfinished files take an unknown part of their size. Within that range the
+ * earlier result stays, so that the volume does not shrink during each job. */
+void disk_measure(struct snapshots *s)
+{
+    struct disk *d = &s->disk;
+    uint64_t now = snapshots_now_ms(s), least;
+    uint64_t unfinished =
+        raftlog_usage(s->log).job_bytes + d->rdb_bytes + quota_probe_bytes(s) +
+        (snapshots_is_receiving(s) ? d->fetch_bytes : 0) +
+        (is_writing(s) ? d->data.base_bytes + snapshot_chain_bytes(&s->chain, 0)
+                       : 0);
+
+    if (file_free_bytes(s->dir, &least) != 0 || least > BUDGET_UNKNOWN_BYTES) {
+        least = BUDGET_UNKNOWN_BYTES;
     }
-}
-
-/* A follower cannot make writes wait, so another snapshot would always be due.
- * It is full if its new base leaves no space, whatever the log holds. */
-void disk_chain_changed(struct snapshots *s, bool is_base)
-{
-    compaction_measure(s, is_base);
-    s->disk.is_full |= is_base && snapshot_chain_bytes(&s->chain, 0) >=
-                                      raftlog_budget(s->log)->base_bytes_max;
-    update(s);
-    record_data_size_when_full(s);
-}
-
-/* The write that follows a deletion must not be judged by the last tick. */
-void disk_data_shrank(struct snapshots *s)
-{
-    if (s->disk.is_full) {
-        compaction_measure(s, false);
-        update(s);
+    least += disk_own_bytes(s);
+    /* A job that ends deletes files which still count here. */
+    d->volume_bytes = is_writing(s) && least <= d->volume_bytes + unfinished
+                          ? number_min(d->volume_bytes, least + unfinished)
+                          : number_min(number_max(d->volume_bytes, least),
+                                       least + unfinished);
+    if (now - d->peak_ms >= others_ms(d)) {
+        d->peak_ms = now;
+        d->peak_bytes[1] = d->peak_bytes[0];
+        d->peak_bytes[0] = 0;
     }
-}
-
-/* Whether the data of a follower have grown by 1/16 since its disk became full.
- * Further deltas would then fill the disk. Without them the node stops
- * following, and keeps the space for the leader's snapshot, should the data
- * shrink again. */
-bool disk_is_outgrown(const struct snapshots *s)
-{
-    uint64_t then = s->disk.full_data_bytes;
-
-    return then > 0 && !snapshots_view(s).is_leader &&
-           snapshots_stats(s).size.counts.data_bytes > then + then / 16;
+    d->peak_bytes[0] = number_max(d->peak_bytes[0], d->volume_bytes);
+    compaction_describe(s);
 }
 
 /* A write that still waits asks again after each tick. */
 void disk_tick(struct snapshots *s)
 {
-    compaction_measure(s, false);
-    update(s);
-    record_data_size_when_full(s);
-    s->disk.wanted_bytes = 0;
+    s->disk.write_bytes[1] = s->disk.write_bytes[0];
+    s->disk.write_bytes[0] = 0;
+    disk_measure(s);
+}
+
+void disk_log_progress(struct snapshots *s, const struct raftlog_stats *log)
+{
+    if (log->no_space || disk_is_short(s) ||
+        log->n_segments != s->compaction.n_segments) {
+        disk_update(s);
+    }
+}
+
+/* ---- jobs ---- */
+
+void disk_job_ended(struct snapshots *s, enum disk_job job, int status)
+{
+    struct disk *d = &s->disk;
+    uint64_t ms = SNAPSHOT_RETRY_MS;
+
+    if (status == ERR_NOSPACE) {
+        quota_doubt(s);
+        ms = ++d->n_failures <= AWAITED_FAILURES ? BARRED_MS_MIN : ms / 2;
+        ms += s->io.random(s->io.ctx) % (OTHERS_MS / 2);
+    } else if (status != 0) {
+        d->n_failures = AWAITED_FAILURES + 1;
+    } else if (job != DISK_JOB_DELTA || d->barred == DISK_JOB_DELTA) {
+        d->n_failures = 0;
+    }
+    /* A base replaces the damaged files that a merge has found. */
+    if (status != 0 && !(job == DISK_JOB_MERGE && s->damaged)) {
+        /* Deletions are refused while nothing can free the log, so a delta
+         * follows a base that was too large at once. */
+        d->barred = job == DISK_JOB_MERGE ||
+                            (job == DISK_JOB_BASE && status == ERR_NOSPACE)
+                        ? DISK_JOB_BASE
+                        : DISK_JOB_DELTA;
+        d->barred_until_ms = snapshots_now_ms(s) + ms;
+    }
+    disk_measure(s);
+}
+
+bool disk_has_barred_job(const struct snapshots *s)
+{
+    return snapshots_now_ms(s) < s->disk.barred_until_ms;
+}
+
+void disk_lift_bar(struct snapshots *s)
+{
+    s->disk.barred_until_ms = 0;
+}
+
+bool disk_claim_fetch(struct snapshots *s, uint64_t index, uint64_t bytes)
+{
+    struct disk *d = &s->disk;
+
+    d->fetch_index = index;
+    d->fetch_bytes = bytes + MANIFESTS_BYTES;
+    d->fetch_until_ms = snapshots_now_ms(s) + OFFER_MS;
+    disk_update(s);
+    return d->plan.fetch_fits;
+}
+
+void snapshots_claim_rdb(struct snapshots *s, uint64_t bytes)
+{
+    if (bytes == 0 && s->disk.rdb_bytes > 0 && s->quota.bytes > 0) {
+        quota_doubt(s); /* the file counts against it */
+    }
+    s->disk.rdb_bytes = number_min(bytes, s->disk.live_bytes);
+    disk_measure(s);
+}
+
+/* ---- writes ---- */
+
+static uint64_t limit_bytes(const struct disk_plan *p, bool ends_job)
+{
+    return ends_job ? p->spare_bytes
+                    : number_min(p->spare_bytes, p->growth_bytes);
+}
+
+int snapshots_check_growth(struct snapshots *s, uint64_t queued_bytes,
+                           uint64_t size, bool ends_job)
+{
+    struct disk *d = &s->disk;
+    uint64_t need = ends_job ? size : number_max(size, DISK_SMALL_WRITE_BYTES);
+
+    if (need > limit_bytes(&d->plan, ends_job)) {
+        d->write_bytes[0] = number_max(d->write_bytes[0], need);
+        disk_update(s);
+    }
+    if (need <= limit_bytes(&d->plan, ends_job)) {
+        return queued_bytes + size <= limit_bytes(&d->plan, ends_job)
+                   ? 0
+                   : ERR_BUSY;
+    }
+    return need <= d->plan.wait_bytes || (ends_job && d->plan.is_freeing)
+               ? ERR_BUSY
+               : ERR_NOSPACE;
+}
+
+bool snapshots_is_freeing(const struct snapshots *s)
+{
+    struct disk_plan p = snapshots_plan(s);
+
+    return p.is_freeing ||
+           (p.state == DISK_SHORT && raftlog_space(s->log) != UINT64_MAX);
+}
+
+bool snapshots_is_full(const struct snapshots *s)
+{
+    return snapshots_plan(s).state == DISK_FULL;
 }

@@ -19,8 +19,10 @@
  *   no node has a file          asked again for as long as it would take to
  *                               fetch once more what has arrived; then the
  *                               offer is fetched, or the next one
- *   damaged or no space         the fetch ends, bad files are removed, and the
- *                               sender checks its own; the next offer retries
+ *   no space                    the fetch ends and its files are deleted; the
+ *                               plan frees space for the next offer
+ * (disk_plan.h) damaged                     the fetch ends, bad files are
+ * removed, and the sender checks its own; the next offer retries
  */
 #include "node/snapshots/private.h"
 
@@ -65,7 +67,8 @@ struct fetch {
     struct chunk_in *chunks, **chunks_tail;
     struct chunk_in *writing; /* list in the pool thread */
     bool working;
-    bool ended; /* freed when the pool thread has finished */
+    bool has_space; /* the plan has granted it for the open receiver */
+    bool ended;     /* freed when the pool thread has finished */
     int status;
     struct err_info info;
 };
@@ -113,6 +116,55 @@ static void fetch_end(struct snapshots *s, const char *reason)
         s->fetch = NULL;
         fetch_free(f);
     }
+}
+
+/* ---- space ---- */
+
+/* Claim the space for the missing bytes. False: f->info says why not. */
+static bool claim_space(struct snapshots *s, struct fetch *f, uint64_t bytes)
+{
+    if (!disk_claim_fetch(s, last_wanted(f)->to, bytes)) {
+        err_set(&f->info, ERR_NOSPACE,
+                "%llu bytes of snapshots do not fit into the %llu that are "
+                "free in %.300s; free some",
+                (unsigned long long)bytes,
+                (unsigned long long)s->disk.plan.free_bytes, s->dir);
+        return false;
+    }
+    return true;
+}
+
+static uint64_t missing_bytes(const struct fetch *f)
+{
+    uint64_t bytes = 0;
+    for (unsigned i = 0; i < f->wanted.n_files; i++) {
+        if (snapshot_manifest_find(&f->present, f->wanted.files[i].id) ==
+            NULL) {
+            bytes += f->wanted.files[i].size;
+        }
+    }
+    return bytes;
+}
+
+static void discard_work(void *arg)
+{
+    snapshot_receiver_discard(((struct fetch *)arg)->dir);
+}
+
+/* Delete what earlier fetches have left. The job counts as a fetch that has
+ * ended, so that no other one begins during it. */
+static void discard_start(struct snapshots *s)
+{
+    struct fetch *f = calloc(1, sizeof *f);
+    if (f == NULL || (f->dir = strdup(s->dir)) == NULL) {
+        free(f);
+        return;
+    }
+    f->owner = s;
+    f->ended = f->working = true;
+    s->fetch = f;
+    s->is_incoming_empty = true;
+    s->io.work(s->io.ctx, discard_work, write_done, f);
 }
 
 /* ---- chunks ---- */
@@ -179,8 +231,8 @@ static void write_work(void *arg)
         resume_last(f);
     }
     if (f->receiver == NULL) {
-        f->status = snapshot_receiver_open(f->dir, &f->present, &f->wanted,
-                                           &f->receiver, &f->info);
+        f->status = snapshot_receiver_open_unchecked(
+            f->dir, &f->present, &f->wanted, &f->receiver, &f->info);
     }
     for (chunk = f->writing; chunk != NULL && f->status == 0;
          chunk = chunk->next) {
@@ -221,6 +273,7 @@ static void fetch_everything(struct snapshots *s)
     f->wanted = f->offer;
     memset(&f->offer, 0, sizeof f->offer);
     f->extends = false;
+    f->has_space = false;
     f->resumes = false;
     f->refused_by = 0;
     f->n_requested = 0;
@@ -312,6 +365,13 @@ static bool doubts_own_files(const struct fetch *f)
             snapshot_manifest_find(&f->present, f->wanted.files[0].id) != NULL);
 }
 
+static bool has_space(struct snapshots *s, struct fetch *f)
+{
+    f->has_space =
+        f->has_space || claim_space(s, f, f->total_bytes - f->done_bytes);
+    return f->has_space;
+}
+
 static void write_done(void *arg)
 {
     struct fetch *f = arg;
@@ -328,7 +388,11 @@ static void write_done(void *arg)
     } else if (f->status == ERR_CORRUPT && f->receiver != NULL && !f->ended) {
         report_damage(s);
         fetch_end(s, f->info.message);
-    } else if (f->status != 0 || f->ended) {
+    } else if (f->status == ERR_NOSPACE) {
+        quota_doubt(s);
+        fetch_end(s, f->info.message);
+        discard_start(s);
+    } else if (f->status != 0 || f->ended || !has_space(s, f)) {
         fetch_end(s, f->info.message);
     } else if (f->verified) {
         install_verified(s);
@@ -469,6 +533,12 @@ static void fetch_start(struct snapshots *s, const struct wire_message *m,
         fetch_free(f);
         return;
     }
+    if (s->is_incoming_empty && !claim_space(s, f, missing_bytes(f))) {
+        s->fetch = f;
+        fetch_end(s, f->info.message);
+        return;
+    }
+    s->is_incoming_empty = false;
     f->offer = *manifest;
     f->may_resume = true;
     memset(manifest, 0, sizeof *manifest);
@@ -491,9 +561,11 @@ bool fetch_offered(struct snapshots *s, const struct wire_message *m)
     bool is_known = offer->last_index <= v.commit_index;
     bool is_valid = true;
 
-    /* A merge that is replacing the chain ends soon, and the offer is repeated.
+    /* A probe, or a merge that is replacing the chain, ends soon, and the offer
+     * is repeated.
      */
     if (offer->term < v.term || s->installer != NULL || merger_is_adopting(s) ||
+        quota_probe_bytes(s) > 0 ||
         (!is_known && s->fetch != NULL && keep_fetching(s, m))) {
         return true;
     }
@@ -567,6 +639,10 @@ void fetch_tick(struct snapshots *s)
 {
     struct fetch *f = s->fetch;
     bool is_late;
+    if (!snapshots_is_receiving(s) && !s->is_incoming_empty &&
+        disk_is_short(s)) {
+        discard_start(s);
+    }
     if (f == NULL || f->working) {
         return;
     }

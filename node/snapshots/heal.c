@@ -131,7 +131,7 @@ static void begin_rewrite(struct snapshots *s)
     h->rewrite_ms = h->active_ms + h->pause_ms;
     h->base_index = 0;
     h->is_rewriting = true;
-    compaction_retry(&s->compaction);
+    disk_lift_bar(s);
     if ((s->io.claim_dir != NULL && s->io.claim_dir(s->io.ctx, &info) != 0) ||
         small_files_rewrite(s, &info) != 0) {
         fail_rewrite(s, &info);

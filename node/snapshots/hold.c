@@ -47,9 +47,8 @@ bool hold_is_active(const struct snapshots *s)
         return false;
     }
     raftlog_get_stats(s->log, &log);
-    return !log.no_space && !s->disk.lacks_space &&
-           log.written_bytes - s->hold.written_bytes <
-               s->options->snapshot_log_bytes;
+    return !disk_is_short(s) && log.written_bytes - s->hold.written_bytes <
+                                    s->options->snapshot_log_bytes;
 }
 
 void hold_tick(struct snapshots *s)

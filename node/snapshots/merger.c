@@ -23,8 +23,7 @@
 #include "util/file.h"
 
 enum {
-    STEP_BYTES = 4 * 1024 * 1024, /* of records, between checks of the rate */
-    RETRY_MS = 5000
+    STEP_BYTES = 4 * 1024 * 1024 /* of records, between checks of the rate */
 };
 
 enum phase { MERGE_WRITE, MERGE_CHECK, MERGE_ADOPT };
@@ -182,6 +181,10 @@ static void work(void *arg)
         m->status =
             snapshot_chain_adopt(m->dir, &m->previous, &m->chain, &m->info);
     }
+    if (m->status != 0) { /* before the disk is measured again */
+        snapshot_writer_abort(m->writer);
+        m->writer = NULL;
+    }
 }
 
 /* ---- loop ---- */
@@ -239,6 +242,9 @@ static void complete(struct snapshots *s, struct merger *m)
                   (unsigned long long)m->file.size,
                   (unsigned long long)(snapshots_now_ms(s) - m->started_ms));
     snapshots_set_chain(s, &m->chain, s->taken_ms, s->log_written);
+    if (s->chain.n_files == 1) {
+        compaction_has_new_base(s, snapshots_now_ms(s) - m->started_ms);
+    }
 }
 
 static void done(void *arg)
@@ -260,7 +266,6 @@ static void done(void *arg)
     } else {
         node_io_event(&s->io, EVENT_WARN, "snapshot_merge_failed error=\"%s\"",
                       m->info.message);
-        s->merge_retry_ms = snapshots_now_ms(s) + RETRY_MS;
         if (m->status == ERR_CORRUPT) {
             check_failed(s, &m->info);
         } else if (err_is_damage(m->status)) {
@@ -268,7 +273,7 @@ static void done(void *arg)
         }
     }
     s->merger = NULL;
-    disk_chain_changed(s, m->status == 0 && s->chain.n_files == 1);
+    disk_job_ended(s, DISK_JOB_MERGE, m->status);
     snapshots_dispose(&m->io, merger_free, m);
 }
 
@@ -303,22 +308,13 @@ static void merger_start(struct snapshots *s, unsigned first, unsigned end)
     m->end = end;
     m->started_ms = snapshots_now_ms(s);
     s->merger = m;
-    compaction_update_budget(s);
+    disk_update(s);
     next_step(s);
-}
-
-/* With new entries, a snapshot writes the base instead. */
-bool merger_frees_space(const struct snapshots *s)
-{
-    return s->chain.n_files > 1 && snapshots_now_ms(s) >= s->merge_retry_ms &&
-           snapshots_view(s).applied_index <= s->index &&
-           compaction_base_helps(s);
 }
 
 void merger_tick(struct snapshots *s)
 {
-    struct raftlog_stats log;
-    bool merges_all;
+    bool merges_all = s->disk.plan.job == DISK_JOB_MERGE;
     unsigned first, end;
 
     if (s->merger != NULL) {
@@ -327,15 +323,14 @@ void merger_tick(struct snapshots *s)
         }
         return;
     }
-    if (s->chain.n_files < 2 || snapshots_is_receiving(s) ||
-        snapshots_now_ms(s) < s->merge_retry_ms ||
-        snapshotter_is_taking_base(s) || hold_is_active(s)) {
+    if (s->chain.n_files < 2 || snapshots_is_receiving(s) || s->damaged ||
+        disk_has_barred_job(s) || quota_probe_bytes(s) > 0 ||
+        s->disk.plan.job == DISK_JOB_BASE || snapshotter_is_taking_base(s) ||
+        hold_is_active(s)) {
         return;
     }
-    raftlog_get_stats(s->log, &log);
-    merges_all = (log.no_space || s->disk.lacks_space) && merger_frees_space(s);
     first = merges_all ? 0 : snapshot_merge_first(&s->chain);
-    if (first == 0 && !s->compaction.base_fits) {
+    if (first == 0 && !s->disk.plan.base_fits) {
         /* The deltas of deletions must not fill the chain. */
         first =
             s->chain.n_files > SNAPSHOT_FILES_MAX / 2 ? 1 : s->chain.n_files;

@@ -11,7 +11,8 @@ enum {
     SNAPSHOT_RECORD_OVERHEAD = 64,
     SNAPSHOT_CHUNK_BYTES = 256 * 1024,
     SNAPSHOT_WINDOW = 8, /* chunks requested at a time */
-    SNAPSHOT_FETCH_TIMEOUT_MS = 1000
+    SNAPSHOT_FETCH_TIMEOUT_MS = 1000,
+    SNAPSHOT_RETRY_MS = 5000 /* of a snapshot or merge that has failed */
 };
 
 /* compaction.c */
@@ -25,18 +26,17 @@ struct compaction {
     uint64_t file_bytes, file_raw_bytes; /* of the last one that is not small */
     /* Data that these entries have created beyond their own size. */
     uint64_t unlogged_bytes, unlogged_at_start;
-    uint64_t budget_until_bytes; /* of both: then the budget is set again */
-    uint64_t live_peak;          /* of the data since the last base */
-    uint64_t n_segments;         /* of the log, after its last write */
-    uint64_t retry_ms;           /* none before */
-    /* Stored, because a running trial cannot read the size of the store. */
-    bool has_changed_much, base_fits;
-    uint64_t likely_base_bytes;
-    uint64_t needed_bytes; /* of the next snapshot, while is_delayed */
-    bool is_delayed;       /* it waits for that much free space */
+    uint64_t described_until_bytes; /* of both: then the plan is made again */
+    /* The most live data since the last base, and since the last snapshot. */
+    uint64_t live_peak, new_live_peak;
+    /* The sizes that make a snapshot due. After a large deletion, they remain
+     * those from before it for a while. */
+    uint64_t due_live_bytes, due_data_bytes, undo_since_ms;
+    uint64_t n_segments;    /* of the log, after its last write */
+    uint64_t report_ms;     /* no delay is reported before */
+    uint64_t rest_until_ms; /* no base is taken for a follower before */
     bool requested;
-    bool is_due;     /* it starts when the paused entry has been applied */
-    bool has_failed; /* the last one */
+    bool is_due; /* it starts when the paused entry has been applied */
     struct compaction_stats stats;
     struct compaction_histograms histograms;
 };
@@ -68,7 +68,9 @@ struct retention {
     uint64_t hold_until_ms; /* no tick releases before; 0: no tick yet */
     /* Until then, trailing entries may exceed the cost of a snapshot. */
     uint64_t backup_until_ms;
-    uint64_t peers_until_ms; /* an early release waits for peers; 0: none */
+    uint64_t absent_until_ms; /* the log stays for a reader that may return */
+    uint64_t term;            /* the last one that had a leader */
+    uint64_t peers_until_ms;  /* an early release waits for peers; 0: none */
     uint64_t n_early_releases;
 };
 
@@ -100,11 +102,29 @@ struct hold {
 
 /* disk.c */
 struct disk {
-    uint64_t wanted_bytes; /* the largest write that waits for space */
-    uint64_t
-        full_data_bytes; /* of the store when it became full; 0: not full */
-    bool lacks_space;    /* for that write, or for a small one */
-    bool is_full;        /* for a small one, and compaction did not help */
+    struct disk_plan plan; /* the last one */
+    /* Stored, because a running trial cannot read the size of the store. */
+    struct disk_data data;
+    uint64_t live_bytes;
+    uint64_t fitting_bytes; /* of the live data when their base last fitted */
+    uint64_t volume_bytes;
+    /* The largest volume since peak_ms, and in the period before. */
+    uint64_t peak_bytes[2], peak_ms;
+    /* The largest write that has waited since the tick, and before it. */
+    uint64_t write_bytes[2];
+    uint64_t fetch_bytes, fetch_index, fetch_until_ms; /* of the last offer */
+    uint64_t rdb_bytes;
+    enum disk_job barred;
+    uint64_t barred_until_ms;
+    unsigned n_failures; /* in a row */
+};
+
+/* quota.c */
+struct quota {
+    uint64_t bytes;            /* that the node's files can take; 0: no limit */
+    struct quota_probe *probe; /* NULL: none runs */
+    uint64_t probed_ms, claimed_bytes, n_log_refusals; /* at the last probe */
+    bool is_doubted; /* a job has lacked space since then */
 };
 
 /* credit.c: a limit of snapshot_rate_bytes */
@@ -160,12 +180,13 @@ struct snapshots {
     struct retention retention;
     struct hold hold;
     struct disk disk;
+    struct quota quota;
     struct serve_peer peers[CLUSTER_MEMBERS_MAX];
     struct snapshotter *snapshotter; /* snapshotter.c; NULL: taking none */
     struct merger *merger;           /* merger.c; NULL: merging none */
-    uint64_t merge_retry_ms;         /* merger.c: none before */
     uint64_t slice_us_max;           /* snapshotter.c */
     struct fetch *fetch;             /* fetch.c; NULL: fetching none */
+    bool is_incoming_empty;          /* fetch.c: no fetch has left files */
     struct installer *installer;     /* installer.c; NULL: installing none */
     struct check *check;             /* check.c; NULL: checking none */
     struct heal heal;
@@ -195,34 +216,16 @@ void compaction_done(struct compaction *c, uint64_t us, uint64_t file_bytes,
 /* Count a file that is now part of the chain. */
 void compaction_wrote(struct compaction *c, enum compaction_output output,
                       uint64_t file_bytes, uint64_t raw_bytes);
-void compaction_failed(struct compaction *c, uint64_t now_ms,
-                       bool is_base_too_large);
-/* Do not delay the next snapshot because the last one has failed. */
-void compaction_retry(struct compaction *c);
+void compaction_failed(struct snapshots *s, int status);
+/* A base has replaced all files. Writing it took `ms`. */
+void compaction_has_new_base(struct snapshots *s, uint64_t ms);
 /* Another state replaced the one that was counted. */
 void compaction_reset(struct compaction *c);
 void compaction_reset_stats(struct compaction *c);
-/* Whether the disk has space for the next snapshot. If not, it is delayed
- * until the space is free. */
-bool compaction_has_space(struct snapshots *s);
-/* Whether the chain is far larger than a new base would be. */
-bool compaction_has_shrunk(const struct snapshots *s);
-/* Whether a delta would be so large that a merge with the base follows. */
-bool compaction_has_doubled(const struct snapshots *s);
-/* Whether a delta would take the space that the next base needs. */
-bool compaction_needs_base(const struct snapshots *s);
-/* Describe the snapshots and the data to the log (raftlog_set_snapshots). */
-void compaction_update_budget(struct snapshots *s);
-/* The same, and find out whether a base fits. is_new_base: one has just
- * replaced all files. */
-void compaction_measure(struct snapshots *s, bool is_new_base);
-/* Compare the free space with the sizes of the last compaction_measure. It does
- * not read the store, so a running trial may call it. */
-void compaction_measure_disk(struct snapshots *s);
-/* Whether a base is expected to fit, and to free space. */
-bool compaction_base_helps(const struct snapshots *s);
-/* Whether a snapshot can start, and would free space. */
-bool compaction_frees_space(const struct snapshots *s);
+/* Report that the next snapshot waits for space. */
+void compaction_delayed(struct snapshots *s);
+/* Describe the data to the log and to the plan. It reads the store. */
+void compaction_describe(struct snapshots *s);
 void compaction_log_progress(struct snapshots *s,
                              const struct raftlog_stats *log);
 /* Whether the chain has to stay because a peer fetches it. */
@@ -231,7 +234,7 @@ bool compaction_must_wait(const struct snapshots *s);
 bool compaction_is_too_fast(const struct snapshots *s, uint64_t bytes,
                             uint64_t started_ms);
 /* Whether a snapshot can start now, and is expected to take at most `ms`. */
-bool compaction_is_quick(const struct snapshots *s, uint64_t ms);
+bool compaction_is_quick(struct snapshots *s, uint64_t ms);
 /* Take a snapshot if one is due. */
 void compaction_tick(struct snapshots *s);
 
@@ -261,6 +264,8 @@ uint64_t retention_plan(struct snapshots *s, uint64_t index);
 /* The node has started; a backup has used the log. */
 void retention_start(struct snapshots *s);
 void retention_serves_backup(struct snapshots *s);
+/* A reader of the log has left, or is not known yet. */
+void retention_await_reader(struct snapshots *s);
 void retention_reset_stats(struct retention *t);
 /* Release what the newest snapshot covers and the options do not retain. */
 void retention_release(struct snapshots *s);
@@ -271,12 +276,34 @@ void retention_log_progress(struct snapshots *s,
 void retention_tick(struct snapshots *s);
 
 /* ---- disk.c ---- */
-/* A snapshot or a merge is complete. is_base: it has replaced all files. */
-void disk_chain_changed(struct snapshots *s, bool is_base);
-void disk_data_shrank(struct snapshots *s);
-/* Whether this follower is full, and the other nodes still add data. */
-bool disk_is_outgrown(const struct snapshots *s);
+/* Make the plan again: from a new measurement and the store; from new facts of
+ * the store; from neither, so that a running trial may call it. */
+void disk_measure(struct snapshots *s);
+void disk_set_data(struct snapshots *s, const struct disk_data *data,
+                   uint64_t live_bytes);
+void disk_update(struct snapshots *s);
+/* Whether the state is DISK_SHORT or DISK_FULL. */
+bool disk_is_short(const struct snapshots *s);
+/* The complete files of the log and the chain. */
+uint64_t disk_own_bytes(const struct snapshots *s);
+/* A snapshot or merge has ended, and has left no unfinished file. */
+void disk_job_ended(struct snapshots *s, enum disk_job job, int status);
+bool disk_has_barred_job(const struct snapshots *s);
+void disk_lift_bar(struct snapshots *s);
+/* Claim space for the snapshot through `index`. Returns whether it is free. */
+bool disk_claim_fetch(struct snapshots *s, uint64_t index, uint64_t bytes);
+void disk_log_progress(struct snapshots *s, const struct raftlog_stats *log);
 void disk_tick(struct snapshots *s);
+
+/* ---- quota.c ---- */
+/* The file system has refused space that the measurement showed. */
+void quota_doubt(struct snapshots *s);
+/* volume_bytes, reduced to the known limit. */
+uint64_t quota_limit(const struct snapshots *s, uint64_t volume_bytes);
+/* The most that the running probe takes; 0: none runs, and jobs may start. */
+uint64_t quota_probe_bytes(const struct snapshots *s);
+void quota_tick(struct snapshots *s);
+void quota_close(struct snapshots *s);
 
 /* ---- snapshotter.c ---- */
 int snapshotter_start(struct snapshots *s, const char *reason, bool requested);
@@ -291,8 +318,6 @@ bool snapshotter_is_taking_base(const struct snapshots *s);
 void merger_tick(struct snapshots *s);
 /* Whether it is replacing the chain, which nothing else may do then. */
 bool merger_is_adopting(const struct snapshots *s);
-/* Whether a merge of all files can start, and would free space. */
-bool merger_frees_space(const struct snapshots *s);
 void merger_abort(struct snapshots *s);
 
 /* ---- hold.c ---- */
@@ -316,6 +341,8 @@ void serve_request(struct snapshots *s, const struct wire_message *m);
 uint64_t serve_needed_entries(const struct snapshots *s, uint64_t index);
 /* Plain bytes of log retained for peers that need them. */
 uint64_t serve_log_max(const struct snapshots *s);
+/* As leader: whether a follower lags because its disk is full. */
+bool serve_has_stuck_peer(const struct snapshots *s);
 /* Whether a peer is fetching the chain. */
 bool serve_is_active(const struct snapshots *s);
 /* The connected peer whose id follows, from the lowest again; 0: none. */

@@ -10,11 +10,15 @@
  * Unless the user has set trailing_entries or runs a continuous backup, those
  * entries cost no more than the snapshot that would replace them.
  *
+ * A reader that has just left, or is not known yet, may need any entry. So for
+ * ABSENT_MS after a start, a lost connection or a change of leader, the
+ * trailing entries grow by snapshot_entries, unless the user has set them.
+ *
  * Every node also retains what a continuous backup has not stored yet, within
  * log_retention_bytes, until READER_MS after its last report. A restart loses
  * these reports, so no tick releases entries until the backups can repeat them.
  *
- * If the log exceeds its budget (raftlog/budget.h), retained files are released
+ * When the plan of the disk says so (disk_plan.h), retained files are released
  * early, the oldest first and no more than necessary. */
 #include "node/snapshots/private.h"
 
@@ -23,18 +27,35 @@
 enum {
     TRAILING_BYTES_MAX = 256 * 1024 * 1024,
     READER_MS = 10 * 60 * 1000,
-    START_HOLD_MS = 30 * 1000,
+    ABSENT_MS = 30 * 1000,
     BACKUP_MS = 24 * 3600 * 1000, /* without a report, there is no backup */
     PEERS_MS = 500 /* a peer that needs longer does not keep up */
 };
 
-/* ---- continuous backups ---- */
+/* ---- readers ---- */
+
+void retention_await_reader(struct snapshots *s)
+{
+    s->retention.absent_until_ms = snapshots_now_ms(s) + ABSENT_MS;
+}
 
 void retention_start(struct snapshots *s)
 {
-    bool is_new = s->found_index <= 1;
-    s->retention.backup_until_ms =
-        is_new ? 0 : snapshots_now_ms(s) + START_HOLD_MS;
+    if (s->found_index > 1) {
+        retention_await_reader(s);
+    }
+}
+
+/* A new leader does not know yet what the others lack. */
+static void notice_new_leader(struct snapshots *s)
+{
+    struct snapshots_view v = snapshots_view(s);
+    if (s->retention.term != 0 && v.term != s->retention.term) {
+        retention_await_reader(s);
+    }
+    if (v.leader_id != 0) {
+        s->retention.term = v.term;
+    }
 }
 
 void retention_serves_backup(struct snapshots *s)
@@ -115,7 +136,10 @@ static uint64_t trailing_entries(const struct snapshots *s, uint64_t index)
     const struct budget *b = raftlog_budget(s->log);
     uint64_t keep = s->options->trailing_entries, bytes = TRAILING_BYTES_MAX;
     if (s->options->bounds_trailing &&
-        snapshots_now_ms(s) >= s->retention.backup_until_ms) {
+        snapshots_now_ms(s) < s->retention.absent_until_ms) {
+        keep += s->options->snapshot_entries;
+    } else if (s->options->bounds_trailing &&
+               snapshots_now_ms(s) >= s->retention.backup_until_ms) {
         uint64_t chain = snapshot_chain_bytes(&s->chain, 0);
         uint64_t peers = serve_next_peer(s, 0) != 0 ? b->segment_bytes : 0;
         bytes = number_min(bytes, number_max(chain, peers));
@@ -126,10 +150,10 @@ static uint64_t trailing_entries(const struct snapshots *s, uint64_t index)
                                                s->log, index, bytes)));
 }
 
-/* How many entries at and below index to retain. */
-static uint64_t entries_to_keep(const struct snapshots *s, uint64_t index)
+/* keep, raised to what log_retention_ms and the backups ask for. */
+static uint64_t add_requested(const struct snapshots *s, uint64_t index,
+                              uint64_t keep)
 {
-    uint64_t keep = trailing_entries(s, index);
     if (s->options->log_retention_ms > 0) {
         uint64_t old =
             raftlog_release_point_by_age(s->log, s->options->log_retention_ms);
@@ -140,7 +164,13 @@ static uint64_t entries_to_keep(const struct snapshots *s, uint64_t index)
         keep = recent > keep ? recent : keep;
     }
     keep = add_readers(s, index, keep);
-    keep = limit_bytes(s, index, keep, s->options->log_retention_bytes);
+    return limit_bytes(s, index, keep, s->options->log_retention_bytes);
+}
+
+/* How many entries at and below index to retain. */
+static uint64_t entries_to_keep(const struct snapshots *s, uint64_t index)
+{
+    uint64_t keep = add_requested(s, index, trailing_entries(s, index));
     /* A backup that begins at this entry compares it later. Only a file that is
      * too large does not stay for that. */
     keep = number_max(
@@ -160,9 +190,7 @@ void snapshots_shrink(struct snapshots *s, uint64_t written_bytes)
 {
     struct retention *t = &s->retention;
     t->hold_until_ms = 1;
-    if (t->backup_until_ms <= snapshots_now_ms(s) + START_HOLD_MS) {
-        t->backup_until_ms = 0;
-    }
+    t->absent_until_ms = 0;
     (void)raftlog_shrink(s->log, written_bytes);
 }
 
@@ -200,19 +228,33 @@ static bool waits_for_peers(struct snapshots *s, uint64_t through)
 
 /* A released file stays the oldest until it leaves the log, so a second call
  * counts it again and does not release another one for the same need. */
-static void release_early(struct snapshots *s, uint64_t missing)
+static void release_early(struct snapshots *s)
 {
-    uint64_t through = raftlog_release_point_to_free(s->log, missing);
-    through = through < s->index ? through : s->index;
+    uint64_t missing = s->disk.plan.release_bytes, through, requested;
+    if (missing == 0 || hold_is_active(s)) {
+        return;
+    }
+    through =
+        number_min(raftlog_release_point_to_free(s->log, missing), s->index);
+    if (!disk_is_short(s)) {
+        through =
+            number_min(through, s->index - serve_needed_entries(s, s->index));
+    }
     if (through < raftlog_first_index(s->log) || waits_for_peers(s, through)) {
         return;
     }
     s->retention.peers_until_ms = 0;
+    requested = add_requested(
+        s, s->index,
+        s->options->bounds_trailing ? 0 : trailing_entries(s, s->index));
+    raftlog_release(s->log, through);
+    if (!disk_is_short(s) && through + requested <= s->index) {
+        return;
+    }
     s->retention.n_early_releases++;
     node_io_event(&s->io, EVENT_WARN,
                   "segments_released_early through=%llu missing_bytes=%llu",
                   (unsigned long long)through, (unsigned long long)missing);
-    raftlog_release(s->log, through);
 }
 
 /* With a small disk and many writes the next tick would be too late: the log
@@ -220,29 +262,22 @@ static void release_early(struct snapshots *s, uint64_t missing)
 void retention_log_progress(struct snapshots *s,
                             const struct raftlog_stats *log)
 {
-    if (s->index > 0 && s->installer == NULL && log->no_space &&
-        retention_can_release_early(s)) {
-        release_early(s, 2 * raftlog_budget(s->log)->segment_bytes);
+    if (s->index > 0 && s->installer == NULL && log->no_space) {
+        release_early(s);
     }
 }
 
 void retention_tick(struct snapshots *s)
 {
-    uint64_t missing;
+    notice_new_leader(s);
     if (s->index == 0 || s->installer != NULL) {
         return;
     }
     if (s->retention.hold_until_ms == 0) {
-        s->retention.hold_until_ms = snapshots_now_ms(s) + START_HOLD_MS;
+        s->retention.hold_until_ms = snapshots_now_ms(s) + ABSENT_MS;
     }
     if (snapshots_now_ms(s) >= s->retention.hold_until_ms) {
         retention_release(s);
     }
-    missing = raftlog_budget(s->log)->excess_bytes;
-    if (s->disk.lacks_space) { /* until it has that space */
-        missing = number_max(missing, raftlog_budget(s->log)->segment_bytes);
-    }
-    if (missing > 0 && retention_can_release_early(s)) {
-        release_early(s, missing);
-    }
+    release_early(s);
 }

@@ -29,6 +29,7 @@
 
 enum {
     OFFER_INTERVAL_MS = 500,
+    STUCK_OFFER_MS = 2000,
     /* A transfer without a request for this long has ended. If it was not
      * complete, a peer that is restarted can continue with the same files. */
     ACTIVE_MS = 5000,
@@ -82,10 +83,28 @@ void snapshots_peer(struct snapshots *s, uint64_t id, bool connected)
             peer->lost_index = anchor_of(s, peer);
             peer->lost_chain_index = s->index;
             peer->lost_ms = snapshots_now_ms(s);
+            retention_await_reader(s);
         }
         peer->connected = connected;
         peer->offered_index = 0;
     }
+}
+
+/* After deletions, such a peer may have space for a snapshot, but never for the
+ * entries that lead to it. */
+static bool is_stuck(const struct snapshots *s, const struct serve_peer *peer)
+{
+    return peer->connected && s->node.is_stuck(s->node.ctx, peer->id);
+}
+
+bool serve_has_stuck_peer(const struct snapshots *s)
+{
+    for (unsigned i = 0; i < CLUSTER_MEMBERS_MAX; i++) {
+        if (is_stuck(s, &s->peers[i])) {
+            return true;
+        }
+    }
+    return false;
 }
 
 /* ---- offers ---- */
@@ -146,8 +165,10 @@ static uint64_t anchor_of(const struct snapshots *s,
                           s->index == peer->lost_chain_index
                       ? peer->lost_index
                       : 0;
-    if (peer->connected) {
+    if (peer->connected && !is_stuck(s, peer)) {
         at = number_max(at, s->node.match_index(s->node.ctx, peer->id));
+    }
+    if (peer->connected) {
         at = number_max(at, peer->offered_index);
     }
     return at;
@@ -205,6 +226,9 @@ bool serve_is_active(const struct snapshots *s)
     for (unsigned i = 0; i < CLUSTER_MEMBERS_MAX; i++) {
         const struct serve_peer *peer = &s->peers[i];
         uint64_t active_ms = peer->has_all ? ACTIVE_MS : INTERRUPTED_MS;
+        if (is_stuck(s, peer)) {
+            continue;
+        }
         if ((peer->fetched_ms != 0 && now - peer->fetched_ms < active_ms) ||
             (peer->offered_ms != 0 &&
              now - peer->offered_ms < 2 * OFFER_INTERVAL_MS)) {
@@ -359,7 +383,13 @@ void serve_request(struct snapshots *s, const struct wire_message *m)
 void serve_tick(struct snapshots *s)
 {
     for (unsigned i = 0; i < CLUSTER_MEMBERS_MAX; i++) {
-        chunk_start(s, &s->peers[i]);
+        struct serve_peer *peer = &s->peers[i];
+        chunk_start(s, peer);
+        if (is_stuck(s, peer) &&
+            snapshots_now_ms(s) - peer->offered_ms >= STUCK_OFFER_MS &&
+            s->node.match_index(s->node.ctx, peer->id) < s->index) {
+            snapshots_offer(s, peer->id, snapshots_view(s).term);
+        }
     }
 }
 

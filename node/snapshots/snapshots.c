@@ -99,7 +99,7 @@ void snapshots_start(struct snapshots *s, struct raftlog *log,
     compaction_reset(&s->compaction);
     replay_reset(&s->replay, s->index);
     retention_start(s);
-    compaction_measure(s, false);
+    disk_measure(s);
 }
 
 void snapshots_close(struct snapshots *s)
@@ -115,6 +115,7 @@ void snapshots_close(struct snapshots *s)
     merger_abort(s);
     check_abort(s);
     small_files_close(s);
+    quota_close(s);
     snapshot_manifest_clear(&s->chain);
     free(s->dir);
     free(s);
@@ -138,6 +139,7 @@ void snapshots_log_progress(struct snapshots *s)
 {
     struct raftlog_stats log;
     raftlog_get_stats(s->log, &log);
+    disk_log_progress(s, &log);
     retention_log_progress(s, &log);
     compaction_log_progress(s, &log);
 }
@@ -145,6 +147,7 @@ void snapshots_log_progress(struct snapshots *s)
 void snapshots_tick(struct snapshots *s)
 {
     disk_tick(s);
+    quota_tick(s);
     snapshotter_tick(s);
     heal_tick(s);
     /* Before the next snapshot, which it may have to wait for. */

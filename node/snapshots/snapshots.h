@@ -22,6 +22,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "node/snapshots/disk_plan.h"
 #include "node/store/store.h"
 #include "node/wire/address.h"
 #include "node/wire/io.h"
@@ -47,6 +48,7 @@ struct snapshots_options {
     uint64_t log_retention_ms; /* files sealed more recently; 0: not by age */
     uint64_t log_retention_bytes; /* at most; 0: no limit */
     uint64_t compact_rate_bytes;  /* of data written per second */
+    bool may_hide_quota;          /* the file system, from statvfs (quota.c) */
 };
 
 /* State of the node at the time of the call. */
@@ -103,6 +105,8 @@ struct snapshots_node {
     bool (*is_disputed)(void *ctx);
     /* Set the data directory, and add its small files. */
     void (*list_files)(void *ctx, struct node_files *files);
+    /* As leader: whether the peer lags, and its disk has no space for more. */
+    bool (*is_stuck)(void *ctx, uint64_t peer);
 };
 
 /* Open dir/, create it if missing, and load its chain. io and node are copied;
@@ -168,21 +172,17 @@ void snapshots_shrink(struct snapshots *s, uint64_t written_bytes);
 
 /* ---- a disk that is nearly full (disk.c) ---- */
 
-/* A disk is full if it lacks the space for a write of this size. */
-enum { SNAPSHOTS_SMALL_WRITE_BYTES = 128 * 1024 };
-
 /* Whether a write of `size` may add data, after writes of queued_bytes that are
  * not applied. ends_job: it may use the space that other writes must leave.
  * Errors: ERR_BUSY ask again after a tick or an entry; ERR_NOSPACE. */
 int snapshots_check_growth(struct snapshots *s, uint64_t queued_bytes,
                            uint64_t size, bool ends_job);
-/* For the leader, which decides for this node: what may be added to the data if
- * the node compacts when it has to, and what may be added at once. */
-struct snapshots_limits {
-    uint64_t growth_bytes, spare_bytes;
-};
-struct snapshots_limits snapshots_limits(const struct snapshots *s);
-/* Whether a compaction that frees space is running, or about to start. */
+/* The plan for the present claims, by the last measurement. */
+struct disk_plan snapshots_plan(const struct snapshots *s);
+/* An RDB file of up to this size is being written to the node's volume; 0: none
+ * is. Measures the disk. */
+void snapshots_claim_rdb(struct snapshots *s, uint64_t bytes);
+/* Whether a full log can expect space soon. */
 bool snapshots_is_freeing(const struct snapshots *s);
 /* Whether writes that add data are refused until space is freed. */
 bool snapshots_is_full(const struct snapshots *s);

@@ -204,6 +204,7 @@ static void complete(struct snapshots *s, struct snapshotter *t)
     t->view = NULL;
     if (t->meta.from == 0) {
         merger_abort(s); /* its files are gone */
+        compaction_has_new_base(s, snapshots_now_ms(s) - t->started_ms);
         s->damaged = false;
         heal_base_taken(s, t->meta.to);
     }
@@ -233,6 +234,8 @@ static void done(void *arg)
 {
     struct snapshotter *t = arg;
     struct snapshots *s = t->owner;
+    enum disk_job job = t->meta.from == 0 ? DISK_JOB_BASE : DISK_JOB_DELTA;
+    int status = t->status;
     t->working = false;
     if (s == NULL) {
         snapshotter_free(t);
@@ -250,14 +253,13 @@ static void done(void *arg)
                       "snapshot_failed index=%llu error=\"%s\"",
                       (unsigned long long)t->meta.to, t->info.message);
         heal_snapshot_failed(s, t->status, &t->info);
-        compaction_failed(&s->compaction, snapshots_now_ms(s),
-                          t->meta.from == 0 && t->status == ERR_NOSPACE);
+        compaction_failed(s, status);
     } else {
         complete(s, t);
     }
     s->snapshotter = NULL;
-    disk_chain_changed(s, t->status == 0 && t->meta.from == 0);
     snapshotter_free(t);
+    disk_job_ended(s, job, status);
 }
 
 static int copy_state(struct snapshotter *t, const struct snapshots *s,
@@ -287,10 +289,7 @@ static int copy_state(struct snapshotter *t, const struct snapshots *s,
 
 bool snapshotter_takes_changes(const struct snapshots *s)
 {
-    return !s->damaged && !heal_needs_base(s) && s->chain.n_files > 0 &&
-           s->chain.n_files < SNAPSHOT_FILES_MAX &&
-           snapshots_stats(s).knows_changes && !compaction_needs_base(s) &&
-           !compaction_has_shrunk(s) && !compaction_has_doubled(s);
+    return s->disk.plan.snapshot == DISK_JOB_DELTA;
 }
 
 bool snapshotter_is_taking_base(const struct snapshots *s)
@@ -306,9 +305,8 @@ int snapshotter_start(struct snapshots *s, const char *reason, bool requested)
     int rv;
 
     if (s->snapshotter != NULL || snapshots_is_receiving(s) ||
-        merger_is_adopting(s) ||
-        (s->merger != NULL && (s->chain.n_files == SNAPSHOT_FILES_MAX ||
-                               compaction_needs_base(s)))) {
+        merger_is_adopting(s) || quota_probe_bytes(s) > 0 ||
+        (s->merger != NULL && s->chain.n_files == SNAPSHOT_FILES_MAX)) {
         return ERR_BUSY;
     }
     /* Not all applied entries need to be in the log yet, which may be slow or
@@ -318,7 +316,11 @@ int snapshotter_start(struct snapshots *s, const char *reason, bool requested)
         v.configuration == NULL) {
         return ERR_AGAIN;
     }
-    if (!compaction_has_space(s)) {
+    if (s->disk.plan.snapshot == DISK_JOB_NONE) {
+        return ERR_BUSY;
+    }
+    if (s->disk.plan.snapshot_bytes > s->disk.plan.free_bytes) {
+        compaction_delayed(s);
         return ERR_NOSPACE;
     }
     t = calloc(1, sizeof *t);
@@ -341,7 +343,7 @@ int snapshotter_start(struct snapshots *s, const char *reason, bool requested)
     compaction_started(&s->compaction,
                        snapshots_stats(s).size.counts.data_bytes);
     replay_snapshot_started(s);
-    compaction_update_budget(s);
+    compaction_describe(s);
     node_io_event(&s->io, EVENT_INFO,
                   "snapshot_started index=%llu keys=%llu reason=%s",
                   (unsigned long long)t->meta.to,
@@ -352,6 +354,8 @@ int snapshotter_start(struct snapshots *s, const char *reason, bool requested)
 
 int snapshots_take(struct snapshots *s)
 {
+    disk_lift_bar(s);
+    disk_measure(s);
     return snapshotter_start(s, "requested", true);
 }
 

@@ -164,9 +164,8 @@ class Run:
         until(lambda: not self.set_all([('again', b'1')]), 'writes resume')
         for filler in fillers:
             filler.unlink()
-        # A full follower that lacks the deletions needs a snapshot of the leader.
-        until(lambda: all(node.call('CONCORDKV', 'COMPACT') and node.info()['log_no_space'] == '0'
-                          for node in cluster.nodes), 'each node has space')
+        until(lambda: all(node.info()['log_no_space'] == '0' for node in cluster.nodes),
+              'each node has space')
         until(lambda: not self.set_all([('again', b'2')]), 'the leader has learned of it')
         self.overwrite(0)
         self.restart(cluster)
@@ -233,7 +232,6 @@ def test_small_follower_returns_after_deletions(cluster):
         expect(not run.set_all([(f'k{i}', run.value(100000, 1))]), 'the majority refuses a write')
     until(lambda: small.info()['log_no_space'] == '1', 'the follower is full')
     run.delete([f'k{i}' for i in range(195)])
-    cluster.nodes[0].call('CONCORDKV', 'COMPACT')  # as it would after some quiet minutes
     until(lambda: small.info()['db0'].startswith('keys=5,'), 'the follower has caught up')
 
 

@@ -127,8 +127,7 @@ static void play_sizes(void *model, struct sim_clock *clock)
     m->segment_bytes_max = LARGE;
     modeled_log_open(&o, m, clock, "/n1", &report);
     grow_to(&o, LARGE);
-    raftlog_set_snapshots(
-        o.owner.log, &(struct budget_snapshots){.base_bytes = UINT64_MAX / 8});
+    raftlog_set_limit(o.owner.log, &(struct budget_limit){0});
     while (active_bytes(&o) == LARGE) {
         crash_check(++n_ticks < 10, "the active segment does not end");
         modeled_log_tick(&o);
@@ -139,7 +138,9 @@ static void play_sizes(void *model, struct sim_clock *clock)
     raftlog_get_stats(o.owner.log, &stats);
     crash_check(stats.bytes_on_disk == 2 * LOG_MODEL_SEGMENT,
                 "the log has not shrunk");
-    raftlog_set_snapshots(o.owner.log, &(struct budget_snapshots){0});
+    raftlog_set_limit(o.owner.log,
+                      &(struct budget_limit){BUDGET_UNKNOWN_BYTES,
+                                             BUDGET_UNKNOWN_BYTES, false});
     grow_to(&o, LARGE);
     modeled_log_close(&o);
 }

@@ -105,8 +105,7 @@ static void test_compress_on_a_full_disk_uses_up_the_segment(void **state)
     struct log_owner *x = *state;
     fixture_open(x);
     fixture_settle(x);
-    raftlog_set_snapshots(
-        x->log, &(struct budget_snapshots){.base_bytes = UINT64_C(1) << 60});
+    raftlog_set_limit(x->log, &(struct budget_limit){0});
     while (x->log->n_segments == 1) {
         assert_int_equal(append(x, LARGE), 3);
     }

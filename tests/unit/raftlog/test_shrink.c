@@ -88,8 +88,7 @@ static void test_shrink_for_a_snapshot_shortens_the_last_files(void **state)
     struct log_owner *x = *state;
     uint64_t bytes;
     burst(x);
-    raftlog_set_snapshots(
-        x->log, &(struct budget_snapshots){.base_bytes = UINT64_C(1) << 60});
+    raftlog_set_limit(x->log, &(struct budget_limit){0});
     pass(x, 0);
     assert_int_equal(stats_of(x).bytes_on_disk, 2 * FIXTURE_SEGMENT);
     assert_int_equal(file_size(x->log->active->file, &bytes), 0);
@@ -101,8 +100,7 @@ static void test_shrink_that_fails_loses_only_a_free_file(void **state)
     struct log_owner *x = *state;
     burst(x);
     fault_file_arm(FAULT_TRUNCATE, 1, ERR_IO, FAULT_ONCE);
-    raftlog_set_snapshots(
-        x->log, &(struct budget_snapshots){.base_bytes = UINT64_C(1) << 60});
+    raftlog_set_limit(x->log, &(struct budget_limit){0});
     pass(x, 0);
     assert_true(fault_file_disarm());
     assert_int_equal(x->n_fatal, 0);

@@ -412,8 +412,9 @@ static void test_space_close_writes_entries_that_need_a_segment(void **state)
 /* The owner's next base needs this much of the disk. */
 static void set_reserve(struct log_owner *x, uint64_t bytes)
 {
-    raftlog_set_snapshots(x->log,
-                          &(struct budget_snapshots){.base_bytes = bytes});
+    uint64_t left =
+        bytes < BUDGET_UNKNOWN_BYTES ? BUDGET_UNKNOWN_BYTES - bytes : 0;
+    raftlog_set_limit(x->log, &(struct budget_limit){left, left, false});
 }
 
 static void test_space_segments_grow_with_the_log(void **state)

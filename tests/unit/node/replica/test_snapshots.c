@@ -98,6 +98,7 @@ static void setup(void)
 {
     harness_open(&a, 1, 3);
     a.r->options.snapshots.trailing_entries = 1;
+    a.r->options.snapshots.bounds_trailing = false;
     harness_lead(&a);
     replica_peer(a.r, 3, false); /* not there: no log is kept for it */
     write_keys(0, N_KEYS);
@@ -630,6 +631,7 @@ static void test_snapshots_offer_replaces_released_entries(void **st)
     (void)st;
     harness_open(&a, 1, 3);
     a.r->options.snapshots.trailing_entries = 1;
+    a.r->options.snapshots.bounds_trailing = false;
     a.r->options.snapshots.log_retention_ms = 3600 * 1000;
     harness_lead(&a);
     replica_peer(a.r, 3, false);

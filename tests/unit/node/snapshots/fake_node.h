@@ -42,7 +42,7 @@ struct fake_node {
     uint64_t installed_index;
     bool failed;
     const char *note; /* the content of the small file "note"; NULL: none */
-    bool is_disputed, is_applying;
+    bool is_disputed, is_applying, has_stuck_peers, ignores_log_progress;
     bool starts_between_ticks; /* a new segment can cause a snapshot */
 };
 
@@ -86,7 +86,7 @@ static inline uint64_t fake_queued(void *ctx, uint64_t to, enum wire_lane lane)
 static inline void fake_progress(void *ctx)
 {
     struct fake_node *n = ctx;
-    if (n->s != NULL) {
+    if (n->s != NULL && !n->ignores_log_progress) {
         bool was_due = n->s->compaction.is_due;
         snapshots_log_progress(n->s);
         n->s->compaction.is_due &= was_due || n->starts_between_ticks;
@@ -105,6 +105,17 @@ static inline bool fake_is_awaited(void *ctx, uint64_t index)
     (void)ctx;
     (void)index;
     return false;
+}
+
+static inline uint64_t fake_random(void *ctx)
+{
+    return ((struct fake_node *)ctx)->id * 300;
+}
+
+static inline bool fake_is_stuck(void *ctx, uint64_t peer)
+{
+    (void)peer;
+    return ((struct fake_node *)ctx)->has_stuck_peers;
 }
 
 static inline bool fake_is_disputed(void *ctx)
@@ -253,6 +264,7 @@ static inline void fake_start(struct fake_node *n)
                          .now_ms = fake_now,
                          .clock_ms = fake_clock,
                          .queued_bytes = fake_queued,
+                         .random = fake_random,
                          .work = fake_work,
                          .event = fake_event,
                          .event_level_max = EVENT_DEBUG};
@@ -268,7 +280,8 @@ static inline void fake_start(struct fake_node *n)
                                   fake_installed,
                                   fake_fatal,
                                   fake_is_disputed,
-                                  fake_list_files};
+                                  fake_list_files,
+                                  fake_is_stuck};
     struct raftlog_io log_io = {n,          fake_work, fake_progress,
                                 fake_fatal, fake_now,  NULL,
                                 fake_clock, NULL,      fake_has_copy};

@@ -78,7 +78,7 @@ static void test_compaction_reserve_expects_no_compression(void **state)
     fake_settle(&n);
     assert_true(fake_stats(&n).reserve_bytes < 20 * VALUE);
     write_keys(100, 100); /* this log is plain */
-    assert_true(n.log->sizing.snapshots.base_bytes > 60 * VALUE);
+    assert_true(n.s->disk.data.base_bytes > 60 * VALUE);
     fake_close(&n);
 }
 
@@ -96,7 +96,7 @@ static void test_compaction_for_space_stops_no_write_that_will_fit(void **state)
     fault_file_limit_free(29000000 - log.bytes_on_disk);
     n.jobs_deferred = true;
     fake_advance(&n, 2 * FAKE_TICK_MS);
-    assert_int_equal(raftlog_budget(n.log)->growth_bytes, 0);
+    assert_true(n.s->disk.data.base_bytes > n.s->disk.plan.base_bytes_max);
     assert_true(snapshotter_is_taking_base(n.s));
     assert_int_equal(snapshots_check_growth(n.s, 0, VALUE, false), 0);
     assert_int_equal(snapshots_check_growth(n.s, 0, 300 * VALUE, false),
@@ -243,6 +243,13 @@ static void test_compaction_after_deletions_shrinks_the_files(void **state)
     change_keys(125, 250, true);
     assert_int_equal(fake_stats(&n).n_done, 1);
     change_keys(25, 125, true);
+    fake_advance(&n, 45000);
+    assert_int_equal(fake_stats(&n).n_done, 1); /* they can be undone */
+    n.options.log_retention_ms = 3600 * 1000;
+    fake_advance(&n, 300000);
+    assert_int_equal(fake_stats(&n).n_done, 1);
+    n.options.log_retention_ms = 0;
+    fake_advance(&n, FAKE_TICK_MS);
     assert_in_range(fake_status(&n).bytes, 25 * VALUE, 26 * VALUE);
     change_keys(0, 5, false);
     assert_int_equal(fake_stats(&n).n_done, 2);
@@ -266,7 +273,7 @@ static void test_compaction_of_deletions_keeps_the_base_estimate(void **state)
         fake_advance(&n, 2 * FAKE_TICK_MS);
     }
     assert_int_equal(n.s->chain.n_files, 2);
-    assert_true(n.s->compaction.likely_base_bytes > 90 * VALUE);
+    assert_true(n.s->disk.data.likely_base_bytes > 90 * VALUE);
     fake_close(&n);
 }
 
@@ -291,7 +298,7 @@ static void test_compaction_after_a_base_without_space_takes_delta(void **state)
     fake_settle(&n);
     assert_true(fault_file_disarm());
     assert_int_equal(fake_stats(&n).n_failed, 1);
-    assert_true(snapshotter_takes_changes(n.s));
+    assert_int_equal(snapshots_plan(n.s).snapshot, DISK_JOB_DELTA);
     n.options.snapshot_entries = 1;
     fake_advance(&n, 2 * FAKE_TICK_MS);
     assert_int_equal(fake_status(&n).index, n.view.applied_index);
@@ -326,13 +333,14 @@ static void test_compaction_starts_when_its_space_is_free(void **state)
     fake_close(&n);
 }
 
-static void test_write_sees_space_that_was_freed_since_the_tick(void **state)
+static void test_write_on_a_full_disk_does_not_measure_it(void **state)
 {
     (void)state;
     delay_a_snapshot();
+    fault_file_arm(FAULT_SIZE, 1, ERR_IO, FAULT_ONCE);
     assert_int_equal(snapshots_check_growth(n.s, 0, VALUE, true), ERR_NOSPACE);
+    assert_false(fault_file_disarm());
     fault_file_limit_free(UINT64_MAX);
-    assert_int_equal(snapshots_check_growth(n.s, 0, VALUE, true), ERR_BUSY);
     fake_advance(&n, 2 * FAKE_TICK_MS);
     assert_int_equal(snapshots_check_growth(n.s, 0, VALUE, true), 0);
     fake_close(&n);
@@ -345,7 +353,7 @@ static void test_compaction_reserve_grows_with_the_data_at_once(void **state)
     open_node();
     fake_advance(&n, FAKE_TICK_MS);
     write_keys(300, 300);
-    assert_true(n.log->sizing.snapshots.base_bytes / 8 * 9 >=
+    assert_true(n.s->disk.data.base_bytes / 8 * 9 >=
                 fake_stats(&n).reserve_bytes);
     fake_close(&n);
 }
@@ -486,9 +494,74 @@ static void test_compaction_frees_cached_entries_in_portions(void **state)
     fake_close(&n);
 }
 
+static void test_write_sees_space_that_was_freed_since_the_tick(void **state)
+{
+    (void)state;
+    fake_open(&n, 1, SEGMENT / 16);
+    n.options.trailing_entries = 1000;
+    memset(value, 'v', VALUE);
+    write_keys(200, 3);
+    assert_int_equal(snapshots_take(n.s), 0);
+    fake_settle(&n);
+    fault_file_limit_free(0);
+    disk_measure(n.s);
+    assert_int_equal(snapshots_check_growth(n.s, 0, VALUE, false), ERR_BUSY);
+    raftlog_release(n.log, 200);
+    n.ignores_log_progress = true;
+    raftlog_tick(n.log);
+    fake_settle(&n);
+    assert_int_equal(snapshots_check_growth(n.s, 0, VALUE, false), 0);
+    fault_file_limit_free(UINT64_MAX);
+    fake_close(&n);
+}
+
+/* The file system refuses all space, although it reports plenty. */
+static void test_compaction_at_a_hidden_quota_is_not_repeated(void **state)
+{
+    (void)state;
+    fake_open(&n, 1, SEGMENT / 16);
+    n.options.snapshot_log_bytes = 0;
+    change_keys(0, 100, false);
+    fault_file_arm(FAULT_WRITE, 1, ERR_NOSPACE, FAULT_ONCE);
+    assert_int_equal(snapshots_take(n.s), 0);
+    fake_settle(&n);
+    assert_true(fault_file_disarm());
+    fault_file_arm(FAULT_OPEN, 1, ERR_NOSPACE, FAULT_ONCE); /* of the probe */
+    fake_advance(&n, 2000);
+    assert_true(fault_file_disarm());
+    assert_int_equal(snapshots_check_growth(n.s, 0, VALUE, false), ERR_NOSPACE);
+    assert_int_equal(snapshots_take(n.s), ERR_NOSPACE);
+    assert_int_equal(fake_stats(&n).n_failed, 1);
+    fake_advance(&n, 2000); /* the next probe finds the space */
+    assert_int_equal(snapshots_check_growth(n.s, 0, VALUE, false), 0);
+    fake_close(&n);
+}
+
+static void test_compaction_for_a_full_follower_follows_deletions(void **state)
+{
+    (void)state;
+    open_node();
+    snapshots_peer(n.s, 2, true);
+    n.has_stuck_peers = true;
+    change_keys(0, 100, false);
+    fake_advance(&n, 3000);
+    assert_int_equal(fake_stats(&n).n_done, 0);
+    change_keys(0, 20, true);
+    assert_int_equal(fake_stats(&n).n_done, 1);
+    assert_int_equal(n.n_sent_of[WIRE_INSTALL_SNAPSHOT], 1);
+    change_keys(20, 40, true);
+    fake_advance(&n, 5000);
+    assert_in_range(fake_status(&n).bytes, 60 * VALUE, 61 * VALUE);
+    assert_int_equal(fake_stats(&n).n_done, 2);
+    fake_close(&n);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_write_sees_space_that_was_freed_since_the_tick),
+        cmocka_unit_test(test_compaction_at_a_hidden_quota_is_not_repeated),
+        cmocka_unit_test(test_compaction_for_a_full_follower_follows_deletions),
         cmocka_unit_test(test_compaction_counts_superseded_bytes),
         cmocka_unit_test(
             test_compaction_for_space_stops_no_write_that_will_fit),
@@ -506,7 +579,7 @@ int main(void)
         cmocka_unit_test(
             test_compaction_after_a_base_without_space_takes_delta),
         cmocka_unit_test(test_compaction_starts_when_its_space_is_free),
-        cmocka_unit_test(test_write_sees_space_that_was_freed_since_the_tick),
+        cmocka_unit_test(test_write_on_a_full_disk_does_not_measure_it),
         cmocka_unit_test(test_compaction_requested_twice_is_done_once),
         cmocka_unit_test(test_compaction_is_recorded_in_histograms),
         cmocka_unit_test(test_compaction_is_limited_to_its_rate),

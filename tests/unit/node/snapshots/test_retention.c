@@ -320,16 +320,41 @@ static void test_retention_for_a_connected_follower_ends_with_it(void **state)
     snapshots_peer(n.s, 2, true);
     assert_int_equal(retained_entries(), 81);
     snapshots_peer(n.s, 2, false);
-    pass(1000);
+    pass(28000);
     assert_int_equal(raftlog_first_index(n.log), 20);
     pass(5000);
     assert_int_equal(raftlog_first_index(n.log), 100);
     fake_close(&n);
 }
 
+static void expect_log_for_30_s(void)
+{
+    uint64_t first = raftlog_first_index(n.log);
+    (void)retained_entries();
+    pass(28000);
+    assert_int_equal(raftlog_first_index(n.log), first);
+    pass(2000);
+    assert_int_equal(raftlog_first_index(n.log), n.view.applied_index);
+}
+
+static void test_retention_for_an_unknown_reader_lasts_30_s(void **state)
+{
+    (void)state;
+    open_node();
+    n.options.bounds_trailing = true;
+    assert_int_equal(retained_entries(), 1);
+    n.view.term++;
+    expect_log_for_30_s();
+    fake_stop(&n);
+    fake_start(&n);
+    expect_log_for_30_s();
+    fake_close(&n);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_retention_for_an_unknown_reader_lasts_30_s),
         cmocka_unit_test(test_retention_by_age_releases_old_files),
         cmocka_unit_test(test_retention_by_default_costs_less_than_a_snapshot),
         cmocka_unit_test(test_retention_of_a_follower_is_one_plain_segment),

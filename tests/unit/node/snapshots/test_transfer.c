@@ -2,6 +2,8 @@
  * to do with it is in node/replica/test_snapshots.c. */
 #include "tests/unit/node/snapshots/fake_node.h"
 
+#include "tests/lib/fault_file.h"
+
 #include "node/store/internal.h"
 #include "tests/lib/fault_file.h"
 
@@ -563,9 +565,29 @@ static void test_transfer_close_while_loading_cancels_it(void **state)
     teardown();
 }
 
+static void test_transfer_without_space_waits_for_it(void **state)
+{
+    (void)state;
+    setup();
+    fault_file_limit_free(0);
+    fake_advance(&b, FAKE_TICK_MS);
+    fake_deliver(&a, &b);
+    fake_advance(&b, FAKE_TICK_MS);
+    assert_int_equal(b.n_sent_of[WIRE_SNAPSHOT_FETCH], 0);
+    assert_false(snapshots_plan(b.s).fetch_fits);
+    fault_file_limit_free(UINT64_MAX);
+    fake_advance(&a, 1000);
+    fake_advance(&b, 1000);
+    snapshots_offer(a.s, 2, 1);
+    exchange();
+    assert_installed();
+    teardown();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_transfer_without_space_waits_for_it),
         cmocka_unit_test(test_transfer_during_a_throttled_snapshot_succeeds),
         cmocka_unit_test(test_transfer_installs_the_snapshot),
         cmocka_unit_test(test_transfer_with_lost_chunks_succeeds),

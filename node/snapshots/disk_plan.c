@@ -1,0 +1,260 @@
+/* Plans the disk of a node; see disk_plan.h. */
+#include "node/snapshots/disk_plan.h"
+
+#include <assert.h>
+
+#include "util/number.h"
+
+enum {
+    SHORTEST_SEGMENTS = 4, /* the shortest log, in its smallest segments */
+    /* The other nodes on a volume write up to this many bases at a time. */
+    SHARED_BASES = 4,
+    ADVISED_BASES = 4, /* docs/PRODUCTION.md */
+    /* A base is taken to gain space if this part of the data has changed. */
+    CHANGED_PART = 16,
+    /* A loan leaves this part of the volume free. */
+    MARGIN_PART = 16,
+    MARGIN_BYTES_MAX = 128 * 1024 * 1024
+};
+
+/* With a margin, because the data change until the base is taken. */
+static uint64_t reserve_bytes(const struct disk_facts *f)
+{
+    return f->data.base_bytes + f->data.base_bytes / 8;
+}
+
+static uint64_t delta_bytes(const struct disk_facts *f)
+{
+    return number_min(f->data.added_bytes, f->data.likely_base_bytes);
+}
+
+/* Deltas and log would fill the disk of an outgrown follower. It stops
+ * following instead, and can fetch a snapshot once the data have shrunk. */
+static uint64_t return_bytes(const struct disk_facts *f)
+{
+    return f->data.has_outgrown ? f->volume_bytes / 3 : 0;
+}
+
+/* The volume without the unfinished snapshots of other nodes. A larger loss has
+ * another cause, and counts at once. */
+static uint64_t lasting_volume(const struct disk_facts *f)
+{
+    uint64_t loss = number_excess(f->recent_volume_bytes, f->volume_bytes);
+
+    return f->volume_bytes +
+           (loss <= SHARED_BASES * (reserve_bytes(f) + f->log.segment_bytes)
+                ? loss
+                : 0);
+}
+
+/* Only a base shows how small the data are on disk, and drops what the deltas
+ * have replaced or deleted. */
+static bool base_helps(const struct disk_facts *f, const struct disk_plan *p)
+{
+    return p->base_fits &&
+           (f->data.has_shrunk || f->chain_delta_bytes + f->data.added_bytes >
+                                      f->data.base_bytes / CHANGED_PART);
+}
+
+/* Whether the dead data of such a chain take over a quarter of what two bases
+ * leave. Below that, a follower can hold the leader's chain next to its own. */
+static bool is_wasteful(const struct disk_facts *f, uint64_t chain_bytes)
+{
+    uint64_t base = f->data.likely_base_bytes;
+
+    return chain_bytes > base + number_excess(f->volume_bytes, 2 * base) / 4;
+}
+
+/* ---- the shares ---- */
+
+/* The volume must hold two bases, and half a base for the log, the deltas and a
+ * wrong estimate. A write takes its size twice: in the log, and in the next
+ * base. */
+static void share_volume(const struct disk_facts *f, struct disk_plan *p)
+{
+    uint64_t shortest = SHORTEST_SEGMENTS * f->log.segment_bytes_min;
+    uint64_t space = number_excess(f->volume_bytes, f->chain_bytes);
+    uint64_t base = f->data.likely_base_bytes;
+    uint64_t log = number_excess(
+        space, number_max(reserve_bytes(f), f->fetch_bytes + f->rdb_bytes));
+
+    p->free_bytes = number_excess(space, f->log.file_bytes + f->rdb_bytes);
+    p->base_fits = p->free_bytes >= base && f->barred == DISK_JOB_NONE;
+    p->fetch_fits = p->free_bytes >= f->fetch_bytes;
+    p->log.bytes = log;
+    p->log.usual_bytes =
+        log - number_max(number_min(log / 4, 4 * f->log.segment_bytes_max),
+                         number_min(log / 3 * 2, SHARED_BASES * base));
+    p->base_bytes_max = number_excess(lasting_volume(f), shortest) / 5 * 2;
+    p->growth_bytes = number_excess(p->base_bytes_max, f->data.base_bytes);
+    p->spare_bytes =
+        number_excess(log, f->log.used_bytes + f->log.segment_bytes) / 2;
+    p->loan_bytes =
+        number_excess(p->free_bytes, number_min(f->volume_bytes / MARGIN_PART,
+                                                MARGIN_BYTES_MAX));
+    p->surplus_bytes =
+        number_excess(f->volume_bytes, base / 2 * 5 + 2 * shortest);
+    p->unneeded_bytes =
+        number_excess(f->volume_bytes, ADVISED_BASES * base + 2 * shortest);
+}
+
+/* If the free files of the log would make space for no snapshot, they are
+ * needed for the deletions after which one fits. So is half of the space: a
+ * short command such as COPY can add more data than the disk holds. */
+static void keep_log_for_deletions(const struct disk_facts *f,
+                                   struct disk_plan *p)
+{
+    uint64_t space = number_excess(f->volume_bytes, f->chain_bytes);
+    uint64_t next = f->data.allows_delta ? delta_bytes(f) : f->data.base_bytes;
+
+    if (f->fetch_bytes == 0 &&
+        space <= f->log.used_bytes + next + f->log.segment_bytes_min) {
+        p->log.keeps_files = true;
+        p->log.bytes = number_max(
+            p->log.bytes,
+            number_min(space / 2, number_excess(space, return_bytes(f))));
+    }
+}
+
+/* ---- the jobs ---- */
+
+/* Whether a new base is due for the space that it frees. */
+static bool wants_base(const struct disk_facts *f, const struct disk_plan *p)
+{
+    uint64_t base = f->data.likely_base_bytes;
+
+    return base_helps(f, p) &&
+           (p->state == DISK_SHORT ||
+            (p->log.bytes < 2 * base && is_wasteful(f, f->chain_bytes)) ||
+            (f->has_stuck_follower &&
+             (f->data.has_shrunk || f->chain_bytes > base + base / 8)));
+}
+
+/* A delta must leave the space of the next base. If no base fits and none is
+ * being merged, a delta still frees the log. */
+static void choose_snapshot(const struct disk_facts *f, struct disk_plan *p)
+{
+    uint64_t delta = delta_bytes(f);
+    bool displaces_base = p->free_bytes < reserve_bytes(f) + delta;
+    bool takes_base =
+        !f->data.allows_delta ||
+        (p->base_fits && !f->is_merging &&
+         (displaces_base || wants_base(f, p) || f->data.prefers_base ||
+          (base_helps(f, p) && is_wasteful(f, f->chain_bytes + delta))));
+
+    p->snapshot = takes_base ? DISK_JOB_BASE : DISK_JOB_DELTA;
+    p->snapshot_bytes =
+        takes_base ? f->data.likely_base_bytes : delta + return_bytes(f);
+    if (f->barred == DISK_JOB_DELTA || f->barred == p->snapshot ||
+        (f->is_merging && (displaces_base || p->state == DISK_SHORT))) {
+        p->snapshot = DISK_JOB_NONE;
+    }
+}
+
+/* needs_log: something waits for the space that the log takes. */
+static void choose_job(const struct disk_facts *f, struct disk_plan *p,
+                       bool needs_log)
+{
+    if (f->has_retained_log) {
+        p->release_bytes =
+            number_max(number_excess(f->log.used_bytes, p->log.usual_bytes),
+                       needs_log ? 2 * f->log.segment_bytes : 0);
+    }
+    if (needs_log && f->has_retained_log) {
+        p->job = DISK_JOB_RELEASE;
+    } else if (f->has_new_entries && ((wants_base(f, p) && !f->is_merging) ||
+                                      (needs_log && f->log.n_segments > 1))) {
+        p->job = p->snapshot;
+    } else if (wants_base(f, p) && f->chain_delta_bytes > 0) {
+        p->job = DISK_JOB_MERGE;
+    } else if (p->release_bytes > 0) {
+        p->job = DISK_JOB_RELEASE;
+    }
+    p->is_freeing =
+        f->is_working || f->log.is_shrinking || p->job == DISK_JOB_RELEASE ||
+        p->job == DISK_JOB_MERGE ||
+        (p->job != DISK_JOB_NONE && p->snapshot_bytes <= p->free_bytes);
+}
+
+/* ---- the writes ---- */
+
+/* Whether the data are known to be too large, whatever job runs. A follower
+ * cannot make writes wait, so there another base would always be due. */
+static bool has_too_much_data(const struct disk_facts *f,
+                              const struct disk_plan *p)
+{
+    return p->growth_bytes < DISK_SMALL_WRITE_BYTES &&
+           (f->last_state == DISK_FULL ||
+            (f->chain_bytes - f->chain_delta_bytes >= p->base_bytes_max &&
+             !f->data.has_shrunk));
+}
+
+/* Until a base shows the size of the data, its likely size counts. Compressible
+ * data would otherwise stop all writes during each such base. */
+static void admit_writes(const struct disk_facts *f, struct disk_plan *p)
+{
+    bool awaits_others =
+        lasting_volume(f) > f->volume_bytes + DISK_SMALL_WRITE_BYTES;
+
+    if (has_too_much_data(f, p)) {
+        p->wait_bytes = 0;
+    } else if (f->is_working || base_helps(f, p)) {
+        p->growth_bytes =
+            number_excess(p->base_bytes_max, f->data.likely_base_bytes);
+        p->wait_bytes = f->volume_bytes + DISK_SMALL_WRITE_BYTES;
+    } else if (p->is_freeing || awaits_others) {
+        /* A base may fit afterwards. */
+        p->wait_bytes =
+            number_excess(p->base_bytes_max, f->data.likely_base_bytes);
+    } else {
+        p->wait_bytes = number_min(p->growth_bytes, p->spare_bytes);
+    }
+    if (p->wait_bytes < DISK_SMALL_WRITE_BYTES ||
+        ((f->log.is_full || !p->fetch_fits) && !p->is_freeing &&
+         !awaits_others)) {
+        p->state = DISK_FULL;
+    }
+}
+
+static void check(const struct disk_facts *f, const struct disk_plan *p)
+{
+    uint64_t space = number_excess(f->volume_bytes, f->chain_bytes);
+
+    /* The log leaves the space of a base, and of a fetched snapshot. */
+    assert(p->log.keeps_files ||
+           p->log.bytes <= number_excess(space, f->data.base_bytes));
+    assert(p->log.bytes <= number_excess(space, f->fetch_bytes));
+    assert(p->log.usual_bytes <= p->log.bytes);
+    /* So do the writes that are admitted. */
+    assert(2 * p->spare_bytes <=
+           number_excess(space, f->log.used_bytes + f->data.base_bytes));
+    assert(p->state >= DISK_SHORT ||
+           number_min(p->growth_bytes, p->spare_bytes) >= f->write_bytes);
+    assert(p->job == DISK_JOB_NONE || p->job != f->barred);
+    assert(p->job != DISK_JOB_MERGE || p->base_fits);
+    assert(p->state != DISK_SPARE || p->job == DISK_JOB_NONE);
+}
+
+struct disk_plan disk_plan_decide(const struct disk_facts *f)
+{
+    uint64_t write = number_max(f->write_bytes, DISK_SMALL_WRITE_BYTES);
+    struct disk_plan p = {.state = DISK_SPARE};
+    bool needs_log;
+
+    assert(f->data.likely_base_bytes <= f->data.base_bytes &&
+           f->chain_delta_bytes <= f->chain_bytes);
+    share_volume(f, &p);
+    needs_log = f->log.is_full || p.spare_bytes < write || !p.fetch_fits;
+    if (needs_log || p.growth_bytes < write) {
+        p.state = DISK_SHORT;
+    }
+    choose_snapshot(f, &p);
+    choose_job(f, &p, needs_log);
+    if (p.state == DISK_SPARE && p.job != DISK_JOB_NONE) {
+        p.state = DISK_TIGHT;
+    }
+    admit_writes(f, &p);
+    keep_log_for_deletions(f, &p);
+    check(f, &p);
+    return p;
+}
