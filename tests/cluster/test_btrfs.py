@@ -9,7 +9,7 @@ import sys
 import tempfile
 import unittest
 
-from testbed import WAIT_S, Ctl, Node, free_port, take_programs
+from testbed import WAIT_S, Connection, Ctl, Node, Refusal, free_port, take_programs, until
 
 CTL, PROGRAM = take_programs()
 WARNING = 'file_system_unsuitable type=btrfs'
@@ -59,6 +59,20 @@ class Btrfs(unittest.TestCase):
             self.assertEqual(ctl('get', 'k'), 'w\n')
         self.assertNotIn(WARNING, self.log.read_text())
         shell('rm disk/filler && sync -f disk')
+
+    def test_quota_rejects_writes_until_the_data_are_deleted(self):
+        shell('mkdir large && truncate -s 1G sparse && mkfs.btrfs -q sparse && '
+              'mount -o loop sparse large')
+        self.addCleanup(shell, 'umount large')
+        shell('btrfs subvolume create large/v && btrfs quota enable large && '
+              'btrfs quota rescan -w large && btrfs qgroup limit 30M large/v')
+        with self.node('../large/v/data'), Connection(int(ADDRESS.split(':')[1])) as client:
+            with self.assertRaisesRegex(Refusal, 'NOSPACE'):
+                for i in range(300):
+                    client.call('SET', i, os.urandom(100000))
+            self.assertGreater(client.call('DBSIZE'), 75)  # a quarter of the quota
+            client.call('FLUSHALL')
+            until(lambda: client.call('SET', 'k', 'v'), 'writes resume')
 
     def test_copied_files_are_reported(self):
         with self.node('first'):

@@ -12,12 +12,13 @@ import re
 import subprocess
 import sys
 import time
+from pathlib import Path
 
-from testbed import Cluster, Connection, Gateway, Node, Refusal, expect, until
+from testbed import Cluster, Connection, Gateway, Node, Redis, Refusal, expect, until
 
 MIB = 1 << 20
 SHARE = 0.3  # docs/STORAGE.md states it
-RETRY_S = 5  # of a snapshot that had no space; docs/STORAGE.md states it
+RETRY_S = 5  # of a snapshot that had no space; docs/reference/DISKS.md states it
 KEY_BYTES = 64 + 8  # what a key counts in addition to its value
 UNSHARE = ['unshare', '--map-root-user', '--mount']
 
@@ -27,12 +28,24 @@ class DefaultNode(Node):
                 '--election-timeout-ms', '2s')
 
 
+class Dropin(Node):
+    def command(self, *options):
+        return [*map(str, (Path(self.program).with_name('concordkv-dropin'), '--dir', self.dir,
+                           '--bind', '127.0.0.1', '--port', self.port, *options))]
+
+
 class Bytes(Connection):
     string = staticmethod(bytes)
 
 
+def mount(cluster, folder, size):
+    folder.mkdir()
+    subprocess.run(['mount', '-t', 'tmpfs', '-o', f'size={size}', 'small', folder], check=True)
+    cluster.callback(subprocess.run, ['umount', '--lazy', folder], check=True)
+
+
 def free_needed_space(nodes):
-    """Follow the advice of docs/STORAGE.md. False: no node has asked for space."""
+    """Follow the advice of docs/reference/DISKS.md. False: no node has asked for space."""
     needs = {node: int(found[-1]) for node in nodes
              if (found := re.findall(r'snapshot_delayed .*need_bytes=(\d+)', node.logged()))}
     for node, size in needs.items():
@@ -131,10 +144,7 @@ class Run:
     def mount(self, cluster):
         small = cluster.nodes[self.n_large:]
         for node in small:
-            node.dir.mkdir()
-            subprocess.run(['mount', '-t', 'tmpfs', '-o', f'size={self.volume}', 'small', node.dir],
-                           check=True)
-            cluster.callback(subprocess.run, ['umount', '--lazy', node.dir], check=True)
+            mount(cluster, node.dir, self.volume)
         return small
 
     def play(self, cluster):
@@ -235,6 +245,66 @@ def test_small_follower_returns_after_deletions(cluster):
     until(lambda: small.info()['db0'].startswith('keys=5,'), 'the follower has caught up')
 
 
+def steady_run(share):
+    """Three nodes with 16 MiB each, of which data that do not compress take this share."""
+    run = Run(0, [16])
+    run.n_nodes, run.n_large, run.has_gateway = 3, 0, False
+    run.share, run.value_bytes, run.noise, run.pipeline = share, 20000, 1, 10
+    return run
+
+
+def test_follower_has_space_for_the_chain_of_the_leader(cluster):
+    """Both have taken deltas that are together as large as the data."""
+    run = steady_run(0.28)
+    away = run.mount(cluster)[2]
+    run.connect(cluster)
+    run.overwrite(0)
+    for nodes in cluster.nodes, cluster.nodes[:2], cluster.nodes[:2]:
+        for _ in range(5):
+            keys = run.dice.sample(list(run.model), len(run.model) // 6)
+            expect(not run.set_all([(key, run.value(20000, 1)) for key in keys]), 'a write fails')
+            for node in nodes:
+                node.call('CONCORDKV', 'COMPACT')
+        away.kill()
+    away.start().until_logged('snapshot_installed')
+    cluster.ctl('wait-healthy --nodes 3 --same-hash')
+
+
+def test_nodes_on_one_volume_refuse_no_write(cluster):
+    run = steady_run(0.24)
+    mount(cluster, cluster.dir / 'shared', 3 * run.volume)
+    for node in cluster.nodes:
+        node.dir = cluster.dir / 'shared' / node.label
+    run.connect(cluster)
+    run.overwrite(2 * run.volume)
+    run.compare()
+
+
+def test_rdb_files_leave_the_space_of_writes(cluster):
+    node, = cluster.nodes
+    run = steady_run(0.22)
+    mount(cluster, node.dir, run.volume)
+    with Redis(cluster.dir, '--dir', node.dir).start() as redis:
+        run.client = cluster.enter_context(until(lambda: Bytes(redis.port)))
+        run.overwrite(0)
+        redis.call('SAVE')
+    node.start()
+    until(lambda: node.call('DBSIZE'), 'the file is imported')
+    run.client = cluster.enter_context(Bytes(node.port))
+    node.call('SAVE')
+    node.until_logged('rdb_import_replaced')
+    expect([path.name for path in node.dir.glob('dump*')] == ['dump.rdb'], 'a second file stays')
+    run.overwrite(0)
+    (node.dir / 'dump.rdb').unlink()
+    run.share = SHARE
+    node.call('CONCORDKV', 'COMPACT')  # the node measures the freed space
+    run.overwrite(0)
+    run.client.send(('SAVE',))
+    reply = run.client.receive()
+    expect(re.match(r'NOSPACE .* its 4\.8 MiB', str(reply)), reply)
+    run.overwrite(0)
+
+
 def test_volume_that_is_too_small_is_rejected(cluster):
     run = Run(0, [2])
     run.n_large = 0
@@ -261,8 +331,13 @@ def main():
                  test_volume_that_is_too_small_is_rejected):
         with Cluster(*args.programs, 1, kind=DefaultNode) as cluster:
             test(cluster)
-    with Cluster(*args.programs, 3, kind=DefaultNode) as cluster:
-        test_small_follower_returns_after_deletions(cluster)
+    for test in (test_small_follower_returns_after_deletions,
+                 test_follower_has_space_for_the_chain_of_the_leader,
+                 test_nodes_on_one_volume_refuse_no_write):
+        with Cluster(*args.programs, 3, kind=DefaultNode) as cluster:
+            test(cluster)
+    with Cluster(*args.programs, 1, kind=Dropin) as cluster:
+        test_rdb_files_leave_the_space_of_writes(cluster)
     end = time.monotonic() + (args.seconds or float('inf'))
     for seed in range(args.seed, args.seed + (10 ** 6 if args.seconds else args.runs)):
         run = Run(seed, (10, 13, 32, 100) if args.seconds else (10, 13))
