@@ -16,7 +16,7 @@
 #include "util/file.h"
 #include "util/number.h"
 
-enum { RETRY_MS = 60 * 1000 };
+enum { RETRY_MS = 60 * 1000, SPACE_WAIT_MS = 10 * 1000 };
 
 static bool is_enabled(const struct daemon *d)
 {
@@ -60,20 +60,42 @@ static void report_failure(struct saver *s)
                      server_log_quote(text, sizeof text, s->failure.message));
 }
 
+/* Whether the file is on the volume of the node. dir gets its directory. */
+static bool shares_volume(const struct config *c, char dir[FILE_PATH_MAX])
+{
+    char path[FILE_PATH_MAX];
+    struct stat data, folder;
+
+    (void)snprintf(path, sizeof path, "%s", c->rdb_file);
+    (void)snprintf(dir, FILE_PATH_MAX, "%s", dirname(path));
+    return stat(c->data_dir, &data) == 0 && stat(dir, &folder) == 0 &&
+           data.st_dev == folder.st_dev;
+}
+
+static bool waits_for_space(struct daemon *d)
+{
+    struct saver *s = &d->saver;
+    char dir[FILE_PATH_MAX];
+
+    if (s->waiting_since_ms == 0) {
+        s->waiting_since_ms = daemon_now_ms();
+    }
+    return daemon_now_ms() - s->waiting_since_ms < SPACE_WAIT_MS &&
+           shares_volume(d->config, dir) &&
+           snapshots_frees_space_for_rdb(replica_snapshots(d->replica));
+}
+
 /* Limit the file by the plan of its volume. Returns what it may take from the
  * volume of the node. */
 static uint64_t plan_space(struct daemon *d, struct save_order *order)
 {
     struct snapshots *snapshots = replica_snapshots(d->replica);
     struct disk_facts other = {.volume_bytes = BUDGET_UNKNOWN_BYTES};
-    struct stat data, folder, old;
-    char path[FILE_PATH_MAX];
+    char dir[FILE_PATH_MAX];
+    bool is_shared = shares_volume(d->config, dir);
     struct disk_plan p;
+    struct stat old;
 
-    (void)snprintf(path, sizeof path, "%s", order->path);
-    const char *dir = dirname(path);
-    bool is_shared = stat(order->data_dir, &data) == 0 &&
-                     stat(dir, &folder) == 0 && data.st_dev == folder.st_dev;
     if (is_shared) {
         snapshots_claim_rdb(snapshots, 0);
         p = snapshots_plan(snapshots);
@@ -103,6 +125,7 @@ static void start(struct daemon *d)
     uint64_t claim = plan_space(d, &order);
 
     s->n_started++;
+    s->waiting_since_ms = 0;
     s->job_is_requested = s->is_requested;
     s->is_requested = false;
     s->next = current_data_version(d);
@@ -154,7 +177,7 @@ static bool can_start(const struct daemon *d)
 static void advance(struct daemon *d)
 {
     reap(d, false);
-    if (d->saver.is_requested && can_start(d)) {
+    if (d->saver.is_requested && can_start(d) && !waits_for_space(d)) {
         start(d);
     }
 }
@@ -246,7 +269,8 @@ void saver_tick(struct daemon *d)
     advance(d);
     /* A node that is not ready may have an older state than its file. */
     if (can_start(d) && daemon_now_ms() >= d->saver.retry_ms &&
-        is_at_save_point(d) && daemon_unready(d) == NULL && may_refresh(d)) {
+        is_at_save_point(d) && daemon_unready(d) == NULL && may_refresh(d) &&
+        !waits_for_space(d)) {
         start(d);
     }
 }

@@ -35,6 +35,7 @@ struct saver {
         next;                     /* of the file, and of the running job */
     uint64_t saved_s, started_ms; /* wall clock; daemon_now_ms */
     uint64_t retry_ms;            /* no automatic attempt before */
+    uint64_t waiting_since_ms;    /* for disk space; 0: it does not wait */
     enum saver_stop stop;
 };
 

@@ -20,7 +20,8 @@ enum {
     BARRED_MS_MIN = 300,
     /* Writes wait for the repetition of a job that has failed this often. */
     AWAITED_FAILURES = 2,
-    OFFER_MS = 5000, /* a leader repeats its offer sooner */
+    OFFER_MS = 5000,   /* a leader repeats its offer sooner */
+    RDB_ASK_MS = 1000, /* a save that waits asks again sooner */
     MANIFESTS_BYTES = 32 * 1024,
     OUTGROWN_PART = 16
 };
@@ -60,6 +61,7 @@ struct disk_plan snapshots_plan(const struct snapshots *s)
         .data = d->data,
         .fetch_bytes = fetch_bytes(s, &v),
         .rdb_bytes = d->rdb_bytes,
+        .next_rdb_bytes = now < d->rdb_waits_until_ms ? d->live_bytes : 0,
         .write_bytes = number_max(d->write_bytes[0], d->write_bytes[1]),
         .has_retained_log = retention_can_release_early(s),
         .has_new_entries = v.applied_index > s->index,
@@ -213,11 +215,19 @@ bool disk_claim_fetch(struct snapshots *s, uint64_t index, uint64_t bytes)
     return d->plan.fetch_fits;
 }
 
+bool snapshots_frees_space_for_rdb(struct snapshots *s)
+{
+    s->disk.rdb_waits_until_ms = snapshots_now_ms(s) + RDB_ASK_MS;
+    disk_update(s);
+    return s->disk.plan.rdb_waits && snapshots_plan(s).is_freeing;
+}
+
 void snapshots_claim_rdb(struct snapshots *s, uint64_t bytes)
 {
     if (bytes == 0 && s->disk.rdb_bytes > 0 && s->quota.bytes > 0) {
         quota_doubt(s); /* the file counts against it */
     }
+    s->disk.rdb_waits_until_ms = 0;
     s->disk.rdb_bytes = number_min(bytes, s->disk.live_bytes);
     disk_measure(s);
 }

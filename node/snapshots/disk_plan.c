@@ -92,6 +92,13 @@ static void share_volume(const struct disk_facts *f, struct disk_plan *p)
     p->loan_bytes =
         number_excess(p->free_bytes, number_min(f->volume_bytes / MARGIN_PART,
                                                 MARGIN_BYTES_MAX));
+    p->rdb_waits =
+        f->next_rdb_bytes > p->loan_bytes &&
+        f->next_rdb_bytes <= p->loan_bytes + f->chain_delta_bytes +
+                                 number_excess(f->log.file_bytes, shortest);
+    if (p->rdb_waits) {
+        p->log.usual_bytes = 0;
+    }
     p->surplus_bytes =
         number_excess(f->volume_bytes, base / 2 * 5 + 2 * shortest);
     p->unneeded_bytes =
@@ -244,7 +251,8 @@ struct disk_plan disk_plan_decide(const struct disk_facts *f)
     assert(f->data.likely_base_bytes <= f->data.base_bytes &&
            f->chain_delta_bytes <= f->chain_bytes);
     share_volume(f, &p);
-    needs_log = f->log.is_full || p.spare_bytes < write || !p.fetch_fits;
+    needs_log =
+        f->log.is_full || p.spare_bytes < write || !p.fetch_fits || p.rdb_waits;
     if (needs_log || p.growth_bytes < write) {
         p.state = DISK_SHORT;
     }

@@ -67,7 +67,8 @@ struct disk_facts {
     struct disk_data data;
     uint64_t fetch_bytes; /* of a snapshot that is being fetched, or must be */
     uint64_t rdb_bytes;   /* of an RDB file that is being written */
-    uint64_t write_bytes; /* of the largest write that waits */
+    uint64_t next_rdb_bytes; /* of one that waits to begin */
+    uint64_t write_bytes;    /* of the largest write that waits */
     bool has_retained_log, has_new_entries;
     bool has_stuck_follower; /* its disk may hold a smaller chain */
     /* The jobs. */
@@ -90,6 +91,7 @@ struct disk_plan {
     enum disk_job snapshot;
     uint64_t snapshot_bytes;
     bool base_fits, fetch_fits;
+    bool rdb_waits; /* it fits only after a compaction */
     struct budget_limit log;
     uint64_t base_bytes_max; /* a larger base allows no growth */
     /* What writes may add: if the node compacts when it has to; and so that the

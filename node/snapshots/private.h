@@ -113,7 +113,7 @@ struct disk {
     /* The largest write that has waited since the tick, and before it. */
     uint64_t write_bytes[2];
     uint64_t fetch_bytes, fetch_index, fetch_until_ms; /* of the last offer */
-    uint64_t rdb_bytes;
+    uint64_t rdb_bytes, rdb_waits_until_ms;
     enum disk_job barred;
     uint64_t barred_until_ms;
     unsigned n_failures; /* in a row */

@@ -179,6 +179,8 @@ int snapshots_check_growth(struct snapshots *s, uint64_t queued_bytes,
                            uint64_t size, bool ends_job);
 /* The plan for the present claims, by the last measurement. */
 struct disk_plan snapshots_plan(const struct snapshots *s);
+/* Ask for the space of an RDB file. True: a job frees it; ask again. */
+bool snapshots_frees_space_for_rdb(struct snapshots *s);
 /* An RDB file of up to this size is being written to the node's volume; 0: none
  * is. Measures the disk. */
 void snapshots_claim_rdb(struct snapshots *s, uint64_t bytes);

@@ -56,7 +56,7 @@ class Retention(unittest.TestCase):
         node.stop()
         old, node.dir = node.dir, cluster.dir / 'restored'
         cluster.ctl('restore', old, '--at', index, '--data-dir', node.dir,
-                    '--cluster-name', 'concordkv', '--initial-cluster', f'1={node.peer}')
+                    '--cluster-name', 'concordkv', '--initial-cluster', f'1={node.peer}', at=())
         cluster.start()
         self.assertEqual(node.call('DBSIZE'), 30)
 

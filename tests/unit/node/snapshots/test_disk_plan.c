@@ -109,6 +109,18 @@ static void test_plan_fetch_displaces_log_and_deltas(void **state)
     expect(&f, DISK_FULL, DISK_JOB_NONE);
 }
 
+static void test_plan_rdb_displaces_the_log_if_it_then_fits(void **state)
+{
+    struct disk_facts f = node(100 * MIB, 10 * MIB);
+    (void)state;
+    f.log.file_bytes = f.log.used_bytes = 30 * MIB;
+    f.has_retained_log = true;
+    f.next_rdb_bytes = 70 * MIB;
+    expect(&f, DISK_SHORT, DISK_JOB_RELEASE);
+    f.next_rdb_bytes = 90 * MIB;
+    expect(&f, DISK_SPARE, DISK_JOB_NONE);
+}
+
 static void test_plan_failed_job_is_not_chosen(void **state)
 {
     struct disk_facts f = node(100 * MIB, 24 * MIB);
@@ -214,6 +226,7 @@ static void test_plan_invariants_hold_for_any_facts(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_plan_rdb_displaces_the_log_if_it_then_fits),
         cmocka_unit_test(test_plan_leaves_space_for_the_next_base),
         cmocka_unit_test(test_plan_gives_up_writes_last),
         cmocka_unit_test(test_plan_two_chains_fit_on_a_volume),
