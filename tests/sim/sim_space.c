@@ -100,7 +100,7 @@ static void do_fill(struct sim_space *s, unsigned id, uint64_t left)
     for (unsigned other = 1; other <= s->n_nodes; other++) {
         s->nodes[other].is_strained |= volume_of(s, other) == volume_of(s, id);
     }
-    s->filled_us = s->sim->clock.now_us;
+    volume_of(s, id)->taken_us = s->sim->clock.now_us;
     s->sim->faults.n_faults++;
 }
 

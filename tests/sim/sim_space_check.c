@@ -19,8 +19,8 @@ static const uint64_t volume_bytes_min = 10 * MIB;
 /* The log stays for 30 s, of which a reader needs some to connect. */
 static const uint64_t short_absence_us = 27 * SECOND;
 static const uint64_t backup_absence_us = 590 * SECOND;
-static const uint64_t report_us =
-    500 * MS; /* to measure a disk, and report it */
+/* Until a node has measured its disk, and until it has reported that. */
+static const uint64_t tick_us = 110 * MS, report_us = 500 * MS;
 static const uint64_t recovery_us = 30 * SECOND, poll_us = 100 * MS;
 
 /* ---- reports ---- */
@@ -184,12 +184,24 @@ static void cover_success(struct sim_space *s, enum space_write kind,
     }
 }
 
-/* "Full followers" in reference/DISKS.md: a write may stay uncommitted only if
- * it was sent before the followers could report that their space is gone. */
+/* Whether the write was sent before the leader could know that another program
+ * had taken the space; see "Full followers" in reference/DISKS.md. */
+static bool is_unwarned(const struct sim_space *s)
+{
+    uint64_t taken_us = 0;
+
+    for (unsigned id = 1; id <= s->n_nodes; id++) {
+        taken_us = number_max(taken_us, volume_of(s, id)->taken_us);
+    }
+    return !has_sound_majority(s) && taken_us > 0 &&
+           s->call.sent_us < taken_us + (s->n_nodes > 1 ? report_us : tick_us);
+}
+
 static void check_unknown(struct sim_space *s, const char *reply)
 {
-    if (s->n_nodes > 1 && !has_sound_majority(s) && s->filled_us > 0 &&
-        s->call.sent_us < s->filled_us + report_us) {
+    if (is_unwarned(s)) {
+        s->may_lack_reserve = true;
+        s->stuck_elections = s->sim->check.n_elections;
         COVER(volumes_write_uncommitted);
         s->stuck_index = s->sim->check.commit + 1;
     } else {
@@ -205,6 +217,7 @@ void space_check_reply(struct sim_space *s, enum space_write kind,
                               (now != NULL && s->nodes[now->id].is_strained);
 
     if (reply[0] != '-') {
+        s->may_lack_reserve = s->n_nodes > 1 && is_unwarned(s);
         cover_success(s, kind, leader);
         return;
     }
@@ -234,7 +247,7 @@ void space_check_backup(struct sim_space *s, bool has_gap)
     bool is_kept =
         away_us <= (b->has_seen_restart ? short_absence_us : backup_absence_us);
 
-    if (!is_kept || !has_space_to_spare(s)) {
+    if (!is_kept || b->has_seen_strain || !has_space_to_spare(s)) {
         sim_cover_counts[SIM_COVER_volumes_backup_given_up] += has_gap;
     } else if (has_gap) {
         space_fail(s,
@@ -344,6 +357,7 @@ void space_recovered(struct sim_space *s, uint64_t unused)
         COVER(volumes_writes_resumed);
     }
     for (unsigned id = 1; id <= s->n_nodes; id++) {
+        s->backup.has_seen_strain |= s->nodes[id].is_strained;
         s->nodes[id].is_strained &= s->nodes[id].is_away || !fits(s, id);
     }
 }
@@ -355,6 +369,11 @@ void space_readable(struct sim_space *s, uint64_t unused)
     (void)unused;
     while (!s->sim->failed &&
            space_ask(s, space_leader(s), "STRLEN d00001")[0] != ':') {
+        /* A new leader must commit an entry before it confirms a read. */
+        if (s->sim->check.commit < s->stuck_index &&
+            s->sim->check.n_elections > s->stuck_elections) {
+            return;
+        }
         if (s->sim->clock.now_us >= limit_us) {
             space_fail(s, "reads fail: %s", s->call.replies[0]);
         }

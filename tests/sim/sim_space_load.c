@@ -156,7 +156,7 @@ static void take_round(struct sim_space *s)
     }
     b->index = s->sim->check.commit;
     b->round_us = s->sim->clock.now_us;
-    b->has_seen_restart = false;
+    b->has_seen_restart = b->has_seen_strain = false;
     (void)snprintf(line, sizeof line, "CONCORDKV BACKUP STORED 1 %" PRIu64 " 0",
                    b->index);
     for (unsigned id = 1; id <= s->n_nodes; id++) {
@@ -392,9 +392,8 @@ void space_flush(struct sim_space *s, uint64_t unused)
 
     (void)unused;
     s->undo_index = s->sim->check.commit;
-    /* No entry can overtake one that the followers cannot store. */
     while (!s->sim->failed && !delete_keys(s, 0, 1, &command) &&
-           s->sim->check.commit >= s->stuck_index) {
+           !s->may_lack_reserve) {
         if (s->sim->clock.now_us >= limit_us) {
             space_fail(s, "FLUSHALL is refused for 10 s: %s",
                        s->call.replies[0]);

@@ -270,6 +270,9 @@ static void tell_full(struct story *p)
         step(p, "flush", 0);
     }
     recover(p);
+    if (remedy == 0 && p->layout == LAYOUT_QUOTA) {
+        step(p, "wait", 61000); /* a node with space probes once a minute */
+    }
     step(p, "grow", draw_sized_kib(p));
     churn(p);
 }

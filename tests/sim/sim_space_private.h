@@ -44,9 +44,9 @@ struct space_call {
 };
 
 struct space_backup {
-    uint64_t period_us;       /* 0: it is away */
-    uint64_t round_us, index; /* of its last round; 0: none */
-    bool has_seen_restart;    /* since that round */
+    uint64_t period_us;                     /* 0: it is away */
+    uint64_t round_us, index;               /* of its last round; 0: none */
+    bool has_seen_restart, has_seen_strain; /* since that round */
 };
 
 struct sim_space {
@@ -67,9 +67,11 @@ struct sim_space {
     uint64_t data_bytes;   /* as the manual counts them */
     uint64_t logged_bytes; /* at most, in the whole run */
     uint64_t undo_index;   /* the last entry before the last deletion */
-    uint64_t filled_us;    /* when another program last took space */
-    uint64_t stuck_index;  /* of a write that this has left uncommitted */
-    uint64_t n_measuring;  /* writes that asked for the free space */
+    /* Of a write that another program has left uncommitted. */
+    uint64_t stuck_index, stuck_elections;
+    /* The last logged write may have taken the space that FLUSHALL needs. */
+    bool may_lack_reserve;
+    uint64_t n_measuring; /* writes that asked for the free space */
 };
 
 enum space_write { SPACE_SET, SPACE_DEL, SPACE_FLUSH };

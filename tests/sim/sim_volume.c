@@ -76,6 +76,9 @@ void sim_volume_charge(struct sim_inode *inode)
     bool exists = inode->n_refs > 0 && (inode->has_name || inode->n_open > 0);
     uint64_t bytes = exists ? in_blocks(inode->size) : 0;
 
+    if (v != NULL && v->is_hogged && bytes < inode->charged_bytes) {
+        v->taken_us = inode->disk->clock->now_us;
+    }
     if (v != NULL) {
         v->used_bytes += bytes - inode->charged_bytes;
         inode->charged_bytes = bytes;

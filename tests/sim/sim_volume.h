@@ -20,6 +20,7 @@ struct sim_volume {
     uint64_t quota_bytes;   /* file_free_bytes does not show it; 0: none */
     uint64_t foreign_bytes; /* of another program; outside the quota */
     bool is_hogged;         /* that program takes all space that is freed */
+    uint64_t taken_us;      /* when it last took some; 0: never */
     uint64_t used_bytes;    /* by the files of the disks */
     uint64_t exhausted_until_us;
 };
