@@ -66,6 +66,7 @@ static void make_options(struct sim_node *n, struct replica_options *o,
     }
     o->snapshots.trailing_entries = s->trailing_entries;
     o->snapshots.bounds_trailing = s->bounds_trailing;
+    o->snapshots.may_hide_quota = n->expects_quota;
     o->snapshots.log_retention_bytes = s->log_retention_bytes;
     o->snapshots.log_retention_ms = s->log_retention_ms;
     if (s->compact_rate_bytes > 0) {
