@@ -76,7 +76,7 @@ struct watermark {
     uint64_t durable; /* in the newest slot */
     uint64_t due_ms;
     bool is_held;
-    uint64_t held; /* then: the end of the log when the hold began */
+    uint64_t held; /* then: its limit */
 };
 
 /* The end of the frames that are written, or that a sync covers. */

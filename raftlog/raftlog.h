@@ -193,10 +193,12 @@ void raftlog_set_compression(struct raftlog *log, bool compresses);
 /* Write and sync all entries without delay. raftlog_durable_index reports the
  * progress. */
 void raftlog_force_sync(struct raftlog *log);
-/* Stop or continue to record the end of the log in the hard state. While that
- * is held, the files can be copied in any order, but the loss of later segments
- * goes unnoticed. */
-void raftlog_hold_watermark(struct raftlog *log, bool holds);
+/* The sequence of the last durable frame that has changed the entries. */
+uint64_t raftlog_end(const struct raftlog *log);
+/* Let the hard state record no later end than this one; UINT64_MAX: any. The
+ * files can then be copied in any order, but the loss of later frames goes
+ * unnoticed. */
+void raftlog_hold_watermark(struct raftlog *log, uint64_t end);
 /* Report data_loss at each open: entries that were acknowledged in this term or
  * earlier are missing. Errors: ERR_STOPPED. */
 int raftlog_set_data_loss(struct raftlog *log, uint64_t term);

@@ -24,12 +24,15 @@ static bool is_held(const struct raftlog *log)
     return log->watermark.is_held && !log->closing;
 }
 
-void raftlog_hold_watermark(struct raftlog *log, bool holds)
+uint64_t raftlog_end(const struct raftlog *log)
 {
-    if (holds && !log->watermark.is_held) {
-        log->watermark.held = log->sync.durable.control;
-    }
-    log->watermark.is_held = holds;
+    return log->sync.durable.control;
+}
+
+void raftlog_hold_watermark(struct raftlog *log, uint64_t end)
+{
+    log->watermark.is_held = end <= raftlog_end(log);
+    log->watermark.held = end;
 }
 
 bool watermark_lacks_segment(const struct raftlog *log)

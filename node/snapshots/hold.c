@@ -19,8 +19,27 @@ enum { HOLD_MS_MIN = 60 * 1000, COPY_BYTES_PER_MS = 10 * 1024 };
  * nodes continue to record where their logs end. */
 static void hold_watermark(struct snapshots *s)
 {
-    raftlog_hold_watermark(s->log, s->hold.until_ms != 0 &&
-                                       snapshots_view(s).is_only_voter);
+    struct hold_mark *marks = s->hold.marks;
+
+    if (snapshots_now_ms(s) >= marks[0].until_ms) {
+        marks[0] = marks[1];
+        marks[1].until_ms = 0;
+    }
+    raftlog_hold_watermark(s->log, marks[0].until_ms != 0 &&
+                                           snapshots_view(s).is_only_voter
+                                       ? marks[0].end
+                                       : UINT64_MAX);
+}
+
+/* A mark costs no space, so it lasts the whole time. Later copies share the
+ * second one, so the watermark also advances under frequent SAVEs. */
+static void add_mark(struct snapshots *s)
+{
+    struct hold_mark *m = &s->hold.marks[s->hold.marks[0].until_ms != 0];
+
+    m->end = m->until_ms == 0 ? raftlog_end(s->log) : m->end;
+    m->until_ms = s->hold.until_ms;
+    hold_watermark(s);
 }
 
 void snapshots_hold(struct snapshots *s, bool holds)
@@ -36,7 +55,9 @@ void snapshots_hold(struct snapshots *s, bool holds)
     s->hold.until_ms =
         holds ? snapshots_now_ms(s) + HOLD_MS_MIN + bytes / COPY_BYTES_PER_MS
               : 0;
-    hold_watermark(s);
+    if (holds) {
+        add_mark(s);
+    }
 }
 
 bool hold_is_active(const struct snapshots *s)

@@ -96,6 +96,11 @@ struct small_files {
 
 /* hold.c */
 struct hold {
+    /* Where the log ended when copies began that may still run, oldest first.
+     */
+    struct hold_mark {
+        uint64_t end, until_ms; /* 0 ms: none */
+    } marks[2];
     uint64_t until_ms;      /* 0: none */
     uint64_t written_bytes; /* of raftlog_stats, when it began */
 };

@@ -159,6 +159,9 @@ class Healing(unittest.TestCase):
         node.call('SAVE')
         saved = dict(self.values)
         copy = shutil.copytree(node.dir, node.dir.with_name('copy'), ignore=lambda *_: ['pool'])
+        self.write(1)
+        node.call('SAVE')
+        node.call('CONCORDKV', 'COMPACT')
         self.rotate(node)
         node.kill()
         for slot in node.dir.glob('hardstate.?'):

@@ -88,12 +88,11 @@ static void test_watermark_hold_delays_it_until_the_hold_ends(void **state)
 
     fixture_open(x);
     fixture_append_each(x, 1, 5, 1, 3000);
-    raftlog_hold_watermark(x->log, true);
+    raftlog_hold_watermark(x->log, raftlog_end(x->log));
     fixture_append_each(x, 6, 30, 1, 3000);
-    raftlog_hold_watermark(x->log, true);
     pass_seconds(x, 3);
     assert_int_equal(stored_watermark(x), 5);
-    raftlog_hold_watermark(x->log, false);
+    raftlog_hold_watermark(x->log, UINT64_MAX);
     fixture_tick(x);
     expect_newest_needed(x);
 }
@@ -104,7 +103,7 @@ static void test_watermark_open_records_what_it_has_read(void **state)
     struct log_owner *x = *state;
 
     fixture_open(x);
-    raftlog_hold_watermark(x->log, true);
+    raftlog_hold_watermark(x->log, raftlog_end(x->log));
     fixture_append_each(x, 1, 15, 1, 3000);
     assert_int_equal(stored_watermark(x), 0);
     fixture_restart(x);

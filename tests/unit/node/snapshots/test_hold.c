@@ -73,9 +73,33 @@ static void test_hold_that_is_cancelled_ends(void **state)
 #define held_test(f)                                                           \
     cmocka_unit_test_setup_teardown(f, open_held, expect_released)
 
+static void test_hold_frequent_saves_only_delay_the_watermark(void **state)
+{
+    enum { STEP_MS = 10 * 1000, MINUTE = 6, N_STEPS = 6 * MINUTE };
+    static struct fake_node lone;
+    uint64_t ends[N_STEPS];
+
+    (void)state;
+    fake_open(&lone, 1, 16 * 4096);
+    lone.view.is_only_voter = true;
+    for (int i = 0; i < N_STEPS; i++) {
+        ends[i] = raftlog_end(lone.log);
+        snapshots_hold(lone.s, true);
+        fake_set(&lone, "k", "v");
+        fake_advance(&lone, STEP_MS);
+        assert_true(lone.log->watermark.durable <=
+                    ends[i < MINUTE ? 0 : i - MINUTE + 1]);
+    }
+    assert_true(lone.log->watermark.durable >= ends[N_STEPS - 3 * MINUTE]);
+    fake_advance(&lone, MINUTE * STEP_MS);
+    assert_int_equal(lone.log->watermark.durable, raftlog_end(lone.log));
+    fake_close(&lone);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_hold_frequent_saves_only_delay_the_watermark),
         held_test(test_hold_after_a_minute_ends),
         held_test(test_hold_that_is_renewed_ends_at_the_limit_of_the_log),
         held_test(test_hold_that_is_cancelled_ends),
