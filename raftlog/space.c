@@ -550,14 +550,12 @@ uint64_t space_left(const struct raftlog *log)
     return s->end + reserved >= s->bytes ? 0 : s->bytes - s->end - reserved;
 }
 
-uint64_t raftlog_space(const struct raftlog *log)
+/* What still fits into the existing files, without the reserve. */
+static uint64_t space_in_files(const struct raftlog *log)
 {
     uint64_t reserve = log->active->bytes / RESERVE_PART;
     uint64_t space = space_left(log);
     uint64_t need = log->commit.unframed_bytes + 4 * log->align;
-    if (!log->no_space) {
-        return UINT64_MAX;
-    }
     if (reserve > RESERVE_BYTES_MAX) {
         reserve = RESERVE_BYTES_MAX;
     }
@@ -565,6 +563,17 @@ uint64_t raftlog_space(const struct raftlog *log)
         space += log->pool[i].bytes - (1 + SPACE_RESERVED_BLOCKS) * log->align;
     }
     return need + reserve <= space ? space - need - reserve : 0;
+}
+
+uint64_t raftlog_space(const struct raftlog *log)
+{
+    return log->no_space ? space_in_files(log) : UINT64_MAX;
+}
+
+bool raftlog_awaits_file(const struct raftlog *log, uint64_t bytes)
+{
+    return log->preparing != NULL && !log->rotating &&
+           space_in_files(log) < bytes;
 }
 
 bool raftlog_exceeds_disk(const struct raftlog *log, size_t bytes)

@@ -57,6 +57,9 @@ static bool skip_committed(struct replica *r, struct raft_append_entries *ae)
 static bool can_append(const struct replica *r, size_t bytes)
 {
     struct raftlog_stats log;
+    if (!snapshots_takes_entries(r->snapshots)) {
+        return false;
+    }
     if (raftlog_has_space(r->log, bytes)) {
         return true;
     }

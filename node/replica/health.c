@@ -115,7 +115,7 @@ void health_received(struct replica *r, const struct wire_message *m)
         peer->health.full = field < is_small || field == log_has_space;
         peer->health.is_small = field >= is_small && field < log_has_space;
         peer->health.space_bytes = field;
-        if (peer->health.is_small) {
+        if (field < log_has_space) {
             take_limits(r, peer, field);
         }
         r->has_seen_full_peer |= field != UINT64_MAX;
@@ -144,6 +144,9 @@ static bool can_store(const struct replica *r, const struct replica_peer *peer,
     raft_index match = 0;
 
     (void)raft_match_index(&r->raft, peer->id, &match);
+    /* What was committed since the report has taken a part of that space. */
+    bytes += number_excess(logged_bytes(r) - peer->health.logged_bytes,
+                           bytes_after_entry(r, r->apply.commit));
     return bytes <= peer->health.space_bytes && match >= r->apply.commit &&
            match >= r->driver.own_term_index;
 }

@@ -26,9 +26,9 @@ struct health {
     /* The bytes that the peer's log can still store; valid only if `full` is
      * set. */
     uint64_t space_bytes;
-    /* Its disk is small, and the next three fields are valid. growth_bytes may
+    /* Its disk is small, and the next two fields are valid. growth_bytes may
      * be added to its data if it compacts when it has to, and spare_bytes may
-     * be added at once. Both count from the moment at which the leader had
+     * be added at once. All sizes count from the moment at which the leader had
      * logged logged_bytes, before compression. */
     bool is_small;
     uint64_t growth_bytes, spare_bytes, logged_bytes;

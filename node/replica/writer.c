@@ -50,7 +50,10 @@ int replica_check_space(struct replica *r, uint64_t queued_bytes, uint64_t size,
                     raftlog_exceeds_disk(r->log, size))) {
         rv = snapshots_is_freeing(r->snapshots) ? ERR_BUSY : ERR_NOSPACE;
     }
-    return rv == 0 && !raftlog_has_space(r->log, bytes) ? ERR_BUSY : rv;
+    return rv == 0 && (!raftlog_has_space(r->log, bytes) ||
+                       raftlog_awaits_file(r->log, bytes + last))
+               ? ERR_BUSY
+               : rv;
 }
 
 /* Whether the limits on uncommitted entries allow another write. */

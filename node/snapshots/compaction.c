@@ -206,7 +206,8 @@ static uint64_t next_base_bytes(const struct snapshots *s)
 static uint64_t added_bytes(const struct snapshots *s)
 {
     const struct compaction *c = &s->compaction;
-    return number_min(raftlog_frame_bytes(s->log, s->index + 1),
+    return number_min(raftlog_frame_bytes(s->log, s->index + 1) +
+                          raftlog_pending_bytes(s->log),
                       c->pending_bytes) +
            c->unlogged_bytes;
 }

@@ -159,8 +159,9 @@ void disk_tick(struct snapshots *s)
 
 void disk_log_progress(struct snapshots *s, const struct raftlog_stats *log)
 {
-    if (log->no_space || disk_is_short(s) ||
-        log->n_segments != s->compaction.n_segments) {
+    if (log->n_segments != s->compaction.n_segments) {
+        disk_measure(s); /* other logs on the volume grow as fast */
+    } else if (log->no_space || disk_is_short(s)) {
         disk_update(s);
     }
 }
@@ -258,6 +259,11 @@ int snapshots_check_growth(struct snapshots *s, uint64_t queued_bytes,
     return need <= d->plan.wait_bytes || (ends_job && d->plan.is_freeing)
                ? ERR_BUSY
                : ERR_NOSPACE;
+}
+
+bool snapshots_takes_entries(const struct snapshots *s)
+{
+    return raftlog_pending_bytes(s->log) < s->disk.plan.intake_bytes;
 }
 
 bool snapshots_is_freeing(const struct snapshots *s)

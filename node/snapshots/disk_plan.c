@@ -35,16 +35,15 @@ static uint64_t return_bytes(const struct disk_facts *f)
     return f->data.has_outgrown ? f->volume_bytes / 3 : 0;
 }
 
-/* The volume without the unfinished snapshots of other nodes. A larger loss has
- * another cause, and counts at once. */
+/* The volume without the unfinished snapshots and the logs of other nodes. A
+ * larger loss has another cause, and counts at once. */
 static uint64_t lasting_volume(const struct disk_facts *f)
 {
     uint64_t loss = number_excess(f->recent_volume_bytes, f->volume_bytes);
 
     return f->volume_bytes +
-           (loss <= SHARED_BASES * (reserve_bytes(f) + f->log.segment_bytes)
-                ? loss
-                : 0);
+           (loss <= SHARED_BASES * (reserve_bytes(f) + f->log.file_bytes) ? loss
+                                                                          : 0);
 }
 
 /* Only a base shows how small the data are on disk, and drops what the deltas
@@ -106,7 +105,7 @@ static void share_volume(const struct disk_facts *f, struct disk_plan *p)
 }
 
 /* If the free files of the log would make space for no snapshot, they are
- * needed for the deletions after which one fits. So is half of the space: a
+ * needed for the deletions after which one fits. So is most of the space: a
  * short command such as COPY can add more data than the disk holds. */
 static void keep_log_for_deletions(const struct disk_facts *f,
                                    struct disk_plan *p)
@@ -118,7 +117,7 @@ static void keep_log_for_deletions(const struct disk_facts *f,
         space <= f->log.used_bytes + next + f->log.segment_bytes_min) {
         p->log.keeps_files = true;
         p->log.bytes = number_max(
-            p->log.bytes,
+            number_max(p->log.bytes, number_excess(space, f->volume_bytes / 3)),
             number_min(space / 2, number_excess(space, return_bytes(f))));
     }
 }
@@ -263,6 +262,10 @@ struct disk_plan disk_plan_decide(const struct disk_facts *f)
     }
     admit_writes(f, &p);
     keep_log_for_deletions(f, &p);
+    if (p.spare_bytes > 0 || !p.is_freeing ||
+        f->log.file_bytes <= p.log.bytes) {
+        p.intake_bytes = 2 * p.spare_bytes + DISK_SMALL_WRITE_BYTES;
+    }
     check(f, &p);
     return p;
 }

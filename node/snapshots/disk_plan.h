@@ -99,6 +99,8 @@ struct disk_plan {
     uint64_t growth_bytes, spare_bytes;
     /* A larger write is refused, and a smaller one waits for its space. */
     uint64_t wait_bytes;
+    /* A follower accepts entries while it has less to write than this. */
+    uint64_t intake_bytes;
     /* What other files may take: for a moment; permanently, without stopping
      * writes; and so that the node keeps a volume of the advised size. */
     uint64_t loan_bytes, surplus_bytes, unneeded_bytes;

@@ -31,6 +31,7 @@
 #include <string.h>
 
 #include "util/block.h"
+#include "util/number.h"
 
 enum { TIMEOUT_MS_MAX = 16 * SNAPSHOT_FETCH_TIMEOUT_MS };
 
@@ -123,9 +124,15 @@ static void fetch_end(struct snapshots *s, const char *reason)
 /* Claim the space for the missing bytes. False: f->info says why not. */
 static bool claim_space(struct snapshots *s, struct fetch *f, uint64_t bytes)
 {
+    /* Fetched deltas free nothing, so they must leave the space of a base,
+     * up to a third of the volume. */
+    if (snapshot_manifest_find(&f->present, f->wanted.files[0].id) != NULL) {
+        bytes += number_min(s->disk.data.likely_base_bytes,
+                            s->disk.plan.base_bytes_max / 6 * 5);
+    }
     if (!disk_claim_fetch(s, last_wanted(f)->to, bytes)) {
         err_set(&f->info, ERR_NOSPACE,
-                "%llu bytes of snapshots do not fit into the %llu that are "
+                "the snapshots need %llu bytes, but only %llu are "
                 "free in %.300s; free some",
                 (unsigned long long)bytes,
                 (unsigned long long)s->disk.plan.free_bytes, s->dir);

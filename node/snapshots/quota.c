@@ -88,9 +88,10 @@ static void done(void *arg)
         q->probe = NULL;
         q->probed_ms = snapshots_now_ms(s);
         if (p->status == 0) {
-            q->bytes = p->got_bytes < p->wanted_bytes
-                           ? p->own_bytes + p->got_bytes
-                           : 0;
+            q->bytes =
+                p->got_bytes < p->wanted_bytes
+                    ? number_max(p->own_bytes, disk_own_bytes(s)) + p->got_bytes
+                    : 0;
         }
         if (q->bytes > 0 && !had_limit) {
             node_io_event(&s->io, EVENT_INFO, "disk_limit_found bytes=%llu",
@@ -132,6 +133,7 @@ static void start(struct snapshots *s, struct quota_probe *p)
     struct quota *q = &s->quota;
     uint64_t own = disk_own_bytes(s);
     uint64_t known = number_excess(q->bytes, own);
+    bool is_first = s->options->may_hide_quota && q->claimed_bytes == 0;
 
     q->claimed_bytes = claimed_bytes(s);
     p->owner = s;
@@ -153,7 +155,12 @@ static void start(struct snapshots *s, struct quota_probe *p)
         return;
     }
     q->probe = p;
-    s->io.work(s->io.ctx, work, done, p);
+    if (is_first) { /* before the log grows */
+        work(p);
+        done(p);
+    } else {
+        s->io.work(s->io.ctx, work, done, p);
+    }
 }
 
 /* A probe waits for jobs, because it could take their space. */

@@ -100,6 +100,7 @@ void snapshots_start(struct snapshots *s, struct raftlog *log,
     replay_reset(&s->replay, s->index);
     retention_start(s);
     disk_measure(s);
+    quota_tick(s);
 }
 
 void snapshots_close(struct snapshots *s)

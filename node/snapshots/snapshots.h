@@ -177,6 +177,9 @@ void snapshots_shrink(struct snapshots *s, uint64_t written_bytes);
  * Errors: ERR_BUSY ask again after a tick or an entry; ERR_NOSPACE. */
 int snapshots_check_growth(struct snapshots *s, uint64_t queued_bytes,
                            uint64_t size, bool ends_job);
+/* Whether a follower may accept more entries. It cannot make writes wait, so
+ * they could take the space of the next base before a job has freed the log. */
+bool snapshots_takes_entries(const struct snapshots *s);
 /* The plan for the present claims, by the last measurement. */
 struct disk_plan snapshots_plan(const struct snapshots *s);
 /* Ask for the space of an RDB file. True: a job frees it; ask again. */

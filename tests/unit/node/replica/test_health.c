@@ -135,6 +135,18 @@ static void test_health_uncommitted_writes_take_the_space(void **state)
     assert_int_equal(propose(COMMAND_CODE_ACL, "DELUSER", SPACE / 4), 0);
 }
 
+static void test_health_writes_since_the_report_take_the_space(void **state)
+{
+    (void)state;
+    report(2, true, SPACE);
+    report(3, true, SPACE);
+    assert_int_equal(del(SPACE / 4), 0);
+    harness_ack(&s, 2, replica_term(s.r), raftlog_last_index(s.r->log));
+    assert_int_equal(del(SPACE / 4), ERR_NOSPACE);
+    report(2, true, SPACE);
+    assert_int_equal(del(SPACE / 4), 0);
+}
+
 /* The followers may add this many bytes, a quarter of them at once. */
 static void report_small(uint64_t bytes)
 {
@@ -182,6 +194,7 @@ static void test_health_disconnected_voter_stores_nothing(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        TEST(test_health_writes_since_the_report_take_the_space),
         TEST(test_health_of_this_node_is_reported),
         TEST(test_health_report_ends_with_the_connection),
         TEST(test_health_write_for_full_followers_is_rejected),

@@ -164,7 +164,7 @@ static void test_plan_log_takes_deletions_if_no_snapshot_fits(void **state)
         200 * MIB;
     p = disk_plan_decide(&f);
     assert_true(p.log.keeps_files);
-    assert_int_equal(p.log.bytes, 50 * MIB);
+    assert_int_equal(p.log.bytes, 100 * MIB - 101 * MIB / 3);
     assert_int_equal(p.growth_bytes + p.spare_bytes, 0);
     f.data.added_bytes = MIB; /* a delta frees the log instead */
     assert_false(disk_plan_decide(&f).log.keeps_files);
