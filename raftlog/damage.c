@@ -57,16 +57,36 @@ struct raftlog_damage raftlog_damage(const struct raftlog *log)
     return out;
 }
 
-bool raftlog_lacks_file(const struct raftlog *log)
+/* Writes to a file that was replaced by its copy would be lost. */
+static bool is_lost(const char *dir, const char *name, struct file *file,
+                    uint64_t bytes_min, struct err_info *info)
 {
-    bool lacks = file_is_missing(log->data_dir, hardstate_name(0)) ||
-                 file_is_missing(log->data_dir, hardstate_name(1));
+    uint64_t bytes;
 
-    for (const struct segment *s = log->segments; s != NULL && !lacks;
-         s = s->next) {
-        lacks = file_is_missing(log->log_dir, s->name);
+    if (file_is_missing(dir, name) || file_is_deleted(file) ||
+        (file_size(file, &bytes) == 0 && bytes < bytes_min)) {
+        (void)err_set(info, ERR_NOTFOUND,
+                      "%.400s/%s was deleted, replaced or cut", dir, name);
+        return true;
     }
-    return lacks;
+    return false;
+}
+
+void raftlog_look_up(struct raftlog *log)
+{
+    struct err_info info;
+
+    for (unsigned i = 0; i < HARDSTATE_SLOTS; i++) {
+        if (is_lost(log->data_dir, hardstate_name(i), log->hard.files[i],
+                    HARDSTATE_SIZE, &info)) {
+            damage_in_slot(log, i, &info);
+        }
+    }
+    for (struct segment *s = log->segments; s != NULL; s = s->next) {
+        if (is_lost(log->log_dir, s->name, s->file, s->bytes, &info)) {
+            damage_in_segment(log, s, &info);
+        }
+    }
 }
 
 /* A new file, because the old one may be deleted or have a bad sector. */

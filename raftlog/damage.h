@@ -19,8 +19,8 @@
  * urgent one does not pause, and replaces one that is not urgent. */
 void raftlog_scrub(struct raftlog *log, bool is_urgent);
 bool raftlog_is_scrubbing(const struct raftlog *log);
-/* Whether a segment or a slot has lost its name. Reads only directories. */
-bool raftlog_lacks_file(const struct raftlog *log);
+/* Find files that were deleted, replaced or cut. Reads only metadata. */
+void raftlog_look_up(struct raftlog *log);
 
 struct raftlog_damage {
     uint64_t n_found;            /* files, since the log was opened */

@@ -139,9 +139,9 @@ static void prepare_finish(struct job *job)
         set_no_space(log, 0);
         log->changed = true;
         space_maintain(log);
-    } else if (p->status == ERR_NOTFOUND && log->io.has_copy != NULL) {
-        log->prepare_at_ms = later(log); /* the owner restores the folder */
-    } else if (may_retry(p->status)) {
+    } else if (may_retry(p->status) ||
+               /* Such an owner creates the folder again. */
+               (p->status == ERR_NOTFOUND && log->io.has_copy != NULL)) {
         log->stats.n_refusals += p->status == ERR_NOSPACE;
         set_no_space(log, p->status);
         log->prepare_at_ms = later(log);

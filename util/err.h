@@ -71,11 +71,11 @@ size_t err_find_password(const void *text, size_t size, size_t *offset);
 char *err_escape(char *out, size_t out_size, const void *raw, size_t size);
 
 /* Whether this result of reading a file, which the process has written or read
- * before, shows that the file is damaged. */
+ * before, shows that a start could not use that file. */
 static inline bool err_is_damage(int code)
 {
     return code == ERR_CORRUPT || code == ERR_VERSION || code == ERR_NOTFOUND ||
-           code == ERR_IO;
+           code == ERR_IO || code == ERR_ACCESS;
 }
 
 #endif

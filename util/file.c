@@ -80,6 +80,14 @@ static void close_fd(int fd)
     errno = saved;
 }
 
+/* -1: unknown. */
+static long count_links(int fd)
+{
+    struct stat st;
+
+    return fstat(fd, &st) == 0 ? (long)st.st_nlink : -1;
+}
+
 static int wrap_fd(int fd, struct file **out)
 {
     struct file *f = malloc(sizeof *f);
@@ -89,7 +97,7 @@ static int wrap_fd(int fd, struct file **out)
         errno = ENOMEM;
         return ERR_NOMEM;
     }
-    *f = (struct file){.fd = fd};
+    *f = (struct file){.fd = fd, .had_links = count_links(fd) > 0};
     *out = f;
     return 0;
 }
@@ -352,6 +360,11 @@ int file_reserve(struct file *f, uint64_t size)
         return is_unsupported() ? file_fill(f, 0, size) : last_error();
     }
     return file_sync(f);
+}
+
+bool file_is_deleted(const struct file *f)
+{
+    return f->had_links && count_links(f->fd) == 0;
 }
 
 void file_drop_cache(struct file *f)

@@ -6,7 +6,7 @@
  * leave errno set. They handle EINTR and short transfers.
  *
  * Thread: any. One thread at a time uses a struct file, except that
- * file_read_at may run at any time. */
+ * file_read_at, file_size and file_is_deleted may run at any time. */
 #ifndef UTIL_FILE_H
 #define UTIL_FILE_H
 
@@ -51,6 +51,8 @@ int file_fill(struct file *f, uint64_t offset, uint64_t size);
 /* Reserve size bytes for an empty file, which then reads as zeroes, and sync.
  * Faster than file_fill, but each durable write also syncs metadata. */
 int file_reserve(struct file *f, uint64_t size);
+/* Whether the file is known to have no name any more. */
+bool file_is_deleted(const struct file *f);
 /* Ask the kernel to drop the file's cached pages. */
 void file_drop_cache(struct file *f);
 

@@ -9,6 +9,7 @@
 struct file {
     int fd;
     bool has_dsync; /* its file system is known to obey RWF_DSYNC */
+    bool had_links; /* some file systems always report none */
 };
 
 /* Write all of buf, and sync it if durable. Returns 0 or an errno value. */

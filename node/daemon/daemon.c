@@ -639,6 +639,19 @@ static void *limit_closing(void *unused)
     _exit(DAEMON_EXIT_FATAL);
 }
 
+/* Returns the exit status. */
+static int report_damage(struct daemon *d)
+{
+    struct compaction_stats stats;
+
+    replica_compaction(d->replica, &stats);
+    if (!stats.heal.is_damaged) {
+        return DAEMON_EXIT_OK;
+    }
+    server_log_event(EVENT_ERROR, "node_stopped reason=files_damaged");
+    return DAEMON_EXIT_FATAL;
+}
+
 /* Close the replica, which completes the last writes, and run the callbacks of
  * the remaining jobs. */
 static void close_replica(struct daemon *d)
@@ -683,6 +696,7 @@ int daemon_run(struct config *config, struct err_info *info)
         saver_open(d);
         uv_run(&d->loop, UV_RUN_DEFAULT);
         saver_close(d);
+        status = report_damage(d);
     } else {
         close_handles(d);
     }

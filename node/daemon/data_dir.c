@@ -2,6 +2,7 @@
 
 #include <string.h>
 #include <sys/random.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "node/net/server_log.h"
@@ -306,6 +307,14 @@ static int check_not_salvaging(const struct config *c, struct err_info *info)
                          c->data_dir);
 }
 
+static void set_handle(struct data_dir *dir, DIR *handle)
+{
+    if (dir->handle != NULL) {
+        (void)closedir(dir->handle);
+    }
+    dir->handle = handle;
+}
+
 int data_dir_open(struct data_dir *dir, struct config *config,
                   struct err_info *info)
 {
@@ -317,6 +326,7 @@ int data_dir_open(struct data_dir *dir, struct config *config,
                        config->data_dir, err_text(rc),
                        rc == ERR_READONLY ? "" : "; its parent must exist");
     }
+    set_handle(dir, opendir(config->data_dir));
     rc = identity_lock(config->data_dir, &dir->lock, info);
     rc = rc == 0 ? check_not_salvaging(config, info) : rc;
     rc = rc == 0 ? identify(dir, config, info) : rc;
@@ -330,6 +340,7 @@ void data_dir_close(struct data_dir *dir)
 {
     file_close(dir->lock);
     dir->lock = NULL;
+    set_handle(dir, NULL);
 }
 
 void data_dir_list(const struct data_dir *dir, struct node_files *files)
@@ -341,6 +352,18 @@ void data_dir_list(const struct data_dir *dir, struct node_files *files)
         identity_encode(&dir->identity, data, &size);
         node_files_add(files, "identity", data, size);
     }
+}
+
+/* Whether the directory still exists, but not at its path. New files there
+ * would make it an old copy, on which the node could start later. */
+static bool has_moved(const struct data_dir *dir, const char *path)
+{
+    struct stat own, found;
+
+    return dir->handle == NULL || fstat(dirfd(dir->handle), &own) != 0 ||
+           (own.st_nlink > 0 &&
+            (stat(path, &found) != 0 || found.st_dev != own.st_dev ||
+             found.st_ino != own.st_ino));
 }
 
 int data_dir_claim(struct data_dir *dir, const struct config *config,
@@ -358,10 +381,17 @@ int data_dir_claim(struct data_dir *dir, const struct config *config,
         return err_set(info, ERR_CLUSTER, "%s now belongs to another node",
                        config->data_dir);
     }
+    if (has_moved(dir, config->data_dir)) {
+        return err_set(info, ERR_CLUSTER,
+                       "%s was moved or unmounted: put it back",
+                       config->data_dir);
+    }
+    (void)file_make_dir_durable(config->data_dir); /* the lock reports errors */
     if (file_is_missing(config->data_dir, "LOCK") &&
         (rc = identity_lock(config->data_dir, &lock, info)) == 0) {
         file_close(dir->lock);
         dir->lock = lock;
+        set_handle(dir, opendir(config->data_dir));
     }
     return rc;
 }

@@ -16,6 +16,8 @@
 #ifndef NODE_DAEMON_DATA_DIR_H
 #define NODE_DAEMON_DATA_DIR_H
 
+#include <dirent.h>
+
 #include "node/config/config.h"
 #include "node/wire/founding.h"
 #include "node/wire/io.h"
@@ -25,6 +27,7 @@
 
 struct data_dir {
     struct file *lock; /* NULL: not open */
+    DIR *handle;       /* leads to it after a move or an unmount; NULL: none */
     struct identity identity;
 };
 
@@ -37,8 +40,9 @@ void data_dir_close(struct data_dir *dir);
 
 /* Add the identity, unless the directory is empty. Does not block. */
 void data_dir_list(const struct data_dir *dir, struct node_files *files);
-/* Make sure that the path still leads to the directory of this node, and lock
- * it again if LOCK was deleted. Errors: ERR_CLUSTER; those of identity_lock. */
+/* Make sure that the path still leads to the directory of this node. Create or
+ * lock that again after a deletion. Errors: ERR_CLUSTER; those of
+ * identity_lock. */
 int data_dir_claim(struct data_dir *dir, const struct config *config,
                    struct err_info *info);
 

@@ -70,7 +70,8 @@ void remedy_find(const struct config *config, const struct err_info *failure,
                      "; the node stores every write, so give it a "
                      "writable volume, or a tmpfs if the data may be lost");
     } else if (failure->code == ERR_BUSY && names_file) {
-        add_salvage(config, stpcpy(out, "; to finish that, "));
+        add_salvage(config, stpcpy(out, "; to finish that, with any further "
+                                        "directories of the first call, "));
     } else if ((failure->code == ERR_CORRUPT ||
                 (failure->code == ERR_IO && names_file)) &&
                is_alone(config)) {

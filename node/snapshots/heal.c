@@ -24,7 +24,8 @@ enum {
     PAUSE_MS_MAX = 3600 * 1000,
     FORGIVE_MS = 10 * 60 * 1000, /* without damage, the pauses start again */
     /* A rewrite that writes nothing for this long lacks space or a leader. */
-    STUCK_MS = 2000
+    STUCK_MS = 2000,
+    BACKUP_MS = 15 * 1000 /* a release waits for a continuous backup */
 };
 
 static bool has_damage(const struct snapshots *s)
@@ -58,11 +59,22 @@ void heal_suspect(struct snapshots *s)
     }
 }
 
+static void notice_log(struct snapshots *s)
+{
+    struct raftlog_damage log = raftlog_damage(s->log);
+
+    if (log.n_found > s->heal.n_found_in_log) {
+        s->heal.n_found_in_log = log.n_found;
+        heal_found(s, "log", log.last);
+    }
+}
+
 void heal_look_up(struct snapshots *s)
 {
     s->heal.lookup_ms = snapshots_now_ms(s) + LOOKUP_MS;
-    if (raftlog_lacks_file(s->log) || check_lacks_file(s) ||
-        small_files_lack_one(s)) {
+    raftlog_look_up(s->log);
+    notice_log(s);
+    if (check_lacks_file(s) || small_files_lack_one(s)) {
         heal_suspect(s);
     }
 }
@@ -138,6 +150,19 @@ static void begin_rewrite(struct snapshots *s)
     }
 }
 
+/* The log of a continuous backup would get a gap. */
+static void release(struct snapshots *s, uint64_t through)
+{
+    struct heal *h = &s->heal;
+
+    if (!h->is_stopping && snapshots_now_ms(s) < h->base_ms + BACKUP_MS &&
+        retention_backup_lacks(s, through)) {
+        h->active_ms = snapshots_now_ms(s);
+    } else {
+        raftlog_release(s->log, through);
+    }
+}
+
 static void continue_rewrite(struct snapshots *s)
 {
     struct raftlog_damage log = raftlog_damage(s->log);
@@ -148,28 +173,35 @@ static void continue_rewrite(struct snapshots *s)
         fail_rewrite(s, &info);
     } else if (log.has_segment && log.index <= s->heal.base_index &&
                s->installer == NULL) {
-        raftlog_release(s->log, log.index);
+        release(s, log.index);
     }
     if (s->snapshotter != NULL) {
         s->heal.active_ms = snapshots_now_ms(s);
     }
 }
 
+/* Without a leader, the last entries of a damaged segment may never be applied.
+ * An earlier base then saves all others. */
 bool heal_needs_base(const struct snapshots *s)
 {
+    const struct heal *h = &s->heal;
     uint64_t index;
 
-    if (!s->heal.is_rewriting) {
+    if (!h->is_rewriting) {
         return false;
     }
     index = raftlog_damage(s->log).index;
-    return s->damaged || (index > s->heal.base_index &&
-                          index <= snapshots_view(s).applied_index);
+    return s->damaged ||
+           (index > h->base_index &&
+            (index <= snapshots_view(s).applied_index ||
+             (h->base_index == 0 &&
+              snapshots_now_ms(s) >= h->active_ms + STUCK_MS / 2)));
 }
 
 void heal_base_taken(struct snapshots *s, uint64_t index)
 {
     s->heal.base_index = index;
+    s->heal.base_ms = snapshots_now_ms(s);
 }
 
 void heal_snapshot_failed(struct snapshots *s, int status,
@@ -191,22 +223,18 @@ static bool is_searching(const struct heal *h)
 
 void heal_tick(struct snapshots *s)
 {
-    struct raftlog_damage log = raftlog_damage(s->log);
     struct heal *h = &s->heal;
     uint64_t now = snapshots_now_ms(s);
 
     if (now >= h->lookup_ms) {
         heal_look_up(s);
     }
-    if (log.n_found > h->n_found_in_log) {
-        h->n_found_in_log = log.n_found;
-        heal_found(s, "log", log.last);
-    }
+    notice_log(s);
     if (h->is_rewriting && !has_damage(s)) {
         h->is_rewriting = false;
         h->is_suspect = true;
     }
-    if (log.has_segment) {
+    if (raftlog_damage(s->log).has_segment) {
         check_abort(s); /* a base replaces the chain anyway */
     }
     check_tick(s);

@@ -83,7 +83,8 @@ struct heal {
     uint64_t n_rewrites, pause_ms;
     uint64_t active_ms; /* the last progress of the rewrite */
     uint64_t healed_ms;
-    uint64_t base_index; /* of a base that was completed during the rewrite */
+    /* Of a base that was completed during the rewrite; index 0: none. */
+    uint64_t base_index, base_ms;
     uint64_t n_found_in_log;
     struct heal_stats report;
 };
@@ -271,6 +272,8 @@ void retention_start(struct snapshots *s);
 void retention_serves_backup(struct snapshots *s);
 /* A reader of the log has left, or is not known yet. */
 void retention_await_reader(struct snapshots *s);
+/* Whether a continuous backup has yet to read the log through index. */
+bool retention_backup_lacks(const struct snapshots *s, uint64_t index);
 void retention_reset_stats(struct retention *t);
 /* Release what the newest snapshot covers and the options do not retain. */
 void retention_release(struct snapshots *s);

@@ -116,6 +116,11 @@ static uint64_t add_readers(const struct snapshots *s, uint64_t index,
     return keep;
 }
 
+bool retention_backup_lacks(const struct snapshots *s, uint64_t index)
+{
+    return add_readers(s, index, 0) > 1;
+}
+
 /* ---- what to retain ---- */
 
 /* keep, reduced so that the files stay within limit; 0: none. */

@@ -84,11 +84,12 @@ class Healing(unittest.TestCase):
         self.assertIn('had to replace', self.finding())
         self.restart()
 
-    def test_stop_waits_for_the_files_of_an_emptied_directory(self):
+    def test_stop_waits_for_the_files_of_a_deleted_directory(self):
         node = self.begin(1)
         node.call('CONFIG', 'SET', 'drain-timeout-ms', WAIT_S * 1000)
-        node.dir.rename(node.dir.with_name('gone'))
-        node.dir.mkdir()
+        node.freeze()
+        shutil.rmtree(node.dir)
+        node.resume()
         self.write(3)
         node.stop()
         self.restart()
@@ -103,8 +104,27 @@ class Healing(unittest.TestCase):
         self.assertIn('belongs to another node', node.logged())
         self.assertIn('not yet written', self.finding())
         self.assertIn('has damaged files', ctl('wait-healthy --timeout 2', code=5, at=[node]))
-        node.stop()
+        node.stop(codes=[3])
         subprocess.run(['diff', '-r', other.dir, node.dir], check=True)
+
+    def test_moved_directory_gets_no_twin_and_keeps_the_writes(self):
+        node = self.begin(1)
+        moved = node.dir.rename(node.dir.with_name('moved'))
+        node.dir.mkdir()
+        self.assertRaisesRegex(Refusal, 'not healed', check, node)
+        self.write(3)
+        node.stop(codes=[3])
+        self.assertEqual([*node.dir.iterdir()], [])
+        moved.rename(node.dir)
+        self.restart()
+
+    def test_files_that_are_replaced_by_their_copies_lose_no_write(self):
+        node = self.begin(1)
+        for path in *segments(node), *node.dir.glob('hardstate.?'):
+            os.rename(shutil.copy(path, node.dir / 'copy'), path)
+        self.write(3)
+        node.until_logged('damage_healed')
+        self.restart()
 
     def test_backup_and_export_heal_the_base_that_they_need(self):
         node = self.begin(1)

@@ -287,6 +287,11 @@ int file_reserve(struct file *f, uint64_t size)
     return rv == 0 ? file_sync(f) : rv;
 }
 
+bool file_is_deleted(const struct file *f)
+{
+    return !f->inode->has_name;
+}
+
 void file_drop_cache(struct file *f)
 {
     if (!f->inode->disk->frozen) {

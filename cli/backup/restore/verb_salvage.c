@@ -325,6 +325,12 @@ static void print_text(const struct job *j)
                "others again, with empty directories\n",
                v->member.id);
     } else if (v->n_others > 0) {
+        if (v->last_index > v->state.index || v->lacks_end) {
+            printf("a learner may have the lost writes: to continue on it "
+                   "instead, stop it, and salvage its directory together with "
+                   "%s\n",
+                   j->folder);
+        }
         printf("add the learners again, with empty directories\n");
     }
     printf("start the node as usual; give 'concordctl backup' a new "

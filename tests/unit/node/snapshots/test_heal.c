@@ -53,7 +53,7 @@ static void write_keys(unsigned count)
     }
 }
 
-/* A base, a delta, and five segments, of which the snapshots cover two. */
+/* A base, two deltas, and four segments. */
 static void build(void)
 {
     char path[FILE_PATH_MAX];
@@ -220,6 +220,39 @@ static void test_heal_log_stays_until_a_new_base_exists(void **state)
     restart_and_close();
 }
 
+static void test_heal_uncommitted_entry_does_not_prevent_a_base(void **state)
+{
+    (void)state;
+    build();
+    fake_set(&n, "uncommitted", NULL);
+    n.view.applied_index--;
+    damage(find("log/*.seg", n.log->n_segments - 1), FLIPPED, 20);
+    pass_check();
+    assert_int_equal(n.s->chain.files[0].to, n.view.applied_index);
+    assert_int_equal(fake_stats(&n).n_done, 3 + 1);
+    assert_true(fake_stats(&n).heal.is_damaged);
+    n.view.applied_index++;
+    fake_advance(&n, HEAL_MS);
+    assert_false(fake_stats(&n).heal.is_damaged);
+    fake_close(&n);
+}
+
+static void test_heal_release_waits_some_seconds_for_a_backup(void **state)
+{
+    (void)state;
+    for (unsigned catches_up = 0; catches_up < 2; catches_up++) {
+        build();
+        snapshots_backup_stored(n.s, 1, 2, 0);
+        damage(find("log/*.seg", 0), FLIPPED, 20);
+        snapshots_check(n.s);
+        fake_advance(&n, HEAL_MS);
+        assert_int_equal(raftlog_first_index(n.log), 1);
+        snapshots_backup_stored(n.s, 1, catches_up ? 20 : 2, 0);
+        fake_advance(&n, catches_up ? HEAL_MS : 15000);
+        restart_and_close();
+    }
+}
+
 static void test_heal_disk_that_keeps_failing_gets_few_rewrites(void **state)
 {
     uint64_t n_damaged = 0;
@@ -252,6 +285,8 @@ int main(void)
         cmocka_unit_test(test_heal_read_of_applied_entry_starts_it),
         cmocka_unit_test(test_heal_read_of_unapplied_entry_is_fatal),
         cmocka_unit_test(test_heal_log_stays_until_a_new_base_exists),
+        cmocka_unit_test(test_heal_uncommitted_entry_does_not_prevent_a_base),
+        cmocka_unit_test(test_heal_release_waits_some_seconds_for_a_backup),
         cmocka_unit_test(test_heal_disk_that_keeps_failing_gets_few_rewrites)};
 
     return cmocka_run_group_tests(tests, NULL, NULL);
