@@ -62,8 +62,9 @@ static int write_durably(int error)
     assert_non_null(f);
     n_syncs = 0;
     sync_error = error;
-    rv = file_private_write_all(&(struct file){fileno(f), !ignores_flags},
-                                "abc", 3, 5, true);
+    rv = file_private_write_all(
+        &(struct file){.fd = fileno(f), .has_dsync = !ignores_flags}, "abc", 3,
+        5, true);
     assert_int_equal(pread(fileno(f), text, 3, 5), 3);
     assert_string_equal(text, "abc");
     assert_int_equal(n_syncs, 1);
