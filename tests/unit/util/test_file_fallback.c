@@ -97,7 +97,7 @@ static void test_file_durable_write_on_unknown_system_is_synced(void **state)
 static void test_file_refused_direct_write_is_repeated_once(void **state)
 {
     FILE *stream = tmpfile();
-    struct file f = {fileno(stream), true};
+    struct file f = {.fd = fileno(stream), .has_dsync = true};
 
     (void)state;
     (void)fcntl(f.fd, F_SETFL, O_DIRECT);
