@@ -212,7 +212,7 @@ const struct flag config_options[] = {
            "entries", "16384", 1, UINT64_C(1) << 32,
            "Keep this many log entries before a snapshot, so that a follower "
            "that lags by less needs no snapshot. At most 256 MiB are kept; "
-           "unless this is set, no more than the size of the snapshots.")},
+           "if not set, the size of the snapshots, or more for 30 s.")},
     {TIME(LIVE, "log-retention-s", log_retention_s, S, "0", 0, 31536000,
           "Keep log segments for at least this long, even if a snapshot "
           "covers them. If the disk is full, the oldest are released early. 0 "

@@ -241,12 +241,17 @@ static bool has_doubled(const struct snapshots *s, uint64_t data)
            s->replay.stop_ms == 0;
 }
 
+static bool is_mostly_deleted(const struct compaction *c, uint64_t live)
+{
+    return live < c->due_live_bytes / 2;
+}
+
 /* Returns whether a large deletion is recent. */
 static bool update_due_sizes(struct snapshots *s, uint64_t live, uint64_t data)
 {
     struct compaction *c = &s->compaction;
     uint64_t now = snapshots_now_ms(s);
-    if (live < c->due_live_bytes / 2) {
+    if (is_mostly_deleted(c, live)) {
         if (now - c->undo_since_ms <
             number_max(UNDO_MS, s->options->log_retention_ms)) {
             return true;
@@ -378,7 +383,8 @@ bool compaction_is_quick(struct snapshots *s, uint64_t ms)
     if (snapshotter_takes_changes(s)) {
         bytes = number_min(bytes, s->compaction.pending_bytes);
     }
-    return !snapshots_is_receiving(s) && p->snapshot != DISK_JOB_NONE &&
+    return !is_mostly_deleted(&s->compaction, live_bytes(s)) &&
+           !snapshots_is_receiving(s) && p->snapshot != DISK_JOB_NONE &&
            p->snapshot_bytes <= p->free_bytes &&
            bytes <= s->options->compact_rate_bytes / 1000 * ms;
 }

@@ -1,9 +1,9 @@
 /* Measures the disk, collects the facts for its plan (disk_plan.h), and answers
  * all questions about space from that plan.
  *
- * The volume is measured at each tick, and around each job. It includes the
- * node's own files, so it stays valid while they grow and shrink: a write needs
- * no new measurement.
+ * The volume is measured at each tick, new segment and end of a job. It
+ * includes the node's own files, so it stays valid while they grow and shrink:
+ * a write needs no new measurement.
  *
  * If the file system refuses a job for lack of space, quota.c checks the
  * measurement, and the job is barred for a random time. So the nodes on one
@@ -121,7 +121,7 @@ static uint64_t others_ms(const struct disk *d)
 
 /* Unfinished files take an unknown part of their size. Within that range the
  * earlier result stays, so that the volume does not shrink during each job. */
-void disk_measure(struct snapshots *s)
+static void measure_volume(struct snapshots *s)
 {
     struct disk *d = &s->disk;
     uint64_t now = snapshots_now_ms(s), least;
@@ -146,6 +146,11 @@ void disk_measure(struct snapshots *s)
         d->peak_bytes[0] = 0;
     }
     d->peak_bytes[0] = number_max(d->peak_bytes[0], d->volume_bytes);
+}
+
+void disk_measure(struct snapshots *s)
+{
+    measure_volume(s);
     compaction_describe(s);
 }
 
@@ -230,7 +235,8 @@ void snapshots_claim_rdb(struct snapshots *s, uint64_t bytes)
     }
     s->disk.rdb_waits_until_ms = 0;
     s->disk.rdb_bytes = number_min(bytes, s->disk.live_bytes);
-    disk_measure(s);
+    measure_volume(s);
+    disk_update(s);
 }
 
 /* ---- writes ---- */

@@ -239,7 +239,8 @@ bool compaction_must_wait(const struct snapshots *s);
 /* Whether more than compact_rate_bytes was processed. */
 bool compaction_is_too_fast(const struct snapshots *s, uint64_t bytes,
                             uint64_t started_ms);
-/* Whether a snapshot can start now, and is expected to take at most `ms`. */
+/* Whether a snapshot can start now, and is expected to take at most `ms`.
+ * False while it would end the chance to undo a large deletion. */
 bool compaction_is_quick(struct snapshots *s, uint64_t ms);
 /* Take a snapshot if one is due. */
 void compaction_tick(struct snapshots *s);

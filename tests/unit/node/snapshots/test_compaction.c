@@ -244,7 +244,8 @@ static void test_compaction_after_deletions_shrinks_the_files(void **state)
     assert_int_equal(fake_stats(&n).n_done, 1);
     change_keys(25, 125, true);
     fake_advance(&n, 45000);
-    assert_int_equal(fake_stats(&n).n_done, 1); /* they can be undone */
+    assert_int_equal(fake_stats(&n).n_done, 1);    /* they can be undone */
+    assert_false(compaction_is_quick(n.s, 10000)); /* also after a stop */
     n.options.log_retention_ms = 3600 * 1000;
     fake_advance(&n, 300000);
     assert_int_equal(fake_stats(&n).n_done, 1);
