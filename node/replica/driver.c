@@ -552,6 +552,7 @@ static void tick(struct replica *r, uint64_t now)
     voting_tick(r);
     cluster_time_tick(r);
     r->writer.calls.tick(r->writer.calls.ctx);
+    health_tick(r);
     snapshots_tick(r->snapshots);
     last_members_save(r);
     reclaim_tick(r);

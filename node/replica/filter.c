@@ -72,6 +72,7 @@ static bool filter_append_entries(struct replica *r,
                                   struct raft_append_entries *ae)
 {
     size_t bytes = 0;
+    bool is_barrier = true;
     if (ae->term < raft_current_term(&r->raft)) {
         return true; /* libraft answers with the current term */
     }
@@ -98,8 +99,11 @@ static bool filter_append_entries(struct replica *r,
             return false; /* never in the log of its leader */
         }
         bytes += ae->entries[i].buf.len + 64;
+        is_barrier &= ae->entries[i].type == RAFT_BARRIER;
     }
-    if (ae->n_entries > 0 && !can_append(r, bytes)) {
+    /* The log has a reserve for the barrier of a new leader, which reads await.
+     */
+    if (ae->n_entries > 0 && !is_barrier && !can_append(r, bytes)) {
         /* Full disk: still a heartbeat; the entries are sent again. */
         ae->n_entries = 0;
     }

@@ -111,6 +111,7 @@ void health_received(struct replica *r, const struct wire_message *m)
 
     if (peer != NULL && peer->connected) {
         peer->health.known = true;
+        peer->health.received_ms = r->io.now_ms(r->io.ctx);
         peer->health.ready = m->as.health.ready;
         peer->health.full = field < is_small || field == log_has_space;
         peer->health.is_small = field >= is_small && field < log_has_space;
@@ -119,6 +120,22 @@ void health_received(struct replica *r, const struct wire_message *m)
             take_limits(r, peer, field);
         }
         r->has_seen_full_peer |= field != UINT64_MAX;
+    }
+}
+
+/* The connection of a peer that is cut off ends only after seconds. By then, a
+ * follower would have released what that peer needs from the next leader. */
+void health_tick(struct replica *r)
+{
+    enum { SILENT_MS = 400 };
+
+    for (unsigned i = 0; i < CLUSTER_MEMBERS_MAX; i++) {
+        const struct replica_peer *peer = &r->peers[i];
+
+        if (peer->connected && peer->health.known &&
+            r->io.now_ms(r->io.ctx) - peer->health.received_ms > SILENT_MS) {
+            snapshots_await_reader(r->snapshots);
+        }
     }
 }
 

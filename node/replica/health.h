@@ -19,6 +19,7 @@ struct wire_message;
 
 /* The last health report of a peer. All fields are 0 on a new connection. */
 struct health {
+    uint64_t received_ms;
     bool known; /* the peer has sent a report */
     bool ready;
     bool reads_limits; /* its release understands the limits of a small disk */
@@ -41,6 +42,8 @@ struct health_write {
     uint64_t log_bytes;    /* that a log needs for it after the commit index */
 };
 
+/* Retain the log for a peer whose reports have stopped. */
+void health_tick(struct replica *r);
 void health_received(struct replica *r, const struct wire_message *m);
 /* Whether the disk is full, and no compaction frees space in its log. */
 bool health_is_stuck(const struct health *h);

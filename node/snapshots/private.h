@@ -271,8 +271,6 @@ uint64_t retention_plan(struct snapshots *s, uint64_t index);
 /* The node has started; a backup has used the log. */
 void retention_start(struct snapshots *s);
 void retention_serves_backup(struct snapshots *s);
-/* A reader of the log has left, or is not known yet. */
-void retention_await_reader(struct snapshots *s);
 /* Whether a continuous backup has yet to read the log through index. */
 bool retention_backup_lacks(const struct snapshots *s, uint64_t index);
 void retention_reset_stats(struct retention *t);

@@ -34,7 +34,7 @@ enum {
 
 /* ---- readers ---- */
 
-void retention_await_reader(struct snapshots *s)
+void snapshots_await_reader(struct snapshots *s)
 {
     s->retention.absent_until_ms = snapshots_now_ms(s) + ABSENT_MS;
 }
@@ -42,7 +42,7 @@ void retention_await_reader(struct snapshots *s)
 void retention_start(struct snapshots *s)
 {
     if (s->found_index > 1) {
-        retention_await_reader(s);
+        snapshots_await_reader(s);
     }
 }
 
@@ -51,7 +51,7 @@ static void notice_new_leader(struct snapshots *s)
 {
     struct snapshots_view v = snapshots_view(s);
     if (s->retention.term != 0 && v.term != s->retention.term) {
-        retention_await_reader(s);
+        snapshots_await_reader(s);
     }
     if (v.leader_id != 0) {
         s->retention.term = v.term;

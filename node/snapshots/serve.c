@@ -83,7 +83,7 @@ void snapshots_peer(struct snapshots *s, uint64_t id, bool connected)
             peer->lost_index = anchor_of(s, peer);
             peer->lost_chain_index = s->index;
             peer->lost_ms = snapshots_now_ms(s);
-            retention_await_reader(s);
+            snapshots_await_reader(s);
         }
         peer->connected = connected;
         peer->offered_index = 0;

@@ -149,6 +149,8 @@ bool snapshots_receive(struct snapshots *s, const struct wire_message *m,
                        void *block);
 /* A connection was opened or has closed. */
 void snapshots_peer(struct snapshots *s, uint64_t id, bool connected);
+/* Retain the log for a while, because a peer may have left. */
+void snapshots_await_reader(struct snapshots *s);
 /* As leader of `term`: offer the chain to a follower, unless it was offered a
  * moment ago or is fetching. */
 void snapshots_offer(struct snapshots *s, uint64_t to, uint64_t term);
