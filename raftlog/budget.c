@@ -14,9 +14,8 @@ enum {
     CYCLE_FRAMES = 2 * SEGMENT_FRAMES,
     CYCLE_DATA_FACTOR = 8,
     RECENT_FACTOR = 8,
-    AHEAD_FACTOR = 4,
-    EXPECTED_SEGMENTS = 4,
     IDLE_SEGMENT_BYTES = 2 * 1024 * 1024, /* a segment of an idle log */
+    SHORT_LOG_BYTES = 4 * IDLE_SEGMENT_BYTES,
     /* A long log has larger segments, because each needs a descriptor. */
     LOG_SEGMENTS = 8,
     /* The space for a log is divided into this many segments. */
@@ -49,16 +48,15 @@ static uint64_t cycle_bytes(const struct budget_facts *f)
         f->snapshots.cycle_bytes_max);
 }
 
-/* The size that the log is about to reach under this load, up to that of the
- * largest segment. */
+/* The size that the log of these data reaches with single writes, which do not
+ * compress; at most that of the largest segment. */
 static uint64_t expected_bytes(const struct budget_facts *f)
 {
-    double stored =
-        (double)f->frame_bytes / (double)number_max(f->frame_plain_bytes, 1);
+    uint64_t cycle = number_min(CYCLE_DATA_FACTOR * f->snapshots.live_bytes,
+                                f->snapshots.cycle_bytes_max);
 
-    return number_min(number_min((uint64_t)((double)cycle_bytes(f) * stored),
-                                 f->segment_bytes_max),
-                      AHEAD_FACTOR *
+    return number_min(number_min(cycle, f->segment_bytes_max),
+                      RECENT_FACTOR *
                           number_min(f->recent_bytes, f->written_bytes));
 }
 
@@ -72,7 +70,8 @@ static void size_files(const struct budget_facts *f, struct budget *b)
     uint64_t load =
         number_max(f->recent_bytes / 2, f->used_bytes / LOG_SEGMENTS);
     uint64_t disk = f->limit.bytes / DISK_SEGMENTS;
-    uint64_t least = expected_bytes(f) / EXPECTED_SEGMENTS;
+    /* Beyond a short log, each new file adds about half of the size. */
+    uint64_t least = number_excess(expected_bytes(f), SHORT_LOG_BYTES) / 2;
 
     wanted = number_max(wanted, least);
     load = number_max(load, least);

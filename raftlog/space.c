@@ -23,6 +23,8 @@
 /* Space for Raft's own entries on a full disk: barriers and configurations are
  * written when clients are refused. */
 enum { RESERVE_BYTES_MAX = 1024 * 1024, RESERVE_PART = 8 };
+/* With this much space left, a new file is not expected to fail. */
+enum { AMPLE_BYTES = 256 * 1024 * 1024 };
 
 static uint64_t later(const struct raftlog *log)
 {
@@ -573,7 +575,7 @@ uint64_t raftlog_space(const struct raftlog *log)
 bool raftlog_awaits_file(const struct raftlog *log, uint64_t bytes)
 {
     return log->preparing != NULL && !log->rotating &&
-           space_in_files(log) < bytes;
+           allowed_bytes(log) < AMPLE_BYTES && space_in_files(log) < bytes;
 }
 
 bool raftlog_exceeds_disk(const struct raftlog *log, size_t bytes)
