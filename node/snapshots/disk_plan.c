@@ -132,6 +132,7 @@ static bool wants_base(const struct disk_facts *f, const struct disk_plan *p)
     return base_helps(f, p) &&
            (p->state == DISK_SHORT ||
             (p->log.bytes < 2 * base && is_wasteful(f, f->chain_bytes)) ||
+            (f->data.has_shrunk && f->chain_bytes > base + p->log.bytes / 2) ||
             (f->has_stuck_follower &&
              (f->data.has_shrunk || f->chain_bytes > base + base / 8)));
 }
