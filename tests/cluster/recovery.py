@@ -388,6 +388,8 @@ class Recovery(unittest.TestCase):
         node, = self.cluster(1)
         node.inline('SET k 1', 'CONCORDKV COMPACT')
         flip(next(node.dir.glob('snapshots/base-*')))
+        (node.dir / 'snapshots/incoming').rmdir()
+        (node.dir / 'snapshots/incoming').touch()  # so the node cannot write a new base
         self.ctl('backup', self.backup, '--timeout', '300ms', at=[node], code=5)
 
     def test_diverged_leader_stops_serving_when_a_majority_decides(self):
