@@ -109,10 +109,11 @@ struct budget budget_decide(const struct budget_facts *f)
                    RECENT_FACTOR * f->recent_bytes),
         number_min(f->limit.bytes / 2,
                    number_excess(f->limit.usual_bytes, f->used_bytes)));
-    b.ahead_bytes = number_min(
-        b.pool_bytes, number_excess(number_min(expected_bytes(f),
-                                               f->limit.bytes / DISK_SEGMENTS),
-                                    f->used_bytes));
+    b.ahead_bytes =
+        number_min(number_excess(b.pool_bytes, b.segment_bytes),
+                   number_excess(number_min(expected_bytes(f),
+                                            f->limit.bytes / DISK_SEGMENTS),
+                                 f->used_bytes));
     if (f->limit.keeps_files) {
         b.file_bytes_max = f->segment_bytes_max;
         b.pool_bytes = f->pool_bytes;

@@ -232,8 +232,7 @@ void space_maintain(struct raftlog *log)
     }
     if (!log->no_space && !log->closing && !log->rotating && !log->releasing &&
         !sync_is_relaxed(log) &&
-        space_pool_bytes(log) + log->budget.segment_bytes <=
-            log->budget.ahead_bytes) {
+        space_pool_bytes(log) < log->budget.ahead_bytes) {
         prepare_start(log, log->options.segment_bytes_min,
                       log->budget.segment_bytes);
     }
@@ -574,8 +573,9 @@ uint64_t raftlog_space(const struct raftlog *log)
 
 bool raftlog_awaits_file(const struct raftlog *log, uint64_t bytes)
 {
-    return log->preparing != NULL && !log->rotating &&
-           allowed_bytes(log) < AMPLE_BYTES && space_in_files(log) < bytes;
+    return (log->preparing != NULL || waits_until(log, log->prepare_at_ms)) &&
+           !log->rotating && allowed_bytes(log) < AMPLE_BYTES &&
+           space_in_files(log) < bytes;
 }
 
 bool raftlog_exceeds_disk(const struct raftlog *log, size_t bytes)

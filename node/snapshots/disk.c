@@ -71,9 +71,9 @@ struct disk_plan snapshots_plan(const struct snapshots *s)
         .barred = now < d->barred_until_ms ? d->barred : DISK_JOB_NONE,
         .last_state = d->plan.state};
 
-    f.is_working =
-        is_writing(s) || d->rdb_bytes > 0 ||
-        (f.barred != DISK_JOB_NONE && d->n_failures <= AWAITED_FAILURES);
+    f.awaits_retry =
+        f.barred != DISK_JOB_NONE && d->n_failures <= AWAITED_FAILURES;
+    f.is_working = is_writing(s) || d->rdb_bytes > 0 || f.awaits_retry;
     return disk_plan_decide(&f);
 }
 

@@ -88,6 +88,9 @@ static void share_volume(const struct disk_facts *f, struct disk_plan *p)
     p->growth_bytes = number_excess(p->base_bytes_max, f->data.base_bytes);
     p->spare_bytes =
         number_excess(log, f->log.used_bytes + f->log.segment_bytes) / 2;
+    if (f->awaits_retry) {
+        p->spare_bytes = 0; /* the next try needs what is left */
+    }
     p->loan_bytes =
         number_excess(p->free_bytes, number_min(f->volume_bytes / MARGIN_PART,
                                                 MARGIN_BYTES_MAX));

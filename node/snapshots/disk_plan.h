@@ -78,6 +78,7 @@ struct disk_facts {
      * three.
      */
     enum disk_job barred;
+    bool awaits_retry; /* of that job, which lacked space; it counts as work */
     enum disk_state last_state;
 };
 

@@ -179,7 +179,7 @@ static void work(void *arg)
         m->status = check_step(m);
     } else {
         m->status =
-            snapshot_chain_adopt(m->dir, &m->previous, &m->chain, &m->info);
+            snapshots_adopt_once(m->dir, &m->previous, &m->chain, &m->info);
     }
     if (m->status != 0) { /* before the disk is measured again */
         snapshot_writer_abort(m->writer);

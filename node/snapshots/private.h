@@ -209,6 +209,12 @@ bool snapshots_is_receiving(const struct snapshots *s);
 /* The chain on disk is another one. Takes ownership of its content. */
 void snapshots_set_chain(struct snapshots *s, struct snapshot_manifest *chain,
                          uint64_t taken_ms, uint64_t log_written);
+/* snapshot_chain_adopt for a job that does not repeat it: after ERR_NOSPACE,
+ * the new files are deleted, unless the manifest on disk names them. Blocks. */
+int snapshots_adopt_once(const char *dir,
+                         const struct snapshot_manifest *previous,
+                         const struct snapshot_manifest *next,
+                         struct err_info *info);
 /* Call destroy(object) in a pool thread. The last close of a deleted file frees
  * its blocks, which takes about 15 ms for 100 MiB. */
 void snapshots_dispose(const struct node_io *io, void (*destroy)(void *object),

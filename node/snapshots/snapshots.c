@@ -1,7 +1,10 @@
 #include "node/snapshots/private.h"
 
+#include <limits.h>
 #include <stdlib.h>
 #include <string.h>
+
+#include "util/file.h"
 
 struct store_stats snapshots_stats(const struct snapshots *s)
 {
@@ -37,6 +40,43 @@ void snapshots_set_chain(struct snapshots *s, struct snapshot_manifest *chain,
     s->index = s->chain.files[s->chain.n_files - 1].to;
     s->taken_ms = taken_ms;
     s->log_written = log_written;
+}
+
+static bool has_name(const struct snapshot_manifest *m, const char *name)
+{
+    for (unsigned i = 0; i < m->n_files; i++) {
+        if (strcmp(m->files[i].name, name) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+int snapshots_adopt_once(const char *dir,
+                         const struct snapshot_manifest *previous,
+                         const struct snapshot_manifest *next,
+                         struct err_info *info)
+{
+    struct snapshot_manifest now;
+    struct err_info ignored;
+    char path[PATH_MAX];
+    int rv = snapshot_chain_adopt(dir, previous, next, info);
+
+    /* Only the durable manifest shows which files are needed. */
+    if (rv != ERR_NOSPACE || file_sync_dir(dir) != 0 ||
+        snapshot_manifest_read(dir, next->cluster_id, &now, &ignored) != 0) {
+        return rv;
+    }
+    for (unsigned i = 0; i < next->n_files; i++) {
+        const struct snapshot_file *file = &next->files[i];
+
+        if (!has_name(previous, file->name) && !has_name(&now, file->name) &&
+            snapshot_file_find(dir, file, path) == 0) {
+            (void)file_unlink(path);
+        }
+    }
+    snapshot_manifest_clear(&now);
+    return rv;
 }
 
 static void disposed(void *object)

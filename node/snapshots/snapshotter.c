@@ -120,7 +120,7 @@ static void finish(struct snapshotter *t)
     }
     if (t->status == 0) {
         t->status =
-            snapshot_chain_adopt(t->dir, &t->previous, &t->next, &t->info);
+            snapshots_adopt_once(t->dir, &t->previous, &t->next, &t->info);
     }
 }
 

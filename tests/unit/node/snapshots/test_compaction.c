@@ -557,9 +557,40 @@ static void test_compaction_for_a_full_follower_follows_deletions(void **state)
     fake_close(&n);
 }
 
+static int count_base(void *n_bases, const char *name)
+{
+    *(unsigned *)n_bases += strncmp(name, "base-", 5) == 0;
+    return 0;
+}
+
+/* The base stays exactly if the manifest on disk names it. */
+static void test_snapshot_without_space_at_any_step_leaks_no_base(void **state)
+{
+    unsigned step = 0;
+    (void)state;
+    for (bool has_struck = true; has_struck;) {
+        unsigned n_bases = 0;
+        fake_open(&n, 1, SEGMENT / 16);
+        write_keys(1, 1);
+        fault_file_arm(FAULT_WRITE | FAULT_RENAME | FAULT_SYNC_DIR, ++step,
+                       ERR_NOSPACE, FAULT_ONCE);
+        assert_int_equal(snapshots_take(n.s), 0);
+        fake_settle(&n);
+        has_struck = fault_file_disarm();
+        assert_int_equal(file_list(n.s->dir, count_base, &n_bases), 0);
+        fake_stop(&n);
+        fake_start(&n);
+        assert_int_equal(n_bases, n.s->chain.n_files);
+        fake_close(&n);
+        assert_true(step < 50);
+    }
+    assert_true(step > 5);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_snapshot_without_space_at_any_step_leaks_no_base),
         cmocka_unit_test(test_write_sees_space_that_was_freed_since_the_tick),
         cmocka_unit_test(test_compaction_at_a_hidden_quota_is_not_repeated),
         cmocka_unit_test(test_compaction_for_a_full_follower_follows_deletions),
