@@ -60,11 +60,13 @@ if(CONCORDKV_SANITIZE)
   set(sim_runs 100)
   set(sim_lives 20)
   set(sim_sick 4)
+  set(sim_volumes 4)
   set(sim_cover --no-cover)
 else()
   set(sim_runs 1800)
   set(sim_lives 300)
   set(sim_sick 40)
+  set(sim_volumes 72)
   set(sim_cover)
 endif()
 set(SIM_RUNS ${sim_runs} CACHE STRING "Seeds that the test sim/random runs")
@@ -75,6 +77,9 @@ add_test(NAME sim/lives
 add_test(NAME sim/lives_replay COMMAND sim_run --lives --twice --runs 4)
 add_test(NAME sim/gateway
          COMMAND sim_run --gateway --runs ${sim_lives} --from-seed 1 ${sim_cover})
+# These few seeds reach each coverage point more than once.
+add_test(NAME sim/volumes
+         COMMAND sim_run --volumes --runs ${sim_volumes} --from-seed 73 ${sim_cover})
 add_test(NAME sim/sick
          COMMAND sim_run --sick --runs ${sim_sick} --from-seed 1 ${sim_cover})
 add_test(NAME sim/leaders
@@ -83,7 +88,7 @@ add_test(NAME sim/damage
          COMMAND sim_run --damage --runs ${sim_sick} --from-seed 1 ${sim_cover})
 set_tests_properties(sim/damage PROPERTIES LABELS sim TIMEOUT 900)
 set_tests_properties(sim/lives sim/lives_replay sim/gateway sim/sick sim/leaders
-                     PROPERTIES LABELS sim TIMEOUT 900)
+                     sim/volumes PROPERTIES LABELS sim TIMEOUT 900)
 # COST: the longest test starts first.
 set_tests_properties(sim/random PROPERTIES LABELS sim TIMEOUT 1800 COST 900)
 

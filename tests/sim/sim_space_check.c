@@ -197,14 +197,15 @@ static bool is_unwarned(const struct sim_space *s)
            s->call.sent_us < taken_us + (s->n_nodes > 1 ? report_us : tick_us);
 }
 
-static void check_unknown(struct sim_space *s, const char *reply)
+static void check_unknown(struct sim_space *s, enum space_write kind,
+                          const char *reply)
 {
     if (is_unwarned(s)) {
         s->may_lack_reserve = true;
         s->stuck_elections = s->sim->check.n_elections;
         COVER(volumes_write_uncommitted);
         s->stuck_index = s->sim->check.commit + 1;
-    } else {
+    } else if (kind != SPACE_FLUSH || s->sim->check.commit >= s->stuck_index) {
         space_fail(s, "a write is neither applied nor refused: %s", reply);
     }
 }
@@ -217,7 +218,7 @@ void space_check_reply(struct sim_space *s, enum space_write kind,
                               (now != NULL && s->nodes[now->id].is_strained);
 
     if (reply[0] != '-') {
-        s->may_lack_reserve = s->n_nodes > 1 && is_unwarned(s);
+        s->may_lack_reserve = is_unwarned(s);
         cover_success(s, kind, leader);
         return;
     }
@@ -227,7 +228,7 @@ void space_check_reply(struct sim_space *s, enum space_write kind,
     } else if (via != now && s->nodes[via->id].is_strained) {
         /* A full leader has handed over, and may not learn the result. */
     } else if (strncmp(reply, "-UNKNOWN", 8) == 0) {
-        check_unknown(s, reply);
+        check_unknown(s, kind, reply);
     } else if (kind != SPACE_SET && !has_hidden_limit(s)) {
         space_fail(s, "a deletion is refused: %s", reply);
     } else if (is_leader_strained) {

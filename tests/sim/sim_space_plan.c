@@ -18,7 +18,6 @@ struct story {
     struct sim_random random;
     unsigned n_nodes;
     enum layout layout;
-    const char *quota;   /* the step that sets one */
     uint64_t volume_kib; /* the least that a node has */
 };
 
@@ -69,7 +68,7 @@ static void size_volumes(struct story *p, uint64_t kib)
     for (unsigned id = 1; id <= p->n_nodes; id++) {
         bool is_larger = p->layout == LAYOUT_UNEQUAL && id != smallest;
 
-        step_at(p, p->layout == LAYOUT_QUOTA ? p->quota : "volume", id,
+        step_at(p, p->layout == LAYOUT_QUOTA ? "quota" : "volume", id,
                 is_larger ? draw(p, kib, 2 * kib) : kib);
     }
 }
@@ -243,12 +242,42 @@ static void tell_chains(struct story *p)
     recover(p);
 }
 
+/* The only node reaches a quota that it does not expect, with a snapshot or
+ * with its log. No sizing holds there. */
+static void tell_user_quota(struct story *p)
+{
+    p->layout = LAYOUT_QUOTA;
+    p->volume_kib = draw_volume_kib(p);
+    step_at(p, "user-quota", 1, 4 * p->volume_kib);
+    start_with_load(p);
+    step(p, "grow", p->volume_kib / 8);
+    step(p, "wait", 1000);
+    if (chance(p, 70)) {
+        step_at(p, "user-quota", 1,
+                p->sim->nodes[1].disk.volume->used_bytes / KIB +
+                    draw(p, 400, 1000));
+        step_at(p, "compact", 1, 0);
+    }
+    step(p, "grow", 8 * p->volume_kib);
+    step(p, "resting", 0);
+    if (chance(p, 30)) {
+        restart_all(p);
+    }
+    step(p, "readable", 0);
+    if (chance(p, 60)) {
+        step(p, "flush", 0);
+    } else {
+        step_at(p, "user-quota", 1, 0);
+    }
+}
+
 static void tell_full(struct story *p)
 {
-    uint64_t remedy = draw(p, 0, 2);
+    uint64_t remedy = draw(p, 0, 3);
 
     if (p->n_nodes == 1 && chance(p, 50)) {
-        p->quota = "user-quota";
+        tell_user_quota(p);
+        return;
     }
     draw_volumes(p, LAYOUT_QUOTA);
     start_with_load(p);
@@ -264,7 +293,7 @@ static void tell_full(struct story *p)
         size_volumes(p, number_max(5 * p->sim->space->data_bytes / KIB,
                                    2 * p->volume_kib));
         p->volume_kib /= 4;
-    } else if (remedy == 1 && p->layout != LAYOUT_QUOTA) {
+    } else if (remedy < 3 && p->layout != LAYOUT_QUOTA) {
         step(p, "shrink", draw_sized_kib(p));
     } else {
         step(p, "flush", 0);
@@ -284,7 +313,7 @@ static void tell_outgrown(struct story *p)
 
     p->volume_kib = draw_volume_kib(p);
     p->layout = chance(p, 30) ? LAYOUT_QUOTA : LAYOUT_UNEQUAL;
-    step_at(p, p->layout == LAYOUT_QUOTA ? p->quota : "volume", id,
+    step_at(p, p->layout == LAYOUT_QUOTA ? "quota" : "volume", id,
             p->volume_kib);
     start_with_load(p);
     step(p, "grow", draw(p, p->volume_kib / 2, p->volume_kib * 3 / 2));
@@ -320,17 +349,21 @@ static void fill_some(struct story *p)
 
 static void tell_filled(struct story *p)
 {
+    bool is_large = chance(p, 40);
+
     draw_volumes(p, LAYOUT_SHARED);
-    if (p->layout == LAYOUT_EQUAL && chance(p, 50)) {
-        step_at_all(p, "volume", draw(p, 100, 4000) * KIB);
+    if (is_large) {
+        step_at_all(p, "volume", draw(p, 400, 4000) * KIB);
     }
     start_with_load(p);
     step(p, "grow", draw(p, p->volume_kib / 20, p->volume_kib / 8));
     churn(p);
     step(p, "wait", draw(p, 0, 1000));
     fill_some(p);
-    step(p, "wait", chance(p, 50) ? 500 : 0);
-    if (chance(p, 40)) {
+    step(p, "wait", chance(p, 30) ? 500 : 0);
+    if (is_large && chance(p, 70)) { /* more than a free segment holds */
+        step(p, "large", draw(p, 4000, 8000));
+    } else if (chance(p, 40)) {
         step(p, "large", draw(p, 100, p->volume_kib / 10));
     }
     step(p, "churn", p->volume_kib);
@@ -443,8 +476,7 @@ void sim_space_run(struct sim *sim)
                    {"sized", tell_sized},       {"small", tell_small},
                    {"outgrown", tell_outgrown}, {"chains", tell_chains}};
     static const char *const layouts[] = {"own", "unequal", "shared", "quota"};
-    struct story p = {
-        .sim = sim, .n_nodes = sim->options.n_nodes, .quota = "quota"};
+    struct story p = {.sim = sim, .n_nodes = sim->options.n_nodes};
     /* The last two stories need followers. */
     size_t i = sim->options.seed %
                (sizeof stories / sizeof *stories - (p.n_nodes == 1 ? 2 : 0));
