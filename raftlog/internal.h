@@ -321,6 +321,8 @@ void space_maintain(struct raftlog *log);
  * next.
  */
 void space_cancel_prepare(struct raftlog *log);
+/* Cancel the file that the open has begun, if the owner's limit forbids it. */
+void space_limit_changed(struct raftlog *log);
 /* Whether to keep a released file of this size in the pool. */
 bool space_is_reusable(const struct raftlog *log, uint64_t bytes);
 /* Recompute which segments are not needed (oldest_wanted). */

@@ -144,6 +144,7 @@ void raftlog_set_limit(struct raftlog *log, const struct budget_limit *limit)
     log->sizing.limit = *limit;
     log->sizing.has_owner_limit = true;
     sizing_update(log);
+    space_limit_changed(log);
 }
 
 struct raftlog_usage raftlog_usage(const struct raftlog *log)

@@ -215,6 +215,14 @@ void space_cancel_prepare(struct raftlog *log)
     }
 }
 
+void space_limit_changed(struct raftlog *log)
+{
+    if (log->preparing != NULL && log->stats.n_appends == 0 &&
+        log->preparing->bytes > log->budget.file_bytes_max) {
+        space_cancel_prepare(log);
+    }
+}
+
 void space_maintain(struct raftlog *log)
 {
     size_t n_ready = 0;

@@ -4,6 +4,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <inttypes.h>
 #include <libgen.h>
 #include <signal.h>
 #include <stdio.h>
@@ -210,9 +211,10 @@ static void describe(const struct output *o, int rc)
     if (rc == ERR_NOSPACE) {
         err_set(&o->result->info, rc,
                 "cannot write %s: the disk is too full for its %.1f MiB, "
-                "next to the space that the node needs; free space, or enlarge "
-                "the volume",
-                o->order->path, (double)o->size / MIB);
+                "next to the space that the node needs; free at least %" PRIu64
+                " MiB, or enlarge the volume",
+                o->order->path, (double)o->size / MIB,
+                number_excess(o->size, o->order->bytes_max) / MIB + 1);
         return;
     }
     err_set(&o->result->info, rc, "cannot write %s: %s", o->order->path,

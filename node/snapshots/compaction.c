@@ -25,7 +25,7 @@
 #include "util/number.h"
 
 enum {
-    FILE_OVERHEAD = 256 * 1024,
+    FILE_OVERHEAD = DISK_BASE_MARGIN_BYTES,
     LIKELY_FILE_OVERHEAD = 16 * 1024,
     /* The plan is made again after this part of its spare space was used. */
     STEP_PART = 16,
@@ -252,6 +252,10 @@ static bool update_due_sizes(struct snapshots *s, uint64_t live, uint64_t data)
     struct compaction *c = &s->compaction;
     uint64_t now = snapshots_now_ms(s);
     if (is_mostly_deleted(c, live)) {
+        if (live < c->undo_live_bytes / 2) {
+            c->undo_live_bytes = live;
+            c->undo_since_ms = now;
+        }
         if (now - c->undo_since_ms <
             number_max(UNDO_MS, s->options->log_retention_ms)) {
             return true;
@@ -260,7 +264,7 @@ static bool update_due_sizes(struct snapshots *s, uint64_t live, uint64_t data)
     }
     c->due_live_bytes = number_max(c->due_live_bytes, live);
     c->due_data_bytes = number_max(c->due_data_bytes, data);
-    c->undo_since_ms = now;
+    c->undo_live_bytes = c->due_live_bytes;
     return false;
 }
 

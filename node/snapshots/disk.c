@@ -243,8 +243,7 @@ void snapshots_claim_rdb(struct snapshots *s, uint64_t bytes)
 
 static uint64_t limit_bytes(const struct disk_plan *p, bool ends_job)
 {
-    return ends_job ? p->spare_bytes
-                    : number_min(p->spare_bytes, p->growth_bytes);
+    return ends_job ? p->spare_bytes : p->admit_bytes;
 }
 
 int snapshots_check_growth(struct snapshots *s, uint64_t queued_bytes,

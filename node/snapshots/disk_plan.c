@@ -205,20 +205,29 @@ static void admit_writes(const struct disk_facts *f, struct disk_plan *p)
 {
     bool awaits_others =
         lasting_volume(f) > f->volume_bytes + DISK_SMALL_WRITE_BYTES;
+    /* With the margin of base_bytes, by which writes resume after deletions. */
+    uint64_t likely_growth =
+        number_max(p->growth_bytes, number_excess(p->base_bytes_max,
+                                                  f->data.likely_base_bytes +
+                                                      DISK_BASE_MARGIN_BYTES));
 
     if (has_too_much_data(f, p)) {
         p->wait_bytes = 0;
     } else if (f->is_working || base_helps(f, p)) {
-        p->growth_bytes =
-            number_excess(p->base_bytes_max, f->data.likely_base_bytes);
+        p->growth_bytes = likely_growth;
         p->wait_bytes = f->volume_bytes + DISK_SMALL_WRITE_BYTES;
     } else if (p->is_freeing || awaits_others) {
         /* A base may fit afterwards. */
-        p->wait_bytes =
-            number_excess(p->base_bytes_max, f->data.likely_base_bytes);
+        p->wait_bytes = likely_growth;
     } else {
         p->wait_bytes = number_min(p->growth_bytes, p->spare_bytes);
     }
+    /* What other nodes have just taken may be permanent. */
+    p->admit_bytes = number_min(
+        p->spare_bytes,
+        number_excess(
+            p->growth_bytes,
+            awaits_others ? (lasting_volume(f) - f->volume_bytes) / 5 * 2 : 0));
     if (p->wait_bytes < DISK_SMALL_WRITE_BYTES ||
         ((f->log.is_full || !p->fetch_fits) && !p->is_freeing &&
          !awaits_others)) {

@@ -29,6 +29,8 @@
 
 /* A disk is full if it lacks the space for a write of this size. */
 enum { DISK_SMALL_WRITE_BYTES = 128 * 1024 };
+/* The upper bound of a base includes this much in addition to its records. */
+enum { DISK_BASE_MARGIN_BYTES = 256 * 1024 };
 
 enum disk_state {
     DISK_SPARE,
@@ -98,6 +100,7 @@ struct disk_plan {
     /* What writes may add: if the node compacts when it has to; and so that the
      * next base fits next to the present log. */
     uint64_t growth_bytes, spare_bytes;
+    uint64_t admit_bytes; /* what they may add now; within both */
     /* A larger write is refused, and a smaller one waits for its space. */
     uint64_t wait_bytes;
     /* A follower accepts entries while it has less to write than this. */

@@ -32,9 +32,10 @@ struct compaction {
     /* The sizes that make a snapshot due. After a large deletion, they remain
      * those from before it for a while. */
     uint64_t due_live_bytes, due_data_bytes, undo_since_ms;
-    uint64_t n_segments;    /* of the log, after its last write */
-    uint64_t report_ms;     /* no delay is reported before */
-    uint64_t rest_until_ms; /* no base is taken for a follower before */
+    uint64_t undo_live_bytes; /* then; deleting half of it restarts that time */
+    uint64_t n_segments;      /* of the log, after its last write */
+    uint64_t report_ms;       /* no delay is reported before */
+    uint64_t rest_until_ms;   /* no base is taken for a follower before */
     bool requested;
     bool is_due; /* it starts when the paused entry has been applied */
     struct compaction_stats stats;

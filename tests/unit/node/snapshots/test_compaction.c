@@ -587,9 +587,25 @@ static void test_snapshot_without_space_at_any_step_leaks_no_base(void **state)
     assert_true(step > 5);
 }
 
+static void test_compaction_waits_again_after_a_second_deletion(void **state)
+{
+    (void)state;
+    open_node();
+    change_keys(0, 250, false);
+    change_keys(100, 250, true);
+    fake_advance(&n, 45000);
+    change_keys(0, 100, true);
+    fake_advance(&n, 45000);
+    assert_int_equal(fake_stats(&n).n_done, 1);
+    fake_advance(&n, 10000);
+    assert_int_equal(fake_stats(&n).n_done, 2);
+    fake_close(&n);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_compaction_waits_again_after_a_second_deletion),
         cmocka_unit_test(test_snapshot_without_space_at_any_step_leaks_no_base),
         cmocka_unit_test(test_write_sees_space_that_was_freed_since_the_tick),
         cmocka_unit_test(test_compaction_at_a_hidden_quota_is_not_repeated),

@@ -223,9 +223,26 @@ static void test_plan_invariants_hold_for_any_facts(void **state)
     assert_int_equal(jobs, (2u << DISK_JOB_MERGE) - 1);
 }
 
+static void test_plan_writes_resume_after_a_sixteenth_is_deleted(void **state)
+{
+    struct disk_facts f = node(10 * MIB, 3 * MIB);
+    uint64_t data;
+    (void)state;
+    f.data.base_bytes += DISK_BASE_MARGIN_BYTES;
+    f.recent_volume_bytes = 12 * MIB;
+    f.is_working = true;
+    data = 3 * MIB + disk_plan_decide(&f).admit_bytes;
+    assert_true(data > 3 * MIB);
+    f = node(10 * MIB, data - data / 16);
+    f.data.base_bytes += DISK_BASE_MARGIN_BYTES;
+    f.last_state = DISK_FULL;
+    expect(&f, DISK_SPARE, DISK_JOB_NONE);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_plan_writes_resume_after_a_sixteenth_is_deleted),
         cmocka_unit_test(test_plan_rdb_displaces_the_log_if_it_then_fits),
         cmocka_unit_test(test_plan_leaves_space_for_the_next_base),
         cmocka_unit_test(test_plan_gives_up_writes_last),
