@@ -561,6 +561,9 @@ static uint64_t blocks_left(const struct raftlog *log)
 static void tick_stuck(struct raftlog *log)
 {
     static const struct plan no_entries = {0, 0, 0, false};
+    if (log->commit.reset_pending) { /* it releases the earlier entries */
+        space_update_oldest(log);
+    }
     if (log->oldest_wanted > log->sync.durable.oldest &&
         blocks_left(log) >= SPACE_BLOCKS_RELEASE) {
         entries_submit(log, &no_entries);
