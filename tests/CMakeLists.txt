@@ -226,6 +226,7 @@ node_test(releases/names ${CMAKE_CURRENT_SOURCE_DIR}/releases/test_names.py
           $<TARGET_FILE:concordkv-check>)
 
 set_tests_properties(releases/data cluster/test_command_cost PROPERTIES COST 800)
+set_tests_properties(releases/data PROPERTIES TIMEOUT 1200) # it grows with each release
 
 # Two checkers of histories must agree.
 add_test(NAME porcupine
