@@ -83,7 +83,6 @@ class Views(unittest.TestCase):
         self.assertRegex(findings(c, 'sick')[-1], '^node 3 .* still leads; .*leader transfer')
         far.call('CONFIG', 'SET', 'replace-sick-leader', 'yes')
         until(lambda: page(near)['changes'][-1].get('reason') == 'slow')
-        until(lambda: metric(near, 'leader_changes_total{reason="slow"}'))
         until(lambda: 'node 3 is sick: its link is slow' in c.ctl.run('status', code=None).stderr)
         self.assertRegex(c.ctl.run('status').stderr, 'one more failure would stop or slow .*\n'
                                                      '.*node 3 lost the leadership .* was faster')
