@@ -19,7 +19,7 @@ enum {
     OTHERS_BYTES_PER_MS = 32 * 1024,
     BARRED_MS_MIN = 300,
     /* Writes wait for the repetition of a job that has failed this often. */
-    AWAITED_FAILURES = 2,
+    AWAITED_FAILURES = 5,
     OFFER_MS = 5000,   /* a leader repeats its offer sooner */
     RDB_ASK_MS = 1000, /* a save that waits asks again sooner */
     MANIFESTS_BYTES = 32 * 1024,
@@ -128,18 +128,20 @@ static void measure_volume(struct snapshots *s)
     uint64_t unfinished =
         raftlog_usage(s->log).job_bytes + d->rdb_bytes + quota_probe_bytes(s) +
         (snapshots_is_receiving(s) ? d->fetch_bytes : 0) +
-        (is_writing(s) ? d->data.base_bytes + snapshot_chain_bytes(&s->chain, 0)
-                       : 0);
+        snapshotter_file_bytes(s) +
+        (s->merger != NULL ? snapshot_chain_bytes(&s->chain, 0) : 0);
 
     if (file_free_bytes(s->dir, &least) != 0 || least > BUDGET_UNKNOWN_BYTES) {
         least = BUDGET_UNKNOWN_BYTES;
     }
     least += disk_own_bytes(s);
     /* A job that ends deletes files which still count here. */
-    d->volume_bytes = is_writing(s) && least <= d->volume_bytes + unfinished
-                          ? number_min(d->volume_bytes, least + unfinished)
-                          : number_min(number_max(d->volume_bytes, least),
-                                       least + unfinished);
+    d->volume_bytes =
+        is_writing(s) &&
+                least <= d->volume_bytes + snapshot_chain_bytes(&s->chain, 0)
+            ? number_min(d->volume_bytes, least + unfinished)
+            : number_min(number_max(d->volume_bytes, least),
+                         least + unfinished);
     if (now - d->peak_ms >= others_ms(d)) {
         d->peak_ms = now;
         d->peak_bytes[1] = d->peak_bytes[0];

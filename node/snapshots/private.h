@@ -327,6 +327,8 @@ void snapshotter_abort(struct snapshots *s);
 /* Whether the next snapshot is a delta. */
 bool snapshotter_takes_changes(const struct snapshots *s);
 bool snapshotter_is_taking_base(const struct snapshots *s);
+/* About the most that the unfinished file takes so far. */
+uint64_t snapshotter_file_bytes(const struct snapshots *s);
 
 /* ---- merger.c ---- */
 void merger_tick(struct snapshots *s);

@@ -20,6 +20,7 @@
 
 #include "node/store/replies.h"
 #include "util/block.h"
+#include "util/number.h"
 
 enum {
     SLICE_ITEMS = 256, /* about 0.2 ms of the loop */
@@ -290,6 +291,14 @@ static int copy_state(struct snapshotter *t, const struct snapshots *s,
 bool snapshotter_takes_changes(const struct snapshots *s)
 {
     return s->disk.plan.snapshot == DISK_JOB_DELTA;
+}
+
+uint64_t snapshotter_file_bytes(const struct snapshots *s)
+{
+    const struct snapshotter *t = s->snapshotter;
+    return t != NULL ? number_max(t->live_bytes, t->raw_bytes) +
+                           DISK_BASE_MARGIN_BYTES
+                     : 0;
 }
 
 bool snapshotter_is_taking_base(const struct snapshots *s)
