@@ -146,10 +146,14 @@ static void choose_snapshot(const struct disk_facts *f, struct disk_plan *p)
 {
     uint64_t delta = delta_bytes(f);
     bool displaces_base = p->free_bytes < reserve_bytes(f) + delta;
+    /* Such deltas pile up faster than they are merged, on each node. */
+    bool crowds_volume = delta > f->data.likely_base_bytes / 2 &&
+                         p->free_bytes < 2 * SHARED_BASES * reserve_bytes(f);
     bool takes_base =
         !f->data.allows_delta ||
         (p->base_fits && !f->is_merging &&
-         (displaces_base || wants_base(f, p) || f->data.prefers_base ||
+         (displaces_base || crowds_volume || wants_base(f, p) ||
+          f->data.prefers_base ||
           (base_helps(f, p) && is_wasteful(f, f->chain_bytes + delta))));
 
     p->snapshot = takes_base ? DISK_JOB_BASE : DISK_JOB_DELTA;

@@ -239,9 +239,20 @@ static void test_plan_writes_resume_after_a_sixteenth_is_deleted(void **state)
     expect(&f, DISK_SPARE, DISK_JOB_NONE);
 }
 
+static void test_plan_large_delta_needs_a_large_volume(void **state)
+{
+    struct disk_facts f = node(1000 * MIB, 10 * MIB);
+    (void)state;
+    overwrite(&f, 10 * MIB);
+    assert_int_equal(disk_plan_decide(&f).snapshot, DISK_JOB_DELTA);
+    f.volume_bytes = 100 * MIB;
+    assert_int_equal(disk_plan_decide(&f).snapshot, DISK_JOB_BASE);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_plan_large_delta_needs_a_large_volume),
         cmocka_unit_test(test_plan_writes_resume_after_a_sixteenth_is_deleted),
         cmocka_unit_test(test_plan_rdb_displaces_the_log_if_it_then_fits),
         cmocka_unit_test(test_plan_leaves_space_for_the_next_base),
