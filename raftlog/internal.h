@@ -317,6 +317,8 @@ void space_rotate(struct raftlog *log, uint64_t frame_bytes);
 bool space_has_spare(const struct raftlog *log);
 /* Create pool files if there are too few. */
 void space_maintain(struct raftlog *log);
+/* The same when the log is opened. */
+void space_start(struct raftlog *log, bool is_new);
 /* Stop the creation of a pool file: pending entries that need one start the
  * next.
  */

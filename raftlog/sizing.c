@@ -92,11 +92,6 @@ void sizing_start(struct raftlog *log, bool is_new)
     begin_period(log, is_new ? 0 : log->stats.bytes_on_disk);
     measure_volume(log);
     sizing_update(log);
-    /* It has no free file, so its disk may be full. The owner's limit comes
-     * only after the first file is begun. */
-    if (!is_new && log->n_pool == 0) {
-        log->budget.segment_bytes = log->options.segment_bytes_min;
-    }
 }
 
 void sizing_count_frame(struct raftlog *log, uint64_t bytes,

@@ -246,6 +246,17 @@ void space_maintain(struct raftlog *log)
     }
 }
 
+/* A log without a free file may have a full disk, and its owner sets a limit
+ * only later. */
+void space_start(struct raftlog *log, bool is_new)
+{
+    if (!is_new && log->n_pool == 0) {
+        prepare_start(log, log->options.segment_bytes_min,
+                      log->options.segment_bytes_min);
+    }
+    space_maintain(log);
+}
+
 /* ---- rotate ---------------------------------------------------------------*/
 
 struct rotate_job {
