@@ -318,7 +318,7 @@ bool space_has_spare(const struct raftlog *log);
 /* Create pool files if there are too few. */
 void space_maintain(struct raftlog *log);
 /* The same when the log is opened. */
-void space_start(struct raftlog *log, bool is_new);
+void space_start(struct raftlog *log);
 /* Stop the creation of a pool file: pending entries that need one start the
  * next.
  */

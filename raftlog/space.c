@@ -246,11 +246,11 @@ void space_maintain(struct raftlog *log)
     }
 }
 
-/* A log without a free file may have a full disk, and its owner sets a limit
- * only later. */
-void space_start(struct raftlog *log, bool is_new)
+/* A used log without a free file may have a full disk, and its owner sets a
+ * limit only later. */
+void space_start(struct raftlog *log)
 {
-    if (!is_new && log->n_pool == 0) {
+    if (log->index.last > 1 && log->n_pool == 0) {
         prepare_start(log, log->options.segment_bytes_min,
                       log->options.segment_bytes_min);
     }

@@ -33,7 +33,6 @@ class LogCompression(unittest.TestCase):
         for option in ('--feature-level-max', 6), ('--compression', 'no'):
             with self.subTest(option), Cluster(CTL, PROGRAM, 1, *option) as c:
                 node, = c.start().nodes
-                node.call('CONFIG', 'SET', 'log-retention-s', 1000)  # a snapshot becomes due
                 write(node, range(30))
                 self.assertGreater(len([*node.dir.glob('log/*.seg')]), 2)
                 self.assertEqual(versions(node), {2})
