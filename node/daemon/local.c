@@ -109,6 +109,7 @@ static void fill_process(struct daemon *d, uint64_t leader,
     p->version = CONCORDKV_VERSION;
     p->build = DAEMON_BUILD;
     p->os = os_of(d);
+    p->io_uring = server_io_uring(d->server);
     p->data_dir = c->data_dir;
     p->listen_client = c->listen_client;
     p->listen_peer = c->listen_peer;

@@ -38,6 +38,14 @@ void ring_close(struct ring *r)
     }
 }
 
+const char *ring_state(const struct ring *r, bool is_wanted)
+{
+    if (r != NULL && !r->has_failed) {
+        return "on";
+    }
+    return is_wanted ? "unavailable" : "off";
+}
+
 static void collect_result(struct ring *r)
 {
     struct io_uring_cqe *done;

@@ -30,6 +30,9 @@ struct ring;
  * or lacks memory. */
 struct ring *ring_open(void);
 void ring_close(struct ring *r); /* NULL is allowed */
+/* Return "on" while r works, "off" if no ring is wanted, else "unavailable".
+ * r may be NULL. */
+const char *ring_state(const struct ring *r, bool is_wanted);
 /* Carry out up to RING_TRANSFERS_MAX transfers in order, and set their results.
  * After a failure of io_uring, each transfer takes its own system call. */
 void ring_run(struct ring *r, enum ring_direction direction,

@@ -306,6 +306,11 @@ void server_get_stats(const struct server *s, struct server_stats *out)
     *out = s->stats;
 }
 
+const char *server_io_uring(const struct server *s)
+{
+    return ring_state(s->ring, s->options.uses_io_uring);
+}
+
 void server_configure(struct server *s, const struct server_options *options)
 {
     s->options = *options;

@@ -82,5 +82,7 @@ uint64_t server_buffered_bytes(const struct server *s);
 /* Reset the counters, but not the current values. */
 void server_reset_stats(struct server *s);
 void server_get_stats(const struct server *s, struct server_stats *out);
+/* Whether io_uring is in use; see ring_state. */
+const char *server_io_uring(const struct server *s);
 
 #endif

@@ -31,6 +31,7 @@ static void put_server(struct report *r, const struct info_facts *f)
                                                             : "standalone");
     report_field(r, "arch_bits", sizeof(void *) * CHAR_BIT);
     report_text(r, "os", p->os);
+    report_text(r, "io_uring", p->io_uring);
     report_text(r, "version", p->version);
     report_text(r, "build", p->build);
     snprintf(metric, sizeof metric, "build_info{version=\"%s\"}",

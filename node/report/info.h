@@ -42,6 +42,7 @@ struct info_process {
     const char *build; /* "release", "debug", "address" ... */
     const char *os;    /* name, release and processor */
     const char *data_dir;
+    const char *io_uring;      /* "on", "off" or "unavailable" */
     const char *listen_client; /* as configured */
     const char *listen_peer;
     const char *client_address;        /* advertised */

@@ -2,6 +2,7 @@
 """Many clients whose requests arrive in one iteration of the loop, with and without io_uring.
 Arguments: concordctl concordkv."""
 import ctypes
+import errno
 import os
 import socket
 import struct
@@ -16,6 +17,37 @@ N_CLIENTS = 80  # more than two batches of node/net/conn_batch.c
 
 def open_files(pid):
     return [os.readlink(fd) for fd in [*Path(f'/proc/{pid}/fd').iterdir()] if fd.is_symlink()]
+
+
+def count_rings(server):
+    """Newer versions of libuv open a ring for each loop, so compare with an empty loop."""
+    ctypes.CDLL('libuv.so.1').uv_default_loop()
+    files, ring = open_files(server.process.pid), 'anon_inode:[io_uring]'
+    assert 'anon_inode:[eventpoll]' in files
+    return files.count(ring) - open_files('self').count(ring)
+
+
+def forbid_io_uring():
+    """Let io_uring_setup fail in this process, with a filter of system calls as in Docker."""
+    load_number, jump_if_equal, give, io_uring_setup = 0x20, 0x15, 0x06, 425
+    fail, allow, no_new_privileges, seccomp, by_filter = 0x50000, 0x7fff0000, 38, 22, 2
+    steps = ((load_number, 0, 0, 0), (jump_if_equal, 0, 1, io_uring_setup),
+             (give, 0, 0, fail | errno.EPERM), (give, 0, 0, allow))
+    code = ctypes.create_string_buffer(b''.join(struct.pack('HBBI', *step) for step in steps))
+    prctl = ctypes.CDLL(None).prctl
+    assert prctl(no_new_privileges, *map(ctypes.c_ulong, (1, 0, 0, 0))) == 0
+    assert prctl(seccomp, by_filter, struct.pack('HP', len(steps), ctypes.addressof(code))) == 0
+
+
+class Report(unittest.TestCase):
+    def test_state_of_io_uring_is_reported(self):
+        with Cluster(CTL, PROGRAM, 1) as cluster:
+            node = cluster.start().leader()
+            self.assertEqual(node.info()['io_uring'], 'on' if count_rings(node) else 'unavailable')
+            for option, state in ('no', 'off'), ('yes', 'unavailable'):
+                node.stop()
+                node.start('--io-uring', option, preexec_fn=forbid_io_uring)
+                self.assertEqual(until(node.info)['io_uring'], state)
 
 
 class WithRing(unittest.TestCase):
@@ -81,11 +113,7 @@ class WithoutRing(WithRing):
     IO_URING = 'no'
 
     def test_server_has_no_ring(self):
-        """Newer versions of libuv open a ring for each loop, so compare with an empty loop."""
-        ctypes.CDLL('libuv.so.1').uv_default_loop()
-        files, ring = open_files(self.server.process.pid), 'anon_inode:[io_uring]'
-        self.assertIn('anon_inode:[eventpoll]', files)
-        self.assertEqual(files.count(ring), open_files('self').count(ring))
+        self.assertEqual(count_rings(self.server), 0)
 
 
 class GatewayWithRing(WithRing):
