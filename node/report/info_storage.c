@@ -156,6 +156,8 @@ static void put_compaction(struct report *r, const struct compaction_stats *c)
                 "Records of written snapshot files before compression.");
     put_outputs(r, "stored", c->stored_bytes,
                 "Bytes written to snapshot files, by their kind.");
+    report_field(r, "snapshot_fetched_base_bytes", c->fetched_base_bytes);
+    report_field(r, "snapshot_fetched_delta_bytes", c->fetched_delta_bytes);
     report_field(r, "compaction_ms_mean",
                  c->n_done == 0 ? 0 : c->ms_total / c->n_done);
     report_field(r, "compaction_ms_max", c->ms_max);

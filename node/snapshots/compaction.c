@@ -141,6 +141,15 @@ void compaction_wrote(struct compaction *c, enum compaction_output output,
     c->stats.written_bytes += file_bytes;
 }
 
+void compaction_fetched(struct compaction *c, bool is_base, uint64_t bytes)
+{
+    if (is_base) {
+        c->stats.fetched_base_bytes += bytes;
+    } else {
+        c->stats.fetched_delta_bytes += bytes;
+    }
+}
+
 /* A second lack of space suggests that the data compress worse than expected.
  */
 void compaction_failed(struct snapshots *s, int status)

@@ -456,6 +456,10 @@ void fetch_chunk(struct snapshots *s, const struct wire_message *m, void *block)
     f->source = m->from; /* a slow one was taken for lost */
     chunk_arrived(f, snapshots_now_ms(s));
     chunk->range = m->as.snapshot.range;
+    compaction_fetched(
+        &s->compaction,
+        memcmp(chunk->range.id, f->wanted.files[0].id, SNAPSHOT_ID_SIZE) == 0,
+        chunk->range.size);
     chunk->block = block_ref(block);
     chunk->data = m->as.snapshot.body.data;
     *f->chunks_tail = chunk;

@@ -229,6 +229,7 @@ void compaction_done(struct compaction *c, uint64_t us, uint64_t file_bytes,
 /* Count a file that is now part of the chain. */
 void compaction_wrote(struct compaction *c, enum compaction_output output,
                       uint64_t file_bytes, uint64_t raw_bytes);
+void compaction_fetched(struct compaction *c, bool is_base, uint64_t bytes);
 void compaction_failed(struct snapshots *s, int status);
 /* A base has replaced all files. Writing it took `ms`. */
 void compaction_has_new_base(struct snapshots *s, uint64_t ms);

@@ -277,6 +277,7 @@ struct compaction_stats {
     uint64_t written_bytes; /* of snapshot files */
     /* Its parts, and their records before compression. */
     uint64_t stored_bytes[COMPACTION_OUTPUTS], raw_bytes[COMPACTION_OUTPUTS];
+    uint64_t fetched_base_bytes, fetched_delta_bytes; /* from other nodes */
     uint64_t ms_total, ms_max;
     uint64_t reserve_bytes;    /* of the disk, left free for the next one */
     uint64_t first_index;      /* of the log */

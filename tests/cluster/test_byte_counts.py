@@ -101,5 +101,25 @@ class ByteCounts(unittest.TestCase):
                 self.assertTrue(before[field] <= value <= after[field], field)
 
 
+class FetchedBytes(unittest.TestCase):
+    def test_base_and_delta_agree_with_their_files(self):
+        cluster = self.enterContext(Cluster(CTL, PROGRAM, 3, '--trailing-entries', 1))
+        leader = cluster.start().leader()
+        follower = next(node for node in cluster.nodes if node is not leader)
+        follower.kill()
+        others = [node for node in cluster.nodes if node is not follower]
+        for n_values in 8, 1:  # more than a segment; then a delta
+            for i in range(n_values):
+                leader.call('SET', i, random.randbytes(VALUE))
+            cluster.ctl('compact', at=others)
+        follower.start().until_logged('snapshot_loaded')
+        n = numbers(follower)
+        for kind in 'base', 'delta':
+            self.assertGreater(size := sizes(follower, f'snapshots/*{kind}*'), VALUE)
+            # A late chunk is requested again, and then counts twice.
+            self.assertGreaterEqual(n[f'snapshot_fetched_{kind}_bytes'], size)
+            self.assertEqual(numbers(leader)[f'snapshot_fetched_{kind}_bytes'], 0)
+
+
 if __name__ == '__main__':
     unittest.main()
