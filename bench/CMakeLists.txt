@@ -31,7 +31,7 @@ cmake_path(GET CMAKE_INSTALL_BINDIR PARENT_PATH drivers)
 cmake_path(APPEND drivers libexec/concordkv)
 install(PROGRAMS drivers/local.sh DESTINATION ${drivers} COMPONENT programs)
 install(FILES drivers/faults.sh drivers/network.sh drivers/sickness.sh
-        DESTINATION ${drivers} COMPONENT programs)
+        drivers/storage.sh DESTINATION ${drivers} COMPONENT programs)
 install(TARGETS sync_fault bad_link starve DESTINATION ${drivers}
         COMPONENT programs)
 # Not in the image, which cannot start containers.

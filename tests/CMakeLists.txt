@@ -172,7 +172,7 @@ endforeach()
 foreach(name environment monitoring)
   node_test(cluster/${name} ${cluster}/${name}.py ${node})
 endforeach()
-foreach(name bench bench_running bench_sick)
+foreach(name bench bench_running bench_sick bench_storage)
   node_test(cluster/${name} ${cluster}/${name}.py $<TARGET_FILE:concordkv-bench>)
 endforeach()
 node_test(cluster/bench_peers ${cluster}/bench_peers.py ${ctl} ${node}

@@ -1,5 +1,5 @@
-/* The chart of a run: successful requests per second, their latency, and the
- * faults, over time. See report.h.
+/* The chart of a run: successful requests per second, their latency, the
+ * log with its snapshots, and the faults, over time. See report.h.
  *
  * Every fault has a label. Many faults get vertical labels, and the run is cut
  * into rows of at most ROW_FAULTS_MAX. Each point represents 1/POINTS of its
@@ -24,7 +24,9 @@ enum {
     RATE_BOTTOM = 130,
     LATENCY_TOP = 176,
     LATENCY_BOTTOM = 276,
-    ROW_BOTTOM = 312,
+    LOG_TOP = 318,
+    LOG_BOTTOM = 378,
+    AXIS_HEIGHT = 36,
     POINTER_HEIGHT = 18, /* of the line from a label to its fault */
     LINE_HEIGHT = 17,
     LETTER_WIDTH = 9, /* more than the mean of a wide font */
@@ -53,7 +55,10 @@ struct chart {
     unsigned n_rows;
     double rate_max, latency_max_ms; /* of the axes */
     double rate_peak;                /* of the points; may exceed the axis */
-    bool is_vertical;                /* the labels */
+    double log_max_mib; /* of its axis; 0: there is no such panel */
+    int bottom;         /* of the last panel */
+    bool has_recoveries;
+    bool is_vertical; /* the labels */
     int label_width, label_height;
 };
 
@@ -70,6 +75,8 @@ static const struct {
              {"unplug", "leader unplugged"},
              {"drop-replies", "leader's replies lost"},
              {"replace", "leader loses its data"},
+             {"lag", "lag, leader killed"},
+             {"damage", "leader damaged"},
              {"transfer", "transfer"},
              {"rolling-restart", "node restarted"},
              {"slow-sync", "leader's disk slow"},
@@ -89,6 +96,10 @@ static const struct {
 static const char *text_of(const struct fault *f, char out[LABEL_MAX])
 {
     static const char leader[] = "leader";
+    if (fault_has_missed(f)) {
+        (void)snprintf(out, LABEL_MAX, "%s, missed", f->name);
+        return out;
+    }
     for (size_t i = 0; i < sizeof texts / sizeof *texts; i++) {
         const char *text = texts[i].text;
         if (strcmp(texts[i].fault, fault_cause(f)) != 0) {
@@ -115,14 +126,14 @@ static const char *outage_of(const struct chart *c, unsigned fault,
 }
 
 /* The lines of a fault's label: its name, the outage, and the time of the
- * recovery if a rate is known to compare with. */
+ * recovery if that is shown. */
 struct label {
     char lines[LABEL_LINES_MAX][LABEL_MAX];
 };
 
 static int n_label_lines(const struct chart *c)
 {
-    return c->report->healthy_rate > 0 ? 3 : 2;
+    return c->has_recoveries ? 3 : 2;
 }
 
 static struct label label_of(const struct chart *c, unsigned fault)
@@ -135,7 +146,9 @@ static struct label label_of(const struct chart *c, unsigned fault)
                    text_of(faults_at(fault), text));
     (void)snprintf(l.lines[1], LABEL_MAX, "outage %.32s",
                    outage_of(c, fault, text));
-    if (ns == NEVER) {
+    if (!report_shows_recovery(c->report, fault)) {
+        l.lines[2][0] = '\0';
+    } else if (ns == NEVER) {
         (void)snprintf(l.lines[2], LABEL_MAX, "no recovery");
     } else {
         (void)snprintf(l.lines[2], LABEL_MAX, "recovery %.*f %s", is_long,
@@ -147,7 +160,7 @@ static struct label label_of(const struct chart *c, unsigned fault)
 
 static double seconds_of(const struct chart *c, uint64_t ns)
 {
-    return (double)(ns - c->report->begin) / (double)NS_PER_S;
+    return ((double)ns - (double)c->report->begin) / (double)NS_PER_S;
 }
 
 /* Up to a multiple of the highest power of ten. */
@@ -305,7 +318,7 @@ static void draw_axes(const struct chart *c, const struct row *row, FILE *out)
         (void)fprintf(out,
                       "<text x=\"%.1f\" y=\"%d\" text-anchor=\"middle\">%g "
                       "s</text>\n",
-                      x_of(row, (double)i * step), LATENCY_BOTTOM + 20,
+                      x_of(row, (double)i * step), c->bottom + 20,
                       (double)i * step);
     }
     (void)fprintf(
@@ -320,7 +333,7 @@ static void draw_label(const struct chart *c, unsigned fault, double x,
                        FILE *out)
 {
     struct label l = label_of(c, fault);
-    int y = -POINTER_HEIGHT - 4, n = n_label_lines(c);
+    int y = -POINTER_HEIGHT - 4, n = l.lines[2][0] != '\0' ? 3 : 2;
     if (c->is_vertical) {
         (void)fprintf(
             out,
@@ -390,8 +403,9 @@ static void draw_recoveries(const struct chart *c, const struct row *row,
     for (unsigned i = row->first_fault; i < row->first_fault + row->n_faults;
          i++) {
         uint64_t ns = c->report->recovery_ns[i];
-        if (ns != NEVER) {
-            double x = x_of(row, seconds_of(c, faults_at(i)->begin + ns));
+        if (ns != NEVER && report_shows_recovery(c->report, i)) {
+            double x = x_of(
+                row, seconds_of(c, report_recovery_begin(c->report, i) + ns));
             (void)fprintf(out, "<circle cx=\"%.1f\" cy=\"%.1f\" r=\"4\"/>\n",
                           fmin(x, WIDTH - RIGHT), y);
         }
@@ -433,6 +447,58 @@ static void draw_latency(const struct chart *c, const struct row *row,
     (void)fputs("\"/>\n", out);
 }
 
+static bool is_in_row(const struct row *row, double seconds)
+{
+    return seconds >= row->from && seconds <= row->from + row->seconds;
+}
+
+/* A stripe crosses the latency too, so that a reader sees what it has cost. */
+static void draw_snapshots(const struct chart *c, const struct row *row,
+                           FILE *out)
+{
+    const struct storage *s = c->report->storage;
+    (void)fputs("<path class=\"snapshot\" d=\"M0 0", out);
+    for (unsigned i = 0; i < s->n_snapshots; i++) {
+        double to = seconds_of(c, s->snapshots[i].to);
+        double x = fmax(x_of(row, seconds_of(c, s->snapshots[i].from)), LEFT);
+        double size = fmax(x_of(row, to) - x, 1);
+        if (is_in_row(row, to)) {
+            (void)fprintf(out, "M%.1f %dh%.1fV%dH%.1fzM%.1f %dh%.1fV%dH%.1fz",
+                          x, LATENCY_TOP, size, LATENCY_BOTTOM, x, x, LOG_TOP,
+                          size, LOG_BOTTOM, x);
+        }
+    }
+    (void)fputs("\"/>\n", out);
+}
+
+static void draw_logs(const struct chart *c, const struct row *row, FILE *out)
+{
+    const struct storage *s = c->report->storage;
+    char label[32];
+    (void)snprintf(label, sizeof label, "%.0f MiB", c->log_max_mib);
+    draw_line(out, LOG_TOP, label);
+    draw_line(out, LOG_BOTTOM, "0");
+    (void)fprintf(out,
+                  "<text x=\"%d\" y=\"%d\">Log of each node</text>\n"
+                  "<path class=\"log\" d=\"",
+                  LEFT, LOG_TOP - 12);
+    for (unsigned n = 0; n < s->n_nodes; n++) {
+        bool is_down = false; /* the pen */
+        for (unsigned i = 0; i < s->nodes[n].n_sizes; i++) {
+            const struct storage_size *p = &s->nodes[n].sizes[i];
+            double share = (double)p->used_bytes / (1 << 20) / c->log_max_mib;
+            if (is_in_row(row, seconds_of(c, p->at))) {
+                (void)fprintf(out, "%c%.1f %.1f",
+                              is_down && !p->follows_gap ? 'L' : 'M',
+                              x_of(row, seconds_of(c, p->at)),
+                              LOG_BOTTOM - (LOG_BOTTOM - LOG_TOP) * share);
+                is_down = true;
+            }
+        }
+    }
+    (void)fputs("\"/>\n", out);
+}
+
 static void draw_start(int height, FILE *out)
 {
     (void)fprintf(
@@ -445,6 +511,8 @@ static void draw_start(int height, FILE *out)
         ".pointer{stroke:#e5534b;stroke-width:.6}"
         ".name{fill:#e5534b;font-weight:bold}.rate{fill:#2f81f7;fill-opacity:"
         ".7}.cut{fill:#2f81f7}.p99{stroke:#2f81f7}.p50{stroke:#7a7f87}"
+        ".log{stroke:#7a7f87;stroke-width:1}"
+        ".snapshot{fill:#2da44e;fill-opacity:.4}"
         ".level{stroke:#c26a00;stroke-dasharray:4 3}circle,.warning{fill:"
         "#c26a00}</style>\n",
         WIDTH, height);
@@ -525,7 +593,11 @@ static void draw_legend(const struct chart *c, int *y, FILE *out)
                       "no %s succeeds</text>\n",
                       c->report->has_writes ? "write" : "read");
     }
-    if (c->report->healthy_rate > 0) {
+    if (c->report->storage->n_snapshots > 0) {
+        begin_legend("snapshot", *y += LEGEND_HEIGHT, out);
+        (void)fputs("A node writes a snapshot</text>\n", out);
+    }
+    if (c->has_recoveries) {
         *y += LEGEND_HEIGHT;
         (void)fprintf(out,
                       "<circle cx=\"%d\" cy=\"%d\" r=\"4\"/><text x=\"%d\" "
@@ -549,13 +621,17 @@ static void draw_row(const struct chart *c, const struct row *row, int *y,
     draw_axes(c, row, out);
     draw_rate(c, row, out);
     draw_cuts(c, row, out);
-    if (c->report->healthy_rate > 0) {
+    if (c->log_max_mib > 0) {
+        draw_snapshots(c, row, out);
+        draw_logs(c, row, out);
+    }
+    if (c->has_recoveries) {
         draw_recoveries(c, row, out);
     }
     draw_latency(c, row, false, out);
     draw_latency(c, row, true, out);
     (void)fputs("</g>\n", out);
-    *y += ROW_BOTTOM;
+    *y += c->bottom + AXIS_HEIGHT;
 }
 
 /* Return the elements of the chart, which the caller frees, and their height.
@@ -584,6 +660,10 @@ static char *make_body(const struct chart *c, int *height)
 void report_draw(const struct report *r, const struct history *h, FILE *out)
 {
     struct chart c = {.report = r, .latency_max_ms = 10};
+    char line[REPORT_LINE_MAX];
+    c.has_recoveries = report_recovery(r, line);
+    c.log_max_mib = round_up((double)storage_log_peak(r->storage) / (1 << 20));
+    c.bottom = c.log_max_mib > 0 ? LOG_BOTTOM : LATENCY_BOTTOM;
     make_rows(&c, h);
     measure_labels(&c);
     int height;

@@ -6,9 +6,12 @@
 #include <string.h>
 
 #include "bench/cluster/driver.h"
+#include "bench/cluster/live.h"
 #include "bench/cluster/load.h"
 #include "bench/cluster/monitor.h"
 #include "util/value.h"
+
+enum { TRIES_MAX = 5 }; /* of a fault that misses its path */
 
 static const uint64_t patience_ns = 60 * NS_PER_S; /* for health */
 
@@ -89,6 +92,12 @@ static bool is_own_transfer(const struct fault *f)
     return !faults.options.has_driver && strcmp(f->name, "transfer") == 0;
 }
 
+/* It hits a follower at its begin, and the leader at its end. */
+static bool is_lag(const struct fault *f)
+{
+    return strcmp(f->name, "lag") == 0;
+}
+
 /* Begin the next fault if it is due and the cluster is healthy. Without a
  * driver a leader is enough, because nothing restarts a node. */
 static const char *begin_next(struct fault *f, uint64_t now)
@@ -113,16 +122,18 @@ static const char *begin_next(struct fault *f, uint64_t now)
     f->node = !has_driver     ? monitor_reign()->leader - 1
               : f->target < 0 ? (unsigned)monitor_leader()
                               : (unsigned)f->target;
-    if (faults.options.at_follower && f->target < 0 &&
+    if ((faults.options.at_follower || is_lag(f)) && f->target < 0 &&
         strcmp(f->name, "transfer") != 0) {
         f->is_at_follower = true;
         f->node = (f->node + 1) % faults.n_nodes;
     }
+    f->leader = is_lag(f) ? (unsigned)monitor_leader() : f->node;
     f->begin = now;
     if (has_driver) {
         driver_start("begin", f->name, f->node + 1);
         /* Fast questions would be a load on a sick node. */
-        monitor_set_fast(!fault_is_sickness(f));
+        monitor_set_fast(!fault_is_sickness(f) && !is_lag(f));
+        monitor_spare(fault_is_sickness(f) ? (int)f->node : -1);
     } else if (is_own_transfer(f)) {
         monitor_transfer_begin();
     }
@@ -130,8 +141,21 @@ static const char *begin_next(struct fault *f, uint64_t now)
     return NULL;
 }
 
+static bool begins_with(const char *text, const char *word)
+{
+    return strncmp(text, word, strlen(word)) == 0;
+}
+
+static void take_result(struct fault *f, const char *line)
+{
+    if (begins_with(line, "reached: ") || begins_with(line, "missed: ") ||
+        begins_with(line, "failed: ")) {
+        err_escape(f->result, sizeof f->result, line, strlen(line));
+    }
+}
+
 /* Whether the command that causes or repairs the fault has ended. */
-static bool command_is_done(const struct fault *f)
+static bool command_is_done(struct fault *f)
 {
     if (is_own_transfer(f)) {
         if (monitor_transfer_state() == TRANSFER_FAILED) {
@@ -140,7 +164,7 @@ static bool command_is_done(const struct fault *f)
         return monitor_transfer_state() != TRANSFER_PENDING;
     }
     if (faults.options.has_driver && driver_is_done()) {
-        driver_wait();
+        take_result(f, driver_wait());
     }
     return driver_is_done();
 }
@@ -152,20 +176,36 @@ static bool awaits_change(const struct fault *f)
            monitor_transfer_state() != TRANSFER_FAILED;
 }
 
-/* Insert the restart of the next node. */
-static void continue_rolling(const struct fault *done)
+/* Insert a fault of the same name after the current one. */
+static struct fault *repeat(const struct fault *done, int target)
 {
     struct fault *next = &faults.items[faults.current + 1];
-    int target = done->target + 1;
-    if (strcmp(done->name, rolling) != 0 || target == (int)faults.n_nodes) {
-        return;
-    }
-    add(rolling, sizeof rolling - 1);
+    add(done->name, strlen(done->name));
     memmove(next + 1, next,
             (size_t)(&faults.items[faults.n_items - 1] - next) * sizeof *next);
     memset(next, 0, sizeof *next);
-    memcpy(next->name, rolling, sizeof rolling);
+    memcpy(next->name, done->name, sizeof next->name);
     next->target = target;
+    return next;
+}
+
+/* Plan the restart of the next node, or another try. Returns NULL, or why the
+ * run cannot continue. */
+static const char *follow_up(const struct fault *done)
+{
+    static char text[FAULT_NAME_MAX + FAULT_RESULT_MAX + 32];
+    (void)snprintf(text, sizeof text, "%s at node %u %s", done->name,
+                   done->node + 1, done->result);
+    if (fault_has_missed(done) && done->n_misses + 1 < TRIES_MAX) {
+        live_note("%s; trying again", text);
+        repeat(done, done->target)->n_misses = done->n_misses + 1;
+    } else if (fault_has_missed(done) || begins_with(done->result, "failed")) {
+        return text;
+    } else if (strcmp(done->name, rolling) == 0 &&
+               done->target + 1 < (int)faults.n_nodes) {
+        repeat(done, done->target + 1);
+    }
+    return NULL;
 }
 
 /* The time without a leader begins when the connection to the old one broke,
@@ -173,8 +213,11 @@ static void continue_rolling(const struct fault *done)
 static void watch_leader(struct fault *f)
 {
     int leader = monitor_leader();
-    uint64_t since, lost_at = monitor_at(f->node)->lost_at;
-    if (f->leader_ns != 0 || leader < 0 || (unsigned)leader == f->node) {
+    uint64_t since, lost_at = monitor_at(f->leader)->lost_at;
+    if (is_lag(f) && f->leader_ns == 0 && lost_at > f->begin) {
+        monitor_set_fast(true);
+    }
+    if (f->leader_ns != 0 || leader < 0 || (unsigned)leader == f->leader) {
         return;
     }
     since = monitor_at((unsigned)leader)->leads_since;
@@ -232,9 +275,11 @@ const char *faults_step(uint64_t now)
         f->ended = faults.ready_at = faults.healthy_at = now;
         monitor_set_fast(false);
         load_balance();
-        continue_rolling(f);
+        monitor_spare(-1);
+        const char *failure = follow_up(f);
         faults.current++;
         faults.step = STEP_WAIT;
+        return failure;
     }
     return NULL;
 }
@@ -313,6 +358,16 @@ bool fault_is_sickness(const struct fault *f)
         }
     }
     return false;
+}
+
+bool fault_is_of_storage(const struct fault *f)
+{
+    return is_lag(f) || strcmp(f->name, "damage") == 0;
+}
+
+bool fault_has_missed(const struct fault *f)
+{
+    return begins_with(f->result, "missed");
 }
 
 void fault_print(FILE *out, const struct fault *f)

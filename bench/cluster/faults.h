@@ -9,7 +9,7 @@
 #include <stdint.h>
 #include <stdio.h>
 
-enum { FAULTS_MAX = 10000, FAULT_NAME_MAX = 32 };
+enum { FAULTS_MAX = 10000, FAULT_NAME_MAX = 32, FAULT_RESULT_MAX = 160 };
 
 struct fault {
     char name[FAULT_NAME_MAX];
@@ -17,6 +17,7 @@ struct fault {
     uint64_t at;   /* after the begin of the load; 0: after the previous one */
     int target;    /* node, counted from 0; -1: the leader */
     unsigned node; /* the one that was affected */
+    unsigned leader;       /* the one that may lose the leadership */
     uint64_t begin, begun; /* the driver's command that causes the fault */
     uint64_t end, ended;   /* the one that repairs it */
     /* The leader changed between these times; 0: it did not. */
@@ -25,6 +26,9 @@ struct fault {
     unsigned successor; /* number of the new leader */
     bool is_at_follower;
     bool is_observed; /* not caused by the benchmark; see changes.h */
+    /* What the driver says of it, such as "missed: ..."; "": nothing. */
+    char result[FAULT_RESULT_MAX];
+    unsigned n_misses; /* of the earlier tries that this one repeats */
 };
 
 struct fault_options {
@@ -59,6 +63,10 @@ const char *fault_cause(const struct fault *f);
 /* Whether the fault leaves a node answering, but slows its link or processor.
  */
 bool fault_is_sickness(const struct fault *f);
+/* Whether it is lag or damage, whose driver does other work before the kill. */
+bool fault_is_of_storage(const struct fault *f);
+/* Whether the driver says that the fault did not reach its path. */
+bool fault_has_missed(const struct fault *f);
 void fault_print(FILE *out, const struct fault *f); /* a line of the history */
 
 #endif

@@ -10,6 +10,7 @@
 #include "bench/cluster/live.h"
 #include "bench/cluster/pick.h"
 #include "bench/cluster/reply.h"
+#include "bench/cluster/values.h"
 
 enum {
     INPUT_BYTES = 256 * 1024,
@@ -65,7 +66,18 @@ static struct {
 } load;
 
 static char input[INPUT_BYTES];
-static char padding[LOAD_VALUE_MAX];
+
+/* The keys of LOAD_FILL: all but the counters. */
+static uint32_t count_filled(const struct load_options *o)
+{
+    return o->n_keys + o->n_idle_keys;
+}
+
+/* Requests per second in this phase; 0: closed loop. */
+static double rate_now(void)
+{
+    return load.phase == LOAD_MIX ? load.options.rate : load.options.setup_rate;
+}
 
 /* ---- requests ------------------------------------------------------------*/
 
@@ -96,7 +108,7 @@ static void put_value(struct connection *c, uint64_t value)
     size_t size = value_size(value, digits), n = strlen(digits);
     put(c, head, (size_t)snprintf(head, sizeof head, "$%zu\r\n", size));
     put(c, digits, n);
-    put(c, padding, size - n);
+    put(c, values_text(value), size - n);
     put(c, "\r\n", 2);
 }
 
@@ -150,7 +162,7 @@ static bool choose(struct op *op)
         if (op->kind == OP_INCR || (op->kind == OP_GET && pick_counter())) {
             op->key |= KEY_COUNTER;
         }
-    } else if (load.phase == LOAD_FILL && load.next_key < o->n_keys) {
+    } else if (load.phase == LOAD_FILL && load.next_key < count_filled(o)) {
         op->kind = OP_SET;
         op->key = load.next_key++;
     } else if (load.n_unread > 0) {
@@ -397,10 +409,10 @@ static ssize_t receive(struct connection *c, uint64_t now)
 
 /* ---- steps ---------------------------------------------------------------*/
 
-/* Closed loop, and phases that read or write each key. */
+/* Closed loop. */
 static bool start_all(struct connection *c, uint64_t now)
 {
-    if (load.phase != LOAD_MIX || load.options.rate <= 0) {
+    if (rate_now() <= 0) {
         while (can_start(c, now) && start(c, now, now)) {
         }
     }
@@ -474,6 +486,11 @@ static void tick(uint64_t now)
 static uint64_t start_due(uint64_t now)
 {
     unsigned n = load.options.n_connections, n_busy = 0;
+    /* The setup rate is a limit, so no burst makes up for a stall. */
+    if (load.phase != LOAD_MIX &&
+        load.next_start_ns < (double)(now - tick_ns)) {
+        load.next_start_ns = (double)(now - tick_ns);
+    }
     while (load.next_start_ns <= (double)now && n_busy < n) {
         struct connection *c = &load.connections[load.next_connection];
         load.next_connection = (load.next_connection + 1) % n;
@@ -482,8 +499,10 @@ static uint64_t start_due(uint64_t now)
             continue;
         }
         n_busy = 0;
-        start(c, (uint64_t)load.next_start_ns, now);
-        load.next_start_ns += (double)NS_PER_S / load.options.rate;
+        if (!start(c, (uint64_t)load.next_start_ns, now)) {
+            return NEVER;
+        }
+        load.next_start_ns += (double)NS_PER_S / rate_now();
         if (!flush(c)) {
             reconnect(c, now);
         }
@@ -498,7 +517,7 @@ uint64_t load_step(uint64_t now)
         tick(now);
         load.next_tick = now + tick_ns;
     }
-    if (load.phase == LOAD_MIX && load.options.rate > 0) {
+    if (rate_now() > 0) {
         next = start_due(now);
     }
     return next < load.next_tick ? next : load.next_tick;
@@ -522,7 +541,7 @@ bool load_is_done(void)
 {
     uint32_t n_keys = load.phase == LOAD_READ_ALL
                           ? load_count_keys(&load.options)
-                          : load.options.n_keys;
+                          : count_filled(&load.options);
     return load.phase != LOAD_MIX && load.n_in_flight == 0 &&
            load.n_unread == 0 &&
            (load.phase == LOAD_STOP || load.next_key >= n_keys);
@@ -577,12 +596,14 @@ bool load_has_writes(const struct load_options *options)
 
 uint32_t load_count_keys(const struct load_options *options)
 {
-    return options->n_keys * (options->mix[OP_INCR] > 0 ? 2 : 1);
+    return count_filled(options) +
+           (options->mix[OP_INCR] > 0 ? options->n_keys : 0);
 }
 
 uint32_t load_key_at(const struct load_options *options, uint32_t i)
 {
-    return i < options->n_keys ? i : (i - options->n_keys) | KEY_COUNTER;
+    uint32_t n = count_filled(options);
+    return i < n ? i : (i - n) | KEY_COUNTER;
 }
 
 void load_open(const struct load_options *options,
@@ -594,13 +615,13 @@ void load_open(const struct load_options *options,
     load.history = history;
     load.next_value = VALUE_FIRST;
     load.connections = calloc(n, sizeof *load.connections);
-    load.last_values = calloc(options->n_keys, sizeof *load.last_values);
+    load.last_values = calloc(count_filled(options), sizeof *load.last_values);
     load.phase = LOAD_STOP;
     if (load.connections == NULL || load.last_values == NULL) {
         die("no memory for %u connections", n);
     }
     pick_open(options);
-    pick_text(padding, sizeof padding);
+    values_open(options);
     for (unsigned i = 0; i < n; i++) {
         struct connection *c = &load.connections[i];
         c->watch.ready = connection_ready;

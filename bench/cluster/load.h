@@ -33,13 +33,16 @@ enum load_retry {
 };
 
 struct load_options {
-    double rate; /* requests per second; 0: closed loop */
+    double rate;         /* requests per second; 0: closed loop */
+    unsigned setup_rate; /* the same for LOAD_FILL and LOAD_READ_ALL */
     unsigned n_connections;
     unsigned pipeline; /* requests in flight on each connection */
     unsigned mix[OP_KINDS];
     uint32_t n_keys;
+    uint32_t n_idle_keys; /* further keys, which LOAD_MIX does not use */
     double skew; /* 0: uniform; below 1: exponent of a Zipf distribution */
     size_t value_bytes;
+    bool has_random_values; /* instead of records; see values.h */
     uint64_t timeout_ns;
     uint64_t pause_ns; /* mean, of a connection after each reply */
     uint64_t seed;

@@ -20,8 +20,10 @@ enum { EXIT_WRONG = 1, EXIT_FAILED, EXIT_REFUSED };
 static struct run_options options;
 static struct history history;
 static struct report report; /* large */
-static const char *failure;  /* of a run that still has a report */
-static bool has_keys;        /* in a cluster that stays */
+static struct storage storage;
+static bool has_storage;    /* the nodes report it */
+static const char *failure; /* of a run that still has a report */
+static bool has_keys;       /* in a cluster that stays */
 
 /* One iteration of the event loop. Returns false after a signal. */
 static bool step(void)
@@ -61,6 +63,23 @@ static void abandon(const char *why)
     die("%s", why);
 }
 
+/* A user who limits the load expects no burst in a cluster that is in use. */
+static void announce_setup(void)
+{
+    const struct load_options *o = &options.load;
+    double rate = o->pause_ns > 0 ? 1e9 * o->n_connections / (double)o->pause_ns
+                                  : o->rate;
+    if (o->setup_rate > 0) {
+        live_note("writing %" PRIu32 " keys first, in about %" PRIu32 " s",
+                  o->n_keys + o->n_idle_keys,
+                  (o->n_keys + o->n_idle_keys) / o->setup_rate + 1);
+    } else if (options.cluster == NULL && rate > 0 && o->n_keys > rate) {
+        live_note("warning: %" PRIu32 " keys are written first%s, as fast as "
+                  "the cluster answers; --setup-rate limits that",
+                  o->n_keys, options.out != NULL ? " and read last" : "");
+    }
+}
+
 static void fill_and_warm_up(void)
 {
     bool is_filled = run_phase(LOAD_FILL);
@@ -94,6 +113,7 @@ static void measure(void)
                   options.until_stopped ? " until stopped" : "",
                   key_get_prefix());
     }
+    monitor_set_storage(has_storage ? &storage : NULL);
     faults_begin(&options.faults, (unsigned)options.nodes.n_items);
     changes_begin(report.begin, options.cause_file);
     while (now_ns() < end && failure == NULL && step()) {
@@ -113,6 +133,7 @@ static void measure(void)
         }
     }
     report.end = now_ns();
+    monitor_set_storage(NULL);
     if (clock_take_interrupt() != 0 && !options.until_stopped) {
         failure = "interrupted";
         if (!is_observing) {
@@ -183,7 +204,8 @@ static void start_monitor(enum monitor_question question)
     uint64_t limit = now_ns() + 30 * NS_PER_S;
     bool needs_leader = faults_count() > 0 || options.load.leader_only;
     bool is_observing = options.cluster == NULL;
-    if (!needs_leader && (!is_observing || options.no_watch)) {
+    has_storage = question == MONITOR_INFO && !options.no_watch;
+    if (!needs_leader && !has_storage && (!is_observing || options.no_watch)) {
         return;
     }
     if (question == MONITOR_NOTHING && !needs_leader) {
@@ -236,6 +258,8 @@ static void warn_of_backlog(void)
 static int conclude(void)
 {
     const char *chart = NULL;
+    report.options = &options;
+    report.storage = &storage;
     report.wanted_rate = options.load.rate;
     report_compute(&report, &history);
     report.has_retries = options.load.retry != LOAD_RETRY_NONE;
@@ -295,6 +319,7 @@ int main(int argc, char **argv)
     load_open(&options.load,
               options.load.has_gateway ? &options.gateway : &options.nodes,
               &history);
+    announce_setup();
     fill_and_warm_up();
     measure();
     if (!run_phase(LOAD_STOP)) {

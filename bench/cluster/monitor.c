@@ -6,6 +6,7 @@
 #include "bench/cluster/link.h"
 #include "bench/cluster/live.h"
 #include "cli/cluster/conn.h"
+#include "util/number.h"
 
 enum { REPLY_BYTES_MAX = 1 << 20 };
 
@@ -21,6 +22,9 @@ struct probe {
     size_t n_received; /* of the reply */
     bool is_asked, is_leader;
     uint64_t next, waits_since;
+    uint64_t opened_at, connect_ns; /* when and how fast it connected */
+    uint64_t storage_at;            /* when it was last asked for that */
+    bool awaits_storage;
 };
 
 static struct {
@@ -28,6 +32,8 @@ static struct {
     unsigned n_probes;
     enum monitor_question question;
     uint64_t interval_ns;
+    struct storage *storage;
+    int spared;
     struct monitor_reign reign;
     struct probe *confirmer; /* of the reign, the last time */
     struct {
@@ -35,7 +41,25 @@ static struct {
         struct probe *probe; /* NULL unless pending */
         bool is_sent;
     } transfer;
-} monitor = {.interval_ns = MONITOR_INTERVAL_NS};
+} monitor = {.interval_ns = MONITOR_INTERVAL_NS, .spared = -1};
+
+static unsigned position_of(const struct probe *p)
+{
+    return (unsigned)(p - monitor.probes);
+}
+
+/* The time between two questions for the storage; NEVER: there are none. */
+static uint64_t storage_interval(const struct probe *p)
+{
+    return monitor.storage == NULL || (int)position_of(p) == monitor.spared
+               ? NEVER
+               : storage_interval_ns(monitor.storage, position_of(p));
+}
+
+static uint64_t interval_of(const struct probe *p)
+{
+    return number_min(monitor.interval_ns, storage_interval(p));
+}
 
 static void end_transfer(const char *error)
 {
@@ -56,7 +80,7 @@ static void disconnect(struct probe *p)
     p->reader = NULL;
     p->n_received = 0;
     p->is_asked = false;
-    p->next = now_ns() + monitor.interval_ns;
+    p->next = now_ns() + interval_of(p);
 }
 
 static void lose(struct probe *p)
@@ -135,6 +159,15 @@ static void take_reply(struct probe *p, const redisReply *reply)
         p->next = now;
         return;
     }
+    if (p->awaits_storage && storage_interval(p) != NEVER &&
+        reply->type == REDIS_REPLY_STRING) {
+        storage_take(monitor.storage, position_of(p), reply->str, p->opened_at,
+                     now);
+    }
+    if (p->awaits_storage && monitor.question == MONITOR_ROLE) {
+        p->next = now;
+        return;
+    }
     bool is_leader = monitor.question == MONITOR_INFO
                          ? take_info(p, reply, now)
                          : take_role(p, reply, now);
@@ -154,6 +187,9 @@ static void probe_ready(struct watch *w, uint32_t events)
     if (p->link.state != LINK_OPEN) {
         if (!link_advance(&p->link)) {
             lose(p);
+        } else {
+            p->opened_at = now_ns();
+            p->connect_ns = p->opened_at - p->waits_since;
         }
         return;
     }
@@ -176,9 +212,17 @@ static void ask(struct probe *p, uint64_t now)
     const char *request = monitor.question == MONITOR_INFO
                               ? "*2\r\n$4\r\nINFO\r\n$4\r\nraft\r\n"
                               : "*1\r\n$4\r\nROLE\r\n";
+    /* Never twice in a row instead of ROLE. */
+    p->awaits_storage =
+        now - p->storage_at >= storage_interval(p) &&
+        (!p->awaits_storage || monitor.question == MONITOR_INFO);
     if (monitor.transfer.probe == p) {
         request = "*3\r\n$9\r\nCONCORDKV\r\n$6\r\nLEADER\r\n$8\r\nTRANSFER\r\n";
         monitor.transfer.is_sent = true;
+    } else if (p->awaits_storage) {
+        request = "*4\r\n$4\r\nINFO\r\n$6\r\nserver\r\n$11\r\npersistence\r\n"
+                  "$4\r\nraft\r\n";
+        p->storage_at = now;
     }
     p->is_asked = true;
     p->waits_since = now;
@@ -188,19 +232,31 @@ static void ask(struct probe *p, uint64_t now)
     }
 }
 
+/* A stopped container does not refuse a connection, and TCP would ask again
+ * only after 1 s, long after the node has caught up. The limit grows, in case
+ * the path has become slower. */
+static uint64_t patience_of(const struct probe *p, uint64_t now)
+{
+    return p->link.state != LINK_CONNECTING || p->node.lost_at == 0
+               ? patience_ns
+               : number_min(patience_ns, STORAGE_AWAY_INTERVAL_NS +
+                                             2 * p->connect_ns +
+                                             (now - p->node.lost_at) / 200);
+}
+
 static void poll_probe(struct probe *p, uint64_t now)
 {
-    p->next = now + monitor.interval_ns;
+    p->next = now + interval_of(p);
     if (p->link.state == LINK_CLOSED) {
         p->reader = p->reader != NULL ? p->reader : redisReaderCreate();
         if (p->reader == NULL) {
             die("no memory for a connection");
         }
         p->waits_since = now;
-        link_open(&p->link, (unsigned)(p - monitor.probes), &p->watch);
+        link_open(&p->link, position_of(p), &p->watch);
     } else if (p->link.state == LINK_OPEN && !p->is_asked) {
         ask(p, now);
-    } else if (now > p->waits_since + patience_ns) {
+    } else if (now > p->waits_since + patience_of(p, now)) {
         disconnect(p);
     }
 }
@@ -230,9 +286,23 @@ void monitor_open(unsigned n_nodes, enum monitor_question question)
 
 void monitor_set_fast(bool is_fast)
 {
+    bool begins = is_fast && monitor.interval_ns != NS_PER_MS;
     monitor.interval_ns = is_fast ? NS_PER_MS : MONITOR_INTERVAL_NS;
-    for (unsigned i = 0; is_fast && i < monitor.n_probes; i++) {
+    for (unsigned i = 0; begins && i < monitor.n_probes; i++) {
         monitor.probes[i].next = 0;
+    }
+}
+
+void monitor_set_storage(struct storage *s)
+{
+    monitor.storage = s;
+}
+
+void monitor_spare(int position)
+{
+    monitor.spared = position;
+    if (position >= 0 && monitor.storage != NULL) {
+        storage_ignore(monitor.storage, (unsigned)position);
     }
 }
 

@@ -1,10 +1,11 @@
-/* The leader that the nodes report, on a connection to each. */
+/* The leader and the storage that the nodes report, on a connection to each. */
 #ifndef BENCH_CLUSTER_MONITOR_H
 #define BENCH_CLUSTER_MONITOR_H
 
 #include <stdbool.h>
 
 #include "bench/cluster/loop.h"
+#include "bench/cluster/storage.h"
 
 #define MONITOR_INTERVAL_NS (20 * NS_PER_MS)
 
@@ -38,6 +39,11 @@ void monitor_open(unsigned n_nodes, enum monitor_question question);
 uint64_t monitor_step(uint64_t now);
 /* Ask each millisecond instead of MONITOR_INTERVAL_NS. */
 void monitor_set_fast(bool is_fast);
+/* Also pass INFO of each node to s, which is retained. NULL ends that. */
+void monitor_set_storage(struct storage *s);
+/* Ask this position only for the leader, because INFO would fill a thin link;
+ * -1: none. */
+void monitor_spare(int position);
 
 /* Whether all nodes answer and there is one leader. */
 bool monitor_is_healthy(uint64_t now);

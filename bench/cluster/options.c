@@ -8,6 +8,7 @@
 #include "bench/cluster/paths.h"
 #include "cli/cluster/credentials.h"
 #include "util/flag.h"
+#include "util/number.h"
 
 /* clang-format off */
 static const char help_target[] =
@@ -36,7 +37,7 @@ static const char help_target[] =
     "  --prefix TEXT          keys begin with this and a random number, and are\n"
     "                         deleted after the run; default bench:\n"
     "  --db N                 database; default 0\n"
-    "  --no-watch             do not ask the nodes for their leader\n"
+    "  --no-watch             do not ask the nodes for their leader and storage\n"
     "  --cause-file FILE      name the next change of leader by the word that you\n"
     "                         write into FILE before a fault, such as kill\n"
     "\n"
@@ -54,6 +55,8 @@ static const char help_run[] =
     "load:\n"
     "  --rate N               start N requests per second; default: each as soon\n"
     "                         as the previous one is answered\n"
+    "  --setup-rate N         limit the first write and the last read of each key\n"
+    "                         to N requests per second; default: no limit\n"
     "  --think-time TIME      without --rate: the mean wait of a connection after\n"
     "                         each reply, as in an application; default 0\n"
     "  --connections N        default 16\n"
@@ -69,6 +72,8 @@ static const char help_run[] =
     "  --skew S               0: all keys equally often (default); up to 0.99:\n"
     "                         exponent of a Zipf distribution\n"
     "  --value-bytes SIZE     default 100\n"
+    "  --values KIND          records (default): JSON, which LZ4 shrinks to about a\n"
+    "                         third; random: bytes that do not compress\n"
     "  --timeout TIME         give up a request after this; default 5s\n"
     "  --retry once|plain     repeat an unanswered request on the next node, for\n"
     "                         up to 15 s; writes with ONCE, or without it. The\n"
@@ -89,6 +94,9 @@ static const char help_run[] =
     "                         A sick leader: slow-cpu, drop-large, drop-some, far,\n"
     "                         thin-link; the last four also with -in or -out for\n"
     "                         one direction. Use --hold 15s\n"
+    "                         lag: a follower returns by a delta while the leader\n"
+    "                         is killed. damage: the leader is killed, and a file\n"
+    "                         of its log or snapshots is damaged or deleted\n"
     "  --at-follower          cause the faults at a follower instead of the leader\n"
     "  --hold TIME            from the start of a fault to its repair; default 1s\n"
     "  --gap TIME             from the recovery to the next fault; default 1s\n"
@@ -153,6 +161,15 @@ static int set_retry(const struct flag *f, void *target, struct bytes text,
     return rc < 0 ? err_set(info, ERR_INVALID, "takes once or plain") : 0;
 }
 
+static int set_values(const struct flag *f, void *target, struct bytes text,
+                      struct err_info *info)
+{
+    struct run_options *o = target;
+    int rc = value_choose(text, f->unit, NULL, info);
+    o->load.has_random_values = rc == 1;
+    return rc < 0 ? err_set(info, ERR_INVALID, "takes records or random") : 0;
+}
+
 static int set_skew(const struct flag *f, void *target, struct bytes text,
                     struct err_info *info)
 {
@@ -176,6 +193,7 @@ static int add_fault(const struct flag *f, void *target, struct bytes text,
     (void)snprintf(o->fault_names + used, sizeof o->fault_names - used, "%.*s ",
                    (int)strcspn(fault, ":@"), fault);
     faults_add(fault);
+    o->fault_words[o->n_fault_words++] = fault;
     return 0;
 }
 
@@ -242,6 +260,7 @@ static const struct flag rows[] = {
     {TEXT("key", login.key)},
     {TEXT("tls-name", login.tls_name)},
     {COUNT("rate", rate, NULL, 1, 10000000)},
+    {COUNT("setup-rate", load.setup_rate, NULL, 1, 10000000)},
     {TIME("think-time", load.pause_ns, NULL)},
     {COUNT("connections", load.n_connections, "16", 1, LOAD_CONNECTIONS_MAX)},
     {SWITCH("leader-only", load.leader_only)},
@@ -252,6 +271,7 @@ static const struct flag rows[] = {
     {"skew", "number", .set = set_skew},
     {COUNT("value-bytes", load.value_bytes, "100", 0, LOAD_VALUE_MAX),
      .number = VALUE_SIZE},
+    {"values", "records|random", .set = set_values},
     {TIME("timeout", load.timeout_ns, "5s")},
     {"retry", "once|plain", .set = set_retry},
     {TIME("warm-up", warm_up_ns, "1s")},
@@ -328,12 +348,28 @@ static void check_load(const struct run_options *o)
     if (o->load.n_connections * o->load.pipeline > LOAD_CLIENTS_MAX) {
         die("connections times pipeline must not exceed %d", LOAD_CLIENTS_MAX);
     }
+    if (o->load.n_idle_keys > 0 && !load_has_writes(&o->load)) {
+        die("--fault lag and --fault damage need writes in --mix");
+    }
     if (o->rate > 0 && o->load.pause_ns > 0) {
         die("--think-time cannot be used with --rate");
     }
     if (!(o->load.skew >= 0 && o->load.skew <= 0.99)) {
         die("--skew must be from 0 to 0.99");
     }
+}
+
+/* If the load changed all data, each delta would at once become a new base. */
+static uint32_t count_idle_keys(const struct load_options *o)
+{
+    enum {
+        SHARE = 10,
+        KEYS_MIN = 2000,
+        BYTES_MAX = 128 << 20,
+        KEY_BYTES = 512
+    };
+    return (uint32_t)number_min(number_max(SHARE * o->n_keys, KEYS_MIN),
+                                BYTES_MAX / (o->value_bytes + KEY_BYTES));
 }
 
 /* Defaults that depend on other options. */
@@ -347,6 +383,11 @@ static void complete(struct run_options *o)
         die("CONCORDKV_ENDPOINTS: %s", info.message);
     }
     o->load.rate = o->rate;
+    for (unsigned i = 0; i < faults_count(); i++) {
+        if (fault_is_of_storage(faults_at(i))) {
+            o->load.n_idle_keys = count_idle_keys(&o->load);
+        }
+    }
     o->login.seen.has[OPTION_DB] = o->db != UINT64_MAX;
     if (!o->login.seen.has[OPTION_DB]) {
         o->db = o->url.db;

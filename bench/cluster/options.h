@@ -16,6 +16,8 @@ struct run_options {
     const char *cluster;    /* driver; NULL: nodes is set */
     const char *out;        /* directory of the results; NULL: none */
     char fault_names[1024]; /* for the driver, with spaces */
+    const char *fault_words[FAULTS_MAX]; /* each --fault, as given */
+    unsigned n_fault_words;
     uint64_t warm_up_ns;
     uint64_t duration_ns;   /* 0: until the last fault has ended */
     const char *prefix;     /* of the keys; NULL: none */

@@ -81,9 +81,7 @@ uint64_t pick_pause(uint64_t mean_ns)
     return mean_ns / 2 + mean_ns / 1024 * below(1024);
 }
 
-void pick_text(char *out, size_t size)
+uint32_t pick_below(uint32_t n)
 {
-    while (size-- > 0) {
-        *out++ = (char)('a' + below(26));
-    }
+    return below(n);
 }

@@ -11,7 +11,6 @@ uint32_t pick_key(void);
 bool pick_counter(void);
 /* From half to one and a half of the mean, so that clients do not keep step. */
 uint64_t pick_pause(uint64_t mean_ns);
-/* Letters that cannot be compressed much. */
-void pick_text(char *out, size_t size);
+uint32_t pick_below(uint32_t n);
 
 #endif

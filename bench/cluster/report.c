@@ -5,11 +5,14 @@
 #include <string.h>
 
 #include "bench/cluster/recovery.h"
+#include "util/number.h"
 
 /* Length of the parts before and after a fault. */
 static const uint64_t around_ns = NS_PER_S / 2;
 /* The time without a leader is known only this exactly. */
 static const uint64_t margin_ns = 3 * NS_PER_MS;
+/* A recovery that ends sooner after its outage is not shown. */
+static const uint64_t slow_recovery_ns = 250 * NS_PER_MS;
 
 static struct report_fault *group_of(struct report_groups *g,
                                      const struct fault *f)
@@ -102,6 +105,9 @@ static void close_gap(struct report_gaps *gaps, uint64_t *last, int current,
                                 : &gaps->other[current];
         if (now - *last > *longest) {
             *longest = now - *last;
+            if (longest == &gaps->outage[current]) {
+                gaps->outage_end[current] = now;
+            }
         }
     }
     /* One outage can span several changes of leader. */
@@ -109,6 +115,7 @@ static void close_gap(struct report_gaps *gaps, uint64_t *last, int current,
          i >= 0 && faults_at((unsigned)i)->leader_at > *last; i--) {
         if (now - *last > gaps->outage[i]) {
             gaps->outage[i] = now - *last;
+            gaps->outage_end[i] = now;
         }
     }
     *last = now;
@@ -144,6 +151,37 @@ static void summarize_faults(const struct report *r, struct report_groups *g)
     }
 }
 
+/* An outage counts from the last success, which can precede the fault. */
+uint64_t report_recovery_begin(const struct report *r, unsigned fault)
+{
+    const struct report_gaps *g = report_outages(r);
+    const struct fault *f = faults_at(fault);
+    uint64_t from = g->outage_end[fault] - g->outage[fault];
+    return f->leader_at != 0 && from != 0 &&
+                   (from < f->begin || fault_is_of_storage(f))
+               ? from
+               : f->begin;
+}
+
+/* The shortest possible recovery. If the leader stayed, the longest gap can be
+ * any stall of the machine, so only its length counts. */
+static uint64_t recovery_min_ns(const struct report *r, unsigned fault)
+{
+    const struct report_gaps *g = report_outages(r);
+    return faults_at(fault)->leader_at == 0
+               ? g->outage[fault]
+               : number_excess(g->outage_end[fault],
+                               report_recovery_begin(r, fault));
+}
+
+bool report_shows_recovery(const struct report *r, unsigned fault)
+{
+    return r->healthy_rate > 0 &&
+           (fault_is_sickness(faults_at(fault)) ||
+            r->recovery_ns[fault] >
+                recovery_min_ns(r, fault) + slow_recovery_ns);
+}
+
 /* Look first at the time until the repair, because a restart can cause a second
  * drop of the rate. */
 static void find_recoveries(struct report *r, const struct history *h)
@@ -155,13 +193,13 @@ static void find_recoveries(struct report *r, const struct history *h)
         r->healthy_rate = r->wanted_rate;
     }
     for (unsigned i = 0; i < n; i++) {
-        const struct fault *f = faults_at(i);
-        r->recovery_ns[i] = recovery_ns(h, r->healthy_rate, f->begin, f->end);
-        if (r->recovery_ns[i] == NEVER) {
-            r->recovery_ns[i] =
-                recovery_ns(h, r->healthy_rate, f->begin,
-                            i + 1 < n ? faults_at(i + 1)->begin : r->end);
+        uint64_t from = report_recovery_begin(r, i);
+        uint64_t ns = recovery_ns(h, r->healthy_rate, from, faults_at(i)->end);
+        if (ns == NEVER) {
+            ns = recovery_ns(h, r->healthy_rate, from,
+                             i + 1 < n ? faults_at(i + 1)->begin : r->end);
         }
+        r->recovery_ns[i] = number_max(ns, recovery_min_ns(r, i));
     }
 }
 
@@ -216,6 +254,7 @@ void report_compute(struct report *r, const struct history *h)
         close_gap(&r->reads, &last_read, current, r->end);
     }
     find_recoveries(r, h);
+    report_compute_storage(r, h);
     summarize_faults(r, &r->faults);
     summarize_faults(r, &r->causes);
 }
@@ -248,12 +287,15 @@ unsigned report_worst_fault(const struct report *r)
 
 bool report_recovery(const struct report *r, char out[REPORT_LINE_MAX])
 {
-    unsigned worst = 0;
-    if (r->healthy_rate <= 0) {
-        return false;
+    unsigned n = faults_count(), worst = n;
+    for (unsigned i = 0; i < n; i++) {
+        if (report_shows_recovery(r, i) &&
+            (worst == n || r->recovery_ns[i] > r->recovery_ns[worst])) {
+            worst = i;
+        }
     }
-    for (unsigned i = 1; i < faults_count(); i++) {
-        worst = r->recovery_ns[i] > r->recovery_ns[worst] ? i : worst;
+    if (worst == n) {
+        return false;
     }
     const struct fault *f = faults_at(worst);
     uint64_t ns = r->recovery_ns[worst];

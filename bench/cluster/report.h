@@ -6,6 +6,8 @@
 
 #include "bench/cluster/faults.h"
 #include "bench/cluster/history.h"
+#include "bench/cluster/storage.h"
+#include "cli/output/json_write.h"
 #include "util/histogram.h"
 
 enum { REPORT_FAULTS_MAX = 24, REPORT_LINE_MAX = 128, REPORT_TEXT_MAX = 4096 };
@@ -29,6 +31,7 @@ struct report_times {
 struct report_gaps {
     /* Overlaps the time without a leader; any if the leader stayed. */
     uint64_t outage[FAULTS_MAX];
+    uint64_t outage_end[FAULTS_MAX];
     uint64_t other[FAULTS_MAX]; /* until the next fault */
 };
 
@@ -51,6 +54,11 @@ struct report_groups {
 };
 
 struct report {
+    const struct run_options *options;
+    const struct storage *storage;
+    /* Latencies while any node wrote a snapshot, and at other times. Both omit
+     * the requests that waited for a new leader. */
+    struct histogram in_snapshots, between_snapshots;
     uint64_t begin, end; /* without filling and warm-up */
     struct report_part kinds[OP_KINDS], all;
     uint64_t outcomes[OUTCOMES];
@@ -75,7 +83,7 @@ struct report {
     const char *failure; /* why the run is incomplete; NULL: it is not */
 };
 
-/* begin, end, wanted_rate and is_watched are set. */
+/* options, storage, begin, end, wanted_rate and is_watched are set. */
 void report_compute(struct report *r, const struct history *h);
 /* q from 0 to 1; 0 if there is no value. Sorts the values. */
 uint64_t report_quantile(struct report_times *t, double q);
@@ -86,8 +94,13 @@ const char *report_verdict(const struct report *r);
 const struct report_gaps *report_outages(const struct report *r);
 /* The fault with the longest outage. faults_count() must not be 0. */
 unsigned report_worst_fault(const struct report *r);
-/* Write the slowest recovery as a sentence without its period. Returns false if
- * the run has no fault, or no rate before the first. */
+/* When the recovery of a fault began to count. */
+uint64_t report_recovery_begin(const struct report *r, unsigned fault);
+/* Whether the recovery says more than the outage: the node was sick, or the
+ * rate stayed low. */
+bool report_shows_recovery(const struct report *r, unsigned fault);
+/* Write the slowest recovery that is shown as a sentence without its period.
+ * Returns false if none is shown. */
 bool report_recovery(const struct report *r, char out[REPORT_LINE_MAX]);
 /* Write a warning in lower case if a backlog of over 1 s dominates the
  * latencies, and return its remedy. Otherwise return NULL. */
@@ -95,7 +108,14 @@ const char *report_backlog(const struct report *r, char out[REPORT_LINE_MAX]);
 
 void report_print_table(struct report *r, FILE *out);
 void report_print_json(struct report *r, FILE *out);
-/* Throughput and latency over time, as SVG. */
+/* Throughput, latency and the log over time, as SVG. */
 void report_draw(const struct report *r, const struct history *h, FILE *out);
+
+/* Parts of the functions above, in report_storage.c and report_settings.c. */
+void report_compute_storage(struct report *r, const struct history *h);
+void report_print_snapshots(const struct report *r, FILE *out); /* one line */
+void report_print_storage(const struct report *r, FILE *out);
+void report_json_storage(const struct report *r, struct json_writer *w);
+void report_json_settings(const struct report *r, struct json_writer *w);
 
 #endif

@@ -167,6 +167,32 @@ static void print_recoveries(struct report *r, FILE *out)
     }
 }
 
+static void print_results(const struct report *r, FILE *out)
+{
+    const char *head = "\nfault               at, s  node  result\n";
+    for (unsigned i = 0; i < faults_count(); i++) {
+        const struct fault *f = faults_at(i);
+        if (f->result[0] != '\0') {
+            (void)fprintf(out, "%s%-16s %8.2f %5u  %s\n", head, f->name,
+                          ms(f->begin - r->begin) / 1000, f->node + 1,
+                          f->result);
+            head = "";
+        }
+    }
+}
+
+static void print_misses(FILE *out)
+{
+    unsigned n = 0;
+    for (unsigned i = 0; i < faults_count(); i++) {
+        n += fault_has_missed(faults_at(i));
+    }
+    if (n > 0) {
+        (void)fprintf(out, "Faults that missed their path: %u of %u.\n", n,
+                      faults_count());
+    }
+}
+
 /* The lines that are enough for most readers. */
 static void print_summary(const struct report *r, FILE *out)
 {
@@ -194,20 +220,25 @@ static void print_summary(const struct report *r, FILE *out)
     if (r->has_retries) {
         (void)fprintf(out, "Retries of writes: %" PRIu64 ".\n", r->n_retries);
     }
+    report_print_snapshots(r, out);
+    print_misses(out);
 }
 
 void report_print_table(struct report *r, FILE *out)
 {
+    char recovery[REPORT_LINE_MAX];
     print_summary(r, out);
     if (r->causes.n > 0) {
         print_outages(r, out);
     }
-    if (r->healthy_rate > 0) {
+    if (report_recovery(r, recovery)) {
         print_recoveries(r, out);
     }
     if (r->is_watched) {
         print_changes(r, out);
     }
+    print_results(r, out);
+    report_print_storage(r, out);
     (void)fprintf(out, "\n%-16s %10s %9s %8s %8s %8s %8s\n", "request", "ok",
                   "per s", "p50 ms", "p99 ms", "p99.9 ms", "max ms");
     for (int i = 0; i < OP_KINDS; i++) {
@@ -219,7 +250,10 @@ void report_print_table(struct report *r, FILE *out)
         print_phases(r, out);
     }
     if (r->verdict[0] != '\0') {
-        (void)fprintf(out, "\n%s", r->verdict);
+        (void)fprintf(out,
+                      "\nThe check includes the first writes, the warm-up and "
+                      "the last reads.\n%s",
+                      r->verdict);
     }
 }
 
@@ -305,6 +339,9 @@ static void json_occurrence(struct json_writer *w, const struct report *r,
     }
     json_bool(w, "at_follower", f->is_at_follower);
     json_bool(w, "observed", f->is_observed);
+    if (f->result[0] != '\0') {
+        json_text(w, "result", f->result);
+    }
     json_close(w, '}');
 }
 
@@ -343,5 +380,7 @@ void report_print_json(struct report *r, FILE *out)
         json_bool(&w, "valid", r->is_valid);
         json_text(&w, "verdict", r->verdict);
     }
+    report_json_settings(r, &w);
+    report_json_storage(r, &w);
     json_close(&w, '}');
 }

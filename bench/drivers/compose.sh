@@ -17,11 +17,23 @@ for n in 1 2 3; do
 done
 export CONCORDKV_PORT_GATEWAY=0 CONCORDKV_HTTP_PORT_GATEWAY=0
 
-compose() { $COMPOSE "$@"; }
+compose() { $COMPOSE -f "$BENCH_DIR/compose-options.yml" "$@"; }
+
+# Give the nodes and the gateway the options of the environment, as local.sh does, except
+# those that docker-compose.yml has. storage.sh needs the server logs as plain files.
+write_options() {
+    [ "${CONCORDKV_LOG_LEVEL:-}" = debug ] || unset CONCORDKV_LOG_LEVEL
+    names=$(env | grep -oE '^CONCORDKV_[A-Z0-9_]+' | grep -vE '_(FILE|DIR)$|_LISTEN' |
+        while read -r name; do grep -qw "$name" docker-compose.yml || echo "$name"; done | paste -s -d ,)
+    echo services:
+    for service in node1 node2 node3 gateway; do
+        echo "  $service: {environment: [$names], logging: {driver: json-file}}"
+    done
+}
 
 find_compose() {
     COMPOSE='docker compose'
-    compose version >/dev/null 2>&1 || COMPOSE=docker-compose
+    $COMPOSE version >/dev/null 2>&1 || COMPOSE=docker-compose
     COMPOSE="$COMPOSE -f docker-compose.yml"
     case $BENCH_FAULTS in
     *-sync* | *full-disk*)
@@ -46,6 +58,7 @@ remove() {
 
 # Not the published ports: their proxy would be measured too.
 clients() { cat "$BENCH_DIR"/node?/address | paste -s -d ,; }
+data() { echo "$BENCH_DIR/node$1/disk"; }
 container() { cat "$BENCH_DIR/node$1/container"; }
 address_of() {
     docker inspect -f '{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}:6379' "$1"
@@ -76,6 +89,7 @@ enter)
     exec "$@"
     ;;
 up)
+    write_options >"$BENCH_DIR/compose-options.yml"
     find_compose
     remove
     for n in 1 2 3; do
@@ -98,6 +112,7 @@ up)
         docker update --restart=no "$(container "$n")" >/dev/null
         find_process "$n"
         address_of "$(container "$n")" >"$BENCH_DIR/node$n/address"
+        ln -s "$(docker inspect -f '{{.LogPath}}' "$(container "$n")")" "$BENCH_DIR/node$n/log"
         ln -s "$(docker volume inspect -f '{{.Mountpoint}}' \
             "${COMPOSE_PROJECT_NAME}_node$n")" "$BENCH_DIR/node$n/disk"
     done
@@ -118,5 +133,6 @@ down)
     find_compose
     compose logs --no-color >"$BENCH_DIR/containers.log" 2>&1
     remove
+    rm "$BENCH_DIR/compose-options.yml"
     ;;
 esac

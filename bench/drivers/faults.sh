@@ -11,6 +11,8 @@
 # packets to clients, so that requests are executed but not answered.
 drivers=${drivers:-$here} # this folder
 . "$drivers/sickness.sh"
+. "$drivers/storage.sh"
+PATH=$PATH:/usr/sbin:/sbin # nft, tc and mkfs.ext4, also for an ordinary user
 NODES=$(seq "${BENCH_NODES:-3}")
 
 pid() { cat "$BENCH_DIR/node$1/pid"; }
@@ -34,7 +36,7 @@ check_faults() {
             ;;
         full-disk) need mkfs.ext4 e2fsprogs "$fault" ;;
         none | kill | terminate | rolling-restart | pause | transfer | replace) ;;
-        slow-cpu | slow-sync | stall-sync | fail-sync) ;;
+        lag | damage | slow-cpu | slow-sync | stall-sync | fail-sync) ;;
         *) # A driver that calls this one can have faults of its own.
             [ "${BENCH_CLUSTER:-}.sh" != "${0##*/}" ] ||
                 die "there is no fault $fault; see concordkv-bench --help"
@@ -85,6 +87,7 @@ begin_fault() { # fault, node
     fail-sync) echo fail >"$BENCH_DIR/node$2/sync" ;;
     full-disk) fill "$BENCH_DIR/node$2/disk" ;;
     slow-cpu) starve "$2" ;;
+    lag | damage) "begin_$1" "$2" ;;
     *)
         is_link_fault "$1" || die "there is no fault $1"
         sicken_link "$1" "$2"
@@ -107,6 +110,10 @@ end_fault() { # fault, node
         ctl member replace "$2" --timeout 60
         ;;
     none | transfer) ;;
+    lag | damage)
+        "end_$1" "$2"
+        return
+        ;;
     fail-sync) # a node stops when a sync fails
         rm "$BENCH_DIR/node$2/sync"
         restart "$2"

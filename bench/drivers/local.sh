@@ -15,6 +15,7 @@ program=${BENCH_PROGRAM:-$BENCH_BIN/concordkv} n_nodes=${BENCH_NODES:-3}
 client() { [ -n "${BENCH_PORT:-}" ] && echo "127.0.0.1:$((BENCH_PORT + $1 - 1))" || echo "10.99.0.$1:6379"; }
 peer() { [ -n "${BENCH_PORT:-}" ] && echo "127.0.0.1:$((${BENCH_PEER_PORT:-BENCH_PORT + 100} + $1 - 1))" || echo "10.99.0.$1:7379"; }
 clients() { for n in $NODES; do client "$n"; done | paste -s -d ,; }
+data() { echo "$BENCH_DIR/node$1/disk/data"; }
 members() { for n in $NODES; do echo "$n=$(peer "$n")"; done | paste -s -d ,; }
 
 start() {
@@ -26,7 +27,7 @@ start() {
     # shellcheck disable=SC2086 # words
     env CONCORDKV_PROTECTED_MODE=no $preload $enter \
         "$program" --id "$1" \
-        --data-dir "$dir/disk/data" --listen-client "$(client "$1")" \
+        --data-dir "$(data "$1")" --listen-client "$(client "$1")" \
         --listen-peer "$(peer "$1")" --initial-cluster "$(members)" \
         >>"$dir/log" 2>&1 &
     echo $! >"$dir/pid"
@@ -115,7 +116,7 @@ down)
     for n in $NODES; do
         umount "$BENCH_DIR/node$n/disk" 2>/dev/null || :
         rm -rf "$BENCH_DIR/node$n/disk" "$BENCH_DIR/node$n/image" "$BENCH_DIR/node$n/pid" \
-            "$BENCH_DIR/node$n/sickness"
+            "$BENCH_DIR/node$n/sickness" "$BENCH_DIR/node$n/damages"
     done
     ;;
 esac

@@ -56,7 +56,7 @@ def run(args: argparse.Namespace, store: str, programs: Path, seconds: int,
     command: common.Words
     if store in VOTERS:
         command = (common.BIN / 'concordkv-bench', '--cluster', 'local', '--gateway', 'new',
-                   '--voters', VOTERS[store])
+                   '--voters', VOTERS[store], '--values', 'random')  # so packets stay large
     elif store == 'etcd':
         command = (etcd.PEERS / 'etcd-load', '--cluster', DRIVERS / 'etcd.sh')
     else:

@@ -16,6 +16,9 @@ program, = sys.argv[1:]
 for options, cause in ((['--fault', 'a<b&"c:1'], 'is invalid'),
                        (['--skew', '0,5'], 'such as 0.9'),
                        (['--retry', 'twice'], 'once or plain'),
+                       (['--values', 'zero'], 'records or random'),
+                       (['-e', '127.0.0.1:1', '--fault', 'damage'], 'needs --cluster'),
+                       (['--cluster', 'local', '--fault', 'lag', '--mix', 'get=1'], 'need writes'),
                        (['--duration', '5x'], '--duration: "5x" is not a time'),
                        (['-e', 'redis://:sesame@127.0.0.1', '--fault', 'kill'],
                         'needs --cluster'),
@@ -108,11 +111,13 @@ with tempfile.TemporaryDirectory() as folder:
          *(f'--fault={fault}' for fault in faults), '--mix', 'get=2,set=1,cas=1,del=1,incr=5',
          '--connections', '6', '--pipeline', '4', '--keys', '50', '--warm-up', '0', '--timeout',
          '60s', '--hold', '700ms', '--gap', '50ms', '--out', folder],
-        env={**os.environ, 'CONCORDKV_GATEWAY_WAIT_MS': '60000'},
+        env={**os.environ, 'CONCORDKV_GATEWAY_WAIT_MS': '60000', 'PATH': '/usr/bin:/bin'},
         check=False, text=True, timeout=240, stdout=subprocess.PIPE)
     print(done.stdout)
     assert done.returncode == 0
     assert 'yes: 0 unknown' in json.loads(done.stdout)['verdict']
+    for fault in json.loads(done.stdout)['occurrences']:
+        assert fault['recovery_ms'] is None or fault['recovery_ms'] >= fault['write_outage_ms']
     lines = [json.loads(line) for line in (out / 'history.jsonl').open()]
     assert {line['outcome'] for line in lines if 'op' in line} == {'ok'}
 

@@ -128,6 +128,15 @@ class Running(unittest.TestCase):
         self.finish(self.begin('--gateway', f'redis://:secret@{gateway.address}'), 2, 'the login')
         self.finish(self.begin('--gateway', f'redis://{gateway.address}', '--duration', '500ms'), 0)
 
+    def test_first_writes_and_last_reads_are_announced_or_limited(self):
+        options = ('--rate', '15', '--duration', '1s', '--out', self.out)
+        self.finish(self.begin(*options), 0, 'warning: 20 keys are written first and read last')
+        self.finish(self.begin(*options, '--setup-rate', '100'), 0)
+        lines = map(json.loads, (self.out / 'history.jsonl').read_text().splitlines())
+        starts = sorted(line['start'] for line in lines if 'op' in line)
+        for phase in starts[:20], starts[-20:]:
+            self.assertGreater(phase[-1] - phase[0], 18 * 10_000_000)
+
     def test_interrupted_run_deletes_its_keys(self):
         bench = self.begin('--duration', '1h')
         self.await_line(bench, 'measuring')

@@ -1,0 +1,92 @@
+/* The part of report.json that is needed to repeat the run. It has no
+ * credentials, so a report can be published. See report.h. */
+#include <string.h>
+#include <unistd.h>
+
+#include "bench/cluster/options.h"
+#include "bench/cluster/report.h"
+#include "cli/cluster/credentials.h"
+
+static bool is_option_of_nodes(const char *name)
+{
+    static const char prefix[] = "CONCORDKV_";
+    static const char *const hidden[] = {"PASS", "SECRET", "AUTH", "USER",
+                                         "ENDPOINTS"};
+    for (size_t i = 0; i < sizeof hidden / sizeof *hidden; i++) {
+        if (strstr(name, hidden[i]) != NULL) {
+            return false;
+        }
+    }
+    return strncmp(name, prefix, sizeof prefix - 1) == 0;
+}
+
+static void json_environment(struct json_writer *w)
+{
+    json_open(w, "environment", '{');
+    for (char **at = environ; *at != NULL; at++) {
+        char name[128];
+        int size = (int)strcspn(*at, "=");
+        (void)snprintf(name, sizeof name, "%.*s", size, *at);
+        /* A value with @ may be a URL with a password. */
+        if (is_option_of_nodes(name) && (*at)[size] == '=' &&
+            strchr(*at, '@') == NULL) {
+            json_text(w, name, *at + size + 1);
+        }
+    }
+    json_close(w, '}');
+}
+
+static void json_load(struct json_writer *w, const struct load_options *o)
+{
+    static const char *const retries[] = {"none", "once", "plain"};
+    json_uint(w, "rate", (uint64_t)o->rate);
+    json_uint(w, "setup_rate", o->setup_rate);
+    json_uint(w, "think_time_ms", o->pause_ns / NS_PER_MS);
+    json_uint(w, "connections", o->n_connections);
+    json_uint(w, "pipeline", o->pipeline);
+    json_bool(w, "leader_only", o->leader_only);
+    json_bool(w, "gateway", o->has_gateway);
+    json_open(w, "mix", '{');
+    for (int i = 0; i < OP_KINDS; i++) {
+        json_uint(w, op_names[i], o->mix[i]);
+    }
+    json_close(w, '}');
+    json_uint(w, "keys", o->n_keys);
+    json_uint(w, "idle_keys", o->n_idle_keys);
+    json_real(w, "skew", o->skew);
+    json_uint(w, "value_bytes", o->value_bytes);
+    json_text(w, "values", o->has_random_values ? "random" : "records");
+    json_uint(w, "timeout_ms", o->timeout_ns / NS_PER_MS);
+    json_text(w, "retry", retries[o->retry]);
+    json_uint(w, "seed", o->seed);
+}
+
+void report_json_settings(const struct report *r, struct json_writer *w)
+{
+    const struct run_options *o = r->options;
+    json_text(w, "release", CONCORDKV_VERSION);
+    json_open(w, "settings", '{');
+    if (o->cluster != NULL) {
+        json_text(w, "cluster", o->cluster);
+        json_uint(w, "port", o->port);
+        json_environment(w);
+    }
+    json_uint(w, "nodes", o->nodes.n_items);
+    json_bool(w, "tls", credentials_get()->tls != NULL);
+    json_text(w, "prefix", o->prefix != NULL ? o->prefix : "");
+    json_uint(w, "db", o->db);
+    json_bool(w, "no_watch", o->no_watch);
+    json_load(w, &o->load);
+    json_uint(w, "warm_up_ms", o->warm_up_ns / NS_PER_MS);
+    json_uint(w, "duration_ms", o->duration_ns / NS_PER_MS);
+    json_bool(w, "until_stopped", o->until_stopped);
+    json_open(w, "faults", '[');
+    for (unsigned i = 0; i < o->n_fault_words; i++) {
+        json_text(w, NULL, o->fault_words[i]);
+    }
+    json_close(w, ']');
+    json_bool(w, "at_follower", o->faults.at_follower);
+    json_uint(w, "hold_ms", o->faults.hold_ns / NS_PER_MS);
+    json_uint(w, "gap_ms", o->faults.gap_ns / NS_PER_MS);
+    json_close(w, '}');
+}
