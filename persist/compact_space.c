@@ -92,7 +92,7 @@ void compact_space_keep(struct wal_private *w)
     if (rv != 0) {
         return;
     }
-    rv = file_fill(f, 0, bytes);
+    rv = file_fill(f, 0, bytes, 0);
     file_close(f);
     if (rv != 0) {
         (void)file_unlink(path); /* reserved() would count a partial file */

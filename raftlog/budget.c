@@ -12,10 +12,10 @@
 enum {
     SEGMENT_FRAMES = 512,
     CYCLE_FRAMES = 2 * SEGMENT_FRAMES,
+    FILL_FRAMES = 8,
     CYCLE_DATA_FACTOR = 8,
     RECENT_FACTOR = 8,
     IDLE_SEGMENT_BYTES = 2 * 1024 * 1024, /* a segment of an idle log */
-    SHORT_LOG_BYTES = 4 * IDLE_SEGMENT_BYTES,
     /* A long log has larger segments, because each needs a descriptor. */
     LOG_SEGMENTS = 8,
     /* The space for a log is divided into this many segments. */
@@ -48,18 +48,6 @@ static uint64_t cycle_bytes(const struct budget_facts *f)
         f->snapshots.cycle_bytes_max);
 }
 
-/* The size that the log of these data reaches with single writes, which do not
- * compress; at most that of the largest segment. */
-static uint64_t expected_bytes(const struct budget_facts *f)
-{
-    uint64_t cycle = number_min(CYCLE_DATA_FACTOR * f->snapshots.live_bytes,
-                                f->snapshots.cycle_bytes_max);
-
-    return number_min(number_min(cycle, f->segment_bytes_max),
-                      RECENT_FACTOR *
-                          number_min(f->recent_bytes, f->written_bytes));
-}
-
 /* Choose the size of new segment files. An existing file is replaced only at
  * twice the limit for new ones. */
 static void size_files(const struct budget_facts *f, struct budget *b)
@@ -70,11 +58,7 @@ static void size_files(const struct budget_facts *f, struct budget *b)
     uint64_t load =
         number_max(f->recent_bytes / 2, f->used_bytes / LOG_SEGMENTS);
     uint64_t disk = f->limit.bytes / DISK_SEGMENTS;
-    /* Beyond a short log, each new file adds about half of the size. */
-    uint64_t least = number_excess(expected_bytes(f), SHORT_LOG_BYTES) / 2;
 
-    wanted = number_max(wanted, least);
-    load = number_max(load, least);
     b->segment_bytes = segment_size(
         f, number_min(wanted,
                       number_min(number_max(load, IDLE_SEGMENT_BYTES), disk)));
@@ -109,11 +93,7 @@ struct budget budget_decide(const struct budget_facts *f)
                    RECENT_FACTOR * f->recent_bytes),
         number_min(f->limit.bytes / 2,
                    number_excess(f->limit.usual_bytes, f->used_bytes)));
-    b.ahead_bytes =
-        number_min(number_excess(b.pool_bytes, b.segment_bytes),
-                   number_excess(number_min(expected_bytes(f),
-                                            f->limit.bytes / DISK_SEGMENTS),
-                                 f->used_bytes));
+    b.fill_bytes = FILL_FRAMES * number_max(f->frame_bytes, f->waiting_bytes);
     if (f->limit.keeps_files) {
         b.file_bytes_max = f->segment_bytes_max;
         b.pool_bytes = f->pool_bytes;

@@ -4,10 +4,11 @@
  *     when the new log is eight times as large as the data.
  *  2. The log keeps files for no more than eight times its recent writes.
  *  3. The log stays within the limit that its owner sets.
- *  4. A log that grows creates the files of its cycle early, and few of them.
+ *  4. A new file is zeroed in writes that are eight times as large as frames.
  *
  * The reasons: a change of segment costs about four syncs, and a snapshot at
- * most the size of the data. Each MiB of a new file delays a write.
+ * most the size of the data. A frame waits for the write before it, but a file
+ * must be ready before the frames have filled the last one.
  *
  * A frame is one write to the log, and a cycle is
  * the log between two snapshots. The pool holds free segment files for reuse;
@@ -50,7 +51,7 @@ struct budget_facts {
     /* The load: what the log has written in its last minutes, and the mean of
      * its last frames. */
     uint64_t recent_bytes, frame_bytes, frame_plain_bytes;
-    uint64_t written_bytes; /* since the log was opened */
+    uint64_t waiting_bytes; /* of the entries for the next frame */
     struct budget_limit limit;
     uint64_t used_bytes, pool_bytes; /* of the segments; of the free files */
     /* The log that no snapshot covers: its frames, and its sealed (completed)
@@ -63,7 +64,7 @@ struct budget {
     uint64_t segment_bytes;  /* of a new file */
     uint64_t file_bytes_max; /* a larger file is replaced */
     uint64_t pool_bytes;     /* of free files; the prepared ones always stay */
-    uint64_t ahead_bytes;    /* of these: created before they are needed */
+    uint64_t fill_bytes;     /* of each write that zeroes a new file */
     bool is_due;             /* a snapshot, for the size of the log */
 };
 

@@ -58,7 +58,7 @@ static int save_torn(struct recovery *r, const struct segment *s)
 /* Overwrite the torn tail, so that no later recovery finds it. */
 static int wipe_torn(struct recovery *r, const struct segment *s)
 {
-    int rv = file_fill(r->replay.file, r->torn.offset, r->torn.bytes);
+    int rv = file_fill(r->replay.file, r->torn.offset, r->torn.bytes, 0);
     return rv == 0 ? 0 : recover_fail_io(r, rv, s->name);
 }
 
@@ -357,8 +357,8 @@ static int create_first(struct recovery *r)
     if (log->n_pool == 0) {
         uint64_t id = log->next_segment_id++;
         uint64_t bytes = log->options.segment_bytes_min;
-        rv = segment_fill(log->pool_dir, id, bytes, !sync_is_relaxed(log), NULL,
-                          r->info);
+        rv = segment_fill(log->pool_dir, id, bytes,
+                          sync_is_relaxed(log) ? 0 : bytes, NULL, r->info);
         if (rv != 0) {
             return rv;
         }

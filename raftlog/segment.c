@@ -98,7 +98,8 @@ static int final(int code)
     return code == 0 ? 0 : ERR_IO;
 }
 
-static int fill(struct file *file, uint64_t bytes, const bool *cancelled)
+static int fill(struct file *file, uint64_t bytes, uint64_t part_bytes,
+                const bool *cancelled)
 {
     int rv = 0;
     for (uint64_t at = 0; rv == 0 && at < bytes; at += FILL_BYTES) {
@@ -106,13 +107,15 @@ static int fill(struct file *file, uint64_t bytes, const bool *cancelled)
         if (cancelled != NULL && __atomic_load_n(cancelled, __ATOMIC_RELAXED)) {
             return ERR_STOPPED;
         }
-        rv = file_fill(file, at, left < FILL_BYTES ? left : FILL_BYTES);
+        rv = file_fill(file, at, left < FILL_BYTES ? left : FILL_BYTES,
+                       part_bytes);
     }
     return rv;
 }
 
 int segment_fill(const char *pool_dir, uint64_t id, uint64_t bytes,
-                 bool written, const bool *cancelled, struct err_info *info)
+                 uint64_t part_bytes, const bool *cancelled,
+                 struct err_info *info)
 {
     char name[SEGMENT_NAME_MAX];
     char path[FILE_PATH_MAX];
@@ -123,11 +126,14 @@ int segment_fill(const char *pool_dir, uint64_t id, uint64_t bytes,
     (void)file_path(path, pool_dir, name);
     (void)snprintf(name, sizeof name, "%010" PRIu64 ".tmp", id);
     (void)file_path(temporary, pool_dir, name);
-    rv = file_open(temporary, FILE_WRITE | FILE_CREATE | FILE_IN_PLACE, &file);
+    rv = file_open(temporary,
+                   FILE_WRITE | FILE_CREATE | FILE_IN_PLACE | FILE_DIRECT,
+                   &file);
     if (rv != 0) {
         return fail(info, retriable(rv), "cannot create", temporary);
     }
-    rv = written ? fill(file, bytes, cancelled) : file_reserve(file, bytes);
+    rv = part_bytes > 0 ? fill(file, bytes, part_bytes, cancelled)
+                        : file_reserve(file, bytes);
     if (rv != 0) {
         (void)fail(info, rv, "cannot fill", temporary);
         goto err_unlink;

@@ -55,13 +55,15 @@ bool segment_name_parse(const char *name, uint64_t *first_index, uint64_t *id);
 void segment_pool_name(char out[SEGMENT_NAME_MAX], uint64_t id);
 bool segment_pool_name_parse(const char *name, uint64_t *id);
 
-/* Create pool_dir/<id>.free, which reads as zeroes, and sync it. written: write
- * the zeroes, so that durable writes need no metadata; else only reserve the
- * space. *cancelled is atomic; NULL is allowed. Errors: ERR_STOPPED it became
- * true; ERR_NOSPACE, ERR_NOMEM and ERR_AGAIN (too many open files) leave no
- * file and may be retried; ERR_IO, also for any failed sync; ERR_ACCESS. */
+/* Create pool_dir/<id>.free, which reads as zeroes, and sync it. The zeroes are
+ * written in parts of part_bytes, so that durable writes need no metadata; 0:
+ * only reserve the space. Both sizes are aligned for direct I/O. *cancelled is
+ * atomic; NULL is allowed. Errors: ERR_STOPPED it became true; ERR_NOSPACE,
+ * ERR_NOMEM and ERR_AGAIN (too many open files) leave no file and may be
+ * retried; ERR_IO, also for any failed sync; ERR_ACCESS. */
 int segment_fill(const char *pool_dir, uint64_t id, uint64_t bytes,
-                 bool written, const bool *cancelled, struct err_info *info);
+                 uint64_t part_bytes, const bool *cancelled,
+                 struct err_info *info);
 
 /* Turn pool_dir/<pool_id>.free into an empty segment with this header. The
  * header becomes durable before the name in log_dir, and the name before this

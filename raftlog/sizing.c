@@ -64,7 +64,7 @@ void sizing_update(struct raftlog *log)
         .recent_bytes = recent_bytes(log),
         .frame_bytes = z->frame_sum / MEAN_FRAMES,
         .frame_plain_bytes = z->frame_plain_sum / MEAN_FRAMES,
-        .written_bytes = log->stats.written_bytes,
+        .waiting_bytes = log->commit.unframed_bytes,
         .limit = z->limit,
         .pool_bytes = space_pool_bytes(log),
         .new_plain_bytes =

@@ -25,6 +25,8 @@
 enum { RESERVE_BYTES_MAX = 1024 * 1024, RESERVE_PART = 8 };
 /* With this much space left, a new file is not expected to fail. */
 enum { AMPLE_BYTES = 256 * 1024 * 1024 };
+/* A sudden load may have to wait for all writes that zero a file. */
+enum { FILL_PARTS_MAX = 128 };
 
 static uint64_t later(const struct raftlog *log)
 {
@@ -111,8 +113,8 @@ struct prepare_job {
     char *pool_dir;
     uint64_t id;
     uint64_t bytes;
-    bool written;   /* not only reserved */
-    bool cancelled; /* atomic */
+    uint64_t part_bytes; /* see segment_fill */
+    bool cancelled;      /* atomic */
     int status;
     struct err_info info;
 };
@@ -120,7 +122,7 @@ struct prepare_job {
 static void prepare_run(struct job *job)
 {
     struct prepare_job *p = (struct prepare_job *)job;
-    p->status = segment_fill(p->pool_dir, p->id, p->bytes, p->written,
+    p->status = segment_fill(p->pool_dir, p->id, p->bytes, p->part_bytes,
                              &p->cancelled, &p->info);
 }
 
@@ -137,7 +139,7 @@ static void prepare_finish(struct job *job)
         return;
     }
     if (p->status == 0) {
-        log->stats.zeroed_bytes += p->written ? p->bytes : 0;
+        log->stats.zeroed_bytes += p->part_bytes > 0 ? p->bytes : 0;
         set_no_space(log, 0);
         log->changed = true;
         space_maintain(log);
@@ -175,6 +177,15 @@ static uint64_t allowed_bytes(const struct raftlog *log)
     return left / log->align * log->align;
 }
 
+/* The size of the writes that zero a file of `bytes`; 0: only reserve it. */
+static uint64_t fill_part_bytes(const struct raftlog *log, uint64_t bytes)
+{
+    uint64_t part = number_max(log->budget.fill_bytes, bytes / FILL_PARTS_MAX);
+
+    return sync_is_relaxed(log) ? 0
+                                : number_max(part / log->align, 1) * log->align;
+}
+
 /* Create a file of `bytes`, or a smaller one of at least bytes_min. */
 static void prepare_start(struct raftlog *log, uint64_t bytes_min,
                           uint64_t bytes)
@@ -202,7 +213,7 @@ static void prepare_start(struct raftlog *log, uint64_t bytes_min,
     p->job.destroy = prepare_destroy;
     p->id = log->next_segment_id++;
     p->bytes = bytes;
-    p->written = !sync_is_relaxed(log);
+    p->part_bytes = fill_part_bytes(log, bytes);
     log->preparing = p;
     sizing_job_started(log, bytes);
     job_start(log, &p->job);
@@ -237,12 +248,6 @@ void space_maintain(struct raftlog *log)
         /* A release can fill the pool before a prepare job reports its failure.
          * No further job would then find that the disk has space again. */
         set_no_space(log, 0);
-    }
-    if (!log->no_space && !log->closing && !log->rotating && !log->releasing &&
-        !sync_is_relaxed(log) &&
-        space_pool_bytes(log) < log->budget.ahead_bytes) {
-        prepare_start(log, log->options.segment_bytes_min,
-                      log->budget.segment_bytes);
     }
 }
 

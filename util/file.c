@@ -319,14 +319,19 @@ int file_truncate(struct file *f, uint64_t size)
     return rv == 0 ? 0 : last_error();
 }
 
-int file_fill(struct file *f, uint64_t offset, uint64_t size)
+int file_fill(struct file *f, uint64_t offset, uint64_t size,
+              uint64_t part_bytes)
 {
     size_t chunk = size < FILL_CHUNK ? (size_t)size : FILL_CHUNK;
+    uint64_t synced = offset;
     void *zeroes;
     int rv = 0;
 
     if (size == 0) {
         return file_sync(f);
+    }
+    if (part_bytes > 0 && part_bytes < chunk) {
+        chunk = (size_t)part_bytes;
     }
     zeroes = file_buffer_new(chunk);
     if (zeroes == NULL) {
@@ -339,9 +344,10 @@ int file_fill(struct file *f, uint64_t offset, uint64_t size)
         rv = file_write_at(f, zeroes, n, offset);
         offset += n;
         size -= n;
-        if (rv == 0) {
-            /* After each chunk, so that no durable write of the log waits for
-             * the whole file in the device's queue. */
+        if (rv == 0 && (size == 0 || offset - synced >= FILL_CHUNK)) {
+            /* So no durable write of the log waits for the whole file in the
+             * device's queue. */
+            synced = offset;
             rv = file_sync(f);
         }
     }
@@ -357,7 +363,7 @@ int file_reserve(struct file *f, uint64_t size)
         rv = fallocate(f->fd, 0, 0, (off_t)size);
     } while (rv != 0 && errno == EINTR);
     if (rv != 0) {
-        return is_unsupported() ? file_fill(f, 0, size) : last_error();
+        return is_unsupported() ? file_fill(f, 0, size, 0) : last_error();
     }
     return file_sync(f);
 }

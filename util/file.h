@@ -45,9 +45,10 @@ int file_sync(struct file *f);
 int file_size(struct file *f, uint64_t *size);
 int file_truncate(struct file *f, uint64_t size);
 /* Write zeroes from offset to offset + size and sync, so that later direct
- * writes do not allocate blocks. After ERR_NOSPACE the file is partly filled.
- */
-int file_fill(struct file *f, uint64_t offset, uint64_t size);
+ * writes do not allocate blocks. No write is larger than part_bytes, unless
+ * that is 0. After ERR_NOSPACE the file is partly filled. */
+int file_fill(struct file *f, uint64_t offset, uint64_t size,
+              uint64_t part_bytes);
 /* Reserve size bytes for an empty file, which then reads as zeroes, and sync.
  * Faster than file_fill, but each durable write also syncs metadata. */
 int file_reserve(struct file *f, uint64_t size);

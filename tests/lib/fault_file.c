@@ -127,8 +127,9 @@ static int strikes(enum fault_op op)
 
 WRAP(FAULT_SYNC, file_sync, (struct file * f), (f))
 WRAP(FAULT_TRUNCATE, file_truncate, (struct file * f, uint64_t size), (f, size))
-WRAP(FAULT_FILL, file_fill, (struct file * f, uint64_t offset, uint64_t size),
-     (f, offset, size))
+WRAP(FAULT_FILL, file_fill,
+     (struct file * f, uint64_t offset, uint64_t size, uint64_t part_bytes),
+     (f, offset, size, part_bytes))
 WRAP(FAULT_FILL, file_reserve, (struct file * f, uint64_t size), (f, size))
 WRAP(FAULT_RENAME, file_rename, (const char *from, const char *to), (from, to))
 WRAP(FAULT_UNLINK, file_unlink, (const char *path), (path))

@@ -237,13 +237,15 @@ int file_truncate(struct file *f, uint64_t size)
     return done(d->frozen ? ERR_IO : rv);
 }
 
-int file_fill(struct file *f, uint64_t offset, uint64_t size)
+int file_fill(struct file *f, uint64_t offset, uint64_t size,
+              uint64_t part_bytes)
 {
     static const uint8_t zeroes[1024 * 1024];
     struct sim_disk *d = f->inode->disk;
     uint64_t part = size;
     int rv = 0;
 
+    (void)part_bytes;
     if (d->frozen) {
         return fail(ERR_IO);
     }
@@ -280,7 +282,7 @@ int file_reserve(struct file *f, uint64_t size)
     int rv;
 
     if (f->inode->disk->volume == NULL) {
-        return file_fill(f, 0, size);
+        return file_fill(f, 0, size, 0);
     }
     /* All or nothing, like fallocate at a quota. */
     rv = size > f->inode->size ? file_truncate(f, size) : 0;

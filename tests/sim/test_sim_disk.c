@@ -403,8 +403,8 @@ static void test_sim_disk_full_disk_refuses_growth_only(void **state)
     fixture_open(&x, 1);
     x.disk.capacity_bytes = 10000;
     assert_int_equal(file_open("/n1/a", FILE_WRITE | FILE_CREATE, &f), 0);
-    assert_int_equal(file_fill(f, 0, 8192), 0);
-    assert_int_equal(file_fill(f, 8192, 8192), ERR_NOSPACE);
+    assert_int_equal(file_fill(f, 0, 8192, 0), 0);
+    assert_int_equal(file_fill(f, 8192, 8192, 0), ERR_NOSPACE);
     assert_int_equal(file_truncate(f, 8192), 0);
     assert_int_equal(file_write_at(f, "x", 1, 0), 0);
     assert_int_equal(file_free_bytes("/n1", &left), 0);
@@ -428,7 +428,7 @@ static void test_sim_disk_volume_counts_file_until_closed(void **state)
     fixture_open(&x, 1);
     x.disk.volume = &volume;
     assert_int_equal(file_open("/n1/a", FILE_WRITE | FILE_CREATE, &f), 0);
-    assert_int_equal(file_fill(f, 0, 4097), 0);
+    assert_int_equal(file_fill(f, 0, 4097, 0), 0);
     assert_int_equal(file_truncate(f, 12289), ERR_NOSPACE);
     assert_int_equal(errno, ENOSPC);
     assert_int_equal(file_unlink("/n1/a"), 0);
@@ -451,7 +451,7 @@ static void test_sim_disk_quota_is_not_reported(void **state)
     fixture_open(&x, 1);
     x.disk.volume = &volume;
     assert_int_equal(file_open("/n1/a", FILE_WRITE | FILE_CREATE, &f), 0);
-    assert_int_equal(file_fill(f, 0, 1 << 19), 0);
+    assert_int_equal(file_fill(f, 0, 1 << 19, 0), 0);
     assert_int_equal(file_write_at(f, "x", 1, 0), 0);
     assert_int_equal(file_write_at(f, "x", 1, 1 << 19), ERR_NOSPACE);
     assert_int_equal(errno, EDQUOT);
@@ -478,7 +478,7 @@ static void test_sim_disk_queued_write_is_durable_when_complete(void **state)
         size_t size;
         fixture_open(&x, seed);
         open_queue(&f, &q);
-        assert_int_equal(file_fill(f, 0, 8192), 0);
+        assert_int_equal(file_fill(f, 0, 8192, 0), 0);
         assert_int_equal(file_sync_dir("/n1"), 0);
         memset(buf, 'q', 4096);
         file_queue_write(q, f, buf, 4096, 0, true, buf);

@@ -110,26 +110,19 @@ static void test_budget_files_stay_if_the_limit_says_so(void **state)
     assert_int_equal(budget_decide(&f).pool_bytes, f.pool_bytes);
 }
 
-static void test_budget_growing_log_creates_few_files_early(void **state)
+static void test_budget_zeroing_follows_the_frames(void **state)
 {
     struct budget_facts f = busy_node();
     (void)state;
-    f.snapshots.live_bytes = 14 * MIB;
-    f.recent_bytes = 16 * MIB;
-    assert_int_equal(budget_decide(&f).ahead_bytes, 0); /* after a restart */
-    f.written_bytes = 16 * MIB;
-    assert_int_equal(budget_decide(&f).segment_bytes, 16 * MIB);
-    assert_int_equal(budget_decide(&f).ahead_bytes, 60 * MIB);
-    f.snapshots.live_bytes = MIB;
-    assert_int_equal(budget_decide(&f).segment_bytes, 2 * MIB);
-    f.snapshots = (struct budget_snapshots){0}; /* the embedded library */
-    assert_int_equal(budget_decide(&f).ahead_bytes, 0);
+    assert_int_equal(budget_decide(&f).fill_bytes, 32 * KIB);
+    f.waiting_bytes = 100 * KIB; /* a burst begins */
+    assert_int_equal(budget_decide(&f).fill_bytes, 800 * KIB);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_budget_growing_log_creates_few_files_early),
+        cmocka_unit_test(test_budget_zeroing_follows_the_frames),
         cmocka_unit_test(test_budget_segment_follows_the_frames),
         cmocka_unit_test(test_budget_long_log_has_large_segments),
         cmocka_unit_test(test_budget_quiet_log_returns_its_files),

@@ -115,7 +115,7 @@ static void test_file_fill_changes_only_its_range(void **state)
 
     memset(buf, 1, SIZE);
     assert_int_equal(file_write_at(f, buf, SIZE, 0), 0);
-    assert_int_equal(file_fill(f, 4096, SIZE - 8192), 0);
+    assert_int_equal(file_fill(f, 4096, SIZE - 8192, 36864), 0);
     assert_int_equal(file_read_at(f, buf, SIZE, 0, &n), 0);
     assert_int_equal(n, SIZE);
     for (size_t i = 0; i < SIZE; i++) {
@@ -161,7 +161,7 @@ static void test_file_write_over_size_limit_fails(void **state)
     /* Only the first half fits: a short write, then an error. */
     assert_int_equal(file_write_at(f, buf, sizeof buf, 0), ERR_IO);
     assert_int_equal(errno, EFBIG);
-    assert_int_equal(file_fill(f, 4096, 4096), ERR_IO);
+    assert_int_equal(file_fill(f, 4096, 4096, 0), ERR_IO);
     assert_int_equal(file_reserve(f, 8192), ERR_IO);
     setrlimit(RLIMIT_FSIZE, &before);
     file_close(f);

@@ -36,7 +36,7 @@ static void open_fixture(struct fixture *fx)
                                FILE_WRITE | FILE_CREATE | FILE_DIRECT,
                                &fx->file),
                      0);
-    assert_int_equal(file_fill(fx->file, 0, N_BLOCKS * SIZE), 0);
+    assert_int_equal(file_fill(fx->file, 0, N_BLOCKS * SIZE, 0), 0);
     assert_int_equal(file_queue_new(&fx->queue), 0);
     for (unsigned i = 0; i < FILE_QUEUE_DEPTH_MAX; i++) {
         fx->buf[i] = file_buffer_new(SIZE);
