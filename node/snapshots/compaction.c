@@ -43,11 +43,13 @@ enum {
 };
 
 /* Whether committed entries that the log had at the start are not applied yet.
- * Until they are, the size of the store says little about that of the data. */
+ * Until they are, the size of the store says little about that of the data.
+ * Entry 1 is committed before a leader has confirmed the others. */
 static bool is_replaying(const struct snapshots *s)
 {
     struct snapshots_view v = snapshots_view(s);
-    return v.applied_index < s->found_index && v.applied_index < v.commit_index;
+    return v.applied_index < s->found_index &&
+           (v.applied_index < v.commit_index || v.commit_index <= 1);
 }
 
 /* The most that the entries since the last snapshot add to the next one. */

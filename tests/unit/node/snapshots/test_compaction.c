@@ -208,6 +208,9 @@ static void test_compaction_during_a_replay_waits_for_its_end(void **state)
     open_node();
     write_keys(300, 3);
     snapshots_start(n.s, n.log, 300 * VALUE);
+    n.view.applied_index = n.view.commit_index = 1; /* no leader yet */
+    fake_advance(&n, FAKE_TICK_MS);
+    n.view.commit_index = 300;
     n.view.applied_index = 299;
     fake_advance(&n, FAKE_TICK_MS);
     assert_int_equal(fake_stats(&n).n_done, 0);
