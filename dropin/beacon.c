@@ -1,6 +1,4 @@
-/* Writes the beacons of the server that is about to start, which is a node or a
- * gateway (a proxy to a cluster). A beacon is a small file or named pipe that
- * tells concordctl the address and the login of that server (util/beacon.h). */
+/* Writes the beacons of the server that is about to start; see beacon.h. */
 #include "dropin/beacon.h"
 
 #include <arpa/inet.h>

@@ -1,6 +1,4 @@
-/* Writes the beacons of the server that is about to start. A beacon is a small
- * file or named pipe that tells concordctl the address and the login of that
- * server (util/beacon.h). */
+/* Writes the beacon (util/beacon.h) of the server that is about to start. */
 #ifndef DROPIN_BEACON_H
 #define DROPIN_BEACON_H
 

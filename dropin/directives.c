@@ -1,7 +1,6 @@
 /* The configuration directives of Redis and Valkey, and whether
  * concordkv-dropin applies, ignores or refuses each; see directives.h. A
- * directive that is OF_NODE is applied by a node, and ignored by a gateway (a
- * proxy to a cluster). */
+ * directive that is OF_NODE is applied by a node, and ignored by a gateway. */
 #include "dropin/directives.h"
 
 #include <stdio.h>

@@ -1,6 +1,5 @@
 /* The table of all configuration directives of Redis and Valkey, and what
- * concordkv-dropin does with each. That program starts a node or a gateway (a
- * proxy to a cluster). */
+ * concordkv-dropin does with each. */
 #ifndef DROPIN_DIRECTIVES_H
 #define DROPIN_DIRECTIVES_H
 

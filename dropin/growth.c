@@ -1,8 +1,5 @@
 /* Completes the move of a container from its single node to a cluster; see
- * growth.h. Afterwards the container runs a gateway, a proxy to that cluster.
- *
- * The record is the file of NAME=VALUE lines in which `concordctl grow` has
- * written how to reach that cluster. */
+ * growth.h. */
 #include "dropin/growth.h"
 
 #include <libgen.h>

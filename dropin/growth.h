@@ -1,6 +1,5 @@
 /* Growth: the move of a service, a container that runs concordkv-dropin, from
- * its single node to a cluster. Afterwards the container runs a gateway, a
- * proxy to that cluster.
+ * its single node to a cluster. Afterwards the container runs a gateway.
  *
  *   DIR/concordkv          the folder of the node: data_dir below
  *   DIR/concordkv.cluster  the record of the move (util/growth_record.h)

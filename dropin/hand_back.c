@@ -1,10 +1,5 @@
 /* redis-server --to-redis: exports the data as an RDB file and an AOF, so that
- * Redis can serve them again; see hand_back.h.
- *
- * struct volume describes the files in the directory of Redis, and a source is
- * its RDB file or its AOF (volume.h). The file concordkv.returned shows that
- * this command has run since the last start. The growth record is the file
- * which shows that the data has moved to a cluster (growth.h). */
+ * Redis can serve them again; see hand_back.h. */
 #include "dropin/hand_back.h"
 
 #include <errno.h>

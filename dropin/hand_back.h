@@ -1,6 +1,5 @@
 /* redis-server --to-redis: writes the files from which Redis starts with the
- * data of the stopped node, or of the cluster behind the stopped gateway (a
- * proxy).
+ * data of the stopped node, or of the cluster behind the stopped gateway.
  *
  * The node keeps its data. If Redis then writes its files, the next start
  * imports them; otherwise the node serves again. If the data had moved to a

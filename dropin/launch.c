@@ -1,5 +1,5 @@
-/* Turns the settings of Redis into the command line of a node or a gateway (a
- * proxy to a cluster), and runs it; see launch.h. */
+/* Turns the settings of Redis into the command line of a node or a gateway, and
+ * runs it; see launch.h. */
 #include "dropin/launch.h"
 
 #include <assert.h>

@@ -1,5 +1,4 @@
-/* Turns the settings of Redis into the command line of a node or a gateway (a
- * proxy to a cluster). */
+/* Turns the settings of Redis into the command line of a node or gateway. */
 #ifndef DROPIN_LAUNCH_H
 #define DROPIN_LAUNCH_H
 

@@ -1,6 +1,5 @@
 /* concordkv-dropin: takes the arguments of redis-server, and becomes a node or
- * a gateway (a proxy to a cluster). As in Redis, a refused configuration has
- * the exit code 1. */
+ * a gateway. As in Redis, a refused configuration has the exit code 1. */
 #include <errno.h>
 #include <signal.h>
 #include <stdio.h>
@@ -95,8 +94,8 @@ static int run(int argc, char **argv, struct err_info *info)
     }
     (void)setenv(WORDING_VARIABLE, launch.is_gateway ? "gateway" : "node", 1);
     settings_log_ignored(&s, launch.is_gateway);
-    /* The beacon is a file that tells concordctl how to reach the server. Write
-     * it before the import, so that concordctl waits for the server. */
+    /* Write the beacon before the import, so that concordctl waits for the
+     * server. */
     beacon_publish(&s, &launch, dir);
     /* Import the RDB file or AOF that Redis has left, if necessary. */
     rc = takeover_run(

@@ -1,5 +1,4 @@
-/* Checks and stores the configuration directives of Redis; see settings.h. They
- * configure a node or a gateway (a proxy to a cluster). */
+/* Checks and stores the configuration directives of Redis; see settings.h. */
 #include "dropin/settings.h"
 
 #include <ctype.h>

@@ -32,7 +32,7 @@ void settings_close(struct settings *s);
  * Errors: ERR_INVALID, with the name and the remedy. */
 int settings_check(const struct settings *s, struct err_info *info);
 /* Set an environment variable for each directive that is an option of the node
- * or of the gateway (the proxy to a cluster). Errors: ERR_NOMEM. */
+ * or of the gateway. Errors: ERR_NOMEM. */
 int settings_export(const struct settings *s, bool is_gateway,
                     struct err_info *info);
 /* Name the ignored directives in the server log, grouped by their reason. */

@@ -1,10 +1,5 @@
 /* Imports the RDB file or AOF that Redis has left, before a node or a gateway
- * (a proxy to a cluster) starts; see takeover.h.
- *
- * struct volume has the paths in the directory of Redis, and a source is its
- * RDB file or its AOF (volume.h). A source is NEW if only Redis has served its
- * data, and OWN if ConcordKV wrote it. The file v->returned exists after
- * --to-redis (hand_back_run) has exported the data for Redis. */
+ * (a proxy to a cluster) starts; see takeover.h. */
 #include "dropin/takeover.h"
 
 #include <errno.h>

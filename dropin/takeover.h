@@ -7,7 +7,7 @@
  *
  * No file of Redis may then look current while it is not. The node keeps the
  * RDB file current (node/daemon/saver.h). The AOF is renamed, and for a gateway
- * (a proxy to a cluster) the RDB file too.
+ * the RDB file too.
  *
  * A start is refused if it would hide data, import the same data twice, or
  * serve those of another server. */

@@ -1,6 +1,4 @@
-/* Examines and renames the files in the data volume of Redis; see volume.h. A
- * source is the RDB file or the AOF. It is OWN if ConcordKV wrote it, and NEW
- * if only Redis has served its data. */
+/* Examines and renames the files in the data volume of Redis; see volume.h. */
 #include "dropin/volume.h"
 
 #include <errno.h>

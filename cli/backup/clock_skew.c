@@ -1,6 +1,4 @@
-/* Compares the clock of this machine with the cluster's; see clock_skew.h. The
- * cluster's time is disputed while the clocks of its nodes disagree too much to
- * confirm it. */
+/* Compares the clock of this machine with the cluster's; see clock_skew.h. */
 #include "cli/backup/clock_skew.h"
 
 #include <fcntl.h>

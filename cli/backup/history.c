@@ -1,10 +1,4 @@
-/* Finds and creates the histories of a backup directory; see history.h.
- *
- * A history is a folder of a backup with the snapshots and the log of one
- * cluster; the history "top" is the backup directory itself, as old releases
- * wrote it. A family is a history and those that replaced it after the
- * directory was rolled back; their names share the first FAMILY_DIGITS of the
- * random tag. A chain is a base snapshot and its deltas. */
+/* Finds and creates the histories of a backup directory; see history.h. */
 #include "cli/backup/history.h"
 
 #include <inttypes.h>

@@ -1,9 +1,4 @@
-/* Checks one file of a history; see intact.h.
- *
- * A history is a folder of a backup with the snapshots and the log of one
- * cluster (cli/backup/history.h). A pack is many small log files joined into
- * one (cli/backup/log_pack.h). END-* is a file without entries that records how
- * far the log went. */
+/* Checks one file of a history; see intact.h. */
 #include "cli/backup/intact.h"
 
 #include <fnmatch.h>

@@ -6,8 +6,7 @@
 #include <stdbool.h>
 
 /* Read the complete file: a snapshot, a manifest, or a file of the stored log
- * (log_dir.h). `history` is the folder with the backup of one cluster
- * (history.h), and name is the path below it. A snapshot that its manifest
+ * (log_dir.h). name is its path in the history. A snapshot that its manifest
  * lacks is not intact. */
 bool intact_file(const char *history, const char *name);
 

@@ -1,9 +1,5 @@
 /* The format number and the symbolic links of a backup directory; see
- * layout.h.
- *
- * A history is a folder of a backup with the snapshots and the log of one
- * cluster (cli/backup/history.h). The links `log` and chain-* lead into the
- * newest history, for programs that use the paths of format 1. */
+ * layout.h. */
 #include "cli/backup/layout.h"
 
 #include <errno.h>

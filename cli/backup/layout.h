@@ -6,9 +6,9 @@
  * number, but cannot read a directory whose MANIFEST is a folder. See
  * docs/reference/BACKUP.md.
  *
- * The links `log` and chain-* lead into the newest history (the folder with the
- * snapshots and the log of one cluster, history.h), for programs that use the
- * paths of format 1. No restore needs them. All functions block. */
+ * The links `log` and chain-* lead into the newest history (history.h), for
+ * programs that use the paths of format 1. No restore needs them. All functions
+ * block. */
 #ifndef CLI_BACKUP_LAYOUT_H
 #define CLI_BACKUP_LAYOUT_H
 

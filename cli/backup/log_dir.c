@@ -1,10 +1,4 @@
-/* The log of a backup directory; see log_dir.h.
- *
- * A round is one pass of a continuous backup, which stores the new entries in
- * one log file; a pack joins many such files into one (cli/backup/log_pack.h).
- * A mark is a file END or END-*, which has no entries and records how far the
- * log went at some time. A stub is a local placeholder for a file that is not
- * yet downloaded from a remote. */
+/* The log of a backup directory; see log_dir.h. */
 #include "cli/backup/log_dir.h"
 
 #include <inttypes.h>

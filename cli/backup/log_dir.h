@@ -7,9 +7,7 @@
  *   LINKED               a symbolic link leads to the folder (layout.h)
  *   *.tmp                files that are being written
  *
- * A round is one pass of a continuous backup, which stores the new entries in
- * one log file; a pack joins many such files into one. A mark is a file END or
- * END-*.
+ * A mark is a file END or END-*.
  *
  * END is replaced after the files that it covers are durable. A reader can
  * therefore tell from END whether a copy of the backup lacks its last files.

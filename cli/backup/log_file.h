@@ -81,8 +81,7 @@ struct log_reader {
  * after an error. Errors: ERR_CORRUPT; ERR_VERSION; those of file.h. */
 int log_reader_open(struct log_reader *r, const char *path,
                     struct err_info *info);
-/* The same for a log file at this range of a larger file that joins several
- * (log_pack.h); size 0: the whole file. */
+/* The same for a log file at this range of a pack; size 0: the whole file. */
 int log_reader_open_range(struct log_reader *r, const char *path,
                           uint64_t offset, uint64_t size,
                           struct err_info *info);

@@ -1,8 +1,4 @@
-/* Writes and lists packs; see log_pack.h.
- *
- * A pack is one file that joins the log files of consecutive rounds, after a
- * table of them. A round is one pass of a continuous backup, which stores the
- * new entries in one log file. */
+/* Writes and lists packs; see log_pack.h. */
 #include "cli/backup/log_pack.h"
 
 #include <string.h>

@@ -1,7 +1,4 @@
-/* Deletes the old parts of a backup, for --keep; see retention.h.
- *
- * A chain is a base snapshot and its deltas, and a state is the data set at the
- * end of one of these files. */
+/* Deletes the old parts of a backup, for --keep; see retention.h. */
 #include "cli/backup/retention.h"
 
 #include <string.h>

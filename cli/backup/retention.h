@@ -1,6 +1,5 @@
-/* Deletes the old chains (each a base snapshot and its deltas, archive.h) of a
- * backup directory, for --keep, and the log files (log_dir.h) that precede all
- * remaining snapshots.
+/* Deletes the old chains (archive.h) of a backup directory, for --keep, and the
+ * log files (log_dir.h) that precede all remaining snapshots.
  *
  * A chain is renamed before its files are deleted, so an interruption never
  * leaves a partly deleted chain that looks damaged. */

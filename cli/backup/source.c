@@ -1,5 +1,4 @@
-/* Sends the commands with which a backup reads a node, its source; see
- * source.h. */
+/* Reads a node for a backup; see source.h. */
 #include "cli/backup/source.h"
 
 #include <inttypes.h>

@@ -1,7 +1,5 @@
-/* Records which RDB file a node has written or imported last; see rdb_known.h.
- *
- * Each line of the record has the id of a file (its size and checksum) and a
- * `note`: "imported", or the hash of the data that were saved. */
+/* Records which RDB file a node has written or imported last; see
+ * rdb_known.h. */
 #include "node/rdb/rdb_known.h"
 
 #include <inttypes.h>

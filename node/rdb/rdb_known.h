@@ -17,8 +17,7 @@ enum { RDB_KNOWN_TEXT_BYTES = 40 };
 struct rdb_known {
     /* The size and the last 8 bytes, which are the checksum. */
     char id[RDB_KNOWN_TEXT_BYTES];
-    /* RDB_KNOWN_IMPORTED, or the hash of all data in the store that was
-     * saved. */
+    /* RDB_KNOWN_IMPORTED, or the state hash of the store that was saved. */
     char note[RDB_KNOWN_TEXT_BYTES];
 };
 

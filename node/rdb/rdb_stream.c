@@ -11,8 +11,7 @@
  * consumer  name, time seen | since 3: time active | ids of pending entries
  *
  * A "node" is one listpack of entries. "Idempotent producers" are records of
- * Redis 8 that deduplicate XADD; they are skipped. Setting `excess` reports
- * that a valid value has data that ConcordKV cannot store. */
+ * Redis 8 that deduplicate XADD; they are skipped. */
 #include <stdlib.h>
 
 #include "util/array.h"

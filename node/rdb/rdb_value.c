@@ -1,7 +1,4 @@
-/* Decodes the RDB encodings of collections; see rdb_value.h.
- *
- * A "part" is one decoded piece of a value, such as an element. Setting
- * `excess` reports that a valid value has data that ConcordKV cannot store. */
+/* Decodes the RDB encodings of collections; see rdb_value.h. */
 #include "node/rdb/rdb_value.h"
 
 #include <math.h>

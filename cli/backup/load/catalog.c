@@ -1,10 +1,4 @@
-/* Scans a backup, and reads more of it on demand; see catalog.h.
- *
- * A history is a folder of a backup with the snapshots and the log of one
- * cluster (cli/backup/history.h); the history "top" is the backup directory
- * itself, as old releases wrote it. A chain is a base snapshot and its deltas,
- * and a state is the data set at the end of one of these files. An absent log
- * file is one that is not yet downloaded from the remote. */
+/* Scans a backup, and reads more of it on demand; see catalog.h. */
 #include "cli/backup/load/catalog.h"
 
 #include <inttypes.h>

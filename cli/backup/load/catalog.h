@@ -1,10 +1,5 @@
 /* What a backup holds: its histories, and the chains, states and log of each.
  *
- * A history is a folder of a backup with the snapshots and the log of one
- * cluster (cli/backup/history.h); the history "top" is the backup directory
- * itself, as old releases wrote it. A chain is a base snapshot and its deltas,
- * and a state is the data set at the end of one of these files.
- *
  * catalog_open reads only names, sizes, manifests and the END files of the log,
  * so it is quick also for a remote of rclone. The catalog makes no choice;
  * plan.h does. Later findings, such as damage, are added to it. A pointer to a
@@ -111,8 +106,8 @@ void catalog_record_damage(struct catalog_history *h, size_t chain,
 void catalog_want_state(struct catalog *c, const struct catalog_history *h,
                         size_t i);
 /* Choose the log files and END files that lead from the index `from` to `to`,
- * or to the first gap. If entries are stored both in a file of their own and in
- * a merged file (log_pack.h), it takes only one of the two. */
+ * or to the first gap. If a round is stored both alone and in a pack, it takes
+ * only one of the two. */
 void catalog_want_log(struct catalog *c, const struct catalog_history *h,
                       uint64_t from, uint64_t to);
 /* Choose all log files with entries from first to last. */

@@ -1,12 +1,5 @@
 /* Turns the verdicts of the restore planner (plan.h) into messages; see
- * explain.h.
- *
- * A history is a folder of a backup with the snapshots and the log of one
- * cluster (cli/backup/history.h); the history "top" is the backup directory
- * itself, as old releases wrote it. A chain is a base snapshot and its deltas,
- * and a state is the data set at the end of one of these files. A state's
- * lineage says whether it comes from the same sequence of writes as the stored
- * log (lineage.h). */
+ * explain.h. */
 #include "cli/backup/load/explain.h"
 
 #include <inttypes.h>

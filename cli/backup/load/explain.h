@@ -1,8 +1,5 @@
 /* The messages about the plan of a restore (plan.h). They name the nearest
- * moments that can be restored, so a function may read the clock of a state.
- *
- * A history is a folder of a backup with the snapshots and the log of one
- * cluster (cli/backup/history.h). A state is one snapshot in it. */
+ * moments that can be restored, so a function may read the clock of a state. */
 #ifndef CLI_BACKUP_LOAD_EXPLAIN_H
 #define CLI_BACKUP_LOAD_EXPLAIN_H
 

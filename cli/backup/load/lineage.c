@@ -1,10 +1,4 @@
-/* Compares a state (a snapshot in a backup) with the stored log; see
- * lineage.h.
- *
- * A line of writes is one version of the Raft log: a cluster that restarts from
- * older disks uses the same indexes for other writes. A history is a folder of
- * a backup with the snapshots and the log of one cluster
- * (cli/backup/history.h). */
+/* Compares a state with the stored log; see lineage.h. */
 #include "cli/backup/load/lineage.h"
 
 #include "cli/backup/load/rebuild.h"

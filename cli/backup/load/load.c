@@ -1,10 +1,4 @@
-/* Executes the plan of a restore (plan.h); see load.h.
- *
- * A history is a folder of a backup with the snapshots and the log of one
- * cluster (cli/backup/history.h). A state is the data set at one log index,
- * loaded from a snapshot and advanced by replaying the log. A snapshot's
- * lineage says whether it comes from the same sequence of writes as the log
- * (lineage.h). */
+/* Executes the plan of a restore (plan.h); see load.h. */
 #include "cli/backup/load/load.h"
 
 #include <inttypes.h>

@@ -1,10 +1,6 @@
 /* Executes the plan of a restore (plan.h): reads the facts that the planner
  * asks for, loads the planned state, and plans again after damage. All
- * functions block.
- *
- * A history is a folder of a backup with the snapshots and the log of one
- * cluster (cli/backup/history.h). A state is the data set at one log index
- * (state.h). */
+ * functions block. */
 #ifndef CLI_BACKUP_LOAD_LOAD_H
 #define CLI_BACKUP_LOAD_LOAD_H
 

@@ -1,10 +1,4 @@
-/* Turns a time into an index; see log_time.h.
- *
- * A round is one pass of a continuous backup, which stores the new entries in
- * one log file. The file's since_ms and until_ms bound the time in which its
- * entries were committed, by the clock of the backup's machine. The marks are
- * the END-* files, which record how far the log went at some time
- * (cli/backup/log_dir.h). */
+/* Turns a time into an index; see log_time.h. */
 #include "cli/backup/load/log_time.h"
 
 #include <inttypes.h>

@@ -1,11 +1,4 @@
-/* Chooses the history and the state of a restore; see plan.h.
- *
- * A history is a folder of a backup with the snapshots and the log of one
- * cluster (cli/backup/history.h); the history "top" is the backup directory
- * itself, as old releases wrote it. A chain is a base snapshot and its deltas,
- * and a state is the data set at the end of one of these files. A line of
- * writes is one version of the Raft log: a cluster that restarts from older
- * disks uses the same indexes for other writes (cli/backup/load/lineage.h). */
+/* Chooses the history and the state of a restore; see plan.h. */
 #include "cli/backup/load/plan.h"
 
 #include <limits.h>

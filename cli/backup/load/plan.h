@@ -1,8 +1,6 @@
 /* Decides what a restore loads. These are pure functions of a catalog.
  *
- * A history is a folder with the log and the snapshots (states) of one cluster,
- * in chains of a base and its deltas. The limit is the index or time of --at. A
- * line of writes is one version of the Raft log (lineage.h).
+ * The limit is the index or time of --at.
  *
  * 1. The cluster: that of the request, if it has a history. Otherwise the one
  *    that wrote last, or whose first backup began last. With a time, only what

@@ -1,8 +1,4 @@
-/* Loads a snapshot of a backup and replays log entries on it; see rebuild.h.
- *
- * A history is a folder of a backup with the snapshots and the log of one
- * cluster (cli/backup/history.h). A chain is a base snapshot and its deltas,
- * and a state is the data set at the end of one of these files. */
+/* Loads a snapshot of a backup and replays log entries on it; see rebuild.h. */
 #include "cli/backup/load/rebuild.h"
 
 #include <inttypes.h>

@@ -1,9 +1,5 @@
-/* Rebuilds data in memory from a state (a snapshot in a backup) and from the
- * stored log. Both functions first fetch the files that they need, and
- * block.
- *
- * A history is a folder of a backup with the snapshots and the log of one
- * cluster (cli/backup/history.h). */
+/* Rebuilds data in memory from a state and from the stored log. Both functions
+ * first fetch the files that they need, and block. */
 #ifndef CLI_BACKUP_LOAD_REBUILD_H
 #define CLI_BACKUP_LOAD_REBUILD_H
 
@@ -34,8 +30,7 @@ int rebuild_replay(struct catalog *c, struct catalog_history *h,
                    struct state *s, struct rebuild_replay *r,
                    struct err_info *info);
 
-/* Whether the log has a readable batch (an entry with pipelined requests)
- * directly after the index. */
+/* Whether the log has a readable batch directly after the index. */
 bool rebuild_precedes_batch(const struct log_dir *log, uint64_t index);
 
 #endif

@@ -1,9 +1,5 @@
 /* Fetches the files of a backup at an rclone remote on demand; see
- * download.h.
- *
- * A stub is a local placeholder for a file that is not yet downloaded. A file
- * is refused if the remote lists it but fails to deliver it, while it delivers
- * others. */
+ * download.h. */
 #include "cli/backup/remote/download.h"
 
 #include <errno.h>

@@ -1,9 +1,9 @@
 /* The files of a backup as local paths, also if the backup is at a remote of
  * rclone.
  *
- * A remote is listed once. It is represented by a temporary folder with a
- * placeholder (a stub, LOG_DIR_STUB) for each file, until that file is fetched.
- * For a local backup, the paths are its own, and fetching does nothing.
+ * A remote is listed once. It is represented by a temporary folder with a stub
+ * (LOG_DIR_STUB) for each file, until that file is fetched. For a local backup,
+ * the paths are its own, and fetching does nothing.
  *
  * A remote can list a file and never deliver it: an encrypted one that is
  * damaged, or one in an archive storage class. If a file fails twice, and

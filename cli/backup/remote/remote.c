@@ -1,9 +1,4 @@
-/* Runs rclone; see remote.h.
- *
- * A history is a folder of a backup with the snapshots and the log of one
- * cluster (cli/backup/history.h); the history "top" is the backup directory
- * itself, as old releases wrote it. A history succeeds another if it replaced
- * it after the backup directory was rolled back. */
+/* Runs rclone; see remote.h. */
 #include "cli/backup/remote/remote.h"
 
 #include <errno.h>

@@ -1,10 +1,6 @@
 /* A copy of a backup at a remote of rclone, such as s3:bucket/concordkv.
  * The functions run rclone, which reports on stderr, and block until it exits
- * or a signal arrives. Thread: main.
- *
- * A history is a folder of a backup with the snapshots and the log of one
- * cluster (cli/backup/history.h); the history "top" is the backup directory
- * itself, as old releases wrote it. */
+ * or a signal arrives. Thread: main. */
 #ifndef CLI_BACKUP_REMOTE_REMOTE_H
 #define CLI_BACKUP_REMOTE_REMOTE_H
 

@@ -1,8 +1,7 @@
 /* Runs `restore --online`, and prints its result; see online.h.
  *
- * The state is the data set that was loaded from the backup. The connection is
- * kept in a struct move, which is shared with the migration from Redis
- * (cli/move/move.h). */
+ * The connection is kept in a struct move, which is shared with the migration
+ * from Redis (cli/move/move.h). */
 #include "cli/backup/restore/online.h"
 
 #include <inttypes.h>

@@ -1,7 +1,4 @@
-/* Finds the --at that undoes a FLUSHALL or FLUSHDB; see online.h.
- *
- * The state is the data set that was loaded from the backup, and its chain is
- * the folder of the snapshot that it came from. */
+/* Finds the --at that undoes a FLUSHALL or FLUSHDB; see online.h. */
 #include "cli/backup/restore/online.h"
 
 #include <inttypes.h>

@@ -1,11 +1,6 @@
 /* Fills an empty cluster; see online.h. The cluster is closed to clients from
  * IMPORT RESTORE to IMPORT OPEN (node/command/source.h). It stays closed after
- * a failure, because the first write of a client would prevent another try.
- *
- * A move is a migration from a running Redis, whose code this restore shares
- * (cli/move/move.h). A run is the random number that identifies this program in
- * its IMPORT calls. A history is a folder of a backup with the snapshots and
- * the log of one cluster (cli/backup/history.h). */
+ * a failure, because the first write of a client would prevent another try. */
 #include "cli/backup/restore/online.h"
 
 #include <inttypes.h>
@@ -249,8 +244,7 @@ static int begin(struct online *o, uint64_t run)
 {
     struct store *store = o->state.store;
 
-    /* Clients may hold the revisions (version numbers of keys) of writes that
-     * the backup lacks. */
+    /* Clients may hold the revisions of writes that the backup lacks. */
     if (store_revision(store) != 0 &&
         store_begin_revisions(store, moment_now_ms()) != 0) {
         return move_fail(&o->move, EXIT_CODE_REFUSED, "out of memory");

@@ -1,9 +1,6 @@
 /* Describes a restore before it writes, and asks before it mixes the keys of
  * two clusters; see online.h. A backup records the id of its cluster but not
- * the name, so ids are compared. They differ whenever the names do.
- *
- * A history is a folder of a backup with the snapshots and the log of one
- * cluster (cli/backup/history.h). */
+ * the name, so ids are compared. They differ whenever the names do. */
 #include "cli/backup/restore/online.h"
 
 #include <inttypes.h>

@@ -1,9 +1,6 @@
 /* `concordctl export`. An RDB file is written from a data set in memory: one
  * moment of a backup, or a new snapshot of the cluster. Other formats are read
- * key by key (cli/data/export.h).
- *
- * A chain is a base snapshot and its deltas. A move is a migration from a
- * running Redis (cli/move/move.h). */
+ * key by key (cli/data/export.h). */
 #include "cli/backup/load/load.h"
 #include "cli/backup/source.h"
 #include "cli/backup/utc.h"

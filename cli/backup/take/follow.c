@@ -14,8 +14,6 @@
  * loop takes an ordinary backup after each gap, and also at the first start and
  * each hour.
  *
- * A history is the folder of the backup with the snapshots and the log of one
- * cluster (cli/backup/history.h). An ordinary backup stores a snapshot there.
  * The copy is the off-site one that --copy-to or --exec makes, but the field
  * `copy` is the local copy of the Raft log. */
 #include "cli/backup/take/follow.h"

@@ -1,7 +1,4 @@
-/* backup --follow: stores the log of a cluster until a signal ends it.
- *
- * A history is a folder of a backup with the snapshots and the log of one
- * cluster (cli/backup/history.h). */
+/* backup --follow: stores the log of a cluster until a signal ends it. */
 #ifndef CLI_BACKUP_TAKE_FOLLOW_H
 #define CLI_BACKUP_TAKE_FOLLOW_H
 

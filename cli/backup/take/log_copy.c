@@ -1,8 +1,4 @@
-/* Copies entries from a node to files; see log_copy.h.
- *
- * A round is one pass of a continuous backup, which stores the new entries in
- * one log file. The cluster has another history if its log contradicts the
- * stored entries, as after a restart from older disks. */
+/* Copies entries from a node to files; see log_copy.h. */
 #include "cli/backup/take/log_copy.h"
 
 #include <inttypes.h>

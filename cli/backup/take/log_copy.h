@@ -1,6 +1,6 @@
-/* One round (a pass of the loop) of a continuous backup: copies the new entries
- * of one node into the log of a backup directory (log_dir.h). Needs a few MiB
- * of memory, however large the entries are. */
+/* One round of a continuous backup: copies the new entries of one node into the
+ * log of a backup directory (log_dir.h). Needs a few MiB of memory, however
+ * large the entries are. */
 #ifndef CLI_BACKUP_TAKE_LOG_COPY_H
 #define CLI_BACKUP_TAKE_LOG_COPY_H
 

@@ -1,7 +1,4 @@
-/* Turns the end of a node's log into a snapshot file; see log_tail.h.
- *
- * A chain is a base snapshot and its deltas. A view is a frozen image of the
- * store, or of its changes, that is read in slices. */
+/* Turns the end of a node's log into a snapshot file; see log_tail.h. */
 #include "cli/backup/take/log_tail.h"
 
 #include <inttypes.h>

@@ -1,7 +1,6 @@
 /* Takes a snapshot on behalf of a node that cannot, because its disk is full.
- * It loads a chain of snapshot files (a base and its deltas), applies the
- * node's later log entries, and writes the result as a new snapshot file. Needs
- * as much memory as a node. */
+ * It loads a chain of snapshot files, applies the node's later log entries, and
+ * writes the result as a new snapshot file. Needs as much memory as a node. */
 #ifndef CLI_BACKUP_TAKE_LOG_TAIL_H
 #define CLI_BACKUP_TAKE_LOG_TAIL_H
 

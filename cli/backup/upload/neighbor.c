@@ -1,8 +1,4 @@
-/* Judges the other histories at a remote; see neighbor.h.
- *
- * A history is a folder of a backup with the snapshots and the log of one
- * cluster (cli/backup/history.h). A chain is a base snapshot and its deltas,
- * and a state is the data set at the end of one of these files. */
+/* Judges the other histories at a remote; see neighbor.h. */
 #include "cli/backup/upload/neighbor.h"
 
 #include <string.h>

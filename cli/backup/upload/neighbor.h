@@ -1,9 +1,7 @@
 /* Judges the other histories at the remote of a backup: whether they are still
  * continued, and whether their cluster runs alongside that of the backup.
  *
- * A history is a folder of a backup with the snapshots and the log of one
- * cluster (cli/backup/history.h). A neighbor is another history at the same
- * rclone remote.
+ * A neighbor is another history at the same rclone remote.
  *
  * The backup of an idle cluster stores no new snapshot. So each one-time backup
  * sets the time of its newest MANIFEST, and uploads that file again if the

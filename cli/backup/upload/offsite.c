@@ -1,10 +1,5 @@
 /* Copies a backup off-site, with rclone (--copy-to) or a command of the user
- * (--exec); see offsite.h.
- *
- * A history is a folder of a backup with the snapshots and the log of one
- * cluster (cli/backup/history.h). A pack is many small log files joined into
- * one (cli/backup/log_pack.h). A trim deletes the expired files of the copy
- * (trim.h). */
+ * (--exec); see offsite.h. */
 #include "cli/backup/upload/offsite.h"
 
 #include <errno.h>

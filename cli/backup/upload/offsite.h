@@ -1,8 +1,5 @@
 /* Tracks which files of a history --copy-to and --exec have copied off-site.
  *
- * A history is a folder of a backup with the snapshots and the log of one
- * cluster (cli/backup/history.h).
- *
  * Sequence: offsite_init; offsite_scan; if there are new files, offsite_run in
  * a child process; after its success, offsite_confirm. Names suffice, because a
  * restore needs no later version of any file. At the start, all files are

@@ -1,10 +1,5 @@
 /* Checks the files that only the off-site copy of a backup has; see
- * repair.h.
- *
- * A history is a folder of a backup with the snapshots and the log of one
- * cluster (cli/backup/history.h). A chain is a base snapshot and its deltas,
- * and a state is the data set at the end of one of these files. A pack is many
- * small log files joined into one (cli/backup/log_pack.h). */
+ * repair.h. */
 #include "cli/backup/upload/repair.h"
 
 #include <string.h>

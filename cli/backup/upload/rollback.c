@@ -1,11 +1,5 @@
 /* Compares the files of an off-site copy with a local history; see
- * rollback.h.
- *
- * A history is a folder of a backup with the snapshots and the log of one
- * cluster (cli/backup/history.h). A file of the copy is foreign if the local
- * history never had it. A round is one pass of a continuous backup, which
- * stores the new entries in one log file; a pack joins many such files into one
- * (cli/backup/log_pack.h). */
+ * rollback.h. */
 #include "cli/backup/upload/rollback.h"
 
 #include <fnmatch.h>

@@ -1,9 +1,6 @@
 /* Detects that a backup directory has returned to an earlier time, as from a
  * snapshot of its machine: its off-site copy then has files that it never had.
  *
- * A history is a folder of a backup with the snapshots and the log of one
- * cluster (cli/backup/history.h).
- *
  * Continuing that history would mix two versions of the Raft log in the copy.
  * The check also works after the directory has stored further files, because
  * the remote can be down at the start. Files that --keep has deleted, that were

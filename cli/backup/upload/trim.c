@@ -1,12 +1,5 @@
 /* Deletes the files of a backup's off-site copy that are too old for --keep;
- * see trim.h.
- *
- * A history is a folder of a backup with the snapshots and the log of one
- * cluster (cli/backup/history.h); the history "top" is the backup directory
- * itself, as old releases wrote it. A chain is a base snapshot and its deltas,
- * and a state is the data set at the end of one of these files. A window is the
- * oldest chain and log index that the moments to be kept still need
- * (cli/backup/load/plan.h). */
+ * see trim.h. */
 #include "cli/backup/upload/trim.h"
 
 #include <fnmatch.h>

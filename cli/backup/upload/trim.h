@@ -1,8 +1,5 @@
 /* Applies --keep to the copy at a remote, for --trim-copy.
  *
- * A history is a folder of a backup with the snapshots and the log of one
- * cluster (cli/backup/history.h). A chain is a base snapshot and its deltas.
- *
  * Nothing is deleted unless the local history covers the whole retention. A
  * file of that history is deleted only if --keep has deleted it locally, and
  * the listing of the copy shows that no kept moment needs it. So a lost local

@@ -1,8 +1,5 @@
 /* The restore drill of `concordctl verify`: compares a backup with the running
- * cluster; see drill.h.
- *
- * A history is a folder of a backup with the snapshots and the log of one
- * cluster (cli/backup/history.h). */
+ * cluster; see drill.h. */
 #include "cli/backup/verify/drill.h"
 
 #include <string.h>

@@ -1,8 +1,5 @@
 /* The restore drill: the part of `concordctl verify` that compares a backup
- * with the running cluster.
- *
- * A history is a folder of a backup with the snapshots and the log of one
- * cluster (cli/backup/history.h). */
+ * with the running cluster. */
 #ifndef CLI_BACKUP_VERIFY_DRILL_H
 #define CLI_BACKUP_VERIFY_DRILL_H
 

@@ -1,9 +1,5 @@
 /* `concordctl inspect log` for a continuous backup: list its entries with their
- * times. Other directories are left to cli/inspect/log.c.
- *
- * A history is a folder of a backup with the snapshots and the log of one
- * cluster (cli/backup/history.h). An absent log file is one that is not
- * downloaded from the remote. */
+ * times. Other directories are left to cli/inspect/log.c. */
 
 #include "cli/backup/load/load.h"
 #include "cli/backup/verify/verify_log.h"

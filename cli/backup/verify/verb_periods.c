@@ -1,8 +1,5 @@
 /* `concordctl inspect backup`: list the periods of time that can be restored,
- * from the catalog (names, sizes and manifests) alone.
- *
- * A history is a folder of a backup with the snapshots and the log of one
- * cluster (cli/backup/history.h). A state is one snapshot in it. */
+ * from the catalog (names, sizes and manifests) alone. */
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>

@@ -1,8 +1,4 @@
-/* Checks the log of a continuous backup; see verify_log.h.
- *
- * A history is a folder of a backup with the snapshots and the log of one
- * cluster (cli/backup/history.h). A chain is a base snapshot and its deltas,
- * and a state is the data set at the end of one of these files. */
+/* Checks the log of a continuous backup; see verify_log.h. */
 #include "cli/backup/verify/verify_log.h"
 
 #include <inttypes.h>
@@ -181,9 +177,8 @@ static void list_ranges(struct inspect *inspect, struct catalog *c,
 }
 
 /* Report missing entries between the oldest state and the first log file. They
- * are no loss if the earliest END-* file (a mark of how far the log went,
- * log_dir.h) is at that file: a new chain can begin with a state whose entries
- * --keep has already deleted. */
+ * are no loss if the earliest END-* file (log_dir.h) is at that file: a new
+ * chain can begin with a state whose entries --keep has already deleted. */
 static void check_start(struct inspect_problems *p, struct catalog *c,
                         struct catalog_history *h, uint64_t after)
 {

@@ -1,8 +1,5 @@
 /* The part of `concordctl verify` that checks the log of a continuous
- * backup.
- *
- * A history is a folder of a backup with the snapshots and the log of one
- * cluster (cli/backup/history.h). */
+ * backup. */
 #ifndef CLI_BACKUP_VERIFY_VERIFY_LOG_H
 #define CLI_BACKUP_VERIFY_VERIFY_LOG_H
 
@@ -15,8 +12,7 @@
  * entries up to the index `after`. */
 void verify_log(struct inspect *inspect, struct catalog *c,
                 struct catalog_history *h, uint64_t after);
-/* Add a problem for each gap, and for a damaged file END, which records how far
- * the log goes. */
+/* Add a problem for each gap, and for a damaged END. */
 void verify_log_names(struct inspect_problems *p, const struct log_dir *log,
                       uint64_t after);
 /* Name the remote in all problems, instead of its temporary folder. */
