@@ -1,5 +1,5 @@
 /* Imports the RDB file or AOF that Redis has left, before a node or a gateway
- * (a proxy to a cluster) starts; see takeover.h. */
+ * starts; see takeover.h. */
 #include "dropin/takeover.h"
 
 #include <errno.h>
