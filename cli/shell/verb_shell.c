@@ -1,9 +1,11 @@
 /* The verb shell: run lines from a terminal or a pipe. */
 #include <stdlib.h>
+#include <string.h>
 #include <unistd.h>
 
 #include "cli/output/clock.h"
 #include "cli/shell/shell.h"
+#include "util/value.h"
 
 /* Without a terminal there is no prompt. */
 static int read_lines(struct shell *p)
@@ -12,7 +14,15 @@ static int read_lines(struct shell *p)
     size_t space = 0;
     while (!p->quit && !clock_interrupted() &&
            getline(&line, &space, stdin) > 0) {
-        (void)shell_run(p, line);
+        if (strncmp(line, "\xff\xfe", 2) == 0 ||
+            strncmp(line, "\xfe\xff", 2) == 0) {
+            p->code =
+                verb_fail(EXIT_CODE_USAGE, "the input is UTF-16; convert it "
+                                           "with 'iconv -f UTF-16 -t UTF-8'");
+            break;
+        }
+        /* After `cat a b`, a later line can have a byte order mark too. */
+        (void)shell_run(p, line + value_bom_size(line, strlen(line)));
     }
     free(line);
     if (p->multi && !p->aborted && !clock_interrupted()) {

@@ -39,6 +39,12 @@ class Shell(unittest.TestCase):
             self.ctl('local restart')
             return shell.communicate(after.replace('; ', '\n') + '\n', WAIT_S)[0]
 
+    def test_shell_byte_order_mark_is_skipped_before_a_command(self):
+        self.shell('\ufeffSET a 1\r; \ufeffSET b \ufeff')
+        self.assertEqual((self.keys(), self.ctl('strlen b')), (['a', 'b'], '3\n'))
+        self.assertIn('is UTF-16', self.ctl('shell', code=USAGE, text=False,
+                                            data='DEL a\n'.encode('utf-16')))
+
     def test_exec_option_after_command_is_rejected(self):
         self.ctl('put k 1')
         for option in '--db 3', '--db=3', '-e 127.0.0.1:1', '--help', '-o json':
