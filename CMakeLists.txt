@@ -166,7 +166,7 @@ layer(dropin node/net)
 layer(cli/output util)
 target_link_libraries(cli_output PUBLIC PkgConfig::HIREDIS)
 layer(cli/verb cli/output node/resp node/command)
-layer(cli/cluster cli/verb node/command node/wire node/tls)
+layer(cli/cluster cli/verb node/machine node/wire node/tls)
 target_link_libraries(cli_cluster PUBLIC PkgConfig::OPENSSL)
 layer(cli/data cli/cluster)
 target_link_libraries(cli_data PUBLIC PkgConfig::ZLIB PkgConfig::YAJL

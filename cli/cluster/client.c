@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "cli/cluster/race.h"
 #include "cli/output/clock.h"
 #include "cli/output/text.h"
 #include "node/command/command.h"
@@ -92,6 +93,10 @@ static int client_probe(struct conn *conn, const struct endpoint *peer,
     } else if (rc != 0) {
         conn_close(conn);
     }
+    if (rc == 0 && race_is_over()) { /* keep the connection of the winner */
+        conn_close(conn);
+        rc = conn_fail(conn, ERR_STOPPED, "no reply from", "interrupted", info);
+    }
     return rc;
 }
 
@@ -106,7 +111,7 @@ void client_adopt(struct client *c, struct conn *conn,
 
 /* Connect to the leader that a follower names. *elsewhere is set if it is
  * unreachable at an address that is not an endpoint: waiting does not help. */
-static bool client_follow(struct client *c, const struct node_info *follower,
+static void client_follow(struct client *c, const struct node_info *follower,
                           int64_t deadline_ms, bool *elsewhere,
                           struct err_info *info)
 {
@@ -115,69 +120,106 @@ static bool client_follow(struct client *c, const struct node_info *follower,
     struct conn conn = {0};
     const char *address = follower->leader_address;
     if (endpoint_parse(&leader, address, strlen(address), NULL) != 0) {
-        return false;
+        return;
     }
     if (client_probe(&conn, &leader, &said, deadline_ms, info) != 0) {
         *elsewhere = !endpoint_list_has(&c->endpoints, &leader);
+    } else if (said.role == INFO_ROLE_LEADER) {
+        client_adopt(c, &conn, &said);
+    }
+    conn_close(&conn);
+}
+
+/* One round over the endpoints. */
+struct round {
+    struct client *client;
+    int64_t deadline_ms;
+    bool takes_follower;
+    bool is_admitted;        /* by any endpoint */
+    uint64_t followed_id;    /* the leader that was last named and asked */
+    size_t n_pending;        /* endpoints whose first try has not ended */
+    struct err_info refusal; /* of access */
+    struct err_info *info;
+};
+
+/* Connect the client to an endpoint or to its leader, if either is usable.
+ * Returns whether the endpoint has answered. */
+static bool try_endpoint(struct round *r, size_t at)
+{
+    struct client *c = r->client;
+    struct conn conn = {0};
+    struct node_info said;
+    char peer[ENDPOINT_TEXT_MAX];
+    bool is_usable = false, elsewhere = false;
+    if (client_probe(&conn, &c->endpoints.items[at], &said, r->deadline_ms,
+                     r->info) != 0) {
+        r->refusal = r->info->code == ERR_ACCESS ? *r->info : r->refusal;
         return false;
     }
-    if (said.role != INFO_ROLE_LEADER) {
-        conn_close(&conn);
-        return false;
+    r->is_admitted = true;
+    endpoint_format(peer, &c->endpoints.items[at]);
+    if (c->direct || said.role == INFO_ROLE_NONE ||
+        said.role == INFO_ROLE_LEADER) {
+        is_usable = true;
+    } else if (said.leader_id == 0) {
+        err_set(r->info, ERR_AGAIN, "%s has no leader (%s, term %llu)", peer,
+                info_role_name(said.role), (unsigned long long)said.term);
+    } else if (said.role == INFO_ROLE_HALTED) {
+        err_set(r->info, ERR_AGAIN, "%s has halted: %.300s", peer,
+                said.refusal);
+    } else {
+        if (said.leader_id != r->followed_id) {
+            r->followed_id = said.leader_id;
+            client_follow(c, &said, r->deadline_ms, &elsewhere, r->info);
+        }
+        is_usable = elsewhere || r->takes_follower;
     }
-    client_adopt(c, &conn, &said);
+    if (is_usable && !conn_is_open(&c->conn)) {
+        c->first = at;
+        client_adopt(c, &conn, &said);
+    }
+    conn_close(&conn);
     return true;
 }
 
-/* Try all endpoints once. Returns whether one is connected. If not, the code of
+/* A silent node keeps the round open. Ask the others again during that time,
+ * because they may be electing its successor. */
+static bool run_attempt(void *round, size_t index)
+{
+    struct round *r = round;
+    struct client *c = r->client;
+    size_t at = (c->first + index) % c->endpoints.n_items;
+    r->n_pending++;
+    bool answers = try_endpoint(r, at);
+    r->n_pending--;
+    int64_t next_ms = clock_now_ms() + CLIENT_PAUSE_MS;
+    while (answers && r->n_pending > 0 && next_ms < r->deadline_ms &&
+           !conn_is_open(&c->conn) && !race_is_over()) {
+        if (clock_now_ms() < next_ms) {
+            (void)race_poll(-1, 0, next_ms);
+        } else {
+            answers = try_endpoint(r, at);
+            next_ms = clock_now_ms() + CLIENT_PAUSE_MS;
+        }
+    }
+    return conn_is_open(&c->conn);
+}
+
+/* Try all endpoints. Returns whether one is connected. If not, the code of
  * info is ERR_ACCESS if all that answered have refused access. */
 static bool client_try_all(struct client *c, int64_t deadline_ms,
                            bool take_follower, struct err_info *info)
 {
-    bool asked_leader = false;
-    bool found = false;
-    bool admitted = false;
-    struct err_info refusal = {0, ""};
-    size_t n = c->endpoints.n_items;
-    for (size_t i = 0; i < n && !found && !clock_interrupted(); i++) {
-        size_t at = (c->first + i) % n;
-        struct conn conn = {0};
-        struct node_info said;
-        char peer[ENDPOINT_TEXT_MAX];
-        bool elsewhere = false;
-        if (client_probe(&conn, &c->endpoints.items[at], &said, deadline_ms,
-                         info) != 0) {
-            refusal = info->code == ERR_ACCESS ? *info : refusal;
-            continue;
-        }
-        admitted = true;
-        endpoint_format(peer, &c->endpoints.items[at]);
-        found = c->direct || said.role == INFO_ROLE_NONE ||
-                said.role == INFO_ROLE_LEADER;
-        if (!found && said.leader_id == 0) {
-            err_set(info, ERR_AGAIN, "%s has no leader (%s, term %llu)", peer,
-                    info_role_name(said.role), (unsigned long long)said.term);
-        } else if (!found && said.role == INFO_ROLE_HALTED) {
-            err_set(info, ERR_AGAIN, "%s has halted: %.300s", peer,
-                    said.refusal);
-        } else if (!found) {
-            if (!asked_leader) {
-                asked_leader = true;
-                if (client_follow(c, &said, deadline_ms, &elsewhere, info)) {
-                    conn_close(&conn);
-                    return true;
-                }
-            }
-            found = elsewhere || take_follower;
-        }
-        if (found) {
-            c->first = at;
-            client_adopt(c, &conn, &said);
-        }
-        conn_close(&conn);
-    }
-    if (!admitted && refusal.code != 0) {
-        *info = refusal;
+    struct round r = {.client = c,
+                      .deadline_ms = deadline_ms,
+                      .takes_follower = take_follower,
+                      .info = info};
+    /* With `direct`, the user has chosen the node by the order. */
+    bool found =
+        race_run(c->endpoints.n_items,
+                 c->direct ? CLIENT_PROBE_MS : RACE_DELAY_MS, run_attempt, &r);
+    if (!r.is_admitted && r.refusal.code != 0) {
+        *info = r.refusal;
     } else {
         info->code = ERR_AGAIN;
     }

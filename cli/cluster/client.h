@@ -7,7 +7,8 @@
  * (an address inside a container network), or after CLIENT_GRACE_MS: a write
  * forwarded to a leader that has just died would end with an unknown outcome. A
  * plain Redis is used as it is, and so is any node if the user may not call
- * INFO.
+ * INFO. The next endpoint is also asked if one is slow (race.h). Only the login
+ * and INFO go to several nodes; a command goes to the one that is chosen.
  *
  * Retrying: a read always, and so a write with a token (once.h). The token is
  * dropped if the cluster cannot take it, but never after a try that may have
@@ -31,7 +32,7 @@ enum {
 
 struct client {
     struct endpoint_list endpoints;
-    bool direct;    /* use any endpoint, leader or not */
+    bool direct;    /* use the first that answers, leader or not */
     bool uses_once; /* set by the owner: send writes with a token */
     /* Set by the owner: the user has given the timeout, so it never grows. */
     bool is_strict;

@@ -2,11 +2,11 @@
 #include "cli/cluster/conn.h"
 
 #include <errno.h>
-#include <poll.h>
 #include <string.h>
 #include <sys/socket.h>
 
 #include "cli/cluster/conn_tls.h"
+#include "cli/cluster/race.h"
 #include "cli/output/clock.h"
 
 int conn_fail(const struct conn *c, int code, const char *what, const char *why,
@@ -146,7 +146,7 @@ int conn_encode(const struct request *command, char **data, size_t *size)
 static int conn_push(struct conn *c, const char *data, size_t size,
                      size_t *offset, int64_t deadline_ms, struct err_info *info)
 {
-    struct pollfd ready = {.fd = c->redis->fd, .events = POLLIN};
+    short events = POLLIN;
     if (*offset < size) {
         struct iovec part = {(char *)data + *offset, size - *offset};
         size_t written;
@@ -155,10 +155,9 @@ static int conn_push(struct conn *c, const char *data, size_t size,
             return rc;
         }
         *offset += written;
-        ready.events |= *offset < size ? POLLOUT : 0;
+        events |= *offset < size ? POLLOUT : 0;
     }
-    if (poll(&ready, 1, clock_left_ms(deadline_ms)) > 0 &&
-        (ready.revents & ~POLLOUT) != 0) {
+    if ((race_poll(c->redis->fd, events, deadline_ms) & ~POLLOUT) != 0) {
         return conn_fill(c, info);
     }
     return 0;
@@ -172,7 +171,7 @@ static int conn_exchange(struct conn *c, const char *data, size_t size,
     size_t offset = 0;
     int rc = 0;
     while (rc == 0 && *reply == NULL) {
-        if (clock_interrupted()) {
+        if (race_is_over()) {
             rc =
                 conn_fail(c, ERR_STOPPED, "no reply from", "interrupted", info);
         } else if (clock_now_ms() >= deadline_ms) {

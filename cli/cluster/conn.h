@@ -1,6 +1,6 @@
 /* One connection to a node, using hiredis.
  *
- * After any error the caller must close the connection. hiredis connects and
+ * After any error the caller must close the connection. hiredis only
  * parses; its output buffer is not used, because it moves all its bytes after
  * each partial write. */
 #ifndef CLI_CLUSTER_CONN_H

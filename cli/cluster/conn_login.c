@@ -1,14 +1,15 @@
 /* Connecting to a server, and logging in; see conn.h. */
 #include <errno.h>
-#include <fcntl.h>
-#include <netdb.h>
+#include <netinet/tcp.h>
 #include <string.h>
-#include <sys/time.h>
+#include <sys/un.h>
+#include <unistd.h>
 
 #include "cli/output/clock.h"
 #include "cli/cluster/conn_names.h"
 #include "cli/cluster/conn_tls.h"
 #include "cli/cluster/credentials.h"
+#include "cli/cluster/race.h"
 
 /* Send AUTH. Without a password, send PING to find out whether the node accepts
  * the client certificate: TLS 1.3 reports a rejection only after the
@@ -58,39 +59,68 @@ static int authenticate(struct conn *c, const struct credentials *own,
     return rc;
 }
 
-/* address: NULL if the host of the peer is the path of a Unix socket. */
-static int connect_to(struct conn *c, const union lookup_address *address,
-                      int64_t deadline_ms, struct err_info *info)
+/* Connect a non-blocking socket. Returns 0 or a value of errno. */
+static int await_connect(int fd, const struct sockaddr *address, socklen_t size,
+                         int64_t deadline_ms)
 {
-    char host[NI_MAXHOST] = "";
-    int64_t left = deadline_ms - clock_now_ms();
-    struct timeval limit;
-    if (left < 1) {
-        left = 1;
+    int error = connect(fd, address, size) == 0 ? 0 : errno;
+    while (error == EINPROGRESS) {
+        socklen_t error_size = sizeof(error);
+        if (race_poll(fd, POLLOUT, deadline_ms) != 0) {
+            return getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &error_size) ==
+                           0
+                       ? error
+                       : errno;
+        }
+        if (race_is_over()) {
+            error = EINTR;
+        } else if (clock_now_ms() >= deadline_ms) {
+            error = ETIMEDOUT;
+        }
     }
-    limit.tv_sec = (time_t)(left / 1000);
-    limit.tv_usec = (suseconds_t)(left % 1000 * 1000);
-    if (address == NULL) {
-        c->redis = redisConnectUnixWithTimeout(c->peer.host, limit);
-    } else {
-        (void)getnameinfo(&address->any, sizeof(*address), host, sizeof(host),
-                          NULL, 0, NI_NUMERICHOST);
-        c->redis = redisConnectWithTimeout(host, c->peer.port, limit);
+    return error;
+}
+
+static int connect_to(struct conn *c, const struct sockaddr *address,
+                      socklen_t size, int64_t deadline_ms,
+                      struct err_info *info)
+{
+    /* A program that is started later must not inherit the login. */
+    int fd = socket(address->sa_family,
+                    SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    if (fd < 0) {
+        return conn_fail(c, ERR_IO, "cannot connect to", strerror(errno), info);
     }
+    int error = await_connect(fd, address, size, deadline_ms);
+    if (error != 0) {
+        close(fd);
+        return conn_fail(c, clock_now_ms() >= deadline_ms ? ERR_AGAIN : ERR_IO,
+                         "cannot connect to", strerror(error), info);
+    }
+    c->redis = redisConnectFd(fd);
     if (c->redis == NULL) {
+        close(fd);
         return conn_fail(c, ERR_NOMEM, "cannot connect to", "out of memory",
                          info);
     }
-    if (c->redis->err != 0) {
-        int code = clock_now_ms() >= deadline_ms ? ERR_AGAIN : ERR_IO;
-        int rc =
-            conn_fail(c, code, "cannot connect to", c->redis->errstr, info);
-        conn_close(c);
-        return rc;
-    }
-    /* A program that is started later must not inherit the login. */
-    (void)fcntl(c->redis->fd, F_SETFD, FD_CLOEXEC);
+    c->redis->flags &= ~REDIS_BLOCK;
+    (void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int));
     return 0;
+}
+
+/* The host of the peer is the path of a Unix socket. */
+static int connect_path(struct conn *c, int64_t deadline_ms,
+                        struct err_info *info)
+{
+    struct sockaddr_un address = {.sun_family = AF_UNIX};
+    size_t size = strlen(c->peer.host);
+    if (size >= sizeof(address.sun_path)) {
+        return conn_fail(c, ERR_IO, "cannot connect to", strerror(ENAMETOOLONG),
+                         info);
+    }
+    memcpy(address.sun_path, c->peer.host, size + 1);
+    return connect_to(c, (struct sockaddr *)&address, sizeof(address),
+                      deadline_ms, info);
 }
 
 /* Try the addresses of the peer, IPv4 first. The lookup may take half of the
@@ -114,7 +144,9 @@ static int connect_any(struct conn *c, int64_t deadline_ms,
                 continue;
             }
             int64_t now = clock_now_ms();
-            rc = connect_to(c, &found.addresses[i],
+            lookup_set_port(&found.addresses[i], (unsigned)c->peer.port);
+            rc = connect_to(c, &found.addresses[i].any,
+                            sizeof(found.addresses[i]),
                             now + (deadline_ms - now) / n_left--, &why);
             if (rc == 0) {
                 return 0;
@@ -129,18 +161,7 @@ int conn_open_as(struct conn *c, const struct endpoint *peer,
                  struct err_info *info)
 {
     *c = (struct conn){.peer = *peer};
-    int rc = endpoint_is_socket(peer) ? connect_to(c, NULL, deadline_ms, info)
+    int rc = endpoint_is_socket(peer) ? connect_path(c, deadline_ms, info)
                                       : connect_any(c, deadline_ms, info);
-    if (rc != 0) {
-        return rc;
-    }
-    /* All further waiting is done by poll(2) with a deadline. */
-    int flags = fcntl(c->redis->fd, F_GETFL);
-    if (flags < 0 || fcntl(c->redis->fd, F_SETFL, flags | O_NONBLOCK) != 0) {
-        rc = conn_fail(c, ERR_IO, "cannot connect to", strerror(errno), info);
-        conn_close(c);
-        return rc;
-    }
-    c->redis->flags &= ~REDIS_BLOCK;
-    return authenticate(c, own, deadline_ms, info);
+    return rc == 0 ? authenticate(c, own, deadline_ms, info) : rc;
 }

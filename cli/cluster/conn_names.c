@@ -8,6 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "cli/cluster/race.h"
 #include "cli/output/clock.h"
 
 enum {
@@ -19,6 +20,8 @@ enum {
     /* Once one endpoint has an address, wait only this long for the lookups of
      * the others. */
     STRAGGLER_MS = 250,
+    /* The longest wait for an fd, which another caller may close meanwhile. */
+    RECHECK_MS = 10,
 };
 
 struct name {
@@ -32,6 +35,7 @@ struct name {
 
 static struct name names[NAMES_MAX];
 static size_t n_added;
+static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 
 static struct name *find(const char *host)
 {
@@ -130,9 +134,12 @@ static int resolve(const char *host, int64_t deadline_ms,
         deadline_ms = name->since_ms + REFRESH_MS;
     }
     while (name->is_pending && clock_now_ms() < deadline_ms &&
-           !clock_interrupted()) {
-        struct pollfd ready = {name->fd, POLLIN, 0};
-        (void)poll(&ready, 1, clock_left_ms(deadline_ms));
+           !race_is_over()) {
+        int fd = name->fd;
+        pthread_mutex_unlock(&lock);
+        (void)race_poll(fd, POLLIN, clock_now_ms() + RECHECK_MS);
+        pthread_mutex_lock(&lock);
+        name = find(host);
         collect(name);
     }
     if (name->known.n_addresses > 0) {
@@ -147,7 +154,6 @@ static int resolve(const char *host, int64_t deadline_ms,
 int conn_names_get(const char *host, int64_t deadline_ms,
                    struct lookup_result *out, struct err_info *info)
 {
-    static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
     if (lookup_numeric(host, out)) {
         return 0;
     }

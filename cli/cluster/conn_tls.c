@@ -8,6 +8,7 @@
 #include <openssl/err.h>
 #include <openssl/ssl.h>
 
+#include "cli/cluster/race.h"
 #include "cli/output/clock.h"
 #include "node/tls/tls_client.h"
 
@@ -39,13 +40,13 @@ static int complete(struct conn *c, enum operation what, char *data,
     for (;;) {
         size_t n = size;
         int status = call(c, what, data, &n);
-        struct pollfd ready = {
-            c->redis->fd, status == SSL_ERROR_WANT_READ ? POLLIN : POLLOUT, 0};
         if (!must_wait(status) || clock_now_ms() >= deadline_ms ||
-            clock_interrupted()) {
+            race_is_over()) {
             return status;
         }
-        (void)poll(&ready, 1, clock_left_ms(deadline_ms));
+        (void)race_poll(c->redis->fd,
+                        status == SSL_ERROR_WANT_READ ? POLLIN : POLLOUT,
+                        deadline_ms);
     }
 }
 

@@ -178,14 +178,17 @@ int members_ask(const struct endpoint_list *endpoints, int64_t deadline_ms,
                 struct err_info *info)
 {
     const struct cluster_node *leader;
-    for (;;) { /* the leader may fail or stall between the two requests */
+    for (;;) { /* the leader may fail or stall between the requests */
         int code = cluster_wait_leader(endpoints, 0, deadline_ms, view, info);
         if (code != EXIT_CODE_OK) {
             return code;
         }
         memset(out, 0, sizeof(*out));
-        leader = &view->nodes[view->leader];
-        if (ask_node(leader, true, out, info) == 0) {
+        cluster_view_ask(view, endpoints, CLUSTER_NODE_MS);
+        leader = view->leader >= 0 ? &view->nodes[view->leader] : NULL;
+        if (leader == NULL) {
+            err_set(info, ERR_AGAIN, "no leader is reachable");
+        } else if (ask_node(leader, true, out, info) == 0) {
             break;
         }
         if (clock_now_ms() >= deadline_ms || clock_interrupted()) {

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "cli/cluster/client.h"
+#include "cli/cluster/race.h"
 #include "cli/output/clock.h"
 #include "cli/output/listing.h"
 
@@ -23,10 +24,9 @@ static bool is_known(const struct cluster_view *view, const char *cluster_id,
     return false;
 }
 
-static void ask_node(struct cluster_view *view, const struct endpoint *endpoint,
+static void ask_node(struct cluster_node *node, const struct endpoint *endpoint,
                      int64_t timeout_ms)
 {
-    struct cluster_node *node = &view->nodes[view->n_nodes];
     struct conn conn = {0};
     int64_t deadline = clock_now_ms() + timeout_ms;
     memset(node, 0, sizeof(*node));
@@ -35,9 +35,14 @@ static void ask_node(struct cluster_view *view, const struct endpoint *endpoint,
                               &node->error);
     conn_close(&conn);
     node->reachable = rc == 0;
+}
+
+/* Append a node, unless the view has it under another address. */
+static void add_node(struct cluster_view *view, const struct cluster_node *node)
+{
     if (!node->reachable || !info_has(&node->info, INFO_node_id) ||
         !is_known(view, node->info.cluster_id, node->info.node_id)) {
-        view->n_nodes++;
+        memmove(&view->nodes[view->n_nodes++], node, sizeof(*node));
     }
 }
 
@@ -114,7 +119,8 @@ static void ask_member(struct cluster_view *view, const char *cluster_id,
                 "cannot connect to node %" PRIu64 ": address unknown", id);
         view->n_nodes++;
     } else if (!endpoint_list_has(endpoints, own.items)) {
-        ask_node(view, own.items, timeout_ms);
+        ask_node(node, own.items, timeout_ms);
+        add_node(view, node);
         node->is_up = !node->reachable && member.is_connected;
     }
     if (node == &view->nodes[view->n_nodes - 1] && !node->reachable) {
@@ -233,14 +239,54 @@ static void find_sick(struct cluster_view *view)
     }
 }
 
-void cluster_view_ask(struct cluster_view *view,
-                      const struct endpoint_list *endpoints,
-                      int64_t node_timeout_ms)
+/* Whether a majority of the voters follows the leader of the view. */
+static bool has_confirmed_leader(struct cluster_view *view)
 {
+    unsigned n = 0;
+    cluster_view_find_leader(view);
+    if (view->leader < 0) {
+        return false;
+    }
+    const struct node_info *leader = &view->nodes[view->leader].info;
+    for (unsigned i = 0; i < leader->n_voters; i++) {
+        const struct node_info *voter =
+            cluster_view_info(view, leader->voters[i].id);
+        n += voter != NULL && voter->term == leader->term &&
+             voter->leader_id == leader->node_id;
+    }
+    return n > leader->n_voters / 2;
+}
+
+struct survey {
+    struct cluster_view *view;
+    const struct endpoint_list *endpoints;
+    int64_t timeout_ms;
+    bool wants_only_leader;
+};
+
+static bool ask_endpoint(void *survey, size_t index)
+{
+    const struct survey *s = survey;
+    s->view->n_nodes = index + 1;
+    ask_node(&s->view->nodes[index], &s->endpoints->items[index],
+             s->timeout_ms);
+    return s->wants_only_leader && has_confirmed_leader(s->view);
+}
+
+static void ask_all(struct cluster_view *view,
+                    const struct endpoint_list *endpoints,
+                    int64_t node_timeout_ms, bool wants_only_leader)
+{
+    struct survey s = {view, endpoints, node_timeout_ms, wants_only_leader};
     size_t n_reachable = 0;
     view->n_nodes = 0;
-    for (size_t i = 0; i < endpoints->n_items && !clock_interrupted(); i++) {
-        ask_node(view, &endpoints->items[i], node_timeout_ms);
+    if (race_run(endpoints->n_items, RACE_DELAY_MS, ask_endpoint, &s)) {
+        return;
+    }
+    size_t n_asked = view->n_nodes;
+    view->n_nodes = 0;
+    for (size_t i = 0; i < n_asked; i++) {
+        add_node(view, &view->nodes[i]);
     }
     for (size_t i = 0; i < view->n_nodes; i++) {
         n_reachable += view->nodes[i].reachable;
@@ -256,6 +302,30 @@ void cluster_view_ask(struct cluster_view *view,
     }
     cluster_view_find_leader(view);
     find_sick(view);
+}
+
+void cluster_view_ask(struct cluster_view *view,
+                      const struct endpoint_list *endpoints,
+                      int64_t node_timeout_ms)
+{
+    ask_all(view, endpoints, node_timeout_ms, false);
+}
+
+void cluster_view_ask_leader(struct cluster_view *view,
+                             const struct endpoint_list *endpoints)
+{
+    ask_all(view, endpoints, CLUSTER_NODE_MS, true);
+}
+
+const struct node_info *cluster_view_info(const struct cluster_view *view,
+                                          uint64_t id)
+{
+    for (size_t i = 0; i < view->n_nodes; i++) {
+        if (view->nodes[i].reachable && view->nodes[i].info.node_id == id) {
+            return &view->nodes[i].info;
+        }
+    }
+    return NULL;
 }
 
 bool cluster_view_refused(const struct cluster_view *view, struct err_info *why)

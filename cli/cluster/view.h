@@ -1,4 +1,4 @@
-/* The state of all nodes of a cluster. Only cluster_view_ask does I/O. */
+/* The state of all nodes of a cluster. Only the functions that ask do I/O. */
 #ifndef CLI_CLUSTER_VIEW_H
 #define CLI_CLUSTER_VIEW_H
 
@@ -29,6 +29,14 @@ struct cluster_view {
 void cluster_view_ask(struct cluster_view *view,
                       const struct endpoint_list *endpoints,
                       int64_t node_timeout_ms);
+/* The same, but stop once a majority follows one leader. Then only the entry of
+ * that leader is valid. */
+void cluster_view_ask_leader(struct cluster_view *view,
+                             const struct endpoint_list *endpoints);
+
+/* The reply of a node, borrowed; NULL: it has not answered. */
+const struct node_info *cluster_view_info(const struct cluster_view *view,
+                                          uint64_t id);
 
 /* Whether all nodes that answered have refused access, so that waiting does not
  * help. If so, why is set. */

@@ -57,7 +57,7 @@ int cluster_wait_leader(const struct endpoint_list *endpoints,
 {
     int code = EXIT_CODE_OK;
     while (code == EXIT_CODE_OK) {
-        cluster_view_ask(view, endpoints, CLUSTER_NODE_MS);
+        cluster_view_ask_leader(view, endpoints);
         if (cluster_view_refused(view, info)) {
             return EXIT_CODE_REFUSED;
         }

@@ -65,6 +65,7 @@ struct fake_conn {
 
 struct fake_cluster {
     int64_t elapsed_us;
+    int64_t silent_until_us; /* requests wait for this value of elapsed_us */
     bool down[FAKE_NODES];
     bool hung[FAKE_NODES];
     int leader;          /* index, -1: none */
@@ -183,15 +184,16 @@ static int fake_info(int node, char *out, size_t size)
     if (fake.leader >= 0) {
         snprintf(address, sizeof(address), "node:%d", FAKE_PORT + fake.leader);
     }
-    int n = snprintf(body, sizeof(body),
-                     "# Replication\r\nnode_id:%d\r\nraft_role:%s\r\n"
-                     "raft_leader_id:%d\r\nraft_leader_address:%s\r\n"
-                     "raft_term:%d\r\nraft_commit_index:%d\r\n"
-                     "raft_applied_index:%d\r\nraft_last_index:%d\r\n",
-                     node + 1, node == fake.leader ? "leader" : "follower",
-                     fake.leader + 1, address, (int)fake.term,
-                     (int)fake.n_commands, (int)fake.n_commands,
-                     (int)fake.n_commands + fake.n_uncommitted);
+    int n = snprintf(
+        body, sizeof(body),
+        "# Replication\r\nnode_id:%d\r\nraft_role:%s\r\n"
+        "raft_leader_id:%d\r\nraft_leader_address:%s\r\n"
+        "raft_term:%d\r\nraft_commit_index:%d\r\n"
+        "raft_applied_index:%d\r\nraft_last_index:%d\r\n"
+        "raft_voter0:id=1\r\nraft_voter1:id=2\r\nraft_voter2:id=3\r\n",
+        node + 1, node == fake.leader ? "leader" : "follower", fake.leader + 1,
+        address, (int)fake.term, (int)fake.n_commands, (int)fake.n_commands,
+        (int)fake.n_commands + fake.n_uncommitted);
     return snprintf(out, size, "$%d\r\n%s\r\n", n, body);
 }
 
@@ -454,7 +456,7 @@ int __wrap_clock_gettime(clockid_t id, struct timespec *now);
 int __wrap_poll(struct pollfd *fds, nfds_t n, int timeout_ms)
 {
     for (size_t i = 0; i < fake.n_conns; i++) {
-        if (fake.conns[i].fd >= 0) {
+        if (fake.conns[i].fd >= 0 && fake.elapsed_us >= fake.silent_until_us) {
             fake_serve(&fake.conns[i]);
         }
     }

@@ -9,6 +9,7 @@
 #include <cmocka.h>
 
 #include "cli/cluster/client.h"
+#include "cli/cluster/race.h"
 #include "cli/cluster/wait.h"
 #include "cli/output/clock.h"
 #include "tests/unit/cli/cluster/fake_cluster.h"
@@ -432,9 +433,84 @@ static void test_wait_healthy_needs_the_log_of_a_new_leader(void **state)
     assert_int_equal(cluster_wait_healthy(&wait, &view, &info), EXIT_CODE_OK);
 }
 
+static void test_client_frozen_first_endpoint_is_overtaken(void **state)
+{
+    (void)state;
+    fake.hung[0] = true;
+    assert_int_equal(incr(5000), 0);
+    assert_in_range(fake.elapsed_us / 1000, RACE_DELAY_MS, 2 * RACE_DELAY_MS);
+    assert_int_equal(fake.n_commands, 1);
+    assert_int_equal(fake.conns[0].fd, -1); /* the client has closed it */
+}
+
+static void test_client_slow_first_endpoint_is_still_used(void **state)
+{
+    (void)state;
+    fake.leader = 0;
+    fake.hung[1] = fake.hung[2] = true;
+    fake.silent_until_us = 400000;
+    assert_int_equal(incr(5000), 0);
+    assert_int_equal(fake.n_conns, 3);
+    assert_int_equal(client.conn.peer.port, FAKE_PORT);
+}
+
+static void test_client_simultaneous_answers_cause_one_write(void **state)
+{
+    (void)state;
+    fake.silent_until_us = 400000;
+    assert_int_equal(incr(5000), 0);
+    assert_true(fake.n_infos >= FAKE_NODES);
+    assert_int_equal(fake.number, 1);
+    assert_int_equal(client.info.role, INFO_ROLE_LEADER);
+}
+
+static void test_client_election_is_seen_while_a_node_is_frozen(void **state)
+{
+    (void)state;
+    fake.hung[0] = true;
+    fake_depose(0);
+    assert_int_equal(incr(5000), 0);
+    assert_true(fake.elapsed_us / 1000 < CLIENT_PROBE_MS / 2);
+}
+
+static void test_client_direct_waits_for_a_slow_first_endpoint(void **state)
+{
+    (void)state;
+    client.direct = true;
+    fake.silent_until_us = 400000;
+    assert_int_equal(incr(5000), 0);
+    assert_int_equal(fake.n_conns, 1);
+}
+
+static void test_wait_leader_needs_only_a_majority(void **state)
+{
+    (void)state;
+    static struct cluster_view view;
+    fake.hung[0] = true;
+    assert_int_equal(cluster_wait_leader(&client.endpoints, 0,
+                                         clock_now_ms() + 5000, &view, &info),
+                     0);
+    assert_int_equal(view.nodes[view.leader].info.node_id, 2);
+    assert_in_range(fake.elapsed_us / 1000, RACE_DELAY_MS, 2 * RACE_DELAY_MS);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(
+            test_client_frozen_first_endpoint_is_overtaken, setup, teardown),
+        cmocka_unit_test_setup_teardown(
+            test_client_slow_first_endpoint_is_still_used, setup, teardown),
+        cmocka_unit_test_setup_teardown(
+            test_client_simultaneous_answers_cause_one_write, setup, teardown),
+        cmocka_unit_test_setup_teardown(
+            test_client_election_is_seen_while_a_node_is_frozen, setup,
+            teardown),
+        cmocka_unit_test_setup_teardown(
+            test_client_direct_waits_for_a_slow_first_endpoint, setup,
+            teardown),
+        cmocka_unit_test_setup_teardown(test_wait_leader_needs_only_a_majority,
+                                        setup, teardown),
         cmocka_unit_test_setup_teardown(
             test_wait_healthy_needs_the_log_of_a_new_leader, setup, teardown),
         cmocka_unit_test_setup_teardown(
