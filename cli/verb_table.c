@@ -249,7 +249,8 @@ static const struct verb verbs[] = {
     {.name = "wait-healthy",
      .group = "cluster",
      .summary = "wait until all nodes follow one leader without lag",
-     .details = "--nodes sets how many nodes must be reachable; default: all "
+     .details = "All voters must also reach each other.\n"
+                "--nodes sets how many nodes must be reachable; default: all "
                 "members. Nodes whose\ndata differ at the same entry are an "
                 "immediate failure with --same-hash.",
      .example = "wait-healthy --nodes 3 --timeout 60",

@@ -40,7 +40,8 @@ uint64_t info_number_value(const struct node_info *info,
 
 const struct info_voter *info_voter(const struct node_info *info, uint64_t id)
 {
-    static const struct info_voter none = {.commit_us = -1, .priority = -1};
+    static const struct info_voter none = {
+        .commit_us = -1, .priority = -1, .overdue_ms = -1};
 
     for (unsigned i = 0; i < info->n_voters; i++) {
         if (info->voters[i].id == id) {
@@ -123,6 +124,7 @@ static void parse_voters(struct node_info *info, const char *reply)
         item_of(line, ",sickness=", v->sickness);
         v->commit_us = number_of(line, ",commit_us=");
         v->priority = number_of(line, ",priority=");
+        v->overdue_ms = number_of(line, ",overdue_ms=");
     }
 }
 

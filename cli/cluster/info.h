@@ -21,6 +21,7 @@
     X(applied_index, "raft_applied_index")                                     \
     X(commits_stalled, "raft_commits_stalled")                                 \
     X(files_damaged, "files_damaged")                                          \
+    X(voting_suspended, "voting_suspended")                                    \
     X(has_joined, "raft_joined")                                               \
     X(is_replacement, "raft_replacement")                                      \
     X(level, "feature_level")                                                  \
@@ -67,7 +68,7 @@ enum { INFO_TEXT_MAX = 280, INFO_WORD_MAX = 32 };
 /* A line raft_voter<n>. */
 struct info_voter {
     uint64_t id;
-    int64_t commit_us, priority; /* -1: unknown */
+    int64_t commit_us, priority, overdue_ms; /* -1: unknown */
     char state[INFO_WORD_MAX], sickness[INFO_WORD_MAX];
 };
 

@@ -5,6 +5,7 @@
 
 #include "cli/cluster/client.h"
 #include "cli/cluster/explain.h"
+#include "cli/cluster/voters.h"
 #include "cli/cluster/wait.h"
 #include "cli/output/clock.h"
 #include "cli/output/listing.h"
@@ -43,9 +44,17 @@ static void report_closed(const struct node_info *leader)
     }
 }
 
-static void report_voters(const struct node_info *info)
+static void report_voters(const struct cluster_view *view)
 {
+    const struct node_info *info = cluster_view_witness(view);
+    struct voters_fault fault;
     char text[EXPLAIN_MAX];
+    for (size_t i = 0; voters_cut_link(view, i, &fault); i++) {
+        verb_fail(0, "%s; %s", fault.problem, fault.advice);
+    }
+    if (voters_await_repair(view, &fault)) {
+        verb_fail(0, "%s; %s", fault.problem, fault.advice);
+    }
     for (unsigned i = 0; i < info->n_voters; i++) {
         if (explain_sickness(&info->voters[i], text)) {
             verb_fail(0, "%s; see 'concordctl doctor'", text);
@@ -91,7 +100,7 @@ int verb_status(const struct invocation *in)
         }
     }
     report_held_level(&view);
-    report_voters(cluster_view_witness(&view));
+    report_voters(&view);
     if (view.leader >= 0) {
         report_closed(&view.nodes[view.leader].info);
     }

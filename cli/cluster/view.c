@@ -516,6 +516,11 @@ bool cluster_view_healthy(const struct cluster_view *view, size_t n_nodes,
                     "%s has damaged files; see 'concordctl doctor'", name);
             return false;
         }
+        if (info->voting_suspended != 0) {
+            err_set(why, ERR_AGAIN, "%s does not vote until it has caught up",
+                    name);
+            return false;
+        }
         if (info->applied_index < applied_min) {
             err_set(why, ERR_AGAIN,
                     "%s has applied %" PRIu64 " of %" PRIu64 " entries", name,

@@ -3,6 +3,7 @@
 
 #include <inttypes.h>
 
+#include "cli/cluster/voters.h"
 #include "cli/output/clock.h"
 #include "cli/verb/exit_code.h"
 #include "util/number.h"
@@ -76,6 +77,19 @@ int cluster_wait_leader(const struct endpoint_list *endpoints,
     return code;
 }
 
+/* A fault of the voters is the cause of most other findings, so it comes first.
+ */
+static bool is_healthy(const struct cluster_view *view, size_t n_nodes,
+                       uint64_t applied_min, struct err_info *why)
+{
+    struct voters_fault fault;
+    if (voters_cut_link(view, 0, &fault) || voters_await_repair(view, &fault)) {
+        err_set(why, ERR_AGAIN, "%s; %s", fault.problem, fault.advice);
+        return false;
+    }
+    return cluster_view_healthy(view, n_nodes, applied_min, why);
+}
+
 int cluster_wait_healthy(const struct cluster_wait *wait,
                          struct cluster_view *view, struct err_info *info)
 {
@@ -94,7 +108,7 @@ int cluster_wait_healthy(const struct cluster_wait *wait,
             term = view->nodes[view->leader].info.term;
             inherited = view->nodes[view->leader].info.last_index;
         }
-        bool healthy = cluster_view_healthy(
+        bool healthy = is_healthy(
             view, wait->n_nodes,
             commit == UINT64_MAX ? 0 : number_max(commit, inherited), info);
         if (healthy && wait->same_hash) {

@@ -193,6 +193,9 @@ static void peer_changed(void *ctx, uint64_t id, bool connected)
     for (unsigned i = 0; transport_get_peer(d->transport, i, &peer); i++) {
         if (connected && peer.id == id) {
             replica_peer_supports(d->replica, id, peer.levels.supported);
+            /* Until the next summary, the peer may report this node as absent.
+             */
+            d->summary_due_ms = 0;
         }
     }
     daemon_level_sync(d);

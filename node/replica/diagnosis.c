@@ -218,7 +218,9 @@ static void collect(struct replica *r, const struct diagnosis_report *own,
         struct diagnosis_voter *v = &next->voters[i];
         const struct diagnosis_report *report =
             v->id == r->options.id ? own : report_of(r, v->id);
+        const struct replica_peer *peer = replica_find_peer(r, v->id);
 
+        v->overdue_ms = peer != NULL ? probe_overdue_ms(r, peer) : 0;
         if (report != NULL) {
             v->is_known = true;
             v->report = report->fitness;

@@ -36,7 +36,8 @@ enum { DIAGNOSIS_RECOVER_MS = 5000 };
 /* What this node knows of one voter, which may be the node itself. */
 struct diagnosis_voter {
     uint64_t id;
-    bool is_known; /* it has reported recently; else the rest is 0 */
+    uint32_t overdue_ms; /* probe_overdue_ms of the link to it */
+    bool is_known;       /* it has reported recently; else the rest is 0 */
     enum sickness_cause cause; /* SICKNESS_NONE unless the voter is sick */
     /* How long `now` has had a cause, has had none, and has been slow. */
     uint64_t cause_ms, healthy_ms, slow_ms;

@@ -194,6 +194,18 @@ struct sickness_link probe_link_result(const struct replica *r,
     return result;
 }
 
+uint32_t probe_overdue_ms(const struct replica *r,
+                          const struct replica_peer *peer)
+{
+    uint64_t connected_ms =
+        peer->connected ? r->probe.awake_ms - peer->probe.found_ms : 0;
+
+    return connected_ms < BROKEN_MS
+               ? 0
+               : (uint32_t)number_min(probe_link_result(r, peer).wait_ms,
+                                      connected_ms);
+}
+
 /* ---- rounds ---- */
 
 static uint64_t cpu_us(const struct replica *r)

@@ -92,6 +92,9 @@ bool probe_timer(struct replica *r);
 /* The measurements of a link, from which sickness.h finds slow voters. */
 struct sickness_link probe_link_result(const struct replica *r,
                                        const struct replica_peer *peer);
+/* How long a probe has been overdue on the present connection; else 0. */
+uint32_t probe_overdue_ms(const struct replica *r,
+                          const struct replica_peer *peer);
 /* The result of probe.work, probe.stall or probe.disk; 0: none yet. */
 uint32_t probe_result_us(const struct probe_series *series);
 

@@ -79,6 +79,7 @@ void condition_add(struct condition *c, const struct condition_evidence *e)
         .state = state_of(e),
         .cause = cause_of(e),
         .commit_us = d->is_known ? d->now.commit_us : SICKNESS_UNKNOWN,
+        .overdue_ms = d->overdue_ms,
         .has_priority = d->is_known,
         .priority = d->report.priority};
     c->n_healthy += state_of(e) == CONDITION_HEALTHY;

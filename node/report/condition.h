@@ -27,6 +27,7 @@ struct condition_voter {
     enum condition_state state;
     enum sickness_cause cause; /* SICKNESS_NONE unless it is sick */
     uint32_t commit_us;        /* or SICKNESS_UNKNOWN */
+    uint32_t overdue_ms;       /* as in struct diagnosis_voter */
     bool has_priority;
     uint32_t priority;
 };

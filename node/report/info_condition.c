@@ -19,6 +19,9 @@ static void put_voter(struct report *r, unsigned index,
     if (v->has_priority) {
         report_printf(r, ",priority=%" PRIu32, v->priority);
     }
+    if (v->overdue_ms > 0) {
+        report_printf(r, ",overdue_ms=%" PRIu32, v->overdue_ms);
+    }
     report_printf(r, "\r\n");
 }
 

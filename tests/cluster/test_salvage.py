@@ -72,6 +72,9 @@ class Salvage(unittest.TestCase):
             (node.dir / 'snapshots/MANIFEST').unlink()
             spoil(node, 3)  # so the snapshots are needed
             node.start().until_logged('voting_suspended')
+        for verb in 'status', 'doctor':
+            until(lambda verb=verb: 'salvage them' in Ctl(CTL, at=self.nodes)(
+                verb, '--timeout', '200ms', code=None), f'{verb} names the recovery')
         first.kill()
         self.assertIn('stop its node first', salvage(*self.dirs, code=3))
         self.kill()

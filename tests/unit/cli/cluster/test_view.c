@@ -2,6 +2,7 @@
 #include "tests/unit/cli/printed.h"
 
 #include "cli/cluster/view.h"
+#include "cli/cluster/voters.h"
 
 /* Three nodes, node 2 leads in term 5, all at entry 100. */
 static struct cluster_view *view_make(void)
@@ -81,6 +82,10 @@ static void test_cluster_view_missing_nodes_are_named(void **state)
     view = view_make();
     view->nodes[0].info.applied_index = 99;
     check_unhealthy(view, 3, "n1:7000 has applied 99 of 100");
+
+    view = view_make();
+    view->nodes[0].info.voting_suspended = 1;
+    check_unhealthy(view, 3, "n1:7000 does not vote");
 
     view = calloc(1, sizeof(*view));
     check_unhealthy(view, 0, "0 of 0 nodes are reachable");
@@ -204,9 +209,37 @@ static void test_cluster_view_json_has_the_names_of_info(void **state)
     free(view);
 }
 
+static void test_voters_link_that_one_end_misses_is_cut(void **state)
+{
+    (void)state;
+    struct cluster_view *view = view_make();
+    struct info_voter *seen = view->nodes[2].info.voters;
+    struct voters_fault fault;
+    assert_false(voters_cut_link(view, 0, &fault)); /* as before release 0.7 */
+    view->nodes[2].info.n_voters = 2;
+    seen[0] = (struct info_voter){.id = 1, .state = "absent"};
+    seen[1] = (struct info_voter){.id = 2, .state = "sick", .overdue_ms = 999};
+    assert_true(voters_cut_link(view, 0, &fault));
+    assert_non_null(strstr(fault.problem, "nodes 1 and 3"));
+    assert_false(voters_cut_link(view, 1, &fault));
+
+    /* No other leader would reach node 3. */
+    seen[1].overdue_ms = 1000;
+    view->nodes[1].info.n_voters = 1;
+    view->nodes[1].info.voters[0] =
+        (struct info_voter){.id = 1, .state = "healthy"};
+    assert_true(voters_cut_link(view, 1, &fault));
+    assert_null(strstr(fault.advice, "transfer"));
+
+    view->nodes[2].info.role = INFO_ROLE_LEARNER;
+    assert_false(voters_cut_link(view, 0, &fault));
+    free(view);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_voters_link_that_one_end_misses_is_cut),
         cmocka_unit_test(test_cluster_view_all_agreeing_is_healthy),
         cmocka_unit_test(test_cluster_view_missing_nodes_are_named),
         cmocka_unit_test(test_cluster_view_two_leaders_highest_term_counts),
