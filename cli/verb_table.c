@@ -376,7 +376,9 @@ static const struct verb verbs[] = {
     {.name = "compact",
      .group = "cluster",
      .summary = "compact the log of each endpoint, one after another",
-     .details = "Nodes compact automatically.",
+     .details = "Nodes compact automatically. WRITTEN is the size of the new "
+                "snapshot, FREED the\nlog that it has replaced, and LOG the "
+                "rest. A node retains some log for its\nfollowers and backups.",
      .example = "compact --endpoints 127.0.0.1:7002",
      .options = {OPTION(ENDPOINTS)},
      .timeout_ms = 600000,

@@ -5,7 +5,7 @@
 
 #include "cli/output/clock.h"
 
-static void call_one(struct answer *a, const struct request *command,
+void fanout_call_one(struct answer *a, const struct request *command,
                      enum client_kind kind, int type, int64_t deadline_ms)
 {
     struct conn conn = {0};
@@ -40,7 +40,8 @@ size_t fanout_call(struct fanout *f, const struct invocation *in,
     f->n_answers = in->endpoints.n_items;
     for (size_t i = 0; i < f->n_answers; i++) {
         f->answers[i].endpoint = in->endpoints.items[i];
-        call_one(&f->answers[i], &command, kind, type, verb_deadline_ms(in));
+        fanout_call_one(&f->answers[i], &command, kind, type,
+                        verb_deadline_ms(in));
         n_succeeded += f->answers[i].reply != NULL;
     }
     return n_succeeded;

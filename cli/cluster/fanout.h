@@ -28,6 +28,9 @@ struct fanout {
 size_t fanout_call(struct fanout *f, const struct invocation *in,
                    enum client_kind kind, int type, const char **args,
                    int n_args);
+/* The same for a->endpoint alone; the rest of *a must be zero. */
+void fanout_call_one(struct answer *a, const struct request *command,
+                     enum client_kind kind, int type, int64_t deadline_ms);
 void fanout_free(struct fanout *f);
 /* Report failures, free the replies and flush stdout. Returns the highest exit
  * code. */

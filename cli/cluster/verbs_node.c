@@ -1,5 +1,4 @@
-/* The verbs that act on each endpoint: config get, config set, compact, log
- * list. */
+/* The verbs that act on each endpoint: config get, config set, log list. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -85,7 +84,7 @@ int verb_config_get(const struct invocation *in)
                : code;
 }
 
-/* List what each endpoint replied: a number, or OK. */
+/* List what each endpoint replied. */
 static int list_results(struct fanout *f, const struct invocation *in,
                         const struct column *columns)
 {
@@ -98,8 +97,6 @@ static int list_results(struct fanout *f, const struct invocation *in,
         listing_text(&l, endpoint_format(address, &f->answers[i].endpoint));
         if (reply == NULL) {
             listing_none(&l);
-        } else if (reply->type == REDIS_REPLY_INTEGER) {
-            listing_number(&l, (uint64_t)reply->integer);
         } else {
             listing_text(&l, reply->str);
         }
@@ -120,18 +117,6 @@ int verb_config_set(const struct invocation *in)
 }
 
 /* ---- the log --------------------------------------------------------------*/
-
-int verb_compact(const struct invocation *in)
-{
-    static const struct column columns[] = {
-        {"address", "NODE", COLUMN_TEXT},
-        {"snapshot_index", "SNAPSHOT", COLUMN_NUMBER},
-        {0}};
-    static struct fanout f; /* large */
-    const char *args[] = {"CONCORDKV", "COMPACT"};
-    fanout_call(&f, in, CLIENT_WRITE, REDIS_REPLY_INTEGER, args, 2);
-    return list_results(&f, in, columns);
-}
 
 int verb_log_list(const struct invocation *in)
 {

@@ -209,16 +209,19 @@ static void log_list(struct request *r, uint32_t argc, const struct bytes *argv)
     (void)replica_log_files(replica, files, n);
     replica_status(replica, &status);
     resp_array(&r->reply, n);
+    bool is_released = true; /* the files before the first entry */
     for (size_t i = 0; i < n; i++) {
         const struct raftlog_file *f = &files[i];
         char line[LINE_MAX];
-        int size =
-            snprintf(line, sizeof line,
-                     "file=%s first=%" PRIu64 " last=%" PRIu64 " bytes=%" PRIu64
-                     " used=%" PRIu64 " state=%s sealed_s=%" PRIu64,
-                     f->name, f->first_index, f->last_index, f->file_bytes,
-                     f->used_bytes, state_of(f, status.durable_index),
-                     f->sealed_ms / 1000);
+        is_released &= !f->active && f->last_index < f->first_index;
+        int size = snprintf(
+            line, sizeof line,
+            "file=%s first=%" PRIu64 " last=%" PRIu64 " bytes=%" PRIu64
+            " used=%" PRIu64 " state=%s sealed_s=%" PRIu64,
+            f->name, f->first_index, f->last_index, f->file_bytes,
+            is_released ? 0 : f->used_bytes,
+            is_released ? "released" : state_of(f, status.durable_index),
+            f->sealed_ms / 1000);
         resp_bulk(&r->reply, line, (size_t)size);
     }
     free(files);

@@ -196,6 +196,9 @@ void snapshots_shrink(struct snapshots *s, uint64_t written_bytes)
     struct retention *t = &s->retention;
     t->hold_until_ms = 1;
     t->absent_until_ms = 0;
+    if (s->installer == NULL) {
+        retention_release(s);
+    }
     (void)raftlog_shrink(s->log, written_bytes);
 }
 

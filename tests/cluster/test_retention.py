@@ -44,6 +44,9 @@ class Retention(unittest.TestCase):
         oldest = min(node.dir.glob('log/*.seg'))
         write_past_snapshots(node)
         self.assertEqual((node.info()['log_first_index'], oldest.exists()), ('1', True))
+        with Connection(node.port) as client:  # the reply to COMPACT follows the release
+            client.call('CONCORDKV', 'COMPACT')
+            self.assertNotIn('log_first_index:1\r', client.call('INFO', 'persistence'))
 
     def test_flushall_can_be_undone_from_the_data_directory(self):
         cluster = self.cluster(1)

@@ -2,6 +2,7 @@
 """INFO, the metrics, the page's data, status and doctor report what a client experiences.
 Arguments: concordctl concordkv."""
 import json
+import os
 import re
 import unittest
 
@@ -64,6 +65,26 @@ class Views(unittest.TestCase):
         self.assertRaisesRegex(Refusal, '^WRONGTYPE', follower.call, 'LLEN', 'ballast')
         self.assertEqual([metric(node, 'request_errors_total{reason="refused"}')
                           for node in (leader, follower)], [0, 2])
+
+    def test_compact_reports_its_files_and_the_freed_log(self):
+        c = self.start(1, '--segment-bytes', '8m')
+        node = c.nodes[0]
+        for key in range(20):
+            node.call('SET', key, os.urandom(100000))
+
+        def compact(kind):
+            row, = json.loads(c.ctl('compact -o json'))
+            size = sum(f.stat().st_size for f in node.dir.glob(f'snapshots/{kind}-*'))
+            self.assertEqual((row['kind'], row['written_bytes']), (kind, size))
+            return row['freed_bytes']
+        c.ctl('config set trailing-entries 10')
+        self.assertAlmostEqual(compact('base'), 1000000, delta=99000)
+        node.call('SET', 0, 'new')
+        self.assertAlmostEqual(compact('delta'), 100000, delta=20000)
+        self.assertEqual(compact('none'), 0)
+        node.call('ACL', 'SETUSER', 'blind', 'on', '>secret', '+@all', '-info')
+        self.assertRegex(c.ctl('compact --user blind', env={'CONCORDKV_PASSWORD': 'secret'}),
+                         r' \d+( +-){4}\n')
 
     def is_ready_and_not_sick(self, node):
         status, _, reason = node.page('/readyz')

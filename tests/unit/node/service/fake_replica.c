@@ -494,6 +494,10 @@ size_t replica_log_files(const struct replica *r, struct raftlog_file *files,
                              true};
     for (size_t i = 0; i < r->n_log_files && i < max; i++) {
         files[i] = f;
+        if (i < r->n_released_files) {
+            files[i].last_index = 0;
+            files[i].active = false;
+        }
     }
     return r->n_log_files;
 }

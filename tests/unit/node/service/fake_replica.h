@@ -78,7 +78,7 @@ struct replica {
     char change_address[ADDRESS_TEXT_MAX + 1];
     unsigned n_changes;
     int change_rv;
-    size_t n_log_files;
+    size_t n_log_files, n_released_files;
     uint64_t match[4]; /* of the others, as leader */
     unsigned n_match;
     uint64_t members[4]; /* ids */
