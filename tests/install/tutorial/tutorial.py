@@ -34,13 +34,14 @@ PORTS = {**{f'700{i}': f'CONCORDKV_PORT_{i}' for i in (1, 2, 3)},
          **{f'800{i}': f'CONCORDKV_HTTP_PORT_{i}' for i in (1, 2, 3)},
          '7010': 'CONCORDKV_PORT_GATEWAY', '8010': 'CONCORDKV_HTTP_PORT_GATEWAY'}
 # An age, hashes, numbers, units of size, the fault that had the longest outage, and a plural.
-VARYING = re.compile(r'(?<=and )[\d. ms]+(?= old)|\b[0-9a-f]{16,}\b|\d[\d.,]*|\b(?:[KM]i)?B\b'
-                     r'|(?<=\()[a-z-]+(?=, node)|\berrors?\b')
+# Whether a count of bytes in INFO is 0 does not vary.
+VARYING = re.compile(r'(?<=and )[\d. ms]+(?= old)|\b[0-9a-f]{8,}\b|(?!(?<=_bytes:)0)\d[\d.,]*'
+                     r'|\b(?:[KM]i)?B\b|(?<=\()[a-z-]+(?=, node)|\berrors?\b')
 IMAGE = 'concordkv:tutorial'
 COMMAND_S = 1500  # the first command builds the image
 CONTROL = re.compile(r'\x1b\[[0-9;?]*[A-Za-z]')
 COMPOSE = '. scripts/internal/compose.sh; docker-compose() { command $COMPOSE "$@"; }'
-UTILITIES = 'basename cat date dirname grep id mktemp rm sed sleep tail tee'.split()
+UTILITIES = 'basename cat date dirname grep id mktemp rm sed seq sleep tail tee'.split()
 
 
 def make_path(folder):
