@@ -36,20 +36,29 @@ static void client_close(struct client *c)
     uv_close((uv_handle_t *)&c->outlet.stream.tcp, closed);
 }
 
+static bool reads_in_batch(const void *client)
+{
+    const struct client *c = client;
+
+    return c->sends_little && c->is_reading &&
+           ring_batch_takes(&c->daemon->batch, &c->outlet.stream);
+}
+
 static void read_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *buf)
 {
     struct client *c = handle->data;
 
     (void)suggested;
     *buf = uv_buf_init(c->daemon->scratch,
-                       transfers_may_read(c) ? 0 : sizeof c->daemon->scratch);
+                       reads_in_batch(c) ? 0 : sizeof c->daemon->scratch);
 }
 
-/* transfers_read_cb */
-static void received(struct client *c, const void *data, ssize_t n)
+static void received(void *client, const void *data, ssize_t n)
 {
+    struct client *c = client;
+
     if (n != 0) {
-        c->sends_little = n > 0 && n < TRANSFER_BYTES;
+        c->sends_little = n > 0 && n < RING_BATCH_BYTES_MAX;
     }
     if (n > 0 && c->caller != NULL) {
         caller_input(c->caller, (struct bytes){data, (size_t)n});
@@ -62,12 +71,44 @@ static void received(struct client *c, const void *data, ssize_t n)
     }
 }
 
+const struct ring_batch_owner clients_batch_owner = {RING_BATCH_BYTES_MAX,
+                                                     reads_in_batch, received};
+
 static void read_done(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
 {
-    if (n == UV_ENOBUFS && transfers_may_read(stream->data)) {
-        transfers_read(stream->data, received);
+    struct client *c = stream->data;
+
+    if (n == UV_ENOBUFS && reads_in_batch(c)) {
+        ring_batch_read(&c->daemon->batch, &c->outlet.stream);
     } else {
-        received(stream->data, buf->base, n);
+        received(c, buf->base, n);
+    }
+}
+
+/* clients_serve handles the remaining output and all errors. */
+void clients_write(void *const *clients, unsigned n_clients)
+{
+    struct ring_batch_output outputs[GATEWAY_WRITES_MAX];
+    struct client *writers[GATEWAY_WRITES_MAX];
+    unsigned n = 0;
+
+    for (unsigned i = 0; i < n_clients; i++) {
+        struct client *c = clients[i];
+
+        if (c != NULL && !c->is_broken && c->outlet.chunk == NULL) {
+            outputs[n] = (struct ring_batch_output){
+                &c->outlet.stream, caller_output(c->caller), 0};
+            writers[n++] = c;
+        }
+    }
+    if (n > 0) {
+        ring_batch_write(&writers[0]->daemon->batch, outputs, n);
+    }
+    for (unsigned i = 0; i < n; i++) {
+        if (outputs[i].n_sent > 0) {
+            buffer_consume(caller_output(writers[i]->caller),
+                           outputs[i].n_sent);
+        }
     }
 }
 

@@ -194,8 +194,9 @@ static int serve(struct daemon *d, struct err_info *info)
     uv_prepare_start(&d->flush, flush);
     server_log_event(EVENT_INFO,
                      "gateway_started version=" CONCORDKV_VERSION
-                     " memory_max_bytes=%llu",
-                     (unsigned long long)d->options->memory_max);
+                     " memory_max_bytes=%llu io_uring=%s",
+                     (unsigned long long)d->options->memory_max,
+                     ring_state(d->batch.ring, d->options->io_uring));
     uv_run(&d->loop, UV_RUN_DEFAULT);
     return check_stop(d, info);
 }
@@ -209,7 +210,7 @@ static void close_all(struct daemon *d)
     if (d->http != NULL) {
         http_close(d->http);
     }
-    transfers_close(d);
+    ring_batch_close(&d->batch, NULL);
     uv_close((uv_handle_t *)&d->gathering, NULL);
     uv_close((uv_handle_t *)&d->flush, NULL);
     uv_close((uv_handle_t *)&d->timer, NULL);
@@ -236,7 +237,7 @@ int daemon_run(const struct options *options, struct err_info *info)
         .disconnect = uplink_disconnect,
         .send = uplink_send,
         .serve = clients_serve,
-        .write = transfers_write};
+        .write = clients_write};
     const struct gateway_options logic = {
         .wait_ms = options->wait_ms,
         .memory_max = options->memory_max,
@@ -251,7 +252,8 @@ int daemon_run(const struct options *options, struct err_info *info)
         (d->gateway = gateway_new(&logic, &io)) == NULL) {
         return err_set(info, ERR_NOMEM, "cannot start: out of memory or files");
     }
-    transfers_open(d);
+    ring_batch_init(&d->batch, &d->loop, options->io_uring,
+                    clients_batch_owner);
     uv_idle_init(&d->loop, &d->gathering);
     uv_prepare_init(&d->loop, &d->flush);
     uv_timer_init(&d->loop, &d->timer);

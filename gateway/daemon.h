@@ -11,28 +11,15 @@
 #include "gateway/logic/timing.h"
 #include "gateway/options.h"
 #include "node/net/acceptor.h"
+#include "node/net/ring_batch.h"
 #include "node/net/http.h"
 #include "node/net/resolver.h"
-#include "node/net/ring.h"
 #include "node/net/stream.h"
 #include "util/list.h"
 
-enum { DAEMON_READ_BYTES = 128 * 1024, TRANSFER_BYTES = 32 * 1024 };
+enum { DAEMON_READ_BYTES = 128 * 1024 };
 
-struct client;
 struct uplink;
-
-/* n: the size of the borrowed data, or a code of libuv. */
-typedef void transfers_read_cb(struct client *c, const void *data, ssize_t n);
-
-struct transfers {
-    struct ring *ring; /* or NULL */
-    uv_check_t check;
-    transfers_read_cb *received;
-    struct client *readable[RING_TRANSFERS_MAX];
-    unsigned n_readable;
-    uint8_t inputs[RING_TRANSFERS_MAX][TRANSFER_BYTES];
-};
 
 struct secrets {
     struct gateway_passwords used;
@@ -74,7 +61,7 @@ struct daemon {
     struct list clients;
     uint64_t n_clients, max_clients, n_refused;
     uint64_t refusal_log_ms; /* no refusal is logged before this time */
-    struct transfers transfers;
+    struct ring_batch batch;
     /* uplink.c */
     struct tls *node_tls; /* or NULL */
     uv_work_t reload;
@@ -121,8 +108,7 @@ struct client {
     struct caller *caller; /* NULL: finished; see linger_ms */
     struct list_link link; /* finished clients are first in the list */
     bool is_reading, has_eof;
-    bool sends_little; /* its last read was below TRANSFER_BYTES */
-    bool is_listed;    /* in transfers.readable */
+    bool sends_little; /* its last read was below RING_BATCH_BYTES_MAX */
     /* The socket has failed. The requests that have arrived still run, and
      * their replies are dropped. */
     bool is_broken;
@@ -137,16 +123,9 @@ void clients_close_all(struct daemon *d);
 void clients_timer(struct daemon *d);
 /* For gateway_io. */
 void clients_serve(void *client);
-
-/* ---- transfers.c: reads or writes many clients with one system call ---- */
-
-void transfers_open(struct daemon *d);
-void transfers_close(struct daemon *d);
-bool transfers_may_read(const struct client *c);
-/* Read a client that is readable, before the next gateway_flush. */
-void transfers_read(struct client *c, transfers_read_cb *received);
-/* For gateway_io. clients_serve handles the remaining output and all errors. */
-void transfers_write(void *const *clients, unsigned n_clients);
+void clients_write(void *const *clients, unsigned n_clients);
+/* For ring_batch_init. */
+extern const struct ring_batch_owner clients_batch_owner;
 
 /* ---- uplink.c: the connections to the nodes ---- */
 

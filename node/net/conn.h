@@ -14,7 +14,7 @@
 
 #include "node/resp/buffer.h"
 #include "node/net/acceptor.h"
-#include "node/net/ring.h"
+#include "node/net/ring_batch.h"
 #include "node/net/server.h"
 #include "node/wire/address.h"
 #include "node/net/stream.h"
@@ -62,7 +62,6 @@ struct conn {
     bool eof;             /* the client has shut down its side */
     bool answered;        /* replies were sent since the last input */
     bool sends_little;    /* the last read had less than CONN_BULK_BYTES */
-    bool readable;        /* in server->readable */
     bool refused;         /* in server->n_refused_here */
     size_t in_counted;    /* part of server->stats.query_bytes */
     uint64_t read_ms;     /* last input from the client, or its end */
@@ -105,12 +104,7 @@ struct server {
     /* See conn_upload.c. The first client has the turn. */
     TAILQ_HEAD(, conn) uploads;
     uint64_t turn_end_ms;
-    /* See conn_batch.c. */
-    struct ring *ring; /* NULL: libuv reads and writes everything */
-    uv_check_t batch;  /* active while n_readable > 0 */
-    struct conn *readable[RING_TRANSFERS_MAX];
-    unsigned n_readable;
-    uint8_t inputs[RING_TRANSFERS_MAX][CONN_BULK_BYTES];
+    struct ring_batch batch;
 };
 
 /* ssl: as for stream_accept. */
@@ -151,10 +145,9 @@ void conn_fail(struct conn *c, const char *error);
 void conn_count_input(struct conn *c);
 
 /* ---- conn_batch.c ---- */
-/* Whether to call conn_read_in_batch instead of reading the socket now. */
+/* Whether to call ring_batch_read instead of reading the socket now. */
 bool conn_reads_in_batch(const struct conn *c);
-/* Read the socket later in this iteration of the loop. */
-void conn_read_in_batch(struct conn *c);
+extern const struct ring_batch_owner conn_batch_owner;
 /* Write the small outputs of up to RING_TRANSFERS_MAX connections. Then call
  * conn_flush for each: it writes the rest, and finds a broken connection. */
 void conn_write_batch(struct conn *const *conns, unsigned n_conns);

@@ -311,7 +311,9 @@ void conn_received(struct conn *c, const uint8_t *data, ssize_t n)
 static void read_done(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
 {
     if (n == UV_ENOBUFS && conn_reads_in_batch(stream->data)) {
-        conn_read_in_batch(stream->data);
+        struct conn *c = stream->data;
+
+        ring_batch_read(&c->server->batch, &c->stream);
     } else {
         conn_received(stream->data, (const uint8_t *)buf->base, n);
     }

@@ -16,7 +16,6 @@ void server_handle_closed(struct server *s)
     s->n_handles--;
     if (s->n_handles == 0) {
         assert(s->closing);
-        ring_close(s->ring);
         free(s);
     }
 }
@@ -204,9 +203,8 @@ int server_open(uv_loop_t *loop, const struct server_options *options,
     TAILQ_INIT(&s->deferred);
     uv_idle_init(loop, &s->grant);
     s->grant.data = s;
-    uv_check_init(loop, &s->batch);
-    s->batch.data = s;
-    s->ring = options->uses_io_uring ? ring_open() : NULL;
+    ring_batch_init(&s->batch, loop, options->uses_io_uring, conn_batch_owner);
+    s->batch.check.data = s;
     uv_pipe_init(loop, &s->unix_socket, 0);
     s->unix_socket.data = s;
     s->n_handles = 5;
@@ -296,7 +294,7 @@ void server_close(struct server *s)
         conn_close(c);
     }
     server_stop_accepting(s);
-    uv_close((uv_handle_t *)&s->batch, own_handle_closed);
+    ring_batch_close(&s->batch, own_handle_closed);
     uv_close((uv_handle_t *)&s->grant, own_handle_closed);
     uv_close((uv_handle_t *)&s->sweep, own_handle_closed);
 }
@@ -308,7 +306,7 @@ void server_get_stats(const struct server *s, struct server_stats *out)
 
 const char *server_io_uring(const struct server *s)
 {
-    return ring_state(s->ring, s->options.uses_io_uring);
+    return ring_state(s->batch.ring, s->options.uses_io_uring);
 }
 
 void server_configure(struct server *s, const struct server_options *options)

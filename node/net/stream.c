@@ -219,16 +219,6 @@ int stream_write(struct stream *s, uv_write_t *request, const uv_buf_t *bufs,
     return uv_write(request, (uv_stream_t *)&s->tcp, &buf, 1, write_done);
 }
 
-struct ring_transfer stream_transfer(const struct stream *s, const void *data,
-                                     size_t size)
-{
-    struct ring_transfer t = {-1, (void *)(uintptr_t)data, size, 0};
-
-    assert(s->ssl == NULL);
-    (void)uv_fileno((const uv_handle_t *)&s->tcp, &t.fd);
-    return t;
-}
-
 void stream_end(struct stream *s)
 {
     if (s->ssl != NULL && s->failure == NULL &&

@@ -15,7 +15,6 @@
 
 #include <uv.h>
 
-#include "node/net/ring.h"
 #include "node/net/tls.h"
 #include "node/resp/buffer.h"
 
@@ -38,7 +37,8 @@ struct stream {
     /* Unless NULL, allows each read of up to STREAM_LIMITED_READ_BYTES from the
      * socket. After false, the read callback gets UV_ENOBUFS. */
     bool (*may_read)(struct stream *s);
-    uint64_t n_read; /* bytes from the socket; the owner may reset it */
+    uint64_t n_read;  /* bytes from the socket; the owner may reset it */
+    bool is_in_batch; /* ring_batch.c: waits to be read */
     /* Private. */
     stream_ready_cb ready; /* during the handshake */
     uv_alloc_cb alloc;
@@ -69,9 +69,6 @@ bool stream_has_partial_input(const struct stream *s);
 int stream_try_write(struct stream *s, const uv_buf_t *bufs, unsigned n_bufs);
 int stream_write(struct stream *s, uv_write_t *request, const uv_buf_t *bufs,
                  unsigned n_bufs, uv_write_cb written);
-/* Describe a read or write for ring_run; the stream must have no TLS. */
-struct ring_transfer stream_transfer(const struct stream *s, const void *data,
-                                     size_t size);
 /* Send the end of the TLS data if the socket takes it now. Nothing can be
  * written afterwards. */
 void stream_end(struct stream *s);

@@ -12,7 +12,7 @@ from pathlib import Path
 from testbed import Cluster, Connection, Gateway, take_programs, until
 
 CTL, PROGRAM = take_programs()
-N_CLIENTS = 80  # more than two batches of node/net/conn_batch.c
+N_CLIENTS = 80  # more than two batches of node/net/ring_batch.h
 
 
 def open_files(pid):
@@ -44,6 +44,8 @@ class Report(unittest.TestCase):
         with Cluster(CTL, PROGRAM, 1) as cluster:
             node = cluster.start().leader()
             self.assertEqual(node.info()['io_uring'], 'on' if count_rings(node) else 'unavailable')
+            gateway = Gateway(cluster)
+            gateway.until_logged(f'io_uring={"on" if count_rings(gateway) else "unavailable"}')
             for option, state in ('no', 'off'), ('yes', 'unavailable'):
                 node.stop()
                 node.start('--io-uring', option, preexec_fn=forbid_io_uring)
