@@ -19,10 +19,12 @@
  *   no node has a file          asked again for as long as it would take to
  *                               fetch once more what has arrived; then the
  *                               offer is fetched, or the next one
+ *   the leader is replaced      if no chunks arrive, the new leader's offer
+ *                               replaces the fetch
  *   no space                    the fetch ends and its files are deleted; the
  *                               plan frees space for the next offer
- * (disk_plan.h) damaged                     the fetch ends, bad files are
- * removed, and the sender checks its own; the next offer retries
+ *   damaged                     the fetch ends, bad files are removed, and the
+ *                               sender checks its own; the next offer retries
  */
 #include "node/snapshots/private.h"
 
@@ -61,9 +63,11 @@ struct fetch {
     bool flowing;         /* a chunk has arrived since the last timeout */
     uint64_t refused_by;  /* first node without the next file; 0: none */
     bool refused;         /* by the source: ask the next when all is written */
-    uint64_t arrived_ms;  /* last progress */
-    uint64_t asked_ms;    /* last repetition for lack of it */
-    uint64_t timeout_ms;  /* until the next one */
+    uint64_t term;        /* of the offer */
+    uint64_t started_ms;
+    uint64_t arrived_ms;              /* last progress */
+    uint64_t asked_ms;                /* last repetition for lack of it */
+    uint64_t timeout_ms;              /* until the next one */
     uint64_t done_bytes, total_bytes; /* of the receiver, after its last job */
     struct chunk_in *chunks, **chunks_tail;
     struct chunk_in *writing; /* list in the pool thread */
@@ -483,8 +487,16 @@ static bool keep_fetching(struct snapshots *s, const struct wire_message *m)
 {
     struct fetch *f = s->fetch;
     uint64_t idle_ms = snapshots_now_ms(s) - f->arrived_ms;
-    if (f->working || f->verified || idle_ms < 2 * f->timeout_ms ||
-        is_worth_waiting(s)) {
+    if (f->working || f->verified || is_worth_waiting(s)) {
+        return true;
+    }
+    /* A new leader may need this node for each commit. So wait for the former
+     * one no longer than the fetch had taken. */
+    if (m->as.raft.install_snapshot.term > f->term && m->from != f->source &&
+        idle_ms >= f->arrived_ms - f->started_ms) {
+        return false;
+    }
+    if (idle_ms < 2 * f->timeout_ms) {
         return true;
     }
     if (last_wanted(f)->to == m->as.raft.install_snapshot.last_index) {
@@ -536,7 +548,8 @@ static void fetch_start(struct snapshots *s, const struct wire_message *m,
     f->owner = s;
     f->source = m->from;
     f->chunks_tail = &f->chunks;
-    f->arrived_ms = snapshots_now_ms(s);
+    f->term = m->as.raft.install_snapshot.term;
+    f->started_ms = f->arrived_ms = snapshots_now_ms(s);
     f->timeout_ms = SNAPSHOT_FETCH_TIMEOUT_MS;
     f->dir = strdup(s->dir);
     if (f->dir == NULL || snapshot_manifest_copy(&f->present, &s->chain) != 0 ||

@@ -356,8 +356,11 @@ void serve_request(struct snapshots *s, const struct wire_message *m)
         }
         return;
     }
-    peer->fetched_ms = snapshots_now_ms(s);
-    peer->has_all = is_last_chunk(s, &m->as.snapshot.range);
+    /* A request for a file of another node must not delay the next offer. */
+    if (snapshot_manifest_find(&s->chain, m->as.snapshot.range.id) != NULL) {
+        peer->fetched_ms = snapshots_now_ms(s);
+        peer->has_all = is_last_chunk(s, &m->as.snapshot.range);
+    }
     if (peer->n_chunks >= 2 * SNAPSHOT_WINDOW ||
         s->io.queued_bytes(s->io.ctx, peer->id, WIRE_LANE_BULK) >
             4 * SNAPSHOT_WINDOW * SNAPSHOT_CHUNK_BYTES) {

@@ -12,6 +12,7 @@
 
 #include "util/block.h"
 #include "tests/lib/harness.h"
+#include "node/snapshots/private.h"
 
 static struct harness a; /* leader */
 static struct harness b; /* follower */
@@ -493,6 +494,8 @@ test_snapshots_offers_during_a_long_transfer_are_ignored(void **state)
     size_t n = 0;
     (void)state;
     setup();
+    memcpy(fetch.as.snapshot.range.id,
+           replica_snapshots(a.r)->chain.files[0].id, SNAPSHOT_ID_SIZE);
     fetch.as.snapshot.range.size = 1;
     for (int i = 0; i < 30; i++) {
         harness_receive(&a, 3, &fetch); /* it goes on */

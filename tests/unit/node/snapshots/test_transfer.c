@@ -454,6 +454,56 @@ static void test_transfer_from_a_damaged_sender_repairs_it(void **state)
     teardown();
 }
 
+/* Let c, which has another base than a, make an offer as the next leader.
+ * Returns whether b asks it for a chunk. */
+static bool is_fetched_from_new_leader(void)
+{
+    bool is_asked;
+    fake_open(&c, 3, SEGMENT);
+    set_keys(&c, N_KEYS / 2);
+    assert_int_equal(snapshots_take(c.s), 0);
+    fake_settle(&c);
+    b.view.leader_id = 3;
+    snapshots_offer(c.s, 2, ++b.view.term);
+    fake_deliver(&c, &b);
+    fake_settle(&b);
+    is_asked = b.n_sent > 0 && b.sent_to[b.n_sent - 1] == 3;
+    fake_close(&c);
+    return is_asked;
+}
+
+static void test_offer_of_a_new_leader_replaces_a_stalled_fetch(void **state)
+{
+    (void)state;
+    setup();
+    fake_deliver(&a, &b);
+    fake_settle(&b);
+    fake_advance(&b, 3 * FAKE_TICK_MS); /* the first chunk takes this time */
+    fake_deliver(&b, &a);
+    fake_settle(&a);
+    fake_deliver(&a, &b);
+    fake_settle(&b);
+    fake_advance(&b, 2 * FAKE_TICK_MS);
+    assert_false(is_fetched_from_new_leader());
+    fake_advance(&b, FAKE_TICK_MS);
+    assert_true(is_fetched_from_new_leader());
+    teardown();
+}
+
+static void test_offer_after_a_refused_request_is_not_delayed(void **state)
+{
+    struct wire_message m = {.type = WIRE_SNAPSHOT_FETCH, .from = 3};
+    (void)state;
+    setup();
+    m.as.snapshot.range = (struct snapshot_range){.id = {1}, .size = 1};
+    assert_true(snapshots_receive(a.s, &m, NULL));
+    fake_settle(&a);
+    assert_int_equal(a.n_sent_of[WIRE_SNAPSHOT_CHUNK], 1);
+    snapshots_offer(a.s, 3, 1);
+    assert_int_equal(a.n_sent_of[WIRE_INSTALL_SNAPSHOT], 2);
+    teardown();
+}
+
 static void take(struct fake_node *n)
 {
     fake_settle(n);
@@ -598,6 +648,8 @@ int main(void)
         cmocka_unit_test(test_transfer_to_a_damaged_follower_sends_everything),
         cmocka_unit_test(test_transfer_after_another_history_sends_everything),
         cmocka_unit_test(test_offer_during_a_transfer_is_not_repeated),
+        cmocka_unit_test(test_offer_of_a_new_leader_replaces_a_stalled_fetch),
+        cmocka_unit_test(test_offer_after_a_refused_request_is_not_delayed),
         cmocka_unit_test(test_transfer_continues_after_the_receiver_restarts),
         cmocka_unit_test(test_transfer_continues_after_a_change_of_leader),
         cmocka_unit_test(test_transfer_of_files_that_no_node_has_starts_again),
