@@ -9,6 +9,7 @@
 
 struct snapshot_decoder {
     LZ4F_dctx *lz4;
+    LZ4F_decompressOptions_t options;
     bool has_ended;   /* the frame */
     bool has_ignored; /* some of the input */
 };
@@ -93,7 +94,7 @@ int snapshot_block_stream(const struct bytes *parts, size_t n,
 
 int snapshot_decoder_new(struct snapshot_decoder **out)
 {
-    struct snapshot_decoder *d = malloc(sizeof *d);
+    struct snapshot_decoder *d = calloc(1, sizeof *d);
 
     if (d == NULL) {
         return ERR_NOMEM;
@@ -114,6 +115,15 @@ void snapshot_decoder_free(struct snapshot_decoder *d)
     }
 }
 
+void snapshot_decoder_skip_content_checksums(struct snapshot_decoder *d)
+{
+#ifdef HAVE_LZ4_SKIP_CHECKSUMS
+    d->options.skipChecksums = 1;
+#else
+    (void)d;
+#endif
+}
+
 void snapshot_decoder_begin(struct snapshot_decoder *d)
 {
     LZ4F_resetDecompressionContext(d->lz4);
@@ -125,8 +135,8 @@ int snapshot_decoder_feed(struct snapshot_decoder *d, struct bytes piece,
 {
     while (piece.size > 0 && !d->has_ended && !d->has_ignored) {
         size_t in = piece.size, out = (size_t)(raw->end - raw->at);
-        size_t hint =
-            LZ4F_decompress(d->lz4, raw->at, &out, piece.data, &in, NULL);
+        size_t hint = LZ4F_decompress(d->lz4, raw->at, &out, piece.data, &in,
+                                      &d->options);
 
         if (LZ4F_isError(hint)) {
             return ERR_CORRUPT;

@@ -29,6 +29,8 @@ size_t snapshot_block_bound(size_t raw_size);
 struct snapshot_decoder;
 int snapshot_decoder_new(struct snapshot_decoder **out);
 void snapshot_decoder_free(struct snapshot_decoder *d); /* NULL is allowed */
+/* Ignore LZ4's own checksum from now on. No effect before LZ4 1.9.4. */
+void snapshot_decoder_skip_content_checksums(struct snapshot_decoder *d);
 /* Decompress exactly one frame into exactly raw_size bytes.
  * Errors: ERR_CORRUPT. */
 int snapshot_block_decompress(struct snapshot_decoder *d, const uint8_t *stored,

@@ -138,6 +138,13 @@ const struct snapshot_meta *snapshot_merge_meta(const struct snapshot_merge *m)
     return snapshot_reader_meta(m->sources[m->n - 1].reader);
 }
 
+void snapshot_merge_skip_content_checksums(struct snapshot_merge *m)
+{
+    for (unsigned i = 0; i < m->n; i++) {
+        snapshot_reader_skip_content_checksums(m->sources[i].reader);
+    }
+}
+
 /* Advance all sources with the first key. */
 static int pass(struct snapshot_merge *m, struct err_info *info)
 {

@@ -259,6 +259,11 @@ uint64_t snapshot_reader_n_records(const struct snapshot_reader *r)
     return r->footer.n_records;
 }
 
+void snapshot_reader_skip_content_checksums(struct snapshot_reader *r)
+{
+    snapshot_decoder_skip_content_checksums(r->decoder);
+}
+
 /* ---- records --------------------------------------------------------------*/
 
 static bool is_partly_loaded(const struct snapshot_reader *r)

@@ -141,6 +141,10 @@ int snapshot_reader_open(const char *path, struct snapshot_reader **out,
 const struct snapshot_meta *
 snapshot_reader_meta(const struct snapshot_reader *r);
 uint64_t snapshot_reader_n_records(const struct snapshot_reader *r);
+/* Check only the stored bytes of further blocks, and not also LZ4's checksum of
+ * their content, which takes longer than decompressing them. For a caller that
+ * checks the state hash of the records. */
+void snapshot_reader_skip_content_checksums(struct snapshot_reader *r);
 /* Read the next record, borrowed until the next call. Returns 1, or 0 at the
  * end, when all checksums were correct. Errors: ERR_CORRUPT, ERR_IO. */
 int snapshot_reader_next(struct snapshot_reader *r,
@@ -175,7 +179,8 @@ int snapshot_merge_open(const char *dir, const struct snapshot_manifest *chain,
                         struct snapshot_merge **out, struct err_info *info);
 /* Of the newest file; borrowed until close. */
 const struct snapshot_meta *snapshot_merge_meta(const struct snapshot_merge *m);
-/* As snapshot_reader_next. */
+/* As the functions of a reader. */
+void snapshot_merge_skip_content_checksums(struct snapshot_merge *m);
 int snapshot_merge_next(struct snapshot_merge *m,
                         struct snapshot_record *record, struct err_info *info);
 void snapshot_merge_close(struct snapshot_merge *m); /* NULL is allowed */

@@ -83,6 +83,18 @@ static int open_file(const char *dir, const struct snapshot_file *file,
     return snapshot_reader_open(path, out, info);
 }
 
+/* Open files whose state hash the caller will check. */
+static int open_hashed(const char *dir, const struct snapshot_manifest *chain,
+                       unsigned first, unsigned end,
+                       struct snapshot_merge **out, struct err_info *info)
+{
+    int rv = snapshot_merge_open(dir, chain, first, end, out, info);
+    if (rv == 0) {
+        snapshot_merge_skip_content_checksums(*out);
+    }
+    return rv;
+}
+
 /* rv: the result of the comparison with the hash of the file. */
 static int report_hash(const char *dir, const struct snapshot_file *file,
                        int rv, struct err_info *info)
@@ -103,7 +115,7 @@ int restore_files(const char *dir, const struct snapshot_manifest *chain,
     struct snapshot_merge *source = NULL;
     int rv = 0;
     if (first < end) {
-        rv = snapshot_merge_open(dir, chain, first, end, &source, info);
+        rv = open_hashed(dir, chain, first, end, &source, info);
         rv = rv == 0 ? load_records(source, first == 0, store, canceled, info)
                      : rv;
         snapshot_merge_close(source);
@@ -188,7 +200,10 @@ int restore_check(const char *dir, const struct snapshot_manifest *chain,
                   struct err_info *info)
 {
     struct restore_progress p = {0};
-    int rv;
+    int rv = open_hashed(dir, chain, 0, chain->n_files, &p.source, info);
+    if (rv != 0) {
+        return rv;
+    }
     do {
         rv = restore_check_step(&p, dir, chain, info);
     } while (rv == 1);

@@ -37,7 +37,8 @@ int restore_write_item(struct snapshot_writer *writer, unsigned db,
 int restore_check(const char *dir, const struct snapshot_manifest *chain,
                   struct err_info *info);
 /* The same in steps of a few MiB: returns 1 until it is complete. Begin with
- * zeroes, and close `source` at the end. */
+ * zeroes, and close `source` at the end. This also checks LZ4's checksums,
+ * which the functions above skip. */
 struct restore_progress {
     struct snapshot_merge *source;
     struct store_digest digest;

@@ -139,6 +139,30 @@ static void test_format_block_round_trip_at_every_size(void **state)
     snapshot_decoder_free(d);
 }
 
+static void
+test_format_content_checksum_is_ignored_only_on_request(void **state)
+{
+    const uint8_t raw[] = "records";
+    uint8_t back[sizeof raw];
+    struct snapshot_buffer stored = {0};
+    struct snapshot_decoder *d = NULL;
+
+    (void)state;
+    assert_int_equal(snapshot_decoder_new(&d), 0);
+    assert_int_equal(snapshot_block_compress(raw, sizeof raw, &stored), 0);
+    stored.data[stored.size - 1] ^= 1;
+    assert_int_equal(snapshot_block_decompress(d, stored.data, stored.size,
+                                               back, sizeof back),
+                     ERR_CORRUPT);
+    snapshot_decoder_skip_content_checksums(d);
+    assert_int_equal(snapshot_block_decompress(d, stored.data, stored.size,
+                                               back, sizeof back),
+                     0);
+    assert_memory_equal(raw, back, sizeof raw);
+    snapshot_buffer_free(&stored);
+    snapshot_decoder_free(d);
+}
+
 static void test_format_names_contain_range_and_content(void **state)
 {
     struct snapshot_file f;
@@ -247,6 +271,8 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_format_key_order_is_rank_then_bytes),
         cmocka_unit_test(test_format_block_round_trip_at_every_size),
         cmocka_unit_test(test_format_names_contain_range_and_content),
+        cmocka_unit_test(
+            test_format_content_checksum_is_ignored_only_on_request),
         cmocka_unit_test(test_format_golden_base_is_read),
         cmocka_unit_test(test_format_golden_delta_is_read),
         cmocka_unit_test(test_format_golden_manifest_is_read_and_written),

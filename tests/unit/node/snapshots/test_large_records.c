@@ -165,6 +165,38 @@ static void test_large_replaced_value_with_damage_is_reported(void **state)
                      ERR_CORRUPT);
 }
 
+/* Only the checksum of the stored bytes finds this. */
+static void
+test_large_replaced_later_block_with_damage_is_reported(void **state)
+{
+    struct fixture *fx = *state;
+    struct snapshot_writer *w = begin(fx, (struct checksum128){0, 0});
+    char path[PATH_MAX];
+    struct snapshot_meta meta;
+    struct store *store = NULL;
+    struct file *f;
+
+    for (const char *key = "ab"; *key != '\0'; key++) {
+        const struct snapshot_record r = {SNAPSHOT_KEY,
+                                          .key = {(const uint8_t *)key, 1},
+                                          .value = {noise, MIB / 2}};
+
+        assert_int_equal(snapshot_writer_add(w, &r), 0);
+    }
+    finish(fx, w);
+    add_values(fx, 1);
+    assert_int_equal(restore_check(fx->dir, &fx->chain, &fx->info), 0);
+    assert_int_equal(snapshot_file_find(fx->dir, &fx->chain.files[0], path), 0);
+    assert_int_equal(file_open(path, FILE_WRITE, &f), 0);
+    assert_int_equal(file_write_at(f, "damage", 6, MIB - 1000), 0);
+    file_close(f);
+    assert_int_equal(restore_check(fx->dir, &fx->chain, &fx->info),
+                     ERR_CORRUPT);
+    assert_int_equal(
+        restore_chain(fx->dir, &fx->chain, &store, &meta, &fx->info),
+        ERR_CORRUPT);
+}
+
 static void
 test_large_value_with_each_failing_operation_is_reported(void **state)
 {
@@ -200,6 +232,7 @@ int main(void)
         FIXTURE_TEST(test_large_keys_are_in_memory_once),
         FIXTURE_TEST(test_large_keys_with_one_prefix_are_merged_in_order),
         FIXTURE_TEST(test_large_replaced_value_with_damage_is_reported),
+        FIXTURE_TEST(test_large_replaced_later_block_with_damage_is_reported),
         FIXTURE_TEST(test_large_value_with_each_failing_operation_is_reported),
     };
     uint32_t x = 1;
