@@ -7,7 +7,7 @@ import shutil
 import subprocess
 import sys
 import tempfile
-from typing import Any, Iterator
+from typing import Any, Iterator, Optional, Sequence
 
 import common
 from common import NODES
@@ -24,10 +24,11 @@ def build_program(name: str, package: str) -> None:
         sys.exit(f'cannot build {name}')
 
 
-def build(load: str) -> None:
-    """Build the server, and a load of bench/drivers/peers."""
+def build(*loads: str) -> None:
+    """Build the server, and loads of bench/drivers/peers."""
     build_program('etcd', 'go.etcd.io/etcd/server/v3')
-    build_program(load, f'./{load}')
+    for load in loads:
+        build_program(load, f'./{load}')
 
 
 def ask(address: str, path: str = 'maintenance/status', **fields: object) -> Any:
@@ -54,29 +55,53 @@ def get_prefix(address: str, letter: str) -> dict[str, str]:
             for item in reply.get('kvs') or sys.exit(f'cannot read from etcd: {reply}')}
 
 
+def get_local(address: str, keys: Sequence[str]) -> list[Optional[str]]:
+    """Read from this node's own copy. If it refuses, the list is too short."""
+    gets = [{'requestRange': {'key': encode(key), 'serializable': True}} for key in keys]
+    found = [reply['response_range'].get('kvs') for i in range(0, len(gets), PUTS_MAX)
+             for reply in ask(address, 'kv/txn', success=gets[i:i + PUTS_MAX]).get('responses', ())]
+    return [items and base64.b64decode(items[0]['value']).decode() for items in found]
+
+
 def leads(address: str) -> bool:
     status = ask(address)
     return 'leader' in status and status['leader'] == status['header']['member_id']
 
 
+class Member(common.Node):
+    """A running process of etcd."""
+
+    def command(self) -> common.Words:
+        client, peer = f'http://{self.address}', f'http://{self.peer}'
+        return (self.program, '--name', str(self.number), '--log-level', 'fatal',
+                '--data-dir', self.dir, '--listen-client-urls', client,
+                '--advertise-client-urls', client, '--listen-peer-urls', peer,
+                '--initial-advertise-peer-urls', peer, *self.options)
+
+
 @contextlib.contextmanager
-def cluster(port: int, namespaces: bool = False) -> Iterator[list[str]]:
-    """Use six ports, and yield the client addresses. The first node leads."""
+def members(port: int, namespaces: bool = False) -> Iterator[list[Member]]:
+    """Use six ports, and yield the nodes. The first one leads."""
     clients = [common.address_in(n * namespaces, port - 1 + n) for n in NODES]
-    peers = {n: f'http://{common.address_in(n * namespaces, port + 2 + n)}' for n in NODES}
+    peers = {n: common.address_in(n * namespaces, port + 2 + n) for n in NODES}
     with contextlib.ExitStack() as stack:
         folder = stack.enter_context(tempfile.TemporaryDirectory(prefix='concordkv-bench-'))
-        for n, client in zip(NODES, clients):
-            stack.enter_context(common.running(
-                *common.inside(n * namespaces), PEERS / 'etcd', '--name', n, '--log-level', 'fatal',
-                '--data-dir', f'{folder}/n{n}', '--listen-client-urls', f'http://{client}',
-                '--advertise-client-urls', f'http://{client}', '--listen-peer-urls', peers[n],
-                '--initial-advertise-peer-urls', peers[n],
-                '--initial-cluster', ','.join(f'{m}={peers[m]}' for m in NODES)))
+        nodes = [stack.enter_context(Member(
+            client, PEERS / 'etcd', folder, n,
+            '--initial-cluster', ','.join(f'{m}=http://{peers[m]}' for m in NODES),
+            peer=peers[n], enter=common.inside(n * namespaces)))
+            for n, client in zip(NODES, clients)]
         leader = common.testbed.until(lambda: list(filter(leads, clients)), 'etcd has a leader')[0]
         ask(leader, 'maintenance/transfer-leadership',
             targetID=ask(clients[0])['header']['member_id'])
         common.wait(lambda: leads(clients[0]), 'transfer of the leadership of etcd')
-        yield clients
+        yield nodes
         if not leads(clients[0]):
             sys.exit('the leader of etcd has changed, so the results are invalid; run it again')
+
+
+@contextlib.contextmanager
+def cluster(port: int, namespaces: bool = False) -> Iterator[list[str]]:
+    """As `members`, but yield the client addresses."""
+    with members(port, namespaces) as nodes:
+        yield [node.address for node in nodes]

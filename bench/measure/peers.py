@@ -60,12 +60,11 @@ class Comparison(NamedTuple):
     title: str
     peer: str
     place: str  # of the clients of ConcordKV
-    aim: float  # the ratio of the rates with more than one client
 
 
-COMPARISONS = (Comparison('three nodes', ETCD, 'leader', 6),
-               Comparison('three copies', VALKEY, 'leader', 1.5),
-               Comparison('one node', REDIS, 'image', 1.2))
+COMPARISONS = (Comparison('three nodes', ETCD, 'leader'),
+               Comparison('three copies', VALKEY, 'leader'),
+               Comparison('one node', REDIS, 'image'))
 
 
 def prepare(args: argparse.Namespace) -> None:
@@ -230,14 +229,12 @@ def comparison_row(r: Results, c: Comparison, kind: str, n_clients: int) -> Row:
         return (arrow(r.values(row, 'rate', *servers)),
                 ' / '.join(arrow(r.values(row, p, *servers)) for p in ('p50', 'p99')))
     row = title_of(kind, n_clients)
-    found = ratios(r, row, c.place, c.peer)
-    verdict = 'met' if found and found[-1] >= c.aim else '**missed**'
     return (row, *cells(c.peer), *cells(*(f'{c.place} {build}' for build in r.builds)),
-            arrow(found), verdict if found and n_clients > 1 else '',
+            arrow(ratios(r, row, c.place, c.peer)),
             *([arrow(ratios(r, row, 'gateway', c.peer))] if c.place == 'leader' else ()))
 
 
-def limit_table(r: Results) -> str:
+def details(r: Results) -> str:
     rows = [title_of('GET', n) for n in CLIENTS if n > 1]
     return table(
         ('a server that does no work', 'per s',
@@ -252,9 +249,8 @@ def tables(r: Results) -> str:
     loads = [load for load in itertools.product(KINDS, CLIENTS) if title_of(*load) in r.rows]
     return ''.join(
         table((c.title, f'{peer_title(r, c.peer)}, per s', 'ms', 'ConcordKV, per s', 'ms', 'ratio',
-               f'aim of {c.aim}', *['ratio with a gateway'] * (c.place == 'leader')),
-              [comparison_row(r, c, *load) for load in loads]) for c in COMPARISONS if loads
-    ) + limit_table(r)
+               *['ratio with a gateway'] * (c.place == 'leader')),
+              [comparison_row(r, c, *load) for load in loads]) for c in COMPARISONS if loads)
 
 
 def chart(r: Results) -> str:

@@ -7,7 +7,8 @@
   sick      the rate while the leader is slow or loses packets, beside etcd and Sentinel
   zones     latency in three zones, beside Redis, Redis with replicas, and etcd; a lost zone
   fleet     the cost of idle gateways, and failovers with up to 1,000 of them
-  storage   bytes on disks and links, slow volumes, deltas, and the embedded library; see --topics
+  storage   bytes on disks and links, slow volumes, deltas, a returning follower beside those of
+            etcd and Redis, and the embedded library; see --topics
   peer-faults
             outages and lost writes when the leader fails, beside etcd and Sentinel
 
@@ -30,7 +31,7 @@ Those of `sick` and `storage` are replaced one by one, so their options can divi
 If a setting fails, the others still run, and the exit code is 1.
 
 Needs root, Go, `scripts/install-deps bench check` and `scripts/build`.
-`storage` runs only if it is named, and takes about 20 minutes; with --before, 30.
+`storage` runs only if it is named, and takes about 24 minutes; with --before, 35.
 So does `peer-faults`, which takes about 5 minutes, ignores --before, and has no part of the page.
 The other settings together take about 23 minutes; with --before, 32.
 """
@@ -70,7 +71,7 @@ OUT, PAGE = common.ROOT / 'build/speed', common.ROOT / 'docs/BENCHMARKS.md'
 def parse() -> argparse.Namespace:
     parser = common.parts_parser(
         __doc__, 'all settings but storage and peer-faults',
-        ('rounds', 3, 'loopback, peers, zones and the library: turns of each server'),
+        ('rounds', 3, 'loopback, peers, zones and storage: turns of each server'),
         ('turn-ms', 1800, 'peers: the measured time of a turn; a short one harms a slow store'),
         ('times', 3, 'failover and peer-faults: faults of each kind'),
         ('clients', 50, 'loopback: connections'),
@@ -174,7 +175,7 @@ def main() -> None:
         if not args.saved:
             run_child(args, name)
         setting, results = SETTINGS[name], Results(OUT / f'{name}.json')
-        details = loopback.details(results) if name == 'loopback' else ''
+        details = setting.details(results) if name in ('loopback', 'peers') else ''
         print(setting.tables(results), details, sep='', end='', flush=True)
         if not results.is_complete:
             failed.append(name)

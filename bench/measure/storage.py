@@ -6,6 +6,7 @@ import re
 import common
 import storage_bytes
 import storage_deltas
+import storage_follower
 import storage_footprint
 import storage_library
 import storage_volume
@@ -13,12 +14,12 @@ from results import Results, Row
 
 # Each has TITLE, prepare, measure, tables and text.
 TOPICS = {'bytes': storage_bytes, 'volume': storage_volume, 'deltas': storage_deltas,
-          'footprint': storage_footprint, 'library': storage_library}
+          'follower': storage_follower, 'footprint': storage_footprint, 'library': storage_library}
 CHART, VALUES, chart = storage_bytes.CHART, storage_bytes.VALUES, storage_bytes.chart
 HEAD = '''## Storage
 
-`bench/measure/run.py storage --page` writes this section. A *job record* is JSON of about
-340 bytes with random ids, as a Rails application gives it to Sidekiq.
+A *job record* is JSON of about 340 bytes with random ids, as a Rails application gives it
+to Sidekiq.
 
 '''
 

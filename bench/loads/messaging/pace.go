@@ -4,23 +4,28 @@
 package main
 
 import (
+	"context"
 	"flag"
 	"fmt"
 	"log"
 	"math/rand"
+	"os/signal"
 	"sort"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 )
 
-const nKeys, valueBytes = 100000, 100
+const valueBytes = 100
 
 var (
-	sendTo   = flag.String("to", "", "the server of the clients that write; for paced ones, a list")
-	nClients = flag.Int("clients", 50, "the number of clients that write")
-	duration = flag.Duration("duration", time.Second, "the time to measure")
-	pause    = flag.Duration("pause", 50*time.Millisecond, "the mean pause of a paced client")
+	sendTo      = flag.String("to", "", "the server of the clients that write; for paced ones, a list")
+	nClients    = flag.Int("clients", 50, "the number of clients that write")
+	duration    = flag.Duration("duration", time.Second, "the time to measure")
+	pause       = flag.Duration("pause", 50*time.Millisecond, "the mean pause of a paced client")
+	nKeys       = flag.Int("keys", 100000, "the number of keys of paced clients")
+	isStoppable = flag.Bool("until-signal", false, "paced: print an empty line when connected, and report at SIGTERM")
 )
 
 type request func(key, value string) error
@@ -44,6 +49,11 @@ func pace(newClient func(address string) request) {
 	for i := range clients {
 		clients[i] = newClient(servers[i%len(servers)])
 	}
+	running := context.Background()
+	if *isStoppable {
+		running, _ = signal.NotifyContext(running, syscall.SIGTERM)
+		fmt.Println()
+	}
 	var mutex sync.Mutex
 	var ms []float64
 	nFailed, value, end := 0, strings.Repeat("x", valueBytes), time.Now().Add(*duration)
@@ -53,9 +63,11 @@ func pace(newClient func(address string) request) {
 			if rest >= time.Until(end) {
 				return
 			}
-			time.Sleep(rest)
+			if time.Sleep(rest); running.Err() != nil {
+				return
+			}
 			sent := time.Now()
-			err := clients[i](fmt.Sprintf("key:%012d", rand.Intn(nKeys)), value)
+			err := clients[i](fmt.Sprintf("key:%012d", rand.Intn(*nKeys)), value)
 			took := time.Since(sent)
 			mutex.Lock()
 			ms = append(ms, took.Seconds()*1000)

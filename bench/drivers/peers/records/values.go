@@ -1,0 +1,1 @@
+../../../loads/records/values.go
