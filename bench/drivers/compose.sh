@@ -48,7 +48,7 @@ find_compose() {
 loop_device() { losetup -j "$BENCH_DIR/node$1/image" | cut -d: -f1; }
 
 remove() {
-    compose down -v >/dev/null 2>&1
+    compose down -v -t 0 >/dev/null 2>&1
     for n in 1 2 3; do
         device=$(loop_device "$n")
         [ -z "$device" ] || losetup -d "$device"
@@ -131,7 +131,7 @@ begin) begin_fault "$2" "$3" ;;
 end) end_fault "$2" "$3" ;;
 down)
     find_compose
-    compose logs --no-color >"$BENCH_DIR/containers.log" 2>&1
+    compose logs --no-color >>"$BENCH_DIR/containers.log" 2>&1
     remove
     rm "$BENCH_DIR/compose-options.yml"
     ;;

@@ -1,31 +1,46 @@
 """The setting `failover` of run.py: concordkv-bench sends 2,000 requests a second, causes each
-fault of the leader for 1 s, and checks the history. Direct clients use all three nodes."""
+fault of the leader for 1 s, and checks the history. Direct clients use all three nodes.
+The column of compose needs root and Docker. It builds the image unless CONCORDKV_IMAGE is set."""
 import argparse
 import json
+import os
+import shutil
 import subprocess
 import sys
 import tempfile
 
+import common
 from results import NOW, Results, Row, arrow, table
 
-DIRECT = 'direct'
+DIRECT, COMPOSE = 'direct', 'compose'
 FAULTS = {'kill': 'is killed', 'terminate': 'is shut down', 'pause': 'is frozen',
           'partition': 'is cut off from the other nodes', 'unplug': 'is cut off from everything',
           'drop-replies': 'still leads, but its replies are lost',
           'none': "has no fault: the machine's own stalls"}
 
 
+def has_containers() -> bool:
+    return os.getuid() == 0 and shutil.which('docker') is not None and subprocess.run(
+        ['docker', 'info'], capture_output=True).returncode == 0
+
+
 def prepare(args: argparse.Namespace) -> None:
     for programs in args.builds.values():
         if not (programs / 'concordkv-bench').exists():
             sys.exit(f'{programs}/concordkv-bench is missing: run scripts/build')
+    if not has_containers():
+        common.progress('   no column for compose: it needs root and Docker')
+    elif 'CONCORDKV_IMAGE' not in os.environ:
+        subprocess.run([common.ROOT / 'scripts/cluster', 'build'], check=True, stdout=sys.stderr)
 
 
 def measure(args: argparse.Namespace, results: Results) -> None:
-    for name, programs in {**args.builds, DIRECT: args.builds[NOW]}.items():
+    others = (DIRECT, COMPOSE) if has_containers() else (DIRECT,)
+    for name, programs in {**args.builds, **dict.fromkeys(others, args.builds[NOW])}.items():
         with tempfile.TemporaryDirectory(prefix='concordkv-bench-') as folder:
             done = subprocess.run(
-                [programs / 'concordkv-bench', '--cluster', 'local', '--rate', '2000', '--json',
+                [programs / 'concordkv-bench', '--rate', '2000', '--json',
+                 '--cluster', COMPOSE if name == COMPOSE else 'local',
                  '--mix', 'get=50,set=30,cas=10,incr=10', '--hold', '1s', '--gap', '300ms',
                  '--warm-up', '300ms', '--seed', '1', '--out', folder,
                  *(() if name == DIRECT else ('--gateway', 'new')),
@@ -40,10 +55,13 @@ def measure(args: argparse.Namespace, results: Results) -> None:
 
 
 def tables(r: Results) -> str:
-    return table(('the leader', 'gateway: longest wait, ms', 'failed requests',
-                  'direct: longest wait, ms', 'failed requests'),
+    columns = {title: servers for title, servers in (
+        ('gateway', r.builds), ('gateway in compose', [COMPOSE]), ('direct', [DIRECT]))
+        if r.values('kill', 'max', *servers)}
+    return table(('the leader', *(text for title in columns
+                                  for text in (f'{title}: longest wait, ms', 'failed'))),
                  [(title, *(arrow(r.values(fault, field, *servers))
-                            for servers in (r.builds, [DIRECT]) for field in ('max', 'failed')))
+                            for servers in columns.values() for field in ('max', 'failed')))
                   for fault, title in FAULTS.items()])
 
 

@@ -118,8 +118,9 @@ def measure(args: argparse.Namespace, name: str) -> None:
     """Run one setting in this process. Only zones and storage cannot do without namespaces."""
     if 'CONCORDKV_ISOLATED' not in os.environ:
         SETTINGS[name].prepare(args)  # may need the network
-    if name in ('zones', 'storage') or subprocess.call(['unshare', '--net', 'true'],
-                                                       stderr=subprocess.DEVNULL) == 0:
+    # failover must reach its containers; its other nodes have namespaces of their own.
+    if name in ('zones', 'storage') or name != 'failover' and subprocess.call(
+            ['unshare', '--net', 'true'], stderr=subprocess.DEVNULL) == 0:
         common.isolate()
     _, files_max = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (files_max, files_max))
