@@ -512,7 +512,7 @@ static void draw_start(int height, FILE *out)
         ".name{fill:#e5534b;font-weight:bold}.rate{fill:#2f81f7;fill-opacity:"
         ".7}.cut{fill:#2f81f7}.p99{stroke:#2f81f7}.p50{stroke:#7a7f87}"
         ".log{stroke:#7a7f87;stroke-width:1}"
-        ".snapshot{fill:#2da44e;fill-opacity:.4}"
+        ".snapshot{fill:#2da44e;fill-opacity:.3}"
         ".level{stroke:#c26a00;stroke-dasharray:4 3}circle,.warning{fill:"
         "#c26a00}</style>\n",
         WIDTH, height);

@@ -26,13 +26,16 @@ static struct storage_facts parse(const char *info)
         .id = field(info, "node_id"),
         .leader = field(info, "raft_leader_id"),
         .term = field(info, "raft_term"),
+        .first = field(info, "log_first_index"),
         .last = field(info, "raft_last_index"),
         .commit = field(info, "raft_commit_index"),
         .applied = field(info, "raft_applied_index"),
         .snapshot_index = field(info, "snapshot_index"),
         .used_bytes = field(info, "log_used_bytes"),
         .disk_bytes = field(info, "log_size_bytes"),
-        .entry_bytes = field(info, "log_payload_bytes"),
+        .entry_bytes =
+            field(info, "log_payload_bytes") + field(info, "log_pending_bytes"),
+        .n_truncations = field(info, "log_truncations"),
         .written_bytes = {field(info, "snapshot_base_stored_bytes"),
                           field(info, "snapshot_delta_stored_bytes"),
                           field(info, "snapshot_merge_stored_bytes")},
@@ -101,11 +104,11 @@ static void add_return(struct storage *s, const struct storage_node *n,
         .to = now,
         .entry_bytes = number_excess(f->entry_bytes, b->entry_bytes),
         .snapshot_bytes = base + deltas};
-    /* It has a snapshot of another index, and has written none. */
-    if (!f->counts_fetches && f->snapshot_index != b->snapshot_index &&
-        f->written_bytes[STORAGE_BASE] == b->written_bytes[STORAGE_BASE] &&
-        f->written_bytes[STORAGE_DELTA] == b->written_bytes[STORAGE_DELTA]) {
-        r.by = "snapshots";
+    /* An installation begins the log again, but so does a repair. */
+    if (!f->counts_fetches && f->snapshot_index != 0 &&
+        f->first == f->snapshot_index + 1 &&
+        f->n_truncations > b->n_truncations) {
+        r.by = f->snapshot_index != b->snapshot_index ? "snapshots" : "unknown";
         r.snapshot_bytes = NEVER;
     }
     if (s->n_returns < STORAGE_EVENTS_MAX) {
@@ -155,6 +158,12 @@ void storage_take(struct storage *s, unsigned position, const char *info,
         return;
     }
     s->n_nodes = (unsigned)number_max(s->n_nodes, position + 1);
+    /* A time without replies, as of a frozen node, is no part of a snapshot. */
+    if ((n->is_away || n->is_ignored) &&
+        now > n->replied_at + STORAGE_INTERVAL_NS) {
+        n->idle_at = now - STORAGE_AWAY_INTERVAL_NS;
+    }
+    n->replied_at = now;
     n->is_ignored = false;
     if (n->now.id == 0) {
         n->now = f;

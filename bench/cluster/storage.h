@@ -30,8 +30,8 @@ enum storage_kind { STORAGE_BASE, STORAGE_DELTA, STORAGE_MERGE, STORAGE_KINDS };
 /* The fields of one reply. Counters begin at 0 in each process. */
 struct storage_facts {
     char run_id[STORAGE_WORD_MAX], release[STORAGE_WORD_MAX];
-    uint64_t id, leader, term, last, commit, applied, snapshot_index;
-    uint64_t used_bytes, disk_bytes, entry_bytes;
+    uint64_t id, leader, term, first, last, commit, applied, snapshot_index;
+    uint64_t used_bytes, disk_bytes, entry_bytes, n_truncations;
     uint64_t written_bytes[STORAGE_KINDS];
     uint64_t base_bytes, delta_bytes; /* fetched, if counts_fetches */
     bool counts_fetches, is_writing, is_installing, is_suspended;
@@ -45,8 +45,9 @@ struct storage_size {
 
 struct storage_node {
     struct storage_facts now, before; /* the last reply; that before it left */
-    uint64_t idle_at;                 /* last reply without a snapshot */
-    unsigned n_missed;                /* commits that others have reported */
+    uint64_t replied_at;
+    uint64_t idle_at;  /* last reply without a snapshot */
+    unsigned n_missed; /* commits that others have reported */
     bool is_away, has_restarted, is_ignored;
     uint64_t back_at; /* 0: it has not returned yet */
     struct storage_size sizes[STORAGE_SIZES_MAX];
@@ -63,7 +64,9 @@ struct storage_snapshot {
 struct storage_return {
     unsigned node;
     /* "entries", "deltas" or "base". Before release 0.9, a node does not count
-     * what it fetches; the last two are then "snapshots", of unknown size. */
+     * what it fetches; the last two are then "snapshots", of unknown size,
+     * and "unknown" means that its log begins after the snapshot it had before.
+     */
     const char *by;
     uint64_t from, to;
     uint64_t entry_bytes;    /* before compression */

@@ -80,13 +80,15 @@ static void test_storage_fetch_after_restart_is_reported(void **state)
     static const struct {
         const char *lines, *by;
         uint64_t bytes;
-    } cases[] = {{"run_id:b\nsnapshot_fetched_base_bytes:90\nsnapshot_fetched_"
-                  "delta_bytes:7",
-                  "base", 97},
-                 {"run_id:c\nsnapshot_fetched_base_bytes:0\nsnapshot_fetched_"
-                  "delta_bytes:7",
-                  "deltas", 7},
-                 {"run_id:d\nsnapshot_index:25", "snapshots", NEVER}};
+    } cases[] = {
+        {"run_id:b\nsnapshot_fetched_base_bytes:90\nsnapshot_fetched_"
+         "delta_bytes:7",
+         "base", 97},
+        {"run_id:c\nsnapshot_fetched_base_bytes:0\nsnapshot_fetched_"
+         "delta_bytes:7",
+         "deltas", 7},
+        {"run_id:d\nsnapshot_index:25\nlog_first_index:26\nlog_truncations:1",
+         "snapshots", NEVER}};
     (void)state;
     for (unsigned i = 0; i < 3; i++) {
         connected_at = now;
@@ -114,6 +116,9 @@ static void test_storage_long_snapshot_is_reported_once(void **state)
     assert_int_equal(storage.snapshots[0].bytes, 42);
     assert_int_equal(storage.snapshots[0].from, begin);
     assert_int_equal(storage.snapshots[0].to, now - STORAGE_INTERVAL_NS);
+    pass(10); /* node 3 is frozen */
+    reply(3, commit, "snapshot_delta_stored_bytes:50");
+    assert_int_equal(storage.snapshots[1].from, now - STORAGE_AWAY_INTERVAL_NS);
 }
 
 static void test_storage_peak_survives_long_run(void **state)
