@@ -1,7 +1,4 @@
-/* Compresses and reads the body of a frame; see body.h.
- *
- * A frame is one write to the log: a header, and a body with the records of its
- * entries, padded to whole disk blocks (record.h). */
+/* Compresses and reads the body of a frame; see body.h. */
 #include "raftlog/body.h"
 
 #include <assert.h>

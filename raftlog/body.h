@@ -1,8 +1,5 @@
 /* The body of a frame: its records, plain or as one LZ4 block.
  *
- * A frame is one write to the log, padded to whole disk blocks, and a record is
- * one entry in it (record.h).
- *
  * Checksums cover the stored bytes. So a body is compressed before frame_seal,
  * and opened after frame_body_valid. Thread: any. */
 #ifndef RAFTLOG_BODY_H

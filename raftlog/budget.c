@@ -1,8 +1,4 @@
-/* Decides how much of its disk a log takes; see budget.h.
- *
- * A frame is one write to the log, and a cycle is the log between two
- * snapshots; plain sizes are those before compression. The pool holds the free
- * segment files, which are reused. */
+/* Decides how much of its disk a log takes; see budget.h. */
 #include "raftlog/budget.h"
 
 #include <assert.h>

@@ -10,9 +10,8 @@
  * most the size of the data. A frame waits for the write before it, but a file
  * must be ready before the frames have filled the last one.
  *
- * A frame is one write to the log, and a cycle is
- * the log between two snapshots. The pool holds free segment files for reuse;
- * the prepared ones are those kept ready for the next segments.
+ * A cycle is the log between two snapshots. The pool holds free segment files
+ * for reuse; the prepared ones are those kept ready for the next segments.
  *
  * Sizes are in bytes. They are stored sizes, unless they are called plain,
  * which means before compression. The function is pure; sizing.c collects its
@@ -54,8 +53,7 @@ struct budget_facts {
     uint64_t waiting_bytes; /* of the entries for the next frame */
     struct budget_limit limit;
     uint64_t used_bytes, pool_bytes; /* of the segments; of the free files */
-    /* The log that no snapshot covers: its frames, and its sealed (completed)
-     * files. */
+    /* The log that no snapshot covers: its frames, and its sealed files. */
     uint64_t new_plain_bytes, new_bytes, new_sealed_bytes;
     struct budget_snapshots snapshots;
 };

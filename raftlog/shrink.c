@@ -1,7 +1,5 @@
 /* Frees the disk space of segment files that exceed the log's disk budget
- * (budget.h). The pool holds the free files, which are reused as segments;
- * n_prepared of them are called prepared, and are kept ready for the next
- * segments.
+ * (budget.h).
  *
  * A job deletes a free file, or shortens a prepared one. A prepared file is
  * never deleted, because another program could take its space. An active

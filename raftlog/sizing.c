@@ -1,9 +1,5 @@
 /* Measures the load and the disk of a running log, and keeps its disk budget
- * (budget.h) up to date.
- *
- * A frame is one write to the log, and plain sizes are those before
- * compression. The pool holds the free segment files. period_mark is the value
- * of stats.written_bytes when the present period of PERIOD_MS began. */
+ * (budget.h) up to date. */
 #include "raftlog/internal.h"
 
 #include "util/number.h"

@@ -32,8 +32,8 @@ enum beacon_field {
     BEACON_LOCAL_ADDRESS,  /* host:port in that network, or the path of a socket
                             */
     BEACON_REMOTE_ADDRESS, /* the same from another container */
-    /* The endpoints of the cluster, if the server is a gateway (a proxy for
-     * it). The remaining fields are then those for that cluster. */
+    /* The endpoints of the cluster, if the server is a gateway. The remaining
+     * fields are then those for that cluster. */
     BEACON_ENDPOINTS,
     BEACON_USER,
     BEACON_PASSWORD,

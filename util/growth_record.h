@@ -11,8 +11,7 @@
 #define GROWTH_RECORD_SUFFIX ".cluster" /* after the path of the folder */
 
 /* The names. The id of the cluster has 32 hexadecimal digits. The others are
- * the variables with which the gateway, the proxy that then runs in the node's
- * place, reaches that cluster. */
+ * the variables with which the gateway reaches that cluster. */
 #define GROWTH_CLUSTER_ID "cluster_id"
 #define GROWTH_ENDPOINTS "CONCORDKV_ENDPOINTS"
 #define GROWTH_TLS "CONCORDKV_GATEWAY_TLS"

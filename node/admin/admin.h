@@ -1,7 +1,6 @@
 /* The state of node/admin that is kept between commands; core.admin points to
  * this struct. Each member is changed only by the file whose header declares
- * its type. A "question" is a command that is passed to the leader, and a
- * "transfer" is one of leadership.
+ * its type.
  *
  * Thread: the loop. */
 #ifndef NODE_ADMIN_ADMIN_H

@@ -1,10 +1,4 @@
-/* Sends, repeats and executes questions, and matches their answers. A
- * "question" is a command that any node accepts but only the leader
- * executes.
- *
- * An "operation" is a request that waits, and whose `poll` is called until it
- * ends (node/session/operation.h). core.drained means that this node is about
- * to exit. */
+/* Sends, repeats and executes questions, and matches their answers. */
 #include "node/admin/question.h"
 
 #include <string.h>

@@ -1,10 +1,9 @@
 /* A question is a command that any node accepts but only the leader executes.
  *
  * The command calls question_new and question_start, then question_ask from its
- * `poll`, the callback of a waiting request (node/session/operation.h). The
- * leader of each term is asked once, unless the kind repeats the question or
- * the leader has answered. A leader executes only questions for its current
- * term. If this node leads, the same steps run without messages.
+ * `poll`. The leader of each term is asked once, unless the kind repeats the
+ * question or the leader has answered. A leader executes only questions for its
+ * current term. If this node leads, the same steps run without messages.
  *
  * A question or its answer can be lost. The command decides what to reply when
  * question_is_late.

@@ -1,5 +1,4 @@
-/* SCRIPT KILL, on the node of the client and on the leader. The request waits
- * as a "question": a command that is passed to the leader (question.h). */
+/* SCRIPT KILL, on the node of the client and on the leader. */
 #include "node/admin/script_kill.h"
 
 #include "node/admin/question.h"

@@ -13,12 +13,7 @@
  *   of another node  slave|sentinel <host>:<port> <host> <port> @ <name> <host
  *                    of the master> <its port>
  * A follower cannot distinguish a planned transfer of leadership from a
- * failure, so every replaced leader is reported as down.
- *
- * A "face" is the kind of Redis server that a port presents
- * (node/session/options.h). Clients of --listen-external are `external`, and
- * get the addresses of --advertise-external. core.drained means that this node
- * is about to exit. */
+ * failure, so every replaced leader is reported as down. */
 #include "node/admin/sentinel.h"
 
 #include <stdio.h>

@@ -67,7 +67,7 @@ struct clients {
     struct monitor_list monitors;
     struct denial_log denials; /* ACL LOG */
     struct tracking tracking;
-    struct popped popped; /* pops that a gateway (a proxy) may undo */
+    struct popped popped; /* pops that a gateway may undo */
 };
 
 static inline struct client *client_of(const struct session *session)
@@ -91,8 +91,8 @@ static inline uint64_t client_id(const struct session *session)
            session->id;
 }
 
-/* For a client of a gateway (`relay` is set), this includes the time before it
- * came to this node. */
+/* For a client of a gateway, this includes the time before it came to this
+ * node. */
 static inline uint64_t client_age_s(const struct session *of)
 {
     return (core_now_ms(of->core) - of->opened_ms +

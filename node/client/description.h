@@ -7,8 +7,7 @@
 
 #include "node/session/session.h"
 
-/* The cost of one line, in the units that limit the work of a loop iteration
- * (SERVICE_STEP_BUDGET). */
+/* The steps for one line; see SERVICE_STEP_BUDGET. */
 enum { DESCRIPTION_STEPS = 1400 };
 
 /* The line for a client that this node does not know. No client has its id. */

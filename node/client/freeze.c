@@ -1,6 +1,4 @@
-/* Detects a "freeze": a time in which this process did not run, as when its
- * virtual machine is suspended. The clock now_ms skips some such pauses, and
- * paused_ms is their sum. */
+/* Detects the freezes of this process; see freeze.h. */
 #include "node/client/freeze.h"
 
 enum {

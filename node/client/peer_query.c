@@ -1,7 +1,5 @@
 /* Asks the other nodes to run a command, such as CLIENT LIST, on their own
- * clients. A "note" is a message between nodes outside the Raft log, and a
- * "slot" is the index of a connected peer (node/client/peers.h). core.drained
- * means that this node is about to exit.
+ * clients.
  *
  * In both a question and its answer, the note's `number` is the id of the
  * query. The body of a question is a command, encoded as in

@@ -1,11 +1,11 @@
 /* A peer query asks all other nodes to run a command, such as CLIENT LIST, on
  * their own clients, and collects the answers.
  *
- * A query is an operation: a request that waits and is polled
- * (node/session/operation.h). Its command calls peer_query_ask and gets each
- * answer through a callback. The operation's poll checks peer_query_is_over,
- * and may then ask again. The asked node queues the questions, and answers as
- * many in each loop iteration as its work budget allows.
+ * A query is an operation (node/session/operation.h). Its command calls
+ * peer_query_ask and gets each answer through a callback. The operation's poll
+ * checks peer_query_is_over, and may then ask again. The asked node queues the
+ * questions, and answers as many in each loop iteration as its work budget
+ * allows.
  *
  * Failure cases:
  * - A peer disconnects: the query stops waiting for it.
@@ -13,9 +13,6 @@
  *   it. Later queries still ask that peer, but do not wait for it until it has
  *   answered a question again.
  * - The answers exceed the memory for clients: peer_query_finish replies -BUSY.
- *
- * A "note" is a message between nodes outside the Raft log, and a "slot" is the
- * index of a connected peer (node/client/peers.h).
  *
  * Thread: the loop. */
 #ifndef NODE_CLIENT_PEER_QUERY_H

@@ -1,7 +1,6 @@
-/* A "note" is a message between nodes about their clients, outside the Raft
- * log. A "slot" is the index of a connected peer, and its bit in a set of
- * peers. Below feature level 4 (node/command/level.h), only a peer that has
- * sent a note is known to understand notes. */
+/* Tracks the connected peers, and sends notes to them; see peers.h. Below
+ * feature level 4, only a peer that has sent a note is known to understand
+ * notes. */
 #include "node/client/peers.h"
 
 #include <string.h>

@@ -35,8 +35,7 @@ enum peers_topic {
     /* How far the sender has stored and applied the log, for WAIT (wait.c). */
     PEERS_PROGRESS = 6,
     PEERS_PROGRESS_WANTED = 7,
-    /* The gateways (proxies) that are connected to the sender
-     * (node/link/gateways.h). */
+    /* The links of gateways to the sender (node/link/gateways.h). */
     PEERS_GATEWAYS = 8,
     /* The sender's woken clients have their elements (round.c). */
     PEERS_POPS = 9,

@@ -1,7 +1,4 @@
-/* The "scope" of a client is the set of clients that its PUBSUB and CLIENT
- * commands cover. A client is "shared" if it regards its node as the Redis
- * master, so that such commands on other nodes cover it too. A "face" is the
- * kind of Redis server that a port presents (node/session/options.h). */
+/* Decides which clients the PUBSUB and CLIENT commands cover; see scope.h. */
 #include "node/client/scope.h"
 
 #include "node/client/client.h"
@@ -17,8 +14,7 @@ void scope_open(struct session *session)
         leads(session->core) && !session->core->options.redirect;
 }
 
-/* A client of a gateway (a proxy; `relay` is set) sees one Redis, whichever
- * node the gateway uses. */
+/* A client of a gateway sees one Redis, whichever node the gateway uses. */
 static bool sees_one_server(const struct session *session)
 {
     return session->face == FACE_STANDALONE ||

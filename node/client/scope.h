@@ -5,7 +5,7 @@
  * this node as the Redis master, they also cover the "shared" clients of the
  * other nodes: the clients that regard their own node as the master. On a port
  * that acts as a standalone Redis, every client is shared. So are the clients
- * of gateways (proxies).
+ * of gateways.
  *
  * On a default port, a client is shared if it connected while its node was the
  * leader. Clients of Sentinel do so, and stay connected when another node

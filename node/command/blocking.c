@@ -1,8 +1,4 @@
-/* Runs and describes the blocking commands; see blocking.h.
- *
- * A "part" is the portion of a long queue that one reply may hold, at most
- * PART_BYTES (part.h). store_pace reports progress, so that a long command can
- * pause for heartbeats (node/store/store.h). */
+/* Runs and describes the blocking commands; see blocking.h. */
 #include "node/command/blocking.h"
 
 #include <inttypes.h>

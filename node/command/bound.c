@@ -1,9 +1,5 @@
 /* Computes upper bounds of the reply size, memory and work of a write; see
- * bound.h.
- *
- * "Work" is an estimate of running time (elements.h). A proposal is the payload
- * of a log entry. A write that may reach a limit needs a trial: the leader runs
- * it and undoes it before logging it. */
+ * bound.h. */
 #include "node/command/bound.h"
 
 #include <string.h>
@@ -200,8 +196,6 @@ static uint64_t created_bytes(const struct command *c,
     if ((c->flags & COMMAND_DUMPED) != 0 && e->is_long) {
         return bound_times(arguments, DUMP_RATIO_MAX);
     }
-    /* COMMAND_BUILDS: it stores a result that it computes from other keys, as
-     * SUNIONSTORE does. */
     if ((c->flags & COMMAND_BUILDS) != 0) {
         /* A member of a set takes twice the space in a sorted set. */
         return c->code == COMMAND_CODE_ZUNIONSTORE ? 2 * keys : keys;
@@ -360,8 +354,7 @@ bool bound_may_exceed(const struct proposal *p, const struct bound_state *state,
     bool is_single = p->kind == PROPOSAL_COMMAND;
     uint64_t created_max = COMMAND_PROCESSED_MAX, memory;
 
-    /* `restores` marks a write that undoes a pop; it may exceed the memory
-     * limit. */
+    /* A write that undoes a pop may exceed the memory limit. */
     if (p->restores ||
         (is_single ? (command_by_code(p->code)->flags & COMMAND_NO_TRIAL) != 0
                    : p->kind != PROPOSAL_TRANSACTION)) {

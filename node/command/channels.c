@@ -1,7 +1,4 @@
-/* PUBLISH, and the arguments of subscriptions.
- *
- * A LIMIT_SUFFIX_* is the suffix of an error text that names the exceeded limit
- * (node/resp/limit.h). */
+/* PUBLISH, and the arguments of subscriptions. */
 #include "node/command/channels.h"
 
 #include "node/command/glob.h"

@@ -1,8 +1,4 @@
-/* Converts collections to and from the RDB format of Redis; see dumped.h.
- *
- * "Work" is an estimate of running time, which is limited for each request
- * (elements.h). store_pace reports it, so that a long command can pause for
- * heartbeats. */
+/* Converts collections to and from the RDB format of Redis; see dumped.h. */
 #include "node/command/dumped.h"
 
 #include <string.h>

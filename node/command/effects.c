@@ -1,10 +1,4 @@
-/* Encodes, decodes and applies effects; see effects.h.
- *
- * Effects are the changes of a script or a ONCE request, which are logged
- * instead of the request. A token is the client's id for a ONCE request, and is
- * stored with the reply so that a retry does not run again. A stamp identifies
- * a write of a gateway, the proxy that retries writes after a failover
- * (stamp.h). */
+/* Encodes, decodes and applies effects; see effects.h. */
 #include "node/command/effects.h"
 
 #include <string.h>
@@ -242,7 +236,6 @@ void effects_run(const struct effects *e, struct command_env *env,
     for (uint32_t i = 0; env->error == 0 && effects_next(&r, argv, &effect);
          i++) {
         if (i > 0) {
-            /* Let a long entry pause for heartbeats. */
             store_pace(env->store, STORE_WORK_PACE);
         }
         if (effect.kind >= EFFECT_KEEP_TOKEN) {

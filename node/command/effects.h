@@ -1,7 +1,6 @@
-/* The log format of a request that has a script or a ONCE token (an id that
- * makes a retry return the stored reply). The leader runs such a request and
- * undoes it, which is called a trial. It logs only the reply and the changes,
- * called effects. So applying the entry runs no script.
+/* The log format of a request that has a script or a ONCE token. The leader
+ * runs such a request in a trial, which it undoes, and logs only the reply and
+ * the changes, called effects. So applying the entry runs no script.
  *
  * Layout, after the head of the proposal (proposal.h):
  *   varint size, reply | any number of effects
@@ -11,10 +10,8 @@
  *   DROP_SCRIPT  varint size, SHA-1
  *   KEEP_TOKEN   varint size, key in STORE_TOKENS | u64 expiry, ms |
  *                u64 fingerprint; the value is that, and the reply
- *   KEEP_REPLY   a stamp (stamp.h): the id of a write from a gateway proxy,
- *                which says where to store the reply; from version 3
- *   NEXT_COMMAND as COMMAND, but with the next revision (the number that
- *                orders the changes of keys); from version 4
+ *   KEEP_REPLY   a stamp (stamp.h), whose slot gets the reply; from version 3
+ *   NEXT_COMMAND as COMMAND, but with the next revision; from version 4
  *   READ         varint size, key that a script has read; from version 5. It
  *                changes nothing; the client's node tracks the key.
  *
@@ -46,7 +43,7 @@ struct effect {
     bool resp3;
     /* For EFFECT_COMMAND, as are argc and argv. */
     const struct command *command;
-    bool begins_request; /* in an entry with several requests (transaction.h) */
+    bool begins_request; /* of a batch (transaction.h) */
     uint32_t argc;
     const struct bytes *argv;
     /* For EFFECT_KEEP_TOKEN and EFFECT_KEEP_REPLY, `value` is the reply to

@@ -1,9 +1,4 @@
-/* What the commands on collections share; see elements.h.
- *
- * "Work" is an estimate of running time, which is limited for each request. A
- * LIMIT_SUFFIX_* is the suffix of an error text that names the exceeded limit
- * (node/resp/limit.h). A "hidden" field of a hash has expired, but is not
- * deleted yet. */
+/* What the commands on collections share; see elements.h. */
 #include "node/command/elements.h"
 
 #include "node/command/score.h"
@@ -371,7 +366,6 @@ void command_reply_score(const struct command_env *env, double score,
 {
     char text[SCORE_TEXT_MAX];
 
-    /* Report progress, so that a long command can pause for heartbeats. */
     store_pace(env->store, score_format_work(score));
     resp_double(reply, env->resp3, score_format(score, text));
 }

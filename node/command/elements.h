@@ -1,9 +1,7 @@
 /* What the commands on collections share: opening a key, limits, and replies
  * with elements. README.md has the rules for such a command.
  *
- * "Work" is an estimate of running time, which is limited for each request. An
- * `effects` callback predicts the keys and the reply size of a call before it
- * runs (command.h).
+ * "Work" is an estimate of running time, which is limited for each request.
  *
  * Functions that return bool return false after writing an error reply. */
 #ifndef NODE_COMMAND_ELEMENTS_H

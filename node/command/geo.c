@@ -1,9 +1,5 @@
 /* GEOADD, GEODIST, GEOHASH and GEOPOS. geo_search.c has the commands that
- * search an area.
- *
- * "Work" is an estimate of running time, which is limited for each request
- * (elements.h). store_pace reports it, so that a long command can pause for
- * heartbeats. */
+ * search an area. */
 #include "node/command/geo.h"
 
 #include <stdio.h>

@@ -7,8 +7,7 @@
 #include "node/command/elements.h"
 #include "node/command/globe.h"
 
-/* The cost of computing or writing one number, in the units that limit the
- * running time of a request (elements.h). */
+/* The units of work for computing or writing one number. */
 enum { GEO_NUMBER_WORK = 8 };
 
 /* Return true if `error` is NULL. Otherwise write it as the reply, unless

@@ -1,10 +1,5 @@
 /* GEO commands that find the members in a circle or a box. Members at the same
- * distance keep the order in which they were found, on all nodes.
- *
- * "Work" is an estimate of running time, which is limited for each request
- * (elements.h). store_pace reports it, so that a long command can pause for
- * heartbeats. A command_effects_* function predicts the keys and the reply size
- * of a call before it runs (command.h). */
+ * distance keep the order in which they were found, on all nodes. */
 #include <stdlib.h>
 
 #include "node/command/geo.h"

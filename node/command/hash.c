@@ -1,7 +1,4 @@
-/* Hashes: fields with values.
- *
- * "Work" is an estimate of running time, which is limited for each request
- * (elements.h). */
+/* Hashes: fields with values. */
 #include "node/command/elements.h"
 #include "node/command/float80.h"
 #include "node/resp/number.h"

@@ -3,10 +3,7 @@
  *
  * Relative times count from the time of the log entry, as in expire.c. Errors
  * are those of Redis 8.0, where all of these commands but HSETEX check the type
- * of the key before their arguments.
- *
- * "Work" is an estimate of running time, which is limited for each request
- * (elements.h). */
+ * of the key before their arguments. */
 #include "node/command/elements.h"
 #include "util/number.h"
 

@@ -1,18 +1,12 @@
 /* The commands on HyperLogLogs, which are stored as strings (hll.h). PFCOUNT is
  * a read here, so it never stores a cached count. It does use a count that
- * Redis has cached in an imported value.
- *
- * "Work" is an estimate of running time, which is limited for each request
- * (elements.h). store_pace reports it, so that a long command can pause for
- * heartbeats. A command_effects_* function predicts the keys and the reply size
- * of a call before it runs (command.h). */
+ * Redis has cached in an imported value. */
 #include "node/command/elements.h"
 #include "node/command/hll.h"
 
 enum {
     PASS_WORK = 256, /* the units of work for one pass over all registers */
-    /* PFMERGE with more arguments is first run and undone by the leader, to
-     * check its limits before it is logged (bound.h). */
+    /* PFMERGE with more arguments first runs in a trial (bound.h). */
     SHORT_MERGE_MAX = 256
 };
 

@@ -1,6 +1,4 @@
-/* Stores the feature level as one byte among the replicated settings. The
- * feature level is the newest release whose log entries all members can apply;
- * level n is release 0.n (level.h). */
+/* Stores the feature level as one byte among the replicated settings. */
 #include "node/command/level.h"
 
 #include "node/store/replies.h"

@@ -1,7 +1,6 @@
 /* The limits of a request, and the errors that report them.
  *
- * "Work" is an estimate of running time (elements.h). command_limits_old
- * applies to the log entries of releases before 0.4. */
+ * command_limits_old applies to the log entries of releases before 0.4. */
 #include "node/command/internal.h"
 
 enum { WORK_PER_MS = 1 << 14 };

@@ -1,8 +1,4 @@
-/* Lists: the commands that find elements by their index or by their value.
- *
- * "Work" is an estimate of running time, which is limited for each request
- * (elements.h). A command_effects_* function predicts the keys and the reply
- * size of a call before it runs (command.h). */
+/* Lists: the commands that find elements by their index or by their value. */
 #include "node/command/elements.h"
 #include "node/resp/number.h"
 
@@ -129,8 +125,7 @@ static bool is_better_copied(const struct collection *c, uint64_t n)
 }
 
 /* Count the work of copying n elements. In log entries of format version 1 and
- * 2, the bytes of each element count too, as they did in release 0.3. LEVEL_4
- * stands for release 0.4. */
+ * 2, the bytes of each element count too, as they did in release 0.3. */
 static void count_copied(struct command_env *env, const struct collection *c,
                          uint64_t rank, uint64_t n)
 {

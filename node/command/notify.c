@@ -1,6 +1,4 @@
-/* Keyspace notifications and their setting; see notify.h.
- *
- * A notify_probe only records whether a command would send a notification. */
+/* Keyspace notifications and their setting; see notify.h. */
 #include "node/command/notify.h"
 
 #include <string.h>

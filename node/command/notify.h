@@ -60,9 +60,8 @@ static inline void command_notify(const struct command_env *env,
 void notify_expired(const struct command_env *env, struct bytes key,
                     enum store_expired what);
 
-/* Finds out whether a write sends a notification, when the leader runs and
- * undoes the write before logging it. Such a write needs a log entry even if it
- * changes nothing: any node may have a subscriber. */
+/* Finds out in a trial whether a write sends a notification. Such a write needs
+ * a log entry even if it changes nothing: any node may have a subscriber. */
 struct notify_probe {
     struct command_events events;
     bool has_notified;

@@ -1,6 +1,4 @@
-/* ONCE runs a command at most once: its reply is stored under a token that the
- * client chooses, and a retry with that token returns the stored reply. This
- * file parses ONCE and builds the keys of tokens. */
+/* Parses ONCE, and builds the keys of tokens; see once.h. */
 #include "node/command/once.h"
 
 #include "node/command/internal.h"
@@ -64,7 +62,6 @@ int once_delete_all(struct store *store, struct bytes user)
 
     do {
         item = NULL;
-        /* Let a long deletion pause for heartbeats. */
         store_pace(store, 2 * STORE_WORK_SEARCH);
         store_visit_prefix(store, STORE_TOKENS, prefix, none, take_first,
                            &item);

@@ -24,8 +24,7 @@ struct part {
 #define PART_EMPTY ((struct part){PART_BYTES, false})
 
 /* Whether the command returns only a part. In log entries of format version 1
- * and 2, from before release 0.4 (LEVEL_4), it returns all elements or an error
- * instead. */
+ * and 2, it returns all elements or an error instead. */
 static inline bool part_applies(const struct command_env *env)
 {
     return command_since(env, LEVEL_4);

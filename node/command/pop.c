@@ -40,8 +40,6 @@ void pop_first(struct command_env *env, const struct pop *pop,
     struct collection c;
 
     for (uint32_t i = 0; i < pop->n_keys; i++) {
-        /* Report progress, so that a command with many keys can pause for
-         * heartbeats. */
         store_pace(env->store, STORE_WORK_SEARCH);
         if (!command_open(env, pop->keys[i], pop->type, &c, reply)) {
             return;

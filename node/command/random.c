@@ -1,10 +1,5 @@
 /* Random elements. They are chosen by position, with the random number
- * generator in struct command_env, so all nodes choose the same elements.
- *
- * "Work" is an estimate of running time, which is limited for each request
- * (elements.h). store_pace reports it, so that a long command can pause for
- * heartbeats. A command_effects_* function predicts the keys and the reply size
- * of a call before it runs (command.h). */
+ * generator in struct command_env, so all nodes choose the same elements. */
 #include <stdlib.h>
 
 #include "node/command/elements.h"

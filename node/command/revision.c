@@ -1,8 +1,4 @@
-/* REVISION, the condition IFREV, and the arguments of CHANGES.
- *
- * A revision is a number that grows with every change of the store; each key
- * has that of its last change. REVISION returns it, IFREV makes a write depend
- * on it, and CHANGES lists the changes after it. */
+/* REVISION, the condition IFREV, and the arguments of CHANGES. */
 #include "node/command/revision.h"
 
 #include "node/command/internal.h"

@@ -1,7 +1,4 @@
-/* Converts the scores of sorted sets; see score.h.
- *
- * The *_work functions estimate running time, in the units that limit a request
- * (elements.h). */
+/* Converts the scores of sorted sets; see score.h. */
 #include "node/command/score.h"
 
 #include <assert.h>

@@ -38,9 +38,8 @@ bool score_parse_bound(struct bytes text, double *out);
  * borrows from `text`. */
 struct bytes score_format(double score, char text[SCORE_TEXT_MAX]);
 
-/* The worst-case cost of parsing or formatting a score, in the units that limit
- * the running time of a request (elements.h). A loop over many scores must
- * count this cost. */
+/* The worst-case cost of parsing or formatting a score, in the units of
+ * work_max and store_pace. A loop over many scores must count this cost. */
 uint64_t score_parse_work(struct bytes text);
 uint64_t score_format_work(double score);
 

@@ -1,7 +1,4 @@
-/* The arguments of EVAL and SCRIPT. node/eval executes them.
- *
- * The command_effects_* functions find the keys of a call before it runs
- * (command.h). */
+/* The arguments of EVAL and SCRIPT. node/eval executes them. */
 #include "node/command/internal.h"
 #include "node/resp/number.h"
 

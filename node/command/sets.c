@@ -1,7 +1,4 @@
-/* Sets: the commands on single members. sets_combine.c combines sets.
- *
- * "Work" is an estimate of running time, which is limited for each request
- * (elements.h). */
+/* Sets: the commands on single members. sets_combine.c combines sets. */
 #include <stdlib.h>
 
 #include "node/command/elements.h"

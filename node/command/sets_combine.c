@@ -3,12 +3,7 @@
  * Each operation visits the members of one or all sets, and passes those that
  * belong to the result to a reply, a new set or a count. All nodes and releases
  * must visit in the same order and count the same work, because that decides
- * whether a logged command reaches a limit.
- *
- * "Work" is an estimate of running time, which is limited for each request
- * (elements.h). store_pace reports it, so that a long command can pause for
- * heartbeats. A command_effects_* function predicts the keys and the reply size
- * of a call before it runs (command.h). */
+ * whether a logged command reaches a limit. */
 #include <stdlib.h>
 
 #include "node/command/elements.h"

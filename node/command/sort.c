@@ -1,10 +1,5 @@
 /* SORT and SORT_RO. All nodes must produce the same order, so ties are always
- * broken, and ALPHA compares bytes and ignores the locale.
- *
- * "Work" is an estimate of running time, which is limited for each request
- * (elements.h). store_pace reports it, so that a long command can pause for
- * heartbeats. A command_effects_* function predicts the keys and the reply size
- * of a call before it runs (command.h). */
+ * broken, and ALPHA compares bytes and ignores the locale. */
 #include <stdlib.h>
 
 #include "node/command/elements.h"

@@ -1,9 +1,5 @@
 /* The IMPORT command, and the replicated state of a move or an online restore;
- * source.h has the phases.
- *
- * A "move" copies a running Redis, the "source", into the cluster. Its data
- * arrive in batches: transactions that begin with IMPORT AT. A "token" is the
- * id under which ONCE stores a reply for retries. */
+ * source.h has the phases. */
 #include "node/command/source.h"
 
 #include <stdio.h>
@@ -205,7 +201,6 @@ static const char *discard(struct store *store)
         if (store_delete(store, STORE_TOKENS, store_item_key(item)) != 0) {
             return error_memory;
         }
-        /* Let a long deletion pause for heartbeats. */
         store_pace(store, STORE_WORK_SEARCH);
     }
     return NULL;
@@ -227,8 +222,8 @@ static const char *restore(struct store *store, struct source *s,
     if (!is_repeated && store_count(store) > 0) {
         return "ERR the cluster has keys; a restore needs an empty cluster";
     }
-    /* Revisions, the numbers that order changes, are signed 64-bit integers
-     * that start from this time in microseconds. */
+    /* Revisions are signed 64-bit integers that start from this time in
+     * microseconds. */
     if (ms > INT64_MAX / 2000) {
         return command_error_integer;
     }

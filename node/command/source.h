@@ -26,14 +26,13 @@
  * refused. Repeating a call is harmless. The node stores `position` and `undo`
  * without interpreting them.
  *
- * From feature level 6 on (all members run release 0.6 or later), `concordctl
- * restore --online` uses batches too. In its phase, clients can neither read
- * nor write, and `finisher` is the number of keys that OPEN demands:
+ * From feature level 6 on, `concordctl restore --online` uses batches too. In
+ * its phase, clients can neither read nor write, and `finisher` is the number
+ * of keys that OPEN demands:
  *
  *   none -RESTORE-> restoring -OPEN or DROP-> none
  *
  *   IMPORT RESTORE run new-run keys ms    like BEGIN; unless ms is 0, revisions
- *                                         (the numbers that order changes)
  *                                         continue above those of that time
  *   IMPORT KEEP SCRIPT|TOKEN expiry key value    in a batch: store that item
  *
@@ -70,9 +69,7 @@ enum source_field {
 };
 
 const char *source_phase_name(enum store_source phase);
-/* Whether a key of STORE_TOKENS is a token (the id under which ONCE stores a
- * reply for retries), and not part of the session of a gateway proxy
- * (stamp.h). */
+/* Whether a key of STORE_TOKENS belongs to ONCE, not to a gateway's session. */
 bool source_is_token(struct bytes key);
 
 /* Whether a command with COMMAND_READ or COMMAND_WRITE may run in the current

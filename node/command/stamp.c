@@ -1,9 +1,4 @@
-/* The sessions of gateways in the store; stamp.h has the layout.
- *
- * A gateway is a proxy that retries the writes of its clients after a failover.
- * It adds a "stamp" to each write: its session, an epoch that it raises at each
- * failover, a sequence number and a slot. A "slot" is a numbered place in the
- * session where the reply is stored. */
+/* The sessions of gateways in the store; stamp.h has the layout. */
 #include "node/command/stamp.h"
 
 #include <assert.h>
@@ -302,8 +297,7 @@ static bool may_open(const struct stamp *stamp, struct bytes user,
 {
     const uint8_t mark = MARK_SESSION;
     struct session_count session_count = {user, env->now_ms, 0};
-    /* Log entries from before release 0.6 (LEVEL_6) have a lower limit.
-     * LIMIT_SUFFIX_CLIENTS is a suffix that names the limit in the error. */
+    /* Log entries from before release 0.6 (LEVEL_6) have a lower limit. */
     unsigned n_max = command_since(env, LEVEL_6) ? STAMP_USER_SESSIONS_MAX
                                                  : STAMP_OLD_SESSIONS_MAX;
 

@@ -1,12 +1,11 @@
 /* The sessions of gateways in the store (Raft thesis, 6.3).
  *
- * A gateway is a proxy that retries the writes of its clients after a failover.
- * It adds a "stamp" to each write: its session, an epoch, a sequence number and
- * a slot, which is a numbered place for the reply. The write runs only if the
- * session exists and has that epoch. Its reply then replaces the one in the
- * slot, so a gateway acknowledges a reply by using the slot again. After a
- * failover, the gateway raises the epoch. From then on no earlier try can run,
- * and the slots show which have run.
+ * A gateway adds a "stamp" to each write: its session, an epoch, a sequence
+ * number and a slot, which is a numbered place for the reply. The write runs
+ * only if the session exists and has that epoch. Its reply then replaces the
+ * one in the slot, so a gateway acknowledges a reply by using the slot again.
+ * After a failover, the gateway raises the epoch. From then on no earlier try
+ * can run, and the slots show which have run.
  *
  * The items share the internal database STORE_TOKENS with the keys of ONCE,
  * which never begin with 0xfe or 0xff. A session and its slots expire together.
@@ -15,11 +14,10 @@
  * A write with STAMP_UNDECLARED also stores its sequence number, without a
  * reply, in the slot whose number is higher by STAMP_SLOTS.
  *
- * Each node stores the reply that it has computed. From feature level 5 on (all
- * members run release 0.5 or later), a slot has the type STORE_REPLY, whose
- * reply may differ between nodes. So whether a slot exists, and its sequence
- * number, must not depend on the reply. A slot keeps its type until a write
- * replaces it.
+ * Each node stores the reply that it has computed. From feature level 5 on, a
+ * slot has the type STORE_REPLY, whose reply may differ between nodes. So
+ * whether a slot exists, and its sequence number, must not depend on the reply.
+ * A slot keeps its type until a write replaces it.
  *
  * A stamp in an entry: u64 session | varint epoch | varint sequence number |
  * varint slot | u8 flags. Thread: that of the store. */

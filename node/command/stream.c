@@ -1,8 +1,7 @@
 /* Stores a stream as the named elements of a collection; stream.h has the
  * layout.
  *
- * The "shared" element holds field names once, for all entries that have the
- * same fields. The "owner" of a pending entry is its consumer. */
+ * The "owner" of a pending entry is its consumer. */
 #include "node/command/stream.h"
 
 #include <assert.h>
@@ -419,7 +418,6 @@ void stream_add(struct stream *s, struct stream_id id, uint64_t n_fields,
     w = byte_writer(space, size);
     byte_put_varint(&w, is_shared ? 0 : n_fields);
     for (uint64_t i = is_shared; i < 2 * n_fields; i += is_shared ? 2 : 1) {
-        /* Let a large entry pause for heartbeats. */
         store_pace(s->c.store, STORE_WORK_VISIT);
         encoding_put_bytes(&w, pairs[i]);
     }

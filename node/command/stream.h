@@ -16,8 +16,8 @@
  * leading zeros, so names sort as their numbers do. `id` is two numbers, and
  * `group` the number of a group. A text is a varint size and bytes. The shared
  * fields are those of the last entry that was added to an empty stream, unless
- * they exceed STREAM_SHARED_MAX. All this is part of snapshots, and of the hash
- * by which nodes compare their data.
+ * they exceed STREAM_SHARED_MAX. All this is part of the state hash and of
+ * snapshots.
  *
  * Calling sequence: collection_open or collection_create of `c`, stream_load,
  * any reads and changes, and after a change stream_save or collection_discard.

@@ -1,9 +1,4 @@
-/* Giving pending entries to another consumer: XCLAIM and XAUTOCLAIM.
- *
- * "Work" is an estimate of running time, which is limited for each request
- * (elements.h). A "part" is the portion of a long queue that one reply may
- * hold, at most PART_BYTES (part.h). command_record_ms is the time of the log
- * entry, the same on all nodes (command.h). */
+/* Giving pending entries to another consumer: XCLAIM and XAUTOCLAIM. */
 #include "node/command/stream_command.h"
 #include "node/resp/number.h"
 

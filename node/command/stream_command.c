@@ -1,9 +1,4 @@
-/* What the commands on streams share; see stream_command.h.
- *
- * "Work" is an estimate of running time, which is limited for each request
- * (elements.h). store_pace reports it, so that a long command can pause for
- * heartbeats. A "part" is the portion of a long queue that one reply may hold,
- * at most PART_BYTES (part.h). */
+/* What the commands on streams share; see stream_command.h. */
 #include "node/command/stream_command.h"
 
 #include "node/resp/number.h"
@@ -165,7 +160,6 @@ bool stream_require_group(const struct stream *s, struct bytes name,
 bool stream_may_add_name(struct command_env *env, struct bytes name,
                          struct buffer *reply)
 {
-    /* LIMIT_SUFFIX_KEY is a suffix that names the limit in the error. */
     if (name.size > STREAM_NAME_MAX) {
         resp_errorf(reply,
                     "ERR name of a group or consumer is larger than %d "
@@ -183,7 +177,6 @@ void stream_touch_consumer(const struct command_env *env, struct stream *s,
     if (consumer->number == 0) {
         command_notify(env, NOTIFY_STREAM, "xgroup-createconsumer", s->c.key);
     }
-    /* This is the time of the log entry, the same on all nodes. */
     consumer->seen_ms = command_record_ms(env);
     if (gets_entries) {
         consumer->active_ms = command_record_ms(env);

@@ -1,9 +1,6 @@
 /* What the commands on streams share: ids as text, opening a stream or a group,
  * and replies with entries.
  *
- * "Work" is an estimate of running time, which is limited for each request
- * (elements.h).
- *
  * Functions that return bool and take a reply return false after writing an
  * error to it. */
 #ifndef NODE_COMMAND_STREAM_COMMAND_H

@@ -1,7 +1,4 @@
-/* Groups and their pending entries: XGROUP, XACK and XPENDING.
- *
- * "Work" is an estimate of running time, which is limited for each request
- * (elements.h). */
+/* Groups and their pending entries: XGROUP, XACK and XPENDING. */
 #include "node/command/stream_command.h"
 #include "node/resp/number.h"
 

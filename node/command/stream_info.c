@@ -1,7 +1,4 @@
-/* XINFO: describes a stream, its groups and their consumers.
- *
- * "Work" is an estimate of running time, which is limited for each request
- * (elements.h). */
+/* XINFO: describes a stream, its groups and their consumers. */
 #include "node/command/stream_command.h"
 
 enum { FULL_DEFAULT_COUNT = 10, BLOCK_ENTRIES = 100 };
@@ -117,9 +114,8 @@ static bool reply_consumers(struct info *in, const struct stream_group *g,
                             bool full)
 {
     /* Omit "active-time" and "inactive" in log entries of format version 1 and
-     * 2, from before release 0.4 (LEVEL_4). There, a longer reply could make a
-     * later command of the transaction exceed the reply limit, and so change
-     * the result of a replay. */
+     * 2. There, a longer reply could make a later command of the transaction
+     * exceed the reply limit, and so change the result of a replay. */
     bool has_activity = command_since(in->env, LEVEL_4);
     struct stream_consumer consumer;
     struct stream_iter it;

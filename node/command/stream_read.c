@@ -1,9 +1,4 @@
-/* Reading entries: XLEN, XRANGE, XREVRANGE, XREAD and XREADGROUP.
- *
- * "Work" is an estimate of running time, which is limited for each request
- * (elements.h). A "part" is the portion of a long queue that one reply may
- * hold, at most PART_BYTES (part.h). A command_effects_* function predicts the
- * keys and the reply size of a call before it runs (command.h). */
+/* Reading entries: XLEN, XRANGE, XREVRANGE, XREAD and XREADGROUP. */
 #include "node/command/stream_read.h"
 
 #include "node/command/level.h"
@@ -413,7 +408,6 @@ static void deliver_again(const struct command_env *env, struct source *from)
         seek_one(&it, from, i);
         if (stream_next_pending(&it, &p) &&
             stream_get_entry(&from->s, p.id, NULL)) {
-            /* This is the time of the log entry, the same on all nodes. */
             p.delivered_ms = command_record_ms(env);
             p.n_deliveries++;
             (void)stream_put_pending(&from->s, &from->group, &p);

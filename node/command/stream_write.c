@@ -2,9 +2,7 @@
  * XSETID.
  *
  * A "rule" is the option KEEPREF, DELREF or ACKED, which says how a deletion
- * treats the pending entries of groups. "Work" is an estimate of running time,
- * which is limited for each request (elements.h). A command_effects_* function
- * predicts the keys and the reply size of a call before it runs (command.h). */
+ * treats the pending entries of groups. */
 #include "node/command/stream_command.h"
 
 #include "util/number.h"
@@ -295,7 +293,6 @@ static uint64_t trim(struct command_env *env, struct stream *s,
 
 /* ---- XADD ---- */
 
-/* LIMIT_SUFFIX_VALUE is a suffix that names the limit in the error. */
 static bool entry_fits(uint32_t n_words, const struct bytes *words,
                        uint64_t max, struct buffer *reply)
 {
@@ -350,7 +347,6 @@ static bool choose_id(const struct command_env *env, const struct stream *s,
                            "unable to add more items");
     }
     if (a->id_form == ID_AUTOMATIC) {
-        /* This is the time of the log entry, the same on all nodes. */
         uint64_t ms = command_record_ms(env);
 
         a->id = ms > s->last_id.ms ? (struct stream_id){ms, 0} : next;

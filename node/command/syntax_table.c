@@ -1,10 +1,5 @@
 /* The syntax of all commands and subcommands, in the notation of syntax.h.
- * tests/clients/conformance.py reads this table for docs/COMMANDS.md.
- *
- * Some commands are not in Redis. ONCE runs a command at most once for each
- * token that the client chooses. REVISION, CHANGES and IFREV use revisions, the
- * numbers that order the changes of keys. source.h explains the arguments of
- * IMPORT. */
+ * tests/clients/conformance.py reads this table for docs/COMMANDS.md. */
 #include "node/command/syntax.h"
 
 /* clang-format off */
@@ -111,8 +106,6 @@ static const struct syntax table[] = {
      "Read this node's files and entries, for concordctl backup"},
     {"CONCORDKV COMPACT",
      "", "Take a snapshot on this node and release its log"},
-    /* A gateway is a proxy that retries the writes of its clients after a
-     * failover. */
     {"CONCORDKV GATEWAY", "<LIST | END id>",
      "List the sessions of gateways, or end one"},
     {"CONCORDKV HELP", "", "List the subcommands"},
@@ -231,8 +224,6 @@ static const struct syntax table[] = {
     {"HSTRLEN", "key field", NULL},
     {"HTTL", "key FIELDS numfields field [field ...]", NULL},
     {"HVALS", "key", NULL},
-    /* `run` identifies the program that copies data in, and `finisher` the
-     * program that switches the clients over. */
     {"IMPORT",
      "[BEGIN run new-run | CLAIM run new-run | AT run step position | FAIL run "
      "reason | STOP finisher new-finisher undo | OPEN run finisher | RELEASE | "

@@ -68,7 +68,6 @@ bool tracked_add(struct tracked_index *x, struct tracked_set **set,
     return false;
 }
 
-/* `spared` is a client whose keys are not removed, as for NOLOOP. */
 void tracked_remove(struct tracked_index *x, uint64_t hash, const void *spared,
                     tracked_cb *cb)
 {

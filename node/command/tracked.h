@@ -1,5 +1,5 @@
 /* The keys that clients may have in their caches, for CLIENT TRACKING. Both a
- * node and a gateway (the failover proxy) keep such an index.
+ * node and a gateway keep such an index.
  *
  * A zeroed index is empty. Thread: the event loop. */
 #ifndef NODE_COMMAND_TRACKED_H

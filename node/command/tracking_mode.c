@@ -1,7 +1,4 @@
-/* The options of CLIENT TRACKING and CLIENT CACHING; see tracking_mode.h.
- *
- * A LIMIT_SUFFIX_* is the suffix of an error text that names the exceeded limit
- * (node/resp/limit.h). */
+/* The options of CLIENT TRACKING and CLIENT CACHING; see tracking_mode.h. */
 #include "node/command/tracking_mode.h"
 
 #include "node/resp/resp.h"
@@ -46,8 +43,7 @@ uint32_t tracking_find_redirect(uint32_t argc, const struct bytes *argv)
     return 0;
 }
 
-/* Parse the client id of REDIRECT. A gateway (the failover proxy) puts
- * TRACKING_KNOWN_MARK before the id if that client is connected to it. */
+/* Parse the client id of REDIRECT. */
 bool tracking_parse_id(struct bytes text, int64_t *id)
 {
     bool is_marked = text.size > 0 && text.data[0] == TRACKING_KNOWN_MARK;

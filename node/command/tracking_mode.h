@@ -15,8 +15,8 @@
 /* The exact text of Redis, because the web framework Frappe matches on it. */
 #define TRACKING_NO_TARGET                                                     \
     "ERR The client ID you want redirect to does not exist"
-/* A gateway (the failover proxy) puts this character before the id of REDIRECT
- * if that client is connected to it. */
+/* A gateway puts this character before the id of REDIRECT if that client is
+ * connected to it. */
 #define TRACKING_KNOWN_MARK '@'
 /* The flags of the commands whose keys are tracked: reads, and scripts
  * (COMMAND_TRIAL). Only the leader runs a script, so its declared keys stand

@@ -1,7 +1,5 @@
 /* Builds the writes that put the elements of a pop back, when its client cannot
- * get them; see undo.h.
- *
- * A "code" is the number of a command in log entries. */
+ * get them; see undo.h. */
 #include "node/command/undo.h"
 
 #include <assert.h>

@@ -1,7 +1,4 @@
-/* Searches the table of format versions of log entries.
- *
- * A `level` is a feature level: level n allows the entries that release 0.n can
- * apply (level.h). */
+/* Searches the table of format versions of log entries. */
 #include "node/command/version.h"
 
 #include <assert.h>

@@ -1,6 +1,5 @@
 /* The versions of log entries (proposal.h), and the feature level that each
- * needs. The feature level of a cluster is the newest release whose entries all
- * members can apply; level n is release 0.n (level.h).
+ * needs (level.h).
  *
  * An entry keeps its meaning forever, so a released row never changes. A new
  * row adds a version and a level. Code that differs between versions reads a
@@ -17,7 +16,7 @@ enum version_flag {
     /* A script or ONCE; the leader logs only its changes. */
     VERSION_FLAG_TRIAL = 2,
     VERSION_FLAG_RESTORES = 4, /* puts popped elements back */
-    /* Has the session and sequence number of a gateway proxy. */
+    /* Has the stamp of a gateway. */
     VERSION_FLAG_STAMP = 8,
     /* Its client has just popped; may exceed the memory limit. */
     VERSION_FLAG_HOLDS_JOB = 16,

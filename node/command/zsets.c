@@ -1,9 +1,5 @@
 /* Sorted sets: commands on named members, on the lowest or highest members, and
- * on random members.
- *
- * "Work" is an estimate of running time, which is limited for each request
- * (elements.h). store_pace reports it, so that a long command can pause for
- * heartbeats. */
+ * on random members. */
 #include <math.h>
 
 #include "node/command/pop.h"

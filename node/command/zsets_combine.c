@@ -6,12 +6,7 @@
  * then is the result sent or stored.
  *
  * A sum of doubles depends on the order of its terms. As in Redis, the smallest
- * input is first; inputs of equal size keep the order of the arguments.
- *
- * "Work" is an estimate of running time, which is limited for each request
- * (elements.h). store_pace reports it, so that a long command can pause for
- * heartbeats. A command_effects_* function predicts the keys and the reply size
- * of a call before it runs (command.h). */
+ * input is first; inputs of equal size keep the order of the arguments. */
 #include <math.h>
 #include <stdlib.h>
 
@@ -20,8 +15,8 @@
 #include "util/checksum.h"
 
 enum { /* these decide the results of log entries, so never change them */
-       /* The most members of a result in a log entry of format version 1 or 2,
-        * from before release 0.4 (LEVEL_4). */
+       /* The most members of a result in a log entry of format version 1 or
+        * 2. */
        MEMBERS_MAX = 1 << 20,
        MEMBER_BYTES = 56,
        WORK_TABLE = 4, /* the work of finding a member in the hash table */
@@ -196,7 +191,6 @@ static bool reserve(struct combination *k, uint64_t n, bool with_table)
 static bool append(struct combination *k, struct bytes name, double score)
 {
     if (k->output != TO_COUNT) {
-        /* LIMIT_SUFFIX_MEMORY is a suffix that names the limit in the error. */
         if (k->n_members == MEMBERS_MAX && !command_since(k->env, LEVEL_4)) {
             resp_errorf(k->reply,
                         "ERR result has more than %d members; combine smaller "

@@ -1,10 +1,6 @@
 /* Sorted sets: commands on a range of ranks, scores or names. Each range is
  * first converted into ranks, so counting members or skipping to an offset does
- * not visit them.
- *
- * "Work" is an estimate of running time, which is limited for each request
- * (elements.h). A command_effects_* function predicts the keys and the reply
- * size of a call before it runs (command.h). */
+ * not visit them. */
 #include "node/command/elements.h"
 #include "node/command/score.h"
 #include "node/resp/number.h"

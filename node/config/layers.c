@@ -91,8 +91,6 @@ struct service_options config_service_options(const struct config *c,
     o.input_uses_free_memory =
         c->client_memory_bytes >= CONFIG_CLIENT_MEMORY_DEFAULT;
     o.changes_bytes = number_min(o.changes_bytes, memory / 16);
-    /* The face is what the port looks like to clients: with FACE_STANDALONE, a
-     * plain Redis instead of a member of a cluster. */
     o.face = strcmp(c->present_as, "standalone") == 0 ? FACE_STANDALONE
                                                       : FACE_DEFAULT;
     o.sentinel[0] = config_sentinel_port(c, false);

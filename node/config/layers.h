@@ -1,8 +1,7 @@
-/* Makes the options of two layers: the service, which handles the commands of
- * clients, and the replica, which runs Raft. Each result is a copy of a struct
- * in struct config, with the values that follow from other options or from
- * `memory`, the bytes that the process may use. The results point to strings of
- * c.
+/* Makes the options of the service and of the replica. Each result is a copy of
+ * a struct in struct config, with the values that follow from other options or
+ * from `memory`, the bytes that the process may use. The results point to
+ * strings of c.
  *
  * The functions have no side effects. */
 #ifndef NODE_CONFIG_LAYERS_H

@@ -24,9 +24,8 @@ static const struct {
 };
 
 /* Whether the files of the log have copy-on-write turned off. Only the file
- * hardstate.0, with Raft's term and vote, is checked. It is as old as the
- * oldest segment, so it lacks the flag if the files were created without
- * FILE_IN_PLACE, or were copied. */
+ * hardstate.0 is checked. It is as old as the oldest segment, so it lacks the
+ * flag if the files were created without FILE_IN_PLACE, or were copied. */
 static bool is_written_in_place(const char *data_dir)
 {
     char path[FILE_PATH_MAX];

@@ -1,11 +1,9 @@
-/*
- * Runs a node that has no data yet. The node connects to the initial members,
- * or to those of --join, until it founds (bootstraps) a new cluster or is
- * admitted to an existing one (node/wire/founding.h).
+/* Runs a node that has no data yet. The node connects to the initial members,
+ * or to those of --join, until it founds a cluster or is admitted to one
+ * (node/wire/founding.h).
  *
  * During that time it runs a replica without members, so that it can answer
- * INFO and hold the requests that arrive while the cluster forms.
- */
+ * INFO and hold the requests that arrive while the cluster forms. */
 #include "node/daemon/private.h"
 
 #include <stdio.h>
@@ -133,8 +131,7 @@ unsigned daemon_joining_contacts(const struct daemon *d,
     return n;
 }
 
-/* Fill in the node's standing: the reason why it does not take part in a
- * cluster yet, and whether it refuses clients. */
+/* Fill in the node's standing, and whether it refuses clients. */
 void daemon_joining_describe(const struct daemon *d, struct standing *out)
 {
     const struct founding *f = &d->founding;

@@ -1,13 +1,10 @@
-/*
- * Collects the feature levels that the members announce in their handshakes,
- * for node/session/upgrade.h. The feature level of the cluster is the newest
- * release whose log entries all members can apply; it only rises.
+/* Collects the feature levels that the members announce in their handshakes,
+ * for node/session/upgrade.h.
  *
  * A member's level is known only while it is connected, because a member that
  * is down may return with an older release. Learners count like voters. A seat
- * (a placeholder member that has an address, but no node yet) is ignored: once
- * the level has risen, no node of an older release can fill it.
- */
+ * is ignored: once the level has risen, no node of an older release can fill
+ * it. */
 #include "node/daemon/private.h"
 
 uint8_t daemon_level_allowed(const struct daemon *d)

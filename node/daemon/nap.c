@@ -1,5 +1,4 @@
-/* A nap is a short sleep of the event loop, during which the writes of clients
- * accumulate; see nap.h. */
+/* Lets the event loop nap while the writes of clients accumulate; see nap.h. */
 #include "node/daemon/nap.h"
 
 #include <assert.h>

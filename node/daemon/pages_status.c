@@ -1,15 +1,12 @@
-/*
- * Serves the status page, and exchanges with the other members the summaries
- * that the page shows. A summary has the main statistics of one node
- * (node/report/summary.h), and the overview collects those of all members.
+/* Serves the status page, and exchanges with the other members the summaries
+ * that the page shows.
  *
  * The page is static (page/) and reads /status.json. If its node dies, the page
  * reads the data from another member. Browsers allow such a cross-origin
  * request only if the server permits it, and a node permits it for one secret
  * path, called `share` below. That path is derived from the cluster id, so only
  * a page of this cluster knows it. Other web sites therefore cannot use a
- * visitor's browser to read the status.
- */
+ * visitor's browser to read the status. */
 #include "node/daemon/private.h"
 
 #include <stdio.h>
@@ -113,8 +110,8 @@ static void update(struct daemon *d, struct buffer *json)
     service_describe(d->service, &process, updated, &u);
 }
 
-/* Record the current leader, and for how long it has been stuck (has reached no
- * majority), for the page's list of leader changes. */
+/* Record the current leader, and for how long it has been stuck, for the page's
+ * list of leader changes. */
 void daemon_status_note(struct daemon *d)
 {
     struct machine *machine = replica_machine(d->replica);
@@ -136,8 +133,7 @@ void daemon_status_note(struct daemon *d)
     gateways_set_restored(service_core(d->service), d->self.restored_ms);
 }
 
-/* Find the condition of each voter: healthy, sick (clearly slower than the
- * others), full, recovering or absent (node/report/condition.h). */
+/* Find the condition of each voter (node/report/condition.h). */
 void daemon_status_assess(struct daemon *d, const struct replica_status *st,
                           struct info_process *p)
 {

@@ -1,5 +1,4 @@
-/* Writes the RDB file in a child process. The struct save_order says what to
- * save, and where. */
+/* Writes the RDB file in a child process. */
 #include "node/daemon/save_job.h"
 
 #include <errno.h>

@@ -130,7 +130,6 @@ static void start(struct daemon *d)
     s->is_requested = false;
     s->next = current_data_version(d);
     s->started_ms = daemon_now_ms();
-    /* store_source is the phase of a migration or restore into this cluster. */
     if (store_source(order.store) == STORE_SOURCE_RESTORING) {
         err_set(&s->failure, ERR_AGAIN,
                 "cannot write %s: a restore is in progress; finish it first",

@@ -1,12 +1,9 @@
-/*
- * Tracks the nodes without data that wait to be added to this cluster. A member
+/* Tracks the nodes without data that wait to be added to this cluster. A member
  * learns of such a node when the node connects to it, or when the node answers
  * at the address of a member or at an address that an operator has given.
  *
- * A seat is a placeholder in the Raft configuration: a member that has a number
- * and an address, but no node yet. The leader assigns the seat to the empty
- * node that answers at that address.
- */
+ * The leader assigns a seat to the empty node that answers at the seat's
+ * address. */
 #include "node/daemon/private.h"
 
 #include <string.h>

@@ -1,20 +1,14 @@
-/*
- * Runs a request that has scripts or a ONCE token on the leader, and records
- * its effects, that is, its writes, for the log (effects.h). A ONCE token is an
- * id that a client gives a write, so that a retry does not run it again. The
- * request runs in a trial: the caller calls store_trial_begin before, and
- * undoes the changes afterwards.
+/* Runs a request that has scripts or a ONCE token on the leader, and records
+ * its effects for the log (effects.h). The request runs in a trial: the caller
+ * calls store_trial_begin before, and undoes the changes afterwards.
  *
- * A batch is several requests of one client that a gateway, the proxy for
- * clients, sends as one (transaction.h). A request that reaches a limit ends
- * its batch, but the requests before it keep their results. It gets its error
- * if it has a script and would have failed alone (node/link/batch.h). Otherwise
- * it gets no reply, so that the gateway sends it again.
+ * A request that reaches a limit ends its batch (transaction.h), but the
+ * requests before it keep their results. It gets its error if it has a script
+ * and would have failed alone (node/link/batch.h). Otherwise it gets no reply,
+ * so that the gateway sends it again.
  *
- * Thread: one at a time. eval_run may be paused in `pace` or store_pace, which
- * let the event loop run during long work. It needs a stack of
- * SCRIPT_STACK_BYTES.
- */
+ * Thread: one at a time. eval_run may be paused in `pace` or store_pace. It
+ * needs a stack of SCRIPT_STACK_BYTES. */
 #ifndef NODE_EVAL_EVAL_H
 #define NODE_EVAL_EVAL_H
 

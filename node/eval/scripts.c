@@ -1,10 +1,4 @@
-/* EVAL, its variants and SCRIPT, and the commands that a script calls.
- *
- * Only the leader runs a script, and logs its effects: the writes that the
- * script has made (node/command/effects.h). A LIMIT_SUFFIX_* is the suffix of
- * an error text that names the limit that was reached (node/resp/limit.h).
- * Feature level n means that all members can apply the log entries of release
- * 0.n (node/command/level.h). */
+/* EVAL, its variants and SCRIPT, and the commands that a script calls. */
 #include <ctype.h>
 #include <stdio.h>
 #include <string.h>
@@ -29,9 +23,7 @@ struct call {
 
 /* ---- callbacks of the script engine ---- */
 
-/* Whether a script may call a command. COMMAND_TRIAL is set for the commands of
- * scripting, and COMMAND_NO_TRIAL for those that the leader cannot undo
- * exactly, such as FLUSHALL. */
+/* Whether a script may call a command. */
 static bool is_callable(const struct command *c)
 {
     if ((c->flags & (COMMAND_TRIAL | COMMAND_NO_TRIAL | COMMAND_TRANSACTION)) !=

@@ -1,15 +1,10 @@
-/*
- * Stores the sources of scripts in the map STORE_SCRIPTS. The key is the SHA-1.
+/* Stores the sources of scripts in the map STORE_SCRIPTS. The key is the SHA-1.
  * The value is one byte that says whether EVAL or SCRIPT LOAD stored the
  * script, followed by the source.
  *
  * Above a limit, the leader drops the script that it has used least recently,
  * and drops scripts of EVAL before those of SCRIPT LOAD. The log entry names
- * the dropped script, so the other nodes need not know the order of use.
- *
- * A change of that map is an effect: a write that the leader records for the
- * log entry of the request (node/command/effects.h).
- */
+ * the dropped script, so the other nodes need not know the order of use. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -100,7 +95,6 @@ static void make_space(struct eval *e, size_t size)
             return;
         }
         drop(e, s.victim);
-        /* Count the work, so that a long loop can pause. */
         store_pace(env->store, s.n);
     }
 }

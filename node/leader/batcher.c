@@ -1,12 +1,8 @@
 /* Decides when the queued writes get a trial, and when they leave the queue.
  *
  * Writes that arrive while a batch is being committed are submitted together
- * afterwards, because each batch costs a message and a sync on each follower.
- *
- * A trial runs queued writes on the leader's store and then undoes them, to
- * find their effects before they are logged (trial.h). A poll is a write that
- * changes nothing, such as LPOP on an empty list (polls.h). The origin of a
- * write is the node that received it from its client. */
+ * afterwards, because each batch costs a message and a sync on each
+ * follower. */
 #include "node/leader/private.h"
 
 #include <assert.h>
@@ -92,8 +88,8 @@ static size_t n_ready(struct leader *l)
 }
 
 /* Whether any of the first n writes needs a log entry. A write that has changed
- * nothing needs none, but its result is kept until the origin confirms it with
- * a receipt (receipts.h), and the size of such results is limited. */
+ * nothing needs none, but its result is kept until the origin confirms it
+ * (receipts.h), and the size of such results is limited. */
 static bool needs_entries(const struct leader *l, size_t n)
 {
     uint64_t kept_bytes = l->receipts.bytes;

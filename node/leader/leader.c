@@ -1,9 +1,5 @@
-/* Admits writes, and passes the calls of the replica to the parts of a leader.
- *
- * A trial runs queued writes on the leader's store and then undoes them, to
- * find their effects before they are logged (trial.h). A sweep is a log entry
- * that deletes expired keys. The origin of a write is the node that received it
- * from its client. */
+/* Admits writes, and passes the calls of the replica to the parts of a
+ * leader. */
 #include "node/leader/private.h"
 
 #include <assert.h>
@@ -47,11 +43,9 @@ static void detect_flush(void *ctx, const struct command *c, uint32_t argc,
         c->code == COMMAND_CODE_FLUSHALL || c->code == COMMAND_CODE_FLUSHDB;
 }
 
-/* Decide how much of a filling disk a write may use. WRITE_SPACE_JOB is for
- * queue workers that take or record a job, and WRITE_SPACE_LAST may use the
- * last reserve. A request with a script or an idempotency token (ONCE) is
- * judged by its effects, after its trial. It may be a retry, which must get its
- * stored reply. */
+/* Decide how much of a filling disk a write may use. A request with a script or
+ * a token is judged by its effects, after its trial. It may be a retry, which
+ * must get its stored reply. */
 enum write_space leader_space_of(const struct leader *l,
                                  const struct proposal *p)
 {
@@ -171,7 +165,7 @@ static void on_applied(void *ctx, uint64_t term, const struct proposal *p,
     users_applied(l, p);
     memory_applied(l, term, p);
     memory_count_jobs(l, p, outcome);
-    /* Record whether the write was a poll: one that has changed nothing. */
+    /* Record whether the write was a poll. */
     polls_record(&l->polls, p,
                  outcome->after.n_changes != outcome->before.n_changes);
     trial_applied(l, term, p);

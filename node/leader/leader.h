@@ -1,9 +1,6 @@
 /* Owns a write from its arrival at the leader until it is logged, or answered
  * without an entry. Every node has a struct leader, which holds writes only
- * while that node leads. README.md has the design. A trial runs queued writes
- * on the leader's store and then undoes them, to find their effects before they
- * are logged (trial.h). The origin of a write is the node that received it from
- * its client.
+ * while that node leads. README.md has the design.
  *
  * Calling sequence: leader_new, leader_configure, leader_attach; then the
  * replica drives it. Close the replica before leader_free.
@@ -18,7 +15,6 @@
 
 struct leader;
 
-/* The last macro appends the name of the limit, " (limit disk)". */
 #define LEADER_ERROR_NOSPACE                                                   \
     "NOSPACE the disk of the leader is full, or those of too many followers; " \
     "free space there (reads continue)" LIMIT_SUFFIX_DISK
@@ -27,7 +23,7 @@ struct leader_options {
     uint64_t memory_max;        /* of the data; 0: no limit */
     unsigned script_timeout_ms; /* for the scripts of a request */
     uint64_t script_memory_max; /* of Lua; 0: 128 MiB */
-    /* For the idempotency tokens of ONCE; 0: a share of memory_max. */
+    /* For the tokens of ONCE; 0: a share of memory_max. */
     uint64_t token_memory_max;
     uint64_t request_bytes_max; /* of a reply, or the writes of a script */
     /* Patterns for the keys of job queues; the lists are retained. */
@@ -109,8 +105,7 @@ int leader_kill_script(struct leader *l);
 uint64_t leader_n_replayed_trials(const struct leader *l);
 /* The memory of Lua; 0 until this node has run a script. */
 uint64_t leader_lua_bytes(const struct leader *l);
-/* The clock for the next write; in a term, it decreases only by a rewind, a log
- * entry that sets the replicated clock back. */
+/* The clock for the next write; in a term, only a rewind decreases it. */
 uint64_t leader_clock(struct leader *l);
 
 /* For oom_refuses. It includes the queued writes only while this node leads. */

@@ -1,10 +1,4 @@
-/* Counts the memory of the data and of unapplied writes, and admits writes.
- *
- * A trial runs queued writes on the leader's store and then undoes them, to
- * find their effects before they are logged (trial.h). A step is the unit by
- * which the workers of job queues may exceed the memory limit: about 1/16 of
- * that limit, at most 96 MiB (node/machine/oom.h). A token is the idempotency
- * key of a ONCE request, stored with its reply. */
+/* Counts the memory of the data and of unapplied writes, and admits writes. */
 #include "node/leader/memory.h"
 
 #include "node/command/bound.h"
@@ -457,9 +451,8 @@ int memory_admit(struct leader *l, const struct proposal *p,
         return ERR_BUSY;
     }
     /* Popped elements may be put back even above all steps. If the processes
-     * cannot hold them, refuse only the write of a gateway (a proxy for
-     * clients; its writes have a stamp.session). A gateway tries again, and a
-     * node would not. */
+     * cannot hold them, refuse only the write of a gateway. A gateway tries
+     * again, and a node would not. */
     if (p->restores && p->stamp.session != 0 && memory.ceiling > 0 &&
         memory.used + size > memory.ceiling) {
         return ERR_MEMORY;

@@ -1,10 +1,6 @@
-/*
- * Counts the memory that node/machine/oom.h needs to decide which requests get
+/* Counts the memory that node/machine/oom.h needs to decide which requests get
  * -OOM: the limit of the voter with the least memory, and the bytes that
- * proposals will add when they are applied. A trial runs queued writes on the
- * leader's store and then undoes them, to find their effects before they are
- * logged (trial.h). Thread: the loop.
- */
+ * proposals will add when they are applied. Thread: the loop. */
 #ifndef NODE_LEADER_MEMORY_H
 #define NODE_LEADER_MEMORY_H
 
@@ -42,9 +38,8 @@ struct memory {
     uint64_t shared_ms; /* when this node last sent its limit to peers */
 };
 
-/* The bytes that count towards the limit. Deleted data and the idempotency
- * tokens of ONCE do not count: no command can free them, and they have other
- * limits. */
+/* The bytes that count towards the limit. Deleted data and the tokens of ONCE
+ * do not count: no command can free them, and they have other limits. */
 uint64_t memory_data_bytes(const struct store_size *size);
 /* Store the memory limit that a peer has sent. */
 void memory_peer_limit(struct leader *l, uint64_t id, uint64_t memory_max);

@@ -1,6 +1,4 @@
-/* Predicts polls: writes that change nothing, such as LPOP on an empty list.
- * The leader runs such a write in a trial, a run that is undone afterwards, and
- * can then answer it without a log entry; see polls.h. */
+/* Predicts which writes are polls; see polls.h. */
 #include "node/leader/polls.h"
 
 enum { POLL_BYTES_MAX = 16 * 1024 };
@@ -11,7 +9,7 @@ enum { POLL_BYTES_MAX = 16 * 1024 };
     (COMMAND_PUBLISHES | COMMAND_USERS | COMMAND_REVISES | COMMAND_IMPORTS |   \
      COMMAND_NO_TRIAL)
 
-/* Whether a write has neither a script nor an idempotency token (ONCE). */
+/* Whether a write has neither a script nor a token. */
 static bool is_plain_write(const struct proposal *p)
 {
     return (p->kind == PROPOSAL_COMMAND || p->kind == PROPOSAL_TRANSACTION) &&

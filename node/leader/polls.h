@@ -1,16 +1,14 @@
-/*
- * Predicts which writes without a script or an idempotency token (ONCE) will
- * change nothing, such as LPOP on an empty queue or SET NX on a lock that is
- * taken. Such a write is called a poll.
+/* Predicts which writes without a script or token will change nothing, such as
+ * LPOP on an empty queue or SET NX on a lock that is taken. Such a write is
+ * called a poll.
  *
- * The leader runs a predicted poll in a trial, a run that is undone afterwards
- * (trial.h). If the write does change nothing, the leader answers it without a
- * log entry (unlogged.h). The prediction uses the last 16 writes of the same
- * command. So a command that always changes data never costs a trial, and a
- * wrong prediction costs only time.
+ * The leader runs a predicted poll in a trial (trial.h). If the write does
+ * change nothing, the leader answers it without a log entry (unlogged.h). The
+ * prediction uses the last 16 writes of the same command. So a command that
+ * always changes data never costs a trial, and a wrong prediction costs only
+ * time.
  *
- * Thread: the loop.
- */
+ * Thread: the loop. */
 #ifndef NODE_LEADER_POLLS_H
 #define NODE_LEADER_POLLS_H
 

@@ -1,7 +1,5 @@
 /* The state of a leader. Each part of struct leader is changed only by the file
- * of the same name; tests/tidy/owners.sh checks this. A trial runs queued
- * writes on the leader's store and then undoes them, to find their effects
- * before they are logged (trial.h). Thread: the loop. */
+ * of the same name; tests/tidy/owners.sh checks this. Thread: the loop. */
 #ifndef NODE_LEADER_PRIVATE_H
 #define NODE_LEADER_PRIVATE_H
 

@@ -1,6 +1,5 @@
 /* Keeps the results of writes that changed nothing and got no log entry, until
- * the origin, the node that forwarded the write, confirms the result with a
- * message called a receipt; see receipts.h. */
+ * their origin confirms them; see receipts.h. */
 #include "node/leader/receipts.h"
 
 #include <assert.h>

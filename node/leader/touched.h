@@ -1,5 +1,5 @@
 /* Finds out whether the latest entries may have written a watched key, so that
- * EXEC needs no read barrier (ReadIndex). README.md has the proof.
+ * EXEC needs no read barrier. README.md has the proof.
  *
  * The answer can be a false positive, but never a false negative. Keys are told
  * apart by a hash of their name, in any database, and a write counts even if it

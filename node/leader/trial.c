@@ -1,10 +1,5 @@
-/* Runs trials. A trial executes queued writes on the leader's store, records
- * their effects and replies for the log, and undoes all changes; see trial.h.
- *
- * The trial runs on a second stack (a fiber), so that it can pause: "pace"
- * functions pause it if it has run for long, and let the event loop run. A poll
- * is a write that changes nothing, such as LPOP on an empty list (polls.h). The
- * origin of a write is the node that received it from its client. */
+/* Runs trials; see trial.h. A trial runs on a fiber, so that it can pause and
+ * let the event loop run. */
 #include "node/leader/private.h"
 
 #include <assert.h>
@@ -389,7 +384,7 @@ static bool try_poll(struct leader *l, size_t i, const struct proposal *p,
 }
 
 /* Whether a trial gives exactly the state that applying this entry gives. It
- * does not for a rewind, an entry that sets the replicated clock back. */
+ * does not for a rewind. */
 static bool is_exact(const struct proposal *p)
 {
     return !p->rewinds && !proposal_calls(p, COMMAND_NO_TRIAL);
@@ -402,8 +397,7 @@ static struct command_env env_for(struct leader *l, const struct proposal *p)
                            number_max(p->clock_ms, l->trial.clock_ms));
 }
 
-/* Make the changes of an entry, only so that later requests see them. A sweep
- * is an entry that deletes expired keys. */
+/* Make the changes of an entry, only so that later requests see them. */
 static void run_silently(struct trial *t, const struct proposal *p,
                          struct command_env *env)
 {

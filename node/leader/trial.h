@@ -1,6 +1,5 @@
-/*
- * Replaces queued requests that have scripts or ONCE tokens (idempotency keys)
- * by log entries with their effects.
+/* Replaces queued requests that have scripts or ONCE tokens by log entries with
+ * their effects.
  *
  * The leader replays the unapplied entries of its log, runs the queued requests
  * up to the last such request, records their effects, and undoes all changes.
@@ -19,8 +18,7 @@
  * (polls.h).
  *
  * A trial runs as a task of the state machine (node/machine/machine.h), which
- * undoes its changes.
- */
+ * undoes its changes. */
 #ifndef NODE_LEADER_TRIAL_H
 #define NODE_LEADER_TRIAL_H
 
@@ -37,7 +35,6 @@ enum { TRIAL_RESULTS_MAX = 16 }; /* trials whose entries are not applied */
 /* The hash of the whole store that the trial of a request has reached. Applying
  * the logged effects of the request must give the same hash. */
 struct trial_result {
-    /* origin is the node that received the request from its client. */
     uint64_t term, origin, request_id;
     struct checksum128 hash;
 };

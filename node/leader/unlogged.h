@@ -1,16 +1,13 @@
-/*
- * Answers writes and scripts that have changed nothing, without a log entry.
+/* Answers writes and scripts that have changed nothing, without a log entry.
  *
- * The leader first runs such a request in a trial, a run that is undone
- * afterwards (trial.h). That gives a result: a proposal with a reply and no
+ * The trial of such a request gives a result: a proposal with a reply and no
  * effects. The result waits here until it is certain that the request saw the
  * current data. A committed entry of the same term confirms this, and so does a
- * round of the read barrier (ReadIndex). If an entry of a later term is applied
- * first, the result is dropped, and the service sends the request again.
- * README.md has the proof.
+ * round of the read barrier. If an entry of a later term is applied first, the
+ * result is dropped, and the service sends the request again. README.md has the
+ * proof.
  *
- * Thread: the loop.
- */
+ * Thread: the loop. */
 #ifndef NODE_LEADER_UNLOGGED_H
 #define NODE_LEADER_UNLOGGED_H
 

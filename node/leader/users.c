@@ -1,6 +1,4 @@
-/* Tracks the latest changes of ACL users; see users.h. A group is one of 64
- * buckets into which the names of users are hashed, and `groups` has a bit for
- * each. */
+/* Tracks the latest changes of ACL users; see users.h. */
 #include "node/leader/private.h"
 
 #include <string.h>

@@ -1,9 +1,4 @@
-/* The queue of writes, and the transitions of their states; see writes.h.
- *
- * A trial runs queued writes on the leader's store and then undoes them, to
- * find their effects before they are logged (trial.h). A poll is a write that
- * changes nothing, such as LPOP on an empty list (polls.h). A rewind is a log
- * entry that sets the replicated clock back. */
+/* The queue of writes, and the transitions of their states; see writes.h. */
 #include "node/leader/private.h"
 
 #include <assert.h>
@@ -212,8 +207,7 @@ static void drop(struct leader *l, size_t i)
     memmove(q->all + i, q->all + i + 1, (q->n - i) * sizeof *q->all);
 }
 
-/* Drop a write at the request of its origin, the node that received it from its
- * client. */
+/* Drop a write at the request of its origin. */
 bool writes_recall(struct leader *l, size_t first, uint64_t origin,
                    uint64_t request_id)
 {

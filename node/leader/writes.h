@@ -1,17 +1,13 @@
 /* The queue of the writes that are not submitted yet, in the order of their
- * arrival. Each has one state, and writes.c has the table of transitions. A
- * trial runs queued writes on the leader's store and then undoes them, to find
- * their effects before they are logged (trial.h). A poll is a write that
- * changes nothing, such as LPOP on an empty list (polls.h).
+ * arrival. Each has one state, and writes.c has the table of transitions.
  *
  * Invariants:
  * - The counters equal the contents.
- * - The result of a trial follows the state from which it was computed: no
- *   write before it is dropped, and none before it still needs a trial.
- * - A write gets its timestamp when it runs in a trial or leaves the queue. It
- *   keeps that time only if a result depends on it. So times rise along the
- *   queue, except at an entry that sets the replicated clock back (a rewind),
- *   and waiting in the queue shortens no time to live.
+ * - A result follows the state from which it was computed: no write before it
+ *   is dropped, and none before it still needs a trial.
+ * - A write gets its time when it runs in a trial or leaves the queue. It keeps
+ *   that time only if a result depends on it. So times rise along the queue,
+ *   except at a rewind, and waiting in the queue shortens no time to live.
  *
  * Thread: the loop. */
 #ifndef NODE_LEADER_WRITES_H
@@ -22,9 +18,8 @@
 struct leader;
 
 enum write_state {
-    WRITE_READY, /* it is logged as it is */
-    /* It has a script or an idempotency token (ONCE), or may reach a limit. */
-    WRITE_NEEDS_TRIAL,
+    WRITE_READY,       /* it is logged as it is */
+    WRITE_NEEDS_TRIAL, /* it has a script or token, or may reach a limit */
     WRITE_UNDECIDED,   /* whether it may reach a limit depends on a trial */
     WRITE_MAYBE_POLL,  /* it gets a trial if one can begin at once (polls.h) */
     WRITE_LIKELY_POLL, /* it may also wait for a trial */
@@ -49,7 +44,7 @@ struct queued_write {
     uint32_t size;
     enum write_state state;
     bool rewinds;
-    uint64_t origin, request_id; /* origin: the node that has the client */
+    uint64_t origin, request_id;
     /* The ACL users that it changes; see users_changed_by. */
     uint64_t user_groups;
     struct write_growth growth;

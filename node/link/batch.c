@@ -1,12 +1,5 @@
-/* Runs a batch: several pipelined requests of a gateway's client, as one write
- * with one log entry.
- *
- * The client's relay is its tie to the gateway's connection (the link, whose
- * own session is the carrier), and has the stamp: the ids under which the
- * cluster stores the reply (node/command/stamp.h). A trial is a run on the
- * leader that is undone afterwards, to find the effects to log; COMMAND_TRIAL
- * marks scripts (node/leader/trial.h). LEVEL_n is a feature level of the
- * cluster. */
+/* Runs a batch of a gateway's client as one write with one log entry; see
+ * batch.h. */
 #include "node/link/batch.h"
 
 #include <stdlib.h>

@@ -1,7 +1,5 @@
-/* Measures this node's delay for gateways: the time of a read barrier
- * (ReadIndex) plus that of a write to the log.
- *
- * LEVEL_6 is a feature level of the cluster. */
+/* Measures this node's delay for gateways: the time of a read barrier plus that
+ * of a write to the log. */
 #include "node/link/delay.h"
 
 #include "node/link/link.h"
@@ -34,9 +32,9 @@ static void read_ended(void *core, int status, uint64_t clock_ms)
     }
 }
 
-/* The commit time of this node if it is a sick follower: one without which a
- * majority is clearly faster (node/replica/sickness.h). Else 0. The lower of
- * two results would hide a network path that loses packets. */
+/* The commit time of this node if it is a sick follower
+ * (node/replica/sickness.h). Else 0. The lower of two results would hide a
+ * network path that loses packets. */
 static uint64_t sick_us(const struct core *s)
 {
     const struct diagnosis_voter *v = replica_diagnosis(s->replica, s->self_id);

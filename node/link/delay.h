@@ -3,9 +3,8 @@
  *
  * The delay is the time of a read barrier plus that of a write to the log. The
  * barrier covers the way to the leader, and the entries that this node has not
- * applied yet. A follower is sick if a majority without it is clearly faster.
- * Its barrier then counts as at least the time that it would need for a commit
- * (node/replica/sickness.h). The node measures only while gateways ask. Thread:
+ * applied yet. On a sick follower, it counts as at least the commit time of
+ * node/replica/sickness.h. The node measures only while gateways ask. Thread:
  * the loop. */
 #ifndef NODE_LINK_DELAY_H
 #define NODE_LINK_DELAY_H

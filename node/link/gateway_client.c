@@ -1,11 +1,5 @@
-/* Serves the clients that a gateway carries over one connection, its link
- * (node/wire/link_frame.h).
- *
- * The carrier is the session of that connection; each client has its own
- * session, tied to the carrier by a struct relay. A stamp names the gateway's
- * session in the cluster, and the slot that stores a write's reply
- * (node/command/stamp.h). An extended link has both sides at release 0.5 or
- * later, and a detailed link at 0.6 or later. */
+/* Serves the clients that a gateway carries over its link
+ * (node/wire/link_frame.h). */
 #include "node/link/gateway_client.h"
 
 #include <stdio.h>
@@ -205,8 +199,8 @@ static void gateway_client_output(void *ctx)
     struct link *l = g->link;
     size_t size = buffer_size(&session->output);
 
-    /* Stranded: a request has failed because this node cannot serve. Ending the
-     * link lets the gateway repeat it on another node. */
+    /* Ending the link lets the gateway repeat the failed request on another
+     * node. */
     if (session->stranded && !l->has_ended) {
         link_end(l);
     }

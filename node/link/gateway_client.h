@@ -1,6 +1,4 @@
-/* The clients that gateways carry over their links (link.h). A link is a
- * gateway's connection to this node, and the carrier is the session of that
- * connection.
+/* The clients that gateways carry over their links (link.h).
  *
  * Each gateway client has an ordinary session, with its own login and limits. A
  * request waits here until that session is ready. Output waits here while the

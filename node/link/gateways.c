@@ -1,12 +1,5 @@
 /* Lists the gateways of the cluster, and ends their sessions (CONCORDKV
- * GATEWAY).
- *
- * A link is a gateway's connection to a node, and its carrier is the client
- * session of that connection. A note is the message in which a node lists its
- * links for its peers, each of which has an index called its slot
- * (node/client/peers.h). A gateway's session (struct stamp_session) is its
- * replicated record, which stores the replies to its writes
- * (node/command/stamp.h). */
+ * GATEWAY). */
 #include "node/link/gateways.h"
 
 #include <inttypes.h>

@@ -1,10 +1,8 @@
 /* The gateways as an operator sees them: CONCORDKV GATEWAY LIST and END, and
  * the table of the status page.
  *
- * Each gateway has a session in the store, which keeps the replies to its
- * writes (node/command/stamp.h). Only one node knows its link, the connection
- * to that node. So every node lists its links for its peers in a note: a
- * message outside the Raft log, with the topic PEERS_GATEWAYS.
+ * The sessions are in the store (stamp.h), but only one node knows the link of
+ * each. So every node sends its links to its peers, in the note PEERS_GATEWAYS.
  * The body has one record for each link, in the order of memcmp:
  *   u64 session | u64 ms since its last frame | 80 bytes: address, then NULs
  * The session is 0 if the clients of the link have only read.

@@ -1,10 +1,4 @@
-/* The node's side of a link: the connection over which a gateway carries its
- * clients (node/wire/link_frame.h).
- *
- * The carrier is the client session of that connection, and a relay ties each
- * client's own session to it. A write's stamp names the gateway's session in
- * the cluster, a sequence number, and the slot in which the cluster stores the
- * reply (node/command/stamp.h). LEVEL_n is a feature level of the cluster. */
+/* The node's side of a link; see link.h. */
 #include "node/link/link.h"
 
 #include <string.h>
@@ -353,7 +347,6 @@ bool link_change_session(struct link *l, const struct link_head *h,
 bool link_init(struct link *l, struct session *carrier,
                const struct link_head *first)
 {
-    /* The face says what the port presents itself as. */
     if (carrier->face == FACE_SENTINEL || carrier->last_command != NULL ||
         session_first(carrier) != NULL) {
         return false;

@@ -9,10 +9,6 @@
  * The link ends instead, and the gateway repeats the requests. This node then
  * sends no write of the link to a leader again, and undoes none of its pops.
  *
- * A gateway's session is its replicated record, with slots that store the
- * replies to its writes. A write's stamp names that session, its epoch, a
- * sequence number and a slot (node/command/stamp.h).
- *
  * Thread: the loop. */
 #ifndef NODE_LINK_LINK_H
 #define NODE_LINK_LINK_H
@@ -44,8 +40,6 @@ enum {
 struct link {
     struct list_link link;
     struct session *carrier;
-    /* Extended: the gateway is of release 0.5 or later. Detailed: 0.6 or
-     * later. */
     bool is_trusted, is_extended, is_detailed, has_ended;
     /* It has carried a client that has logged in, unlike a gateway's idle links
      * to the other nodes. */

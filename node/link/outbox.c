@@ -1,10 +1,5 @@
 /* Cuts the output of a gateway's client into frames, and sends them over the
- * link, the gateway's connection (node/wire/link_frame.h).
- *
- * A large frame is sent in pieces if the link is extended, which means a
- * gateway of release 0.5 or later. The relay is the part of the client's
- * session that ties it to the link. Held bytes are the beginning of a reply,
- * which waits in `messages` for its end. */
+ * link (node/wire/link_frame.h). */
 #include "node/link/outbox.h"
 
 #include <string.h>

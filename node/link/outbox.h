@@ -2,9 +2,6 @@
  * far as the gateway has confirmed earlier ones. A large frame is sent in
  * pieces.
  *
- * The link is the gateway's connection to this node; node/wire/link_frame.h
- * describes its frames.
- *
  * Thread: the loop. */
 #ifndef NODE_LINK_OUTBOX_H
 #define NODE_LINK_OUTBOX_H
@@ -37,7 +34,8 @@ void outbox_frame(struct outbox *o, enum link_down_kind kind);
 /* The same as LINK_MESSAGES, if there is such output, like the lines of
  * MONITOR. */
 void outbox_frame_rest(struct outbox *o);
-/* Make one frame of `messages`, unless they are held. */
+/* Make one frame of `messages`, unless they are held: the beginning of a reply
+ * waits there for its end. */
 void outbox_frame_messages(struct outbox *o);
 /* Take the bytes of `part`. They and all later messages become the beginning of
  * the next LINK_REPLY. */

@@ -1,8 +1,4 @@
-/* Applies one committed entry to the store.
- *
- * `machine` is the replicated state machine. A sweep is an entry that deletes
- * expired keys, and a rewind is a sweep that also sets the replicated clock
- * back (node/command/proposal.h). */
+/* Applies one committed entry to the store. */
 #include <assert.h>
 
 #include "node/command/notify.h"

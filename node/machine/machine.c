@@ -56,8 +56,7 @@ void machine_set_space(struct machine *m, const struct machine_space *space)
 
 /* Whether the snapshot that is being written holds more than a quarter of a
  * step in old versions of keys, and the process has fewer than n_steps of
- * memory left. A step is about 1/16 of the memory limit, at most 96 MiB
- * (oom.h). */
+ * memory left. */
 static bool snapshot_leaves_less(const struct machine *m, uint64_t held_bytes,
                                  unsigned n_steps)
 {

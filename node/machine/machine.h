@@ -30,9 +30,7 @@ enum machine_state {
     /* The store holds some of the changes of the entry that is being
      * applied. */
     MACHINE_APPLYING,
-    /* A trial runs: the leader executes requests to find their effects, and
-     * will undo their changes. */
-    MACHINE_TRIAL,
+    MACHINE_TRIAL,   /* the store has changes that will be undone */
     MACHINE_READING, /* a read has paused; the store must not change */
     /* A snapshot is being loaded; the machine holds only a copy of the
      * users. */
@@ -73,7 +71,7 @@ struct store *machine_store(struct machine *m);
 /* The other functions of this section work in every state. */
 
 /* The replicated clock in ms: the latest time of all entries since the last
- * entry that set the clock back. It decides which keys have expired. */
+ * rewind. It decides which keys have expired. */
 uint64_t machine_clock(const struct machine *m);
 /* store_next_expiry of the last committed state. */
 uint64_t machine_next_expiry(const struct machine *m);
@@ -138,8 +136,7 @@ struct machine_outcome {
     int error;
     /* The reply for the client; the callback may empty the buffer. */
     struct buffer *reply;
-    /* The expired keys, fields and idempotency tokens (ONCE) that the entry has
-     * deleted. */
+    /* The expired keys, fields and tokens that the entry has deleted. */
     uint64_t n_expired;
     uint64_t n_expired_keys;
     bool hit_new_limit; /* refused for a limit that release 0.1 lacked */

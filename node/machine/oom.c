@@ -1,9 +1,4 @@
-/* Decides which requests get -OOM; oom.h has the rules.
- *
- * The workers of job queues may exceed the memory limit, so that they can drain
- * the queues. Above the limit are four thresholds, called lines, which are one
- * step (oom_step_bytes) apart. Each kind of request may take the data up to its
- * line. */
+/* Decides which requests get -OOM; oom.h has the rules. */
 #include "node/machine/oom.h"
 
 #include "node/command/category.h"

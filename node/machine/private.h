@@ -1,7 +1,6 @@
 /* The fields of the replicated state machine, for the files of this folder. Its
- * work is either a log entry that is applied, or a task: a long read, or a run
- * of requests that is undone afterwards. Work runs in steps, between which it
- * pauses for the event loop. */
+ * work is either a log entry that is applied, or a task: a long read, or a
+ * trial. Work runs in steps, between which it pauses for the event loop. */
 #ifndef NODE_MACHINE_PRIVATE_H
 #define NODE_MACHINE_PRIVATE_H
 

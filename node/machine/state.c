@@ -1,8 +1,5 @@
 /* The states of the replicated state machine, and the access to its store that
- * each allows.
- *
- * A trial is a run of requests on the leader's store that is undone afterwards
- * (node/leader/trial.h). */
+ * each allows. */
 #include <assert.h>
 
 #include "node/command/notify.h"

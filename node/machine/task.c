@@ -1,6 +1,5 @@
 /* Runs tasks on the state machine: long work that leaves the store as it was. A
- * task is a read or a trial. A trial is a run of requests on the leader's store
- * that is undone afterwards (node/leader/trial.h). */
+ * task is a read or a trial. */
 #include "node/machine/private.h"
 #include "util/err.h"
 

@@ -1,7 +1,6 @@
 /* Runs the work of the state machine in steps, between which the event loop
- * runs. Work is a log entry, or a task outside the log, such as a long read. It
- * calls machine_pace regularly, which pauses it once the step has used its
- * time. This file is the only user of the fiber. */
+ * runs. Work calls machine_pace regularly, which pauses it once the step has
+ * used its time. This file is the only user of the fiber. */
 #include <assert.h>
 
 #include "node/machine/private.h"

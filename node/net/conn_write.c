@@ -112,10 +112,8 @@ static void end_if_idle(struct conn *c)
     }
 }
 
-/* A session is stranded if a request has failed because this node cannot serve,
- * so its client should try another node. Answer the requests that were begun,
- * discard the others, and close. As at shutdown, the last reply and the end
- * share a packet. */
+/* Answer the requests that were begun, discard the others, and close. As at
+ * shutdown, the last reply and the end share a packet. */
 static void end_stranded(struct conn *c)
 {
     int on = session_is_idle(c->session);

@@ -1,9 +1,4 @@
-/* Samples the clocks of the voters, and follows their majority.
- *
- * A sample gives a range for the wall clock of one voter. If the clocks of a
- * majority do not agree, the time is called disputed; a node can also adopt the
- * time of a voter that has seen them agree. A step is a jump of a wall
- * clock. */
+/* Samples the clocks of the voters, and follows their majority. */
 #include "node/replica/cluster_time.h"
 
 #include <stdlib.h>
@@ -204,7 +199,6 @@ static void send_clock(struct replica *r, uint64_t to,
     struct wire_frame frame;
 
     wire_encode(m, &frame);
-    /* A lane is one of the connections to a peer. */
     frame.lane = outbound_fastest_lane(r, to);
     outbound_send(r, to, &frame);
 }

@@ -3,7 +3,9 @@
  * Each node keeps this time as an offset from its monotonic clock, and asks all
  * voters for their wall clocks in the background. The time is corrected only if
  * a majority of the clocks is ahead of it, or a majority is behind it. So a
- * minority cannot move it, and a new leader has it already.
+ * minority cannot move it, and a new leader has it already. If the clocks of a
+ * majority do not agree, the time is "disputed"; a node can also adopt the time
+ * of a voter that has seen them agree.
  *
  * A connected voter of release 0.4 cannot be asked, and counts as having the
  * clock of this node. README.md derives the tolerance. Thread: the loop. */

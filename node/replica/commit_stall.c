@@ -27,8 +27,6 @@ bool replica_is_stalled(struct replica *r)
         return leader != NULL && leader->id != 0 &&
                leader->report.fitness.is_stalled;
     }
-    /* pulse_grace_ms is the extra time that is allowed while a large entry is
-     * in progress. */
     return s->since_ms != 0 && s->commit == r->apply.commit &&
            r->driver.tick_ms >=
                s->since_ms + COMMIT_STALL_MS + pulse_grace_ms(r);

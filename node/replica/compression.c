@@ -1,6 +1,4 @@
-/* Compresses the entries that this node sends. A piece is the compressed body
- * of one AppendEntries, which is cached for the other followers; see
- * compression.h. */
+/* Compresses the entries that this node sends; see compression.h. */
 #include "node/replica/state.h"
 
 #include "node/command/version.h"

@@ -2,9 +2,8 @@
  *
  * A piece is the compressed body of one AppendEntries. The latest pieces are
  * kept until all members have their entries, so that each is compressed once:
- * other followers get the same piece, also those whose entries are delayed by a
- * few milliseconds because the majority does not need them. A follower that
- * lags by more gets pieces of its own.
+ * other followers get the same piece, also a spare one a few milliseconds
+ * later. A follower that lags by more gets pieces of its own.
  *
  * Thread: the loop. */
 #ifndef NODE_REPLICA_COMPRESSION_H

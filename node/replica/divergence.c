@@ -1,6 +1,5 @@
 /* Compares the hash of this node's store with those of the voters, to find out
- * whether it has applied the log differently; see divergence.h. A checkpoint is
- * the hash that is kept after every DIVERGENCE_INTERVAL-th entry. */
+ * whether it has applied the log differently; see divergence.h. */
 #include "node/replica/state.h"
 
 #include <inttypes.h>
@@ -195,7 +194,6 @@ static void send_hashes(struct replica *r, uint64_t to, enum wire_type type,
     m.as.state.applied_index = r->apply.index;
     memcpy(m.as.state.hashes, hashes, sizeof m.as.state.hashes);
     wire_encode(&m, &frame);
-    /* A lane is one of the connections to a peer. */
     frame.lane = outbound_fastest_lane(r, to);
     (void)outbound_send(r, to, &frame);
 }

@@ -1,7 +1,5 @@
-/* Lets a follower commit an entry without a second round trip. With at most
- * three voters, the leader and one follower are a majority. So the leader sends
- * its persisted index, in a message called an offer, and the follower commits
- * the entries that it has persisted too; see early_commit.h. */
+/* Lets a follower commit an entry without a second round trip; see
+ * early_commit.h. */
 #include "node/replica/early_commit.h"
 
 #include <assert.h>

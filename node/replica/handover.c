@@ -1,7 +1,4 @@
-/* Decides when a leader gives up its leadership; handover.h has the rules. A
- * move is such a change of the leader, and a leader is placed if an operator
- * has chosen it. A voter is sick if a majority without it is clearly faster,
- * and stuck if its probes (test messages) reach no majority (sickness.h). */
+/* Decides when a leader gives up its leadership; handover.h has the rules. */
 #include "node/replica/handover.h"
 
 #include "node/replica/state.h"
@@ -35,8 +32,6 @@ static bool takes_priority(const struct successor *next,
 struct handover_verdict handover_decide(const struct handover_facts *f)
 {
     const struct sickness *s = &f->sickness;
-    /* grace_ms is the extra time that is allowed while a large entry is in
-     * progress. */
     uint64_t stall_ms = STALL_TIMEOUTS * f->timeout_ms + f->grace_ms;
     bool is_slow = f->replaces_sick && s->is_slow;
 

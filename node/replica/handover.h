@@ -1,7 +1,5 @@
-/*
- * Decides when a leader gives up its leadership. handover_decide has the rules,
+/* Decides when a leader gives up its leadership. handover_decide has the rules,
  * successor.h chooses the next leader, and leader_transfer.h hands over to it.
- * A probe is a test message that one voter returns to another (probe.h).
  *
  * An operator's request and a shutdown need no decision. Otherwise the first of
  * these reasons counts:
@@ -27,8 +25,7 @@
  * A leader that an operator has chosen is called placed. It ignores priorities,
  * and counts as slow only at twice the commit time that it had then.
  *
- * Safety depends on none of this. Thread: the loop.
- */
+ * Safety depends on none of this. Thread: the loop. */
 #ifndef NODE_REPLICA_HANDOVER_H
 #define NODE_REPLICA_HANDOVER_H
 

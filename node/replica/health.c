@@ -1,8 +1,5 @@
 /* The health reports with which each node tells its peers whether it is ready,
- * and how much disk space it has. A disk counts as small if it has less than
- * SMALL_BYTES of space, and its report then has two limits. growth_bytes is
- * what may be added to the data if the node compacts when it has to, and
- * spare_bytes is what may be added at once. */
+ * and how much disk space it has. */
 #include "node/replica/health.h"
 
 #include "node/replica/state.h"

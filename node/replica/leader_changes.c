@@ -1,7 +1,4 @@
-/* Records why the leader has changed. A move is a change of the leader, and a
- * handover is one that the old leader has begun itself. If it did so because it
- * was slow or cut off, the sickness cause says why, such as its link or its
- * disk (sickness.h). */
+/* Records why the leader has changed. */
 #include "node/replica/leader_changes.h"
 
 #include "node/replica/state.h"
@@ -40,8 +37,8 @@ void leader_changes_update(struct replica *r)
     c->since_ms = replica_now(r);
 }
 
-/* A lane is one of the connections to a peer. The announcement of a transfer
- * uses the main lane, so that it precedes its TimeoutNow. */
+/* The announcement of a transfer uses the main lane, so that it precedes its
+ * TimeoutNow. */
 void leader_changes_announce(struct replica *r, enum handover_reason reason,
                              bool has_resigned)
 {

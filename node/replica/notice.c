@@ -1,6 +1,4 @@
-/* A notice is a message that reports a new commit index to a follower at once,
- * instead of with the next heartbeat. A follower asks for notices while it is
- * listening: while its clients wait, as in BLPOP or SUBSCRIBE. See notice.h. */
+/* Requests and sends commit notices; see notice.h. */
 #include "node/replica/notice.h"
 
 #include "node/replica/state.h"

@@ -1,5 +1,4 @@
-/*
- * Commit notices: messages that report each commit to a follower at once. A
+/* Commit notices: messages that report each commit to a follower at once. A
  * follower needs them while its clients wait for the writes of other clients,
  * as with BLPOP or SUBSCRIBE.
  *
@@ -7,15 +6,13 @@
  * next heartbeat. A follower with waiting clients asks the leader for notices
  * every NOTICE_RENEW_MS. For NOTICE_LEASE_MS after each request, the leader
  * sends it every new commit index that no message with entries has carried, and
- * sends it entries without the delay for followers that the majority does not
- * need (spare.h).
+ * does not delay its entries (spare.h).
  *
  * The request is a WIRE_READ_INDEX and the notice is its result, both with the
  * id WIRE_NOTICE_ID. Raft does not depend on notices: if one is lost, the
  * follower learns of the commit at the next heartbeat.
  *
- * Thread: the loop.
- */
+ * Thread: the loop. */
 #ifndef NODE_REPLICA_NOTICE_H
 #define NODE_REPLICA_NOTICE_H
 

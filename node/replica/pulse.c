@@ -1,8 +1,5 @@
-/* A pulse is a small, frequent message from the leader to each voter. It
- * measures the round trip, and says how long a silence of the leader the voter
- * must tolerate; see pulse.h. A gap is the time between two messages of a
- * leader, and a grace period extends the timeout while a large entry is in
- * progress. */
+/* Sends and receives pulses; see pulse.h. A gap is the time between two
+ * messages of a leader. */
 #include "node/replica/pulse.h"
 
 #include "node/replica/state.h"
@@ -38,7 +35,6 @@ static uint64_t interval_ms(const struct replica *r)
                       INTERVAL_MS_MIN);
 }
 
-/* Send on the separate connection (lane) for urgent messages. */
 static void send_urgent(struct replica *r, uint64_t to,
                         const struct wire_message *m)
 {

@@ -1,6 +1,4 @@
-/* Decides whether a voter is sick: it runs, but a majority without it would
- * commit clearly faster; see sickness.h. A link's wait_ms is the time for which
- * a probe, a test message between two voters, has been overdue. */
+/* Decides whether a voter is sick; see sickness.h. */
 #include "node/replica/sickness.h"
 
 #include <assert.h>

@@ -33,8 +33,7 @@ enum sickness_cause {
     SICKNESS_N_CAUSES
 };
 
-/* What a voter has measured of its link to another one, with probes: messages
- * that the other voter returns (probe.h). */
+/* What a voter has measured of its link to another one (probe.h). */
 struct sickness_link {
     uint32_t trip_us;
     uint32_t wait_ms; /* for an overdue probe or answer; 0: none is overdue */

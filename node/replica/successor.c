@@ -1,7 +1,4 @@
-/* Ranks the voters as candidates for the next leader; see successor.h. A voter
- * is sick if it runs, but a majority without it is clearly faster (sickness.h).
- * It has a backlog if it has applied far less of the log than is committed, and
- * is fit if it is neither sick nor out of disk space, and has no backlog. */
+/* Ranks the voters as candidates for the next leader; see successor.h. */
 #include "node/replica/successor.h"
 
 #include "node/replica/state.h"

@@ -1,5 +1,4 @@
-/*
- * Decides which voter leads next. Every transfer of leadership uses this
+/* Decides which voter leads next. Every transfer of leadership uses this
  * ranking, whatever its reason (handover.h). The first criterion in which two
  * voters differ decides:
  *
@@ -15,16 +14,13 @@
  *   speed     it would commit faster
  *
  * A backlog is a large number of committed entries that are not applied. A
- * voter is sick if it runs, but a majority without it is clearly faster
- * (sickness.h). A priority counts once the node has been fit for 10 s: neither
- * full nor sick, and without a backlog. A leader that had to give up waits ten
- * minutes.
+ * priority counts once the node has been fit for 10 s: neither full nor sick,
+ * and without a backlog. A leader that had to give up waits ten minutes.
  *
  * An election after a failure cannot wait for a ranking, so the longest log
  * wins it (leader_loss.h). Among equal logs, a fit voter is preferred.
  *
- * Safety depends on none of this. Thread: the loop.
- */
+ * Safety depends on none of this. Thread: the loop. */
 #ifndef NODE_REPLICA_SUCCESSOR_H
 #define NODE_REPLICA_SUCCESSOR_H
 

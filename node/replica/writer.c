@@ -1,6 +1,4 @@
-/* The replica's interface for its writer: the layer that puts commands into the
- * log while this node leads (node/leader). The writer stages commands, which
- * collects them, and then submits them to Raft as one batch; see writer.h. */
+/* Takes the batches of the writer, and answers its questions; see writer.h. */
 #include "node/replica/writer.h"
 
 #include <assert.h>
@@ -122,8 +120,8 @@ void replica_flush_reads(struct replica *r)
     read_barrier_flush(r->barrier);
 }
 
-/* Whether a majority has a short round trip, as the leader's pulses (small,
- * frequent messages) have measured it. */
+/* Whether a majority has a short round trip, as the leader's pulses have
+ * measured it. */
 bool replica_has_near_majority(const struct replica *r)
 {
     unsigned n_near = 1;

@@ -1,10 +1,9 @@
 /* The interface between a replica and its writer: the layer that puts commands
  * into the log while this node leads (node/leader).
  *
- * The writer stages (collects) commands and submits them as batches, confirms
- * results by the read barrier (ReadIndex), and reads the indexes and the free
- * space of the log. The replica calls it as struct replica_writer says. Thread:
- * the loop. */
+ * The writer stages and submits batches, confirms results by the read barrier,
+ * and reads the indexes and the free space of the log. The replica calls it as
+ * struct replica_writer says. Thread: the loop. */
 #ifndef NODE_REPLICA_WRITER_H
 #define NODE_REPLICA_WRITER_H
 
@@ -23,8 +22,7 @@ struct replica_writer {
     void (*applied)(void *ctx, uint64_t term, const struct proposal *p,
                     const struct machine_outcome *outcome);
     /* Role or term has changed, or the replica closes: drop all that is not
-     * submitted, and let a paused trial end soon. A trial is a run of requests
-     * that is undone afterwards (node/leader/trial.h). */
+     * submitted, and let a paused trial end soon. */
     void (*reset)(void *ctx);
     /* A message that is meant for the writer; borrowed. */
     void (*message)(void *ctx, const struct wire_message *m);

@@ -9,8 +9,6 @@
 #include "node/report/info.h"
 #include "node/report/report.h"
 
-/* The face is what the port looks like to its clients: a member of a cluster, a
- * plain Redis or a Sentinel. */
 static inline enum face info_face(const struct info_facts *f)
 {
     return f->process != NULL ? f->process->face : FACE_DEFAULT;

@@ -19,8 +19,7 @@ static const char *server_role(int role)
 }
 
 /* End the INFO line of a node with the random tag that identifies its data
- * directory (node/wire/member_id.h), if its id has a tag. A seat is a
- * placeholder for a member that has no data directory yet. */
+ * directory (node/wire/member_id.h), if its id has a tag. */
 static void put_disk(struct report *r, uint64_t id)
 {
     if (member_is_seat(id)) {
@@ -156,7 +155,6 @@ static void put_redis_role(struct report *r, const struct info_facts *f)
         f->process != NULL ? f->process->leader_client_address : NULL;
     struct address address;
     unsigned n_online = 0;
-    /* The face is what the port looks like to clients; here, a plain Redis. */
     bool is_alone = info_face(f) == FACE_STANDALONE;
     bool is_master = is_alone || st->role == REPLICA_LEADER;
     report_text(r, "role", is_master ? "master" : "slave");
@@ -184,8 +182,6 @@ static void put_redis_role(struct report *r, const struct info_facts *f)
     report_field(r, "master_repl_offset", st->applied_index);
 }
 
-/* The feature level is the newest release whose log entries all members can
- * apply. */
 static void put_level(struct report *r, const struct upgrade *u)
 {
     static const char *const reasons[] = {
@@ -220,8 +216,6 @@ void info_put_replication(struct report *r, const struct info_facts *f)
     put_redis_role(r, f);
     report_number(r, "node_id", member_number(st->id), "node_id",
                   "Id of this node.");
-    /* `standing` says why the node takes no part in its cluster: it is waiting,
-     * removed or halted. */
     report_text(r, "raft_role",
                 f->process != NULL && f->process->standing != NULL
                     ? f->process->standing
@@ -263,8 +257,6 @@ void info_put_replication(struct report *r, const struct info_facts *f)
     report_number(r, "raft_early_commits", st->n_early_commits,
                   "raft_early_commits_total",
                   "Entries that this follower committed before the leader.");
-    /* A trial is the leader's run of a script, which finds the effects to log
-     * and is then undone. It may first replay unapplied entries. */
     report_number(r, "raft_replayed_trials", f->n_replayed_trials,
                   "raft_replayed_trials_total",
                   "Runs of scripts that did not wait for earlier commits.");

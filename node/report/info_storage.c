@@ -72,8 +72,6 @@ void info_put_memory(struct report *r, const struct info_facts *f)
         put_human(r, "used_memory_scripts_human", f->scripts_bytes);
         report_field(r, "used_memory_lua", f->lua_bytes);
         put_human(r, "used_memory_lua_human", f->lua_bytes);
-        /* Tokens are the idempotency keys of ONCE, stored with their
-         * replies. */
         report_field(r, "once_tokens", f->n_tokens);
         report_field(r, "used_memory_tokens", f->tokens_bytes);
         report_number(r, "used_memory_dataset", f->store_bytes,
@@ -92,9 +90,7 @@ void info_put_memory(struct report *r, const struct info_facts *f)
     }
 }
 
-/* Write a counter for each kind of snapshot file: a base has all data, a delta
- * has the changes since the previous file, and a merge combines files. A base
- * and its deltas form the snapshot chain. */
+/* Write a counter for each kind of snapshot file. */
 static void put_outputs(struct report *r, const char *form,
                         const uint64_t bytes[COMPACTION_OUTPUTS],
                         const char *help)
@@ -111,7 +107,6 @@ static void put_outputs(struct report *r, const char *form,
     }
 }
 
-/* A frame is a group of entries that is written to the log at once. */
 static void put_log_bytes(struct report *r, const struct raftlog_stats *l)
 {
     report_number(r, "log_written_bytes", l->written_bytes,

@@ -1,7 +1,6 @@
-/* Collects the data of the status page, and writes them as JSON. A summary has
- * the statistics that each member sends once a second (summary.h). A silence is
- * a time in which the leader was not heard, or was stuck: its messages reached
- * no majority. */
+/* Collects the data of the status page, and writes them as JSON. A silence is a
+ * time in which the leader was not heard, or was stuck: its messages reached no
+ * majority. */
 #include "node/report/overview.h"
 
 #include <inttypes.h>
@@ -426,8 +425,7 @@ static void put_lag(struct buffer *b, const struct overview *o,
     }
 }
 
-/* Write the condition of a voter. Its sickness is the likely reason why it is
- * clearly slower than the others (node/replica/sickness.h). */
+/* Write the condition of a voter. */
 static void put_voter(struct buffer *b, const struct condition_voter *v)
 {
     if (v == NULL) {
@@ -530,8 +528,6 @@ static void put_history(struct buffer *b, const struct overview *o,
     put_end(b, "},");
 }
 
-/* A gateway is a proxy for clients. The nodes store the replies to its writes
- * in a session. */
 void overview_put_gateway(struct buffer *b, const struct overview_gateway *g)
 {
     char prefix[8] = "";

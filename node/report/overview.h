@@ -1,13 +1,10 @@
-/*
- * The data of the status page: the last summary of each member (the statistics
- * that it sends once a second), the traffic of the cluster in the last minutes,
- * and the last changes of its leader.
+/* The data of the status page: the last summary of each member, the traffic of
+ * the cluster in the last minutes, and the last changes of its leader.
  *
  * Every node keeps all these data, so that the page can switch to any other
  * node when its own node dies. struct overview has a fixed size, and a zeroed
  * one is empty. Times are those of a monotonic clock. All pointers are
- * borrowed. Thread: the loop.
- */
+ * borrowed. Thread: the loop. */
 #ifndef NODE_REPORT_OVERVIEW_H
 #define NODE_REPORT_OVERVIEW_H
 
@@ -67,8 +64,6 @@ struct overview {
     uint64_t silence_begin_ms, silence_end_ms, silence_ms_min;
 };
 
-/* A gateway is a proxy for clients (concordkv-gateway). The nodes store the
- * replies to its writes in a session, so that it can retry them safely. */
 struct overview_gateway {
     struct stamp_session session; /* id 0: the gateway has only read */
     uint64_t expires_in_s;

@@ -1,5 +1,4 @@
-/* Encodes and decodes the summary: the statistics that a node sends to the
- * other members once a second, for the status page. */
+/* Encodes and decodes the summary of a node; see summary.h. */
 #include "node/report/summary.h"
 
 #include <assert.h>

@@ -20,11 +20,11 @@
 #include "util/byte.h"
 
 /* The numbers of a summary, as X(name in JSON). verified_index is the last
- * entry after which a majority had the same data as this node. A base is a full
- * snapshot, and a delta an incremental one. memory_stage says which writes a
- * full memory refuses, and sickness_code why the node is clearly slower than
- * the other voters. Add new numbers only at the end, because their order is
- * that of the message. Rates and times cover the last second. */
+ * entry after which a majority had the same data as this node. memory_stage
+ * says which writes a full memory refuses, and sickness_code why the node is
+ * clearly slower than the other voters. Add new numbers only at the end,
+ * because their order is that of the message. Rates and times cover the last
+ * second. */
 #define SUMMARY_NUMBERS(X)                                                     \
     X(writes_per_s)                                                            \
     X(reads_per_s)                                                             \

@@ -1,9 +1,4 @@
-/*
- * Converts between RESP replies and Lua values.
- *
- * vm_work counts work toward the script's time limit, and may pause the script.
- * vm_leave ends the script by longjmp (vm.h).
- */
+/* Converts between RESP replies and Lua values. */
 #include "node/script/convert.h"
 
 #include <stdlib.h>

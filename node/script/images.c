@@ -1,7 +1,4 @@
-/*
- * The cache of compiled scripts. An image is a copy of the Lua heap (the arena)
- * right after a script was compiled.
- */
+/* The cache of compiled scripts. */
 #include "node/script/images.h"
 
 #include <stdlib.h>

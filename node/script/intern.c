@@ -1,10 +1,4 @@
-/*
- * Interns the strings of Lua.
- *
- * The internal_* names are private structs and functions of Lua (internals.h).
- * vm_work counts work toward the script's time limit, and may pause or end the
- * script (vm.h).
- */
+/* Interns the strings of Lua. */
 #include "node/script/intern.h"
 
 #include <assert.h>

@@ -1,8 +1,5 @@
 /* Parses JSON into a Lua value. The text ends at its first NUL, which every
- * string of Lua has after its last byte. Source: RFC 8259.
- *
- * vm_work counts work toward the script's time limit, and may pause or end the
- * script (vm.h). */
+ * string of Lua has after its last byte. Source: RFC 8259. */
 #include <ctype.h>
 #include <stdlib.h>
 #include <strings.h>

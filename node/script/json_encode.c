@@ -1,7 +1,4 @@
-/* Writes a Lua value as JSON.
- *
- * vm_work counts work toward the script's time limit, and may pause or end the
- * script (vm.h). */
+/* Writes a Lua value as JSON. */
 #include <limits.h>
 #include <math.h>
 

@@ -1,8 +1,5 @@
 /* The library `cmsgpack`. As in Redis, it does not support the types `bin` and
- * `ext`. Source: MessagePack specification.
- *
- * vm_work counts work toward the script's time limit, and may pause or end the
- * script (vm.h). */
+ * `ext`. Source: MessagePack specification. */
 #include "node/script/libraries.h"
 
 enum {

@@ -1,8 +1,4 @@
-/* The library `redis`, with the functions and error texts of Redis 7.0.
- *
- * The host is the code that runs the script's commands (script.h). vm_pace
- * checks the time limit, and may pause the script; vm_leave ends the script by
- * longjmp (vm.h). */
+/* The library `redis`, with the functions and error texts of Redis 7.0. */
 #include "node/script/convert.h"
 #include "node/script/libraries.h"
 

@@ -1,8 +1,7 @@
 /* Replacements for the functions of Lua's library `string` that could run too
  * long without a pause: those with patterns (Lua 5.1 reference manual, 5.4.1),
- * `rep`, `lower` and `upper`. Matching backtracks, so each step calls vm_work,
- * which checks the script's time limit and may pause it (vm.h). A pattern ends
- * at its first NUL. */
+ * `rep`, `lower` and `upper`. Matching backtracks, so each step counts as work.
+ * A pattern ends at its first NUL. */
 #include <ctype.h>
 
 #include "node/script/libraries.h"

@@ -5,9 +5,7 @@
  *     !n    align up to n       in In           integers of n bytes
  *     x     a zero byte         f d             float, double
  *     s     string with a NUL   cn              n bytes; c0: a counted string
- *
- * vm_work counts work toward the script's time limit, and may pause or end the
- * script (vm.h). */
+ */
 #include <ctype.h>
 #include <limits.h>
 

@@ -1,7 +1,6 @@
 /* Replacements for the functions of Lua's library `table` that could loop too
  * long without a pause. Even a table with 30 elements can have the length 2^29,
- * so each step calls vm_work, which checks the script's time limit and may
- * pause it (vm.h). */
+ * so each step counts as work. */
 #include <limits.h>
 
 #include "node/script/libraries.h"

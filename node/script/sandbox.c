@@ -323,8 +323,8 @@ void sandbox_open(lua_State *lua)
     }
     lua_getfield(lua, GLOBALS, "redis");
     lua_setfield(lua, GLOBALS, "server"); /* its name in Valkey */
-    /* Create KEYS and ARGV now, so that they are part of the cached copy of the
-     * heap (images.h), and a call need not grow the table of globals. */
+    /* Create KEYS and ARGV now, so that they are part of the saved image, and a
+     * call need not grow the table of globals. */
     lua_pushboolean(lua, false);
     lua_setfield(lua, GLOBALS, "KEYS");
     lua_pushboolean(lua, false);

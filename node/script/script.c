@@ -1,10 +1,5 @@
 /* The engine: compiles a script or restores its cached image, runs it, and
- * writes its reply.
- *
- * An image is a copy of the Lua heap right after compiling (images.h). The host
- * is the caller, whose callback `pace` checks the time limit and may pause the
- * script (script.h). A LIMIT_SUFFIX_* is the suffix of an error text that names
- * the limit that was reached (node/resp/limit.h). */
+ * writes its reply. */
 #include "node/script/script.h"
 
 #include <assert.h>

@@ -34,7 +34,6 @@ enum {
     SCRIPT_STACK_BYTES = 1024 * 1024
 };
 
-/* LIMIT_SUFFIX_TIME is a suffix that names the limit (node/resp/limit.h). */
 #define SCRIPT_ERROR_TIME                                                      \
     "ERR script exceeded its time limit and had no effect" LIMIT_SUFFIX_TIME
 

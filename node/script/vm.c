@@ -1,11 +1,6 @@
-/*
- * The allocator, garbage collection and limits of a script's Lua state.
+/* The allocator, garbage collection and limits of a script's Lua state.
  *
- * `pace` is the callback of the engine's caller (the host) that checks the time
- * limit, and may pause the script (script.h). Work is counted in Lua
- * instructions or their equivalent in bytes. An image is a copy of the heap
- * right after compiling (images.h).
- */
+ * Work is counted in Lua instructions or their equivalent in bytes. */
 #include "node/script/vm.h"
 
 #include <assert.h>

@@ -3,10 +3,7 @@
  * When a script reaches a limit, vm_leave jumps out of Lua with longjmp. That
  * can happen in any allocation and in vm_work. The Lua state is never used
  * again, so nothing is cleaned up. To avoid leaks, C functions must keep their
- * memory in the arena (struct vm_text) or in struct vm.
- *
- * The host is the caller of the engine. Its callback `pace` checks the time
- * limit, and may pause the script (script.h). */
+ * memory in the arena (struct vm_text) or in struct vm. */
 #ifndef NODE_SCRIPT_VM_H
 #define NODE_SCRIPT_VM_H
 
@@ -30,8 +27,7 @@ enum {
 
 struct vm {
     struct arena arena;
-    /* The main Lua thread, which has the same address in all cached copies of
-     * the heap (images.h). */
+    /* The main Lua thread, which has the same address in all images. */
     lua_State *main;
     struct buffer command_reply; /* receives the reply of script_host.call */
     /* The remaining fields are valid only during one call. */

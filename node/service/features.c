@@ -1,6 +1,5 @@
 /* Passes the events of the service to its "features", the modules listed in
- * FEATURES. A "note" is a message between nodes outside the Raft log, and a
- * "slot" is the index of a connected peer (node/client/peers.h). */
+ * FEATURES. */
 #include "node/service/features.h"
 
 #include "node/admin/admin.h"
@@ -102,12 +101,7 @@ static void answer_peers(struct core *s)
 /* A row has the condition that the feature is in use, and its struct feature.
  * The condition reads s, and c for s->clients. It must hold whenever a frequent
  * callback would do something. Features get an event in the order of the rows.
- * This is a macro so that an unused feature costs only its condition.
- *
- * In the rows, a "question" is a command that is passed to the leader, and a
- * "link" is the connection of a gateway (a proxy). "Turns" order the blocked
- * clients of all nodes, an "attempt" is the pop of such a client, and a "round"
- * waits for those pops (node/client/blocking). */
+ * This is a macro so that an unused feature costs only its condition. */
 /* clang-format off */
 #define FEATURES(e, x)                                                         \
     ROW(e, x, false, .init = question_init, .message = transfer_message,       \

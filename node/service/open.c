@@ -1,8 +1,5 @@
 /* The functions with which the network code opens a session (a client
- * connection), asks whether it can take more requests, and closes it.
- *
- * A gateway is a proxy that carries many clients over one connection, its
- * "link" (node/link). */
+ * connection), asks whether it can take more requests, and closes it. */
 #include "node/service/service.h"
 
 #include <stdlib.h>
@@ -158,8 +155,6 @@ bool session_has_write_reply(const struct session *session)
     return session->reply_progress.has_write || session_is_gateway(session);
 }
 
-/* A session is "stranded" if a request has failed because this node cannot
- * serve, so that the client should connect to another node. */
 bool session_is_stranded(const struct session *session)
 {
     return session->stranded;

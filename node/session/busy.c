@@ -1,8 +1,4 @@
-/* A node is "busy" during long work, such as a script; a busy leader reports
- * that to its followers. To "recall" a write is to remove it from the leader's
- * queue, so that it never runs. A "trial" is the leader's run of a script or of
- * a write with an idempotency token, before its effects are logged
- * (node/leader/trial.h). */
+/* A busy leader's reports to its followers, and the recall of queued writes. */
 #include "node/session/busy.h"
 
 #include "node/session/core.h"
@@ -75,8 +71,7 @@ bool busy_refuses(struct request *r)
     if (!b->refuses_writes && !(b->refuses_scripts && r->trial != NULL)) {
         return false;
     }
-    /* A batch is several requests that a gateway (a proxy) sends as one write.
-     * If it is refused, the gateway sends them again singly. */
+    /* If a batch is refused, the gateway sends its requests again singly. */
     b->refuses_writes |= r->handler == NULL || !r->handler->has_parts;
     refuse(r);
     return true;

@@ -59,8 +59,8 @@ void busy_timer(struct core *s);
  * work is not the cause; the caller must then expire the request. */
 bool busy_handle_overdue(struct request *r);
 /* Answer the unsent write r with -BUSY if the scripts of its closed client were
- * recalled. A gateway (a proxy) may still send the rest of the client's
- * pipeline after that recall. */
+ * recalled. A gateway may still send the rest of the client's pipeline after
+ * that recall. */
 bool busy_refuses(struct request *r);
 /* Whether this node's own recent long work explains why it has not yet applied
  * the leader's latest entries. */

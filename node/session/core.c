@@ -1,9 +1,4 @@
-/* The state that all sessions share.
- *
- * A "listener" is a client that waits for the writes of others, such as a
- * subscriber. The "budget" limits the work of one loop iteration. While the
- * core is "held", requests are only collected, so that they are handled
- * together. */
+/* The state that all sessions share. */
 #include "node/session/core.h"
 
 #include <assert.h>

@@ -1,7 +1,7 @@
-/* The state that all sessions (client connections) share: options, the replica
- * (this node's Raft instance), counters, and the budget of work for one loop
- * iteration. struct core also embeds the state of the other files of
- * node/session; each file changes only its own part.
+/* The state that all sessions (client connections) share: options, replica,
+ * counters, and the budget of work for one loop iteration. struct core also
+ * embeds the state of the other files of node/session; each file changes only
+ * its own part.
  *
  * Thread: the loop. */
 #ifndef NODE_SESSION_CORE_H
@@ -71,7 +71,7 @@ struct core {
     const struct command *commands; /* all commands, from command_table */
     struct clients *clients;        /* the state of node/client */
     struct admin *admin;            /* the state of node/admin */
-    struct links *links;            /* connections of gateways (proxies) */
+    struct links *links;            /* the connections of gateways */
     /* drained: this node has tried to hand over its leadership, and is about to
      * exit. stopping: the replica has stopped. */
     bool drained, stopping;
@@ -168,11 +168,10 @@ uint64_t core_real_ms(const struct core *s);
  * pause comes first. UINT64_MAX stays unchanged. */
 uint64_t core_due_ms(const struct core *s, uint64_t real_ms);
 
-/* The feature level of the entries applied on this node: the newest release
- * whose entries all members can apply (node/command/level.h). It may be called
- * even while work on the store has paused. The value can be lower than the
- * cluster's level, for example after a restart, so the leader makes the final
- * check of each write. */
+/* The feature level (node/command/level.h) of the entries applied on this node.
+ * It may be called even while work on the store has paused. The value can be
+ * lower than the cluster's level, for example after a restart, so the leader
+ * makes the final check of each write. */
 static inline unsigned core_level(const struct core *s)
 {
     return s->upgrade.level;
@@ -191,9 +190,9 @@ void core_remove_listener(struct core *s);
 bool core_has_lost_log(struct core *s);
 
 /* Whether a read with these command flags must be logged like a write. The
- * store starts counting revisions (the numbers of changes of keys) at the first
- * logged command with COMMAND_REVISES, so such commands are logged until
- * counting is known to have started. */
+ * store starts counting revisions at the first logged command with
+ * COMMAND_REVISES, so such commands are logged until counting is known to have
+ * started. */
 static inline bool core_must_log(struct core *s, uint64_t flags)
 {
     return (flags & COMMAND_REVISES) != 0 &&

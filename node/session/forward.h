@@ -70,7 +70,7 @@ struct forward {
     uint64_t n_live; /* writes that the leader may still execute (n_out > 0) */
     uint64_t no_send_before_ms; /* send nothing before this time */
     uint64_t applied_term;      /* highest term of an applied entry */
-    uint64_t stamped_id; /* last write from a gateway (a proxy); 0: none */
+    uint64_t stamped_id; /* id of the latest write of a gateway; 0: none */
     uint64_t own_id;     /* the same for forward_add_own */
     uint64_t waking_id;  /* the last of those that may wake a client */
     /* All writes are allowed by the ACL as it is after the entry checked_index.
@@ -90,9 +90,9 @@ struct forward {
 void forward_init(struct core *s, forward_settle_cb *settle,
                   forward_proposed_cb *proposed, forward_wakes_cb *wakes);
 void forward_close(struct core *s);
-/* Queue a write. p is borrowed; its origin (this node) and request_id are set.
- * Sets request->write_id. Errors: ERR_NOMEM; ERR_TOOBIG; ERR_AGAIN no ids are
- * free, retry when forward_has_ids. */
+/* Queue a write. p is borrowed; its origin and request_id are set. Sets
+ * request->write_id. Errors: ERR_NOMEM; ERR_TOOBIG; ERR_AGAIN no ids are free,
+ * retry when forward_has_ids. */
 int forward_add(struct core *s, struct request *request, struct proposal *p);
 /* Queue a write that this node issues itself, without a session, such as the
  * pop for a blocked client. It has the usual time limit. The new request *out

@@ -1,10 +1,6 @@
 /* Answers a write that was sent, or lets it be sent again: after its entry, a
- * result, a refusal, a snapshot or a lost connection. forward.c has the rules.
- *
- * The "origin" of a write is the node of its client, and the "epoch" of its id
- * changes when that node restarts (forward_leader.h). A write that changes
- * nothing may be answered "unlogged", without a log entry; the origin confirms
- * that with a "receipt". */
+ * result, a refusal, a snapshot or a lost connection. forward.c has the
+ * rules. */
 #include "node/session/forward_ring.h"
 
 #include "node/session/holder.h"
@@ -144,7 +140,7 @@ static bool accepts_unlogged(const struct write *w)
 bool forward_may_skip_log(const struct core *s, const struct proposal *p)
 {
     const struct write *w;
-    /* The idempotency token of ONCE must be stored by an entry. */
+    /* The token of ONCE must be stored by an entry. */
     if (p->needs_trial && p->trial.token.size > 0) {
         return false;
     }
@@ -250,8 +246,7 @@ static void receive_refusal(struct core *s, const struct wire_message *m)
     if (w->n_in_flight == 0 && id < s->forward.next_id) {
         /* The writes sent after it are refused too, see forward_receive. A
          * leader with a full queue may have dropped an earlier refusal. No
-         * write of a gateway (a proxy; the last has stamped_id) may be skipped
-         * for that, so all are sent again. */
+         * write of a gateway may be skipped for that, so all are sent again. */
         forward_mark_unsent(s, s->forward.stamped_id >= s->forward.first_id
                                    ? s->forward.first_id
                                    : id);

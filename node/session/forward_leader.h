@@ -18,8 +18,8 @@ enum {
     FORWARD_REPLY_MAX = 1024 * 1024,
     FORWARD_ORIGINS_MAX = 2 * CLUSTER_MEMBERS_MAX,
     FORWARD_PAYLOAD_MAX = RAFTLOG_ENTRY_BYTES_MAX,
-    /* Space in a payload for all but the command: the header, a user name and
-     * an idempotency token (ONCE). */
+    /* Space in a payload for all but the command: the header, a user name and a
+     * ONCE token. */
     FORWARD_HEAD_MAX = 64 * 1024
 };
 

@@ -1,8 +1,4 @@
-/* Sends the pending writes to the leader, or proposes them on this node.
- *
- * session.relay is set for a client that is connected through a gateway, the
- * proxy that repeats requests after a failover. ONCE runs a write at most once,
- * by storing its reply under a token that the client chooses. */
+/* Sends the pending writes to the leader, or proposes them on this node. */
 #include "node/session/forward_ring.h"
 
 #include <string.h>
@@ -194,9 +190,8 @@ static bool forward_next(struct core *s)
 }
 
 /* Whether this node has given up an earlier request of the same client of a
- * gateway. The gateway repeats that request, so the write must not overtake it.
- * `stranded` means that a request of the session has failed because this node
- * cannot serve. */
+ * gateway. The gateway repeats that request, so the write must not overtake
+ * it. */
 static bool follows_gap(const struct write *w)
 {
     const struct session *session = w->request->session;

@@ -83,8 +83,8 @@ struct handler {
     bool runs_during_long_work;
     /* The request stands for several commands; `delivered` counts them. */
     bool has_parts;
-    /* The node has added the request, so it has no reply. An error must close
-     * the connection of the gateway (the proxy) that the client uses. */
+    /* The node has added the request, so it has no reply. An error must end the
+     * link of the gateway. */
     bool is_silent;
     bool counts_at_reply; /* in INFO, instead of at its arrival */
     bool pushes; /* Send the command's replies even after CLIENT REPLY OFF. */

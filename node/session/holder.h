@@ -31,8 +31,8 @@ void holder_applied(struct request *r, const struct proposal *p,
 void holder_delivered(const struct request *r, struct bytes reply);
 /* Admit the writes for a pop that has returned n_strings. */
 void holder_grant(struct session *session, uint32_t n_strings);
-/* Whether a gateway (a proxy) sends p to push back elements that its client did
- * not get. */
+/* Whether a gateway sends p to push back elements that its client did not
+ * get. */
 bool holder_restores(const struct session *session, const struct proposal *p);
 /* Count a write. Returns whether it is the write of a holder. */
 bool holder_spend(struct session *session);

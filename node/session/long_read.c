@@ -1,6 +1,5 @@
 /* A "long read" visits more than COMMAND_READ_WORK_MAX elements, so it runs as
- * a task that can pause. env.due means that the read has found an expired key,
- * and must be repeated after the leader has logged its clock. */
+ * a task that can pause. */
 #include "node/session/long_read.h"
 
 #include <stdlib.h>

@@ -1,5 +1,5 @@
-/* The ways in which a command enters its session (client connection).
- * core.scratch holds the reply of a command that is answered on arrival. */
+/* The ways in which a command enters its session. core.scratch holds the reply
+ * of a command that is answered on arrival. */
 #include "node/session/queue.h"
 
 #include "node/session/core.h"

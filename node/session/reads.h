@@ -36,8 +36,8 @@ bool session_write_awaits_turn(struct request *r, uint64_t cost);
  * session_bytes_max plus reply_space_extra_bytes. That happens only if replies
  * were larger than estimated; requests alone cannot reach this size. */
 bool session_is_full(const struct session *session);
-/* Request the read barrier (ReadIndex) for the reads in REQUEST_DEFERRED,
- * because all writes before them are answered. */
+/* Request the read barrier for the reads in REQUEST_DEFERRED, because all
+ * writes before them are answered. */
 void session_confirm_deferred(struct session *session);
 /* Answer the session's reads that precede a write which is about to be applied.
  * A long read may pause; if it has (machine_is_committed is false), call this

@@ -1,7 +1,6 @@
 /* The state that node/session and node/client need about a client that is
- * connected through a gateway, not directly. A gateway is a proxy that carries
- * all its clients over one connection, the "link", whose messages are named
- * LINK_* (node/wire/link_frame.h). node/link/gateway_client.c owns this state.
+ * connected through a gateway, not directly. node/link/gateway_client.c owns
+ * it.
  *
  * Thread: the loop. */
 #ifndef NODE_SESSION_RELAY_H

@@ -1,11 +1,7 @@
 /* Runs the first request of a session, and delivers its reply.
  *
  * Replies are delivered in request order, so only the first request writes to
- * the output. A request that is not a plain read is run by its handler.
- *
- * A "step" is the unit in which the work of a loop iteration is limited
- * (node/session/core.h). session.relay is set for a client that is connected
- * through a gateway, the proxy that repeats requests after a failover. */
+ * the output. A request that is not a plain read is run by its handler. */
 #include "node/session/reply.h"
 
 #include <string.h>

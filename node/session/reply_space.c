@@ -1,11 +1,6 @@
 /* The network code does not report when it has sent output. So the unsent
  * replies of all sessions are summed up again whenever a decision depends on
- * them, at most once per millisecond.
- *
- * The "space" is the memory for the unsent replies of all clients. The "budget"
- * limits the work of one loop iteration (core.h). session.relay is set for a
- * client that is connected through a gateway, the proxy that repeats requests
- * after a failover. */
+ * them, at most once per millisecond. */
 #include "node/session/reply_space.h"
 
 #include "node/session/core.h"

@@ -104,8 +104,8 @@ struct request {
      * finished reply. */
     const struct handler *handler;
     void *ctx; /* state of the handler; or NULL */
-    /* Owned. Set for a script or a write with an idempotency token (ONCE),
-     * which the leader runs before it logs the effects; else NULL. */
+    /* Owned. Set for a script or a write with ONCE, which the leader runs
+     * before it logs the effects; else NULL. */
     struct proposal_trial *trial;
     uint64_t paused_ms; /* with `trial`: node_io_paused_ms at arrival */
     /* What the request waits for in the state REQUEST_OPERATING; else NULL. */
@@ -124,8 +124,7 @@ struct request {
     uint64_t advance_until_ms; /* time limit once advance_clock is set */
     uint64_t asked_ms;         /* read: when the barrier was requested */
     struct stamp stamp; /* identifies a gateway's write, so that it runs once */
-    /* Time already waited on other nodes, before a gateway (a proxy) repeated
-     * it here. */
+    /* Time already waited on other nodes, before a gateway repeated it here. */
     uint32_t waited_ms;
     uint64_t write_id;
     /* An EXEC without a read barrier: no watched key has changed through this

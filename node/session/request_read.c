@@ -1,9 +1,5 @@
-/* How a read gets permission to run: from the read barrier (ReadIndex), from a
- * later write of its session, or as a stale read.
- *
- * An "orphan" is a request that has left its session, but that the barrier will
- * still call back. To "advance" the clock is to let the leader log its time, so
- * that keys expire. */
+/* How a read gets permission to run: from the read barrier, from a later write
+ * of its session, or as a stale read. */
 #include "node/session/request.h"
 
 #include <assert.h>

@@ -2,8 +2,7 @@
  * settings that requests depend on, and the requests (request.h). It is the
  * first member of a struct client, which node/service/open.c allocates. The
  * "owner" of a session is the code that opened it and sends its output, usually
- * node/net. A gateway is a proxy that carries many clients over one connection,
- * its "link".
+ * node/net.
  *
  * Thread: the loop. */
 #ifndef NODE_SESSION_SESSION_H

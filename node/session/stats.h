@@ -43,8 +43,8 @@ struct service_stats {
     /* Error replies that report a reached limit, for each limit. */
     uint64_t n_limited[N_LIMITS];
     uint64_t n_denied_auth, n_denied_command, n_denied_key, n_denied_channel;
-    /* Unanswered writes that a gateway (a proxy) has sent in batches; not yet
-     * in n_writes. */
+    /* Unanswered writes that a gateway has sent in batches; not yet in
+     * n_writes. */
     uint64_t n_batched_writes;
     uint64_t n_hits, n_misses; /* keys that reads looked up */
     uint64_t commands_per_s;   /* over the last second or more */

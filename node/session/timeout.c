@@ -59,8 +59,7 @@ static void expire(struct request *r)
     if (r->session != NULL && !core_can_serve(s)) {
         session_advise_reconnect(r->session);
     }
-    /* forward_recall removes a write from the leader's queue. A write of a
-     * gateway (a proxy; it sets r->stamp) stays there: the later writes of its
+    /* A write of a gateway stays in the leader's queue: the later writes of its
      * client must not run without it. */
     if (r->state != REQUEST_WRITING ||
         (r->stamp.session == 0 && forward_recall(s, r->write_id))) {

@@ -1,5 +1,4 @@
-/* Raises the "feature level": the newest release whose log entries all members
- * can apply (node/command/level.h). */
+/* Raises the feature level; see upgrade.h. */
 #include "node/session/upgrade.h"
 
 #include "node/session/core.h"

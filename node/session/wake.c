@@ -1,7 +1,5 @@
-/* Lets a client that has pushed wait for the pops of the blocked clients that
- * it wakes. This applies only to clients of a gateway (a proxy), for which
- * session.relay is set. A "round" asks all nodes with such blocked clients
- * whether their pops are committed (node/client/blocking/round.h). */
+/* Lets a gateway's client that has pushed wait for the pops of the blocked
+ * clients that it wakes; see wake.h. */
 #include "node/session/wake.h"
 
 #include "node/session/core.h"

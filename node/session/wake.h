@@ -1,9 +1,8 @@
-/* Keeps the requests of a client of a gateway (a proxy) from overtaking the
- * pops of the blocked clients that its last push wakes. A later write waits
- * until those pops are queued for the log, and a later read until they are
- * answered. If a pop may wake another client, as BLMOVE can, or belongs to
- * another node, both wait for a "round", which asks the nodes whether their
- * pops are committed (node/client/blocking/round.h).
+/* Keeps the requests of a gateway's client from overtaking the pops of the
+ * blocked clients that its last push wakes. A later write waits until those
+ * pops are queued for the log, and a later read until they are answered. If a
+ * pop may wake another client, as BLMOVE can, or belongs to another node, both
+ * wait for a round (node/client/blocking/round.h).
  *
  * Thread: the loop. */
 #ifndef NODE_SESSION_WAKE_H

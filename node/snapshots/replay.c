@@ -1,5 +1,4 @@
-/*
- * Bounds the time that a restart or a lagging follower spends applying entries.
+/* Bounds the time that a restart or a lagging follower spends applying entries.
  *
  * "Work" is the time spent applying entries, which the replica reports. A
  * restart repeats the work since the last snapshot. A follower's "backlog" is
@@ -13,14 +12,12 @@
  * A node that stops after at least W / 4 of work takes a snapshot. It waits for
  * the snapshot no longer than the work has taken, and at most W.
  *
- * A follower asks the leader for its snapshot chain (a full snapshot and the
- * incremental ones after it) if loading the chain is faster by W than applying
- * the backlog. fetch.c and installer.c then skip the entries that the chain
- * covers.
+ * A follower asks the leader for its snapshot chain if loading the chain is
+ * faster by W than applying the backlog. fetch.c and installer.c then skip the
+ * entries that the chain covers.
  *
  * The time for the backlog is estimated from the entries applied last. A wrong
- * estimate causes a needless fetch or a longer replay, but loses no data.
- */
+ * estimate causes a needless fetch or a longer replay, but loses no data. */
 #include "node/snapshots/private.h"
 
 #include "util/number.h"

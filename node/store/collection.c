@@ -1,11 +1,5 @@
-/*
- * Implements collection.h. Each function passes the call to the packed form of
- * a small collection (packed.h) or to the tree form (unpacked.h).
- *
- * In the tree form, the key's value is a head with the collection's id and
- * totals, and the elements are stored separately (head.h). A hidden field is a
- * field of a hash that has expired, but is not deleted yet.
- */
+/* Implements collection.h. Each function passes the call to the packed form of
+ * a small collection (packed.h) or to the tree form (unpacked.h). */
 #include "node/store/collection.h"
 
 #include <assert.h>
@@ -146,8 +140,7 @@ uint64_t collection_memory(const struct collection *c, bool with_runs)
         ITEM_BYTES = 44,
         INDEX_BYTES = 18, /* the bytes of one member in the index by score */
         TIMED_BYTES = 72, /* an expiry, and a short name in the index */
-        /* Bytes of each element's key that a run does not store. A run is one
-         * item that holds many neighboring elements (run.h). */
+        /* Bytes of each element's key that a run (run.h) does not store. */
         RUN_SAVES = 10
     };
     uint64_t count = c->head.count, bytes = c->head.bytes;
@@ -334,8 +327,6 @@ bool collection_put_field(struct collection *c, struct bytes name,
     return c->count > before;
 }
 
-/* An owned element is one whose value begins with the number of its owner, such
- * as the consumer of a pending entry. */
 bool collection_put_owned(struct collection *c, struct bytes name,
                           struct bytes value)
 {

@@ -1,12 +1,6 @@
-/*
- * A pass records its position in a tree as a count of items, so it can skip
+/* A pass records its position in a tree as a count of items, so it can skip
  * items if the tree changes between two steps. That does no harm: if many gaps
- * remain, another pass follows.
- *
- * A view is the frozen state of the store that a snapshot reads (store.h). A
- * mark is a key at which a SCAN cursor can continue, and the old marks are
- * recently deleted ones (mark.c).
- */
+ * remain, another pass follows. */
 #include "node/store/defrag.h"
 
 #include <assert.h>
@@ -167,7 +161,6 @@ bool defrag_step(struct defrag *d, struct store *s, size_t n)
 {
     struct step step = {0, d->n_moved};
 
-    /* Not during a trial, whose changes the leader will undo (trial.c). */
     assert(!s->in_trial && d->need != DEFRAG_NONE);
     lookup_invalidate(s);
     while (d->tree < N_TREES && step.work < n) {

@@ -1,17 +1,13 @@
-/*
- * Defragmentation: moves the objects of a store into the gaps of other slabs,
+/* Defragmentation: moves the objects of a store into the gaps of other slabs,
  * so that slabs become empty and can be freed (util/slab.h).
  *
  * A pass visits all trees in steps, and the store may change between two steps.
  * A pass begins when moving objects would free a sixteenth of the slabs. It
- * changes only addresses, so it has no effect on hashes or snapshots, even one
- * that is being written.
+ * changes only addresses, so it has no effect on hashes, views or snapshots.
  *
  * Each call invalidates borrowed items and iterators, as a change does. So no
- * collection may be open, and no command may be paused, nor the leader's
- * tentative run of a request (trial.c). An item that has a reference from
- * outside the store does not move.
- */
+ * collection may be open, and no trial or other work may be paused. An item
+ * that has a reference from outside the store does not move. */
 #ifndef NODE_STORE_DEFRAG_H
 #define NODE_STORE_DEFRAG_H
 

@@ -1,10 +1,5 @@
 /* Computes and checks the state hash, for a store or for the records of a
- * snapshot that is not loaded.
- *
- * The state hash is a checksum of all replicated data, built from the sum of
- * the hashes of the items in each map. A map is a database, an internal table,
- * or a table of the elements of large collections (store.h). The head of such a
- * collection is the value at its key (head.h). */
+ * snapshot that is not loaded. */
 #include "node/store/head.h"
 #include "node/store/internal.h"
 #include "util/err.h"

@@ -1,13 +1,5 @@
-/*
- * Stores the elements of large collections, under keys that begin with the id
- * of their collection. The value at the collection's own key is its head; a
- * movable collection has its elements in a map that all databases share
- * (head.h).
- *
- * A run is one item that holds many neighboring elements of a list or stream
- * (run.h). A trial is an execution of a request on the leader's store that is
- * undone afterwards (node/leader/trial.h).
- */
+/* Stores the elements of large collections, under keys that begin with the id
+ * of their collection. */
 #include "node/store/elements.h"
 
 #include <stdlib.h>
@@ -123,7 +115,7 @@ static uint64_t id_of(const struct store_item *item)
 }
 
 /* ---- the index by number: `order` sorts elements by score, by expiry, or by
- * owner (the consumer of a pending entry) ---- */
+ * owner ---- */
 
 static bool is_ordered(uint8_t type)
 {
@@ -413,11 +405,9 @@ static bool seek_dropped(struct tree_iter *it, const struct tree *t,
     return first != NULL && id_of(first) == id_of(dropped);
 }
 
-/* Before an element of a deleted collection is freed, give it to the open view,
- * the frozen state that a snapshot is reading, if the view still needs it.
- * Opening a view begins a new epoch. The view can need the element if the
- * collection was deleted after the view was opened. Returns false if there is
- * no memory. */
+/* Before an element of a deleted collection is freed, give it to the open view
+ * if the view still needs it. That can be the case if the collection was
+ * deleted after the view was opened. Returns false if there is no memory. */
 static bool keep_for_view(struct store *s, const struct store_db *map,
                           const struct store_item *dropped,
                           struct store_item *element)

@@ -1,23 +1,20 @@
-/*
- * The maps that hold the elements of large collections (the tree form): one map
- * for each database, and STORE_MOVABLE for the movable collections, which can
- * change their database without a copy. The value at a collection's own key is
- * its head (head.h). For the files of this folder.
+/* The maps that hold the elements of large collections: one map for each
+ * database, and STORE_MOVABLE for the movable collections, which can change
+ * their database without a copy. For the files of this folder.
  *
  * The key of an element is the id of its collection, big-endian, followed by
  * its place: the bytes that identify it in the collection (unpacked.h).
  *
  * Each map also has the index `order`, for the elements that have a number: an
- * expiry, or a score or owner (the consumer of a pending entry) at the start of
- * the value. It is sorted by id, number and name. The index is derived, so it
- * is in neither the state hash nor a snapshot. For a member of a sorted set
- * with a name of up to TREE_NAME_MAX, it points to the member's own item. For
- * other elements, it has an item without a value.
+ * expiry, or a score or owner at the start of the value. It is sorted by id,
+ * number and name. The index is derived, so it is in neither the state hash nor
+ * a snapshot. For a member of a sorted set with a name of up to TREE_NAME_MAX,
+ * it points to the member's own item. For other elements, it has an item
+ * without a value.
  *
  * To delete all elements of a collection in O(1), its id is dropped: added to
  * the tree `dropped`. The elements stay in the map until elements_reclaim
- * removes them. Ids are never used again.
- */
+ * removes them. Ids are never used again. */
 #ifndef NODE_STORE_ELEMENTS_H
 #define NODE_STORE_ELEMENTS_H
 
@@ -64,18 +61,17 @@ int elements_delete(struct store *s, struct store_db *map, struct bytes key);
 /* Mark all elements of the collection with this id as deleted; elements_reclaim
  * frees them later. Errors: ERR_NOMEM. */
 int elements_drop(struct store *s, struct store_db *map, uint64_t id);
-/* Add a new item, such as a run of many elements (run.h), and take ownership of
- * it. item may be the NULL of a failed allocation. Errors: ERR_NOMEM, also in
- * that case. */
+/* Add a new item, such as a run, and take ownership of it. item may be the NULL
+ * of a failed allocation. Errors: ERR_NOMEM, also in that case. */
 int elements_add(struct store *s, struct store_db *map,
                  struct store_item *item);
 /* The slot of `order` that points to this element; NULL if there is none. */
 struct store_item **elements_order_slot(const struct store_db *map,
                                         const struct store_item *element);
-/* The next three functions undo the changes of a trial, the leader's tentative
- * execution of a request (trial.c). elements_delete_item deletes an item, which
- * may be a complete run. elements_undrop reverses elements_drop.
- * elements_restore adds a saved item again, as store_restore does. */
+/* The next three functions undo the changes of a trial. elements_delete_item
+ * deletes an item, which may be a complete run. elements_undrop reverses
+ * elements_drop. elements_restore adds a saved item again, as store_restore
+ * does. */
 int elements_delete_item(struct store *s, struct store_db *map,
                          struct bytes key);
 void elements_undrop(struct store_db *map, struct bytes id);
@@ -84,8 +80,8 @@ int elements_restore(struct store *s, struct store_db *map,
 /* Free about n elements of deleted collections. Returns true if more are
  * left. */
 bool elements_reclaim(struct store *s, size_t n);
-/* Whether the collection of this element was deleted before the given epoch.
- * Each snapshot begins a new epoch (internal.h). */
+/* Whether the collection of this element was deleted before the given epoch
+ * (internal.h). */
 bool elements_were_dropped(const struct tree *dropped,
                            const struct store_item *element, uint32_t epoch);
 

@@ -1,11 +1,7 @@
-/*
- * The expiry of the fields of a hash.
+/* The expiry of the fields of a hash.
  *
- * A hidden field has expired, but is not deleted yet. The head is the value at
- * the hash's key; its first_ms and last_ms are the earliest and latest expiry
- * (head.h). The place of an item is its key without the id of the hash; in the
- * index `order`, it is the expiry and the name.
- */
+ * The place of an item is its key without the id of the hash; in the index
+ * `order`, it is the expiry and the name. */
 #include "node/store/fields.h"
 
 #include <assert.h>

@@ -1,13 +1,10 @@
-/*
- * Fields of a hash that expire, for the files of this folder. collection.h has
+/* Fields of a hash that expire, for the files of this folder. collection.h has
  * the public functions, and README.md the design.
  *
  * Such a field is an element of the type STORE_TIMED, so its hash has the tree
  * form, with one item for each field (unpacked.h). The index `order` of its map
- * (elements.h) sorts these fields by expiry. A hidden field has expired, but is
- * not deleted yet. So the hidden fields of a hash are its first n_hidden
- * entries in that index.
- */
+ * (elements.h) sorts these fields by expiry. So the hidden fields of a hash are
+ * its first n_hidden entries in that index. */
 #ifndef NODE_STORE_FIELDS_H
 #define NODE_STORE_FIELDS_H
 

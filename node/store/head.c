@@ -1,10 +1,4 @@
-/*
- * Encodes and decodes a head: the value at the key of a large collection, whose
- * elements are stored separately.
- *
- * A head is timed if it belongs to a hash with fields that expire. An item is
- * movable if it can change its database without copying any elements.
- */
+/* Encodes and decodes the head of a large collection; see head.h. */
 #include "node/store/head.h"
 
 #include <string.h>

@@ -1,6 +1,5 @@
-/*
- * The head of a large collection (the tree form, unpacked.h): the value that is
- * stored at the collection's key, while the elements are in a separate map.
+/* The head of a large collection in the tree form (unpacked.h): the value that
+ * is stored at the collection's key, while the elements are in a separate map.
  *
  *   u64 id | u64 count | u64 bytes | u32 element_max | u64 low, u64 high of sum
  *     | in a stream: HEAD_STATE_SIZE bytes of state
@@ -12,9 +11,8 @@
  * in the map STORE_MOVABLE, whichever database has the head. Other collections
  * have their elements in the map of their database.
  *
- * This layout is part of the state hash (the checksum of all data) and of
- * snapshots, so it must not change.
- */
+ * This layout is part of the state hash and of snapshots, so it must not
+ * change. */
 #ifndef NODE_STORE_HEAD_H
 #define NODE_STORE_HEAD_H
 

@@ -1,10 +1,5 @@
 /* A store and its maps as a whole: creating, clearing, swapping, and their
- * memory.
- *
- * A map is a database, an internal table, or a table of the elements of large
- * collections (store.h). A trial is an execution of a request on the leader's
- * store that is undone afterwards (node/leader/trial.h). A view is the frozen
- * state that a snapshot reads. */
+ * memory. */
 #include <assert.h>
 #include <stdlib.h>
 
@@ -45,7 +40,6 @@ void store_free(struct store *s)
     assert(s->view == NULL);
     for (unsigned i = 0; i < STORE_MAPS; i++) {
         tree_discard(&s->dbs[i].tree, &s->garbage);
-        /* `marks` is the index of SCAN cursors (mark.c). */
         tree_discard(&s->dbs[i].marks, &s->garbage);
         tree_discard(&s->dbs[i].movable, &s->garbage);
         tree_discard(&s->dbs[i].order, &s->garbage);
@@ -80,8 +74,8 @@ static void clear_map(struct store *s, struct store_db *db)
     s->counts.data_bytes -= db->data_bytes;
     db->data_bytes = 0;
     if (db->tree.n_items > 0) {
-        /* Discard the record of deleted keys, so the next snapshot is a full
-         * one (a base) instead of an incremental one (a delta). */
+        /* Discard the record of deleted keys, so the next snapshot is a
+         * base. */
         deleted_lose(s);
     }
     expiry_index_clear(s, db);
@@ -101,9 +95,7 @@ static void clear_elements(struct store *s, struct store_db *map)
 }
 
 /* Delete all keys of a database. The caller must delete the elements of its
- * movable collections, except in a trial. Those elements are in a map that all
- * databases share, and the database has only the head of each collection
- * (head.h). */
+ * movable collections (head.h), except in a trial. */
 static void clear_db(struct store *s, unsigned number)
 {
     s->has_failed |= revision_take(s) != 0;
@@ -249,7 +241,7 @@ void store_reclaim_elements(struct store *s, size_t n)
         if (!trimmed_reclaim(s, step) && !elements_reclaim(s, step)) {
             return;
         }
-        /* Can exceed STEP, because one item can hold many elements (run.h). */
+        /* Can exceed STEP, because freeing one run frees many elements. */
         n_done = n_before - s->counts.n_elements;
         n_done = n_done > STEP ? n_done : STEP;
         n -= n < n_done ? n : (size_t)n_done;

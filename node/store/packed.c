@@ -1,7 +1,5 @@
-/*
- * The packed form of a small collection: all elements are encoded in one value.
- * The rank of an element is its position, from 0.
- */
+/* The packed form of a small collection: all elements are encoded in one
+ * value. */
 #include "node/store/packed.h"
 
 #include <assert.h>

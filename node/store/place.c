@@ -1,7 +1,4 @@
-/*
- * Computes places. A place is the sort key of an element of a list: a sequence
- * of big-endian u64.
- */
+/* Computes the places of the elements of a list; see place.h. */
 #include "node/store/place.h"
 
 #define MIDDLE (UINT64_C(1) << 63)

@@ -1,10 +1,8 @@
-/*
- * Converts between keys and ranks in a tree. The rank of a key is the number of
+/* Converts between keys and ranks in a tree. The rank of a key is the number of
  * items before it.
  *
- * A run is one item that holds many elements of a list or stream (run.h); in
- * ranks, it counts as that many items, its weight.
- */
+ * In ranks, a run (run.h) counts as one item for each of its elements; that is
+ * its weight. */
 #include <assert.h>
 
 #include "node/store/node.h"
@@ -111,8 +109,8 @@ unsigned tree_prefetch_slots(const struct tree_iter *it, uint64_t n_max)
 
 void tree_recount(struct tree *t, const struct tree_iter *it, int n)
 {
-    /* Each node records the newest epoch (snapshot interval) below it, so that
-     * an incremental snapshot can skip unchanged subtrees. */
+    /* Each node records the newest epoch below it, so that an incremental
+     * snapshot can skip unchanged subtrees. */
     uint32_t epoch = (*tree_slot(it))->epoch;
 
     for (unsigned depth = 0; depth < it->depth; depth++) {

@@ -1,12 +1,4 @@
-/*
- * A run is one item that holds many neighboring elements of a list or stream;
- * run.h has the layout. Its anchor is the item's own key, with which the keys
- * of the elements share a prefix.
- *
- * An epoch is the time between the starts of two snapshots. The slot of an
- * element has two dirty bits, for a change in the item's epoch and for an
- * earlier change that may be in no snapshot yet.
- */
+/* Builds, reads and changes runs; run.h has the layout. */
 #include "node/store/run.h"
 
 #include <assert.h>

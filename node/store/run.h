@@ -1,5 +1,4 @@
-/*
- * A run: one item that holds many short, neighboring elements of a list or a
+/* A run: one item that holds many short, neighboring elements of a list or a
  * stream, to save memory. Runs exist only in memory; the state hash and
  * snapshots see the single elements.
  *
@@ -12,12 +11,10 @@
  * element consists of the anchor's id, the next `shared` bytes of the anchor,
  * and the n bytes of the element's record.
  *
- * An epoch is the time between the starts of two snapshots (internal.h). One
- * dirty bit of a slot is set if the element has changed in the epoch of the
- * item. The other is set if it changed earlier, at the latest in
- * `earlier_epoch`, and may not be in a snapshot yet. So a delta snapshot gets
- * only the changed elements of a run.
- */
+ * One dirty bit of a slot is set if the element has changed in the epoch
+ * (internal.h) of the item. The other is set if it changed earlier, at the
+ * latest in `earlier_epoch`, and may not be in a snapshot yet. So a delta
+ * snapshot gets only the changed elements of a run. */
 #ifndef NODE_STORE_RUN_H
 #define NODE_STORE_RUN_H
 
@@ -117,13 +114,12 @@ struct store_item *run_slice(const struct store_item *item, unsigned i,
  * of hashes. */
 struct store_item *run_keys(const struct store_item *item);
 /* Copy a run for the collection with another id, and mark all elements as
- * changed in this epoch. If both ids are movable, that is, at least
- * HEAD_MOVABLE_ID (head.h), the elements are not hashed again. Otherwise they
- * are, and *element_max is raised to the size of the largest element (key and
- * value). */
+ * changed in this epoch. If both ids are movable (head.h), the elements are not
+ * hashed again. Otherwise they are, and *element_max is raised to the size of
+ * the largest element (key and value). */
 struct store_item *run_copy(const struct store_item *item, uint64_t id,
                             uint32_t epoch, uint32_t *element_max);
-/* Create a run of n list elements, whose sort keys (place.h) count up from
+/* Create a run of n list elements, whose places (place.h) count up from
  * `first`. run_list_fits must be true for the values. Raises *element_max to
  * the size of the largest element. */
 struct store_item *run_of_list(uint64_t id, uint64_t first,

@@ -1,11 +1,4 @@
-/*
- * Finds and changes elements in a tree that has runs. A run is one item that
- * holds many neighboring elements of a list or stream (run.h). The run's own
- * key, or anchor, is that of the element with which it began.
- *
- * A tree holds either the elements of collections, or the deleted keys that the
- * next incremental snapshot must record.
- */
+/* Finds and changes elements in a tree that has runs. */
 #include "node/store/runs.h"
 
 #include <assert.h>
@@ -96,10 +89,8 @@ uint64_t runs_rank(const struct tree *t, struct bytes key)
 
 /* ---- changing items ---- */
 
-/* Call before a run is changed or removed. The current contents may still be
- * needed to undo a trial, the leader's tentative execution of a request, or by
- * a view, the frozen state that a snapshot reads. If so, give the trial or view
- * a reference to the run. */
+/* Call before a run is changed or removed. If a trial or an open view still
+ * needs the current contents of the run, give it a reference to the run. */
 static int preserve(const struct target *t, struct store_item *run)
 {
     struct store *s = t->store;
@@ -135,7 +126,7 @@ static int prepare(const struct target *t, struct runs_spot *spot, size_t extra)
         rc = renew(t, spot, extra);
     }
     if (rc == 0) {
-        /* Record the change for the current epoch (snapshot interval). */
+        /* Record the change for the current epoch. */
         run_touch(spot->item, t->store->epoch, t->store->saved_epoch);
     }
     return rc;

@@ -1,7 +1,5 @@
-/*
- * Finds and changes elements in a tree that has both runs and ordinary items. A
- * run is one item that holds many neighboring elements of a list or stream
- * (run.h). The tree holds either the elements of a map (elements.h), or its
+/* Finds and changes elements in a tree that has both runs (run.h) and ordinary
+ * items. The tree holds either the elements of a map (elements.h), or its
  * deleted keys, which the next incremental snapshot must record. For the files
  * of this folder.
  *
@@ -10,8 +8,7 @@
  * element can only be in one of the two items around its key.
  *
  * No result depends on whether an element is in a run. After a change has
- * returned ERR_NOMEM, the tree may have lost elements.
- */
+ * returned ERR_NOMEM, the tree may have lost elements. */
 #ifndef NODE_STORE_RUNS_H
 #define NODE_STORE_RUNS_H
 
@@ -46,10 +43,11 @@ uint64_t runs_rank(const struct tree *t, struct bytes key);
  * its hash and its deleted keys, and save old data for a snapshot in progress
  * or for an undo (trial.c). Errors: ERR_NOMEM. ---- */
 
-/* Try to store an element of a list or stream in a run. Sets *is_set if that
- * has worked. Otherwise the caller must store the element as an item of its
- * own; a run whose range covered the key has been split for that. runs_may_span
- * must be true for the key, and key and value must not point into a run. */
+/* Try to store an element of a list or stream in a run, which is one item for
+ * many neighboring elements (run.h). Sets *is_set if that has worked. Otherwise
+ * the caller must store the element as an item of its own; a run whose range
+ * covered the key has been split for that. runs_may_span must be true for the
+ * key, and key and value must not point into a run. */
 int runs_set(struct store *s, struct store_db *map, struct bytes key,
              struct bytes value, uint8_t type, bool *is_set);
 /* Remove n elements of one run, starting at the position `spot`. */

@@ -1,12 +1,10 @@
-/*
- * The phase of a migration from another server, such as Redis, which is called
+/* The phase of a migration from another server, such as Redis, which is called
  * the source. The phase is the first byte of the item STORE_SOURCE_KEY of
  * STORE_SETTINGS. node/command/source.h owns that item.
  *
  * While the store is a copy of the source, only the source expires keys:
- * store_expire and store_next_expiry skip all databases. The ids with which
- * clients retry writes (STORE_TOKENS) still expire.
- */
+ * store_expire and store_next_expiry skip all databases. Tokens still
+ * expire. */
 #ifndef NODE_STORE_SOURCE_H
 #define NODE_STORE_SOURCE_H
 

@@ -15,9 +15,8 @@ void store_get_size(const struct store *s, struct store_size *out)
     out->token_memory = store_map_memory(s, STORE_TOKENS);
 }
 
-/* Assume the best case: all elements are in runs, the items that hold many
- * elements each (run.h). These store no byte of the keys, and only 4 bytes in
- * addition to each value. */
+/* Assume the best case: all elements are in runs (run.h), which store no byte
+ * of their keys, and only 4 bytes in addition to each value. */
 uint64_t store_memory_min(const struct store_counts *counts)
 {
     uint64_t keys = counts->n_elements * RUN_KEY_MAX;
@@ -27,7 +26,7 @@ uint64_t store_memory_min(const struct store_counts *counts)
 }
 
 /* Raise s->largest, the upper bound for the size of any key's data, to cover a
- * large collection. Its head has its totals (head.h). */
+ * large collection. */
 void largest_note_head(struct store *s, uint8_t kind, const struct head *head)
 {
     uint64_t each =

@@ -1,17 +1,14 @@
-/*
- * Undoes the changes of a trial, in which the leader runs a request only to
+/* Undoes the changes of a trial, in which the leader runs a request only to
  * learn what it would write.
  *
  * Before the first change of a key, its item is added to the tree `saved` of
  * its map. That reference keeps the item from being changed in place. A key
  * that did not exist, and the id of a collection that the trial deletes, are
- * saved as items of the type STORE_DELETED. A run, which holds many elements of
- * a list or stream (run.h), is saved as one item.
+ * saved as items of the type STORE_DELETED. A run (run.h) is saved as one item.
  *
  * The undo deletes the current item of each saved key and inserts the saved
  * item. These are ordinary changes, so they also restore indexes, hashes and
- * the epochs, which tell an incremental snapshot what has changed.
- */
+ * the epochs in the tree. */
 #include <assert.h>
 
 #include "node/store/elements.h"
@@ -62,7 +59,6 @@ int trial_clear(struct store *s, struct store_db *db)
     while (rc == 0 && db->tree.n_items > 0) {
         struct tree_iter it;
 
-        /* Count the work, so that a long loop can pause. */
         store_pace(s, 2 * STORE_WORK_SEARCH);
         tree_seek(&it, &db->tree, NULL, false);
         rc = store_take(s, db, tree_next(&it));

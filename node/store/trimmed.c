@@ -1,12 +1,4 @@
-/*
- * Removes whole leaves of a tree for LTRIM and XTRIM, and frees them later.
- *
- * A view is the frozen state that a snapshot reads; opening one begins a new
- * epoch, and each item has the epoch of its last change. A run is one item that
- * holds many neighboring elements of a list or stream (run.h). A trial is an
- * execution of a request on the leader's store that is undone afterwards
- * (node/leader/trial.h).
- */
+/* Removes whole leaves of a tree for LTRIM and XTRIM, and frees them later. */
 #include "node/store/trimmed.h"
 
 #include <assert.h>

@@ -14,9 +14,8 @@
 #include "node/store/internal.h"
 
 /* Remove the leaves that tree_cut selects in the tree of a map, which may be
- * none. This cannot be undone, so the leader must not call it while it runs a
- * request tentatively (trial.c). Errors: ERR_NOMEM; a snapshot in progress is
- * then incomplete. */
+ * none. This cannot be undone, so it must not be called in a trial. Errors:
+ * ERR_NOMEM; a snapshot in progress is then incomplete. */
 int trimmed_cut(struct store *s, struct store_db *map, uint64_t rank,
                 uint64_t n_max);
 /* Free complete leaves with about n items. Returns true if more are left. */

@@ -1,12 +1,4 @@
-/*
- * The tree form of a large collection: its elements are in a separate map, and
- * the value at its key is a head with its id and totals (head.h).
- *
- * The key of an element is that id and its place, the bytes that identify it in
- * the collection (unpacked.h). A run is one item that holds many neighboring
- * elements of a list or stream (run.h). A hidden field has expired, but is not
- * deleted yet.
- */
+/* The tree form of a large collection; see unpacked.h. */
 #include "node/store/unpacked.h"
 
 #include <assert.h>
@@ -339,9 +331,8 @@ void unpacked_seek(struct collection_iter *it, uint64_t rank)
                             : tree_next(&it->tree);
 }
 
-/* Decode an entry of the index by number (score, expiry or consumer). The entry
- * is either the member itself, or an item whose key has the number and the
- * name. */
+/* Decode an entry of the index by number. The entry is either the member
+ * itself, or an item whose key has the number and the name. */
 static void element_by_number(const struct store_item *item, struct element *e)
 {
     if (store_item_type(item) == STORE_SCORED) {
@@ -487,8 +478,7 @@ void unpacked_remove_range(struct collection *c, uint64_t rank, uint64_t n)
 {
     struct store_db *map = map_of(c);
 
-    /* Removing whole leaves cannot be undone, so it is not done in a trial, the
-     * leader's tentative execution of a request (trial.c). */
+    /* Removing whole leaves cannot be undone, so it is not done in a trial. */
     if (n >= TREE_WIDTH && !has_hashes(c) && !c->store->in_trial) {
         n -= remove_leaves(c, rank, n);
     }

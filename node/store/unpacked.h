@@ -1,18 +1,16 @@
-/*
- * The tree form of a large collection: its elements are in a separate map
+/* The tree form of a large collection: its elements are in a separate map
  * (elements.h), and the value at its key is a head with its id and totals
- * (head.h). Each element is an item of that map, or a part of a run: one item
- * that holds many neighboring elements (run.h). Only collection.c calls these
- * functions. Each behaves like the function of the same name in collection.h,
- * and each change updates the head and `count` of the collection.
+ * (head.h). Each element is an item of that map, or a part of a run (run.h).
+ * Only collection.c calls these functions. Each behaves like the function of
+ * the same name in collection.h, and each change updates the head and `count`
+ * of the collection.
  *
  * The key of an element is the collection's id, followed by a place:
  *   hash, set, sorted set: 32 bits of the name's XXH3, then the name
  *   list: the sort key of place.h
  *   stream: the name
  *
- * The value of an element is empty in a set, and the score in a sorted set.
- */
+ * The value of an element is empty in a set, and the score in a sorted set. */
 #ifndef NODE_STORE_UNPACKED_H
 #define NODE_STORE_UNPACKED_H
 
@@ -55,8 +53,7 @@ uint64_t unpacked_append(struct collection *c, const struct collection *from,
                          uint64_t rank, uint64_t n);
 void unpacked_replace(struct collection *c, uint64_t rank, struct bytes value);
 /* Count the elements before a name. If `number` is not empty, count those
- * before (number, name) in the index by number, which sorts by score, expiry or
- * consumer (elements.h). */
+ * before (number, name) in the index by number. */
 uint64_t unpacked_rank(const struct collection *c, struct bytes number,
                        struct bytes name);
 /* Count the elements in the index by number. */

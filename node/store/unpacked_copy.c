@@ -1,10 +1,4 @@
-/* Copies and moves elements from one collection to another.
- *
- * A run is one item that holds many neighboring elements of a list or stream
- * (run.h). The head of a collection is the value at its key, with its id and
- * its totals (head.h). A movable collection has an id that is only added to the
- * hashes of its elements, so they can get another id without being hashed
- * again. */
+/* Copies and moves elements from one collection to another. */
 #include "node/store/node.h"
 #include "node/store/unpacked_private.h"
 #include "util/slab.h"

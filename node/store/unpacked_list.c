@@ -1,7 +1,4 @@
-/* Adds and replaces the elements of a list, whose places give their order. A
- * place is the sort key of an element: a sequence of numbers (place.h). A run
- * is one item that holds many neighboring elements of a list or stream
- * (run.h). */
+/* Adds and replaces the elements of a list, whose places give their order. */
 #include <stdlib.h>
 
 #include "node/store/place.h"

@@ -1,10 +1,5 @@
 /* Helpers for the files that implement unpacked.h, the form of large
- * collections.
- *
- * The head of a collection is the value at its key, with its id and its totals
- * (head.h). The key of an element is that id and its place, the bytes that
- * identify it in the collection. A run is one item that holds many neighboring
- * elements of a list or stream (run.h). */
+ * collections. */
 #ifndef NODE_STORE_UNPACKED_PRIVATE_H
 #define NODE_STORE_UNPACKED_PRIVATE_H
 

@@ -1,8 +1,4 @@
-/* Decides from their handshake whether two nodes may exchange messages.
- *
- * A member's id consists of its number (--id) and a tag of its data directory.
- * A seat is the placeholder id of a member whose data directory is not known
- * yet (member_id.h). The instance id is a random id of a data directory. */
+/* Decides from their handshake whether two nodes may exchange messages. */
 #include "node/wire/admission.h"
 
 #include <stdarg.h>
@@ -161,7 +157,6 @@ static enum handshake_reason check_member(const struct admission_self *self,
     unsigned long long mine = member_number(node->id);
     unsigned long long theirs = member_number(other->id);
 
-    /* `run` is a random number, which differs for each start of a process. */
     if (other->id == node->id && other->run == node->run) {
         return reject(text, HANDSHAKE_AGAIN, "node %llu has called itself",
                       mine);
@@ -189,8 +184,6 @@ static enum handshake_reason check_member(const struct admission_self *self,
                       "from before node %llu was added",
                       mine, theirs);
     }
-    /* `settled` is the log index through which this node's committed
-     * configuration is known to hold; 0: it is not committed yet. */
     if (!known->member && node->settled != 0 &&
         other->configuration <= node->settled) {
         return reject(text, HANDSHAKE_UNKNOWN,

@@ -1,7 +1,5 @@
 /* Compresses the body of a message to a peer or a backup with LZ4; compressed.h
- * has the layout.
- *
- * A block is a reference-counted buffer (util/block.h). */
+ * has the layout. */
 #include "node/wire/compressed.h"
 
 #include <assert.h>

@@ -1,10 +1,7 @@
 /* Lets a node without data found a new cluster with the other initial members
  * (the founders), or join an existing one.
  *
- * The plan is a checksum of the cluster's name and its initial members. A seat
- * is the placeholder id of a member whose data directory is not known yet
- * (member_id.h). `levels` are the feature levels that a node supports and
- * allows. */
+ * The plan is a checksum of the cluster's name and its initial members. */
 #include "node/wire/founding.h"
 
 #include <string.h>

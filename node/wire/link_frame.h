@@ -12,11 +12,7 @@
  * A link is "extended" if both sides are newer than release 0.4, which they
  * report by LINK_EXTENDED. Only then do they send the kinds marked so.
  * A link is "detailed" if both are newer than release 0.5: the gateway reports
- * LINK_DETAILED, and the node answers with LINK_OPTIONS.
- *
- * A gateway's session is its record in the cluster, with slots that store the
- * replies to its writes. A write's stamp names that session, its epoch, a
- * sequence number and a slot (node/command/stamp.h). */
+ * LINK_DETAILED, and the node answers with LINK_OPTIONS. */
 #ifndef NODE_WIRE_LINK_FRAME_H
 #define NODE_WIRE_LINK_FRAME_H
 

@@ -1,6 +1,5 @@
-/* Rewrites a message for the users of concordkv-dropin, which starts a node or
- * gateway from the arguments of redis-server. Each --option becomes the Redis
- * directive or the environment variable that sets it. */
+/* Rewrites a message for the users of concordkv-dropin. Each --option becomes
+ * the Redis directive or the environment variable that sets it. */
 #include "node/wire/wording.h"
 
 #include <ctype.h>

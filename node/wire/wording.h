@@ -1,7 +1,6 @@
-/* Words a message for the users of concordkv-dropin, the launcher that takes
- * the arguments of redis-server. They cannot give options to the node or
- * gateway, so an option is replaced by the directive of Redis that sets it, or
- * else by its environment variable. Thread: any. */
+/* Words a message for the users of concordkv-dropin. They cannot give options
+ * to the node or gateway, so an option is replaced by the directive of Redis
+ * that sets it, or else by its environment variable. Thread: any. */
 #ifndef NODE_WIRE_WORDING_H
 #define NODE_WIRE_WORDING_H
 

@@ -1,5 +1,4 @@
-/* The entries of ACL LOG. A "denial" is a login or command that the ACL has
- * refused. */
+/* The entries of ACL LOG. */
 #include "node/client/access/denial.h"
 
 #include <inttypes.h>
@@ -125,8 +124,7 @@ void denial_add(const struct session *session, const char *reason,
 void denial_add_call(struct core *s, const struct eval_call *call)
 {
     const struct proposal *p = call->request;
-    /* The script's client is known only if this node is the write's origin: the
-     * node that the client is connected to. */
+    /* The script's client is known only if this node is the write's origin. */
     const struct write *w =
         p->origin == s->self_id ? forward_find(s, p->request_id) : NULL;
     struct cause cause = {"key", "lua", text_of(call->denied),

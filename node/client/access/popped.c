@@ -1,7 +1,5 @@
-/* Records the pops of clients that use a gateway (a proxy), so that the gateway
- * may push undelivered elements back. Such a push has `restores` set.
- * session.relay is set for the clients of a gateway, and stamp.session
- * identifies the gateway that has sent a write (node/command/stamp.h). */
+/* Records the pops of clients that use a gateway, so that the gateway may push
+ * undelivered elements back. */
 #include "node/client/access/popped.h"
 
 #include <stdlib.h>

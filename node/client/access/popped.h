@@ -1,16 +1,14 @@
 /* Lets a user who may only pop return the elements of that pop.
  *
- * A gateway (the proxy in gateway/) pushes undelivered elements back with the
- * login of their client (LINK_RESTORES). Any client can pose as a gateway, so
- * that flag alone must give no right. Instead, each node records a hash of the
- * push that undoes each pop of a gateway. Only such a push, in the same session
- * of the gateway, needs no right to its command. Applying the push deletes the
- * record.
+ * A gateway pushes undelivered elements back with the login of their client
+ * (LINK_RESTORES). Any client can pose as a gateway, so that flag alone must
+ * give no right. Instead, each node records a hash of the push that undoes each
+ * pop of a gateway. Only such a push, in the same session of the gateway, needs
+ * no right to its command. Applying the push deletes the record.
  *
  * The records are not replicated. A node has those of the last POPPED_MAX pops
  * that it has applied, and none while the cluster has only the default user.
- * Pops in a batch, several requests that a gateway sends as one write, are not
- * recorded; see popped_needs_record.
+ * Pops in a batch are not recorded; see popped_needs_record.
  *
  * Thread: the loop. */
 #ifndef NODE_CLIENT_ACCESS_POPPED_H

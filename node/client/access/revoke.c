@@ -1,6 +1,4 @@
-/* Checks unanswered requests again after their user has lost rights. A "step"
- * is the unit in which the work of a loop iteration is limited
- * (node/session/core.h). */
+/* Checks unanswered requests again after their user has lost rights. */
 #include "node/client/access/revoke.h"
 
 #include "node/client/client.h"
@@ -63,7 +61,7 @@ static bool may_continue(const struct request *r, const struct write *w,
 }
 
 /* Whether r can still be refused with an error; otherwise its session must be
- * closed. A push by which a gateway (a proxy) returns undelivered elements
+ * closed. A push by which a gateway returns undelivered elements
  * (relay.restores) cannot. A write can if the leader also checks it for a
  * change of its user (may_name_user). */
 static bool can_take_error(const struct request *r, const struct write *w)

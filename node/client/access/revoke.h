@@ -6,9 +6,8 @@
  * after it either, because the leader refuses a write that was checked before
  * the change (node/leader/users.h). So each can still be refused:
  * - A request that is no longer allowed gets -NOPERM.
- * - EXEC gets -EXECABORT, whichever right was lost. So does a batch, several
- *   requests that a gateway (a proxy) sends as one write; the gateway then
- *   sends them singly.
+ * - EXEC gets -EXECABORT, whichever right was lost. So does a batch, whose
+ *   requests the gateway then sends singly.
  * - The session is closed instead if its user was deleted, or if such a request
  *   is blocked, has begun its reply, or was sent below feature level 7.
  *

@@ -1,6 +1,6 @@
-/* An "attempt" is the write by which a blocked client, such as one in BLPOP,
- * tries to pop. If no client receives the popped elements, they are put back by
- * one or more writes, each called a "piece". */
+/* Sends the attempts of blocked clients; see attempt.h. If no client receives
+ * the popped elements, they are put back by one or more writes, each called a
+ * "piece". */
 #include "node/client/blocking/attempt.h"
 
 #include <assert.h>
@@ -278,9 +278,8 @@ int attempt_send(const struct request *r, uint32_t argc,
                          .argv = (struct bytes *)(uintptr_t)argv};
     int rv;
 
-    /* With an idempotency token (ONCE), the leader first runs the pop in a
-     * trial, which it undoes, to log the reply together with the token
-     * (node/leader/trial.h). */
+    /* With ONCE, the leader first runs the pop in a trial, to log the reply
+     * together with the token. */
     if (r->trial != NULL) {
         p.needs_trial = true;
         p.trial = *r->trial;

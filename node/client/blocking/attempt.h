@@ -37,9 +37,9 @@ struct attempt_list {
 typedef void attempt_cb(void *ctx, struct buffer *reply);
 
 /* Send an attempt for the blocked request r: a write with argv (borrowed), and
- * with the command, database, protocol and idempotency token (ONCE) of r.
- * undo_code is the command that puts elements back, or 0 if they are never put
- * back. cb is called later, within the time limit of a write. Errors: those of
+ * with the command, database, protocol and ONCE token of r. undo_code is the
+ * command that puts elements back, or 0 if they are never put back. cb is
+ * called later, within the time limit of a write. Errors: those of
  * forward_add. */
 int attempt_send(const struct request *r, uint32_t argc,
                  const struct bytes *argv, uint16_t undo_code, attempt_cb *cb,

@@ -1,9 +1,4 @@
-/* Begins and ends blocking commands such as BLPOP. An "attempt" is a write that
- * tries the blocked client's pop without waiting (attempt.h). A waiting client
- * has a "place" in the queue of each of its keys (waiter.h), and a "turn" among
- * the waiters of all nodes (turn.h). session.relay is set for a client that is
- * connected through a gateway, the proxy that repeats requests after a
- * failover. */
+/* Begins and ends blocking commands such as BLPOP. */
 #include "node/client/blocking/blocked.h"
 
 #include <stdio.h>
@@ -48,8 +43,8 @@ static bool attempt_at_once(struct blocked *b)
         if (q->kind == BLOCKING_GROUP && !is_gone) {
             waiter_set_served(q, &supply);
         }
-        /* With ONCE (r->trial is set), always send an attempt: an earlier try
-         * may have stored a reply under the idempotency token. */
+        /* With ONCE, always send an attempt: an earlier try may have stored a
+         * reply under the token. */
         is_due =
             r->trial != NULL || is_gone || supply.state == BLOCKING_OTHER_TYPE;
         if (!is_due && !(blocked_may_claim(q, supply.n) &&

@@ -14,7 +14,7 @@
  * No wake-up is lost. If a key has elements, and its queue has a waiter without
  * an attempt, then one of these holds, and each leads to the queue being
  * served:
- * - The queue is "marked": it is on the list that blocked_serve checks.
+ * - The queue is marked for blocked_serve.
  * - An attempt has claimed the elements. Its end marks the queue; if it found
  *   nothing, it marks all queues of its waiter.
  * - The queue is delayed until there is memory for a reply (reply_space.h).
@@ -24,10 +24,10 @@
  *   a bounded time, and marks the queue.
  *
  * Failure cases:
- * - A client repeats a command with ONCE (an idempotency token) while its first
- *   try still waits, on any node: when one try has stored its reply under the
- *   token, the other tries send an attempt, which returns that same reply. So
- *   the client gets the element, and no try takes a second element.
+ * - A client repeats a command with ONCE while its first try still waits, on
+ *   any node: when one try has stored its reply under the token, the other
+ *   tries send an attempt, which returns that same reply. So the client gets
+ *   the element, and no try takes a second element.
  * - Timeout or CLIENT UNBLOCK during an attempt: the client still gets the
  *   elements that the attempt takes.
  * - Timeout while another node's waiter has the turn: the client sends an

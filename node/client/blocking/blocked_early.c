@@ -1,9 +1,6 @@
-/* Finds the writes that may wake blocked clients ("waiters"), and sends their
- * pops ("attempts") right after such a write, before its commit. A write is
- * "foreseen" if each waiter that it wakes gets such an early attempt. A script
- * is logged as its "effects", the writes that the leader has recorded in a
- * "trial" run of it (node/leader/trial.h). A waiter has a "place" in the queue
- * of each key, and a "turn" among the waiters of all nodes (turn.h). */
+/* Finds the writes that may wake waiters, and sends their attempts right after
+ * such a write, before its commit. A write is "foreseen" if each waiter that it
+ * wakes gets such an early attempt. */
 #include "node/client/blocking/blocked_early.h"
 
 #include "node/client/blocking/blocked_serve.h"
@@ -129,9 +126,8 @@ bool blocked_early_added(struct core *s, const struct write *w,
                          const struct proposal *p)
 {
     struct scan scan = {.core = s, .db = p->db};
-    /* A batch is several requests that a gateway (a proxy) sends as one write.
-     * No request follows it closely, so wrongly assuming that it wakes a client
-     * costs little. */
+    /* No request follows a batch closely, so wrongly assuming that it wakes a
+     * client costs little. */
     size_t bytes_max =
         p->transaction.is_batch ? SERVICE_SMALL_BYTES : EXAMINED_BYTES_MAX;
     struct proposal decoded;

@@ -1,15 +1,14 @@
 /* Lets a push and the pop of the client that it wakes share one commit.
  *
  * When the leader has accepted a small push of its own client to an empty key,
- * the oldest blocked clients ("waiters") send their pops ("attempts", see
- * blocked.h) without waiting for its commit. Such an "early" attempt is a
- * guess. If it finds nothing or is refused, the waiter keeps its place, and
- * blocked_serve.c wakes it as usual.
+ * the oldest waiters send their attempts (blocked.h) without waiting for its
+ * commit. Such an "early" attempt is a guess. If it finds nothing or is
+ * refused, the waiter keeps its place, and blocked_serve.c wakes it as usual.
  *
  * Any push can fail, so early attempts keep the order of waiters by two rules:
  * - The attempts of a queue follow all the pushes that they count on. Only in
- *   the pipeline of a client of a gateway (a proxy) does each directly follow
- *   its own push (node/session/wake.h).
+ * the pipeline of a gateway's client does each directly follow its own push
+ * (node/session/wake.h).
  * - No attempt is early if another node has an older waiter.
  *
  * A waiter with several keys must take from the key that gets elements first.
@@ -17,7 +16,7 @@
  * script, or another write whose elements are unknown until it has run.
  *
  * A waiter with ONCE sends none, because an error could be stored as the reply
- * for its idempotency token.
+ * for its token.
  *
  * Thread: the loop. */
 #ifndef NODE_CLIENT_BLOCKING_BLOCKED_EARLY_H

@@ -1,8 +1,5 @@
-/* Wakes blocked clients ("waiters"). A "reader" waits in XREAD; a "taker"
- * removes elements with an "attempt", a write that tries its pop without
- * waiting (attempt.h). A waiter has a "place" in the queue of each of its keys,
- * and a queue is "marked" when it must be served (waiter.h). The "turn" orders
- * the waiters of all nodes by age (turn.h). */
+/* Wakes blocked clients. A "reader" waits in XREAD; a "taker" removes elements
+ * with an attempt. */
 #include "node/client/blocking/blocked_serve.h"
 
 #include "node/client/client.h"
@@ -130,10 +127,9 @@ static bool has_work(const struct core *s)
            blocked_may_serve(s);
 }
 
-/* Send an attempt for each waiter whose idempotency token (ONCE) may have a
- * stored reply; the attempt returns that reply. A waiter whose attempt is
- * already in progress needs no other: that attempt runs after the token was
- * stored. */
+/* Send an attempt for each waiter whose ONCE token may have a stored reply; the
+ * attempt returns that reply. A waiter whose attempt is already in progress
+ * needs no other: that attempt runs after the token was stored. */
 static void serve_answered(struct core *s)
 {
     const struct list *answered = &s->clients->blocked.answered;

@@ -1,8 +1,4 @@
-/* The state of one blocked client ("waiter"). An "attempt" is a write that
- * tries the blocked client's pop without waiting (attempt.h). It "claims" the
- * elements that it expects, and is "early" if it is sent before the push is
- * committed (blocked_early.h). The "turn" orders the waiters of all nodes by
- * age (turn.h). */
+/* The state of one blocked client; see blocked_state.h. */
 #include "node/client/blocking/blocked_state.h"
 
 #include <assert.h>
@@ -93,8 +89,6 @@ bool blocked_has_turn(struct blocked *b, const struct waiter_queue *q,
 
 /* ---- waiters with a token ---- */
 
-/* ONCE runs a write at most once, by storing its reply under a token that the
- * client chooses. The token is in request.trial. */
 static uint64_t token_hash(struct bytes key)
 {
     return checksum(key.data, key.size, 0);
@@ -280,8 +274,8 @@ void blocked_disconnect(struct blocked *b)
     struct request *r = b->request;
     struct session *session = r->session;
 
-    /* The client has left its gateway (a proxy), so no retry will fetch the
-     * stored reply. */
+    /* The client has left its gateway, so no retry will fetch the stored
+     * reply. */
     if (session->relay != NULL && session->relay->has_left) {
         b->call.undo_code = b->undo_code;
         if (b->attempt != NULL) {
@@ -478,9 +472,8 @@ struct blocked *blocked_new(struct request *r, const struct blocking_call *call)
     b = malloc(sizeof *b);
     if (b != NULL) {
         *b = (struct blocked){.request = r, .call = *call};
-        /* With a ONCE token or a stamp (the id that a gateway gives to a
-         * write), do not put popped elements back: the reply is stored, and a
-         * retry returns it. */
+        /* With a ONCE token or a gateway's stamp, do not put popped elements
+         * back: the reply is stored, and a retry returns it. */
         b->undo_code = r->trial != NULL ? 0 : call->undo_code;
         b->call.undo_code = r->stamp.session != 0 ? 0 : b->undo_code;
         b->waiter = waiter_new(waiters_of(s), r->db, call, b);

@@ -2,10 +2,6 @@
  * joining its queues, sending an attempt to pop, and leaving. blocked.h
  * describes the design.
  *
- * A waiter has a "place" in the queue of each key (waiter.h), and a "turn"
- * among the waiters of all nodes (turn.h). ONCE gives a command an idempotency
- * token, under which its reply is stored.
- *
  * Thread: the loop. */
 #ifndef NODE_CLIENT_BLOCKING_BLOCKED_STATE_H
 #define NODE_CLIENT_BLOCKING_BLOCKED_STATE_H
@@ -67,9 +63,8 @@ struct blocked {
     bool was_refused;  /* the refusal of this command has been counted */
     uint64_t retry_ms; /* no attempt before this time; 0: not refused */
     uint64_t due_ms;   /* of core_real_ms; 0: no timeout */
-    /* Replaces call.undo_code when the client has left its gateway (a proxy).
-     * Until then nothing is put back, because the gateway can fetch the stored
-     * reply. */
+    /* Replaces call.undo_code when the client has left its gateway. Until then
+     * nothing is put back, because the gateway can fetch the stored reply. */
     uint16_t undo_code;
     bool is_counted; /* in blocked_clients.n */
     /* The client has had to wait, so each attempt names only the key that woke

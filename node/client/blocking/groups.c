@@ -1,6 +1,4 @@
-/* Finds the consumer groups whose blocked clients ("waiters") a write may wake.
- * To "mark" the queue of a group is to let blocked_serve.c check it
- * (waiter.h). */
+/* Finds the consumer groups whose blocked clients a write may wake. */
 #include "node/client/blocking/groups.h"
 
 #include "node/client/blocking/blocked_state.h"

@@ -1,6 +1,6 @@
 /* Decides which clients blocked in XREADGROUP must be checked after a write. It
- * "marks" their queues, which puts them on the list to be served (waiter.h), in
- * a time that does not depend on how many other consumer groups have waiters.
+ * marks their queues (waiter.h), in a time that does not depend on how many
+ * other consumer groups have waiters.
  *
  * The key's state shows whether the stream has a new entry or was replaced. A
  * change of a single group, as by XGROUP SETID, does not show there, so it is

@@ -1,13 +1,8 @@
-/* A "round" asks the nodes whether their blocked clients ("waiters") have
- * popped the elements of the applied pushes. A "note" is a message between
- * nodes outside the Raft log, and a "slot" is the index of a connected peer
- * (node/client/peers.h).
- *
- * In both notes, `number` is the log index of the question. The body of
- * PEERS_POPS is a u64: an index at or after the pops if those may wake further
- * clients, or else 0. From feature level 7 on, the body of PEERS_POPS_WANTED
- * lists the waiters of other nodes that have been served (turn_relay in
- * turn.h). */
+/* Asks and answers the questions of rounds; see round.h. In both notes,
+ * `number` is the log index of the question. The body of PEERS_POPS is a u64:
+ * an index at or after the pops if those may wake further clients, or else 0.
+ * From feature level 7 on, the body of PEERS_POPS_WANTED lists the waiters of
+ * other nodes that have been served (turn_relay in turn.h). */
 #include "node/client/blocking/round.h"
 
 #include "node/client/client.h"
@@ -35,7 +30,7 @@ static void take_answer(struct round *x, unsigned slot, uint64_t index,
 }
 
 /* Whether the waiters have been served through the entry q->index, so that no
- * queue is left to check ("marked"), and their pops are answered. */
+ * queue is marked, and their pops are answered. */
 static bool has_popped(struct core *s, struct round_question *q)
 {
     if (!q->is_served &&

@@ -10,9 +10,6 @@
  * positions of its waiters in the cluster-wide order (turn.h). So it is not
  * asked again until it has caught up.
  *
- * A "note" is a message between nodes outside the Raft log, and a "slot" is the
- * index of a connected peer (node/client/peers.h).
- *
  * Thread: the loop. */
 #ifndef NODE_CLIENT_BLOCKING_ROUND_H
 #define NODE_CLIENT_BLOCKING_ROUND_H

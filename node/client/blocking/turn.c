@@ -1,8 +1,4 @@
-/* Decides whose "turn" it is to pop, among the blocked clients ("waiters") of
- * all nodes. A "place" records that a waiter is in the queue of a key, and its
- * "ticket" is the Lamport time at which it began to wait. A "note" is a message
- * between nodes outside the Raft log, and a "slot" is the index of a connected
- * peer (node/client/peers.h).
+/* Decides whose turn it is to pop, among the blocked clients of all nodes.
  *
  * Format of the notes:
  * - PEERS_TURNS: `number` is 1 if the note replaces all places of its sender,

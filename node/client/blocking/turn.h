@@ -23,9 +23,6 @@
  *   TURN_PLACES_MAX places: the excess places are unknown here, so the pops of
  *   several nodes may compete for an element.
  *
- * A "note" is a message between nodes outside the Raft log, and a "slot" is the
- * index of a connected peer (node/client/peers.h).
- *
  * Thread: the loop. */
 #ifndef NODE_CLIENT_BLOCKING_TURN_H
 #define NODE_CLIENT_BLOCKING_TURN_H

@@ -1,7 +1,4 @@
-/* The index of blocked clients ("waiters"). A waiter has a "place" in one queue
- * of each of its keys. A queue or key is "marked" while it is on the list that
- * blocked_serve.c must check. A "claim" counts the elements that a pop in
- * progress may take. */
+/* The index of blocked clients; see waiter.h. */
 #include "node/client/blocking/waiter.h"
 
 #include <assert.h>

@@ -1,8 +1,4 @@
-/* The command CHANGES. It reads the "feed", the recent changes of keys in
- * memory (feed.h), by "revision", the rising number of a change. A "watcher" is
- * a client that waits in CHANGES, as an operation (node/session/operation.h). A
- * "step" is the unit in which the work of a loop iteration is limited
- * (node/session/core.h). */
+/* The command CHANGES. */
 #include "node/client/changes/changes.h"
 
 #include <inttypes.h>

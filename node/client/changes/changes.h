@@ -1,6 +1,5 @@
-/* The command CHANGES: a linearizable read of the "feed", the recent changes of
- * keys (feed.h). It can wait for the next change. Each change has a rising
- * number, its "revision".
+/* The command CHANGES: a linearizable read of the recent changes of keys
+ * (feed.h), which can wait for the next change.
  *
  * A "watcher" is a client that waits in CHANGES. Watchers are found by a hash
  * of the first bytes of their key prefix. A waiting watcher has seen every

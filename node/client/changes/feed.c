@@ -1,5 +1,4 @@
-/* The "feed" keeps the latest changes of keys in a list of chunks. A "revision"
- * is the rising number of a change. */
+/* Keeps the latest changes of keys in a list of chunks; see feed.h. */
 #include "node/client/changes/feed.h"
 
 #include <stdlib.h>

@@ -1,7 +1,6 @@
 /* The "feed": the latest changes of keys that this node has applied, without
- * their values, for the command CHANGES. A "revision" is the rising number of a
- * change. A zeroed feed is empty. The oldest changes are dropped when the feed
- * reaches its memory limit.
+ * their values, for the command CHANGES. A zeroed feed is empty. The oldest
+ * changes are dropped when the feed reaches its memory limit.
  *
  * Thread: the loop. */
 #ifndef NODE_CLIENT_CHANGES_FEED_H

@@ -1,9 +1,4 @@
-/* CLIENT TRACKING: invalidations for client-side caching. A key is "overdue" if
- * it has expired, but the "sweep", the periodic deletion of expired keys, has
- * not removed it yet. session.relay is set for a client that is connected
- * through a gateway, the proxy that repeats requests after a failover. A "step"
- * is the unit in which the work of a loop iteration is limited
- * (node/session/core.h). */
+/* CLIENT TRACKING: invalidations for client-side caching. */
 #include "node/client/changes/tracking.h"
 
 #include <stdlib.h>
@@ -27,9 +22,8 @@ struct read {
     uint64_t index;     /* the reply includes all changes through this entry */
     struct buffer keys; /* see tracking_put_name */
     bool lacks_keys;    /* its scripts have read too many */
-    /* The reply may be one that was stored for the idempotency token (ONCE) of
-     * a script. The keys that the script has computed are not stored with
-     * it. */
+    /* The reply may be one that ONCE has stored for a script. The keys that the
+     * script has computed are not stored with it. */
     bool may_be_stored;
 };
 
@@ -250,9 +244,9 @@ static void put_queued_keys(const struct tracking_mode *mode,
     free(argv);
 }
 
-/* Whether the request has an idempotency token (ONCE). If the token is
- * repeated, the reply is the stored one, and may have any age. r->trial is set
- * for a token or a script. */
+/* Whether the request has a ONCE token. If the token is repeated, the reply is
+ * the stored one, and may have any age. r->trial is set for a token or a
+ * script. */
 static bool has_token(const struct request *r)
 {
     return r->trial != NULL && r->trial->token.size > 0;

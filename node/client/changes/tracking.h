@@ -13,7 +13,7 @@
  *
  * Where this node cannot know which keys have changed, it invalidates the whole
  * cache: after FLUSHDB, SWAPDB or a snapshot, and without a leader. It does the
- * same after a script's reply that was stored for an idempotency token (ONCE).
+ * same after a script's reply that was stored for a ONCE token.
  *
  * Thread: the loop. All pointers are borrowed. */
 #ifndef NODE_CLIENT_CHANGES_TRACKING_H
@@ -79,8 +79,8 @@ void tracking_script_read(struct core *s, uint64_t write_id, struct bytes key);
 void tracking_rights_changed(struct session *session);
 
 /* The events of node/service. tracking_applied must follow
- * gateway_clients_applied: a message to a gateway (a proxy) reports that the
- * client has all messages of the entry. */
+ * gateway_clients_applied: a message to a gateway reports that the client has
+ * all messages of the entry. */
 void tracking_applying(struct core *s, const struct proposal *p);
 void tracking_touched(struct core *s, unsigned db, const struct bytes *key,
                       bool present);

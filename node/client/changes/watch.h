@@ -17,8 +17,8 @@
 struct watch_table {
     struct table by_key;
     uint64_t n_sessions; /* the sessions that watch a key */
-    /* The latest changes, for the watches and caches of clients that a gateway
-     * (a proxy) moves here from another node; NULL: none are kept. */
+    /* The latest changes, for the watches and caches that a gateway brings from
+     * another node; NULL: none are kept. */
     struct watch_changes *changes;
     uint64_t n_changes, names_end; /* changes and bytes of names ever added */
     uint64_t after; /* changes through this log index may be missing */

@@ -1,8 +1,5 @@
 /* A node answers a peer's CLIENT LIST with the text of the list, and the other
- * subcommands with a u64: the number of clients that it killed or unblocked.
- *
- * A "face" is the kind of Redis server that a port presents
- * (node/session/options.h). */
+ * subcommands with a u64: the number of clients that it killed or unblocked. */
 #include "node/client/commands/client_list.h"
 
 #include "node/client/client.h"

@@ -1,6 +1,4 @@
-/* The cluster's time is in "dispute" while the wall clocks of the voters
- * disagree (node/replica/cluster_time.h). Commands that read the time wait for
- * the end of the dispute. */
+/* Decides which commands wait for the end of a disputed time; see dispute.h. */
 #include "node/client/commands/dispute.h"
 
 #include "node/command/once.h"
@@ -60,8 +58,7 @@ static bool needs_time(struct core *s, uint32_t argc, const struct bytes *argv)
     }
 }
 
-/* The index of the command that ONCE, the prefix with an idempotency token,
- * wraps; otherwise 0. */
+/* The index of the command that ONCE wraps; otherwise 0. */
 static uint32_t find_command(uint32_t argc, const struct bytes *argv)
 {
     struct once_call once = {.command_at = 0};

@@ -1,7 +1,5 @@
-/* The cluster's time is in "dispute" while the wall clocks of the voters
- * disagree (node/replica/cluster_time.h). This file decides which commands wait
- * for the end of a dispute, instead of getting -TRYAGAIN at once. pause.h holds
- * them back.
+/* Decides which commands wait for the end of a disputed time (cluster_time.h),
+ * instead of getting -TRYAGAIN at once. pause.h holds them back.
  *
  * These are TIME, and scripts whose source has that name in quotes. The guess
  * affects only the waiting: the leader refuses every script that calls TIME.

@@ -1,7 +1,4 @@
-/* Decides which commands a port offers. Its "face" is the kind of server that
- * it presents: a Sentinel, a standalone Redis, or by default a member of a
- * cluster. An "audience" is a client's face, protocol and kind of addresses
- * (node/session/options.h). */
+/* Decides which commands a port offers. */
 #include "node/client/commands/face.h"
 
 #include <string.h>

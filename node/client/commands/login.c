@@ -1,10 +1,6 @@
 /* While a login is unanswered, its session accepts no further commands. The
- * login begins when it is first in the session. It waits for the read barrier
- * (ReadIndex), so that it sees the current users, unless it is for the default
- * user.
- *
- * session.relay is set for a client that is connected through a gateway, the
- * proxy that repeats requests after a failover. */
+ * login begins when it is first in the session. It waits for the read barrier,
+ * so that it sees the current users, unless it is for the default user. */
 #include "node/client/commands/login.h"
 
 #include "node/client/client.h"

@@ -16,9 +16,9 @@ extern const struct handler login_reset_handler; /* RESET */
 void login_use_certificate(struct session *session, uint32_t argc,
                            const struct bytes *argv);
 /* Call this right before a request is submitted. False: the session now waits
- * for the read barrier (ReadIndex). Only a client of a gateway (a proxy) waits:
- * if the request depends on rights that this follower may not know yet, or is a
- * RESET that ends subscriptions. */
+ * for the read barrier. Only a gateway's client waits: if the request depends
+ * on rights that this follower may not know yet, or is a RESET that ends
+ * subscriptions. */
 bool login_is_current(struct session *session, uint32_t argc,
                       const struct bytes *argv);
 /* Update the sessions after the stored users have changed. `replaced`: a

@@ -1,7 +1,6 @@
-/* ONCE runs a write at most once, by storing its reply under a token that the
- * client chooses. The "fingerprint" is a checksum of the request, which detects
- * a reused token. A "trial" is the leader's run of a request, undone
- * afterwards, that finds the effects to log (node/leader/trial.h). */
+/* Builds the data for the trial of a script or a write with ONCE; see once.h.
+ * The "fingerprint" is a checksum of the request, which detects a reused
+ * token. */
 #include "node/client/commands/once.h"
 
 #include <ctype.h>

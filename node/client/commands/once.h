@@ -1,10 +1,6 @@
 /* Builds the data that the leader needs to run a script or a write with ONCE as
- * a trial: the user, whose rights apply to the commands of a script, and the
- * ONCE token.
- *
- * ONCE runs a write at most once, by storing its reply under a token that the
- * client chooses. A "trial" is the leader's run of a request, undone
- * afterwards, that finds the effects to log (node/leader/trial.h).
+ * a trial (node/leader/trial.h): the user, whose rights apply to the commands
+ * of a script, and the ONCE token.
  *
  * Thread: the loop. */
 #ifndef NODE_CLIENT_COMMANDS_ONCE_H

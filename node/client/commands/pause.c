@@ -1,7 +1,4 @@
-/* CLIENT PAUSE. A session is "held" while its next command must wait: for the
- * end of the pause, or of a "dispute", in which the clocks of the voters
- * disagree (dispute.h). A "face" is the kind of Redis server that a port
- * presents (node/session/options.h). */
+/* CLIENT PAUSE. */
 #include "node/client/commands/pause.h"
 
 #include "node/client/client.h"

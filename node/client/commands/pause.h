@@ -7,8 +7,8 @@
  * KILL are never held. Commands that were accepted before the pause are
  * completed.
  *
- * Commands that read the time are held in the same way during a "dispute":
- * while the clocks of the voters disagree (dispute.h).
+ * Commands that wait for the end of a disputed time (dispute.h) are held in the
+ * same way.
  *
  * Thread: the loop. */
 #ifndef NODE_CLIENT_COMMANDS_PAUSE_H

@@ -1,13 +1,7 @@
 /* The answers that nodes send each other:
  * - NUMSUB: a u64 count for each channel.
  * - CHANNELS, NUMPAT: u64 number of names | u64 1 if the names follow, 0 if
- *   there are too many to list | for each name: u64 size, name.
- *
- * A subscriber is "shared" if other nodes count it too, because it regards its
- * own node as the Redis master (node/client/scope.h). A "step" is the unit in
- * which the work of a loop iteration is limited (node/session/core.h). An
- * "operation" is a request that waits, and whose `poll` is called until it ends
- * (node/session/operation.h). */
+ *   there are too many to list | for each name: u64 size, name. */
 #include "node/client/commands/pubsub_counts.h"
 
 #include <stdlib.h>

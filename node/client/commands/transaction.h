@@ -25,9 +25,7 @@ struct command_queue {
      * when EXEC is answered (local.h). */
     struct list locals;
     uint64_t flags; /* the flags of all queued commands, ORed */
-    /* Owned. Set if the transaction has a script or an idempotency token
-     * (ONCE), so that the leader must run it before logging its effects; else
-     * NULL. */
+    /* Owned. Set if the transaction has a script or a ONCE token; else NULL. */
     struct proposal_trial *trial;
     uint32_t n, argc_max;
     uint32_t n_keys; /* a command without keys counts as one key */

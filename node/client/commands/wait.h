@@ -1,9 +1,6 @@
 /* The commands WAIT and WAITAOF, the similar wait after a change of users, and
  * the messages that they need.
  *
- * A "note" is a message between nodes outside the Raft log, and a "slot" is the
- * index of a connected peer (node/client/peers.h).
- *
  * Thread: the loop. */
 #ifndef NODE_CLIENT_COMMANDS_WAIT_H
 #define NODE_CLIENT_COMMANDS_WAIT_H
@@ -37,8 +34,8 @@ struct wait_list {
     /* No change of users waits for a peer that has not applied this entry. */
     uint64_t missed_index[PEERS_MAX];
     uint64_t peers_asked_ms;
-    /* Peers to send this node's progress to, once the read barrier (ReadIndex)
-     * in progress is confirmed. */
+    /* Peers to send this node's progress to, once the read barrier in progress
+     * is confirmed. */
     uint32_t askers;
     bool is_reading;
 };

@@ -1,7 +1,5 @@
 /* The channels of this node and their subscriptions. A channel is "pinned"
- * while a message is delivered to it, so that it is not freed. A subscriber is
- * "shared" if other nodes count it too (node/client/scope.h), and "listening"
- * if it gets published messages, not only Sentinel events. */
+ * while a message is delivered to it, so that it is not freed. */
 #include "node/client/pubsub/channel.h"
 
 #include <stdlib.h>

@@ -1,7 +1,4 @@
-/* Delivers published messages to the subscribers of this node. A "trial" is the
- * leader's run of a request, undone afterwards, that finds the effects to log
- * (node/leader/trial.h). session.relay is set for a client that is connected
- * through a gateway, the proxy that repeats requests after a failover. */
+/* Delivers published messages to the subscribers of this node. */
 #include "node/client/pubsub/publish.h"
 
 #include <string.h>
@@ -308,8 +305,8 @@ bool publish_replay(struct session *session, uint64_t index)
 
 /* ---- events of this node ---- */
 
-/* Send m to the subscribers of the audience: those whose port presents the same
- * kind of server (`face`), and the same internal or external addresses. */
+/* Send m to the subscribers that have the face and the kind of addresses of the
+ * audience. */
 static void send_event(const struct channel *c, struct audience audience,
                        const struct message *m)
 {

@@ -35,13 +35,13 @@ struct publisher {
 void publish_applying(struct core *s, const struct proposal *p);
 /* The callbacks through which the next applied command publishes messages and
  * notifications; NULL if nobody would receive them. With is_trial, the leader
- * runs a script only to record its effects (a "trial"), so receivers are only
- * counted. Trials and this node's transactions also count the receivers on
- * other nodes (remote_subscribers.h). Implements replica_events.listeners. */
+ * runs a script only to record its effects, so receivers are only counted.
+ * Trials and this node's transactions also count the receivers on other nodes
+ * (remote_subscribers.h). Implements replica_events.listeners. */
 const struct command_events *publish_events(struct core *s, bool is_trial);
 /* Publish a Sentinel event, such as +switch-master, to the subscribers whose
- * kind of port (`face`) and kind of addresses (internal or external) match
- * `to`. to.resp3 is ignored. The texts are borrowed. */
+ * face and kind of addresses (internal or external) match `to`. to.resp3 is
+ * ignored. The texts are borrowed. */
 void publish_event(struct core *s, struct audience to, const char *channel,
                    const char *message);
 /* Set whether to keep the messages of the entries applied from now on, for

@@ -1,7 +1,4 @@
-/* Adds the subscribers on other nodes to the reply of PUBLISH. A "note" is a
- * message between nodes outside the Raft log, and a "slot" is the index of a
- * connected peer (node/client/peers.h). The "origin" of a write is the node of
- * its client. core.drained means that this node is about to exit.
+/* Adds the subscribers on other nodes to the reply of PUBLISH.
  *
  * Format of a report: the note's `number` is the sender's applied index. The
  * body has a u64 write id and a u64 count of receivers for each message that
@@ -32,9 +29,8 @@ static bool has_subscribers(const struct core *s)
     return s->clients->channels.n_listeners > 0;
 }
 
-/* With --redirect, only a PUBLISH through a gateway (a proxy; it sets p->stamp)
- * counts the receivers of other nodes. That of a direct client counts its own
- * node, as in Redis Cluster. */
+/* With --redirect, only a gateway's PUBLISH counts the receivers of other
+ * nodes. That of a direct client counts its own node, as in Redis Cluster. */
 static bool is_counted(const struct core *s, const struct proposal *p)
 {
     return p != NULL && p->kind == PROPOSAL_COMMAND &&

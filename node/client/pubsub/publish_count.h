@@ -17,9 +17,6 @@
  * - The client has pipelined a read and then a write after the PUBLISH, and
  *   that write is applied before the reports arrive.
  *
- * A "note" is a message between nodes outside the Raft log, and a "slot" is the
- * index of a connected peer (node/client/peers.h).
- *
  * Thread: the loop. */
 #ifndef NODE_CLIENT_PUBLISH_COUNT_H
 #define NODE_CLIENT_PUBLISH_COUNT_H

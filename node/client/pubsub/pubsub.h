@@ -1,9 +1,9 @@
 /* The commands of publish/subscribe.
  *
- * A subscription takes effect only after the read barrier (ReadIndex), so a
- * lagging node does not deliver messages that were published before the client
- * subscribed. The session accepts no further commands until the subscription is
- * confirmed, because being subscribed restricts which commands are allowed.
+ * A subscription takes effect only after the read barrier, so a lagging node
+ * does not deliver messages that were published before the client subscribed.
+ * The session accepts no further commands until the subscription is confirmed,
+ * because being subscribed restricts which commands are allowed.
  *
  * Thread: the loop. */
 #ifndef NODE_CLIENT_PUBSUB_PUBSUB_H
@@ -38,8 +38,7 @@ bool session_subscribed(struct session *session, const struct command *command,
  * reply to RESET next. */
 void pubsub_reset(struct session *session);
 /* Whether the session passes the read barrier before it ends a subscription. So
- * a client of a gateway (a proxy) gets each message that any node has
- * acknowledged. */
+ * a gateway's client gets each message that any node has acknowledged. */
 bool pubsub_must_catch_up(const struct session *session);
 /* Whether the session's user still has the rights to all channels that the
  * session subscribes to. */

@@ -1,7 +1,6 @@
 /* The latest published messages, in the order of the log. A subscriber that a
- * gateway (a proxy) moves to this node gets the messages that it has missed
- * from here. Messages are kept only while a gateway is registered in the
- * cluster.
+ * gateway moves to this node gets the messages that it has missed from here.
+ * Messages are kept only while a gateway is registered in the cluster.
  *
  * A zeroed history is empty and off. Thread: the loop. */
 #ifndef NODE_CLIENT_PUBSUB_PUBSUB_HISTORY_H

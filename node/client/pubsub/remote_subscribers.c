@@ -1,8 +1,4 @@
-/* Exchanges the subscriber counts of channels between nodes. A "note" is a
- * message between nodes outside the Raft log, and a "slot" is the index of a
- * connected peer (node/client/peers.h). n_listening counts the subscribers that
- * get published messages, and n_shared those that PUBSUB on other nodes counts
- * (node/client/scope.h).
+/* Exchanges the subscriber counts of channels between nodes.
  *
  * Format of a note: its `number` is an enum note. For each channel, the body
  * has u8 kind | u32 n_listening | u32 n_shared | varint size, name. The counts
@@ -165,10 +161,9 @@ static const struct handler confirm_handler = {
     .is_silent = true,
 };
 
-/* A client of a gateway (a proxy; `relay` is set) on a follower gets its reply
- * only when the peers have the new counts. A further request holds back the
- * output: if the reply waited in its own request, messages would overtake
- * it. */
+/* A client of a gateway on a follower gets its reply only when the peers have
+ * the new counts. A further request holds back the output: if the reply waited
+ * in its own request, messages would overtake it. */
 void remote_subscribers_announce(struct session *session)
 {
     struct core *s = session->core;

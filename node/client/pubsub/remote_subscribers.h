@@ -5,10 +5,10 @@
  * their subscribers here.
  *
  * From feature level 7 on, a node sends all its counts to a peer that connects,
- * and then each change. A client of a gateway (a proxy) on a follower gets the
- * reply to a change of its subscriptions only when the peers have that change.
- * The leader need not wait, because its note precedes all later entries and
- * confirmed reads.
+ * and then each change. A client of a gateway on a follower gets the reply to a
+ * change of its subscriptions only when the peers have that change. The leader
+ * need not wait, because its note precedes all later entries and confirmed
+ * reads.
  *
  * Failure cases, in which a count is wrong:
  * - A peer is disconnected, or silent for PUBLISH_COUNT_LEASE_MS: its
@@ -16,9 +16,6 @@
  * - A note is still on its way, for a direct client or to a silent peer.
  * - The channels of a node exceed REMOTE_SUBSCRIBERS_BYTES_MAX, or a quarter of
  *   total_input_bytes: it reports no further channels.
- *
- * A "note" is a message between nodes outside the Raft log, and a "slot" is the
- * index of a connected peer (node/client/peers.h).
  *
  * Thread: the loop. */
 #ifndef NODE_CLIENT_REMOTE_SUBSCRIBERS_H

@@ -1,7 +1,5 @@
 /* CLIENT TRACKING with REDIRECT: the invalidations of one client, the "source",
- * go to another, the "target". session.relay is set for a client that is
- * connected through a gateway, the proxy that repeats requests after a
- * failover. */
+ * go to another, the "target". */
 #include "node/client/pubsub/tracking_redirect.h"
 
 #include <inttypes.h>

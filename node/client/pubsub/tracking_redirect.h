@@ -1,6 +1,6 @@
 /* CLIENT TRACKING with REDIRECT: one client, the source, has its invalidations
- * sent to another client of this node, the target. For the clients of a gateway
- * (a proxy), the gateway does that (gateway/logic/redirect.h).
+ * sent to another client of this node, the target. For the clients of a
+ * gateway, the gateway does that (gateway/logic/redirect.h).
  *
  * Invariant: no invalidation is lost unnoticed. A target that has missed one
  * gets the invalidation of all keys when it subscribes. Once a target has
