@@ -1,7 +1,4 @@
-/* The sockets of the gateway's clients.
- *
- * A caller is a client as the gateway's logic sees it (logic/gateway.h). An
- * outlet is a socket with its pending write (daemon.h). */
+/* The sockets of the gateway's clients. */
 #include "gateway/daemon.h"
 
 #include <stdlib.h>

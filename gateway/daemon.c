@@ -1,7 +1,4 @@
-/* The start, event loop and stop of the gateway's process.
- *
- * "The logic" is gateway/logic, which has no sockets and no clock. An uplink is
- * the socket to a node. */
+/* The start, event loop and stop of the gateway's process. */
 #include "gateway/daemon.h"
 
 #include <poll.h>

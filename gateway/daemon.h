@@ -1,8 +1,5 @@
 /* The process around the gateway's logic: its sockets and its event loop.
  *
- * An uplink is the socket to a node. An outlet is any socket with its pending
- * write. A caller is a client as the logic sees it (logic/gateway.h).
- *
  * Thread: the loop. */
 #ifndef GATEWAY_DAEMON_H
 #define GATEWAY_DAEMON_H

@@ -1,6 +1,5 @@
-/* Applies --keyspace-events: an internal client without a socket (a struct
- * caller) sends CONFIG SET, and repeats it until the cluster has accepted
- * it. */
+/* Applies --keyspace-events: a client without a socket sends CONFIG SET, and
+ * repeats it until the cluster has accepted it. */
 #include "gateway/daemon.h"
 
 #include "node/command/notify.h"

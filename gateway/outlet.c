@@ -1,6 +1,5 @@
-/* An outlet is a socket with its pending write. This file writes a buffer to
- * it: directly while the socket has space, and then asynchronously in
- * chunks. */
+/* Writes a buffer to a stream: directly while the socket has space, and then
+ * asynchronously in chunks. */
 #include "gateway/daemon.h"
 
 #include <stdlib.h>

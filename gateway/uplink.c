@@ -1,10 +1,6 @@
 /* Uplinks, the gateway's connections to the nodes: lookup, connect, TLS
  * handshake, then a stream. No step has a timer: gateway/logic closes a
- * connection that stays silent.
- *
- * An outlet is a socket with its pending write (daemon.h). daemon.turns counts
- * the failed connections to each node, so that the next one uses another
- * address of its host. */
+ * connection that stays silent. */
 #include "gateway/daemon.h"
 
 #include <errno.h>

@@ -1,9 +1,5 @@
 /* Sends one command for a client, and retries it where that is safe; see
- * client.h.
- *
- * A write may carry a token, a random id given with the command ONCE (once.h).
- * The cluster stores the reply under the token, so a retry does not execute the
- * write again. */
+ * client.h. */
 #include "cli/cluster/client.h"
 
 #include <stdlib.h>

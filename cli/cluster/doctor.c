@@ -1,10 +1,5 @@
 /* `concordctl doctor`: visits the nodes, runs the checks of doctor_checks.c on
- * them, and prints the findings and notes.
- *
- * A finding is a problem, and a note is a fact that may be intended. A voter is
- * "sick" if it runs, but a majority without it commits clearly faster
- * (node/replica/sickness.h). The "witness" is the node whose report on the
- * voters is used, normally the leader. */
+ * them, and prints the findings and notes. */
 #include "cli/cluster/doctor.h"
 
 #include <stdarg.h>

@@ -1,9 +1,6 @@
 /* The checks of `concordctl doctor`; each problem that they report is a
  * finding. To add one, write its function, add it to `checks`, and add a case
- * that triggers it to tests/cluster/test_doctor.py.
- *
- * A gateway is the proxy concordkv-gateway; the nodes keep the replies to its
- * writes in a session, so that a retry after a failover is safe. */
+ * that triggers it to tests/cluster/test_doctor.py. */
 #include "cli/cluster/doctor_private.h"
 
 #include <inttypes.h>
@@ -137,8 +134,6 @@ static void check_versions(struct doctor *d)
     }
 }
 
-/* The feature level is the newest release whose log entries all members can
- * apply (node/command/level.h). */
 static void check_level(struct doctor *d)
 {
     const struct node_info *info = &d->node->info;
@@ -565,9 +560,8 @@ void doctor_check_backup(struct doctor *d)
     }
 }
 
-/* A voter is sick if it runs, but a majority without it commits clearly faster.
- * It may not answer, so this check uses the report of one node, `witness`,
- * which is normally the leader. */
+/* A sick voter may not answer, so this check uses the report of one node,
+ * `witness`, which is normally the leader. */
 void doctor_check_sickness(struct doctor *d)
 {
     const struct node_info *witness = cluster_view_witness(&d->view);

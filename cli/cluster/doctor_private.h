@@ -1,5 +1,4 @@
-/* What `concordctl doctor` and its checks share. A finding is a problem that a
- * check reports. */
+/* What `concordctl doctor` and its checks share. */
 #ifndef CLI_CLUSTER_DOCTOR_PRIVATE_H
 #define CLI_CLUSTER_DOCTOR_PRIVATE_H
 
@@ -55,8 +54,7 @@ redisReply *doctor_ask(struct doctor *d, int type, int n_args,
 
 /* Check d->node, whose `info` and `config` are set. */
 void doctor_check_node(struct doctor *d);
-/* Report the sick voters: those that run, but slow down commits. Uses the
- * report of one node. Changes d->node. */
+/* Report the sick voters. Uses the report of one node. Changes d->node. */
 void doctor_check_sickness(struct doctor *d);
 /* Judge the times of backups that doctor_check_node has collected. */
 void doctor_check_backup(struct doctor *d);

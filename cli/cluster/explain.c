@@ -1,8 +1,5 @@
 /* Sentences about the health of voters and the last change of the leader; see
- * explain.h.
- *
- * A voter is "sick" if it runs, but a majority without it commits clearly
- * faster (node/replica/sickness.h). */
+ * explain.h. */
 #include "cli/cluster/explain.h"
 
 #include <inttypes.h>

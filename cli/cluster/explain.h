@@ -1,9 +1,6 @@
 /* The sentences with which `concordctl status` and `doctor` describe the voters
  * and the last change of the leader. No state and no I/O.
  *
- * A voter is "sick" if it runs, but a majority without it commits clearly
- * faster (node/replica/sickness.h).
- *
  * The functions that return bool write `out` only if they return true, which
  * means that there is something to report. Nodes before release 0.7 report
  * nothing. */

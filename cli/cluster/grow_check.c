@@ -1,8 +1,4 @@
-/* The checks of `concordctl grow`; see grow_check.h.
- *
- * The "service" is a container of the Docker image that replaces Redis, in
- * which concordkv-dropin runs a single node. Growing moves its data to new
- * nodes. The container then runs a gateway, a proxy to those nodes. */
+/* The checks of `concordctl grow`; see grow_check.h. */
 #include "cli/cluster/grow_check.h"
 
 #include <errno.h>

@@ -1,5 +1,4 @@
-/* The steps that add, promote and remove members; see member_change.h. An empty
- * node is one that has no data yet, and waits to be added. */
+/* The steps that add, promote and remove members; see member_change.h. */
 #include "cli/cluster/member_change.h"
 
 #include <inttypes.h>

@@ -25,8 +25,7 @@ int member_parse_id(const char *text, uint64_t *id);
 int member_check_address(const char *address);
 
 /* Update c->view and c->members. If address is not NULL, also make the leader
- * look there for an empty node, one that has no data yet; a later call lists
- * that node. */
+ * look for an empty node there; a later call lists that node. */
 int member_call_ask(struct member_call *c, const char *address);
 /* Return the info of a member if it is reachable and follows the leader; else
  * NULL. */

@@ -1,6 +1,4 @@
-/* Tokens for the command ONCE; see once.h. A token is a random id of one write.
- * The cluster stores the reply under it, so a retry does not execute the write
- * again. */
+/* Tokens for the command ONCE; see once.h. */
 #include "cli/cluster/once.h"
 
 #include <inttypes.h>

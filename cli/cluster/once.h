@@ -1,8 +1,5 @@
-/* Creates tokens for the command ONCE, and classifies the errors that a write
- * with a token can get. No state.
- *
- * A token is a random id of one write. The cluster stores the reply under it,
- * so a retry gets that reply and does not execute the write again. */
+/* Creates tokens for ONCE, which makes a write safe to repeat, and classifies
+ * the errors that such a write can get. No state. */
 #ifndef CLI_CLUSTER_ONCE_H
 #define CLI_CLUSTER_ONCE_H
 

@@ -47,12 +47,8 @@ struct traits traits_of(const struct request *command)
     if (c == NULL) {
         return t;
     }
-    /* A token is the id with which ONCE makes a write safe to repeat
-     * (once.h). */
     t.takes_token =
         command_writes(c, argc) && (c->flags & COMMAND_IMPORTS) == 0;
-    /* COMMAND_TRIAL marks a command such as EVAL, of which only the effects are
-     * logged. */
     t.is_script = (c->flags & COMMAND_TRIAL) != 0;
     argv = (c->categories & CATEGORY_BLOCKING) != 0 ||
                    c->code == COMMAND_CODE_CHANGES

@@ -1,8 +1,5 @@
-/* `concordctl grow`: move the data of a service to a cluster of new nodes.
- *
- * The "service" is a container of the Docker image that replaces Redis, in
- * which concordkv-dropin runs a single node. After the move and a restart, that
- * container runs a gateway, a proxy to the new nodes.
+/* `concordctl grow`: move the data of a service (grow_check.h) to a cluster of
+ * new nodes.
  *
  * After the checks, it adds the nodes as learners, and waits until all have the
  * data. Only then does it promote them, so that the service never depends on a
@@ -11,8 +8,8 @@
  * the move in a file; dropin/growth.h describes what the next start does with
  * the record.
  *
- * Each step is skipped or harmless if it was done, so the verb can be repeated.
- */
+ * Each step is skipped or harmless if it was done, so the verb can be
+ * repeated. */
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>

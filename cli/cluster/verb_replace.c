@@ -1,5 +1,5 @@
-/* `concordctl member replace`: remove a member, add an empty node (one that has
- * no data yet), and promote it.
+/* `concordctl member replace`: remove a member, add an empty node, and promote
+ * it.
  *
  * The verb keeps no state. If it is repeated, the list of members shows which
  * step comes next:

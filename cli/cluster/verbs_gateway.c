@@ -1,7 +1,4 @@
-/* `concordctl gateway list` and `gateway end`.
- *
- * A gateway is the proxy concordkv-gateway. The nodes keep the replies to its
- * writes in a session, so that it can safely retry them after a failover. */
+/* `concordctl gateway list` and `gateway end`. */
 #include <string.h>
 
 #include "cli/cluster/client.h"

@@ -1,6 +1,4 @@
-/* Reads the value of a key for an export, by DUMP or in pages; see fetch.h. A
- * part (struct rdb_part) is one element of a collection, or one entry, group or
- * other item of a stream. */
+/* Reads the value of a key for an export, by DUMP or in pages; see fetch.h. */
 #include "cli/data/fetch.h"
 
 #include <stdlib.h>
@@ -73,7 +71,6 @@ static void write_dump(struct fetch *f, struct bytes dump)
         struct rdb_value value = {&reader,       dump.size, dump.size,
                                   write_of_pass, &pass,     NULL};
         rc = rdb_value_read(&value, dump.data[0]);
-        /* `excess` names a size limit that the value exceeds. */
         rc = rc == 0 && value.excess != NULL ? ERR_CORRUPT : rc;
     }
     if (rc != 0) {

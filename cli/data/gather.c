@@ -1,7 +1,6 @@
 /* Joins the consecutive commands of an import that build one collection, such
  * as DEL and then RPUSH of the same key; see gather.h. They are buffered in a
- * spool (command_spool.h). A record's `role` says what its command does to the
- * key (record.h). */
+ * spool (command_spool.h). */
 #include "cli/data/gather.h"
 
 static struct bytes key_of(const struct record *r)

@@ -1,6 +1,4 @@
-/* Runs a command under a deadline; see guard.h. The guard is a watchdog process
- * between the caller and the command, which stops the command at the
- * deadline. */
+/* Runs a command under a deadline; see guard.h. */
 #include "cli/data/guard.h"
 
 #include <errno.h>

@@ -1,10 +1,8 @@
 /* Turns the parts of a collection into the Redis commands that build it; see
- * part_commands.h. A part is one element, or one entry, group or other item of
- * a stream.
+ * part_commands.h.
  *
  * XCLAIM needs an entry that exists, so each pending entry of a group gets a
- * temporary placeholder entry. Commands marked `early` must run before all
- * others, while the stream is empty. */
+ * temporary placeholder entry. */
 #include "cli/data/part_commands.h"
 
 #include <inttypes.h>

@@ -1,7 +1,6 @@
 /* Turns the parts of a collection into commands that build it under a key that
- * does not exist yet. A part is one element, or one entry, group or other item
- * of a stream (struct rdb_part). The commands work on a node and on Redis 7.0.
- * Fields that expire need Redis 7.4 or Valkey 9.
+ * does not exist yet. The commands work on a node and on Redis 7.0. Fields that
+ * expire need Redis 7.4 or Valkey 9.
  *
  * A stream can have a pending entry whose data were deleted, but XCLAIM needs
  * an entry that exists. So the commands for groups add a placeholder for each

@@ -1,10 +1,5 @@
 /* Imports a large collection in several transactions, the pieces, under a
- * temporary key that the last piece renames; see upload.h.
- *
- * The name of that key has a random tag. A second key, `note`, stores the tag,
- * so that a later import can delete the temporary key of a killed one. If ACL
- * rules forbid such names, imports share one name, and a random expiry time,
- * the `mark`, shows which import wrote the key last. */
+ * temporary key that the last piece renames; see upload.h. */
 #include "cli/data/upload.h"
 
 #include <inttypes.h>

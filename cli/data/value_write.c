@@ -1,6 +1,4 @@
-/* Writes the value of one key as RESP, JSON or TSV; see value_write.h. A part
- * is one element of a collection, or one entry, group or other item of a stream
- * (struct rdb_part). */
+/* Writes the value of one key as RESP, JSON or TSV; see value_write.h. */
 #include "cli/data/value_write.h"
 
 #include <inttypes.h>

@@ -1,6 +1,4 @@
-/* Writes the value of one key, of any type, in constant memory. A part is one
- * element of a collection, or one entry, group or other item of a stream
- * (struct rdb_part).
+/* Writes the value of one key, of any type, in constant memory.
  *
  *   value_write_begin; value_write_string, or value_write_part for each part;
  *   value_write_end

@@ -4,8 +4,7 @@
  * renew, release) is one transaction of a conditional write, GET and REVISION.
  * If the write has no effect but the key still has this value, an earlier try
  * was executed; the step is then repeated with the new revision. So steps are
- * safe to repeat as they are. A key's revision is a number that rises with each
- * change, and IFREV makes a write conditional on it.
+ * safe to repeat as they are.
  *
  * The lease is the time for which the lock is held after a write, --ttl. This
  * process counts it from the moment it sent the acknowledged write, so the
@@ -225,8 +224,8 @@ static int acquire(struct lock *l, bool *is_doubtful)
     }
 }
 
-/* Renew the lease until the guard, the watchdog process of the command, exits.
- * Returns false if the key was deleted or taken by another process. */
+/* Renew the lease until the guard exits. Returns false if the key was deleted
+ * or taken by another process. */
 static bool keep(struct lock *l, const struct guard *g)
 {
     int64_t due_ms = lease_time_ms(l, RENEW_AT);

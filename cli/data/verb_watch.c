@@ -1,9 +1,8 @@
 /* `concordctl watch`: print the changes of the keys with a prefix.
  *
- * A revision is a number that rises with each change of the data. Each reply to
- * the command CHANGES, a page, lists changes and names the revision to ask for
- * next, and any node can continue from it. So a failure can neither skip nor
- * repeat a change. */
+ * Each reply to the command CHANGES, a page, lists changes and names the
+ * revision to ask for next, and any node can continue from it. So a failure can
+ * neither skip nor repeat a change. */
 #include <inttypes.h>
 #include <string.h>
 

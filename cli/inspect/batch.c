@@ -1,8 +1,4 @@
-/* Splits a batch into its requests; see batch.h.
- *
- * A batch is one log entry with several pipelined requests of a client. Its
- * effects are the write commands that the leader logs in place of the requests,
- * as for a script. */
+/* Splits a batch into its requests; see batch.h. */
 #include "cli/inspect/batch.h"
 
 struct bytes inspect_batch_requests(const struct proposal *p)

@@ -1,10 +1,8 @@
-/* Splits a batch, one log entry with several pipelined requests of a client
- * (node/command/transaction.h), into its requests.
+/* Splits the entry of a batch (node/command/transaction.h) into its requests.
  *
  * They count from 1: the position 1204/3 is the third request of entry 1204. A
- * transaction or a script is one request. If a batch was logged as effects, the
- * write commands that its requests have executed, only its requests with an
- * effect count. */
+ * transaction or a script is one request. If a batch was logged as effects,
+ * only its requests with an effect count. */
 #ifndef CLI_INSPECT_BATCH_H
 #define CLI_INSPECT_BATCH_H
 

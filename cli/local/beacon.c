@@ -1,9 +1,5 @@
 /* Finds the server of the drop-in container image, which replaces that of
- * Redis; see beacon.h.
- *
- * A beacon is a small file or named pipe in which the running server publishes
- * its address and login (util/beacon.h). A slot is one of the numbered names
- * that it can have. */
+ * Redis; see beacon.h. */
 #include "cli/local/beacon.h"
 
 #include <fcntl.h>

@@ -1,8 +1,5 @@
-/* Finds the server of the drop-in container image, which replaces that of
- * Redis, from its own container or from one with the same volume.
- *
- * A beacon is a small file or named pipe in which that server publishes its
- * address and login (util/beacon.h). */
+/* Finds the server of the image that replaces Redis by its beacon
+ * (util/beacon.h), from its own container or from one with the same volume. */
 #ifndef CLI_LOCAL_BEACON_H
 #define CLI_LOCAL_BEACON_H
 

@@ -1,7 +1,4 @@
-/* Starts and stops the gateway of a local cluster; see gateway.h.
- *
- * The gateway is a proxy that keeps the requests of clients through a
- * failover. */
+/* Starts and stops the gateway of a local cluster; see gateway.h. */
 #include "cli/local/gateway.h"
 
 #include <inttypes.h>

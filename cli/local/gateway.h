@@ -3,10 +3,10 @@
  *   <dir>/gateway/log    its stderr and stdout, appended
  *   <dir>/gateway/pid    its process (process.h)
  *
- * The gateway is the program concordkv-gateway, a proxy for clients, in the
- * same folder as concordkv. The functions of nodes.h accept it under the node
- * number LOCAL_GATEWAY. The functions below report failures on stderr and
- * return exit codes; without a gateway_port they do nothing. */
+ * The gateway is the program concordkv-gateway, in the same folder as
+ * concordkv. The functions of nodes.h accept it under the node number
+ * LOCAL_GATEWAY. The functions below report failures on stderr and return exit
+ * codes; without a gateway_port they do nothing. */
 #ifndef CLI_LOCAL_GATEWAY_H
 #define CLI_LOCAL_GATEWAY_H
 

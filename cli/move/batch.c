@@ -1,9 +1,4 @@
-/* Sends the commands of a move in batches; see batch.h. A move is a live
- * migration from a running Redis, the source, into the cluster.
- *
- * A batch is one transaction, and a part is a group of commands that is never
- * split. The cluster applies a batch only if it has the current `run`, the
- * random id of the copying process, and the next `step`, a sequence number. */
+/* Sends the commands of a move in batches; see batch.h. */
 #include "cli/move/batch.h"
 
 #include <inttypes.h>

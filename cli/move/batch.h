@@ -1,6 +1,5 @@
 /* Sends the commands of a move to the cluster, so that each takes effect
- * exactly once. A move is a live migration from a running Redis, the source,
- * into the cluster.
+ * exactly once.
  *
  * A batch is one transaction that carries a run and a step. The run is the
  * random id of the copying process, and the step is the sequence number of the

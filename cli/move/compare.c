@@ -1,7 +1,4 @@
-/* Compares the data of the cluster with those of the source; see compare.h. A
- * move is a live migration from a running Redis, the source, into the cluster.
- * The origin_* functions call that Redis, and struct origin_facts holds the
- * fields of its INFO. */
+/* Compares the data of the cluster with those of the source; see compare.h. */
 #include "cli/move/compare.h"
 
 #include <inttypes.h>
@@ -163,8 +160,7 @@ static bool agree_on_name(struct compare *c, bool is_hash)
     }
     set_lookup(c, is_hash ? "HMGET @" : "SMISMEMBER @", name);
     bool same = agree(c, SCORES_NONE);
-    /* Fields can expire from feature level 5 on, that is, once all nodes have
-     * release 0.5 or later. */
+    /* Fields can expire from feature level 5 on. */
     if (same && is_hash && c->before->counts.has_field_expiry &&
         c->move->transfer.client.info.level >= LEVEL_5) {
         set_lookup(c, "HPEXPIRETIME @ FIELDS 1", name);

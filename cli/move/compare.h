@@ -1,7 +1,7 @@
-/* Compares the cluster with the source of a migration (a "move"), a Redis that
- * no longer accepts writes. It checks the number of keys in each database, and
- * as many random keys as 100 ms allow. For a large value, it compares only the
- * size and a sample of the contents.
+/* Compares the cluster with the source of a move, a Redis that no longer
+ * accepts writes. It checks the number of keys in each database, and as many
+ * random keys as 100 ms allow. For a large value, it compares only the size and
+ * a sample of the contents.
  *
  * The source still deletes expired keys, and these deletions reach the cluster
  * later. So the cluster's number of keys may be anywhere between the source's

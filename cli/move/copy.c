@@ -1,5 +1,4 @@
-/* Copies the keys of the RDB file that the source has sent; see copy.h. A move
- * is a live migration from a running Redis, the source, into the cluster. */
+/* Copies the keys of the RDB file that the source has sent; see copy.h. */
 #include "cli/move/copy.h"
 
 #include <inttypes.h>
@@ -74,7 +73,6 @@ int copy_check(struct move *m, int fd, uint64_t *n_keys)
         if (c.key.kind != RDB_NONE) {
             rdb_file_parts(&c.rdb, &c.key, NULL, NULL);
         }
-        /* `excess` names the limit or the feature that rules the key out. */
         if (c.key.excess != NULL && n_refused++ < NAMED_MAX) {
             progress_note(c.progress,
                           "import: cannot move key '%s' of database %" PRIu64
@@ -115,8 +113,7 @@ static int add_collection(struct copy *c, struct batch *b,
     command_spool_begin(&c->spool, c->key.key, c->key.kind);
     rdb_file_parts(&c->rdb, &c->key, command_spool_add, &c->spool);
     n = command_spool_end(&c->spool, info) == 0 ? 1 : -1;
-    /* Fields that expire need feature level 5: release 0.5 or later on all
-     * nodes. */
+    /* Fields that expire need feature level 5. */
     b->move->needs_level_5 |= c->spool.commands.has_expiry;
     command_spool_rewind(&c->spool);
     while (n > 0 && code == EXIT_CODE_OK) {

@@ -1,6 +1,5 @@
 /* The first phase of a move: copies the keys of the RDB file that the source
- * has sent. A move is a live migration from a running Redis, the source, into
- * the cluster.
+ * has sent.
  *
  * Keys whose expiry time has passed are copied too, because a later write of
  * the source can extend that time. The functions return an exit code; fd is

@@ -1,11 +1,8 @@
-/* `concordctl import --finish` and `--abort`, which end a move. A move is a
- * live migration from a running Redis, the source, into the cluster.
+/* `concordctl import --finish` and `--abort`, which end a move.
  *
  * The order of the steps ensures that the source and the cluster never both
  * accept writes, wherever the program is killed. Words in capitals are
- * subcommands of IMPORT (node/command/source.h). The finisher id is a random id
- * of this --finish, and `run` is that of the copying process. The gate is the
- * setting that makes the source refuse writes while it is "shut".
+ * subcommands of IMPORT (node/command/source.h).
  *
  * finish:
  *   1. STOP stores the settings of the source in the cluster.

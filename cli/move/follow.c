@@ -1,10 +1,5 @@
 /* `concordctl import --follow`: runs a follower until the move ends, and shows
- * its lag.
- *
- * A move is a live migration from a running Redis, the source, into the
- * cluster. The follower is not that of Raft: it acts as a replica of the
- * source, and passes its writes to the cluster (follower.h). A run is the
- * random id of the concordctl process that currently copies. */
+ * its lag. */
 #include <inttypes.h>
 
 #include "cli/move/follower.h"
@@ -186,7 +181,6 @@ static int check_second_move(struct move *m)
 {
     static struct gate gate;
     int rc = gate_connect(&gate, &m->origin, &m->transfer.info);
-    /* The gate is shut if --finish has made the source refuse writes. */
     bool was_shut = rc == 0 && gate_was_shut(&gate);
 
     gate_disconnect(&gate);

@@ -1,10 +1,5 @@
 /* Acts as a replica of the source, and passes its keys and writes to the
- * cluster; see follower.h.
- *
- * A move is a live migration from a running Redis, the source, into the
- * cluster. The link is the replication connection to that Redis (link.h). A run
- * is the random id of the concordctl process that currently copies
- * (node/command/source.h). */
+ * cluster; see follower.h. */
 #include "cli/move/follower.h"
 
 #include <inttypes.h>
@@ -304,9 +299,8 @@ static uint32_t simplify(struct follower *f, uint32_t argc)
     size_t n_named = f->lacking.n_rows;
     const char *lacking;
 
-    /* A cluster at feature level 4, which has only the commands of release 0.4,
-     * lacks HSETEX. But the level may have risen since this program has
-     * connected. */
+    /* A cluster at feature level 4 lacks HSETEX. But the level may have risen
+     * since this program has connected. */
     argc = aof_command_simplify(
         argc, f->parser.argv,
         f->move->needs_level_5 || t->client.info.level != LEVEL_4, &lacking);

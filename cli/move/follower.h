@@ -1,7 +1,6 @@
 /* Keeps the cluster equal to the source: copies its keys if necessary, and then
- * passes on its writes. A move is a live migration from a running Redis, the
- * source, into the cluster. This follower is not that of Raft: it acts as a
- * replica of the source.
+ * passes on its writes. This follower is not that of Raft: it acts as a replica
+ * of the source.
  *
  *   follower_start; follower_step until it fails; follower_close
  *

@@ -1,8 +1,5 @@
-/* Makes the source of a move refuse writes ("shuts the gate") by raising
- * min-replicas-to-write, and restores that setting; see gate.h.
- *
- * A move is a live migration from a running Redis, the source, into the
- * cluster. struct origin has the addresses and the login of its servers. */
+/* Makes the source of a move refuse writes by raising min-replicas-to-write,
+ * and restores that setting; see gate.h. */
 #include "cli/move/gate.h"
 
 #include <inttypes.h>

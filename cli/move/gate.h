@@ -1,6 +1,5 @@
 /* Makes the source of a move refuse writes ("shuts the gate"), and accept them
- * again. A move is a live migration from a running Redis, the source, into the
- * cluster.
+ * again.
  *
  * With min-replicas-to-write at 1000, Redis refuses every write, including pops
  * and the writes of scripts, but still serves reads. The replicas get that

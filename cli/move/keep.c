@@ -1,10 +1,9 @@
 /* `concordctl import --keep-copy`: ends a move whose source is gone, and lets
- * the cluster accept writes. A move is a live migration from a running Redis,
- * the source, into the cluster.
+ * the cluster accept writes.
  *
  * No server of the source may be running. A master would accept writes that the
- * cluster never gets, and a replica can have later writes or become a master.
- */
+ * cluster never gets, and a replica can have later writes or become a
+ * master. */
 #include "cli/move/gate.h"
 #include "cli/move/move.h"
 #include "cli/output/clock.h"
@@ -64,8 +63,8 @@ static int check_gone(struct move *m, const struct endpoint *address)
 }
 
 /* A --follow can use a server that the user has not named here, or still hold
- * the last writes of the source. So check that neither `run`, the id of the
- * copying process, nor `step`, the number of its last batch, changes. */
+ * the last writes of the source. So check that neither `run` nor `step`
+ * changes. */
 static int check_quiet(struct move *m)
 {
     const uint64_t run = m->state.run, step = m->state.step;

@@ -1,6 +1,4 @@
-/* The link: a replication connection (PSYNC) to the source, the Redis that is
- * being migrated; see link.h. struct origin has the addresses and the login of
- * that Redis, and struct origin_facts the fields of its INFO. */
+/* The replication connection (PSYNC) to the source; see link.h. */
 #include "cli/move/link.h"
 
 #include <errno.h>

@@ -1,5 +1,5 @@
-/* The link: the connection over which the source, the Redis that is being
- * migrated, treats this program as its replica.
+/* The link: the connection over which the source treats this program as its
+ * replica.
  *
  * A thread receives the RDB file and the stream of writes into files in
  * $TMPDIR. So the source keeps nothing for this program while the cluster is

@@ -1,9 +1,7 @@
 /* Reads and changes the state of a move with the command IMPORT; see move.h.
  *
- * A move is a live migration from a running Redis, the source, into the
- * cluster. `run` is the random id of the process that copies, `step` the number
- * of its last batch, and `finisher` the random id of the last --finish. A
- * history is the sequence of writes that one replication id of Redis names. */
+ * A history is the sequence of writes that one replication id of Redis
+ * names. */
 #include "cli/move/move.h"
 
 #include <inttypes.h>

@@ -1,6 +1,5 @@
 /* Connects to the origin, and parses its INFO into struct origin_facts; see
- * origin.h. The origin, or source, is the Redis from which a live migration (a
- * "move") takes its keys. */
+ * origin.h. */
 #include "cli/move/origin.h"
 
 #include <stdio.h>

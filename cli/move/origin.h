@@ -1,6 +1,5 @@
-/* The origin is the Redis from which a live migration (a "move") takes its
- * keys: the addresses of its master and replicas, their login, and the facts in
- * their INFO.
+/* The origin is the Redis from which a move takes its keys: the addresses of
+ * its master and replicas, their login, and the facts in their INFO.
  *
  * An origin does not change after origin_init, so any thread may use it.
  * ERR_ACCESS and ERR_INVALID are permanent errors; after any other, a retry may

@@ -1,6 +1,4 @@
-/* The checks before a move; see preflight.h. A move is a live migration from a
- * running Redis, the source, into the cluster. The origin_* functions call that
- * Redis, and struct origin_facts holds the fields of its INFO. */
+/* The checks before a move; see preflight.h. */
 #include "cli/move/preflight.h"
 
 #include <inttypes.h>
@@ -165,7 +163,7 @@ static int report_clocks(struct move *m, const struct origin_facts *f)
 }
 
 /* Check that --finish will be able to compare the data, and to make the source
- * refuse writes ("shut the gate", gate.h). */
+ * refuse writes (gate.h). */
 static void report_finish(struct move *m)
 {
     static struct gate g; /* too large for the stack */

@@ -1,6 +1,6 @@
-/* The checks with which `concordctl import --follow` begins a live migration (a
- * "move") from a Redis, the source: memory, eviction, commands, clock, and the
- * replicas and rights that --finish will need.
+/* The checks with which `concordctl import --follow` begins a move: memory,
+ * eviction, commands, clock, and the replicas and rights that --finish will
+ * need.
  *
  * They change nothing on the source, and print their findings to stderr. Only a
  * copy that would cost data is refused; other findings are warnings. */

@@ -1,5 +1,5 @@
 /* `concordctl import`: imports a file, or if the source is a URL, performs a
- * move, which is a live migration from a running Redis. */
+ * move from a running Redis. */
 #include <signal.h>
 
 #include "cli/data/import.h"

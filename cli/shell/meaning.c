@@ -1,7 +1,5 @@
 /* Decides whether a line of the shell is a verb or a Redis command; see
- * meaning.h.
- *
- * A verb is a subcommand of concordctl. */
+ * meaning.h. */
 #include "cli/shell/meaning.h"
 
 #include <string.h>

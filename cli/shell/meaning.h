@@ -1,5 +1,5 @@
-/* Decides whether a line of the shell is a verb (a subcommand of concordctl) or
- * a Redis command. Has no side effects.
+/* Decides whether a line of the shell is a verb or a Redis command. Has no side
+ * effects.
  *
  * Some words are both: get, del, incr, scan, watch, exec and config. Such a
  * line counts as the verb if it has an option of the verb, or if only the verb

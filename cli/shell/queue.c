@@ -1,9 +1,4 @@
-/* Keeps a copy of the shell's open transaction; see queue.h.
- *
- * With a token of the command ONCE, the cluster executes a repeated request
- * only once. COMMAND_NO_TRIAL marks a command that the leader cannot run
- * tentatively with exactly its real effect, which ONCE requires
- * (node/leader/trial.h). */
+/* Keeps a copy of the shell's open transaction; see queue.h. */
 #include "cli/shell/queue.h"
 
 #include "node/command/command.h"

@@ -1,7 +1,6 @@
 /* A copy of the commands between MULTI and EXEC, so that the transaction can be
- * sent again with a ONCE token, an id by which the cluster executes a repeated
- * request only once. The copy needs no size limit of its own, because the node
- * limits the size of a transaction. */
+ * sent again with a ONCE token. The copy needs no size limit of its own,
+ * because the node limits the size of a transaction. */
 #ifndef CLI_SHELL_QUEUE_H
 #define CLI_SHELL_QUEUE_H
 

@@ -1,10 +1,5 @@
 /* Finds the mount of a path, and decides whether it is deleted with its
- * container; see ephemeral.h.
- *
- * BEACON_VOLUME names a variable that is set only in the drop-in container
- * image, which replaces that of Redis. A verb (a subcommand of concordctl) can
- * be a drill if it may be run as a rehearsal, whose result is meant to be
- * deleted. */
+ * container; see ephemeral.h. */
 #include "cli/verb/ephemeral.h"
 
 #include <fcntl.h>

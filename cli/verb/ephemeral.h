@@ -1,5 +1,4 @@
-/* Keeps a verb (a subcommand of concordctl) from writing its result to a place
- * that is deleted on exit.
+/* Keeps a verb from writing its result to a place that is deleted on exit.
  *
  * A process cannot see whether its container is removed when it exits, and a
  * user of `docker exec` may copy a file out of any folder. So the check needs

@@ -1,6 +1,5 @@
 /* The options of release 0.1 that have been renamed or have no effect any more.
- * The former verbs (subcommands of concordctl) of that release are the last
- * rows of verb_table.c. */
+ * The former verbs of that release are the last rows of verb_table.c. */
 #ifndef CLI_VERB_FORMER_H
 #define CLI_VERB_FORMER_H
 

@@ -1,7 +1,4 @@
-/* The table of habits; see habit.h.
- *
- * A habit is an option or subcommand that users know from another tool, such as
- * redis-cli or etcdctl. concordctl accepts it, or names its own form. */
+/* The table of habits; see habit.h. */
 #include "cli/verb/habit.h"
 
 #include <string.h>

@@ -1,5 +1,4 @@
-/* Decides whether -h means --help or -h HOST; see host_option.h. A verb is a
- * subcommand of concordctl. */
+/* Decides whether -h means --help or -h HOST; see host_option.h. */
 #include "cli/verb/host_option.h"
 
 #include <string.h>

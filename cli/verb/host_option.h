@@ -1,5 +1,4 @@
-/* Decides whether -h before the verb (the subcommand of concordctl) is --help,
- * or -h HOST as in redis-cli.
+/* Decides whether -h before the verb is --help, or -h HOST as in redis-cli.
  *
  * A host can have the name of a verb or command, such as "gateway" or
  * "cluster". So -h asks for help only if the rest of the line is the name of a

@@ -1,7 +1,4 @@
-/* Recognizes what a path given to concordctl holds; see source_kind.h.
- *
- * A history is a folder of a backup with the snapshots and the log of one
- * cluster (cli/backup/history.h). A chain is a base snapshot and its deltas. */
+/* Recognizes what a path given to concordctl holds; see source_kind.h. */
 #include "cli/verb/source_kind.h"
 
 #include <errno.h>

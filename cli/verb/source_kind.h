@@ -1,10 +1,6 @@
-/* Recognizes what a path given to a verb (a subcommand of concordctl) is, so
- * that a verb that cannot read it names the verb that can. It reads only the
- * names in a directory, or the first bytes of a regular file. All functions
- * block.
- *
- * A history is a folder of a backup with the snapshots and the log of one
- * cluster (cli/backup/history.h). A chain is a base snapshot and its deltas. */
+/* Recognizes what a path given to a verb is, so that a verb that cannot read it
+ * names the verb that can. It reads only the names in a directory, or the first
+ * bytes of a regular file. All functions block. */
 #ifndef CLI_VERB_SOURCE_KIND_H
 #define CLI_VERB_SOURCE_KIND_H
 

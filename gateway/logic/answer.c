@@ -1,10 +1,4 @@
-/* Delivers a reply to the oldest unanswered request of a gateway's client.
- *
- * A caller is a client, a call is one of its requests, and the link is the
- * connection to a node that carries all clients. A batch is several calls, its
- * parts, that were sent as one write (batch.h). A push-back client is an
- * internal client that pushes popped elements back when their reply cannot be
- * delivered (returns.h). */
+/* Delivers a reply to the oldest unanswered request of a gateway's client. */
 #include "gateway/logic/answer.h"
 
 #include "gateway/logic/state.h"

@@ -1,10 +1,6 @@
 /* Gives a reply to the first call of a client, whether a node has sent it or
  * the gateway has made it. Replies are borrowed. Afterwards, the client may be
- * marked for closing.
- *
- * A caller is a client, a call is one of its requests, and the link is the
- * connection to a node that carries all clients. A batch is several calls, its
- * parts, that were sent as one write (batch.h). */
+ * marked for closing. */
 #ifndef GATEWAY_LOGIC_ANSWER_H
 #define GATEWAY_LOGIC_ANSWER_H
 

@@ -1,10 +1,5 @@
-/* Opens a gateway's client on the node in use, restores the state of its
- * connection (its settings) there, and removes it again.
- *
- * A caller is a client, a call is one of its requests, and the link is the
- * connection to a node that carries all clients. The window limits the
- * unanswered bytes on that link (window.h). A call is in doubt if it was sent
- * and may have run, but its reply was lost. */
+/* Opens a gateway's client on the node in use, restores its settings there, and
+ * removes it again. */
 #include "gateway/logic/attachment.h"
 
 #include <assert.h>

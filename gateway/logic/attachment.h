@@ -1,12 +1,6 @@
 /* A client's place on the active link: its id there, and the restoring of its
  * settings.
  *
- * A caller is a client, a call is one of its requests, and the link is the
- * connection to a node that carries all clients. The settings of a client are
- * the state of its connection, such as its login, database and subscriptions
- * (settings.h). A call is in doubt if it was sent and may have run, but its
- * reply was lost.
- *
  * Invariants:
  * - A client is in by_id unless it is detached. Without an active link, all are
  *   detached.

@@ -1,10 +1,5 @@
 /* Combines the pipelined requests of a gateway's client into a batch, which the
- * cluster runs as one write.
- *
- * A caller is a client of the gateway, and a call is one of its requests. The
- * parts of a batch are its calls. A trial is a run on the leader that is undone
- * afterwards, to find the effects to log; COMMAND_TRIAL marks scripts
- * (node/leader/trial.h). */
+ * cluster runs as one write. */
 #include "gateway/logic/batch.h"
 
 #include <assert.h>
@@ -30,8 +25,8 @@ static bool may_join(const struct call *call)
            (call->command->subcommands == NULL || !call_runs_after_exec(call));
 }
 
-/* is_detailed: the node is of release 0.6 or later. While a client is blocked,
- * the scripts that a follower forwards share a commit only in a batch. */
+/* While a client is blocked, the scripts that a follower forwards share a
+ * commit only in a batch. */
 static bool is_batched_script(const struct node *node, const struct call *call)
 {
     return node->is_detailed && (node->flags & LINK_TAKES_BATCHES) != 0 &&

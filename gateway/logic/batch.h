@@ -4,10 +4,7 @@
  * node/link/batch.h describes the reply. The node may run only the first parts,
  * or none. So no other call of the client is on the link with a batch.
  *
- * A caller is a client, a call is one of its requests, and the link is the
- * connection to a node that carries all clients. The parts of a batch are its
- * calls. The cluster stores the reply to each write, so that a failover does
- * not lose it. */
+ * The parts of a batch are its calls. */
 #ifndef GATEWAY_LOGIC_BATCH_H
 #define GATEWAY_LOGIC_BATCH_H
 

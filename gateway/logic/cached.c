@@ -1,9 +1,5 @@
 /* Records the keys that a gateway's client may have cached (CLIENT TRACKING),
- * and sends their invalidations.
- *
- * A caller is a client of the gateway, and a call is one of its requests.
- * has_undeclared_keys means that a script has read keys outside its KEYS, whose
- * names the gateway does not know. */
+ * and sends their invalidations. */
 #include "gateway/logic/cached.h"
 
 #include <stdlib.h>

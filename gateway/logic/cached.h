@@ -3,9 +3,7 @@
  *
  * The one message that invalidates all keys would need no names. But the Go
  * client libraries rueidisaside and rueidislock can hang when that message
- * arrives on an open connection.
- *
- * A caller is a client of the gateway, and a call is one of its requests. */
+ * arrives on an open connection. */
 #ifndef GATEWAY_LOGIC_CACHED_H
 #define GATEWAY_LOGIC_CACHED_H
 

@@ -1,8 +1,4 @@
-/* Copies and classifies a call: one request of a gateway's client.
- *
- * A stamp is the session, sequence number and reply slot that let a write run
- * exactly once (node/command/stamp.h). holds_writes means that later writes of
- * the client wait for the reply to this call. */
+/* Copies and classifies a call; see call.h. */
 #include "gateway/logic/call.h"
 
 #include <assert.h>

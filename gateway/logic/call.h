@@ -2,12 +2,7 @@
  *
  * The class is fixed when the request arrives, except that holds_writes and
  * drops_reply can be set later. Each function that returns a call returns NULL
- * without memory; the caller frees the call, or gives it to a queue.
- *
- * A write's stamp names the gateway's session in the cluster, a sequence
- * number, and the slot in which the cluster stores the reply
- * (node/command/stamp.h). A push-back client is an internal client that pushes
- * popped elements back when their reply cannot be delivered (returns.h). */
+ * without memory; the caller frees the call, or gives it to a queue. */
 #ifndef GATEWAY_LOGIC_CALL_H
 #define GATEWAY_LOGIC_CALL_H
 

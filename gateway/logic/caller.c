@@ -1,8 +1,4 @@
-/* The functions of gateway.h for the events of a client's socket.
- *
- * A caller is a client of the gateway, and a call is one of its requests.
- * caller_has_elements and returns_* concern popped elements, which are pushed
- * back to their keys if their reply cannot be delivered (returns.h). */
+/* The functions of gateway.h for the events of a client's socket. */
 #include "gateway/logic/gateway.h"
 
 #include "gateway/logic/state.h"

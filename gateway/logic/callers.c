@@ -1,9 +1,7 @@
 /* The list of the gateway's clients.
  *
- * A caller is a client of the gateway, and a call is one of its requests. To
- * wake a caller is to mark it as dirty, so that the next gateway_flush serves
- * it. A push-back client is an internal client that pushes popped elements back
- * when their reply cannot be delivered (returns.h). */
+ * To wake a caller is to mark it as dirty, so that the next gateway_flush
+ * serves it. */
 #include "gateway/logic/callers.h"
 
 #include <assert.h>

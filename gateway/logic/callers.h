@@ -1,9 +1,5 @@
 /* The list of all callers, and of those that the next gateway_flush must serve.
  *
- * A caller is a client of the gateway. A push-back client is an internal client
- * that pushes popped elements back when their reply cannot be delivered
- * (returns.h).
- *
  * Invariant: a caller is in `dirty` exactly if its is_dirty is set. */
 #ifndef GATEWAY_LOGIC_CALLERS_H
 #define GATEWAY_LOGIC_CALLERS_H

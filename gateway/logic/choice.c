@@ -1,10 +1,4 @@
-/* Chooses the active node: the one over whose connection (link) the gateway
- * sends the requests (calls) of all its clients.
- *
- * A move is a change of the active node. An endpoint is a node that --endpoints
- * names. The budget is the small amount of traffic that a node accepts on a
- * link until a client has logged in, which makes the link trusted
- * (frames.h). */
+/* Chooses the active node; see choice.h. */
 #include "gateway/logic/choice.h"
 
 #include <inttypes.h>

@@ -1,5 +1,4 @@
-/* Chooses the active node. The gateway's connection (link) to that node carries
- * the requests (calls) of all clients.
+/* Chooses the active node, whose link carries all clients.
  *
  * The gateway moves to another node for these reasons, which the event
  * node_chosen names:

@@ -1,10 +1,4 @@
-/* Sends the requests of a gateway's client to the node in use.
- *
- * A caller is a client, a call is one of its requests, and the link is the
- * connection to a node that carries all clients. A write's stamp names the
- * gateway's session in the cluster, a sequence number, and the slot in which
- * the cluster stores the reply (node/command/stamp.h). The lease is the
- * gateway's state of that session (lease.h). */
+/* Sends the requests of a gateway's client to the node in use. */
 #include "gateway/logic/dispatch.h"
 
 #include "gateway/logic/recovery.h"
@@ -139,8 +133,6 @@ static bool send_next(struct caller *c, struct node *node)
                                  call->role == CALL_QUEUED ? LINK_QUEUED : 0,
                              .client = c->attachment.by_id.hash};
 
-    /* A call in doubt may have run already. The budget and the gate limit a
-     * client that has not logged in (frames.h, gate.h). */
     if (call_is_local(call) || call->queued.state == CALL_IN_DOUBT ||
         !has_window(c, call) || !frames_has_budget(node) ||
         is_held(c, call, refusal != NULL) || gate_holds(c, call) ||

@@ -1,11 +1,5 @@
 /* Ends the connection of a gateway's client: after its end of input, a timeout
- * or an error.
- *
- * A caller is a client, a call is one of its requests, and the link is the
- * connection to a node that carries all clients. A call is in doubt if it was
- * sent and may have run, but its reply was lost. A push-back client is an
- * internal client that pushes popped elements back when their reply cannot be
- * delivered (returns.h). */
+ * or an error. */
 #include "gateway/logic/ending.h"
 
 #include <assert.h>

@@ -1,6 +1,5 @@
-/* How a client ends. A caller is a client, its calls are its requests, and the
- * link is the connection to a node that carries them. The client's side and the
- * gateway's side each have a state.
+/* How a client ends. The client's side and the gateway's side each have a
+ * state.
  *
  * A client that times out closes its connection, and its library may repeat the
  * request on another one. Such a client has "given up". What happens to each of
@@ -42,8 +41,7 @@ enum ending_gateway {
     ENDING_EVICTED   /* has dropped the output, and closes the socket at once */
 };
 
-/* A client begins zeroed. A push-back client, the internal client that pushes
- * undelivered popped elements back (returns.h), begins as draining. */
+/* A client begins zeroed. A push-back client (returns.h) begins as draining. */
 struct ending {
     enum ending_client client;
     enum ending_gateway gateway;

@@ -1,10 +1,5 @@
 /* Tracks the time after the gateway has lost its node, until all clients are
- * restored on the next one.
- *
- * `settled` is 1 plus the Raft term in which all subscribers were last on a
- * node, LINK_UNSETTLED while they are on none, and 0 if there never were any.
- * The lease is the gateway's state of its session in the cluster, which stores
- * the replies to its writes (lease.h). */
+ * restored on the next one. */
 #include "gateway/logic/failover.h"
 
 #include "gateway/logic/state.h"

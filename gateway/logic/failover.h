@@ -1,9 +1,5 @@
 /* The time after a lost link, until all clients have their settings on the next
- * node. choice.h says when the gateway leaves a node.
- *
- * A link is the gateway's connection to a node; the active link carries all
- * clients. The settings of a client are the state of its connection, such as
- * its login, database and subscriptions (settings.h). */
+ * node. choice.h says when the gateway leaves a node. */
 #ifndef GATEWAY_LOGIC_FAILOVER_H
 #define GATEWAY_LOGIC_FAILOVER_H
 

@@ -1,8 +1,5 @@
-/* Encodes the frames that the gateway sends over a link, its connection to a
- * node (node/wire/link_frame.h).
- *
- * The budget is the traffic that a node accepts on a link until one of its
- * clients has logged in, which the node reports as LINK_TRUSTED. */
+/* Encodes the frames that the gateway sends over a link
+ * (node/wire/link_frame.h). */
 #include "gateway/logic/frames.h"
 
 #include "gateway/logic/state.h"

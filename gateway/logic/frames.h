@@ -1,8 +1,5 @@
 /* The frames that wait to be sent to one node. All bytes are borrowed. Without
- * memory, `out` is marked as failed, and the next flush closes the link.
- *
- * A link is the gateway's connection to a node, and a frame is one message on
- * it (node/wire/link_frame.h). */
+ * memory, `out` is marked as failed, and the next flush closes the link. */
 #ifndef GATEWAY_LOGIC_FRAMES_H
 #define GATEWAY_LOGIC_FRAMES_H
 

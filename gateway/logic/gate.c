@@ -1,7 +1,4 @@
-/* Checks the gateway's own password. The gate of a client is closed until that
- * client has sent the password.
- *
- * A caller is a client of the gateway, and a call is one of its requests. */
+/* Checks the gateway's own password. */
 #include "gateway/logic/gate.h"
 
 #include <inttypes.h>
@@ -188,7 +185,7 @@ struct call *gate_classify(struct caller *c, struct call_context *context,
     return call;
 }
 
-/* A push-back client is internal, and inherits its login (returns.h). */
+/* A push-back client inherits its login (returns.h). */
 static bool lacks_login(const struct caller *c)
 {
     return c->settings.calls[SETTING_LOGIN] == NULL && !c->is_push_back_client;

@@ -9,8 +9,6 @@
  * If the cluster refuses the first login of a client, that client is closed,
  * because its later requests have already passed the gate.
  *
- * A caller is a client of the gateway, and a call is one of its requests.
- *
  * Invariant: a node runs no other request of a client before it has accepted
  * that login. A cluster without a password would run the request with all
  * rights. */

@@ -1,9 +1,4 @@
-/* Creates, stops and frees the gateway, and runs its flush and its timer.
- *
- * A caller is a client, and a link is the connection to a node. The lease is
- * the gateway's state of its session in the cluster, which stores the replies
- * to its writes (lease.h). A push-back client is an internal client that pushes
- * popped elements back when their reply cannot be delivered (returns.h). */
+/* Creates, stops and frees the gateway, and runs its flush and its timer. */
 #include "gateway/logic/gateway.h"
 
 #include <assert.h>

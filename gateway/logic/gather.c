@@ -1,7 +1,5 @@
 /* Delays the requests to the node in use for a moment, so that those of many
- * clients share one message.
- *
- * A caller is a client of the gateway, and a call is one of its requests. */
+ * clients share one message. */
 #include "gateway/logic/gather.h"
 
 #include <assert.h>

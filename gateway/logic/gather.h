@@ -3,10 +3,7 @@
  * Each message wakes the node, which costs it more than ten requests do.
  * Clients that were answered together send their next requests one after the
  * other. So while requests keep arriving, the gateway collects them until most
- * of the recently busy clients wait for a reply again.
- *
- * A caller is a client, a call is one of its requests, and the link is the
- * connection to a node that carries all clients. */
+ * of the recently busy clients wait for a reply again. */
 #ifndef GATEWAY_LOGIC_GATHER_H
 #define GATEWAY_LOGIC_GATHER_H
 

@@ -1,7 +1,4 @@
-/* Parses the bytes of a gateway's client into requests.
- *
- * A caller is a client of the gateway, and a call is one of its requests. A
- * client's gate is closed until it has sent the gateway's password (gate.h). */
+/* Parses the bytes of a gateway's client into requests. */
 #include "gateway/logic/input.h"
 
 #include <assert.h>

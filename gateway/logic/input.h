@@ -1,7 +1,5 @@
 /* Parses the bytes of a client into calls.
  *
- * A caller is a client of the gateway, and a call is one of its requests.
- *
  * Invariant: the buffer holds at most one incomplete request. Without memory it
  * is marked as failed, and memory_enforce closes the client. */
 #ifndef GATEWAY_LOGIC_INPUT_H

@@ -1,10 +1,5 @@
-/* The lease: the gateway's state of its session in the cluster. It opens,
- * renews and closes that session, which are its changes.
- *
- * A write's stamp names the gateway's session in the cluster, a sequence
- * number, and the slot in which the cluster stores the reply
- * (node/command/stamp.h). A caller is a client, a call is one of its requests,
- * and the link is the connection to a node that carries all clients. */
+/* Opens, renews and closes the gateway's session in the cluster; see lease.h.
+ * These three are called its changes. */
 #include "gateway/logic/lease.h"
 
 #include <stdio.h>

@@ -1,7 +1,5 @@
 /* The lease: the gateway's state of its session in the cluster. That session
- * stores the replies to the gateway's writes. Each write has a stamp, which
- * names the session and its epoch, and runs only in that epoch
- * (node/command/stamp.h).
+ * stores the replies to the gateway's writes (node/command/stamp.h).
  *
  * The first write or subscription opens the session. After a failover, the
  * gateway renews it with a higher epoch before it sends a write. The node
@@ -10,10 +8,7 @@
  *
  * Each try to open a session uses a new id. So a try that arrives late cannot
  * create a session again that has had writes and has ended. If the outcome of a
- * try is unknown, a renewal shows whether it has opened the session.
- *
- * A caller is a client, a call is one of its requests, and the link is the
- * connection to a node that carries all clients. */
+ * try is unknown, a renewal shows whether it has opened the session. */
 #ifndef GATEWAY_LOGIC_LEASE_H
 #define GATEWAY_LOGIC_LEASE_H
 

@@ -2,8 +2,7 @@
  * failover. That reply lacks the results of local commands, such as INFO, which
  * a node answers from its own state.
  *
- * A caller is a client of the gateway, and a call is one of its requests. A
- * piece is a part of the reply between two such commands. */
+ * A piece is a part of the reply between two such commands. */
 #include "gateway/logic/locals.h"
 
 #include "gateway/logic/answer.h"

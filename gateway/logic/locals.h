@@ -6,12 +6,7 @@
  * and sends each command to the next node. The client gets the pieces and the
  * new replies in order, which together are the reply of its EXEC. A client that
  * can get messages gets -UNKNOWN in these places, because none may arrive in
- * between.
- *
- * A stored reply is the copy that the cluster keeps of the reply to a write,
- * for a failover (slots.h). A caller is a client, a call is one of its
- * requests, and the link is the connection to a node that carries all
- * clients. */
+ * between. */
 #ifndef GATEWAY_LOGIC_LOCALS_H
 #define GATEWAY_LOGIC_LOCALS_H
 

@@ -1,7 +1,6 @@
 /* Keeps the memory of the gateway's clients within --memory-max.
  *
- * A caller is a client of the gateway, and a call is one of its requests. A
- * confirmation is the reply to SUBSCRIBE or UNSUBSCRIBE. To shed is to free
+ * A confirmation is the reply to SUBSCRIBE or UNSUBSCRIBE. To shed is to free
  * memory of a client without closing it. */
 #include "gateway/logic/memory.h"
 
@@ -105,8 +104,6 @@ static uint64_t weight_of(const struct caller *c)
                                               : 0);
 }
 
-/* A write in doubt may have run, but its reply was lost. A push-back client
- * only pushes undelivered popped elements back (returns.h). */
 static bool has_write_in_progress(const struct caller *c)
 {
     return c->queue.n_sent_writes > 0 || c->queue.n_in_doubt > 0 ||

@@ -14,8 +14,7 @@
  * subscriptions, so that a full gateway can still end them. Ended subscriptions
  * count until their confirmations are read.
  *
- * A caller is a client of the gateway, and a call is one of its requests. A
- * share is the memory of one client.
+ * A share is the memory of one client.
  *
  * Invariant: the totals are the sums of the shares. A share has the values of
  * the client's last memory_count. */

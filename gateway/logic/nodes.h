@@ -5,8 +5,7 @@
  * Invariants: a node that is down has no flags and no frames. The endpoints are
  * the first entries of gateway.nodes, and are never removed.
  *
- * A link is the gateway's connection to a node; the active link carries all
- * clients. An endpoint is a node that --endpoints names. */
+ * An endpoint is a node that --endpoints names. */
 #ifndef GATEWAY_LOGIC_NODES_H
 #define GATEWAY_LOGIC_NODES_H
 

@@ -1,6 +1,4 @@
-/* The output buffer of a caller, which is a client of the gateway.
- *
- * A confirmation is the reply to SUBSCRIBE or UNSUBSCRIBE. */
+/* The output buffer of a client; see output.h. */
 #include "gateway/logic/output.h"
 
 #include <assert.h>

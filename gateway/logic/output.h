@@ -1,7 +1,5 @@
 /* The bytes for a client that its socket has not taken yet.
  *
- * A caller is a client of the gateway.
- *
  * Invariant: the buffer holds the end of the n_written bytes of all output,
  * unless it has failed for lack of memory; memory_enforce then closes the
  * client. */

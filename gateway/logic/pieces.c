@@ -1,9 +1,8 @@
 /* Splits large frames into pieces, and joins them, so that they do not delay
  * the other clients on the link.
  *
- * A caller is a client, and the link is the connection to the active node,
- * which carries all clients. An upload goes to the node, and a download comes
- * from it. A node of release 0.4 lacks LINK_EXTENDED, and takes no pieces. */
+ * An upload goes to the node, and a download comes from it. A node of release
+ * 0.4 lacks LINK_EXTENDED, and takes no pieces. */
 #include "gateway/logic/pieces.h"
 
 #include <assert.h>

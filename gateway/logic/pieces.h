@@ -2,9 +2,6 @@
  * pass. Each side confirms the pieces that it gets. That keeps the queues of
  * the sockets short, and shows that a slow link is alive.
  *
- * A caller is a client, and the link is the connection to the active node,
- * which carries all clients in frames (node/wire/link_frame.h).
- *
  * Invariants: only a client on the link has pieces. It is in `uploads` exactly
  * if its upload is not empty. */
 #ifndef GATEWAY_LOGIC_PIECES_H

@@ -1,10 +1,4 @@
-/* The unanswered requests of a gateway's client, and their states.
- *
- * A caller is a client, a call is one of its requests, and the link is the
- * connection to a node that carries all clients. A call is in doubt if it was
- * sent and may have run, but its reply was lost. A write's stamp names the
- * gateway's session in the cluster, a sequence number, and the slot in which
- * the cluster stores the reply (node/command/stamp.h). */
+/* The unanswered requests of a gateway's client, and their states. */
 #include "gateway/logic/queue.h"
 
 #include <assert.h>

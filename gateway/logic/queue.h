@@ -1,10 +1,5 @@
 /* The unanswered calls of a client, in its order, and their states.
  *
- * A caller is a client, a call is one of its requests, and the link is the
- * connection to a node that carries all clients. A call is in doubt if it was
- * sent and may have run, but its reply was lost. A slot is the place in the
- * cluster that stores the reply to one write (slots.h).
- *
  * Invariants:
  * - The calls before `unsent` are CALL_SENT, and no others are.
  * - While a write is in doubt, no call is on the link.

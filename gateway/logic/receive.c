@@ -1,11 +1,5 @@
 /* Takes the frames that the nodes send, and passes each to the file that it
- * concerns.
- *
- * A caller is a client, a call is one of its requests, and a link is the
- * connection to a node; the active link carries all clients. A write's stamp
- * names the gateway's session in the cluster, a sequence number, and the slot
- * in which the cluster stores the reply (node/command/stamp.h). A piece is a
- * part of a large frame (pieces.h). */
+ * concerns. */
 #include "gateway/logic/gateway.h"
 
 #include <stdio.h>

@@ -1,10 +1,4 @@
-/* Answers the requests of a gateway's client that no node answers.
- *
- * A caller is a client, a call is one of its requests, and the link is the
- * connection to a node that carries all clients. A call is in doubt if it was
- * sent and may have run, but its reply was lost. A write's stamp names the
- * gateway's session in the cluster, a sequence number, and the slot in which
- * the cluster stores the reply (node/command/stamp.h). */
+/* Answers the requests of a gateway's client that no node answers. */
 #include "gateway/logic/recovery.h"
 
 #include <assert.h>
@@ -160,7 +154,7 @@ static bool needs_no_node(const struct caller *c, const struct call *call)
 }
 
 /* A call that waits for the large frames of other clients is being served. A
- * push-back client, which undoes a pop (returns.h), has no such time limit. */
+ * push-back client has no such time limit. */
 static bool is_overdue(const struct caller *c)
 {
     const struct gateway *g = c->gateway;

@@ -2,12 +2,7 @@
  * failover, or with an error when they have waited too long.
  *
  * By the invariant of dispatch.h, the calls through the last stored reply must
- * not be repeated, and all later calls have had no effect.
- *
- * A caller is a client, a call is one of its requests, and the link is the
- * connection to a node that carries all clients. A call is in doubt if it was
- * sent and may have run, but its reply was lost. The cluster stores the reply
- * to each write, which shows whether it has run (slots.h). */
+ * not be repeated, and all later calls have had no effect. */
 #ifndef GATEWAY_LOGIC_RECOVERY_H
 #define GATEWAY_LOGIC_RECOVERY_H
 

@@ -1,7 +1,4 @@
-/* CLIENT TRACKING with REDIRECT in the gateway: the invalidations of one
- * client, the source, go to another, the target.
- *
- * A caller is a client of the gateway, and a call is one of its requests. */
+/* CLIENT TRACKING with REDIRECT in the gateway; see redirect.h. */
 #include "gateway/logic/redirect.h"
 
 #include <inttypes.h>

@@ -8,8 +8,6 @@
  * these clients, the gateway also asks each new node for the id that CLIENT
  * LIST shows.
  *
- * A caller is a client of the gateway, and a call is one of its requests.
- *
  * Invariant: no invalidation is lost unnoticed. A target that reads slowly, or
  * has not subscribed yet, gets the invalidation of all keys instead. Once a
  * target has closed, a source with RESP3 gets tracking-redir-broken, and any

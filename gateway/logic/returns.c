@@ -1,11 +1,5 @@
 /* Returns popped elements to their keys when the reply to the pop cannot be
- * delivered. A push-back client, which is internal and has no socket, sends the
- * pushes.
- *
- * A caller is a client of the gateway, and a call is one of its requests. A
- * call is in doubt if it may have run, but its reply was lost. The cluster
- * stores each write's reply in a slot of the gateway's session, and sends it
- * again when that session is renewed (lease.h). */
+ * delivered. */
 #include "gateway/logic/returns.h"
 
 #include <assert.h>

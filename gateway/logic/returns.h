@@ -4,10 +4,10 @@
  * A push-back client does that: an internal client (struct caller) without a
  * socket, with the login of the client. Its pushes are ordinary writes, so they
  * run once through any failover. A push-back client also takes over a pop in
- * doubt. That is a pop which may have run, but whose reply was lost. The
- * cluster has stored that reply in a slot of the gateway's session, and sends
- * it when the session is renewed (lease.h). The reply then goes to the
- * push-back client's output, which is discarded like that of a broken client.
+ * doubt. The cluster has stored its reply in a slot of the gateway's session,
+ * and sends it when the session is renewed (lease.h). The reply then goes to
+ * the push-back client's output, which is discarded like that of a broken
+ * client.
  *
  * Failure cases, which n_elements_lost counts:
  * - The result of a pop or a push stays unknown.
@@ -42,8 +42,7 @@ struct returns_total {
     const char *loss_reason;    /* of the last loss */
 };
 
-/* Whether the client waits for the reply to a pop or a blocking command. Here
- * and below, a call is one request of the client. */
+/* Whether the client waits for the reply to a pop or a blocking command. */
 bool returns_awaits_elements(const struct caller *c);
 /* Note the elements in a reply that is about to be written. */
 void returns_note(struct caller *c, const struct call *call,

@@ -1,10 +1,5 @@
 /* --route nearest: measures the round trips to the nodes, and proposes when the
- * gateway moves its clients from the active node to another.
- *
- * A node's delay is the time that it reports for a read barrier plus a write to
- * its log (node/link/delay.h). A follower is fit if it is up to date, and its
- * delay is not much above the leader's. is_detailed means release 0.6 or
- * later. */
+ * gateway moves its clients from the active node to another. */
 #include "gateway/logic/route.h"
 
 #include "gateway/logic/state.h"

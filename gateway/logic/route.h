@@ -1,10 +1,9 @@
 /* The route "nearest": measures the nodes, and proposes to choice.h when to
- * move the clients from the active node, which has them now, to another.
+ * move the clients from the active node to another.
  *
  * A node's distance is the shortest recent round trip of a ping. Each node also
- * reports its delay, the time of a read barrier plus a write to its log
- * (node/link/delay.h). A follower is fit if it is a ready voter of the leader's
- * term, and its delay is not much above the leader's.
+ * reports its delay (node/link/delay.h). A follower is fit if it is a ready
+ * voter of the leader's term, and its delay is not much above the leader's.
  *
  * Both measurements affect only speed. A node that reports none is never
  * preferred to the leader. */

@@ -1,10 +1,5 @@
-/* The settings of a gateway's client are the state of its connection: login,
- * database, subscriptions, watches, tracking and open transaction. This file
- * records them, and restores them on the next node after a failover.
- *
- * A caller is a client, a call is one of its requests, and the link is the
- * connection to a node that carries all clients. pieces_put sends a frame, in
- * pieces if it is large (pieces.h). */
+/* Records the settings of a client, and restores them on the next node after a
+ * failover; see settings.h. */
 #include "gateway/logic/settings.h"
 
 #include <stdio.h>

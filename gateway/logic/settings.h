@@ -1,8 +1,7 @@
 /* Records the state that answered calls have given a connection, and restores
  * it on another node.
  *
- * That state is called its settings. A caller is a client of the gateway, and a
- * call is one of its requests.
+ * That state is called its settings.
  *
  * Invariant: `memory` counts all calls and subscriptions that the settings
  * own. */

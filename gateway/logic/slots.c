@@ -1,9 +1,4 @@
-/* Assigns slots to writes. A slot is the place in the gateway's session in
- * which the cluster stores the reply to one write.
- *
- * A call is a request of a client, and its stamp is the session, sequence
- * number and slot that it is sent with. A write runs only in the session's
- * present epoch, which each failover raises (node/command/stamp.h). */
+/* Assigns slots to writes. */
 #include "gateway/logic/slots.h"
 
 #include <assert.h>
@@ -76,7 +71,7 @@ void slots_store(struct gateway *g, const struct link_head *head,
     uint64_t slot = head->client;
     struct call *call = slot < STAMP_SLOTS ? g->slots.calls[slot] : NULL;
 
-    /* Only a call in doubt, whose reply was lost, needs the stored one. */
+    /* Only a call in doubt needs the stored one. */
     if (call != NULL && call->queued.state == CALL_IN_DOUBT &&
         call->stamp.sequence == head->number) {
         call->stamp.has_undeclared_keys = (head->flags & LINK_UNDECLARED) != 0;

@@ -8,15 +8,11 @@
  * - The write is answered: by a node, from the slot, or with the gateway's
  *   error. The slot does not wait until the client has read that reply.
  * - The write is known not to have run, and waits to be sent again.
- * - Its client is finished. Only a pop in doubt keeps its slot then: an
- *   internal client takes it over, to push the elements back (returns.h).
+ * - Its client is finished. Only a pop in doubt keeps its slot then: a
+ * push-back client takes it over, to push the elements back.
  *
  * Freeing a slot sends nothing. The cluster keeps the old reply until the next
  * write in that slot replaces it, or until a renewal of the session deletes it.
- *
- * A caller is a client, a call is one of its requests, and the link is the
- * connection to a node that carries all clients. A call is in doubt if it was
- * sent and may have run, but its reply was lost.
  *
  * Invariants: each slot below n_used is either in `free`, or belongs to exactly
  * one call. No sequence number is used twice, so the old reply in a slot never
@@ -40,7 +36,7 @@ struct slots {
     struct call *calls[STAMP_SLOTS];
 };
 
-/* The stamp of a call: what identifies a write in the cluster. */
+/* The stamp of a call. */
 struct slots_claim {
     uint64_t session, sequence; /* sequence 0: the call has no slot */
     uint16_t slot;

@@ -4,9 +4,6 @@
  * Every file may read all of it. Each part is changed only by the source of the
  * header that defines it. Except for `stats`, the other members never change.
  *
- * A caller is a client, a call is one of its requests, and the link is the
- * connection to a node that carries all clients.
- *
  * Thread: that of gateway.h, for all files of this folder. */
 #ifndef GATEWAY_LOGIC_STATE_H
 #define GATEWAY_LOGIC_STATE_H
@@ -33,8 +30,7 @@
 #include "gateway/logic/timing.h"
 #include "gateway/logic/window.h"
 
-/* A client, or a push-back client: an internal client that pushes undelivered
- * popped elements back (returns.h). */
+/* A client, or a push-back client (returns.h). */
 struct caller {
     struct gateway *gateway;
     void *ctx;

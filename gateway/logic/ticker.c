@@ -1,7 +1,5 @@
 /* The gateway's timer, and the clock of its time limits. That clock omits
- * pauses of the process, which gateway_real_ms includes.
- *
- * A scan is a check of the time limits of all clients. */
+ * pauses of the process, which gateway_real_ms includes. */
 #include "gateway/logic/ticker.h"
 
 #include "gateway/logic/state.h"

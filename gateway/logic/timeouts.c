@@ -1,6 +1,6 @@
-/* Learns after how long clients time out in an outage, and delays a write (a
- * struct call) that is about to reach such a timeout. Otherwise both the write
- * and the client's retry could run. */
+/* Learns after how long clients time out in an outage, and delays a write that
+ * is about to reach such a timeout. Otherwise both the write and the client's
+ * retry could run. */
 #include "gateway/logic/timeouts.h"
 
 #include "gateway/logic/state.h"

@@ -1,9 +1,5 @@
 /* All time limits of the gateway, each with its reason. Those that a node
- * relies on are defined with the protocol, in node/wire/link_frame.h.
- *
- * A link is the gateway's connection to a node, and a move takes all clients to
- * another node. The session is the gateway's record in the cluster, which
- * stores the replies to its writes (lease.h). */
+ * relies on are defined with the link, in node/wire/link_frame.h. */
 #ifndef GATEWAY_LOGIC_TIMING_H
 #define GATEWAY_LOGIC_TIMING_H
 

@@ -1,7 +1,5 @@
 /* The window counts the requests and bytes that the gateway has sent to its
- * node, and that are still unanswered.
- *
- * callers_wake_all lets the clients that wait for space try again. */
+ * node, and that are still unanswered. */
 #include "gateway/logic/window.h"
 
 #include <assert.h>

@@ -1,9 +1,6 @@
 /* Counts what is unanswered on the active link, so that its node gets a bounded
  * load.
  *
- * A caller is a client, a call is one of its requests, and the link is the
- * connection to a node that carries all clients.
- *
  * Invariant: the counts are the sums over all callers, of the calls in
  * CALL_SENT and of the frames that restore the state of a client's connection
  * after a failover. */

@@ -33,8 +33,7 @@ const struct ring_batch_owner conn_batch_owner = {CONN_BULK_BYTES, may_read,
 /* ---- writing ---- */
 
 /* Whether a connection's output can be sent in the batch: conn_flush would have
- * nothing to do but to write that output. It would end a stranded session,
- * whose client must try another node. */
+ * nothing to do but to write that output. It would end a stranded session. */
 static bool writes_in_batch(const struct conn *c)
 {
     return is_plain(c) && c->chunk == NULL && !c->server->finishing &&

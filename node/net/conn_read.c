@@ -1,9 +1,5 @@
 /* Reads requests from a socket, submits them to the session, and pauses a
- * client that is over a limit.
- *
- * A connection is anonymous until it has logged in. An upload is a large
- * request; while memory for input is short, clients take turns to send them
- * (conn_upload.c). */
+ * client that is over a limit. */
 #include "node/net/conn.h"
 
 #include <netinet/tcp.h>

@@ -1,8 +1,5 @@
 /* Exchanges reports between the voters, and judges from them whether a voter is
- * sick: clearly slower than a majority without it (sickness.h). A report has a
- * voter's `fitness` (the delays of its loop and disk, and its priority) and the
- * round trips of its links to the other voters. Probes measure those: messages
- * that the voters return to each other, in rounds of about 100 ms (probe.h).
+ * sick (sickness.h).
  *
  * The body of a report has one item for each link: u64 id of the other voter,
  * u32 trip_us, u32 wait_ms, u8 is_large. One byte of flags follows. Release 0.7

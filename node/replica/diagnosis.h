@@ -1,18 +1,13 @@
-/*
- * Exchanges measurements between the voters, and keeps each voter's diagnosis
- * up to date: whether it is sick, that is, clearly slower than a majority
- * without it (sickness.h). A probe is a message that one voter returns to
- * another, to measure their link; a round of probes begins about every 100 ms
- * (probe.h).
+/* Exchanges measurements between the voters, and keeps each voter's diagnosis
+ * up to date (sickness.h).
  *
  * A voter reports once a second. While one of its probes is overdue, it reports
  * in each round, and only such fresh reports count: a leader must not give up
- * for peers that have just failed. Reports are small and use the separate
- * connection for urgent messages, so they reach a node that loses large
- * packets. Learners get them too, for commit_stall.h.
+ * for peers that have just failed. Reports are small and use the urgent lane,
+ * so they reach a node that loses large packets. Learners get them too, for
+ * commit_stall.h.
  *
- * A report is a hint; no rule of Raft depends on it. Thread: the loop.
- */
+ * A report is a hint; no rule of Raft depends on it. Thread: the loop. */
 #ifndef NODE_REPLICA_DIAGNOSIS_H
 #define NODE_REPLICA_DIAGNOSIS_H
 

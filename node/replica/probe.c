@@ -1,8 +1,5 @@
 /* Measures the links to the other voters, and this node's event loop and disk,
- * to find a slow ("sick") voter; see probe.h. A probe is a message that the
- * peer returns, and a round is one run of the timer that sends the probes,
- * about every 100 ms. A lane is one of the three connections to a peer: main,
- * bulk or urgent (node/wire/wire.h). */
+ * to find a sick voter; see probe.h. */
 #include "node/replica/probe.h"
 
 #include <string.h>

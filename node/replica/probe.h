@@ -1,14 +1,12 @@
-/*
- * Measures the links of this voter to the others, and its own loop and disk.
+/* Measures the links of this voter to the others, and its own loop and disk.
  *
  * Of two voters, the one with the lower id sends a probe about ten times a
  * second, and the other returns it. The probe carries the measured round trip,
  * so both know it. Every tenth probe and its answer fill a whole packet.
  *
- * Probes use the separate connection for snapshots (the bulk lane), where they
- * do not wait behind entries, and where a lost one delays no heartbeat. Only
- * one is unanswered at a time. So a lost packet costs a retransmission timeout,
- * as it does for a lone request.
+ * Probes use the bulk lane, where they do not wait behind entries, and where a
+ * lost one delays no heartbeat. Only one is unanswered at a time. So a lost
+ * packet costs a retransmission timeout, as it does for a lone request.
  *
  * The intervals are random, or they could fall in step with the period of a
  * processor quota. A round trip counts from the time at which its probe was
@@ -18,8 +16,7 @@
  * the last PROBE_SECONDS, the PROBE_RANK-th highest mean counts.
  *
  * A round is one run of the timer that sends the probes. Only peers of release
- * 0.7 or later (LEVEL_7) take part. Thread: the loop.
- */
+ * 0.7 or later (LEVEL_7) take part. Thread: the loop. */
 #ifndef NODE_REPLICA_PROBE_H
 #define NODE_REPLICA_PROBE_H
 

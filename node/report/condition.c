@@ -1,8 +1,5 @@
 /* Assesses the condition of each voter, for INFO, the metrics and the status
- * page. A voter is sick if it runs, but a majority without it is clearly faster
- * (node/replica/sickness.h). The evidence is its diagnosis, which comes from
- * test messages (probes) between the voters, and its summary, the statistics
- * that it sends once a second. */
+ * page. */
 #include "node/report/condition.h"
 
 #include <assert.h>

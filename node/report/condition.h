@@ -1,12 +1,7 @@
-/*
- * The condition of the voters as one node sees it, and the last change of the
+/* The condition of the voters as one node sees it, and the last change of the
  * leader. INFO, the metrics and the status page all show this one assessment.
  *
- * A voter is sick if it runs, but a majority without it is clearly faster
- * (node/replica/sickness.h). A summary has the statistics that a node sends
- * once a second (summary.h). The functions have no I/O. All pointers are
- * borrowed.
- */
+ * The functions have no I/O. All pointers are borrowed. */
 #ifndef NODE_REPORT_CONDITION_H
 #define NODE_REPORT_CONDITION_H
 

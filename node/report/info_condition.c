@@ -1,7 +1,5 @@
 /* The part of the section Replication of INFO that shows the condition of the
- * voters, and the changes of the leader (condition.h). A voter is sick if it
- * runs, but a majority without it is clearly faster
- * (node/replica/sickness.h). */
+ * voters, and the changes of the leader (condition.h). */
 #include "node/report/info_private.h"
 
 #include <inttypes.h>
