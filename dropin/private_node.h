@@ -12,6 +12,7 @@ struct private_import {
     const char *data_dir, *path;
     bool is_aof, may_be_truncated;
     const char *maxmemory; /* of the node that will serve; NULL: its default */
+    bool is_restore;       /* not a first start; only the advice differs */
 };
 
 /* Both programs report on stderr, and have exited when this returns. They are

@@ -97,8 +97,9 @@ static int finish_import(struct volume *v, struct err_info *info)
 static int import(const struct takeover *t, struct volume *v,
                   const struct source *s, struct err_info *info)
 {
-    struct private_import order = {v->importing, s->path, s == &v->aof,
-                                   t->aof_load_truncated, t->maxmemory};
+    struct private_import order = {v->importing, s->path,
+                                   s == &v->aof, t->aof_load_truncated,
+                                   t->maxmemory, false};
     char before[VOLUME_LINE_BYTES];
 
     fprintf(stderr, "concordkv-dropin: importing %s\n", s->files);
@@ -180,8 +181,8 @@ static void retire_copy(const struct volume *v)
     struct err_info ignored_error;
 
     WARN(
-        "%s is not loaded, because %s has the data; to restore that copy, stop "
-        "the server, rename that directory, and put the file back",
+        "%s is not loaded, because %s has the data; to restore that copy, give "
+        "its new name to redis-server --restore",
         v->rdb.path, v->node);
     (void)volume_set_aside(v, v->rdb.path, "old", &ignored_error);
 }
@@ -332,7 +333,9 @@ static int pass_options(const struct takeover *t, const struct volume *v,
                   ? setenv("CONCORDKV_GATEWAY_REFUSE_SAVE", "yes", 1) == 0
                   : setenv("CONCORDKV_RDB_FILE", v->rdb.path, 1) == 0 &&
                         setenv("CONCORDKV_RDB_SAVE", save_points(t->save),
-                               t->save != NULL) == 0;
+                               t->save != NULL) == 0 &&
+                        (t->save == NULL ||
+                         setenv("CONCORDKV_RDB_CREATE", "yes", 0) == 0);
 
     return ok ? 0 : err_set(info, ERR_NOMEM, "out of memory");
 }
@@ -343,9 +346,9 @@ int takeover_run(const struct takeover *t, struct err_info *info)
 
     v.dir = t->dir;
     v.names.appendonly = t->appendonly;
-    if (!set_name(v.names.rdb, t->dbfilename, "dump.rdb") ||
-        !set_name(v.names.aof, t->appendfilename, "appendonly.aof") ||
-        !set_name(v.names.aof_dir, t->appenddirname, "appendonlydir")) {
+    if (!set_name(v.names.rdb, t->dbfilename, VOLUME_RDB) ||
+        !set_name(v.names.aof, t->appendfilename, VOLUME_AOF) ||
+        !set_name(v.names.aof_dir, t->appenddirname, VOLUME_AOF_DIR)) {
         return err_set(info, ERR_INVALID,
                        "dbfilename, appendfilename or appenddirname is too "
                        "long; use at most %d bytes",

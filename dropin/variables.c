@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "dropin/directives.h"
+#include "dropin/volume.h"
 #include "node/net/server_log.h"
 #include "util/file.h"
 
@@ -23,24 +24,34 @@
 enum { NAME_BYTES = 64, VALUE_BYTES = 1024 };
 enum form { TEXT, SWITCH, POLICY, LOCAL, REPLICA, TLS_TEXT, TLS_SWITCH };
 
+/* What it risks to ignore a setting. */
+enum risk {
+    HARMLESS,
+    HIDES_AOF, /* RISKY if the volume has an AOF, else HARMLESS */
+    RISKY,     /* data or their protection; stops a first start */
+    UNSAFE     /* stops every start */
+};
+
 /* Each name begins with REDIS_ or VALKEY_. `usual` is the value of the
  * directive if it is not given; NULL: the directive is refused. */
 static const struct row {
     const char *name, *directive, *usual;
     enum form form;
-} rows[] = {{"PORT_NUMBER", "port", "6379", TEXT},
-            {"AOF_ENABLED", "appendonly", "no", SWITCH},
-            {"RDB_POLICY", "save", "", POLICY},
-            {"ALLOW_REMOTE_CONNECTIONS", "bind", "", LOCAL},
-            {"TLS_CERT_FILE", "tls-cert-file", "", TLS_TEXT},
-            {"TLS_KEY_FILE", "tls-key-file", "", TLS_TEXT},
-            {"TLS_CA_FILE", "tls-ca-cert-file", "", TLS_TEXT},
-            {"TLS_AUTH_CLIENTS", "tls-auth-clients", "yes", TLS_SWITCH},
-            {"TLS_CA_DIR", "tls-ca-cert-dir", NULL, TLS_TEXT},
-            {"TLS_KEY_FILE_PASS", "tls-key-file-pass", NULL, TLS_TEXT},
-            {"REPLICATION_MODE", "replicaof", NULL, REPLICA},
-            {"ACLFILE", "aclfile", NULL, TEXT},
-            {"DISABLE_COMMANDS", "rename-command", NULL, TEXT}};
+    enum risk risk;
+} rows[] = {
+    {"PORT_NUMBER", "port", "6379", TEXT, HARMLESS},
+    {"AOF_ENABLED", "appendonly", "no", SWITCH, HIDES_AOF},
+    {"RDB_POLICY", "save", "", POLICY, HARMLESS},
+    {"ALLOW_REMOTE_CONNECTIONS", "bind", "", LOCAL, RISKY},
+    {"TLS_CERT_FILE", "tls-cert-file", "", TLS_TEXT, HARMLESS},
+    {"TLS_KEY_FILE", "tls-key-file", "", TLS_TEXT, HARMLESS},
+    {"TLS_CA_FILE", "tls-ca-cert-file", "", TLS_TEXT, HARMLESS},
+    {"TLS_AUTH_CLIENTS", "tls-auth-clients", "yes", TLS_SWITCH, HARMLESS},
+    {"TLS_CA_DIR", "tls-ca-cert-dir", NULL, TLS_TEXT, HARMLESS},
+    {"TLS_KEY_FILE_PASS", "tls-key-file-pass", NULL, TLS_TEXT, HARMLESS},
+    {"REPLICATION_MODE", "replicaof", NULL, REPLICA, RISKY},
+    {"ACLFILE", "aclfile", NULL, TEXT, UNSAFE},
+    {"DISABLE_COMMANDS", "rename-command", NULL, TEXT, UNSAFE}};
 enum { N_ROWS = sizeof rows / sizeof *rows };
 
 static const char *const brands[][2] = {{"REDIS", "redis"},
@@ -247,9 +258,15 @@ struct check {
     struct err_info *info;
 };
 
+static bool has_aof(const struct check *c)
+{
+    return volume_has(settings_text(c->s, "appendfilename", VOLUME_AOF)) ||
+           volume_has(settings_text(c->s, "appenddirname", VOLUME_AOF_DIR));
+}
+
 /* Refuse the start, or only warn. */
 __attribute__((format(printf, 3, 4))) static int
-complain(const struct check *c, bool always, const char *format, ...)
+complain(const struct check *c, enum risk risk, const char *format, ...)
 {
     char text[ERR_MESSAGE_MAX], quoted[2 * ERR_MESSAGE_MAX];
     va_list args;
@@ -257,7 +274,9 @@ complain(const struct check *c, bool always, const char *format, ...)
     va_start(args, format);
     (void)vsnprintf(text, sizeof text, format, args);
     va_end(args);
-    if (always || c->is_strict) {
+    if (risk == UNSAFE ||
+        (c->is_strict &&
+         (risk == RISKY || (risk == HIDES_AOF && has_aof(c))))) {
         return err_set(c->info, ERR_INVALID, "%s", text);
     }
     server_log_event(EVENT_WARN, "setting_unclear error=%s",
@@ -265,10 +284,10 @@ complain(const struct check *c, bool always, const char *format, ...)
     return 0;
 }
 
-static int complain_of_bitnami_variable(const struct check *c, bool always,
+static int complain_of_bitnami_variable(const struct check *c, enum risk risk,
                                         const char *name, const char *directive)
 {
-    return complain(c, always,
+    return complain(c, risk,
                     "%s applies only with Bitnami's volume or command: give "
                     "--%s instead, or use the command " RUN_SH,
                     name, directive);
@@ -279,33 +298,36 @@ static int check_rows(const struct check *c)
 {
     char name[NAME_BYTES];
     int rc = wants_tls(name) && settings_text(c->s, "tls-port", NULL) == NULL
-                 ? complain_of_bitnami_variable(c, true, name, "tls-port")
+                 ? complain_of_bitnami_variable(c, UNSAFE, name, "tls-port")
                  : 0;
 
     for (const struct row *row = rows; rc == 0 && row < rows + N_ROWS; row++) {
         const char *value = translate(row, name);
 
         if (value != NULL && row->usual == NULL) {
-            rc = complain(c, row->form == TEXT, "%s is not supported: %s", name,
+            rc = complain(c, row->risk, "%s is not supported: %s", name,
                           directives_find(row->directive)->text);
         } else if (value != NULL && strcmp(value, row->usual) != 0 &&
                    settings_text(c->s, row->directive, NULL) == NULL) {
-            rc = complain_of_bitnami_variable(c, false, name, row->directive);
+            rc = complain_of_bitnami_variable(c, row->risk, name,
+                                              row->directive);
         }
     }
     return rc;
 }
 
 /* Bitnami reads a variable X from the file that X_FILE names. */
-static int check_indirect(const struct check *c, const char *variable)
+static int check_indirect(const struct check *c, const char *variable,
+                          enum risk risk)
 {
     char end[NAME_BYTES], name[NAME_BYTES];
 
     (void)snprintf(end, sizeof end, "%s_FILE", variable);
     return find(end, name) == NULL
                ? 0
-               : complain(c, false, "%s is not read: set %.*s to the value",
-                          name, (int)(strlen(name) - strlen("_FILE")), name);
+               : complain(c, risk == UNSAFE ? RISKY : risk,
+                          "%s is not read: set %.*s to the value", name,
+                          (int)(strlen(name) - strlen("_FILE")), name);
 }
 
 /* A shared file of variables may name the folder of the host, which does not
@@ -321,7 +343,7 @@ static int check_data_dir(const struct check *c)
                    (named.st_dev == used.st_dev && named.st_ino == used.st_ino)
                ? 0
                : complain(
-                     c, false,
+                     c, RISKY,
                      "%s is not the folder of the data: give --dir with the "
                      "right one, and remove the variable",
                      name);
@@ -329,24 +351,25 @@ static int check_data_dir(const struct check *c)
 
 static int check_unsupported(const struct check *c)
 {
-    static const char *const indirect[] = {"TLS_ENABLED", "TLS_PORT_NUMBER",
-                                           "EXTRA_FLAGS", "DATA_DIR"};
+    static const char *const indirect[] = {"TLS_ENABLED", "EXTRA_FLAGS",
+                                           "DATA_DIR"};
     static const char *const modules[] = {"REDISEARCH_ARGS", "REDISJSON_ARGS",
                                           "REDISGRAPH_ARGS", "REDISBLOOM_ARGS",
                                           "REDISTIMESERIES_ARGS"};
     int rc = check_data_dir(c);
 
+    rc = rc != 0 ? rc : check_indirect(c, "TLS_PORT_NUMBER", HARMLESS);
     for (size_t i = 0; rc == 0 && i < N_ROWS; i++) {
-        rc = check_indirect(c, rows[i].name);
+        rc = check_indirect(c, rows[i].name, rows[i].risk);
     }
     for (size_t i = 0; rc == 0 && i < sizeof indirect / sizeof *indirect; i++) {
-        rc = check_indirect(c, indirect[i]);
+        rc = check_indirect(c, indirect[i], RISKY);
     }
     for (size_t i = 0; rc == 0 && i < sizeof modules / sizeof *modules; i++) {
         const char *value = getenv(modules[i]);
 
         if (value != NULL && value[0] != '\0') {
-            rc = complain(c, false, "%s is not supported: %s", modules[i],
+            rc = complain(c, HARMLESS, "%s is not supported: %s", modules[i],
                           directives_find("loadmodule")->text);
         }
     }
@@ -365,19 +388,19 @@ int variables_check(const struct variables *v, const struct settings *s,
     }
     if (v->is_bitnami && l->is_open &&
         !is_yes(getenv("ALLOW_EMPTY_PASSWORD"))) {
-        return complain(&c, true,
+        return complain(&c, UNSAFE,
                         "there is no password: set REDIS_PASSWORD, or "
                         "ALLOW_EMPTY_PASSWORD=yes");
     }
     if (v->replaces_other) {
         rc = complain(
-            &c, false,
+            &c, RISKY,
             "REDIS_PASSWORD or VALKEY_PASSWORD would replace the other "
             "requirepass of the file: remove the one that clients do "
             "not use");
     }
     if (rc == 0 && v->unnamed != NULL) {
-        rc = complain(&c, false, "%.200s is not read: use the command '%s'",
+        rc = complain(&c, RISKY, "%.200s is not read: use the command '%s'",
                       v->unnamed,
                       strcmp(v->unnamed, "/redis-stack.conf") == 0
                           ? "redis-server /redis-stack.conf --dir /data"

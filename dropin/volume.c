@@ -90,6 +90,25 @@ int volume_save_names(const struct volume *v)
     return rc;
 }
 
+static struct stat owner; /* nftw has no context */
+
+static int give(const char *path, const struct stat *st, int type,
+                struct FTW *at)
+{
+    (void)st, (void)type, (void)at;
+    return lchown(path, owner.st_uid, owner.st_gid);
+}
+
+void volume_give_to_service(const struct volume *v, const char *path)
+{
+    char names[FILE_PATH_MAX];
+
+    if (geteuid() == 0 && file_path(names, v->dir, names_file) == 0 &&
+        (stat(names, &owner) == 0 || stat(v->dir, &owner) == 0)) {
+        (void)nftw(path, give, OPEN_DIRS_MAX, FTW_PHYS | FTW_DEPTH);
+    }
+}
+
 /* ---- the files of Redis ---- */
 
 static bool is_guard(const char *path)

@@ -7,6 +7,7 @@
  *                        as they were at the import
  *   concordkv.names      the settings of the last start that name these files
  *   concordkv.returned   exists from an export by --to-redis to the next start
+ *   concordkv.restore    the node that --restore builds (restore.h)
  *
  * Data are never deleted here, only renamed. All functions block. */
 #ifndef DROPIN_VOLUME_H
@@ -16,6 +17,11 @@
 
 #include "util/err.h"
 #include "util/file.h"
+
+/* The default names of Redis. */
+#define VOLUME_RDB "dump.rdb"
+#define VOLUME_AOF "appendonly.aof"
+#define VOLUME_AOF_DIR "appendonlydir"
 
 enum { VOLUME_LINE_BYTES = 32 };
 
@@ -66,6 +72,9 @@ void volume_pass_lock(const struct volume *v);
 bool volume_load_names(const char *dir, struct volume_names *out);
 /* Errors: those of file_replace. */
 int volume_save_names(const struct volume *v);
+/* As root, give a file or tree to the user that has last served in dir, or else
+ * to the owner of dir. Failures are ignored. */
+void volume_give_to_service(const struct volume *v, const char *path);
 
 /* Fill in v from its dir and names. Reads all files that Redis has written.
  * Errors: ERR_INVALID, ERR_IO. */

@@ -65,6 +65,7 @@ struct config {
     /* Disk space. */
     uint64_t log_retention_s;
     char rdb_file[CONFIG_PATH_MAX], rdb_save[CONFIG_PATH_MAX];
+    bool rdb_create;
     /* Clients. */
     char present_as[12];
     bool hide_learners;

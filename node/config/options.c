@@ -228,6 +228,8 @@ const struct flag config_options[] = {
      TEXT(LIVE, "rdb-save", rdb_save, "seconds changes...", "", 0,
           "Rewrite an existing rdb-file at these save points, as the directive "
           "save of Redis does, and at a stop. Empty disables.")},
+    {BOOL(LIVE, "rdb-create", rdb_create, "no",
+          "Let rdb-save also create a missing rdb-file.")},
 
     {.section = "Memory",
      BYTES(

@@ -240,7 +240,7 @@ static bool is_at_save_point(struct daemon *d)
     return false;
 }
 
-/* Whether the RDB file exists, and this node has written or imported it. For
+/* Whether this node may create the RDB file, or has written or imported it. For
  * any other file, rdb_known_read leaves the field `note` empty. */
 static bool may_refresh(struct daemon *d)
 {
@@ -248,6 +248,9 @@ static bool may_refresh(struct daemon *d)
     struct rdb_known file;
     int rc = rdb_known_read(c->data_dir, c->rdb_file, &file);
 
+    if (rc == ERR_NOTFOUND && c->rdb_create) {
+        return true;
+    }
     if (rc == ERR_NOTFOUND) {
         d->saver.retry_ms = daemon_now_ms() + RETRY_MS;
     } else if (file.note[0] == '\0') {

@@ -1,9 +1,9 @@
 /* Decides when the node writes --rdb-file (save_job.h): for SAVE and BGSAVE, at
  * the save points of --rdb-save, and at a stop if there are save points.
  *
- * The last two only keep an existing file current. They never create the file,
- * and never replace one that the node has neither written nor imported, because
- * a user may have put it there for a restore.
+ * The last two create the file only with --rdb-create. They never replace one
+ * that the node has neither written nor imported, because a user may have put
+ * it there for a restore.
  *
  * Without --rdb-file, all functions do nothing. Thread: the loop. */
 #ifndef NODE_DAEMON_SAVER_H

@@ -173,13 +173,35 @@ class Image(unittest.TestCase):
         self.start(RUN_SH, REDIS_PORT_NUMBER=1)
         self.assertEqual(self.call('own', 'GET', 'job'), 'waiting')
 
-    def test_setting_without_effect_stops_only_a_first_start(self):
+    def test_harmless_setting_without_effect_is_only_reported(self):
+        aof = self.put('/data/appendonly.aof', encode('SET', 'job', 'waiting'))
+        self.assertIn('REDIS_AOF_ENABLED applies only',
+                      self.refusal('redis-server --port {port}', REDIS_AOF_ENABLED='yes'))
+        aof.unlink()
+        harmless = {'REDIS_AOF_ENABLED': 'yes', 'REDIS_RDB_POLICY': '900#1',
+                    'REDIS_PORT_NUMBER_FILE': 'f', 'REDISJSON_ARGS': 'x'}
+        self.start('redis-server --port {port}', **harmless)
+        for name in harmless:
+            self.assertIn(f'setting_unclear error="{name} ', self.server.logged())
+
+    def test_only_given_save_points_create_the_file(self):
+        file = self.data / 'dump.rdb'
+        for options, creates in ('', False), ('--save ""', False), ('--save 3600 1', True):
+            self.start('redis-server --port {port} ' + options)
+            until(lambda: self.server.call('INCR', 'n'))
+            self.server.stop()
+            self.assertEqual(file.exists(), creates)
+        file.unlink()
+        self.start('redis-server --port {port} --save 0 1')
+        until(lambda: self.server.call('INCR', 'n'))
+        until(file.exists)
+
+    def test_risky_setting_without_effect_stops_only_a_first_start(self):
         self.put('/opt/redis.conf', 'requirepass old\n')
         line = 'redis-server /opt/redis.conf --port {port}'
-        cases = ({'REDIS_PASSWORD': SECRET}, {'REDIS_AOF_ENABLED': 'yes'},
+        cases = ({'REDIS_PASSWORD': SECRET}, {'REDIS_ACLFILE_FILE': 'f'},
                  {'VALKEY_REPLICATION_MODE': 'replica'}, {'REDIS_DATA_DIR': '/opt'},
-                 {'REDIS_PORT_NUMBER_FILE': 'f'}, {'REDISJSON_ARGS': 'x'},
-                 {'REDIS_ALLOW_REMOTE_CONNECTIONS': 'no'})
+                 {'REDIS_TLS_ENABLED_FILE': 'f'}, {'REDIS_ALLOW_REMOTE_CONNECTIONS': 'no'})
         files = '/redis-stack.conf', '/opt/bitnami/valkey/mounted-etc/valkey.conf'
         for case in cases:
             self.assertIn(*case, self.refusal(line, **case))
