@@ -14,6 +14,7 @@
 
 #include "dropin/child.h"
 #include "dropin/growth.h"
+#include "dropin/restore.h"
 #include "dropin/volume.h"
 #include "util/growth_record.h"
 
@@ -181,6 +182,9 @@ int hand_back_run(char **args, struct err_info *info)
                        "this release has not served in %s: start the service "
                        "once, or write its dir after --to-redis",
                        h.dir[0] != '\0' ? h.dir : dir);
+    }
+    if (restore_resume(h.dir, info) != 0) {
+        return info->code;
     }
     if (volume_lock(v, false) != 0) {
         return err_set(info, ERR_LOCKED,

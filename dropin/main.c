@@ -12,6 +12,7 @@
 #include "dropin/hand_back.h"
 #include "dropin/launch.h"
 #include "dropin/reader.h"
+#include "dropin/restore.h"
 #include "dropin/takeover.h"
 #include "dropin/variables.h"
 #include "node/net/server_log.h"
@@ -21,19 +22,38 @@
 
 static const char help[] =
     "Usage: concordkv-dropin [redis.conf] [--directive value...]... [-]\n"
+    "       concordkv-dropin --restore BACKUP [--at MOMENT] [--history NAME] "
+    "[--dir DIR]\n"
+    "       concordkv-dropin --restore RDB_FILE [--maxmemory SIZE] [--dir "
+    "DIR]\n"
+    "       concordkv-dropin --set-aside\n"
     "       concordkv-dropin --to-redis [DIR] [option of export]...\n\n"
     "Start ConcordKV with the arguments of redis-server; - reads directives "
     "from stdin.\nIt runs one durable node in the folder concordkv of `dir`. "
     "If CONCORDKV_ENDPOINTS\nnames a cluster, it runs a gateway instead. "
     "docs/reference/REDIS-SERVER.md lists\nthe directives.\n\n"
+    "--restore replaces all data and keeps the old; a running server needs a "
+    "restart.\n"
+    "--set-aside empties a stopped node of docker-compose.grow.yml, and keeps "
+    "its data.\n"
     "After the server has stopped, --to-redis writes the files from which "
     "Redis starts.\n";
+
+static const struct verb {
+    const char *option;
+    int (*run)(char **args, struct err_info *info);
+} commands[] = {{"--restore", restore_run},
+                {"--set-aside", restore_empty_member},
+                {"--to-redis", hand_back_run},
+                {NULL, NULL}};
+
+/* A stopped server has succeeded, but a stopped command has not. */
+static volatile sig_atomic_t is_command;
 
 /* Process 1 ignores a signal for which it has no handler. */
 static void stop(int number)
 {
-    (void)number;
-    _exit(0);
+    _exit(is_command ? 128 + number : 0);
 }
 
 /* As in Redis, `dir` applies at once, and so to a later `include`. */
@@ -74,9 +94,10 @@ static int run(int argc, char **argv, struct err_info *info)
         file_path(data, dir, "concordkv") != 0) {
         return err_set(info, ERR_IO, "cannot use dir: %s", strerror(errno));
     }
+    rc = restore_resume(dir, info);
     /* If `concordctl grow` has moved the data to a cluster, use its
      * endpoints. */
-    rc = growth_load(data, info);
+    rc = rc != 0 ? rc : growth_load(data, info);
     endpoints = getenv("CONCORDKV_ENDPOINTS");
     endpoints = endpoints != NULL && endpoints[0] != '\0' ? endpoints : NULL;
     rc = rc != 0 ? rc : settings_export(&s, endpoints != NULL, info);
@@ -116,6 +137,7 @@ static int run(int argc, char **argv, struct err_info *info)
 int main(int argc, char **argv)
 {
     const char *first = argc > 1 ? argv[1] : "";
+    const struct verb *command = commands;
     struct err_info info;
 
     if (strcmp(first, "-v") == 0 || strcmp(first, "--version") == 0) {
@@ -127,15 +149,19 @@ int main(int argc, char **argv)
         fputs(help, stdout);
         return fflush(stdout) != 0;
     }
+    while (command->option != NULL && strcmp(first, command->option) != 0) {
+        command++;
+    }
+    is_command = command->run != NULL;
     (void)signal(SIGTERM, stop);
     (void)signal(SIGINT, stop);
     (void)signal(SIGHUP, SIG_IGN);
     (void)signal(SIGPIPE, SIG_IGN);
     server_log_open();
     server_log_init(0, EVENT_INFO);
-    if (strcmp(first, "--to-redis") != 0) {
+    if (command->run == NULL) {
         (void)run(argc, argv, &info);
-    } else if (hand_back_run(argv + 2, &info) == 0) {
+    } else if (command->run(argv + 2, &info) == 0) {
         return 0;
     }
     fprintf(stderr, "concordkv-dropin: %s\n", info.message);

@@ -205,10 +205,10 @@ static int check_memory(const struct run *r, const struct private_import *p,
     }
     err_set(info, ERR_NOMEM,
             "the data of %s take %" PRIu64 " MiB here, and writes get -OOM "
-            "above %" PRIu64 " MiB: set maxmemory %" PRIu64 "mb or more, and "
+            "above %" PRIu64 " MiB: set %smaxmemory %" PRIu64 "mb or more, and "
             "give the container at least %" PRIu64 " MiB",
-            p->path, mib(m.data), mib(m.max), mib(m.data / 4 * 5),
-            mib(m.data * 2) + 16);
+            p->path, mib(m.data), mib(m.max), p->is_restore ? "--" : "",
+            mib(m.data / 4 * 5), mib(m.data * 2) + 16);
     if (m.data < m.max) {
         fprintf(stderr, "concordkv-dropin: warning: %s\n", info->message);
         return 0;
@@ -264,12 +264,14 @@ static int fail(const struct run *r, const struct private_import *p, int status,
         : p->is_aof && !p->may_be_truncated
             ? "correct the cause above, or set aof-load-truncated yes for an "
               "end that is cut off"
-            : "correct the cause above, and start again";
+        : p->is_restore ? "correct the cause above"
+                        : "correct the cause above, and start again";
 
-    return err_set(info, r->was_full ? ERR_NOMEM : ERR_IO,
-                   "cannot import %s: %s; to start without its data, move it "
-                   "out of the volume",
-                   p->path, remedy);
+    return err_set(
+        info, r->was_full ? ERR_NOMEM : ERR_IO, "cannot import %s: %s; %s",
+        p->path, remedy,
+        p->is_restore ? "the data are unchanged"
+                      : "to start without its data, move it out of the volume");
 }
 
 int private_node_import(const struct private_import *p, struct err_info *info)

@@ -1,0 +1,168 @@
+#!/usr/bin/env python3
+"""concordkv-dropin --restore and --set-aside. Arguments: concordctl concordkv."""
+import itertools
+import os
+import shutil
+import signal
+import subprocess
+import tempfile
+import time
+import unittest
+from pathlib import Path
+
+from testbed import WAIT_S, Ctl, Node, encode, take_programs, until
+
+CTL, PROGRAM = take_programs()
+DROPIN = Path(PROGRAM).with_name('concordkv-dropin')
+ODD_DISK = Path(__file__).resolve().parents[1] / 'lib/odd_disk.c'
+ENV = {**os.environ, 'CONCORDKV_SEGMENT_BYTES': '1m'}
+
+
+class Dropin(Node):
+    def command(self, *options):
+        return [*map(str, (self.program, '--dir', self.dir, '--bind', '127.0.0.1',
+                           '--port', self.port, *options))]
+
+
+class Restore(unittest.TestCase):
+    def setUp(self):
+        """The server runs with the value `live`; the two sources have their names as values."""
+        self.root = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.node = self.enterContext(Dropin(DROPIN, self.root))
+        self.dir = self.node.dir
+        self.dir.mkdir()
+        self.folder = self.dir / 'concordkv.restore'
+        self.backup, self.rdb = self.root / 'backup', self.root / 'rdb'
+        self.restart()
+        self.node.call('SET', 'k', 'backup')
+        Ctl(CTL, '--timeout', WAIT_S, at=[self.node])('backup', self.backup)
+        self.node.inline('SET k rdb', 'SAVE', 'SET k live')
+        shutil.copy(self.dir / 'dump.rdb', self.rdb)
+
+    def restart(self, *options):
+        """Return the value that the server then has."""
+        self.node.kill()
+        self.node.start(*options, env=ENV)
+        found = until(lambda: not self.node.is_running() or [self.node.call('GET', 'k')])
+        self.assertTrue(self.node.is_running(), self.node.logged())
+        return found[0]
+
+    def run_(self, *words, code=0, **variables):
+        done = subprocess.run([DROPIN, *words], cwd=self.dir, env={**ENV, **variables}, text=True,
+                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=4 * WAIT_S)
+        self.assertEqual(done.returncode, code, done.stdout)
+        return done.stdout
+
+    def launcher_with(self, script):
+        """A copy of the launcher, whose concordctl is this script."""
+        (self.root / 'concordctl').write_text(f'#!/bin/sh\n{script}\n')
+        (self.root / 'concordctl').chmod(0o755)
+        return shutil.copy(DROPIN, self.root)
+
+    def empty_volume(self):
+        self.node.kill()
+        shutil.rmtree(self.dir)
+        self.dir.mkdir()
+
+    def test_running_server_changes_at_its_restart_and_keeps_the_old_data(self):
+        for source, old in (self.backup, 'concordkv.old'), (self.rdb, 'concordkv.old.3'):
+            report = self.run_('--restore', source)
+            self.assertIn('restart the service', report)
+            self.assertNotIn('--data-dir', report)
+            self.node.call('SET', 'k', old)
+            self.assertEqual(self.restart(), source.name)
+            self.node.call('SET', 'k', 'later')
+            self.assertEqual(self.restart(), 'later')
+            self.run_('--restore', old)
+            self.assertEqual(self.restart(), old)
+
+    def test_new_volume_and_that_of_redis_are_restored(self):
+        for source, has_aof in itertools.product((self.backup, self.rdb), (False, True)):
+            self.empty_volume()
+            if has_aof:
+                (self.dir / 'appendonly.aof').write_bytes(encode('SET', 'k', 'redis'))
+            self.assertIn('now has', self.run_('--restore', source, f'--dir={self.dir}'))
+            self.assertEqual(self.restart('--appendonly', 'yes'), source.name)
+            self.assertEqual((self.dir / 'appendonly.aof.old').exists(), has_aof)
+
+    def test_refusal_changes_nothing(self):
+        cut = self.root / 'cut'
+        cut.write_bytes(self.rdb.read_bytes()[:-3])
+        before = set(os.listdir(self.dir))
+        for cause, *words in (('takes BACKUP',), ('takes BACKUP', self.backup, '--at'),
+                              ('takes BACKUP', self.backup, '--online', 'yes'),
+                              ('takes BACKUP', self.rdb, '--at', '1'),
+                              ('that early', self.backup, '--at', '10d ago'),
+                              ('no history', self.backup, '--history', 'other'),
+                              ('set --maxmemory', self.rdb, '--maxmemory', '1'),
+                              ('cannot use', self.rdb, '--dir', 'missing'),
+                              ('unchanged', 'missing'), ('unchanged', cut)):
+            self.assertIn(cause, self.run_('--restore', *words, code=1))
+            self.assertEqual(set(os.listdir(self.dir)), before)
+        self.assertIn('names a cluster', self.run_('--restore', self.rdb, code=1,
+                                                   CONCORDKV_ENDPOINTS=self.node.address))
+        self.assertEqual(self.restart(), 'live')
+
+    def test_forgotten_or_superseded_restore_is_ignored(self):
+        self.run_('--restore', self.backup)
+        os.utime(self.folder, (time.time() - 11 * 60,) * 2)
+        self.assertEqual(self.restart(), 'live')
+        self.assertIn('has expired', self.node.logged())
+        self.assertFalse(self.folder.exists())
+        self.run_('--restore', self.backup)
+        self.assertIn('is canceled', self.run_('--restore', 'missing', code=1))
+        self.assertEqual(self.restart(), 'live')
+
+    def test_stopped_restore_fails_and_is_repeated(self):
+        """A concordctl that never exits holds the restore just before its end."""
+        held = self.launcher_with(f'"{CTL}" "$@" && exec sleep 600')
+        with subprocess.Popen([held, '--restore', self.backup],
+                              cwd=self.dir, stderr=subprocess.PIPE, text=True) as first:
+            try:
+                self.assertTrue(any('restored 1 key' in line for line in first.stderr))
+                self.assertIn('a restore is running', self.run_('--restore', self.rdb, code=1))
+                self.assertEqual(self.restart(), 'live')
+            finally:
+                first.terminate()
+        self.assertEqual(first.returncode, 128 + signal.SIGTERM)
+        self.run_('--restore', self.rdb)
+        self.assertEqual(self.restart(), 'rdb')
+
+    def test_kill_at_each_rename_leaves_the_old_or_the_new_data(self):
+        self.node.kill()
+        self.run_('--to-redis')
+        library = self.root / 'odd_disk.so'
+        subprocess.run(['cc', '-D_GNU_SOURCE', '-shared', '-fPIC', '-o', library, ODD_DISK],
+                       check=True)
+        launcher = self.launcher_with(f'LD_PRELOAD= exec "{CTL}" "$@"')
+        volume, found = shutil.copytree(self.dir, self.root / 'volume'), []
+        for n in range(1, 20):
+            self.empty_volume()
+            shutil.copytree(volume, self.dir, dirs_exist_ok=True)
+            done = subprocess.run(
+                [launcher, '--restore', self.backup], cwd=self.dir, capture_output=True,
+                env={**ENV, 'LD_PRELOAD': str(library), 'ODD_DISK': str(self.root),
+                     'ODD_DISK_EXIT_AT': str(n), 'ASAN_OPTIONS': 'verify_asan_link_order=0'},
+                timeout=4 * WAIT_S)
+            found.append(self.restart())
+            self.assertEqual((self.dir / 'concordkv.old').exists(), found[-1] == 'backup')
+            self.assertFalse(self.folder.exists())
+            if done.returncode == 0:
+                break
+        self.assertEqual(found, 2 * ['live'] + 6 * ['backup'])
+
+    def test_only_a_stopped_member_is_set_aside(self):
+        self.assertIn('run it there', self.run_('--set-aside', code=1))
+        self.dir = self.root / 'member'
+        self.dir.mkdir()
+        member = self.enterContext(Node(PROGRAM, self.dir, label='concordkv'))
+        member.start().until_logged('node_started')
+        self.assertIn('stop it first', self.run_('--set-aside', code=1))
+        member.kill()
+        for _ in range(2):
+            self.run_('--set-aside')
+            self.assertEqual([path.name for path in self.dir.iterdir() if path.is_dir()],
+                             ['concordkv.old'])
+
+
+unittest.main()
