@@ -50,7 +50,7 @@ spec:
         - name: backup
           image: concordkv:0.9.0-dev
           workingDir: /  # Only the user 999 may enter that of the image.
-          command: [concordctl, backup, /backups/concordkv, --follow, --keep, 7d]
+          command: [concordctl, backup, /backups/concordkv, --follow, --any-cluster, --keep, 7d]
           env:
             - name: NAMESPACE
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}

@@ -21,8 +21,8 @@
 #define ARCHIVE_UNFINISHED "unfinished"
 /* A message, with the directory as its argument. */
 #define ARCHIVE_OTHER_CLUSTER                                                  \
-    "%.300s is a backup of another cluster: use another directory, or move "   \
-    "this one away"
+    "%.300s is a backup of another cluster: give --any-cluster, use another "  \
+    "directory, or move this one away"
 
 /* Visits the chains from the newest to the oldest. */
 struct archive_walk {

@@ -155,12 +155,30 @@ static size_t walk_all(struct walk *w, const char *dir)
     return n;
 }
 
+bool history_newest(const char *dir, char out[FILE_PATH_MAX])
+{
+    struct walk w = {.status = 0};
+    out[0] = '\0';
+    return walk_all(&w, dir) > 0 && w.status == 0 &&
+           path_of(out, dir, w.name) == 0;
+}
+
 bool history_is_newest(const char *dir, const char *history)
 {
     char path[FILE_PATH_MAX];
-    struct walk w = {.status = 0};
-    return walk_all(&w, dir) == 0 || w.status != 0 ||
-           path_of(path, dir, w.name) != 0 || strcmp(path, history) == 0;
+    return !history_newest(dir, path) || strcmp(path, history) == 0;
+}
+
+/* The log of a continuous backup can exist before the first chain. */
+int history_check_cluster(const char *history, const uint8_t *cluster_id,
+                          struct err_info *info)
+{
+    struct log_position end;
+    return log_dir_read_end(history, &end) && end.index != 0 &&
+                   memcmp(end.cluster_id, cluster_id, sizeof end.cluster_id) !=
+                       0
+               ? err_set(info, ERR_CLUSTER, ARCHIVE_OTHER_CLUSTER, history)
+               : archive_check_cluster(history, cluster_id, info);
 }
 
 bool history_succeeds(const char *later, const char *earlier)
@@ -184,6 +202,46 @@ int history_begin(const char *dir, const char *left, uint64_t now_ms)
     }
     rv = rv == 0 ? path_of(path, dir, w.name) : rv;
     return rv == 0 ? file_make_dir_durable(path) : rv;
+}
+
+/* The folder gets its name last, so that no crash leaves it trusted. */
+int history_begin_doubtful(const char *dir, char newest[FILE_PATH_MAX],
+                           uint64_t now_ms)
+{
+    char folder[FILE_PATH_MAX], path[FILE_PATH_MAX];
+    struct walk w = {.status = 0};
+    struct file *lock = NULL;
+    int rv = file_make_dir_durable(dir);
+    rv = rv == 0 ? file_path(path, dir, "LOCK") : rv;
+    rv = rv == 0 ? file_lock(path, &lock) : rv;
+    rv = rv == 0 && !history_is_newest(dir, newest) ? ERR_LOCKED : rv;
+    rv = rv == 0 ? file_path(folder, dir, "next.tmp") : rv;
+    rv = rv == 0 ? file_make_dir(folder) : rv;
+    rv = rv == 0 ? file_path(path, folder, HISTORY_DOUBT) : rv;
+    rv = rv == 0 ? file_replace(path, "", 0) : rv;
+    (void)walk_all(&w, dir);
+    now_ms = number_max(now_ms, history_began_ms(w.name) + 1);
+    rv = rv == 0 ? make_name(w.name, now_ms) : rv;
+    rv = rv == 0 ? path_of(newest, dir, w.name) : rv;
+    rv = rv == 0 ? file_rename(folder, newest) : rv;
+    rv = rv == 0 ? file_sync_dir(dir) : rv;
+    file_close(lock);
+    return rv;
+}
+
+bool history_is_doubtful(const char *history)
+{
+    char path[FILE_PATH_MAX];
+    return file_path(path, history, HISTORY_DOUBT) == 0 &&
+           access(path, F_OK) == 0;
+}
+
+int history_trust(const char *history)
+{
+    char path[FILE_PATH_MAX];
+    int rv = file_path(path, history, HISTORY_DOUBT);
+    rv = rv == 0 ? file_unlink(path) : rv;
+    return rv == 0 ? file_sync_dir(history) : rv;
 }
 
 /* A continuous backup creates its folder before it reaches the cluster. */

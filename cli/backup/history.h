@@ -9,7 +9,10 @@
  * If the directory is rolled back to an earlier time, a new history succeeds
  * the old one, and keeps the first digits of its random part. Histories that
  * share these digits are a family, and their names sort in the order in which
- * they began. */
+ * they began.
+ *
+ * A history with the empty file HISTORY_DOUBT is doubtful: its cluster may have
+ * been empty by accident, so only --history restores it. */
 #ifndef CLI_BACKUP_HISTORY_H
 #define CLI_BACKUP_HISTORY_H
 
@@ -17,6 +20,7 @@
 #include "util/file.h"
 
 #define HISTORY_TOP "top"
+#define HISTORY_DOUBT "DOUBTFUL"
 
 enum {
     HISTORY_NAME_SIZE =
@@ -36,6 +40,12 @@ bool history_has_part(const char *name);
 /* Get the path of the newest history; create dir and a history if there is
  * none. Errors: those of file.h. */
 int history_continue(const char *dir, char out[FILE_PATH_MAX]);
+/* Get the path of the newest history; false and "" if there is none. */
+bool history_newest(const char *dir, char out[FILE_PATH_MAX]);
+/* Check that the log and all chains at the path `history` are of this cluster.
+ * Errors: ERR_CLUSTER; those of file_list. */
+int history_check_cluster(const char *history, const uint8_t *cluster_id,
+                          struct err_info *info);
 /* Whether the path `history` is the newest in dir, or dir cannot be listed. */
 bool history_is_newest(const char *dir, const char *history);
 /* Whether two names are of one family, and `later` is the later one. */
@@ -43,6 +53,14 @@ bool history_succeeds(const char *later, const char *earlier);
 /* Create a history that succeeds the abandoned history named `left`, and is
  * newer than all in dir. Errors: those of file.h. */
 int history_begin(const char *dir, const char *left, uint64_t now_ms);
+/* Create dir, and a doubtful history after `newest`, which is from
+ * history_newest and receives the new path. Errors: ERR_LOCKED another run was
+ * quicker; those of file.h. */
+int history_begin_doubtful(const char *dir, char newest[FILE_PATH_MAX],
+                           uint64_t now_ms);
+bool history_is_doubtful(const char *history);
+/* End the doubt durably. Errors: those of file.h. */
+int history_trust(const char *history);
 /* The first history is named before the cluster's time is known. If that name
  * is wrong and nothing is stored yet, rename the folder, and change the path
  * `history` in place; its length stays. Errors: those of file.h. */

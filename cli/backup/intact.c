@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "cli/backup/archive.h"
+#include "cli/backup/history.h"
 #include "cli/backup/log_pack.h"
 
 static bool is_intact_manifest(const char *path)
@@ -69,6 +70,9 @@ bool intact_file(const char *history, const char *name)
     char path[FILE_PATH_MAX];
     if (file_path(path, history, name) != 0) {
         return false;
+    }
+    if (strcmp(name, HISTORY_DOUBT) == 0) {
+        return true;
     }
     if (fnmatch("log/*/*.lz4", name, FNM_PATHNAME) == 0) {
         return is_intact_log(history, name);

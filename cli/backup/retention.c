@@ -20,7 +20,7 @@ static const char expired_name[] = "expired";
 int retention_parse(const char *text, struct retention *out,
                     struct err_info *info)
 {
-    struct retention r = {0, 0, 0};
+    struct retention r = {.n_chains = 0};
     struct err_info why;
     /* Read a number without a unit as a count of chains, so that "7" does not
      * keep only 7 seconds. */

@@ -21,6 +21,8 @@ struct retention {
     /* The present, from clock_skew_expiry_ms. If it is 0, everything is kept.
      */
     uint64_t now_ms;
+    /* In the copy, each other cluster keeps its last state. */
+    bool keeps_clusters;
 };
 
 /* Parse a number of chains, or a time with a unit. Errors: ERR_INVALID. */

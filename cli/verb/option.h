@@ -178,6 +178,8 @@ enum output_format { OUTPUT_TABLE, OUTPUT_JSON };
       "also copy the backup to this remote of rclone, or absolute path")       \
     X(TRIM_COPY, "trim-copy", FLAG, trim_copy, NULL, 0, 0,                     \
       "apply --keep to the copy of --copy-to too")                             \
+    X(ANY_CLUSTER, "any-cluster", FLAG, any_cluster, NULL, 0, 0,               \
+      "if DIR is the backup of another cluster, begin a new history there")    \
     X(REPAIR, "repair", FLAG, repair, NULL, 0, 0,                              \
       "read the copy of --copy-to, and replace the files that differ")         \
     X(MAX_AGE, "max-age", TIME, max_age_ms, "TIME", 0, 0,                      \

@@ -60,6 +60,7 @@ gateway:
 
 backup:
   enabled: false
+  anyCluster: false  # use /backups/concordkv, and not /backups/CLUSTER-ID
   keep: 7d
   remote: ""  # such as offsite:concordkv
   trimCopy: false  # apply keep to the remote too
@@ -67,7 +68,7 @@ backup:
   persistence: {size: 50Gi, storageClass: ""}
 # A restore runs once, and only when all nodes are empty.
 restore:
-  from: ""  # a remote, or /backups/CLUSTER-ID on the backup's volume
+  from: ""  # a remote, or a folder of /backups on the backup's volume
   at: ""  # a time or an index; empty: the last write
   # Reserved while `from` is set, such as {memory: 2Gi, ephemeral-storage: 10Gi}.
   requests: {}

@@ -326,6 +326,7 @@ static int add_history(void *ctx, const char *name, const char *path)
     (void)snprintf(h->name, sizeof h->name, "%s", name);
     (void)snprintf(h->path, sizeof h->path, "%s", path);
     h->began_ms = history_began_ms(name);
+    h->is_doubtful = history_is_doubtful(path);
     h->is_duplicate =
         strcmp(name, HISTORY_TOP) == 0 && layout_has_linked_log(path);
     scan(c, h);

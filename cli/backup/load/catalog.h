@@ -50,6 +50,7 @@ struct catalog_history {
     char name[HISTORY_NAME_SIZE], path[FILE_PATH_MAX];
     uint64_t began_ms; /* by the backup's clock; 0 for "top" */
     bool is_duplicate; /* it is "top", and was copied through links */
+    bool is_doubtful;  /* see history.h */
     bool is_chain;     /* the source names a single chain */
     uint8_t cluster_id[SNAPSHOT_CLUSTER_ID_SIZE]; /* zeroes: unknown */
     struct catalog_chain *chains;                 /* the newest first */

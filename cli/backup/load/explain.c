@@ -86,6 +86,17 @@ static bool hides_others(const struct catalog *c, const struct plan_request *r,
            !c->histories[p->history].chains[p->chain].has_saved_manifest;
 }
 
+int explain_doubt(const struct catalog *c, size_t chosen, struct err_info *info)
+{
+    size_t i = plan_last_trusted(c, chosen);
+    return err_set(info, ERR_EXISTS,
+                   "the cluster of --history %s may have been empty by "
+                   "accident; give that option, or for the earlier data %s%s",
+                   c->histories[chosen].name,
+                   i != SIZE_MAX ? "--history " : "use the copy",
+                   i != SIZE_MAX ? c->histories[i].name : "");
+}
+
 int explain_verdict(struct catalog *c, const struct plan_request *r,
                     const struct plan *p, struct err_info *info)
 {

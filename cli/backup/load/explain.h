@@ -33,5 +33,8 @@ void explain_result(const struct catalog *c, const struct plan_request *r,
 /* Print a warning, with the name of the remote in its paths. */
 void explain_warn(const struct catalog *c, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
+/* Refuse the doubtful history at the place `chosen`. Returns ERR_EXISTS. */
+int explain_doubt(const struct catalog *c, size_t chosen,
+                  struct err_info *info);
 
 #endif

@@ -247,6 +247,11 @@ int load_state(struct load *l, struct state *out, struct err_info *info)
     struct catalog *c = &l->catalog;
     struct catalog_history *h = l->history;
     memset(out, 0, sizeof *out);
+    /* A source that is itself a history has no name, and needs no choice. */
+    if (l->request.history == NULL && h->began_ms != 0 &&
+        plan_is_doubtful(c, h)) {
+        return explain_doubt(c, l->plan.history, info);
+    }
     int rv = load_history(l, out, info);
     if (rv == ERR_CORRUPT && l->plan.verdict == PLAN_LOAD) {
         /* A remote can have a second copy of a damaged log file. */

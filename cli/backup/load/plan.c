@@ -216,6 +216,27 @@ bool plan_is_connected(const struct plan_request *r,
            memcmp(h->cluster_id, r->cluster_id, sizeof unknown) == 0;
 }
 
+bool plan_is_doubtful(const struct catalog *c, const struct catalog_history *h)
+{
+    bool is_doubtful = false;
+    for (size_t i = 0; i < c->n_histories; i++) {
+        is_doubtful |= c->histories[i].is_doubtful &&
+                       plan_is_same_cluster(&c->histories[i], h);
+    }
+    return is_doubtful;
+}
+
+size_t plan_last_trusted(const struct catalog *c, size_t last)
+{
+    for (size_t i = last + 1; i-- > 0;) {
+        const struct catalog_history *h = &c->histories[i];
+        if (h->n_states > 0 && !h->is_duplicate && !plan_is_doubtful(c, h)) {
+            return i;
+        }
+    }
+    return none;
+}
+
 /* Return when the first history of h's cluster began. */
 static uint64_t cluster_began_ms(const struct comparison *c,
                                  const struct catalog_history *h)

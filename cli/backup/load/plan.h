@@ -88,6 +88,11 @@ bool plan_is_same_cluster(const struct catalog_history *a,
 /* Whether h is of the cluster that the command is connected to. */
 bool plan_is_connected(const struct plan_request *r,
                        const struct catalog_history *h);
+/* Whether any history of h's cluster is doubtful. */
+bool plan_is_doubtful(const struct catalog *c, const struct catalog_history *h);
+/* Return the place of the last history up to `last` that has a state, and whose
+ * cluster is not doubtful; SIZE_MAX: none. */
+size_t plan_last_trusted(const struct catalog *c, size_t last);
 /* Return the highest index that a history has a record of. */
 uint64_t plan_newest_index(const struct catalog_history *h);
 /* Return where a history ends, in its log or in its last state; zeroes if it

@@ -10,6 +10,7 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
+#include "cli/backup/history.h"
 #include "cli/backup/log_dir.h"
 #include "cli/backup/remote/remote.h"
 #include "cli/inspect/inspect.h"
@@ -51,7 +52,7 @@ static int take_file(void *ctx, const char *path, uint64_t size)
     if (strstr(path, "../") != NULL ||
         !(is_named(path, "*.lz4") || is_named(path, "MANIFEST*") ||
           is_named(path, "format-*") || is_named(path, "END*") ||
-          is_named(path, "LINKED"))) {
+          is_named(path, "LINKED") || is_named(path, HISTORY_DOUBT))) {
         return 0;
     }
     struct download_file f = {.path = strdup(path), .size = size};

@@ -333,8 +333,7 @@ static void print_text(const struct job *j)
         }
         printf("add the learners again, with empty directories\n");
     }
-    printf("start the node as usual; give 'concordctl backup' a new "
-           "directory\n");
+    printf("start the node as usual; its backup needs --any-cluster\n");
 }
 
 /* ---- the arguments ---- */

@@ -19,6 +19,7 @@
 #include "cli/backup/take/follow.h"
 
 #include <inttypes.h>
+#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -470,6 +471,32 @@ static bool may_wait(int64_t deadline)
     return clock_now_ms() < deadline && !clock_interrupted();
 }
 
+/* Wait up to --timeout until the copy has all stored writes. */
+static bool copy_rest(struct follow *f)
+{
+    int64_t deadline = verb_deadline_ms(f->in);
+    bool is_copied;
+    f->exec.retry_ms = f->exec.pause_ms = f->check_due_ms = 0;
+    do {
+        poll_jobs(f);
+        is_copied = !offsite_is_wanted(f->in) || f->copied_ms == f->stored_ms;
+    } while (!is_copied && !f->was_left && may_wait(deadline));
+    return is_copied;
+}
+
+/* End the history of a replaced cluster. No later run copies its files. */
+static void leave_cluster(struct follow *f, bool was_stopped)
+{
+    (void)log_dir_keep_end(f->copy.dir, &f->copy.end, NULL);
+    if (!copy_rest(f)) {
+        verb_fail(0, "warning: %s has not copied the last writes of %s",
+                  f->exec.name, f->history);
+    }
+    if (was_stopped && !clock_interrupted()) {
+        (void)raise(SIGTERM); /* the next history gets only a last round */
+    }
+}
+
 /* After a signal, store and copy the last writes, each within --timeout or
  * until a second signal. Returns ERR_STOPPED if both have succeeded. */
 static int finish(struct follow *f, struct err_info *info)
@@ -497,13 +524,7 @@ static int finish(struct follow *f, struct err_info *info)
         clock_pause(1, INT64_MAX); /* a later time than any earlier round */
         f->stored_ms = clock_now_ms();
     }
-    f->exec.retry_ms = f->exec.pause_ms = f->check_due_ms = 0;
-    deadline = verb_deadline_ms(f->in);
-    bool is_copied;
-    do {
-        poll_jobs(f);
-        is_copied = !offsite_is_wanted(f->in) || f->copied_ms == f->stored_ms;
-    } while (!is_copied && !f->was_left && may_wait(deadline));
+    bool is_copied = copy_rest(f);
     report(f);
     if (rv != 0) {
         err_add(info, "; the last writes may be missing");
@@ -607,7 +628,12 @@ int follow_run(const struct invocation *in, char *history,
     rv = rv == 0 ? find_position(&f, &info) : rv;
     bool is_local = rv != 0;
     rv = rv == 0 ? loop(&f, &info) : rv;
-    rv = rv == ERR_STOPPED ? finish(&f, &info) : rv;
+    bool was_stopped = rv == ERR_STOPPED;
+    rv = was_stopped ? finish(&f, &info) : rv;
+    if (rv == ERR_CLUSTER && in->options.any_cluster && f.has_begun) {
+        leave_cluster(&f, was_stopped);
+        rv = 0;
+    }
     offsite_close(&f.offsite);
     follow_job_stop(&f.backup);
     follow_job_stop(&f.exec);

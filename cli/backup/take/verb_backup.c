@@ -22,6 +22,7 @@
 #include "cli/backup/take/log_copy.h"
 #include "cli/backup/log_pack.h"
 #include "cli/backup/take/log_tail.h"
+#include "cli/backup/take/successor.h"
 #include "cli/backup/upload/offsite.h"
 #include "cli/backup/owner.h"
 #include "cli/backup/retention.h"
@@ -299,17 +300,6 @@ static int begin_chain(struct backup_run *b, struct err_info *info)
     return rv;
 }
 
-/* The log of a continuous backup can exist before the first chain. */
-static int check_cluster(const struct backup_run *b, struct err_info *info)
-{
-    const uint8_t *id = b->offered.cluster_id;
-    struct log_position end;
-    return log_dir_read_end(b->dir, &end) && end.index != 0 &&
-                   memcmp(end.cluster_id, id, sizeof end.cluster_id) != 0
-               ? err_set(info, ERR_CLUSTER, ARCHIVE_OTHER_CLUSTER, b->dir)
-               : archive_check_cluster(b->dir, id, info);
-}
-
 /* Call it after ask_node, so that the time is not before that of the state. */
 static int read_clocks(struct backup_run *b, struct err_info *info)
 {
@@ -325,7 +315,8 @@ static int back_up(struct backup_run *b, struct err_info *info)
 {
     int rv = ask_node(b, info);
     rv = rv == 0 ? read_clocks(b, info) : rv;
-    rv = rv == 0 ? check_cluster(b, info) : rv;
+    rv = rv == 0 ? history_check_cluster(b->dir, b->offered.cluster_id, info)
+                 : rv;
     /* New states alone leave the history "top" readable for all releases. */
     if (rv == 0 && strcmp(b->dir, b->in->args[0]) != 0) {
         rv = layout_write_format(b->in->args[0], info);
@@ -641,6 +632,7 @@ static int back_up_once(const struct invocation *in, char *history)
     if (in->options.keep != NULL) {
         (void)retention_parse(in->options.keep, &b.keep, &info);
     }
+    b.keep.keeps_clusters = in->options.any_cluster;
     b.source.timeout_ms = verb_timeout_ms(in);
     progress_init(&b.progress, stderr, "backup", "bytes", clock_now_ms());
     b.progress.quiet = in->options.quiet;
@@ -736,10 +728,11 @@ int verb_backup(const struct invocation *in)
         (void)scratch_dir("/dev/shm", NULL);
     }
     owner_adopt(dir);
-    /* Each further turn needs another rollback of the directory. */
+    /* Each further turn needs another rollback, or another cluster. */
     int code = HISTORY_WAS_LEFT;
     while (code == HISTORY_WAS_LEFT) {
-        code = continue_history(in);
+        code = o->any_cluster ? successor_prepare(in) : EXIT_CODE_OK;
+        code = code == EXIT_CODE_OK ? continue_history(in) : code;
     }
     return code;
 }

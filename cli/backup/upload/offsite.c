@@ -36,9 +36,13 @@ enum { TRIM_MS = 10 * 1000 };
 enum { RECENT_MS = 15 * 60 * 1000 };
 
 static const char *const folders[] = {"chain-*[0-9]", "log", "log/*T??", NULL};
-static const char *const files[] = {
-    "chain-*/*.lz4", "chain-*/MANIFEST", "chain-*/MANIFEST-*[0-9a-f]",
-    "log/END-*",     "log/*/*.lz4",      NULL};
+static const char *const files[] = {"chain-*/*.lz4",
+                                    "chain-*/MANIFEST",
+                                    "chain-*/MANIFEST-*[0-9a-f]",
+                                    "log/END-*",
+                                    "log/*/*.lz4",
+                                    HISTORY_DOUBT,
+                                    NULL};
 
 static bool matches(const char *const *patterns, const char *path)
 {
@@ -141,6 +145,7 @@ void offsite_init(struct offsite *o, const struct invocation *in,
     o->remote.is_quiet = in->options.quiet || in->options.follow;
     o->trims = in->options.trim_copy && in->options.follow &&
                retention_parse(in->options.keep, &o->keep, NULL) == 0;
+    o->keep.keeps_clusters = in->options.any_cluster;
     o->lists = o->command != NULL ? scratch_dir("/tmp", NULL) : NULL;
 }
 
@@ -340,7 +345,8 @@ static bool check_end(struct offsite o)
 
 static bool is_new_data(const struct offsite *o, const char *path)
 {
-    return is_new(o, path) && fnmatch("*.lz4", path, 0) == 0;
+    return is_new(o, path) && (fnmatch("*.lz4", path, 0) == 0 ||
+                               fnmatch("*/" HISTORY_DOUBT, path, 0) == 0);
 }
 
 static bool is_new_in_history(const struct offsite *o, const char *path)

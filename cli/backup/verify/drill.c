@@ -93,9 +93,10 @@ int drill_run(struct inspect *inspect, struct log_position end,
                          "cannot compare it with the cluster: %s", why.message);
     }
     if (!is_own) {
-        return verb_fail(EXIT_CODE_REFUSED,
-                         "this backup does not protect the running cluster; "
-                         "back that up into a new directory");
+        return verb_fail(
+            EXIT_CODE_REFUSED,
+            "this backup does not protect the running cluster; "
+            "back that up into a new directory, or with --any-cluster");
     }
     return in->options.max_age_ms != 0 &&
                    age_ms > (uint64_t)in->options.max_age_ms

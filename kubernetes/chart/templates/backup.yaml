@@ -17,8 +17,15 @@ spec:
       containers:
         - name: backup
           {{- include "concordkv.container" (list . "") | nindent 10 }}
-          # Each cluster gets its own directory. After a restore, the old backup exits.
           command:
+            {{- if .Values.backup.anyCluster }}
+            - concordctl
+            - backup
+            - /backups/concordkv
+            - --follow
+            - --any-cluster
+            {{- else }}
+            # Each cluster gets its own directory. After a restore, the old backup exits.
             - bash
             - -c
             - |
@@ -26,6 +33,7 @@ spec:
               until [[ $(concordctl exec INFO) =~ cluster_id:(0*[1-9a-f][0-9a-f]*) ]]; do sleep 2; done
               exec concordctl backup "/backups/${BASH_REMATCH[1]}" --follow "$@"
             - backup
+            {{- end }}
             - --keep={{ include "concordkv.text" .Values.backup.keep }}
             {{- with .Values.backup.remote }}
             - {{ print "--copy-to=" . | quote }}

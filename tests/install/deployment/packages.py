@@ -189,5 +189,4 @@ class Packages(Installation):
             self.on(node, 'rm -r /var/lib/concordkv', 'systemctl start concordkv')
             self.admin(f'concordctl member add {node}:7379 --timeout 60\n'
                        f'concordctl member promote {node[2:]} --timeout 60')
-        self.on('kv3', 'mv /var/backups/concordkv/* "$(mktemp -d)"',
-                'systemctl start concordkv-follow')
+        self.on('kv3', 'systemctl start concordkv-follow')

@@ -132,6 +132,7 @@ func TestRenderVariants(t *testing.T) {
 		"config.sync=null,config.memory-max=0":                                                `args: ["--memory-max=0"]`,
 		"resources.limits.memory=1Gi":                                                         `"requests":{"cpu":"500m"}`,
 		withBackup + ",metrics.podMonitor.enabled=true":                                       "replacement: continuous",
+		withBackup + ",backup.anyCluster=true":                                                "- --any-cluster",
 		withBackup + ",backup.trimCopy=true":                                                  "- --trim-copy",
 		withTLS:                                                                               "CONCORDKV_GATEWAY_TLS_NAME",
 		withBackup + ",restore.from=/backups/a,restore.at=12000000":                           `"12000000"`,

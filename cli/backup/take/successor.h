@@ -1,0 +1,18 @@
+/* Lets a backup directory continue with a new cluster, for --any-cluster.
+ *
+ * The new cluster may be empty by accident, as after the loss of a volume. So
+ * it gets no history until it has a key. If it then has fewer than half the
+ * keys of the earlier cluster, its history is doubtful (history.h). The earlier
+ * cluster is that of the directory, or else that of the copy. Counting its keys
+ * needs as much memory as a restore. Thread: main; blocking. */
+#ifndef CLI_BACKUP_TAKE_SUCCESSOR_H
+#define CLI_BACKUP_TAKE_SUCCESSOR_H
+
+#include "cli/verb/verb.h"
+
+/* Begin a history, if the cluster at the endpoints needs one. With --follow,
+ * wait for its first key. After a signal, --follow makes one more attempt, and
+ * the signal stays pending. Returns an exit code, after reporting a failure. */
+int successor_prepare(const struct invocation *in);
+
+#endif

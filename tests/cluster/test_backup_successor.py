@@ -1,0 +1,147 @@
+#!/usr/bin/env python3
+"""A backup directory continues with a new cluster (--any-cluster).
+Arguments: concordctl, concordkv, names of tests. Needs rclone."""
+import collections
+import contextlib
+import random
+import re
+import shutil
+import sys
+import tempfile
+import unittest
+from pathlib import Path
+
+from fake_time import HOUR_S
+from testbed import WAIT_S, Ctl, take_programs, until
+
+sys.dont_write_bytecode = True
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / 'backups'))
+
+from backups import START_S  # noqa: E402
+from life import Clocks, Life  # noqa: E402
+
+PROGRAMS = take_programs()
+REAL = {f'real{i}': 'x' for i in range(4)}
+
+
+class Successor(unittest.TestCase):
+    def setUp(self):
+        folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.life = self.enterContext(Life(PROGRAMS, folder, Clocks(folder, START_S),
+                                           random.Random(1), collections.Counter()))
+        self.life.env['RCLONE_DISABLE'] = 'Move'  # an upload starts rclone half as often
+        self.node, self.dir, self.copy = self.life.node, self.life.dir, self.life.copy
+        self.set_keys(REAL)
+
+    def set_keys(self, keys):
+        self.node.call('FLUSHALL')
+        self.node.call('MSET', *(word for pair in keys.items() for word in pair))
+
+    def lose_volume(self):
+        self.node.kill()
+        shutil.rmtree(self.node.dir)
+        self.life.start(self.node)
+
+    def back_up(self, *words, code=0):
+        return self.life.ctl('backup --any-cluster', self.dir, *words, at=[self.node],
+                             code=code).stderr
+
+    def restored(self, *words):
+        return self.life.restore(*words)[0]
+
+    def choices(self, source):
+        """Return the keys of the two histories that the refusal names."""
+        keys, said = self.life.restore(source)
+        self.assertIsNone(keys)
+        names = re.search(r'--history (\S+) may have been empty.* --history (\S+)', said).groups()
+        return [self.restored(str(source).removeprefix(':local:'), '--history', name)
+                for name in names]
+
+    @contextlib.contextmanager
+    def following(self, every):
+        output = self.life.folder / 'output'
+        with open(output, 'w') as log, Ctl(
+                PROGRAMS[0], env=self.life.all_variables(), at=[self.node]).start(
+                'backup --follow --any-cluster --every', every, self.dir,
+                stdout=log, stderr=log) as tool:
+            try:
+                until(lambda: 'has the state' in output.read_text(), 'the backup runs')
+                yield output.read_text
+                tool.terminate()
+                self.assertEqual(tool.wait(WAIT_S), 130, output.read_text())
+            finally:
+                tool.kill()
+
+    def age_copy(self, keys):
+        self.life.clock.advance(2 * HOUR_S)
+        self.set_keys(keys)
+        self.back_up()
+        self.life.clock.advance(2 * HOUR_S)
+        self.back_up('--keep', '1h', '--copy-to', self.copy, '--trim-copy')
+
+    def test_running_backup_continues_after_each_restore(self):
+        with self.following('20ms') as said:
+            for n in 1, 2:
+                self.lose_volume()
+                until(lambda n=n: said().count('no data yet') == n, 'the backup waits')
+                self.life.ctl('restore --online', self.dir, at=[self.node])
+                until(lambda n=n: said().count('has the state') > n, 'the backup continues')
+            self.node.call('SET', 'last', 'x')
+        self.assertEqual(self.restored(self.dir), REAL | {'last': 'x'})
+        self.assertEqual(len(list(self.dir.glob('history-*'))), 3)
+
+    def test_stop_stores_a_cluster_that_no_round_has_seen(self):
+        with self.following('5m'):
+            self.lose_volume()
+            self.set_keys(keys := {'a': '1', 'b': '2'})
+        self.assertEqual(self.restored(self.dir), keys)
+
+    def test_empty_cluster_is_never_restored_unasked(self):
+        self.back_up()
+        for name in 'first', 'second':
+            self.lose_volume()
+            files = sorted(self.dir.rglob('*'))
+            self.assertIn('no data yet', self.back_up(code=3))
+            self.set_keys({name: 'x'})
+            self.assertIn('--any-cluster',
+                          self.life.ctl('backup', self.dir, at=[self.node], code=3).stderr)
+            self.assertEqual(sorted(self.dir.rglob('*')), files)
+            mark, = re.findall(r'1 instead of 4 keys.* delete (\S+)', self.back_up('--keep', 1))
+            self.assertEqual(self.choices(self.dir), [{name: 'x'}, REAL])
+        self.life.ctl('verify', self.dir, code=3)
+        Path(mark).unlink()
+        self.assertEqual(self.restored(self.dir), {'second': 'x'})
+
+    def test_empty_machine_leaves_the_copy_restorable(self):
+        self.back_up()
+        self.life.upload(self.dir)
+        self.lose_volume()
+        shutil.rmtree(self.dir)
+        self.set_keys({'a': '1'})
+        self.assertIn('by accident', self.back_up('--copy-to', self.copy))
+        self.age_copy(keys := dict.fromkeys('abcde', '2'))
+        self.assertEqual(self.choices(f':local:{self.copy}'), [keys, REAL])
+
+    def test_trim_keeps_the_last_state_of_the_earlier_cluster(self):
+        for _ in range(2):
+            self.set_keys(REAL)
+            self.back_up()
+        self.life.upload(self.dir)
+        old, = self.copy.glob('history-*')
+        self.lose_volume()
+        self.age_copy(keys := dict.fromkeys('abcde', '2'))
+        self.assertEqual([file.parent.name for file in old.glob('*/base-*')], ['chain-0002'])
+        self.assertEqual([self.restored(self.copy), self.restored(old)], [keys, REAL])
+
+    def test_expired_keys_raise_no_doubt(self):
+        for key in REAL:
+            self.node.call('EXPIRE', key, 600)
+        self.back_up()
+        self.life.clock.advance(HOUR_S)
+        self.lose_volume()
+        self.set_keys({'a': '1'})
+        self.back_up()
+        self.assertEqual(self.restored(self.dir), {'a': '1'})
+
+
+unittest.main()
