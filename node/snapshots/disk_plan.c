@@ -40,10 +40,11 @@ static uint64_t return_bytes(const struct disk_facts *f)
 static uint64_t lasting_volume(const struct disk_facts *f)
 {
     uint64_t loss = number_excess(f->recent_volume_bytes, f->volume_bytes);
+    /* Their logs can be long while this one is short of space. */
+    uint64_t log = number_max(f->log.file_bytes, 2 * reserve_bytes(f));
 
     return f->volume_bytes +
-           (loss <= SHARED_BASES * (reserve_bytes(f) + f->log.file_bytes) ? loss
-                                                                          : 0);
+           (loss <= SHARED_BASES * (reserve_bytes(f) + log) ? loss : 0);
 }
 
 /* Only a base shows how small the data are on disk, and drops what the deltas

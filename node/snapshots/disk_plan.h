@@ -9,7 +9,8 @@
  * As space runs out, the node gives up in this order:
  *
  *   DISK_TIGHT  1. the free files of the log
- *               2. the log that it retains for options and absent readers
+ *               2. the log that it retains for options and absent readers,
+ *                  and what followers lack beyond twice the chain
  *               3. the replaced and deleted data in its chain
  *   DISK_SHORT  4. the files that it keeps in place for a copy or a transfer
  *               5. the log that connected followers lack
@@ -34,7 +35,7 @@ enum { DISK_BASE_MARGIN_BYTES = 256 * 1024 };
 
 enum disk_state {
     DISK_SPARE,
-    DISK_TIGHT, /* no client or connected follower notices it */
+    DISK_TIGHT, /* no client notices it */
     DISK_SHORT, /* writes may wait, and jobs have no limit of their rate */
     DISK_FULL   /* no job helps */
 };

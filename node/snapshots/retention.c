@@ -29,7 +29,8 @@ enum {
     READER_MS = 10 * 60 * 1000,
     ABSENT_MS = 30 * 1000,
     BACKUP_MS = 24 * 3600 * 1000, /* without a report, there is no backup */
-    PEERS_MS = 500 /* a peer that needs longer does not keep up */
+    PEER_CHAINS = 2, /* the log for a peer on a tight disk, in chains */
+    PEERS_MS = 500   /* a peer that needs longer does not keep up */
 };
 
 /* ---- readers ---- */
@@ -244,9 +245,12 @@ static void release_early(struct snapshots *s)
     }
     through =
         number_min(raftlog_release_point_to_free(s->log, missing), s->index);
+    /* A peer on the same volume may lag because this log takes its space. */
     if (!disk_is_short(s)) {
-        through =
-            number_min(through, s->index - serve_needed_entries(s, s->index));
+        uint64_t keep =
+            limit_bytes(s, s->index, serve_needed_entries(s, s->index),
+                        PEER_CHAINS * snapshot_chain_bytes(&s->chain, 0));
+        through = number_min(through, s->index - keep);
     }
     if (through < raftlog_first_index(s->log) || waits_for_peers(s, through)) {
         return;

@@ -140,6 +140,8 @@ static void test_plan_writes_wait_for_the_bases_of_other_nodes(void **state)
     f.recent_volume_bytes = 70 * MIB;
     expect(&f, DISK_SHORT, DISK_JOB_NONE);
     assert_int_equal(disk_plan_decide(&f).spare_bytes, 0);
+    f.recent_volume_bytes = 200 * MIB; /* a leader retains a long log */
+    expect(&f, DISK_SHORT, DISK_JOB_NONE);
     f.recent_volume_bytes = 700 * MIB;
     expect(&f, DISK_FULL, DISK_JOB_NONE);
 }

@@ -327,6 +327,25 @@ static void test_retention_for_a_connected_follower_ends_with_it(void **state)
     fake_close(&n);
 }
 
+static void test_retention_for_a_follower_ends_on_a_tight_disk(void **state)
+{
+    (void)state;
+    open_node();
+    n.options.log_retention_ms = 0;
+    n.match_index = 2;
+    snapshots_peer(n.s, 2, true);
+    write_files(16);
+    compact();
+    assert_int_equal(n_files(), 16);
+    fault_file_limit_free(3 * SEGMENT);
+    pass(0);
+    assert_int_equal(n.s->disk.plan.state, DISK_TIGHT);
+    pass(1000);
+    assert_true(n_files() < 16);
+    fault_file_limit_free(UINT64_MAX);
+    fake_close(&n);
+}
+
 static void expect_log_for_30_s(void)
 {
     uint64_t first = raftlog_first_index(n.log);
@@ -361,6 +380,7 @@ int main(void)
         cmocka_unit_test(
             test_retention_with_a_continuous_backup_is_not_bounded),
         cmocka_unit_test(test_retention_for_a_connected_follower_ends_with_it),
+        cmocka_unit_test(test_retention_for_a_follower_ends_on_a_tight_disk),
         cmocka_unit_test(test_retention_without_a_snapshot_releases_nothing),
         cmocka_unit_test(test_retention_options_apply_at_the_next_tick),
         cmocka_unit_test(test_retention_by_age_survives_restart),
