@@ -15,7 +15,9 @@ services:
     stop_grace_period: 90s  # for the last round
     # It runs concordctl as the owner of /files; see scripts/internal/image-cli.
     entrypoint: [/usr/libexec/concordkv/image-cli]
-    command: backup backups --follow --keep "${CONCORDKV_KEEP:-7d}" ${CONCORDKV_FOLLOW_OPTIONS:-}
+    command: >-
+      backup backups --follow --any-cluster --keep "${CONCORDKV_KEEP:-7d}"
+      ${CONCORDKV_FOLLOW_OPTIONS:-}
     user: root
     read_only: true
     cap_drop: [ALL]

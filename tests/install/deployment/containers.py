@@ -6,12 +6,12 @@ import shutil
 import subprocess
 from pathlib import Path
 
-from installation import Installation
+from installation import Installation, eventually
 from manual import ROOT, blocks, line
 from testbed import free_range
 
 SECURE, PRODUCTION = 'TLS#With compose', 'CONTAINERS#A production set-up'
-UPGRADE = 'UPGRADING#With compose'
+UPGRADE, RESTORE = 'UPGRADING#With compose', 'CONTAINERS#Restore'
 PRELUDE = '''docker-compose() { command $COMPOSE "$@"; }
 concordctl() { docker-compose run --rm -T cli "$@"; }
 '''
@@ -112,11 +112,22 @@ class Containers(Installation):
         self.start_prometheus()
 
     def restore(self) -> None:
+        """Restore after a refusal, on an empty machine, and again. Each finds the last write."""
+        local, = blocks(RESTORE)
+        first = line(RESTORE, 'offsite') if self.has_copy else local
         if self.has_copy:
             self.admin(line('PRODUCTION#Checklist', 'verify'))
-        self.admin(line('CONTAINERS#Restore', '--max-age'))
-        source = line('CONTAINERS#Restore', 'from=offsite' if self.has_copy else 'from=backups')
-        recipe, = blocks('CONTAINERS#Restore')
-        self.admin(f'{source}\n{recipe}')
-        self.admin('concordctl wait-healthy --nodes 3 --timeout 120\n'
-                   'tar -tf backups-*/nodes.tar.gz ./{1,2,3}/identity')
+        state = "docker inspect -f '{{.State.Status}} {{.State.StartedAt}}' $(docker-compose ps -q)"
+        before = self.admin(state)
+        for recipe in {first, local}:
+            refusal = self.admin(f"! {recipe.strip()} --at '10d ago' 2>&1")
+            assert 'nothing has changed' in refusal and self.admin(state) == before, refusal
+        lose = 'docker-compose down -v\n'
+        recipes = [first, lose + local, local]
+        if self.has_copy:
+            recipes += f'{lose}rm -r backups\n{first}', first
+        for n, recipe in enumerate(recipes):
+            eventually(lambda: self.admin(line(PRODUCTION, '--max-age') + ' --since now'))
+            self.admin(f'concordctl put restores {n}\n{recipe}')
+            assert self.admin('concordctl get restores') == str(n), f'{recipe} has lost a write'
+        self.admin('set -- backups-*/nodes.tar.gz; tar -tf "$1" ./{1,2,3}/identity')
