@@ -21,7 +21,8 @@ NAME = f'concordkv-dropin-{os.getpid()}'
 LIMIT_S = 300
 N_KILLS = 5
 STEPS = 'adding', 'copying', 'promoting', 'handing over', 'recording'  # as `grow` prints them
-USER = ' --user shop on >shop-secret ~* &* +@all -@dangerous +info'
+RULES = 'shop on >shop-secret ~* &* +@all -@dangerous +info'
+USER = ' --user ' + RULES
 
 
 def sh(script, cwd=None, check=True):
@@ -39,7 +40,9 @@ def sh(script, cwd=None, check=True):
 def recipes(heading):
     """The commands of a section of docs/IMAGE.md, for the image under test."""
     found = re.findall(r'(?ms)^```(?:sh|yaml)\n(.*?)^```$', manual.section(f'IMAGE#{heading}'))
-    return [block.replace('concordkv-dropin', IMAGE) for block in found]
+    rules = shlex.join(RULES.split())
+    return [block.replace('concordkv-dropin', IMAGE).replace('NAME RULES', rules)
+            for block in found]
 
 
 class Conventions(unittest.TestCase):
@@ -277,51 +280,8 @@ class Sidekiq(unittest.TestCase):
         self.until_ran(jobs)
         print(f'all {len(jobs)} jobs ran, through {len(STEPS)} kills of the growth')
 
-    def test_backups_of_one_node_and_of_three_are_restored(self):
-        save, service, verify = recipes('Back up')
-        from_backup, from_rdb = recipes('Restore')
-        fetch, growth, _, empty = recipes('Grow')
-        grow_again = growth[growth.index('docker-compose exec'):]
-        self.replace_image()
-        self.edit('  worker:', service + '\n  worker:')
-
-        def restore(value):
-            self.redis(f'set order {value}')
-            until(lambda: 'verified' in sh(verify + 'echo verified', self.dir, check=False),
-                  'the backup is verified', LIMIT_S)
-            self.sh('docker-compose stop backup')
-            self.redis('set order lost')
-            self.sh(from_backup)
-            self.assertEqual(self.redis('get order'), value)
-
-        self.sh(self.create_user())
-        self.redis('set order saved')
-        self.sh(save)
-        self.redis('set order lost')
-        self.sh(from_rdb)
-        self.sh(self.create_user())
-        self.assertEqual(self.redis('get order'), 'saved')
-        self.sh(manual.line('IMAGE#Back up', 'up -d backup'))
-        restore('one')
-        (self.dir / '.env').write_text('LAST_LINE=has-no-end')
-        self.sh(fetch + growth)
-        restore('three')
-        self.assertIn('another cluster', sh(grow_again, self.dir, check=False))
-        self.sh(empty + grow_again)
-        self.assertEqual(self.redis('get order'), 'three')
-        self.sh(from_rdb)
-        self.sh(self.create_user())
-        self.assertEqual(self.redis('get order'), 'saved')
-        self.redis('set order three')
-        self.sh(empty + grow_again)
-        self.sh(f'docker-compose rm -sf redis; docker volume rm {NAME}_redis')
-        self.assertIn('set CONCORDKV_ENDPOINTS', self.sh('! docker-compose run --rm -T redis'))
-        self.add_endpoints()
-        self.sh('docker-compose up -d redis')
-        self.assertEqual(self.redis('get order'), 'three')
-
     def test_service_with_tls_grows_without_further_options(self):
-        fetch, growth, variables, _ = recipes('Grow')
+        fetch, growth, _, variables, _ = recipes('Grow')
         make = f'{manual.ROOT}/scripts/certificates tls'
         self.sh(f'{make} redis kv1 kv2 kv3; {make} --client shop; chmod -R a+rX tls')
         mount = manual.line('IMAGE#Grow', ':/tls')
@@ -341,6 +301,118 @@ class Sidekiq(unittest.TestCase):
         self.assertEqual(self.redis('get order', f'--tls {files}'), 'paid')
         members = self.sh('docker-compose exec -T redis concordctl member list')
         self.assertEqual(sorted(re.findall(r'(\w+):7379', members)), ['kv1', 'kv2', 'kv3'])
+
+
+class Restores(unittest.TestCase):
+    SERVICE = ('volumes: {redis: {}}\nservices:\n  redis:\n'
+               f'    image: {IMAGE}\n    command: redis-server --requirepass sesame\n'
+               '    volumes: ["redis:/data"]\n    restart: unless-stopped\n')
+
+    def sh(self, script, check=True):
+        return sh(script, self.dir, check)
+
+    def setUp(self):
+        self.dir = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.save, backup, self.verify = recipes('Back up')
+        self.from_backup, self.from_rdb, self.undo = recipes('Restore')
+        self.file = self.dir / 'docker-compose.yml'
+        self.file.write_text(self.SERVICE + backup)
+        self.addCleanup(self.sh, 'docker-compose down -v -t 1 --remove-orphans; '
+                        f'docker volume rm -f {NAME}_kv{{1,2,3}}; '
+                        f'docker run --rm -v "$PWD:/app" {IMAGE} sh -c "rm -rf /app/backups*"')
+        self.sh(recipes('Replace')[1])
+        self.n_writes = 0
+
+    def redis(self, line, login='-a sesame'):
+        cli = f'docker-compose exec -T redis redis-cli -e --no-auth-warning {login}'
+        until(lambda: self.sh(f'{cli} dbsize', False).isdigit(), 'redis answers', LIMIT_S)
+        return self.sh(f'{cli} {line}')
+
+    def write(self):
+        """Write a new value, and wait until the continuous backup has it."""
+        self.n_writes += 1
+        self.redis(f'set user:1 write-{self.n_writes}')
+        export = ('docker-compose exec -T backup concordctl export --format rdb '
+                  '--from-backup /backups | cat -v')
+        until(lambda: f'write-{self.n_writes}' in self.sh(export, False), 'a backup', LIMIT_S)
+
+    def restore(self, recipe):
+        self.sh(recipe)
+        self.assertEqual(self.redis('get user:1'), f'write-{self.n_writes}')
+
+    def check_worst_days(self, recipe, refused, prepare):
+        """Restore after a refusal, on an empty machine, and twice."""
+        state = ("docker-compose ps -q | xargs -r docker inspect -f "
+                 "'{{.State.Status}} {{.State.StartedAt}}'")
+        for event in ':', 'docker-compose down -v', ':':
+            self.write()
+            self.sh(f'{prepare}\n{event}')
+            before = self.sh(state)
+            self.assertIn('the data are unchanged', self.sh(f'! {{ {refused} }}'))
+            self.assertEqual(self.sh(state), before)
+            self.restore(recipe)
+        self.restore(recipe)
+        self.write()
+        self.sh('docker-compose stop backup')
+        self.redis('set user:1 lost')
+        self.restore(self.from_backup)
+
+    def test_backup_is_restored_on_the_worst_days(self):
+        self.check_worst_days(self.from_backup, self.from_backup.replace(
+            'restore /backups', "restore /backups --at '10d ago'"), self.verify)
+        self.assertEqual(self.redis('exists user:1', '--user shop --pass shop-secret'), '1')
+
+    def test_rdb_file_is_restored_on_the_worst_days(self):
+        self.check_worst_days(
+            self.from_rdb, self.from_rdb.replace('backup.rdb', 'cut.rdb'),
+            f'{self.save}head -c -3 backup.rdb >cut.rdb\n'
+            'docker-compose exec -T redis concordctl put user:1 lost')
+
+    def test_deleted_keys_are_restored(self):
+        self.write()
+        moment = self.sh('date +@%s.%3N')
+        self.redis('del user:1')
+        until(lambda: 'restored 1 key' in self.sh(self.undo.replace('10m ago', moment), False),
+              'the backup has that moment', LIMIT_S)
+        self.assertEqual(self.redis('get user:1'), 'write-1')
+
+    def test_three_nodes_are_restored_and_grow_again(self):
+        fetch, growth, check, _, empty = recipes('Grow')
+        self.redis('set user:1 saved')
+        self.sh(self.save)
+        (self.dir / '.env').write_text('LAST_LINE=has-no-end')
+        self.sh(fetch + growth + check)
+        self.write()
+        self.restore(self.from_backup)
+        self.assertIn('another cluster', self.sh(growth, False))
+        self.restore(empty + growth)
+        self.sh(self.from_rdb)
+        self.assertEqual(self.redis('get user:1'), 'saved')
+        self.write()
+        self.restore(self.from_backup)
+
+    def test_service_grows_and_is_restored_after_a_return(self):
+        fetch, growth, _, _, empty = recipes('Grow')
+        self.sh(fetch + growth)
+        self.write()
+        self.restore(''.join(recipes('Go back')))  # the image imports the files for Redis
+        self.restore(empty + growth)
+        self.write()
+        self.sh(f'docker-compose rm -sf redis; docker volume rm {NAME}_redis')
+        self.assertIn('set CONCORDKV_ENDPOINTS', self.sh('! docker-compose run --rm -T redis'))
+        usual, endpoints = self.file.read_text(), manual.line('IMAGE#Move to', 'environment:')
+        self.file.write_text(usual.replace('    restart:', f'    {endpoints}\n    restart:', 1))
+        self.restore('docker-compose up -d redis')
+        self.file.write_text(usual)
+        self.restore(self.from_backup)
+
+    def test_recipes_of_release_0_8_restore(self):
+        from_backup, from_rdb = (HERE / 'restore-0.8.txt').read_text().split('\n\n')
+        self.write()
+        self.restore(from_backup)
+        self.sh(self.save)
+        self.redis('set user:1 lost')
+        self.restore(from_rdb)
 
 
 if __name__ == '__main__':
