@@ -145,6 +145,7 @@ struct serve_peer {
     bool connected;
     uint64_t offered_ms, fetched_ms; /* 0: never */
     uint64_t offered_index;          /* over this connection */
+    uint64_t offered_match;          /* its match index at that offer */
     /* When its last connection closed: what it had, the index of the chain, and
      * the time. */
     uint64_t lost_index, lost_chain_index, lost_ms;

@@ -134,6 +134,18 @@ static void send_offer(struct snapshots *s, uint64_t to, uint64_t term,
     }
 }
 
+/* A peer ignores a new leader's offer while it installs the chain of the former
+ * one. A higher match index shows that it has finished; entry 1 does not count,
+ * because an empty peer has it too. */
+static bool is_offer_due(const struct snapshots *s,
+                         const struct serve_peer *peer)
+{
+    uint64_t match = s->node.match_index(s->node.ctx, peer->id);
+    return peer->offered_ms == 0 ||
+           snapshots_now_ms(s) - peer->offered_ms >= OFFER_INTERVAL_MS ||
+           (match > number_max(peer->offered_match, 1) && match < s->index);
+}
+
 void snapshots_offer(struct snapshots *s, uint64_t to, uint64_t term)
 {
     struct serve_peer *peer = find_or_add_peer(s, to);
@@ -142,14 +154,14 @@ void snapshots_offer(struct snapshots *s, uint64_t to, uint64_t term)
     size_t size;
 
     if (peer == NULL || s->chain.n_files == 0 ||
-        s->node.is_disputed(s->node.ctx) ||
-        (peer->offered_ms != 0 && now - peer->offered_ms < OFFER_INTERVAL_MS) ||
+        s->node.is_disputed(s->node.ctx) || !is_offer_due(s, peer) ||
         (peer->fetched_ms != 0 &&
          now - peer->fetched_ms < SNAPSHOT_FETCH_TIMEOUT_MS) ||
         snapshot_manifest_encode(&s->chain, &manifest, &size) != 0) {
         return;
     }
     peer->offered_ms = now;
+    peer->offered_match = s->node.match_index(s->node.ctx, to);
     peer->offered_index = s->index;
     send_offer(s, to, term, manifest, size);
     free(manifest);

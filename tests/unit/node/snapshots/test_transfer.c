@@ -504,6 +504,18 @@ static void test_offer_after_a_refused_request_is_not_delayed(void **state)
     teardown();
 }
 
+static void test_offer_after_another_chain_is_repeated_once(void **state)
+{
+    (void)state;
+    setup();
+    a.match_index = 2;
+    for (int i = 0; i < 2; i++) {
+        snapshots_offer(a.s, 2, 1);
+        assert_int_equal(a.n_sent_of[WIRE_INSTALL_SNAPSHOT], 2);
+    }
+    teardown();
+}
+
 static void take(struct fake_node *n)
 {
     fake_settle(n);
@@ -649,6 +661,7 @@ int main(void)
         cmocka_unit_test(test_transfer_after_another_history_sends_everything),
         cmocka_unit_test(test_offer_during_a_transfer_is_not_repeated),
         cmocka_unit_test(test_offer_of_a_new_leader_replaces_a_stalled_fetch),
+        cmocka_unit_test(test_offer_after_another_chain_is_repeated_once),
         cmocka_unit_test(test_offer_after_a_refused_request_is_not_delayed),
         cmocka_unit_test(test_transfer_continues_after_the_receiver_restarts),
         cmocka_unit_test(test_transfer_continues_after_a_change_of_leader),
