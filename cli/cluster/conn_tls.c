@@ -95,6 +95,10 @@ int conn_tls_start(struct conn *c, SSL_CTX *context, const char *name,
         (void)X509_VERIFY_PARAM_set1_ip(SSL_get0_param(c->ssl), NULL, 0);
     }
     int status = complete(c, HANDSHAKE, NULL, 0, deadline_ms);
+    if (must_wait(status) && race_is_over()) {
+        return conn_fail(c, ERR_STOPPED, "no TLS handshake from", "interrupted",
+                         info);
+    }
     if (must_wait(status)) {
         return conn_fail(
             c, ERR_AGAIN, "no TLS handshake from",

@@ -9,7 +9,8 @@
 enum figure { BASES, DELTAS, LOG_WRITTEN, LOG_USED, N_FIGURES };
 
 /* False for an old release, or for a user who may not call INFO. */
-static bool ask_figures(const struct endpoint *node, uint64_t bytes[N_FIGURES])
+static bool ask_figures(const struct invocation *in,
+                        const struct endpoint *node, uint64_t bytes[N_FIGURES])
 {
     static const char *const names[N_FIGURES] = {
         "snapshot_base_stored_bytes", "snapshot_delta_stored_bytes",
@@ -17,10 +18,13 @@ static bool ask_figures(const struct endpoint *node, uint64_t bytes[N_FIGURES])
     const struct request info = {2, (const char *[]){"INFO", "persistence"},
                                  NULL};
     struct answer a = {.endpoint = *node};
+    int64_t limit_ms = verb_timeout_ms(in);
     char text[INFO_WORD_MAX];
 
     fanout_call_one(&a, &info, CLIENT_READ, REDIS_REPLY_STRING,
-                    clock_now_ms() + CLIENT_PROBE_MS);
+                    clock_now_ms() + (limit_ms < CLIENT_PROBE_MS
+                                          ? limit_ms
+                                          : CLIENT_PROBE_MS));
     bool is_known = a.reply != NULL;
     for (size_t i = 0; is_known && i < N_FIGURES; i++) {
         info_text(a.reply->str, names[i], text, sizeof text);
@@ -51,7 +55,7 @@ static void compact_node(const struct invocation *in, struct answer *a,
                                     NULL};
     uint64_t before[N_FIGURES] = {0}, after[N_FIGURES] = {0};
     char address[ENDPOINT_TEXT_MAX];
-    bool is_known = ask_figures(&a->endpoint, before);
+    bool is_known = ask_figures(in, &a->endpoint, before);
 
     fanout_call_one(a, &compact, CLIENT_WRITE, REDIS_REPLY_INTEGER,
                     verb_deadline_ms(in));
@@ -59,7 +63,7 @@ static void compact_node(const struct invocation *in, struct answer *a,
     if (a->reply != NULL) {
         listing_number(l, (uint64_t)a->reply->integer);
     }
-    if (a->reply != NULL && is_known && ask_figures(&a->endpoint, after)) {
+    if (a->reply != NULL && is_known && ask_figures(in, &a->endpoint, after)) {
         list_change(l, before, after);
     } else {
         listing_fields(l, "");

@@ -4,6 +4,9 @@ Arguments: concordctl concordkv."""
 import json
 import os
 import re
+import signal
+import socket
+import subprocess
 import unittest
 
 from testbed import Cluster, Ctl, DelayedPort, Gateway, Refusal, take_programs, until
@@ -85,6 +88,15 @@ class Views(unittest.TestCase):
         node.call('ACL', 'SETUSER', 'blind', 'on', '>secret', '+@all', '-info')
         self.assertRegex(c.ctl('compact --user blind', env={'CONCORDKV_PASSWORD': 'secret'}),
                          r' \d+( +-){4}\n')
+
+    def test_interrupted_handshake_is_not_reported_as_a_timeout(self):
+        with socket.create_server(('127.0.0.1', 0)) as silent, subprocess.Popen(
+                [CTL, 'compact', '--tls', '-e', f'127.0.0.1:{silent.getsockname()[1]}'],
+                stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True) as ctl:
+            silent.settimeout(60)
+            with silent.accept()[0]:
+                ctl.send_signal(signal.SIGINT)
+                self.assertRegex(ctl.communicate(timeout=60)[1], '[Ii]nterrupted')
 
     def is_ready_and_not_sick(self, node):
         status, _, reason = node.page('/readyz')
