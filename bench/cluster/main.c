@@ -175,6 +175,7 @@ static void start_cluster(char **argv)
     driver_enter(argv);
     options_load_credentials(&options);
     results_open(options.out);
+    results_lock();
     if (endpoint_list_parse(&options.nodes, driver_up(), &info) != 0) {
         die("the driver printed invalid endpoints: %s", info.message);
     }

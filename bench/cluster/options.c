@@ -73,7 +73,8 @@ static const char help_run[] =
     "                         exponent of a Zipf distribution\n"
     "  --value-bytes SIZE     default 100\n"
     "  --values KIND          records (default): JSON, which LZ4 shrinks to about a\n"
-    "                         third; random: bytes that do not compress\n"
+    "                         third; random: bytes that do not compress, the default\n"
+    "                         with the faults drop-large and thin-link\n"
     "  --timeout TIME         give up a request after this; default 5s\n"
     "  --retry once|plain     repeat an unanswered request on the next node, for\n"
     "                         up to 15 s; writes with ONCE, or without it. The\n"
@@ -167,6 +168,7 @@ static int set_values(const struct flag *f, void *target, struct bytes text,
     struct run_options *o = target;
     int rc = value_choose(text, f->unit, NULL, info);
     o->load.has_random_values = rc == 1;
+    o->has_chosen_values = true;
     return rc < 0 ? err_set(info, ERR_INVALID, "takes records or random") : 0;
 }
 
@@ -241,6 +243,10 @@ static int set_endpoints(const struct flag *f, void *target, struct bytes text,
 #define TIME(name, field, value)                                               \
     COUNT(name, field, value, 0, VALUE_TIME_MAX), .number = VALUE_TIME,        \
         .set = set_ns
+#define VALUE_BYTES(name, value)                                               \
+    COUNT(name, load.value_bytes, value, 0, LOAD_VALUE_MAX),                   \
+        .number = VALUE_SIZE
+#define SEED(name) COUNT(name, load.seed, NULL, 0, UINT64_MAX)
 
 static const struct flag rows[] = {
     {"endpoints", "list", .set = set_endpoints, .letter = 'e'},
@@ -269,8 +275,7 @@ static const struct flag rows[] = {
     {"mix", "list", "get=50,set=50", .set = set_mix, .max = 1000},
     {COUNT("keys", load.n_keys, "1000", 1, 5000000)},
     {"skew", "number", .set = set_skew},
-    {COUNT("value-bytes", load.value_bytes, "100", 0, LOAD_VALUE_MAX),
-     .number = VALUE_SIZE},
+    {VALUE_BYTES("value-bytes", "100")},
     {"values", "records|random", .set = set_values},
     {TIME("timeout", load.timeout_ns, "5s")},
     {"retry", "once|plain", .set = set_retry},
@@ -281,11 +286,21 @@ static const struct flag rows[] = {
     {SWITCH("at-follower", faults.at_follower)},
     {TIME("hold", faults.hold_ns, "1s")},
     {TIME("gap", faults.gap_ns, "1s")},
-    {COUNT("seed", load.seed, NULL, 0, UINT64_MAX)},
+    {SEED("seed")},
     {TEXT("out", out)},
     {SWITCH("json", is_json)},
     {SWITCH("help", wants_help), .letter = 'h'},
     {SWITCH("version", wants_version)},
+    {0},
+};
+
+/* Abbreviations that were unique in an earlier release. */
+static const struct flag former[] = {
+    {VALUE_BYTES("va", NULL)},
+    {VALUE_BYTES("val", NULL)},
+    {VALUE_BYTES("valu", NULL)},
+    {VALUE_BYTES("value", NULL)},
+    {SEED("se")},
     {0},
 };
 
@@ -388,6 +403,12 @@ static void complete(struct run_options *o)
             o->load.n_idle_keys = count_idle_keys(&o->load);
         }
     }
+    /* These faults depend on the size of the packets, which nodes compress. */
+    if (!o->has_chosen_values) {
+        o->load.has_random_values =
+            strstr(o->fault_names, "drop-large") != NULL ||
+            strstr(o->fault_names, "thin-link") != NULL;
+    }
     o->login.seen.has[OPTION_DB] = o->db != UINT64_MAX;
     if (!o->login.seen.has[OPTION_DB]) {
         o->db = o->url.db;
@@ -415,7 +436,8 @@ void options_load_credentials(const struct run_options *o)
 
 void options_parse(struct run_options *o, int argc, char **argv)
 {
-    static const struct flag_table table = {rows, .is_like_getopt = true};
+    static const struct flag_table table = {rows, .former = former,
+                                            .is_like_getopt = true};
     struct err_info info;
     int rc;
     memset(o, 0, sizeof *o);

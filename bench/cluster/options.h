@@ -28,6 +28,7 @@ struct run_options {
     unsigned port, peer_port; /* for the driver; 0: its choice */
     struct options login;     /* only those of option_credentials */
     struct endpoint_login url;
+    bool has_chosen_values; /* by --values */
     bool is_json, until_stopped, no_watch, wants_help, wants_version;
 };
 

@@ -6,6 +6,7 @@
 #include <spawn.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/file.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -31,6 +32,16 @@ void results_open(const char *folder)
                    paths_programs());
     if (access(checker, X_OK) != 0) {
         die("cannot run %s: %s", checker, strerror(errno));
+    }
+}
+
+void results_lock(void)
+{
+    static int fd; /* open until the exit */
+    fd = open(results, O_RDONLY | O_CLOEXEC);
+    if (fd >= 0 && flock(fd, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK) {
+        die("%s has the nodes of a running benchmark; choose another --out",
+            results);
     }
 }
 

@@ -8,6 +8,9 @@
  * fail only at its end. folder is retained. This function and results_write
  * exit the process if they fail. */
 void results_open(const char *folder);
+/* Reserve that directory for the nodes of this run, because a driver deletes
+ * and damages their files. Exits if another run has reserved it. */
+void results_lock(void);
 /* Write the files, and run concordkv-check on the history to set the verdict of
  * the report. Returns "chart.png" if that file could be made, else
  * "chart.svg". */

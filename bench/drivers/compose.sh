@@ -20,10 +20,12 @@ export CONCORDKV_PORT_GATEWAY=0 CONCORDKV_HTTP_PORT_GATEWAY=0
 compose() { $COMPOSE -f "$BENCH_DIR/compose-options.yml" "$@"; }
 
 # Give the nodes and the gateway the options of the environment, as local.sh does, except
-# those that docker-compose.yml has. storage.sh needs the server logs as plain files.
+# paths, addresses, logins and those that docker-compose.yml has.
+# storage.sh needs the server logs as plain files.
 write_options() {
     [ "${CONCORDKV_LOG_LEVEL:-}" = debug ] || unset CONCORDKV_LOG_LEVEL
-    names=$(env | grep -oE '^CONCORDKV_[A-Z0-9_]+' | grep -vE '_(FILE|DIR)$|_LISTEN' |
+    names=$(env | grep -oE '^CONCORDKV_[A-Z0-9_]+' |
+        grep -vE '_(FILE|DIR|USER|CACERT|CERT|KEY)$|_(LISTEN|SOCKET|PASSWORD|SECRET|TLS)' |
         while read -r name; do grep -qw "$name" docker-compose.yml || echo "$name"; done | paste -s -d ,)
     echo services:
     for service in node1 node2 node3 gateway; do

@@ -23,6 +23,12 @@ need() { # program, package, purpose
     command -v "$1" >/dev/null || die "$3 needs $1; install the package $2"
 }
 
+# A run deletes the folders of the last one. A data directory has a `log` too, as a folder.
+is_own_folder() { # folder of a node
+    { [ -f "$1/log" ] || [ -f "$1/container" ]; } &&
+        [ -z "$(find "$1/" -mindepth 1 -maxdepth 1 -type d ! -name disk)" ]
+}
+
 # Refuse at the start what would fail in the middle of a run.
 check_faults() {
     for fault in $BENCH_FAULTS; do
@@ -44,8 +50,7 @@ check_faults() {
         esac
     done
     for n in $NODES; do
-        [ ! -e "$BENCH_DIR/node$n" ] || [ -e "$BENCH_DIR/node$n/log" ] ||
-            [ -e "$BENCH_DIR/node$n/container" ] ||
+        [ ! -e "$BENCH_DIR/node$n" ] || is_own_folder "$BENCH_DIR/node$n" ||
             die "$BENCH_DIR/node$n was not made by a benchmark; choose another --out"
     done
 }

@@ -4,6 +4,7 @@ Argument: the program."""
 import json
 import os
 import re
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -81,8 +82,43 @@ class Storage(unittest.TestCase):
             self.assertEqual([f['result'] for f in report['occurrences']], [result] * n_tries)
             self.assertIn(result, text)
 
+    def test_abbreviations_and_large_packets_of_release_0_8_still_work(self):
+        driver = self.out / 'driver'
+        driver.write_text('#!/bin/sh\ncase $1 in begin | end) exit ;; esac\n'
+                          f'BENCH_FAULTS=none exec "{ROOT}/bench/drivers/local.sh" "$@"\n')
+        driver.chmod(0o755)
+        report, _ = self.run_bench('--fault', 'drop-large', '--value', '2KiB', '--se=7',
+                                   cluster=driver)
+        self.assertEqual([report['settings'][name] for name in ('values', 'value_bytes')],
+                         ['random', 2048])
+
+    def refusal(self):
+        done = subprocess.run([BENCH, '--cluster', 'local', '--fault', 'damage', '--out', self.out],
+                              text=True, capture_output=True, timeout=60)
+        self.assertEqual(done.returncode, 2)
+        return done.stderr
+
+    def test_data_directory_in_the_results_is_not_deleted(self):
+        for names in ['log/1.seg'], ['log', 'data/identity']:
+            files = [self.out / 'node2' / name for name in names]
+            for file in files:
+                file.parent.mkdir(parents=True)
+                file.touch()
+            self.assertIn('not made by a benchmark', self.refusal())
+            self.assertTrue(all(file.exists() for file in files))
+            shutil.rmtree(self.out / 'node2')
+
+    def test_second_run_in_the_same_folder_is_refused(self):
+        driver = self.out / 'driver'
+        driver.write_text(f'#!/bin/sh\n[ "$1" != begin ] || "{BENCH}" --cluster local '
+                          f'--out "{self.out}" 2>"{self.out}/second"\n'
+                          f'exec "{ROOT}/bench/drivers/local.sh" "$@"\n')
+        driver.chmod(0o755)
+        self.run_bench('--fault', 'none', cluster=driver)
+        self.assertIn('a running benchmark', (self.out / 'second').read_text())
+
     def test_failover_script_refuses_options_without_effect(self):
-        for options in ['--out'], ['--cause-file=x'], ['--hold', '5s'], ['--duration', '5s']:
+        for options in ['--out'], ['--no-watch'], ['--hold'], ['--duration', '5s']:
             done = subprocess.run([ROOT / 'scripts/failover', *options], text=True, timeout=60,
                                   capture_output=True)
             self.assertEqual(done.returncode, 2)
