@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 
 #include "cli/backup/layout.h"
+#include "cli/backup/log_dir.h"
 #include "cli/inspect/inspect.h"
 
 struct search {
@@ -167,20 +168,48 @@ static int read_saved(const char *chain, char name[SAVED_SIZE],
     return rv == 0 ? read_manifest(chain, name, out, NULL) : rv;
 }
 
+struct saved_search {
+    const char *chain;
+    /* The latest version, and the latest that is not known to be damaged. */
+    char latest[SAVED_SIZE], usable[SAVED_SIZE];
+};
+
+/* Of a remote, only the latest version is downloaded; the others are stubs. */
+static int take_usable(void *ctx, const char *file)
+{
+    struct saved_search *s = ctx;
+    struct snapshot_manifest m = {.n_files = 0};
+    char name[SAVED_SIZE];
+    (void)snprintf(name, sizeof name, "%s", file);
+    if (strncmp(name, saved_prefix, strlen(saved_prefix)) == 0 &&
+        (strcmp(file + strlen(name), LOG_DIR_STUB) == 0 ||
+         read_manifest(s->chain, name, &m, NULL) == 0)) {
+        (void)take_saved(s->usable, name);
+    }
+    snapshot_manifest_clear(&m);
+    return take_saved(s->latest, file);
+}
+
 bool archive_advise_saved_manifest(const char *chain, struct err_info *info)
 {
-    struct snapshot_manifest m = {.n_files = 0};
-    char latest[SAVED_SIZE];
-    bool is_intact =
-        (info->code == ERR_NOTFOUND || info->code == ERR_CORRUPT) &&
-        read_saved(chain, latest, &m) == 0;
-    snapshot_manifest_clear(&m);
-    if (is_intact) {
-        err_set(info, info->code,
-                "%.250s/MANIFEST is %s; replace it by a copy of %s", chain,
-                info->code == ERR_NOTFOUND ? "missing" : "damaged", latest);
+    struct saved_search s = {.chain = chain};
+    char loss[96] = "";
+    if ((info->code != ERR_NOTFOUND && info->code != ERR_CORRUPT) ||
+        file_list(chain, take_usable, &s) != 0 || s.usable[0] == '\0') {
+        return false;
     }
-    return is_intact;
+    uint64_t index = strtoull(s.usable + strlen(saved_prefix), NULL, 10);
+    if (index < archive_max_index_in_names(chain)) {
+        (void)snprintf(loss, sizeof loss,
+                       "to give up its states after index %" PRIu64 ", ",
+                       index);
+    }
+    err_set(info, info->code,
+            "%.250s/MANIFEST is %s; %sreplace it by a copy of %s%s", chain,
+            info->code == ERR_NOTFOUND ? "missing" : "damaged", loss, s.usable,
+            strcmp(s.latest, s.usable) > 0 ? " and delete later MANIFEST-*"
+                                           : "");
+    return true;
 }
 
 static int take_index(void *ctx, const char *name)

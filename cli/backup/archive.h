@@ -45,8 +45,8 @@ bool archive_is_chain(const char *dir);
  * ERR_NOMEM. */
 int archive_read_manifest(const char *dir, struct snapshot_manifest *out,
                           struct err_info *info);
-/* If a chain's MANIFEST is missing or damaged as *info says, but its latest
- * saved version is intact, name that version in *info. False: it is not. */
+/* If a chain's MANIFEST is missing or damaged as *info says, name its latest
+ * intact version in *info, and the states that this lacks. False: none. */
 bool archive_advise_saved_manifest(const char *chain, struct err_info *info);
 /* Return the highest index in the names of a chain's files; 0: unknown. */
 uint64_t archive_max_index_in_names(const char *chain);

@@ -234,6 +234,28 @@ class Advice(Case):
                 self.restore(*words)
                 self.assertEqual(self.node.call('GET', 'user:1'), 'new')
 
+    def test_older_version_of_a_lost_manifest_is_advised_with_its_loss(self):
+        self.node.call('SET', 'large', os.urandom(100000))
+        for value in 'old', 'new':
+            self.node.call('SET', 'user:1', value)
+            self.c.ctl('backup', self.dir)
+        manifest, = self.dir.glob('history-*/chain-*/MANIFEST')
+        older, newest = sorted(manifest.parent.glob('MANIFEST-*'))
+        index = int(older.name.split('-')[1])
+        newest.write_text('damaged')
+        for rest in ' and delete later MANIFEST-*', '':
+            manifest.unlink()
+            self.node.call('FLUSHALL')
+            for source in self.dir, f':local:{self.dir}':
+                self.assertIn(f'to give up its states after index {index}, replace it by a copy '
+                              f'of {older.name}{rest}\n',
+                              self.c.ctl.run('restore --online', source, code=3).stderr)
+            shutil.copy(older, manifest)
+            newest.unlink(missing_ok=True)
+            self.assertIn(f'writes after index {index} are missing',
+                          self.c.ctl.run('restore --online', self.dir).stderr)
+            self.assertEqual(self.node.call('GET', 'user:1'), 'old')
+
     def test_interrupted_first_upload_is_passed_over(self):
         index = json.loads(self.c.ctl('backup -o json', self.dir))['index']
         old, = self.dir.glob('history-*')

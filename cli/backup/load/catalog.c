@@ -120,8 +120,8 @@ static int add_chain(struct catalog *c, struct catalog_history *h,
     }
     if (rv != 0) {
         catalog_record_damage(h, at, SNAPSHOT_FILES_MAX, &why);
-        chain->max_index_in_names = archive_max_index_in_names(path);
     }
+    chain->max_index_in_names = archive_max_index_in_names(path);
     return 0;
 }
 

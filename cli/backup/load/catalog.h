@@ -28,9 +28,8 @@ struct catalog_chain {
     char path[FILE_PATH_MAX];
     struct snapshot_manifest manifest; /* has no files if it is unreadable */
     struct err_info damage;            /* the first; code 0: none */
-    /* Without a manifest: the highest index in the names of its files, and
-     * whether `damage` names a saved version that can replace it. */
-    uint64_t max_index_in_names;
+    uint64_t max_index_in_names;       /* of its files */
+    /* `damage` names a saved version that can replace the manifest. */
     bool has_saved_manifest;
 };
 

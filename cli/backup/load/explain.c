@@ -218,6 +218,21 @@ void explain_lineage(const struct catalog *c, const struct catalog_history *h)
     }
 }
 
+/* An old manifest hides the later states of its chain. */
+static void warn_of_unlisted(const struct catalog *c,
+                             const struct catalog_chain *chain, uint64_t index)
+{
+    const struct snapshot_manifest *m = &chain->manifest;
+    if (m->n_files > 0 && m->files[m->n_files - 1].to <= index &&
+        index < chain->max_index_in_names) {
+        explain_warn(c,
+                     "%.300s has states up to index %" PRIu64 " that no "
+                     "MANIFEST lists; writes after index %" PRIu64
+                     " are missing",
+                     chain->path, chain->max_index_in_names, index);
+    }
+}
+
 void explain_result(const struct catalog *c, const struct plan_request *r,
                     const struct plan *p, const struct state *s)
 {
@@ -225,6 +240,12 @@ void explain_result(const struct catalog *c, const struct plan_request *r,
     if (p->replays && h->damage.code != 0) {
         explain_warn(c, "the state comes from other files than this one: %s",
                      h->damage.message);
+    }
+    /* A time is either reached by the log, or has its own warning. */
+    if (r->limit.clock_ms == UINT64_MAX && s->index < r->limit.index) {
+        for (size_t i = 0; i < h->n_chains; i++) {
+            warn_of_unlisted(c, &h->chains[i], s->index);
+        }
     }
     if (h->time.is_disputed || s->clock_ms > r->limit.clock_ms) {
         explain_warn(c, "the clock of the cluster differed from that of the "
