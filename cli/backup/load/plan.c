@@ -296,11 +296,6 @@ static bool is_intact(const struct catalog_history *h)
     return h->n_states > 0 && h->damage.code == 0 && !h->has_damaged_log;
 }
 
-static bool is_clearly_later(struct last_write a, struct last_write b)
-{
-    return a.clock_ms > b.clock_ms && a.ms > b.ms;
-}
-
 /* Whether `later` began after all that an earlier history has seen, and still
  * has a lower index. The cluster has then returned to an earlier time. A
  * manifest proves that even if its states are damaged. */
@@ -315,31 +310,36 @@ static bool follows_rollback(const struct comparison *c,
                                  CLOCK_SLACK_MS;
 }
 
+static int order(uint64_t a, uint64_t b)
+{
+    return (a > b) - (a < b);
+}
+
 /* Whether `later` is at least as good as an earlier history of its cluster. */
 static bool replaces(const struct comparison *c,
                      const struct catalog_history *later,
                      const struct catalog_history *earlier)
 {
     struct last_write a = last_write(c, later), b = last_write(c, earlier);
-    uint64_t reach_a = reach(c, later), reach_b = reach(c, earlier);
-    if (reach_a != reach_b) {
-        return reach_a > reach_b;
+    int by_clock = order(a.clock_ms, b.clock_ms);
+    /* The first that is not 0 decides; above 0, for `later`. */
+    const int evidence[] = {
+        order(reach(c, later), reach(c, earlier)),
+        /* Which has the last write? A rollback turns index and clock back. */
+        history_succeeds(later->name, earlier->name),
+        a.index < b.index && follows_rollback(c, later, b),
+        by_clock == order(a.ms, b.ms) ? by_clock : 0,
+        order(a.index, b.index),
+        /* Both have it. */
+        order(is_intact(later), is_intact(earlier)),
+        order(number_max(a.complete_ms, later->began_ms), b.complete_ms),
+    };
+    for (size_t i = 0; i < sizeof evidence / sizeof *evidence; i++) {
+        if (evidence[i] != 0) {
+            return evidence[i] > 0;
+        }
     }
-    if (history_succeeds(later->name, earlier->name)) {
-        return true;
-    }
-    /* A lower index is the later one only after a start from older disks. */
-    if (a.index != b.index) {
-        return a.index > b.index
-                   ? !is_clearly_later(b, a)
-                   : is_clearly_later(a, b) || follows_rollback(c, later, b);
-    }
-    if (is_clearly_later(a, b) || is_clearly_later(b, a)) {
-        return is_clearly_later(a, b);
-    }
-    return is_intact(later) != is_intact(earlier)
-               ? is_intact(later)
-               : number_max(a.complete_ms, later->began_ms) >= b.complete_ms;
+    return true;
 }
 
 /* Return a history of the connected cluster, or of the one active last. */

@@ -2,14 +2,10 @@
  *
  * The limit is the index or time of --at.
  *
- * 1. The cluster: that of the request, if it has a history. Otherwise the one
- *    that wrote last, or whose first backup began last. With a time, only what
- *    had been written by then counts.
- * 2. The history of that cluster that gets nearest to the limit. Among equals,
- *    and without a limit, it is the one with the last write. The time at which
- *    a folder began only breaks a tie, but a history that began after a
- *    rollback beats those that it succeeds (history.h). In both steps, a
- *    time in the future proves nothing, unless all histories end there.
+ * 1. The cluster is the connected one, or else the one that wrote last by the
+ *    time of the limit; its first backup counts as a write.
+ * 2. The history is the one of that cluster that gets nearest to the limit.
+ *    Among equals, it is the one with the last write.
  * 3. The state: the newest at or before the limit. With a log or a time, it
  *    must be undamaged and of the log's line of writes, because an older state
  *    and a longer replay give the same result. Otherwise no older state can
