@@ -133,6 +133,19 @@ class Successor(unittest.TestCase):
         self.assertEqual([file.parent.name for file in old.glob('*/base-*')], ['chain-0002'])
         self.assertEqual([self.restored(self.copy), self.restored(old)], [keys, REAL])
 
+    def test_restored_files_raise_no_doubt(self):
+        self.set_keys({'a': '1'})
+        self.back_up()
+        index = self.node.info()['raft_applied_index']
+        self.set_keys(REAL)
+        self.back_up()
+        self.node = self.life.new_node()
+        self.life.ctl('restore --cluster-name concordkv', self.dir, '--at', index,
+                      '--data-dir', self.node.dir, *self.node.options[-2:])
+        self.life.start(self.node)
+        self.back_up()
+        self.assertEqual(self.restored(self.dir), {'a': '1'})
+
     def test_expired_keys_raise_no_doubt(self):
         for key in REAL:
             self.node.call('EXPIRE', key, 600)

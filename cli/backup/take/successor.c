@@ -7,6 +7,7 @@
 
 #include "cli/backup/clock_skew.h"
 #include "cli/backup/load/load.h"
+#include "cli/backup/restore/new_node.h"
 #include "cli/output/clock.h"
 #include "cli/verb/moment.h"
 
@@ -102,6 +103,7 @@ static bool is_doubtful(struct successor *s, struct err_info *why)
 {
     uint64_t n_keys = s->node->info.keys, n_before = 0;
     if (has_rival(&s->earlier) &&
+        !new_node_is_restored(s->earlier.request.cluster_id) &&
         count_keys(&s->earlier, &n_before, why) != 0) {
         return true;
     }

@@ -4,7 +4,8 @@
  * it gets no history until it has a key. If it then has fewer than half the
  * keys of the earlier cluster, its history is doubtful (history.h). The earlier
  * cluster is that of the directory, or else that of the copy. Counting its keys
- * needs as much memory as a restore. Thread: main; blocking. */
+ * needs as much memory as a restore. A cluster that began with restored files
+ * is no accident, and is not compared. Thread: main; blocking. */
 #ifndef CLI_BACKUP_TAKE_SUCCESSOR_H
 #define CLI_BACKUP_TAKE_SUCCESSOR_H
 
