@@ -33,6 +33,9 @@ def live(args, folder, seed, kinds, reached):
     rng, programs = random.Random(seed), args.programs
     names = args.steps or rng.choices(kinds, [STEPS[kind][1] for kind in kinds], k=N_STEPS)
     with Life(programs, folder, Clocks(folder, START_S), rng, reached) as life:
+        life.released = args.released
+        if args.released and seed % 2 == 0:
+            life.taker = args.released
         for n, name in enumerate(names):
             life.note(f'\n#### {name}')
             # Timing can change the files, and so what a step draws; later steps stay the same.
@@ -50,6 +53,7 @@ def main(words):
     parser.add_argument('--seconds', type=int, default=0, help='go on with the next seeds')
     parser.add_argument('--without', nargs='+', default=[], choices=STEPS, help='steps to omit')
     parser.add_argument('--steps', nargs='+', default=[], choices=STEPS, help='run just these')
+    parser.add_argument('--released', type=os.path.abspath, help='an earlier concordctl')
     parser.add_argument('--cover', action='store_true', help='fail unless each event occurs')
     parser.add_argument('--keep-going', action='store_true', help='continue after a failure')
     args = parser.parse_args(words)
@@ -68,11 +72,13 @@ def main(words):
             print(error if isinstance(error, AssertionError) else traceback.format_exc(),
                   f'\n  see {folder}/commands.log; repeat it with:', __file__, *args.programs,
                   '--seed', seed, *['--without'] * bool(args.without), *args.without,
+                  *['--released', args.released] * bool(args.released),
                   *['--steps'] * bool(args.steps), *args.steps, flush=True)
             if not args.keep_going:
                 return 1
     events = (*kinds, *(event for kind in kinds for event in faults.EVENTS.get(kind, ())),
-              *EVENTS * (not args.steps), *RARE_EVENTS * (args.seconds > 0))
+              *EVENTS * (not args.steps), *RARE_EVENTS * (args.seconds > 0),
+              *['restore as released'] * bool(args.released))
     print(f'{n_lives} lives, {n_failed} failed:', ', '.join(f'{reached[e]} {e}' for e in events))
     if args.cover and (missing := [event for event in events if not reached[event]]):
         print('the run is invalid, because it lacks:', ', '.join(missing))

@@ -1,12 +1,14 @@
 """The steps in which a backup cannot trust its clock, its directory or its remote."""
+import contextlib
 import json
 import shutil
 import subprocess
+from pathlib import Path
 
 import checks
 from crypt_remote import crypt_variables
 from fake_time import DAY_S, HOUR_S
-from life import follow, step, trim
+from life import copied_moments, follow, restore_cluster, step, trim
 from model import Place
 from testbed import Connection, expect
 
@@ -14,7 +16,10 @@ EVENTS = {
     'wrong_clock': ('trim ahead', 'chain behind', 'rounds', 'first backup'),
     'roll_back': ('directory', 'machine', 'idle machine', 'followed machine'),
     'second_cluster': ('trim beside an idle cluster',),
-    'failed_download': ('restore despite a failed download',)}
+    'failed_download': ('restore despite a failed download',),
+    'old_directory': ('restored cluster',),
+    'empty_cluster': ('empty by accident',),
+    'full_volume': ('freed by a run', 'freed by --follow')}
 
 
 def add_chain(life):
@@ -161,3 +166,105 @@ def failed_download(life):
                                                               checks.check_time]):
             function(life, place, 'crypt:')
     life.reached['restore despite a failed download'] += life.reached['exact restore'] > n_exact
+
+
+@step(2)
+def old_directory(life):
+    """A restored cluster continues the directory. The operator ends a doubt."""
+    add_chain(life)
+    if not (choices := copied_moments(life)):
+        return
+    before, _ = life.restore(life.dir)
+    stored = life.place(life.dir).restorable
+    is_online = restore_cluster(life, *life.rng.choice(choices))
+    if not life.moments[-1].keys or life.rng.random() < 0.5:
+        life.write()
+    is_doubtful = is_online and (before is None or 2 * len(life.moments[-1].keys) < len(before))
+    if is_doubtful or life.rng.random() < 0.5:
+        life.ctl('backup --any-cluster --keep 1', life.dir, at=[life.node])
+    else:
+        with life.following('--any-cluster', '--keep', 1) as write_round:
+            write_round()
+    if is_doubtful:
+        (life.newest() / 'DOUBTFUL').unlink()
+    life.expect_last_write()
+    expect(set(stored) <= set(life.place(life.dir).restorable), 'an earlier history has shrunk')
+    life.upload(life.dir)
+    life.reached['restored cluster'] += 1
+
+
+@step(1)
+def empty_cluster(life):
+    """An empty cluster takes writes for longer than --keep. Then the real one returns."""
+    def back_up(*words, code=0):
+        life.ctl('backup --any-cluster --keep 1h', life.dir, *words, at=[empty], code=code)
+
+    add_chain(life)
+    while len(life.moments[-1].keys) < 3:
+        life.write()
+    life.back_up(life.dir)
+    life.upload(life.dir)
+    stored = {path: life.place(path).restorable for path in (life.dir, life.copy)}
+    empty = life.start(life.new_node())
+    back_up(code=3)
+    for _ in range(2):
+        empty.call('FLUSHALL')
+        empty.call('SET', 'all', 'accident')
+        back_up()
+        life.clock.advance(2 * HOUR_S)
+    back_up('--copy-to', life.copy, '--trim-copy')
+    empty.kill()
+    life.ignored.add(name := life.newest().name)
+    life.has_doubt = True
+    for path, moments in stored.items():
+        expect(life.place(path).restorable == moments, f'the empty cluster has aged out {path}')
+        keys, messages = life.restore(path)
+        expect(keys is None and 'by accident' in messages, f'{path} restores {keys}')
+    life.has_doubt = False
+    life.write()
+    life.back_up(life.dir, '--any-cluster')
+    life.upload(life.dir)
+    for path in stored:
+        shutil.rmtree(path / name)
+    life.reached['empty by accident'] += 1
+
+
+@contextlib.contextmanager
+def on_full_volume(life):
+    """Move the directory to a tmpfs without free space, which has its own namespace."""
+    (mount := life.new_dir()).mkdir()
+    kib = 1024 + sum(file.lstat().st_size // 1024 + 8 for file in life.dir.rglob('*'))
+    with subprocess.Popen(['unshare', '-rm', 'sh', '-c',
+                           f'mount -t tmpfs -o size={kib}k none "$0" && echo && exec cat', mount],
+                          stdin=subprocess.PIPE, stdout=subprocess.PIPE) as holder:
+        expect(holder.stdout.readline(), 'cannot mount a tmpfs')
+        home, volume = life.dir, Path(f'/proc/{holder.pid}/root{mount}')
+        life.dir = shutil.move(home, volume / 'backup')
+        (volume / 'ballast').write_bytes(bytes(shutil.disk_usage(volume).free))
+        try:
+            yield
+        finally:
+            life.dir = shutil.move(life.dir, home)
+
+
+@step(1.5)
+def full_volume(life):
+    """The backup's volume is full until --keep is lowered."""
+    variant = life.in_turn(*EVENTS['full_volume'])
+    for _ in range(6):
+        add_chain(life)
+    life.clock.advance(2 * HOUR_S)
+    life.write()
+    with on_full_volume(life):
+        stored = life.place(life.dir).restorable
+        said = life.ctl('backup --keep 300d', life.dir, at=[life.node], code=3).stderr
+        expect('no space' in said or 'do not fit' in said, 'the full volume is not named')
+        expect(life.place(life.dir).restorable == stored, 'a failed backup has changed moments')
+        checks.check(life, life.dir)
+        if variant == 'freed by a run':
+            life.back_up(life.dir, '--keep', '1h')
+        else:
+            with life.following('--keep', '1h') as write_round:
+                write_round()
+    life.upload(life.dir)
+    life.reached[variant] += 1

@@ -41,6 +41,9 @@ class Clocks(FakeTime):
 class Life(contextlib.ExitStack):
     def __init__(self, programs, folder, clock, rng, reached):
         super().__init__()
+        self.released = None  # an earlier concordctl, which repeats each restore
+        self.has_doubt = False  # a history is doubtful, which release 0.8 ignores
+        self.taker = programs[0]  # the concordctl that takes the backups
         self.programs, self.folder, self.clock, self.rng = programs, folder, clock, rng
         self.reached = reached  # counts the kinds of events
         self.diary = self.enter_context(open(folder / 'commands.log', 'w', buffering=1))
@@ -56,7 +59,8 @@ class Life(contextlib.ExitStack):
         self.turns = collections.defaultdict(lambda first=rng.randrange(6): first)
         self.n_nodes = self.n_dirs = self.cluster = 0
         self.reader = self.start(self.new_node())  # receives the restores of the checks
-        self.begin_cluster(self.start(self.new_node()), {})
+        self.dir = self.new_dir()
+        self.begin_line(self.start(self.new_node()), {})
         self.write()
 
     def in_turn(self, *variants):
@@ -83,8 +87,14 @@ class Life(contextlib.ExitStack):
         self.clock.advance(0)
         return self.variables(self.clock.skewed_env)
 
-    def ctl(self, *words, code=0, **how):
-        done = Ctl(self.programs[0], env=self.all_variables()).run(*words, code=None, **how)
+    def program_for(self, *words):
+        text = ' '.join(map(str, words))
+        takes = text.startswith('backup') and '--any-cluster' not in text
+        return self.taker if takes else self.programs[0]
+
+    def ctl(self, *words, code=0, program=None, **how):
+        program = program or self.program_for(*words)
+        done = Ctl(program, env=self.all_variables()).run(*words, code=None, **how)
         self.note(f'$ {" ".join(done.args[1:])}\n{done.stdout}{done.stderr}exit {done.returncode}')
         expect(code in (None, done.returncode), f'{words} exited with {done.returncode}: '
                                                 f'{done.stderr}')
@@ -106,9 +116,8 @@ class Life(contextlib.ExitStack):
         self.n_dirs += 1
         return self.folder / f'backup{self.n_dirs}'
 
-    def begin_cluster(self, node, keys):
-        self.dir = self.new_dir()
-        self.begin_line(node, keys)
+    def newest(self):
+        return max(self.dir.glob('history-*'), default=self.dir)
 
     def begin_line(self, node, keys):
         self.node = node
@@ -162,13 +171,22 @@ class Life(contextlib.ExitStack):
 
     def restore(self, source, *words):
         """Return the keys, or None after a refusal, and the messages."""
+        keys, messages = self.restore_with(self.programs[0], source, *words)
+        self.reached['refusal'] += keys is None
+        if self.released and not self.has_doubt:
+            before, _ = self.restore_with(self.released, source, *words)
+            expect(keys == before, f'the restore gave {keys}, but the release gives {before}')
+            self.reached['restore as released'] += 1
+        return keys, messages
+
+    def restore_with(self, program, source, *words):
         with Connection(self.reader.port) as c:
             c.call('FLUSHALL')
-            done = self.ctl('restore --online', source, *words, at=[self.reader], code=None)
+            done = self.ctl('restore --online', source, *words, at=[self.reader], code=None,
+                            program=program)
             keys = {key: c.call('GET', key) for key in c.call('KEYS', '*')}
         expect(done.returncode in (0, 1, 3), f'restore exited with {done.returncode}')
         expect(done.returncode == 0 or not keys, 'a refused restore has written keys')
-        self.reached['refusal'] += done.returncode != 0
         return None if done.returncode else keys, done.stderr
 
     def expect_last_write(self, *words):
@@ -234,7 +252,7 @@ class Life(contextlib.ExitStack):
         def has_stored():
             expect(tool.poll() is None, 'the continuous backup has exited')
             return any(numbers(file)[1] >= self.moments[-1].index
-                       for file in self.dir.glob('history-*/log/*/*.lz4'))
+                       for file in self.newest().glob('log/*/*.lz4'))
 
         def write_round():
             for _ in range(self.rng.randint(1, 2)):
@@ -245,7 +263,8 @@ class Life(contextlib.ExitStack):
         self.clock.advance(2)  # the node shows the time of a report in seconds
         started = self.clock.now() - 1
         with open(output, 'w') as log:
-            tool = Ctl(self.programs[0], env=self.all_variables(), at=[self.node]).start(
+            program = self.program_for('backup', *words)
+            tool = Ctl(program, env=self.all_variables(), at=[self.node]).start(
                 'backup --follow --every 10ms', self.dir, *words, stdout=log, stderr=log)
         with tool:
             try:
@@ -312,7 +331,7 @@ def manual_run(life):
 @step(2)
 def outage(life):
     """Let the node release entries that the backup lacks."""
-    if not any(life.dir.glob('history-*/log')):
+    if not (life.newest() / 'log').exists():
         follow(life)
     life.write()
     missed = life.moments[-1].index
@@ -352,7 +371,7 @@ def damage(life):
 @step(1)
 def repair(life):
     """Afterwards, the copy must restore all that the directory can."""
-    own = max(life.dir.glob('history-*'), default=life.dir).name
+    own = life.newest().name
     # Damage that it cannot repair gives exit code 3.
     has_damage = life.damaged(life.dir) or any(
         h.is_damaged for h in life.place(life.copy).histories if h.path.name == own)
@@ -363,10 +382,13 @@ def repair(life):
         if h.path.name == max(life.dir.glob('history-*')).name), '--repair has left damage')
     local = life.place(life.dir)
     if not any(history.is_damaged for history in local.histories):
-        missing = set(local.restorable) - set(life.place(life.copy).restorable)
+        missing = ({m for m in local.restorable if m.cluster == life.cluster} -
+                   set(life.place(life.copy).restorable))
         expect(not missing, f'after the repair, the copy lacks {[*map(str, missing)]}')
         for file in life.damaged(life.copy):
-            expect(not (life.dir / file.relative_to(life.copy)).exists(), f'{file} stays damaged')
+            original = life.dir / file.relative_to(life.copy)
+            expect(life.newest() not in original.parents or not original.exists(),
+                   f'{file} stays damaged')
 
 
 @step(3)
@@ -397,15 +419,13 @@ def lose_directory(life):
     life.rng.choice([trim, follow])(life)
 
 
-@step(1.5)
-def replace_cluster(life):
-    """Restore any moment into a new cluster, which may get a backup before its first write."""
-    choices = [(h, m) for h in life.place(life.copy).histories for m in life.moments
-               if m.cluster == h.cluster and m.index in h.indexes]
-    if not choices:
-        return
-    backs_up = life.rng.random() < 0.5
-    history, moment = life.rng.choice(choices)
+def copied_moments(life):
+    return [(h, m) for h in life.place(life.copy).histories for m in life.moments
+            if m.cluster == h.cluster and m.index in h.indexes]
+
+
+def restore_cluster(life, history, moment):
+    """Return whether the restore was online."""
     life.node.kill()
     life.clock.advance(STEP_S)
     node, is_online = life.new_node(), life.in_turn('online', 'offline') == 'online'
@@ -416,7 +436,18 @@ def replace_cluster(life):
         life.ctl(*words, '--data-dir', node.dir, '--cluster-name', 'concordkv', *node.options[-2:])
         life.start(node)
     life.reached['online restore' if is_online else 'offline restore'] += 1
-    life.begin_cluster(node, moment.keys)
+    life.begin_line(node, moment.keys)
+    return is_online
+
+
+@step(1.5)
+def replace_cluster(life):
+    """Restore any moment into a new cluster, which may get a backup before its first write."""
+    if not (choices := copied_moments(life)):
+        return
+    backs_up = life.rng.random() < 0.5
+    restore_cluster(life, *life.rng.choice(choices))
+    life.dir = life.new_dir()
     if backs_up:
         life.back_up(life.dir)
         life.upload(life.dir)

@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
-"""A life of tests/backups with each event of faults.py. Arguments: concordctl, concordkv."""
+"""A life of tests/backups with each event of faults.py that needs no mount.
+Arguments: concordctl, concordkv."""
 import pathlib
 import sys
 
@@ -9,4 +10,4 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / 'backups'))
 import backups  # noqa: E402
 
 sys.exit(backups.main([*sys.argv[1:], '--cover', '--steps', *(
-    step for step, events in backups.faults.EVENTS.items() for _ in events)]))
+    step for step, events in backups.faults.EVENTS.items() for _ in events if step != 'full_volume')]))
