@@ -59,7 +59,8 @@ int history_begin(const char *dir, const char *left, uint64_t now_ms);
 int history_begin_doubtful(const char *dir, char newest[FILE_PATH_MAX],
                            uint64_t now_ms);
 bool history_is_doubtful(const char *history);
-/* End the doubt durably. Errors: those of file.h. */
+/* Begin or end the doubt durably. Errors: those of file.h. */
+int history_doubt(const char *history);
 int history_trust(const char *history);
 /* The first history is named before the cluster's time is known. If that name
  * is wrong and nothing is stored yet, rename the folder, and change the path

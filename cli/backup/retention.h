@@ -21,7 +21,7 @@ struct retention {
     /* The present, from clock_skew_expiry_ms. If it is 0, everything is kept.
      */
     uint64_t now_ms;
-    /* In the copy, each other cluster keeps its last state. */
+    /* In the copy, keep the histories of other and of unknown clusters. */
     bool keeps_clusters;
 };
 

@@ -9,6 +9,7 @@ def judge(life, place, result, wanted, is_stored, at_least, must_warn=True):
     """A stored moment must be restored exactly. For any other, a refusal is valid, and so is a
     warning with an earlier moment, unless that is before one of `at_least`."""
     keys, messages = result
+    messages = messages.replace('warning: another cluster has that index', '')  # excuses nothing
     if keys is None and place.hides() and 'give --history' in messages:
         return
     if keys == wanted.keys:

@@ -53,9 +53,9 @@ class Successor(unittest.TestCase):
         """Return the keys of the two histories that the refusal names."""
         keys, said = self.life.restore(source)
         self.assertIsNone(keys)
-        names = re.search(r'--history (\S+) may have been empty.* --history (\S+)', said).groups()
+        names = re.search(r'earlier data, give --history (\S+);.* --history (\S+),', said).groups()
         return [self.restored(str(source).removeprefix(':local:'), '--history', name)
-                for name in names]
+                for name in reversed(names)]
 
     @contextlib.contextmanager
     def following(self, every):
@@ -106,9 +106,10 @@ class Successor(unittest.TestCase):
             self.assertIn('--any-cluster',
                           self.life.ctl('backup', self.dir, at=[self.node], code=3).stderr)
             self.assertEqual(sorted(self.dir.rglob('*')), files)
-            mark, = re.findall(r'1 instead of 4 keys.* delete (\S+)', self.back_up('--keep', 1))
+            mark, = re.findall(r'1 instead of 4 keys\n.* delete (\S+)', self.back_up('--keep', 1))
             self.assertEqual(self.choices(self.dir), [{name: 'x'}, REAL])
         self.life.ctl('verify', self.dir, code=3)
+        self.assertIn('is doubtful', self.life.ctl('inspect backup', self.dir).stderr)
         Path(mark).unlink()
         self.assertEqual(self.restored(self.dir), {'second': 'x'})
 
@@ -122,7 +123,7 @@ class Successor(unittest.TestCase):
         self.age_copy(keys := dict.fromkeys('abcde', '2'))
         self.assertEqual(self.choices(f':local:{self.copy}'), [keys, REAL])
 
-    def test_trim_keeps_the_last_state_of_the_earlier_cluster(self):
+    def test_trim_keeps_the_earlier_cluster(self):
         for _ in range(2):
             self.set_keys(REAL)
             self.back_up()
@@ -130,7 +131,7 @@ class Successor(unittest.TestCase):
         old, = self.copy.glob('history-*')
         self.lose_volume()
         self.age_copy(keys := dict.fromkeys('abcde', '2'))
-        self.assertEqual([file.parent.name for file in old.glob('*/base-*')], ['chain-0002'])
+        self.assertEqual(len(list(old.glob('*/base-*'))), 2)
         self.assertEqual([self.restored(self.copy), self.restored(old)], [keys, REAL])
 
     def test_restored_files_raise_no_doubt(self):
@@ -145,6 +146,36 @@ class Successor(unittest.TestCase):
         self.life.start(self.node)
         self.back_up()
         self.assertEqual(self.restored(self.dir), {'a': '1'})
+        self.assertIn('has that index too', self.life.restore(self.dir, '--at', index)[1])
+
+    def test_copy_that_comes_later_is_compared(self):
+        self.back_up()
+        self.life.upload(self.dir)
+        self.lose_volume()
+        for keys in {'a': '1'}, {'a': '1', 'b': '2'}:
+            shutil.rmtree(self.dir)
+            self.set_keys(keys)
+            self.back_up()
+            self.back_up('--copy-to', self.copy)
+            self.assertEqual(self.restored(self.copy), keys if len(keys) == 2 else None)
+            shutil.rmtree(self.copy / self.life.newest().name)
+
+    def test_history_without_a_manifest_raises_doubt(self):
+        self.back_up()
+        next(self.dir.glob('history-*/chain-*/MANIFEST')).unlink()
+        self.lose_volume()
+        self.back_up(code=3)
+        self.set_keys(REAL)
+        self.assertIn('by accident', self.back_up())
+        self.assertIsNone(self.restored(self.dir))
+
+    def test_doubtful_cluster_that_has_grown_is_compared(self):
+        self.back_up()
+        for sizes in (1, 20), (4,):
+            self.lose_volume()
+            for size in sizes:
+                self.set_keys(dict.fromkeys(range(size), 'x'))
+                self.assertIn('by accident', self.back_up())
 
     def test_expired_keys_raise_no_doubt(self):
         for key in REAL:

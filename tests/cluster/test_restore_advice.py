@@ -255,6 +255,7 @@ class Advice(Case):
             self.assertIn(f'writes after index {index} are missing',
                           self.c.ctl.run('restore --online', self.dir).stderr)
             self.assertEqual(self.node.call('GET', 'user:1'), 'old')
+            self.assertIn('are missing', self.c.ctl.run('verify', self.dir).stderr)
 
     def test_interrupted_first_upload_is_passed_over(self):
         index = json.loads(self.c.ctl('backup -o json', self.dir))['index']

@@ -32,6 +32,17 @@ void explain_history(const struct catalog *c, const struct plan_request *r,
                   i == p->history ? "using" : "there is also",
                   c->histories[i].name);
     }
+    for (size_t i = 0; i < c->n_histories && p->verdict == PLAN_LOAD; i++) {
+        const struct catalog_history *h = &c->histories[i];
+        if (h->n_states > 0 && h->states[0].index <= r->limit.index &&
+            r->limit.index <= plan_newest_index(h) &&
+            !plan_is_same_cluster(h, &c->histories[p->history])) {
+            explain_warn(c,
+                         "another cluster has that index too; for its "
+                         "data, give --history %s",
+                         h->name);
+        }
+    }
     if (p->rival != NULL) {
         explain_warn(c,
                      "%s may have writes that the chosen history lacks; "
@@ -88,13 +99,18 @@ static bool hides_others(const struct catalog *c, const struct plan_request *r,
 
 int explain_doubt(const struct catalog *c, size_t chosen, struct err_info *info)
 {
+    const struct catalog_history *all = c->histories;
     size_t i = plan_last_trusted(c, chosen);
+    size_t last = plan_last_trusted(c, c->n_histories - 1);
+    if (i != SIZE_MAX && plan_is_same_cluster(&all[i], &all[last])) {
+        i = last; /* that cluster has returned */
+    }
     return err_set(info, ERR_EXISTS,
-                   "the cluster of --history %s may have been empty by "
-                   "accident; give that option, or for the earlier data %s%s",
-                   c->histories[chosen].name,
-                   i != SIZE_MAX ? "--history " : "use the copy",
-                   i != SIZE_MAX ? c->histories[i].name : "");
+                   "the last cluster may have been empty by accident; for the "
+                   "earlier data, %s%s; else give --history %s, or delete its "
+                   "file " HISTORY_DOUBT,
+                   i != SIZE_MAX ? "give --history " : "use the copy",
+                   i != SIZE_MAX ? all[i].name : "", all[chosen].name);
 }
 
 int explain_verdict(struct catalog *c, const struct plan_request *r,
@@ -218,18 +234,20 @@ void explain_lineage(const struct catalog *c, const struct catalog_history *h)
     }
 }
 
-/* An old manifest hides the later states of its chain. */
-static void warn_of_unlisted(const struct catalog *c,
-                             const struct catalog_chain *chain, uint64_t index)
+void explain_unlisted(const struct catalog *c, const struct catalog_history *h,
+                      uint64_t index)
 {
-    const struct snapshot_manifest *m = &chain->manifest;
-    if (m->n_files > 0 && m->files[m->n_files - 1].to <= index &&
-        index < chain->max_index_in_names) {
-        explain_warn(c,
-                     "%.300s has states up to index %" PRIu64 " that no "
-                     "MANIFEST lists; writes after index %" PRIu64
-                     " are missing",
-                     chain->path, chain->max_index_in_names, index);
+    for (size_t i = 0; i < h->n_chains; i++) {
+        const struct catalog_chain *chain = &h->chains[i];
+        const struct snapshot_manifest *m = &chain->manifest;
+        if (m->n_files > 0 && m->files[m->n_files - 1].to <= index &&
+            index < chain->max_index_in_names) {
+            explain_warn(c,
+                         "%.300s has states up to index %" PRIu64 " that no "
+                         "MANIFEST lists; writes after index %" PRIu64
+                         " are missing",
+                         chain->path, chain->max_index_in_names, index);
+        }
     }
 }
 
@@ -243,9 +261,7 @@ void explain_result(const struct catalog *c, const struct plan_request *r,
     }
     /* A time is either reached by the log, or has its own warning. */
     if (r->limit.clock_ms == UINT64_MAX && s->index < r->limit.index) {
-        for (size_t i = 0; i < h->n_chains; i++) {
-            warn_of_unlisted(c, &h->chains[i], s->index);
-        }
+        explain_unlisted(c, h, s->index);
     }
     if (h->time.is_disputed || s->clock_ms > r->limit.clock_ms) {
         explain_warn(c, "the clock of the cluster differed from that of the "

@@ -33,6 +33,9 @@ void explain_result(const struct catalog *c, const struct plan_request *r,
 /* Print a warning, with the name of the remote in its paths. */
 void explain_warn(const struct catalog *c, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
+/* Warn if an old manifest hides states after the restored index. */
+void explain_unlisted(const struct catalog *c, const struct catalog_history *h,
+                      uint64_t index);
 /* Refuse the doubtful history at the place `chosen`. Returns ERR_EXISTS. */
 int explain_doubt(const struct catalog *c, size_t chosen,
                   struct err_info *info);

@@ -230,7 +230,8 @@ size_t plan_last_trusted(const struct catalog *c, size_t last)
 {
     for (size_t i = last + 1; i-- > 0;) {
         const struct catalog_history *h = &c->histories[i];
-        if (h->n_states > 0 && !h->is_duplicate && !plan_is_doubtful(c, h)) {
+        if ((h->n_chains > 0 || h->log.n_files > 0) && !h->is_duplicate &&
+            !plan_is_doubtful(c, h)) {
             return i;
         }
     }

@@ -86,7 +86,7 @@ bool plan_is_connected(const struct plan_request *r,
                        const struct catalog_history *h);
 /* Whether any history of h's cluster is doubtful. */
 bool plan_is_doubtful(const struct catalog *c, const struct catalog_history *h);
-/* Return the place of the last history up to `last` that has a state, and whose
+/* Return the place of the last history up to `last` that has data, and whose
  * cluster is not doubtful; SIZE_MAX: none. */
 size_t plan_last_trusted(const struct catalog *c, size_t last);
 /* Return the highest index that a history has a record of. */

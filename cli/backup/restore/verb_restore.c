@@ -70,6 +70,7 @@ static void report(const struct invocation *in, struct state_limit limit,
         json_uint(&w, "term", s->term);
         json_uint(&w, "clock_ms", s->clock_ms);
         json_uint(&w, "keys", store_count(s->store));
+        json_text(&w, "history", s->history);
         if (limit.clock_ms != UINT64_MAX) {
             json_uint(&w, "at_ms", limit.clock_ms);
         }

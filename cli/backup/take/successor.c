@@ -1,15 +1,13 @@
 /* Begins the history of a new cluster; see successor.h. */
 #include "cli/backup/take/successor.h"
 
-#include <inttypes.h>
 #include <signal.h>
 #include <string.h>
 
 #include "cli/backup/clock_skew.h"
-#include "cli/backup/load/load.h"
+#include "cli/backup/load/doubt.h"
 #include "cli/backup/restore/new_node.h"
 #include "cli/output/clock.h"
-#include "cli/verb/moment.h"
 
 enum { RETRY_MS = 500 };
 
@@ -57,63 +55,7 @@ static int find_node(struct successor *s, struct err_info *info)
                                                      : 0;
 }
 
-/* Unless l has a history, take the last trusted one of a source. A copy that
- * cannot be read must not stop the backup. */
-static void find_earlier(struct load *l, const char *source)
-{
-    struct catalog *c = &l->catalog;
-    struct err_info ignored;
-    if (l->history != NULL || source == NULL) {
-        return;
-    }
-    load_close(l);
-    l->request.now_ms = moment_now_ms();
-    if (catalog_open(c, source, &ignored) == 0) {
-        size_t i = plan_last_trusted(c, load_choose(c, &l->request).history);
-        l->history = i != SIZE_MAX ? &c->histories[i] : NULL;
-        l->plan.history = i;
-    }
-}
-
-/* Count the keys that a restore would give now. Errors: those of load_state. */
-static int count_keys(struct load *l, uint64_t *n, struct err_info *info)
-{
-    const struct store_item *item;
-    struct state state;
-    int rv = load_state(l, &state, info);
-    *n = 0;
-    for (unsigned db = 0; rv == 0 && db < STORE_DATABASES; db++) {
-        for (uint64_t i = 0; (item = store_at(state.store, db, i)) != NULL;
-             i++) {
-            uint64_t ms = store_item_expire_ms(item);
-            *n += ms == 0 || ms > l->request.now_ms;
-        }
-    }
-    state_close(&state);
-    return rv;
-}
-
-static bool has_rival(const struct load *l)
-{
-    return l->history != NULL && !plan_is_connected(&l->request, l->history);
-}
-
-/* Whether the new cluster may lack the earlier data; `why` then says so. */
-static bool is_doubtful(struct successor *s, struct err_info *why)
-{
-    uint64_t n_keys = s->node->info.keys, n_before = 0;
-    if (has_rival(&s->earlier) &&
-        !new_node_is_restored(s->earlier.request.cluster_id) &&
-        count_keys(&s->earlier, &n_before, why) != 0) {
-        return true;
-    }
-    err_set(why, ERR_CLUSTER, "it has %" PRIu64 " instead of %" PRIu64 " keys",
-            n_keys, n_before);
-    return 2 * n_keys < n_before;
-}
-
-/* The history is doubtful until the comparison has ended, which may be killed
- * for its memory. Errors: ERR_IO the node has failed; those of history.h. */
+/* Errors: ERR_IO the node has failed; those of history.h. */
 static int begin(struct successor *s, struct err_info *info)
 {
     struct source source = {.timeout_ms = verb_timeout_ms(s->in)};
@@ -128,13 +70,9 @@ static int begin(struct successor *s, struct err_info *info)
     }
     s->earlier.request.now_ms = clocks.cluster_ms;
     rv = history_begin_doubtful(dir, s->newest, clocks.cluster_ms);
-    if (rv == 0 && is_doubtful(s, info)) {
-        verb_fail(0,
-                  "warning: the new cluster may be empty by accident: %s; a "
-                  "restore needs --history until you delete %s/" HISTORY_DOUBT
-                  " and its copy",
-                  info->message, s->newest);
-    } else if (rv == 0) {
+    if (rv == 0 && (!doubt_has_rival(&s->earlier) ||
+                    new_node_is_restored(s->earlier.request.cluster_id) ||
+                    !doubt_compare(&s->earlier, s->node->info.keys))) {
         verb_fail(0, "the cluster is new, so %s begins", s->newest);
         rv = history_trust(s->newest);
     }
@@ -150,9 +88,9 @@ static int attempt(struct successor *s, struct err_info *info)
     if (rv != 0 || s->node == NULL) {
         return rv;
     }
-    find_earlier(&s->earlier, s->in->args[0]);
-    find_earlier(&s->earlier, s->in->options.copy_to);
-    if (!has_rival(&s->earlier)) {
+    doubt_find_earlier(&s->earlier, s->in->args[0]);
+    doubt_find_earlier(&s->earlier, s->in->options.copy_to);
+    if (!doubt_has_rival(&s->earlier)) {
         return s->newest[0] != '\0' ? begin(s, info) : 0;
     }
     const struct node_info *n = &s->node->info;
@@ -172,7 +110,6 @@ int successor_prepare(const struct invocation *in)
     int64_t deadline = verb_deadline_ms(in);
     int rv = 0, signal_number = 0;
     s.in = in;
-    s.earlier.request.limit = STATE_NO_LIMIT;
     clock_catch_signals();
     for (bool retries = true; retries;) {
         int before = rv;

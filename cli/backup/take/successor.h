@@ -1,11 +1,9 @@
 /* Lets a backup directory continue with a new cluster, for --any-cluster.
  *
  * The new cluster may be empty by accident, as after the loss of a volume. So
- * it gets no history until it has a key. If it then has fewer than half the
- * keys of the earlier cluster, its history is doubtful (history.h). The earlier
- * cluster is that of the directory, or else that of the copy. Counting its keys
- * needs as much memory as a restore. A cluster that began with restored files
- * is no accident, and is not compared. Thread: main; blocking. */
+ * it gets no history until it has a key. It is then compared (doubt.h) with the
+ * earlier cluster of the directory, or else of the copy. Thread: main;
+ * blocking. */
 #ifndef CLI_BACKUP_TAKE_SUCCESSOR_H
 #define CLI_BACKUP_TAKE_SUCCESSOR_H
 

@@ -26,6 +26,7 @@
 #include "cli/backup/upload/offsite.h"
 #include "cli/backup/owner.h"
 #include "cli/backup/retention.h"
+#include "cli/backup/load/doubt.h"
 #include "cli/backup/load/state.h"
 #include "cli/backup/upload/trim.h"
 #include "cli/cluster/view.h"
@@ -642,6 +643,7 @@ static int back_up_once(const struct invocation *in, char *history)
         rv = run(&b, &info);
     }
     progress_finish(&b.progress);
+    doubt_remind(history);
     clock_skew_warn(&b.clock_skew, CLOCK_SKEW_KEEPS_ALL);
     code =
         rv == 0

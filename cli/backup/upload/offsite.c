@@ -19,7 +19,9 @@
 #include "cli/backup/history.h"
 #include "cli/backup/intact.h"
 #include "cli/backup/layout.h"
+#include "cli/backup/load/doubt.h"
 #include "cli/backup/log_dir.h"
+#include "cli/backup/restore/new_node.h"
 #include "cli/backup/upload/neighbor.h"
 #include "cli/backup/owner.h"
 #include "cli/backup/upload/repair.h"
@@ -145,7 +147,7 @@ void offsite_init(struct offsite *o, const struct invocation *in,
     o->remote.is_quiet = in->options.quiet || in->options.follow;
     o->trims = in->options.trim_copy && in->options.follow &&
                retention_parse(in->options.keep, &o->keep, NULL) == 0;
-    o->keep.keeps_clusters = in->options.any_cluster;
+    o->any_cluster = o->keep.keeps_clusters = in->options.any_cluster;
     o->lists = o->command != NULL ? scratch_dir("/tmp", NULL) : NULL;
 }
 
@@ -389,6 +391,35 @@ static void renew_manifest(struct offsite *o)
     }
 }
 
+/* Before its first upload, compare the only history of a directory with those
+ * of the copy, which may have been unreadable when it began. */
+static bool judge_history(struct offsite *o)
+{
+    struct load own = {.history = NULL}, earlier = {.history = NULL};
+    struct err_info ignored;
+    uint64_t n_keys;
+    int rv = 0;
+    doubt_find_earlier(&own, o->dir);
+    if (own.history != NULL && own.catalog.n_histories == 1 &&
+        !new_node_is_restored(own.history->cluster_id)) {
+        memcpy(earlier.request.cluster_id, own.history->cluster_id,
+               sizeof earlier.request.cluster_id);
+        doubt_find_earlier(&earlier, o->remote.name);
+    }
+    if (doubt_has_rival(&earlier) && (rv = history_doubt(o->history)) == 0) {
+        (void)doubt_count_keys(&own, &n_keys, &ignored);
+        rv = doubt_compare(&earlier, n_keys) ? 0 : history_trust(o->history);
+        doubt_remind(o->history);
+    }
+    load_close(&own);
+    load_close(&earlier);
+    if (rv != 0) {
+        verb_fail(0, "cannot write to %s: %s", o->history, err_text(rv));
+    }
+    return rv == 0 && (!history_is_doubtful(o->history) ||
+                       remote_replace(&o->remote, o->history, HISTORY_DOUBT));
+}
+
 /* Works on a copy of the struct, so that the lists of --exec stay the same. */
 static bool copy_to_remote(struct offsite o)
 {
@@ -399,6 +430,9 @@ static bool copy_to_remote(struct offsite o)
     bool has_neighbors = false;
     bool ok = o.compares ? compare(&o, &has_neighbors)
                          : !o.checks_end || check_end(o);
+    if (ok && has_neighbors && o.copied.n == 0 && o.any_cluster) {
+        ok = judge_history(&o);
+    }
     ok = ok && put(&o, is_new_data) && put(&o, is_new_reference);
     if (ok && write_list(&o, open_in_memory(list), o.history, is_packed) > 0) {
         (void)remote_delete(&o.remote, list); /* this only saves space */

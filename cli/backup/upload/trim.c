@@ -106,13 +106,11 @@ static bool has_ended(const struct trim *t, struct catalog *c,
     for (size_t i = 0; i < c->n_histories; i++) {
         const struct catalog_history *h = &c->histories[i];
         if (strcmp(h->name, name) == 0) {
-            bool may_vanish =
-                t->keep->keeps_clusters
-                    ? plan_is_same_cluster(h, own) || h->n_states == 0
-                    : !neighbor_is_concurrent(c, h, own);
-            return !plan_is_doubtful(c, own) &&
+            bool keeps_clusters =
+                t->keep->keeps_clusters || plan_is_doubtful(c, own);
+            return (!keeps_clusters || plan_is_same_cluster(h, own)) &&
                    neighbor_active_ms(c, h) < t->local.begun_ms &&
-                   (may_vanish ||
+                   (!neighbor_is_concurrent(c, h, own) ||
                     !window_needs(load_window(c, h, UINT64_MAX), path));
         }
     }

@@ -9,8 +9,8 @@
  * (neighbor.h) is before the oldest kept chain began. Another cluster that runs
  * alongside this one keeps its newest snapshot even then, because its backup
  * may only be rare. If --keep is a number, other histories stay, because one
- * backup of an empty cluster would satisfy --keep 1. They also stay if this
- * cluster is doubtful (history.h).
+ * backup of an empty cluster would satisfy --keep 1. Those of other clusters
+ * also stay with --any-cluster, or if this one is doubtful (history.h).
  *
  * Each MANIFEST is deleted first, the oldest first. After an interruption, the
  * rest of its chain is a leftover that no restore loads, and the next run

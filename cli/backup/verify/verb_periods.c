@@ -130,9 +130,12 @@ static void list_histories(struct json_writer *w, bool json,
         {"cluster_id", NULL, COLUMN_TEXT}, {"cluster", "CLUSTER", COLUMN_TEXT},
         {"bytes", "BYTES", COLUMN_BYTES},  {0}};
     char id[2 * SNAPSHOT_CLUSTER_ID_SIZE + 1];
-    const char *chosen = plan->verdict == PLAN_LOAD
-                             ? all->catalog.histories[plan->history].name
-                             : "";
+    const char *chosen =
+        plan->verdict == PLAN_LOAD &&
+                !plan_is_doubtful(&all->catalog,
+                                  &all->catalog.histories[plan->history])
+            ? all->catalog.histories[plan->history].name
+            : "";
     struct listing l;
     listing_open(&l, w, "histories", json, columns);
     for (size_t i = 0; i < all->catalog.n_histories; i++) {
@@ -245,6 +248,11 @@ static void report(const struct invocation *in, const struct periods *all,
     }
     for (size_t i = 0; i < all->catalog.n_histories; i++) {
         const struct catalog_history *h = &all->catalog.histories[i];
+        if (plan_is_doubtful(&all->catalog, h)) {
+            explain_warn(&all->catalog,
+                         "%s is doubtful, so only --history restores it",
+                         h->name);
+        }
         if (h->damage.code != 0) {
             explain_warn(&all->catalog, "%s", h->damage.message);
         }

@@ -5,6 +5,7 @@
 
 #include "cli/backup/archive.h"
 #include "cli/backup/verify/drill.h"
+#include "cli/backup/load/explain.h"
 #include "cli/backup/load/load.h"
 #include "cli/backup/utc.h"
 #include "cli/backup/verify/verify_log.h"
@@ -213,6 +214,9 @@ static bool try_restore(struct inspect *inspect, struct load *l)
     struct err_info info;
     struct state s;
     bool works = load_state(l, &s, &info) == 0;
+    if (works) {
+        explain_unlisted(&l->catalog, l->history, s.index);
+    }
     if (!works && inspect->problems.n_all == 0) {
         inspect_problem_report(&inspect->problems, l->history->path, &info);
     } else if (!works) {
