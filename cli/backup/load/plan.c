@@ -436,6 +436,16 @@ static bool may_have_later_writes(const struct comparison *c,
     if (other == chosen || other->is_duplicate) {
         return false;
     }
+    /* Before it began, a history lacks the writes that its rollback undid. */
+    struct state_limit limit = c->request->limit;
+    if (limit.clock_ms != UINT64_MAX) {
+        size_t i = limit.clock_ms < chosen->began_ms &&
+                           history_succeeds(chosen->name, other->name)
+                       ? state_by(chosen, limit, c->need)
+                       : none;
+        return i != none &&
+               last_write(c, other).clock_ms > clock_of(chosen, i, c->need);
+    }
     if (other->began_ms > c->horizon_ms) { /* our own clock may be behind */
         return true;
     }
@@ -490,7 +500,7 @@ void plan_history(const struct catalog *catalog, const struct plan_request *r,
         p->rival = &all[newest];
         return;
     }
-    for (size_t i = 0; i < n && r->limit.clock_ms == UINT64_MAX; i++) {
+    for (size_t i = 0; i < n; i++) {
         p->rival =
             may_have_later_writes(&c, &all[i], best) ? &all[i] : p->rival;
     }

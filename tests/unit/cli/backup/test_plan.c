@@ -155,6 +155,8 @@ static void test_plan_history_follows_cluster_and_last_write(void **state)
          "a1 5@2 5=4 6-6@8 8-9@12 | a20 5@2 5=22", TIME(7), 0, false},
         {"a time between a rollback and its backup", "a1 4@2 7@5 | a20 4@2 6@9",
          TIME(15), 1, false},
+        {"a time between the states of discarded writes",
+         "a1 4@2 9@9 | a20 + 5@2 5=22", TIME(7), 1, true},
         {"a clock that is ahead", "a1 9@30 | a10 5@9000", NEWEST, 0, false},
         {"a name in the future", "a10 7@9 | a9000 4@8999", NEWEST, 0, true},
         {"the same with a log", "a10 7@9 | a9000 4@8999 5-6@9001", NEWEST, 0,
