@@ -145,6 +145,12 @@ static int replace_data(struct restore *r, struct err_info *info)
     return rc;
 }
 
+/* Whether a start would serve a node or a cluster, instead of beginning one. */
+static bool has_data(const struct restore *r)
+{
+    return volume_has(r->volume.node) || volume_has(r->record);
+}
+
 /* Deal with the node that an earlier process has left. The rename to `ready`
  * was the last change of the folder. */
 static int settle(struct restore *r, bool cancels, struct err_info *info)
@@ -162,6 +168,12 @@ static int settle(struct restore *r, bool cancels, struct err_info *info)
         rc = lock_volume(r, info);
         rc = rc != 0 ? rc : replace_data(r, info);
         close(r->volume.lock);
+    }
+    if (rc == 0 && !cancels && !has_data(r)) {
+        return err_set(info, ERR_EXISTS,
+                       "a restore was interrupted: repeat it, or delete %s to "
+                       "start without its data",
+                       r->folder);
     }
     clean(r);
     return rc;
@@ -185,7 +197,7 @@ int restore_resume(const char *dir, struct err_info *info)
 
     rc = rc != 0 ? rc : resume(&r, false, info);
     /* The old server may restart while the node is built, but no empty one. */
-    return rc == ERR_LOCKED && r.has_served && !volume_has(r.ready) &&
+    return rc == ERR_LOCKED && has_data(&r) && !volume_has(r.ready) &&
                    !volume_has(r.chosen)
                ? 0
                : rc;
@@ -194,13 +206,20 @@ int restore_resume(const char *dir, struct err_info *info)
 /* ---- the commands ---- */
 
 /* Find what would later stop replace_data or the start. */
-static int check(struct restore *r, struct err_info *info)
+static int check(struct restore *r, bool is_default_dir, struct err_info *info)
 {
     struct volume *v = &r->volume;
     const char *const old[] = {v->node, v->rdb.path, v->single_aof};
     const char *endpoints = getenv("CONCORDKV_ENDPOINTS");
+    char other[FILE_PATH_MAX];
     struct statx st;
 
+    if (is_default_dir && !r->has_served && volume_find_served(other)) {
+        return err_set(info, ERR_INVALID,
+                       "a service has run in %s, but none in %s: name the "
+                       "right one with --dir",
+                       other, r->dir);
+    }
     if (endpoints != NULL && endpoints[0] != '\0') {
         return err_set(info, ERR_INVALID,
                        "CONCORDKV_ENDPOINTS names a cluster: restore that "
@@ -250,7 +269,8 @@ int restore_run(char **args, struct err_info *info)
 
     rc = rc != 0 ? rc
                  : init(&r, settings_text(&source.settings, "dir", "."), info);
-    rc = rc != 0 ? rc : check(&r, info);
+    rc = rc != 0 ? rc
+                 : check(&r, settings_is(&source.settings, "dir", ""), info);
     rc = rc != 0 ? rc : resume(&r, true, info);
     if (rc == 0 && file_make_dir_durable(r.folder) != 0) {
         rc = fail("create", r.folder, info);

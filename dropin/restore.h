@@ -21,7 +21,8 @@
 int restore_run(char **args, struct err_info *info);
 
 /* Complete a restore in dir, or delete its leftovers. Call it before anything
- * else reads or locks dir. Errors: ERR_LOCKED, ERR_IO. */
+ * else reads or locks dir. Errors: ERR_LOCKED, ERR_IO; ERR_EXISTS an empty node
+ * would follow an interrupted restore. */
 int restore_resume(const char *dir, struct err_info *info);
 
 /* redis-server --set-aside: rename the data of a stopped member, which then

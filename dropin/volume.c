@@ -4,7 +4,9 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <ftw.h>
+#include <glob.h>
 #include <inttypes.h>
+#include <mntent.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -66,6 +68,34 @@ bool volume_load_names(const char *dir, struct volume_names *out)
     free(text);
     out->appendonly = appendonly != 0;
     out->is_adopted = is_adopted != 0;
+    return found;
+}
+
+static bool is_served(const char *dir, char out[FILE_PATH_MAX])
+{
+    struct volume_names names;
+
+    return volume_load_names(dir, &names) && realpath(dir, out) != NULL;
+}
+
+bool volume_find_served(char out[FILE_PATH_MAX])
+{
+    FILE *mounts = setmntent("/proc/self/mounts", "re");
+    const struct mntent *mount;
+    glob_t below = {0};
+    bool found = false;
+
+    (void)glob("{*,*/*}", GLOB_BRACE | GLOB_ONLYDIR, NULL, &below);
+    for (size_t i = 0; !found && i < below.gl_pathc; i++) {
+        found = is_served(below.gl_pathv[i], out);
+    }
+    globfree(&below);
+    if (mounts != NULL) {
+        while (!found && (mount = getmntent(mounts)) != NULL) {
+            found = is_served(mount->mnt_dir, out);
+        }
+        (void)endmntent(mounts);
+    }
     return found;
 }
 

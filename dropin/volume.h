@@ -70,6 +70,9 @@ int volume_lock(struct volume *v, bool is_shared);
 void volume_pass_lock(const struct volume *v);
 /* Read concordkv.names. Returns false if it is missing or invalid. */
 bool volume_load_names(const char *dir, struct volume_names *out);
+/* Find a folder in which a service has run: a mount point, or one up to two
+ * levels below the working directory. */
+bool volume_find_served(char out[FILE_PATH_MAX]);
 /* Errors: those of file_replace. */
 int volume_save_names(const struct volume *v);
 /* As root, give a file or tree to the user that has last served in dir, or else

@@ -101,6 +101,8 @@ class Restore(unittest.TestCase):
             self.assertEqual(set(os.listdir(self.dir)), before)
         self.assertIn('names a cluster', self.run_('--restore', self.rdb, code=1,
                                                    CONCORDKV_ENDPOINTS=self.node.address))
+        self.dir = self.root
+        self.assertIn(f'has run in {self.node.dir}', self.run_('--restore', self.rdb, code=1))
         self.assertEqual(self.restart(), 'live')
 
     def test_forgotten_or_superseded_restore_is_ignored(self):
@@ -125,6 +127,9 @@ class Restore(unittest.TestCase):
             finally:
                 first.terminate()
         self.assertEqual(first.returncode, 128 + signal.SIGTERM)
+        self.node.kill()
+        shutil.rmtree(self.dir / 'concordkv')
+        self.assertIn('was interrupted', self.run_(*self.node.command()[1:], code=1))
         self.run_('--restore', self.rdb)
         self.assertEqual(self.restart(), 'rdb')
 
