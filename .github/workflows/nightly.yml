@@ -16,7 +16,7 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 355
     env:
-      CHECK_MINUTES: 60
+      CHECK_MINUTES: 25 # for each of five stages
       CHECK_SEED: ${{ inputs.seed }}
     steps:
       - uses: actions/checkout@v6
