@@ -597,9 +597,12 @@ uint64_t raftlog_space(const struct raftlog *log)
 
 bool raftlog_awaits_file(const struct raftlog *log, uint64_t bytes)
 {
-    return (log->preparing != NULL || waits_until(log, log->prepare_at_ms)) &&
-           !log->rotating && allowed_bytes(log) < AMPLE_BYTES &&
-           space_in_files(log) < bytes;
+    /* A file that has just failed outranks the measured space. */
+    bool may_fail =
+        waits_until(log, log->prepare_at_ms) ||
+        (log->preparing != NULL && allowed_bytes(log) < AMPLE_BYTES);
+
+    return may_fail && !log->rotating && space_in_files(log) < bytes;
 }
 
 bool raftlog_exceeds_disk(const struct raftlog *log, size_t bytes)
