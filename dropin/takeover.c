@@ -181,7 +181,8 @@ static void retire_copy(const struct volume *v)
     struct err_info ignored_error;
 
     WARN(
-        "%s is not loaded, because %s has the data; to restore that copy, give "
+        "%s is not loaded, because %s has the data; to restore that copy, stop "
+        "the server, rename that directory, and put the file back; or give "
         "its new name to redis-server --restore",
         v->rdb.path, v->node);
     (void)volume_set_aside(v, v->rdb.path, "old", &ignored_error);
