@@ -10,4 +10,5 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / 'backups'))
 import backups  # noqa: E402
 
 sys.exit(backups.main([*sys.argv[1:], '--cover', '--steps', *(
-    step for step, events in backups.faults.EVENTS.items() for _ in events if step != 'full_volume')]))
+    step for step, events in backups.faults.EVENTS.items() for _ in events
+    if step != 'full_volume')]))
