@@ -19,12 +19,6 @@ enum {
 
 static const char failure[] = "no backup from";
 
-static bool is_error(const redisReply *reply, const char *prefix)
-{
-    return reply->type == REDIS_REPLY_ERROR &&
-           strncmp(reply->str, prefix, strlen(prefix)) == 0;
-}
-
 /* Send a request, and fail unless the reply has this type. The caller frees
  * *out; out may be NULL if the reply is not needed. */
 static int call(struct source *s, const struct request *request, int type,
@@ -38,13 +32,15 @@ static int call(struct source *s, const struct request *request, int type,
         return rv;
     }
     if (reply->type != type) {
-        s->cannot_compact |= is_error(reply, "NOSPACE ") ||
-                             is_error(reply, "ERR the snapshot failed");
-        s->has_no_log_command |= is_error(reply, "ERR unknown subcommand");
-        s->has_no_pieces |= is_error(reply, "ERR wrong number of arguments");
-        rv = is_error(reply, "NOTFOUND ")                    ? ERR_NOTFOUND
-             : is_error(reply, "ERR cannot read a snapshot") ? ERR_CORRUPT
-                                                             : ERR_PROTOCOL;
+        s->cannot_compact |= conn_is_error(reply, "NOSPACE ") ||
+                             conn_is_error(reply, "ERR the snapshot failed");
+        s->has_no_log_command |= conn_is_error(reply, "ERR unknown subcommand");
+        s->has_no_pieces |=
+            conn_is_error(reply, "ERR wrong number of arguments");
+        rv = conn_is_error(reply, "NOTFOUND ") ? ERR_NOTFOUND
+             : conn_is_error(reply, "ERR cannot read a snapshot")
+                 ? ERR_CORRUPT
+                 : ERR_PROTOCOL;
         rv = conn_fail_reply(&s->conn, rv, failure, reply, info);
     }
     if (rv == 0 && out != NULL) {
@@ -99,9 +95,10 @@ static int take_time(struct source *s, const redisReply *r, uint64_t *ms,
               strtoull(r->element[1]->str, NULL, 10) / 1000;
         return 0;
     }
-    s->hides_time = is_error(r, "NOPERM ") || is_error(r, "ERR unknown ");
+    s->hides_time =
+        conn_is_error(r, "NOPERM ") || conn_is_error(r, "ERR unknown ");
     return s->hides_time ? ERR_NOTFOUND
-           : is_error(r, "TRYAGAIN ")
+           : conn_is_error(r, "TRYAGAIN ")
                ? ERR_BUSY
                : conn_fail_reply(&s->conn, ERR_PROTOCOL, failure, r, info);
 }

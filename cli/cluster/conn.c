@@ -17,7 +17,7 @@ int conn_fail(const struct conn *c, int code, const char *what, const char *why,
                    endpoint_format(peer, &c->peer), why);
 }
 
-static bool is_error(const redisReply *reply, const char *prefix)
+bool conn_is_error(const redisReply *reply, const char *prefix)
 {
     return reply->type == REDIS_REPLY_ERROR &&
            strncmp(reply->str, prefix, strlen(prefix)) == 0;
@@ -32,7 +32,7 @@ const char *conn_access_remedy(const redisReply *reply)
         {"DENIED ", ""}, /* the node names the remedy */
     };
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
-        if (is_error(reply, rows[i][0])) {
+        if (conn_is_error(reply, rows[i][0])) {
             return rows[i][1];
         }
     }
@@ -229,7 +229,7 @@ int conn_ask_info(struct conn *c, int64_t deadline_ms, struct node_info *out,
         return rc;
     }
     if (reply->type != REDIS_REPLY_STRING) {
-        c->lacks_info = is_error(reply, "NOPERM ");
+        c->lacks_info = conn_is_error(reply, "NOPERM ");
         rc = conn_fail_reply(c, ERR_PROTOCOL, "rejected by", reply, info);
     } else {
         info_parse(out, reply->str);

@@ -46,6 +46,8 @@ int conn_open_as(struct conn *c, const struct endpoint *peer,
 /* Set info to "<what> <peer>: <why>". Returns code. */
 int conn_fail(const struct conn *c, int code, const char *what, const char *why,
               struct err_info *info);
+/* Whether the reply is an error whose text begins with the prefix. */
+bool conn_is_error(const redisReply *reply, const char *prefix);
 /* If the reply is an error that refuses access, the remedy to append to it;
  * else NULL. */
 const char *conn_access_remedy(const redisReply *reply);

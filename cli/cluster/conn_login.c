@@ -26,8 +26,8 @@ static int log_in(struct conn *c, const struct credentials *own,
         command.n_args = 1;
     }
     int rc = conn_call(c, &command, deadline_ms, &reply, &sent, info);
-    if (rc == 0 && own->verbatim != NULL && reply->type == REDIS_REPLY_ERROR &&
-        strncmp(reply->str, "WRONGPASS ", strlen("WRONGPASS ")) == 0) {
+    if (rc == 0 && own->verbatim != NULL &&
+        conn_is_error(reply, "WRONGPASS ")) {
         freeReplyObject(reply);
         args[2] = own->verbatim;
         rc = conn_call(c, &command, deadline_ms, &reply, &sent, info);

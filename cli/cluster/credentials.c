@@ -93,8 +93,7 @@ int credentials_set_login(const char *user, const char *password)
     return 0;
 }
 
-/* NULL if it is missing or empty. */
-static const char *setting(const char *option, const char *variable)
+const char *credentials_setting(const char *option, const char *variable)
 {
     const char *text = option != NULL ? option : getenv(variable);
     return text != NULL && text[0] != '\0' ? text : NULL;
@@ -116,10 +115,10 @@ int credentials_use_tls(struct credentials *c, const char *prefix,
 
 static int load_tls(const struct options *o, bool wanted, struct err_info *info)
 {
-    const char *ca = setting(o->cacert, "CONCORDKV_CACERT");
-    const char *cert = setting(o->cert, "CONCORDKV_CERT");
-    const char *key = setting(o->key, "CONCORDKV_KEY");
-    own.tls_name = setting(o->tls_name, "CONCORDKV_TLS_NAME");
+    const char *ca = credentials_setting(o->cacert, "CONCORDKV_CACERT");
+    const char *cert = credentials_setting(o->cert, "CONCORDKV_CERT");
+    const char *key = credentials_setting(o->key, "CONCORDKV_KEY");
+    own.tls_name = credentials_setting(o->tls_name, "CONCORDKV_TLS_NAME");
     if (own.tls_name == NULL && !wanted && ca == NULL && cert == NULL &&
         key == NULL) {
         return 0;
@@ -137,10 +136,11 @@ static int load_tls(const struct options *o, bool wanted, struct err_info *info)
 int credentials_load(const struct options *o, const struct endpoint_login *url,
                      struct err_info *info)
 {
-    const char *path = setting(o->password_file, "CONCORDKV_PASSWORD_FILE");
+    const char *path =
+        credentials_setting(o->password_file, "CONCORDKV_PASSWORD_FILE");
     const char *user = o->user == NULL && url->user[0] != '\0'
                            ? url->user
-                           : setting(o->user, "CONCORDKV_USER");
+                           : credentials_setting(o->user, "CONCORDKV_USER");
     int rc = 0;
     own.user = user != NULL ? user : "default";
     if (o->password_file == NULL && url->password[0] != '\0') {

@@ -16,8 +16,12 @@ struct credentials {
     struct endpoint nameless; /* its certificate may have any name */
 };
 
-/* Take each from the options, else from the URLs (both retained), else from the
- * environment. Call it once. Errors: ERR_INVALID. */
+/* The value of an option or, if that is NULL, of its environment variable;
+ * NULL if that value is missing or empty. */
+const char *credentials_setting(const char *option, const char *variable);
+
+/* Take each credential from the options, else from the URLs (both retained),
+ * else from the environment. Call it once. Errors: ERR_INVALID. */
 int credentials_load(const struct options *o, const struct endpoint_login *url,
                      struct err_info *info);
 /* Read the password and the TLS files of credentials_load again if they have

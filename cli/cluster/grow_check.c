@@ -55,8 +55,7 @@ static int ask_anonymously(struct grow_node *n, struct err_info *info)
         rc = call(&conn, (const char *[]){"PING"}, 1, &reply, info);
         conn_close(&conn);
     }
-    n->needs_password = reply != NULL && reply->type == REDIS_REPLY_ERROR &&
-                        strncmp(reply->str, "NOAUTH", strlen("NOAUTH")) == 0;
+    n->needs_password = reply != NULL && conn_is_error(reply, "NOAUTH");
     freeReplyObject(reply);
     return n->needs_password ? 0 : rc;
 }

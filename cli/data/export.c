@@ -233,19 +233,12 @@ static bool is_about_key(const redisReply *reply)
     return strncmp(reply->str, "WRONGTYPE", strlen("WRONGTYPE")) == 0;
 }
 
-static bool is_unknown_command(const redisReply *reply)
-{
-    static const char words[] = "ERR unknown command";
-    return reply->type == REDIS_REPLY_ERROR &&
-           strncmp(reply->str, words, strlen(words)) == 0;
-}
-
 /* Take a reply for the older page. Returns whether it is retained. */
 static bool export_take_value(struct export *ex, redisReply *reply)
 {
     struct export_page *page = &ex->pages[0];
     bool is_expiry = page->value != NULL;
-    if (is_expiry && is_unknown_command(reply)) {
+    if (is_expiry && conn_is_error(reply, "ERR unknown command")) {
         ex->no_expiry = true;
     } else if (reply->type == REDIS_REPLY_ERROR && !is_about_key(reply) &&
                !(page->dumps && !is_expiry &&

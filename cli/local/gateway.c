@@ -83,15 +83,6 @@ int local_gateway_configure(const struct invocation *in, struct local *l)
     return code;
 }
 
-/* The value of an option or, if that is not given, of its environment variable;
- * NULL if that value is missing or empty. */
-static char *setting(const char *option, const char *variable)
-{
-    const char *text = option != NULL ? option : getenv(variable);
-
-    return text != NULL && text[0] != '\0' ? (char *)text : NULL;
-}
-
 static int spawn(const struct invocation *in, const struct local *l,
                  struct err_info *info)
 {
@@ -100,8 +91,10 @@ static int spawn(const struct invocation *in, const struct local *l,
     char address[ADDRESS_MAX], endpoints[LOCAL_NODES_MAX * ADDRESS_MAX];
     char *args[12] = {program_of(l, program), "--listen", address,
                       "--endpoints", endpoints};
-    char *cacert = setting(in->options.cacert, "CONCORDKV_CACERT");
-    char *tls_name = setting(in->options.tls_name, "CONCORDKV_TLS_NAME");
+    char *cacert =
+        (char *)credentials_setting(in->options.cacert, "CONCORDKV_CACERT");
+    char *tls_name =
+        (char *)credentials_setting(in->options.tls_name, "CONCORDKV_TLS_NAME");
     size_t n = 5, size = 0;
 
     (void)snprintf(address, sizeof address, LOCAL_HOST ":%u",

@@ -42,13 +42,6 @@ static bool has_password_of_nodes(void)
     return c->password != NULL && strcmp(c->user, "default") == 0;
 }
 
-static const char *variable(const char *name)
-{
-    const char *text = getenv(name);
-
-    return text != NULL && text[0] != '\0' ? text : NULL;
-}
-
 static int replace_link(const char *link, const char *target)
 {
     char next[LOCAL_PATH_MAX + 80];
@@ -63,16 +56,18 @@ static int replace_link(const char *link, const char *target)
 
 int local_password_prepare(const struct invocation *in, const struct local *l)
 {
-    const char *path = in->options.password_file != NULL
-                           ? in->options.password_file
-                           : variable("CONCORDKV_PASSWORD_FILE");
+    const char *path =
+        in->options.password_file != NULL
+            ? in->options.password_file
+            : credentials_setting(NULL, "CONCORDKV_PASSWORD_FILE");
     char link[LOCAL_PATH_MAX + 64], target[PATH_MAX];
     struct err_info info;
     struct stat st;
 
     (void)local_password_link(l, link);
     if (!has_password_of_nodes() ||
-        (path == NULL && variable("CONCORDKV_PASSWORD") == NULL)) {
+        (path == NULL &&
+         credentials_setting(NULL, "CONCORDKV_PASSWORD") == NULL)) {
         return local_password_use_linked(l, &info) == 0
                    ? EXIT_CODE_OK
                    : verb_fail(EXIT_CODE_REFUSED,

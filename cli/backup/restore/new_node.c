@@ -250,6 +250,11 @@ static int is_used(void *ctx, const char *name)
     return strcmp(name, "lost+found") == 0 ? 0 : ERR_EXISTS;
 }
 
+int new_node_check_empty(const char *dir)
+{
+    return file_list(dir, is_used, NULL);
+}
+
 enum { ID_RANDOM_BYTES = RAFTLOG_CLUSTER_ID_SIZE - 4 };
 static const char restored_suffix[] = "rstd";
 
@@ -279,7 +284,7 @@ int new_node_write(const char *dir, const struct new_node *node,
 {
     char snapshots[FILE_PATH_MAX], log[FILE_PATH_MAX];
     int rv = file_make_dir_durable(dir);
-    rv = rv == 0 && !node->has_other_files ? file_list(dir, is_used, NULL) : rv;
+    rv = rv == 0 && !node->has_other_files ? new_node_check_empty(dir) : rv;
     rv = rv == 0 ? file_path(snapshots, dir, "snapshots") : rv;
     /* With this and no identity, a node refuses to start. */
     rv = rv == 0 ? file_path(log, dir, "log") : rv;

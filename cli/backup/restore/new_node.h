@@ -22,6 +22,8 @@ int new_node_make_ids(struct new_node *node, struct err_info *info);
  * Up to release 0.8, all its bytes were random. */
 bool new_node_is_restored(const uint8_t *cluster_id);
 
+/* Errors: ERR_EXISTS dir holds more than lost+found; those of file_list. */
+int new_node_check_empty(const char *dir);
 /* dir is created; if it exists, it must be empty. Each file is synced, and the
  * identity is written last: without it the directory does not start. Errors:
  * ERR_EXISTS dir is not empty; ERR_NOSPACE; ERR_IO; ERR_NOMEM. */

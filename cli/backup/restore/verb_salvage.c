@@ -338,12 +338,6 @@ static void print_text(const struct job *j)
 
 /* ---- the arguments ---- */
 
-static int is_used(void *ctx, const char *name)
-{
-    (void)ctx;
-    return strcmp(name, "lost+found") == 0 ? 0 : ERR_EXISTS;
-}
-
 static bool is_node(const char *dir)
 {
     return salvage_has(dir, "identity") || salvage_has(dir, "hardstate.0") ||
@@ -362,7 +356,7 @@ static int take_dirs(struct job *j, const struct invocation *in)
     for (int i = 0; i < in->n_args; i++) {
         const char *dir = in->args[i];
         if (strlen(dir) > DIR_BYTES_MAX ||
-            !(is_node(dir) || (i > 0 && file_list(dir, is_used, NULL) == 0))) {
+            !(is_node(dir) || (i > 0 && new_node_check_empty(dir) == 0))) {
             return verb_fail(EXIT_CODE_NOT_FOUND,
                              "%.300s is not the data directory of a node", dir);
         }
