@@ -599,6 +599,53 @@ static void list_voter(struct listing *l, const struct info_voter *voter)
     list_optional(l, voter->priority);
 }
 
+/* The cells have the order of the columns in cluster_view_print. */
+static void list_node(struct listing *l, const struct cluster_view *view,
+                      const struct cluster_node *node)
+{
+    const struct node_info *info = &node->info;
+    char address[ENDPOINT_TEXT_MAX];
+    list_number(l, info, INFO_node_id);
+    endpoint_format(address, &node->endpoint);
+    list_text(l, node->endpoint.port == 0 ? "" : address);
+    listing_text(l, node->reachable ? info_role_name(info->role)
+                    : node->is_up   ? "unreachable"
+                                    : "down");
+    list_number(l, info, INFO_term);
+    list_number(l, info, INFO_applied_index);
+    if (info_has(info, INFO_applied_index)) {
+        listing_number(l, cluster_view_lag(view, node));
+    } else {
+        listing_none(l);
+    }
+    if (info->install_total > 0) {
+        listing_number(l, info->install_done * 100 / info->install_total);
+    } else {
+        listing_none(l);
+    }
+    list_number(l, info, INFO_keys);
+    list_number(l, info, INFO_log_used_bytes);
+    if (info->has_clock_offset) {
+        listing_offset_ms(l, info->clock_offset_ms);
+    } else {
+        listing_none(l);
+    }
+    list_text(l, info->state_hash);
+    list_number(l, info, INFO_leader_id);
+    list_number(l, info, INFO_commit_index);
+    list_number(l, info, INFO_log_size_bytes);
+    list_number(l, info, INFO_snapshot_index);
+    list_number(l, info, INFO_memory_bytes);
+    list_number(l, info, INFO_uptime_s);
+    list_text(l, info->cluster_id);
+    list_text(l, info->version);
+    list_text(l, node->error.message);
+    list_text(l, info->closed_by);
+    list_text(l, info->change_reason);
+    list_number(l, info, INFO_failures_tolerated);
+    list_voter(l, info_voter(cluster_view_witness(view), info->node_id));
+}
+
 void cluster_view_print(const struct cluster_view *view,
                         struct json_writer *writer, bool json, bool hash)
 {
@@ -639,48 +686,7 @@ void cluster_view_print(const struct cluster_view *view,
     struct listing l;
     listing_open(&l, writer, NULL, json, columns);
     for (size_t i = 0; i < view->n_nodes; i++) {
-        const struct cluster_node *node = &view->nodes[i];
-        const struct node_info *info = &node->info;
-        char address[ENDPOINT_TEXT_MAX];
-        list_number(&l, info, INFO_node_id);
-        endpoint_format(address, &node->endpoint);
-        list_text(&l, node->endpoint.port == 0 ? "" : address);
-        listing_text(&l, node->reachable ? info_role_name(info->role)
-                         : node->is_up   ? "unreachable"
-                                         : "down");
-        list_number(&l, info, INFO_term);
-        list_number(&l, info, INFO_applied_index);
-        if (info_has(info, INFO_applied_index)) {
-            listing_number(&l, cluster_view_lag(view, node));
-        } else {
-            listing_none(&l);
-        }
-        if (info->install_total > 0) {
-            listing_number(&l, info->install_done * 100 / info->install_total);
-        } else {
-            listing_none(&l);
-        }
-        list_number(&l, info, INFO_keys);
-        list_number(&l, info, INFO_log_used_bytes);
-        if (info->has_clock_offset) {
-            listing_offset_ms(&l, info->clock_offset_ms);
-        } else {
-            listing_none(&l);
-        }
-        list_text(&l, info->state_hash);
-        list_number(&l, info, INFO_leader_id);
-        list_number(&l, info, INFO_commit_index);
-        list_number(&l, info, INFO_log_size_bytes);
-        list_number(&l, info, INFO_snapshot_index);
-        list_number(&l, info, INFO_memory_bytes);
-        list_number(&l, info, INFO_uptime_s);
-        list_text(&l, info->cluster_id);
-        list_text(&l, info->version);
-        list_text(&l, node->error.message);
-        list_text(&l, info->closed_by);
-        list_text(&l, info->change_reason);
-        list_number(&l, info, INFO_failures_tolerated);
-        list_voter(&l, info_voter(cluster_view_witness(view), info->node_id));
+        list_node(&l, view, &view->nodes[i]);
     }
     listing_close(&l);
 }
