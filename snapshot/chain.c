@@ -60,7 +60,8 @@ static bool begins(const char *name, const char *with)
     return strncmp(name, with, strlen(with)) == 0;
 }
 
-static bool is_named(const struct snapshot_manifest *m, const char *name)
+bool snapshot_manifest_has_name(const struct snapshot_manifest *m,
+                                const char *name)
 {
     for (unsigned i = 0; i < m->n_files; i++) {
         if (strcmp(m->files[i].name, name) == 0) {
@@ -81,7 +82,7 @@ static int remove_orphans(const char *dir, const struct snapshot_manifest *m)
         const char *name = s.names[i];
         bool is_snapshot = begins(name, "base-") || begins(name, "delta-") ||
                            strcmp(name, "MANIFEST.tmp") == 0;
-        if (is_snapshot && !is_named(m, name) &&
+        if (is_snapshot && !snapshot_manifest_has_name(m, name) &&
             file_path(path, dir, name) == 0) {
             (void)file_unlink(path);
         }
@@ -435,7 +436,7 @@ int snapshot_chain_set_aside(const char *dir,
     for (size_t i = 0; rv == 0 && i < s.n; i++) {
         const char *name = s.names[i];
         if ((begins(name, "base-") || begins(name, "delta-")) &&
-            !is_named(chain, name)) {
+            !snapshot_manifest_has_name(chain, name)) {
             rv = has_moved ? 0 : file_make_dir_durable(to_dir);
             rv = rv == 0 ? file_move_aside(dir, name, to_dir) : rv;
             has_moved = true;

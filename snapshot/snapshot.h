@@ -204,6 +204,9 @@ int snapshot_manifest_copy(struct snapshot_manifest *to,
 const struct snapshot_file *
 snapshot_manifest_find(const struct snapshot_manifest *m,
                        const uint8_t id[SNAPSHOT_ID_SIZE]);
+/* Whether a file of the chain has this name. */
+bool snapshot_manifest_has_name(const struct snapshot_manifest *m,
+                                const char *name);
 /* Make the chain that reaches the end of `offered` with the fewest new files:
  * files of `present`, and the deltas of `offered` that are newer. If these do
  * not reach back to the end of `present`, it is a copy of `offered`. Both

@@ -42,16 +42,6 @@ void snapshots_set_chain(struct snapshots *s, struct snapshot_manifest *chain,
     s->log_written = log_written;
 }
 
-static bool has_name(const struct snapshot_manifest *m, const char *name)
-{
-    for (unsigned i = 0; i < m->n_files; i++) {
-        if (strcmp(m->files[i].name, name) == 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
 int snapshots_adopt_once(const char *dir,
                          const struct snapshot_manifest *previous,
                          const struct snapshot_manifest *next,
@@ -70,7 +60,8 @@ int snapshots_adopt_once(const char *dir,
     for (unsigned i = 0; i < next->n_files; i++) {
         const struct snapshot_file *file = &next->files[i];
 
-        if (!has_name(previous, file->name) && !has_name(&now, file->name) &&
+        if (!snapshot_manifest_has_name(previous, file->name) &&
+            !snapshot_manifest_has_name(&now, file->name) &&
             snapshot_file_find(dir, file, path) == 0) {
             (void)file_unlink(path);
         }
