@@ -268,8 +268,8 @@ bool raftlog_exceeds_disk(const struct raftlog *log, size_t bytes);
 /* On a full disk, the bytes that still fit into existing files, without the
  * reserve. Otherwise UINT64_MAX. */
 uint64_t raftlog_space(const struct raftlog *log);
-/* Whether these bytes need a file that is still being created on a small disk,
- * where that can fail. */
+/* Whether these bytes need a file whose creation has just failed, or is still
+ * in progress on a small disk, where it can fail. */
 bool raftlog_awaits_file(const struct raftlog *log, uint64_t bytes);
 /* Describe the owner's snapshots, whenever they or its data have changed.
  * snapshots is copied. */
