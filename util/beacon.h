@@ -1,7 +1,6 @@
 /* A beacon is a small file in which a server publishes its address and login
- * for concordctl. Only the server of the drop-in container image, which
- * replaces that of Redis, has one. dropin/beacon.c writes it, and
- * cli/local/beacon.c reads it.
+ * for concordctl. Only the server of the drop-in container image has one.
+ * dropin/beacon.c writes it, and cli/local/beacon.c reads it.
  *
  * The server locks two of them while it runs:
  *

@@ -1,6 +1,5 @@
-/* The record that the single node of the drop-in container image, which
- * replaces that of Redis, has moved its data to a cluster. `concordctl grow`
- * writes it, and dropin/growth.c reads it.
+/* The record that the single node of the drop-in container image has moved its
+ * data to a cluster. `concordctl grow` writes it, and dropin/growth.c reads it.
  *
  * It is a text file next to the node's folder, with lines NAME=VALUE. A reader
  * skips names that it does not know. The record is empty if the data was moved

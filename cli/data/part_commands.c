@@ -1,8 +1,5 @@
 /* Turns the parts of a collection into the Redis commands that build it; see
- * part_commands.h.
- *
- * XCLAIM needs an entry that exists, so each pending entry of a group gets a
- * temporary placeholder entry. */
+ * part_commands.h. */
 #include "cli/data/part_commands.h"
 
 #include <inttypes.h>

@@ -1,6 +1,5 @@
 /* Counts, by kind, the contents of an RDB file or AOF that are not imported;
- * see skipped.h. A loss is a key that Redis would load, but that cannot be
- * imported. */
+ * see skipped.h. */
 #include "cli/data/skipped.h"
 
 #include <inttypes.h>

@@ -1,5 +1,4 @@
-/* Finds the server of the drop-in container image, which replaces that of
- * Redis; see beacon.h. */
+/* Finds the server of the drop-in container image; see beacon.h. */
 #include "cli/local/beacon.h"
 
 #include <fcntl.h>

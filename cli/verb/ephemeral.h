@@ -8,8 +8,8 @@
  * refused. A verb that may be run as a rehearsal, whose result is meant to be
  * deleted, gets a warning instead.
  *
- * In the drop-in container image, which replaces that of Redis, those places
- * and the container's own file system get a warning. */
+ * In the drop-in container image, those places and the container's own file
+ * system get a warning. */
 #ifndef CLI_VERB_EPHEMERAL_H
 #define CLI_VERB_EPHEMERAL_H
 

@@ -1,7 +1,5 @@
 /* Stores a stream as the named elements of a collection; stream.h has the
- * layout.
- *
- * The "owner" of a pending entry is its consumer. */
+ * layout. */
 #include "node/command/stream.h"
 
 #include <assert.h>

@@ -1,6 +1,4 @@
-/* Answers writes that have changed nothing, without a log entry. The reply (a
- * result) waits until a commit, or a round of the read barrier, confirms that
- * this node still leads; see unlogged.h. */
+/* Answers writes that have changed nothing, without a log entry. */
 #include "node/leader/unlogged.h"
 
 #include <assert.h>

@@ -1,5 +1,4 @@
-/* Rewrites a message for the users of concordkv-dropin. Each --option becomes
- * the Redis directive or the environment variable that sets it. */
+/* Rewrites a message for the users of concordkv-dropin. */
 #include "node/wire/wording.h"
 
 #include <ctype.h>
