@@ -19,8 +19,9 @@
 #include "util/file.h"
 #include "snapshot/snapshot.h"
 
-/* The cluster id in all files with streams. */
-static const uint8_t stream_id[SNAPSHOT_CLUSTER_ID_SIZE] = "concordkv-stream";
+/* The cluster id in all files with streams. The final NUL is not stored. */
+static const uint8_t stream_id[SNAPSHOT_CLUSTER_ID_SIZE + 1] =
+    "concordkv-stream";
 
 struct snapshot_private {
     char *dir;
@@ -122,6 +123,50 @@ static int read_stream_header(const struct snapshot_private *s, unsigned i,
                    : err_set(info, rv,
                              "snapshot file %s was not written by this library",
                              path);
+}
+
+/* Whether an increment may begin at `from` after this file. A range excludes
+ * its start, so 101..200 after 1..100 lacks the change 101. A base without a
+ * sequence allows any start. */
+static bool continues(const struct stream_header *before, uint64_t from)
+{
+    return from == before->to ||
+           (before->kind != STREAM_HEADER_INCREMENT && before->to == 0);
+}
+
+/* Check that the increments from index `first` on belong to the base and have
+ * no gap. */
+static int check_increments(const struct snapshot_private *s, unsigned first,
+                            struct err_info *info)
+{
+    struct stream_header before;
+    int rv = first < s->chain.n_files
+                 ? read_stream_header(s, first - 1, &before, info)
+                 : 0;
+
+    for (unsigned i = first; rv == 0 && i < s->chain.n_files; i++) {
+        struct stream_header header;
+
+        rv = read_stream_header(s, i, &header, info);
+        if (rv != 0) {
+            break;
+        }
+        if (memcmp(header.base, s->chain.files[0].id, sizeof header.base) !=
+            0) {
+            return err_set(info, ERR_CORRUPT,
+                           "increment %s/%s was made for another base", s->dir,
+                           s->chain.files[i].name);
+        }
+        if (!continues(&before, header.from)) {
+            return err_set(
+                info, ERR_RANGE,
+                "increment %s/%s begins at %" PRIu64
+                ", but the one before it ends at %" PRIu64 ": create a base",
+                s->dir, s->chain.files[i].name, header.from, before.to);
+        }
+        before = header;
+    }
+    return rv;
 }
 
 /* Verify a file of the chain (folder ""), or one that is not adopted yet. */
@@ -254,6 +299,26 @@ static int create_base(struct snapshot_private *s, uint64_t seq,
     return rv == 0 ? adopt(s, &file, NULL, info) : rv;
 }
 
+/* Check that a new increment could be applied. The whole chain counts, because
+ * releases before 0.9 stored increments with gaps. */
+static int check_start(const struct snapshot_private *s, uint64_t from,
+                       struct err_info *info)
+{
+    struct stream_header last;
+    int rv = check_increments(s, 1, info);
+
+    rv =
+        rv == 0 ? read_stream_header(s, s->chain.n_files - 1, &last, info) : rv;
+    if (rv == 0 && !continues(&last, from)) {
+        return err_set(info, ERR_RANGE,
+                       "cannot add an increment from %" PRIu64
+                       ": the snapshot in %s ends at %" PRIu64
+                       "; begin there, or create a base",
+                       from, s->dir, last.to);
+    }
+    return rv;
+}
+
 static int create_increment(struct snapshot_private *s,
                             const struct save_call *call, struct err_info *info)
 {
@@ -272,6 +337,7 @@ static int create_increment(struct snapshot_private *s,
     }
     if (has_base) {
         base = s->chain.files[0];
+        rv = check_start(s, call->from, info);
     } else {
         rv = write_file(s, 0, 1, &none, NULL, &base, info);
     }
@@ -324,43 +390,6 @@ static int give(const struct snapshot_private *s, unsigned i, void *engine,
         }
     }
     snapshot_reader_close(reader);
-    return rv;
-}
-
-/* Check that the increments from index `first` on belong to the base and have
- * no gap. */
-static int check_increments(const struct snapshot_private *s, unsigned first,
-                            struct err_info *info)
-{
-    struct stream_header before;
-    int rv = first < s->chain.n_files
-                 ? read_stream_header(s, first - 1, &before, info)
-                 : 0;
-
-    for (unsigned i = first; rv == 0 && i < s->chain.n_files; i++) {
-        struct stream_header header;
-        bool open_start =
-            before.kind != STREAM_HEADER_INCREMENT && before.to == 0;
-
-        rv = read_stream_header(s, i, &header, info);
-        if (rv != 0) {
-            break;
-        }
-        if (memcmp(header.base, s->chain.files[0].id, sizeof header.base) !=
-            0) {
-            return err_set(info, ERR_CORRUPT,
-                           "increment %s/%s was made for another base", s->dir,
-                           s->chain.files[i].name);
-        }
-        if (!open_start && header.from != before.to) {
-            return err_set(
-                info, ERR_RANGE,
-                "increment %s/%s begins at %" PRIu64
-                ", but the one before it ends at %" PRIu64 ": create a base",
-                s->dir, s->chain.files[i].name, header.from, before.to);
-        }
-        before = header;
-    }
     return rv;
 }
 

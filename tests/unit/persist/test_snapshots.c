@@ -6,6 +6,8 @@
 #include <glob.h>
 #include <unistd.h>
 
+#include "persist/stream_header.h"
+
 struct engine {
     const char *text;
     size_t repeat; /* how often it is written */
@@ -143,23 +145,103 @@ static void test_snapshot_increment_without_base_is_kept(void **state)
     snapshot_destroy(&snap);
 }
 
+/* The chain ends at 100. */
+static void refuse_other_starts(snapshot_t *snap)
+{
+    static const uint64_t ranges[][2] = {{101, 200}, {150, 200}, {99, 200},
+                                         {1, 100},   {0, 1},     {0, 200}};
+    for (size_t i = 0; i < sizeof ranges / sizeof *ranges; i++) {
+        refused(snapshot_create_incremental(snap, NULL, ranges[i][0],
+                                            ranges[i][1], save_range),
+                ERANGE);
+        assert_non_null(strstr(persist_errmsg(), "ends at 100"));
+    }
+}
+
+static void test_snapshot_increment_from_elsewhere_is_rejected(void **state)
+{
+    struct fixture *x = *state;
+    struct engine e = {.text = "base", .repeat = 1};
+    snapshot_t snap;
+    open_snap(x, &snap);
+    ok(snapshot_create_incremental(&snap, &e, 1, 100, save_range));
+    refuse_other_starts(&snap);
+    ok(snapshot_create_at(&snap, &e, 100, save));
+    refuse_other_starts(&snap);
+    ok(snapshot_create(&snap, &e, save));
+    ok(snapshot_create_incremental(&snap, &e, 1, 100, save_range));
+    snapshot_destroy(&snap);
+    open_snap(x, &snap);
+    refuse_other_starts(&snap);
+    ok(snapshot_create_incremental(&snap, &e, 100, 200, save_range));
+    ok(snapshot_apply_incremental(&snap, &e, take));
+    assert_int_equal(e.n_got, 2);
+    assert_string_equal(e.got[0], "1-100");
+    assert_string_equal(e.got[1], "100-200");
+    snapshot_destroy(&snap);
+}
+
+/* Add an empty increment with any range, as releases before 0.9 did. */
+static void add_unchecked(const char *dir, uint64_t from, uint64_t to)
+{
+    struct stream_header header = {STREAM_HEADER_INCREMENT, from, to, {0}};
+    uint8_t encoded[STREAM_HEADER_SIZE];
+    struct snapshot_meta meta = {.to_term = 1,
+                                 .configuration = encoded,
+                                 .configuration_size = sizeof encoded};
+    struct snapshot_manifest chain = {0}, next;
+    struct snapshot_writer *writer;
+    struct err_info info;
+    memcpy(meta.cluster_id, "concordkv-stream", sizeof meta.cluster_id);
+    ok(snapshot_chain_load(dir, meta.cluster_id, &chain, &info));
+    memcpy(header.base, chain.files[0].id, sizeof header.base);
+    stream_header_encode(&header, encoded);
+    meta.from = chain.files[chain.n_files - 1].to;
+    meta.to = meta.from + 1;
+    next = chain;
+    ok(snapshot_writer_new(dir, &meta, &writer, &info));
+    ok(snapshot_writer_finish(writer, &next.files[next.n_files++], &info));
+    ok(snapshot_chain_adopt(dir, &chain, &next, &info));
+    snapshot_manifest_clear(&chain);
+}
+
 static void test_snapshot_gap_applies_nothing(void **state)
 {
     struct fixture *x = *state;
     struct engine e = {.text = "base", .repeat = 1};
     snapshot_t snap;
     open_snap(x, &snap);
-    ok(snapshot_create(&snap, &e, save));
-    ok(snapshot_create_incremental(&snap, &e, 10, 20, save_range));
-    ok(snapshot_create_incremental(&snap, &e, 30, 40, save_range));
-    refused(snapshot_apply_incremental(&snap, &e, take), ERANGE);
-    assert_int_equal(e.n_got, 0);
-    ok(snapshot_create_at(&snap, &e, 50, save));
-    ok(snapshot_create_incremental(&snap, &e, 49, 60, save_range));
-    refused(snapshot_apply_incremental(&snap, &e, take), ERANGE);
-    assert_int_equal(e.n_got, 0);
+    for (uint64_t from = 19; from <= 23; from += 2) {
+        ok(snapshot_create(&snap, &e, save));
+        ok(snapshot_create_incremental(&snap, &e, 10, 20, save_range));
+        add_unchecked(x->path, from, 40);
+        refused(snapshot_apply_incremental(&snap, &e, take), ERANGE);
+        refused(snapshot_create_incremental(&snap, &e, 40, 50, save_range),
+                ERANGE);
+    }
     ok(snapshot_create_at(&snap, &e, 60, save));
     ok(snapshot_apply_incremental(&snap, &e, take));
+    assert_int_equal(e.n_got, 0);
+    snapshot_destroy(&snap);
+}
+
+static void test_snapshot_lost_increment_is_reported(void **state)
+{
+    struct fixture *x = *state;
+    struct engine e = {.text = "base", .repeat = 1};
+    char path[TEMP_DIR_MAX + 64];
+    snapshot_t snap;
+    glob_t found;
+    open_snap(x, &snap);
+    for (uint64_t i = 0; i < 3; i++) {
+        ok(snapshot_create_incremental(&snap, &e, i, i + 1, save_range));
+    }
+    snprintf(path, sizeof path, "%s/delta-*", x->path);
+    assert_int_equal(glob(path, 0, NULL, &found), 0);
+    assert_int_equal(unlink(found.gl_pathv[1]), 0);
+    globfree(&found);
+    refused(snapshot_apply_incremental(&snap, &e, take), EBADMSG);
+    refused(snapshot_create_incremental(&snap, &e, 3, 4, save_range), EBADMSG);
     assert_int_equal(e.n_got, 0);
     snapshot_destroy(&snap);
 }
@@ -197,6 +279,12 @@ static void test_snapshot_new_base_replaces_all(void **state)
     snapshot_destroy(&snap);
 }
 
+static int save_unreadable(void *engine, FILE *f, uint64_t from, uint64_t to)
+{
+    fault_file_arm(FAULT_READ, 2, ERR_CORRUPT, FAULT_ONCE);
+    return save_range(engine, f, from, to);
+}
+
 /* A new file is verified before it replaces others. */
 static void test_snapshot_damaged_while_written_changes_nothing(void **state)
 {
@@ -210,8 +298,8 @@ static void test_snapshot_damaged_while_written_changes_nothing(void **state)
     fault_file_arm(FAULT_READ, 2, ERR_CORRUPT, FAULT_ONCE);
     refused(snapshot_create(&snap, &e, save), EBADMSG);
     assert_true(fault_file_disarm());
-    fault_file_arm(FAULT_READ, 3, ERR_CORRUPT, FAULT_ONCE);
-    refused(snapshot_create_incremental(&snap, &e, 1, 2, save_range), EBADMSG);
+    refused(snapshot_create_incremental(&snap, &e, 1, 2, save_unreadable),
+            EBADMSG);
     assert_true(fault_file_disarm());
     ok(snapshot_load(&snap, &e, take));
     assert_string_equal(e.got[0], "old");
@@ -421,7 +509,9 @@ int main(void)
         fixture_test(test_snapshot_empty_stream_round_trip_succeeds),
         fixture_test(test_snapshot_increments_are_applied_in_order),
         fixture_test(test_snapshot_increment_without_base_is_kept),
+        fixture_test(test_snapshot_increment_from_elsewhere_is_rejected),
         fixture_test(test_snapshot_gap_applies_nothing),
+        fixture_test(test_snapshot_lost_increment_is_reported),
         fixture_test(test_snapshot_failed_apply_is_resumed),
         fixture_test(test_snapshot_new_base_replaces_all),
         fixture_test(test_snapshot_damaged_while_written_changes_nothing),
