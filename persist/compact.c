@@ -130,17 +130,27 @@ struct collect {
     struct run *run;
     struct throttle *throttle;
     size_t bytes_max;
-    uint64_t last; /* last sequence in the run */
+    uint64_t space; /* on the disk */
+    uint64_t last;  /* last sequence in the run */
 };
 
 enum { RUN_FULL = 1 };
+
+/* Tiny entries can take twice their memory in a file, so the memory limit alone
+ * does not make the file fit. */
+static bool is_full(const struct collect *c)
+{
+    return c->run->bytes >= c->bytes_max ||
+           (c->run->bytes >= RUN_BYTES_MIN &&
+            run_file_bytes_max(c->run) >= c->space / 4 * 3);
+}
 
 static int on_entry(void *ctx, uint64_t seq, const struct entry *e)
 {
     struct collect *c = ctx;
     int rv;
 
-    if (c->run->bytes >= c->bytes_max) {
+    if (is_full(c)) {
         return RUN_FULL;
     }
     rv = run_add(c->run, seq, e);
@@ -153,10 +163,10 @@ static int on_entry(void *ctx, uint64_t seq, const struct entry *e)
 
 /* Return the memory limit of a run: that of the handle, or half the free disk
  * space if it is less, so that the run's file fits; at least RUN_BYTES_MIN. */
-static size_t run_bytes_max(struct wal_private *w)
+static size_t run_bytes_max(const struct wal_private *w, uint64_t free_bytes)
 {
     uint64_t memory = w->compaction.limits.memory_bytes;
-    uint64_t space = compact_space_free(w) / 2;
+    uint64_t space = free_bytes / 2;
 
     if (space < memory) {
         memory = space > RUN_BYTES_MIN ? space : RUN_BYTES_MIN;
@@ -188,7 +198,8 @@ static int write_run(struct wal_private *w, struct run *run, uint64_t to,
 static int step(struct wal_private *w, struct run *run, uint64_t to,
                 struct throttle *throttle, struct err_info *info)
 {
-    struct collect c = {run, throttle, run_bytes_max(w), 0};
+    uint64_t space = compact_space_free(w);
+    struct collect c = {run, throttle, run_bytes_max(w, space), space, 0};
     int rv;
 
     run_clear(run);

@@ -58,8 +58,13 @@ int compact_space_take(struct wal_private *w, uint64_t bytes,
                        struct err_info *info);
 /* Return the size of the largest file that can be written now. */
 uint64_t compact_space_free(struct wal_private *w);
-/* Create the reserve if it is missing and 4 times its size is free. */
+/* Read the size of the reserve into compaction.reserve_bytes. */
+void compact_space_measure(struct wal_private *w);
+/* Create the reserve or fit it to the data, as far as the disk allows. */
 void compact_space_keep(struct wal_private *w);
+/* The same if the log keeps a reserve and compaction.lock is free. The caller
+ * holds no lock. */
+void compact_space_follow(struct wal_private *w);
 
 /* ---- compact_auto.c ---- */
 int compact_auto_start(wal_t *wal, struct err_info *info);

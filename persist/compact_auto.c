@@ -244,6 +244,7 @@ static uint64_t check_ms(struct wal_private *w)
     enum due due = check_due(w);
     int rv = 0;
 
+    compact_space_follow(w);
     if (due == COUNT_FIRST) {
         struct throttle throttle;
 
@@ -299,6 +300,7 @@ int compact_auto_start(wal_t *wal, struct err_info *info)
     int rv = 0;
 
     compact_enter(w);
+    c->keeps_reserve = true;
     compact_space_keep(w);
     if (!c->has_thread && w->environment.threads) {
         rv = service_thread(&c->thread, auto_main, w, info);

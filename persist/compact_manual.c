@@ -226,7 +226,7 @@ static int compact(struct wal_private *w, void *engine,
         compact_release(w);
         compact_shrink(w, written);
     }
-    if (w->compaction.gave_reserve) {
+    if (w->compaction.keeps_reserve) {
         compact_space_keep(w);
     }
     compact_end(w, rv, started);
@@ -237,7 +237,7 @@ static void abandon(void *log)
 {
     struct wal_private *w = log;
 
-    if (w->compaction.gave_reserve) {
+    if (w->compaction.keeps_reserve) {
         compact_space_keep(w);
     }
     compact_end(w, ERR_STOPPED, wal_now_ns(w));

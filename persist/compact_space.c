@@ -1,16 +1,24 @@
 /* Reserves disk space for compaction.
  *
  * Compaction frees space, so it must work on a full disk. dir/reserve is a file
- * of zeroes with the memory limit of a run or the size of a segment, whichever
- * is less. It is created when PLENTY times its size is free, and deleted when a
- * compaction lacks space. If there is still too little, runs are smaller
- * (compact.c). */
+ * of zeroes that is deleted when a compaction lacks space. If there is still
+ * too little, runs are smaller (compact.c).
+ *
+ * The reserve has twice the size of the data, for a delta and a merge. The data
+ * is the chain and the log after it. The upper limit is the memory of a run or
+ * the maximum size of a segment, whichever is less. */
 #include "persist/compact.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 
-enum { MARGIN_BYTES = 256 * 1024, PLENTY = 4 };
+#include "util/number.h"
+
+enum {
+    MARGIN_BYTES = 256 * 1024,
+    RESERVE_BYTES_MIN = 1024 * 1024,
+    PLENTY = 4 /* the reserve grows by at most this part of the free space */
+};
 
 static void reserve_path(const struct wal_private *w,
                          char out[WAL_PATH_MAX + 32])
@@ -18,12 +26,29 @@ static void reserve_path(const struct wal_private *w,
     (void)snprintf(out, WAL_PATH_MAX + 32, "%s/reserve", w->dir);
 }
 
-static uint64_t reserve_bytes(const struct wal_private *w)
+/* Return the size that the reserve should have. The caller holds `lock`. */
+static uint64_t wanted_bytes(const struct wal_private *w)
 {
-    uint64_t run = w->compaction.limits.memory_bytes;
-    uint64_t file = wal_option_get(w, WAL_OPTION_FILE_SIZE);
+    const struct compaction *c = &w->compaction;
+    uint64_t max = number_min(c->limits.memory_bytes,
+                              wal_option_get(w, WAL_OPTION_FILE_SIZE));
+    uint64_t bytes = RESERVE_BYTES_MIN;
+    struct raftlog_stats log;
+    uint64_t data;
 
-    return run < file ? run : file;
+    raftlog_get_stats(w->log, &log);
+    data = snapshot_chain_bytes(&c->chain, 0) + log.pending_bytes +
+           raftlog_plain_bytes(w->log, compact_chain_to(w) + 1);
+    while (bytes < max && bytes < 2 * (data + MARGIN_BYTES)) {
+        bytes *= 2;
+    }
+    /* A busy log fills its files again. If the reserve shrank before they do,
+     * it would be rewritten after each compaction. */
+    if (c->reserve_bytes > bytes &&
+        c->reserve_bytes <= bytes + 2 * log.bytes_on_disk) {
+        bytes = c->reserve_bytes;
+    }
+    return number_min(bytes, max);
 }
 
 static uint64_t free_bytes(const struct wal_private *w)
@@ -33,27 +58,28 @@ static uint64_t free_bytes(const struct wal_private *w)
     return file_free_bytes(w->dir, &bytes) == 0 ? bytes : 0;
 }
 
-static uint64_t reserved(const struct wal_private *w)
+void compact_space_measure(struct wal_private *w)
 {
     char path[WAL_PATH_MAX + 32];
     struct file *f;
     uint64_t bytes = 0;
 
     reserve_path(w, path);
-    if (file_open(path, FILE_READ, &f) != 0) {
-        return 0;
+    if (file_open(path, FILE_READ, &f) == 0) {
+        (void)file_size(f, &bytes);
+        file_close(f);
     }
-    if (file_size(f, &bytes) != 0) {
-        bytes = 0;
-    }
-    file_close(f);
-    return bytes;
+    pthread_mutex_lock(&w->lock);
+    w->compaction.reserve_bytes = bytes;
+    pthread_mutex_unlock(&w->lock);
 }
 
 uint64_t compact_space_free(struct wal_private *w)
 {
-    uint64_t bytes = free_bytes(w) + reserved(w);
+    uint64_t bytes;
 
+    compact_space_measure(w);
+    bytes = free_bytes(w) + w->compaction.reserve_bytes;
     return bytes > MARGIN_BYTES ? bytes - MARGIN_BYTES : 0;
 }
 
@@ -66,8 +92,10 @@ int compact_space_take(struct wal_private *w, uint64_t bytes,
         return 0;
     }
     reserve_path(w, path);
-    w->compaction.gave_reserve =
-        file_unlink(path) == 0 || w->compaction.gave_reserve;
+    if (file_unlink(path) == 0) {
+        w->compaction.keeps_reserve = true;
+        compact_space_measure(w);
+    }
     if (free_bytes(w) >= bytes + MARGIN_BYTES) {
         return 0;
     }
@@ -77,26 +105,48 @@ int compact_space_take(struct wal_private *w, uint64_t bytes,
                    w->dir, bytes);
 }
 
-void compact_space_keep(struct wal_private *w)
+static void resize(struct wal_private *w, uint64_t from, uint64_t to)
 {
     char path[WAL_PATH_MAX + 32];
-    uint64_t bytes = reserve_bytes(w);
     struct file *f;
-    int rv;
 
-    if (reserved(w) >= bytes || free_bytes(w) < PLENTY * bytes) {
-        return;
-    }
     reserve_path(w, path);
-    rv = file_open(path, FILE_WRITE | FILE_CREATE, &f);
-    if (rv != 0) {
+    if (file_open(path, FILE_WRITE | FILE_CREATE, &f) != 0) {
         return;
     }
-    rv = file_fill(f, 0, bytes, 0);
+    (void)file_size(f, &from); /* an operator may have deleted the file */
+    if (to < from || file_fill(f, from, to - from, 0) != 0) {
+        (void)file_truncate(f, number_min(from, to));
+    }
     file_close(f);
-    if (rv != 0) {
-        (void)file_unlink(path); /* reserved() would count a partial file */
-    } else {
-        w->compaction.gave_reserve = false;
+    compact_space_measure(w);
+}
+
+void compact_space_keep(struct wal_private *w)
+{
+    uint64_t present = w->compaction.reserve_bytes;
+    uint64_t bytes;
+
+    pthread_mutex_lock(&w->lock);
+    bytes = w->compaction.stop ? present : wanted_bytes(w);
+    pthread_mutex_unlock(&w->lock);
+    while (bytes > present && free_bytes(w) < PLENTY * (bytes - present)) {
+        bytes /= 2;
+        if (bytes < present || bytes < RESERVE_BYTES_MIN) {
+            return;
+        }
+    }
+    if (bytes != present) {
+        resize(w, present, bytes);
+    }
+}
+
+void compact_space_follow(struct wal_private *w)
+{
+    if (pthread_mutex_trylock(&w->compaction.lock) == 0) {
+        if (w->compaction.keeps_reserve) {
+            compact_space_keep(w);
+        }
+        pthread_mutex_unlock(&w->compaction.lock);
     }
 }

@@ -156,9 +156,10 @@ struct compaction {
     pthread_mutex_t lock;
     struct snapshot_manifest chain;
     struct compact_limits limits;
-    bool gave_reserve;   /* the reserve was deleted, see compact_space.c */
-    unsigned n_urgent;   /* atomic; threads that wait in compact_enter */
-    pthread_cond_t wake; /* used with wal_private.lock, as is stop */
+    bool keeps_reserve;     /* see compact_space.c */
+    uint64_t reserve_bytes; /* changed under both locks */
+    unsigned n_urgent;      /* atomic; threads that wait in compact_enter */
+    pthread_cond_t wake;    /* used with wal_private.lock, as is stop */
     bool stop;
     pthread_t thread;
     bool has_thread;

@@ -227,7 +227,9 @@ int snapshot_load(snapshot_t *snap, void *engine,
                   int (*load)(void *engine, FILE *stream));
 
 /* Add an increment: save writes the changes after sequence from, through to;
- * from < to. A base has at most 63 increments (EMSGSIZE: create a new base). */
+ * from < to. It must begin where the last increment, or the base of
+ * snapshot_create_at, ends: 0..100, then 100..200 (ERANGE: nothing is stored).
+ * A base has at most 63 increments (EMSGSIZE: create a new base). */
 int snapshot_create_incremental(snapshot_t *snap, void *engine, uint64_t from,
                                 uint64_t to,
                                 int (*save)(void *engine, FILE *stream,
@@ -264,7 +266,7 @@ typedef struct {
 
     uint64_t total_log_size;      /* bytes of entries no base covers */
     uint64_t compressed_log_size; /* bytes of base and deltas */
-    uint64_t disk_bytes; /* segment files, prepared ones too, base, deltas */
+    uint64_t disk_bytes; /* all segment files, base, deltas, the reserve */
 
     /* Under WAL_SYNC_ALWAYS every append is measured, else one in sixteen. */
     persist_latency_t write;

@@ -169,6 +169,8 @@ static int open_chain(struct wal_private *w, struct err_info *info)
         return rv;
     }
     estimate_init(&w->estimate, to, raftlog_last_index(w->log));
+    w->counters.chain_bytes = snapshot_chain_bytes(&w->compaction.chain, 0);
+    compact_space_measure(w);
     compact_release(w);
     return 0;
 }

@@ -4,7 +4,7 @@
  * files, and reading old entries. The service thread completes writes that no
  * append waits for, and runs everything that is due by time. Without threads
  * (tests), a caller that waits for the log runs its jobs. */
-#include "persist/internal.h"
+#include "persist/compact.h"
 
 #include <assert.h>
 #include <signal.h>
@@ -147,6 +147,9 @@ static void *job_main(void *arg)
             break;
         }
         pthread_mutex_unlock(&w->lock);
+        /* Before a new segment takes the space: a burst can fill the disk
+         * between two checks of the automatic compaction. */
+        compact_space_follow(w);
         job.work(job.arg);
         pthread_mutex_lock(&w->lock);
         job.done(job.arg);

@@ -89,7 +89,8 @@ static void get_log(const struct wal_private *w, persist_stats_t *out)
     out->sync_ops = out->sync.count;
     out->avg_sync_latency = out->sync.mean;
     out->p99_sync_latency = out->sync.p99;
-    out->disk_bytes = log.bytes_on_disk + out->compressed_log_size;
+    out->disk_bytes = log.bytes_on_disk + out->compressed_log_size +
+                      w->compaction.reserve_bytes;
     out->pending_bytes = log.pending_bytes;
     out->no_space = log.no_space;
     out->last_seq = raftlog_last_index(w->log);

@@ -8,9 +8,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
-#include "persist/internal.h"
+#include "persist/compact.h"
 #include "tests/lib/small_disk.h"
 #include "tests/lib/temp_dir.h"
 
@@ -238,6 +239,188 @@ static void test_full_disk_value_beside_a_new_segment_is_rejected(void **state)
     free(large);
 }
 
+/* ---- the reserve, with segments of the default size ---- */
+
+enum { MIB = 1 << 20 };
+
+static uint64_t reserve_size(void)
+{
+    struct stat s;
+    return stat(temp_dir_path(&disk.dir, "data/reserve"), &s) == 0
+               ? (uint64_t)s.st_size
+               : 0;
+}
+
+static uint64_t disk_bytes(wal_t *wal)
+{
+    persist_stats_t stats;
+    assert_int_equal(wal_get_stats(wal, &stats), 0);
+    return stats.disk_bytes;
+}
+
+static void open_data(wal_t *wal)
+{
+    assert_int_equal(wal_init(wal, temp_dir_path(&disk.dir, "data"), 0), 0);
+    assert_int_equal(wal_set_option(wal, WAL_OPTION_COMPACT_THRESHOLD, 1000000),
+                     0);
+}
+
+static int reserve_setup(void **state)
+{
+    static wal_t wal;
+    assert_int_equal(
+        wal_set_option(NULL, WAL_OPTION_FILE_SIZE, WAL_MAX_FILE_SIZE), 0);
+    open_data(&wal);
+    *state = &wal;
+    return wal_start_compaction(&wal, NULL, no_keys);
+}
+
+static int reserve_teardown(void **state)
+{
+    wal_destroy(*state);
+    small_disk_relieve(&disk);
+    temp_dir_remove_path(temp_dir_path(&disk.dir, "data"));
+    return 0;
+}
+
+/* Append 20,000 random bytes. */
+static int append_random(wal_t *wal, unsigned i)
+{
+    struct large_store s = {0};
+    char key[32];
+    char *value;
+    int rv;
+    snprintf(key, sizeof key, "key-%u", i);
+    (void)large_value(&s, key, &value);
+    rv = wal_append(wal, WAL_OP_SET, key, value);
+    free(value);
+    return rv;
+}
+
+/* A segment that cannot be completed would return its space. */
+static void await_jobs(wal_t *wal)
+{
+    struct wal_private *w = wal->wal_private;
+    for (unsigned i = 0, n_open = 1; n_open > 0; i++) {
+        assert_true(i < POLLS_MAX);
+        usleep(POLL_US);
+        pthread_mutex_lock(&w->lock);
+        n_open = w->service.n_open;
+        pthread_mutex_unlock(&w->lock);
+    }
+}
+
+static void compact_on_full_disk(wal_t *wal)
+{
+    struct err_info info;
+    int rv = ERR_NOSPACE;
+    assert_int_equal(wal_force_sync(wal), 0);
+    await_jobs(wal);
+    small_disk_leave(&disk, 0);
+    /* The log can take the space briefly; see compact_due. */
+    for (int i = 0; i < 50 && rv == ERR_NOSPACE; i++) {
+        usleep(20000);
+        rv = compact_now(wal->wal_private, false, &info);
+    }
+    if (rv != 0) {
+        fail_msg("%s", info.message);
+    }
+    small_disk_relieve(&disk);
+}
+
+static void await_reserve(uint64_t min, uint64_t max)
+{
+    for (int i = 0; reserve_size() < min || reserve_size() > max; i++) {
+        assert_true(i < POLLS_MAX / 4);
+        usleep(POLL_US);
+    }
+}
+
+static void test_reserve_of_tiny_entries_suffices(void **state)
+{
+    assert_int_equal(reserve_size(), MIB);
+    for (int n = 5000; n <= 80000; n *= 2) {
+        for (int i = 0; i < n; i++) {
+            assert_int_equal(wal_append(*state, WAL_OP_SET, "k", ""), 0);
+        }
+        await_reserve(MIB, 16 * MIB);
+        compact_on_full_disk(*state);
+    }
+}
+
+static void test_reserve_grows_and_shrinks_with_the_data(void **state)
+{
+    wal_t *wal = *state;
+    for (unsigned n = 0, end = 20; end <= 320; end *= 4) {
+        while (n < end) {
+            assert_int_equal(append_random(wal, n++), 0);
+        }
+        await_reserve(2 * n * 20000, 16 * MIB);
+        compact_on_full_disk(wal);
+    }
+    await_reserve(16 * MIB, 16 * MIB);
+    assert_int_equal(wal_compact_logs(wal, NULL, one_key, small_value), 0);
+    await_reserve(MIB, MIB);
+    assert_int_equal(append_random(wal, 0), 0);
+    compact_on_full_disk(wal);
+}
+
+/* The thread of the compaction gets no turn before the disk is full. */
+static void test_reserve_grows_during_a_burst(void **state)
+{
+    wal_t *wal = *state;
+    __atomic_store_n(&wal->compact_running, 0, __ATOMIC_RELAXED);
+    for (unsigned i = 0; append_random(wal, i % 10) == 0; i++) {
+        assert_true(i < 10000);
+    }
+    assert_int_equal(reserve_size(), 16 * MIB);
+    compact_on_full_disk(wal);
+}
+
+static void test_reserve_on_a_tight_disk_is_smaller(void **state)
+{
+    wal_t *wal = *state;
+    for (unsigned i = 0; i < 200; i++) {
+        assert_int_equal(append_random(wal, i), 0);
+    }
+    assert_int_equal(wal_force_sync(wal), 0);
+    await_jobs(wal);
+    compact_enter(wal->wal_private);
+    (void)compact_space_take(wal->wal_private, 1000 * MIB,
+                             &(struct err_info){0, ""});
+    small_disk_leave(&disk, 5 * MIB);
+    pthread_mutex_unlock(&wal->wal_private->compaction.lock);
+    await_reserve(MIB, 2 * MIB);
+}
+
+/* Releases before 0.9 reserved 16 MiB for any data. */
+static void test_reserve_of_an_older_release_is_counted_and_cut(void **state)
+{
+    wal_t *wal = *state;
+    persist_stats_t stats;
+    struct file *f;
+    assert_int_equal(wal_compact_logs(wal, NULL, one_key, small_value), 0);
+    wal_destroy(wal);
+    assert_int_equal(
+        file_open(temp_dir_path(&disk.dir, "data/reserve"), FILE_WRITE, &f), 0);
+    assert_int_equal(file_fill(f, 0, 16 * MIB, 0), 0);
+    file_close(f);
+    small_disk_leave(&disk, 0);
+    open_data(wal);
+    wal_reset_stats(wal);
+    assert_int_equal(wal_get_stats(wal, &stats), 0);
+    assert_true(stats.compressed_log_size > 0);
+    assert_true(disk_bytes(wal) > 16 * MIB);
+    assert_int_equal(wal_start_compaction(wal, NULL, no_keys), 0);
+    assert_int_equal(reserve_size(), MIB);
+    assert_true(disk_bytes(wal) < 8 * MIB);
+    assert_int_equal(append_random(wal, 0), 0);
+    compact_on_full_disk(wal);
+}
+
+#define reserve_test(f)                                                        \
+    cmocka_unit_test_setup_teardown(f, reserve_setup, reserve_teardown)
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -247,9 +430,19 @@ int main(void)
         cmocka_unit_test(test_full_disk_value_beside_a_new_segment_is_rejected),
         cmocka_unit_test(test_full_disk_compaction_frees_space),
     };
+    const struct CMUnitTest reserve_tests[] = {
+        reserve_test(test_reserve_of_tiny_entries_suffices),
+        reserve_test(test_reserve_grows_and_shrinks_with_the_data),
+        reserve_test(test_reserve_grows_during_a_burst),
+        reserve_test(test_reserve_on_a_tight_disk_is_smaller),
+        reserve_test(test_reserve_of_an_older_release_is_counted_and_cut),
+    };
     int rv;
     small_disk_open(&disk, 24);
     rv = cmocka_run_group_tests_name("persist_full_disk", tests, NULL, NULL);
+    small_disk_close(&disk);
+    small_disk_open(&disk, 96);
+    rv += cmocka_run_group_tests_name("reserve", reserve_tests, NULL, NULL);
     small_disk_close(&disk);
     return rv;
 }
