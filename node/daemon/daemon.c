@@ -684,6 +684,7 @@ int daemon_run(struct config *config, struct err_info *info)
     }
     uv_loop_configure(&d->loop, UV_METRICS_IDLE_TIME);
     d->config = config;
+    memory_holder_start();
     raise_file_limit(d);
     init_handles(d);
     if (daemon_io_init(d) != 0) {
@@ -693,7 +694,6 @@ int daemon_run(struct config *config, struct err_info *info)
         status = DAEMON_EXIT_START;
     }
     if (status == DAEMON_EXIT_OK) {
-        memory_holder_start();
         log_start(d);
         daemon_events_sync(d);
         saver_open(d);

@@ -9,7 +9,8 @@
 #define NODE_DAEMON_MEMORY_HOLDER_H
 
 /* Start the child of this process, once. If it cannot start, nothing else
- * changes. */
+ * changes. Call it before opening a port or a lock: the child has copies of all
+ * files at first, which outlive a parent that is killed just then. */
 void memory_holder_start(void);
 
 #endif
