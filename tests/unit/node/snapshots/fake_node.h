@@ -14,6 +14,7 @@
 
 #include "node/snapshots/private.h"
 #include "raftlog/internal.h"
+#include "tests/lib/defaults.h"
 #include "tests/lib/job_list.h"
 #include "tests/lib/temp_dir.h"
 #include "util/block.h"
@@ -329,11 +330,12 @@ static inline void fake_open(struct fake_node *n, uint64_t id,
     n->now_ms = 1000000;
     n->clock_ms = 1700000000000u;
     n->segment_bytes = segment_bytes;
+    n->options = defaults_replica().snapshots;
     n->options.snapshot_log_bytes = UINT64_MAX / 8;
     n->options.snapshot_entries = UINT64_MAX / 8;
-    n->options.snapshot_work_us = 2000000;
     n->options.snapshot_rate_bytes = 1 << 30;
     n->options.trailing_entries = 1;
+    n->options.bounds_trailing = false;
     n->options.compact_rate_bytes = 1 << 30;
     n->view.term = 1;
     n->view.leader_id = id;
