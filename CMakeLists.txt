@@ -98,9 +98,9 @@ pkg_check_modules(LUA REQUIRED IMPORTED_TARGET lua5.1)
 pkg_check_modules(JEMALLOC REQUIRED IMPORTED_TARGET jemalloc)
 # node/replica/LIBRAFT.md says which version the replica needs, and why.
 pkg_check_modules(RAFT REQUIRED raft>=0.22.1)
-# Static: libraft is used without its I/O part, whose libraries would
-# otherwise be loaded for nothing.
-find_library(RAFT_LIBRARY libraft.a REQUIRED NO_DEFAULT_PATH
+# Static if possible: libraft is used without its I/O part, whose libraries
+# would otherwise be loaded for nothing.
+find_library(RAFT_LIBRARY NAMES libraft.a raft REQUIRED NO_DEFAULT_PATH
              PATHS ${RAFT_LIBRARY_DIRS} ${RAFT_LIBDIR})
 
 # A request passes through many small functions in different files, so link-time
@@ -201,6 +201,8 @@ add_dependencies(product concordkv concordctl concordkv-bench concordkv-persist
 
 if(BUILD_TESTING)
   pkg_check_modules(CMOCKA REQUIRED IMPORTED_TARGET cmocka)
+  # cmocka 2 deprecates assert_in_range, but cmocka 1 lacks its successors.
+  target_compile_definitions(PkgConfig::CMOCKA INTERFACE CMOCKA_DISABLE_DEPRECATION_WARNINGS)
   enable_testing()
   add_subdirectory(tests)
 endif()

@@ -13,8 +13,7 @@ COPY scripts/install-deps scripts/
 COPY scripts/internal/lib.sh scripts/internal/
 RUN scripts/install-deps build
 COPY . .
-RUN cmake --preset release -B /build -DBUILD_TESTING=OFF \
-        -DCMAKE_COMPILE_WARNING_AS_ERROR=OFF >/dev/null && \
+RUN cmake --preset release -B /build -DBUILD_TESTING=OFF >/dev/null && \
     cmake --build /build --target concordkv concordkv-gateway concordctl \
         concordkv-bench concordkv-dropin && \
     DESTDIR=/out cmake --install /build --prefix /usr --strip \
