@@ -15,6 +15,7 @@
 #include <openssl/sha.h>
 
 #include "node/link/gateways.h"
+#include "node/replica/dialect.h"
 #include "node/session/core.h"
 #include "util/block.h"
 
@@ -187,11 +188,8 @@ void daemon_summary_received(void *daemon, uint64_t from, struct bytes body)
     struct daemon *d = daemon;
     struct summary summary;
 
-    /* From release 0.8 on, a peer understands the limits of disk space in a
-     * health report (node/replica/health.h). */
-    if (d->replica != NULL && summary_decode(body, &summary) == 0 &&
-        strverscmp(summary.version, "0.8") >= 0) {
-        replica_peer_reads_limits(d->replica, from);
+    if (d->replica != NULL && summary_decode(body, &summary) == 0) {
+        dialect_learn(d->replica, from, summary.version);
     }
     /* An invalid summary is ignored, so the page soon shows that member as
      * silent. */

@@ -103,7 +103,7 @@ static bool may_abort_transaction(const struct session *session)
 {
     return session->relay->carrier->gateway_link->is_detailed &&
            core_level(session->core) >= LEVEL_6 &&
-           forward_has_leader_0_8(session->core);
+           forward_leader_speaks(session->core, DIALECT_0_8);
 }
 
 /* Adds the work of the check to *cost. */

@@ -54,29 +54,11 @@ static uint64_t space_bytes(const struct replica *r, bool has_limits)
 
 void replica_send_health(struct replica *r, uint64_t id, bool ready)
 {
-    const struct replica_peer *peer = replica_find_peer(r, id);
-    bool has_limits = peer != NULL && peer->health.reads_limits;
+    bool has_limits = dialect_of(r, id) >= DIALECT_0_8;
     struct wire_message m = {.type = WIRE_HEALTH,
                              .as.health = {ready, space_bytes(r, has_limits)}};
 
     outbound_send_message(r, id, &m);
-}
-
-void replica_peer_reads_limits(struct replica *r, uint64_t id)
-{
-    struct replica_peer *peer = replica_find_peer(r, id);
-
-    if (peer != NULL && peer->connected) {
-        peer->health.reads_limits = true;
-    }
-}
-
-/* Whether the peer runs release 0.8 or later. */
-bool replica_peer_has_0_8(struct replica *r, uint64_t id)
-{
-    const struct replica_peer *peer = replica_find_peer(r, id);
-
-    return peer != NULL && peer->health.reads_limits;
 }
 
 static uint64_t logged_bytes(const struct replica *r)

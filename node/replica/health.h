@@ -22,7 +22,6 @@ struct health {
     uint64_t received_ms;
     bool known; /* the peer has sent a report */
     bool ready;
-    bool reads_limits; /* its release understands the limits of a small disk */
     bool full;
     /* The bytes that the peer's log can still store; valid only if `full` is
      * set. */

@@ -1,8 +1,7 @@
 /*
  * The summary that a node sends to the other members once a second, so that the
  * status page of any node shows the whole cluster. Only its version has another
- * use: it shows whether the peer understands limits of disk space
- * (replica_peer_reads_limits).
+ * use: it selects the dialect (node/replica/dialect.h).
  *
  * Layout of the body of WIRE_SUMMARY:
  *   u8 n, n * varint: the numbers of SUMMARY_NUMBERS

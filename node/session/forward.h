@@ -6,6 +6,7 @@
 #ifndef NODE_SESSION_FORWARD_H
 #define NODE_SESSION_FORWARD_H
 
+#include "node/replica/dialect.h"
 #include "node/replica/replica.h"
 #include "node/session/busy.h"
 #include "node/session/request.h"
@@ -106,8 +107,8 @@ int forward_add_own(struct core *s, struct proposal *p,
  * executed, the write is answered as usual. */
 void forward_withdraw(struct core *s, uint64_t id);
 bool forward_has_ids(const struct core *s);
-/* Whether the leader is known to have release 0.8 or later. */
-bool forward_has_leader_0_8(const struct core *s);
+/* Whether the leader is known to understand a dialect. */
+bool forward_leader_speaks(const struct core *s, enum dialect dialect);
 /* Whether forward_add has failed for lack of ids, and ids are available again.
  * Returns true only once for each such wait. */
 bool forward_ids_returned(struct core *s);

@@ -84,10 +84,10 @@ static bool names_user(const struct write *w)
     return w->may_name_user && w->request->user != NULL;
 }
 
-bool forward_has_leader_0_8(const struct core *s)
+bool forward_leader_speaks(const struct core *s, enum dialect dialect)
 {
     return replica_is_leader(s->replica) ||
-           replica_peer_has_0_8(s->replica, replica_leader(s->replica));
+           dialect_of(s->replica, replica_leader(s->replica)) >= dialect;
 }
 
 /* As leader: whether the write needs no check of its watches, or passes it. */
@@ -109,7 +109,7 @@ static bool send_write(struct core *s, const struct write *w,
     if (w->request->watch_index == 0) {
         return core_send(s, s->forward.sent_to, m, w->payload, w->size);
     }
-    if (forward_has_leader_0_8(s)) {
+    if (forward_leader_speaks(s, DIALECT_0_8)) {
         m->type = WIRE_FORWARD_WATCHED;
         m->as.forward.names_user = names_user(w);
         m->as.forward.watch_index = w->request->watch_index;

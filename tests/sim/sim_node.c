@@ -11,6 +11,7 @@
  * can hit between any two operations of a blocking function. Events of an
  * earlier lifetime are recognized by its number. */
 #include "tests/sim/sim.h"
+#include "node/replica/dialect.h"
 #include "tests/sim/sim_daemon.h"
 #include "tests/sim/sim_node_private.h"
 
@@ -569,8 +570,8 @@ static void send_health(struct sim_node *n, uint64_t now)
     for (unsigned id = 1; id <= n->sim->options.n_nodes; id++) {
         if (id != n->id && id != n->sim->options.old_node &&
             id != n->sim->options.level_6_node) {
-            replica_peer_reads_limits(n->replica,
-                                      replica_member_id(n->replica, id));
+            dialect_learn(n->replica, replica_member_id(n->replica, id),
+                          CONCORDKV_VERSION);
         }
         if (id != n->id) {
             replica_send_health(n->replica, replica_member_id(n->replica, id),

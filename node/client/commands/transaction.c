@@ -467,7 +467,7 @@ static void exec_begin(struct request *r)
 
     if (watches->n > 0 && (q->flags & COMMAND_WRITE) != 0 &&
         buffer_size(&q->commands) + watches->bytes <= UNCONFIRMED_BYTES_MAX &&
-        forward_has_leader_0_8(r->core)) {
+        forward_leader_speaks(r->core, DIALECT_0_8)) {
         request_set_watch_index(r, replica_applied(r->core->replica));
     }
     if (watches->n > 0 && r->watch_index == 0) {

@@ -85,7 +85,8 @@ static void test_health_small_disk_is_reported_if_understood(void **state)
     fault_file_limit_free(20 << 20);
     harness_advance(&s, 100);
     fault_file_limit_free(UINT64_MAX);
-    replica_peer_reads_limits(s.r, 3);
+    dialect_learn(s.r, 2, "0.7.0");
+    dialect_learn(s.r, 3, "0.8.0");
     replica_send_health(s.r, 2, true);
     replica_send_health(s.r, 3, true);
     harness_settle(&s);
@@ -93,6 +94,19 @@ static void test_health_small_disk_is_reported_if_understood(void **state)
                      NOT_FULL);
     assert_in_range(harness_last(&s, 3, WIRE_HEALTH)->as.health.space_bytes,
                     (UINT64_C(1) << 63) + 1, NOT_FULL - 2);
+}
+
+static void test_dialect_ends_with_the_connection(void **state)
+{
+    (void)state;
+    dialect_learn(s.r, 2, "0.10.0-dev");
+    assert_int_equal(dialect_of(s.r, 2), DIALECT_0_8);
+    assert_int_equal(dialect_of(s.r, 0), DIALECT_BASIC);
+    replica_peer(s.r, 2, false);
+    dialect_learn(s.r, 2, "0.8.0");
+    assert_int_equal(dialect_of(s.r, 2), DIALECT_BASIC);
+    replica_peer(s.r, 2, true);
+    assert_int_equal(dialect_of(s.r, 2), DIALECT_BASIC);
 }
 
 static void test_health_report_ends_with_the_connection(void **state)
@@ -196,6 +210,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(test_health_writes_since_the_report_take_the_space),
         TEST(test_health_of_this_node_is_reported),
+        TEST(test_dialect_ends_with_the_connection),
         TEST(test_health_report_ends_with_the_connection),
         TEST(test_health_write_for_full_followers_is_rejected),
         TEST(test_health_uncommitted_writes_take_the_space),
