@@ -20,7 +20,7 @@ enum dialect {
     DIALECT_0_8
 };
 
-/* A connected peer has named its release, such as "0.9.0-dev". */
+/* A connected peer has named its release, such as "0.9.0". */
 void dialect_learn(struct replica *r, uint64_t id, const char *release);
 /* The connection has changed, and the peer may have been downgraded. */
 void dialect_reset(struct replica_peer *peer);
