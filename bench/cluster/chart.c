@@ -68,7 +68,7 @@ static const struct {
              {"kill", "leader killed"},
              {"terminate", "leader shut down"},
              {"stop", "leader stopped"},
-             {"pause", "leader paused"},
+             {"pause", "leader frozen"},
              {"partition", "leader cut off"},
              {"partition-in", "leader cannot receive"},
              {"partition-out", "leader cannot send"},

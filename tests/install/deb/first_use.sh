@@ -55,6 +55,6 @@ echo 'benchmark of a new cluster under failover'
 concordkv-bench --cluster local --port 7201 --rate 500 --hold 500ms --gap 500ms \
     --fault kill:2 --fault terminate --fault pause --fault slow-sync ||
     fail 'the benchmark of a new cluster'
-expect bench-results/chart.svg 'leader killed' 'leader paused'
+expect bench-results/chart.svg 'leader killed' 'leader frozen'
 ! grep libsync_fault bench-results/node1/log || fail 'the library of faults is missing'
 concordkv-check bench-results/history.jsonl >/dev/null
