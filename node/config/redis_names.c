@@ -1,4 +1,4 @@
-/* The options of Redis and their equivalents, as in docs/PRODUCTION.md. */
+/* The options of Redis and their equivalents. */
 #include "node/config/redis_names.h"
 
 #include <string.h>
