@@ -57,6 +57,16 @@ def until(condition, what='a condition holds', limit_s=WAIT_S):
     raise Failure(f'waited {limit_s} s until {what}{reason}')
 
 
+@contextlib.contextmanager
+def running(*words, **popen):
+    """Yield the process of a command, and kill it afterwards."""
+    with subprocess.Popen([*map(str, words)], **popen) as process:
+        try:
+            yield process
+        finally:
+            process.kill()
+
+
 def take_programs(n=2):
     """Remove the first arguments, so that unittest sees only its own; return them as paths."""
     return [os.path.abspath(sys.argv.pop(1)) for _ in range(n)]
@@ -112,9 +122,14 @@ def read_item(stream):
     return kind, data[:-2]
 
 
+def info_fields(text):
+    return dict(line.split(':', 1) for line in text.splitlines() if ':' in line)
+
+
 class Connection(contextlib.AbstractContextManager):
     """A Redis connection whose strings are text. Errors: OSError, also if the node closes it."""
     string = staticmethod(bytes.decode)  # a subclass can keep the bytes
+    PARSERS = {':': int, ',': float}  # by type character; the other types are strings
 
     def __init__(self, port, host=HOST, limit_s=WAIT_S):
         self.socket = socket.create_connection((host, port), limit_s)
@@ -135,7 +150,7 @@ class Connection(contextlib.AbstractContextManager):
             return [self.receive() for _ in range(value)]
         if kind == '-':
             return Refusal(value.decode())
-        return None if value is None else {':': int, ',': float}.get(kind, self.string)(value)
+        return None if value is None else self.PARSERS.get(kind, self.string)(value)
 
     def call(self, *words):
         """Return the reply to one command. Errors: Refusal."""
@@ -212,7 +227,7 @@ class Ctl:
         at = ','.join(getattr(node, 'address', node) for node in how.pop('at', ()))
         words = [*self.words, *(['--endpoints', at] if at else []), *line.split(), *words]
         how['env'] = {**os.environ, **how.get('env', {})}
-        return subprocess.Popen([self.program, *map(str, words)], **how)
+        return subprocess.Popen([*map(str, (self.program, *words))], **how)
 
     def finish(self, process, code=0, data=None):
         """Send the input, and return a CompletedProcess. With code=None, any exit code is valid."""
@@ -338,9 +353,7 @@ class Node(contextlib.AbstractContextManager):
         return inline(self.port, *lines)
 
     def info(self, section='everything'):
-        """Return the fields of INFO."""
-        lines = self.call('INFO', section).splitlines()
-        return dict(line.split(':', 1) for line in lines if ':' in line)
+        return info_fields(self.call('INFO', section))
 
     def page(self, path, method='GET'):
         """Return the status, headers and text of a page. The node needs --listen-http."""
@@ -389,11 +402,13 @@ def member_list(nodes):
 class Cluster(contextlib.ExitStack):
     """Nodes 1 to n with status pages, in a temporary directory. The exit kills and deletes them.
     `ctl` has all nodes as its endpoints. With delay_s, such as ZONE_S, all links between the nodes
-    are delayed, so that followers commit early and trials replay the log."""
+    are delayed, so that followers commit early and trials replay the log.
 
-    def __init__(self, ctl, program, n=3, *options, kind=Node, delay_s=0):
+    `root` is a directory to use instead, which is not deleted."""
+
+    def __init__(self, ctl, program, n=3, *options, kind=Node, delay_s=0, root=None):
         super().__init__()
-        self.dir = Path(self.enter_context(tempfile.TemporaryDirectory()))
+        self.dir = Path(root or self.enter_context(tempfile.TemporaryDirectory()))
         self.nodes = [self.enter_context(kind(program, self.dir, i + 1)) for i in range(n)]
         members = member_list(self.nodes) if not delay_s else ','.join(
             f'{node.number}={self.enter_context(DelayedPort(node.peer_port, delay_s)).address}'
@@ -402,6 +417,15 @@ class Cluster(contextlib.ExitStack):
             node.options = ['--initial-cluster', members, '--listen-http', node.http,
                             '--bootstrap-wait-ms', 0, *options]
         self.ctl = Ctl(ctl, '--timeout', WAIT_S, at=self.nodes)
+
+    def add(self, node):
+        """Add a node with its own options, in place of any with its number. Returns the node."""
+        others = [other for other in self.nodes if other.number != node.number]
+        self.nodes[:] = sorted([*others, self.enter_context(node)], key=lambda n: n.number)
+        return node
+
+    def endpoints(self):
+        return ','.join(node.address for node in self.nodes)
 
     def start(self):
         """Start each node that does not run, and wait until all serve. Returns the cluster."""

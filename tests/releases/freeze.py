@@ -144,7 +144,7 @@ def put_back(cluster):
         client('RPUSH', 'returned', 'a', 'b')
     cluster.running[2].freeze()
     with cluster.client(1) as client:
-        client.send('BLPOP', 'returned', 0)
+        client.send(['BLPOP', 'returned', 0])
         until(lambda: has_logged('BLPOP'))
     with cluster.client(1) as client:
         until(lambda: b'cmd=blpop' not in client('CLIENT', 'LIST'))

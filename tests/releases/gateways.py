@@ -19,7 +19,7 @@ DOWN = struct.Struct('<BBIQQ')
 @contextlib.contextmanager
 def gateway(programs, node, closes_session=False):
     """Yield a client of a gateway on the host of `node`, which is a client of a node."""
-    host, port = node.link.getpeername()
+    host, port = node.socket.getpeername()
     with running(programs / 'concordkv-gateway', '--endpoints', f'{host}:{port}',
                  '--listen', f'{host}:{PORT}', '--http-listen', f'{host}:{HTTP_PORT}',
                  '--wait-ms', f'{WAIT_S}s', '--log-level', 'error') as process:
@@ -45,18 +45,18 @@ class Link:
             until(lambda: int(other.info()['feature_level']) >= 4)
 
     def put(self, kind, client, *words, flags=0, number=0, slot=0, small=0):
-        self.node.send(struct.pack('<4BQQHI', 0, 1, kind, flags, client, number, slot, small),
-                       *words)
+        self.node.send([struct.pack('<4BQQHI', 0, 1, kind, flags, client, number, slot, small),
+                        *words])
 
     def frames_until(self, last):
         """Yield the kind, client and bytes of each frame."""
         kind = None
         while kind != last:
-            kind, flags, size, client, _ = DOWN.unpack(self.node.replies.read(DOWN.size))
+            kind, flags, size, client, _ = DOWN.unpack(self.node.input.read(DOWN.size))
             assert kind != CLOSED, f'closed after {self.requests[-1:]}'
             if kind == STORED and flags & UNDECLARED:
                 self.marked.append(client)
-            yield kind, client, self.node.replies.read(size)
+            yield kind, client, self.node.input.read(size)
 
     def change(self, kind, epoch, slots):
         self.put(SESSION, self.session, slots, flags=RESUMES, number=1, slot=kind, small=epoch)
@@ -108,13 +108,13 @@ class Guest(Client):
         self.n_posted += 1
 
     def wait(self):
-        """Wait for the replies to the posted requests; read() returns the last."""
+        """Wait for the replies to the posted requests; receive() returns the last."""
         for _ in range(self.n_posted):
             *_, (_, _, reply) = self.carrier.frames_until(REPLY)
             self.carrier.put(READ, self.id, number=len(reply))
-            self.replies = io.BytesIO(reply)
+            self.input = io.BytesIO(reply)
         self.n_posted = 0
 
-    def send(self, *words):
+    def send(self, words):
         self.post(words)
         self.wait()

@@ -8,7 +8,7 @@ import time
 import contents
 import writes
 from gateways import gateway
-from nodes import Cluster, WAIT_S, clock_at, encode, inspect, until
+from nodes import Cluster, WAIT_S, clock_at, inspect, until
 
 HOUR_S = 3600
 NET = 9
@@ -25,9 +25,9 @@ def send_pipelines(client, lines, prefix=''):
     for line in lines.strip().splitlines():
         requests = [shlex.split(writes.PREFIX.sub(prefix, command).strip(' !'))
                     for command in ['EXISTS Ka', *line.split(';')]]
-        client.link.sendall(b''.join(encode(*words) for words in requests))
+        client.send(*requests)
         for _ in requests:
-            client.read()
+            client.receive()
 
 
 def write_batches(programs, client, prefix):

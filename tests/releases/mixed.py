@@ -66,9 +66,9 @@ def script_replies(cluster, leader):
     rng, replies = random.Random(1), {}
     with cluster.client(leader) as client:
         for text, x in itertools.product(items(EXPRESSIONS), EDGES):
-            client.send('EVAL', f'local x, y, s = ARGV[1] + 0, ARGV[2] + 0, ARGV[3] return {text}',
-                        0, x, number(rng), rng.randbytes(8))
-            replies[text, x] = repr(client.read())
+            client.send(['EVAL', f'local x, y, s = ARGV[1] + 0, ARGV[2] + 0, ARGV[3] return {text}',
+                         0, x, number(rng), rng.randbytes(8)])
+            replies[text, x] = repr(client.receive())
     return replies
 
 

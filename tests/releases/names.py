@@ -61,9 +61,10 @@ def of_json(cluster, verbs):
             cluster.wait_healthy()
             cluster.stop(1)
         if verb.split(' --')[0] in verbs:
-            done = cluster.ctl('--output', 'json', *verb.split(),
-                               *arguments.format(dir=cluster.dir).split(),
-                               check=verb not in ('mget', 'doctor'))
+            done = run(cluster.ctl.program, '--output', 'json', *verb.split(),
+                       *arguments.format(dir=cluster.dir).split(),
+                       env={'CONCORDKV_ENDPOINTS': cluster.endpoints()},
+                       check=verb not in ('mget', 'doctor'))
             found |= {f'json {verb} {path}' for line in done.stdout.splitlines()
                       for path in paths(json.loads(line))}
     return found

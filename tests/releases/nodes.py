@@ -11,35 +11,29 @@ import time
 from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / 'lib'))
-from testbed import WAIT_S, Node, Redis, Refusal, encode, read_item, until  # noqa: E402
+import testbed  # noqa: E402
+from testbed import WAIT_S, Node, Redis, Refusal, encode, until  # noqa: E402, F401
 
 HERE = Path(__file__).resolve().parent
 RELEASES = sorted(path.parent for path in HERE.glob('*/names.txt'))
 CLIENT_PORT, PEER_PORT, HTTP_PORT = 16379, 17379, 18379
 REDIS_PORT = 16378
-ENV = {k: v for k, v in os.environ.items()
-       if not k.startswith('CONCORDKV_') or k == 'CONCORDKV_ELECTION_TIMEOUT_MIN_MS'}
+for name in list(os.environ):
+    if name.startswith('CONCORDKV_') and name != 'CONCORDKV_ELECTION_TIMEOUT_MIN_MS':
+        del os.environ[name]
+ENV = dict(os.environ)
 # For programs of another processor; see scripts/arm64-check.
 CC, EMULATOR = os.environ.get('CC', 'cc').split(), os.environ.get('EMULATOR', '').split()
 
 
 def run(*words, env=None, check=True):
-    done = subprocess.run([str(word) for word in words], capture_output=True, text=True,
-                          stdin=subprocess.DEVNULL, env={**ENV, **(env or {})},
-                          timeout=2 * WAIT_S, check=False)
-    assert not check or done.returncode == 0, f'{done.args}:\n{done.stdout}{done.stderr}'
-    return done
+    return testbed.Ctl(*words).run('', env=env or {}, stdin=subprocess.DEVNULL,
+                                   code=0 if check else None)
 
 
-@contextlib.contextmanager
 def running(*words, env=None):
-    """Yield a process, and kill it afterwards."""
-    with subprocess.Popen([str(word) for word in words], stdin=subprocess.DEVNULL,
-                          stdout=subprocess.DEVNULL, env={**ENV, **(env or {})}) as process:
-        try:
-            yield process
-        finally:
-            process.kill()
+    return testbed.running(*words, stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL,
+                           env=ENV | (env or {}))
 
 
 def inspect(ctl, *words):
@@ -60,40 +54,20 @@ def clock_at(time_s, directory):
             'ASAN_OPTIONS': os.environ.get('ASAN_OPTIONS', '') + ':verify_asan_link_order=0'}
 
 
-class Client(contextlib.AbstractContextManager):
-    def __init__(self, host, port=CLIENT_PORT):
-        self.link = socket.create_connection((host, port), WAIT_S)
-        self.link.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        self.replies = self.link.makefile('rb')
+class Client(testbed.Connection):
+    """Its bulk strings are bytes, and its simple strings are text."""
+    string, PARSERS = bytes, {**testbed.Connection.PARSERS, '+': bytes.decode}
+    __call__ = testbed.Connection.call
 
-    def __exit__(self, *_):
-        self.replies.close()
-        self.link.close()
+    def __init__(self, host, port=CLIENT_PORT):
+        super().__init__(port, host)
+        self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
 
     def another(self):
-        return Client(*self.link.getpeername())
-
-    def send(self, *words):
-        self.link.sendall(encode(*words))
-
-    def __call__(self, *words):
-        self.send(*words)
-        reply = self.read()
-        if isinstance(reply, Refusal):
-            raise reply
-        return reply
-
-    def read(self):
-        kind, value = read_item(self.replies)
-        if isinstance(value, int):
-            return [self.read() for _ in range(value)]
-        if kind in '+-':
-            return value.decode() if kind == '+' else Refusal(value.decode())
-        return None if value is None else {':': int, ',': float}.get(kind, bytes)(value)
+        return Client(*self.socket.getpeername())
 
     def info(self):
-        lines = self('INFO', 'everything').decode().splitlines()
-        return dict(line.split(':', 1) for line in lines if ':' in line)
+        return testbed.info_fields(self('INFO', 'everything').decode())
 
     def contents(self):
         """Size, hash and expiry of each key, and the users, as frozen for 0.1 and 0.2."""
@@ -120,44 +94,47 @@ class Member(Node):
         return [program, *options, *own]
 
 
-class Cluster(contextlib.AbstractContextManager):
-    """Node N has the directory N and the host 127.83.<net>.N.
+class Cluster(testbed.Cluster):
+    """Node N has the directory N and the host 127.83.<net>.N. `nodes` has only started nodes.
 
     Frozen directories record their addresses, so these are fixed, and one
     process at a time uses a net."""
 
     def __init__(self, programs, directory, net, n_nodes=3, segment='1m'):
-        self.programs, self.dir, self.net, self.segment = programs, directory, net, segment
+        super().__init__(programs / 'concordctl', None, 0, root=directory)
+        self.programs, self.net, self.segment = programs, net, segment
         self.numbers = range(1, n_nodes + 1)
-        self.running = {}
-        self.lock = socket.socket(socket.AF_UNIX)
-        until(lambda: self.lock.bind(f'\0concordkv-releases-{net}') is None)
+        lock = self.enter_context(socket.socket(socket.AF_UNIX))
+        until(lambda: lock.bind(f'\0concordkv-releases-{net}') is None)
         directory.mkdir(exist_ok=True)
 
-    def __exit__(self, kind, *_):
-        for node in self.running.values():
-            node.close()
-        self.lock.close()
+    def __exit__(self, kind, *details):
+        super().__exit__(kind, *details)
         for log in sorted(self.dir.glob('*.log')) if kind else []:
             print(log, log.read_text()[-3000:], sep='\n')
 
     def host(self, n):
         return f'127.83.{self.net}.{n}'
 
-    def members(self):
-        return ','.join(f'{n}={self.host(n)}:{PEER_PORT}' for n in self.numbers)
+    @property
+    def running(self):
+        return {node.number: node for node in self.nodes}
+
+    def add_node(self, n, *options, kind=Node):
+        addresses = f'{self.host(n)}:{CLIENT_PORT}', f'{self.host(n)}:{PEER_PORT}', ''
+        return self.add(kind(self.programs / 'concordkv', self.dir, n, *options, label=str(n),
+                             addresses=addresses))
 
     def start(self, n, *flags, env=None, enter=()):
-        host = self.host(n)
-        self.running[n] = Member(
-            self.programs / 'concordkv', self.dir, n, '--initial-cluster', self.members(),
-            '--segment-bytes', self.segment, '--trailing-entries', 1, '--request-timeout-ms', 60000,
-            label=str(n), addresses=(f'{host}:{CLIENT_PORT}', f'{host}:{PEER_PORT}', ''))
-        self.running[n].enter = enter
-        self.running[n].start(*flags, env={**ENV, **(env or {})})
+        members = ','.join(f'{m}={self.host(m)}:{PEER_PORT}' for m in self.numbers)
+        node = self.add_node(n, '--initial-cluster', members, '--segment-bytes', self.segment,
+                             '--trailing-entries', 1, '--request-timeout-ms', 60000, kind=Member)
+        node.enter = enter
+        node.start(*flags, env=ENV | (env or {}))
 
     def stop(self, n, kill=False):
-        with self.running.pop(n) as node:
+        with self.running[n] as node:
+            self.nodes.remove(node)
             if not kill:
                 node.stop()
 
@@ -170,16 +147,9 @@ class Cluster(contextlib.AbstractContextManager):
             return Client(self.host(n))
         return until(connect)
 
-    def endpoints(self):
-        return ','.join(f'{self.host(n)}:{CLIENT_PORT}' for n in sorted(self.running))
-
     def ctl_running(self, *words, env=None):
         return running(self.programs / 'concordctl', *words, '--endpoints', self.endpoints(),
                        env=env)
-
-    def ctl(self, *words, check=True):
-        return run(self.programs / 'concordctl', *words, check=check,
-                   env={'CONCORDKV_ENDPOINTS': self.endpoints()})
 
     @contextlib.contextmanager
     def redis(self, *options):
@@ -197,4 +167,4 @@ class Cluster(contextlib.AbstractContextManager):
         for n in self.running:
             with self.client(n):
                 pass
-        self.ctl('wait-healthy', '--same-hash', '--nodes', len(self.running), '--timeout', WAIT_S)
+        self.ctl('wait-healthy', '--same-hash', '--nodes', len(self.nodes))

@@ -125,7 +125,7 @@ class Release:
             cluster.wait_healthy()
             cluster.ctl('import', self.dir / 'export.jsonl')
             self.assert_imported(cluster, "0 b'log:.'")
-            self.assertEqual(cluster.ctl('mget', 'log:a', 'log:c').stdout, 'log:a\t4\nlog:c\t40\n')
+            self.assertEqual(cluster.ctl('mget', 'log:a', 'log:c'), 'log:a\t4\nlog:c\t40\n')
 
     def test_embedded_log_and_snapshots_are_read(self):
         done = run(EMBEDDED, 'read', self.dir / 'embedded')

@@ -7,7 +7,7 @@ import os
 import contents
 import launcher
 import writes
-from nodes import CLIENT_PORT, ENV, PEER_PORT, WAIT_S, Cluster, Node, run, until
+from nodes import ENV, PEER_PORT, WAIT_S, Cluster, run, until
 
 NET = 17
 BEACON = '.concordkv.server1'
@@ -63,15 +63,10 @@ def to_redis(cluster, folder):
 
 def start_grown(cluster, key, certificate):
     for n in GROWN:
-        host = cluster.host(n)
-        cluster.running[n] = Node(
-            cluster.programs / 'concordkv', cluster.dir, n,
-            '--join', f'{cluster.host(2)}:{PEER_PORT}', '--tls-key-file', key,
-            '--tls-cert-file', certificate, '--tls-client-ca-file', certificate,
-            '--tls-client-login', 'no', label=str(n),
-            addresses=(f'{host}:{CLIENT_PORT}', f'{host}:{PEER_PORT}', '')
-        ).start(env=ENV | SECRETS)
-    for node in cluster.running.values():
+        cluster.add_node(n, '--join', f'{cluster.host(2)}:{PEER_PORT}', '--tls-key-file', key,
+                         '--tls-cert-file', certificate, '--tls-client-ca-file', certificate,
+                         '--tls-client-login', 'no').start(env=ENV | SECRETS)
+    for node in cluster.nodes:
         node.until_logged('node_started')
 
 
