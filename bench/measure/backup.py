@@ -51,7 +51,7 @@ def following(cluster: common.Cluster, folder: Path, every_s: int) -> Iterator[i
     """Yield the process id of the tool, when its first backup is complete."""
     with subprocess.Popen(
             [common.BIN / 'concordctl', 'backup', folder, '--follow', '--quiet', '--every',
-             str(every_s), '--endpoints', ','.join(node.address for node in cluster.nodes)],
+             str(every_s), '--endpoints', cluster.endpoints()],
             stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as tool:
         try:
             until_stored(cluster)

@@ -114,14 +114,9 @@ def address_in(zone: int, port: int) -> str:
     return f'10.99.0.{zone}:{port}' if zone else f'127.0.0.1:{port}'
 
 
-@contextlib.contextmanager
-def running(*words: object) -> Iterator['subprocess.Popen[bytes]']:
+def running(*words: object) -> ContextManager['subprocess.Popen[bytes]']:
     """Run a command until the end of the block, with its output in a pipe."""
-    with subprocess.Popen([str(word) for word in words], stdout=subprocess.PIPE) as process:
-        try:
-            yield process
-        finally:
-            process.kill()
+    return testbed.running(*words, stdout=subprocess.PIPE)  # type: ignore
 
 
 def report_of(process: 'subprocess.Popen[bytes]') -> Any:
@@ -151,8 +146,7 @@ class Server:
         return replies
 
     def info(self) -> dict[str, str]:
-        lines = self.call((b'INFO', b'everything'))[0].splitlines()
-        return dict(line.split(':', 1) for line in lines if ':' in line)
+        return testbed.info_fields(*self.call((b'INFO', b'everything')))  # type: ignore
 
 
 class Node(Server, testbed.Node):  # type: ignore
@@ -186,8 +180,7 @@ class Gateway(Node):
 
     def __init__(self, cluster: 'Cluster', port: int, enter: Words = ()) -> None:
         super().__init__(address_in(0, port), cluster.programs / 'concordkv-gateway',
-                         cluster.nodes[0].dir.parent, 1, '--endpoints',
-                         ','.join(node.address for node in cluster.nodes),
+                         cluster.dir, 1, '--endpoints', cluster.endpoints(),
                          enter=enter, label=f'gateway{port}')
         self.await_log('gateway_started')
 
@@ -202,19 +195,17 @@ def events(node: Node, name: str) -> list[dict[str, float]]:
             for line in node.log.read_text().splitlines() if f' {name} ' in line]
 
 
-class Cluster:
-    def __init__(self, programs: Path, client_options: Words) -> None:
-        self.programs, self.client_options = programs, client_options
-        self.nodes: list[Node] = []
+class Cluster(testbed.Cluster):  # type: ignore
+    """It begins without nodes. `enter` and `client_options` apply to concordctl."""
+    nodes: list[Node]
+    leader: Callable[[], Node]
+    ctl: Callable[..., str]
 
-    def ctl(self, *words: object) -> str:
-        return run(*self.nodes[0].enter, self.programs / 'concordctl', *words,
-                   *self.client_options,
-                   '--endpoints', ','.join(node.address for node in self.nodes))
-
-    def leader(self) -> Node:
-        address = self.ctl('leader', '--address')
-        return next(node for node in self.nodes if node.address == address)
+    def __init__(self, programs: Path, root: str, enter: Words, client_options: Words) -> None:
+        super().__init__(None, None, 0, root=root)
+        self.programs = programs
+        self.ctl = lambda line, *words: run(*enter, programs / 'concordctl', *line.split(), *words,
+                                            *client_options, '--endpoints', self.endpoints())
 
     @contextlib.contextmanager
     def steady_leader(self) -> Iterator[Node]:
@@ -243,15 +234,13 @@ def cluster(port: int, options: Words = (), client_options: Words = (), *,
     zones = {n: (n - 1) % len(NODES) + 1 if namespaces else 0 for n in ids}
     peers = {n: address_in(zones[n], port + len(ids) - 1 + n) for n in ids}
     members = ','.join(f'{n}={peers[n]}' for n in ids)
-    made = Cluster(programs, client_options)
-    with contextlib.ExitStack() as stack:
-        folder = stack.enter_context(
-            tempfile.TemporaryDirectory(prefix='concordkv-bench-', dir=parent))
+    with tempfile.TemporaryDirectory(prefix='concordkv-bench-', dir=parent) as folder, \
+            Cluster(programs, folder, inside(zones[ids[0]]), client_options) as made:
         for n in ids:
-            stack.enter_context(disk(Path(folder, f'n{n}')))
-            made.nodes.append(stack.enter_context(Node(
+            made.enter_context(disk(made.dir / f'n{n}'))
+            made.add(Node(
                 address_in(zones[n], port - 1 + n), programs / 'concordkv', folder, n,
-                '--initial-cluster', members, *options, peer=peers[n], enter=inside(zones[n]))))
+                '--initial-cluster', members, *options, peer=peers[n], enter=inside(zones[n])))
         try:
             made.ctl('wait-healthy', '--nodes', len(ids))
         except SystemExit:

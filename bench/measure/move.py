@@ -56,7 +56,7 @@ class Move:
         self.url = f'redis://{source.address}'
         self.tool = subprocess.Popen(
             [cluster.programs / 'concordctl', 'import', self.url, '--follow', '--quiet',
-             '--endpoints', ','.join(node.address for node in cluster.nodes)],
+             '--endpoints', cluster.endpoints()],
             stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True)
 
     def catch_up(self) -> float:
