@@ -24,6 +24,7 @@ import tempfile
 from pathlib import Path
 from typing import Any, Optional
 
+import chart
 import common
 from common import testbed
 from fake_time import HOUR_S, FakeTime  # type: ignore
@@ -33,7 +34,6 @@ VALUE_BYTES, SHARE_PER_ROUND, KEEP, MIB = 200, 0.04, '7d', 1 << 20
 STATE_HOURS, COPY_DAYS = 4, 2
 REMOTES: dict[str, common.Words] = {'--keep 7d': (), '--keep 7d --trim-copy': ('--trim-copy',)}
 Sizes = dict[str, dict[int, float]]  # the MiB of each remote, by day
-GRAY, COLORS = '#7a7f87', ('#e5534b', '#1f6feb')
 
 
 class CountingPort(testbed.DelayedPort):  # type: ignore
@@ -131,26 +131,14 @@ def measure_restores(ctl: Any, now_s: float, remote: Path, n_days: int, n_keys: 
 
 
 def draw(sizes: Sizes) -> str:
-    title, width, height = 'Size of the remote, in MiB', 420, 150
-    top = max(mib for line in sizes.values() for mib in line.values())
+    levels = chart.ticks(max(mib for line in sizes.values() for mib in line.values()), 5)
     n_days = max(day for line in sizes.values() for day in line)
-    tick = next(t * 10 ** e for e in range(9) for t in (1, 2, 5) if t * 10 ** e * 5 > top)
-    parts = ['<svg xmlns="http://www.w3.org/2000/svg" viewBox="-44 -34 640 210" '
-             f'font-family="sans-serif" font-size="12" fill="{GRAY}">', f'<title>{title}</title>',
-             f'<text y="-16" font-weight="bold">{title}</text>']
-    for mib in range(0, int(top) + 1, tick):
-        y = f'{height * (1 - mib / top):.1f}'
-        parts += (f'<path d="M0 {y}H{width}" stroke="{GRAY}" stroke-width=".4"/>',
-                  f'<text x="-6" y="{y}" dy="4" text-anchor="end">{mib}</text>')
-    parts += (f'<text x="{width * day / n_days:.1f}" y="{height + 16}" text-anchor="middle">'
-              f'day {day}</text>' for day in range(0, n_days + 1, 6))
-    for color, (name, line) in zip(COLORS, sizes.items()):
-        points = ' '.join(f'{width * day / n_days:.1f},{height * (1 - mib / top):.1f}'
-                          for day, mib in line.items())
-        parts += (f'<polyline points="{points}" fill="none" stroke="{color}" stroke-width="2"/>',
-                  f'<text x="{width + 8}" y="{height * (1 - line[n_days] / top):.1f}" dy="4" '
-                  f'fill="{color}">{name}</text>')
-    return '\n'.join((*parts, '</svg>\n'))
+    plot = chart.Plot(420, 150, n_days, levels[-1])
+    parts = [*plot.axes(range(0, n_days + 1, 6), levels, 'day {}')]
+    for color, (name, line) in zip((chart.RED, chart.BLUE), sizes.items()):
+        parts += (plot.line(line.items(), f'stroke="{color}"'),
+                  chart.text(plot.width + 8, plot.y(line[n_days]) + 4, name, f'fill="{color}"'))
+    return chart.frame('Size of the remote, in MiB', 640, 210, chart.group(44, 184, *parts))
 
 
 def main() -> None:

@@ -16,6 +16,7 @@ from pathlib import Path
 from typing import NamedTuple, Sequence
 
 import common
+from chart import BLUE, bar, frame
 from common import Server
 
 PORT = 17601
@@ -99,14 +100,10 @@ def measure(servers: Sequence[Server], options: argparse.Namespace) -> list[Samp
 def chart(samples: list[Sample]) -> str:
     """SVG with a bar for each sample."""
     top, width = max(s.log_mib for s in samples), 880 / len(samples)
-    bars = ''.join(
-        f'<rect x="{10 + i * width:.1f}" y="{310 - 280 * s.log_mib / top:.1f}" '
-        f'width="{width:.1f}" height="{280 * s.log_mib / top:.1f}" '
-        f'fill="{"#1f77b4" if s.compacts else "#bbb"}"/>\n' for i, s in enumerate(samples))
-    return ('<svg xmlns="http://www.w3.org/2000/svg" width="900" height="320" '
-            f'font-family="sans-serif" font-size="12">\n<text x="10" y="18">Largest log over '
-            f'{samples[-1].at_s - samples[0].at_s:.0f} s, at most {top:.0f} MiB; '
-            f'gray: no compaction</text>\n{bars}</svg>\n')
+    bars = (bar(10 + i * width, 310 - 280 * s.log_mib / top, width, 280 * s.log_mib / top,
+                BLUE if s.compacts else '#bbb') for i, s in enumerate(samples))
+    return frame(f'Largest log over {samples[-1].at_s - samples[0].at_s:.0f} s, '
+                 f'at most {top:.0f} MiB; gray: no compaction', 900, 320, *bars)
 
 
 def main() -> None:

@@ -27,7 +27,8 @@ from pathlib import Path
 from typing import Iterator, NamedTuple
 
 import common
-from long_life_chart import BLUE, GRAY, GREEN, RED, Panel, Series, draw
+from chart import BLUE, GRAY, GREEN, RED
+from long_life_chart import Panel, Series, draw
 from long_life_load import SIZES, Application, Client, Failure
 
 MIB = 2**20
