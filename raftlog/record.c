@@ -90,6 +90,7 @@ uint64_t frame_salt(const uint8_t cluster_id[RAFTLOG_CLUSTER_ID_SIZE],
 static void frame_header_encode(const struct frame_header *h, void *data)
 {
     struct byte_writer w = byte_writer(data, FRAME_HEADER_SIZE);
+    assert(data != NULL);
     byte_put_u32(&w, FRAME_MAGIC);
     byte_put_u32(&w, h->flags | (uint32_t)FRAME_HEADER_SIZE << 16);
     byte_put_u64(&w, h->segment_id);
