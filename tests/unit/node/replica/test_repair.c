@@ -21,7 +21,7 @@ enum { LEADER = 2, OTHER = 3 };
 static struct node_io last_io;
 static struct replica_events last_events;
 
-static void stop(void)
+static void stop_node(void)
 {
     last_io = s.r->io;
     last_events = s.r->events;
@@ -99,7 +99,7 @@ static void test_repair_damaged_log_suspends_voting(void **state)
 {
     (void)state;
     harness_follow(&s, 9);
-    stop();
+    stop_node();
     flip(path_of("log", "0"), 4096 + 20);
     start();
     assert_int_equal(raftlog_last_index(s.r->log), 0);
@@ -116,7 +116,7 @@ static void test_repair_answers_of_all_voters_do_not_suffice(void **state)
     (void)state;
     harness_follow(&s, 9);
     harness_snapshot(&s); /* it has the configuration */
-    stop();
+    stop_node();
     flip(path_of("log", "0"), 4096 + 20);
     start();
     m.as.log_end.term = 3;
@@ -135,7 +135,7 @@ static void test_repair_empty_log_is_reported_in_a_later_term(void **state)
     const struct wire_message *result;
     (void)state;
     harness_follow(&s, 9);
-    stop();
+    stop_node();
     flip(path_of("log", "0"), 4096 + 20);
     start();
     m.as.log_end.term = 7;
@@ -154,14 +154,14 @@ static void test_repair_ends_with_an_entry_of_a_later_term(void **state)
     (void)state;
     harness_follow(&s, 9);
     harness_snapshot(&s);
-    stop();
+    stop_node();
     flip(path_of("log", "0"), 4096 + 20);
     start();
     assert_int_equal(raftlog_last_index(s.r->log), 9); /* as in the snapshot */
     harness_append(&s, LEADER, 4, 9, 2, 9, "c", 2, 3);
     harness_settle(&s);
     assert_true(harness_status(&s).voting_suspended);
-    stop();
+    stop_node();
     start();
     assert_true(harness_status(&s).voting_suspended);
     assert_non_null(path_of("damaged", "0"));
@@ -180,7 +180,7 @@ static void test_repair_damaged_snapshot_is_replaced_by_the_log(void **state)
     harness_follow(&s, 9);
     harness_snapshot(&s);
     before = store_hash(machine_store(s.r->machine));
-    stop();
+    stop_node();
     flip(path_of("snapshots", "base-"), 150);
     start();
     assert_false(harness_status(&s).voting_suspended);
@@ -202,7 +202,7 @@ static void test_repair_damaged_delta_keeps_the_base(void **state)
     harness_settle(&s);
     harness_snapshot(&s);
     assert_int_equal(raftlog_reset(s.r->log, 9, 2), 0);
-    stop();
+    stop_node();
     flip(path_of("snapshots", "delta-"), 150);
     start();
     assert_int_equal(harness_status(&s).applied_index, 5);
@@ -219,7 +219,7 @@ static void test_repair_log_without_its_snapshot_is_discarded(void **state)
     harness_follow(&s, 9);
     /* The log behind an installed snapshot; but there is none. */
     assert_int_equal(raftlog_reset(s.r->log, 20, 2), 0);
-    stop();
+    stop_node();
     start();
     assert_int_equal(raftlog_last_index(s.r->log), 0);
     assert_true(harness_status(&s).voting_suspended);
@@ -232,7 +232,7 @@ static void test_repair_without_a_manifest_keeps_the_snapshots(void **state)
     harness_follow(&s, 9);
     harness_snapshot(&s);
     assert_int_equal(raftlog_reset(s.r->log, 9, 2), 0);
-    stop();
+    stop_node();
     assert_int_equal(file_unlink(path_of("snapshots", "MANIFEST")), 0);
     start();
     assert_true(harness_status(&s).voting_suspended);
@@ -244,7 +244,7 @@ static void test_repair_damaged_votes_are_refused(void **state)
 {
     (void)state;
     harness_follow(&s, 9);
-    stop();
+    stop_node();
     flip(path_of("log", "0"), 4096 + 20);
     flip(temp_dir_path(&s.dir, "hardstate.0"), 50);
     flip(temp_dir_path(&s.dir, "hardstate.1"), 50);
@@ -258,7 +258,7 @@ static void test_repair_of_the_only_voter_is_refused(void **state)
     harness_advance(&s, 1000);
     harness_propose(&s, "a", "b");
     harness_settle(&s);
-    stop();
+    stop_node();
     flip(path_of("log", "0"), 4096 + 20);
     expect_refused("was durable");
 }
@@ -325,7 +325,7 @@ static void grow_and_damage(void)
         }
         harness_settle(&s);
     }
-    stop();
+    stop_node();
     flip(path_of("log", "0"), 4096 + 20);
 }
 
@@ -340,7 +340,7 @@ static void test_repair_after_growth_does_not_lead(void **state)
         assert_true(harness_status(&s).voting_suspended);
         assert_int_equal(harness_status(&s).n_elections_started, 0);
         assert_false(replica_is_leader(s.r));
-        stop();
+        stop_node();
     }
     start();
     harness_close(&s);
@@ -353,7 +353,7 @@ static void test_repair_after_shrinking_is_refused(void **state)
     harness_snapshot(&s);
     harness_append(&s, LEADER, 2, 9, 2, 10, "C", 2, 2);
     harness_settle(&s);
-    stop();
+    stop_node();
     flip(path_of("log", "0"), 4096 + 20);
     expect_refused("Damaged files");
 }
