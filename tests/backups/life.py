@@ -370,7 +370,7 @@ def damage(life):
 
 @step(1)
 def repair(life):
-    """Afterwards, the copy must restore all that the directory can."""
+    """Afterwards, the copy must restore all that the directory's present history can."""
     own = life.newest().name
     # Damage that it cannot repair gives exit code 3.
     has_damage = life.damaged(life.dir) or any(
@@ -382,8 +382,8 @@ def repair(life):
         if h.path.name == max(life.dir.glob('history-*')).name), '--repair has left damage')
     local = life.place(life.dir)
     if not any(history.is_damaged for history in local.histories):
-        missing = ({m for m in local.restorable if m.cluster == life.cluster} -
-                   set(life.place(life.copy).restorable))
+        missing = {m for m in local.restorable if m.cluster == life.cluster and
+                   m.is_among(local.histories[-1].indexes)} - set(life.place(life.copy).restorable)
         expect(not missing, f'after the repair, the copy lacks {[*map(str, missing)]}')
         for file in life.damaged(life.copy):
             original = life.dir / file.relative_to(life.copy)

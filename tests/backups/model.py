@@ -72,11 +72,11 @@ class History:
         """`manifests` maps the bytes of each saved manifest to the index in its name."""
         manifests.update({file.read_bytes(): numbers(file)[0] for file in chain.glob('MANIFEST-*')})
         listed = max((manifests.get(f.read_bytes(), 0) for f in chain.glob('MANIFEST*')), default=0)
+        self.max_index_in_names = max(self.max_index_in_names, listed)
         links = {}
         for file in chain.glob('*.lz4'):
             start, end = ([0] * file.name.startswith('base') + numbers(file))[:2]
             # A file that no manifest lists is part of an upload that has not ended.
-            self.max_index_in_names = max(self.max_index_in_names, listed)
             self.last_unlisted = max(self.last_unlisted, 0 if listed else end)
             self.is_damaged |= end > listed
             self.has_damaged_data |= file in damaged and end <= listed
