@@ -41,7 +41,7 @@ IMAGE = 'concordkv:tutorial'
 COMMAND_S = 1500  # the first command builds the image
 CONTROL = re.compile(r'\x1b\[[0-9;?]*[A-Za-z]')
 COMPOSE = '. scripts/internal/compose.sh; docker-compose() { command $COMPOSE "$@"; }'
-UTILITIES = 'basename cat date dirname grep id mktemp rm sed seq sleep tail tee'.split()
+UTILITIES = 'basename cat date dirname grep id mkdir mktemp rm sed seq sleep tail tee'.split()
 
 
 def make_path(folder):
