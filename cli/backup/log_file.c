@@ -283,6 +283,7 @@ int log_reader_next(struct log_reader *r, struct raftlog_entry *out,
         rv = take_entry(r, out);
         rv = rv == 0 ? read_block(r) : rv;
     }
+    r->has_failed = rv < 0;
     return rv < 0 ? fail(r, rv, info) : 1;
 }
 

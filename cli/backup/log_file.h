@@ -75,6 +75,7 @@ struct log_reader {
     /* Bytes at the start of raw that the last returned entry takes. */
     size_t n_returned;
     uint64_t sum, last_sum, blocks_end;
+    bool has_failed; /* log_reader_next could not read an entry */
 };
 
 /* Read the trailer. path is retained. The caller calls log_reader_close, also

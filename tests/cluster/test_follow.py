@@ -486,6 +486,35 @@ class Follow(unittest.TestCase):
         self.assertIn(pack.name, self.verify(code=3)['problems'][0]['file'])
         self.assertEqual(self.restored('--at', moments[1])['keys'], 2)
 
+    def test_pack_and_rounds_replace_each_other(self):
+        node, = self.cluster(1)
+        self.follow()
+        self.until_stored()
+        self.write_rounds(node, 3)
+        self.c.ctl('backup', self.dir)  # so the replay begins within the pack
+        moments = self.write_rounds(node, 3)
+        self.stop()
+        index = self.restored('--at', moments[1])['index']
+        (old := self.history / 'log/2001-01-01T00').mkdir()
+        rounds = {old / path.name: path.rename(old / path.name).read_bytes()
+                  for path in self.files()}
+        self.follow()
+        self.write_rounds(node, 1)  # the newest hour is never packed
+        self.stop()
+        self.c.ctl('backup', self.dir)
+        pack, = old.iterdir()
+        for path, data in rounds.items():
+            path.write_bytes(b'?' + data[1:])  # in the first block, so the file opens
+        self.assertEqual(self.restored('--at', moments[1])['keys'], 5)
+        pack.write_bytes(b'damaged')
+        self.restore('--at', moments[1], code=3)
+        for path, data in rounds.items():
+            path.write_bytes(data)
+        self.assertEqual(self.restored('--at', moments[1])['keys'], 5)
+        self.verify(code=3)
+        next(old.glob(f'*-{index:016}-*-*[0-9].lz4')).unlink()
+        self.assertIn(pack.name, self.restore('--at', moments[1], code=3).stderr)
+
     def test_time_follows_the_backup_if_the_clocks_differ(self):
         node, = self.cluster(1)
         self.follow()

@@ -95,43 +95,62 @@ static int replay_file(const struct catalog_history *h, struct log_reader *file,
     return 0;
 }
 
+/* A copy can have a round both alone and in a pack. So an unreadable file is an
+ * error only if the replay needs an entry that no other file has. */
+static int replay_files(const struct catalog_history *h, struct state *s,
+                        struct rebuild_replay *r, struct err_info *info)
+{
+    const struct log_dir *log = &h->log;
+    struct err_info why = {0}, damage = {0};
+    uint64_t damaged_last = 0;
+    char path[FILE_PATH_MAX];
+    struct buffer reply;
+    int rv = 0;
+    buffer_init(&reply);
+    for (size_t i = 0; rv == 0 && !r->is_at_limit && i < log->n_files &&
+                       log->files[i].first <= s->index + 1;
+         i++) {
+        struct log_reader file;
+        if (log->files[i].last <= s->index || log->files[i].is_absent) {
+            continue;
+        }
+        rv = log_dir_open_file(log, i, path, &file, &why);
+        bool is_open = rv == 0;
+        rv = is_open ? replay_file(h, &file, s, r, &reply, &why) : rv;
+        if (!is_open || file.has_failed) {
+            if (log->files[i].last >= damaged_last) {
+                damaged_last = log->files[i].last;
+                err_set(&damage, rv, "%s", why.message);
+            }
+            rv = 0;
+        }
+        r->is_at_limit |= s->index >= state_limit_last(r->limit);
+        log_reader_close(&file);
+    }
+    buffer_close(&reply);
+    if (rv == 0 && !r->is_at_limit && s->index < damaged_last) {
+        return err_set(info, damage.code, "%s", damage.message);
+    }
+    return rv == 0 ? 0 : err_set(info, rv, "%s", why.message);
+}
+
 int rebuild_replay(struct catalog *c, struct catalog_history *h,
                    struct state *s, struct rebuild_replay *r,
                    struct err_info *info)
 {
     const struct log_dir *log = &h->log;
-    char path[FILE_PATH_MAX];
-    struct buffer reply;
-    int rv = 0;
     catalog_want_log(c, h, s->index,
                      r->limit.clock_ms != UINT64_MAX
                          ? h->time.after
                          : state_limit_last(r->limit));
     (void)catalog_fetch(c, h);
-    buffer_init(&reply);
     r->is_at_limit = s->index >= state_limit_last(r->limit);
     r->complete_ms = 0;
-    for (size_t i = 0; rv == 0 && !r->is_at_limit && i < log->n_files &&
-                       log->files[i].first <= s->index + 1;
-         i++) {
-        struct log_reader file;
-        if (log->files[i].last > s->index && !log->files[i].is_absent) {
-            rv = log_dir_open_file(log, i, path, &file, info);
-            if (rv == 0) {
-                rv = replay_file(h, &file, s, r, &reply, info);
-            } else if (i + 1 < log->n_files && !log->files[i + 1].is_absent &&
-                       log->files[i + 1].first <= s->index + 1) {
-                rv = 0; /* the next file, a merged one, has the same entries */
-            }
-            r->is_at_limit |= s->index >= state_limit_last(r->limit);
-            log_reader_close(&file);
-        }
-    }
+    int rv = replay_files(h, s, r, info);
     struct log_position end;
     if (rv == 0 && log_dir_end_at(log, s->index, &end) && s->term == end.term) {
         r->complete_ms = end.complete_ms;
     }
-    buffer_close(&reply);
     return rv;
 }
 
