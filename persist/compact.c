@@ -136,13 +136,32 @@ struct collect {
 
 enum { RUN_FULL = 1 };
 
-/* Tiny entries can take twice their memory in a file, so the memory limit alone
- * does not make the file fit. */
-static bool is_full(const struct collect *c)
+/* Whether the run's file needs its share of the disk. Tiny entries can take
+ * twice their memory in a file, so both sizes count. */
+static bool fills_space(const struct collect *c)
 {
-    return c->run->bytes >= c->bytes_max ||
-           (c->run->bytes >= RUN_BYTES_MIN &&
+    size_t bytes = c->run->bytes - c->run->dropped_bytes;
+
+    return bytes >= RUN_BYTES_MIN &&
+           (bytes >= c->space / 2 ||
             run_file_bytes_max(c->run) >= c->space / 4 * 3);
+}
+
+/* Superseded entries take no space in the file. If they counted, short runs
+ * would fill the disk with copies of the same keys before a segment is free. */
+static bool is_full(struct collect *c)
+{
+    size_t n = c->run->n;
+
+    if (c->run->bytes >= c->bytes_max) {
+        return true;
+    }
+    if (!fills_space(c)) {
+        return false;
+    }
+    run_reduce(c->run);
+    /* A small gain does not pay for the next sort. */
+    return n - c->run->n < n / 8 || fills_space(c);
 }
 
 static int on_entry(void *ctx, uint64_t seq, const struct entry *e)
@@ -159,19 +178,6 @@ static int on_entry(void *ctx, uint64_t seq, const struct entry *e)
         rv = throttle_spend(c->throttle, e->key.size + e->value.size);
     }
     return rv;
-}
-
-/* Return the memory limit of a run: that of the handle, or half the free disk
- * space if it is less, so that the run's file fits; at least RUN_BYTES_MIN. */
-static size_t run_bytes_max(const struct wal_private *w, uint64_t free_bytes)
-{
-    uint64_t memory = w->compaction.limits.memory_bytes;
-    uint64_t space = free_bytes / 2;
-
-    if (space < memory) {
-        memory = space > RUN_BYTES_MIN ? space : RUN_BYTES_MIN;
-    }
-    return (size_t)memory;
 }
 
 static int write_run(struct wal_private *w, struct run *run, uint64_t to,
@@ -199,7 +205,8 @@ static int step(struct wal_private *w, struct run *run, uint64_t to,
                 struct throttle *throttle, struct err_info *info)
 {
     uint64_t space = compact_space_free(w);
-    struct collect c = {run, throttle, run_bytes_max(w, space), space, 0};
+    struct collect c = {run, throttle, w->compaction.limits.memory_bytes, space,
+                        0};
     int rv;
 
     run_clear(run);

@@ -141,10 +141,24 @@ void compact_space_keep(struct wal_private *w)
     }
 }
 
+/* Whether there is a reserve, and it is too small. That of an earlier process
+ * must grow also if this one compacts only manually. */
+static bool is_outgrown(struct wal_private *w)
+{
+    const struct compaction *c = &w->compaction;
+    bool is_small;
+
+    pthread_mutex_lock(&w->lock);
+    is_small =
+        !c->stop && c->reserve_bytes > 0 && c->reserve_bytes < wanted_bytes(w);
+    pthread_mutex_unlock(&w->lock);
+    return is_small;
+}
+
 void compact_space_follow(struct wal_private *w)
 {
     if (pthread_mutex_trylock(&w->compaction.lock) == 0) {
-        if (w->compaction.keeps_reserve) {
+        if (w->compaction.keeps_reserve || is_outgrown(w)) {
             compact_space_keep(w);
         }
         pthread_mutex_unlock(&w->compaction.lock);

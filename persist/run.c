@@ -36,6 +36,7 @@ void run_clear(struct run *r)
     }
     r->n = 0;
     r->bytes = 0;
+    r->dropped_bytes = 0;
 }
 
 void run_close(struct run *r)
@@ -100,7 +101,8 @@ int run_add(struct run *r, uint64_t seq, const struct entry *e)
 
 uint64_t run_file_bytes_max(const struct run *r)
 {
-    uint64_t raw = r->bytes + (uint64_t)RECORD_OVERHEAD * r->n;
+    uint64_t raw =
+        r->bytes - r->dropped_bytes + (uint64_t)RECORD_OVERHEAD * r->n;
     return raw + raw / 64 + 128 * 1024;
 }
 
@@ -124,6 +126,26 @@ static int by_key_and_seq(const void *a, const void *b)
     return x->seq < y->seq ? -1 : x->seq > y->seq;
 }
 
+void run_reduce(struct run *r)
+{
+    size_t n_kept = 0;
+
+    if (r->n > 1) {
+        qsort(r->items, r->n, sizeof *r->items, by_key_and_seq);
+    }
+    for (size_t i = 0; i < r->n; i++) {
+        const struct run_item *item = &r->items[i];
+
+        if (i + 1 < r->n && compare_keys(item, item + 1) == 0) {
+            r->dropped_bytes +=
+                2 * sizeof *item + item->key_size + item->value_size;
+        } else {
+            r->items[n_kept++] = *item;
+        }
+    }
+    r->n = n_kept;
+}
+
 static void describe(const struct run_item *item, struct snapshot_record *out)
 {
     memset(out, 0, sizeof *out);
@@ -141,16 +163,11 @@ int run_write(struct run *r, bool is_base, struct snapshot_writer *writer,
 {
     int rv = 0;
 
-    if (r->n > 1) {
-        qsort(r->items, r->n, sizeof *r->items, by_key_and_seq);
-    }
+    run_reduce(r);
     for (size_t i = 0; rv == 0 && i < r->n; i++) {
         const struct run_item *item = &r->items[i];
         struct snapshot_record record;
 
-        if (i + 1 < r->n && compare_keys(item, item + 1) == 0) {
-            continue; /* superseded */
-        }
         if (is_base && item->kind == ENTRY_DEL) {
             continue; /* a base has no tombstones */
         }

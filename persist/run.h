@@ -20,6 +20,7 @@ struct run {
     size_t n, capacity;
     struct run_chunk *chunks; /* of keys and values, newest first */
     size_t bytes;             /* of memory in use */
+    size_t dropped_bytes;     /* the part of it that run_reduce has dropped */
 };
 
 void run_init(struct run *r);
@@ -28,6 +29,8 @@ void run_clear(struct run *r);
 /* Copy one operation into the run; a no-op entry is ignored. Errors:
  * ERR_NOMEM. */
 int run_add(struct run *r, uint64_t seq, const struct entry *e);
+/* Sort the run and drop superseded operations. Their memory stays in use. */
+void run_reduce(struct run *r);
 /* Return the maximum size of this run's file. */
 uint64_t run_file_bytes_max(const struct run *r);
 /* Sort the run and add it to the writer; a base gets no tombstones. spend is

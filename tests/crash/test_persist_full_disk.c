@@ -418,6 +418,40 @@ static void test_reserve_of_an_older_release_is_counted_and_cut(void **state)
     compact_on_full_disk(wal);
 }
 
+static void test_reserve_of_an_earlier_process_grows(void **state)
+{
+    wal_t *wal = *state;
+    wal_destroy(wal);
+    open_data(wal);
+    for (unsigned i = 0; i < 600; i++) {
+        assert_int_equal(append_random(wal, i), 0);
+    }
+    assert_int_equal(wal_force_sync(wal), 0);
+    await_jobs(wal);
+    assert_true(reserve_size() >= 4 * MIB);
+}
+
+/* The disk is full before the log grows, so the reserve cannot follow. */
+static void test_reserve_smaller_than_the_overwrites_suffices(void **state)
+{
+    wal_t *wal = *state;
+    persist_stats_t stats;
+    __atomic_store_n(&wal->compact_running, 0, __ATOMIC_RELAXED);
+    compact_enter(wal->wal_private);
+    for (unsigned i = 0; i < 300; i++) {
+        assert_int_equal(append_random(wal, i % 8), 0);
+    }
+    assert_int_equal(wal_force_sync(wal), 0);
+    await_jobs(wal);
+    small_disk_leave(&disk, 0);
+    pthread_mutex_unlock(&wal->wal_private->compaction.lock);
+    assert_int_equal(reserve_size(), MIB);
+    compact_on_full_disk(wal);
+    assert_int_equal(wal_get_stats(wal, &stats), 0);
+    assert_int_equal(stats.compact_seq, 300);
+    assert_true(stats.compact_written_bytes < 9 * 20000);
+}
+
 #define reserve_test(f)                                                        \
     cmocka_unit_test_setup_teardown(f, reserve_setup, reserve_teardown)
 
@@ -436,6 +470,8 @@ int main(void)
         reserve_test(test_reserve_grows_during_a_burst),
         reserve_test(test_reserve_on_a_tight_disk_is_smaller),
         reserve_test(test_reserve_of_an_older_release_is_counted_and_cut),
+        reserve_test(test_reserve_of_an_earlier_process_grows),
+        reserve_test(test_reserve_smaller_than_the_overwrites_suffices),
     };
     int rv;
     small_disk_open(&disk, 24);
