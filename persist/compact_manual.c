@@ -98,6 +98,10 @@ static int take_space(struct target *t, uint64_t bytes, struct err_info *info)
         uint64_t step = number_min(t->bytes / STEP_PART, STEP_BYTES_MAX);
         uint64_t unwritten = number_min(t->bytes, UNWRITTEN_BYTES);
         int rv = compact_space_take(t->w, unwritten + bytes + step, info);
+        if (rv == ERR_NOSPACE) { /* the rest may fit when it is compressed */
+            step = 0;
+            rv = compact_space_take(t->w, unwritten + bytes, info);
+        }
         if (rv != 0) {
             return rv;
         }

@@ -452,6 +452,27 @@ static void test_reserve_smaller_than_the_overwrites_suffices(void **state)
     assert_true(stats.compact_written_bytes < 9 * 20000);
 }
 
+static int uniform_value(void *engine, const char *key, char **value)
+{
+    (void)engine;
+    (void)key;
+    *value = calloc(1, 5001);
+    assert_non_null(*value);
+    memset(*value, 'v', 5000);
+    return 0;
+}
+
+/* The reserve follows the compressed size. */
+static void test_reserve_suffices_for_a_base_that_compresses(void **state)
+{
+    wal_t *wal = *state;
+    assert_int_equal(wal_compact_logs(wal, NULL, many_keys, uniform_value), 0);
+    await_jobs(wal);
+    assert_int_equal(reserve_size(), MIB);
+    small_disk_leave(&disk, 0);
+    assert_int_equal(wal_compact_logs(wal, NULL, many_keys, uniform_value), 0);
+}
+
 #define reserve_test(f)                                                        \
     cmocka_unit_test_setup_teardown(f, reserve_setup, reserve_teardown)
 
@@ -472,6 +493,7 @@ int main(void)
         reserve_test(test_reserve_of_an_older_release_is_counted_and_cut),
         reserve_test(test_reserve_of_an_earlier_process_grows),
         reserve_test(test_reserve_smaller_than_the_overwrites_suffices),
+        reserve_test(test_reserve_suffices_for_a_base_that_compresses),
     };
     int rv;
     small_disk_open(&disk, 24);
