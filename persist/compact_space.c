@@ -26,12 +26,17 @@ static void reserve_path(const struct wal_private *w,
     (void)snprintf(out, WAL_PATH_MAX + 32, "%s/reserve", w->dir);
 }
 
+static uint64_t bytes_max(const struct wal_private *w)
+{
+    return number_min(w->compaction.limits.memory_bytes,
+                      wal_option_get(w, WAL_OPTION_FILE_SIZE));
+}
+
 /* Return the size that the reserve should have. The caller holds `lock`. */
 static uint64_t wanted_bytes(const struct wal_private *w)
 {
     const struct compaction *c = &w->compaction;
-    uint64_t max = number_min(c->limits.memory_bytes,
-                              wal_option_get(w, WAL_OPTION_FILE_SIZE));
+    uint64_t max = bytes_max(w);
     uint64_t bytes = RESERVE_BYTES_MIN;
     struct raftlog_stats log;
     uint64_t data;
@@ -127,6 +132,9 @@ void compact_space_keep(struct wal_private *w)
     uint64_t present = w->compaction.reserve_bytes;
     uint64_t bytes;
 
+    if (present == 0 && free_bytes(w) < PLENTY * bytes_max(w)) {
+        return; /* the program needs all of a small disk */
+    }
     pthread_mutex_lock(&w->lock);
     bytes = w->compaction.stop ? present : wanted_bytes(w);
     pthread_mutex_unlock(&w->lock);

@@ -377,7 +377,7 @@ static void test_reserve_grows_during_a_burst(void **state)
     compact_on_full_disk(wal);
 }
 
-static void test_reserve_on_a_tight_disk_is_smaller(void **state)
+static void test_reserve_on_a_small_disk_is_omitted(void **state)
 {
     wal_t *wal = *state;
     for (unsigned i = 0; i < 200; i++) {
@@ -388,9 +388,12 @@ static void test_reserve_on_a_tight_disk_is_smaller(void **state)
     compact_enter(wal->wal_private);
     (void)compact_space_take(wal->wal_private, 1000 * MIB,
                              &(struct err_info){0, ""});
-    small_disk_leave(&disk, 5 * MIB);
+    small_disk_leave(&disk, 24 * MIB);
+    compact_space_keep(wal->wal_private);
     pthread_mutex_unlock(&wal->wal_private->compaction.lock);
-    await_reserve(MIB, 2 * MIB);
+    assert_int_equal(reserve_size(), 0);
+    small_disk_relieve(&disk);
+    await_reserve(8 * MIB, 16 * MIB);
 }
 
 /* Releases before 0.9 reserved 16 MiB for any data. */
@@ -489,7 +492,7 @@ int main(void)
         reserve_test(test_reserve_of_tiny_entries_suffices),
         reserve_test(test_reserve_grows_and_shrinks_with_the_data),
         reserve_test(test_reserve_grows_during_a_burst),
-        reserve_test(test_reserve_on_a_tight_disk_is_smaller),
+        reserve_test(test_reserve_on_a_small_disk_is_omitted),
         reserve_test(test_reserve_of_an_older_release_is_counted_and_cut),
         reserve_test(test_reserve_of_an_earlier_process_grows),
         reserve_test(test_reserve_smaller_than_the_overwrites_suffices),
@@ -499,7 +502,7 @@ int main(void)
     small_disk_open(&disk, 24);
     rv = cmocka_run_group_tests_name("persist_full_disk", tests, NULL, NULL);
     small_disk_close(&disk);
-    small_disk_open(&disk, 96);
+    small_disk_open(&disk, 128);
     rv += cmocka_run_group_tests_name("reserve", reserve_tests, NULL, NULL);
     small_disk_close(&disk);
     return rv;
