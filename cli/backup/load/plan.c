@@ -428,6 +428,25 @@ static bool has_that_time(const struct comparison *c,
            clock_ms > written_until_ms(c, best, h);
 }
 
+/* For a time before it began, the chosen history lacks the writes that its
+ * rollback or restore undid. Whether `other` shows such writes. */
+static bool may_have_undone_writes(const struct comparison *c,
+                                   const struct catalog_history *other,
+                                   const struct catalog_history *chosen)
+{
+    struct state_limit limit = c->request->limit;
+    bool was_left = history_succeeds(chosen->name, other->name) ||
+                    (other->began_ms <= limit.clock_ms &&
+                     !plan_is_same_cluster(other, chosen));
+    size_t i = limit.clock_ms < chosen->began_ms && was_left
+                   ? state_by(chosen, limit, c->need)
+                   : none;
+    size_t last = last_backup(other, false);
+    return i != none &&
+           (last_write(c, other).clock_ms > clock_of(chosen, i, c->need) ||
+            (last != none && other->states[last].is_damaged));
+}
+
 /* Whether the user must be told that `other` may have later writes. */
 static bool may_have_later_writes(const struct comparison *c,
                                   const struct catalog_history *other,
@@ -436,15 +455,8 @@ static bool may_have_later_writes(const struct comparison *c,
     if (other == chosen || other->is_duplicate) {
         return false;
     }
-    /* Before it began, a history lacks the writes that its rollback undid. */
-    struct state_limit limit = c->request->limit;
-    if (limit.clock_ms != UINT64_MAX) {
-        size_t i = limit.clock_ms < chosen->began_ms &&
-                           history_succeeds(chosen->name, other->name)
-                       ? state_by(chosen, limit, c->need)
-                       : none;
-        return i != none &&
-               last_write(c, other).clock_ms > clock_of(chosen, i, c->need);
+    if (c->request->limit.clock_ms != UINT64_MAX) {
+        return may_have_undone_writes(c, other, chosen);
     }
     if (other->began_ms > c->horizon_ms) { /* our own clock may be behind */
         return true;
