@@ -231,7 +231,10 @@ class Distrust(unittest.TestCase):
         self.ctl('backup', self.dir)
         later, = self.dir.glob('history-*')
         later = later.rename(self.copy / later.name)
-        next(later.glob('chain-*/delta-*')).unlink()
+        delta = next(later.glob('chain-*/delta-*'))
+        delta.write_bytes(b'?' + delta.read_bytes()[1:])
+        self.assertIn('delta-', Ctl(CTL)('verify', self.copy, code=3))
+        delta.unlink()
         self.assertIn('delta-', Ctl(CTL)('verify', self.copy, code=3))
 
     def test_connected_cluster_is_preferred_unless_its_history_is_empty(self):

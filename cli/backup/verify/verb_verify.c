@@ -236,8 +236,9 @@ static bool try_restore(struct inspect *inspect, struct load *l)
     return works;
 }
 
-/* The planner passes over a later history that has lost the file of its last
- * state. Its manifest still proves that the chosen history lacks writes. */
+/* The planner passes over a later history if it cannot read the clock of its
+ * last state. Its manifest still proves that the chosen history lacks writes.
+ */
 static void check_later_histories(struct inspect *inspect, const struct load *l)
 {
     const struct catalog *c = &l->catalog;
@@ -245,7 +246,7 @@ static void check_later_histories(struct inspect *inspect, const struct load *l)
          i < c->n_histories && l->request.history == NULL; i++) {
         const struct catalog_history *h = &c->histories[i];
         if (h->n_states > 0 && plan_is_same_cluster(h, l->history) &&
-            h->states[h->n_states - 1].is_missing &&
+            h->states[h->n_states - 1].is_damaged &&
             h->states[h->n_states - 1].index > plan_newest_index(l->history)) {
             inspect_problem_report(&inspect->problems, h->path, &h->damage);
         }
