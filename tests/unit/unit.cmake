@@ -77,6 +77,11 @@ foreach(source ${unit_sources})
   endif()
 endforeach()
 
+target_link_libraries(unit_util_test_table PRIVATE fault_alloc)
+target_link_libraries(unit_util_test_lookup PRIVATE fault_alloc)
+foreach(name getaddrinfo freeaddrinfo socketpair pthread_create)
+  target_link_options(unit_util_test_lookup PRIVATE LINKER:--wrap=${name})
+endforeach()
 target_link_libraries(unit_node_leader_test_bound PRIVATE cost_check)
 target_link_libraries(unit_node_snapshots_test_large_records PRIVATE
                       fault_alloc)

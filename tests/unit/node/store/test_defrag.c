@@ -11,7 +11,7 @@
 #include "node/store/internal.h"
 #include "tests/lib/store_check.h"
 #include "util/slab.h"
-#include "tests/unit/node/store/address_limit.h"
+#include "tests/unit/util/address_limit.h"
 
 enum { N_KEYS = 60000, KEPT = 10 /* one key in this many */ };
 

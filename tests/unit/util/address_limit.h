@@ -1,7 +1,7 @@
 /* The setup of a group of tests in which slabs come from malloc, as they do
  * under `ulimit -v`. Earlier tests must have freed all objects. */
-#ifndef TESTS_UNIT_NODE_STORE_ADDRESS_LIMIT_H
-#define TESTS_UNIT_NODE_STORE_ADDRESS_LIMIT_H
+#ifndef TESTS_UNIT_UTIL_ADDRESS_LIMIT_H
+#define TESTS_UNIT_UTIL_ADDRESS_LIMIT_H
 
 #include <stdlib.h>
 #include <sys/resource.h>
