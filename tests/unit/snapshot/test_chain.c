@@ -450,6 +450,23 @@ static void test_chain_second_cut_replaces_no_file(void **state)
     assert_int_equal(n_files_in(fixture_path(fx, "../damaged")), 6 + 100);
 }
 
+static void test_chain_cut_with_a_read_error_keeps_all_files(void **state)
+{
+    struct fixture *fx = *state;
+
+    fixture_append(fx, 0, 10, 100);
+    fixture_append(fx, 10, 20, 30);
+    fault_file_arm(FAULT_READ, 2, ERR_IO, FAULT_ONCE); /* after the manifest */
+    assert_int_equal(snapshot_chain_cut(fx->dir, fixture_cluster, 1,
+                                        fixture_path(fx, "cut"), &fx->info),
+                     ERR_IO);
+    assert_true(fault_file_disarm());
+    assert_non_null(strstr(fx->info.message, fx->chain.files[0].name));
+    fixture_restart(fx);
+    assert_int_equal(fx->chain.n_files, 2);
+    check_whole(fx);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -478,6 +495,7 @@ int main(void)
         FIXTURE_TEST(test_chain_cut_damaged_manifest_keeps_nothing),
         FIXTURE_TEST(test_chain_cut_to_a_number_of_files_succeeds),
         FIXTURE_TEST(test_chain_second_cut_replaces_no_file),
+        FIXTURE_TEST(test_chain_cut_with_a_read_error_keeps_all_files),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

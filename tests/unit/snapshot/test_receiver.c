@@ -524,6 +524,87 @@ static void test_receiver_file_damaged_after_verify_is_replaced(void **state)
     verify_and_adopt(p);
 }
 
+static void test_receiver_last_chain_survives_restart(void **state)
+{
+    struct pair *p = *state;
+    struct snapshot_manifest last;
+
+    assert_int_equal(snapshot_receiver_last(p->to->dir, &last), ERR_NOTFOUND);
+    open_receiver(p);
+    assert_int_equal(snapshot_receiver_last(p->to->dir, &last), ERR_NOTFOUND);
+    assert_int_equal(bring(p), 1);
+    snapshot_receiver_close(p->receiver);
+    p->receiver = NULL;
+    fixture_restart(p->to);
+    assert_int_equal(snapshot_receiver_last(p->to->dir, &last), 0);
+    assert_int_equal(last.n_files, 2);
+    assert_memory_equal(last.files, p->from->chain.files,
+                        2 * sizeof *last.files);
+    snapshot_manifest_clear(&last);
+}
+
+static void test_receiver_last_with_unreadable_files_fails(void **state)
+{
+    struct pair *p = *state;
+    struct snapshot_manifest last;
+
+    open_receiver(p);
+    assert_int_equal(bring(p), 1);
+    fault_file_arm(FAULT_OPEN, 2, ERR_IO, FAULT_ONCE); /* after the manifest */
+    assert_int_equal(snapshot_receiver_last(p->to->dir, &last), ERR_IO);
+    assert_true(fault_file_disarm());
+    assert_int_equal(file_replace(fixture_incoming(p->to, "MANIFEST"), "x", 1),
+                     0);
+    assert_int_equal(snapshot_receiver_last(p->to->dir, &last), ERR_CORRUPT);
+}
+
+static void test_receiver_discard_deletes_received_files_only(void **state)
+{
+    struct pair *p = *state;
+    struct snapshot_file written = fixture_write(p->to, 0, 5, 10);
+    struct snapshot_manifest last;
+
+    for (int verifies = 0; verifies < 2; verifies++) {
+        open_receiver(p);
+        assert_true(bring_all(p) > 0);
+        if (verifies) {
+            assert_int_equal(
+                snapshot_receiver_verify(p->receiver, &p->to->info), 0);
+        }
+        snapshot_receiver_close(p->receiver);
+        p->receiver = NULL;
+        snapshot_receiver_discard(p->to->dir);
+        assert_int_equal(snapshot_receiver_last(p->to->dir, &last),
+                         ERR_NOTFOUND);
+    }
+    assert_int_equal(fixture_try_append(p->to, &written), 0);
+}
+
+static void test_receiver_open_unchecked_on_a_full_disk_succeeds(void **state)
+{
+    struct pair *p = *state;
+
+    p->from->chain.files[1].size = UINT64_MAX / 2;
+    assert_int_equal(snapshot_receiver_open_unchecked(
+                         p->to->dir, &p->to->chain, &p->from->chain,
+                         &p->receiver, &p->to->info),
+                     0);
+    assert_int_equal(bring(p), 1);
+}
+
+static void test_receiver_open_chain_with_a_gap_is_rejected(void **state)
+{
+    struct pair *p = *state;
+
+    p->from->chain.files[1] = fixture_write(p->from, 11, 20, 5);
+    assert_int_equal(snapshot_receiver_open(p->to->dir, &p->to->chain,
+                                            &p->from->chain, &p->receiver,
+                                            &p->to->info),
+                     ERR_INVALID);
+    assert_null(p->receiver);
+    assert_false(fixture_exists(fixture_incoming(p->to, "MANIFEST")));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -546,6 +627,11 @@ int main(void)
         TEST(test_receiver_torn_write_at_each_is_overcome),
         TEST(test_receiver_read_of_a_missing_chunk_fails),
         TEST(test_receiver_file_damaged_after_verify_is_replaced),
+        TEST(test_receiver_last_chain_survives_restart),
+        TEST(test_receiver_last_with_unreadable_files_fails),
+        TEST(test_receiver_discard_deletes_received_files_only),
+        TEST(test_receiver_open_unchecked_on_a_full_disk_succeeds),
+        TEST(test_receiver_open_chain_with_a_gap_is_rejected),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
