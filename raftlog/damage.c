@@ -89,13 +89,22 @@ void raftlog_look_up(struct raftlog *log)
     }
 }
 
-/* A new file, because the old one may be deleted or have a bad sector. */
+/* Whether a restart would read another file than the open one. */
+static bool is_replaced(const struct raftlog *log, unsigned slot)
+{
+    return file_is_deleted(log->hard.files[slot]) &&
+           !file_is_missing(log->data_dir, hardstate_name(slot));
+}
+
+/* A new file, because the old one may be deleted or have a bad sector. A
+ * failure after the rename is fatal: a vote in the old file would be lost. */
 static int replace_slot(struct raftlog *log, unsigned slot,
                         struct err_info *info)
 {
     struct hardstate state = log->hard.wanted;
     char path[FILE_PATH_MAX];
     struct file *file = NULL;
+    bool was_replaced = is_replaced(log, slot);
     int rv;
 
     if (log->stopped || log->hard.in_flight ||
@@ -105,12 +114,17 @@ static int replace_slot(struct raftlog *log, unsigned slot,
     state.log_sequence = log->watermark.durable;
     rv = hardstate_create(log->data_dir, &state, slot, log->align, info);
     if (rv != 0) {
+        if (!was_replaced && is_replaced(log, slot)) {
+            raftlog_internal_fail(log, info);
+        }
         return rv;
     }
     (void)file_path(path, log->data_dir, hardstate_name(slot));
     rv = file_open(path, FILE_WRITE | FILE_DIRECT, &file);
     if (rv != 0) {
-        return err_set(info, rv, "cannot open %s: %s", path, err_text(rv));
+        (void)err_set(info, rv, "cannot open %s: %s", path, err_text(rv));
+        raftlog_internal_fail(log, info);
+        return rv;
     }
     file_close(log->hard.files[slot]);
     log->hard.files[slot] = file;

@@ -34,7 +34,8 @@ struct raftlog_damage raftlog_damage(const struct raftlog *log);
 
 /* Replace the damaged slots, which blocks. If the active segment is damaged,
  * begin the next one as soon as there is a file for it. Errors: ERR_BUSY the
- * hard state is being written; those of util/file.h. */
+ * hard state is being written; those of util/file.h, which also stop the log if
+ * the new slot is already in place. */
 int raftlog_rewrite(struct raftlog *log, struct err_info *info);
 
 #endif

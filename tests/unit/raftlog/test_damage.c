@@ -313,26 +313,48 @@ static void test_damage_rewrite_during_a_vote_is_rejected(void **state)
     expect_healed(x);
 }
 
+/* Returns whether the n-th change of the rewrite has failed. */
+static bool fail_rewrite(struct log_owner *x, unsigned n)
+{
+    int rv;
+
+    flip(slot_path(x, !x->log->hard.slot), 20);
+    (void)scrub(x);
+    fault_file_arm(FAULT_CHANGES, n, ERR_IO, FAULT_ONCE);
+    rv = raftlog_rewrite(x->log, &x->info);
+    assert_int_equal(rv, fault_file_disarm() ? ERR_IO : 0);
+    return rv != 0;
+}
+
+static void test_damage_vote_after_a_failed_rewrite_survives(void **state)
+{
+    struct log_owner *x = open_filled(state);
+    unsigned n, n_stopped = 0;
+
+    for (n = 1; n < 100 && fail_rewrite(x, n); n++) {
+        if (x->log->stopped) {
+            n_stopped += x->n_fatal;
+            x->n_fatal = 0;
+            fixture_restart(x);
+        }
+        raftlog_set_hard_state(x->log, 10 + n, 3);
+        fixture_settle(x);
+        assert_true(raftlog_hard_state_durable(x->log));
+        fixture_restart(x);
+        assert_int_equal(x->report.current_term, 10 + n);
+        become_idle(x);
+    }
+    assert_in_range(n, 5, 99);
+    assert_int_equal(n_stopped, 2); /* the sync of the directory, the open */
+}
+
 static void test_damage_failed_rewrite_can_be_repeated(void **state)
 {
     struct log_owner *x = open_filled(state);
-    unsigned n;
 
-    flip(slot_path(x, 0), 20);
-    assert_int_equal(scrub(x), 1);
-    for (n = 1; n < 100; n++) {
-        int rv;
-
-        fault_file_arm(FAULT_CHANGES, n, ERR_IO, FAULT_CRASH);
-        rv = raftlog_rewrite(x->log, &x->info);
-        if (!fault_file_disarm()) {
-            assert_int_equal(rv, 0);
-            break;
-        }
-        assert_int_equal(rv, ERR_IO);
-        expect_slot(x, 0);
-    }
-    assert_in_range(n, 5, 99);
+    assert_true(fail_rewrite(x, 2));
+    expect_slot(x, !x->log->hard.slot);
+    assert_int_equal(raftlog_rewrite(x->log, &x->info), 0);
     expect_healed(x);
 }
 
@@ -382,6 +404,7 @@ int main(void)
         fixture_test(test_damage_look_up_finds_lost_files_without_reads),
         fixture_test(test_damage_rewritten_slots_survive_restart),
         fixture_test(test_damage_rewrite_during_a_vote_is_rejected),
+        fixture_test(test_damage_vote_after_a_failed_rewrite_survives),
         fixture_test(test_damage_failed_rewrite_can_be_repeated),
         fixture_test(test_damage_active_segment_is_left_and_released),
         fixture_test(test_damage_append_after_rewrite_uses_a_new_segment),
