@@ -55,5 +55,5 @@ int main(void)
     printf("%u operations, the last value is %s, the last sequence %llu\n",
            store.n, store.last, (unsigned long long)wal_last_seq(&wal));
     wal_destroy(&wal);
-    return store.n >= 4 ? 0 : 1;
+    return store.n > 0 && store.n % 4 == 0 ? 0 : 1; /* each run appends 4 */
 }
