@@ -89,13 +89,6 @@ void raftlog_look_up(struct raftlog *log)
     }
 }
 
-/* Whether a restart would read another file than the open one. */
-static bool is_replaced(const struct raftlog *log, unsigned slot)
-{
-    return file_is_deleted(log->hard.files[slot]) &&
-           !file_is_missing(log->data_dir, hardstate_name(slot));
-}
-
 /* A new file, because the old one may be deleted or have a bad sector. A
  * failure after the rename is fatal: a vote in the old file would be lost. */
 static int replace_slot(struct raftlog *log, unsigned slot,
@@ -104,7 +97,7 @@ static int replace_slot(struct raftlog *log, unsigned slot,
     struct hardstate state = log->hard.wanted;
     char path[FILE_PATH_MAX];
     struct file *file = NULL;
-    bool was_replaced = is_replaced(log, slot);
+    bool may_be_new;
     int rv;
 
     if (log->stopped || log->hard.in_flight ||
@@ -112,9 +105,10 @@ static int replace_slot(struct raftlog *log, unsigned slot,
         return ERR_BUSY;
     }
     state.log_sequence = log->watermark.durable;
-    rv = hardstate_create(log->data_dir, &state, slot, log->align, info);
+    rv = hardstate_replace(log->data_dir, &state, slot, log->align, &may_be_new,
+                           info);
     if (rv != 0) {
-        if (!was_replaced && is_replaced(log, slot)) {
+        if (may_be_new) {
             raftlog_internal_fail(log, info);
         }
         return rv;

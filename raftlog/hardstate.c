@@ -181,26 +181,39 @@ int hardstate_load(const char *data_dir, const struct raftlog_options *options,
     return choose(data_dir, h, rv, out, info);
 }
 
-int hardstate_create(const char *data_dir, const struct hardstate *h,
-                     unsigned only, size_t block_bytes, struct err_info *info)
+int hardstate_replace(const char *data_dir, const struct hardstate *h,
+                      unsigned slot, size_t block_bytes, bool *may_be_new,
+                      struct err_info *info)
 {
     char path[FILE_PATH_MAX];
     void *block = calloc(1, block_bytes);
-    int rv = 0;
+    int rv;
+
+    *may_be_new = false;
     if (block == NULL) {
         return err_set(info, ERR_NOMEM, "out of memory");
     }
     hardstate_encode(h, block, block_bytes);
-    for (unsigned i = 0; rv == 0 && i < HARDSTATE_SLOTS; i++) {
-        if (only != HARDSTATE_SLOTS && only != i) {
-            continue;
-        }
-        (void)slot_path(path, data_dir, i);
-        rv = file_replace_with(path, FILE_IN_PLACE, block, block_bytes);
-        if (rv != 0) {
-            (void)err_set(info, rv, "cannot write %s: %s", path, err_text(rv));
-        }
+    (void)slot_path(path, data_dir, slot);
+    rv = file_replace_with(path, FILE_IN_PLACE, block, block_bytes, may_be_new);
+    if (rv != 0) {
+        (void)err_set(info, rv, "cannot write %s: %s", path, err_text(rv));
     }
     free(block);
+    return rv;
+}
+
+int hardstate_create(const char *data_dir, const struct hardstate *h,
+                     unsigned only, size_t block_bytes, struct err_info *info)
+{
+    bool may_be_new;
+    int rv = 0;
+
+    for (unsigned i = 0; rv == 0 && i < HARDSTATE_SLOTS; i++) {
+        if (only == HARDSTATE_SLOTS || only == i) {
+            rv = hardstate_replace(data_dir, h, i, block_bytes, &may_be_new,
+                                   info);
+        }
+    }
     return rv;
 }

@@ -67,5 +67,9 @@ int hardstate_load(const char *data_dir, const struct raftlog_options *options,
 /* Create slot `only`, or both if it is HARDSTATE_SLOTS, durably. */
 int hardstate_create(const char *data_dir, const struct hardstate *h,
                      unsigned only, size_t block_bytes, struct err_info *info);
+/* The same for one slot. For may_be_new, see file_replace_with. */
+int hardstate_replace(const char *data_dir, const struct hardstate *h,
+                      unsigned slot, size_t block_bytes, bool *may_be_new,
+                      struct err_info *info);
 
 #endif

@@ -6,8 +6,9 @@
  * power failure loses at most twice the limit of the policy.
  *
  * Other writes are durable under any policy, and wait until all earlier frames
- * are: the hard state, control records, entries of options.sync_kinds, and a
- * rotation. So only entries at the end of the newest segment can be lost.
+ * are: the hard state, control records, entries of options.sync_kinds, a
+ * rotation, and the first entries of a segment. So only entries at the end of
+ * the newest segment can be lost.
  *
  * Boot mark: while unsynced frames may exist, the hard state contains the boot
  * id. If the log is opened in another or an unknown boot and finds the mark,

@@ -93,9 +93,10 @@ int file_pin_dir(const char *dir, struct file **pin, char out[FILE_PATH_MAX]);
 /* Replace a small file atomically and durably: write path.tmp, sync it, rename
  * it, sync the directory. */
 int file_replace(const char *path, const void *data, size_t size);
-/* The same with further flags of file_open. */
+/* The same with further flags of file_open. *may_be_new tells whether path can
+ * lead to the new file, which is possible after an error too. */
 int file_replace_with(const char *path, unsigned flags, const void *data,
-                      size_t size);
+                      size_t size, bool *may_be_new);
 /* Create a directory if it is missing, and sync its parent in any case: an
  * earlier process may have been killed between the two steps. An existing
  * directory whose parent is not readable is accepted without the sync. */

@@ -69,11 +69,13 @@ static int write_synced(const char *path, unsigned flags, const void *data,
 
 int file_replace(const char *path, const void *data, size_t size)
 {
-    return file_replace_with(path, 0, data, size);
+    bool may_be_new;
+
+    return file_replace_with(path, 0, data, size, &may_be_new);
 }
 
 int file_replace_with(const char *path, unsigned flags, const void *data,
-                      size_t size)
+                      size_t size, bool *may_be_new)
 {
     char temporary[PATH_MAX];
     char directory[PATH_MAX];
@@ -81,6 +83,7 @@ int file_replace_with(const char *path, unsigned flags, const void *data,
     int saved;
     int rv;
 
+    *may_be_new = false;
     if (n + sizeof temporary_suffix > sizeof temporary) {
         errno = ENAMETOOLONG;
         return ERR_IO;
@@ -92,6 +95,7 @@ int file_replace_with(const char *path, unsigned flags, const void *data,
     rv = write_synced(temporary, flags, data, size);
     if (rv == 0) {
         rv = file_rename(temporary, path);
+        *may_be_new = rv == 0 || rv == ERR_IO; /* POSIX leaves EIO open */
     }
     if (rv != 0) {
         saved = errno;

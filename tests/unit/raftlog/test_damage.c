@@ -331,7 +331,15 @@ static void test_damage_vote_after_a_failed_rewrite_survives(void **state)
     struct log_owner *x = open_filled(state);
     unsigned n, n_stopped = 0;
 
-    for (n = 1; n < 100 && fail_rewrite(x, n); n++) {
+    for (n = 1; n < 100; n++) {
+        char copy[FILE_PATH_MAX + 16];
+
+        /* As by `cp -al`: the old file does not look deleted afterwards. */
+        snprintf(copy, sizeof copy, "%s/copy%u", x->dir.path, n);
+        assert_int_equal(link(slot_path(x, !x->log->hard.slot), copy), 0);
+        if (!fail_rewrite(x, n)) {
+            break;
+        }
         if (x->log->stopped) {
             n_stopped += x->n_fatal;
             x->n_fatal = 0;
@@ -345,7 +353,7 @@ static void test_damage_vote_after_a_failed_rewrite_survives(void **state)
         become_idle(x);
     }
     assert_in_range(n, 5, 99);
-    assert_int_equal(n_stopped, 2); /* the sync of the directory, the open */
+    assert_int_equal(n_stopped, 3); /* the rename, its sync, the open */
 }
 
 static void test_damage_failed_rewrite_can_be_repeated(void **state)
