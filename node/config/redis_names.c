@@ -9,7 +9,8 @@ static const struct {
     const char *names, *advice;
 } rows[] = {
     {"bind,port", "use --listen-client"},
-    {"dir,dbfilename,appendfilename,appenddirname", "use --data-dir"},
+    {"dir,appendfilename,appenddirname", "use --data-dir"},
+    {"dbfilename", "use --data-dir; for an RDB file, add --rdb-file"},
     {"requirepass", "use --password-file"},
     {"masterauth,masteruser,tls-replication,tls-cluster",
      "use --cluster-secret-file"},
@@ -25,7 +26,9 @@ static const struct {
     {"sentinel", "use --listen-sentinel"},
     {"maxmemory", "use --memory-max"},
     {"maxmemory-policy", "omit it, because nothing is evicted"},
-    {"appendonly,save", "omit it, because log and snapshots are always on"},
+    {"appendonly", "omit it, because log and snapshots are always on"},
+    {"save", "log and snapshots are always on; for an RDB file, use --rdb-file "
+             "and --rdb-save"},
     {"appendfsync", "use --sync"},
     {"maxclients", "use --max-clients"},
     {"timeout", "use --client-idle-timeout-ms"},
