@@ -196,8 +196,10 @@ class Passwords(unittest.TestCase):
         self.assertEqual([r.split()[0] for r in replies], ['-NOAUTH', '-WRONGPASS'] + ['+OK'] * 3)
 
     def test_unusable_options_stop_the_start(self):
+        empty = self.c.dir / 'empty'
+        empty.touch()
         for options, variables, error in (
-                ('--password-file /dev/null', {}, '--password-file /dev/null must have'),
+                (f'--password-file {empty}', {}, f'--password-file {empty} must have'),
                 ('--cluster-password-file /none', {'PASSWORD': 'a'}, 'read --cluster-password-f'),
                 ('--cluster-user app', {}, 'needs --password-file'),
                 ('', {'CLUSTER_PASSWORD': 'a'}, 'needs --password-file'),

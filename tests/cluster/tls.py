@@ -134,6 +134,7 @@ class Case(unittest.TestCase):
 class Start(Case):
     def test_unusable_options_are_reported(self):
         Path('short').write_text('secret\n')
+        Path('empty').touch()
         replace('three', *['good/cluster-secret'] * 3)
         taken = socket.create_server(('127.0.0.1', 0))
         for options, text in (
@@ -141,7 +142,7 @@ class Start(Case):
                 ('--cluster-secret-file none', 'cannot read none'),
                 ('--cluster-secret-file short', 'at least 32'),
                 ('--cluster-secret-file three', 'one or two'),
-                ('--cluster-secret-file /dev/null', 'one or two'),
+                ('--cluster-secret-file empty', 'one or two'),
                 ('--tls-cert-file good/node.crt', 'needs both'),
                 ('--tls-client-ca-file good/ca.crt', 'needs both'),
                 (TLS + ' --tls-key-file other/node.key', 'mismatch'),
