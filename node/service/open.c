@@ -1,5 +1,5 @@
-/* The functions with which the network code opens a session (a client
- * connection), asks whether it can take more requests, and closes it. */
+/* The functions with which the network code opens a session, asks whether it
+ * can take more requests, and closes it. */
 #include "node/service/service.h"
 
 #include <stdlib.h>

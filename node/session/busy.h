@@ -1,10 +1,10 @@
 /* Handles requests that time out because long work, such as a Lua script,
  * delays them.
  *
- * A node is "busy" while it is in the middle of a trial (the leader's run of a
- * script, before its effects are logged), or of an entry or read that has run
- * for BUSY_WORK_MS. A busy leader reports this to all members. To "recall" a
- * write is to remove it from the leader's queue, so that it is never executed.
+ * A node is "busy" while it is in the middle of a trial, or of an entry or read
+ * that has run for BUSY_WORK_MS. A busy leader reports this to all members. To
+ * "recall" a write is to remove it from the leader's queue, so that it is never
+ * executed.
  *
  * While this node or its leader is busy, and for request_timeout_ms afterwards,
  * a request that reaches its time limit does not get the usual timeout error:
