@@ -94,7 +94,10 @@ class Successor(unittest.TestCase):
         with self.following('5m'):
             self.lose_volume()
             self.set_keys(keys := {'a': '1', 'b': '2'})
-        self.assertEqual(self.restored(self.dir), keys)
+        found, said = self.life.restore(self.dir)
+        self.assertEqual(found, keys)
+        earlier, = re.findall(r'earlier data are in --history (\S+)', said)
+        self.assertEqual(self.restored(self.dir, '--history', earlier), REAL)
 
     def test_empty_cluster_is_never_restored_unasked(self):
         self.back_up()
@@ -108,6 +111,8 @@ class Successor(unittest.TestCase):
             self.assertEqual(sorted(self.dir.rglob('*')), files)
             mark, = re.findall(r'1 instead of 4 keys\n.* delete (\S+)', self.back_up('--keep', 1))
             self.assertEqual(self.choices(self.dir), [{name: 'x'}, REAL])
+        between, = re.findall(r'real one, give --history (\S+)', self.life.restore(self.dir)[1])
+        self.assertEqual(self.restored(self.dir, '--history', between), {'first': 'x'})
         self.life.ctl('verify', self.dir, code=3)
         self.assertIn('is doubtful', self.life.ctl('inspect backup', self.dir).stderr)
         Path(mark).unlink()

@@ -7,6 +7,7 @@
 
 #include "cli/verb/moment.h"
 #include "cli/verb/verb.h"
+#include "node/wire/cluster.h"
 
 void explain_warn(const struct catalog *c, const char *format, ...)
 {
@@ -17,6 +18,20 @@ void explain_warn(const struct catalog *c, const char *format, ...)
     va_end(args);
     download_name_source(&c->source, text, sizeof text);
     verb_fail(0, "warning: %s", text);
+}
+
+/* A cluster that has filled again quickly raises no doubt (doubt.h). */
+static void name_predecessor(const struct catalog *c, size_t chosen)
+{
+    const struct catalog_history *all = c->histories, *h = &all[chosen];
+    size_t i = chosen > 0 ? plan_last_trusted(c, chosen - 1) : SIZE_MAX;
+    if (i != SIZE_MAX && !plan_is_same_cluster(&all[i], h) &&
+        !cluster_id_is_restored(h->cluster_id) && !plan_is_doubtful(c, h)) {
+        verb_fail(0,
+                  "if this cluster began empty by mistake, the earlier data "
+                  "are in --history %s",
+                  all[i].name);
+    }
 }
 
 void explain_history(const struct catalog *c, const struct plan_request *r,
@@ -42,6 +57,9 @@ void explain_history(const struct catalog *c, const struct plan_request *r,
                          "data, give --history %s",
                          h->name);
         }
+    }
+    if (p->verdict == PLAN_LOAD) {
+        name_predecessor(c, p->history);
     }
     if (p->rival != NULL) {
         explain_warn(c,
@@ -104,6 +122,15 @@ int explain_doubt(const struct catalog *c, size_t chosen, struct err_info *info)
     size_t last = plan_last_trusted(c, c->n_histories - 1);
     if (i != SIZE_MAX && plan_is_same_cluster(&all[i], &all[last])) {
         i = last; /* that cluster has returned */
+    }
+    for (size_t k = i != SIZE_MAX ? i + 1 : 0; k < chosen; k++) {
+        if (plan_is_doubtful(c, &all[k]) &&
+            !plan_is_same_cluster(&all[k], &all[chosen])) {
+            explain_warn(c,
+                         "another doubtful cluster ran before the last; if "
+                         "that was the real one, give --history %s",
+                         all[k].name);
+        }
     }
     return err_set(info, ERR_EXISTS,
                    "the last cluster may have been empty by accident; for the "

@@ -96,6 +96,7 @@ int drill_run(struct inspect *inspect, struct log_position end,
         return verb_fail(
             EXIT_CODE_REFUSED,
             "this backup does not protect the running cluster; "
+            "if that has lost its data, restore it; else "
             "back that up into a new directory, or with --any-cluster");
     }
     return in->options.max_age_ms != 0 &&
