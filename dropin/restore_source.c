@@ -12,9 +12,14 @@
 
 #include "dropin/child.h"
 #include "dropin/private_node.h"
+#include "node/wire/cluster.h"
+#include "node/wire/member_id.h"
 #include "raftlog/identity.h"
 
 enum { WORDS_MAX = 16, LINE_BYTES = 2048 };
+
+/* The id and the address are those of launch.c. */
+static const char only_member[] = "1=127.0.0.1:7379";
 
 static int usage(struct err_info *info)
 {
@@ -65,6 +70,42 @@ int restore_source_parse(struct restore_source *s, char **args,
                : 0;
 }
 
+static const char *cluster_name(void)
+{
+    const char *name = getenv("CONCORDKV_CLUSTER_NAME");
+
+    return name != NULL && name[0] != '\0' ? name : CLUSTER_NAME_DEFAULT;
+}
+
+/* Create a data directory whose node will begin a cluster with the id of a
+ * restored one. A backup then trusts it, however few keys it has. */
+static int create_founder(const char *data_dir, struct identity *id,
+                          struct err_info *info)
+{
+    uint32_t tag;
+    int rc = file_make_dir_durable(data_dir);
+
+    if (rc != 0) {
+        return err_set(info, rc, "cannot create %s: %s", data_dir,
+                       err_text(rc));
+    }
+    if (getentropy(id->cluster_id, sizeof id->cluster_id) != 0 ||
+        getentropy(id->instance_id, sizeof id->instance_id) != 0 ||
+        getentropy(&tag, sizeof tag) != 0) {
+        return err_set(info, ERR_IO,
+                       "cannot get random numbers from the kernel");
+    }
+    cluster_id_mark_restored(id->cluster_id);
+    id->node_id = member_id_new(1, tag);
+    memcpy(id->membership, only_member, sizeof only_member);
+    id->history =
+        (struct identity_history){.name = cluster_name_hash(cluster_name()),
+                                  .flags = IDENTITY_NEW_LOG,
+                                  .n_founders = 1,
+                                  .founders = {id->node_id}};
+    return identity_write(data_dir, id, info);
+}
+
 /* Of two clusters that meet, the one that was restored earlier halts. So the
  * node gets that time, as from `concordctl restore`. */
 static int load_rdb(const struct restore_source *s, const char *data_dir,
@@ -77,8 +118,9 @@ static int load_rdb(const struct restore_source *s, const char *data_dir,
         .maxmemory = settings_text(&s->settings, "maxmemory", NULL),
         .is_restore = true};
     struct timespec now;
-    int rc = private_node_import(&order, info);
+    int rc = create_founder(data_dir, &identity, info);
 
+    rc = rc != 0 ? rc : private_node_import(&order, info);
     rc = rc != 0 ? rc : identity_read(data_dir, &identity, info);
     (void)clock_gettime(CLOCK_REALTIME, &now);
     identity.history.restored_ms =
@@ -117,14 +159,11 @@ static int run(const char *const *words)
 static int load_backup(const struct restore_source *s, const char *data_dir,
                        struct err_info *info)
 {
-    const char *name = getenv("CONCORDKV_CLUSTER_NAME");
-    /* The id and the address are those of launch.c. */
     const char *words[WORDS_MAX] = {
-        "concordctl",     "restore",
-        s->path,          "--initial-cluster=1=127.0.0.1:7379",
-        "--data-dir",     data_dir,
-        "--cluster-name", name != NULL && name[0] != '\0' ? name : "concordkv"};
-    size_t n = 8;
+        "concordctl",  "restore",    s->path,  "--initial-cluster",
+        only_member,   "--data-dir", data_dir, "--cluster-name",
+        cluster_name()};
+    size_t n = 9;
 
     if (s->at != NULL) {
         words[n++] = "--at";

@@ -13,6 +13,19 @@ uint64_t cluster_name_hash(const char *name)
     return checksum(name, strlen(name), 0) | 1;
 }
 
+static const uint8_t restored_mark[] = {'r', 's', 't', 'd'};
+enum { MARK_OFFSET = RAFTLOG_CLUSTER_ID_SIZE - sizeof restored_mark };
+
+void cluster_id_mark_restored(uint8_t id[RAFTLOG_CLUSTER_ID_SIZE])
+{
+    memcpy(id + MARK_OFFSET, restored_mark, sizeof restored_mark);
+}
+
+bool cluster_id_is_restored(const uint8_t id[RAFTLOG_CLUSTER_ID_SIZE])
+{
+    return memcmp(id + MARK_OFFSET, restored_mark, sizeof restored_mark) == 0;
+}
+
 void cluster_id_compute(const char *name, const struct cluster_member *members,
                         unsigned n, uint8_t out[RAFTLOG_CLUSTER_ID_SIZE])
 {

@@ -17,6 +17,11 @@ uint64_t cluster_name_hash(const char *name);
 void cluster_id_compute(const char *name, const struct cluster_member *members,
                         unsigned n, uint8_t out[RAFTLOG_CLUSTER_ID_SIZE]);
 
+/* The id of a restored cluster is random, with a fixed end. Up to release 0.8,
+ * all its bytes were random. */
+void cluster_id_mark_restored(uint8_t id[RAFTLOG_CLUSTER_ID_SIZE]);
+bool cluster_id_is_restored(const uint8_t id[RAFTLOG_CLUSTER_ID_SIZE]);
+
 /* Encode a configuration as Raft does. The caller frees *out. Errors:
  * ERR_INVALID two members have the same id or address; ERR_NOMEM. */
 int cluster_configuration_encode(const struct cluster_member *members,

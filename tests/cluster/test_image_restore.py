@@ -85,6 +85,18 @@ class Restore(unittest.TestCase):
             self.assertEqual(self.restart('--appendonly', 'yes'), source.name)
             self.assertEqual((self.dir / 'appendonly.aof.old').exists(), has_aof)
 
+    def test_backup_trusts_an_rdb_file_with_fewer_keys(self):
+        ctl = Ctl(CTL, '--timeout', WAIT_S, at=[self.node])
+        self.node.inline('MSET a 1 b 2 c 3 d 4')
+        ctl('backup', self.backup)
+        self.run_('--restore', self.rdb)
+        self.assertEqual(self.restart(), 'rdb')
+        self.node.call('SET', 'k', 'later')
+        ctl('backup', self.backup, '--any-cluster')
+        self.empty_volume()
+        self.run_('--restore', self.backup)
+        self.assertEqual((self.restart(), self.node.call('DBSIZE')), ('later', 1))
+
     def test_refusal_changes_nothing(self):
         cut = self.root / 'cut'
         cut.write_bytes(self.rdb.read_bytes()[:-3])

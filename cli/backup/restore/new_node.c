@@ -255,25 +255,15 @@ int new_node_check_empty(const char *dir)
     return file_list(dir, is_used, NULL);
 }
 
-enum { ID_RANDOM_BYTES = RAFTLOG_CLUSTER_ID_SIZE - 4 };
-static const char restored_suffix[] = "rstd";
-
-bool new_node_is_restored(const uint8_t *cluster_id)
-{
-    return memcmp(cluster_id + ID_RANDOM_BYTES, restored_suffix,
-                  RAFTLOG_CLUSTER_ID_SIZE - ID_RANDOM_BYTES) == 0;
-}
-
 int new_node_make_ids(struct new_node *node, struct err_info *info)
 {
     uint32_t tag;
-    if (getentropy(node->cluster_id, ID_RANDOM_BYTES) != 0 ||
+    if (getentropy(node->cluster_id, sizeof node->cluster_id) != 0 ||
         getentropy(&tag, sizeof tag) != 0) {
         return err_set(info, ERR_IO,
                        "cannot get random numbers from the kernel");
     }
-    memcpy(node->cluster_id + ID_RANDOM_BYTES, restored_suffix,
-           RAFTLOG_CLUSTER_ID_SIZE - ID_RANDOM_BYTES);
+    cluster_id_mark_restored(node->cluster_id);
     node->member.id = member_id_new(node->member.id, tag);
     node->restored_ms = moment_now_ms();
     return 0;

@@ -18,9 +18,6 @@ struct new_node {
  * No node of the old cluster can then join, whatever its name and addresses
  * are. Errors: ERR_IO. */
 int new_node_make_ids(struct new_node *node, struct err_info *info);
-/* Whether new_node_make_ids has made a cluster id, which then has a fixed end.
- * Up to release 0.8, all its bytes were random. */
-bool new_node_is_restored(const uint8_t *cluster_id);
 
 /* Errors: ERR_EXISTS dir holds more than lost+found; those of file_list. */
 int new_node_check_empty(const char *dir);

@@ -6,8 +6,8 @@
 
 #include "cli/backup/clock_skew.h"
 #include "cli/backup/load/doubt.h"
-#include "cli/backup/restore/new_node.h"
 #include "cli/output/clock.h"
+#include "node/wire/cluster.h"
 
 enum { RETRY_MS = 500 };
 
@@ -71,7 +71,7 @@ static int begin(struct successor *s, struct err_info *info)
     s->earlier.request.now_ms = clocks.cluster_ms;
     rv = history_begin_doubtful(dir, s->newest, clocks.cluster_ms);
     if (rv == 0 && (!doubt_has_rival(&s->earlier) ||
-                    new_node_is_restored(s->earlier.request.cluster_id) ||
+                    cluster_id_is_restored(s->earlier.request.cluster_id) ||
                     !doubt_compare(&s->earlier, s->node->info.keys))) {
         verb_fail(0, "the cluster is new, so %s begins", s->newest);
         rv = history_trust(s->newest);

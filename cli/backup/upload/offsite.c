@@ -21,7 +21,6 @@
 #include "cli/backup/layout.h"
 #include "cli/backup/load/doubt.h"
 #include "cli/backup/log_dir.h"
-#include "cli/backup/restore/new_node.h"
 #include "cli/backup/upload/neighbor.h"
 #include "cli/backup/owner.h"
 #include "cli/backup/upload/repair.h"
@@ -29,6 +28,7 @@
 #include "cli/backup/upload/trim.h"
 #include "cli/output/clock.h"
 #include "cli/output/scratch.h"
+#include "node/wire/cluster.h"
 #include "util/array.h"
 #include "util/number.h"
 
@@ -401,7 +401,7 @@ static bool judge_history(struct offsite *o)
     int rv = 0;
     doubt_find_earlier(&own, o->dir);
     if (own.history != NULL && own.catalog.n_histories == 1 &&
-        !new_node_is_restored(own.history->cluster_id)) {
+        !cluster_id_is_restored(own.history->cluster_id)) {
         memcpy(earlier.request.cluster_id, own.history->cluster_id,
                sizeof earlier.request.cluster_id);
         doubt_find_earlier(&earlier, o->remote.name);
