@@ -5,6 +5,7 @@ import re
 import shlex
 import socket
 import subprocess
+import tempfile
 import unittest
 from pathlib import Path
 
@@ -196,8 +197,7 @@ class Passwords(unittest.TestCase):
         self.assertEqual([r.split()[0] for r in replies], ['-NOAUTH', '-WRONGPASS'] + ['+OK'] * 3)
 
     def test_unusable_options_stop_the_start(self):
-        empty = self.c.dir / 'empty'
-        empty.touch()
+        empty = self.enterContext(tempfile.NamedTemporaryFile()).name
         for options, variables, error in (
                 (f'--password-file {empty}', {}, f'--password-file {empty} must have'),
                 ('--cluster-password-file /none', {'PASSWORD': 'a'}, 'read --cluster-password-f'),
