@@ -8,6 +8,7 @@ Each seed also has a dialog, in which clients take turns to change and use right
 connections and subscriptions. It must have the same replies in the three ways."""
 import argparse
 import collections
+import contextlib
 import itertools
 import os
 import random
@@ -19,7 +20,7 @@ import across
 import dialogs
 from programs import CALL, LARGE, TEAMS, generate
 from redis_data import Redis
-from testbed import ZONE_S, Cluster, Gateway, expect, until
+from testbed import ZONE_S, Cluster, Gateway, Refusal, expect, until
 from ways import Client, Grouped, Singly
 
 # What needed_invalidations, beside_redis and with_all_receivers allow.
@@ -176,11 +177,12 @@ class Test:
 
     def check_watch(self, server, node):
         """The EXEC of a client of `server` leaves `node` while no barrier can end. It runs once,
-        although the leader then dies."""
+        although the leader then dies. Without a server, each try gets a new gateway near `node`:
+        one that has left a stalled node can stay away for minutes."""
         frozen = [n for n in self.cluster.nodes if n is not node and self.leader in (n, node)]
         field = 'raft_last_index' if node is self.leader else 'forwarded_writes'
 
-        def is_sent_at_once():
+        def is_sent_at_once(server, client):
             """A follower needs up to a second to learn the release of its leader."""
             client.many([['SET', 'watched', 0], ['WAIT', 2, 0]])
             client.many([['WATCH', 'watched'], ['MULTI'], ['INCR', 'watched']])
@@ -201,11 +203,20 @@ class Test:
                 client.receive()
             return is_sent
 
-        with Client(server.port) as client:
-            until(is_sent_at_once, f'EXEC leaves {node} without a barrier')
-            self.fail_over(0)
-            replies = [client.receive(), client.call('GET', 'watched')]
-            expect(replies == [[1], '1'], f'EXEC through a failover: {replies}')
+        def attempt():
+            with (contextlib.nullcontext(server) if server else
+                  Gateway(self.cluster, '--route', 'nearest', at=[node]) as entrance,
+                  Client(entrance.port) as client):
+                if not is_sent_at_once(entrance, client):
+                    return None
+                try:
+                    self.fail_over(0)
+                    return [client.receive(), client.call('GET', 'watched')]
+                except (Refusal, OSError) as error:  # `until` would try again
+                    return [error]
+
+        replies = until(attempt, f'EXEC leaves {node} without a barrier')
+        expect(replies == [[1], '1'], f'EXEC through a failover: {replies}')
 
     def plan_failover(self, delay_s):
         """Return the fault. The restart of the leader will reset its counters, so add them now."""
@@ -330,9 +341,7 @@ def main():
             test.check_watch(test.gateway, test.leader)
         if args.mode != 'across':
             follower = next(node for node in cluster.nodes if node is not test.leader)
-            # After many moves, a gateway takes long to return to its nearest node.
-            test.check_watch(Gateway(cluster, '--route', 'nearest', at=[follower])
-                             if test.may_move else follower, follower)
+            test.check_watch(None if test.may_move else follower, follower)
     needed = [*FAR_PATHS] * (args.mode in FAR_MODES) + ['batches'] + ['failovers'] * test.failovers
     if done['seeds'] >= parser.get_default('runs') and not test.may_move:
         needed += 'jobs', 'kills'
