@@ -310,10 +310,12 @@ def test_every_verb_can_be_repeated(c):
     c.until_listed(new)
     c.lose_disk(third)
     c.start(third)
-    for words in (['replace', 3], ['add', new.peer], ['promote', 4], ['add', new.peer],
-                  ['demote', 2], ['remove', 2]):
+    for words in (['replace', 3], ['add', new.peer], ['promote', 4], ['add', new.peer]):
         c.ctl('member', *words)
         c.ctl('member', *words)
+    for verb in ('demote', 'remove'):
+        c.take_out(verb, second, 2)
+        c.ctl('member', verb, 2)
     c.members = [first, third, new]
     c.settle()
     c.expect_out_of_service(second, 'removed')
