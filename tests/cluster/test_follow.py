@@ -433,7 +433,7 @@ class Follow(unittest.TestCase):
             self.c.start()
             node.call('SET', 'key0', random.randbytes(20000))
             self.follow('--exec', add)
-            until(lambda: node.info()['last_log_backup_time'] != '0')
+            until(lambda: node.info()['last_backup_time'] != '0', 'the first backup frees its lock')
             node.call('APPEND', 'key0', 'x')
             index = json.loads(self.c.ctl('backup --quiet -o json', self.dir))['index']
             node.inline(*(f'SET key{i} 1' for i in range(n_keys)))

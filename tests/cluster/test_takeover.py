@@ -123,7 +123,7 @@ class Takeover(unittest.TestCase):
         (programs / 'concordctl').chmod(0o755)
         self.start(*AOF).until_logged(' is full')
         self.assertRaises(ConnectionRefusedError, self.node.call, 'PING')
-        port = int(self.node.last_line().split()[0].split(':')[1])
+        port = int(re.search(r':(\d+) is full', self.node.logged())[1])
         with Connection(port) as other, self.assertRaisesRegex(Refusal, 'NOAUTH'):
             other.call('LLEN', 'jobs')
         second = subprocess.run(self.node.command(*AOF), capture_output=True, text=True)
