@@ -121,8 +121,9 @@ class Views(unittest.TestCase):
                                                      '.*node 3 lost the leadership .* was faster')
         self.assertEqual(page(near)['members'][2]['sickness'], 'link')
         self.assertEqual([metric(near, name) for name in (
-            'voter_sick{voter="3",cause="link"}', 'leader_changes_total{reason="slow"}',
-            'failures_tolerated')], [1, 1, 0])
+            'voter_sick{voter="3",cause="link"}', 'failures_tolerated')], [1, 0])
+        # A follower counts a failure if the new leader's messages precede the old one's reason.
+        self.assertEqual(metric(c.leader(), 'leader_changes_total{reason="slow"}'), 1)
         until(lambda: self.is_ready_and_not_sick(far), 'the former leader follows')
         doctor = c.ctl('doctor', code=3)
         self.assertRegex(doctor, 'note: node 3 is sick.* --leader-priority 0')
