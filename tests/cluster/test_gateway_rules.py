@@ -25,6 +25,7 @@ class Relay(contextlib.AbstractContextManager):
     def __init__(self, port):
         self.port, self.passes, self.is_down, self.sockets = port, True, False, []
         self.delay_s, self.n_bytes = 0, 0
+        self.cutting = threading.Lock()  # the link after a cut must not lose replies
         self.listener = socket.create_server((HOST, 0))
         self.address = f'{HOST}:{self.listener.getsockname()[1]}'
         threading.Thread(target=self.accept, daemon=True).start()
@@ -37,7 +38,8 @@ class Relay(contextlib.AbstractContextManager):
                     near.close()
                     far.close()
                     continue
-                self.sockets += near, far
+                with self.cutting:
+                    self.sockets += near, far
                 for ends in (near, far, False), (far, near, True):
                     ends[0].setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
                     threading.Thread(target=self.copy, args=ends, daemon=True).start()
@@ -57,11 +59,12 @@ class Relay(contextlib.AbstractContextManager):
             sink.shutdown(socket.SHUT_RDWR)
 
     def cut(self, is_down=False):
-        sockets, self.sockets, self.is_down = self.sockets, [], is_down
-        for end in sockets:
-            with contextlib.suppress(OSError):
-                end.shutdown(socket.SHUT_RDWR)
-        self.passes = True
+        with self.cutting:
+            sockets, self.sockets, self.is_down = self.sockets, [], is_down
+            for end in sockets:
+                with contextlib.suppress(OSError):
+                    end.shutdown(socket.SHUT_RDWR)
+            self.passes = True
 
     def __exit__(self, *_):
         self.listener.shutdown(socket.SHUT_RDWR)
