@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Many clients whose requests arrive in one iteration of the loop, with and without io_uring.
 Arguments: concordctl concordkv."""
+import contextlib
 import ctypes
 import errno
 import os
@@ -16,7 +17,11 @@ N_CLIENTS = 80  # more than two batches of node/net/ring_batch.h
 
 
 def open_files(pid):
-    return [os.readlink(fd) for fd in [*Path(f'/proc/{pid}/fd').iterdir()] if fd.is_symlink()]
+    files = []
+    for fd in Path(f'/proc/{pid}/fd').iterdir():
+        with contextlib.suppress(FileNotFoundError):  # closed since the listing
+            files.append(os.readlink(fd))
+    return files
 
 
 def count_rings(server):
