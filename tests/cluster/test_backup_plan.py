@@ -3,12 +3,12 @@
 Arguments: concordctl, concordkv, names of tests. Needs rclone."""
 import json
 import os
-import pty
 import re
 import subprocess
 import tempfile
 import unittest
 
+from terminal import Terminal
 from testbed import WAIT_S, Cluster, Ctl, take_programs, until
 
 CTL, SERVER = take_programs()
@@ -82,9 +82,9 @@ class BackupPlan(unittest.TestCase):
         self.assertEqual([period['kind'] for period in json.loads(done.stdout)['periods']][-3:],
                          ['log', 'gap', 'log'])
         self.assertEqual([path for path in files if path.suffix == '.lz4'], [])
-        terminal, output = pty.openpty()
-        subprocess.run([CTL, 'inspect', 'backup', self.dir], stdout=output, check=True)
-        self.assertRegex(os.read(terminal, 4096).decode(), r' 1 \|[ o=]*-[-= ]*\|')
+        terminal = self.enterContext(Terminal())
+        subprocess.run([CTL, 'inspect', 'backup', self.dir], stdout=terminal, check=True)
+        self.assertRegex(terminal.shown().decode(), r' 1 \|[ o=]*-[-= ]*\|')
 
         at_node = '--endpoints', self.node.address
         done, _ = self.run_on_remote('verify', *at_node, code=3)

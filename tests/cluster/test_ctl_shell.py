@@ -2,11 +2,11 @@
 """`exec` and the shell change only what was meant. Arguments: concordctl concordkv."""
 import json
 import os
-import pty
 import subprocess
 import tempfile
 import unittest
 
+from terminal import Terminal
 from testbed import WAIT_S, Ctl, take_programs
 
 CTL, PROGRAM = take_programs()
@@ -66,24 +66,16 @@ class Shell(unittest.TestCase):
             self.assertRegex(self.shell(f'{command}; echo x', USAGE), 'redis-cli.*\n"x"\n')
 
     def on_terminal(self, *words):
-        ours, theirs = pty.openpty()
-        self.addCleanup(os.close, ours)
-        self.addCleanup(os.close, theirs)
-        subprocess.run([CTL, *words], stdout=theirs, check=True)
-        os.write(theirs, b'$')
-        shown = b''
-        while not shown.endswith(b'$'):
-            shown += os.read(ours, 1000)
-        return shown[:-1]
+        with Terminal() as terminal:
+            subprocess.run([CTL, *words], stdout=terminal, check=True)
+            return terminal.shown()
 
     def test_typed_dry_run_of_a_redis_command_is_not_sent(self):
         self.ctl('put k 1')
-        ours, theirs = pty.openpty()
-        self.addCleanup(os.close, ours)
-        self.addCleanup(os.close, theirs)
-        os.write(ours, b'DEL k --dry-run\nunlink k --dry-run\nset q "--dry-run"\nexit\n')
-        done = subprocess.run([CTL, 'shell'], stdin=theirs, stdout=theirs, stderr=subprocess.PIPE,
-                              text=True, timeout=WAIT_S)
+        typed = b'DEL k --dry-run\nunlink k --dry-run\nset q "--dry-run"\nexit\n'
+        with Terminal(typed) as terminal:
+            done = subprocess.run([CTL, 'shell'], stdin=terminal, stdout=terminal,
+                                  stderr=subprocess.PIPE, text=True, timeout=WAIT_S)
         self.assertEqual(done.stderr.count('nothing was sent'), 2)
         self.assertEqual((self.keys(), self.ctl('get q')), (['k', 'q'], '--dry-run\n'))
 

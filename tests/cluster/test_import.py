@@ -5,7 +5,6 @@ import csv
 import gzip
 import json
 import os
-import pty
 import re
 import struct
 import tempfile
@@ -15,6 +14,7 @@ from pathlib import Path
 
 import redis
 
+from terminal import Terminal
 from testbed import WAIT_S, Ctl, take_programs
 
 CTL, PROGRAM = take_programs()
@@ -357,18 +357,13 @@ class Import(unittest.TestCase):
 
     def test_export_to_a_terminal_has_no_control_characters(self):
         self.node.set('k', '\x1b[2J\x9b2J')
-        ours, theirs = pty.openpty()
-        self.addCleanup(os.close, ours)
-        self.addCleanup(os.close, theirs)
+        terminal = self.enterContext(Terminal())
         for form, code in ('jsonl', 0), ('csv', 0), ('tsv', 0), ('resp', 2):
-            done = self.ctl.run('export --format', form, stdout=theirs, code=None)
+            done = self.ctl.run('export --format', form, stdout=terminal, code=None)
             self.assertEqual(done.returncode, code)
-        done = self.ctl.run('export', stdout=theirs, code=2, env={'CONCORDCTL_CONTAINER': 'yes'})
+        done = self.ctl.run('export', stdout=terminal, code=2, env={'CONCORDCTL_CONTAINER': 'yes'})
         self.assertIn(b'run -T', done.stderr)
-        os.write(theirs, b'$')
-        shown = b''
-        while not shown.endswith(b'$'):
-            shown += os.read(ours, 1000)
+        shown = terminal.shown()
         self.assertEqual(shown.count(b'2J'), 6)
         self.assertNotRegex(shown, b'[\x1b\x9b]')
 

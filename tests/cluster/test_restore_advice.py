@@ -17,7 +17,6 @@ to correct --endpoints, to simplify --match, or to give an index when clocks hav
 import contextlib
 import json
 import os
-import pty
 import re
 import shlex
 import shutil
@@ -27,6 +26,7 @@ import unittest
 from pathlib import Path
 
 from redis_data import Redis, connect, contents, fill
+from terminal import Terminal
 from testbed import WAIT_S, Cluster, Ctl, take_programs, until
 
 CTL, PROGRAM = take_programs()
@@ -88,18 +88,12 @@ class Preview(Case):
 
     def on_terminal(self, into, answer, code, *words, redirect=''):
         """Return the screen."""
-        master, terminal = pty.openpty()
-        self.addCleanup(os.close, master)
-        os.write(master, answer)
+        terminal = self.enterContext(Terminal(answer))
         tool = subprocess.run(
             ['setsid', '--ctty', 'sh', '-c', f'"$@" {redirect}', 'sh', CTL, 'restore', self.dir,
              '-e', into.nodes[0].address, '--online', '--match', 'user:*', '--replace', *words],
             stdin=terminal, stdout=terminal, stderr=terminal, timeout=WAIT_S)
-        os.close(terminal)
-        screen = b''
-        with contextlib.suppress(OSError):
-            while data := os.read(master, 4096):
-                screen += data
+        screen = terminal.shown()
         self.assertEqual(tool.returncode, code, screen)
         return screen.decode()
 
