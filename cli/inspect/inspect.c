@@ -123,11 +123,14 @@ int inspect_finish(struct inspect *i)
         listing_close(&l);
         json_close(&i->writer, '}');
     }
-    for (size_t at = 0; at < p->n_items; at++) {
-        verb_fail(0, "%s: offset %" PRIu64 ": %s", p->items[at].file,
-                  p->items[at].offset, p->items[at].what);
-    }
-    if (p->n_all > 0) {
+    if (i->is_intact) {
+        code = verb_fail(EXIT_CODE_REFUSED, "the files are intact, but %s",
+                         p->items[0].what);
+    } else if (p->n_all > 0) {
+        for (size_t at = 0; at < p->n_items; at++) {
+            verb_fail(0, "%s: offset %" PRIu64 ": %s", p->items[at].file,
+                      p->items[at].offset, p->items[at].what);
+        }
         code = verb_fail(EXIT_CODE_REFUSED,
                          "%" PRIu64 " damaged or missing place%s; %s", p->n_all,
                          p->n_all == 1 ? "" : "s", i->advice);

@@ -113,7 +113,10 @@ class Successor(unittest.TestCase):
             self.assertEqual(self.choices(self.dir), [{name: 'x'}, REAL])
         between, = re.findall(r'real one, give --history (\S+)', self.life.restore(self.dir)[1])
         self.assertEqual(self.restored(self.dir, '--history', between), {'first': 'x'})
-        self.life.ctl('verify', self.dir, code=3)
+        refusal = self.life.ctl('verify', self.dir, code=3).stderr
+        self.assertNotIn('damaged', refusal)
+        last, = re.findall(r'intact, but .* else give --history (\S+),', refusal)
+        self.life.ctl('verify', self.dir, '--history', last)
         self.assertIn('is doubtful', self.life.ctl('inspect backup', self.dir).stderr)
         Path(mark).unlink()
         self.assertEqual(self.restored(self.dir), {'second': 'x'})

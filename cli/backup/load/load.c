@@ -242,14 +242,19 @@ static int check_complete(const struct state *s, struct err_info *info)
                          "; choose another with --at or --history");
 }
 
+bool load_is_doubtful(const struct load *l)
+{
+    /* A source that is itself a history has no name, and needs no choice. */
+    return l->request.history == NULL && l->history->began_ms != 0 &&
+           plan_is_doubtful(&l->catalog, l->history);
+}
+
 int load_state(struct load *l, struct state *out, struct err_info *info)
 {
     struct catalog *c = &l->catalog;
     struct catalog_history *h = l->history;
     memset(out, 0, sizeof *out);
-    /* A source that is itself a history has no name, and needs no choice. */
-    if (l->request.history == NULL && h->began_ms != 0 &&
-        plan_is_doubtful(c, h)) {
+    if (load_is_doubtful(l)) {
         return explain_doubt(c, l->plan.history, info);
     }
     int rv = load_history(l, out, info);
