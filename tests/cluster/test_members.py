@@ -290,7 +290,12 @@ def test_replaced_disk_is_refused_when_it_returns(c):
 
 
 def test_leader_that_advertises_a_lost_machine_adds_a_node(c):
-    *rest, old = c.found(3)
+    c.options['election-timeout-ms'] = 3000  # a busy machine causes no election
+    c.options['bootstrap-wait-ms'] = 0
+    *rest, old = c.plan(3)
+    del old.options['election-timeout-ms']  # for a quick first election
+    c.start(*c.members)
+    c.settle()
     c.lose_disk(old)
     new = c.new_machine(3, join=peer_list(rest), initial_cluster=c.initial_cluster)
     c.start(new)
