@@ -226,6 +226,20 @@ static void collect(struct replica *r, const struct diagnosis_report *own,
     }
 }
 
+/* A lossy link also delays the reports that prove it slow. So a short time
+ * without a comparison pauses the count, and does not restart it. */
+static void count_slow_time(struct diagnosis_voter *v,
+                            const struct diagnosis_voter *old,
+                            uint64_t passed_ms)
+{
+    if (v->now.is_slow) {
+        v->slow_ms = old->slow_ms + (old->now.is_slow ? passed_ms : 0);
+    } else if (v->now.others_us == SICKNESS_UNKNOWN) {
+        v->uncompared_ms = old->uncompared_ms + passed_ms;
+        v->slow_ms = v->uncompared_ms < REPORT_AGE_MS_MAX ? old->slow_ms : 0;
+    }
+}
+
 static void confirm(struct replica *r, struct diagnosis_voter *v,
                     uint64_t passed_ms)
 {
@@ -237,9 +251,7 @@ static void confirm(struct replica *r, struct diagnosis_voter *v,
     if (v->now.cause == SICKNESS_NONE) {
         v->healthy_ms = old->healthy_ms + passed_ms;
     }
-    if (v->now.is_slow && old->now.is_slow) {
-        v->slow_ms = old->slow_ms + passed_ms;
-    }
+    count_slow_time(v, old, passed_ms);
     if (v->cause_ms >= DIAGNOSIS_CONFIRM_MS) {
         v->cause = v->now.cause;
     } else if (v->healthy_ms < DIAGNOSIS_RECOVER_MS) {

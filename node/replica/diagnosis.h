@@ -36,6 +36,7 @@ struct diagnosis_voter {
     enum sickness_cause cause; /* SICKNESS_NONE unless the voter is sick */
     /* How long `now` has had a cause, has had none, and has been slow. */
     uint64_t cause_ms, healthy_ms, slow_ms;
+    uint64_t uncompared_ms; /* how long now.others_us has been unknown */
     struct sickness now;
     struct wire_fitness report;
 };

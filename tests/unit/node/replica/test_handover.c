@@ -306,6 +306,36 @@ static void test_handover_one_slow_second_is_ignored(void **state)
     harness_close(&s);
 }
 
+/* Be slow for most of DIAGNOSIS_CONFIRM_MS, and then have no majority to
+ * compare with for gap_ms. Returns the time from then to the handover. */
+static uint64_t run_with_gap(uint64_t gap_ms)
+{
+    uint64_t ms;
+
+    lead(LEVEL_7);
+    assert_stays(8 * SECOND);
+    followers[2].trip_ms = followers[3].trip_ms = 30;
+    for (int i = 0; i < 100 && replica_diagnosis(s.r, 1)->slow_ms < 1400; i++) {
+        assert_stays(100);
+    }
+    followers[2].is_cut = followers[3].is_cut = true;
+    assert_stays(gap_ms);
+    assert_int_equal(replica_diagnosis(s.r, 1)->now.others_us,
+                     SICKNESS_UNKNOWN);
+    followers[2].is_cut = followers[3].is_cut = false;
+    ms = run(MINUTE);
+    assert_announced(HANDOVER_SLOW, SICKNESS_LINK, false);
+    harness_close(&s);
+    return ms;
+}
+
+static void test_handover_only_a_long_gap_restarts_the_count(void **state)
+{
+    (void)state;
+    assert_true(run_with_gap(SECOND) < 1200);
+    assert_true(run_with_gap(3 * SECOND) >= DIAGNOSIS_CONFIRM_MS);
+}
+
 static void reconnect(uint64_t id)
 {
     replica_peer(s.r, id, false);
@@ -591,6 +621,7 @@ int main(void)
         cmocka_unit_test(
             test_handover_far_leader_transfers_to_the_highest_priority),
         cmocka_unit_test(test_handover_one_slow_second_is_ignored),
+        cmocka_unit_test(test_handover_only_a_long_gap_restarts_the_count),
         cmocka_unit_test(test_handover_slow_leader_stays_while_a_voter_asks),
         cmocka_unit_test(
             test_handover_slow_leader_resigns_if_the_transfer_fails),
