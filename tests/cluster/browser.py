@@ -16,7 +16,7 @@ import unittest
 from pathlib import Path
 
 from page_cluster import NODES, PASSWORD, Cluster
-from testbed import WAIT_S, Gateway, until
+from testbed import WAIT_S, Failure, Gateway, until
 
 PROGRAM = os.path.abspath(sys.argv.pop(1))
 NAME = '<img/src=x/onerror=alert(1)>"\'&amp;</script>'
@@ -82,7 +82,7 @@ class Browser(contextlib.ExitStack):
     def expect(self, selector, text):
         try:
             until(lambda: text in self.text(selector))
-        except TimeoutError:
+        except Failure:
             raise AssertionError(f'no {text!r} in {self.text(selector)!r}; {self.problems}')
 
     def picture(self, path):
