@@ -123,9 +123,8 @@ int inspect_finish(struct inspect *i)
         listing_close(&l);
         json_close(&i->writer, '}');
     }
-    if (i->is_intact) {
-        code = verb_fail(EXIT_CODE_REFUSED, "the files are intact, but %s",
-                         p->items[0].what);
+    if (i->is_refusal) {
+        code = verb_fail(EXIT_CODE_REFUSED, "%s", p->items[0].what);
     } else if (p->n_all > 0) {
         for (size_t at = 0; at < p->n_items; at++) {
             verb_fail(0, "%s: offset %" PRIu64 ": %s", p->items[at].file,

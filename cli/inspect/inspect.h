@@ -55,7 +55,7 @@ struct inspect {
     uint64_t n_listed;                         /* entries */
     const char *advice;                        /* in case of damage; borrowed */
     uint64_t complete_index, incomplete_index; /* see verify_record_state */
-    bool is_intact; /* the only problem is a refusal, and no damage */
+    bool is_refusal; /* the only problem is a refusal, and no damage */
 };
 
 void inspect_open(struct inspect *i, const struct invocation *in);

@@ -3,6 +3,7 @@
 Arguments: concordctl, concordkv, names of tests. Needs rclone."""
 import collections
 import contextlib
+import json
 import random
 import re
 import shutil
@@ -115,8 +116,11 @@ class Successor(unittest.TestCase):
         self.assertEqual(self.restored(self.dir, '--history', between), {'first': 'x'})
         refusal = self.life.ctl('verify', self.dir, code=3).stderr
         self.assertNotIn('damaged', refusal)
-        last, = re.findall(r'intact, but .* else give --history (\S+),', refusal)
-        self.life.ctl('verify', self.dir, '--history', last)
+        last, = re.findall(r'else give --history (\S+),', refusal)
+        report = json.loads(self.life.ctl('verify -o json', self.dir, '--history', last).stdout)
+        refusal = self.life.restore(self.dir, '--at', report['restorable_index'])[1]
+        earlier, = re.findall(r'--history (\S+) without --at', refusal)
+        self.assertEqual(self.restored(self.dir, '--history', earlier), REAL)
         self.assertIn('is doubtful', self.life.ctl('inspect backup', self.dir).stderr)
         Path(mark).unlink()
         self.assertEqual(self.restored(self.dir), {'second': 'x'})

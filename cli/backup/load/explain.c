@@ -115,7 +115,13 @@ static bool hides_others(const struct catalog *c, const struct plan_request *r,
            !c->histories[p->history].chains[p->chain].has_saved_manifest;
 }
 
-int explain_doubt(const struct catalog *c, size_t chosen, struct err_info *info)
+static bool is_limited(struct state_limit limit)
+{
+    return limit.index != UINT64_MAX || limit.clock_ms != UINT64_MAX;
+}
+
+int explain_doubt(const struct catalog *c, const struct plan_request *r,
+                  size_t chosen, struct err_info *info)
 {
     const struct catalog_history *all = c->histories;
     size_t i = plan_last_trusted(c, chosen);
@@ -134,10 +140,12 @@ int explain_doubt(const struct catalog *c, size_t chosen, struct err_info *info)
     }
     return err_set(info, ERR_EXISTS,
                    "the last cluster may have been empty by accident; for the "
-                   "earlier data, %s%s; else give --history %s, or delete its "
-                   "file " HISTORY_DOUBT,
-                   i != SIZE_MAX ? "give --history " : "use the copy",
-                   i != SIZE_MAX ? all[i].name : "", all[chosen].name);
+                   "earlier data, %s%s%s; else give --history %s, or delete "
+                   "its file " HISTORY_DOUBT,
+                   i != SIZE_MAX ? "give --history " : "use another copy",
+                   i != SIZE_MAX ? all[i].name : "",
+                   is_limited(r->limit) ? " without --at" : "",
+                   all[chosen].name);
 }
 
 int explain_verdict(struct catalog *c, const struct plan_request *r,
@@ -192,15 +200,13 @@ int explain_short(struct catalog *c, struct catalog_history *h,
 {
     const struct err_info *damage =
         h->damage.code != 0 ? &h->damage : &h->log.end_damage;
-    bool has_limit =
-        r->limit.index != UINT64_MAX || r->limit.clock_ms != UINT64_MAX;
     char time[MOMENT_TEXT_MAX];
-    int code = err_set(info, has_limit ? ERR_NOTFOUND : ERR_GAP,
+    int code = err_set(info, is_limited(r->limit) ? ERR_NOTFOUND : ERR_GAP,
                        "%.150s %s: it can restore --at %" PRIu64
                        ", the state until %s",
                        h->path,
                        s->index < plan_newest_index(h) ? "lacks entries"
-                       : has_limit                     ? "ends earlier"
+                       : is_limited(r->limit)          ? "ends earlier"
                                                        : "may be incomplete",
                        s->index,
                        moment_format(time, r->complete_ms != 0 ? r->complete_ms

@@ -37,7 +37,7 @@ void explain_warn(const struct catalog *c, const char *format, ...)
 void explain_unlisted(const struct catalog *c, const struct catalog_history *h,
                       uint64_t index);
 /* Refuse the doubtful history at the place `chosen`. Returns ERR_EXISTS. */
-int explain_doubt(const struct catalog *c, size_t chosen,
-                  struct err_info *info);
+int explain_doubt(const struct catalog *c, const struct plan_request *r,
+                  size_t chosen, struct err_info *info);
 
 #endif

@@ -255,7 +255,7 @@ int load_state(struct load *l, struct state *out, struct err_info *info)
     struct catalog_history *h = l->history;
     memset(out, 0, sizeof *out);
     if (load_is_doubtful(l)) {
-        return explain_doubt(c, l->plan.history, info);
+        return explain_doubt(c, &l->request, l->plan.history, info);
     }
     int rv = load_history(l, out, info);
     if (rv == ERR_CORRUPT && l->plan.verdict == PLAN_LOAD) {
