@@ -4,7 +4,6 @@ Arguments: concordctl concordkv."""
 import csv
 import gzip
 import json
-import os
 import re
 import struct
 import tempfile
