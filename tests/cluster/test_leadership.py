@@ -4,12 +4,14 @@ import contextlib
 import os
 import socket
 import threading
+import time
 import unittest
 
 from testbed import WAIT_S, Cluster, Connection, DelayedPort, Gateway, take_programs, until
 
 CTL, PROGRAM = take_programs()
 STEADY = '--election-timeout-ms', 2000
+REPORT_S = 0.25  # between two reports of readiness
 MARK = os.urandom(20000)
 
 
@@ -44,6 +46,10 @@ class Leadership(unittest.TestCase):
             self.assertIs(c.leader(), first)
 
             self.assertIn(high.address, c.ctl('leader transfer'))
+            # A report from during the election says "not ready", which outranks the priority.
+            until(lambda: first.page('/readyz')[0] == 200, f'{first} is ready')
+            time.sleep(REPORT_S)
+            until(lambda: str(high.call('CLUSTER', 'SHARDS')).count('online') == 3, 'all are ready')
             self.assertIn(first.address, c.ctl('leader transfer'))
 
     def test_no_node_is_ready_while_nothing_commits(self):
