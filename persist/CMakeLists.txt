@@ -78,8 +78,9 @@ set(package ${CMAKE_INSTALL_LIBDIR}/cmake/concordkv-persist)
 install(EXPORT concordkv-persist NAMESPACE concordkv:: DESTINATION ${package}
         FILE concordkv-persistConfig.cmake)
 include(CMakePackageConfigHelpers)
+# Each release can replace all earlier ones, so the soname stays too.
 write_basic_package_version_file(concordkv-persistConfigVersion.cmake
-                                 COMPATIBILITY SameMajorVersion)
+                                 COMPATIBILITY AnyNewerVersion)
 install(FILES ${CMAKE_CURRENT_BINARY_DIR}/concordkv-persistConfigVersion.cmake
         DESTINATION ${package})
 install(FILES kv_persist.h DESTINATION ${CMAKE_INSTALL_INCLUDEDIR})
