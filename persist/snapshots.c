@@ -378,7 +378,7 @@ static int give(const struct snapshot_private *s, unsigned i, void *engine,
         return rv;
     }
     o.reader = reader;
-    rv = stream_from(reader, &o.stream, &o.file);
+    rv = stream_from(reader, path, &o.stream, &o.file);
     if (rv != 0) {
         (void)err_set(info, rv, "out of memory");
     } else {
