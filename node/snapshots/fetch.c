@@ -18,7 +18,8 @@
  *   a chunk does not arrive     requested again, from the next node
  *   no node has a file          asked again for as long as it would take to
  *                               fetch once more what has arrived; then the
- *                               offer is fetched, or the next one
+ *                               offer is fetched, or the next one. A silent
+ *                               node is awaited only if it is the leader
  *   the leader is replaced      if no chunks arrive, the new leader's offer
  *                               replaces the fetch
  *   no space                    the fetch ends and its files are deleted; the
@@ -63,6 +64,7 @@ struct fetch {
     bool flowing;         /* a chunk has arrived since the last timeout */
     uint64_t refused_by;  /* first node without the next file; 0: none */
     bool refused;         /* by the source: ask the next when all is written */
+    bool leader_refused;  /* since the last chunk */
     uint64_t term;        /* of the offer */
     uint64_t started_ms;
     uint64_t arrived_ms;              /* last progress */
@@ -287,6 +289,7 @@ static void fetch_everything(struct snapshots *s)
     f->has_space = false;
     f->resumes = false;
     f->refused_by = 0;
+    f->leader_refused = false;
     f->n_requested = 0;
     f->asked_bytes = 0;
     f->present.n_files = 0;
@@ -327,13 +330,17 @@ static void source_refused(struct snapshots *s)
 {
     struct fetch *f = s->fetch;
     uint64_t next = serve_next_peer(s, f->source);
+    bool is_leader = f->source == snapshots_view(s).leader_id;
+    /* Since the leader's first refusal, each other node has had its turn. */
+    bool has_asked_all = is_leader && f->leader_refused;
+    f->leader_refused |= is_leader;
     f->refused = false;
     /* The round ends at the node that began it, so that one must be there. */
     if (f->refused_by == 0 ||
         serve_next_peer(s, f->refused_by - 1) != f->refused_by) {
         f->refused_by = f->source;
     }
-    if (next != 0 && next != f->refused_by) {
+    if (next != 0 && next != f->refused_by && !has_asked_all) {
         ask_next(s);
         return;
     }
@@ -457,6 +464,7 @@ void fetch_chunk(struct snapshots *s, const struct wire_message *m, void *block)
     }
     f->n_requested--;
     f->refused_by = 0;
+    f->leader_refused = false;
     f->source = m->from; /* a slow one was taken for lost */
     chunk_arrived(f, snapshots_now_ms(s));
     chunk->range = m->as.snapshot.range;
@@ -585,8 +593,8 @@ bool fetch_offered(struct snapshots *s, const struct wire_message *m)
     bool is_known = offer->last_index <= v.commit_index;
     bool is_valid = true;
 
-    /* A probe, or a merge that is replacing the chain, ends soon, and the offer
-     * is repeated.
+    /* B25: libraft would acknowledge an offer of an earlier term. A probe, or a
+     * merge that is replacing the chain, ends soon, and the offer is repeated.
      */
     if (offer->term < v.term || s->installer != NULL || merger_is_adopting(s) ||
         quota_probe_bytes(s) > 0 ||

@@ -552,6 +552,28 @@ static void test_snapshots_old_offer_while_installing_is_ignored(void **state)
     assert_int_equal(block_bytes_in_use(), 0);
 }
 
+/* B25: the sender may lead the later term too, and would count the answer. */
+static void test_snapshots_offer_of_an_earlier_term_gets_no_answer(void **state)
+{
+    void *offer;
+    (void)state;
+    setup();
+    exchange_until(false, &offer);
+    b.jobs_deferred = false;
+    exchange(20, NULL);
+    assert_true(same_state());
+    replica_receive(b.r, 1, offer, block_size(offer));
+    assert_int_equal(harness_count(&b, 1, WIRE_APPEND_ENTRIES_RESULT), 1);
+    voting_enter_term(b.r, replica_term(b.r) + 1, 2);
+    harness_settle(&b);
+    harness_clear_sent(&b);
+    replica_receive(b.r, 1, offer, block_size(offer));
+    harness_settle(&b);
+    assert_int_equal(harness_count(&b, 1, WIRE_APPEND_ENTRIES_RESULT), 0);
+    block_unref(offer);
+    teardown();
+}
+
 /* ---- when to take one ---- */
 
 static void test_snapshots_log_before_a_restart_counts(void **state)
@@ -758,6 +780,8 @@ int main(void)
         cmocka_unit_test(test_snapshots_crash_before_the_log_reset_is_repaired),
         cmocka_unit_test(test_snapshots_close_during_a_transfer_frees_memory),
         cmocka_unit_test(test_snapshots_second_one_is_rejected),
+        cmocka_unit_test(
+            test_snapshots_offer_of_an_earlier_term_gets_no_answer),
         cmocka_unit_test(test_snapshots_backlog_while_installing_does_not_spin),
         cmocka_unit_test(test_snapshots_log_for_an_installing_peer_is_retained),
         cmocka_unit_test(

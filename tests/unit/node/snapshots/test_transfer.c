@@ -413,7 +413,21 @@ static void test_transfer_of_files_that_no_node_has_starts_again(void **state)
     assert_has_base_of(&c);
 }
 
-/* The sender does not know that its base is damaged. It writes a new one. */
+static void test_transfer_from_a_frozen_leader_starts_again(void **state)
+{
+    (void)state;
+    change_leader(true);
+    for (int i = 0; i < 100 && b.installed_index == 0; i++) {
+        fake_deliver(&c, &b);
+        fake_settle(&b);
+        fake_deliver(&b, &c);
+        fake_settle(&c);
+        fake_advance(&b, FAKE_TICK_MS);
+        fake_advance(&c, FAKE_TICK_MS);
+    }
+    assert_has_base_of(&c);
+}
+
 static void test_transfer_ends_if_the_first_node_to_refuse_is_gone(void **state)
 {
     static struct fake_node empty;
@@ -441,6 +455,7 @@ static void test_transfer_ends_if_the_first_node_to_refuse_is_gone(void **state)
     teardown();
 }
 
+/* The sender does not know that its base is damaged. It writes a new one. */
 static void test_transfer_from_a_damaged_sender_repairs_it(void **state)
 {
     (void)state;
@@ -652,6 +667,7 @@ int main(void)
         cmocka_unit_test(test_transfer_without_space_waits_for_it),
         cmocka_unit_test(test_transfer_during_a_throttled_snapshot_succeeds),
         cmocka_unit_test(test_transfer_installs_the_snapshot),
+        cmocka_unit_test(test_transfer_from_a_frozen_leader_starts_again),
         cmocka_unit_test(test_transfer_with_lost_chunks_succeeds),
         cmocka_unit_test(test_transfer_while_the_sender_takes_deltas_succeeds),
         cmocka_unit_test(test_transfer_of_a_replaced_snapshot_starts_again),
