@@ -21,6 +21,7 @@
 #include <string.h>
 
 #include "raftlog/body.h"
+#include "util/number.h"
 
 /* With their overhead, the smallest entries take several times their payload.
  */
@@ -478,11 +479,23 @@ static void frame_written(struct raftlog *log, uint64_t duration_us)
     }
 }
 
+static void time_durable(struct raftlog *log, uint64_t us)
+{
+    uint64_t *last_us = log->commit.durable_us;
+    log->stats.recent_write_us =
+        number_min(us, number_min(last_us[0], last_us[1]));
+    last_us[1] = last_us[0];
+    last_us[0] = us;
+}
+
 static void complete(struct raftlog *log, const struct file_completion *c)
 {
     struct err_info info;
     if (log->stopped) {
         return;
+    }
+    if (c->tag != &log->commit.frame || !log->commit.frame.relaxed) {
+        time_durable(log, c->duration_us);
     }
     if (c->tag == &log->hard) {
         if (c->status == 0) {

@@ -110,6 +110,7 @@ struct commit_queue {
     uint8_t *buffer; /* of the frame */
     size_t buffer_bytes;
     struct lz4_policy compression;
+    uint64_t durable_us[2]; /* of the last durable writes, the newest first */
     uint64_t next_sequence;
     uint64_t chain;      /* checksum of the last frame */
     bool clean;          /* the last frame is the clean mark */

@@ -386,6 +386,9 @@ struct raftlog_stats {
     /* Age of the write in flight, or of a sync that blocks writes; 0: none. It
      * is 1 from the end of the write until the log has handled that. */
     uint64_t oldest_write_ms;
+    /* The shortest of the last three durable writes or syncs, including those
+     * of the hard state. */
+    uint64_t recent_write_us;
     bool no_space; /* no segment could be created */
     bool no_files; /* then: for lack of a descriptor */
 };

@@ -189,6 +189,11 @@ int verb_doctor(const struct invocation *in)
     for (size_t i = 0; i < CLUSTER_MEMBERS_MAX; i++) {
         print_note(&d, d.link_notes[i][0] != '\0' ? d.link_notes[i] : NULL);
     }
+    for (size_t i = 0; i < d.view.n_nodes; i++) {
+        if (explain_disk(&d.view.nodes[i].info, note)) {
+            print_note(&d, note);
+        }
+    }
     if (explain_tolerance(cluster_view_witness(&d.view), note)) {
         print_note(&d, note);
     }

@@ -62,6 +62,25 @@ const char *explain_remedy(const struct info_voter *voter)
     return look_up(causes, voter->sickness)->remedy;
 }
 
+bool explain_disk(const struct node_info *info, char out[EXPLAIN_MAX])
+{
+    enum { SLOW_MS = 100, STALLED_MS = 2000 };
+    bool is_stalled =
+        info->oldest_write_ms >= STALLED_MS + 2 * info->recent_write_ms;
+
+    if (!is_stalled && info->recent_write_ms < SLOW_MS) {
+        return false;
+    }
+    (void)snprintf(out, EXPLAIN_MAX,
+                   "node %" PRIu64 " has a slow disk: %s %" PRIu64
+                   " ms; move other work off the disk, or use a faster one",
+                   info->node_id,
+                   is_stalled ? "a write has been waiting for"
+                              : "its last writes each took",
+                   is_stalled ? info->oldest_write_ms : info->recent_write_ms);
+    return true;
+}
+
 bool explain_tolerance(const struct node_info *info, char out[EXPLAIN_MAX])
 {
     char list[EXPLAIN_MAX / 2] = "";

@@ -29,6 +29,8 @@
     X(n_members, "raft_servers")                                               \
     X(log_size_bytes, "log_size_bytes")                                        \
     X(log_used_bytes, "log_used_bytes")                                        \
+    X(recent_write_ms, "log_recent_write_ms")                                  \
+    X(oldest_write_ms, "log_oldest_write_ms")                                  \
     X(snapshot_index, "snapshot_index")                                        \
     X(install_done, "snapshot_install_bytes_done")                             \
     X(install_total, "snapshot_install_bytes_total")                           \

@@ -60,6 +60,11 @@ static void report_voters(const struct cluster_view *view)
             verb_fail(0, "%s; see 'concordctl doctor'", text);
         }
     }
+    for (size_t i = 0; i < view->n_nodes; i++) {
+        if (explain_disk(&view->nodes[i].info, text)) {
+            verb_fail(0, "%s", text);
+        }
+    }
     if (explain_tolerance(info, text)) {
         verb_fail(0, "%s", text);
     }

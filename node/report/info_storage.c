@@ -292,6 +292,9 @@ void info_put_persistence(struct report *r, const struct info_facts *f)
         report_ms(r, "log_oldest_write_ms", l->oldest_write_ms,
                   "log_oldest_write_seconds",
                   "Age of the log write in progress.");
+        report_ms(r, "log_recent_write_ms", l->recent_write_us / 1000,
+                  "log_recent_write_seconds",
+                  "Shortest of the last three durable writes of the log.");
         report_number(r, "log_no_space", l->no_space ? 1 : 0, "log_no_space",
                       "1 if the disk is full.");
         /* Always "thread"; the field remains from release 0.1, which also had
