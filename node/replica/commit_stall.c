@@ -4,6 +4,7 @@
 #include "node/replica/commit_stall.h"
 
 #include "node/replica/state.h"
+#include "util/number.h"
 
 void commit_stall_tick(struct replica *r)
 {
@@ -16,10 +17,17 @@ void commit_stall_tick(struct replica *r)
     }
 }
 
-bool replica_is_stalled(struct replica *r)
+uint64_t commit_stall_ms(const struct replica *r)
 {
     const struct commit_stall *s = &r->stall;
 
+    return s->since_ms != 0 && s->commit == r->apply.commit
+               ? number_excess(r->driver.tick_ms, s->since_ms)
+               : 0;
+}
+
+bool replica_is_stalled(struct replica *r)
+{
     if (!replica_is_leader(r)) {
         const struct replica_peer *leader =
             replica_find_peer(r, replica_leader(r));
@@ -27,7 +35,5 @@ bool replica_is_stalled(struct replica *r)
         return leader != NULL && leader->id != 0 &&
                leader->report.fitness.is_stalled;
     }
-    return s->since_ms != 0 && s->commit == r->apply.commit &&
-           r->driver.tick_ms >=
-               s->since_ms + COMMIT_STALL_MS + pulse_grace_ms(r);
+    return commit_stall_ms(r) >= COMMIT_STALL_MS + pulse_grace_ms(r);
 }

@@ -26,5 +26,7 @@ struct commit_stall {
 
 /* Call regularly; replica_is_stalled has the result. */
 void commit_stall_tick(struct replica *r);
+/* As leader: how long the commit index had stood still at the last tick. */
+uint64_t commit_stall_ms(const struct replica *r);
 
 #endif

@@ -57,7 +57,8 @@ bool diagnosis_reaches(const struct replica *r, uint64_t from, uint64_t to)
 
 /* ---- reports ---- */
 
-/* Returns whether a probe of a connected peer is overdue. */
+/* Returns whether a probe is overdue, of a peer that is connected or has just
+ * been lost. */
 static bool make_report(struct replica *r, struct diagnosis_report *out)
 {
     struct wire_fitness *f = &out->fitness;
@@ -79,7 +80,9 @@ static bool make_report(struct replica *r, struct diagnosis_report *out)
         if (replica_is_voter(r, peer->id)) {
             struct sickness_link link = probe_link_result(r, peer);
 
-            is_overdue |= peer->connected && link.wait_ms > 0;
+            is_overdue |=
+                link.wait_ms > 0 &&
+                (peer->connected || link.wait_ms < REPORT_INTERVAL_MS);
             out->ids[out->n_links] = peer->id;
             out->links[out->n_links++] = link;
         }

@@ -338,6 +338,7 @@ int driver_step(struct replica *r, struct raft_event *event)
         handle_messages(r, &u);
     }
     handle_state(r);
+    election_update(r);
     leader_loss_stepped(r);
     if (u.flags & (RAFT_UPDATE_COMMIT_INDEX)) {
         apply_committed(r);
@@ -413,6 +414,7 @@ void driver_log_progress(void *replica)
     if (r->failed || r->opening) {
         return;
     }
+    election_update(r);
     outbound_send_deferred(r);
     report_persisted(r);
     early_commit_persisted(r);
@@ -441,7 +443,7 @@ static uint64_t timeout_deadline_ms(const struct replica *r)
     if (r->raft.state == RAFT_LEADER) {
         return r->driver.timeout_ms + leader_interval_ms(r);
     }
-    deadline = raft_timeout(&r->raft);
+    deadline = election_deadline_ms(r);
     return deadline < earliest ? earliest : deadline;
 }
 

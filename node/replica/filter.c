@@ -211,6 +211,10 @@ bool filter_message(struct replica *r, struct raft_message *m)
         return filter_append_result(r, m->server_id, &m->append_entries_result);
     case RAFT_REQUEST_VOTE:
         filter_silent_leader(r);
+        if (m->request_vote.pre_vote && election_is_pending(r) &&
+            m->request_vote.term > replica_term(r)) {
+            return false;
+        }
         return voting_filter_request(r, &m->request_vote);
     case RAFT_REQUEST_VOTE_RESULT:
         return filter_vote_result(r, &m->request_vote_result);

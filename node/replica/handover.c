@@ -41,6 +41,10 @@ struct handover_verdict handover_decide(const struct handover_facts *f)
     if (f->write_ms > stall_ms && !f->has_failed) {
         return verdict(HANDOVER_DISK_STALL, 0);
     }
+    if (f->commit_ms > stall_ms &&
+        (f->replaces_sick || f->write_ms > stall_ms)) {
+        return verdict(HANDOVER_STUCK, 0);
+    }
     if (f->is_loading) {
         return verdict(HANDOVER_LOADING, 0);
     }
@@ -155,9 +159,21 @@ static struct handover_facts collect_facts(struct replica *r,
                                            struct successor self)
 {
     const struct diagnosis_voter *own = replica_diagnosis(r, r->options.id);
+    uint64_t led_ms = replica_now(r) - r->changes.since_ms;
+    uint64_t write_ms, commit_ms = number_min(commit_stall_ms(r), led_ms);
+    uint64_t awaited =
+        number_max(r->apply.commit + 1, r->driver.own_term_index);
     struct raftlog_stats log;
 
     raftlog_get_stats(r->log, &log);
+    write_ms = log.oldest_write_ms;
+    if (!successor_is_faster(r, awaited, commit_ms, 2 * write_ms > commit_ms)) {
+        commit_ms = 0;
+    }
+    if (!successor_is_faster(r, raftlog_persisted_index(r->log) + 1, write_ms,
+                             true)) {
+        write_ms = 0;
+    }
     return (struct handover_facts){
         .replaces_sick = r->options.replaces_sick_leader,
         .is_placed = is_placed(r),
@@ -166,8 +182,9 @@ static struct handover_facts collect_facts(struct replica *r,
         .is_loading = replica_is_loading(r),
         .timeout_ms = r->options.election_timeout_ms,
         .grace_ms = pulse_grace_ms(r),
-        .led_ms = replica_now(r) - r->changes.since_ms,
-        .write_ms = log.oldest_write_ms,
+        .led_ms = led_ms,
+        .write_ms = write_ms,
+        .commit_ms = commit_ms,
         .full_ms = replica_now(r) - r->handover.space_ms,
         .slow_ms = own->slow_ms,
         .sickness = own->now,

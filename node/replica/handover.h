@@ -5,7 +5,10 @@
  * these reasons counts:
  *   stuck       no probe has reached a majority for three election timeouts,
  *               but a majority works without this node
- *   disk_stall  a write to its log has taken three election timeouts
+ *   disk_stall  a write to its log has taken three election timeouts, and a
+ *               majority without it is far faster (successor_is_faster)
+ *   stuck       it has committed nothing for three election timeouts, and
+ *               another voter reaches a majority that is far faster
  *   loading     it loads a snapshot
  *   full        it lacks disk space, or a majority of those that it reaches
  *               does; the successor would have space
@@ -50,8 +53,10 @@ struct handover_facts {
     /* The election timeout, and its extension while a large entry is in
      * progress (pulse.h). */
     uint64_t timeout_ms, grace_ms;
-    uint64_t led_ms;           /* since its election */
-    uint64_t write_ms;         /* age of the write in progress */
+    uint64_t led_ms; /* since its election */
+    /* The age of the write in progress, and how long the commit index has stood
+     * still. Each is 0 unless another leader would be far faster. */
+    uint64_t write_ms, commit_ms;
     uint64_t full_ms, slow_ms; /* how long it has been full, and slow */
     struct sickness sickness;
     uint32_t tolerated_us; /* a slow leader stays up to this commit time */

@@ -23,8 +23,9 @@ static void acknowledged(struct replica *r, uint64_t from,
         peer->lag_sample.term == result->term && result->rejected == 0 &&
         result->last_log_index >= peer->lag_sample.index) {
         peer->lag_sample.term = 0;
-        histogram_record(&r->lag.acknowledged_us,
-                         node_io_now_us(&r->io) - peer->lag_sample.appended_us);
+        peer->lag_sample.took_us =
+            node_io_now_us(&r->io) - peer->lag_sample.appended_us;
+        histogram_record(&r->lag.acknowledged_us, peer->lag_sample.took_us);
     }
 }
 

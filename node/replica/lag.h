@@ -19,6 +19,7 @@ enum { LAG_MS_MAX = 5000 };
 struct lag_sample {
     uint64_t term; /* not the current one: none */
     uint64_t index, appended_us;
+    uint64_t took_us; /* of the previous one */
 };
 
 struct lag {

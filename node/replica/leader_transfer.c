@@ -26,6 +26,28 @@ static uint64_t span_ms(const struct replica *r, enum span span)
     return (uint64_t)r->options.election_timeout_ms * span / 8;
 }
 
+/* If this disk is slow, that of the target may be too. Entries that are
+ * accepted while the target writes its vote would make it lose the election. */
+static uint64_t disk_ms(const struct replica *r)
+{
+    enum { N_WRITES = 4 };
+    struct raftlog_stats log;
+    uint64_t ms;
+
+    raftlog_get_stats(r->log, &log);
+    ms = N_WRITES * log.recent_write_us / 1000;
+    return ms < span_ms(r, SPAN_ELECTING)
+               ? 0
+               : number_min(ms, (uint64_t)ELECTION_DELAY_TIMEOUTS *
+                                    r->options.election_timeout_ms);
+}
+
+static uint64_t transfer_end_ms(const struct replica *r)
+{
+    return r->transfer.begin_ms + span_ms(r, SPAN_TRANSFER) +
+           r->transfer.disk_ms;
+}
+
 /* ---- phases ---- */
 
 static void enter(struct replica *r, enum leader_transfer_phase next)
@@ -48,6 +70,7 @@ static void enter(struct replica *r, enum leader_transfer_phase next)
         libraft_cancel_transfer(&r->raft);
     }
     t->phase = next;
+    t->has_started = false;
     t->phase_ms = replica_now(r);
 }
 
@@ -310,8 +333,8 @@ static void start_election(struct replica *r)
 {
     struct raft_event event;
     uint64_t target;
-    if (raft_transferee(&r->raft) != 0) {
-        return; /* started */
+    if (r->transfer.has_started) {
+        return;
     }
     r->writer.calls.submit(r->writer.calls.ctx, true);
     target = find_target(r, raft_last_index(&r->raft));
@@ -324,6 +347,8 @@ static void start_election(struct replica *r)
     event.type = RAFT_TRANSFER;
     event.transfer.server_id = target;
     if (driver_step(r, &event) == 0) {
+        r->transfer.has_started = true;
+        r->transfer.disk_ms = disk_ms(r);
         node_io_event(
             &r->io, EVENT_INFO, "leader_transfer_started to=%llu reason=%s",
             member_number(target), handover_reason_name(r->transfer.reason));
@@ -337,7 +362,7 @@ static uint64_t phase_end_ms(const struct replica *r)
 
     switch (t->phase) {
     case LEADER_TRANSFER_ELECTING:
-        return t->phase_ms + span_ms(r, SPAN_ELECTING);
+        return t->phase_ms + span_ms(r, SPAN_ELECTING) + t->disk_ms;
     case LEADER_TRANSFER_RESTING:
         return t->phase_ms + span_ms(r, SPAN_RESTING);
     default:
@@ -353,8 +378,7 @@ void leader_transfer_poll(struct replica *r)
         return;
     }
     now = replica_now(r);
-    if (!replica_is_leader(r) ||
-        now >= t->begin_ms + span_ms(r, SPAN_TRANSFER) ||
+    if (!replica_is_leader(r) || now >= transfer_end_ms(r) ||
         replica_n_voters(r) < 2 || (t->draining && replica_is_cut_off(r))) {
         end(r, !replica_is_leader(r));
         return;
@@ -375,7 +399,6 @@ void leader_transfer_poll(struct replica *r)
 uint64_t leader_transfer_deadline_ms(const struct replica *r)
 {
     return leader_transfer_is_active(r)
-               ? number_min(phase_end_ms(r),
-                            r->transfer.begin_ms + span_ms(r, SPAN_TRANSFER))
+               ? number_min(phase_end_ms(r), transfer_end_ms(r))
                : UINT64_MAX;
 }

@@ -5,8 +5,9 @@
  *              persisted all that the log had a moment ago (as in the rounds of
  *              the Raft thesis, 4.2.1). At first, only the best successors
  *              (successor.h) are targets; after two election timeouts, any
- * voter is. ELECTING     Proposals are refused, and the pending ones submitted.
- * When the target has the whole log, RAFT_TRANSFER is stepped (B8: libraft
+ *              voter is.
+ * ELECTING     Proposals are refused, and the pending ones submitted. When the
+ *              target has the whole log, RAFT_TRANSFER is stepped (B8: libraft
  *              sends TimeoutNow only once, and the target ignores it unless the
  *              logs end equally).
  * RESTING      This node still leads. It accepts proposals, and tries again.
@@ -39,11 +40,13 @@ struct leader_transfer {
     enum leader_transfer_phase phase;
     bool draining;               /* the process is about to end */
     bool requested;              /* by replica_transfer */
+    bool has_started;            /* the election, in this phase */
     enum handover_reason reason; /* of this or the last one */
     uint64_t term;               /* in which it began */
     uint64_t target;             /* 0: by the ranking */
     uint64_t tried;              /* the target of the last attempt; 0: none */
     uint64_t begin_ms, phase_ms; /* when it and its phase began */
+    uint64_t disk_ms;            /* more time for the target's writes */
     /* The last entry of the log at round_ms. */
     uint64_t round_index, round_ms;
     /* After the last one: see leader_transfer_has_failed and _abstains. */

@@ -272,7 +272,7 @@ static void measure_disk(struct replica *r)
 {
     struct probe *p = &r->probe;
     struct raftlog_stats log;
-    uint64_t n_writes, mean_us = 0;
+    uint64_t n_writes, wait_ms, mean_us = 0;
 
     raftlog_get_stats(r->log, &log);
     n_writes = log.n_frames - (log.oldest_write_ms > 0 && log.n_frames > 0);
@@ -280,7 +280,8 @@ static void measure_disk(struct replica *r)
         mean_us = number_excess(log.write_us_total, p->write_us_total) /
                   (n_writes - p->n_writes);
     }
-    add_sample(&p->disk, number_max(mean_us, log.oldest_write_ms * 1000));
+    wait_ms = number_max(log.oldest_write_ms, election_write_ms(r));
+    add_sample(&p->disk, number_max(mean_us, wait_ms * 1000));
     p->n_writes = n_writes;
     p->write_us_total = log.write_us_total;
 }

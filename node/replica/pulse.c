@@ -275,6 +275,9 @@ void pulse_hold_timer(struct replica *r)
             p->checked_ms = r->raft.election_timer_start;
         }
         end_ms = p->checked_ms + pulse_grace_ms(r);
+        if (!replica_own_term_committed(r)) {
+            end_ms = number_max(end_ms, r->election.delayed_until_ms);
+        }
     }
     if (now < end_ms) {
         p->postponed_ms = now;

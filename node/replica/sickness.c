@@ -59,12 +59,13 @@ static uint32_t commit_us(const struct sickness_cluster *c, unsigned leader)
                      WORK_FACTOR * (uint64_t)c->voters[leader].work_us);
 }
 
-/* Whether a voter other than `excluded` votes and can store entries. */
+/* Whether a voter other than `excluded` votes and can store entries. That is
+ * assumed without a report, because only the link to this node may be cut. */
 static bool can_help(const struct sickness_cluster *c, unsigned index,
                      unsigned excluded)
 {
-    return index != excluded && c->voters[index].is_known &&
-           c->voters[index].can_help;
+    return index != excluded &&
+           (!c->voters[index].is_known || c->voters[index].can_help);
 }
 
 /* The best commit time of any other leader, in a majority without
@@ -74,7 +75,7 @@ static uint32_t others_us(const struct sickness_cluster *c, unsigned excluded)
     uint32_t us[CLUSTER_MEMBERS_MAX] = {0}, best_us = SICKNESS_UNKNOWN;
 
     for (unsigned leader = 0; leader < c->n_voters; leader++) {
-        if (!can_help(c, leader, excluded)) {
+        if (!c->voters[leader].is_known || !can_help(c, leader, excluded)) {
             continue;
         }
         for (unsigned i = 0; i < c->n_voters; i++) {

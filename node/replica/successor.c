@@ -5,6 +5,12 @@
 #include "util/number.h"
 
 enum { FIT_MS = 10000, FORCED_OUT_MS = 10 * 60 * 1000 };
+/* On equal disks, an entry takes one to three writes, because it can wait for
+ * an earlier frame and for the watermark. */
+enum { FASTER_FACTOR = 4 };
+/* A stalled leader may take no new sample, so a past outage of a voter counts
+ * only this much. */
+enum { TOOK_US_MAX = 2000 * 1000 };
 
 /* ---- the ranking ---- */
 
@@ -144,6 +150,64 @@ struct successor successor_self(struct replica *r)
 
     s.priority = r->options.leader_priority;
     return s;
+}
+
+/* ---- whether others can do better ---- */
+
+/* How long a voter needs to store the entry; UINT64_MAX: it has not done so. A
+ * voter that this leader cannot supply is judged by its own report, if any. */
+static uint64_t store_ms(struct replica *r, uint64_t id, uint64_t index,
+                         bool is_own_disk)
+{
+    const struct replica_peer *peer = replica_find_peer(r, id);
+    const struct diagnosis_voter *v = replica_diagnosis(r, id);
+    uint64_t us = v->report.disk_us;
+    raft_index match = 0;
+
+    if (peer == NULL) {
+        return !is_own_disk && raftlog_persisted_index(r->log) >= index
+                   ? us / 1000
+                   : UINT64_MAX;
+    }
+    (void)raft_match_index(&r->raft, id, &match);
+    if (!reaches(r, r->options.id, id) ||
+        (is_own_disk && (peer->replication.reading ||
+                         match + 1 < raftlog_first_index(r->log)))) {
+        return !v->is_known || v->report.can_help ? us / 1000 : UINT64_MAX;
+    }
+    us = number_max(us, number_min(peer->lag_sample.took_us, TOOK_US_MAX));
+    if (peer->lag_sample.term == replica_term(r)) {
+        us = number_max(us,
+                        node_io_now_us(&r->io) - peer->lag_sample.appended_us);
+    }
+    return match >= index ? us / 1000 : UINT64_MAX;
+}
+
+bool successor_is_faster(struct replica *r, uint64_t index, uint64_t wait_ms,
+                         bool is_own_disk)
+{
+    const struct raft_configuration *conf = &r->raft.configuration;
+    uint64_t fast[CLUSTER_MEMBERS_MAX];
+    unsigned n_fast = 0;
+
+    for (unsigned i = 0; i < conf->n && n_fast < CLUSTER_MEMBERS_MAX; i++) {
+        if (conf->servers[i].role == RAFT_VOTER &&
+            store_ms(r, conf->servers[i].id, index, is_own_disk) <=
+                wait_ms / FASTER_FACTOR) {
+            fast[n_fast++] = conf->servers[i].id;
+        }
+    }
+    for (unsigned i = 0; i < n_fast; i++) {
+        unsigned n_reached = 0;
+
+        for (unsigned k = 0; k < n_fast; k++) {
+            n_reached += reaches(r, fast[i], fast[k]);
+        }
+        if (fast[i] != r->options.id && n_reached > replica_n_voters(r) / 2) {
+            return true;
+        }
+    }
+    return false;
 }
 
 /* ---- this node ---- */

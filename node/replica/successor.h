@@ -71,6 +71,11 @@ int successor_compare(const struct successor *a, const struct successor *b,
 struct successor successor_find(struct replica *r, uint64_t index,
                                 uint64_t except);
 struct successor successor_self(struct replica *r);
+/* As leader whose entry `index` has waited for wait_ms: whether another voter
+ * reaches a majority that would have stored it in a quarter of that time.
+ * is_own_disk: the entry waits for the disk of this node. */
+bool successor_is_faster(struct replica *r, uint64_t index, uint64_t wait_ms,
+                         bool is_own_disk);
 /* Whether this node is neither full nor sick, and has no backlog. */
 bool successor_is_fit(struct replica *r);
 

@@ -310,9 +310,22 @@ void harness_settle(struct harness *s)
     harness_iterate(s);
 }
 
+/* The disk is real. In simulated time, the write of a vote would seem slow, and
+ * would extend the election. */
+static void finish_hard_state(struct harness *s)
+{
+    for (int i = 0;
+         i < 1000 && !s->r->failed && !raftlog_hard_state_durable(s->r->log);
+         i++) {
+        poll(&(struct pollfd){replica_fd(s->r), POLLIN, 0}, 1, 10);
+        replica_poll(s->r);
+    }
+}
+
 void harness_advance(struct harness *s, uint64_t ms)
 {
     for (uint64_t i = 0; i < ms; i++) {
+        finish_hard_state(s);
         s->now_ms++;
         s->clock_ms++;
         harness_iterate(s);

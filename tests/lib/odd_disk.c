@@ -1,6 +1,7 @@
 /* For LD_PRELOAD: a disk whose faults are files in the directory ODD_DISK.
  *
  *   asleep       writes and syncs wait while it exists
+ *   slow         each write and sync takes as many ms as this file has bytes
  *   no-dir-sync  the sync of a directory fails with EINVAL
  *   bad-block    a link to "INODE OFFSET": reading that block fails with EIO
  *
@@ -27,7 +28,11 @@ static const char *fault(char path[PATH_BYTES], const char *name)
 static void wait_until_awake(void)
 {
     char path[PATH_BYTES];
+    struct stat st;
 
+    if (stat(fault(path, "slow"), &st) == 0) {
+        usleep((useconds_t)st.st_size * 1000);
+    }
     for (int i = 0; i < SLEEPS_MAX && access(fault(path, "asleep"), F_OK) == 0;
          i++) {
         usleep(10000);

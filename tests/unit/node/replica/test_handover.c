@@ -63,6 +63,16 @@ static void test_handover_rules_give_their_verdicts(void **state)
         {{LEADS, .write_ms = 900}, HANDOVER_NONE, 0},
         {{LEADS, .write_ms = 901}, HANDOVER_DISK_STALL, 0},
         {{LEADS, .write_ms = 901, .has_failed = true}, HANDOVER_NONE, 0},
+        {{LEADS, .commit_ms = 900}, HANDOVER_NONE, 0},
+        {{LEADS, .commit_ms = 901}, HANDOVER_STUCK, 0},
+        {{.timeout_ms = TIMEOUT_MS, .commit_ms = 901}, HANDOVER_NONE, 0},
+        {{LEADS, .write_ms = 901, .commit_ms = 901}, HANDOVER_DISK_STALL, 0},
+        {{.timeout_ms = TIMEOUT_MS,
+          .write_ms = 901,
+          .commit_ms = 901,
+          .has_failed = true},
+         HANDOVER_STUCK,
+         0},
         {{LEADS, .is_loading = true, .has_failed = true}, HANDOVER_LOADING, 0},
         {{RULES, FULL, .full_ms = 2000, NEXT(GOOD)}, HANDOVER_FULL, 2},
         {{RULES, FULL, .full_ms = 1999, NEXT(GOOD)}, HANDOVER_NONE, 0},
@@ -412,8 +422,14 @@ static void test_handover_stuck_leader_without_fresh_reports_stays(void **state)
     lead(LEVEL_7);
     assert_stays(3 * SECOND);
     followers[2].trip_ms = followers[3].trip_ms = MINUTE;
-    followers[3].is_mute = true;
+    followers[2].is_mute = followers[3].is_mute = true;
     assert_stays(5 * SECOND);
+    followers[2].is_mute = false;
+    followers[2].is_cut = true;
+    assert_stays(5 * SECOND);
+    followers[2].is_cut = false; /* it reports that node 3 works */
+    assert_in_range(run(MINUTE), 1, SECOND);
+    assert_false(replica_is_leader(s.r));
     harness_close(&s);
 }
 

@@ -96,7 +96,7 @@ static void test_sickness_without_another_majority_is_ignored(void **state)
         c.voters[2].is_known = way != 1;
         c.voters[2].can_help = way != 2;
         c.voters[2].disk_us = way == 3 ? 100 * MS : 0;
-        if (way == 4) {
+        if (way == 1 || way == 4) {
             set_link(1, 2, (struct sickness_link){.trip_us = SICKNESS_UNKNOWN});
         }
         if (way == 5) { /* a shorter wait is no better */
@@ -146,9 +146,12 @@ static void test_sickness_with_overdue_probes_is_stuck(void **state)
     assert_judged(true, SICKNESS_LINK);
     set_link(0, 2, (struct sickness_link){MS, 400, true});
     assert_judged(true, SICKNESS_LARGE_PACKETS);
+    /* A voter without a report counts while the other one reaches it. */
+    c.voters[2].is_known = false;
+    assert_judged(true, SICKNESS_LARGE_PACKETS);
     /* It is still named if no other majority is left, but not if all are dead.
      */
-    c.voters[2].is_known = false;
+    set_link(1, 2, (struct sickness_link){MS, 400, false});
     assert_judged(false, SICKNESS_LARGE_PACKETS);
     c.voters[1].is_known = false;
     assert_judged(false, SICKNESS_NONE);

@@ -1,0 +1,86 @@
+/* Delays the election timer while elections are slow; see election.h. */
+#include "node/replica/election.h"
+
+#include "node/replica/state.h"
+#include "util/number.h"
+
+uint64_t election_write_ms(const struct replica *r)
+{
+    return r->election.is_writing ? r->driver.now_ms - r->election.write_ms : 0;
+}
+
+static uint64_t delay_ms_max(const struct replica *r)
+{
+    return (uint64_t)r->options.election_timeout_ms * ELECTION_DELAY_TIMEOUTS;
+}
+
+static uint64_t draw_backoff_ms(struct replica *r, unsigned n_failed)
+{
+    uint64_t ms = r->options.election_timeout_ms;
+
+    if (n_failed == 0) {
+        return 0;
+    }
+    for (unsigned i = 1; i < n_failed && 2 * ms < delay_ms_max(r); i++) {
+        ms *= 2;
+    }
+    return ms + r->io.random(r->io.ctx) % ms;
+}
+
+static void begin_delay(struct replica *r)
+{
+    struct election *e = &r->election;
+    uint64_t now_ms = replica_now(r), write_ms = election_write_ms(r);
+    uint64_t ms = number_min(2 * write_ms + e->backoff_ms, delay_ms_max(r));
+
+    e->delayed_until_ms = now_ms + ms;
+    if (ms >= r->options.election_timeout_ms) {
+        node_io_event(&r->io, EVENT_INFO,
+                      "election_extended term=%llu write_ms=%llu delay_ms=%llu",
+                      (unsigned long long)e->term, (unsigned long long)write_ms,
+                      (unsigned long long)ms);
+    }
+}
+
+void election_update(struct replica *r)
+{
+    struct election *e = &r->election;
+    bool is_writing = !raftlog_hard_state_durable(r->log);
+
+    if (replica_leader(r) != 0 && e->n_terms > 0) {
+        e->n_terms = 0;
+        e->delayed_until_ms =
+            replica_is_leader(r) ? replica_now(r) + e->backoff_ms : 0;
+    } else if (replica_leader(r) == 0 && e->term != replica_term(r) &&
+               !r->opening) {
+        e->backoff_ms = draw_backoff_ms(r, e->n_terms++);
+    }
+    e->term = replica_term(r);
+    if (is_writing && !e->is_writing) {
+        e->write_ms = replica_now(r);
+    } else if (!is_writing && e->is_writing && e->n_terms > 0) {
+        begin_delay(r);
+    }
+    e->is_writing = is_writing;
+}
+
+uint64_t election_deadline_ms(const struct replica *r)
+{
+    const struct election *e = &r->election;
+
+    if (e->n_terms == 0) {
+        return raft_timeout(&r->raft);
+    }
+    return e->is_writing ? UINT64_MAX
+                         : raft_timeout(&r->raft) +
+                               number_excess(e->delayed_until_ms,
+                                             r->raft.election_timer_start);
+}
+
+bool election_is_pending(const struct replica *r)
+{
+    const struct election *e = &r->election;
+
+    return e->n_terms > 0 && raft_voted_for(&r->raft) != 0 &&
+           (e->is_writing || r->driver.now_ms < e->delayed_until_ms);
+}
