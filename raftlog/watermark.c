@@ -6,7 +6,8 @@
  *
  *   - after the first frame with entries of each segment, before that frame
  *     counts as persisted;
- *   - once a second while the log grows;
+ *   - once a second while the log grows. A busy disk that needs longer for ten
+ *     frames gets that time, or each commit would wait for two writes;
  *   - by recovery, because the frames that it has read count from then on.
  *
  * Such a write keeps the sequence of the hard state, so no frame and no message
@@ -17,7 +18,7 @@
 
 #include "util/number.h"
 
-enum { FOLLOW_MS = 1000 };
+enum { FOLLOW_MS = 1000, FOLLOW_WRITES = 10 };
 
 static bool is_held(const struct raftlog *log)
 {
@@ -56,8 +57,13 @@ uint64_t watermark_next(const struct raftlog *log)
 
 bool watermark_is_due(const struct raftlog *log)
 {
+    uint64_t busy_ms = log->commit.frame.active
+                           ? FOLLOW_WRITES * log->stats.recent_write_us / 1000
+                           : 0;
+
     return watermark_next(log) > log->watermark.durable &&
-           log->io.now_ms(log->io.ctx) >= log->watermark.due_ms;
+           log->io.now_ms(log->io.ctx) >=
+               log->watermark.due_ms + number_excess(busy_ms, FOLLOW_MS);
 }
 
 void watermark_written(struct raftlog *log, uint64_t sequence)

@@ -67,6 +67,21 @@ static void test_watermark_zeroed_tail_is_refused_after_a_second(void **state)
     expect_refused(x, RECOVER_CORRUPT, "entry 24");
 }
 
+static void test_watermark_of_a_slow_disk_follows_ten_writes(void **state)
+{
+    struct log_owner *x = *state;
+
+    fixture_open(x);
+    fixture_append_each(x, 1, 5, 1, 100);
+    x->now_ms += 4000;
+    x->log->stats.recent_write_us = 500 * 1000;
+    assert_true(watermark_is_due(x->log)); /* no frame would wait */
+    assert_int_equal(fixture_append(x, 6, 1, 1, 100), 0);
+    assert_false(watermark_is_due(x->log));
+    x->now_ms += 1000;
+    assert_true(watermark_is_due(x->log));
+}
+
 static void test_watermark_idle_log_writes_nothing(void **state)
 {
     struct log_owner *x = *state;
@@ -137,6 +152,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         fixture_test(test_watermark_missing_newest_segment_is_refused),
         fixture_test(test_watermark_zeroed_tail_is_refused_after_a_second),
+        fixture_test(test_watermark_of_a_slow_disk_follows_ten_writes),
         fixture_test(test_watermark_idle_log_writes_nothing),
         fixture_test(test_watermark_hold_delays_it_until_the_hold_ends),
         fixture_test(test_watermark_open_records_what_it_has_read),
