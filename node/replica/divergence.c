@@ -149,7 +149,7 @@ enum replica_divergence divergence_state(const struct replica *r)
         const struct replica_peer *peer = &r->peers[i];
         if (peer->hashes.differs &&
             peer->hashes.compared_index > r->divergence.verified_index &&
-            is_voting_peer(r, peer)) {
+            is_voting_peer(r, peer) && !health_is_silent(r, &peer->health)) {
             return REPLICA_UNDECIDED;
         }
     }

@@ -91,6 +91,7 @@ void health_received(struct replica *r, const struct wire_message *m)
     if (peer != NULL && peer->connected) {
         peer->health.known = true;
         peer->health.received_ms = r->io.now_ms(r->io.ctx);
+        peer->health.n_ticks = 0;
         peer->health.ready = m->as.health.ready;
         peer->health.full = field < is_small || field == log_has_space;
         peer->health.is_small = field >= is_small && field < log_has_space;
@@ -109,8 +110,9 @@ void health_tick(struct replica *r)
     enum { SILENT_MS = 400 };
 
     for (unsigned i = 0; i < CLUSTER_MEMBERS_MAX; i++) {
-        const struct replica_peer *peer = &r->peers[i];
+        struct replica_peer *peer = &r->peers[i];
 
+        peer->health.n_ticks += peer->health.known;
         if (peer->connected && peer->health.known &&
             r->io.now_ms(r->io.ctx) - peer->health.received_ms > SILENT_MS) {
             snapshots_await_reader(r->snapshots);
@@ -118,11 +120,17 @@ void health_tick(struct replica *r)
     }
 }
 
+bool health_is_silent(const struct replica *r, const struct health *h)
+{
+    return h->n_ticks * REPLICA_TICK_MS > HEALTH_SILENT_MS + pulse_grace_ms(r);
+}
+
 bool replica_peer_is_ready(struct replica *r, uint64_t id)
 {
     const struct replica_peer *peer = replica_find_peer(r, id);
 
-    return peer != NULL && peer->health.ready;
+    return peer != NULL && peer->health.ready &&
+           !health_is_silent(r, &peer->health);
 }
 
 /* Whether the disk is full, and no compaction frees space in its log. */

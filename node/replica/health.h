@@ -5,8 +5,10 @@
  * can still store.
  *
  * A report is a hint, and valid until the next report or the end of the
- * connection. No rule of Raft depends on it: the leader uses it only to refuse
- * a write before the write is in the log. Thread: the loop.
+ * connection. The connection of a frozen process stays open, so a peer without
+ * a report for HEALTH_SILENT_MS is not ready, and its memory limit and state
+ * hashes stop counting. No rule of Raft depends on it: the leader uses it only
+ * to refuse a write before the write is in the log. Thread: the loop.
  */
 #ifndef NODE_REPLICA_HEALTH_H
 #define NODE_REPLICA_HEALTH_H
@@ -17,10 +19,13 @@
 struct replica;
 struct wire_message;
 
+enum { HEALTH_SILENT_MS = 5000 };
+
 /* The last health report of a peer. All fields are 0 on a new connection. */
 struct health {
     uint64_t received_ms;
-    bool known; /* the peer has sent a report */
+    uint64_t n_ticks; /* since then; a pause of this node counts as one */
+    bool known;       /* the peer has sent a report */
     bool ready;
     bool full;
     /* The bytes that the peer's log can still store; valid only if `full` is
@@ -43,6 +48,7 @@ struct health_write {
 
 /* Retain the log for a peer whose reports have stopped. */
 void health_tick(struct replica *r);
+bool health_is_silent(const struct replica *r, const struct health *h);
 void health_received(struct replica *r, const struct wire_message *m);
 /* Whether the disk is full, and no compaction frees space in its log. */
 bool health_is_stuck(const struct health *h);

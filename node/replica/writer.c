@@ -189,7 +189,10 @@ bool replica_is_writing(const struct replica *r)
 
 uint64_t replica_peer_in(const struct replica *r, unsigned slot)
 {
-    return r->peers[slot].connected ? r->peers[slot].id : 0;
+    const struct replica_peer *peer = &r->peers[slot];
+
+    return peer->connected && !health_is_silent(r, &peer->health) ? peer->id
+                                                                  : 0;
 }
 
 void replica_send_message(struct replica *r, uint64_t to,

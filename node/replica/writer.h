@@ -110,7 +110,8 @@ uint64_t replica_applied_term(const struct replica *r);
 uint64_t replica_unapplied_bytes(const struct replica *r);
 /* Whether the log has entries that are not persisted yet. */
 bool replica_is_writing(const struct replica *r);
-/* The peer in a slot below CLUSTER_MEMBERS_MAX; 0: none is connected there. */
+/* The peer in a slot below CLUSTER_MEMBERS_MAX; 0: none is connected there, or
+ * it is silent (health.h). */
 uint64_t replica_peer_in(const struct replica *r, unsigned slot);
 void replica_send_message(struct replica *r, uint64_t to,
                           const struct wire_message *m);

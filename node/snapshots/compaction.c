@@ -437,6 +437,7 @@ void compaction_log_progress(struct snapshots *s,
 int snapshots_compact(struct snapshots *s)
 {
     if (s->snapshotter != NULL || snapshots_is_receiving(s)) {
+        snapshotter_request(s);
         return ERR_BUSY;
     }
     if (snapshots_view(s).applied_index <= s->index) {

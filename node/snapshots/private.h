@@ -145,6 +145,7 @@ struct serve_peer {
     bool connected;
     uint64_t offered_ms, fetched_ms; /* 0: never */
     uint64_t offered_index;          /* over this connection */
+    uint64_t first_offered_ms;       /* of the offers that are repeated now */
     uint64_t offered_match;          /* its match index at that offer */
     /* When its last connection closed: what it had, the index of the chain, and
      * the time. */
@@ -323,6 +324,9 @@ void quota_close(struct snapshots *s);
 
 /* ---- snapshotter.c ---- */
 int snapshotter_start(struct snapshots *s, const char *reason, bool requested);
+/* An operator waits: let a snapshot in progress finish without waiting for
+ * peers. */
+void snapshotter_request(struct snapshots *s);
 void snapshotter_tick(struct snapshots *s);
 void snapshotter_abort(struct snapshots *s);
 

@@ -31,7 +31,8 @@ enum {
     OFFER_INTERVAL_MS = 500,
     STUCK_OFFER_MS = 2000,
     /* A transfer without a request for this long has ended. If it was not
-     * complete, a peer that is restarted can continue with the same files. */
+     * complete, a peer that is restarted can continue with the same files.
+     * Offers that a peer ignores count for that longer time too. */
     ACTIVE_MS = 5000,
     INTERRUPTED_MS = 30000,
     /* A connection that is lost for less time releases no retained log. */
@@ -160,6 +161,10 @@ void snapshots_offer(struct snapshots *s, uint64_t to, uint64_t term)
         snapshot_manifest_encode(&s->chain, &manifest, &size) != 0) {
         return;
     }
+    if (peer->offered_index == 0 || peer->fetched_ms >= peer->offered_ms ||
+        now - peer->offered_ms >= ACTIVE_MS) {
+        peer->first_offered_ms = now;
+    }
     peer->offered_ms = now;
     peer->offered_match = s->node.match_index(s->node.ctx, to);
     peer->offered_index = s->index;
@@ -243,6 +248,7 @@ bool serve_is_active(const struct snapshots *s)
         }
         if ((peer->fetched_ms != 0 && now - peer->fetched_ms < active_ms) ||
             (peer->offered_ms != 0 &&
+             now - peer->first_offered_ms < INTERRUPTED_MS &&
              now - peer->offered_ms < 2 * OFFER_INTERVAL_MS)) {
             return true;
         }

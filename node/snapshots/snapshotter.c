@@ -361,6 +361,13 @@ int snapshotter_start(struct snapshots *s, const char *reason, bool requested)
     return 0;
 }
 
+void snapshotter_request(struct snapshots *s)
+{
+    if (s->snapshotter != NULL) {
+        s->snapshotter->requested = true;
+    }
+}
+
 int snapshots_take(struct snapshots *s)
 {
     disk_lift_bar(s);

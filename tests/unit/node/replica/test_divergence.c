@@ -196,9 +196,29 @@ static void test_divergence_that_is_undecided_sends_no_snapshot(void **state)
     harness_close(&s);
 }
 
+static void test_divergence_of_a_frozen_peer_stops_counting(void **state)
+{
+    struct wire_message m = harness_message(WIRE_HEALTH);
+    (void)state;
+    follow(4);
+    m.as.health.ready = true;
+    m.as.health.space_bytes = UINT64_MAX;
+    harness_receive(&s, 2, &m);
+    answer(2, ask(), 1);
+    s.now_ms += 10 * HEALTH_SILENT_MS; /* a pause of this node */
+    harness_advance(&s, HEALTH_SILENT_MS / 2);
+    assert_int_equal(divergence_state(s.r), REPLICA_UNDECIDED);
+    harness_advance(&s, HEALTH_SILENT_MS);
+    assert_int_equal(divergence_state(s.r), REPLICA_AGREES);
+    harness_receive(&s, 2, &m);
+    assert_int_equal(divergence_state(s.r), REPLICA_UNDECIDED);
+    harness_close(&s);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_divergence_of_a_frozen_peer_stops_counting),
         cmocka_unit_test(test_divergence_from_a_majority_is_reported_once),
         cmocka_unit_test(test_divergence_of_one_peer_is_ignored),
         cmocka_unit_test(test_divergence_without_a_majority_stops_no_node),

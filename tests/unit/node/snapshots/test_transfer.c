@@ -531,6 +531,35 @@ static void test_offer_after_another_chain_is_repeated_once(void **state)
     teardown();
 }
 
+/* The peer answers heartbeats, but its disk hangs. */
+static void offer_in_vain(unsigned ms)
+{
+    for (unsigned i = 0; i < ms / FAKE_TICK_MS; i++) {
+        snapshots_offer(a.s, 2, 1);
+        fake_advance(&a, FAKE_TICK_MS);
+    }
+}
+
+static void test_offer_that_is_ignored_delays_a_base_for_a_time(void **state)
+{
+    (void)state;
+    for (int is_requested = 0; is_requested < 2; is_requested++) {
+        setup();
+        store_clear(a.view.store, 0);
+        set_keys(&a, 1);
+        disk_measure(a.s);
+        assert_int_equal(snapshotter_start(a.s, "test", false), 0);
+        offer_in_vain(10000);
+        assert_true(fake_status(&a).taking);
+        if (is_requested) {
+            assert_int_equal(snapshots_compact(a.s), ERR_BUSY);
+        }
+        offer_in_vain(is_requested ? 500 : 21000);
+        assert_false(fake_status(&a).taking);
+        teardown();
+    }
+}
+
 static void take(struct fake_node *n)
 {
     fake_settle(n);
@@ -664,6 +693,7 @@ static void test_transfer_without_space_waits_for_it(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_offer_that_is_ignored_delays_a_base_for_a_time),
         cmocka_unit_test(test_transfer_without_space_waits_for_it),
         cmocka_unit_test(test_transfer_during_a_throttled_snapshot_succeeds),
         cmocka_unit_test(test_transfer_installs_the_snapshot),

@@ -1,18 +1,18 @@
 #!/usr/bin/env python3
-"""Three nodes on one disk whose writes take longer than an election timeout.
+"""A majority serves, although all disks are slow or another node is frozen.
 Arguments: concordctl, concordkv."""
 import os
 import subprocess
 import unittest
 from pathlib import Path
 
-from testbed import Cluster, Gateway, take_programs, until
+from testbed import Cluster, Gateway, Refusal, take_programs, until
 
 CTL, PROGRAM = take_programs()
 WRITE_MS = 400
 
 
-class SlowDisks(unittest.TestCase):
+class Majority(unittest.TestCase):
     def test_leader_is_replaced_and_the_disks_are_named(self):
         c = self.enterContext(Cluster(CTL, PROGRAM, 3, '--election-timeout-ms', 300))
         subprocess.run(['cc', '-D_GNU_SOURCE', '-shared', '-fPIC', '-o', c.dir / 'disk.so',
@@ -39,6 +39,26 @@ class SlowDisks(unittest.TestCase):
         until(lambda: all(says('status') + says('doctor')), 'both verbs name both disks')
         (c.dir / 'slow').unlink()
         until(lambda: gateway.call('INCR', 'n') and not any(says('status')), 'the disks are fast')
+
+    def test_reports_of_a_frozen_voter_expire(self):
+        c = self.enterContext(Cluster(CTL, PROGRAM, 3)).start()
+        leader = c.leader()
+        small = next(node for node in c.nodes if node is not leader)
+
+        def is_refused():
+            try:
+                return leader.call('SET', 'k', 'v') != 'OK'
+            except Refusal as refusal:
+                return str(refusal).startswith('OOM')
+
+        leader.call('SET', 'large', 'x' * 3_000_000)
+        small.call('CONFIG', 'SET', 'memory-max', '1m')
+        until(is_refused, 'the limit of the follower counts')
+        small.freeze()
+        until(lambda: leader.call('SET', 'k', 'v'), 'writes succeed')
+        until(lambda: 'fail' in leader.call('CLUSTER', 'NODES'), 'clients avoid the frozen node')
+        small.resume()
+        until(is_refused, 'the limit counts again')
 
 
 unittest.main()
