@@ -64,6 +64,10 @@ struct raftlog_options {
     uint64_t write_delay_ms;
     /* The owner has data that depends on the log: do not create one. */
     bool must_exist;
+    /* Accept a newest segment that ends before the watermark of the hard state,
+     * as in a copy of a running log. Not for a voter, which would lose entries
+     * that it has acknowledged. */
+    bool accepts_short;
     /* The owner's snapshot (recover.h), borrowed by open; NULL: unknown. */
     const struct recover_cover *cover;
     /* Kinds (1 << kind, below 64) whose entries are durable before they are
@@ -125,6 +129,7 @@ struct raftlog_report {
     uint64_t voted_for;
     bool created;        /* there was no log */
     bool clean;          /* closed by raftlog_close */
+    bool was_short;      /* see raftlog_options.accepts_short */
     uint64_t torn_bytes; /* cut from the end */
     char torn_path[256]; /* where they are saved; may be empty */
     unsigned n_segments;

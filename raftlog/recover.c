@@ -333,6 +333,22 @@ static bool is_earlier_version(struct recovery *r, const struct replay_frame *f,
            (end.kind == RECOVER_END || end.kind == RECOVER_TORN);
 }
 
+/* Ignore the watermark of the hard state if the owner allows it. After a full
+ * segment, however, the missing frames were in a segment that is lost. */
+static void accept_short(struct recovery *r)
+{
+    const struct segment *s = r->log->active;
+    uint64_t block = r->replay.header.block_bytes;
+    if (r->log->options.accepts_short &&
+        r->hard.log_sequence >= r->replay.sequence &&
+        s->end + (1 + SPACE_RESERVED_BLOCKS) * block <= s->bytes) {
+        recover_note(r, RECOVER_SHORT);
+        r->replay.watermark = r->replay.recorded;
+        r->hard.log_sequence = 0;
+        r->hard.both = false; /* so that both slots get the lower watermark */
+    }
+}
+
 static int replay_segment(struct recovery *r, size_t i)
 {
     struct found *f = &r->found[i];
@@ -360,6 +376,9 @@ static int replay_segment(struct recovery *r, size_t i)
     if (rv == 0 && last && is_closed(r, &frame)) {
         end = (struct replay_end){.kind = RECOVER_END};
     } else if (rv == 0) {
+        if (last) {
+            accept_short(r);
+        }
         rv = replay_classify(&r->replay, &frame,
                              last ? NULL : &r->found[i + 1].header, &end);
     }
@@ -555,6 +574,7 @@ int recover_run(struct raftlog *log, struct raftlog_report *report,
     if (rv == 0) {
         rv = r.n_found == 0 ? repair_create(&r) : repair_run(&r);
     }
+    report->was_short = (log->recovery_cases & 1u << RECOVER_SHORT) != 0;
     log->options.cover = NULL; /* it was borrowed */
     replay_free(&r.replay);
     free(r.found);

@@ -74,6 +74,9 @@
     X(LOST, 0,                                                                 \
       "no frame, but later ones, and none says that it was durable: written "  \
       "under a relaxed sync policy; save them, cut them off")                  \
+    X(SHORT, 0,                                                                \
+      "only the hard state says that more was durable, and the owner accepts " \
+      "that: the log ends, lower the watermark")                               \
     X(CORRUPT, ERR_CORRUPT,                                                    \
       "no frame or a broken one, but evidence that it was "                    \
       "durable: refuse")                                                       \
