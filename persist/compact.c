@@ -3,7 +3,7 @@
  * Entries after the chain are read into a run until its memory limit. The run
  * is sorted, written as a base (the first file) or a delta, verified, and added
  * to the manifest; then the log releases the entries, and files are merged if
- * that is due (snapshot_merge_first).
+ * that is due (snapshot_merge_first), or if most of their data is dead.
  *
  * Crash: before the manifest is replaced, the next open deletes the new file
  * and the log still has the entries. After that, the log may still have entries
@@ -17,6 +17,7 @@
 
 #include "persist/merge.h"
 #include "persist/run.h"
+#include "util/number.h"
 
 enum {
     /* Minimum memory for a run, also on a full disk. */
@@ -46,10 +47,20 @@ uint64_t compact_chain_to(const struct wal_private *w)
     return chain->n_files == 0 ? 0 : chain->files[chain->n_files - 1].to;
 }
 
+uint64_t compact_delta_records(const struct snapshot_manifest *chain)
+{
+    uint64_t n = 0;
+
+    for (unsigned i = 1; i < chain->n_files; i++) {
+        n += chain->files[i].n_records;
+    }
+    return n;
+}
+
 void compact_end(struct wal_private *w, int rv, uint64_t started_ns)
 {
     pthread_mutex_lock(&w->lock);
-    estimate_covered(&w->estimate, compact_chain_to(w), rv == 0);
+    estimate_covered(w, rv == 0);
     counters_compacted(&w->counters, rv, wal_now_ns(w) - started_ns);
     w->counters.chain_bytes = snapshot_chain_bytes(&w->compaction.chain, 0);
     pthread_mutex_unlock(&w->lock);
@@ -67,7 +78,44 @@ int compact_begin(struct wal_private *w, uint64_t from, uint64_t to,
     meta.from = from;
     meta.to = to;
     meta.to_term = 1;
+    w->compaction.next_live = w->compaction.live;
+    if (from == 0) {
+        live_clear(&w->compaction.next_live);
+    }
     return snapshot_writer_new(w->snapshot_dir, &meta, out, info);
+}
+
+int compact_add(struct wal_private *w, struct snapshot_writer *writer,
+                const struct snapshot_record *record)
+{
+    live_update(&w->compaction.next_live,
+                checksum(record->key.data, record->key.size, 0),
+                record->kind == SNAPSHOT_KEY,
+                record->key.size + record->value.size);
+    return snapshot_writer_add(writer, record);
+}
+
+struct target {
+    struct snapshot_writer *writer;
+    struct throttle *throttle;
+    unsigned n_passes; /* 2 if each record is read too */
+};
+
+static int on_record(void *ctx, const struct snapshot_record *record)
+{
+    struct target *t = ctx;
+    uint64_t bytes = record->key.size + record->value.size;
+    int rv = compact_add(t->throttle->w, t->writer, record);
+
+    return rv == 0 ? throttle_spend(t->throttle, t->n_passes * bytes) : rv;
+}
+
+void compact_count_written(struct wal_private *w, uint64_t bytes)
+{
+    pthread_mutex_lock(&w->lock);
+    w->counters.compact_written_bytes += bytes;
+    w->counters.writing_bytes += bytes;
+    pthread_mutex_unlock(&w->lock);
 }
 
 static int verify(struct wal_private *w, const struct snapshot_file *file,
@@ -85,9 +133,12 @@ static int adopt(struct wal_private *w, const struct snapshot_file *file,
                  struct err_info *info)
 {
     struct snapshot_manifest *next = malloc(sizeof *next);
+    uint8_t *sample = malloc(LIVE_ENCODED_MAX);
     int rv;
 
-    if (next == NULL) {
+    if (next == NULL || sample == NULL) {
+        free(sample);
+        free(next);
         return err_set(info, ERR_NOMEM, "out of memory");
     }
     *next = w->compaction.chain;
@@ -97,10 +148,17 @@ static int adopt(struct wal_private *w, const struct snapshot_file *file,
     }
     assert(next->n_files < SNAPSHOT_FILES_MAX);
     next->files[next->n_files++] = *file;
+    next->configuration = sample;
+    next->configuration_size =
+        live_encode(&w->compaction.next_live, file, sample);
     rv =
         snapshot_chain_adopt(w->snapshot_dir, &w->compaction.chain, next, info);
     if (rv == 0) {
+        snapshot_manifest_clear(&w->compaction.chain);
         w->compaction.chain = *next;
+        w->compaction.live = w->compaction.next_live;
+    } else {
+        free(sample);
     }
     free(next);
     return rv;
@@ -117,10 +175,7 @@ int compact_finish(struct wal_private *w, struct snapshot_writer *writer,
     if (rv != 0) {
         return rv;
     }
-    pthread_mutex_lock(&w->lock);
-    w->counters.compact_written_bytes += file.size;
-    w->counters.writing_bytes += file.size;
-    pthread_mutex_unlock(&w->lock);
+    compact_count_written(w, file.size);
     return throttle_spend(throttle, 2 * file.size);
 }
 
@@ -191,7 +246,8 @@ static int write_run(struct wal_private *w, struct run *run, uint64_t to,
     if (rv != 0) {
         return rv;
     }
-    rv = run_write(run, from == 0, writer, throttle_spend, throttle);
+    rv = run_write(run, from == 0, on_record,
+                   &(struct target){writer, throttle, 1});
     if (rv != 0) {
         snapshot_writer_abort(writer);
         return err_set(info, rv, "cannot write a base or delta in %s: %s",
@@ -229,29 +285,49 @@ static int step(struct wal_private *w, struct run *run, uint64_t to,
 
 /* ---- merging --------------------------------------------------------------*/
 
-struct merge_target {
-    struct snapshot_writer *writer;
-    struct throttle *throttle;
-};
-
-static int on_record(void *ctx, const struct snapshot_record *record)
+/* Return the disk space for a merge of the files from index `first` on. */
+static uint64_t merge_bytes(const struct compaction *c, unsigned first)
 {
-    struct merge_target *m = ctx;
-    int rv = snapshot_writer_add(m->writer, record);
+    uint64_t bytes = snapshot_chain_bytes(&c->chain, first);
 
-    return rv == 0 ? throttle_spend(m->throttle,
-                                    2 * (record->key.size + record->value.size))
-                   : rv;
+    bytes += bytes / 8;
+    return first == 0 && c->live.unit > 0
+               ? number_min(bytes, 2 * live_bytes(&c->live))
+               : bytes;
+}
+
+/* As snapshot_merge_first, which cannot see how much a tombstone frees. */
+static unsigned merge_first(struct wal_private *w)
+{
+    const struct compaction *c = &w->compaction;
+
+    if (c->chain.n_files == 0 ||
+        (estimate_is_mostly_dead(&c->live, snapshot_chain_bytes(&c->chain, 0),
+                                 c->chain.files[0].n_records,
+                                 compact_delta_records(&c->chain)) &&
+         merge_bytes(c, 0) <= compact_space_free(w))) {
+        return 0;
+    }
+    return snapshot_merge_first(&c->chain);
+}
+
+bool compact_merge_is_due(struct wal_private *w)
+{
+    unsigned first = merge_first(w);
+
+    return first < w->compaction.chain.n_files &&
+           merge_bytes(&w->compaction, first) <= compact_space_free(w);
 }
 
 int compact_merge(struct wal_private *w, unsigned first,
                   struct throttle *throttle, struct err_info *info)
 {
-    struct merge_target m = {NULL, throttle};
-    uint64_t bytes = snapshot_chain_bytes(&w->compaction.chain, first);
+    struct target m = {NULL, throttle, 2};
+    uint64_t bytes = merge_bytes(&w->compaction, first);
     uint64_t from = w->compaction.chain.files[first].from;
-    int rv = compact_space_take(w, bytes + bytes / 8, info);
+    int rv = marks_write_lists(w, throttle, info);
 
+    rv = rv == 0 ? compact_space_take(w, bytes, info) : rv;
     rv = rv == 0 ? compact_begin(w, from, compact_chain_to(w), &m.writer, info)
                  : rv;
     if (rv != 0) {
@@ -275,7 +351,7 @@ int compact_merge(struct wal_private *w, unsigned first,
 static int merge_if_due(struct wal_private *w, struct throttle *throttle,
                         struct err_info *info)
 {
-    unsigned first = snapshot_merge_first(&w->compaction.chain);
+    unsigned first = merge_first(w);
     int rv = first < w->compaction.chain.n_files
                  ? compact_merge(w, first, throttle, info)
                  : 0;
@@ -292,11 +368,19 @@ int compact_range(struct wal_private *w, uint64_t to, struct throttle *throttle,
     int rv = 0;
 
     run_init(&run);
-    if (w->compaction.chain.n_files == SNAPSHOT_FILES_MAX) {
-        rv = merge_if_due(w, throttle, info); /* the chain is full */
+    if (w->compaction.chain.n_files == SNAPSHOT_FILES_MAX ||
+        compact_chain_to(w) == to) {
+        rv = merge_if_due(w, throttle, info); /* it was interrupted */
     }
     while (rv == 0 && compact_chain_to(w) < to) {
-        rv = step(w, &run, to, throttle, info);
+        struct marks marks;
+
+        rv = marks_read(w, &marks, info);
+        if (rv == 0) {
+            uint64_t cut = marks_next_cut(&marks, compact_chain_to(w), to);
+
+            rv = step(w, &run, cut, throttle, info);
+        }
         run_clear(&run);
         rv = rv == 0 ? merge_if_due(w, throttle, info) : rv;
     }

@@ -28,6 +28,9 @@ int throttle_spend(void *throttle, uint64_t bytes);
 
 /* Return the last sequence that the chain covers; 0 if it has no file. */
 uint64_t compact_chain_to(const struct wal_private *w);
+uint64_t compact_delta_records(const struct snapshot_manifest *chain);
+/* Whether files should be merged, and the disk has the space. */
+bool compact_merge_is_due(struct wal_private *w);
 /* Compact the entries after the chain through `to`, which must be durable, into
  * one or more files; merge files when that is due. */
 int compact_range(struct wal_private *w, uint64_t to, struct throttle *throttle,
@@ -35,13 +38,16 @@ int compact_range(struct wal_private *w, uint64_t to, struct throttle *throttle,
 /* Merge the chain's files from index `first` on into one; 0 gives a base. */
 int compact_merge(struct wal_private *w, unsigned first,
                   struct throttle *throttle, struct err_info *info);
-/* Start and finish a file of the chain. compact_finish verifies the file, adds
- * it to the chain, and removes the files that it covers. It frees the writer,
- * also on failure. */
+/* Start, fill and finish a file of the chain. compact_finish verifies the file,
+ * adds it to the chain, and removes the files that it covers. It frees the
+ * writer, also on failure. */
 int compact_begin(struct wal_private *w, uint64_t from, uint64_t to,
                   struct snapshot_writer **out, struct err_info *info);
+int compact_add(struct wal_private *w, struct snapshot_writer *writer,
+                const struct snapshot_record *record);
 int compact_finish(struct wal_private *w, struct snapshot_writer *writer,
                    struct throttle *throttle, struct err_info *info);
+void compact_count_written(struct wal_private *w, uint64_t bytes);
 /* Record the result of a compaction in the estimate and the statistics. Every
  * estimate_cut is followed by this call. */
 void compact_end(struct wal_private *w, int rv, uint64_t started_ns);
@@ -71,9 +77,6 @@ int compact_auto_start(wal_t *wal, struct err_info *info);
 void compact_auto_stop(struct wal_private *w);
 /* Whether automatic compaction would start now. The caller holds no lock. */
 bool compact_is_due(struct wal_private *w);
-/* Count the distinct keys of entries that earlier processes appended. */
-int compact_count_old(struct wal_private *w, struct throttle *throttle,
-                      struct err_info *info);
 /* Compact all entries appended so far. Takes compaction.lock; the caller holds
  * no lock. */
 int compact_now(struct wal_private *w, bool limited, struct err_info *info);

@@ -2,11 +2,14 @@
  *
  * A compaction is due when enough entries are not covered by the chain and
  * enough of them are superseded (estimate.c), when their bytes exceed a limit,
- * or when the disk is full.
+ * when they have deleted most of the chain, or when the disk is full.
  *
  * The thread sleeps between its steps to stay within its shares of disk and
  * processor. It ends a compaction early when automatic compaction is stopped,
- * and does not sleep while an API call waits for it. */
+ * and does not sleep while an API call waits for it.
+ *
+ * A process can end before the thread has done anything. So the next process
+ * catches up at its start; a close would be slow, and is not always called. */
 #include "persist/compact.h"
 
 #include <string.h>
@@ -20,6 +23,8 @@ enum {
     FAILED_MS = 5000,        /* after an error other than a full disk */
     CHECK_BYTES = 16 * 1024, /* about 0.1 ms of work */
     NAP_NS_MAX = 100 * NS_PER_MS,
+    SHRINK_FACTOR = 8,
+    SHRINK_BYTES_MIN = 8 * 1024 * 1024,
     TRIES = 5,
     TRY_NS = 20 * NS_PER_MS
 };
@@ -74,14 +79,31 @@ static bool is_urgent(const struct wal_private *w)
     return __atomic_load_n(&w->compaction.n_urgent, __ATOMIC_RELAXED) > 0;
 }
 
-void compact_enter(struct wal_private *w)
+static bool must_catch_up(const struct wal_private *w)
+{
+    return __atomic_load_n(&w->compaction.must_catch_up, __ATOMIC_RELAXED);
+}
+
+static void set_catch_up(struct wal_private *w, bool value)
+{
+    __atomic_store_n(&w->compaction.must_catch_up, value, __ATOMIC_RELAXED);
+}
+
+static void hurry(struct wal_private *w)
 {
     __atomic_add_fetch(&w->compaction.n_urgent, 1, __ATOMIC_RELAXED);
     pthread_mutex_lock(&w->lock);
     pthread_cond_broadcast(&w->compaction.wake);
     pthread_mutex_unlock(&w->lock);
+}
+
+void compact_enter(struct wal_private *w)
+{
+    compact_catch_up(w);
+    hurry(w);
     pthread_mutex_lock(&w->compaction.lock);
     __atomic_sub_fetch(&w->compaction.n_urgent, 1, __ATOMIC_RELAXED);
+    set_catch_up(w, false);
 }
 
 int throttle_spend(void *throttle, uint64_t bytes)
@@ -110,96 +132,50 @@ int throttle_spend(void *throttle, uint64_t bytes)
     return stopped ? ERR_STOPPED : 0;
 }
 
-/* ---- entries of earlier processes -----------------------------------------*/
-
-struct count {
-    struct distinct keys;
-    struct throttle *throttle;
-};
-
-static int on_old_entry(void *ctx, uint64_t seq, const struct entry *e)
-{
-    struct count *c = ctx;
-
-    (void)seq;
-    if (e->kind != ENTRY_NOOP) {
-        distinct_add(&c->keys, e->key);
-    }
-    return throttle_spend(c->throttle, e->key.size + e->value.size);
-}
-
-int compact_count_old(struct wal_private *w, struct throttle *throttle,
-                      struct err_info *info)
-{
-    struct count c;
-    uint64_t first = compact_chain_to(w) + 1;
-    int rv = 0;
-
-    distinct_clear(&c.keys);
-    c.throttle = throttle;
-    if (first <= w->estimate.opened_seq) {
-        rv = log_read(w, first, w->estimate.opened_seq, on_old_entry, &c, info);
-    }
-    if (rv == 0) {
-        pthread_mutex_lock(&w->lock);
-        estimate_count_old(&w->estimate, &c.keys);
-        pthread_mutex_unlock(&w->lock);
-    }
-    return rv;
-}
-
 /* ---- whether it is due ----------------------------------------------------*/
 
-enum due { NOT_DUE, COUNT_FIRST, DUE };
-
-static bool is_demanded(struct wal_private *w)
+static bool is_demanded(struct wal_private *w, uint64_t n_entries)
 {
     uint64_t limit = wal_option_get(w, WAL_OPTION_COMPACT_LOG_BYTES);
+    const struct estimate *e = &w->estimate;
     struct raftlog_stats log;
+    bool is_dead;
 
     pthread_mutex_lock(&w->lock);
     raftlog_get_stats(w->log, &log);
+    is_dead = estimate_is_mostly_dead(&e->live, w->counters.chain_bytes,
+                                      e->n_base_records,
+                                      e->n_delta_records + n_entries);
     pthread_mutex_unlock(&w->lock);
-    return log.no_space || (limit > 0 && wal_log_bytes(w) >= limit);
-}
-
-static enum due check_due(struct wal_private *w)
-{
-    double ratio = (double)wal_option_get(w, WAL_OPTION_COMPACT_RATIO) / 100;
-    uint64_t n_entries;
-    double superseded = estimate_superseded(w, &n_entries);
-    bool is_counted;
-
-    if (n_entries > 0 && is_demanded(w)) {
-        return DUE;
-    }
-    if (n_entries < wal_option_get(w, WAL_OPTION_COMPACT_THRESHOLD)) {
-        return NOT_DUE;
-    }
-    pthread_mutex_lock(&w->lock);
-    is_counted = w->estimate.is_old_counted;
-    pthread_mutex_unlock(&w->lock);
-    if (!is_counted) {
-        return COUNT_FIRST;
-    }
-    return superseded >= ratio ? DUE : NOT_DUE;
+    return log.no_space || is_dead || (limit > 0 && wal_log_bytes(w) >= limit);
 }
 
 bool compact_is_due(struct wal_private *w)
 {
-    return check_due(w) == DUE;
+    double ratio = (double)wal_option_get(w, WAL_OPTION_COMPACT_RATIO) / 100;
+    uint64_t n_entries;
+    double superseded = estimate_superseded(w, &n_entries);
+
+    if (n_entries > 0 && is_demanded(w, n_entries)) {
+        return true;
+    }
+    if (n_entries < wal_option_get(w, WAL_OPTION_COMPACT_THRESHOLD)) {
+        return false;
+    }
+    return superseded >= ratio;
 }
 
 /* ---- compacting -----------------------------------------------------------*/
 
-int compact_now(struct wal_private *w, bool limited, struct err_info *info)
+/* The caller holds compaction.lock. */
+static int compact_all(struct wal_private *w, bool limited,
+                       struct err_info *info)
 {
     uint64_t started = wal_now_ns(w);
     struct throttle throttle;
     uint64_t to;
     int rv;
 
-    pthread_mutex_lock(&w->compaction.lock);
     info->message[0] = '\0';
     pthread_mutex_lock(&w->lock);
     to = raftlog_last_index(w->log);
@@ -212,11 +188,63 @@ int compact_now(struct wal_private *w, bool limited, struct err_info *info)
         rv = compact_range(w, to, &throttle, info);
     }
     compact_end(w, rv, started);
-    pthread_mutex_unlock(&w->compaction.lock);
     if (rv != 0 && info->message[0] == '\0') {
         (void)err_set(info, rv, "cannot compact %s: %s", w->dir, err_text(rv));
     }
     return rv;
+}
+
+int compact_now(struct wal_private *w, bool limited, struct err_info *info)
+{
+    int rv;
+
+    pthread_mutex_lock(&w->compaction.lock);
+    rv = compact_all(w, limited, info);
+    pthread_mutex_unlock(&w->compaction.lock);
+    return rv;
+}
+
+/* A failure is counted, and left to the thread. The log shrinks only after
+ * quiet minutes, which a short process never has; so that is done here too. */
+static void catch_up(struct wal_private *w)
+{
+    uint64_t bytes = wal_log_bytes(w);
+    struct raftlog_stats log;
+    struct err_info info;
+
+    if (!(compact_is_due(w) || compact_merge_is_due(w)) ||
+        compact_all(w, false, &info) != 0) {
+        return;
+    }
+    pthread_mutex_lock(&w->lock);
+    raftlog_get_stats(w->log, &log);
+    pthread_mutex_unlock(&w->lock);
+    if (!log.no_space &&
+        log.bytes_on_disk > SHRINK_FACTOR * bytes + SHRINK_BYTES_MIN) {
+        compact_shrink(w, log.written_bytes);
+    }
+}
+
+/* An append may hold a lock of the program, so it must not wait for a call that
+ * runs callbacks. Each such call clears the flag in compact_enter. */
+void compact_catch_up(struct wal_private *w)
+{
+    if (!must_catch_up(w)) {
+        return;
+    }
+    hurry(w);
+    while (must_catch_up(w)) {
+        if (pthread_mutex_trylock(&w->compaction.lock) != 0) {
+            (void)usleep(1000);
+            continue;
+        }
+        set_catch_up(w, false);
+        if (is_running(w)) {
+            catch_up(w);
+        }
+        pthread_mutex_unlock(&w->compaction.lock);
+    }
+    __atomic_sub_fetch(&w->compaction.n_urgent, 1, __ATOMIC_RELAXED);
 }
 
 /* Compact; retry up to TRIES times on a full disk, because the log can briefly
@@ -241,20 +269,19 @@ static int compact_due(struct wal_private *w, struct err_info *info)
 static uint64_t check_ms(struct wal_private *w)
 {
     struct err_info info;
-    enum due due = check_due(w);
+    struct marks marks;
+    bool is_due;
     int rv = 0;
 
     compact_space_follow(w);
-    if (due == COUNT_FIRST) {
-        struct throttle throttle;
-
-        pthread_mutex_lock(&w->compaction.lock);
-        throttle_start(&throttle, w, true);
-        rv = compact_count_old(w, &throttle, &info);
-        pthread_mutex_unlock(&w->compaction.lock);
-        due = rv == 0 ? check_due(w) : NOT_DUE;
+    pthread_mutex_lock(&w->compaction.lock);
+    if (__atomic_exchange_n(&w->streams.has_changed, false, __ATOMIC_RELAXED) &&
+        marks_read(w, &marks, &info) == 0) {
+        marks_prune(w, &marks);
     }
-    if (due == DUE) {
+    is_due = compact_is_due(w) || compact_merge_is_due(w);
+    pthread_mutex_unlock(&w->compaction.lock);
+    if (is_due) {
         rv = compact_due(w, &info);
     }
     /* More segments may have reached the age limit of the options. */
@@ -264,13 +291,14 @@ static uint64_t check_ms(struct wal_private *w)
     if (rv != 0) {
         return rv == ERR_STOPPED || rv == ERR_NOSPACE ? CHECK_MS : FAILED_MS;
     }
-    return due == DUE ? w->compaction.limits.pause_ms : CHECK_MS;
+    return is_due ? w->compaction.limits.pause_ms : CHECK_MS;
 }
 
 static void *auto_main(void *arg)
 {
     struct wal_private *w = arg;
-    uint64_t next_ns = 0;
+    /* The program may still set its options. */
+    uint64_t next_ns = wal_now_ns(w) + (uint64_t)CHECK_MS * NS_PER_MS;
 
     pthread_mutex_lock(&w->lock);
     while (!w->compaction.stop) {
@@ -302,18 +330,21 @@ int compact_auto_start(wal_t *wal, struct err_info *info)
     compact_enter(w);
     c->keeps_reserve = true;
     compact_space_keep(w);
+    pthread_mutex_lock(&w->lock);
     if (!c->has_thread && w->environment.threads) {
         rv = service_thread(&c->thread, auto_main, w, info);
         c->has_thread = rv == 0;
     }
-    pthread_mutex_unlock(&c->lock);
-    pthread_mutex_lock(&w->lock);
     if (rv == 0) {
         __atomic_store_n(&wal->compact_running, 1, __ATOMIC_RELAXED);
         __atomic_store_n(&w->compact_running, true, __ATOMIC_RELAXED);
+        set_catch_up(w,
+                     w->estimate.opened_seq > 0 &&
+                         w->estimate.opened_seq == raftlog_last_index(w->log));
     }
     pthread_cond_broadcast(&c->wake);
     pthread_mutex_unlock(&w->lock);
+    pthread_mutex_unlock(&c->lock);
     return rv;
 }
 

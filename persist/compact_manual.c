@@ -134,7 +134,7 @@ static int write_key(struct target *t, void *engine,
     record.value.size = strlen(value);
     rv = take_space(t, record.key.size + record.value.size, info);
     if (rv == 0) {
-        rv = snapshot_writer_add(t->writer, &record);
+        rv = compact_add(t->w, t->writer, &record);
         if (rv != 0) {
             (void)err_set(info, rv, "cannot write a key into a base: %s",
                           err_text(rv));
@@ -175,6 +175,8 @@ static int write_keys(struct wal_private *w, uint64_t to, const struct keys *k,
         snapshot_writer_abort(t.writer);
         return rv;
     }
+    /* The base can show operations through this sequence; see marks.c. */
+    w->compaction.chain.configuration_index = commit_durable_seq(w);
     return compact_finish(w, t.writer, &throttle, info);
 }
 
@@ -192,6 +194,22 @@ static int find_end(struct wal_private *w, uint64_t *to, struct err_info *info)
     pthread_mutex_unlock(&w->lock);
     *to = commit_wait_returned(w);
     return commit_force(w, info);
+}
+
+/* List the keys of the program's snapshot, which the callbacks may lack. */
+static int list_snapshot(struct wal_private *w, uint64_t to,
+                         struct err_info *info)
+{
+    struct throttle throttle;
+    struct marks marks;
+    int rv = marks_read_lists(w, &marks, info);
+    uint64_t needed = rv == 0 ? marks_needed_to(&marks, to) : 0;
+
+    throttle_start(&throttle, w, false);
+    if (needed > compact_chain_to(w)) {
+        rv = compact_range(w, needed, &throttle, info);
+    }
+    return rv == 0 ? marks_write_lists(w, &throttle, info) : rv;
 }
 
 static uint64_t written_bytes(struct wal_private *w)
@@ -216,6 +234,7 @@ static int compact(struct wal_private *w, void *engine,
     int rv = find_end(w, &to, info);
     uint64_t written = written_bytes(w);
 
+    rv = rv == 0 ? list_snapshot(w, to, info) : rv;
     rv = rv == 0 ? get_keys(engine, get_all_keys, &k, info) : rv;
     if (rv == 0) {
         UNWIND_WITH(free_keys, &k,
@@ -277,6 +296,7 @@ int wal_start_compaction(wal_t *wal, void *engine,
 {
     struct wal_private *w = wal_inside(wal);
     struct err_info info = {0, ""};
+    int rv;
 
     (void)engine;
     if (w == NULL) {
@@ -285,7 +305,9 @@ int wal_start_compaction(wal_t *wal, void *engine,
     if (get_all_keys == NULL) {
         return error_say(ERR_INVALID, "the callback is NULL");
     }
-    return error_return(compact_auto_start(wal, &info), &info);
+    rv = compact_auto_start(wal, &info);
+    compact_catch_up(w);
+    return error_return(rv, &info);
 }
 
 void wal_cleanup_old_logs(wal_t *wal, uint64_t before_seq)

@@ -9,7 +9,7 @@ void distinct_clear(struct distinct *d)
     memset(d, 0, sizeof *d);
 }
 
-void distinct_add(struct distinct *d, struct bytes key)
+uint64_t distinct_add(struct distinct *d, struct bytes key)
 {
     uint64_t hash = checksum(key.data, key.size, 0);
     unsigned i = (unsigned)(hash >> (64 - DISTINCT_BITS));
@@ -21,6 +21,7 @@ void distinct_add(struct distinct *d, struct bytes key)
     if (rank > d->registers[i]) {
         d->registers[i] = rank;
     }
+    return hash;
 }
 
 void distinct_merge(struct distinct *d, const struct distinct *from)

@@ -18,7 +18,8 @@ struct distinct {
 };
 
 void distinct_clear(struct distinct *d);
-void distinct_add(struct distinct *d, struct bytes key);
+/* Returns the hash of the key, which is its checksum with seed 0. */
+uint64_t distinct_add(struct distinct *d, struct bytes key);
 /* Add the keys of `from`. */
 void distinct_merge(struct distinct *d, const struct distinct *from);
 double distinct_count(const struct distinct *d);

@@ -3,21 +3,34 @@
  *
  * Keys are counted in `recent` as they are appended. A compaction moves that
  * count into `older` when it starts, so that it remains valid during the
- * compaction and after a failure. Entries of earlier processes are read once,
- * when the number of entries reaches the threshold of a compaction. */
-#include "persist/internal.h"
+ * compaction and after a failure. Entries of earlier processes are counted
+ * while the log is opened. */
+#include "persist/compact.h"
 
-void estimate_init(struct estimate *e, uint64_t covered_seq, uint64_t last_seq)
+enum { DEAD_BYTES_MIN = 1024 * 1024 };
+
+static void describe_chain(struct estimate *e,
+                           const struct snapshot_manifest *chain)
 {
-    e->covered_seq = covered_seq;
-    e->opened_seq = last_seq;
-    e->is_old_counted = covered_seq == last_seq;
+    if (chain->n_files > 0) {
+        e->covered_seq = chain->files[chain->n_files - 1].to;
+        e->n_base_records = chain->files[0].n_records;
+        e->n_delta_records = compact_delta_records(chain);
+    }
+}
+
+void estimate_init(struct estimate *e, const struct snapshot_manifest *chain)
+{
+    describe_chain(e, chain);
+    live_decode(chain, &e->live);
 }
 
 void estimate_append(struct estimate *e, const struct entry *entry)
 {
     if (entry->kind != ENTRY_NOOP) {
-        distinct_add(&e->recent, entry->key);
+        live_update(&e->live, distinct_add(&e->recent, entry->key),
+                    entry->kind != ENTRY_DEL,
+                    entry->key.size + entry->value.size);
     }
 }
 
@@ -27,19 +40,32 @@ void estimate_cut(struct estimate *e)
     distinct_clear(&e->recent);
 }
 
-void estimate_count_old(struct estimate *e, const struct distinct *keys)
+void estimate_covered(struct wal_private *w, bool success)
 {
-    distinct_merge(&e->older, keys);
-    e->is_old_counted = true;
-}
+    const struct compaction *c = &w->compaction;
+    struct estimate *e = &w->estimate;
 
-void estimate_covered(struct estimate *e, uint64_t covered_seq, bool success)
-{
-    e->covered_seq = covered_seq;
+    describe_chain(e, &c->chain);
     if (success) {
         distinct_clear(&e->older);
-        e->is_old_counted = true;
     }
+    /* The chain's sample lacks the later entries. But it can be more exact,
+     * and a manual base can have keys that were never appended. */
+    if (e->covered_seq == raftlog_last_index(w->log) ||
+        c->live.unit > e->live.unit) {
+        e->live = c->live;
+    }
+}
+
+bool estimate_is_mostly_dead(const struct live *live, uint64_t chain_bytes,
+                             uint64_t n_base_records, uint64_t n_later)
+{
+    if (n_later == 0 || chain_bytes < DEAD_BYTES_MIN) {
+        return false;
+    }
+    /* Without a sample, this can be wrong once: the next base has one. */
+    return live->unit == 0 ? n_later >= n_base_records / 2
+                           : chain_bytes / 2 > live_bytes(live);
 }
 
 double estimate_superseded(struct wal_private *w, uint64_t *n_entries)

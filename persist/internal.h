@@ -6,6 +6,7 @@
  *   estimate.c      struct estimate   entries after the chain
  *   stats.c         struct counters   statistics
  *   compact*.c      struct compaction base and deltas, and when they are due
+ *   marks.c         struct streams    the snapshot of the program
  *
  * open.c creates and closes the handle. log_read.c reads entries in pieces,
  * recover.c replays them, wal.c is the API.
@@ -27,6 +28,8 @@
 #include "persist/distinct.h"
 #include "persist/entry.h"
 #include "persist/kv_persist.h"
+#include "persist/live.h"
+#include "persist/marks.h"
 #include "util/err.h"
 #include "util/file.h"
 #include "util/histogram.h"
@@ -34,7 +37,7 @@
 #include "snapshot/snapshot.h"
 
 enum {
-    WAL_OPTION_END = WAL_OPTION_COMPRESSION + 1,
+    WAL_OPTION_END = WAL_OPTION_STRICT_END + 1,
     WAL_KEY_MAX = SNAPSHOT_KEY_MAX,
     WAL_VALUE_MAX = SNAPSHOT_VALUE_MAX,
     WAL_PATH_MAX = DIRECTORY_PATH_MAX,
@@ -123,9 +126,10 @@ struct service {
 struct estimate {
     uint64_t covered_seq; /* last sequence that the chain covers */
     uint64_t opened_seq;  /* last sequence of earlier processes */
-    bool is_old_counted;  /* their keys are in `older` */
     struct distinct older;
     struct distinct recent; /* since the last compaction started */
+    struct live live;       /* after the last entry */
+    uint64_t n_base_records, n_delta_records;
 };
 
 struct counters {
@@ -156,6 +160,9 @@ struct compaction {
     pthread_mutex_t lock;
     struct snapshot_manifest chain;
     struct compact_limits limits;
+    struct live live;       /* at the end of the chain */
+    struct live next_live;  /* with the file being written */
+    bool must_catch_up;     /* atomic; see compact_catch_up */
     bool keeps_reserve;     /* see compact_space.c */
     uint64_t reserve_bytes; /* changed under both locks */
     unsigned n_urgent;      /* atomic; threads that wait in compact_enter */
@@ -165,8 +172,19 @@ struct compaction {
     bool has_thread;
 };
 
-/* Appended to messages of raftlog, which leaves the remedy to its owner. */
-#define WAL_RESTORE "; restore the directory from a backup"
+/* The snapshot handle that persist_init has attached to the log. */
+struct streams {
+    struct snapshot_private *handle; /* NULL: none */
+    struct mark saving;
+    bool has_changed; /* atomic; lists of keys may be unused */
+    bool is_loaded;   /* atomic; the program's store has keys of the snapshot */
+};
+
+/* Stored in the identity file in place of a cluster's membership. */
+#define WAL_IDENTITY_TEXT "concordkv-persist 1"
+/* The folder of the program's snapshot, and the cluster id in its files. */
+#define WAL_STREAMS "streams"
+#define STREAM_CLUSTER_ID "concordkv-stream"
 
 struct wal_private {
     /* Atomic; the fields of wal_t at the last call. The program may move that.
@@ -180,6 +198,7 @@ struct wal_private {
     struct file *dir_lock;
     struct file *dir_pin;
     uint64_t options[WAL_OPTION_END]; /* atomic; option.c */
+    bool was_short;                   /* persist_stats_t.log_was_short */
 
     pthread_mutex_t lock;
     struct raftlog *log;
@@ -188,6 +207,7 @@ struct wal_private {
     struct estimate estimate;
     struct counters counters;
     struct compaction compaction;
+    struct streams streams;
 };
 
 static inline uint64_t wal_now_ns(const struct wal_private *w)
@@ -198,11 +218,26 @@ static inline uint64_t wal_now_ns(const struct wal_private *w)
 /* ---- wal.c ---- */
 /* Return the open log of a handle, or NULL with errno and a message. */
 struct wal_private *wal_inside(wal_t *wal);
+/* Whether the parent of this process has opened the log. */
+bool wal_is_forked(const struct wal_private *w);
+/* Add the remedy for a damaged directory, unless the message has it. */
+void wal_add_remedy(const char *dir, struct err_info *info);
+/* As error_return, but the message of ERR_CORRUPT gets that remedy. */
+int wal_return(const char *dir, int code, struct err_info *info);
+
+/* ---- snapshots.c ---- */
+/* Connect a handle of w->dir/WAL_STREAMS with the log, until either closes. */
+void snapshots_attach(snapshot_t *snap, struct wal_private *w);
+void snapshots_detach(struct wal_private *w);
 
 /* ---- open.c ---- */
 int wal_private_open(const wal_t *shown, const char *dir, bool sync,
                      const struct wal_environment *environment,
                      struct wal_private **out, struct err_info *info);
+/* Create an empty log after a copy of the source's chain in dir. The caller
+ * writes the identity. */
+int wal_private_open_copy(const struct wal_private *source, const char *dir,
+                          struct wal_private **out, struct err_info *info);
 /* Write and sync all entries, if possible, and free the handle. */
 void wal_private_close(struct wal_private *w);
 /* The same in a new thread. Returns false if that has not ended in time: it
@@ -274,15 +309,17 @@ void service_wait_until(pthread_cond_t *cond, pthread_mutex_t *lock,
                         uint64_t at_ns);
 
 /* ---- estimate.c: `lock` is held, except in estimate_superseded ---- */
-void estimate_init(struct estimate *e, uint64_t covered_seq, uint64_t last_seq);
+/* Begin at the end of the chain; the entries after it must be appended. */
+void estimate_init(struct estimate *e, const struct snapshot_manifest *chain);
 void estimate_append(struct estimate *e, const struct entry *entry);
 /* Start a compaction: the keys counted so far are those of its range. */
 void estimate_cut(struct estimate *e);
-/* Add the distinct keys of the entries that earlier processes appended. */
-void estimate_count_old(struct estimate *e, const struct distinct *keys);
-/* End a compaction: the chain covers entries through covered_seq. success: it
- * covers the complete range. */
-void estimate_covered(struct estimate *e, uint64_t covered_seq, bool success);
+/* End a compaction. success: the chain covers the complete range. */
+void estimate_covered(struct wal_private *w, bool success);
+/* Whether most of the chain is deleted or overwritten, by the sample `live`.
+ * n_later counts the records and entries after the base. */
+bool estimate_is_mostly_dead(const struct live *live, uint64_t chain_bytes,
+                             uint64_t n_base_records, uint64_t n_later);
 /* Estimate the share of entries after the chain that are superseded, 0..1.
  * *n_entries (may be NULL) is the number of entries after the chain. */
 double estimate_superseded(struct wal_private *w, uint64_t *n_entries);
@@ -310,5 +347,8 @@ int recover_replay(struct wal_private *w, recover_cb cb, void *ctx,
 /* ---- compact_auto.c ---- */
 /* Take compaction.lock. A compaction that holds it continues unthrottled. */
 void compact_enter(struct wal_private *w);
+/* Once after the automatic compaction has started, do the work that earlier
+ * processes have left. The caller holds no lock. */
+void compact_catch_up(struct wal_private *w);
 
 #endif

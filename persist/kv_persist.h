@@ -8,6 +8,10 @@
  *   wal_append     from any thread
  *   wal_destroy    sync, close
  *
+ * The log alone has the complete state. Compaction turns its older part into
+ * the compacted files. A snapshot is something else: a stream that the program
+ * writes. To load a snapshot and then replay the log, use persist_init.
+ *
  * Return values: 0, or -1 with errno and a message in persist_errmsg(). A NULL
  * pointer where one is needed gives EINVAL. After a failed write or sync (EIO)
  * a handle refuses every call: destroy it and open the directory again.
@@ -89,10 +93,12 @@ void wal_destroy(wal_t *wal);
  * later calls may succeed; EIO. */
 int wal_append(wal_t *wal, uint8_t op, const char *key, const char *value);
 
-/* Replay everything appended so far, in order: first the base (each key once,
- * as WAL_OP_SET, by key), then the entries after it. Key and value are borrowed
- * by apply; value is NULL for DEL. If apply returns non-zero, the replay stops
- * with ECANCELED. errno: EBADMSG, EIO, ENOMEM, ECANCELED. */
+/* Replay everything appended so far: first the compacted files (each key once,
+ * as WAL_OP_SET, by key), then the later entries in order. apply must ignore a
+ * DEL of a missing key. Key and value are borrowed by apply; value is NULL for
+ * DEL. If apply returns non-zero, the replay stops with ECANCELED.
+ * After wal_init, the store must be empty, because compaction drops deletions.
+ * errno: EBADMSG, EIO, ENOMEM, ECANCELED. */
 int wal_recover(wal_t *wal, void *engine,
                 int (*apply)(void *engine, uint8_t op, const char *key,
                              const char *value));
@@ -104,6 +110,13 @@ int wal_force_sync(wal_t *wal);
  * none. Operations are counted from 1, across restarts. */
 uint64_t wal_last_seq(wal_t *wal);
 uint64_t wal_durable_seq(wal_t *wal);
+
+/* Write a durable copy to dir, which must be missing or empty. The copy has all
+ * operations that were appended before the call, and the snapshot of
+ * persist_init. Appends continue; compactions and replays wait. After an error,
+ * delete dir. errno: EEXIST not empty; ENOENT no parent; EBADMSG the source is
+ * damaged; ENOSPC; ENOMEM; EACCES; EIO. */
+int wal_backup(wal_t *wal, const char *dir);
 
 /* ---- sync policy ---- */
 
@@ -125,7 +138,9 @@ int wal_incremental_sync(wal_t *wal, void *engine);
 
 /* Start the automatic compaction: it runs when WAL_COMPACT_THRESHOLD entries
  * are not compacted and an estimated WAL_COMPACT_RATIO of them is superseded,
- * when the log exceeds WAL_OPTION_COMPACT_LOG_BYTES, and when the disk is full.
+ * when the log exceeds WAL_OPTION_COMPACT_LOG_BYTES, when most of the compacted
+ * data is deleted, and when the disk is full. If an earlier process has left a
+ * compaction due, this call runs it.
  * It reads the log only; get_all_keys is not called but must not be NULL. */
 int wal_start_compaction(wal_t *wal, void *engine,
                          int (*get_all_keys)(void *engine, char ***keys,
@@ -142,8 +157,9 @@ int wal_compact_logs(wal_t *wal, void *engine,
                                          int *count),
                      int (*get_value)(void *engine, const char *key,
                                       char **value));
-/* Release segment files whose entries are all below before_seq and covered by a
- * base, even if an option retains them. */
+/* Release segment files whose entries are all below before_seq and compacted,
+ * even if an option retains them. A snapshot compacts nothing, so this frees
+ * nothing after snapshot_create: wal_recover still needs those entries. */
 void wal_cleanup_old_logs(wal_t *wal, uint64_t before_seq);
 
 /* One segment file of the log. */
@@ -176,8 +192,8 @@ enum wal_option {
                                      and writes per second; default 32 MiB, with
                                      at most 25% of a core; 0 removes both
                                      limits */
-    WAL_OPTION_RETAIN_BYTES,      /* keep this size of segment files that a base
-                                     covers; default 0 */
+    WAL_OPTION_RETAIN_BYTES,      /* keep this size of compacted segment files;
+                                     default 0 */
     WAL_OPTION_RETAIN_SECONDS,    /* keep segment files for this time after
                                      their last append; default 0. Set it with a
                                      NULL handle to keep files of earlier
@@ -191,7 +207,10 @@ enum wal_option {
     WAL_OPTION_COMPACT_MEMORY,
     /* 1: compress the log with LZ4; default 0.
      * Releases before 0.7 cannot open such a log (ENOTSUP). */
-    WAL_OPTION_COMPRESSION
+    WAL_OPTION_COMPRESSION,
+    /* 1: wal_init refuses a log that is shorter than recorded (EBADMSG, see
+     * log_was_short); default 0. Set it with a NULL handle. */
+    WAL_OPTION_STRICT_END
 };
 /* wal NULL: the default of handles that this process opens later. errno: EINVAL
  * unknown option or value out of range. */
@@ -200,44 +219,50 @@ int wal_get_option(wal_t *wal, enum wal_option option, uint64_t *value);
 
 /* ---- snapshots ----------------------------------------------------------- */
 
+/* The stream of save cannot seek, but ftell works. A seek or another failed
+ * operation on that stream fails the call with ECANCELED. The stream of load
+ * and apply can seek. No stream has a descriptor or takes wide characters. */
+
 struct snapshot_private;
 
 typedef struct {
     struct snapshot_private *snapshot_private;
 } snapshot_t;
 
-/* Open dir, which is created if missing; its parent must exist. */
+/* Open dir, which is created if missing; its parent must exist. Such a handle
+ * is not connected with any log: start from either the snapshot or the log.
+ * With both, deleted keys come back. */
 int snapshot_init(snapshot_t *snap, const char *dir);
 void snapshot_destroy(snapshot_t *snap);
 
-/* Create a base: save writes the complete state to the stream and must not
- * close it. If save returns 0, the file is verified and atomically replaces the
- * former base and its increments; after any error those are unchanged. errno:
- * ECANCELED save failed; EBUSY another process uses the directory; EBADMSG;
- * ENOSPC; ENOMEM; EIO. */
+/* Create a full snapshot: save writes the complete state to the stream and must
+ * not close it. If save returns 0, the file is verified and atomically replaces
+ * the former snapshot and its increments; after any error those are unchanged.
+ * errno: ECANCELED save failed; EBUSY another process uses the directory;
+ * EBADMSG; ENOSPC; ENOMEM; EIO. */
 int snapshot_create(snapshot_t *snap, void *engine,
                     int (*save)(void *engine, FILE *stream));
 /* The same with the sequence of the state: the first increment must begin
  * there. */
 int snapshot_create_at(snapshot_t *snap, void *engine, uint64_t seq,
                        int (*save)(void *engine, FILE *stream));
-/* Verify base and increments, then let load read the base from the stream.
- * errno: ENOENT there is no base; EBADMSG damaged, load was not called. */
+/* Verify the snapshot and its increments, then let load read the full snapshot.
+ * errno: ENOENT there is none; EBADMSG damaged, load was not called. */
 int snapshot_load(snapshot_t *snap, void *engine,
                   int (*load)(void *engine, FILE *stream));
 
 /* Add an increment: save writes the changes after sequence from, through to;
- * from < to. It must begin where the last increment, or the base of
+ * from < to. It must begin where the last increment, or the state of
  * snapshot_create_at, ends: 0..100, then 100..200 (ERANGE: nothing is stored).
- * A base has at most 63 increments (EMSGSIZE: create a new base). */
+ * A snapshot has at most 63 increments (EMSGSIZE: create a full one). */
 int snapshot_create_incremental(snapshot_t *snap, void *engine, uint64_t from,
                                 uint64_t to,
                                 int (*save)(void *engine, FILE *stream,
                                             uint64_t from, uint64_t to));
 /* Call apply once for each increment, in order, except for those that this
- * handle has applied since it loaded the base. Nothing is applied if the
- * sequences of base and increments have a gap (ERANGE) or a file is damaged or
- * belongs to another base (EBADMSG). */
+ * handle has applied since snapshot_load. Nothing is applied if the
+ * sequences have a gap (ERANGE) or a file is damaged or
+ * belongs to another snapshot (EBADMSG). */
 int snapshot_apply_incremental(snapshot_t *snap, void *engine,
                                int (*apply)(void *engine, FILE *stream));
 
@@ -264,9 +289,9 @@ typedef struct {
     double p99_sync_latency;
     double write_throughput; /* appends per second since init or reset */
 
-    uint64_t total_log_size;      /* bytes of entries no base covers */
-    uint64_t compressed_log_size; /* bytes of base and deltas */
-    uint64_t disk_bytes; /* all segment files, base, deltas, the reserve */
+    uint64_t total_log_size;      /* bytes of entries not compacted */
+    uint64_t compressed_log_size; /* bytes of the compacted files */
+    uint64_t disk_bytes; /* segment files, compacted files, the reserve */
 
     /* Under WAL_SYNC_ALWAYS every append is measured, else one in sixteen. */
     persist_latency_t write;
@@ -283,11 +308,14 @@ typedef struct {
     uint64_t pending_bytes;   /* appended, not written */
     uint64_t last_seq;
     uint64_t durable_seq;
-    uint64_t compact_seq; /* the base covers entries through it */
+    uint64_t compact_seq; /* entries through it are compacted */
     double superseded;    /* estimated share of the entries after it, 0..1 */
     int no_space;         /* 1: the disk has no space for a segment file */
+    /* 1: at init, the log ended earlier than other files had recorded. That is
+     * normal in a file copy of a running program; else operations are lost. */
+    int log_was_short;
 
-    /* New fields are added at the end; the offsets above are fixed. */
+    /* Compiled programs depend on the size and all offsets of this struct. */
     persist_latency_t stall;        /* each append that waited */
     persist_latency_t compact_size; /* bytes written by one */
     persist_latency_t compact_gain; /* bytes saved by one: read - written */
@@ -307,7 +335,14 @@ typedef struct {
     snapshot_t snap; /* in data_dir/streams */
 } persist_state_t;
 
-/* Open both, as wal_init, and start the automatic compaction. */
+/* Open both, as wal_init, and start the automatic compaction. If an earlier
+ * process has left one due, the first wal_recover or wal_append runs it.
+ *
+ * The two handles are connected. wal_recover gives the exact state alone, and
+ * also after snapshot_load and snapshot_apply_incremental: it then deletes the
+ * keys of the snapshot that no longer exist. For this, each save syncs the log.
+ * It must see every operation whose wal_append returned before the snapshot
+ * call, and only keys that were appended. */
 int persist_init(persist_state_t *state, const char *data_dir, int sync_write);
 void persist_destroy(persist_state_t *state);
 int persist_get_stats(persist_state_t *state, persist_stats_t *out);

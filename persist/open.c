@@ -16,6 +16,8 @@
 #include "persist/directory.h"
 #include "util/checksum.h"
 #include "raftlog/identity.h"
+#include "raftlog/recover.h"
+#include "util/number.h"
 
 enum {
     NODE_ID = 1,
@@ -24,9 +26,6 @@ enum {
     CACHE_BYTES = 4096,
     FRAME_BYTES = 4 * 1024 * 1024
 };
-
-/* Stored in the identity file in place of a cluster's membership. */
-static const char identity_text[] = "concordkv-persist 1";
 
 /* ---- the directory --------------------------------------------------------*/
 
@@ -55,6 +54,24 @@ static void draw_id(const struct wal_private *w, struct identity *id)
     memcpy(id->instance_id, id->cluster_id, sizeof id->instance_id);
 }
 
+static int check_salvage(const struct wal_private *w, struct err_info *info)
+{
+    char path[FILE_PATH_MAX];
+    bool there = false;
+    int rv;
+
+    (void)file_path(path, w->dir, IDENTITY_SALVAGE_FOLDER);
+    rv = file_exists(path, &there);
+    if (rv != 0) {
+        return err_set(info, rv, "cannot read %s: %s", path, err_text(rv));
+    }
+    return there ? err_set(info, ERR_CORRUPT,
+                           "a salvage was interrupted: run `concordctl salvage "
+                           "%s` again",
+                           w->dir)
+                 : 0;
+}
+
 static int open_identity(struct wal_private *w, struct err_info *info)
 {
     struct identity *id = calloc(1, sizeof *id);
@@ -71,11 +88,11 @@ static int open_identity(struct wal_private *w, struct err_info *info)
     if (rv == 0 && !there) {
         id->node_id = NODE_ID;
         draw_id(w, id);
-        memcpy(id->membership, identity_text, sizeof identity_text);
+        memcpy(id->membership, WAL_IDENTITY_TEXT, sizeof WAL_IDENTITY_TEXT);
     }
     rv = rv == 0 ? identity_open(w->dir, id, id, &created, info)
                  : err_set(info, rv, "cannot read %s: %s", path, err_text(rv));
-    if (rv == 0 && strcmp(id->membership, identity_text) != 0) {
+    if (rv == 0 && strcmp(id->membership, WAL_IDENTITY_TEXT) != 0) {
         rv = err_set(info, ERR_CLUSTER,
                      "%s is the data directory of a cluster node: choose "
                      "another directory",
@@ -90,13 +107,42 @@ static int open_identity(struct wal_private *w, struct err_info *info)
 
 /* ---- log and chain --------------------------------------------------------*/
 
-static int open_log(struct wal_private *w, struct err_info *info)
+static int on_recovered(void *ctx, uint64_t seq,
+                        const struct raftlog_entry *stored)
 {
+    struct estimate *estimate = &((struct wal_private *)ctx)->estimate;
+    struct entry e;
+
+    if (seq > estimate->covered_seq &&
+        entry_decode(stored->kind, stored->data, stored->size, &e) == 0) {
+        estimate_append(estimate, &e);
+    }
+    return 0;
+}
+
+static bool is_strict(const struct wal_private *w)
+{
+    return wal_option_get(w, WAL_OPTION_STRICT_END) != 0;
+}
+
+/* is_copy: the log may be created although there is a chain. */
+static int open_log(struct wal_private *w, bool is_copy, struct err_info *info)
+{
+    struct snapshot_manifest *chain = &w->compaction.chain;
+    struct recover_cover cover = {0, false};
     struct raftlog_options options;
     struct raftlog_report report;
     struct raftlog_io io;
-    int rv;
+    int rv =
+        snapshot_manifest_read(w->snapshot_dir, w->cluster_id, chain, info);
 
+    if (rv != 0) {
+        return rv;
+    }
+    cover.index = compact_chain_to(w);
+    estimate_init(&w->estimate, chain);
+    w->compaction.live = w->estimate.live;
+    snapshot_manifest_clear(chain);
     memset(&options, 0, sizeof options);
     memcpy(options.cluster_id, w->cluster_id, sizeof options.cluster_id);
     options.node_id = NODE_ID;
@@ -107,13 +153,15 @@ static int open_log(struct wal_private *w, struct err_info *info)
     options.n_pooled_max = POOLED_MAX;
     options.write_delay_ms = WAL_WRITE_DELAY_MS;
     options.compresses = wal_option_get(w, WAL_OPTION_COMPRESSION) != 0;
+    options.cover = &cover;
+    options.must_exist = cover.index > 0 && !is_copy;
+    options.accepts_short = !is_strict(w);
     service_policy(w, &options.sync);
     w->service.policy = options.sync;
     service_io(w, &io);
+    io.recovered = on_recovered;
     rv = raftlog_open(w->dir, &options, &io, &w->log, &report, info);
-    if (rv == ERR_CORRUPT) {
-        err_add(info, WAL_RESTORE);
-    }
+    w->was_short = rv == 0 && report.was_short;
     return rv;
 }
 
@@ -132,43 +180,62 @@ static int check_manifest(const struct wal_private *w, struct err_info *info)
         }
         if (!there) {
             return err_set(info, ERR_CORRUPT,
-                           "%s is missing but the log begins at entry %" PRIu64
-                           ": restore the file or the directory from a backup",
+                           "%s is missing but the log begins at entry %" PRIu64,
                            path, raftlog_first_index(w->log));
         }
     }
     return 0;
 }
 
+/* Compare the log with the files that depend on it. In a copy, they can be
+ * newer than the log. */
+static int check_ends(struct wal_private *w, const struct marks *marks,
+                      struct err_info *info)
+{
+    uint64_t first = raftlog_first_index(w->log);
+    uint64_t last = raftlog_last_index(w->log);
+    uint64_t to = compact_chain_to(w);
+    uint64_t needed = to;
+
+    for (unsigned i = 0; i < marks->n; i++) {
+        needed = number_max(needed, marks->marks[i].last);
+    }
+    if (to + 1 < first || (needed > last && is_strict(w))) {
+        return err_set(info, ERR_CORRUPT,
+                       "%s: the snapshots cover entries through %" PRIu64
+                       ", the log holds %" PRIu64 "..%" PRIu64
+                       ": entries are missing",
+                       w->dir, to + 1 < first ? to : needed, first, last);
+    }
+    w->was_short = w->was_short || needed > last;
+    if (to > last) {
+        (void)raftlog_reset(w->log, to, 1); /* it is not stopped */
+    }
+    return 0;
+}
+
 static int open_chain(struct wal_private *w, struct err_info *info)
 {
-    uint64_t to;
+    struct marks marks;
     int rv = check_manifest(w, info);
 
     if (rv == 0) {
         rv = snapshot_chain_load(w->snapshot_dir, w->cluster_id,
                                  &w->compaction.chain, info);
     }
+    rv = rv == 0 ? marks_read_lists(w, &marks, info) : rv;
+    rv = rv == 0 ? check_ends(w, &marks, info) : rv;
+    rv = rv == 0 ? marks_record_unfit(w, &marks, info) : rv;
     if (rv != 0) {
         return rv;
-    }
-    to = compact_chain_to(w);
-    if (to > raftlog_last_index(w->log) ||
-        to + 1 < raftlog_first_index(w->log)) {
-        return err_set(info, ERR_CORRUPT,
-                       "%s: the base covers entries through %" PRIu64
-                       ", the log holds %" PRIu64 "..%" PRIu64
-                       ": entries are missing; restore the directory from a "
-                       "backup",
-                       w->dir, to, raftlog_first_index(w->log),
-                       raftlog_last_index(w->log));
     }
     /* Only now, so that a refused open deletes nothing. */
     rv = snapshot_chain_clean(w->snapshot_dir, &w->compaction.chain, info);
     if (rv != 0) {
         return rv;
     }
-    estimate_init(&w->estimate, to, raftlog_last_index(w->log));
+    marks_prune(w, &marks);
+    w->estimate.opened_seq = raftlog_last_index(w->log);
     w->counters.chain_bytes = snapshot_chain_bytes(&w->compaction.chain, 0);
     compact_space_measure(w);
     compact_release(w);
@@ -262,12 +329,46 @@ int wal_private_open(const wal_t *shown, const char *dir, bool sync,
                       "first",
                       dir);
     }
+    rv = rv == 0 ? check_salvage(w, info) : rv;
     rv = rv == 0 ? open_identity(w, info) : rv;
-    rv = rv == 0 ? open_log(w, info) : rv;
+    rv = rv == 0 ? open_log(w, false, info) : rv;
     rv = rv == 0 ? open_chain(w, info) : rv;
     rv = rv == 0 ? service_start(w, info) : rv;
     if (rv != 0) {
         directory_name_in(info->message);
+        wal_private_close(w);
+        return rv;
+    }
+    *out = w;
+    return 0;
+}
+
+int wal_private_open_copy(const struct wal_private *source, const char *dir,
+                          struct wal_private **out, struct err_info *info)
+{
+    static const wal_t shown;
+    char *path = strdup(dir);
+    struct wal_private *w =
+        path == NULL ? NULL
+                     : handle_new(&shown, path, false, &source->environment);
+    int rv;
+
+    if (w == NULL) {
+        return err_set(info, ERR_NOMEM, "out of memory");
+    }
+    memcpy(w->cluster_id, source->cluster_id, sizeof w->cluster_id);
+    w->options[WAL_OPTION_SYNC_POLICY] = WAL_SYNC_INTERVAL;
+    w->options[WAL_OPTION_FILE_SIZE] =
+        wal_option_get(source, WAL_OPTION_FILE_SIZE);
+    w->options[WAL_OPTION_COMPRESSION] =
+        wal_option_get(source, WAL_OPTION_COMPRESSION);
+    rv = identity_lock(w->dir, &w->dir_lock, info);
+    rv = rv == 0 ? open_log(w, true, info) : rv;
+    if (rv == 0 && compact_chain_to(source) > 0) {
+        rv = raftlog_reset(w->log, compact_chain_to(source), 1);
+    }
+    rv = rv == 0 ? service_start(w, info) : rv;
+    if (rv != 0) {
         wal_private_close(w);
         return rv;
     }
@@ -300,6 +401,7 @@ bool wal_private_close_within(struct wal_private *w, unsigned timeout_ms)
     struct err_info info;
     pthread_t thread;
 
+    snapshots_detach(w);
     if (!w->environment.threads ||
         service_thread(&thread, close_main, w, &info) != 0) {
         wal_private_close(w);

@@ -28,6 +28,7 @@ static const struct range ranges[WAL_OPTION_END] = {
     [WAL_OPTION_RETAIN_BYTES] = {0, 0, UINT64_MAX / 2},
     [WAL_OPTION_RETAIN_SECONDS] = {0, 0, COUNT_MAX},
     [WAL_OPTION_COMPRESSION] = {0, 0, 1},
+    [WAL_OPTION_STRICT_END] = {0, 0, 1},
     /* Without effect. */
     [WAL_OPTION_UNSYNCED_MAX] = {0, 0, COUNT_MAX},
     [WAL_OPTION_PENDING_BYTES_MAX] = {16 * MIB, 64 * KIB, 1024 * MIB},
@@ -92,6 +93,11 @@ int wal_set_option(wal_t *wal, enum wal_option option, uint64_t value)
         return error_say(ERR_INVALID,
                          "cannot change the segment size of an open log; set "
                          "it with a NULL handle before wal_init");
+    }
+    if (option == WAL_OPTION_STRICT_END) {
+        return error_say(ERR_INVALID,
+                         "the end of this log has been checked; set the option "
+                         "with a NULL handle before wal_init");
     }
     __atomic_store_n(&w->options[option], value, __ATOMIC_RELAXED);
     pthread_mutex_lock(&w->lock);

@@ -158,8 +158,7 @@ static void describe(const struct run_item *item, struct snapshot_record *out)
     }
 }
 
-int run_write(struct run *r, bool is_base, struct snapshot_writer *writer,
-              run_spend_cb spend, void *ctx)
+int run_write(struct run *r, bool is_base, run_add_cb add, void *ctx)
 {
     int rv = 0;
 
@@ -172,10 +171,7 @@ int run_write(struct run *r, bool is_base, struct snapshot_writer *writer,
             continue; /* a base has no tombstones */
         }
         describe(item, &record);
-        rv = snapshot_writer_add(writer, &record);
-        if (rv == 0) {
-            rv = spend(ctx, record.key.size + record.value.size);
-        }
+        rv = add(ctx, &record);
     }
     return rv;
 }

@@ -33,11 +33,9 @@ int run_add(struct run *r, uint64_t seq, const struct entry *e);
 void run_reduce(struct run *r);
 /* Return the maximum size of this run's file. */
 uint64_t run_file_bytes_max(const struct run *r);
-/* Sort the run and add it to the writer; a base gets no tombstones. spend is
- * called after each record; its non-zero return stops and is returned. Errors:
- * as snapshot_writer_add. */
-typedef int (*run_spend_cb)(void *ctx, uint64_t bytes);
-int run_write(struct run *r, bool is_base, struct snapshot_writer *writer,
-              run_spend_cb spend, void *ctx);
+/* Sort the run and pass its records to `add`, whose non-zero return stops and
+ * is returned. A base gets no tombstones. */
+typedef int (*run_add_cb)(void *ctx, const struct snapshot_record *record);
+int run_write(struct run *r, bool is_base, run_add_cb add, void *ctx);
 
 #endif

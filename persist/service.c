@@ -71,10 +71,12 @@ static void on_fatal(void *ctx, const struct err_info *info)
 {
     struct err_info failure = *info;
 
-    err_add(&failure, info->code == ERR_CORRUPT
-                          ? WAL_RESTORE
-                          : "; check the disk, then close the log and open it "
-                            "again");
+    if (info->code == ERR_CORRUPT) {
+        wal_add_remedy(((struct wal_private *)ctx)->dir, &failure);
+    } else {
+        err_add(&failure,
+                "; check the disk, then close the log and open it again");
+    }
     commit_fail(ctx, &failure);
 }
 

@@ -12,7 +12,7 @@
 
 #include "persist/directory.h"
 #include "persist/error.h"
-#include "persist/kv_persist.h"
+#include "persist/internal.h"
 #include "persist/stream_header.h"
 #include "persist/stream.h"
 #include "persist/unwind.h"
@@ -21,7 +21,7 @@
 
 /* The cluster id in all files with streams. The final NUL is not stored. */
 static const uint8_t stream_id[SNAPSHOT_CLUSTER_ID_SIZE + 1] =
-    "concordkv-stream";
+    STREAM_CLUSTER_ID;
 
 struct snapshot_private {
     char *dir;
@@ -33,6 +33,7 @@ struct snapshot_private {
      * number. */
     uint8_t applied_base[SNAPSHOT_ID_SIZE];
     uint64_t applied_to;
+    struct wal_private *log; /* of persist_init; NULL: a separate handle */
 };
 
 /* ---- the chain during a call ----------------------------------------------*/
@@ -45,10 +46,19 @@ static int path_of(const struct snapshot_private *s, const char *name,
                : err_set(info, ERR_INVALID, "the directory's path is too long");
 }
 
+/* Return the log that this process can use, or NULL. */
+static struct wal_private *log_of(const struct snapshot_private *s)
+{
+    return s->log == NULL || wal_is_forked(s->log) ? NULL : s->log;
+}
+
 static void leave(void *handle)
 {
     struct snapshot_private *s = handle;
 
+    if (log_of(s) != NULL) {
+        marks_end(s->log);
+    }
     snapshot_manifest_clear(&s->chain);
     file_close(s->dir_lock);
     s->dir_lock = NULL;
@@ -69,12 +79,18 @@ static int open_chain(struct snapshot_private *s, struct err_info *info)
     return rv == 0 ? snapshot_chain_clean(s->dir, &s->chain, info) : rv;
 }
 
-static int enter(struct snapshot_private *s, struct err_info *info)
+/* Begin a call. `saved` is the header of the file that it will save, or NULL.
+ * Its mark begins first, because a compaction can drop deletions until then. */
+static int enter_with(struct snapshot_private *s,
+                      const struct stream_header *saved, struct err_info *info)
 {
     char path[PATH_MAX];
     int rv;
 
     pthread_mutex_lock(&s->lock);
+    if (saved != NULL && log_of(s) != NULL) {
+        marks_begin(s->log, saved->to, saved->kind == STREAM_HEADER_INCREMENT);
+    }
     rv = path_of(s, "LOCK", path, info);
     if (rv == 0) {
         rv = file_lock(path, &s->dir_lock);
@@ -93,6 +109,11 @@ static int enter(struct snapshot_private *s, struct err_info *info)
         s->applied_to = 0;
     }
     return 0;
+}
+
+static int enter(struct snapshot_private *s, struct err_info *info)
+{
+    return enter_with(s, NULL, info);
 }
 
 static uint64_t chain_to(const struct snapshot_private *s)
@@ -271,6 +292,7 @@ static int adopt(struct snapshot_private *s, const struct snapshot_file *first,
                  const struct snapshot_file *last, struct err_info *info)
 {
     struct snapshot_manifest *next = malloc(sizeof *next);
+    uint8_t marks[MARKS_ENCODED_MAX];
     int rv;
 
     if (next == NULL) {
@@ -284,7 +306,8 @@ static int adopt(struct snapshot_private *s, const struct snapshot_file *first,
     if (last != NULL) {
         next->files[next->n_files++] = *last;
     }
-    rv = snapshot_chain_adopt(s->dir, &s->chain, next, info);
+    rv = log_of(s) == NULL ? 0 : marks_seal(s->log, next, marks, info);
+    rv = rv == 0 ? snapshot_chain_adopt(s->dir, &s->chain, next, info) : rv;
     free(next);
     return rv;
 }
@@ -377,6 +400,9 @@ static int give(const struct snapshot_private *s, unsigned i, void *engine,
     if (rv != 0) {
         return rv;
     }
+    if (s->log != NULL) {
+        __atomic_store_n(&s->log->streams.is_loaded, true, __ATOMIC_RELAXED);
+    }
     o.reader = reader;
     rv = stream_from(reader, path, &o.stream, &o.file);
     if (rv != 0) {
@@ -453,6 +479,31 @@ static int refuse(const snapshot_t *snap, bool has_callback)
     return has_callback ? 0 : error_say(ERR_INVALID, "the callback is NULL");
 }
 
+/* Report the result of reading; only the directory of a log can be salvaged. */
+static int read_result(const struct snapshot_private *s, int rv,
+                       struct err_info *info)
+{
+    return s->log == NULL ? error_return(rv, info)
+                          : wal_return(s->log->dir, rv, info);
+}
+
+void snapshots_attach(snapshot_t *snap, struct wal_private *w)
+{
+    w->streams.handle = snap->snapshot_private;
+    w->streams.handle->log = w;
+}
+
+void snapshots_detach(struct wal_private *w)
+{
+    struct snapshot_private *s = w->streams.handle;
+
+    if (s != NULL) {
+        pthread_mutex_lock(&s->lock);
+        s->log = NULL;
+        pthread_mutex_unlock(&s->lock);
+    }
+}
+
 int snapshot_init(snapshot_t *snap, const char *dir)
 {
     struct err_info info = {0, ""};
@@ -495,6 +546,9 @@ void snapshot_destroy(snapshot_t *snap)
     if (s == NULL) {
         return;
     }
+    if (s->log != NULL) {
+        s->log->streams.handle = NULL;
+    }
     pthread_mutex_destroy(&s->lock);
     file_close(s->dir_pin);
     free(s->dir);
@@ -506,13 +560,14 @@ int snapshot_create_at(snapshot_t *snap, void *engine, uint64_t seq,
                        int (*save)(void *engine, FILE *stream))
 {
     struct save_call call = {save, NULL, engine, 0, 0};
+    struct stream_header saved = {STREAM_HEADER_BASE, 0, seq, {0}};
     struct err_info info = {0, ""};
     int rv = refuse(snap, save != NULL);
 
     if (rv != 0) {
         return rv;
     }
-    rv = enter(snap->snapshot_private, &info);
+    rv = enter_with(snap->snapshot_private, &saved, &info);
     if (rv == 0) {
         UNWIND_WITH(leave, snap->snapshot_private,
                     rv =
@@ -534,6 +589,7 @@ int snapshot_create_incremental(snapshot_t *snap, void *engine, uint64_t from,
                                             uint64_t from, uint64_t to))
 {
     struct save_call call = {NULL, save, engine, from, to};
+    struct stream_header saved = {STREAM_HEADER_INCREMENT, from, to, {0}};
     struct err_info info = {0, ""};
     int rv = refuse(snap, save != NULL);
 
@@ -546,7 +602,7 @@ int snapshot_create_incremental(snapshot_t *snap, void *engine, uint64_t from,
                          " to %" PRIu64,
                          from, to);
     }
-    rv = enter(snap->snapshot_private, &info);
+    rv = enter_with(snap->snapshot_private, &saved, &info);
     if (rv == 0) {
         UNWIND_WITH(leave, snap->snapshot_private,
                     rv =
@@ -572,7 +628,7 @@ int snapshot_load(snapshot_t *snap, void *engine,
                         load_base(snap->snapshot_private, engine, load, &info));
         leave(snap->snapshot_private);
     }
-    return error_return(rv, &info);
+    return read_result(snap->snapshot_private, rv, &info);
 }
 
 int snapshot_apply_incremental(snapshot_t *snap, void *engine,
@@ -591,5 +647,5 @@ int snapshot_apply_incremental(snapshot_t *snap, void *engine,
             rv = apply_all(snap->snapshot_private, engine, apply, &info));
         leave(snap->snapshot_private);
     }
-    return error_return(rv, &info);
+    return read_result(snap->snapshot_private, rv, &info);
 }

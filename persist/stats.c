@@ -93,6 +93,7 @@ static void get_log(const struct wal_private *w, persist_stats_t *out)
                       w->compaction.reserve_bytes;
     out->pending_bytes = log.pending_bytes;
     out->no_space = log.no_space;
+    out->log_was_short = w->was_short;
     out->last_seq = raftlog_last_index(w->log);
     out->durable_seq = raftlog_durable_index(w->log);
     out->pending_entries = out->last_seq - out->durable_seq;

@@ -22,7 +22,7 @@ static void watch_forks(void)
     (void)pthread_atfork(NULL, NULL, on_fork);
 }
 
-static bool is_forked(const struct wal_private *w)
+bool wal_is_forked(const struct wal_private *w)
 {
     return w->n_forks != __atomic_load_n(&n_forks, __ATOMIC_RELAXED);
 }
@@ -56,7 +56,7 @@ struct wal_private *wal_inside(wal_t *wal)
         (void)error_say(ERR_INVALID, "the log is not open");
         return NULL;
     }
-    if (is_forked(wal->wal_private)) {
+    if (wal_is_forked(wal->wal_private)) {
         (void)error_say(ERR_INVALID, "the log was opened before fork; open it "
                                      "in this process");
         return NULL;
@@ -65,6 +65,24 @@ struct wal_private *wal_inside(wal_t *wal)
     copy_field(w, &w->compact_running, &wal->compact_running);
     copy_field(w, &w->incremental_running, &wal->incremental_running);
     return w;
+}
+
+void wal_add_remedy(const char *dir, struct err_info *info)
+{
+    if (strstr(info->message, "`concordctl salvage ") == NULL) {
+        err_add(info, "; restore the directory from a backup, or run "
+                      "`concordctl salvage ");
+        err_add(info, dir);
+        err_add(info, "`");
+    }
+}
+
+int wal_return(const char *dir, int code, struct err_info *info)
+{
+    if (code == ERR_CORRUPT) {
+        wal_add_remedy(dir, info);
+    }
+    return error_return(code, info);
 }
 
 int wal_init(wal_t *wal, const char *dir, int sync_write)
@@ -89,13 +107,13 @@ int wal_init(wal_t *wal, const char *dir, int sync_write)
     } else {
         wal->wal_private->n_forks = __atomic_load_n(&n_forks, __ATOMIC_RELAXED);
     }
-    return error_return(rv, &info);
+    return wal_return(dir, rv, &info);
 }
 
 void wal_destroy(wal_t *wal)
 {
     if (wal != NULL && wal->wal_private != NULL) {
-        if (!is_forked(wal->wal_private) &&
+        if (!wal_is_forked(wal->wal_private) &&
             !wal_private_close_within(wal->wal_private, WAL_CLOSE_MS_MAX)) {
             (void)error_say(
                 ERR_IO,
@@ -147,6 +165,7 @@ int wal_append(wal_t *wal, uint8_t op, const char *key, const char *value)
     if (w == NULL || check_operation(op, key, value, &e) != 0) {
         return -1;
     }
+    compact_catch_up(w);
     rv = commit_append(w, &e, &info);
     return rv == 0 ? 0 : error_return(rv, &info);
 }
@@ -164,7 +183,7 @@ int wal_recover(wal_t *wal, void *engine,
     if (apply == NULL) {
         return error_say(ERR_INVALID, "the callback is NULL");
     }
-    return error_return(recover_replay(w, apply, engine, &info), &info);
+    return wal_return(w->dir, recover_replay(w, apply, engine, &info), &info);
 }
 
 int wal_force_sync(wal_t *wal)
@@ -243,10 +262,14 @@ int persist_init(persist_state_t *state, const char *data_dir, int sync_write)
     if (wal_init(&state->wal, data_dir, sync_write) != 0) {
         return -1;
     }
-    (void)snprintf(path, sizeof path, "%s/streams", data_dir);
+    (void)snprintf(path, sizeof path, "%s/" WAL_STREAMS, data_dir);
     rv = snapshot_init(&state->snap, path);
     if (rv == 0) {
+        snapshots_attach(&state->snap, state->wal.wal_private);
         rv = error_return(compact_auto_start(&state->wal, &info), &info);
+    } else if (errno == EBADMSG) {
+        rv = err_set(&info, ERR_CORRUPT, "%s", persist_errmsg());
+        rv = wal_return(data_dir, rv, &info);
     }
     if (rv != 0) {
         int saved = errno;

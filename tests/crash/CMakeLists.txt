@@ -42,6 +42,15 @@ add_test(NAME crash/inject/persist
 set_tests_properties(crash/inject crash/inject/persist PROPERTIES LABELS crash
                      TIMEOUT 300)
 
+# The library's log with its snapshot and a backup; here at every 7th point.
+add_test(NAME crash/states/together
+         COMMAND crash_enumerate --every 7 ${crash_bounds} together)
+math(EXPR together_step "6 + ${inject_step}")
+add_test(NAME crash/inject/together
+         COMMAND fault_injection --step ${together_step} together)
+set_tests_properties(crash/states/together crash/inject/together PROPERTIES
+                     LABELS crash TIMEOUT 300)
+
 # Damage at each offset (inject_offsets.c), here at every n-th.
 add_executable(inject_offsets inject_offsets.c crash_states.c log_model.c
                chain_model.c)

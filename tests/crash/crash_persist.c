@@ -83,6 +83,38 @@ static void recover_streams(const void *model, const char *root,
     snapshot_destroy(&snap);
 }
 
+static void play_together(void *model, struct sim_clock *clock)
+{
+    struct err_info info = {0};
+    (void)clock;
+    crash_check(together_play(model, "/n1", &info) == 0, info.message);
+}
+
+static void recover_together(const void *model, const char *root,
+                             struct sim_clock *clock, void *after, bool go_on)
+{
+    struct together_model *back = after;
+    struct err_info info = {0};
+    persist_state_t p;
+    char dir[32];
+    (void)clock;
+    snprintf(dir, sizeof dir, "%s/wal", root);
+    *back = *(const struct together_model *)model;
+    crash_check(together_check_copy(back, root, &info) == 0 &&
+                    together_open(&p, dir, &info) == 0 &&
+                    together_check(&back->log, &p, true, &info) == 0,
+                info.message);
+    crash_guarantee(back);
+    if (go_on) {
+        crash_check(persist_model_compact(&back->log, &p.wal, &info) == 0 &&
+                        together_check(&back->log, &p, true, &info) == 0,
+                    info.message);
+    }
+    persist_destroy(&p);
+}
+
+const struct crash_workload crash_together = {
+    "together", sizeof(struct together_model), play_together, recover_together};
 const struct crash_workload crash_persist = {
     "persist", sizeof(struct persist_model), play_log, recover_log};
 const struct crash_workload crash_streams = {

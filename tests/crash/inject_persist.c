@@ -10,6 +10,7 @@
 
 static struct persist_model log_model;
 static struct stream_model streams;
+static struct together_model together;
 
 static const char *in(const char *dir, const char *name)
 {
@@ -32,6 +33,7 @@ static void prepare_new(const char *dir)
     (void)dir;
     memset(&log_model, 0, sizeof log_model);
     memset(&streams, 0, sizeof streams);
+    memset(&together, 0, sizeof together);
 }
 
 static void prepare_old(const char *dir)
@@ -109,6 +111,28 @@ static void check_streams(const char *dir, const struct inject_result *result)
     (void)nftw(dir, check_file, 8, FTW_PHYS);
 }
 
+static int work_together(const char *dir, struct inject_result *result)
+{
+    int rv = together_play(&together, dir, &result->info);
+    inject_check(rv != ERR_CORRUPT, result->info.message);
+    result->completed = rv == 0;
+    return rv;
+}
+
+static void check_together(const char *dir, const struct inject_result *result)
+{
+    struct err_info info = {0};
+    persist_state_t p;
+    (void)result;
+    inject_check(together_check_copy(&together, dir, &info) == 0 &&
+                     together_open(&p, in(dir, "wal"), &info) == 0 &&
+                     together_check(&together.log, &p, false, &info) == 0,
+                 info.message);
+    persist_destroy(&p);
+}
+
+const struct inject_case inject_persist_together = {
+    "together", prepare_new, work_together, check_together};
 const struct inject_case inject_persist_new = {"persist", prepare_new, work_log,
                                                check_log};
 const struct inject_case inject_persist_old = {"persist-again", prepare_old,

@@ -28,6 +28,8 @@ int persist_model_open(wal_t *wal, const char *dir, bool sync,
     static const struct wal_environment environment = {false, fast_now_ns,
                                                        NULL};
     (void)wal_set_option(NULL, WAL_OPTION_FILE_SIZE, FILE_SIZE);
+    /* No crash may look like a shorter copy. */
+    (void)wal_set_option(NULL, WAL_OPTION_STRICT_END, 1);
     memset(wal, 0, sizeof *wal);
     return wal_private_open(wal, dir, sync, &environment, &wal->wal_private,
                             info);
@@ -167,8 +169,22 @@ static int check_writer(struct persist_model *m, const uint64_t *last,
     return 0;
 }
 
-int persist_model_check(struct persist_model *writers, unsigned n, wal_t *wal,
-                        bool range, struct err_info *info)
+static int load_state(void *engine, FILE *f)
+{
+    struct replay *r = engine;
+    return fread(r->last[0], sizeof r->last[0], 1, f) == 1 ? 0 : -1;
+}
+
+static int load_snapshot(snapshot_t *snap, struct replay *r)
+{
+    if (snapshot_load(snap, r, load_state) != 0) {
+        return errno == ENOENT ? 0 : -1;
+    }
+    return snapshot_apply_incremental(snap, r, load_state);
+}
+
+static int check_start(struct persist_model *writers, unsigned n, wal_t *wal,
+                       snapshot_t *snap, bool range, struct err_info *info)
 {
     struct replay *r = calloc(1, sizeof *r); /* calls can be nested */
     int rv;
@@ -177,7 +193,8 @@ int persist_model_check(struct persist_model *writers, unsigned n, wal_t *wal,
     }
     r->writers = writers;
     r->n = n;
-    rv = api_result(wal_recover(wal, r, on_replay), info);
+    rv = snap == NULL ? 0 : load_snapshot(snap, r);
+    rv = api_result(rv == 0 ? wal_recover(wal, r, on_replay) : rv, info);
     if (rv == 0 && r->wrong) {
         rv = err_set(info, ERR_CORRUPT,
                      "an operation was recovered that was not appended");
@@ -187,6 +204,12 @@ int persist_model_check(struct persist_model *writers, unsigned n, wal_t *wal,
     }
     free(r);
     return rv;
+}
+
+int persist_model_check(struct persist_model *writers, unsigned n, wal_t *wal,
+                        bool range, struct err_info *info)
+{
+    return check_start(writers, n, wal, NULL, range, info);
 }
 
 /* ---- compaction -----------------------------------------------------------*/
@@ -311,6 +334,107 @@ int persist_model_play(struct persist_model *m, const char *dir,
             wal_destroy(&wal);
         }
     }
+    return rv;
+}
+
+/* ---- log and snapshot together --------------------------------------------*/
+
+int together_open(persist_state_t *p, const char *dir, struct err_info *info)
+{
+    char path[FILE_PATH_MAX];
+    int rv;
+    memset(p, 0, sizeof *p);
+    (void)file_path(path, dir, WAL_STREAMS);
+    rv = persist_model_open(&p->wal, dir, false, info);
+    rv = rv == 0 ? api_result(snapshot_init(&p->snap, path), info) : rv;
+    if (rv == 0) {
+        snapshots_attach(&p->snap, p->wal.wal_private);
+    }
+    return rv;
+}
+
+int together_check(struct persist_model *m, persist_state_t *p, bool range,
+                   struct err_info *info)
+{
+    return check_start(m, 1, &p->wal, &p->snap, range, info);
+}
+
+static int save_state(void *engine, FILE *f)
+{
+    const struct persist_model *m = engine;
+    uint64_t last[MODEL_KEYS_MAX] = {0};
+    for (unsigned k = 0; k < keys_of(m); k++) {
+        last[k] = last_of(m, k, m->appended);
+    }
+    return fwrite(last, sizeof last, 1, f) == 1 ? 0 : -1;
+}
+
+static int save_state_range(void *engine, FILE *f, uint64_t from, uint64_t to)
+{
+    (void)from;
+    (void)to;
+    return save_state(engine, f);
+}
+
+static int play_snapshots(struct persist_model *m, persist_state_t *p,
+                          struct err_info *info)
+{
+    int rv = append_many(m, &p->wal, false, 3, info);
+    rv = rv == 0 ? api_result(snapshot_create(&p->snap, m, save_state), info)
+                 : rv;
+    rv = rv == 0 ? append_many(m, &p->wal, false, 5, info) : rv;
+    rv = rv == 0 ? api_result(snapshot_create_incremental(&p->snap, m, 3, 8,
+                                                          save_state_range),
+                              info)
+                 : rv;
+    rv = rv == 0 ? append_many(m, &p->wal, false, 6, info) : rv;
+    rv = rv == 0 ? compact_log(m, &p->wal, info) : rv;
+    rv = rv == 0 ? persist_model_merge(&p->wal, 0, info) : rv;
+    rv = rv == 0 ? api_result(snapshot_create(&p->snap, m, save_state), info)
+                 : rv;
+    rv = rv == 0 ? append_many(m, &p->wal, false, 5, info) : rv;
+    rv = rv == 0 ? persist_model_compact(m, &p->wal, info) : rv;
+    return rv == 0 ? append_many(m, &p->wal, false, 2, info) : rv;
+}
+
+int together_play(struct together_model *m, const char *root,
+                  struct err_info *info)
+{
+    char dir[FILE_PATH_MAX];
+    persist_state_t p;
+    int rv;
+    m->log.value_max = 40;
+    (void)file_path(dir, root, "wal");
+    rv = together_open(&p, dir, info);
+    rv = rv == 0 ? play_snapshots(&m->log, &p, info) : rv;
+    m->copy = m->log;
+    m->copy.durable = m->copy.appended;
+    (void)file_path(dir, root, "copy");
+    rv = rv == 0 ? api_result(wal_backup(&p.wal, dir), info) : rv;
+    m->has_copy = rv == 0;
+    rv = rv == 0 ? together_check(&m->log, &p, false, info) : rv;
+    persist_destroy(&p);
+    return rv;
+}
+
+int together_check_copy(const struct together_model *m, const char *root,
+                        struct err_info *info)
+{
+    struct persist_model copy = m->copy;
+    char dir[FILE_PATH_MAX];
+    persist_state_t p;
+    int rv;
+    (void)file_path(dir, root, "copy");
+    if (!m->has_copy && file_is_missing(dir, "log")) {
+        return 0;
+    }
+    rv = together_open(&p, dir, info);
+    if (rv == 0) {
+        rv = together_check(&copy, &p, false, info);
+    } else if (!m->has_copy && strstr(info->message, "identity is missing")) {
+        rv = 0;
+    }
+    persist_destroy(&p);
     return rv;
 }
 

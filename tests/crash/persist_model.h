@@ -50,6 +50,23 @@ int persist_model_merge(wal_t *wal, unsigned first, struct err_info *info);
 int persist_model_play(struct persist_model *m, const char *dir,
                        struct err_info *info);
 
+/* Open log and snapshot as persist_init does, but without threads. */
+int together_open(persist_state_t *p, const char *dir, struct err_info *info);
+/* As persist_model_check, but load the snapshot and its increments first. */
+int together_check(struct persist_model *m, persist_state_t *p, bool range,
+                   struct err_info *info);
+/* The script for root/wal: snapshots of unsynced operations, deletions of their
+ * keys, both compactions, and a backup to root/copy. */
+struct together_model {
+    struct persist_model log, copy;
+    uint64_t has_copy; /* wal_backup has succeeded */
+};
+int together_play(struct together_model *m, const char *root,
+                  struct err_info *info);
+/* Check that root/copy is complete, or is refused if it need not be. */
+int together_check_copy(const struct together_model *m, const char *root,
+                        struct err_info *info);
+
 /* Whether a file belongs into a directory that was opened after a crash. */
 bool persist_model_explains(const char *path);
 

@@ -1,8 +1,8 @@
-/* Fuzzes the formats of the embedding library: operations in log entries, and
- * stream headers. Input that begins with the magic of a stream header is a
- * header; else the first byte selects the format. Stream headers are put into
- * the files of an otherwise valid chain; the library must read them or report
- * an error. */
+/* Fuzzes the formats of the embedding library: operations in log entries,
+ * samples, marks and stream headers. Input that begins with the magic of a
+ * stream header is a header; else the first byte selects the format. Stream
+ * headers are put into the files of an otherwise valid chain; the library must
+ * read them or report an error. */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -10,6 +10,8 @@
 
 #include "persist/entry.h"
 #include "persist/kv_persist.h"
+#include "persist/live.h"
+#include "persist/marks.h"
 #include "persist/stream_header.h"
 #include "util/file.h"
 #include "snapshot/snapshot.h"
@@ -165,6 +167,21 @@ static void fuzz_streams(const uint8_t *data, size_t size)
     fuzz_stream_files(data, size, true);
 }
 
+/* The configuration bytes of a manifest in which all ids are zeroes. */
+static void fuzz_configuration(const uint8_t *data, size_t size)
+{
+    static struct snapshot_manifest chain;
+    uint8_t again[LIVE_ENCODED_MAX];
+    struct live live;
+    chain.n_files = 1;
+    chain.configuration = (void *)(uintptr_t)data;
+    chain.configuration_size = size;
+    (void)marks_last(&chain, chain.cluster_id);
+    live_decode(&chain, &live);
+    live_update(&live, 1, true, size);
+    CHECK(live_encode(&live, chain.files, again) == 32 + 12 * live.n_keys);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     static const uint8_t kinds[] = {ENTRY_SET, ENTRY_DEL, ENTRY_MOD, ENTRY_NOOP,
@@ -172,6 +189,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (size == 0) {
         return 0;
     }
+    fuzz_configuration(data, size);
     if (data[0] == 'n') {
         fuzz_streams(data + 1, size - 1);
     } else if (size >= 8 && memcmp(data, "CKVSTRM1", 8) == 0) {

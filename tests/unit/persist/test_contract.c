@@ -83,6 +83,9 @@ static void test_contract_statistics_offsets_are_unchanged(void **state)
                      11 * NUMBER + 4 * LATENCY);
     assert_int_equal(offsetof(persist_stats_t, no_space),
                      23 * NUMBER + 4 * LATENCY);
+    assert_int_equal(offsetof(persist_stats_t, stall),
+                     24 * NUMBER + 4 * LATENCY);
+    assert_int_equal(sizeof(persist_stats_t), 25 * NUMBER + 7 * LATENCY);
 }
 
 /* The fields that a program can read and clear. */

@@ -276,8 +276,10 @@ static void test_refusals_log_behind_the_base_deletes_no_snapshot(void **state)
     snprintf(unnamed, sizeof unnamed, "%s/snapshots/delta-newer", x->path);
     assert_int_equal(file_replace(unnamed, "", 0), 0);
     assert_int_equal(raftlog_erase(x->path, &info), 0);
-    assert_int_equal(wal_init(&x->wal, x->path, 0), -1);
-    assert_non_null(strstr(persist_errmsg(), "entries are missing"));
+    for (int i = 0; i < 2; i++) {
+        refused(wal_init(&x->wal, x->path, 0), EBADMSG,
+                "missing but there are snapshots");
+    }
     assert_int_equal(access(unnamed, F_OK), 0);
 }
 

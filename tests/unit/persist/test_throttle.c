@@ -26,29 +26,6 @@ static void set_large(struct fixture *x, unsigned n)
     }
 }
 
-static void test_throttle_count_of_old_entries_can_be_stopped(void **state)
-{
-    struct fixture *x = *state;
-    struct err_info info;
-    struct wal_private *w;
-    struct throttle throttle;
-    fixture_open(x, 0);
-    set_large(x, WAL_COMPACT_THRESHOLD);
-    fixture_reopen(x, 0);
-    w = x->wal.wal_private;
-    assert_int_equal(x->wal.compact_running, 0);
-    for (int limited = 1; limited >= 0; limited--) {
-        int rv;
-        pthread_mutex_lock(&w->compaction.lock);
-        throttle_start(&throttle, w, limited == 1);
-        rv = compact_count_old(w, &throttle, &info);
-        pthread_mutex_unlock(&w->compaction.lock);
-        assert_int_equal(rv, limited == 1 ? ERR_STOPPED : 0);
-        assert_int_equal(w->estimate.is_old_counted, limited == 0);
-        assert_int_equal(compact_is_due(w), limited == 0);
-    }
-}
-
 /* At a thousand bytes a second the compaction would take an hour. */
 static void test_throttle_is_ignored_during_a_replay(void **state)
 {
@@ -139,7 +116,6 @@ static void test_throttle_limits_processor_time(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        fixture_test(test_throttle_count_of_old_entries_can_be_stopped),
         fixture_test(test_throttle_is_ignored_during_a_replay),
         fixture_test(test_throttle_rate_limits_bytes),
         fixture_test(test_throttle_limits_processor_time),

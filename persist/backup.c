@@ -1,0 +1,249 @@
+/* Implements wal_backup.
+ *
+ * compaction.lock is held throughout, so the chain, the lists of keys and the
+ * entries after the chain stay. The program's snapshot is copied before the end
+ * of the log is chosen, so the copy of the log is never older. Files are
+ * verified, and entries are appended to a new log.
+ *
+ * Crash: the folder `log` is created first and the identity last. Between the
+ * two steps, every release refuses the directory. */
+#include "persist/compact.h"
+
+#include "persist/error.h"
+#include "raftlog/identity.h"
+
+enum { PIECE_BYTES = 1024 * 1024, TRIES = 16 };
+
+struct backup {
+    struct wal_private *w;
+    struct wal_private *copy;
+    struct err_info *info;
+    char *dir;
+    struct snapshot_manifest streams;
+    struct marks marks;
+    struct snapshot_file lists[MARKS_MAX];
+    struct file *sources[MARKS_MAX]; /* of the files being copied */
+    struct identity identity;
+    uint8_t piece[PIECE_BYTES];
+};
+
+static int failed(struct backup *b, int rv, const char *verb, const char *path)
+{
+    return rv == 0 ? 0
+                   : err_set(b->info, rv, "cannot %s %s: %s", verb, path,
+                             err_text(rv));
+}
+
+static int on_name(void *ctx, const char *name)
+{
+    (void)ctx;
+    return strcmp(name, "lost+found") == 0 ? 0 : ERR_EXISTS;
+}
+
+static int make_folder(struct backup *b, const char *name,
+                       char out[FILE_PATH_MAX])
+{
+    (void)file_path(out, b->dir, name);
+    return failed(b, file_make_dir_durable(out), "create", out);
+}
+
+/* Of two calls with the same directory, only one creates its lock file. */
+static int claim(struct backup *b)
+{
+    char path[FILE_PATH_MAX];
+    struct file *lock = NULL;
+    int rv = file_list(b->dir, on_name, NULL);
+
+    rv = rv == 0 ? make_folder(b, "log", path) : rv;
+    (void)file_path(path, b->dir, "LOCK");
+    rv = rv == 0
+             ? file_open(path, FILE_WRITE | FILE_CREATE | FILE_EXCLUSIVE, &lock)
+             : rv;
+    file_close(lock);
+    return rv == ERR_EXISTS
+               ? err_set(b->info, rv, "%s is not empty: choose a new directory",
+                         b->dir)
+               : failed(b, rv, "write to", b->dir);
+}
+
+/* ---- files ----------------------------------------------------------------*/
+
+static void close_sources(struct backup *b)
+{
+    for (unsigned i = 0; i < MARKS_MAX; i++) {
+        file_close(b->sources[i]);
+        b->sources[i] = NULL;
+    }
+}
+
+static int open_sources(struct backup *b, const char *dir,
+                        const struct snapshot_file *files, unsigned n)
+{
+    char path[FILE_PATH_MAX];
+    int rv = 0;
+
+    close_sources(b);
+    for (unsigned i = 0; rv == 0 && i < n; i++) {
+        (void)file_path(path, dir, files[i].name);
+        rv = file_open(path, FILE_READ, &b->sources[i]);
+    }
+    return failed(b, rv, "open", path);
+}
+
+/* Check all records of a list, for which no manifest has a content id. */
+static int verify_list(const char *path, struct err_info *info)
+{
+    struct snapshot_reader *reader = NULL;
+    struct snapshot_record record;
+    int rv = snapshot_reader_open(path, &reader, info);
+
+    while (rv == 0 && (rv = snapshot_reader_next(reader, &record, info)) == 1) {
+        rv = 0;
+    }
+    snapshot_reader_close(reader);
+    return rv;
+}
+
+static int copy_file(struct backup *b, struct file *from, const char *path)
+{
+    struct file *to = NULL;
+    size_t n = PIECE_BYTES;
+    int rv = file_open(path, FILE_WRITE | FILE_CREATE | FILE_EXCLUSIVE, &to);
+
+    for (uint64_t at = 0; rv == 0 && n == PIECE_BYTES; at += n) {
+        rv = file_read_at(from, b->piece, PIECE_BYTES, at, &n);
+        rv = rv == 0 && n > 0 ? file_write_at(to, b->piece, n, at) : rv;
+    }
+    rv = rv == 0 ? file_sync(to) : rv;
+    file_close(to);
+    return failed(b, rv, "copy to", path);
+}
+
+/* The files of the chain are open as sources. */
+static int copy_chain(struct backup *b, const char *folder,
+                      const struct snapshot_manifest *chain)
+{
+    char dir[FILE_PATH_MAX], path[FILE_PATH_MAX];
+    int rv;
+
+    if (chain->n_files == 0) {
+        return 0;
+    }
+    rv = make_folder(b, folder, dir);
+    for (unsigned i = 0; rv == 0 && i < chain->n_files; i++) {
+        (void)file_path(path, dir, chain->files[i].name);
+        rv = copy_file(b, b->sources[i], path);
+        rv = rv == 0 ? snapshot_file_verify(path, &chain->files[i],
+                                            chain->cluster_id, b->info)
+                     : rv;
+    }
+    return rv == 0 ? snapshot_chain_adopt(dir, chain, chain, b->info) : rv;
+}
+
+/* Open the files of the program's snapshot, which another thread may replace.
+ * The marks are read first: a later snapshot cannot have another list. */
+static int open_streams(struct backup *b)
+{
+    const struct snapshot_manifest *s = &b->streams;
+    char dir[FILE_PATH_MAX];
+    int rv = ERR_NOTFOUND;
+
+    (void)file_path(dir, b->w->dir, WAL_STREAMS);
+    for (int i = 0; rv == ERR_NOTFOUND && i < TRIES; i++) {
+        snapshot_manifest_clear(&b->streams);
+        rv = marks_read_lists(b->w, &b->marks, b->info);
+        rv = rv == 0 ? marks_check(b->w, &b->marks, b->info) : rv;
+        rv = rv == 0 ? marks_read_streams(b->w, &b->streams, b->info) : rv;
+        rv = rv == 0 ? open_sources(b, dir, s->files, s->n_files) : rv;
+    }
+    return rv;
+}
+
+static int copy_lists(struct backup *b)
+{
+    char dir[FILE_PATH_MAX], path[FILE_PATH_MAX];
+    unsigned n = marks_lists(&b->marks, b->marks.n, b->lists);
+    int rv = open_sources(b, b->w->snapshot_dir, b->lists, n);
+
+    rv = rv == 0 ? make_folder(b, "snapshots", dir) : rv;
+    for (unsigned i = 0; rv == 0 && i < n; i++) {
+        (void)file_path(path, dir, b->lists[i].name);
+        rv = copy_file(b, b->sources[i], path);
+        rv = rv == 0 ? verify_list(path, b->info) : rv;
+    }
+    return rv;
+}
+
+/* ---- the log --------------------------------------------------------------*/
+
+static int on_entry(void *ctx, uint64_t seq, const struct entry *e)
+{
+    struct backup *b = ctx;
+
+    (void)seq;
+    return commit_append(b->copy, e, b->info);
+}
+
+static int copy_log(struct backup *b)
+{
+    struct wal_private *w = b->w;
+    int rv = commit_force(w, b->info);
+    uint64_t last = commit_durable_seq(w);
+
+    rv = rv == 0 ? wal_private_open_copy(w, b->dir, &b->copy, b->info) : rv;
+    if (rv == 0) {
+        rv = log_read(w, compact_chain_to(w) + 1, last, on_entry, b, b->info);
+        rv = rv == 0 ? commit_force(b->copy, b->info) : rv;
+        wal_private_close(b->copy);
+    }
+    return rv;
+}
+
+static int copy_all(struct backup *b)
+{
+    const struct snapshot_manifest *chain = &b->w->compaction.chain;
+    int rv = claim(b);
+
+    rv = rv == 0 ? open_streams(b) : rv;
+    rv = rv == 0 ? copy_chain(b, WAL_STREAMS, &b->streams) : rv;
+    rv = rv == 0 ? copy_lists(b) : rv;
+    rv = rv == 0
+             ? open_sources(b, b->w->snapshot_dir, chain->files, chain->n_files)
+             : rv;
+    rv = rv == 0 ? copy_chain(b, "snapshots", chain) : rv;
+    close_sources(b);
+    rv = rv == 0 ? copy_log(b) : rv;
+    rv = rv == 0 ? identity_read(b->w->dir, &b->identity, b->info) : rv;
+    return rv == 0 ? identity_write(b->dir, &b->identity, b->info) : rv;
+}
+
+int wal_backup(wal_t *wal, const char *dir)
+{
+    struct wal_private *w = wal_inside(wal);
+    struct err_info info = {0, ""};
+    struct backup *b;
+    int rv;
+
+    if (w == NULL) {
+        return -1;
+    }
+    if (dir == NULL) {
+        return error_say(ERR_INVALID, "the directory is NULL");
+    }
+    b = calloc(1, sizeof *b);
+    if (b == NULL) {
+        return error_return(ERR_NOMEM, NULL);
+    }
+    b->w = w;
+    b->info = &info;
+    rv = directory_make(dir, &b->dir, &info);
+    if (rv == 0) {
+        compact_enter(w);
+        rv = copy_all(b);
+        pthread_mutex_unlock(&w->compaction.lock);
+    }
+    snapshot_manifest_clear(&b->streams);
+    free(b->dir);
+    free(b);
+    return error_return(rv, &info);
+}

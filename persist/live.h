@@ -1,0 +1,46 @@
+/* Estimates the size of the keys and values that exist, from a sample.
+ *
+ * The hash of a key decides whether the key is in the sample, with the
+ * probability size / unit. So a deletion finds its key there without knowing
+ * the former value. The unit doubles when the sample is full. The standard
+ * error is at most 9% of the largest size so far.
+ *
+ * Layout, in the configuration bytes of snapshots/MANIFEST:
+ *
+ *     8   magic "CKVLIVE1", whose last character is the version
+ *     16  content id of the chain's last file
+ *     8   unit
+ *     ..  for each key: hash 8, size 4 */
+#ifndef PERSIST_LIVE_H
+#define PERSIST_LIVE_H
+
+#include "snapshot/snapshot.h"
+
+enum {
+    LIVE_KEYS_MAX = 256,
+    LIVE_BUCKETS = 8192,
+    LIVE_ENCODED_MAX = 8 + SNAPSHOT_ID_SIZE + 8 + 12 * LIVE_KEYS_MAX
+};
+
+struct live {
+    uint64_t unit; /* a power of two; 0: the size is unknown */
+    unsigned n_keys;
+    uint64_t hashes[LIVE_KEYS_MAX];
+    uint32_t sizes[LIVE_KEYS_MAX];
+    uint8_t n_in_bucket[LIVE_BUCKETS]; /* spares most keys the search */
+};
+
+/* Begin with no keys. */
+void live_clear(struct live *l);
+/* Set or delete a key; bytes is the size of key and value. */
+void live_update(struct live *l, uint64_t hash, bool exists, size_t bytes);
+/* Return the size as uncompressed records; it errs on the large side. */
+uint64_t live_bytes(const struct live *l);
+
+/* Encode the sample for a chain that ends with `last`. Returns the size. */
+size_t live_encode(const struct live *l, const struct snapshot_file *last,
+                   uint8_t out[LIVE_ENCODED_MAX]);
+/* The size is unknown if a release before 1.0 has changed the chain. */
+void live_decode(const struct snapshot_manifest *chain, struct live *out);
+
+#endif

@@ -1,0 +1,228 @@
+/* Copies of a running program: by wal_backup, and file by file. */
+#include "tests/unit/persist/program_fixture.h"
+
+static struct program program;
+static char copy[FILE_PATH_MAX];
+
+static struct program *begin(const struct fixture *x)
+{
+    (void)file_path(copy, x->dir.path, "copy");
+    memset(&program, 0, sizeof program);
+    program_open(&program, x->path);
+    program_change(&program, WAL_OP_SET, 0, 100);
+    program_snapshot(&program);
+    return &program;
+}
+
+static void shell(const struct fixture *x, const char *command)
+{
+    char line[FILE_PATH_MAX];
+    snprintf(line, sizeof line, "cd %s && %s", x->dir.path, command);
+    assert_int_equal(system(line), 0);
+}
+
+static int was_short(wal_t *wal)
+{
+    persist_stats_t stats;
+    program_ok(wal_get_stats(wal, &stats));
+    return stats.log_was_short;
+}
+
+static void expect_refused(bool is_strict)
+{
+    wal_t wal;
+    program_ok(wal_set_option(NULL, WAL_OPTION_STRICT_END, is_strict));
+    assert_int_equal(wal_init(&wal, copy, 0), -1);
+    assert_int_equal(errno, EBADMSG);
+    assert_non_null(strstr(persist_errmsg(), "concordctl salvage"));
+    program_ok(wal_set_option(NULL, WAL_OPTION_STRICT_END, 0));
+}
+
+static void test_backup_has_snapshot_and_sequences(void **state)
+{
+    struct program *g = begin(*state);
+    program_change(g, WAL_OP_DEL, 0, 50);
+    program_merge(g);
+    program_ok(wal_backup(&g->p.wal, copy));
+    program_restart(g, copy);
+    assert_int_equal(wal_last_seq(&g->p.wal), 150);
+    assert_false(was_short(&g->p.wal));
+    program_change(g, WAL_OP_SET, 0, 1);
+    program_restart(g, copy);
+    persist_destroy(&g->p);
+}
+
+static void test_backup_into_a_used_directory_is_rejected(void **state)
+{
+    struct fixture *x = *state;
+    struct program *g = begin(x);
+    assert_int_equal(wal_backup(&g->p.wal, x->path), -1);
+    assert_int_equal(errno, EEXIST);
+    assert_int_equal(wal_backup(&g->p.wal, NULL), -1);
+    assert_int_equal(errno, EINVAL);
+    program_restart(g, x->path);
+    persist_destroy(&g->p);
+}
+
+static void test_backup_of_a_damaged_file_fails(void **state)
+{
+    struct program *g = begin(*state);
+    program_merge(g);
+    shell(*state, "printf damage | dd of=$(ls data/snapshots/base-*) bs=1 "
+                  "seek=200 conv=notrunc status=none");
+    assert_int_equal(wal_backup(&g->p.wal, copy), -1);
+    assert_int_equal(errno, EBADMSG);
+    persist_destroy(&g->p);
+    expect_refused(false);
+}
+
+/* Each pair of operations moves a window of 100 keys. */
+static void *move_window(void *arg)
+{
+    for (unsigned i = 0; i + 100 < PROGRAM_KEYS; i++) {
+        program_change(arg, WAL_OP_SET, i + 100, i + 101);
+        program_change(arg, WAL_OP_DEL, i, i + 1);
+        if (i % 200 == 0) {
+            (i % 400 == 0 ? program_snapshot : program_merge)(arg);
+        }
+    }
+    return NULL;
+}
+
+static void test_backup_during_changes_is_a_point_in_time(void **state)
+{
+    struct program *g = begin(*state);
+    pthread_t thread;
+    assert_int_equal(pthread_create(&thread, NULL, move_window, g), 0);
+    for (int round = 0; round < 8; round++) {
+        uint64_t before = wal_last_seq(&g->p.wal), n;
+        struct program restored = {0};
+        program_ok(wal_backup(&g->p.wal, copy));
+        program_open(&restored, copy);
+        assert_true(wal_last_seq(&restored.p.wal) >= before);
+        n = wal_last_seq(&restored.p.wal) - 100;
+        memset(restored.exists + n / 2, 1, 100 + n % 2);
+        program_restart(&restored, copy);
+        persist_destroy(&restored.p);
+        temp_dir_remove_path(copy);
+    }
+    pthread_join(thread, NULL);
+    persist_destroy(&g->p);
+}
+
+/* Copy the log, then the other files after 10 more operations and `later`. */
+static void copy_log_first(struct fixture *x, void (*later)(struct program *))
+{
+    struct program *g = begin(x);
+    shell(x, "mkdir -p copy/log && cp data/log/*.seg copy/log");
+    program_change(g, WAL_OP_SET, 100, 110);
+    g->hook = later;
+    program_run_hook(g);
+    persist_destroy(&g->p);
+    shell(x, "cd data && cp -r identity hardstate.* snapshots streams ../copy");
+}
+
+static void test_backup_shorter_file_copy_is_reported_once(void **state)
+{
+    copy_log_first(*state, NULL);
+    expect_refused(true);
+    memset(program.exists + 100, 0, 10);
+    for (int life = 0; life < 2; life++) {
+        program_restart(&program, copy);
+        assert_int_equal(was_short(&program.p.wal), life == 0);
+    }
+    persist_destroy(&program.p);
+}
+
+static void test_backup_file_copy_continues_after_a_newer_base(void **state)
+{
+    copy_log_first(*state, program_merge);
+    expect_refused(true);
+    for (unsigned life = 0; life < 2; life++) {
+        program_restart(&program, copy);
+        assert_int_equal(was_short(&program.p.wal), life == 0);
+        assert_int_equal(wal_last_seq(&program.p.wal), 110 + life);
+        program_change(&program, WAL_OP_DEL, life, life + 1);
+    }
+    persist_destroy(&program.p);
+}
+
+/* Only the log has the store of the program, until there is a new snapshot. */
+static void expect_unfit(void)
+{
+    struct program other = {0};
+    program_change(&program, WAL_OP_SET, 200, 300);
+    program_merge(&program);
+    persist_destroy(&program.p);
+    program_open(&program, copy);
+    program_ok(wal_recover(&program.p.wal, &other, program_apply));
+    assert_memory_equal(other.exists, program.exists, sizeof other.exists);
+    program_ok(snapshot_load(&program.p.snap, &other, program_load));
+    assert_int_equal(wal_recover(&program.p.wal, &other, program_apply), -1);
+    assert_int_equal(errno, EBADMSG);
+    program_snapshot(&program);
+    program_restart(&program, copy);
+    persist_destroy(&program.p);
+}
+
+static void
+test_backup_file_copy_with_a_newer_snapshot_is_reported(void **state)
+{
+    copy_log_first(*state, program_snapshot);
+    expect_refused(true);
+    memset(program.exists + 100, 0, 10);
+    program_open(&program, copy);
+    assert_true(was_short(&program.p.wal));
+    expect_unfit();
+}
+
+static void test_backup_file_copy_without_a_list_is_reported(void **state)
+{
+    struct program *g = begin(*state);
+    program_change(g, WAL_OP_DEL, 0, 50);
+    program_merge(g);
+    persist_destroy(&g->p);
+    shell(*state, "mv data copy && rm copy/snapshots/keys-*");
+    program_open(g, copy);
+    expect_unfit();
+}
+
+static void test_backup_snapshot_of_another_log_is_loaded(void **state)
+{
+    struct program *g = begin(*state);
+    persist_destroy(&g->p);
+    shell(*state, "mkdir copy && mv data/streams copy");
+    program_open(g, copy);
+    assert_false(was_short(&g->p.wal));
+    program_ok(snapshot_load(&g->p.snap, g, program_load));
+    program_ok(wal_recover(&g->p.wal, g, program_apply));
+    persist_destroy(&g->p);
+}
+
+static void test_backup_copy_without_newest_segment_is_rejected(void **state)
+{
+    struct program *g = begin(*state);
+    program_ok(
+        wal_set_option(&g->p.wal, WAL_OPTION_SYNC_POLICY, WAL_SYNC_ALWAYS));
+    program_change(g, WAL_OP_SET, 0, 100);
+    persist_destroy(&g->p);
+    shell(*state, "mv data copy && rm $(ls copy/log/*.seg | tail -n +2)");
+    expect_refused(false);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        fixture_test(test_backup_has_snapshot_and_sequences),
+        fixture_test(test_backup_into_a_used_directory_is_rejected),
+        fixture_test(test_backup_of_a_damaged_file_fails),
+        fixture_test(test_backup_during_changes_is_a_point_in_time),
+        fixture_test(test_backup_shorter_file_copy_is_reported_once),
+        fixture_test(test_backup_file_copy_continues_after_a_newer_base),
+        fixture_test(test_backup_file_copy_with_a_newer_snapshot_is_reported),
+        fixture_test(test_backup_file_copy_without_a_list_is_reported),
+        fixture_test(test_backup_snapshot_of_another_log_is_loaded),
+        fixture_test(test_backup_copy_without_newest_segment_is_rejected),
+    };
+    return cmocka_run_group_tests_name("backup", tests, NULL, NULL);
+}

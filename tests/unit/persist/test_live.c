@@ -1,0 +1,178 @@
+/* The directory follows the live data: after deletions, and in short lives. */
+#include "tests/unit/persist/program_fixture.h"
+
+#include "tests/lib/golden.h"
+
+enum { KIB = 1024, MIB = 1024 * KIB, VALUE_MAX = 100 * KIB };
+
+/* Set the keys first..end-1 to values that do not compress; 0 bytes: delete. */
+static void fill(wal_t *wal, unsigned first, unsigned end, size_t bytes)
+{
+    static char value[VALUE_MAX + 1];
+    static uint64_t seed;
+    for (unsigned i = first; i < end; i++) {
+        char key[16];
+        for (size_t k = 0; k < bytes; k++) {
+            seed = seed * 6364136223846793005u + 1;
+            value[k] = (char)('0' + (seed >> 58));
+        }
+        value[bytes] = '\0';
+        snprintf(key, sizeof key, "%u", i);
+        program_ok(
+            wal_append(wal, bytes > 0 ? WAL_OP_SET : WAL_OP_DEL, key, value));
+    }
+}
+
+static persist_stats_t stats_of(wal_t *wal)
+{
+    persist_stats_t stats;
+    program_ok(wal_get_stats(wal, &stats));
+    return stats;
+}
+
+/* Returns the size of the chain. */
+static uint64_t compact(struct fixture *x)
+{
+    struct err_info info;
+    assert_int_equal(compact_now(x->wal.wal_private, false, &info), 0);
+    return stats_of(&x->wal).compressed_log_size;
+}
+
+static void test_live_estimate_follows_sets_and_deletions(void **state)
+{
+    struct live l;
+    (void)state;
+    live_clear(&l);
+    for (unsigned i = 0; i < 200000; i++) {
+        unsigned key = i % 100000;
+        live_update(&l, checksum(&key, sizeof key, 0), true, 984);
+    }
+    assert_in_range(live_bytes(&l), 80000000, 120000000);
+    for (unsigned key = 0; key < 100000; key++) {
+        live_update(&l, checksum(&key, sizeof key, 0), false, 0);
+    }
+    assert_int_equal(l.n_keys, 0);
+}
+
+static void test_live_sample_of_another_chain_is_ignored(void **state)
+{
+    uint8_t data[LIVE_ENCODED_MAX];
+    struct snapshot_manifest m = {.n_files = 1, .configuration = data};
+    struct live l;
+    (void)state;
+    live_clear(&l);
+    live_update(&l, 7, true, 5000);
+    m.configuration_size = live_encode(&l, m.files, data);
+    golden_check(__FILE__, "persist-v1-sample", data, m.configuration_size);
+    live_decode(&m, &l);
+    assert_int_equal(live_bytes(&l), 4 * 4096 + 5016);
+    m.files[0].id[0] = 1; /* an older release has added a file */
+    live_decode(&m, &l);
+    assert_int_equal(l.unit, 0);
+}
+
+/* Few entries, none superseded, and most keys stay. */
+static void test_live_few_large_values_are_freed(void **state)
+{
+    struct fixture *x = *state;
+    fixture_open(x, 0);
+    for (size_t bytes = 0; bytes < 2; bytes++) {
+        fill(&x->wal, 100, 2000, 10);
+        fill(&x->wal, 0, 20, VALUE_MAX);
+        assert_true(compact(x) > MIB);
+        fill(&x->wal, 0, 5, bytes);
+        fixture_reopen(x, 0);
+        assert_false(compact_is_due(x->wal.wal_private));
+        assert_true(compact(x) > MIB);
+        assert_true(stats_of(&x->wal).compact_written_bytes < KIB);
+        fill(&x->wal, 5, 20, bytes);
+        assert_true(compact_is_due(x->wal.wal_private));
+        assert_true(compact(x) < 100 * KIB);
+    }
+}
+
+static void test_live_chain_without_a_sample_is_freed(void **state)
+{
+    struct fixture *x = *state;
+    struct wal_private *w;
+    struct snapshot_manifest *chain;
+    fixture_open(x, 0);
+    fill(&x->wal, 0, 20, VALUE_MAX);
+    assert_true(compact(x) > MIB);
+    w = x->wal.wal_private;
+    chain = &w->compaction.chain;
+    compact_enter(w);
+    chain->configuration_size = 0;
+    assert_int_equal(snapshot_chain_adopt(w->snapshot_dir, chain, chain, NULL),
+                     0);
+    pthread_mutex_unlock(&w->compaction.lock);
+    fixture_reopen(x, 0);
+    fill(&x->wal, 0, 1, 0);
+    assert_false(compact_is_due(x->wal.wal_private));
+    fill(&x->wal, 1, 20, 0);
+    assert_true(compact_is_due(x->wal.wal_private));
+    assert_true(compact(x) < KIB);
+}
+
+static int no_keys(void *engine, char ***keys, int *count)
+{
+    (void)engine;
+    *keys = NULL;
+    *count = 0;
+    return 0;
+}
+
+/* Close a log whose compaction is due. Returns its last sequence. */
+static uint64_t leave_due(struct fixture *x)
+{
+    uint64_t last;
+    fixture_open(x, 0);
+    for (int i = 0; i < 10; i++) {
+        fill(&x->wal, 0, 100, 10);
+    }
+    last = wal_last_seq(&x->wal);
+    wal_destroy(&x->wal);
+    return last;
+}
+
+static void test_live_each_start_runs_the_due_compaction(void **state)
+{
+    struct fixture *x = *state;
+    for (int way = 0; way < 3; way++) {
+        uint64_t last = leave_due(x);
+        persist_state_t p = {0};
+        if (way == 0) {
+            program_ok(wal_init(&p.wal, x->path, 0));
+            program_ok(wal_start_compaction(&p.wal, NULL, no_keys));
+        } else {
+            program_ok(persist_init(&p, x->path, 0));
+            program_ok(way == 1 ? wal_recover(&p.wal, x, fixture_apply)
+                                : wal_append(&p.wal, WAL_OP_SET, "a", "b"));
+        }
+        assert_int_equal(stats_of(&p.wal).compact_seq, last);
+        persist_destroy(&p);
+    }
+}
+
+static void test_live_start_obeys_the_threshold(void **state)
+{
+    struct fixture *x = *state;
+    (void)leave_due(x);
+    fixture_open(x, 0);
+    program_ok(wal_set_option(&x->wal, WAL_OPTION_COMPACT_THRESHOLD, 1001));
+    program_ok(wal_start_compaction(&x->wal, NULL, no_keys));
+    assert_int_equal(stats_of(&x->wal).compact_seq, 0);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        fixture_test(test_live_estimate_follows_sets_and_deletions),
+        fixture_test(test_live_sample_of_another_chain_is_ignored),
+        fixture_test(test_live_few_large_values_are_freed),
+        fixture_test(test_live_chain_without_a_sample_is_freed),
+        fixture_test(test_live_each_start_runs_the_due_compaction),
+        fixture_test(test_live_start_obeys_the_threshold),
+    };
+    return cmocka_run_group_tests_name("live", tests, NULL, NULL);
+}
