@@ -24,6 +24,7 @@ import names
 import salvages
 import segments
 import stamped
+import successors
 import volumes
 import writes
 from gateways import Link, gateway
@@ -291,7 +292,7 @@ def check_files(top, expected):
     return {name: state_hash(CTL, top / name)
             for name in (*filled, 'limits/1', 'stamped/1', 'move/1', 'rewound/1',
                          'disputed/1', 'restored/1', 'compressed/1', 'segments/1',
-                         'salvage/done/1', 'volumes/saved/concordkv')}
+                         'salvage/done/1', 'joined/done/1', 'volumes/saved/concordkv')}
 
 
 def freeze_replaced(top):
@@ -338,7 +339,9 @@ def freeze_data(scratch):
                 'family': copies.freeze_family(PROGRAMS, top, scratch),
                 'segments': segments.freeze(PROGRAMS, top, scratch),
                 'salvage': salvages.freeze(PROGRAMS, top, scratch),
-                'volumes': volumes.freeze(PROGRAMS, top)}
+                'joined': salvages.freeze_joined(PROGRAMS, top, scratch),
+                'successors': successors.freeze(PROGRAMS, top, scratch),
+                'volumes': volumes.freeze(PROGRAMS, top, scratch)}
     expected['hashes'] = check_files(top, expected)
     (top / 'expected.json').write_text(json.dumps(expected, indent=1))
 

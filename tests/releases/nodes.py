@@ -18,6 +18,8 @@ HERE = Path(__file__).resolve().parent
 RELEASES = sorted(path.parent for path in HERE.glob('*/names.txt'))
 CLIENT_PORT, PEER_PORT, HTTP_PORT = 16379, 17379, 18379
 REDIS_PORT = 16378
+INTERRUPTED = 99  # the exit code of odd_disk.c
+N_CHANGES_MAX = 100
 for name in list(os.environ):
     if name.startswith('CONCORDKV_') and name != 'CONCORDKV_ELECTION_TIMEOUT_MIN_MS':
         del os.environ[name]
@@ -52,6 +54,16 @@ def clock_at(time_s, directory):
     run(*CC, '-shared', '-fPIC', '-o', library, HERE / 'clock.c')
     return {'LD_PRELOAD': str(library), 'CLOCK_SHIFT_S': str(time_s - int(time.time())),
             'ASAN_OPTIONS': os.environ.get('ASAN_OPTIONS', '') + ':verify_asan_link_order=0'}
+
+
+def interruptions(directory):
+    """Yield the variables for a program that exits before its first change of a folder,
+    then before its second, and so on. Its exit code is then INTERRUPTED."""
+    library = directory / 'odd_disk.so'
+    run(*CC, '-D_GNU_SOURCE', '-shared', '-fPIC', '-o', library, HERE.parent / 'lib/odd_disk.c')
+    for n in range(1, N_CHANGES_MAX):
+        yield {'LD_PRELOAD': str(library), 'ODD_DISK': str(directory), 'ODD_DISK_EXIT_AT': str(n)}
+    raise AssertionError('no interruption has left the wanted files')
 
 
 class Client(testbed.Connection):

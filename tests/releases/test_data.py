@@ -4,10 +4,12 @@
 Arguments: the build directory, and the program of embedded.c."""
 import contextlib
 import json
+import os
 import re
 import shutil
 import sys
 import tempfile
+import time
 import unittest
 from pathlib import Path
 
@@ -19,6 +21,7 @@ import launcher
 import names
 import salvages
 import segments
+import successors
 import volumes
 import writes
 from gateways import Link, gateway
@@ -407,6 +410,66 @@ class ReleaseWithVolumes(ReleaseWithCompression):
         self.assertIn('has moved to a cluster', launcher.refusal(cluster, 'moved'))
 
 
+class ReleaseWithSuccessors(ReleaseWithVolumes):
+    def test_second_cluster_is_restored_unless_it_is_doubtful(self):
+        for kind, found in self.expected['successors'].items():
+            (first, earlier), (second, later) = found.items()
+            for place in successors.PLACES:
+                with self.subTest(kind=kind, place=place):
+                    source = self.dir / 'successors' / kind / place
+                    if kind == 'doubtful':
+                        self.assert_needs_history(source, first, second)
+                        self.assert_restores(source, later, '--history', second)
+                    else:
+                        run(CTL, 'verify', source)
+                        self.assert_restores(source, later)
+            self.assert_restores(source, earlier, '--history', first)
+
+    def assert_needs_history(self, source, *choices):
+        target = self.dir / 'refused'
+        for words in ['verify'], ['restore', '--data-dir', target, '--cluster-name', 'new',
+                                  '--initial-cluster', '1=127.0.0.1:1']:
+            done = run(CTL, *words, source, check=False)
+            self.assertEqual(done.returncode, 3, done)
+            for name in choices:
+                self.assertIn(name, done.stderr)
+        self.assertFalse((target / 'identity').exists())
+
+    def test_interrupted_salvage_of_a_cluster_needs_the_same_directories(self):
+        expected = self.expected['joined']
+        for name in salvages.JOINED_INTERRUPTIONS:
+            with Cluster(PROGRAMS, self.dir / 'joined' / name, salvages.NET, n_nodes=1) as cluster:
+                alone = run(CTL, 'salvage', cluster.dir / '1', '--majority-lost', check=False)
+                self.assertEqual(alone.returncode, 3, alone)
+                self.assertIn('KEPT', alone.stderr)
+                report = salvages.salvage(PROGRAMS, cluster.dir / '1', self.dir / 'joined/other')
+                self.assertLessEqual(expected['report'].items(), report.items())
+                cluster.start(1)
+                self.assert_holds(cluster, 1, expected['kept'], is_restored=True)
+
+    def test_repeated_salvage_of_a_cluster_keeps_the_later_writes(self):
+        with Cluster(PROGRAMS, self.dir / 'joined/done', salvages.NET, n_nodes=1) as cluster:
+            report = salvages.salvage(PROGRAMS, cluster.dir / '1', self.dir / 'joined/other')
+            self.assertFalse(report['damaged'])
+            cluster.start(1)
+            self.assert_holds(cluster, 1, self.expected['joined']['done'])
+
+    def test_restore_of_a_volume_is_completed_unless_it_has_waited_too_long(self):
+        for folder, age_s, state in (('waiting', 0, 'restored'), ('waiting', 3600, 'live'),
+                                     ('replacing', 3600, 'restored')):
+            cluster, expected = self.open_volumes()
+            restore, is_restored = cluster.dir / folder / volumes.RESTORE, state == 'restored'
+            os.utime(restore, (time.time() - age_s,) * 2)
+            with cluster, volumes.served(cluster, folder) as (server, client):
+                self.assert_reads(client, expected[state], is_restored)
+            self.assertFalse(restore.exists())
+            old = server.dir / 'concordkv.old'
+            self.assertEqual(old.exists(), is_restored)
+            if is_restored:
+                self.assertEqual(state_hash(CTL, old),
+                                 state_hash(CTL, self.dir / 'volumes/waiting/concordkv'))
+
+
 class NextRelease(unittest.TestCase):
     def test_writes_to_freeze_log_every_write_command_of_this_tree(self):
         directory = Path(self.enterContext(tempfile.TemporaryDirectory()))
@@ -427,9 +490,9 @@ def load_tests(loader, *_):
     assert RELEASES
     kinds = {'0.1': Release, '0.2': ReleaseWithRecovery, '0.3': ReleaseWithTypes,
              '0.4': ReleaseWithGateways, '0.5': ReleaseWithHistories,
-             '0.6': ReleaseWithDisputes, '0.7': ReleaseWithCompression}
+             '0.6': ReleaseWithDisputes, '0.7': ReleaseWithCompression, '0.8': ReleaseWithVolumes}
     cases = [type(f'Release {release.name}',
-                  (kinds.get(release.name, ReleaseWithVolumes), unittest.TestCase),
+                  (kinds.get(release.name, ReleaseWithSuccessors), unittest.TestCase),
                   {'release': release}) for release in RELEASES]
     return unittest.TestSuite(map(loader.loadTestsFromTestCase, [*cases, NextRelease]))
 

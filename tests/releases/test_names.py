@@ -211,7 +211,7 @@ class Names(unittest.TestCase):
                               '--bootstrap-wait-ms=0')
             cluster.wait_healthy()
             # Some histograms are sampled.
-            found, end = set(), time.monotonic() + WAIT_S / 4
+            found, end = set(), time.monotonic() + WAIT_S
             while promised(kinds) - found and time.monotonic() < end:
                 found |= names.of_nodes(cluster, http=True)
             found |= names.of_gateway(cluster)

@@ -1,16 +1,18 @@
-"""Volumes of the image that replaces Redis: after SAVE, a return to Redis, and a move."""
+"""Volumes of the image that replaces Redis: after SAVE, a return to Redis, a move, a restore."""
 import contextlib
 import fcntl
 import json
 import os
+import shutil
 
 import contents
 import launcher
 import writes
-from nodes import ENV, PEER_PORT, WAIT_S, Cluster, run, until
+from nodes import ENV, INTERRUPTED, PEER_PORT, WAIT_S, Cluster, interruptions, run, until
 
 NET = 17
 BEACON = '.concordkv.server1'
+RESTORE = 'concordkv.restore'
 NAMES = ('--dbfilename', 'shop.rdb', '--appendonly', 'yes', '--appendfilename', 'shop.aof',
          '--appenddirname', 'shop')
 PASSWORD = 'sesame'
@@ -126,11 +128,33 @@ def freeze_grown(cluster):
     return {'grown': expected, 'report': json.loads(done.stdout)}
 
 
-def freeze(programs, top):
+def freeze_restores(cluster, scratch):
+    """A restore waits in `waiting`. In `replacing`, the next start was interrupted after it had
+    renamed the old node."""
+    backup, replacing = scratch / 'of-volume', cluster.dir / 'replacing'
+    with served(cluster, 'waiting') as (server, client):
+        restored = fill(client)
+        run(cluster.programs / 'concordctl', 'backup', backup, '--endpoints', server.address,
+            env=SECRETS)
+        run(cluster.programs / 'concordkv-dropin', '--restore', backup, '--dir', server.dir)
+        client('INCR', 'n')
+        live = contents.read(client, list(restored['scripts']))
+    for env in interruptions(scratch):
+        shutil.copytree(server.dir, replacing)
+        with launcher.started(cluster, replacing.name, env=env) as start:
+            assert start.process.wait(WAIT_S) == INTERRUPTED, start.logged()
+        if not (replacing / 'concordkv').exists():
+            return {'restored': restored, 'live': live}
+        shutil.rmtree(replacing)
+
+
+def freeze(programs, top, scratch):
     with Cluster(programs, top / 'volumes', NET) as cluster:
         (cluster.dir / 'password').write_text(PASSWORD)
-        expected = freeze_saved(cluster) | freeze_returned(cluster) | freeze_grown(cluster)
+        expected = freeze_restores(cluster, scratch)
+        expected |= freeze_saved(cluster) | freeze_returned(cluster) | freeze_grown(cluster)
     for name in ('saved/concordkv/rdb', 'saved/concordkv.names', f'saved/{BEACON}',
-                 'returned/concordkv.returned', 'moved/concordkv.cluster', f'moved/{BEACON}'):
+                 'returned/concordkv.returned', 'moved/concordkv.cluster', f'moved/{BEACON}',
+                 f'waiting/{RESTORE}/ready', f'replacing/{RESTORE}/chosen'):
         assert (cluster.dir / name).exists(), f'{name} is missing'
     return {**expected, 'place': place_of(cluster.dir)}
