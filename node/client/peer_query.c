@@ -135,6 +135,10 @@ static void take_answer(struct peer_query *v, unsigned slot,
     struct request *r = v->operation.request;
     const struct core *s = r->core;
 
+    if (r->command->code == COMMAND_CODE_PUBSUB && peers_is_outdated(s, slot)) {
+        stop_awaiting(v, peers_bit(slot));
+        return;
+    }
     if (core_may_hold(r->bytes, answer.size, s->stats.pending_bytes,
                       s->options.total_pending_bytes)) {
         request_count(r, answer.size);

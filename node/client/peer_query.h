@@ -12,6 +12,8 @@
  * - A peer does not answer within peers_timeout_ms: the query ends without
  *   it. Later queries still ask that peer, but do not wait for it until it has
  *   answered a question again.
+ * - A peer has outdated subscribers (node/link/moves.h): PUBSUB omits its
+ * answer.
  * - The answers exceed the memory for clients: peer_query_finish replies -BUSY.
  *
  * Thread: the loop. */

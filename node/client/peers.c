@@ -47,6 +47,19 @@ unsigned peers_heard(struct core *s, uint64_t id)
     return slot;
 }
 
+void peers_set_outdated(struct core *s, unsigned slot, bool is_outdated)
+{
+    struct peers *p = &s->clients->peers;
+
+    p->outdated &= ~peers_bit(slot);
+    p->outdated |= is_outdated ? peers_bit(slot) : 0;
+}
+
+bool peers_is_outdated(const struct core *s, unsigned slot)
+{
+    return (s->clients->peers.outdated & peers_bit(slot)) != 0;
+}
+
 uint32_t peers_all(const struct core *s)
 {
     if (s->replica == NULL || s->stopping) {

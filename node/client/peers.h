@@ -42,7 +42,9 @@ enum peers_topic {
     PEERS_POPS_WANTED = 10,
     /* How many subscribers the sender has on each channel
        (remote_subscribers.c). */
-    PEERS_CHANNEL_COUNTS = 11
+    PEERS_CHANNEL_COUNTS = 11,
+    /* The links whose subscribers these counts include (node/link/moves.h). */
+    PEERS_SUBSCRIBED_LINKS = 12
 };
 
 /* A set of peers is a uint32_t in which bit i stands for the peer in slot i. */
@@ -51,6 +53,9 @@ struct peers {
     uint32_t connected;
     /* Peers that have sent a note, and are thus known to understand notes. */
     uint32_t heard;
+    /* Peers that still count subscribers that have moved (node/link/moves.h).
+     */
+    uint32_t outdated;
 };
 
 static inline uint32_t peers_bit(unsigned slot)
@@ -65,6 +70,9 @@ unsigned peers_find(const struct core *s, uint64_t id);
 unsigned peers_set(struct core *s, uint64_t id, bool connected);
 /* Record that a note has arrived from this node. */
 unsigned peers_heard(struct core *s, uint64_t id);
+
+void peers_set_outdated(struct core *s, unsigned slot, bool is_outdated);
+bool peers_is_outdated(const struct core *s, unsigned slot);
 
 /* The set of connected peers that are known to understand notes. */
 uint32_t peers_all(const struct core *s);

@@ -199,6 +199,15 @@ uint64_t stamp_n_sessions(struct store *store)
     return n;
 }
 
+uint32_t stamp_epoch(struct store *store, uint64_t session)
+{
+    uint8_t space[KEY_MAX];
+    const struct store_item *item =
+        store_get(store, STORE_TOKENS, key_of(MARK_SESSION, session, 0, space));
+
+    return item != NULL ? (uint32_t)number_in(item) : 0;
+}
+
 bool stamp_find(struct store *store, uint64_t session, unsigned slot,
                 uint64_t *sequence, struct bytes *reply)
 {

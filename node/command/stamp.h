@@ -112,6 +112,8 @@ uint64_t stamp_session_memory(struct store *store, uint64_t session);
 uint64_t stamp_n_sessions(struct store *store);
 /* Whether the store has a session. */
 bool stamp_any(struct store *store);
+/* The epoch of a session; 0 if the store lacks that session. */
+uint32_t stamp_epoch(struct store *store, uint64_t session);
 
 struct stamp_session {
     uint64_t id, expire_ms;

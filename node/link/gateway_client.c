@@ -208,6 +208,9 @@ static void gateway_client_output(void *ctx)
         return;
     }
     link_trust(l, session);
+    if (client_is_subscriber(session)) {
+        link_note_subscriber(l);
+    }
     if (!session->failed && !remote_subscribers_holds_output(session)) {
         outbox_frame_rest(&g->outbox);
         outbox_send(&g->outbox);

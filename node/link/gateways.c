@@ -69,6 +69,7 @@ void gateways_announce(struct core *s)
 {
     struct bytes body = update_own_note(s);
 
+    moves_announce(s);
     for (unsigned slot = 0; slot < PEERS_MAX; slot++) {
         if ((peers_all(s) & peers_bit(slot)) != 0 &&
             !peers_is_congested(s, slot)) {

@@ -30,7 +30,7 @@ extern const struct handler gateways_handler;
 
 /* Set when the cluster was restored, by the wall clock; 0: never. */
 void gateways_set_restored(struct core *s, uint64_t restored_ms);
-/* Send the note. Call it every OVERVIEW_SAMPLE_MS. */
+/* Send the note, and that of moves.h. Call it every OVERVIEW_SAMPLE_MS. */
 void gateways_announce(struct core *s);
 /* Keep a copy of a peer's note. */
 void gateways_receive(struct core *s, unsigned slot,

@@ -5,6 +5,7 @@
 
 #include "node/client/client.h"
 #include "node/wire/cluster.h"
+#include "util/number.h"
 
 /* Heartbeats are at most 100 ms apart. */
 enum { LEADER_SILENCE_MS = 120 };
@@ -25,6 +26,21 @@ void link_put(struct link *l, struct link_head head, struct bytes body)
     session_output_added(l->carrier);
 }
 
+static void report_change(const struct link *l)
+{
+    if (l->has_subscribed) {
+        moves_list_changed(l->carrier->core);
+    }
+}
+
+void link_note_subscriber(struct link *l)
+{
+    if (!l->has_subscribed) {
+        l->has_subscribed = true;
+        report_change(l);
+    }
+}
+
 void link_end(struct link *l)
 {
     l->has_ended = true;
@@ -32,8 +48,11 @@ void link_end(struct link *l)
     LIST_FOR_EACH (struct session, at, &l->carrier->core->sessions.all, link) {
         if (at->relay != NULL && at->relay->carrier == l->carrier) {
             session_kill(at);
+            /* Messages may be counted before the connection closes. */
+            (void)channel_unsubscribe_some(at);
         }
     }
+    report_change(l);
 }
 
 /* ---- the state of this node ---- */
@@ -334,6 +353,10 @@ bool link_change_session(struct link *l, const struct link_head *h,
     if (h->slot == STAMP_OPEN && l->is_extended) {
         l->first_sequence = h->number;
     }
+    if (l->stamp.session != p.stamp.session ||
+        l->stamp.epoch != p.stamp.epoch) {
+        report_change(l);
+    }
     l->stamp = p.stamp;
     memset(l->wanted, 0, sizeof l->wanted);
     if ((h->flags & LINK_RESUMES) != 0 && slots.size > 0) {
@@ -372,6 +395,7 @@ void link_close(struct link *l)
     if (l->change != NULL) {
         request_set_ctx(l->change, NULL, false);
     }
+    report_change(l);
     list_remove(&carrier->core->links->all, &l->link);
     session_set_gateway_link(carrier, NULL);
 }
@@ -400,6 +424,7 @@ static void keep_history(struct core *s, bool has_gap)
 void links_store_replaced(struct core *s)
 {
     keep_history(s, true);
+    moves_check(s);
 }
 
 void links_applied(struct core *s, const struct proposal *p)
@@ -413,13 +438,17 @@ void links_applied(struct core *s, const struct proposal *p)
         return;
     }
     /* End the links with an older epoch. Their gateway has left them, and their
-     * blocked clients would delay the other blocked clients. */
+     * blocked clients would delay the other blocked clients. This entry may
+     * itself be a late one from such a link. */
+    uint64_t epoch =
+        number_max(p->stamp.epoch,
+                   stamp_epoch(machine_store(s->machine), p->stamp.session));
     LIST_FOR_EACH (struct link, l, &s->links->all, link) {
-        if (l->stamp.session == p->stamp.session &&
-            l->stamp.epoch < p->stamp.epoch) {
+        if (l->stamp.session == p->stamp.session && l->stamp.epoch < epoch) {
             link_end(l);
         }
     }
+    moves_session_changed(s, p->stamp.session);
 }
 
 void links_announce(struct core *s)

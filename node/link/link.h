@@ -16,6 +16,7 @@
 #include "node/command/user.h"
 #include "node/link/delay.h"
 #include "node/link/gateways.h"
+#include "node/link/moves.h"
 #include "node/session/core.h"
 #include "node/wire/link_frame.h"
 
@@ -44,11 +45,12 @@ struct link {
     /* It has carried a client that has logged in, unlike a gateway's idle links
      * to the other nodes. */
     bool has_served;
-    uint64_t idle_timeout_ms;        /* of the last LINK_OPTIONS */
-    bool is_stalled;                 /* likewise */
-    char user[USER_NAME_MAX + 1];    /* of the first login */
-    struct stamp stamp;              /* the session and the epoch */
-    struct request *change;          /* of the session, in progress; or NULL */
+    bool has_subscribed;          /* it has carried a subscriber; see moves.h */
+    uint64_t idle_timeout_ms;     /* of the last LINK_OPTIONS */
+    bool is_stalled;              /* likewise */
+    char user[USER_NAME_MAX + 1]; /* of the first login */
+    struct stamp stamp;           /* the session and the epoch */
+    struct request *change;       /* of the session, in progress; or NULL */
     uint8_t wanted[STAMP_SLOTS / 8]; /* slots to send after that change */
     uint64_t term;                   /* of the last status */
     uint8_t flags;
@@ -63,6 +65,7 @@ struct link {
 /* All links of a node; zeroed at first. */
 struct links {
     struct gateways gateways;
+    struct moves moves;
     struct delay delay;
     struct list all;
     uint64_t cluster;               /* 0: unknown */
@@ -87,6 +90,8 @@ void link_put_status(struct link *l);
 /* Trust the link if this session, one of its clients, has logged in. */
 void link_trust(struct link *l, const struct session *session);
 bool link_is_trusted(const struct session *carrier);
+/* Call it when a client of the link is a subscriber. */
+void link_note_subscriber(struct link *l);
 /* Handle LINK_PING. */
 void link_ping(struct link *l, const struct link_head *h);
 /* Handle LINK_SESSION. False: the link must end. */

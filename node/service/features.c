@@ -149,6 +149,10 @@ static void answer_peers(struct core *s)
         .deadline_ms = remote_subscribers_deadline_ms, .timer = remote_subscribers_flush,              \
         .peer = remote_subscribers_peer, .close = remote_subscribers_close,                            \
         .note = remote_subscribers_note, .topics = {PEERS_CHANNEL_COUNTS})                         \
+    ROW(e, x, s->links->moves.uninformed != 0 || s->links->moves.needs_check,  \
+        .deadline_ms = moves_deadline_ms, .timer = moves_timer,                \
+        .peer = moves_peer, .close = moves_close,                              \
+        .note = moves_note, .topics = {PEERS_SUBSCRIBED_LINKS})                \
     ROW(e, x, store_change(machine_store(s->machine)).revision != 0,           \
         .touched = changes_touched, .installed = changes_installed,            \
         .close = changes_close)                                                \

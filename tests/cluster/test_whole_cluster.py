@@ -5,7 +5,7 @@ Arguments: concordctl, concordkv."""
 import select
 import unittest
 
-from testbed import Cluster, Connection, Refusal, take_programs, until
+from testbed import Cluster, Connection, Gateway, Refusal, take_programs, until
 
 CTL, PROGRAM = take_programs()
 
@@ -94,6 +94,29 @@ class WholeCluster(unittest.TestCase):
         self.followers[0].call('EVAL', 'return 7', 0)
         self.assertIn([['EVAL', 'return 7', '0'], f'node:{self.followers[0].number}'],
                       [entry[3:5] for entry in self.leader.call('SLOWLOG', 'GET', -1)])
+
+
+class MovedGateway(unittest.TestCase):
+    def test_frozen_node_does_not_double_the_subscribers_that_have_left_it(self):
+        """The election must end within a second, while the frozen node's counts are valid."""
+        cluster = self.enterContext(Cluster(CTL, PROGRAM, 3, '--election-timeout-ms', 300)).start()
+        until(lambda: all(int(n.info()['feature_level']) >= 7 for n in cluster.nodes))
+        gateway = Gateway(cluster)
+        subscriber, client = (self.enterContext(Connection(gateway.port)) for _ in range(2))
+        subscriber.call('SUBSCRIBE', 'news')
+
+        def is_counted():
+            client.send(['MULTI'], ['PUBLISH', 'news', ''], ['EXEC'])
+            count, = [client.receive() for _ in range(3)][-1]
+            counts = {count, client.call('EVAL', "return redis.call('PUBLISH', 'news', '')", 0)}
+            self.assertLessEqual(counts, {0, 1})
+            return counts == {1}
+
+        until(is_counted)
+        until(lambda: next((n for n in cluster.nodes if n.info()['pubsub_channels'] == '1'),
+                           None)).freeze()
+        until(is_counted)
+        self.assertGreater(gateway.metric('failovers_total'), 0)
 
 
 unittest.main()

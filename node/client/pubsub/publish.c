@@ -175,7 +175,7 @@ static uint64_t count_on_peers(struct core *s, struct bytes channel,
         uint64_t n_steps = 0;
 
         if (glob_match(c->name, channel, false, &n_steps) &&
-            n_steps <= MATCH_STEPS_MAX && publish_count_has_peer(s, c->slot)) {
+            n_steps <= MATCH_STEPS_MAX && remote_subscribers_is_counted(s, c)) {
             n += c->n_listening;
         }
         pace(s, 1 + number_min(n_steps, GLOB_STEPS_MAX) / COMMAND_VISIT_STEPS);

@@ -186,6 +186,12 @@ bool remote_subscribers_holds_output(const struct session *session)
 
 /* ---- the channels of the peers ---- */
 
+bool remote_subscribers_is_counted(const struct core *s,
+                                   const struct remote_channel *c)
+{
+    return publish_count_has_peer(s, c->slot) && !peers_is_outdated(s, c->slot);
+}
+
 static uint64_t hash_of(unsigned kind, struct bytes name)
 {
     return checksum(name.data, name.size, kind);
@@ -222,7 +228,7 @@ struct remote_counts remote_subscribers_count(const struct core *s,
     const struct remote_channel *c = NULL;
 
     while ((c = find(s, kind, name, c)) != NULL) {
-        if (publish_count_has_peer(s, c->slot)) {
+        if (remote_subscribers_is_counted(s, c)) {
             sums.n_listening += c->n_listening;
             sums.n_shared += c->n_shared;
         }
@@ -237,8 +243,8 @@ bool remote_subscribers_is_first_shared(const struct core *s,
 
     do {
         first = find(s, c->kind, c->name, first);
-    } while (first != NULL &&
-             (first->n_shared == 0 || !publish_count_has_peer(s, first->slot)));
+    } while (first != NULL && (first->n_shared == 0 ||
+                               !remote_subscribers_is_counted(s, first)));
     return first == c;
 }
 

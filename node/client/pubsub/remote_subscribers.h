@@ -13,6 +13,8 @@
  * Failure cases, in which a count is wrong:
  * - A peer is disconnected, or silent for PUBLISH_COUNT_LEASE_MS: its
  *   subscribers are not counted.
+ * - A peer has not noticed that a gateway with subscribers has left it
+ *   (node/link/moves.h): none of its subscribers is counted.
  * - A note is still on its way, for a direct client or to a silent peer.
  * - The channels of a node exceed REMOTE_SUBSCRIBERS_BYTES_MAX, or a quarter of
  *   total_input_bytes: it reports no further channels.
@@ -62,6 +64,10 @@ void remote_subscribers_announce(struct session *session);
 bool remote_subscribers_holds_output(const struct session *session);
 
 /* ---- the channels of the peers ---- */
+
+/* Whether the peer of c is neither silent nor outdated. */
+bool remote_subscribers_is_counted(const struct core *s,
+                                   const struct remote_channel *c);
 
 /* The sums over all peers. */
 struct remote_counts {

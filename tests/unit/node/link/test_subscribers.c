@@ -96,6 +96,116 @@ test_link_count_waits_for_the_subscribers_of_another_gateway(void **state)
     expect_frame(n->a, LINK_REPLY, ":1\r\n");
 }
 
+/* ---- a gateway that moves ---- */
+
+static struct node *old, *next;
+
+static void put_renewal(struct client *c, uint32_t epoch)
+{
+    put(c,
+        (struct link_head){.kind = LINK_SESSION,
+                           .client = SESSION,
+                           .slot = STAMP_RENEW,
+                           .small = epoch},
+        "\"\"");
+}
+
+static void request(struct node *n, const char *command)
+{
+    put_request(n, command);
+    confirm_all(n);
+    exchange_notes(next, old);
+}
+
+/* The gateway's client sends a command to the follower `old`. The gateway then
+ * moves to the leader `next`, whose entry 1 is that move. The old node notices
+ * nothing. Its direct client has subscribed to d. */
+static void move_after(void **state, const char *command)
+{
+    next = open_node(state, 1, OPTIONS(with.face = FACE_STANDALONE));
+    upgrade_reached(service_core(next->service), LEVEL_7);
+    put_change(next->a, SESSION, STAMP_OPEN, "\"\"");
+    settle(next);
+    old = open_with_peer(state, next);
+    submit(old->b, "SUBSCRIBE d");
+    request(old, command);
+    put_renewal(next->a, 2);
+    put(next->a, (struct link_head){.kind = LINK_OPEN, .client = CLIENT},
+        "127.0.0.1:5000");
+    request(next, command);
+}
+
+static void in_transaction(const char *command, const char *want)
+{
+    multi(next->b, command);
+    run(next->b, "EXEC", want);
+}
+
+static void test_link_moved_subscriber_counts_once_in_transaction(void **state)
+{
+    for (unsigned i = 0; i < 2; i++) {
+        move_after(state, i == 0 ? "SUBSCRIBE c" : "PSUBSCRIBE c");
+        in_transaction("PUBLISH c x", "*1\r\n:1\r\n");
+        apply_of(old, next, 1);
+        exchange_notes(next, old);
+        in_transaction("PUBLISH c x", "*1\r\n:1\r\n");
+        in_transaction("PUBLISH d x", "*1\r\n:1\r\n");
+    }
+}
+
+static void test_link_moved_subscriber_counts_once_in_pubsub(void **state)
+{
+    move_after(state, "SUBSCRIBE c");
+    in_transaction("PUBSUB NUMSUB c", "*1\r\n*2\r\n$1\r\nc\r\n:1\r\n");
+    run(next->b, "PUBSUB NUMSUB c", "");
+    exchange_notes(next, old);
+    expect(next->b, "*2\r\n$1\r\nc\r\n:1\r\n");
+}
+
+/* The old node applies the message before it has closed the connection. */
+static void test_link_moved_subscriber_counts_once_in_publish(void **state)
+{
+    move_after(state, "SUBSCRIBE c");
+    run(next->b, "PUBLISH c x", "");
+    apply_of(old, next, 1);
+    apply_of(old, next, 2);
+    exchange_notes(next, old);
+    expect(next->b, ":1\r\n");
+}
+
+static void test_link_moved_subscriber_counts_once_after_reconnect(void **state)
+{
+    move_after(state, "SUBSCRIBE c");
+    meet(next, old);
+    in_transaction("PUBLISH c x", "*1\r\n:1\r\n");
+    hang_up(old->a);
+    exchange_notes(next, old);
+    in_transaction("PUBLISH d x", "*1\r\n:1\r\n");
+}
+
+static void test_link_move_without_subscribers_changes_no_count(void **state)
+{
+    move_after(state, "PING");
+    in_transaction("PUBLISH d x", "*1\r\n:1\r\n");
+}
+
+static void test_link_late_renewal_of_a_left_link_ends_it(void **state)
+{
+    struct node *n = open_link(open_leader(state));
+
+    put_renewal(n->a, 3);
+    settle(n);
+    put_renewal(n->b, 2);
+    put(n->b, (struct link_head){.kind = LINK_OPEN}, "127.0.0.1:5001");
+    put(n->b, (struct link_head){.kind = LINK_REQUEST}, "SUBSCRIBE c");
+    confirm_all(n);
+    put_write(n, 0, "PUBLISH c x");
+    settle(n);
+    expect_frame(n->a, LINK_REPLY, ":0\r\n");
+}
+
+/* ---- messages ---- */
+
 /* Otherwise a failover closes it, because the history has passed its index. */
 static void test_link_idle_subscriber_gets_index_without_a_ping(void **state)
 {
@@ -199,6 +309,12 @@ int main(void)
         TEST(test_link_acknowledged_message_precedes_unsubscribe),
         TEST(test_link_publish_with_redirect_counts_all_nodes),
         TEST(test_link_count_waits_for_the_subscribers_of_another_gateway),
+        TEST(test_link_moved_subscriber_counts_once_in_transaction),
+        TEST(test_link_moved_subscriber_counts_once_in_pubsub),
+        TEST(test_link_moved_subscriber_counts_once_in_publish),
+        TEST(test_link_moved_subscriber_counts_once_after_reconnect),
+        TEST(test_link_move_without_subscribers_changes_no_count),
+        TEST(test_link_late_renewal_of_a_left_link_ends_it),
         TEST(test_link_idle_subscriber_gets_index_without_a_ping),
         TEST(test_link_message_between_confirmations_joins_the_reply),
         TEST(test_link_long_channel_names_end_the_loop_iteration),
