@@ -552,7 +552,8 @@ static const struct verb verbs[] = {
                 "command is\n"
                 "interrupted, run it again. --cluster-name is needed only if "
                 "the name is not\n"
-                "the default, and no DIR has it any more.",
+                "the default, and no DIR has it. DIR may also belong to the "
+                "embedded library.",
      .example = "salvage /var/lib/concordkv",
      .options = {OPTION(CLUSTER_NAME), OPTION(MAJORITY_LOST), OPTION(DRY_RUN),
                  OPTION(QUIET)},

@@ -102,6 +102,13 @@ add_test(NAME crash/persist_full_disk COMMAND test_persist_full_disk)
 set_tests_properties(crash/persist_full_disk PROPERTIES LABELS crash TIMEOUT 300
                      SKIP_RETURN_CODE 77)
 
+add_executable(test_salvage_library test_salvage_library.c)
+target_link_libraries(test_salvage_library PRIVATE cli_backup fault_file
+                      PkgConfig::CMOCKA)
+add_test(NAME crash/salvage_library COMMAND test_salvage_library)
+set_tests_properties(crash/salvage_library
+                     PROPERTIES LABELS crash TIMEOUT 600 SKIP_RETURN_CODE 77)
+
 # The longest start early, so that none runs alone at the end.
 set_tests_properties(crash/states/log crash/states/persist crash/inject/persist
                      crash/persist crash/persist_full_disk PROPERTIES COST 50

@@ -17,8 +17,16 @@
 
 enum { BATCH_ITEMS = 256, BATCH_BYTES = 1024 * 1024 };
 
+static int write_node_item(struct snapshot_writer *writer, struct store *store,
+                           unsigned db, const struct store_item *item)
+{
+    (void)store;
+    return restore_write_item(writer, db, item);
+}
+
 /* Only a view shows each element as the record that a snapshot has for it. */
-static int write_items(struct snapshot_writer *writer, struct store *store)
+static int write_items(struct snapshot_writer *writer, struct store *store,
+                       new_node_item_cb write_item)
 {
     struct store_item *items[BATCH_ITEMS];
     struct store_view *view = NULL;
@@ -33,8 +41,7 @@ static int write_items(struct snapshot_writer *writer, struct store *store)
 
         more = store_view_next(view, &db, items, BATCH_ITEMS, BATCH_BYTES, &n);
         for (size_t i = 0; i < n; i++) {
-            rv = rv == 0 ? restore_write_item(writer, (uint8_t)db, items[i])
-                         : rv;
+            rv = rv == 0 ? write_item(writer, store, db, items[i]) : rv;
             store_item_unref(items[i]);
         }
     }
@@ -42,16 +49,16 @@ static int write_items(struct snapshot_writer *writer, struct store *store)
     return rv;
 }
 
-static int write_base(const char *dir, const struct snapshot_meta *meta,
-                      struct store *store, struct snapshot_file *file,
-                      struct err_info *info)
+int new_node_write_base(const char *dir, const struct snapshot_meta *meta,
+                        struct store *store, new_node_item_cb write_item,
+                        struct snapshot_file *file, struct err_info *info)
 {
     struct snapshot_writer *writer;
     int rv = snapshot_writer_new(dir, meta, &writer, info);
     if (rv != 0) {
         return rv;
     }
-    rv = write_items(writer, store);
+    rv = write_items(writer, store, write_item);
     if (rv != 0) {
         snapshot_writer_abort(writer);
         return err_set(info, rv, "cannot write a snapshot in %s: %s", dir,
@@ -88,7 +95,8 @@ static int write_snapshots(const char *dir, const struct new_node *node,
         next.configuration = configuration;
         next.configuration_size = meta.configuration_size;
         next.configuration_index = meta.configuration_index;
-        rv = write_base(dir, &meta, s->store, &next.files[0], info);
+        rv = new_node_write_base(dir, &meta, s->store, write_node_item,
+                                 &next.files[0], info);
         rv = rv == 0 ? snapshot_chain_adopt(dir, &old, &next, info) : rv;
     }
     free(configuration);
@@ -147,8 +155,8 @@ static uint64_t log_now_ms(void *ctx)
     return (uint64_t)clock_now_ms();
 }
 
-static int write_log(const char *dir, const struct new_node *node,
-                     const struct state *s, struct err_info *info)
+int new_node_write_log(const char *dir, const struct new_node *node,
+                       const struct state *s, struct err_info *info)
 {
     struct log_owner owner = {.n_jobs = 0};
     struct raftlog_io io = {.ctx = &owner,
@@ -292,7 +300,7 @@ int new_node_write(const char *dir, const struct new_node *node,
         return err_set(info, ERR_NOMEM, "no memory for the state");
     }
     rv = write_snapshots(snapshots, node, s, info);
-    rv = rv == 0 ? write_log(dir, node, s, info) : rv;
+    rv = rv == 0 ? new_node_write_log(dir, node, s, info) : rv;
     rv = rv == 0 ? write_protection(dir, s->protection, info) : rv;
     return rv == 0 ? write_identity(dir, node, info) : rv;
 }

@@ -27,4 +27,15 @@ int new_node_check_empty(const char *dir);
 int new_node_write(const char *dir, const struct new_node *node,
                    struct state *s, struct err_info *info);
 
+/* Two steps of new_node_write, which the library's directory needs too: write a
+ * base that is not adopted yet, and an empty log that continues the state. */
+typedef int (*new_node_item_cb)(struct snapshot_writer *writer,
+                                struct store *store, unsigned db,
+                                const struct store_item *item);
+int new_node_write_base(const char *dir, const struct snapshot_meta *meta,
+                        struct store *store, new_node_item_cb write_item,
+                        struct snapshot_file *file, struct err_info *info);
+int new_node_write_log(const char *dir, const struct new_node *node,
+                       const struct state *s, struct err_info *info);
+
 #endif

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cli/backup/restore/salvage_library.h"
 #include "cli/backup/restore/salvage_parts.h"
 #include "cli/inspect/log_walk.h"
 #include "cli/output/clock.h"
@@ -170,7 +171,12 @@ int salvage_check(const char *dir, bool *is_alone, struct err_info *info)
     rv = salvage_read_hard_state(dir, &hard) && hard.discarded
              ? err_set(info, ERR_CORRUPT, "%s is under repair", dir)
              : identity_read(dir, id, info);
-    rv = rv == 0 ? check_files(dir, id, &chain, is_alone, info) : rv;
+    if (rv == 0 && salvage_library_owns(id)) {
+        *is_alone = true;
+        rv = salvage_library_check(dir, id, info);
+    } else if (rv == 0) {
+        rv = check_files(dir, id, &chain, is_alone, info);
+    }
     snapshot_manifest_clear(&chain);
     free(id);
     return salvage_is_damage(rv) ? ERR_CORRUPT : rv;
@@ -213,6 +219,25 @@ static const struct source *source_of(const struct sources *s, uint64_t id)
         }
     }
     return NULL;
+}
+
+/* Decide whether the directory is one of the library; only without an identity
+ * do the parts decide. Its copies have no terms that would show a fork. */
+static int find_library(struct sources *s, struct salvage *out,
+                        struct err_info *info)
+{
+    const struct identity *id = &s->all[0].id;
+    if (id->membership[0] != '\0' || s->parts.n_members > 0) {
+        s->parts.is_library = salvage_library_owns(id);
+    } else if (s->n == 1 && s->parts.n_pieces == 0) {
+        s->parts.is_library = true; /* a node's snapshot would name members */
+    }
+    out->is_library = out->is_alone = s->parts.is_library;
+    return out->is_library && s->n > 1
+               ? err_set(info, ERR_CLUSTER,
+                         "cannot join directories of the embedded library; "
+                         "name only one")
+               : 0;
 }
 
 /* Describe the new node, and the voters whose last writes are unknown. */
@@ -371,7 +396,8 @@ int salvage_load(const struct salvage_request *request, struct salvage *out,
             out->name_hash = source->id.history.name;
         }
     }
-    rv = rv == 0 ? find_members(s, out, info) : rv;
+    rv = rv == 0 ? find_library(s, out, info) : rv;
+    rv = rv == 0 && !out->is_library ? find_members(s, out, info) : rv;
     if (rv == 0 && !out->is_alone) {
         rv = check_marks(s, info);
         rv = rv == 0 && !request->is_confirmed ? check_majority(s, info) : rv;

@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "cli/backup/load/replay.h"
+#include "cli/backup/restore/salvage_library.h"
 #include "node/snapshots/restore.h"
 
 struct join {
@@ -67,8 +68,11 @@ static int apply_snapshot(struct join *j, struct salvage_file *f)
     unsigned place = f->file.from > 0; /* only a base is first in a chain */
     struct snapshot_manifest chain = {.n_files = place + 1};
     chain.files[place] = f->file;
-    int rv = restore_files(f->folder, &chain, place, place + 1, s->store, NULL,
-                           j->parts->info);
+    int rv = j->parts->is_library
+                 ? salvage_library_apply_file(s->store, f->folder, f->file.name,
+                                              j->parts->info)
+                 : restore_files(f->folder, &chain, place, place + 1, s->store,
+                                 NULL, j->parts->info);
     if (rv != 0) {
         f->is_usable = false;
         return salvage_is_damage(rv) ? restart(j) : rv;
@@ -137,7 +141,9 @@ static int apply_piece(struct join *j, const struct salvage_piece *piece,
             j->is_stuck = true;
             break;
         }
-        rv = replay_entry(s, &e, STATE_NO_LIMIT, &j->reply, p->info);
+        rv = p->is_library
+                 ? salvage_library_apply_entry(s, &e, p->info)
+                 : replay_entry(s, &e, STATE_NO_LIMIT, &j->reply, p->info);
     }
     return rv;
 }

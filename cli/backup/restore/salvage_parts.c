@@ -12,6 +12,7 @@
 #include "cli/output/clock.h"
 #include "node/wire/members_file.h"
 #include "node/wire/wire.h"
+#include "persist/entry.h"
 #include "raftlog/segment.h"
 #include "util/array.h"
 
@@ -180,6 +181,7 @@ static int add_pieces(struct salvage_parts *p, size_t file,
     uint64_t index = f->header.first_index, term = f->header.previous_term;
     size_t first = p->n_pieces;
     struct raftlog_entry e;
+    struct entry ignored;
     int rv = 0;
     for (; body_next(&f->body, &e); index++, term = e.term) {
         if (p->n_pieces == first || e.term != term) {
@@ -195,6 +197,7 @@ static int add_pieces(struct salvage_parts *p, size_t file,
         }
         p->pieces[p->n_pieces - 1].run.last = index;
         p->clock_ms = inspect_entry_clock(&e, p->clock_ms);
+        p->is_library |= entry_decode(e.kind, e.data, e.size, &ignored) == 0;
         if (e.kind == REPLAY_CONFIGURATION) {
             add_members(p, index, e.data, e.size);
         }

@@ -43,6 +43,7 @@ struct salvage_parts {
     struct cluster_member members[CLUSTER_MEMBERS_MAX];
     unsigned n_members;
     uint64_t members_index;
+    bool is_library; /* the parts were written by persist/, not by a node */
 
     /* Private to salvage_parts.c and salvage_join.c. */
     struct salvage_file *files;

@@ -23,6 +23,7 @@
 
 #include "cli/backup/owner.h"
 #include "cli/backup/restore/salvage.h"
+#include "cli/backup/restore/salvage_library.h"
 #include "cli/backup/utc.h"
 #include "cli/output/json_write.h"
 #include "cli/verb/verb.h"
@@ -37,10 +38,11 @@ enum {
 
 /* The other files, such as `protection` (node/daemon/protection.h), also apply
  * to the new node. Without `rdb`, that node does not overwrite an RDB file,
- * which may be the newer copy. */
+ * which may be the newer copy. `streams` is the snapshot of a program that
+ * embeds the library; it would not fit the new log. */
 static const char *const node_files[] = {
-    "identity", "hardstate.0", "hardstate.1", "log", "members",
-    "peers",    "snapshots",   "REBUILD",     "rdb", "damaged"};
+    "identity",  "hardstate.0", "hardstate.1", "log",     "members", "peers",
+    "snapshots", "REBUILD",     "rdb",         "damaged", "streams"};
 enum { N_NODE_FILES = sizeof node_files / sizeof *node_files };
 
 struct job {
@@ -152,6 +154,9 @@ static int write_node(struct job *j, struct err_info *info)
                             .has_other_files = true};
     int rv = new_node_make_ids(&node, info);
     rv = rv == 0 ? delete_new_files(j, info) : rv;
+    if (rv == 0 && j->salvage.is_library) {
+        return salvage_library_write(j->dir, &j->salvage.state, info);
+    }
     return rv == 0 ? new_node_write(j->dir, &node, &j->salvage.state, info)
                    : rv;
 }
@@ -246,6 +251,12 @@ static int run(struct job *j, struct err_info *info)
 
 /* ---- the report ---- */
 
+static uint64_t count_keys(const struct salvage *v)
+{
+    return v->is_library ? salvage_library_count(&v->state)
+                         : store_count(v->state.store);
+}
+
 static void print_json(const struct job *j)
 {
     const struct state *s = &j->salvage.state;
@@ -254,7 +265,7 @@ static void print_json(const struct job *j)
     json_open(&w, NULL, '{');
     json_bool(&w, "damaged", j->result == SALVAGED);
     if (j->result == SALVAGED) {
-        json_uint(&w, "keys", store_count(s->store));
+        json_uint(&w, "keys", count_keys(v));
         json_uint(&w, "index", s->index);
         json_uint(&w, "clock_ms", s->clock_ms);
         json_uint(&w, "lost_entries",
@@ -274,9 +285,9 @@ static void print_state(const struct job *j)
     const struct state *s = &j->salvage.state;
     const struct salvage *v = &j->salvage;
     char time[UTC_TEXT_MAX];
-    printf("kept %" PRIu64 " keys: the state at index %" PRIu64
-           ", last write %s\n",
-           store_count(s->store), s->index, utc_format(time, s->clock_ms));
+    printf("kept %" PRIu64 " keys: the state at index %" PRIu64 "%s%s\n",
+           count_keys(v), s->index, v->is_library ? "" : ", last write ",
+           v->is_library ? "" : utc_format(time, s->clock_ms));
     if (v->last_index > s->index) {
         printf("lost: all later writes, at least the entries %" PRIu64
                " to %" PRIu64 "%s%s\n",
@@ -320,6 +331,14 @@ static void print_text(const struct job *j)
     }
     printf("the old files are in %s; delete it when you no longer need them\n",
            j->folder);
+    if (v->is_library) {
+        if (salvage_has(j->folder, "streams/MANIFEST")) {
+            printf("the program's snapshot is among them: snapshot_load finds "
+                   "none, and wal_recover gives all kept keys\n");
+        }
+        printf("start the program as usual\n");
+        return;
+    }
     if (!v->is_alone) {
         printf("node %" PRIu64 " is the only member of a new cluster; add the "
                "others again, with empty directories\n",

@@ -1,0 +1,31 @@
+/* The steps of a salvage that differ for a directory of the embedded library
+ * (persist/). All functions block.
+ *
+ * The keys are in database 0 of the state. A value of the library can exceed
+ * the limit of the store; it then continues under its key in database 1. */
+#ifndef CLI_BACKUP_RESTORE_SALVAGE_LIBRARY_H
+#define CLI_BACKUP_RESTORE_SALVAGE_LIBRARY_H
+
+#include "cli/backup/restore/new_node.h"
+#include "raftlog/identity.h"
+
+bool salvage_library_owns(const struct identity *id);
+/* Return 0 if the library would open and read all of the directory, and would
+ * find no sign of a loss. Errors: as recover_check and snapshot_file_verify. */
+int salvage_library_check(const char *dir, const struct identity *id,
+                          struct err_info *info);
+
+/* Apply a base or delta; store NULL: only check it. Errors: as
+ * snapshot_reader_open; ERR_NOMEM. */
+int salvage_library_apply_file(struct store *store, const char *folder,
+                               const char *name, struct err_info *info);
+/* Apply the entry after s->index. Errors: ERR_CORRUPT, ERR_NOMEM. */
+int salvage_library_apply_entry(struct state *s, const struct raftlog_entry *e,
+                                struct err_info *info);
+uint64_t salvage_library_count(const struct state *s); /* of keys */
+
+/* Write the state as a base and an empty log. Errors: as new_node_write. */
+int salvage_library_write(const char *dir, const struct state *s,
+                          struct err_info *info);
+
+#endif

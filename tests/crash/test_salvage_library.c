@@ -1,0 +1,245 @@
+/* `concordctl salvage` on directories of the embedded library. */
+#define FIXTURE_IN_MEMORY 1
+#include "tests/unit/persist/wal_fixture.h"
+
+#include <glob.h>
+
+#include "cli/verb/verb.h"
+#include "node/store/store.h"
+#include "persist/compact.h"
+
+/* Each operation is a frame of the log. The base ends at BASE, the delta at
+ * DELTA, and the log has no entry of the base. */
+enum { KEYS = 70, SNAPSHOT = 60, BASE = 100, DELTA = 140, LAST = 200 };
+
+static int value_of(int seq)
+{
+    return seq % 3 == 0 ? 0 : seq; /* 0: it deletes the key */
+}
+
+static int apply(void *values, uint8_t op, const char *key, const char *value)
+{
+    ((int *)values)[strtol(key, NULL, 10)] =
+        op == WAL_OP_DEL ? 0 : (int)strtol(value, NULL, 10);
+    return 0;
+}
+
+static int save(void *values, FILE *f)
+{
+    return fwrite(values, sizeof(int), KEYS, f) != KEYS;
+}
+
+static int load(void *values, FILE *f)
+{
+    return fread(values, sizeof(int), KEYS, f) != KEYS;
+}
+
+static void append(wal_t *wal, int *values, int seq)
+{
+    uint8_t op = value_of(seq) == 0 ? WAL_OP_DEL : WAL_OP_SET;
+    char key[16], value[32];
+    snprintf(key, sizeof key, "%d", seq % KEYS);
+    snprintf(value, sizeof value, "%d is the value", seq);
+    assert_int_equal(wal_append(wal, op, key, value), 0);
+    apply(values, op, key, value);
+}
+
+static void create(struct fixture *x)
+{
+    int values[KEYS] = {0};
+    struct throttle throttle;
+    struct err_info info;
+    persist_state_t p;
+    temp_dir_remove_path(x->path);
+    assert_int_equal(wal_set_option(NULL, WAL_OPTION_FILE_SIZE, 65536), 0);
+    assert_int_equal(wal_set_option(NULL, WAL_OPTION_STRICT_END, 1), 0);
+    assert_int_equal(persist_init(&p, x->path, 1), 0);
+    struct wal_private *w = p.wal.wal_private;
+    for (int seq = 1; seq <= LAST; seq++) {
+        append(&p.wal, values, seq);
+        assert_false(seq == SNAPSHOT && snapshot_create(&p.snap, values, save));
+        assert_false((seq == BASE || seq == DELTA) &&
+                     compact_now(w, false, &info));
+        if (seq == BASE) {
+            compact_enter(w);
+            throttle_start(&throttle, w, false);
+            assert_int_equal(compact_merge(w, 0, &throttle, &info), 0);
+            pthread_mutex_unlock(&w->compaction.lock);
+        }
+    }
+    persist_destroy(&p);
+}
+
+/* Start, check the state, and append once. Returns the last sequence before
+ * that, or -1 if the library refuses. */
+static int start(struct fixture *x)
+{
+    int found[KEYS] = {0}, expected[KEYS] = {0}, last = -1;
+    persist_state_t p;
+    if (persist_init(&p, x->path, 1) == 0 &&
+        (snapshot_load(&p.snap, found, load) == 0 || errno == ENOENT) &&
+        wal_recover(&p.wal, found, apply) == 0) {
+        last = (int)wal_last_seq(&p.wal);
+        for (int seq = 1; seq <= last; seq++) {
+            expected[seq % KEYS] = value_of(seq);
+        }
+        assert_memory_equal(found, expected, sizeof found);
+        append(&p.wal, found, last + 1);
+    } else if (errno != EBADMSG ||
+               strstr(persist_errmsg(), "concordctl salvage") == NULL) {
+        fail_msg("%s", persist_errmsg());
+    }
+    persist_destroy(&p);
+    return last;
+}
+
+static int salvage(struct fixture *x, bool is_dry)
+{
+    char *args[] = {x->path};
+    struct invocation in = {.args = args, .n_args = 1};
+    in.options.dry_run = is_dry;
+    return verb_salvage(&in);
+}
+
+enum damage { DELETE, CUT, CHANGE, N_DAMAGES };
+
+/* Damage the files that match; if there is a text, only where it is. */
+static void spoil(struct fixture *x, const char *pattern, const char *text,
+                  enum damage damage)
+{
+    char path[FILE_PATH_MAX];
+    unsigned n = 0;
+    glob_t found;
+    assert_int_equal(file_path(path, x->path, pattern), 0);
+    assert_int_equal(glob(path, 0, NULL, &found), 0);
+    for (char **name = found.gl_pathv; *name != NULL; name++) {
+        void *data;
+        size_t size;
+        assert_int_equal(file_read_all(*name, 1 << 20, &data, &size), 0);
+        char *begin = data;
+        char *at = text != NULL
+                       ? memmem(data, size, text, strlen(text))
+                       : begin + (strstr(*name, ".lz4") ? size / 2 : 30);
+        if (at != NULL) {
+            *at ^= 1;
+            size = damage == CUT ? (size_t)(at - begin) : size;
+            assert_false(damage == DELETE ? unlink(*name)
+                                          : file_replace(*name, data, size));
+            n++;
+        }
+        free(data);
+    }
+    globfree(&found);
+    assert_true(n > 0);
+}
+
+static void test_salvage_damaged_file_keeps_what_precedes_it(void **state)
+{
+    static const struct {
+        const char *pattern, *text;
+        int kept[N_DAMAGES]; /* 0: not tried */
+    } cases[] = {
+        {"identity", NULL, {LAST, LAST, LAST}},
+        {"hardstate.?", NULL, {LAST, LAST, LAST}},
+        {"log/*.seg", NULL, {DELTA, DELTA, LAST}},
+        {"log/*.seg", "170 is the", {0, 169, 169}},
+        {"snapshots/MANIFEST", NULL, {LAST, LAST, LAST}},
+        {"snapshots/delta-*", NULL, {BASE, BASE, BASE}},
+        {"snapshots/keys-*", NULL, {LAST, LAST, LAST}},
+        {"streams/MANIFEST", NULL, {0, LAST, LAST}},
+        {"streams/base-*", NULL, {LAST, LAST, LAST}},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        for (enum damage d = DELETE; d < N_DAMAGES; d++) {
+            if (cases[i].kept[d] == 0) {
+                continue;
+            }
+            print_message("%s, damage %d\n", cases[i].pattern, d);
+            create(*state);
+            spoil(*state, cases[i].pattern, cases[i].text, d);
+            assert_int_equal(salvage(*state, true), 0);
+            assert_int_equal(start(*state), -1);
+            assert_int_equal(salvage(*state, false), 0);
+            assert_int_equal(start(*state), cases[i].kept[d]);
+            assert_int_equal(start(*state), cases[i].kept[d] + 1);
+        }
+    }
+}
+
+static void test_salvage_intact_open_or_hopeless_changes_nothing(void **state)
+{
+    struct fixture *x = *state;
+    create(x);
+    assert_int_equal(salvage(x, false), 0);
+    fixture_open(x, 1);
+    assert_int_equal(salvage(x, false), EXIT_CODE_REFUSED);
+    wal_destroy(&x->wal);
+    spoil(x, "snapshots/base-*", NULL, CHANGE);
+    assert_int_equal(salvage(x, false), EXIT_CODE_REFUSED);
+    assert_true(file_is_missing(x->path, "damaged-1"));
+    spoil(x, "snapshots/base-*", NULL, CHANGE); /* undoes the change */
+    assert_int_equal(start(x), LAST);
+}
+
+static void test_salvage_of_only_base_and_deltas_succeeds(void **state)
+{
+    create(*state);
+    spoil(*state, "identity", NULL, DELETE);
+    spoil(*state, "log/*.seg", NULL, DELETE);
+    assert_int_equal(salvage(*state, false), 0);
+    assert_int_equal(start(*state), DELTA);
+}
+
+static void test_salvage_interrupted_continues(void **state)
+{
+    unsigned long n = 0;
+    for (bool has_failed = true; has_failed;) {
+        create(*state);
+        spoil(*state, "log/*.seg", "170 is the", CHANGE);
+        fault_file_arm(FAULT_RENAME | FAULT_MAKE_DIR | FAULT_WRITE, ++n,
+                       ERR_NOSPACE, FAULT_CRASH);
+        int code = salvage(*state, false);
+        has_failed = fault_file_disarm();
+        assert_int_equal(code, has_failed ? EXIT_CODE_REFUSED : 0);
+        assert_true(!has_failed || start(*state) == -1);
+        assert_int_equal(salvage(*state, false), 0);
+        assert_int_equal(start(*state), 169);
+    }
+    assert_true(n > 20);
+}
+
+static void test_salvage_value_above_a_nodes_limit_is_kept(void **state)
+{
+    struct fixture *x = *state;
+    char *value = calloc(1, STORE_VALUE_MAX + 3);
+    assert_non_null(value);
+    memset(value, 'v', STORE_VALUE_MAX);
+    memset(value + STORE_VALUE_MAX, 'w', 2);
+    temp_dir_remove(&x->dir);
+    temp_dir_make(&x->dir); /* not in memory */
+    snprintf(x->path, sizeof x->path, "%s/data", x->dir.path);
+    fixture_open(x, 1);
+    fixture_set(x, "large", value);
+    fixture_set(x, "", "");
+    wal_destroy(&x->wal);
+    spoil(x, "identity", NULL, DELETE);
+    assert_int_equal(salvage(x, false), 0);
+    fixture_open(x, 1);
+    fixture_recover(x);
+    assert_int_equal(x->n_ops, 2);
+    assert_string_equal(fixture_get(x, ""), "");
+    assert_true(strcmp(fixture_get(x, "large"), value) == 0);
+    free(value);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        fixture_test(test_salvage_damaged_file_keeps_what_precedes_it),
+        fixture_test(test_salvage_intact_open_or_hopeless_changes_nothing),
+        fixture_test(test_salvage_of_only_base_and_deltas_succeeds),
+        fixture_test(test_salvage_interrupted_continues),
+        fixture_test(test_salvage_value_above_a_nodes_limit_is_kept),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
