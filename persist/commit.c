@@ -21,7 +21,7 @@
  * so an accepted entry becomes durable on a full disk too. A value that is too
  * large for a segment gets its own file, which is created after the entry was
  * accepted; if that fails for STUCK_MS, the handle fails. */
-#include "persist/internal.h"
+#include "persist/compact.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -204,7 +204,8 @@ static int check_large(struct wal_private *w, size_t size)
     uint64_t free_bytes = 0;
     int rv = file_free_bytes(w->dir, &free_bytes);
 
-    return rv == 0 && free_bytes < (uint64_t)size + LARGE_SPARE_BYTES
+    return rv == 0 && (free_bytes < (uint64_t)size + LARGE_SPARE_BYTES ||
+                       !compact_space_admits(w, size))
                ? ERR_NOSPACE
                : rv;
 }

@@ -64,6 +64,9 @@ int compact_space_take(struct wal_private *w, uint64_t bytes,
                        struct err_info *info);
 /* Return the size of the largest file that can be written now. */
 uint64_t compact_space_free(struct wal_private *w);
+/* Whether an entry may get a segment of this size for itself, without taking
+ * the reserve from a pending compaction. The caller holds only `lock`. */
+bool compact_space_admits(const struct wal_private *w, uint64_t bytes);
 /* Read the size of the reserve into compaction.reserve_bytes. */
 void compact_space_measure(struct wal_private *w);
 /* Create the reserve or fit it to the data, as far as the disk allows. */

@@ -146,6 +146,7 @@ static bool is_demanded(struct wal_private *w, uint64_t n_entries)
     is_dead = estimate_is_mostly_dead(&e->live, w->counters.chain_bytes,
                                       e->n_base_records,
                                       e->n_delta_records + n_entries);
+    log.no_space |= w->compaction.uses_reserve && log.n_segments > 1;
     pthread_mutex_unlock(&w->lock);
     return log.no_space || is_dead || (limit > 0 && wal_log_bytes(w) >= limit);
 }
@@ -270,7 +271,7 @@ static uint64_t check_ms(struct wal_private *w)
 {
     struct err_info info;
     struct marks marks;
-    bool is_due;
+    bool is_due, pauses;
     int rv = 0;
 
     compact_space_follow(w);
@@ -287,11 +288,13 @@ static uint64_t check_ms(struct wal_private *w)
     /* More segments may have reached the age limit of the options. */
     pthread_mutex_lock(&w->compaction.lock);
     compact_release(w);
+    /* On a full disk, appends fail until the next compaction. */
+    pauses = is_due && !w->compaction.uses_reserve;
     pthread_mutex_unlock(&w->compaction.lock);
     if (rv != 0) {
         return rv == ERR_STOPPED || rv == ERR_NOSPACE ? CHECK_MS : FAILED_MS;
     }
-    return is_due ? w->compaction.limits.pause_ms : CHECK_MS;
+    return pauses ? w->compaction.limits.pause_ms : CHECK_MS;
 }
 
 static void *auto_main(void *arg)

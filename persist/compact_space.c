@@ -1,8 +1,9 @@
 /* Reserves disk space for compaction.
  *
  * Compaction frees space, so it must work on a full disk. dir/reserve is a file
- * of zeroes that is deleted when a compaction lacks space. If there is still
- * too little, runs are smaller (compact.c).
+ * of zeroes that is emptied when a compaction lacks space. If there is still
+ * too little, runs are smaller (compact.c). While the file is empty, also in a
+ * later process, the log leaves that space free and reuses two small files.
  *
  * The reserve has twice the size of the data, for a delta and a merge. The data
  * is the chain and the log after it. The upper limit is the memory of a run or
@@ -16,7 +17,8 @@
 
 enum {
     MARGIN_BYTES = 256 * 1024,
-    RESERVE_BYTES_MIN = 1024 * 1024,
+    /* On a full disk, even an idle log still accepts up to 4 MiB of data. */
+    RESERVE_BYTES_MIN = 8 * 1024 * 1024,
     PLENTY = 4 /* the reserve grows by at most this part of the free space */
 };
 
@@ -50,7 +52,7 @@ static uint64_t wanted_bytes(const struct wal_private *w)
     /* A busy log fills its files again. If the reserve shrank before they do,
      * it would be rewritten after each compaction. */
     if (c->reserve_bytes > bytes &&
-        c->reserve_bytes <= bytes + 2 * log.bytes_on_disk) {
+        c->reserve_bytes < bytes + 2 * log.bytes_on_disk) {
         bytes = c->reserve_bytes;
     }
     return number_min(bytes, max);
@@ -63,20 +65,46 @@ static uint64_t free_bytes(const struct wal_private *w)
     return file_free_bytes(w->dir, &bytes) == 0 ? bytes : 0;
 }
 
+static void record(struct wal_private *w, uint64_t bytes, bool is_in_use)
+{
+    pthread_mutex_lock(&w->lock);
+    w->compaction.reserve_bytes = bytes;
+    w->compaction.uses_reserve = is_in_use;
+    if (!w->compaction.stop) { /* else the log is being closed */
+        raftlog_leave_free(w->log, is_in_use ? bytes_max(w) : 0);
+    }
+    pthread_mutex_unlock(&w->lock);
+}
+
 void compact_space_measure(struct wal_private *w)
 {
     char path[WAL_PATH_MAX + 32];
     struct file *f;
     uint64_t bytes = 0;
+    bool was_there = w->compaction.uses_reserve;
 
     reserve_path(w, path);
     if (file_open(path, FILE_READ, &f) == 0) {
-        (void)file_size(f, &bytes);
+        was_there = file_size(f, &bytes) == 0;
         file_close(f);
     }
-    pthread_mutex_lock(&w->lock);
-    w->compaction.reserve_bytes = bytes;
-    pthread_mutex_unlock(&w->lock);
+    record(w, bytes, was_there && bytes == 0);
+}
+
+/* A file system that cannot truncate on a full disk may still delete. */
+static void use_reserve(struct wal_private *w)
+{
+    char path[WAL_PATH_MAX + 32];
+    struct file *f = NULL;
+
+    reserve_path(w, path);
+    w->compaction.keeps_reserve = true;
+    record(w, 0, true); /* before the log can see the space */
+    if (file_open(path, FILE_WRITE, &f) != 0 || file_truncate(f, 0) != 0) {
+        (void)file_unlink(path);
+    }
+    file_close(f);
+    compact_space_measure(w);
 }
 
 uint64_t compact_space_free(struct wal_private *w)
@@ -91,15 +119,11 @@ uint64_t compact_space_free(struct wal_private *w)
 int compact_space_take(struct wal_private *w, uint64_t bytes,
                        struct err_info *info)
 {
-    char path[WAL_PATH_MAX + 32];
-
     if (free_bytes(w) >= bytes + MARGIN_BYTES) {
         return 0;
     }
-    reserve_path(w, path);
-    if (file_unlink(path) == 0) {
-        w->compaction.keeps_reserve = true;
-        compact_space_measure(w);
+    if (w->compaction.reserve_bytes > 0) {
+        use_reserve(w);
     }
     if (free_bytes(w) >= bytes + MARGIN_BYTES) {
         return 0;
@@ -108,6 +132,13 @@ int compact_space_take(struct wal_private *w, uint64_t bytes,
                    "cannot compact %s: it needs %" PRIu64
                    " bytes on the device; free some",
                    w->dir, bytes);
+}
+
+bool compact_space_admits(const struct wal_private *w, uint64_t bytes)
+{
+    return !w->compaction.uses_reserve ||
+           raftlog_usage(w->log).n_segments < 2 ||
+           free_bytes(w) >= bytes + bytes_max(w);
 }
 
 static void resize(struct wal_private *w, uint64_t from, uint64_t to)

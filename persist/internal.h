@@ -165,6 +165,7 @@ struct compaction {
     bool must_catch_up;     /* atomic; see compact_catch_up */
     bool keeps_reserve;     /* see compact_space.c */
     uint64_t reserve_bytes; /* changed under both locks */
+    bool uses_reserve;      /* it was emptied; changed under both locks */
     unsigned n_urgent;      /* atomic; threads that wait in compact_enter */
     pthread_cond_t wake;    /* used with wal_private.lock, as is stop */
     bool stop;

@@ -136,7 +136,8 @@ struct sizing {
     uint64_t last_period_bytes;
     uint64_t frame_sum, frame_plain_sum; /* multiples of the moving means */
     struct budget_limit limit;
-    bool has_owner_limit; /* or else the limit is the measured volume */
+    bool has_owner_limit;     /* or else the limit is the measured volume */
+    uint64_t left_free_bytes; /* not part of that volume */
     uint64_t measured_ms;
     uint64_t job_bytes; /* of files that jobs have: not in bytes_on_disk */
     struct budget_snapshots snapshots;
@@ -352,6 +353,10 @@ void sizing_tick(struct raftlog *log);
 /* Start to delete or shorten a free file that exceeds the budget, or whose
  * space a new file of needed_bytes lacks; 0: no file is needed. */
 void shrink_pool(struct raftlog *log, uint64_t needed_bytes);
+/* Shorten a free file to `bytes`, if that frees more than the disk has left.
+ * Returns its size; 0: it is lost. Blocks; for the thread of a job. */
+uint64_t shrink_if_disk_is_full(const char *pool_dir, struct pool_file file,
+                                uint64_t bytes);
 /* Whether an idle log should switch to a smaller segment now. */
 bool shrink_ends_segment(const struct raftlog *log);
 

@@ -280,6 +280,10 @@ bool raftlog_awaits_file(const struct raftlog *log, uint64_t bytes);
  * snapshots is copied. */
 void raftlog_set_snapshots(struct raftlog *log,
                            const struct budget_snapshots *snapshots);
+/* Prepare no third file that would leave less than this free on the disk, and
+ * return free files; 0 ends that. Appended entries still get their files. For
+ * an owner that sets no limit. */
+void raftlog_leave_free(struct raftlog *log, uint64_t bytes);
 /* Limit the files of the log. From then on, the owner measures the disk. limit
  * is copied. */
 void raftlog_set_limit(struct raftlog *log, const struct budget_limit *limit);

@@ -41,6 +41,23 @@ static void shrink_run(struct job *job)
     }
 }
 
+uint64_t shrink_if_disk_is_full(const char *pool_dir, struct pool_file file,
+                                uint64_t bytes)
+{
+    char name[SEGMENT_NAME_MAX], path[FILE_PATH_MAX];
+    struct shrink_job j = {.path = path, .file = file, .bytes = bytes};
+    uint64_t free_bytes;
+
+    if (bytes >= file.bytes || file_free_bytes(pool_dir, &free_bytes) != 0 ||
+        free_bytes >= file.bytes - bytes) {
+        return file.bytes;
+    }
+    segment_pool_name(name, file.id);
+    (void)file_path(path, pool_dir, name);
+    shrink_run(&j.job);
+    return j.status == 0 ? bytes : 0;
+}
+
 static void shrink_finish(struct job *job)
 {
     struct shrink_job *j = (struct shrink_job *)job;

@@ -45,7 +45,7 @@ static void measure_volume(struct raftlog *log)
         least > BUDGET_UNKNOWN_BYTES) {
         least = BUDGET_UNKNOWN_BYTES;
     }
-    least += log->stats.bytes_on_disk;
+    least = number_excess(least + log->stats.bytes_on_disk, z->left_free_bytes);
     least = number_min(number_max(z->limit.bytes, least), least + z->job_bytes);
     z->limit = (struct budget_limit){least, least, false};
 }
@@ -141,6 +141,17 @@ void raftlog_set_limit(struct raftlog *log, const struct budget_limit *limit)
     log->sizing.has_owner_limit = true;
     sizing_update(log);
     space_limit_changed(log);
+}
+
+void raftlog_leave_free(struct raftlog *log, uint64_t bytes)
+{
+    if (bytes > log->sizing.left_free_bytes) {
+        space_cancel_prepare(log);
+        log->sizing.limit.bytes = 0;
+    }
+    log->sizing.left_free_bytes = bytes;
+    measure_volume(log);
+    sizing_update(log);
 }
 
 struct raftlog_usage raftlog_usage(const struct raftlog *log)

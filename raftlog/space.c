@@ -122,8 +122,10 @@ struct prepare_job {
 static void prepare_run(struct job *job)
 {
     struct prepare_job *p = (struct prepare_job *)job;
-    p->status = segment_fill(p->pool_dir, p->id, p->bytes, p->part_bytes,
-                             &p->cancelled, &p->info);
+    p->status = __atomic_load_n(&p->cancelled, __ATOMIC_RELAXED)
+                    ? ERR_STOPPED
+                    : segment_fill(p->pool_dir, p->id, p->bytes, p->part_bytes,
+                                   &p->cancelled, &p->info);
 }
 
 static void prepare_finish(struct job *job)
@@ -234,6 +236,17 @@ void space_limit_changed(struct raftlog *log)
     }
 }
 
+/* Whether a further file would take the space of raftlog_leave_free. */
+static bool must_leave_space(const struct raftlog *log)
+{
+    const struct sizing *z = &log->sizing;
+
+    return z->left_free_bytes > 0 &&
+           (log->n_segments + log->n_pool >= 2 || z->job_bytes > 0) &&
+           log->stats.bytes_on_disk + z->job_bytes + log->budget.segment_bytes >
+               z->limit.bytes;
+}
+
 void space_maintain(struct raftlog *log)
 {
     size_t n_ready = 0;
@@ -241,7 +254,9 @@ void space_maintain(struct raftlog *log)
     for (size_t i = 0; i < log->n_pool; i++) {
         n_ready += space_is_reusable(log, log->pool[i].bytes);
     }
-    if (n_ready < log->options.n_prepared && !log->closing) {
+    if (n_ready < log->options.n_prepared && must_leave_space(log)) {
+        set_no_space(log, ERR_NOSPACE);
+    } else if (n_ready < log->options.n_prepared && !log->closing) {
         prepare_start(log, log->options.segment_bytes_min,
                       log->budget.segment_bytes);
     } else if (n_ready > 0 && log->commit.unframed_bytes == 0) {
@@ -269,6 +284,7 @@ struct rotate_job {
     char *log_dir;
     char *pool_dir;
     struct pool_file file;
+    uint64_t bytes_if_full; /* the size of that file on a full disk */
     struct segment_header header;
     struct segment *segment; /* becomes the active one */
     int status;
@@ -278,8 +294,12 @@ struct rotate_job {
 static void rotate_run(struct job *job)
 {
     struct rotate_job *r = (struct rotate_job *)job;
-    r->status = segment_activate(r->log_dir, r->pool_dir, r->file.id,
-                                 &r->header, &r->segment->file, &r->info);
+    r->segment->bytes = r->header.file_bytes =
+        shrink_if_disk_is_full(r->pool_dir, r->file, r->bytes_if_full);
+    r->status = r->segment->bytes == 0
+                    ? ERR_NOTFOUND
+                    : segment_activate(r->log_dir, r->pool_dir, r->file.id,
+                                       &r->header, &r->segment->file, &r->info);
 }
 
 static void rotate_finish(struct job *job)
@@ -291,7 +311,7 @@ static void rotate_finish(struct job *job)
         log->active->next = r->segment;
         log->active = r->segment;
         log->n_segments++;
-        log->stats.bytes_on_disk += r->file.bytes;
+        log->stats.bytes_on_disk += r->segment->bytes;
         r->segment = NULL;
         log->changed = true;
         sizing_job_done(log, r->file.bytes);
@@ -299,12 +319,15 @@ static void rotate_finish(struct job *job)
             set_no_space(log, 0);
         }
         space_update_oldest(log);
-        space_maintain(log);
+        /* After a cut, the owner must first set a new limit. */
+        if (log->active->bytes == r->file.bytes) {
+            space_maintain(log);
+        }
     } else if (r->status == ERR_NOTFOUND) { /* take another file */
         sizing_job_done(log, r->file.bytes);
         space_maintain(log);
     } else if (may_retry(r->status)) {
-        space_pool_add(log, r->file.id, r->file.bytes);
+        space_pool_add(log, r->file.id, r->segment->bytes);
         sizing_job_done(log, r->file.bytes);
         set_no_space(log, r->status);
         log->rotate_at_ms = later(log);
@@ -362,7 +385,6 @@ static void rotate_describe(const struct raftlog *log, struct rotate_job *r,
         log_index_term(&log->index, log->commit.unframed_first - 1);
     h->first_sequence = log->commit.next_sequence;
     h->previous_checksum = log->commit.chain;
-    h->file_bytes = r->file.bytes;
     h->block_bytes = (uint32_t)log->align;
     h->begun_ms = raftlog_internal_clock_ms(log);
     r->segment->begun_ms = (int64_t)log->io.now_ms(log->io.ctx);
@@ -371,7 +393,6 @@ static void rotate_describe(const struct raftlog *log, struct rotate_job *r,
     r->segment->id = id;
     r->segment->first_index = h->first_index;
     r->segment->first_sequence = h->first_sequence;
-    r->segment->bytes = h->file_bytes;
     r->segment->end = h->block_bytes;
     segment_name(r->segment->name, h->first_index, id);
 }
@@ -386,6 +407,23 @@ static uint64_t file_bytes_for(const struct raftlog *log, uint64_t need)
         bytes = pending < bytes ? pending : bytes;
     }
     return need > bytes ? need : bytes;
+}
+
+/* Another program may have filled the disk since the owner set its limit. The
+ * last free file is then the only space for a snapshot, without which no
+ * segment is released. So the log takes only half of that file, unless it has
+ * promised the space. */
+static uint64_t bytes_if_full(const struct raftlog *log, uint64_t bytes,
+                              uint64_t need)
+{
+    uint64_t half = bytes / 2 / log->align * log->align;
+
+    return log->n_pool == 0 && log->sizing.has_owner_limit &&
+                   !log->sizing.limit.keeps_files && !log->no_space &&
+                   half >= log->options.segment_bytes_min &&
+                   half >= need + 2 * log->commit.unframed_bytes
+               ? half
+               : bytes;
 }
 
 bool space_has_spare(const struct raftlog *log)
@@ -415,6 +453,7 @@ void space_rotate(struct raftlog *log, uint64_t frame_bytes)
         return;
     }
     r->file = space_pool_take(log, i);
+    r->bytes_if_full = bytes_if_full(log, r->file.bytes, need);
     rotate_describe(log, r, log->next_segment_id++);
     log->rotating = true;
     sizing_job_started(log, r->file.bytes);

@@ -339,6 +339,11 @@ int file_fill(struct file *f, uint64_t offset, uint64_t size,
         return ERR_NOMEM;
     }
     memset(zeroes, 0, chunk);
+    if (part_bytes > 0) {
+        /* Small writes are slow, and another program could fill the disk during
+         * them. If this call fails, the writes report a lack of space. */
+        (void)fallocate(f->fd, 0, (off_t)offset, (off_t)size);
+    }
     while (size > 0 && rv == 0) {
         size_t n = size < chunk ? (size_t)size : chunk;
         rv = file_write_at(f, zeroes, n, offset);

@@ -94,6 +94,6 @@ For the next table, each of {r.values(SPACE, "keys")[0]:,.0f} keys is written te
 the store is compacted.
 Half of each value is random letters. The compacted files are alike. The other files of the library
 are two segments, which it allocates in advance. Automatic compaction would add the file `reserve`,
-1 to 16 MiB. Memory is not alike, because of the index.
+8 to 16 MiB. Memory is not alike, because of the index.
 
 {sizes(r)}'''

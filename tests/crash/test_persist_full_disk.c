@@ -241,7 +241,7 @@ static void test_full_disk_value_beside_a_new_segment_is_rejected(void **state)
 
 /* ---- the reserve, with segments of the default size ---- */
 
-enum { MIB = 1 << 20 };
+enum { MIB = 1 << 20, LEAST = 8 * MIB };
 
 static uint64_t reserve_size(void)
 {
@@ -338,12 +338,12 @@ static void await_reserve(uint64_t min, uint64_t max)
 
 static void test_reserve_of_tiny_entries_suffices(void **state)
 {
-    assert_int_equal(reserve_size(), MIB);
+    assert_int_equal(reserve_size(), LEAST);
     for (int n = 5000; n <= 80000; n *= 2) {
         for (int i = 0; i < n; i++) {
             assert_int_equal(wal_append(*state, WAL_OP_SET, "k", ""), 0);
         }
-        await_reserve(MIB, 16 * MIB);
+        await_reserve(LEAST, 16 * MIB);
         compact_on_full_disk(*state);
     }
 }
@@ -360,7 +360,7 @@ static void test_reserve_grows_and_shrinks_with_the_data(void **state)
     }
     await_reserve(16 * MIB, 16 * MIB);
     assert_int_equal(wal_compact_logs(wal, NULL, one_key, small_value), 0);
-    await_reserve(MIB, MIB);
+    await_reserve(LEAST, LEAST);
     assert_int_equal(append_random(wal, 0), 0);
     compact_on_full_disk(wal);
 }
@@ -415,8 +415,8 @@ static void test_reserve_of_an_older_release_is_counted_and_cut(void **state)
     assert_true(stats.compressed_log_size > 0);
     assert_true(disk_bytes(wal) > 16 * MIB);
     assert_int_equal(wal_start_compaction(wal, NULL, no_keys), 0);
-    assert_int_equal(reserve_size(), MIB);
-    assert_true(disk_bytes(wal) < 8 * MIB);
+    assert_int_equal(reserve_size(), LEAST);
+    assert_true(disk_bytes(wal) < LEAST + 7 * MIB);
     assert_int_equal(append_random(wal, 0), 0);
     compact_on_full_disk(wal);
 }
@@ -431,7 +431,7 @@ static void test_reserve_of_an_earlier_process_grows(void **state)
     }
     assert_int_equal(wal_force_sync(wal), 0);
     await_jobs(wal);
-    assert_true(reserve_size() >= 4 * MIB);
+    assert_true(reserve_size() > LEAST);
 }
 
 /* The disk is full before the log grows, so the reserve cannot follow. */
@@ -441,17 +441,17 @@ static void test_reserve_smaller_than_the_overwrites_suffices(void **state)
     persist_stats_t stats;
     __atomic_store_n(&wal->compact_running, 0, __ATOMIC_RELAXED);
     compact_enter(wal->wal_private);
-    for (unsigned i = 0; i < 300; i++) {
+    for (unsigned i = 0; i < 600; i++) {
         assert_int_equal(append_random(wal, i % 8), 0);
     }
     assert_int_equal(wal_force_sync(wal), 0);
     await_jobs(wal);
     small_disk_leave(&disk, 0);
     pthread_mutex_unlock(&wal->wal_private->compaction.lock);
-    assert_int_equal(reserve_size(), MIB);
+    assert_int_equal(reserve_size(), LEAST);
     compact_on_full_disk(wal);
     assert_int_equal(wal_get_stats(wal, &stats), 0);
-    assert_int_equal(stats.compact_seq, 300);
+    assert_int_equal(stats.compact_seq, 600);
     assert_true(stats.compact_written_bytes < 9 * 20000);
 }
 
@@ -471,9 +471,66 @@ static void test_reserve_suffices_for_a_base_that_compresses(void **state)
     wal_t *wal = *state;
     assert_int_equal(wal_compact_logs(wal, NULL, many_keys, uniform_value), 0);
     await_jobs(wal);
-    assert_int_equal(reserve_size(), MIB);
+    assert_int_equal(reserve_size(), LEAST);
     small_disk_leave(&disk, 0);
     assert_int_equal(wal_compact_logs(wal, NULL, many_keys, uniform_value), 0);
+}
+
+/* Overwrite the data on a full disk, until the writes exceed all files. Between
+ * two compactions, the log takes whatever it is allowed to.
+ */
+static void overwrite_on_full_disk(wal_t *wal, unsigned n_keys, size_t size,
+                                   bool reopens)
+{
+    char *value = value_of(size), key[32];
+    unsigned random = 1, n_refused = 0;
+    struct err_info info;
+    __atomic_store_n(&wal->compact_running, 0, __ATOMIC_RELAXED);
+    await_jobs(wal);
+    small_disk_leave(&disk, 0);
+    compact_enter(wal->wal_private);
+    assert_int_equal(compact_space_take(wal->wal_private, LEAST / 2, &info), 0);
+    pthread_mutex_unlock(&wal->wal_private->compaction.lock);
+    for (unsigned i = 0; i < 16 * MIB / size; i++) {
+        snprintf(key, sizeof key, "key-%u", i % n_keys);
+        for (size_t k = 0; k < size; k++) {
+            random = random * 1103515245 + 12345;
+            value[k] = (char)('!' + (random >> 16) % 90);
+        }
+        for (int n = 0; wal_append(wal, WAL_OP_SET, key, value) != 0; n++) {
+            assert_int_equal(errno, ENOSPC);
+            assert_true(n < 1000);
+            n_refused++;
+            if (reopens && n == 0) {
+                wal_destroy(wal);
+                open_data(wal);
+                continue;
+            }
+            (void)compact_now(wal->wal_private, false, &info);
+            usleep(10000);
+        }
+    }
+    free(value);
+    assert_true(n_refused > 0);
+    assert_int_equal(reserve_size(), 0);
+    small_disk_relieve(&disk);
+    assert_int_equal(wal_start_compaction(wal, NULL, no_keys), 0);
+    await_reserve(LEAST, 16 * MIB);
+}
+
+static void test_reserve_is_not_taken_by_the_log(void **state)
+{
+    overwrite_on_full_disk(*state, 100, 20000, false);
+}
+
+static void test_reserve_is_not_taken_by_a_later_process(void **state)
+{
+    overwrite_on_full_disk(*state, 100, 20000, true);
+}
+
+static void test_reserve_is_not_taken_by_large_values(void **state)
+{
+    overwrite_on_full_disk(*state, 1, MIB + 1000, false);
 }
 
 #define reserve_test(f)                                                        \
@@ -497,6 +554,9 @@ int main(void)
         reserve_test(test_reserve_of_an_earlier_process_grows),
         reserve_test(test_reserve_smaller_than_the_overwrites_suffices),
         reserve_test(test_reserve_suffices_for_a_base_that_compresses),
+        reserve_test(test_reserve_is_not_taken_by_the_log),
+        reserve_test(test_reserve_is_not_taken_by_a_later_process),
+        reserve_test(test_reserve_is_not_taken_by_large_values),
     };
     int rv;
     small_disk_open(&disk, 24);

@@ -267,6 +267,8 @@ static const struct step {
     {"churn", KIB, space_churn, NULL},
     {"large", KIB, space_large, NULL},
     {"shrink", KIB, space_shrink, NULL},
+    {"approach", KIB, space_approach, NULL},
+    {"delete-each", 0, space_delete_each, NULL},
     {"flush", 0, space_flush, NULL},
     {"recovered", 0, space_recovered, NULL},
     {"caught-up", 0, space_caught_up, NULL},

@@ -385,6 +385,40 @@ void space_shrink(struct sim_space *s, uint64_t bytes)
     }
 }
 
+void space_approach(struct sim_space *s, uint64_t bytes)
+{
+    enum { FILES_MAX = 64, PROBES_MAX = 4096 };
+    struct raftlog_file files[FILES_MAX];
+
+    for (unsigned i = 0; i < PROBES_MAX && space_probe(s); i++) {
+        size_t n = replica_log_files(s->call.node->replica, files, FILES_MAX);
+
+        if (n > 1 && n <= FILES_MAX &&
+            files[n - 1].file_bytes - files[n - 1].used_bytes <= bytes) {
+            return;
+        }
+    }
+    space_fail(s, "invalid run: the end of a segment is not reached");
+}
+
+void space_delete_each(struct sim_space *s, uint64_t unused)
+{
+    (void)unused;
+    for (unsigned n = s->n_keys; n > 0 && !s->sim->failed; n--) {
+        uint64_t limit_us = s->sim->clock.now_us + flush_us_max;
+        char name[NAME_SIZE];
+        struct bytes argv[] = {bytes_of("DEL"), name_of(n - 1, name)};
+
+        while (!s->sim->failed && !delete_keys(s, n - 1, 2, argv)) {
+            if (s->sim->clock.now_us >= limit_us) {
+                space_fail(s, "deletions stop with %u keys left: %s", n,
+                           s->call.replies[0]);
+            }
+            space_wait(s, retry_us);
+        }
+    }
+}
+
 void space_flush(struct sim_space *s, uint64_t unused)
 {
     uint64_t limit_us = s->sim->clock.now_us + flush_us_max;

@@ -382,6 +382,32 @@ static void tell_filled(struct story *p)
     churn(p);
 }
 
+/* Another program fills the volume of the only node once, often just before the
+ * log begins its last free file. The deletions exceed all files of the log. */
+static void tell_emptied(struct story *p)
+{
+    step_at(p, "volume", 1, draw(p, 100, 2000) * KIB);
+    step_at(p, "slow", 1, draw(p, 0, 20));
+    step(p, "start", 0);
+    step(p, "wait", 1000);
+    step(p, "values", draw(p, 50, 100));
+    step(p, "pipeline", SPACE_PIPELINE_MAX);
+    step(p, "grow", draw(p, 250, 350));
+    step(p, "approach", draw(p, 24, chance(p, 70) ? 60 : 2000));
+    step(p, "wait", draw(p, 500, 1000));
+    step_at(p, "fill", 1, chance(p, 50) ? 0 : draw(p, 0, 2000));
+    if (chance(p, 20)) {
+        restart_all(p);
+    }
+    step(p, "delete-each", 0);
+    for (uint64_t n = draw(p, 1, 40); n > 0; n--) {
+        step_at(p, "fill", 1, 0);
+        restart_all(p);
+        step(p, "readable", 0);
+    }
+    step(p, "free", 0);
+}
+
 static void tell_absence(struct story *p)
 {
     bool is_backup = p->n_nodes == 1 || chance(p, 40);
@@ -474,12 +500,16 @@ void sim_space_run(struct sim *sim)
                    {"sized", tell_sized},       {"full", tell_full},
                    {"filled", tell_filled},     {"mistake", tell_mistake},
                    {"sized", tell_sized},       {"small", tell_small},
-                   {"outgrown", tell_outgrown}, {"chains", tell_chains}};
+                   {"outgrown", tell_outgrown}, {"chains", tell_chains},
+                   {"emptied", tell_emptied}};
     static const char *const layouts[] = {"own", "unequal", "shared", "quota"};
     struct story p = {.sim = sim, .n_nodes = sim->options.n_nodes};
-    /* The last two stories need followers. */
-    size_t i = sim->options.seed %
-               (sizeof stories / sizeof *stories - (p.n_nodes == 1 ? 2 : 0));
+    /* The last story is for one node; the two before it need followers. */
+    size_t last = sizeof stories / sizeof *stories - 1;
+    uint64_t seed = sim->options.seed;
+    size_t i = p.n_nodes > 1  ? seed % last
+               : seed % 9 < 2 ? last
+                              : seed % (last - 2);
 
     sim_random_fork(&sim->random, "plan", 0, &p.random);
     sim_trace(sim, "step: option seed %" PRIu64, sim->options.seed);

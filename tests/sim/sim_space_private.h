@@ -93,6 +93,8 @@ void space_grow(struct sim_space *s, uint64_t bytes);
 void space_churn(struct sim_space *s, uint64_t bytes);
 void space_large(struct sim_space *s, uint64_t bytes);
 void space_shrink(struct sim_space *s, uint64_t bytes);
+void space_approach(struct sim_space *s, uint64_t bytes);
+void space_delete_each(struct sim_space *s, uint64_t unused);
 void space_flush(struct sim_space *s, uint64_t unused);
 /* Compare the store of a node that is up to date with the replies. */
 void space_check_keys(struct sim_space *s, struct sim_node *n);

@@ -108,6 +108,43 @@ static void test_shrink_that_fails_loses_only_a_free_file(void **state)
     fixture_append_durable(x, N_ENTRIES + 1, 1, 1, 100);
 }
 
+/* Begin the only free file on a disk that was filled after the last limit. */
+static void begin_last_file(struct log_owner *x, bool keeps_files, bool fails)
+{
+    x->options.segment_bytes_min = FIXTURE_SEGMENT;
+    x->options.segment_bytes = LARGE;
+    fixture_open(x);
+    fixture_settle(x);
+    raftlog_set_limit(x->log,
+                      &(struct budget_limit){1 << 30, 1 << 30, keeps_files});
+    fault_file_limit_free(0);
+    fault_file_arm(FAULT_TRUNCATE, fails, ERR_IO, FAULT_ONCE);
+    fixture_append_each(x, 1, 1, 1, ENTRY);
+    assert_int_equal(fault_file_disarm(), fails);
+    fault_file_limit_free(UINT64_MAX);
+    fixture_restart(x);
+    fixture_check_range(x, 1, 1, 1, ENTRY);
+}
+
+static void test_shrink_on_a_filled_disk_halves_the_last_file(void **state)
+{
+    struct log_owner *x = *state;
+    begin_last_file(x, false, false);
+    assert_int_equal(x->log->active->bytes, REST / 2);
+}
+
+static void test_shrink_of_a_last_file_for_deletions_is_not_done(void **state)
+{
+    struct log_owner *x = *state;
+    begin_last_file(x, true, false);
+    assert_int_equal(x->log->active->bytes, REST);
+}
+
+static void test_shrink_of_the_last_file_that_fails_takes_another(void **state)
+{
+    begin_last_file(*state, false, true);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -116,6 +153,9 @@ int main(void)
         fixture_test(test_shrink_right_after_a_restart_is_not_done),
         fixture_test(test_shrink_for_a_snapshot_shortens_the_last_files),
         fixture_test(test_shrink_that_fails_loses_only_a_free_file),
+        fixture_test(test_shrink_on_a_filled_disk_halves_the_last_file),
+        fixture_test(test_shrink_of_a_last_file_for_deletions_is_not_done),
+        fixture_test(test_shrink_of_the_last_file_that_fails_takes_another),
     };
     return cmocka_run_group_tests_name("shrink", tests, NULL, NULL);
 }

@@ -378,6 +378,21 @@ static void test_file_read_all_over_size_limit_fails(void **state)
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
+/* Direct I/O refuses the first of these writes for its size. */
+static void test_file_fill_in_parts_takes_its_space_first(void **state)
+{
+    struct file *f;
+    uint64_t size;
+
+    assert_int_equal(file_open(temp_dir_path(*state, "x"),
+                               FILE_WRITE | FILE_CREATE | FILE_DIRECT, &f),
+                     0);
+    (void)file_fill(f, 0, 8192, 100);
+    assert_int_equal(file_size(f, &size), 0);
+    assert_int_equal(size, 8192);
+    file_close(f);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -400,6 +415,7 @@ int main(void)
         TEST(test_file_replace_writes_new_content),
         TEST(test_file_replace_with_failing_step_keeps_old_or_new),
         TEST(test_file_read_all_over_size_limit_fails),
+        TEST(test_file_fill_in_parts_takes_its_space_first),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
