@@ -307,7 +307,6 @@ int config_load(struct config *c, int argc, char *const *argv, flag_env_cb env,
         return rc;
     }
     config_init(c);
-    c->service.request_timeout_ms = 0; /* flag_load sets its default again */
     rc = redis_names_check(argc, argv, info);
     if (rc == 0) {
         rc = flag_load(&table, c, argc, argv, env, info);
@@ -318,5 +317,6 @@ int config_load(struct config *c, int argc, char *const *argv, flag_env_cb env,
     if (rc == 0) {
         rc = check_together(c, info);
     }
+    c->is_loaded = true;
     return rc;
 }

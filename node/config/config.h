@@ -23,6 +23,7 @@
 #define CONFIG_CLIENT_MEMORY_DEFAULT_TEXT "2g"
 
 enum { CONFIG_PATH_MAX = 1024, CONFIG_NAME_MAX = 64, CONFIG_TEXT_MAX = 8192 };
+enum { CONFIG_OPTIONS_MAX = 128 };
 
 struct config {
     /* The options of these layers as they were given. Each layer gets a copy of
@@ -90,6 +91,11 @@ struct config {
     struct cluster_member external[CLUSTER_MEMBERS_MAX];
     unsigned n_external;
     uint64_t ignored; /* a bit for each of former_options; see former.h */
+    struct {
+        bool is_auto;    /* CONFIG GET shows that word instead of the field */
+        bool is_ignored; /* see former.h */
+    } given[CONFIG_OPTIONS_MAX]; /* for each option */
+    bool is_loaded;              /* later values come from CONFIG SET */
 };
 
 /* Set all options to their defaults. */

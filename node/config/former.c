@@ -46,9 +46,7 @@ const struct flag former_options[] = {
     {FORMER("compact-age-s", NULL)},
     {FORMER("compact-base-percent", NULL)},
     {FORMER("compact-rate-bytes", NULL)},
-    {FORMER("compact-ratio-percent", NULL)},
     {FORMER("compact-reserve-percent", NULL)},
-    {FORMER("compact-threshold", NULL)},
     {FORMER("heartbeat-ms", NULL)},
     {FORMER("inflight-entries", NULL)},
     {FORMER("peer-queue-bytes", NULL)},
@@ -56,17 +54,31 @@ const struct flag former_options[] = {
     {FORMER("query-bytes-max", NULL)},
     {FORMER("reply-bytes-max", NULL)},
     {FORMER("snapshot-entries", NULL)},
-    {FORMER("sync-batch-entries", NULL)},
     {FORMER("transaction-bytes-max", NULL)},
     {FORMER("uncommitted-bytes-max", NULL)},
     {FORMER("uncommitted-entries-max", NULL)},
     {0},
 };
 
+int former_ignore_if_invalid(const struct flag *f, struct config *c, int status)
+{
+    if (status == 0 || c->is_loaded) {
+        return status;
+    }
+    c->given[f - config_options].is_ignored = true;
+    return 0;
+}
+
 const char *former_take_ignored(struct config *c)
 {
     int i;
 
+    for (i = 0; config_options[i].name != NULL; i++) {
+        if (c->given[i].is_ignored) {
+            c->given[i].is_ignored = false;
+            return config_options[i].name;
+        }
+    }
     if (c->ignored == 0) {
         return NULL;
     }

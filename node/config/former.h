@@ -12,6 +12,11 @@
  * config.ignored, followed by a row whose name is NULL. */
 extern const struct flag former_options[];
 
+/* Release 0.9 started with any value of the present option f. So at a
+ * start, record a failed `status` as an ignored option, and return 0. */
+int former_ignore_if_invalid(const struct flag *f, struct config *c,
+                             int status);
+
 /* Return the name of one option that was set without effect, and remove it from
  * the record in c. Returns NULL when none is left. */
 const char *former_take_ignored(struct config *c);

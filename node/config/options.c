@@ -184,8 +184,11 @@ const struct flag config_options[] = {
             "can lose acknowledged writes.")},
     {TIME(LIVE, "sync-interval-ms", replica.sync.interval_ms, MS, "5000", 1,
           3600000,
-          "Sync at least this often under the policies batch and interval; "
-          "batch also syncs after 100 entries.")},
+          "Sync at least this often under the policies batch and interval.")},
+    {.set = config_set_batch,
+     COUNT(LIVE, "sync-batch-entries", replica.sync.batch_entries, "entries",
+           "100", 1, UINT64_C(1) << 40,
+           "Sync after this many entries under the policy batch.")},
     {CHOICE(LIVE, "compression", compression, "auto|yes|no", "auto",
             "Compress the log, and the entries that are sent to peers and "
             "backups. With auto, connections with TLS are not compressed. "
@@ -207,12 +210,24 @@ const struct flag config_options[] = {
            "256m", MIB, 1024 * GIB,
            "Take a snapshot of what has changed, and release the log before "
            "it, after this much log at the latest.")},
+    {.set = config_set_threshold,
+     COUNT(LIVE, "compact-threshold", replica.snapshots.compact_threshold,
+           "entries", "auto", 1, UINT64_C(1) << 40,
+           "Also take a snapshot after this many entries, if enough of them "
+           "are superseded; at most once a second. auto disables, or "
+           "means " CONFIG_THRESHOLD_TEXT
+           " if --compact-ratio-percent is set.")},
+    {.set = config_set_ratio,
+     COUNT(LIVE, "compact-ratio-percent",
+           replica.snapshots.compact_ratio_percent, "percent", "auto", 0, 100,
+           "Set how much of those entries must have replaced or deleted data. "
+           "auto means " CONFIG_RATIO_TEXT " if --compact-threshold is set.")},
     {.set = config_set_trailing,
      COUNT(LIVE, "trailing-entries", replica.snapshots.trailing_entries,
            "entries", "16384", 1, UINT64_C(1) << 32,
            "Keep this many log entries before a snapshot, so that a follower "
            "that lags by less needs no snapshot. At most 256 MiB are kept; "
-           "if not set, the size of the snapshots, or more for 30 s.")},
+           "if unset or auto, the size of the snapshots, or more for 30 s.")},
     {TIME(LIVE, "log-retention-s", log_retention_s, S, "0", 0, 31536000,
           "Keep log segments for at least this long, even if a snapshot "
           "covers them. If the disk is full, the oldest are released early. 0 "
@@ -279,7 +294,7 @@ const struct flag config_options[] = {
      TIME(LIVE, "request-timeout-ms", service.request_timeout_ms, MS, "5000",
           100, 3600000,
           "Reply -CLUSTERDOWN or -UNKNOWN if a request has waited this long "
-          "for a leader or a majority. Unless this is given, the only voter "
+          "for a leader or a majority. If unset or auto, the only voter "
           "waits a minute for its disk.")},
     {TIME(LIVE, "script-timeout-ms", service.writes.script_timeout_ms, MS,
           "30000", 1, 300000,
@@ -332,6 +347,9 @@ const struct flag config_options[] = {
            "also fill the unused part of --memory-max.")},
     {0},
 };
+_Static_assert(sizeof config_options / sizeof *config_options <=
+                   CONFIG_OPTIONS_MAX,
+               "CONFIG_OPTIONS_MAX is too small");
 
 void config_init(struct config *c)
 {

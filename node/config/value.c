@@ -3,6 +3,8 @@
 #include <string.h>
 #include <strings.h>
 
+#include "node/config/former.h"
+
 int config_set_address(const struct flag *f, void *target, struct bytes text,
                        struct err_info *info)
 {
@@ -39,28 +41,70 @@ int config_set_save_points(const struct flag *f, void *target,
                          "\"3600 1 300 100\"");
 }
 
+/* Store a number, or `usual` for the word "auto". *is_chosen: whether the user
+ * gave a number. */
+static int store_or_auto(const struct flag *f, struct config *c,
+                         struct bytes text, const char *usual, bool *is_chosen,
+                         struct err_info *info)
+{
+    bool is_auto = value_choose(text, "auto", NULL, NULL) == 0;
+    int rc = flag_store(f, c, is_auto ? bytes_of(usual) : text, info);
+
+    if (rc == 0) {
+        c->given[f - config_options].is_auto = is_auto;
+        /* flag_init passes the text of the row itself. */
+        *is_chosen = !is_auto && (const char *)text.data != f->value;
+    }
+    return rc;
+}
+
 int config_set_request_timeout(const struct flag *f, void *target,
                                struct bytes text, struct err_info *info)
 {
     struct service_options *o = &((struct config *)target)->service;
-    bool is_default = o->request_timeout_ms == 0;
-    int rc = flag_store(f, target, text, info);
+    bool is_chosen = !o->waits_for_disk;
+    int rc = store_or_auto(f, target, text, f->value, &is_chosen, info);
 
-    o->waits_for_disk = rc == 0 ? is_default : o->waits_for_disk;
+    o->waits_for_disk = !is_chosen;
     return rc;
 }
 
 int config_set_trailing(const struct flag *f, void *target, struct bytes text,
                         struct err_info *info)
 {
-    struct config *c = target;
-    int rc = flag_store(f, target, text, info);
+    struct snapshots_options *o = &((struct config *)target)->replica.snapshots;
+    bool is_chosen = !o->bounds_trailing;
+    int rc = store_or_auto(f, target, text, f->value, &is_chosen, info);
 
-    if (rc == 0) { /* flag_init passes the text of the row itself */
-        c->replica.snapshots.bounds_trailing =
-            (const char *)text.data == f->value;
-    }
+    o->bounds_trailing = !is_chosen;
     return rc;
+}
+
+int config_set_threshold(const struct flag *f, void *target, struct bytes text,
+                         struct err_info *info)
+{
+    struct config *c = target;
+    int rc = store_or_auto(f, c, text, CONFIG_THRESHOLD_TEXT,
+                           &c->replica.snapshots.has_threshold, info);
+
+    return former_ignore_if_invalid(f, c, rc);
+}
+
+int config_set_ratio(const struct flag *f, void *target, struct bytes text,
+                     struct err_info *info)
+{
+    struct config *c = target;
+    int rc = store_or_auto(f, c, text, CONFIG_RATIO_TEXT,
+                           &c->replica.snapshots.has_ratio, info);
+
+    return former_ignore_if_invalid(f, c, rc);
+}
+
+int config_set_batch(const struct flag *f, void *target, struct bytes text,
+                     struct err_info *info)
+{
+    return former_ignore_if_invalid(f, target,
+                                    flag_store(f, target, text, info));
 }
 
 int config_set(struct config *c, struct bytes name, struct bytes value,
@@ -96,6 +140,10 @@ bool config_show(const struct config *c, unsigned i, const char **name,
         return false;
     }
     *name = o->name;
-    flag_print(o, c, value, CONFIG_VALUE_MAX);
+    if (c->given[i].is_auto) {
+        memcpy(value, "auto", sizeof "auto");
+    } else {
+        flag_print(o, c, value, CONFIG_VALUE_MAX);
+    }
     return true;
 }

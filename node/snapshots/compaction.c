@@ -9,6 +9,7 @@
  *   stop       the node stops, and a snapshot is quick (replay.c)
  *   shrunk     the snapshot files are more than twice as large as the live
  *              data; a base replaces them
+ *   threshold  compact_threshold and compact_ratio_percent are reached
  *   deleted    the store's record of deleted keys is half full; if it fills up,
  *              the next snapshot must be a base
  *
@@ -32,7 +33,8 @@ enum {
     STEP_BYTES_MAX = 256 * 1024,
     SHRUNK_PART = 16,
     UNDO_MS = 50 * 1000,
-    /* Bases for a full follower take at most a tenth of the time. */
+    /* Bases for a full follower take at most a tenth of the time, and so do
+     * snapshots for compact_threshold. */
     REST_FACTOR = 10,
     REST_MS_MIN = 1000,
     TICK_MS = 100,
@@ -107,10 +109,12 @@ void compaction_started(struct compaction *c, uint64_t data_bytes)
     c->requested = false;
 }
 
-void compaction_done(struct compaction *c, uint64_t us, uint64_t file_bytes,
+void compaction_done(struct snapshots *s, uint64_t us, uint64_t file_bytes,
                      uint64_t raw_bytes)
 {
+    struct compaction *c = &s->compaction;
     uint64_t ms = us / 1000;
+    c->pause_until_ms = snapshots_now_ms(s) + REST_MS_MIN + REST_FACTOR * ms;
     if (raw_bytes >= RATIO_BYTES_MIN) {
         c->file_bytes = file_bytes;
         c->file_raw_bytes = raw_bytes;
@@ -333,6 +337,23 @@ void compaction_delayed(struct snapshots *s)
 
 /* ---- when ---- */
 
+/* Such a snapshot is optional. So it waits for everything that it could
+ * disturb: a merge, a transfer, a copy, the undoing of a deletion, and a full
+ * disk. */
+static bool has_reached_threshold(const struct snapshots *s, uint64_t entries)
+{
+    const struct snapshots_options *o = s->options;
+    const struct compaction *c = &s->compaction;
+
+    return (o->has_threshold || o->has_ratio) &&
+           entries >= o->compact_threshold &&
+           superseded_percent(c) >= o->compact_ratio_percent &&
+           snapshots_now_ms(s) >= c->pause_until_ms && s->merger == NULL &&
+           !serve_is_active(s) && !hold_is_active(s) && !is_replaying(s) &&
+           !retention_awaits_backups(s) &&
+           !is_mostly_deleted(c, live_bytes(s)) && !disk_is_short(s);
+}
+
 /* NULL: none is due. */
 static const char *find_reason(const struct snapshots *s,
                                const struct snapshots_view *v)
@@ -367,6 +388,9 @@ static const char *find_reason(const struct snapshots *s,
     if (p->base_fits && s->merger == NULL && s->disk.data.prefers_base &&
         has_shrunk(s, live_bytes(s)) && !hold_is_active(s)) {
         return "shrunk";
+    }
+    if (has_reached_threshold(s, entries)) {
+        return "threshold";
     }
     return stats.has_many_deleted ? "deleted" : NULL;
 }

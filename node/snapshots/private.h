@@ -36,6 +36,7 @@ struct compaction {
     uint64_t n_segments;      /* of the log, after its last write */
     uint64_t report_ms;       /* no delay is reported before */
     uint64_t rest_until_ms;   /* no base is taken for a follower before */
+    uint64_t pause_until_ms;  /* compact_threshold causes no snapshot before */
     bool requested;
     bool is_due; /* it starts when the paused entry has been applied */
     struct compaction_stats stats;
@@ -226,7 +227,7 @@ void snapshots_dispose(const struct node_io *io, void (*destroy)(void *object),
 /* ---- compaction.c ---- */
 void compaction_started(struct compaction *c, uint64_t data_bytes);
 /* raw_bytes: live data before compression. */
-void compaction_done(struct compaction *c, uint64_t us, uint64_t file_bytes,
+void compaction_done(struct snapshots *s, uint64_t us, uint64_t file_bytes,
                      uint64_t raw_bytes);
 /* Count a file that is now part of the chain. */
 void compaction_wrote(struct compaction *c, enum compaction_output output,
@@ -280,6 +281,9 @@ void replay_tick(struct snapshots *s);
 uint64_t retention_plan(struct snapshots *s, uint64_t index);
 /* The node has started; a backup has used the log. */
 void retention_start(struct snapshots *s);
+/* Whether a snapshot would release log that a backup may still ask for after a
+ * restart. */
+bool retention_awaits_backups(const struct snapshots *s);
 void retention_serves_backup(struct snapshots *s);
 /* Whether a continuous backup has yet to read the log through index. */
 bool retention_backup_lacks(const struct snapshots *s, uint64_t index);

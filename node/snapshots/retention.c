@@ -47,6 +47,14 @@ void retention_start(struct snapshots *s)
     }
 }
 
+bool retention_awaits_backups(const struct snapshots *s)
+{
+    uint64_t until_ms = s->retention.hold_until_ms;
+
+    return !s->options->bounds_trailing && s->index > 0 &&
+           (until_ms == 0 || snapshots_now_ms(s) < until_ms);
+}
+
 /* A new leader does not know yet what the others lack. */
 static void notice_new_leader(struct snapshots *s)
 {

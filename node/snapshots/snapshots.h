@@ -42,6 +42,10 @@ struct snapshots_options {
     uint64_t snapshot_entries;    /* or after this many entries */
     uint64_t snapshot_work_us;    /* or this much applying (replay.c) */
     uint64_t snapshot_rate_bytes; /* sent per second and peer */
+    /* If either is set, also take one after this many entries, of which this
+     * share is superseded. */
+    uint64_t compact_threshold, compact_ratio_percent;
+    bool has_threshold, has_ratio;
     /* Log retained below a snapshot (retention.c). */
     uint64_t trailing_entries;
     bool bounds_trailing;      /* by the cost of a snapshot */

@@ -227,8 +227,8 @@ static void complete(struct snapshots *s, struct snapshotter *t)
     compaction_wrote(&s->compaction,
                      file->from == 0 ? COMPACTION_BASE : COMPACTION_DELTA,
                      file->size, t->file_raw_bytes);
-    compaction_done(&s->compaction, node_io_now_us(&s->io) - t->started_us,
-                    file->size, t->live_bytes);
+    compaction_done(s, node_io_now_us(&s->io) - t->started_us, file->size,
+                    t->live_bytes);
 }
 
 static void done(void *arg)

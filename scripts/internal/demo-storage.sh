@@ -19,6 +19,7 @@ show_storage() {
     ctl log list --endpoints "$(address_of 1)"
     say "a compaction replaces them with a snapshot (here with trailing-entries 1):"
     trailing=$(ctl exec CONFIG GET trailing-entries | tail -n 1)
+    [ "$trailing" != 16384 ] || trailing=auto # an unset option shows this number
     ctl config set trailing-entries 1 >/dev/null
     ctl compact
 

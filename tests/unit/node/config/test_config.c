@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "node/config/config.h"
+#include "node/config/former.h"
 #include "node/config/layers.h"
 #include "node/command/command.h"
 #include "node/config/command.h"
@@ -511,23 +512,49 @@ static void test_config_get_with_too_many_patterns_is_rejected(void **state)
 }
 
 /* CONFIG SET accepts each live option and rejects the others. */
-static void test_config_set_to_the_present_value_succeeds(void **state)
+static void expect_changed_by_own_value(const char *expected)
 {
-    char value[CONFIG_VALUE_MAX];
+    static struct config before;
+    char value[CONFIG_VALUE_MAX], names[4096] = "";
     const char *name;
     unsigned n_live = 0, n_fixed = 0;
 
-    (void)state;
-    load(NULL);
     for (unsigned i = 0; config_show(&config, i, &name, value); i++) {
-        struct bytes n = bytes_of(name);
-        struct bytes v = bytes_of(value);
-        int rc = config_set(&config, n, v, &info);
+        size_t at = strlen(names);
+        int rc;
+
+        memcpy(&before, &config, sizeof before);
+        rc = config_set(&config, bytes_of(name), bytes_of(value), &info);
         assert_true(rc == 0 || rc == ERR_ACCESS);
         n_live += rc == 0;
         n_fixed += rc != 0;
+        if (memcmp((const char *)&before, (const char *)&config,
+                   sizeof before) != 0) {
+            snprintf(names + at, sizeof names - at, "%s ", name);
+        }
     }
     assert_true(n_live >= 15 && n_fixed >= 10);
+    assert_string_equal(names, expected);
+}
+
+static void test_config_set_to_the_present_value_changes_nothing(void **state)
+{
+    (void)state;
+    load(NULL);
+    /* Unset, these two show a number that means something else when set. */
+    expect_changed_by_own_value("trailing-entries request-timeout-ms ");
+    expect_changed_by_own_value("");
+    assert_false(config.replica.snapshots.bounds_trailing);
+    assert_false(config.service.waits_for_disk);
+    expect_config("SET trailing-entries 1 request-timeout-ms 1s", "+OK\r\n");
+    expect_config("SET trailing-entries auto request-timeout-ms AUTO "
+                  "compact-ratio-percent 0",
+                  "+OK\r\n");
+    expect_changed_by_own_value("");
+    assert_true(config.replica.snapshots.bounds_trailing);
+    assert_int_equal(config.replica.snapshots.trailing_entries, 16384);
+    assert_true(config.service.waits_for_disk);
+    assert_int_equal(config.service.request_timeout_ms, 5000);
 }
 
 static void test_config_other_subcommands_succeed(void **state)
@@ -593,6 +620,47 @@ static void test_config_url_is_rejected_without_its_password(void **state)
     }
 }
 
+static void test_config_options_of_the_log_reach_the_replica(void **state)
+{
+    struct replica_options o;
+
+    (void)state;
+    assert_int_equal(load("--compact-threshold", "7", NULL), FLAG_RUN);
+    o = config_replica_options(&config, 1 << 30);
+    assert_true(o.snapshots.has_threshold && !o.snapshots.has_ratio);
+    assert_int_equal(o.snapshots.compact_threshold, 7);
+    assert_int_equal(o.snapshots.compact_ratio_percent, 30);
+    assert_int_equal(o.sync.batch_entries, 100);
+    expect_config("SET compact-threshold auto compact-ratio-percent 0 "
+                  "sync-batch-entries 10",
+                  "+OK\r\n");
+    o = config_replica_options(&config, 1 << 30);
+    assert_true(!o.snapshots.has_threshold && o.snapshots.has_ratio);
+    assert_int_equal(o.snapshots.compact_threshold, 1000);
+    assert_int_equal(o.snapshots.compact_ratio_percent, 0);
+    assert_int_equal(o.sync.batch_entries, 10);
+    assert_null(former_take_ignored(&config));
+}
+
+static void test_config_value_that_was_never_checked_still_starts(void **state)
+{
+    static const char *const flags[] = {"--compact-threshold",
+                                        "--compact-ratio-percent",
+                                        "--sync-batch-entries"};
+
+    (void)state;
+    for (unsigned i = 0; i < 3; i++) {
+        assert_int_equal(load(flags[i], "many", NULL), FLAG_RUN);
+        assert_string_equal(former_take_ignored(&config), flags[i] + 2);
+        assert_null(former_take_ignored(&config));
+        assert_int_equal(config_set(&config, bytes_of(flags[i] + 2),
+                                    bytes_of("many"), &info),
+                         ERR_INVALID);
+        assert_false(config.replica.snapshots.has_threshold ||
+                     config.replica.snapshots.has_ratio);
+    }
+}
+
 int main(void)
 {
 #define T(name) cmocka_unit_test_setup(name, clear_env)
@@ -620,10 +688,12 @@ int main(void)
         T(test_config_set_with_name_of_redis_succeeds),
         T(test_config_set_of_encoding_has_no_effect),
         T(test_config_get_with_too_many_patterns_is_rejected),
-        T(test_config_set_to_the_present_value_succeeds),
+        T(test_config_set_to_the_present_value_changes_nothing),
         T(test_config_other_subcommands_succeed),
         T(test_config_values_as_people_type_them_succeed),
         T(test_config_url_is_rejected_without_its_password),
+        T(test_config_options_of_the_log_reach_the_replica),
+        T(test_config_value_that_was_never_checked_still_starts),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -605,6 +605,79 @@ static void test_compaction_waits_again_after_a_second_deletion(void **state)
     fake_close(&n);
 }
 
+static void set_threshold(uint64_t entries, uint64_t percent)
+{
+    n.options.has_threshold = true;
+    n.options.compact_threshold = entries;
+    n.options.compact_ratio_percent = percent;
+}
+
+static uint64_t n_done_after(unsigned count, unsigned n_keys, uint64_t ms)
+{
+    write_keys(count, n_keys);
+    fake_advance(&n, ms);
+    return fake_stats(&n).n_done;
+}
+
+static void test_compaction_by_threshold_needs_entries_and_ratio(void **state)
+{
+    (void)state;
+    open_node();
+    set_threshold(10, 50);
+    assert_int_equal(n_done_after(10, 10, 5000), 0);
+    assert_int_equal(n_done_after(9, 10, 5000), 0);
+    assert_int_equal(n_done_after(1, 10, 5000), 1);
+    assert_int_equal(n_done_after(9, 1, 5000), 1);
+    assert_int_equal(n_done_after(1, 1, 5000), 2);
+    n.options.has_threshold = false;
+    assert_int_equal(n_done_after(20, 1, 5000), 2);
+    n.options.has_ratio = true;
+    assert_int_equal(n_done_after(0, 1, 5000), 3);
+    fake_close(&n);
+}
+
+static void test_compaction_by_threshold_pauses_and_retains(void **state)
+{
+    uint64_t first;
+    (void)state;
+    open_node();
+    first = raftlog_first_index(n.log);
+    n.options.bounds_trailing = true;
+    snapshots_await_reader(n.s);
+    set_threshold(1, 0);
+    for (unsigned ms = 0; ms < 5000; ms += FAKE_TICK_MS) {
+        (void)n_done_after(1, 1, FAKE_TICK_MS);
+    }
+    assert_in_range(fake_stats(&n).n_done, 2, 5);
+    assert_int_equal(raftlog_first_index(n.log), first);
+    fake_close(&n);
+}
+
+static void test_compaction_by_threshold_lets_a_deletion_be_undone(void **state)
+{
+    (void)state;
+    open_node();
+    set_threshold(1, 0);
+    assert_int_equal(n_done_after(1, 1, 5000), 1);
+    fake_set(&n, "k0", "");
+    assert_int_equal(n_done_after(0, 1, 45000), 1);
+    assert_int_equal(n_done_after(0, 1, 10000), 2);
+    fake_close(&n);
+}
+
+static void test_compaction_by_threshold_awaits_backups_at_a_start(void **state)
+{
+    (void)state;
+    open_node();
+    set_threshold(1, 0);
+    assert_int_equal(n_done_after(1, 1, 5000), 1);
+    fake_stop(&n);
+    fake_start(&n);
+    assert_int_equal(n_done_after(1, 1, 25000), 0);
+    assert_int_equal(n_done_after(0, 1, 10000), 1);
+    fake_close(&n);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -638,6 +711,12 @@ int main(void)
         cmocka_unit_test(test_compaction_counts_the_log_before_a_restart),
         cmocka_unit_test(test_snapshot_contains_the_state_at_its_start),
         cmocka_unit_test(test_compaction_frees_cached_entries_in_portions),
+        cmocka_unit_test(test_compaction_by_threshold_needs_entries_and_ratio),
+        cmocka_unit_test(test_compaction_by_threshold_pauses_and_retains),
+        cmocka_unit_test(
+            test_compaction_by_threshold_lets_a_deletion_be_undone),
+        cmocka_unit_test(
+            test_compaction_by_threshold_awaits_backups_at_a_start),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
