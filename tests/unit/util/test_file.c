@@ -7,12 +7,14 @@
 #include <cmocka.h>
 
 #include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/resource.h>
 #include <signal.h>
+#include <unistd.h>
 
 #include "util/err.h"
 #include "util/file.h"
@@ -378,19 +380,23 @@ static void test_file_read_all_over_size_limit_fails(void **state)
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
-/* Direct I/O refuses the first of these writes for its size. */
+/* A sealed file can grow, but refuses each write. */
 static void test_file_fill_in_parts_takes_its_space_first(void **state)
 {
+    int fd = memfd_create("sealed", MFD_ALLOW_SEALING);
+    char path[64];
     struct file *f;
     uint64_t size;
 
-    assert_int_equal(file_open(temp_dir_path(*state, "x"),
-                               FILE_WRITE | FILE_CREATE | FILE_DIRECT, &f),
-                     0);
-    (void)file_fill(f, 0, 8192, 100);
+    (void)state;
+    snprintf(path, sizeof path, "/proc/self/fd/%d", fd);
+    assert_int_equal(file_open(path, FILE_WRITE, &f), 0);
+    assert_int_equal(fcntl(fd, F_ADD_SEALS, F_SEAL_WRITE), 0);
+    assert_int_not_equal(file_fill(f, 0, 8192, 4096), 0);
     assert_int_equal(file_size(f, &size), 0);
     assert_int_equal(size, 8192);
     file_close(f);
+    close(fd);
 }
 
 int main(void)
