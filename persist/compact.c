@@ -327,7 +327,7 @@ int compact_merge(struct wal_private *w, unsigned first,
     uint64_t from = w->compaction.chain.files[first].from;
     int rv = marks_write_lists(w, throttle, info);
 
-    rv = rv == 0 ? compact_space_take(w, bytes, info) : rv;
+    rv = rv == 0 ? compact_space_take_for_merge(w, bytes, info) : rv;
     rv = rv == 0 ? compact_begin(w, from, compact_chain_to(w), &m.writer, info)
                  : rv;
     if (rv != 0) {

@@ -64,6 +64,10 @@ int compact_space_take(struct wal_private *w, uint64_t bytes,
                        struct err_info *info);
 /* Return the size of the largest file that can be written now. */
 uint64_t compact_space_free(struct wal_private *w);
+/* As compact_space_take, but a small merge may begin without all of its space,
+ * and then fail with ERR_NOSPACE. */
+int compact_space_take_for_merge(struct wal_private *w, uint64_t bytes,
+                                 struct err_info *info);
 /* Whether an entry may get a segment of this size for itself, without taking
  * the reserve from a pending compaction. The caller holds only `lock`. */
 bool compact_space_admits(const struct wal_private *w, uint64_t bytes);

@@ -134,6 +134,16 @@ int compact_space_take(struct wal_private *w, uint64_t bytes,
                    w->dir, bytes);
 }
 
+/* Only a merge shows how much it drops. A failed attempt costs little if the
+ * files are as small as the reserve. */
+int compact_space_take_for_merge(struct wal_private *w, uint64_t bytes,
+                                 struct err_info *info)
+{
+    int rv = compact_space_take(w, bytes, info);
+
+    return w->compaction.uses_reserve && bytes <= 2 * bytes_max(w) ? 0 : rv;
+}
+
 bool compact_space_admits(const struct wal_private *w, uint64_t bytes)
 {
     return !w->compaction.uses_reserve ||
