@@ -23,6 +23,7 @@ enum {
     FAILED_MS = 5000,        /* after an error other than a full disk */
     CHECK_BYTES = 16 * 1024, /* about 0.1 ms of work */
     NAP_NS_MAX = 100 * NS_PER_MS,
+    THRESHOLD_BYTES = 16 * 1024 * 1024,
     SHRINK_FACTOR = 8,
     SHRINK_BYTES_MIN = 8 * 1024 * 1024,
     TRIES = 5,
@@ -151,6 +152,15 @@ static bool is_demanded(struct wal_private *w, uint64_t n_entries)
     return log.no_space || is_dead || (limit > 0 && wal_log_bytes(w) >= limit);
 }
 
+/* By default, few large entries count too. Another threshold is exact. */
+static bool reaches_threshold(struct wal_private *w, uint64_t n_entries)
+{
+    uint64_t threshold = wal_option_get(w, WAL_OPTION_COMPACT_THRESHOLD);
+
+    return n_entries >= threshold || (threshold == WAL_COMPACT_THRESHOLD &&
+                                      wal_log_bytes(w) >= THRESHOLD_BYTES);
+}
+
 bool compact_is_due(struct wal_private *w)
 {
     double ratio = (double)wal_option_get(w, WAL_OPTION_COMPACT_RATIO) / 100;
@@ -160,7 +170,7 @@ bool compact_is_due(struct wal_private *w)
     if (n_entries > 0 && is_demanded(w, n_entries)) {
         return true;
     }
-    if (n_entries < wal_option_get(w, WAL_OPTION_COMPACT_THRESHOLD)) {
+    if (!reaches_threshold(w, n_entries)) {
         return false;
     }
     return superseded >= ratio;

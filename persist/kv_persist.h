@@ -183,7 +183,8 @@ enum wal_option {
     WAL_OPTION_SYNC_INTERVAL_MS,  /* default 5000 */
     WAL_OPTION_FILE_SIZE,         /* default WAL_MAX_FILE_SIZE; set it with a
                                      NULL handle before wal_init */
-    WAL_OPTION_COMPACT_THRESHOLD, /* entries; default WAL_COMPACT_THRESHOLD */
+    WAL_OPTION_COMPACT_THRESHOLD, /* entries; default WAL_COMPACT_THRESHOLD,
+                                     which 16 MiB of entries reach too */
     WAL_OPTION_COMPACT_RATIO,     /* percent; default 30 */
     WAL_OPTION_COMPACT_LOG_BYTES, /* compact when the log exceeds this size
                                      before compression; default 512 MiB, 0

@@ -18,6 +18,7 @@ static void shell(const struct fixture *x, const char *command)
 {
     char line[FILE_PATH_MAX];
     snprintf(line, sizeof line, "cd %s && %s", x->dir.path, command);
+    /* NOLINTNEXTLINE(cert-env33-c): the commands are constants */
     assert_int_equal(system(line), 0);
 }
 

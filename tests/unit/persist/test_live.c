@@ -114,6 +114,19 @@ static void test_live_chain_without_a_sample_is_freed(void **state)
     assert_true(compact(x) < KIB);
 }
 
+static void test_live_large_overwrites_reach_the_default_threshold(void **state)
+{
+    struct fixture *x = *state;
+    fixture_open(x, 1);
+    for (int i = 0; i < 170; i++) {
+        assert_true(i > 150 || !compact_is_due(x->wal.wal_private));
+        fill(&x->wal, 0, 1, VALUE_MAX);
+    }
+    assert_true(compact_is_due(x->wal.wal_private));
+    program_ok(wal_set_option(&x->wal, WAL_OPTION_COMPACT_THRESHOLD, 171));
+    assert_false(compact_is_due(x->wal.wal_private));
+}
+
 static int no_keys(void *engine, char ***keys, int *count)
 {
     (void)engine;
@@ -171,6 +184,7 @@ int main(void)
         fixture_test(test_live_sample_of_another_chain_is_ignored),
         fixture_test(test_live_few_large_values_are_freed),
         fixture_test(test_live_chain_without_a_sample_is_freed),
+        fixture_test(test_live_large_overwrites_reach_the_default_threshold),
         fixture_test(test_live_each_start_runs_the_due_compaction),
         fixture_test(test_live_start_obeys_the_threshold),
     };
