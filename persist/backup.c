@@ -242,6 +242,12 @@ int wal_backup(wal_t *wal, const char *dir)
         rv = copy_all(b);
         pthread_mutex_unlock(&w->compaction.lock);
     }
+    if (rv == ERR_NOSPACE && commit_failure(w, NULL) == 0) {
+        (void)err_set(&info, rv,
+                      "cannot write the backup %s: no space left on the "
+                      "device; delete that directory, and free more space",
+                      dir);
+    }
     snapshot_manifest_clear(&b->streams);
     free(b->dir);
     free(b);

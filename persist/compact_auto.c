@@ -166,6 +166,7 @@ bool compact_is_due(struct wal_private *w)
     double ratio = (double)wal_option_get(w, WAL_OPTION_COMPACT_RATIO) / 100;
     uint64_t n_entries;
     double superseded = estimate_superseded(w, &n_entries);
+    bool is_dead;
 
     if (n_entries > 0 && is_demanded(w, n_entries)) {
         return true;
@@ -173,7 +174,11 @@ bool compact_is_due(struct wal_private *w)
     if (!reaches_threshold(w, n_entries)) {
         return false;
     }
-    return superseded >= ratio;
+    /* The superseded entries can be few, but large. */
+    pthread_mutex_lock(&w->lock);
+    is_dead = estimate_has_dead_share(w, ratio);
+    pthread_mutex_unlock(&w->lock);
+    return is_dead || superseded >= ratio;
 }
 
 /* ---- compacting -----------------------------------------------------------*/

@@ -28,6 +28,7 @@ void estimate_init(struct estimate *e, const struct snapshot_manifest *chain)
 void estimate_append(struct estimate *e, const struct entry *entry)
 {
     if (entry->kind != ENTRY_NOOP) {
+        e->recent_bytes += entry->key.size + entry->value.size;
         live_update(&e->live, distinct_add(&e->recent, entry->key),
                     entry->kind != ENTRY_DEL,
                     entry->key.size + entry->value.size);
@@ -38,6 +39,8 @@ void estimate_cut(struct estimate *e)
 {
     distinct_merge(&e->older, &e->recent);
     distinct_clear(&e->recent);
+    e->older_bytes += e->recent_bytes;
+    e->recent_bytes = 0;
 }
 
 void estimate_covered(struct wal_private *w, bool success)
@@ -48,6 +51,7 @@ void estimate_covered(struct wal_private *w, bool success)
     describe_chain(e, &c->chain);
     if (success) {
         distinct_clear(&e->older);
+        e->older_bytes = 0;
     }
     /* The chain's sample lacks the later entries. But it can be more exact,
      * and a manual base can have keys that were never appended. */
@@ -55,6 +59,16 @@ void estimate_covered(struct wal_private *w, bool success)
         c->live.unit > e->live.unit) {
         e->live = c->live;
     }
+}
+
+bool estimate_has_dead_share(const struct wal_private *w, double share)
+{
+    const struct estimate *e = &w->estimate;
+    uint64_t bytes = w->counters.chain_bytes + e->older_bytes + e->recent_bytes;
+    uint64_t live = live_bytes(&e->live);
+
+    return e->live.unit > 0 && bytes >= DEAD_BYTES_MIN && bytes / 2 > live &&
+           (double)(bytes - live) >= share * (double)bytes;
 }
 
 bool estimate_is_mostly_dead(const struct live *live, uint64_t chain_bytes,

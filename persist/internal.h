@@ -127,8 +127,9 @@ struct estimate {
     uint64_t covered_seq; /* last sequence that the chain covers */
     uint64_t opened_seq;  /* last sequence of earlier processes */
     struct distinct older;
-    struct distinct recent; /* since the last compaction started */
-    struct live live;       /* after the last entry */
+    struct distinct recent;             /* since the last compaction started */
+    struct live live;                   /* after the last entry */
+    uint64_t older_bytes, recent_bytes; /* of keys and values */
     uint64_t n_base_records, n_delta_records;
 };
 
@@ -317,6 +318,8 @@ void estimate_append(struct estimate *e, const struct entry *entry);
 void estimate_cut(struct estimate *e);
 /* End a compaction. success: the chain covers the complete range. */
 void estimate_covered(struct wal_private *w, bool success);
+/* Whether most bytes of chain and log are dead, and at least this share. */
+bool estimate_has_dead_share(const struct wal_private *w, double share);
 /* Whether most of the chain is deleted or overwritten, by the sample `live`.
  * n_later counts the records and entries after the base. */
 bool estimate_is_mostly_dead(const struct live *live, uint64_t chain_bytes,

@@ -291,7 +291,7 @@ int marks_check(const struct wal_private *w, const struct marks *m,
             return err_set(
                 info, ERR_CORRUPT,
                 "the snapshot in %s/" WAL_STREAMS
-                " does not fit the log, which must be replayed alone",
+                " does not fit the log: open again, and only replay the log",
                 w->dir);
         }
     }

@@ -127,6 +127,19 @@ static void test_live_large_overwrites_reach_the_default_threshold(void **state)
     assert_false(compact_is_due(x->wal.wal_private));
 }
 
+static void test_live_queue_that_is_drained_in_the_log_is_due(void **state)
+{
+    struct fixture *x = *state;
+    fixture_open(x, 0);
+    fill(&x->wal, 100, 2000, 10);
+    fill(&x->wal, 0, 20, VALUE_MAX);
+    assert_false(compact_is_due(x->wal.wal_private));
+    fill(&x->wal, 0, 20, 0);
+    assert_true(compact_is_due(x->wal.wal_private));
+    program_ok(wal_set_option(&x->wal, WAL_OPTION_COMPACT_RATIO, 100));
+    assert_false(compact_is_due(x->wal.wal_private));
+}
+
 static int no_keys(void *engine, char ***keys, int *count)
 {
     (void)engine;
@@ -185,6 +198,7 @@ int main(void)
         fixture_test(test_live_few_large_values_are_freed),
         fixture_test(test_live_chain_without_a_sample_is_freed),
         fixture_test(test_live_large_overwrites_reach_the_default_threshold),
+        fixture_test(test_live_queue_that_is_drained_in_the_log_is_due),
         fixture_test(test_live_each_start_runs_the_due_compaction),
         fixture_test(test_live_start_obeys_the_threshold),
     };
