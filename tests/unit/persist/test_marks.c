@@ -57,8 +57,10 @@ static void test_marks_only_deletions_of_the_snapshot_are_kept(void **state)
 {
     struct fixture *x = *state;
     struct program *g = begin(x);
+    program_ok(wal_force_sync(&g->p.wal));
+    run_queue(g); /* less than a batch */
     program_snapshot(g);
-    assert_int_equal(wal_durable_seq(&g->p.wal), 300);
+    assert_int_equal(wal_durable_seq(&g->p.wal), 340);
     run_queue(g);
     program_restart(g, x->path);
     delete_and_merge(g);
