@@ -25,7 +25,7 @@ add_library(sim STATIC sim.c sim_node.c sim_node_io.c sim_node_pause.c sim_net.c
             sim_space.c sim_space_check.c sim_space_load.c sim_space_plan.c
             sim_gateway.c sim_cache.c sim_wire.c sim_user.c sim_user_plan.c
             sim_user_check.c sim_refusal.c sim_time.c sim_path.c sim_sick.c
-            sim_witness.c sim_leadership.c sim_damage.c)
+            sim_witness.c sim_leadership.c sim_damage.c sim_liveness.c)
 # sim_disk after the layers and before util: it implements util/file.h.
 target_link_libraries(sim PUBLIC bench_check cli_backup gateway_check node_daemon
                       cost_check store_check sim_disk)

@@ -44,6 +44,9 @@ struct sim_options {
     unsigned n_members; /* of the first configuration; the others join */
     bool lives;         /* see sim_lives.h */
     bool gateway;       /* see sim_gateway.h */
+    bool damages;       /* the random faults include sim_damage_inject */
+    bool stresses_sick; /* many of them are sicknesses */
+    bool term_reads;    /* all nodes read at the first commit of a term */
     bool trace;         /* print what happens to `out` */
     FILE *out;
     unsigned election_timeout_ms, election_timeout_min_ms;
@@ -107,6 +110,14 @@ struct sim_corruption {
     int around[SIM_SECTOR_BYTES]; /* the sector since; -1: no such byte */
 };
 
+/* A read that began at the first commit of a term (sim_check.c). */
+enum { SIM_TERM_READS_MAX = 4 };
+
+struct sim_term_read {
+    struct sim_node *node; /* NULL: unused */
+    uint64_t index;        /* that the read must see */
+};
+
 struct sim_node {
     struct sim *sim;
     unsigned id;
@@ -126,6 +137,7 @@ struct sim_node {
     struct sim_sick sick;
     unsigned priority;          /* of this lifetime and later ones */
     struct sim_client *witness; /* sim_witness.c; or NULL */
+    bool keeps_faults; /* until sim_faults_heal */
     bool up;
     bool paused;
     bool busy;             /* it works or starves until SIM_NODE_READY */
@@ -195,6 +207,7 @@ struct sim_node {
     uint64_t expired_seen;
     uint64_t n_installed; /* snapshots, in all lifetimes */
     bool was_leader;
+    struct sim_term_read term_reads[SIM_TERM_READS_MAX];
 };
 
 void sim_node_init(struct sim_node *n, struct sim *sim, unsigned id);

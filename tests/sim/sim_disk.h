@@ -99,6 +99,8 @@ struct sim_disk {
     uint64_t delay_us;       /* that a sickness adds to each queued write */
     uint64_t sync_us;        /* what a queued sync takes beyond that */
     uint64_t stall_until_us; /* nothing completes before */
+    uint64_t durable_us;     /* added to each queued sync and durable write */
+    bool hangs;              /* nothing completes until this is cleared */
     bool evicts_cache;       /* between two processes, at random */
     bool lose_all; /* a power failure keeps nothing that was not synced */
     unsigned fail_writes; /* as many queued writes end in EIO */

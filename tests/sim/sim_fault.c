@@ -85,7 +85,7 @@ static void restart_due(void *ctx, uint64_t unused_a, uint64_t unused_b)
 
     (void)unused_a;
     (void)unused_b;
-    if (n->up || n->sim->failed || n->sim->clock.now_us < n->off_until_us) {
+    if (n->up || n->keeps_faults || n->sim->failed || n->sim->clock.now_us < n->off_until_us) {
         return;
     }
     /* Now and then the recovery itself is hit. */
@@ -135,17 +135,21 @@ static void resume_due(void *ctx, uint64_t lifetime, uint64_t unused)
     struct sim_node *n = ctx;
 
     (void)unused;
-    if (n->lifetime == lifetime) {
+    if (n->lifetime == lifetime && !n->keeps_faults) {
         sim_node_pause(n, false);
     }
 }
 
 static void heal_due(void *ctx, uint64_t unused_a, uint64_t unused_b)
 {
+    struct sim *sim = ctx;
+
     (void)unused_a;
     (void)unused_b;
-    sim_trace(ctx, "the network is healed");
-    sim_net_heal(&((struct sim *)ctx)->net);
+    if (!sim->faults.lingers) {
+        sim_trace(sim, "the network is healed");
+        sim_net_heal(&sim->net);
+    }
 }
 
 static void calm_due(void *ctx, uint64_t unused_a, uint64_t unused_b)
@@ -167,6 +171,9 @@ static void space_due(void *ctx, uint64_t unused_a, uint64_t unused_b)
 
     (void)unused_a;
     (void)unused_b;
+    if (n->keeps_faults) {
+ return;
+}
     sim_trace(n->sim, "n%u has free disk space", n->id);
     n->disk.capacity_bytes = UINT64_MAX / 2;
 }
@@ -328,7 +335,7 @@ static void cure_due(void *ctx, uint64_t number, uint64_t unused)
     struct sim_node *n = ctx;
 
     (void)unused;
-    if (n->sick.number == number) {
+    if (n->sick.number == number && !n->keeps_faults) {
         sim_sick_cure(n);
     }
 }
@@ -532,7 +539,7 @@ static void stop_due(void *ctx, uint64_t lifetime, uint64_t unused)
     (void)unused;
     if (n->lifetime == lifetime && !n->paused) {
         sim_node_stop(n);
-        if (!n->sim->faults.active) {
+        if (!n->sim->faults.active && !n->keeps_faults) {
             (void)sim_node_start(n);
         }
     }
@@ -805,30 +812,63 @@ void sim_faults_start(struct sim *sim)
     sim_clock_after(&sim->clock, 100000, watch_due, sim, f->round, 0);
 }
 
-void sim_faults_stop(struct sim *sim)
+void sim_faults_heal(struct sim_node *n)
+{
+    struct sim *sim = n->sim;
+
+    n->keeps_faults = false;
+    for (unsigned id = 1; id <= sim->options.n_nodes; id++) {
+        if (!sim->nodes[id].keeps_faults) {
+            sim_net_cut(&sim->net, n->id, id, false);
+            sim_net_cut(&sim->net, id, n->id, false);
+        }
+    }
+    n->failpoint.kind = SIM_AIM_NONE;
+    n->disk.capacity_bytes = UINT64_MAX / 2;
+    n->disk.stall_until_us = 0;
+    n->disk.hangs = false;
+    n->disk.fail_writes = 0;
+    n->disk.fail_syncs = 0;
+    n->disk.fail_reads = 0;
+    n->disk.write_us_min = 60;
+    n->disk.write_us_max = 2000;
+    n->disk.sync_us = 0;
+    n->step_at_us = n->off_until_us = 0;
+    memory_due(n, 0, 0);
+    sim_node_unrot(n);
+    sim_sick_cure(n);
+    sim_node_pause(n, false);
+    if (!n->up) {
+        (void)sim_node_start(n);
+    }
+}
+
+void sim_faults_linger(struct sim *sim)
 {
     sim->faults.active = false;
+    sim->faults.lingers = true;
+    calm_due(sim, 0, 0);
+    for (unsigned id = 1; id <= sim->options.n_nodes && !sim->failed; id++) {
+        struct sim_node *n = &sim->nodes[id];
+
+        if (n->keeps_faults) {
+            sim_trace(sim, "n%u keeps its faults", id);
+            n->disk.hangs = n->disk.stall_until_us > sim->clock.now_us;
+            memory_due(n, 0, 0); /* a leader refuses writes at its limits */
+        } else {
+            sim_faults_heal(n);
+        }
+    }
+}
+
+void sim_faults_stop(struct sim *sim)
+{
+    sim->faults.active = sim->faults.lingers = false;
     sim->faults.ended_us = sim->clock.now_us;
     sim_trace(sim, "faults end");
     calm_due(sim, 0, 0);
     sim_net_heal(&sim->net);
     for (unsigned id = 1; id <= sim->options.n_nodes && !sim->failed; id++) {
-        struct sim_node *n = &sim->nodes[id];
-        n->failpoint.kind = SIM_AIM_NONE;
-        n->disk.capacity_bytes = UINT64_MAX / 2;
-        n->disk.stall_until_us = 0;
-        n->disk.fail_writes = 0;
-        n->disk.fail_syncs = 0;
-        n->disk.fail_reads = 0;
-        n->disk.write_us_max = 2000;
-        n->disk.sync_us = 0;
-        n->step_at_us = n->off_until_us = 0;
-        memory_due(n, 0, 0);
-        sim_node_unrot(n);
-        sim_sick_cure(n);
-        sim_node_pause(n, false);
-        if (!n->up) {
-            (void)sim_node_start(n);
-        }
+        sim_faults_heal(&sim->nodes[id]);
     }
 }

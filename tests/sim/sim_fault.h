@@ -38,7 +38,8 @@ struct sim_failpoint {
 struct sim_faults {
     struct sim_random random;
     bool active;
-    uint64_t ended_us;      /* when `active` was last cleared */
+    bool lingers; /* between sim_faults_linger and sim_faults_stop */
+    uint64_t ended_us;      /* the time of the last sim_faults_stop */
     uint64_t slow_until_us; /* scripts are slow until then */
     uint64_t round;         /* counts the starts; events of earlier ones end */
     bool changes_members;
@@ -51,6 +52,10 @@ struct sim_faults {
 };
 
 void sim_faults_start(struct sim *sim);
+/* Inject no more faults, and heal all nodes that lack `keeps_faults`. */
+void sim_faults_linger(struct sim *sim);
+/* End the faults of a node and of its links to healed nodes, and start it. */
+void sim_faults_heal(struct sim_node *n);
 /* No more faults; heal, resume, restart, free disk space. */
 void sim_faults_stop(struct sim *sim);
 /* Stop a node, flip a bit in a file whose path contains `part`, and start it.

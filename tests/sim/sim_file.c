@@ -566,6 +566,10 @@ static void transfer_due(void *ctx, uint64_t number, uint64_t unused)
     if (t == NULL) {
         return;
     }
+    if (d->hangs) {
+        sim_clock_after(d->clock, 100 * 1000, transfer_due, d, number, 0);
+        return;
+    }
     if (d->clock->now_us < d->stall_until_us) {
         sim_clock_after(d->clock, d->stall_until_us - d->clock->now_us,
                         transfer_due, d, number, 0);
@@ -619,6 +623,7 @@ static void transfer_start(struct file_queue *q, enum sim_transfer_kind kind,
         d->clock,
         sim_random_delay(&d->random, d->write_us_min, d->write_us_max) +
             d->delay_us + size / 256 +
+            (kind != SIM_TRANSFER_WRITE ? d->durable_us : 0) +
             (kind == SIM_TRANSFER_SYNC ? d->sync_us : 0),
         transfer_due, d, t->number, 0);
     sim_disk_after(d, SIM_DISK_SUBMIT, f->path);

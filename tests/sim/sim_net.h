@@ -45,6 +45,7 @@ struct sim_net_hooks {
 
 struct sim_net_options {
     uint64_t latency_us_min, latency_us_max;
+    uint64_t delay_us;         /* added to the latency of each message */
     uint64_t bytes_per_second; /* of a stream */
     uint64_t queue_bytes_max;  /* of a stream; beyond it sends are refused */
     uint64_t replay_us_max;    /* a duplicate message arrives within */

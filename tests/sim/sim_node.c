@@ -106,6 +106,7 @@ static void reset_lifetime(struct sim_node *n)
     n->has_heard_clocks = false;
     n->clock_trip_ms = 0;
     memset(n->clock_heard_ms, 0, sizeof n->clock_heard_ms);
+    memset(n->term_reads, 0, sizeof n->term_reads);
     n->errors_before = n->disk.stats.n_errors_injected;
     sim_random_fork(&n->sim->random, "node", n->lifetime << 8 | n->id,
                     &n->random);
@@ -613,6 +614,10 @@ static void run_work(struct sim_node *n, uint64_t number)
 {
     struct sim_job *job = find_job(n, number);
 
+    if (n->disk.hangs) {
+        sim_node_schedule(n, 100 * 1000, SIM_NODE_WORK, number);
+        return;
+    }
     job->work(job->arg);
     job->worked = true;
     if (!n->dying) {

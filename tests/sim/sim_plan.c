@@ -13,6 +13,7 @@
 #include "node/replica/state.h"
 #include "tests/sim/sim_damage.h"
 #include "tests/sim/sim_gateway.h"
+#include "tests/sim/sim_liveness.h"
 
 enum {
     COMMITS_MIN = 40,
@@ -532,6 +533,9 @@ bool sim_plan_run(uint64_t seed, enum sim_mode mode, FILE *trace, FILE *history,
         sim_damage_run(sim);
     } else {
         work_under_faults(sim);
+ if (!sim->failed) {
+sim_liveness_run(sim);
+}
     }
     if (!sim->failed && has_majority) {
         settle(sim);

@@ -63,7 +63,7 @@ static int64_t excused_lag_ms(const struct sim_node *n)
                           : 0;
 
     if (n->has_heard_clocks ||
-        (!sim->faults.active &&
+        (!sim->faults.active && !sim->faults.lingers &&
          sim->clock.now_us > sim->faults.ended_us + SETTLE_US)) {
         return 0;
     }

@@ -1,0 +1,520 @@
+/* The phase of a run in which only a majority is healed. */
+#include "tests/sim/sim_liveness.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "node/replica/inspect.h"
+#include "node/session/core.h"
+#include "tests/lib/defaults.h"
+#include "tests/sim/sim.h"
+#include "util/number.h"
+
+enum {
+    STEP_US = 10 * 1000,
+    THINK_US = 300 * 1000,
+    REQUESTS_MIN = 4, /* of each client: writes and reads in turn */
+    ONSET_US_MAX = 400 * 1000,
+    LONG_US_MAX = 15 * 1000 * 1000,
+    DISK_US_MAX = 2000 * 1000,
+    LINK_US_MAX = 400 * 1000,
+    /* The terms of the bound. */
+    DETECTION_US = 8 * 1000 * 1000,
+    ELECTION_TIMEOUTS = 20,
+    ROUNDS = 30,
+    DATA_BYTES_PER_US = 5 /* the slowest link */
+};
+
+/* The lasting faults of the minority. Those before LASTING_LINKS are silent. */
+enum lasting {
+    LASTING_DEAD,
+    LASTING_FROZEN,
+    LASTING_ISOLATED,
+    LASTING_LINKS,
+    LASTING_HUNG_DISK,
+    LASTING_SLOW_DISK,
+    LASTING_FULL_DISK,
+    LASTING_SICK,
+    LASTING_RESTARTS,
+    LASTING_BREAKS,
+    LASTING_N
+};
+
+struct member {
+    unsigned lasting; /* mask */
+    struct sim_client *client;
+    unsigned n_served;
+    bool is_sent;
+    uint64_t since_us; /* from when on it waits for the next success */
+    uint64_t next_us;
+};
+
+struct liveness {
+    struct sim *sim;
+    struct sim_random random;
+    struct member members[SIM_NODES_MAX + 1];
+    uint64_t disk_us, link_us; /* of all nodes */
+    uint64_t bound_us, longest_us;
+    uint64_t served_us; /* the last write of any client */
+    char story[160];    /* the faults, for the verdict */
+};
+
+static bool is_kept(const struct sim *sim, unsigned id)
+{
+    return sim->nodes[id].keeps_faults;
+}
+
+static unsigned draw_id(struct liveness *l)
+{
+    return (unsigned)sim_random_range(&l->random, 1, l->sim->options.n_nodes);
+}
+
+/* ---- the majority ---- */
+
+/* A node that may have lost entries does not vote (node/replica/voting.h). */
+static bool can_vote(const struct sim_node *n)
+{
+    bool has_cause = n->lossy || n->had_power_failure ||
+                     n->disk.stats.n_errors_injected > 0;
+
+    return !n->keeps_faults && !(n->up && has_cause &&
+                                 replica_inspect(n->replica).voting_suspended);
+}
+
+static bool has_majority_of(const struct sim *sim,
+                            const struct raft_configuration *conf)
+{
+    unsigned n_voters = 0, n_able = 0;
+
+    for (unsigned i = 0; i < conf->n; i++) {
+        if (conf->servers[i].role == RAFT_VOTER) {
+            n_voters++;
+            n_able += can_vote(&sim->nodes[member_number(conf->servers[i].id)]);
+        }
+    }
+    return n_voters == 0 || 2 * n_able > n_voters;
+}
+
+/* Whether the healed nodes are a majority of each configuration that can still
+ * decide: the newest committed one, and all after it. */
+static bool has_majority(const struct sim *sim)
+{
+    const struct raft *newest = NULL;
+
+    for (unsigned id = 1; id <= sim->options.n_nodes; id++) {
+        const struct sim_node *n = &sim->nodes[id];
+        const struct raft *r = n->up ? replica_inspect(n->replica).raft : NULL;
+
+        if (r != NULL && r->configuration_committed.n > 0 &&
+            (newest == NULL || r->configuration_committed_index >
+                                   newest->configuration_committed_index)) {
+            newest = r;
+        }
+    }
+    if (newest == NULL) {
+        return false;
+    }
+    for (unsigned id = 1; id <= sim->options.n_nodes; id++) {
+        const struct sim_node *n = &sim->nodes[id];
+        const struct raft *r = n->up ? replica_inspect(n->replica).raft : NULL;
+
+        if (r != NULL &&
+            r->configuration_uncommitted_index >
+                newest->configuration_committed_index &&
+            !has_majority_of(sim, &r->configuration)) {
+            return false;
+        }
+    }
+    return has_majority_of(sim, &newest->configuration_committed);
+}
+
+static void restart_waits(struct liveness *l)
+{
+    l->served_us = l->sim->clock.now_us;
+    for (unsigned id = 1; id <= l->sim->options.n_nodes; id++) {
+        l->members[id].since_us = l->served_us;
+    }
+}
+
+/* Only its start shows whether a node votes, and a change of members may be in
+ * progress. So the minority shrinks until the rest suffices. */
+static void keep_majority(struct liveness *l)
+{
+    struct sim *sim = l->sim;
+
+    for (unsigned id = 1; id <= sim->options.n_nodes; id++) {
+        if (!is_kept(sim, id)) {
+            (void)sim_node_start(&sim->nodes[id]);
+        }
+    }
+    for (unsigned id = 1; id <= sim->options.n_nodes; id++) {
+        if (is_kept(sim, id) && !has_majority(sim)) {
+            sim_trace(sim, "liveness: the majority needs n%u", id);
+            l->members[id].lasting = 0;
+            sim_faults_heal(&sim->nodes[id]);
+            restart_waits(l);
+        }
+    }
+}
+
+static void choose_minority(struct liveness *l)
+{
+    struct sim *sim = l->sim;
+    const struct sim_node *leader = sim_leader(sim);
+
+    for (unsigned i = 0; i < sim->options.n_nodes; i++) {
+        bool takes_leader =
+            i == 0 && leader != NULL && sim_random_chance(&l->random, 650);
+        struct sim_node *n = &sim->nodes[takes_leader ? leader->id : draw_id(l)];
+
+        if (!n->keeps_faults) {
+            n->keeps_faults = true;
+            n->keeps_faults = has_majority(sim);
+        }
+    }
+}
+
+/* ---- faults ---- */
+
+static void cut_links(struct liveness *l, unsigned id, bool all)
+{
+    for (unsigned peer = 1; peer <= l->sim->options.n_nodes; peer++) {
+        enum { OUT, IN, BOTH };
+        uint64_t way = all ? BOTH : sim_random_below(&l->random, 4);
+
+        if (peer != id &&
+            (all || sim_random_chance(&l->random,
+                                      is_kept(l->sim, peer) ? 200 : 600))) {
+            sim_trace(l->sim, "liveness: cut n%u n%u out=%d in=%d", id, peer,
+                      way != IN, way != OUT);
+            sim_net_cut(&l->sim->net, id, peer, way != IN);
+            sim_net_cut(&l->sim->net, peer, id, way != OUT);
+        }
+    }
+}
+
+static void inflict(struct liveness *l, struct sim_node *n, enum lasting kind)
+{
+    static const char *const names[LASTING_N] = {
+        "dead",      "frozen",    "isolated", "links",    "hung_disk",
+        "slow_disk", "full_disk", "sick",     "restarts", "breaks"};
+    size_t size = strlen(l->story);
+
+    (void)snprintf(l->story + size, sizeof l->story - size, " n%u=%s", n->id,
+                   names[kind]);
+    l->members[n->id].lasting |= 1U << kind;
+    if (kind == LASTING_DEAD) {
+        sim_node_crash(n, sim_random_chance(&l->random, 500), "permanently");
+    } else if (kind == LASTING_FROZEN) {
+        sim_node_pause(n, true);
+    } else if (kind == LASTING_ISOLATED || kind == LASTING_LINKS) {
+        cut_links(l, n->id, kind == LASTING_ISOLATED);
+    } else if (kind == LASTING_HUNG_DISK) {
+        n->disk.hangs = true;
+    } else if (kind == LASTING_SLOW_DISK) {
+        n->disk.write_us_min = n->disk.write_us_max =
+            sim_random_range(&l->random, 50000, DISK_US_MAX);
+    } else if (kind == LASTING_FULL_DISK) {
+        n->was_full = true;
+        n->sim->faults.n_refusing++;
+        n->disk.capacity_bytes = n->disk.used_bytes;
+    } else if (kind == LASTING_SICK) {
+        struct sim_sickness sickness = sim_sick_draw(&l->random);
+
+        sim_sick_set(n, &sickness);
+    }
+}
+
+static bool has_fetching_node(struct sim *sim)
+{
+    for (unsigned id = 1; id <= sim->options.n_nodes; id++) {
+        struct replica_status status;
+
+        if (sim->nodes[id].up && !is_kept(sim, id)) {
+            replica_status(sim->nodes[id].replica, &status);
+            if (status.installing) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+/* The lasting faults begin while the healed nodes catch up. */
+static void await_onset(struct liveness *l)
+{
+    struct sim *sim = l->sim;
+    uint64_t end_us =
+        sim->clock.now_us + sim_random_below(&l->random, ONSET_US_MAX);
+
+    while (!sim->failed && sim->clock.now_us < end_us &&
+           !has_fetching_node(sim)) {
+        sim_advance(sim, 2000);
+    }
+    sim_advance(sim, sim_random_delay(&l->random, 0, 30000));
+}
+
+static enum lasting draw_lasting(struct liveness *l, const struct sim_node *n)
+{
+    /* The voters cannot compare their health with a node of an old release. */
+    if (l->sim->options.old_node != 0) {
+        return (enum lasting)sim_random_below(&l->random, LASTING_LINKS);
+    }
+    /* These keep a leader in contact with a majority that cannot write. */
+    if (l->sim->options.n_nodes == 5 && sim_random_chance(&l->random, 400)) {
+        return n == sim_leader(l->sim) ? LASTING_LINKS : LASTING_HUNG_DISK;
+    }
+    return (enum lasting)sim_random_below(&l->random, LASTING_N);
+}
+
+static void afflict_minority(struct liveness *l)
+{
+    struct sim *sim = l->sim;
+
+    for (unsigned id = 1; id <= sim->options.n_nodes; id++) {
+        struct sim_node *n = &sim->nodes[id];
+
+        if (!n->keeps_faults) {
+            continue;
+        }
+        if (n == sim_leader(sim)) {
+            COVER(minority_has_leader);
+            sim_cover_counts[SIM_COVER_minority_has_source] +=
+                has_fetching_node(sim);
+        }
+        inflict(l, n, draw_lasting(l, n));
+        if (sim_random_chance(&l->random, 250)) {
+            inflict(l, n, draw_lasting(l, n));
+        }
+    }
+}
+
+static void repeat_faults(struct liveness *l, struct sim_node *n)
+{
+    unsigned lasting = l->members[n->id].lasting, peer = draw_id(l);
+
+    if ((lasting >> LASTING_RESTARTS & 1) &&
+        sim_random_chance(&l->random, n->up ? 10 : 100)) {
+        if (n->up) {
+            sim_node_crash(n, sim_random_chance(&l->random, 500), "again");
+        } else {
+            (void)sim_node_start(n);
+        }
+    }
+    if ((lasting >> LASTING_BREAKS & 1) && peer != n->id &&
+        sim_random_chance(&l->random, 70)) {
+        sim_net_break(&l->sim->net, n->id, peer);
+    }
+}
+
+static void set_delays(struct sim *sim, uint64_t disk_us, uint64_t link_us,
+                       unsigned request_timeout_ms)
+{
+    sim->net.options.delay_us = link_us;
+    sim->options.request_timeout_ms = request_timeout_ms;
+    for (unsigned id = 1; id <= sim->options.n_nodes; id++) {
+        struct sim_node *n = &sim->nodes[id];
+
+        n->disk.durable_us = n->job_us_max = disk_us;
+        if (n->up) {
+            service_core(n->service)->options.request_timeout_ms =
+                request_timeout_ms;
+        }
+    }
+}
+
+/* ---- the verdict ---- */
+
+/* A message, a sync and the answer. */
+static uint64_t round_us(const struct liveness *l)
+{
+    return l->disk_us + 2 * l->link_us;
+}
+
+static uint64_t bound_us(const struct liveness *l)
+{
+    const struct sim_options *o = &l->sim->options;
+    uint64_t bytes = 0;
+
+    for (unsigned id = 1; id <= o->n_nodes; id++) {
+        bytes = number_max(bytes, l->sim->nodes[id].disk.used_bytes);
+    }
+    return DETECTION_US +
+           UINT64_C(1000) * ELECTION_TIMEOUTS * o->election_timeout_ms +
+           ROUNDS * round_us(l) + UINT64_C(1000) * o->load_ms +
+           bytes / DATA_BYTES_PER_US;
+}
+
+/* A leader in the minority may stay while it serves other nodes. */
+static bool is_excused(struct sim *sim, unsigned id)
+{
+    const struct sim_node *leader = sim_leader(sim);
+
+    return !sim_check_is_member(sim, id) ||
+           (leader != NULL &&
+            (sim->net.cut[leader->id][id] || sim->net.cut[id][leader->id]));
+}
+
+static void fail(struct liveness *l, unsigned id)
+{
+    char nodes[SIM_FAILURE_MAX / 2];
+
+    sim_describe_nodes(l->sim, nodes, sizeof nodes);
+    sim_fail(l->sim,
+             "a healthy majority has not served %s %u for %" PRIu64
+             " ms (%s):%s last error \"%s\"",
+             l->sim->clock.now_us - l->served_us > l->bound_us / 2
+                 ? "any node, such as"
+                 : "node",
+             id, l->bound_us / 1000, l->story, nodes,
+             l->members[id].client->last_error);
+}
+
+static void take_reply(struct liveness *l, struct member *m)
+{
+    uint64_t now_us = l->sim->clock.now_us;
+
+    m->is_sent = false;
+    m->next_us = now_us + THINK_US;
+    if (!m->client->last_ok) {
+        return;
+    }
+    l->longest_us = number_max(l->longest_us, now_us - m->since_us);
+    m->since_us = now_us;
+    if (m->n_served++ % 2 == 0) {
+        l->served_us = now_us;
+    }
+    if (m->n_served < REQUESTS_MIN) {
+        m->next_us = now_us;
+    }
+}
+
+static void step_client(struct liveness *l, unsigned id)
+{
+    struct sim *sim = l->sim;
+    struct member *m = &l->members[id];
+    struct sim_op op = {.kind = SIM_OP_GET, .n_keys = 1};
+    uint64_t now_us = sim->clock.now_us;
+
+    if (m->client == NULL) {
+        m->client = sim_witness_add_client(sim, id);
+    }
+    if (m->is_sent && m->client->n_pending == 0) {
+        take_reply(l, m);
+    }
+    if (is_excused(sim, id)) {
+        m->since_us = number_max(m->since_us, l->served_us);
+    }
+    if (now_us - m->since_us > l->bound_us) {
+        fail(l, id);
+    }
+    if (m->is_sent || now_us < m->next_us || sim->nodes[id].busy) {
+        return;
+    }
+    op.key[0] = sim_key_find(sim, "witness");
+    if (m->n_served % 2 == 0) {
+        op.kind = SIM_OP_SET;
+        op.argument = ++sim->n_values;
+    }
+    sim->value_padding = 2000; /* more than a packet */
+    m->is_sent = sim_client_submit(m->client, op);
+    sim->value_padding = -1;
+}
+
+/* Whether the clients have had enough replies, the last one after end_us. */
+static bool is_served(struct liveness *l, uint64_t end_us)
+{
+    bool any = false;
+
+    for (unsigned id = 1; id <= l->sim->options.n_nodes; id++) {
+        const struct member *m = &l->members[id];
+
+        if (m->n_served >= REQUESTS_MIN && m->since_us >= end_us) {
+            any = true;
+        } else if (!is_kept(l->sim, id) && !is_excused(l->sim, id)) {
+            return false;
+        }
+    }
+    return any && l->served_us >= end_us;
+}
+
+static void observe(struct liveness *l, uint64_t end_us)
+{
+    struct sim *sim = l->sim;
+    uint64_t n_elections = sim->check.n_elections;
+
+    l->bound_us = bound_us(l);
+    sim_trace(sim, "liveness: %s bound_ms=%" PRIu64, l->story,
+              l->bound_us / 1000);
+    restart_waits(l);
+    while (!sim->failed && !is_served(l, end_us)) {
+        keep_majority(l);
+        for (unsigned id = 1; id <= sim->options.n_nodes; id++) {
+            if (is_kept(sim, id)) {
+                repeat_faults(l, &sim->nodes[id]);
+            } else {
+                step_client(l, id);
+            }
+        }
+        sim_advance(sim, STEP_US);
+    }
+    sim_trace(sim, "liveness: longest_ms=%" PRIu64, l->longest_us / 1000);
+    for (unsigned id = 1; id <= sim->options.n_nodes; id++) {
+        sim_cover_counts[SIM_COVER_served_without_node] += is_kept(sim, id);
+    }
+    if (sim->check.n_elections > n_elections) {
+        uint64_t timeout_us = UINT64_C(1000) * sim->options.election_timeout_ms;
+
+        sim_cover_counts[SIM_COVER_elected_on_slow_disks] +=
+            l->disk_us > timeout_us;
+        sim_cover_counts[SIM_COVER_elected_on_slow_links] +=
+            2 * l->link_us > timeout_us;
+    }
+}
+
+static void set_load(struct sim *sim, bool is_on)
+{
+    for (unsigned i = 0; i < sim->n_clients; i++) {
+        sim->clients[i].idle = !is_on || sim->clients[i].pinned;
+    }
+}
+
+void sim_liveness_run(struct sim *sim)
+{
+    struct liveness l = {.sim = sim};
+    unsigned request_timeout_ms = sim->options.request_timeout_ms;
+    uint64_t duration_us = 0;
+
+    sim_random_fork(&sim->random, "liveness", 0, &l.random);
+    if (sim_random_chance(&l.random, 150)) {
+        l.disk_us = sim_random_range(&l.random, 20000, DISK_US_MAX) >>
+                    sim_random_below(&l.random, 3);
+    }
+    if (sim_random_chance(&l.random, 100)) {
+        l.link_us = sim_random_range(&l.random, 5000, LINK_US_MAX) >>
+                    sim_random_below(&l.random, 3);
+    }
+    /* Some rules of the nodes act only after seconds. */
+    if (sim_random_chance(&l.random, 100)) {
+        duration_us = sim_random_below(&l.random, LONG_US_MAX);
+    }
+    (void)snprintf(l.story, sizeof l.story,
+                   "timeout_ms=%u disks_ms=%" PRIu64 " links_ms=%" PRIu64,
+                   sim->options.election_timeout_ms, l.disk_us / 1000,
+                   l.link_us / 1000);
+    if (round_us(&l) == 0 || sim_random_chance(&l.random, 650)) {
+        choose_minority(&l);
+    }
+    sim_faults_linger(sim);
+    keep_majority(&l);
+    await_onset(&l);
+    afflict_minority(&l);
+    /* No request could succeed within a timeout below its own delays. */
+    set_delays(sim, l.disk_us, l.link_us,
+               defaults_service().request_timeout_ms +
+                   (unsigned)(4 * round_us(&l) / 1000));
+    set_load(sim, sim_random_chance(&l.random, 500));
+    observe(&l, sim->clock.now_us + duration_us);
+    set_load(sim, true);
+    set_delays(sim, 0, 0, request_timeout_ms);
+}
