@@ -137,7 +137,7 @@ struct sim_node {
     struct sim_sick sick;
     unsigned priority;          /* of this lifetime and later ones */
     struct sim_client *witness; /* sim_witness.c; or NULL */
-    bool keeps_faults; /* until sim_faults_heal */
+    bool keeps_faults;          /* until sim_faults_heal */
     bool up;
     bool paused;
     bool busy;             /* it works or starves until SIM_NODE_READY */

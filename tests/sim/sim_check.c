@@ -12,6 +12,7 @@
  *   - equal index, equal entry, equal state hash, equal clock; the clock goes
  *     back only by a rewind, and never exceeds the clock of any possible
  * leader;
+ *   - a read that begins at the first commit of a term sees that entry;
  *   - after a restart, everything that the log had called durable is there, and
  *     the term is not below one that was sent in a message. */
 #include "tests/sim/sim.h"
@@ -136,6 +137,45 @@ static void check_majority(struct sim *sim, const struct sim_node *by,
     }
 }
 
+static void term_read_done(void *ctx, int status, uint64_t clock_ms)
+{
+    struct sim_term_read *read = ctx;
+    struct sim_node *n = read->node;
+
+    (void)clock_ms;
+    read->node = NULL;
+    if (status != 0 || n->dying || n->sim->loss.n_entries > 0) {
+        return;
+    }
+    COVER(read_at_new_term);
+    if (replica_applied(n->replica) < read->index) {
+        sim_fail(n->sim,
+                 "node %u reads at index %" PRIu64 ", but %" PRIu64
+                 " was committed before the read began",
+                 n->id, replica_applied(n->replica), read->index);
+    }
+}
+
+/* A stale read is most likely while a former leader has not heard of the new
+ * term, and clients rarely hit that moment. The next event of each node starts
+ * the round of its read. */
+static void read_everywhere(struct sim *sim, uint64_t index)
+{
+    for (unsigned id = 1; id <= sim->options.n_nodes; id++) {
+        struct sim_node *n = &sim->nodes[id];
+        struct sim_term_read *read = n->term_reads;
+
+        while (read->node != NULL &&
+               read < &n->term_reads[SIM_TERM_READS_MAX - 1]) {
+            read++;
+        }
+        if (n->up && read->node == NULL &&
+            replica_read(n->replica, false, term_read_done, read) == 0) {
+            *read = (struct sim_term_read){n, index};
+        }
+    }
+}
+
 /* The node reports that its entries through commit are committed. */
 static void check_commit(struct sim_node *n, uint64_t commit)
 {
@@ -159,6 +199,9 @@ static void check_commit(struct sim_node *n, uint64_t commit)
              * member writes it itself and calls it committed. */
             if (index > 1) {
                 check_majority(sim, n, index, term);
+            }
+            if (sim->options.term_reads && index > 1 && e[-1].term != term) {
+                read_everywhere(sim, index);
             }
             if (index > raftlog_durable_index(log)) {
                 COVER(commit_before_own_disk);

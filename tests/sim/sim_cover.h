@@ -84,6 +84,7 @@
     X(snapshots_merged) \
     X(vote_while_loading) \
     X(snapshot_installed) \
+    X(snapshot_fetch_started) \
     X(snapshot_fetch_ended) \
     X(backlog_skipped) \
     X(message_compressed) \
@@ -169,15 +170,15 @@
     X(leader_changed_in_trial) \
     X(message_delivered) \
     X(subscriber_closed) \
-    X(read_at_new_term)\
-    X(minority_has_leader)\
-    X(minority_has_source)\
-    X(served_without_node)\
-    X(elected_on_slow_disks)\
-    X(elected_on_slow_links)\
-    X(damaged_in_partition)\
-    X(damaged_among_changes)\
-    X(damaged_with_gateway)\
+    X(read_at_new_term) \
+    X(minority_has_leader) \
+    X(minority_has_source) \
+    X(served_without_node) \
+    X(elected_on_slow_disks) \
+    X(elected_on_slow_links) \
+    X(damaged_in_partition) \
+    X(damaged_among_changes) \
+    X(damaged_with_gateway) \
     X(one_node) \
     X(five_nodes) \
     X(life_grown) \

@@ -30,7 +30,7 @@ void sim_damage_options(struct sim_options *o)
 
     sim_options_init(o, drawn.seed);
     o->n_nodes = o->n_members = o->seed % 4 == 0 ? 1 : o->seed % 9 ? 3 : 5;
-    o->raises_level = true;
+    o->raises_level = o->term_reads = true;
     o->flush_late = drawn.flush_late;
     o->segment_bytes = o->seed % 3 ? drawn.segment_bytes : 1024 * 1024;
     o->cache_bytes = 1024 * 1024; /* unapplied entries stay in memory */
@@ -131,7 +131,7 @@ static void delete_file(struct sim_node *n, const char *path)
     sim_trace(n->sim, "n%u %s is deleted", n->id, path);
     snprintf(dir, sizeof dir, "%.*s", (int)(strrchr(path, '/') - path), path);
     sim_disk_unlink(&n->disk, path);
-    (void)file_sync_dir(dir);
+    sim_disk_sync_names(&n->disk, dir);
 }
 
 static void zero_from(struct sim_node *n, const struct place *p)
@@ -327,4 +327,48 @@ void sim_damage_run(struct sim *sim)
         start_all(sim);
     }
     wait_until(sim, is_serving, "serving");
+}
+
+/* ---- among the random faults ---- */
+
+static void cover_other_faults(const struct sim_node *n)
+{
+    const struct sim *sim = n->sim;
+
+    for (unsigned id = 1; id <= sim->options.n_nodes; id++) {
+        sim_cover_counts[SIM_COVER_damaged_in_partition] +=
+            sim->net.cut[id][n->id];
+    }
+    sim_cover_counts[SIM_COVER_damaged_among_changes] +=
+        replica_inspect(n->replica).raft->configuration_committed_index > 1;
+    sim_cover_counts[SIM_COVER_damaged_with_gateway] += sim->options.gateway;
+}
+
+/* The node may crash at any time, so this omits the damage that a start cannot
+ * detect: to the newest frames, and to the newest vote. */
+void sim_damage_inject(struct sim_node *n)
+{
+    struct sim *sim = n->sim;
+    struct place p;
+
+    cover_other_faults(n);
+    do {
+        draw_place(n, &p);
+    } while (strstr(p.path, "hardstate") != NULL);
+    if (draw(sim, 3) == 0) {
+        find_end(n, &p);
+    }
+    p.offset = strstr(p.path, "/log/") != NULL ? 0 : p.offset;
+    if (draw(sim, 2) == 0) {
+        sim_node_crash(n, draw(sim, 2), "damage");
+    }
+    if (sim_disk_byte(&n->disk, p.path, p.offset) < 0) {
+        return; /* lost in the power failure */
+    }
+    (void)spoil(n, &p);
+    n->was_damaged = true;
+    if (draw(sim, 2) == 0 && sim_node_enter(n)) {
+        snapshots_check(replica_snapshots(n->replica));
+        sim_node_leave(n);
+    }
 }

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "node/replica/state.h"
+#include "tests/sim/sim_damage.h"
 
 /* ---- random faults ---- */
 
@@ -34,7 +35,8 @@ enum fault_kind {
     FAULT_MEMORY,
     FAULT_TIME,
     FAULT_SICK,
-    FAULT_N
+    FAULT_N,
+    FAULT_DAMAGE /* only with sim_options.damages */
 };
 
 static void stop_node(struct sim_node *n);
@@ -85,7 +87,8 @@ static void restart_due(void *ctx, uint64_t unused_a, uint64_t unused_b)
 
     (void)unused_a;
     (void)unused_b;
-    if (n->up || n->keeps_faults || n->sim->failed || n->sim->clock.now_us < n->off_until_us) {
+    if (n->up || n->keeps_faults || n->sim->failed ||
+        n->sim->clock.now_us < n->off_until_us) {
         return;
     }
     /* Now and then the recovery itself is hit. */
@@ -172,8 +175,8 @@ static void space_due(void *ctx, uint64_t unused_a, uint64_t unused_b)
     (void)unused_a;
     (void)unused_b;
     if (n->keeps_faults) {
- return;
-}
+        return;
+    }
     sim_trace(n->sim, "n%u has free disk space", n->id);
     n->disk.capacity_bytes = UINT64_MAX / 2;
 }
@@ -657,6 +660,11 @@ static void inject(struct sim *sim, enum fault_kind kind)
     case FAULT_CORRUPTION:
         sim_fault_rot(n, "/");
         break;
+    case FAULT_DAMAGE:
+        if (n->up && !n->paused && others_are_intact(sim, n)) {
+            sim_damage_inject(n);
+        }
+        break;
     case FAULT_SYNC:
         if (sim->options.relaxed_syncs) {
             struct raftlog_sync_policy policy =
@@ -769,6 +777,12 @@ static void fault_due(void *ctx, uint64_t round, uint64_t unused_b)
     /* Faults that must coincide have to occur often enough. */
     if (sim->options.majority_cuts && sim_random_chance(random, 100)) {
         kind = FAULT_CRASH_ALL;
+    }
+    if (sim->options.damages && sim_random_chance(random, 200)) {
+        kind = FAULT_DAMAGE;
+    }
+    if (sim->options.stresses_sick && sim_random_chance(random, 200)) {
+        kind = FAULT_SICK;
     }
     /* Rare ones stay rare. */
     if ((kind != FAULT_CRASH_ALL && kind != FAULT_DISK_ERROR) ||

@@ -38,7 +38,7 @@ struct sim_failpoint {
 struct sim_faults {
     struct sim_random random;
     bool active;
-    bool lingers; /* between sim_faults_linger and sim_faults_stop */
+    bool lingers;           /* between sim_faults_linger and sim_faults_stop */
     uint64_t ended_us;      /* the time of the last sim_faults_stop */
     uint64_t slow_until_us; /* scripts are slow until then */
     uint64_t round;         /* counts the starts; events of earlier ones end */

@@ -15,6 +15,7 @@ enum {
     THINK_US = 300 * 1000,
     REQUESTS_MIN = 4, /* of each client: writes and reads in turn */
     ONSET_US_MAX = 400 * 1000,
+    FETCH_US_MAX = 900 * 1000,
     LONG_US_MAX = 15 * 1000 * 1000,
     DISK_US_MAX = 2000 * 1000,
     LINK_US_MAX = 400 * 1000,
@@ -74,8 +75,8 @@ static unsigned draw_id(struct liveness *l)
 /* A node that may have lost entries does not vote (node/replica/voting.h). */
 static bool can_vote(const struct sim_node *n)
 {
-    bool has_cause = n->lossy || n->had_power_failure ||
-                     n->disk.stats.n_errors_injected > 0;
+    bool has_cause =
+        n->lossy || n->had_power_failure || n->disk.stats.n_errors_injected > 0;
 
     return !n->keeps_faults && !(n->up && has_cause &&
                                  replica_inspect(n->replica).voting_suspended);
@@ -165,7 +166,8 @@ static void choose_minority(struct liveness *l)
     for (unsigned i = 0; i < sim->options.n_nodes; i++) {
         bool takes_leader =
             i == 0 && leader != NULL && sim_random_chance(&l->random, 650);
-        struct sim_node *n = &sim->nodes[takes_leader ? leader->id : draw_id(l)];
+        struct sim_node *n =
+            &sim->nodes[takes_leader ? leader->id : draw_id(l)];
 
         if (!n->keeps_faults) {
             n->keeps_faults = true;
@@ -225,14 +227,15 @@ static void inflict(struct liveness *l, struct sim_node *n, enum lasting kind)
     }
 }
 
-static bool has_fetching_node(struct sim *sim)
+/* Whether a healed node fetches a snapshot, and has this much of it. */
+static bool has_fetched(struct sim *sim, uint64_t bytes)
 {
     for (unsigned id = 1; id <= sim->options.n_nodes; id++) {
         struct replica_status status;
 
         if (sim->nodes[id].up && !is_kept(sim, id)) {
             replica_status(sim->nodes[id].replica, &status);
-            if (status.installing) {
+            if (status.installing && status.install_bytes_done >= bytes) {
                 return true;
             }
         }
@@ -247,11 +250,19 @@ static void await_onset(struct liveness *l)
     uint64_t end_us =
         sim->clock.now_us + sim_random_below(&l->random, ONSET_US_MAX);
 
-    while (!sim->failed && sim->clock.now_us < end_us &&
-           !has_fetching_node(sim)) {
+    while (!sim->failed && sim->clock.now_us < end_us && !has_fetched(sim, 0)) {
         sim_advance(sim, 2000);
     }
-    sim_advance(sim, sim_random_delay(&l->random, 0, 30000));
+    /* Slow reads stand for large data, whose transfer outlasts an election. */
+    if (has_fetched(sim, 0) && sim_leader(sim) != NULL) {
+        sim_leader(sim)->job_us_max = FETCH_US_MAX;
+        end_us = sim->clock.now_us +
+                 sim_random_below(&l->random, UINT64_C(4) * FETCH_US_MAX);
+        while (!sim->failed && sim->clock.now_us < end_us &&
+               !has_fetched(sim, 1)) {
+            sim_advance(sim, 2000);
+        }
+    }
 }
 
 static enum lasting draw_lasting(struct liveness *l, const struct sim_node *n)
@@ -259,6 +270,10 @@ static enum lasting draw_lasting(struct liveness *l, const struct sim_node *n)
     /* The voters cannot compare their health with a node of an old release. */
     if (l->sim->options.old_node != 0) {
         return (enum lasting)sim_random_below(&l->random, LASTING_LINKS);
+    }
+    if (n == sim_leader(l->sim) && has_fetched(l->sim, 0) &&
+        sim_random_chance(&l->random, 500)) {
+        return LASTING_FROZEN; /* its connections stay open */
     }
     /* These keep a leader in contact with a majority that cannot write. */
     if (l->sim->options.n_nodes == 5 && sim_random_chance(&l->random, 400)) {
@@ -280,7 +295,7 @@ static void afflict_minority(struct liveness *l)
         if (n == sim_leader(sim)) {
             COVER(minority_has_leader);
             sim_cover_counts[SIM_COVER_minority_has_source] +=
-                has_fetching_node(sim);
+                has_fetched(sim, 0);
         }
         inflict(l, n, draw_lasting(l, n));
         if (sim_random_chance(&l->random, 250)) {

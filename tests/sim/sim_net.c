@@ -365,7 +365,7 @@ static void enqueue(struct sim_net *net, unsigned from, unsigned to,
                                                    net->options.latency_us_min,
                                                    net->options.latency_us_max);
     m->at_us += net->options.delay_us +
- number_max(net->out[from].delay_us, net->in[to].delay_us);
+                number_max(net->out[from].delay_us, net->in[to].delay_us);
     if (m->at_us < s->delivers_at_us) {
         m->at_us = s->delivers_at_us;
     }

@@ -179,13 +179,14 @@ static void io_fatal(void *ctx, const struct err_info *info)
     struct sim_node *n = ctx;
     /* A full disk ends a node only if it cannot continue: when a snapshot
      * that libraft has accepted cannot be adopted. */
-    bool explained =
-        n->disk.frozen ||
-        (info->code == ERR_NOSPACE && n->was_full &&
-         strncmp(info->message, "installing", 10) == 0) ||
-        n->disk.stats.n_errors_injected > n->errors_before ||
-        (info->code == ERR_CORRUPT && n->corruption.path[0] != '\0') ||
-        sim_data_loss_explains(n, info->message);
+    bool explained = n->disk.frozen ||
+                     (info->code == ERR_NOSPACE && n->was_full &&
+                      strncmp(info->message, "installing", 10) == 0) ||
+                     n->disk.stats.n_errors_injected > n->errors_before ||
+                     (info->code == ERR_CORRUPT &&
+                      (n->corruption.path[0] != '\0' ||
+                       (n->sim->options.damages && n->was_damaged))) ||
+                     sim_data_loss_explains(n, info->message);
 
     if (sim_data_loss_explains(n, info->message)) {
         n->data_was_lost = true; /* the next start takes the leader's data */
@@ -212,6 +213,7 @@ static void cover_line(const char *line)
         {"leader_slow ", SIM_COVER_sick_leader_slow},
         {"snapshot_taken", SIM_COVER_snapshot_taken},
         {"snapshots_merged", SIM_COVER_snapshots_merged},
+        {"snapshot_fetch_started", SIM_COVER_snapshot_fetch_started},
         {"snapshot_fetch_ended", SIM_COVER_snapshot_fetch_ended},
         {"backlog_skipped", SIM_COVER_backlog_skipped},
         {"log_reset", SIM_COVER_log_reset},

@@ -1,5 +1,5 @@
-/* A random run: work under faults, end of faults, a check that the cluster
- * recovers, and the check of all histories.
+/* A random run: work under faults, service by a healed majority, end of
+ * faults, a check that the cluster recovers, and the check of all histories.
  *
  * A run that did too little fails. The fault phase is extended, up to a limit,
  * until enough was committed and enough faults occurred. */
@@ -154,6 +154,64 @@ static void draw_volume_options(struct sim_options *o)
     o->n_members = o->n_nodes;
 }
 
+static bool has_mode(unsigned modes, enum sim_mode mode)
+{
+    return (modes >> mode & 1) != 0;
+}
+
+const char *sim_plan_conflict(enum sim_mode a, enum sim_mode b)
+{
+    unsigned modes = 1u << a | 1u << b;
+
+    if (has_mode(modes, SIM_VOLUMES)) {
+        return "the model of the space must know each write and each absence";
+    }
+    if (has_mode(modes, SIM_LEADERS)) {
+        return "the model of the best leader knows only its own faults";
+    }
+    if (has_mode(modes, SIM_LIVES) && has_mode(modes, SIM_GATEWAY)) {
+        return "the model of the gateway's clients cannot follow a restore";
+    }
+    if (has_mode(modes, SIM_LIVES) && has_mode(modes, SIM_DAMAGE)) {
+        return "the operator of a life must know each loss of data";
+    }
+    return NULL;
+}
+
+enum sim_mode sim_plan_mode(unsigned modes)
+{
+    if (has_mode(modes, SIM_LIVES)) {
+        return SIM_LIVES;
+    }
+    if (has_mode(modes, SIM_GATEWAY)) {
+        return SIM_GATEWAY;
+    }
+    return __builtin_popcount(modes) == 1 ? (enum sim_mode)__builtin_ctz(modes)
+                                          : SIM_FAULTS;
+}
+
+/* The kinds of a run with random faults: those of `modes`, and drawn ones. */
+static void draw_kinds(struct sim_options *o, unsigned modes)
+{
+    struct sim_random r;
+
+    sim_random_init(&r, o->seed ^ 0x6b696e6473);
+    o->term_reads = true;
+    o->stresses_sick = sim_random_chance(&r, 100) || has_mode(modes, SIM_SICK);
+    if (sim_random_chance(&r, 50) || has_mode(modes, SIM_GATEWAY)) {
+        draw_gateway_options(o);
+    }
+    /* A repair needs a majority of other voters that lose no data. */
+    if (has_mode(modes, SIM_DAMAGE)) {
+        o->relaxed_syncs = o->majority_cuts = false;
+        if (o->n_members < 3) {
+            o->n_nodes = o->n_members = 3;
+        }
+    }
+    o->damages = !o->relaxed_syncs && o->n_members >= 3 &&
+                 (sim_random_chance(&r, 300) || has_mode(modes, SIM_DAMAGE));
+}
+
 static void run_until(struct sim *sim, uint64_t limit_us)
 {
     while (sim_step(sim, limit_us)) {
@@ -171,6 +229,19 @@ static bool did_enough(const struct sim *sim)
             sim->queues.n_delivered >= JOBS_MIN) &&
            (sim->options.collection_types == 0 ||
             sim->collections.n_checked >= COLLECTION_REPLIES_MIN);
+}
+
+/* The minority of sim_liveness.h then often includes the source. */
+static void run_until_fetch(struct sim *sim, uint64_t limit_us)
+{
+    const uint64_t *n_fetches =
+        &sim_cover_counts[SIM_COVER_snapshot_fetch_started];
+    uint64_t n_before;
+
+    do {
+        n_before = *n_fetches;
+    } while (sim_step(sim, limit_us) &&
+             (*n_fetches == n_before || !did_enough(sim)));
 }
 
 static void work_under_faults(struct sim *sim)
@@ -205,7 +276,11 @@ static void work_under_faults(struct sim *sim)
     sim_faults_start(sim);
     end_us = sim->clock.now_us +
              sim_random_delay(random, FAULT_PHASE_US_MIN, FAULT_PHASE_US_MAX);
-    run_until(sim, end_us);
+    if (sim_random_chance(random, 400)) {
+        run_until_fetch(sim, end_us);
+    } else {
+        run_until(sim, end_us);
+    }
     if (sim->faults.held_until_us > end_us) {
         run_until(sim, sim->faults.held_until_us);
     }
@@ -498,10 +573,11 @@ static void cover_disks(const struct sim *sim)
     sim_cover_counts[SIM_COVER_hostile_reorder] += sim->net.stats.n_reordered;
 }
 
-bool sim_plan_run(uint64_t seed, enum sim_mode mode, FILE *trace, FILE *history,
+bool sim_plan_run(uint64_t seed, unsigned modes, FILE *trace, FILE *history,
                   struct sim_totals *totals, char *failure)
 {
     struct sim *sim = malloc(sizeof *sim);
+    enum sim_mode mode = sim_plan_mode(modes);
     struct sim_options options;
     bool fine, has_majority = true;
 
@@ -509,14 +585,15 @@ bool sim_plan_run(uint64_t seed, enum sim_mode mode, FILE *trace, FILE *history,
     draw_options(&options);
     if (mode == SIM_LIVES) {
         draw_life_options(&options);
-    } else if (mode == SIM_GATEWAY) {
-        draw_gateway_options(&options);
+        options.stresses_sick = has_mode(modes, SIM_SICK);
     } else if (mode == SIM_VOLUMES) {
         draw_volume_options(&options);
     } else if (mode == SIM_SICK || mode == SIM_LEADERS) {
         draw_sick_options(&options);
     } else if (mode == SIM_DAMAGE) {
         sim_damage_options(&options);
+    } else {
+        draw_kinds(&options, modes);
     }
     options.trace = trace != NULL;
     options.out = trace;
@@ -533,9 +610,9 @@ bool sim_plan_run(uint64_t seed, enum sim_mode mode, FILE *trace, FILE *history,
         sim_damage_run(sim);
     } else {
         work_under_faults(sim);
- if (!sim->failed) {
-sim_liveness_run(sim);
-}
+        if (!sim->failed) {
+            sim_liveness_run(sim);
+        }
     }
     if (!sim->failed && has_majority) {
         settle(sim);

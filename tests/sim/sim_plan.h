@@ -18,11 +18,17 @@ struct sim_totals {
     uint64_t n_jobs; /* delivered to workers */
 };
 
-/* Run one seed in a mode. out receives the trace if it is
- * wanted, `failure` (SIM_FAILURE_MAX) the reason of a failure, and history,
- * unless NULL, the operations of the clients as JSON lines. false: the run
- * failed. */
-bool sim_plan_run(uint64_t seed, enum sim_mode mode, FILE *trace, FILE *history,
+/* `modes` is a mask of 1 << enum sim_mode, without SIM_FAULTS. With none, the
+ * seed draws its kinds of faults. Several add theirs to the random faults. */
+
+/* Why no run can have both of two different modes; NULL: it can. */
+const char *sim_plan_conflict(enum sim_mode a, enum sim_mode b);
+/* The mode whose course and coverage points such a run has. */
+enum sim_mode sim_plan_mode(unsigned modes);
+/* Run one seed. `trace`, unless NULL, receives the events, `history` likewise
+ * the operations of the clients as JSON lines, and `failure` (SIM_FAILURE_MAX)
+ * the reason of a failure. false: the run failed. */
+bool sim_plan_run(uint64_t seed, unsigned modes, FILE *trace, FILE *history,
                   struct sim_totals *totals, char *failure);
 
 #endif

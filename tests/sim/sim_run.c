@@ -19,17 +19,24 @@ struct arguments {
     bool keep_going;
     bool no_cover;
     bool twice;
-    enum sim_mode mode;
+    unsigned modes; /* see sim_plan.h */
     const char *history;
 };
 
+static const char *const mode_flags[] = {
+    [SIM_LIVES] = "--lives",     [SIM_GATEWAY] = "--gateway",
+    [SIM_VOLUMES] = "--volumes", [SIM_SICK] = "--sick",
+    [SIM_LEADERS] = "--leaders", [SIM_DAMAGE] = "--damage"};
+
+enum { N_MODES = sizeof mode_flags / sizeof mode_flags[0] };
+
 /* For the crash handler. */
 static volatile uint64_t running_seed;
-static const char *volatile running_mode = "";
+static char running_mode[64];
 
 static void on_crash(int number)
 {
-    char line[128];
+    char line[192];
     int n = snprintf(line, sizeof line,
                      "\nsignal %d in seed %" PRIu64
                      "\nreplay: sim_run%s --seed %" PRIu64 " --trace\n",
@@ -58,7 +65,8 @@ static int usage(FILE *out, int code)
           "  --history F   write operations and results as JSON lines\n"
           "  --keep-going  continue after a failure\n"
           "  --no-cover    do not require every coverage point\n"
-          "  --twice       run each seed twice and compare every byte\n",
+          "  --twice       run each seed twice and compare every byte\n"
+          "--gateway, --sick and --damage combine, as do --lives and --sick.\n",
           out);
     return code;
 }
@@ -72,6 +80,40 @@ static bool parse_number(const char *text, uint64_t *out)
     return text != NULL && *text != '\0' && *end == '\0' && errno == 0;
 }
 
+static enum sim_mode find_mode(const char *flag)
+{
+    for (unsigned mode = SIM_FAULTS + 1; mode < N_MODES; mode++) {
+        if (strcmp(flag, mode_flags[mode]) == 0) {
+            return mode;
+        }
+    }
+    return SIM_FAULTS;
+}
+
+/* Set running_mode. False: two of the modes conflict, which is reported. */
+static bool accept_modes(unsigned modes)
+{
+    for (unsigned a = SIM_FAULTS + 1; a < N_MODES; a++) {
+        size_t size = strlen(running_mode);
+
+        if (!(modes >> a & 1)) {
+            continue;
+        }
+        for (unsigned b = a + 1; b < N_MODES; b++) {
+            const char *reason = sim_plan_conflict(a, b);
+
+            if ((modes >> b & 1) && reason != NULL) {
+                fprintf(stderr, "cannot combine %s and %s: %s\n", mode_flags[a],
+                        mode_flags[b], reason);
+                return false;
+            }
+        }
+        snprintf(running_mode + size, sizeof running_mode - size, " %s",
+                 mode_flags[a]);
+    }
+    return true;
+}
+
 static bool parse(int argc, char **argv, struct arguments *a)
 {
     a->seed = 1;
@@ -83,24 +125,8 @@ static bool parse(int argc, char **argv, struct arguments *a)
             a->keep_going = true;
         } else if (strcmp(argv[i], "--no-cover") == 0) {
             a->no_cover = true;
-        } else if (strcmp(argv[i], "--lives") == 0) {
-            a->mode = SIM_LIVES;
-            running_mode = " --lives";
-        } else if (strcmp(argv[i], "--gateway") == 0) {
-            a->mode = SIM_GATEWAY;
-            running_mode = " --gateway";
-        } else if (strcmp(argv[i], "--volumes") == 0) {
-            a->mode = SIM_VOLUMES;
-            running_mode = " --volumes";
-        } else if (strcmp(argv[i], "--sick") == 0) {
-            a->mode = SIM_SICK;
-            running_mode = " --sick";
-        } else if (strcmp(argv[i], "--leaders") == 0) {
-            a->mode = SIM_LEADERS;
-            running_mode = " --leaders";
-        } else if (strcmp(argv[i], "--damage") == 0) {
-            a->mode = SIM_DAMAGE;
-            running_mode = " --damage";
+        } else if (find_mode(argv[i]) != SIM_FAULTS) {
+            a->modes |= 1u << find_mode(argv[i]);
         } else if (strcmp(argv[i], "--twice") == 0) {
             a->twice = true;
         } else if (strcmp(argv[i], "--seed") == 0) {
@@ -156,23 +182,22 @@ static void print_totals(const struct sim_totals *t, double started)
 }
 
 /* The trace of one seed; the caller frees it. */
-static char *trace_of(uint64_t seed, enum sim_mode mode,
-                      struct sim_totals *totals, size_t *size)
+static char *trace_of(uint64_t seed, unsigned modes, struct sim_totals *totals,
+                      size_t *size)
 {
     char failure[SIM_FAILURE_MAX];
     char *text = NULL;
     FILE *out = open_memstream(&text, size);
 
     if (out != NULL) {
-        (void)sim_plan_run(seed, mode, out, NULL, totals, failure);
+        (void)sim_plan_run(seed, modes, out, NULL, totals, failure);
         fclose(out);
     }
     return text;
 }
 
 /* Run a seed twice and compare both traces. */
-static bool same_twice(uint64_t seed, enum sim_mode mode,
-                       struct sim_totals *totals)
+static bool same_twice(uint64_t seed, unsigned modes, struct sim_totals *totals)
 {
     size_t sizes[2];
     char *texts[2];
@@ -180,7 +205,7 @@ static bool same_twice(uint64_t seed, enum sim_mode mode,
 
     running_seed = seed;
     for (unsigned i = 0; i < 2; i++) {
-        texts[i] = trace_of(seed, mode, totals, &sizes[i]);
+        texts[i] = trace_of(seed, modes, totals, &sizes[i]);
     }
     same = texts[0] != NULL && texts[1] != NULL && sizes[0] > 1000 &&
            sizes[0] == sizes[1] && memcmp(texts[0], texts[1], sizes[0]) == 0;
@@ -201,7 +226,7 @@ static bool run_seed(uint64_t seed, const struct arguments *a,
     bool fine;
 
     running_seed = seed;
-    fine = sim_plan_run(seed, a->mode, a->trace ? stdout : NULL, history,
+    fine = sim_plan_run(seed, a->modes, a->trace ? stdout : NULL, history,
                         totals, failure);
     if (history != NULL) {
         fclose(history);
@@ -233,12 +258,15 @@ int main(int argc, char **argv)
     if (!parse(argc, argv, &a)) {
         return usage(stderr, 2);
     }
+    if (!accept_modes(a.modes)) {
+        return 2;
+    }
     signal(SIGABRT, on_crash);
     signal(SIGSEGV, on_crash);
     signal(SIGFPE, on_crash);
     n = a.one_seed ? 1 : a.n_runs;
     for (uint64_t i = 0; i < n; i++) {
-        bool fine = a.twice ? same_twice(a.seed + i, a.mode, &totals)
+        bool fine = a.twice ? same_twice(a.seed + i, a.modes, &totals)
                             : run_seed(a.seed + i, &a, &totals);
         if (!fine) {
             n_failed++;
@@ -253,8 +281,8 @@ int main(int argc, char **argv)
     }
     print_totals(&totals, started);
     if (!a.one_seed && !a.twice) {
-        unsigned n_missed =
-            sim_cover_report(a.mode, stdout, a.no_cover ? stdout : stderr);
+        unsigned n_missed = sim_cover_report(sim_plan_mode(a.modes), stdout,
+                                             a.no_cover ? stdout : stderr);
         n_failed += n_missed > 0 && !a.no_cover;
     }
     return n_failed > 0;
