@@ -32,6 +32,9 @@ void ticker_sleep(struct gateway *g, uint64_t until_ms)
     } else if (t->is_asleep) {
         uint64_t n_skipped = gateway_n_ticks(g) - t->n_ticks;
 
+        if (gateway_now_ms(g) >= t->due_ms) {
+            t->due_ms -= t->skipped_ms; /* a stopped clock must not jump */
+        }
         t->is_asleep = false;
         t->n_ticks += n_skipped;
         t->tick_ms += n_skipped * TICK_MS;

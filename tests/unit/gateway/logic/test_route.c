@@ -274,6 +274,24 @@ static void test_route_pause_during_skipped_ticks_is_no_silence(void **state)
     }
 }
 
+static void test_route_input_after_a_pause_keeps_the_clock(void **state)
+{
+    uint64_t stopped_ms;
+
+    (void)state;
+    settle("GET k\n");
+    nodes[NEAR].trip_ms = nodes[FAR].trip_ms = FROZEN;
+    for (unsigned i = 0; i < 1000 && gateway->ticker.skipped_ms == 0; i++) {
+        run(1);
+    }
+    assert_true(gateway->ticker.skipped_ms > 0);
+    now_ms += 5000;
+    stopped_ms = gateway_now_ms(gateway);
+    gateway_flush(gateway);
+    gateway_timer(gateway);
+    assert_int_equal(gateway_now_ms(gateway), stopped_ms);
+}
+
 static void test_route_failover_connects_to_the_old_leader_later(void **state)
 {
     (void)state;
@@ -300,6 +318,7 @@ int main(void)
         TEST(test_route_loss_of_the_node_in_use_retries_the_others),
         TEST(test_route_old_leader_is_kept),
         TEST(test_route_pause_during_skipped_ticks_is_no_silence),
+        TEST(test_route_input_after_a_pause_keeps_the_clock),
         TEST(test_route_failover_connects_to_the_old_leader_later),
         TEST(test_route_client_in_an_outage_costs_few_ticks),
         TEST(test_route_distance_at_the_threshold_causes_one_move),
