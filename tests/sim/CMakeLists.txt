@@ -86,7 +86,13 @@ add_test(NAME sim/leaders
          COMMAND sim_run --leaders --runs ${sim_sick} --from-seed 1 ${sim_cover})
 add_test(NAME sim/damage
          COMMAND sim_run --damage --runs ${sim_sick} --from-seed 1 ${sim_cover})
-set_tests_properties(sim/damage PROPERTIES LABELS sim TIMEOUT 900)
+add_test(NAME sim/combined
+         COMMAND sim_run --gateway --sick --damage --runs ${sim_sick} --no-cover)
+add_test(NAME sim/refused_pair COMMAND sim_run --damage --volumes --seed 1)
+set_tests_properties(sim/refused_pair PROPERTIES PASS_REGULAR_EXPRESSION
+                     "^cannot combine --volumes and --damage: [^\n]*\n$")
+set_tests_properties(sim/damage sim/combined sim/refused_pair
+                     PROPERTIES LABELS sim TIMEOUT 900)
 set_tests_properties(sim/lives sim/lives_replay sim/gateway sim/sick sim/leaders
                      sim/volumes PROPERTIES LABELS sim TIMEOUT 900)
 # COST: the longest test starts first.
