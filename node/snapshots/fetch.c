@@ -508,7 +508,10 @@ static bool keep_fetching(struct snapshots *s, const struct wire_message *m)
         return true;
     }
     if (last_wanted(f)->to == m->as.raft.install_snapshot.last_index) {
-        f->source = m->from;
+        if (f->source != m->from) {
+            f->source = m->from;
+            ask_again(s); /* the tick would skip this source */
+        }
         return true;
     }
     return false; /* the next fetch continues with the same files if it can */
@@ -632,6 +635,20 @@ static bool log_has_caught_up(const struct snapshots *s)
            !replay_should_install(s, &s->fetch->wanted);
 }
 
+/* Whether a file that needed no fetching has left the chain since. */
+static bool lacks_present_file(const struct snapshots *s)
+{
+    const struct fetch *f = s->fetch;
+    for (unsigned i = 0; i < f->wanted.n_files; i++) {
+        const uint8_t *id = f->wanted.files[i].id;
+        if (snapshot_manifest_find(&f->present, id) != NULL &&
+            snapshot_manifest_find(&s->chain, id) == NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Pass the offer to Raft in the name of the current leader: the snapshot covers
  * only committed entries, which every later leader has as well. */
 static void install_verified(struct snapshots *s)
@@ -648,8 +665,7 @@ static void install_verified(struct snapshots *s)
         merger_is_adopting(s)) {
         return; /* the tick retries; two chains cannot be adopted at a time */
     }
-    if (f->extends && memcmp(f->wanted.files[0].id, s->chain.files[0].id,
-                             SNAPSHOT_ID_SIZE) != 0) {
+    if (lacks_present_file(s)) {
         fetch_end(s, "this node has taken a new base");
         return;
     }

@@ -428,6 +428,55 @@ static void test_transfer_from_a_frozen_leader_starts_again(void **state)
     assert_has_base_of(&c);
 }
 
+/* Each offer makes the leader the source, which must then be asked. */
+static void test_transfer_from_a_frozen_leader_ends_despite_offers(void **state)
+{
+    (void)state;
+    change_leader(true);
+    snapshots_peer(b.s, 4, true); /* frozen too */
+    for (int i = 0; i < 100 && b.installed_index == 0; i++) {
+        snapshots_offer(c.s, 2, 1);
+        fake_deliver(&c, &b);
+        fake_settle(&b);
+        fake_deliver(&b, &c);
+        fake_settle(&c);
+        fake_advance(&b, FAKE_TICK_MS);
+        fake_advance(&c, FAKE_TICK_MS);
+    }
+    assert_has_base_of(&c);
+}
+
+/* Both chains begin with the same file, which the follower's base deletes. */
+static void test_transfer_during_a_new_base_starts_again(void **state)
+{
+    (void)state;
+    setup();
+    exchange();
+    b.installed_index = 0;
+    set_keys(&a, N_KEYS / 2);
+    take_delta(&a);
+    store_clear(b.view.store, 0);
+    set_keys(&b, N_KEYS / 4);
+    b.options.compact_rate_bytes = 1024;
+    assert_int_equal(snapshots_take(b.s), 0);
+    fake_settle(&b);
+    fake_advance(&a, SNAPSHOT_FETCH_TIMEOUT_MS);
+    snapshots_offer(a.s, 2, 1);
+    for (int i = 0; i < 10; i++) {
+        fake_deliver(&a, &b);
+        fake_settle(&b);
+        fake_deliver(&b, &a);
+        fake_settle(&a);
+    }
+    assert_true(fake_status(&b).taking && fake_status(&b).installing);
+    exchange();
+    assert_int_equal(b.n_offered, 1);
+    snapshots_offer(a.s, 2, 1);
+    exchange();
+    assert_same_state();
+    teardown();
+}
+
 static void test_transfer_ends_if_the_first_node_to_refuse_is_gone(void **state)
 {
     static struct fake_node empty;
@@ -698,6 +747,9 @@ int main(void)
         cmocka_unit_test(test_transfer_during_a_throttled_snapshot_succeeds),
         cmocka_unit_test(test_transfer_installs_the_snapshot),
         cmocka_unit_test(test_transfer_from_a_frozen_leader_starts_again),
+        cmocka_unit_test(
+            test_transfer_from_a_frozen_leader_ends_despite_offers),
+        cmocka_unit_test(test_transfer_during_a_new_base_starts_again),
         cmocka_unit_test(test_transfer_with_lost_chunks_succeeds),
         cmocka_unit_test(test_transfer_while_the_sender_takes_deltas_succeeds),
         cmocka_unit_test(test_transfer_of_a_replaced_snapshot_starts_again),
