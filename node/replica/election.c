@@ -47,18 +47,23 @@ void election_update(struct replica *r)
     struct election *e = &r->election;
     bool is_writing = !raftlog_hard_state_durable(r->log);
 
-    if (replica_leader(r) != 0 && e->n_terms > 0) {
-        e->n_terms = 0;
+    if (replica_leader(r) != 0 && e->is_open) {
+        e->is_open = false;
         e->delayed_until_ms =
             replica_is_leader(r) ? replica_now(r) + e->backoff_ms : 0;
     } else if (replica_leader(r) == 0 && e->term != replica_term(r) &&
                !r->opening) {
+        e->is_open = true;
         e->backoff_ms = draw_backoff_ms(r, e->n_terms++);
+    }
+    if (e->n_terms > 0 &&
+        raftlog_term(r->log, raft_commit_index(&r->raft)) == replica_term(r)) {
+        e->n_terms = 0;
     }
     e->term = replica_term(r);
     if (is_writing && !e->is_writing) {
         e->write_ms = replica_now(r);
-    } else if (!is_writing && e->is_writing && e->n_terms > 0) {
+    } else if (!is_writing && e->is_writing && e->is_open) {
         begin_delay(r);
     }
     e->is_writing = is_writing;
@@ -68,7 +73,7 @@ uint64_t election_deadline_ms(const struct replica *r)
 {
     const struct election *e = &r->election;
 
-    if (e->n_terms == 0) {
+    if (!e->is_open) {
         return raft_timeout(&r->raft);
     }
     return e->is_writing ? UINT64_MAX
@@ -81,6 +86,6 @@ bool election_is_pending(const struct replica *r)
 {
     const struct election *e = &r->election;
 
-    return e->n_terms > 0 && raft_voted_for(&r->raft) != 0 &&
+    return e->is_open && raft_voted_for(&r->raft) != 0 &&
            (e->is_writing || r->driver.now_ms < e->delayed_until_ms);
 }

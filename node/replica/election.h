@@ -11,8 +11,9 @@
  * The last two together are at most ELECTION_DELAY_TIMEOUTS election timeouts.
  * A node that has voted also ignores pre-votes for as long.
  *
- * A known leader ends the delay and the backoff. A failed pre-vote begins no
- * term, so a time without a majority does not slow the next election.
+ * A known leader ends the delay, and its first commit ends the backoff. A
+ * failed pre-vote begins no term, so a time without a majority does not slow
+ * the next election.
  *
  * Safety depends on none of this (Raft paper, 5.6). Thread: the loop. */
 #ifndef NODE_REPLICA_ELECTION_H
@@ -27,7 +28,8 @@ enum { ELECTION_DELAY_TIMEOUTS = 32 };
 
 struct election {
     uint64_t term;    /* the last one that was counted */
-    unsigned n_terms; /* entered since a leader was known */
+    unsigned n_terms; /* entered since a leader has committed an entry */
+    bool is_open;     /* no leader of that term is known yet */
     bool is_writing;  /* the hard state, since write_ms */
     uint64_t write_ms;
     uint64_t backoff_ms; /* of this term */

@@ -212,7 +212,7 @@ bool filter_message(struct replica *r, struct raft_message *m)
     case RAFT_REQUEST_VOTE:
         filter_silent_leader(r);
         if (m->request_vote.pre_vote && election_is_pending(r) &&
-            m->request_vote.term > replica_term(r)) {
+            m->request_vote.term >= replica_term(r)) {
             return false;
         }
         return voting_filter_request(r, &m->request_vote);

@@ -89,7 +89,8 @@ static void test_election_leader_restores_the_timeout(void **state)
     fail_terms(5);
     win_pre_vote();
     harness_settle(&s);
-    harness_append(&s, 2, replica_term(s.r), 1, 1, 1, "", 0, 3);
+    harness_append(&s, 2, replica_term(s.r), 1, 1, 2, "b", replica_term(s.r),
+                   3);
     assert_int_equal(replica_leader(s.r), 2);
     assert_in_range(await_request(), TIMEOUT_MS, 2 * TIMEOUT_MS);
     assert_in_range(fail_terms(1), TIMEOUT_MS, 2 * TIMEOUT_MS);
@@ -116,6 +117,29 @@ static void test_election_pre_vote_during_the_delay_is_ignored(void **state)
     assert_true(harness_gives_vote(&s, 3, replica_term(s.r) + 1, 1, 1, true));
 }
 
+static void
+test_election_leader_without_a_commit_keeps_the_backoff(void **state)
+{
+    (void)state;
+    fail_terms(2);
+    win_pre_vote();
+    harness_settle(&s);
+    harness_append(&s, 2, replica_term(s.r), 1, 1, 1, "", 0, 3);
+    assert_int_equal(replica_leader(s.r), 2);
+    assert_in_range(await_request(), TIMEOUT_MS, 2 * TIMEOUT_MS);
+    assert_in_range(fail_terms(1), 5 * TIMEOUT_MS, 10 * TIMEOUT_MS);
+}
+
+static void test_election_pre_vote_of_a_rival_is_ignored(void **state)
+{
+    (void)state;
+    win_pre_vote();
+    s.now_ms += 1000;
+    harness_request_vote(&s, 3, replica_term(s.r), 1, 1, true);
+    harness_settle(&s);
+    assert_int_equal(harness_count(&s, 3, WIRE_REQUEST_VOTE_RESULT), 0);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -126,6 +150,8 @@ int main(void)
         TEST(test_election_leader_restores_the_timeout),
         TEST(test_election_slow_write_extends_the_term),
         TEST(test_election_pre_vote_during_the_delay_is_ignored),
+        TEST(test_election_leader_without_a_commit_keeps_the_backoff),
+        TEST(test_election_pre_vote_of_a_rival_is_ignored),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
