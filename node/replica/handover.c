@@ -167,6 +167,10 @@ static struct handover_facts collect_facts(struct replica *r,
 
     raftlog_get_stats(r->log, &log);
     write_ms = log.oldest_write_ms;
+    if (write_ms == 0 && !log.no_space &&
+        raftlog_persisted_index(r->log) < awaited) {
+        write_ms = commit_ms; /* the log waits for a segment or a sync */
+    }
     if (!successor_is_faster(r, awaited, commit_ms, 2 * write_ms > commit_ms)) {
         commit_ms = 0;
     }

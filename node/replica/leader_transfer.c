@@ -45,7 +45,7 @@ static uint64_t disk_ms(const struct replica *r)
 static uint64_t transfer_end_ms(const struct replica *r)
 {
     return r->transfer.begin_ms + span_ms(r, SPAN_TRANSFER) +
-           r->transfer.disk_ms;
+           2 * r->transfer.disk_ms; /* to catch up, and to be elected */
 }
 
 /* ---- phases ---- */
@@ -122,7 +122,8 @@ void leader_transfer_begin(struct replica *r, uint64_t target,
     r->transfer = (struct leader_transfer){.reason = reason,
                                            .target = target,
                                            .term = replica_term(r),
-                                           .begin_ms = replica_now(r)};
+                                           .begin_ms = replica_now(r),
+                                           .disk_ms = disk_ms(r)};
     if (reason == HANDOVER_STUCK) {
         resign(r);
         return;
@@ -227,8 +228,9 @@ static bool target_is_close(struct replica *r, uint64_t now)
     if (find_target(r, t->round_index) == 0) {
         return false;
     }
-    if (now - t->round_ms >
-        span_ms(r, is_late(r) ? SPAN_CLOSE_LATE : SPAN_CLOSE)) {
+    if (now - t->round_ms > (is_late(r)
+                                 ? span_ms(r, SPAN_CLOSE_LATE) + t->disk_ms
+                                 : span_ms(r, SPAN_CLOSE))) {
         begin_round(r);
     }
     return find_target(r, t->round_index) != 0;
@@ -348,7 +350,6 @@ static void start_election(struct replica *r)
     event.transfer.server_id = target;
     if (driver_step(r, &event) == 0) {
         r->transfer.has_started = true;
-        r->transfer.disk_ms = disk_ms(r);
         node_io_event(
             &r->io, EVENT_INFO, "leader_transfer_started to=%llu reason=%s",
             member_number(target), handover_reason_name(r->transfer.reason));

@@ -154,6 +154,15 @@ struct successor successor_self(struct replica *r)
 
 /* ---- whether others can do better ---- */
 
+/* libraft may offer the snapshot although the log has the entries. */
+static uint64_t snapshot_index(const struct replica *r)
+{
+    struct snapshots_status status;
+
+    snapshots_get_status(r->snapshots, &status);
+    return status.index;
+}
+
 /* How long a voter needs to store the entry; UINT64_MAX: it has not done so. A
  * voter that this leader cannot supply is judged by its own report, if any. */
 static uint64_t store_ms(struct replica *r, uint64_t id, uint64_t index,
@@ -171,8 +180,8 @@ static uint64_t store_ms(struct replica *r, uint64_t id, uint64_t index,
     }
     (void)raft_match_index(&r->raft, id, &match);
     if (!reaches(r, r->options.id, id) ||
-        (is_own_disk && (peer->replication.reading ||
-                         match + 1 < raftlog_first_index(r->log)))) {
+        (is_own_disk &&
+         (peer->replication.reading || match < snapshot_index(r)))) {
         return !v->is_known || v->report.can_help ? us / 1000 : UINT64_MAX;
     }
     us = number_max(us, number_min(peer->lag_sample.took_us, TOOK_US_MAX));
