@@ -498,7 +498,7 @@ void sim_liveness_run(struct sim *sim)
 {
     struct liveness l = {.sim = sim};
     unsigned request_timeout_ms = sim->options.request_timeout_ms;
-    uint64_t duration_us = 0;
+    uint64_t work_us = sim->options.snapshot_work_us, duration_us = 0;
 
     sim_random_fork(&sim->random, "liveness", 0, &l.random);
     if (sim_random_chance(&l.random, 150)) {
@@ -529,7 +529,10 @@ void sim_liveness_run(struct sim *sim)
                defaults_service().request_timeout_ms +
                    (unsigned)(4 * round_us(&l) / 1000));
     set_load(sim, sim_random_chance(&l.random, 500));
+    /* A node that applies entries slower than they arrive is not healthy. */
+    sim->options.snapshot_work_us = 0;
     observe(&l, sim->clock.now_us + duration_us);
+    sim->options.snapshot_work_us = work_us;
     set_load(sim, true);
     set_delays(sim, 0, 0, request_timeout_ms);
 }
