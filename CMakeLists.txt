@@ -110,8 +110,13 @@ cmake_dependent_option(CONCORDKV_LTO "Optimize the server and the gateway at lin
   "CMAKE_C_COMPILER_ID STREQUAL GNU;CMAKE_BUILD_TYPE MATCHES ^Rel|^None;NOT CONCORDKV_SANITIZE"
   OFF)
 if(CONCORDKV_LTO)
+  # The flag is in a file, so that scripts/build can switch it without configuring again.
+  set(lto_file ${CMAKE_BINARY_DIR}/lto-flag)
+  if(NOT EXISTS ${lto_file})
+    file(WRITE ${lto_file} "-flto=auto\n")
+  endif()
   set(optimized concordkv$<SEMICOLON>concordkv-gateway)
-  add_link_options($<IF:$<IN_LIST:$<TARGET_PROPERTY:NAME>,${optimized}>,-flto=auto,-fno-lto>)
+  add_link_options($<IF:$<IN_LIST:$<TARGET_PROPERTY:NAME>,${optimized}>,@${lto_file},-fno-lto>)
 endif()
 
 # ar writes the index itself; ranlib would take as long again.
@@ -194,6 +199,9 @@ add_subdirectory(bench)
 # Side by side, as when installed: concordctl finds concordkv in its own folder.
 set_target_properties(concordkv concordctl concordkv-gateway concordkv-dropin PROPERTIES
                       RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
+if(CONCORDKV_LTO)
+  set_property(TARGET concordkv concordkv-gateway APPEND PROPERTY LINK_DEPENDS ${lto_file})
+endif()
 # Everything that `cmake --install` copies.
 add_custom_target(product)
 add_dependencies(product concordkv concordctl concordkv-bench concordkv-persist

@@ -230,6 +230,9 @@ def cluster(port: int, options: Words = (), client_options: Words = (), *,
     """
     if not (programs / 'concordkv').exists():
         sys.exit(f'{programs}/concordkv is missing: run scripts/build')
+    flag = programs.parent / 'lto-flag'
+    if flag.exists() and 'no-lto' in flag.read_text():
+        print(f'warning: {programs} is linked for tests: run scripts/build', file=sys.stderr)
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     zones = {n: (n - 1) % len(NODES) + 1 if namespaces else 0 for n in ids}
     peers = {n: address_in(zones[n], port + len(ids) - 1 + n) for n in ids}

@@ -43,6 +43,7 @@ WRITTEN = {
     'scripts/install-deps': '#!/bin/sh',
     'scripts/build': '''#!/bin/sh
         [ -d build/release/tests ] || cmake -B build/release -G Ninja -DCMAKE_C_FLAGS=-D_GNU_SOURCE
+        echo "$CONCORDKV_FAST_LINK" >build/fast-link
         ninja -C build/release''',
     'build/path/dpkg-query': '#!/bin/sh\necho 1.0 the package libc6\n',
     'build/release/program': 'first',
@@ -82,6 +83,14 @@ class Summary(unittest.TestCase):
     def times(self):
         rows = (self.tree / 'build/test-times.txt').read_text().splitlines()[1:]
         return {name: float(used) for used, _, name in (row.split(None, 2) for row in rows)}
+
+    def test_only_scripts_test_links_without_optimization(self):
+        asked = self.tree / 'build/fast-link'
+        self.check('quick', CONCORDKV_FAST_LINK='yes')
+        self.assertEqual(asked.read_text(), 'no\n')
+        subprocess.run(['scripts/test', '-N'], cwd=self.tree, check=True, capture_output=True,
+                       env={**os.environ, 'CONCORDKV_FAST_LINK': '', 'TEST_TIMES': os.devnull})
+        self.assertEqual(asked.read_text(), 'yes\n')
 
     def test_check_same_inputs_are_reused_and_reported(self):
         self.assertEqual(self.check('quick'), sorted([*ODD, 'quick/part', 'tidy/tree', 'unit/one']))
