@@ -55,6 +55,8 @@ use fetch 'Unix Makefiles' clang -DSOURCE="$dir/repository"
 quiet cmake -B fetch -S project -DCONCORDKV_INSTALL_LIBRARY=ON
 quiet cmake --build fetch -j 2
 quiet cmake --install fetch --prefix "$dir/installed"
+# Programs that were linked with any release ask for this name.
+readelf -d "$(find installed -name libconcordkv-persist.so)" | grep 'SONAME.*persist\.so\.0]'
 mv installed moved
 use package Ninja gcc -DCMAKE_PREFIX_PATH="$dir/moved"
 
