@@ -116,19 +116,23 @@ add_test(NAME embed/cmake
 set_tests_properties(embed/programs embed/cmake PROPERTIES LABELS embed
                      TIMEOUT 300)
 
-# node_test(<name> [DISK] [DEFAULT_TIMEOUT] <command>...): a test that starts real
+# node_test(<name> [DISK] [ELECTIONS|DEFAULT_TIMEOUT] <command>...): a test that starts real
 # nodes, under lib/isolate.c. Without DISK, their segments are small and in memory.
 # Without DEFAULT_TIMEOUT, they wait for the full election timeout before they replace
-# a silent leader. Exit code 77: the test lacks a privilege.
+# a silent leader. In cluster/ and quick/, that timeout is 2 s, unless the test has
+# ELECTIONS or sets its own. Exit code 77: the test lacks a privilege.
 add_executable(isolate lib/isolate.c)
 execute_process(COMMAND sh -c "unshare -n true || unshare -rn true"
                 RESULT_VARIABLE shares_network OUTPUT_QUIET ERROR_QUIET)
 function(node_test name)
-  cmake_parse_arguments(PARSE_ARGV 1 test "DISK;DEFAULT_TIMEOUT" "" "")
+  cmake_parse_arguments(PARSE_ARGV 1 test "DISK;ELECTIONS;DEFAULT_TIMEOUT" "" "")
   set(variables PYTHONPATH=${PROJECT_SOURCE_DIR}/tests/lib)
   # On a busy machine, only the full election timeout excludes unplanned elections.
   if(NOT test_DEFAULT_TIMEOUT)
     list(APPEND variables CONCORDKV_ELECTION_TIMEOUT_MIN_MS=1m)
+    if(name MATCHES "^(cluster|quick)/" AND NOT test_ELECTIONS)
+      list(APPEND variables CONCORDKV_ELECTION_TIMEOUT_MS=2000)
+    endif()
   endif()
   # No other cluster can call these nodes, so they need not wait.
   if(name MATCHES "^(cluster|quick)/" AND NOT name MATCHES "lives|members")
@@ -173,7 +177,7 @@ foreach(name environment monitoring)
   node_test(cluster/${name} ${cluster}/${name}.py ${node})
 endforeach()
 foreach(name bench bench_running bench_sick bench_storage)
-  node_test(cluster/${name} ${cluster}/${name}.py $<TARGET_FILE:concordkv-bench>)
+  node_test(cluster/${name} ELECTIONS ${cluster}/${name}.py $<TARGET_FILE:concordkv-bench>)
 endforeach()
 node_test(cluster/bench_peers ${cluster}/bench_peers.py ${ctl} ${node}
           $<TARGET_FILE:redis_rates>)
@@ -185,6 +189,10 @@ node_test(cluster/across ${CMAKE_CURRENT_SOURCE_DIR}/grouping/grouping.py ${ctl}
           --across --seed 33 --runs 8)
 node_test(cluster/nearest ${CMAKE_CURRENT_SOURCE_DIR}/grouping/grouping.py ${ctl} ${node}
           --nearest --seed 41 --runs 8)
+# Their faults are meant to cause elections.
+foreach(name gateway gateway_route kill lives members members_full_disk power stop transactions)
+  list(APPEND options_test_${name} ELECTIONS)
+endforeach()
 set(options_test_silent_leader DEFAULT_TIMEOUT)
 # Sanitized nodes cannot keep up with the writer of the class Failures.
 if(CONCORDKV_SANITIZE)
@@ -207,6 +215,12 @@ endforeach()
 set_tests_properties(cluster/recovery cluster/test_members cluster/ctl PROPERTIES COST 150)
 target_link_libraries(cluster_test_power PRIVATE power_disk)
 target_link_libraries(cluster_test_later_release PRIVATE node_snapshots node_command)
+
+# The harness itself.
+add_executable(failing check/failing.c)
+target_link_libraries(failing PRIVATE cluster_lib PkgConfig::CMOCKA)
+node_test(check/logs ${CMAKE_CURRENT_SOURCE_DIR}/check/logs.py ${ctl} ${node}
+          $<TARGET_FILE:failing>)
 
 # concordctl on a pseudo terminal (tests/lib/screen.h).
 add_library(screen STATIC lib/screen.c)

@@ -5,7 +5,7 @@ add_test(NAME quick/sim_gateway COMMAND sim_run --gateway --runs 150 --no-cover)
 set_tests_properties(quick/sim quick/sim_gateway PROPERTIES LABELS quick TIMEOUT 600
                      COST 120 ENVIRONMENT ${keep_memory})
 
-node_test(quick/gateway ${cluster}/test_gateway.py ${ctl} ${node}
+node_test(quick/gateway ELECTIONS ${cluster}/test_gateway.py ${ctl} ${node}
           Failovers.test_gateway_faults_of_nodes_are_invisible
           Failovers.test_gateway_state_of_connections_survives_a_failover
           Failovers.test_gateway_continues_on_a_restored_cluster

@@ -1,9 +1,10 @@
 # Sourced by the scripts of this folder: starts a cluster of three nodes and a
 # real redis-server on loopback, and stops them when the script exits.
 #
-# Needs CTL and SERVER, the programs. Sets DIR, a temporary directory;
+# Needs CTL and SERVER, the programs, and `here`, this folder. Sets DIR, a temporary directory;
 # start_cluster sets ENDPOINTS and PORT (the nodes use PORT to PORT + 2), and
 # start_redis sets REDIS_PORT.
+. "$here/../lib/node_logs.sh"
 DIR=$(mktemp -d)
 REDIS_PID='' LOAD_PID=''
 # So that a busy machine causes no election. A killed leader is replaced at once.
@@ -13,7 +14,7 @@ finish() {
     code=$?
     trap - EXIT INT TERM
     [ -z "$LOAD_PID" ] || kill "$LOAD_PID" 2>/dev/null || :
-    [ "$code" = 0 ] || tail -n 20 "$DIR"/*/node-*/log 2>/dev/null || :
+    [ "$code" = 0 ] || show_logs "$DIR"/*/node-*/log
     for cluster in "$DIR"/*/; do
         [ ! -e "$cluster/cluster.conf" ] ||
             "$CTL" local down --dir "$cluster" >/dev/null 2>&1 || :

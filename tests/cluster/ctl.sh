@@ -9,11 +9,12 @@ cluster=$dir/cluster
 export CONCORDKV_ELECTION_TIMEOUT_MS=2000 # a busy machine causes no election
 # A token that expires would change the state between two checks of its hash.
 export CONCORDKV_NO_ONCE=yes
+. "$(dirname -- "$0")/../lib/node_logs.sh"
 finish() {
     code=$?
     trap - EXIT
     "$ctl" local down --dir "$dir/state/concordkv/local" >/dev/null 2>&1 || :
-    [ "$code" = 0 ] || tail -n 20 "$cluster"/node-*/log 2>/dev/null || :
+    [ "$code" = 0 ] || show_logs "$cluster"/node-*/log
     "$ctl" local down --dir "$cluster" >/dev/null 2>&1 || :
     [ -z "${new:-}" ] || kill "$new" 2>/dev/null || :
     rm -rf "$dir"

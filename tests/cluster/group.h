@@ -18,6 +18,7 @@ static struct cluster cluster;
 static inline int group_start(const struct cluster_options *options)
 {
     cluster_open(&cluster, options);
+    cluster.is_group = true;
     if (cluster.options.election_timeout_ms == 0) {
         cluster.options.election_timeout_ms = CLUSTER_STEADY_MS;
     }

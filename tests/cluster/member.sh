@@ -8,10 +8,11 @@ dir=$(mktemp -d)
 port=$((20000 + $$ % 8000))
 extra=
 export CONCORDKV_ELECTION_TIMEOUT_MS=2000 # a busy machine causes no election
+. "$(dirname -- "$0")/../lib/node_logs.sh"
 finish() {
     code=$?
     trap - EXIT
-    [ "$code" = 0 ] || tail -n 30 "$dir"/err "$dir"/cluster/node-*/log 2>/dev/null || :
+    [ "$code" = 0 ] || show_logs "$dir"/err "$dir"/cluster/node-*/log
     for pid in $extra; do kill "$pid" 2>/dev/null || :; done
     "$ctl" local down --dir "$dir/cluster" >/dev/null 2>&1 || :
     rm -rf "$dir"

@@ -22,7 +22,8 @@
 enum {
     PORT_FIRST = 20200, /* above the ports of clients/lib.sh and ctl.sh */
     PORT_LAST = 31999,  /* below the usual ip_local_port_range */
-    LOG_TAIL_BYTES = 3000
+    LOG_TAIL_BYTES = 3000,
+    CLUSTERS_MAX = 256 /* of one program */
 };
 
 uint64_t cluster_now_us(void)
@@ -167,6 +168,46 @@ static void print_log_tail(const char *path)
     fprintf(stderr, "---- end of %s\n%s\n", path, text);
 }
 
+/* A failed assertion of cmocka skips cluster_close, or precedes the teardown of
+ * a group. Only the exit code shows it, so the logs of such clusters stay until
+ * the exit. */
+static struct {
+    pid_t pid; /* not that of a child */
+    struct temp_dir dirs[CLUSTERS_MAX];
+    unsigned n;
+} opened;
+
+static void finish_logs(int code, void *unused)
+{
+    (void)unused;
+    for (unsigned i = 0; i < opened.n && getpid() == opened.pid; i++) {
+        struct temp_dir *dir = &opened.dirs[i];
+
+        if (code == 0) {
+            temp_dir_remove(dir);
+        } else if (access(dir->path, F_OK) == 0) {
+            for (unsigned k = 1; k <= CLUSTER_NODES_MAX; k++) {
+                char name[16];
+
+                snprintf(name, sizeof name, "n%u.log", k);
+                print_log_tail(temp_dir_path(dir, name));
+            }
+            fprintf(stderr, "data and logs remain in %s\n", dir->path);
+        }
+    }
+}
+
+static void register_logs(struct cluster *c)
+{
+    if (opened.n == 0) {
+        opened.pid = getpid();
+        on_exit(finish_logs, NULL);
+    }
+    if (opened.n < CLUSTERS_MAX) {
+        opened.dirs[opened.n++] = c->dir;
+    }
+}
+
 void cluster_fail(struct cluster *c, const char *format, ...)
 {
     va_list args;
@@ -190,6 +231,7 @@ void cluster_fail(struct cluster *c, const char *format, ...)
         print_log_tail(c->nodes[i].log_path);
     }
     fprintf(stderr, "data and logs remain in %s\n", c->dir.path);
+    opened.n = 0; /* so that the exit does not print them again */
     c->failed = true;
     cluster_close(c);
     /* Not cmocka's fail(): helper threads may be running, and it jumps. */
@@ -207,6 +249,7 @@ void cluster_open(struct cluster *c, const struct cluster_options *options)
     c->options = options != NULL ? *options : defaults;
     c->n_nodes = c->options.n_nodes != 0 ? c->options.n_nodes : 3;
     temp_dir_make_in(&c->dir, c->options.parent);
+    register_logs(c);
     for (unsigned i = 0; i < c->n_nodes; i++) {
         struct cluster_node *n = &c->nodes[i];
         snprintf(n->data_dir, sizeof n->data_dir, "%s/n%u", c->dir.path, i + 1);
@@ -244,7 +287,7 @@ void cluster_close(struct cluster *c)
             }
         }
     }
-    if (!c->failed) {
+    if (!c->failed && !c->is_group) {
         temp_dir_remove(&c->dir);
     }
 }

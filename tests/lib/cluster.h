@@ -32,7 +32,7 @@ enum {
 
 struct cluster_options {
     unsigned n_nodes;                   /* 0: 3 */
-    unsigned election_timeout_ms;       /* 0: the program's own */
+    unsigned election_timeout_ms;       /* 0: that of node_test */
     const char *args[CLUSTER_ARGS_MAX]; /* for each node, NULL at the end */
     const char *parent; /* of the directory; NULL: $TMPDIR, /tmp */
 };
@@ -52,7 +52,8 @@ struct cluster {
     unsigned n_nodes;
     char initial[CLUSTER_NODES_MAX * 32];
     struct cluster_node nodes[CLUSTER_NODES_MAX];
-    bool failed; /* keep the directory */
+    bool failed;   /* keep the directory */
+    bool is_group; /* keep it until the exit, and after any failed test */
 };
 
 /* Choose ports and directories; nothing runs yet. */

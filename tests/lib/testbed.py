@@ -2,7 +2,7 @@
 
     CTL, PROGRAM = take_programs()
 
-    with Cluster(CTL, PROGRAM, 3, '--election-timeout-ms', '2s') as cluster:
+    with Cluster(CTL, PROGRAM, 3) as cluster:
         leader = cluster.start().leader()
         leader.call('SET', 'k', 'v')
         leader.kill()
@@ -22,6 +22,8 @@ import tempfile
 import threading
 import time
 from pathlib import Path
+
+import node_logs
 
 HOST = '127.0.0.1'
 WAIT_S = 60  # the limit of a wait
@@ -227,7 +229,18 @@ class Ctl:
         at = ','.join(getattr(node, 'address', node) for node in how.pop('at', ()))
         words = [*self.words, *(['--endpoints', at] if at else []), *line.split(), *words]
         how['env'] = {**os.environ, **how.get('env', {})}
+        if line.startswith('local up'):
+            self.register_logs(words, how['env'], how.get('cwd'))
         return subprocess.Popen([*map(str, (self.program, *words))], **how)
+
+    def register_logs(self, words, env, cwd):
+        where = words[words.index('--dir'):][:2] if '--dir' in words else []
+
+        def read():
+            with contextlib.suppress(OSError):  # an earlier case has deleted its cwd
+                return Ctl(self.program, env=env, cwd=cwd).run(
+                    'local logs --lines 1000', *where, code=None).stdout
+        node_logs.register(Path(*where[1:], 'local.log'), read)
 
     def finish(self, process, code=0, data=None):
         """Send the input, and return a CompletedProcess. With code=None, any exit code is valid."""
@@ -290,6 +303,7 @@ class Node(contextlib.AbstractContextManager):
 
     def close(self):
         self.kill()
+        node_logs.save(self.log)
         for holder in self.holders:
             holder.close()
 
@@ -303,6 +317,7 @@ class Node(contextlib.AbstractContextManager):
 
     def start(self, *options, **popen):
         """Start the process with further options, without waiting for it. Returns the node."""
+        node_logs.register(self.log)
         with open(self.log, 'a') as log:
             self.process = subprocess.Popen([*self.enter, *self.command(*options)], **{
                 'stdin': subprocess.DEVNULL, 'stdout': log, 'stderr': log, **popen})

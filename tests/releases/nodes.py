@@ -120,11 +120,6 @@ class Cluster(testbed.Cluster):
         until(lambda: lock.bind(f'\0concordkv-releases-{net}') is None)
         directory.mkdir(exist_ok=True)
 
-    def __exit__(self, kind, *details):
-        super().__exit__(kind, *details)
-        for log in sorted(self.dir.glob('*.log')) if kind else []:
-            print(log, log.read_text()[-3000:], sep='\n')
-
     def host(self, n):
         return f'127.83.{self.net}.{n}'
 
