@@ -99,6 +99,9 @@ static void test_health_small_disk_is_reported_if_understood(void **state)
 static void test_dialect_ends_with_the_connection(void **state)
 {
     (void)state;
+    /* Releases 0.8 and 0.9 compare the version of this tree in the same way. */
+    dialect_learn(s.r, 3, CONCORDKV_VERSION);
+    assert_true(dialect_of(s.r, 3) >= DIALECT_0_8);
     dialect_learn(s.r, 2, "0.10.0-dev");
     assert_int_equal(dialect_of(s.r, 2), DIALECT_0_8);
     assert_int_equal(dialect_of(s.r, 0), DIALECT_BASIC);
