@@ -190,7 +190,8 @@ node_test(cluster/across ${CMAKE_CURRENT_SOURCE_DIR}/grouping/grouping.py ${ctl}
 node_test(cluster/nearest ${CMAKE_CURRENT_SOURCE_DIR}/grouping/grouping.py ${ctl} ${node}
           --nearest --seed 41 --runs 8)
 # Their faults are meant to cause elections.
-foreach(name gateway gateway_route kill lives members members_full_disk power stop transactions)
+foreach(name gateway gateway_route kill lives majority members members_full_disk power stop
+        transactions)
   list(APPEND options_test_${name} ELECTIONS)
 endforeach()
 set(options_test_silent_leader DEFAULT_TIMEOUT)

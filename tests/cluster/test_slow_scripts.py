@@ -161,7 +161,7 @@ class SlowScripts(unittest.TestCase):
 
 class DefaultOptions(unittest.TestCase):
     def test_queue_with_many_kept_jobs_gets_a_retention(self):
-        cluster = self.enterContext(Cluster(CTL, PROGRAM, 3)).start()
+        cluster = self.enterContext(Cluster(CTL, PROGRAM, 3, '--election-timeout-ms', 300)).start()
         leader = cluster.leader()
         follower = next(node for node in cluster.nodes if node is not leader)
         for first in range(0, N_JOBS, BATCH):
