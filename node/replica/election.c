@@ -34,6 +34,8 @@ static void begin_delay(struct replica *r)
     uint64_t ms = number_min(2 * write_ms + e->backoff_ms, delay_ms_max(r));
 
     e->delayed_until_ms = now_ms + ms;
+    e->pending_until_ms =
+        now_ms + number_min(2 * write_ms + e->backoff_ms / 4, ms);
     if (ms >= r->options.election_timeout_ms) {
         node_io_event(&r->io, EVENT_INFO,
                       "election_extended term=%llu write_ms=%llu delay_ms=%llu",
@@ -87,5 +89,5 @@ bool election_is_pending(const struct replica *r)
     const struct election *e = &r->election;
 
     return e->is_open && raft_voted_for(&r->raft) != 0 &&
-           (e->is_writing || r->driver.now_ms < e->delayed_until_ms);
+           (e->is_writing || r->driver.now_ms < e->pending_until_ms);
 }

@@ -9,7 +9,8 @@
  *   - and for a random backoff, which doubles with each term that has failed.
  *
  * The last two together are at most ELECTION_DELAY_TIMEOUTS election timeouts.
- * A node that has voted also ignores pre-votes for as long.
+ * A node that has voted also ignores pre-votes, but only for a quarter of the
+ * backoff. Otherwise the longest backoff would release all candidates at once.
  *
  * A known leader ends the delay, and its first commit ends the backoff. A
  * failed pre-vote begins no term, so a time without a majority does not slow
@@ -36,6 +37,7 @@ struct election {
     /* The election timer starts no earlier. For the winner, that timer is the
      * first check of its majority. */
     uint64_t delayed_until_ms;
+    uint64_t pending_until_ms; /* see election_is_pending */
 };
 
 /* Call after each step of libraft, and when the log has completed a write. */

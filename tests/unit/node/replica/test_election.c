@@ -140,6 +140,17 @@ static void test_election_pre_vote_of_a_rival_is_ignored(void **state)
     assert_int_equal(harness_count(&s, 3, WIRE_REQUEST_VOTE_RESULT), 0);
 }
 
+static void
+test_election_pre_vote_after_a_shorter_backoff_succeeds(void **state)
+{
+    (void)state;
+    fail_terms(4);
+    win_pre_vote();
+    harness_settle(&s);
+    harness_advance(&s, 8 * TIMEOUT_MS - 1); /* no backoff is shorter */
+    assert_true(harness_gives_vote(&s, 3, replica_term(s.r) + 1, 1, 1, true));
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -152,6 +163,7 @@ int main(void)
         TEST(test_election_pre_vote_during_the_delay_is_ignored),
         TEST(test_election_leader_without_a_commit_keeps_the_backoff),
         TEST(test_election_pre_vote_of_a_rival_is_ignored),
+        TEST(test_election_pre_vote_after_a_shorter_backoff_succeeds),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
