@@ -70,6 +70,12 @@ static unsigned draw_id(struct liveness *l)
     return (unsigned)sim_random_range(&l->random, 1, l->sim->options.n_nodes);
 }
 
+/* A message, a sync and the answer. */
+static uint64_t round_us(const struct liveness *l)
+{
+    return l->disk_us + 2 * l->link_us;
+}
+
 /* ---- the majority ---- */
 
 /* A node that may have lost entries does not vote (node/replica/voting.h). */
@@ -311,7 +317,11 @@ static void repeat_faults(struct liveness *l, struct sim_node *n)
     if ((lasting >> LASTING_RESTARTS & 1) &&
         sim_random_chance(&l->random, n->up ? 10 : 100)) {
         if (n->up) {
-            sim_node_crash(n, sim_random_chance(&l->random, 500), "again");
+            /* After each loss of data, the node forces an election. */
+            bool may_cut = !l->sim->options.relaxed_syncs || round_us(l) == 0;
+
+            sim_node_crash(n, sim_random_chance(&l->random, 500) && may_cut,
+                           "again");
         } else {
             (void)sim_node_start(n);
         }
@@ -339,12 +349,6 @@ static void set_delays(struct sim *sim, uint64_t disk_us, uint64_t link_us,
 }
 
 /* ---- the verdict ---- */
-
-/* A message, a sync and the answer. */
-static uint64_t round_us(const struct liveness *l)
-{
-    return l->disk_us + 2 * l->link_us;
-}
 
 static uint64_t bound_us(const struct liveness *l)
 {
