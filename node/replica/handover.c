@@ -167,9 +167,8 @@ static struct handover_facts collect_facts(struct replica *r,
 
     raftlog_get_stats(r->log, &log);
     write_ms = log.oldest_write_ms;
-    if (write_ms == 0 && !log.no_space &&
-        raftlog_persisted_index(r->log) < awaited) {
-        write_ms = commit_ms; /* the log waits for a segment or a sync */
+    if (write_ms == 0) { /* it may wait for a segment */
+        write_ms = replica_now(r) - r->handover.persisted_ms;
     }
     if (!successor_is_faster(r, awaited, commit_ms, 2 * write_ms > commit_ms)) {
         commit_ms = 0;
@@ -214,6 +213,19 @@ static void act(struct replica *r, const struct handover_facts *f,
     leader_transfer_begin(r, v.target, v.reason);
 }
 
+static void watch_log(struct replica *r)
+{
+    uint64_t index = raftlog_persisted_index(r->log);
+    struct raftlog_stats log;
+
+    raftlog_get_stats(r->log, &log);
+    if (log.no_space || index != r->handover.persisted ||
+        index >= raftlog_last_index(r->log)) {
+        r->handover.persisted = index;
+        r->handover.persisted_ms = replica_now(r);
+    }
+}
+
 void handover_tick(struct replica *r)
 {
     struct handover_facts facts;
@@ -222,6 +234,7 @@ void handover_tick(struct replica *r)
 
     leader_changes_update(r);
     count_slow_moves(r);
+    watch_log(r);
     self = successor_self(r);
     if (self.has_space || !self.reaches_majority) {
         r->handover.space_ms = replica_now(r);
