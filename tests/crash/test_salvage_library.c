@@ -4,6 +4,7 @@
 
 #include <glob.h>
 
+#include "cli/backup/restore/salvage.h"
 #include "cli/verb/verb.h"
 #include "node/store/store.h"
 #include "persist/compact.h"
@@ -183,9 +184,16 @@ static void test_salvage_intact_open_or_hopeless_changes_nothing(void **state)
 
 static void test_salvage_of_only_base_and_deltas_succeeds(void **state)
 {
-    create(*state);
-    spoil(*state, "identity", NULL, DELETE);
-    spoil(*state, "log/*.seg", NULL, DELETE);
+    struct fixture *x = *state;
+    struct salvage_request request = {.dirs = {x->path}, .n_dirs = 1};
+    struct salvage found;
+    struct err_info info;
+    create(x);
+    spoil(x, "identity", NULL, DELETE);
+    spoil(x, "log/*.seg", NULL, DELETE);
+    assert_int_equal(salvage_load(&request, &found, &info), 0);
+    assert_true(found.is_library && found.may_be_partial);
+    state_close(&found.state);
     assert_int_equal(salvage(*state, false), 0);
     assert_int_equal(start(*state), DELTA);
 }

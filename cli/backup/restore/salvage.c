@@ -233,6 +233,8 @@ static int find_library(struct sources *s, struct salvage *out,
         s->parts.is_library = true; /* a node's snapshot would name members */
     }
     out->is_library = out->is_alone = s->parts.is_library;
+    out->may_be_partial =
+        out->is_library && !salvage_has(s->all[0].dir, "identity");
     return out->is_library && s->n > 1
                ? err_set(info, ERR_CLUSTER,
                          "cannot join directories of the embedded library; "

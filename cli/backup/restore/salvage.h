@@ -30,8 +30,10 @@ struct salvage {
     bool lacks_majority;
     /* The state may end with entries that a later leader has replaced. */
     bool is_unproven;
-    bool is_alone;   /* the only directory is that of the only voter */
-    bool is_library; /* of persist/: it is alone, and has no members */
+    bool is_alone;       /* the only directory is that of the only voter */
+    bool is_library;     /* of persist/: it is alone, and has no members */
+    bool may_be_partial; /* it lacks its identity, as after a failed wal_backup
+                          */
     /* The new node; its id is the plain node number. */
     struct cluster_member member;
     uint64_t name_hash; /* of the cluster's name; 0: unknown */

@@ -270,7 +270,7 @@ static void print_json(const struct job *j)
         json_uint(&w, "clock_ms", s->clock_ms);
         json_uint(&w, "lost_entries",
                   v->last_index > s->index ? v->last_index - s->index : 0);
-        json_bool(&w, "lost_end", v->lacks_end);
+        json_bool(&w, "lost_end", v->lacks_end || v->may_be_partial);
         json_bool(&w, "majority_missing", v->lacks_majority);
         json_bool(&w, "unproven", v->is_unproven);
         if (!j->options->dry_run) {
@@ -298,6 +298,9 @@ static void print_state(const struct job *j)
                    : "");
     } else if (v->lacks_end) {
         printf("lost: all later writes; the end of the log is missing\n");
+    } else if (v->may_be_partial) {
+        printf("lost: any later writes; without its identity, this may be an "
+               "incomplete copy\n");
     } else if (v->lacks_majority) {
         printf("lost: any later writes; for most voters, the directory or the "
                "end of the log is missing\n");
