@@ -20,6 +20,7 @@
 #include "util/number.h"
 
 enum {
+    SCARCE_BYTES = 2 * 1024 * 1024, /* of free space */
     /* Minimum memory for a run, also on a full disk. */
     RUN_BYTES_MIN = 64 * 1024
 };
@@ -306,6 +307,11 @@ static unsigned merge_first(struct wal_private *w)
                                  c->chain.files[0].n_records,
                                  compact_delta_records(&c->chain)) &&
          merge_bytes(c, 0) <= compact_space_free(w))) {
+        return 0;
+    }
+    /* Even small deltas must not use up the last space. */
+    if (snapshot_chain_bytes(&c->chain, 1) >= c->chain.files[0].size &&
+        compact_space_free(w) < SCARCE_BYTES) {
         return 0;
     }
     return snapshot_merge_first(&c->chain);

@@ -17,6 +17,8 @@
 
 enum {
     MARGIN_BYTES = 256 * 1024,
+    /* Even with tiny segments, the reserve must hold the margin and a run. */
+    USEFUL_BYTES = 4 * MARGIN_BYTES,
     /* On a full disk, even an idle log still accepts up to 4 MiB of data. */
     RESERVE_BYTES_MIN = 8 * 1024 * 1024,
     PLENTY = 4 /* the reserve grows by at most this part of the free space */
@@ -30,8 +32,9 @@ static void reserve_path(const struct wal_private *w,
 
 static uint64_t bytes_max(const struct wal_private *w)
 {
-    return number_min(w->compaction.limits.memory_bytes,
-                      wal_option_get(w, WAL_OPTION_FILE_SIZE));
+    return number_min(
+        w->compaction.limits.memory_bytes,
+        number_max(wal_option_get(w, WAL_OPTION_FILE_SIZE), USEFUL_BYTES));
 }
 
 /* Return the size that the reserve should have. The caller holds `lock`. */
