@@ -52,11 +52,14 @@ void estimate_covered(struct wal_private *w, bool success)
     if (success) {
         distinct_clear(&e->older);
         e->older_bytes = 0;
+        e->lacks_entries = false;
     }
     /* The chain's sample lacks the later entries. But it can be more exact,
      * and a manual base can have keys that were never appended. */
     if (e->covered_seq == raftlog_last_index(w->log) ||
         c->live.unit > e->live.unit) {
+        e->lacks_entries =
+            e->live.unit == 0 && e->covered_seq < raftlog_last_index(w->log);
         e->live = c->live;
     }
 }
@@ -67,7 +70,12 @@ bool estimate_has_dead_share(const struct wal_private *w, double share)
     uint64_t bytes = w->counters.chain_bytes + e->older_bytes + e->recent_bytes;
     uint64_t live = live_bytes(&e->live);
 
-    return e->live.unit > 0 && bytes >= DEAD_BYTES_MIN && bytes / 2 > live &&
+    /* Without a complete sample, only a compaction finds the share. */
+    if (e->live.unit == 0 || e->lacks_entries) {
+        return share < 1 && bytes >= DEAD_BYTES_MIN &&
+               (e->lacks_entries || bytes / 2 > w->counters.chain_bytes);
+    }
+    return bytes >= DEAD_BYTES_MIN && bytes / 2 > live &&
            (double)(bytes - live) >= share * (double)bytes;
 }
 

@@ -129,6 +129,7 @@ struct estimate {
     struct distinct older;
     struct distinct recent;             /* since the last compaction started */
     struct live live;                   /* after the last entry */
+    bool lacks_entries;                 /* `live` has missed some */
     uint64_t older_bytes, recent_bytes; /* of keys and values */
     uint64_t n_base_records, n_delta_records;
 };

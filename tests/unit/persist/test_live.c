@@ -140,6 +140,33 @@ static void test_live_queue_that_is_drained_in_the_log_is_due(void **state)
     assert_false(compact_is_due(x->wal.wal_private));
 }
 
+static void test_live_queue_before_the_first_sample_is_freed(void **state)
+{
+    struct fixture *x = *state;
+    struct throttle throttle;
+    struct err_info info;
+    fixture_open(x, 0);
+    struct wal_private *w = x->wal.wal_private;
+    program_ok(wal_set_option(&x->wal, WAL_OPTION_COMPACT_THRESHOLD, 10));
+    w->estimate.live.unit = 0;
+    fill(&x->wal, 100, 200, 10);
+    fill(&x->wal, 0, 20, VALUE_MAX);
+    assert_true(compact_is_due(w));
+    /* The queue is drained during that compaction. */
+    estimate_cut(&w->estimate);
+    fill(&x->wal, 0, 20, 0);
+    program_ok(wal_force_sync(&x->wal));
+    compact_enter(w);
+    throttle_start(&throttle, w, false);
+    compact_end(w, compact_range(w, 120, &throttle, &info), 0);
+    pthread_mutex_unlock(&w->compaction.lock);
+    assert_true(stats_of(&x->wal).compressed_log_size > MIB);
+    assert_true(compact_is_due(w));
+    assert_true(compact(x) < 100 * KIB);
+    fill(&x->wal, 0, 20, VALUE_MAX);
+    assert_false(compact_is_due(w));
+}
+
 static int no_keys(void *engine, char ***keys, int *count)
 {
     (void)engine;
@@ -195,6 +222,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         fixture_test(test_live_estimate_follows_sets_and_deletions),
         fixture_test(test_live_sample_of_another_chain_is_ignored),
+        fixture_test(test_live_queue_before_the_first_sample_is_freed),
         fixture_test(test_live_few_large_values_are_freed),
         fixture_test(test_live_chain_without_a_sample_is_freed),
         fixture_test(test_live_large_overwrites_reach_the_default_threshold),
