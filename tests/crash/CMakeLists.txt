@@ -106,7 +106,19 @@ add_executable(test_salvage_library test_salvage_library.c)
 target_link_libraries(test_salvage_library PRIVATE cli_backup fault_file
                       PkgConfig::CMOCKA)
 add_test(NAME crash/salvage_library COMMAND test_salvage_library)
-set_tests_properties(crash/salvage_library
+
+# Random programs that use only the library's header (programs.c).
+add_executable(programs programs.c program_host.c program_map.c
+               ${CMAKE_SOURCE_DIR}/tests/lib/small_disk.c
+               ${CMAKE_SOURCE_DIR}/tests/sim/sim_random.c)
+target_link_libraries(programs PRIVATE concordkv::persist-static util)
+foreach(name clock_gettime pthread_cond_timedwait pwritev2 rename unlink fsync)
+  target_link_options(programs PRIVATE LINKER:--wrap=${name})
+endforeach()
+add_test(NAME crash/programs COMMAND programs -n 20 $<TARGET_FILE:concordctl>)
+add_test(NAME crash/programs_full_disk
+         COMMAND programs -s 101 -n 20 -f $<TARGET_FILE:concordctl>)
+set_tests_properties(crash/salvage_library crash/programs crash/programs_full_disk
                      PROPERTIES LABELS crash TIMEOUT 600 SKIP_RETURN_CODE 77)
 
 # The longest start early, so that none runs alone at the end.

@@ -1,0 +1,142 @@
+/* See program_host.h. */
+#include "tests/crash/program_host.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <signal.h>
+#include <sys/stat.h>
+#include <sys/uio.h>
+
+#include "kv_persist.h"
+
+enum { NS_PER_MS = 1000000, NS_PER_S = 1000000000 };
+
+static uint64_t skipped_ns;    /* atomic */
+static int64_t n_changes_left; /* atomic */
+
+void host_fail(const char *file, int line, const char *text)
+{
+    printf("%s:%d: expected %s\nlast error: %s\n", file, line, text,
+           persist_errmsg());
+    _exit(1);
+}
+
+/* ---- time ---- */
+
+#define WRAP(type, name, parameters)                                           \
+    type __real_##name parameters;                                             \
+    type __wrap_##name parameters;                                             \
+    type __wrap_##name parameters
+
+static void add_ns(struct timespec *t, uint64_t ns)
+{
+    ns += (uint64_t)t->tv_nsec;
+    t->tv_sec += (time_t)(ns / NS_PER_S);
+    t->tv_nsec = (long)(ns % NS_PER_S);
+}
+
+WRAP(int, clock_gettime, (clockid_t clock, struct timespec *t))
+{
+    int rv = __real_clock_gettime(clock, t);
+    if (clock == CLOCK_MONOTONIC) {
+        add_ns(t, __atomic_load_n(&skipped_ns, __ATOMIC_RELAXED));
+    }
+    return rv;
+}
+
+/* Wake spuriously each millisecond, so that the thread notices a skip. */
+WRAP(int, pthread_cond_timedwait,
+     (pthread_cond_t * cond, pthread_mutex_t *lock, const struct timespec *at))
+{
+    struct timespec soon;
+    (void)at;
+    __real_clock_gettime(CLOCK_MONOTONIC, &soon);
+    add_ns(&soon, NS_PER_MS);
+    __real_pthread_cond_timedwait(cond, lock, &soon);
+    return 0;
+}
+
+void host_skip_ms(uint64_t ms)
+{
+    __atomic_add_fetch(&skipped_ns, ms * NS_PER_MS, __ATOMIC_RELAXED);
+    usleep(1000);
+}
+
+/* ---- crashes ---- */
+
+void host_crash_at(unsigned nth)
+{
+    __atomic_store_n(&n_changes_left, nth, __ATOMIC_RELAXED);
+}
+
+#define CHANGE(type, name, parameters, arguments)                              \
+    WRAP(type, name, parameters)                                               \
+    {                                                                          \
+        if (__atomic_sub_fetch(&n_changes_left, 1, __ATOMIC_RELAXED) == 0) {   \
+            raise(SIGKILL);                                                    \
+        }                                                                      \
+        return __real_##name arguments;                                        \
+    }
+
+CHANGE(ssize_t, pwritev2,
+       (int fd, const struct iovec *v, int n, off_t at, int flags),
+       (fd, v, n, at, flags))
+CHANGE(int, rename, (const char *from, const char *to), (from, to))
+CHANGE(int, unlink, (const char *path), (path))
+CHANGE(int, fsync, (int fd), (fd))
+
+/* ---- files ---- */
+
+static char *join(char out[PATH_MAX], const char *dir, const char *name)
+{
+    EXPECT(snprintf(out, PATH_MAX, "%s/%s", dir, name) < PATH_MAX);
+    return out;
+}
+
+uint64_t host_bytes(const char *path)
+{
+    DIR *dir = opendir(path);
+    char child[PATH_MAX];
+    struct stat file;
+    uint64_t bytes = 0;
+    if (dir == NULL) {
+        return stat(path, &file) == 0 ? (uint64_t)file.st_size : 0;
+    }
+    for (struct dirent *e; (e = readdir(dir)) != NULL;) {
+        if (e->d_name[0] != '.') {
+            bytes += host_bytes(join(child, path, e->d_name));
+        }
+    }
+    closedir(dir);
+    return bytes;
+}
+
+void host_copy(const char *from, const char *to, const char *name)
+{
+    static char block[65536];
+    char source[PATH_MAX], target[PATH_MAX];
+    int in = open(join(source, from, name), O_RDONLY);
+    if (in < 0) {
+        EXPECT(errno == ENOENT);
+        return;
+    }
+    DIR *dir = fdopendir(in);
+    if (dir != NULL) {
+        EXPECT(mkdir(join(target, to, name), 0700) == 0 || errno == EEXIST);
+        for (struct dirent *e; (e = readdir(dir)) != NULL;) {
+            if (e->d_name[0] != '.') {
+                host_copy(source, target, e->d_name);
+            }
+        }
+        closedir(dir);
+        return;
+    }
+    int out = creat(join(target, to, name), 0600);
+    for (ssize_t n; (n = read(in, block, sizeof block)) > 0;) {
+        EXPECT(write(out, block, (size_t)n) == n);
+    }
+    close(in);
+    close(out);
+}
