@@ -1,5 +1,6 @@
 /* Estimates how many entries after the chain are superseded by later ones:
- * their number minus the number of distinct keys (distinct.h).
+ * their number minus the number of distinct keys that they set (distinct.h). So
+ * a deletion counts as superseded, because a base drops it.
  *
  * Keys are counted in `recent` as they are appended. A compaction moves that
  * count into `older` when it starts, so that it remains valid during the
@@ -29,7 +30,10 @@ void estimate_append(struct estimate *e, const struct entry *entry)
 {
     if (entry->kind != ENTRY_NOOP) {
         e->recent_bytes += entry->key.size + entry->value.size;
-        live_update(&e->live, distinct_add(&e->recent, entry->key),
+        live_update(&e->live,
+                    entry->kind == ENTRY_DEL
+                        ? checksum(entry->key.data, entry->key.size, 0)
+                        : distinct_add(&e->recent, entry->key),
                     entry->kind != ENTRY_DEL,
                     entry->key.size + entry->value.size);
     }

@@ -167,6 +167,17 @@ static void test_live_queue_before_the_first_sample_is_freed(void **state)
     assert_false(compact_is_due(w));
 }
 
+/* Each synced deletion takes a block of the log, however small the data are. */
+static void test_live_deletions_of_small_values_are_due(void **state)
+{
+    struct fixture *x = *state;
+    fixture_open(x, 0);
+    fill(&x->wal, 0, WAL_COMPACT_THRESHOLD, 10);
+    assert_true(compact(x) < MIB);
+    fill(&x->wal, 0, WAL_COMPACT_THRESHOLD, 0);
+    assert_true(compact_is_due(x->wal.wal_private));
+}
+
 static int no_keys(void *engine, char ***keys, int *count)
 {
     (void)engine;
@@ -223,6 +234,7 @@ int main(void)
         fixture_test(test_live_estimate_follows_sets_and_deletions),
         fixture_test(test_live_sample_of_another_chain_is_ignored),
         fixture_test(test_live_queue_before_the_first_sample_is_freed),
+        fixture_test(test_live_deletions_of_small_values_are_due),
         fixture_test(test_live_few_large_values_are_freed),
         fixture_test(test_live_chain_without_a_sample_is_freed),
         fixture_test(test_live_large_overwrites_reach_the_default_threshold),
