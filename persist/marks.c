@@ -80,9 +80,10 @@ void marks_begin(struct wal_private *w, uint64_t seq, bool is_increment)
     pthread_mutex_unlock(&w->lock);
 }
 
-int marks_seal(struct wal_private *w, struct snapshot_manifest *next,
-               uint8_t buffer[MARKS_ENCODED_MAX], struct err_info *info)
+void marks_seal(struct wal_private *w, struct snapshot_manifest *next,
+                uint8_t buffer[MARKS_ENCODED_MAX])
 {
+    struct err_info ignored;
     struct byte_writer out = byte_writer(buffer, MARKS_ENCODED_MAX);
     struct mark saved = w->streams.saving;
 
@@ -101,8 +102,10 @@ int marks_seal(struct wal_private *w, struct snapshot_manifest *next,
     }
     next->configuration = buffer;
     next->configuration_size = (size_t)(out.at - buffer);
-    /* A crash must not leave a snapshot with operations that the log lacks. */
-    return commit_force(w, info);
+    /* A crash must not leave a snapshot with operations that the log lacks. If
+     * the log has failed, however, the snapshot may be their only copy; the
+     * next open compares the two. */
+    (void)commit_force(w, &ignored);
 }
 
 void marks_end(struct wal_private *w)

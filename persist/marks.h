@@ -59,10 +59,10 @@ uint64_t marks_last(const struct snapshot_manifest *streams,
 /* ---- while a snapshot is saved; these never wait for a compaction ---- */
 /* seq is the program's sequence of the state, or 0. */
 void marks_begin(struct wal_private *w, uint64_t seq, bool is_increment);
-/* Sync the log, and add the mark of the last file to the configuration of
- * `next`, which then points to `buffer`. Errors: as commit_force. */
-int marks_seal(struct wal_private *w, struct snapshot_manifest *next,
-               uint8_t buffer[MARKS_ENCODED_MAX], struct err_info *info);
+/* Try to sync the log, and add the mark of the last file to the configuration
+ * of `next`, which then points to `buffer`. */
+void marks_seal(struct wal_private *w, struct snapshot_manifest *next,
+                uint8_t buffer[MARKS_ENCODED_MAX]);
 void marks_end(struct wal_private *w);
 
 /* ---- the caller holds compaction.lock ---- */

@@ -306,8 +306,10 @@ static int adopt(struct snapshot_private *s, const struct snapshot_file *first,
     if (last != NULL) {
         next->files[next->n_files++] = *last;
     }
-    rv = log_of(s) == NULL ? 0 : marks_seal(s->log, next, marks, info);
-    rv = rv == 0 ? snapshot_chain_adopt(s->dir, &s->chain, next, info) : rv;
+    if (log_of(s) != NULL) {
+        marks_seal(s->log, next, marks);
+    }
+    rv = snapshot_chain_adopt(s->dir, &s->chain, next, info);
     free(next);
     return rv;
 }

@@ -407,6 +407,8 @@ int together_play(struct together_model *m, const char *root,
     (void)file_path(dir, root, "wal");
     rv = together_open(&p, dir, info);
     rv = rv == 0 ? play_snapshots(&m->log, &p, info) : rv;
+    m->has_failed_log = p.wal.wal_private != NULL &&
+                        commit_failure(p.wal.wal_private, NULL) != 0;
     m->copy = m->log;
     m->copy.durable = m->copy.appended;
     (void)file_path(dir, root, "copy");

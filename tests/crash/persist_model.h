@@ -59,7 +59,8 @@ int together_check(struct persist_model *m, persist_state_t *p, bool range,
  * keys, both compactions, and a backup to root/copy. */
 struct together_model {
     struct persist_model log, copy;
-    uint64_t has_copy; /* wal_backup has succeeded */
+    uint64_t has_copy;       /* wal_backup has succeeded */
+    uint64_t has_failed_log; /* its snapshot may then be newer */
 };
 int together_play(struct together_model *m, const char *root,
                   struct err_info *info);

@@ -259,10 +259,31 @@ static void test_marks_golden_file_is_version_1(void **state)
     w = x->wal.wal_private;
     memset(w->cluster_id, 0, sizeof w->cluster_id);
     w->streams.saving = (struct mark){.tag = 1, .first = 100};
-    assert_int_equal(marks_seal(w, &m, data, NULL), 0);
+    marks_seal(w, &m, data);
     golden_check(__FILE__, "persist-v1-snapshot-marks", data,
                  m.configuration_size);
     assert_int_equal(marks_last(&m, m.cluster_id), 120);
+}
+
+static void test_marks_snapshot_after_the_log_failed_succeeds(void **state)
+{
+    struct fixture *x = *state;
+    struct program g = {0};
+    program_open(&g, x->path);
+    program_change(&g, WAL_OP_SET, 0, 10);
+    program_ok(wal_force_sync(&g.p.wal));
+    fault_file_arm(FAULT_COMPLETE, 1, ERR_IO, FAULT_ONCE);
+    assert_true(wal_append(&g.p.wal, WAL_OP_DEL, "0", NULL) != 0 ||
+                wal_force_sync(&g.p.wal) != 0);
+    assert_true(fault_file_disarm());
+    g.exists[99] = true;
+    program_snapshot(&g);
+    persist_destroy(&g.p);
+    g.exists[99] = false;
+    program_open(&g, x->path);
+    program_ok(snapshot_load(&g.p.snap, &g, program_load));
+    assert_true(g.exists[99]);
+    persist_destroy(&g.p);
 }
 
 int main(void)
@@ -278,6 +299,7 @@ int main(void)
         fixture_test(test_marks_snapshot_during_a_manual_base_is_exact),
         fixture_test(test_marks_snapshot_after_the_log_closed_is_exact),
         fixture_test(test_marks_compaction_after_wal_init_keeps_deletions),
+        fixture_test(test_marks_snapshot_after_the_log_failed_succeeds),
         fixture_test(test_marks_golden_file_is_version_1),
         fixture_test(test_marks_file_named_streams_is_ignored),
     };
