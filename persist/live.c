@@ -31,6 +31,7 @@ static void add(struct live *l, uint64_t hash, uint32_t size)
     ++*bucket(l, hash);
     l->hashes[l->n_keys] = hash;
     l->sizes[l->n_keys++] = size;
+    l->size_max = size > l->size_max ? size : l->size_max;
     while (l->n_keys == LIVE_KEYS_MAX && l->unit > 0) {
         l->unit *= 2;
         for (unsigned i = l->n_keys; i-- > 0;) {
@@ -51,6 +52,9 @@ void live_update(struct live *l, uint64_t hash, bool exists, size_t bytes)
 {
     uint32_t size = (uint32_t)bytes + RECORD_OVERHEAD;
 
+    if (!is_sampled(l, hash, size > l->size_max ? size : l->size_max)) {
+        return;
+    }
     for (unsigned i = *bucket(l, hash) > 0 ? l->n_keys : 0; i-- > 0;) {
         if (l->hashes[i] == hash) {
             drop(l, i);

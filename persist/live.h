@@ -25,6 +25,7 @@ enum {
 struct live {
     uint64_t unit; /* a power of two; 0: the size is unknown */
     unsigned n_keys;
+    uint32_t size_max; /* of all keys that were in the sample */
     uint64_t hashes[LIVE_KEYS_MAX];
     uint32_t sizes[LIVE_KEYS_MAX];
     uint8_t n_in_bucket[LIVE_BUCKETS]; /* spares most keys the search */
