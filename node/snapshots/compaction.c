@@ -3,7 +3,7 @@
  *   space      the plan of the disk calls for it (disk_plan.h)
  *   requested  CONCORDKV COMPACT
  *   bytes      the log exceeds its budget (raftlog/budget.h); not while a start
- *              replays it
+ *              replays it, and less often while it is retained for a reader
  *   entries    snapshot_entries were logged since the last one
  *   work       applying them again would take too long (replay.c)
  *   stop       the node stops, and a snapshot is quick (replay.c)
@@ -354,6 +354,18 @@ static bool has_reached_threshold(const struct snapshots *s, uint64_t entries)
            !is_mostly_deleted(c, live_bytes(s)) && !disk_is_short(s);
 }
 
+/* A snapshot that releases no log only shortens a start. That start reads the
+ * retained log too, so the gain is small until the new log is as large. */
+static bool gains_little(const struct snapshots *s, uint64_t index)
+{
+    uint64_t new_bytes = raftlog_plain_bytes(s->log, s->index + 1);
+
+    return retention_holds_new_entries(s, index) &&
+           new_bytes < s->options->snapshot_log_bytes &&
+           2 * new_bytes <
+               raftlog_plain_bytes(s->log, raftlog_first_index(s->log));
+}
+
 /* NULL: none is due. */
 static const char *find_reason(const struct snapshots *s,
                                const struct snapshots_view *v)
@@ -373,7 +385,7 @@ static const char *find_reason(const struct snapshots *s,
         return "damaged";
     }
     if (!is_replaying(s) && raftlog_budget(s->log)->is_due &&
-        !hold_is_active(s)) {
+        !hold_is_active(s) && !gains_little(s, v->applied_index)) {
         return "bytes";
     }
     if (entries >= o->snapshot_entries) {

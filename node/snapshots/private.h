@@ -279,6 +279,9 @@ void replay_tick(struct snapshots *s);
 /* A snapshot through index is complete: how many entries at and below it to
  * retain. */
 uint64_t retention_plan(struct snapshots *s, uint64_t index);
+/* Whether a snapshot at index would release nothing, because a reader is away.
+ */
+bool retention_holds_new_entries(const struct snapshots *s, uint64_t index);
 /* The node has started; a backup has used the log. */
 void retention_start(struct snapshots *s);
 /* Whether a snapshot would release log that a backup may still ask for after a

@@ -193,6 +193,13 @@ static uint64_t entries_to_keep(const struct snapshots *s, uint64_t index)
     return number_max(keep, serve_needed_entries(s, index));
 }
 
+bool retention_holds_new_entries(const struct snapshots *s, uint64_t index)
+{
+    return s->options->bounds_trailing &&
+           snapshots_now_ms(s) < s->retention.absent_until_ms &&
+           s->index + entries_to_keep(s, index) >= index;
+}
+
 /* libraft needs one entry, but only its term. */
 uint64_t retention_plan(struct snapshots *s, uint64_t index)
 {

@@ -653,6 +653,29 @@ static void test_compaction_by_threshold_pauses_and_retains(void **state)
     fake_close(&n);
 }
 
+static void test_compaction_that_releases_nothing_is_rare(void **state)
+{
+    uint64_t n_done[2];
+    (void)state;
+    for (int is_absent = 0; is_absent < 2; is_absent++) {
+        open_node();
+        n.options.snapshot_log_bytes = 1000 * SEGMENT;
+        n.options.bounds_trailing = true;
+        if (is_absent) {
+            snapshots_await_reader(n.s);
+        }
+        for (int i = 0; i < 100; i++) {
+            n_done[is_absent] = n_done_after(30, 1, FAKE_TICK_MS);
+        }
+        assert_int_equal(raftlog_first_index(n.log) == 1, is_absent);
+        (void)n_done_after(0, 1, 30000);
+        assert_true(raftlog_plain_bytes(n.log, raftlog_first_index(n.log)) <
+                    4 * SEGMENT);
+        fake_close(&n);
+    }
+    assert_in_range(n_done[1], 2, n_done[0] / 2);
+}
+
 static void test_compaction_by_threshold_lets_a_deletion_be_undone(void **state)
 {
     (void)state;
@@ -681,6 +704,7 @@ static void test_compaction_by_threshold_awaits_backups_at_a_start(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_compaction_that_releases_nothing_is_rare),
         cmocka_unit_test(test_compaction_waits_again_after_a_second_deletion),
         cmocka_unit_test(test_snapshot_without_space_at_any_step_leaks_no_base),
         cmocka_unit_test(test_write_sees_space_that_was_freed_since_the_tick),
