@@ -1,5 +1,6 @@
 #include "node/daemon/data_dir.h"
 
+#include <stdio.h>
 #include <string.h>
 #include <sys/random.h>
 #include <sys/stat.h>
@@ -315,6 +316,19 @@ static void set_handle(struct data_dir *dir, DIR *handle)
     dir->handle = handle;
 }
 
+/* The user of a container has no name on the host, so give its number. */
+static int advise_owner(int rc, struct err_info *info)
+{
+    char text[96];
+
+    (void)snprintf(text, sizeof text,
+                   "; the node runs with uid %u, so give it the data directory "
+                   "with chown -R",
+                   (unsigned)geteuid());
+    err_add(info, rc == ERR_ACCESS ? text : "");
+    return rc;
+}
+
 int data_dir_open(struct data_dir *dir, struct config *config,
                   struct err_info *info)
 {
@@ -322,9 +336,12 @@ int data_dir_open(struct data_dir *dir, struct config *config,
 
     memset(dir, 0, sizeof *dir);
     if (rc != 0) {
-        return err_set(info, rc, "--data-dir: cannot create %s: %s%s",
-                       config->data_dir, err_text(rc),
-                       rc == ERR_READONLY ? "" : "; its parent must exist");
+        err_set(info, rc, "--data-dir: cannot create %s: %s%s",
+                config->data_dir, err_text(rc),
+                rc == ERR_READONLY || rc == ERR_ACCESS
+                    ? ""
+                    : "; its parent must exist");
+        return advise_owner(rc, info);
     }
     set_handle(dir, opendir(config->data_dir));
     rc = identity_lock(config->data_dir, &dir->lock, info);
@@ -333,7 +350,7 @@ int data_dir_open(struct data_dir *dir, struct config *config,
     if (rc != 0) {
         data_dir_close(dir);
     }
-    return rc;
+    return advise_owner(rc, info);
 }
 
 void data_dir_close(struct data_dir *dir)
