@@ -1,0 +1,148 @@
+#!/bin/sh
+# Tests `scripts/cluster salvage` and `restore` with the image CONCORDKV_IMAGE, in a copy of
+# the scripts. scripts/compose-check runs it. Arguments: names of cases; by default all.
+set -eu
+root=$(cd "$(dirname -- "$0")/../../.." && pwd)
+. "$root/scripts/internal/compose.sh"
+: "${CONCORDKV_IMAGE:?}"
+dir=$(mktemp -d)
+cd "$dir"
+cp -r "$root/scripts" .
+sed '/^    ports:/d; /^      - 127.0.0.1:/d
+    s/^x-environment.*/&\n  CONCORDKV_ELECTION_TIMEOUT_MS: 1000/' \
+    "$root/docker-compose.yml" >docker-compose.yml
+unset COMPOSE_FILE CONCORDKV_FILES
+export COMPOSE_PROJECT_NAME="concordkv-recovery-$$"
+exec </dev/null
+
+as_root() { docker run --rm -u 0 -v "$dir:/w" -w /w --entrypoint env "$CONCORDKV_IMAGE" "$@"; }
+trap 'compose down -v -t 0 >/dev/null 2>&1; as_root rm -rf data; rm -rf "$dir"' EXIT
+trap 'exit 1' INT TERM
+
+fail() { cat out && echo "FAILED: $*" && exit 1; }
+ok() { "$@" >out 2>&1 || fail "$*"; }
+said() { grep -q "$1" out || fail "the output lacks '$1'"; }
+refused() { ! "$@" >out 2>&1 || fail "$* has succeeded"; }
+containers() { docker ps -q -f "label=com.docker.compose.project=$COMPOSE_PROJECT_NAME" "$@"; }
+node() { containers -a -f "label=com.docker.compose.service=node$1"; }
+ctl() { docker exec "$(node "${at:-1}")" concordctl --timeout 60 "$@"; }
+starts() { containers | sort | xargs docker inspect -f '{{.State.StartedAt}}'; }
+
+lose() {
+    for n; do
+        ok docker rm -f "$(node "$n")"
+        ok docker volume rm "${COMPOSE_PROJECT_NAME}_node$n"
+    done
+}
+
+n_writes=0
+write() {
+    n_writes=$((n_writes + 1))
+    ok ctl put "key$n_writes" value
+}
+
+# Expect three healthy voters with all writes, and the gateway. Then write again.
+expect_all() {
+    [ "$(ctl exec DBSIZE)" = "$n_writes" ] || fail "a write is lost"
+    [ "$(ctl member list | grep -cE 'leader|voter')" = 3 ] || fail "a node is no voter"
+    [ "$(containers | wc -l)" = 4 ] || fail "a service is stopped"
+    write
+    ok ctl wait-healthy --nodes 3 --same-hash
+}
+
+# Kill a salvage when it is about to call Compose with these words.
+interrupt_at() {
+    cat >>scripts/internal/compose.sh <<END
+compose() { case "\$*" in *'$1'*) echo 'test: killed' && kill -KILL \$\$ ;; esac; \$COMPOSE "\$@"; }
+END
+    refused scripts/cluster salvage
+    said 'test: killed'
+    cp "$root/scripts/internal/compose.sh" scripts/internal
+}
+
+test_survivor_1() {
+    lose 2 3
+    ok docker kill "$(node 1)"
+    ok scripts/cluster salvage
+    said 'into node1'
+    ok tar -tf "$(grep -o 'backups-[^ ]*' out)/nodes.tar.gz" ./1/hardstate.0
+    expect_all
+    before=$(starts)
+    ok scripts/cluster salvage
+    [ "$(starts)" = "$before" ] || fail "the repetition has restarted a service"
+}
+
+# Node 3 cannot start, but only it has the last write.
+test_survivor_2_interrupted() {
+    ok docker stop "$(node 2)"
+    write
+    ok docker kill "$(node 3)"
+    lose 1
+    ok compose run --rm -T --entrypoint rm cli /nodes/3/identity
+    interrupt_at -delete
+    said 'into node2'
+    interrupt_at 'member promote'
+    at=2 && write && at=1
+    ok scripts/cluster salvage
+}
+
+test_survivor_3() {
+    lose 1 2
+    ok compose up -d --no-build
+    refused ctl wait-healthy --timeout 5
+    said "'scripts/cluster salvage'"
+    refused scripts/cluster salvage 1
+    said 'node1 has no data'
+    # As after the first step of `concordctl salvage`.
+    ok docker exec "$(node 3)" mkdir salvaging
+    ok scripts/cluster salvage
+    said 'into node3'
+}
+
+test_stopped_majority_is_kept() {
+    lose 1
+    ok docker kill "$(node 2)" "$(node 3)"
+    ok scripts/cluster salvage
+    said 'its data stay'
+}
+
+test_folders_of_the_host() {
+    ok compose run --rm -T cli backup backups
+    ok compose down -v -t 0
+    sed -i 's|\["\(node[123]:/var/lib\)|["./data/\1|' docker-compose.yml
+    refused compose run --rm -T node1
+    said 'uid 999'
+    refused scripts/cluster restore backups
+    said 'uid 999; nothing has changed'
+    ok as_root install -d -o 999 data/node1 data/node2 data/node3
+    ok compose up -d --no-build
+    before=$(starts)
+    refused scripts/cluster restore backups
+    said 'as /nodes/1; nothing has changed'
+    refused scripts/cluster salvage
+    said 'as /nodes/1; nothing has changed'
+    [ "$(starts)" = "$before" ] || fail "a refusal has stopped a service"
+    sed -i 's|- \(node[123]:/nodes\)|- ./data/\1|' docker-compose.yml
+    ok scripts/cluster restore backups
+}
+
+test_restore_is_undone() {
+    ok compose run --rm -T cli backup earlier
+    expect_all
+    ok scripts/cluster restore earlier
+    old=$(grep -o 'backups-[^ ]*' out)
+    refused ctl get "key$n_writes"
+    ok tar -xzf "$old/nodes.tar.gz" -C "$old"
+    ok scripts/cluster restore "$old/1"
+}
+
+[ $# -gt 0 ] || set -- survivor_1 survivor_2_interrupted survivor_3 stopped_majority_is_kept \
+    restore_is_undone folders_of_the_host
+ok compose up -d --no-build
+ok ctl wait-healthy --nodes 3
+expect_all
+for name; do
+    "test_$name"
+    expect_all
+    echo "   ok: $name"
+done
