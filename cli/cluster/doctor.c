@@ -69,13 +69,10 @@ redisReply *doctor_ask(struct doctor *d, int type, int n_args,
     if (valid) {
         return reply;
     }
-    if (type != REDIS_REPLY_ERROR) {
-        doctor_report(
-            d,
-            "retry as the default user when the cluster is healthy and "
-            "upgraded",
-            "not checked, because %s failed: %s", args[0], why.message);
-    }
+    doctor_report(d,
+                  "retry as the default user when the cluster is healthy and "
+                  "upgraded",
+                  "not checked, because %s failed: %s", args[0], why.message);
     freeReplyObject(reply);
     return NULL;
 }
@@ -85,13 +82,6 @@ static void visit_node(struct doctor *d, const struct cluster_node *node)
     d->node = node;
     d->check = "health";
     if (!node->reachable) {
-        doctor_report(
-            d,
-            node->is_up
-                ? "the node runs: check its network, or correct --endpoints "
-                  "and the login"
-                : "start the node, or correct --endpoints and the login",
-            "not checked: %s", node->error.message);
         return;
     }
     d->info = doctor_ask(d, REDIS_REPLY_STRING, 1, (const char *[]){"INFO"});
@@ -114,6 +104,21 @@ static void visit_node(struct doctor *d, const struct cluster_node *node)
     }
 }
 
+static const char general_advice[] =
+    "if this lasts, read the server logs; see docs/TROUBLESHOOTING.md";
+
+static void report_finding(struct doctor *d, const struct finding *f)
+{
+    const char *rest = f->text + f->problem_size;
+
+    d->check = f->check;
+    d->node = f->node;
+    if (f->level != FINDING_NOTE) {
+        doctor_report(d, *rest != '\0' ? rest + strlen("; ") : general_advice,
+                      "%.*s", f->problem_size, f->text);
+    }
+}
+
 /* Returns the exit code for the case of findings. */
 static int check_cluster(struct doctor *d)
 {
@@ -124,16 +129,17 @@ static int check_cluster(struct doctor *d)
     size_t begin = d->view.leader < 0 ? 0 : (size_t)d->view.leader;
 
     d->check = "health";
-    if (code != EXIT_CODE_OK) {
-        doctor_report(d, "see 'concordctl status' and docs/TROUBLESHOOTING.md",
-                      "%s", why.message);
+    /* Only the wait, which compares two views, finds a node that lags. */
+    if (cluster_judge(&d->view, 0, 0, &d->verdict) && code != EXIT_CODE_OK) {
+        doctor_report(d, general_advice, "%s", why.message);
+    }
+    for (size_t i = 0; i < d->verdict.n_findings; i++) {
+        report_finding(d, &d->verdict.findings[i]);
     }
     for (size_t i = 0; i < d->view.n_nodes && !clock_interrupted(); i++) {
         visit_node(d, &d->view.nodes[(begin + i) % d->view.n_nodes]);
         code = d->node->reachable ? EXIT_CODE_REFUSED : code;
     }
-    d->check = "sick";
-    doctor_check_sickness(d);
     d->node = NULL;
     d->check = "backup";
     if (d->first != NULL) {
@@ -186,16 +192,9 @@ int verb_doctor(const struct invocation *in)
         json_close(&d.writer, ']');
         json_open(&d.writer, "notes", '[');
     }
-    for (size_t i = 0; i < CLUSTER_MEMBERS_MAX; i++) {
-        print_note(&d, d.link_notes[i][0] != '\0' ? d.link_notes[i] : NULL);
-    }
-    for (size_t i = 0; i < d.view.n_nodes; i++) {
-        if (explain_disk(&d.view.nodes[i].info, note)) {
-            print_note(&d, note);
-        }
-    }
-    if (explain_tolerance(cluster_view_witness(&d.view), note)) {
-        print_note(&d, note);
+    for (size_t i = 0; i < d.verdict.n_findings; i++) {
+        const struct finding *f = &d.verdict.findings[i];
+        print_note(&d, f->level == FINDING_NOTE ? f->text : NULL);
     }
     if (explain_change(cluster_view_witness(&d.view), note)) {
         print_note(&d, note);

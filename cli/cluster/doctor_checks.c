@@ -276,20 +276,16 @@ static void count_on_machine(struct doctor *d)
 /* Snapshots need four times the data. The log adapts to what is left. */
 static void check_disk(struct doctor *d)
 {
-    double left, data, snapshots, is_full;
+    double left, data, snapshots;
 
     if (!read_field(d, "disk_free_bytes", &left) ||
         !read_field(d, "used_memory_dataset", &data) ||
-        !read_field(d, "snapshot_bytes", &snapshots) ||
-        !read_field(d, "log_no_space", &is_full)) {
+        !read_field(d, "snapshot_bytes", &snapshots)) {
         return;
     }
     double space = left + snapshots + (double)d->node->info.log_size_bytes;
     double need = 4 * data;
-    if (is_full > 0) {
-        doctor_report(d, "delete keys, or free or add disk space",
-                      "the disk is full; a snapshot needs the rest of it");
-    } else if (space < need) {
+    if (d->node->info.no_space == 0 && space < need) {
         doctor_report(d, "free or add disk space",
                       "log and snapshots can need %.0f MiB, but have %.0f MiB",
                       mib(need), mib(space));
@@ -314,13 +310,8 @@ static void check_file_system(struct doctor *d)
 
 static void check_damage(struct doctor *d)
 {
-    if (d->node->info.files_damaged != 0) {
-        doctor_report(d,
-                      "do not restart the node; see 'Damaged files' in "
-                      "docs/RECOVERY.md",
-                      "its log, snapshots or other files are damaged, and "
-                      "not yet written again from memory");
-    } else if (optional_field(d, "damage_found") > 0) {
+    if (d->node->info.files_damaged == 0 &&
+        optional_field(d, "damage_found") > 0) {
         doctor_report(d,
                       "check the disk, and jobs that delete old files; see "
                       "damage_found in the server log",
@@ -494,32 +485,6 @@ static void check_gateways(struct doctor *d)
     freeReplyObject(lines);
 }
 
-static void check_restore(struct doctor *d)
-{
-    redisReply *error =
-        d->view.leader < 0
-            ? NULL
-            : doctor_ask(d, REDIS_REPLY_ERROR, 1, (const char *[]){"DBSIZE"});
-
-    if (error != NULL && strstr(error->str, "restore --online") != NULL) {
-        doctor_report(
-            d, "if 'concordctl restore --online' has stopped, run it again",
-            "the cluster is closed until a restore has finished");
-    }
-    freeReplyObject(error);
-}
-
-static void check_move(struct doctor *d)
-{
-    if (strcmp(d->node->info.closed_by, "move") == 0) {
-        doctor_report(
-            d,
-            "if 'concordctl import --follow' has stopped, run it again; end "
-            "the move with --finish or --abort",
-            "the cluster refuses writes during a move from Redis");
-    }
-}
-
 static void collect_backup_times(struct doctor *d)
 {
     double at;
@@ -560,40 +525,6 @@ void doctor_check_backup(struct doctor *d)
     }
 }
 
-/* A sick voter may not answer, so this check uses the report of one node,
- * `witness`, which is normally the leader. */
-void doctor_check_sickness(struct doctor *d)
-{
-    const struct node_info *witness = cluster_view_witness(&d->view);
-    char problem[EXPLAIN_MAX], advice[2 * EXPLAIN_MAX];
-
-    for (unsigned i = 0; i < witness->n_voters; i++) {
-        const struct info_voter *v = &witness->voters[i];
-
-        d->node = NULL;
-        for (size_t k = 0; k < d->view.n_nodes; k++) {
-            if (d->view.nodes[k].info.node_id == v->id) {
-                d->node = &d->view.nodes[k];
-            }
-        }
-        if (!explain_sickness(v, problem)) {
-            continue;
-        }
-        if (v->id == witness->leader_id) {
-            (void)snprintf(advice, sizeof advice,
-                           "run 'concordctl leader transfer'; then %s",
-                           explain_remedy(v));
-            doctor_report(d, advice, "%s, and it still leads", problem);
-        } else if (strcmp(v->sickness, "link") == 0) {
-            /* A follower may be far away by design. */
-            (void)snprintf(d->link_notes[i], sizeof d->link_notes[i], "%s; %s",
-                           problem, explain_remedy(v));
-        } else {
-            doctor_report(d, explain_remedy(v), "%s", problem);
-        }
-    }
-}
-
 static const struct {
     const char *name;
     void (*run)(struct doctor *d);
@@ -607,8 +538,7 @@ static const struct {
     {"secret", check_secret, true},      {"metrics", check_metrics, true},
     {"gateways", check_gateways, false}, {"backup", collect_backup_times, true},
     {"join", check_join, true},          {"files", check_files, true},
-    {"address", check_address, true},    {"restore", check_restore, false},
-    {"machine", count_on_machine, true}, {"move", check_move, false},
+    {"address", check_address, true},    {"machine", count_on_machine, true},
     {"volume", check_file_system, true}, {"damage", check_damage, true}};
 
 void doctor_check_node(struct doctor *d)

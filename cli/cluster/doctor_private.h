@@ -4,7 +4,7 @@
 
 #include "cli/cluster/conn.h"
 #include "cli/cluster/explain.h"
-#include "cli/cluster/view.h"
+#include "cli/cluster/judge.h"
 #include "cli/output/json_write.h"
 #include "cli/verb/verb.h"
 
@@ -21,6 +21,7 @@ struct doctor_machine {
 struct doctor {
     const struct invocation *in;
     struct cluster_view view;
+    struct verdict verdict;
     struct json_writer writer;
     unsigned n_findings;
     const char *check;               /* its name */
@@ -36,7 +37,6 @@ struct doctor {
     bool has_log_backup;
     /* Facts that may be intended, and so are no findings; NULL: none. */
     const char *backup_note, *gateway_note;
-    char link_notes[CLUSTER_MEMBERS_MAX][2 * EXPLAIN_MAX]; /* "": none */
     struct doctor_machine machines[ENDPOINT_LIST_MAX];
 };
 
@@ -46,7 +46,7 @@ struct doctor {
 void doctor_report(struct doctor *d, const char *advice, const char *format,
                    ...) __attribute__((format(printf, 3, 4)));
 /* Ask the node for a string or an array of strings; the caller frees the reply.
- * Returns NULL after a finding. With REDIS_REPLY_ERROR, there is no finding. */
+ * Returns NULL after a finding. */
 redisReply *doctor_ask(struct doctor *d, int type, int n_args,
                        const char **args);
 
@@ -54,8 +54,6 @@ redisReply *doctor_ask(struct doctor *d, int type, int n_args,
 
 /* Check d->node, whose `info` and `config` are set. */
 void doctor_check_node(struct doctor *d);
-/* Report the sick voters. Uses the report of one node. Changes d->node. */
-void doctor_check_sickness(struct doctor *d);
 /* Judge the times of backups that doctor_check_node has collected. */
 void doctor_check_backup(struct doctor *d);
 

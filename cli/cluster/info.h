@@ -29,6 +29,7 @@
     X(n_members, "raft_servers")                                               \
     X(log_size_bytes, "log_size_bytes")                                        \
     X(log_used_bytes, "log_used_bytes")                                        \
+    X(no_space, "log_no_space")                                                \
     X(recent_write_ms, "log_recent_write_ms")                                  \
     X(oldest_write_ms, "log_oldest_write_ms")                                  \
     X(snapshot_index, "snapshot_index")                                        \

@@ -5,7 +5,7 @@
 
 #include "cli/cluster/client.h"
 #include "cli/cluster/explain.h"
-#include "cli/cluster/voters.h"
+#include "cli/cluster/judge.h"
 #include "cli/cluster/wait.h"
 #include "cli/output/clock.h"
 #include "cli/output/listing.h"
@@ -13,6 +13,8 @@
 #include "cli/verb/verb.h"
 
 enum { RECENT_CHANGE_S = 3600 }; /* status explains such a change */
+
+static struct verdict verdict; /* large */
 
 /* The leader decides, but one of release 0.3 reports no level. */
 static void report_held_level(const struct cluster_view *view)
@@ -32,41 +34,13 @@ static void report_held_level(const struct cluster_view *view)
     }
 }
 
-static void report_closed(const struct node_info *leader)
-{
-    if (strcmp(leader->closed_by, "restore") == 0) {
-        verb_fail(0, "reads and writes are refused until 'concordctl restore "
-                     "--online' has finished; if that has stopped, run it "
-                     "again");
-    } else if (strcmp(leader->closed_by, "move") == 0) {
-        verb_fail(0, "writes are refused during a move from Redis, until "
-                     "'concordctl import' ends it with --finish or --abort");
-    }
-}
-
-static void report_voters(const struct cluster_view *view)
+static void report_findings(const struct cluster_view *view)
 {
     const struct node_info *info = cluster_view_witness(view);
-    struct voters_fault fault;
     char text[EXPLAIN_MAX];
-    for (size_t i = 0; voters_cut_link(view, i, &fault); i++) {
-        verb_fail(0, "%s; %s", fault.problem, fault.advice);
-    }
-    if (voters_await_repair(view, &fault)) {
-        verb_fail(0, "%s; %s", fault.problem, fault.advice);
-    }
-    for (unsigned i = 0; i < info->n_voters; i++) {
-        if (explain_sickness(&info->voters[i], text)) {
-            verb_fail(0, "%s; see 'concordctl doctor'", text);
-        }
-    }
-    for (size_t i = 0; i < view->n_nodes; i++) {
-        if (explain_disk(&view->nodes[i].info, text)) {
-            verb_fail(0, "%s", text);
-        }
-    }
-    if (explain_tolerance(info, text)) {
-        verb_fail(0, "%s", text);
+    (void)cluster_judge(view, 0, 0, &verdict);
+    for (size_t i = 0; i < verdict.n_findings; i++) {
+        verb_fail(0, "%s", verdict.findings[i].text);
     }
     if (info->change_age_s < RECENT_CHANGE_S && explain_change(info, text)) {
         verb_fail(0, "%s", text);
@@ -97,28 +71,17 @@ int verb_status(const struct invocation *in)
         return verb_fail(EXIT_CODE_REFUSED, "%s", why.message);
     }
     cluster_view_print(&view, &w, verb_wants_json(in), in->options.hash);
-    for (size_t i = 0; i < view.n_nodes; i++) {
-        if (!view.nodes[i].reachable) {
-            verb_fail(0, "%s", view.nodes[i].error.message);
-        } else if (view.nodes[i].info.refusal[0] != '\0') {
-            verb_fail(0, "%s", view.nodes[i].info.refusal);
-        }
-    }
     report_held_level(&view);
-    report_voters(&view);
-    if (view.leader >= 0) {
-        report_closed(&view.nodes[view.leader].info);
-    }
+    report_findings(&view);
     if (!agree) {
-        return verb_fail(EXIT_CODE_REFUSED, "%s", why.message);
+        return verb_finish(EXIT_CODE_REFUSED);
     }
     if (view.leader < 0) {
         return verb_fail(EXIT_CODE_UNREACHABLE, "no reachable node is leader");
     }
-    if (!cluster_view_commits(&view, &why)) {
-        return verb_fail(EXIT_CODE_UNREACHABLE, "%s", why.message);
-    }
-    return verb_finish(EXIT_CODE_OK);
+    return verb_finish(cluster_view_commits(&view, &why)
+                           ? EXIT_CODE_OK
+                           : EXIT_CODE_UNREACHABLE);
 }
 
 int verb_wait_healthy(const struct invocation *in)
@@ -140,13 +103,24 @@ int verb_wait_healthy(const struct invocation *in)
         json_close(&w, '}');
     }
     if (code != EXIT_CODE_OK) {
-        return verb_fail(code, "cluster is not healthy: %s", info.message);
-    }
-    if (!verb_wants_json(in)) {
+        verb_fail(code, "cluster is not healthy: %s", info.message);
+    } else if (!verb_wants_json(in)) {
         printf("healthy after %" PRId64 " ms: %zu nodes, node %" PRIu64
                " leads in term %" PRIu64 "\n",
                waited, view.n_nodes, view.nodes[view.leader].info.node_id,
                view.nodes[view.leader].info.term);
+    }
+    if (code == EXIT_CODE_OK || code == EXIT_CODE_UNREACHABLE) {
+        /* The first fault is printed above. */
+        size_t first = cluster_judge(&view, wait.n_nodes, 0, &verdict) ? 0 : 1;
+        for (size_t i = first; i < verdict.n_findings; i++) {
+            const struct finding *f = &verdict.findings[i];
+            if (f->level != FINDING_NOTE) {
+                verb_fail(0, "%s%s",
+                          f->level == FINDING_WARNING ? "warning: " : "",
+                          f->text);
+            }
+        }
     }
     return verb_finish(code);
 }

@@ -362,7 +362,10 @@ const struct node_info *cluster_view_witness(const struct cluster_view *view)
         if ((int)i == view->leader && info->n_voters > 0) {
             return info;
         }
-        best = n_healthy(info) > n_healthy(best) ? info : best;
+        if (n_healthy(info) > n_healthy(best) ||
+            (best->n_voters == 0 && info->n_voters > 0)) {
+            best = info;
+        }
     }
     return best;
 }
@@ -460,73 +463,6 @@ bool cluster_view_commits(const struct cluster_view *view, struct err_info *why)
                 "of the other voters",
                 leader->node_id);
         return false;
-    }
-    return true;
-}
-
-bool cluster_view_healthy(const struct cluster_view *view, size_t n_nodes,
-                          uint64_t applied_min, struct err_info *why)
-{
-    char name[ENDPOINT_TEXT_MAX];
-    if (cluster_view_divergence(view, why) != INFO_AGREES) {
-        return false;
-    }
-    for (size_t i = 0; i < view->n_nodes; i++) {
-        if (!view->nodes[i].reachable) {
-            err_set(why, ERR_AGAIN, "%.500s", view->nodes[i].error.message);
-            return false;
-        }
-    }
-    for (size_t i = 0; i < view->n_nodes; i++) {
-        const struct cluster_node *node = &view->nodes[i];
-        if (node->info.refusal[0] != '\0') {
-            err_set(why, ERR_AGAIN, "%s: %.400s",
-                    endpoint_format(name, &node->endpoint), node->info.refusal);
-            return false;
-        }
-    }
-    if (n_nodes == 0 && view->leader >= 0) {
-        n_nodes = view->nodes[view->leader].info.n_members;
-    }
-    if (view->n_nodes == 0 || (n_nodes > 0 && view->n_nodes != n_nodes)) {
-        err_set(why, ERR_AGAIN, "%zu of %zu nodes are reachable", view->n_nodes,
-                n_nodes);
-        return false;
-    }
-    if (view->leader < 0) {
-        err_set(why, ERR_AGAIN, "no leader is elected");
-        return false;
-    }
-    if (!cluster_view_agrees(view, why) || !cluster_view_commits(view, why)) {
-        return false;
-    }
-    const struct node_info *leader = &view->nodes[view->leader].info;
-    for (size_t i = 0; i < view->n_nodes; i++) {
-        const struct node_info *info = &view->nodes[i].info;
-        endpoint_format(name, &view->nodes[i].endpoint);
-        if (info->leader_id != leader->node_id || info->term != leader->term) {
-            err_set(why, ERR_AGAIN,
-                    "%s does not follow node %" PRIu64
-                    ", the leader of term %" PRIu64,
-                    name, leader->node_id, leader->term);
-            return false;
-        }
-        if (info->files_damaged != 0) {
-            err_set(why, ERR_AGAIN,
-                    "%s has damaged files; see 'concordctl doctor'", name);
-            return false;
-        }
-        if (info->voting_suspended != 0) {
-            err_set(why, ERR_AGAIN, "%s does not vote until it has caught up",
-                    name);
-            return false;
-        }
-        if (info->applied_index < applied_min) {
-            err_set(why, ERR_AGAIN,
-                    "%s has applied %" PRIu64 " of %" PRIu64 " entries", name,
-                    info->applied_index, applied_min);
-            return false;
-        }
     }
     return true;
 }

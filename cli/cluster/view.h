@@ -71,11 +71,6 @@ enum info_divergence cluster_view_divergence(const struct cluster_view *view,
 /* False if the leader reports that its entries are not committed. */
 bool cluster_view_commits(const struct cluster_view *view,
                           struct err_info *why);
-/* Whether n_nodes nodes (0: all members) are reachable, none reports other
- * data, all of them follow one leader, none has suspended its voting, and each
- * has applied the entry applied_min. why reports what is missing. */
-bool cluster_view_healthy(const struct cluster_view *view, size_t n_nodes,
-                          uint64_t applied_min, struct err_info *why);
 
 enum cluster_hash {
     CLUSTER_HASH_SAME,

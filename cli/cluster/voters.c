@@ -1,4 +1,4 @@
-/* Cut links and suspended voters; see voters.h. */
+/* Cut links, and suspended or missing voters; see voters.h. */
 #include "cli/cluster/voters.h"
 
 #include <inttypes.h>
@@ -107,7 +107,40 @@ bool voters_await_repair(const struct cluster_view *view,
                    "%zu of %zu nodes may have lost entries, and do not vote",
                    n_suspended, n_voters);
     (void)snprintf(out->advice, sizeof out->advice,
-                   "start all nodes; if none leads then, salvage them: "
-                   "see 'Loss of a majority' in docs/RECOVERY.md");
+                   "start all nodes; if none leads then, salvage them");
+    return true;
+}
+
+bool voters_lack_majority(const struct cluster_view *view,
+                          struct voters_fault *out)
+{
+    const struct node_info *witness = cluster_view_witness(view);
+    unsigned n = witness->n_voters, n_empty = 0, n_missing = 0;
+
+    for (unsigned i = 0; i < n; i++) {
+        const struct info_voter *v = &witness->voters[i];
+        const struct node_info *node = cluster_view_info(view, v->id);
+
+        if (strcmp(v->state, "absent") == 0 && !(node && is_voter(node))) {
+            n_empty += node != NULL && node->role == INFO_ROLE_WAITING;
+            n_missing++;
+        } else if (node != NULL && view->leader < 0) {
+            n_missing += node->voting_suspended != 0;
+        }
+    }
+    /* A learner or a rejected node is not connected to every working voter. */
+    if (n == 0 || 2 * n_missing < n ||
+        (!is_voter(witness) &&
+         (witness->role != INFO_ROLE_LEARNER || witness->leader_id != 0))) {
+        return false;
+    }
+    bool is_lost = 2 * n_empty >= n;
+    (void)snprintf(out->problem, sizeof out->problem, "%u of %u voters %s",
+                   is_lost ? n_empty : n_missing, n,
+                   is_lost ? "have no data" : "are missing or cannot vote");
+    (void)snprintf(out->advice, sizeof out->advice,
+                   "%s; only if their data are lost, salvage the rest",
+                   is_lost ? "check their --data-dir and volumes"
+                           : "start them, and check their network");
     return true;
 }

@@ -1,4 +1,4 @@
-/* Finds what keeps running voters from electing a leader, now or after the next
+/* Finds what keeps the voters from electing a leader, now or after the next
  * restart, by comparing their reports. No state and no I/O; all pointers are
  * borrowed. */
 #ifndef CLI_CLUSTER_VOTERS_H
@@ -21,5 +21,10 @@ bool voters_cut_link(const struct cluster_view *view, size_t index,
  * their voting. */
 bool voters_await_repair(const struct cluster_view *view,
                          struct voters_fault *out);
+
+/* Whether at least half of the voters are absent, empty or suspended. A voter
+ * that answers but has a cut link does not count. */
+bool voters_lack_majority(const struct cluster_view *view,
+                          struct voters_fault *out);
 
 #endif

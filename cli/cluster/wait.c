@@ -3,7 +3,7 @@
 
 #include <inttypes.h>
 
-#include "cli/cluster/voters.h"
+#include "cli/cluster/judge.h"
 #include "cli/output/clock.h"
 #include "cli/verb/exit_code.h"
 #include "util/number.h"
@@ -77,17 +77,15 @@ int cluster_wait_leader(const struct endpoint_list *endpoints,
     return code;
 }
 
-/* A fault of the voters is the cause of most other findings, so it comes first.
- */
 static bool is_healthy(const struct cluster_view *view, size_t n_nodes,
                        uint64_t applied_min, struct err_info *why)
 {
-    struct voters_fault fault;
-    if (voters_cut_link(view, 0, &fault) || voters_await_repair(view, &fault)) {
-        err_set(why, ERR_AGAIN, "%s; %s", fault.problem, fault.advice);
+    static struct verdict verdict; /* large */
+    if (!cluster_judge(view, n_nodes, applied_min, &verdict)) {
+        err_set(why, ERR_AGAIN, "%.500s", verdict.findings[0].text);
         return false;
     }
-    return cluster_view_healthy(view, n_nodes, applied_min, why);
+    return true;
 }
 
 int cluster_wait_healthy(const struct cluster_wait *wait,

@@ -23,13 +23,12 @@ struct cluster_wait {
     void *data;
 };
 
-/* Wait until the cluster is healthy (cluster_view_healthy), and no link between
- * voters is cut. Each node must have applied what was committed one round
- * before, because under load the newest commit is always ahead. It must also
- * have applied the log that the leader had when first seen, because a new
- * leader does not know what is committed. Returns an exit code: OK,
- * INTERRUPTED, UNREACHABLE at the deadline, or REFUSED (the data differ, or
- * may_continue returned false). */
+/* Wait until the cluster is healthy (cluster_judge). Each node must have
+ * applied what was committed one round before, because under load the newest
+ * commit is always ahead. It must also have applied the log that the leader had
+ * when first seen, because a new leader does not know what is committed.
+ * Returns an exit code: OK, INTERRUPTED, UNREACHABLE at the deadline, or
+ * REFUSED (the data differ, or may_continue returned false). */
 int cluster_wait_healthy(const struct cluster_wait *wait,
                          struct cluster_view *view, struct err_info *info);
 

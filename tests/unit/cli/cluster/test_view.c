@@ -1,8 +1,10 @@
 /* The state of all nodes. */
 #include "tests/unit/cli/printed.h"
 
-#include "cli/cluster/view.h"
+#include "cli/cluster/judge.h"
 #include "cli/cluster/voters.h"
+
+static struct verdict verdict;
 
 /* Three nodes, node 2 leads in term 5, all at entry 100. */
 static struct cluster_view *view_make(void)
@@ -32,10 +34,9 @@ static struct cluster_view *view_make(void)
 static void check_unhealthy(struct cluster_view *view, size_t n_nodes,
                             const char *words)
 {
-    struct err_info why = {0, ""};
     cluster_view_find_leader(view);
-    assert_false(cluster_view_healthy(view, n_nodes, 100, &why));
-    assert_non_null(strstr(why.message, words));
+    assert_false(cluster_judge(view, n_nodes, 100, &verdict));
+    assert_non_null(strstr(verdict.findings[0].text, words));
     free(view);
 }
 
@@ -45,8 +46,8 @@ static void test_cluster_view_all_agreeing_is_healthy(void **state)
     struct cluster_view *view = view_make();
     struct err_info why = {0, ""};
     assert_int_equal(view->leader, 1);
-    assert_true(cluster_view_healthy(view, 3, 100, &why));
-    assert_true(cluster_view_healthy(view, 0, 100, &why));
+    assert_true(cluster_judge(view, 3, 100, &verdict));
+    assert_true(cluster_judge(view, 0, 100, &verdict));
     assert_int_equal(cluster_view_hash(view, &why), CLUSTER_HASH_SAME);
     free(view);
 }
@@ -236,9 +237,43 @@ static void test_voters_link_that_one_end_misses_is_cut(void **state)
     free(view);
 }
 
+static void test_voters_that_answer_are_no_lost_majority(void **state)
+{
+    (void)state;
+    struct cluster_view *view = view_make();
+    struct node_info *leader = &view->nodes[1].info;
+    struct voters_fault fault;
+    leader->n_voters = 3;
+    leader->voters[0] = (struct info_voter){.id = 1, .state = "absent"};
+    leader->voters[1] = (struct info_voter){.id = 2, .state = "healthy"};
+    leader->voters[2] = (struct info_voter){.id = 3, .state = "absent"};
+    view->nodes[0].info.role = INFO_ROLE_WAITING;
+    assert_false(voters_lack_majority(view, &fault));
+
+    /* The leader has not stepped down yet. */
+    view->nodes[2].info.role = INFO_ROLE_WAITING;
+    check_unhealthy(view, 3, "2 of 3 voters have no data");
+}
+
+static void test_cluster_judge_too_many_findings_keep_the_faults(void **state)
+{
+    (void)state;
+    struct cluster_view *view = view_make();
+    view->nodes[0].info.voting_suspended = 1;
+    view->nodes[0].info.files_damaged = 1;
+    view->nodes[0].info.no_space = 1;
+    while (view->n_nodes < sizeof view->nodes / sizeof *view->nodes) {
+        view->nodes[view->n_nodes++] = view->nodes[0];
+    }
+    check_unhealthy(view, 0, "does not vote");
+    assert_int_equal(verdict.n_findings, VERDICT_FINDINGS_MAX);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_voters_that_answer_are_no_lost_majority),
+        cmocka_unit_test(test_cluster_judge_too_many_findings_keep_the_faults),
         cmocka_unit_test(test_voters_link_that_one_end_misses_is_cut),
         cmocka_unit_test(test_cluster_view_all_agreeing_is_healthy),
         cmocka_unit_test(test_cluster_view_missing_nodes_are_named),

@@ -1,0 +1,129 @@
+#!/usr/bin/env python3
+"""status, doctor and wait-healthy give the same advice, and it works.
+Arguments: concordctl concordkv.
+
+Other states: a cut link in test_ctl_links.py, a sick node in test_views.py, suspended voters in
+test_salvage.py, damage in test_healing.py, an unfinished restore in test_restore_online.py."""
+import contextlib
+import os
+import re
+import shutil
+import subprocess
+import unittest
+from pathlib import Path
+
+from testbed import Cluster, Ctl, Refusal, take_programs, until
+
+CTL, PROGRAM = take_programs()
+VERBS = 'status', 'doctor', 'wait-healthy'
+
+
+class Advice(unittest.TestCase):
+    def setUp(self):
+        self.c = self.enterContext(Cluster(CTL, PROGRAM, 3, '--election-timeout-ms', '1s'))
+
+    def start(self):
+        self.c.start().ctl('put k kept')
+        self.c.ctl('wait-healthy --same-hash')
+        return self.c.nodes
+
+    def expect_recovered(self):
+        self.c.ctl('wait-healthy --nodes 3 --same-hash')
+        self.assertEqual(self.c.ctl('get k'), 'kept\n')
+        self.c.ctl('put k new')
+
+    def advice(self, pattern, never='salvage'):
+        """Wait until each verb prints the pattern, and not `never`. Return its last group."""
+        def ask(verb):
+            done = self.c.ctl.run(verb, '--timeout', '200ms', code=None)
+            self.said = (done.stdout + done.stderr).replace('\n    ', '; ')
+            return never not in self.said and re.search(pattern, self.said)
+        try:
+            found = [until(lambda verb=verb: ask(verb), f'{verb} says {pattern}') for verb in VERBS]
+        except AssertionError as error:
+            self.fail(f'{error}:\n{self.said}')
+        same, = {match[match.lastindex or 0] for match in found}
+        return same
+
+    def empty(self, *nodes):
+        for node in nodes:
+            node.kill()
+            shutil.rmtree(node.dir)
+        for node in nodes:
+            node.start()
+
+    def join(self, node):
+        said = self.c.ctl(self.advice(f"{node.address}: .* run 'concordctl (member .*?)'"))
+        for command in re.findall("'concordctl (.*?)'", said):
+            self.c.ctl(command)
+
+    def test_stopped_node_is_started(self):
+        node = self.start()[0]
+        node.kill()
+        self.advice(f'{node.address}.*; (start the node.*)')
+        node.start()
+        self.expect_recovered()
+
+    def test_empty_node_is_replaced_once_a_majority_runs(self):
+        lost, stopped, _ = self.start()
+        stopped.kill()
+        self.empty(lost)
+        self.advice('(?s)2 of 3 voters are missing.*; (start them).* cannot join', 'member replace')
+        stopped.start()
+        self.join(lost)
+        self.expect_recovered()
+
+    def test_lost_majority_is_salvaged_and_the_others_are_added(self):
+        *lost, survivor = self.start()
+        self.empty(*lost)
+        for node in lost:
+            node.until_logged('member replace')
+        command = self.advice("2 of 3 voters have no data; .*'concordctl (.*?) DIR...'",
+                              'member replace')
+        for node in self.c.nodes:
+            node.kill()
+        Ctl(CTL)(command, survivor.dir)
+        for node in self.c.nodes:
+            node.start()
+        for node in lost:
+            self.join(node)
+        self.expect_recovered()
+
+    def test_halted_node_is_emptied_and_replaced(self):
+        node = self.start()[0]
+        node.kill()
+        (node.dir / 'halted').write_text("other_history: a test; see 'A node has halted'\n")
+        node.start()
+        self.advice(f"{node.address}: other_history.*; see 'A node has halted'")
+        self.empty(node)
+        self.join(node)
+        self.expect_recovered()
+
+    def test_full_disks_are_a_warning_until_space_is_freed(self):
+        for node in self.c.nodes:
+            node.dir.mkdir()
+            node.enter = ['unshare', '--map-root-user', '--mount', 'sh', '-c',
+                          'mount -t tmpfs -o size=16m small "$0" && exec "$@"', node.dir]
+        if subprocess.run([*node.enter, 'true'], check=False).returncode != 0:
+            self.skipTest('cannot mount a tmpfs')
+        fillers = [Path(f'/proc/{node.process.pid}/root{node.dir}/filler') for node in self.start()]
+
+        def is_reported():
+            for filler in fillers:
+                with contextlib.suppress(OSError), filler.open('ab') as file:
+                    file.write(bytes(16 << 20))
+            with contextlib.suppress(Refusal):
+                node.call('SET', os.urandom(8), os.urandom(60000))
+                return False
+            return 'the disk is full' in self.c.ctl.run('status', code=None).stderr
+        until(is_reported, 'the disks are full')
+        self.advice(r'the disk is full on node \d; (.*free or add disk space)')
+        self.assertIn('warning: the disk is full', self.c.ctl.run('wait-healthy').stderr)
+        for filler in fillers:
+            filler.unlink()
+        until(lambda: node.call('SET', 'large', os.urandom(60000)), 'writes resume')
+        until(lambda: 'full' not in self.c.ctl.run('wait-healthy').stderr, 'the warning ends')
+        self.expect_recovered()
+
+
+unittest.main()
