@@ -500,6 +500,7 @@ static void fire_timeout(struct replica *r, uint64_t now)
     struct raft_event event;
     uint64_t retry_ms = now + r->options.election_timeout_ms / 4;
     r->driver.timeout_ms = now;
+    election_expired(r);
     if (raft_state(&r->raft) == RAFT_CANDIDATE &&
         replica_n_voters_connected(r) < replica_n_voters(r) / 2 + 1) {
         /* It cannot win now, and tries soon after a majority has connected. */

@@ -62,6 +62,9 @@ void election_update(struct replica *r)
         raftlog_term(r->log, raft_commit_index(&r->raft)) == replica_term(r)) {
         e->n_terms = 0;
     }
+    if (replica_leader(r) != 0 || e->term != replica_term(r)) {
+        e->granted_ms = 0;
+    }
     e->term = replica_term(r);
     if (is_writing && !e->is_writing) {
         e->write_ms = replica_now(r);
@@ -71,17 +74,35 @@ void election_update(struct replica *r)
     e->is_writing = is_writing;
 }
 
+void election_granted(struct replica *r)
+{
+    struct raftlog_stats log;
+    uint64_t ms;
+
+    raftlog_get_stats(r->log, &log);
+    ms = 2 * log.recent_write_us / 1000;
+    /* The random timeouts are wide enough for a fast disk. */
+    if (ms >= r->options.election_timeout_ms / 2) {
+        r->election.granted_ms = number_min(ms, delay_ms_max(r));
+    }
+}
+
+void election_expired(struct replica *r)
+{
+    r->election.granted_ms = 0;
+}
+
 uint64_t election_deadline_ms(const struct replica *r)
 {
     const struct election *e = &r->election;
+    uint64_t ms = raft_timeout(&r->raft) + e->granted_ms;
 
     if (!e->is_open) {
-        return raft_timeout(&r->raft);
+        return ms;
     }
     return e->is_writing ? UINT64_MAX
-                         : raft_timeout(&r->raft) +
-                               number_excess(e->delayed_until_ms,
-                                             r->raft.election_timer_start);
+                         : ms + number_excess(e->delayed_until_ms,
+                                              r->raft.election_timer_start);
 }
 
 bool election_is_pending(const struct replica *r)

@@ -12,6 +12,9 @@
  * A node that has voted also ignores pre-votes, but only for a quarter of the
  * backoff. Otherwise the longest backoff would release all candidates at once.
  *
+ * A candidate is silent while it writes its vote. So a node that has granted a
+ * pre-vote delays its own next attempt, once, by two writes of its disk.
+ *
  * A known leader ends the delay, and its first commit ends the backoff. A
  * failed pre-vote begins no term, so a time without a majority does not slow
  * the next election.
@@ -38,10 +41,14 @@ struct election {
      * first check of its majority. */
     uint64_t delayed_until_ms;
     uint64_t pending_until_ms; /* see election_is_pending */
+    uint64_t granted_ms;       /* the delay for a granted pre-vote */
 };
 
 /* Call after each step of libraft, and when the log has completed a write. */
 void election_update(struct replica *r);
+/* This node has granted a pre-vote; its election timer has expired. */
+void election_granted(struct replica *r);
+void election_expired(struct replica *r);
 /* As follower or candidate: when to campaign; UINT64_MAX: not yet known. */
 uint64_t election_deadline_ms(const struct replica *r);
 /* Whether this node has voted, and its candidate still has time to win. */

@@ -201,6 +201,11 @@ void outbound_message(struct replica *r, const struct raft_message *m)
          * would never learn the current one. */
         out.as.raft.request_vote_result.term = raft_current_term(&r->raft);
     }
+    if (m->type == RAFT_REQUEST_VOTE_RESULT &&
+        m->request_vote_result.pre_vote &&
+        m->request_vote_result.vote_granted) {
+        election_granted(r);
+    }
     wire_encode(&out, &frame);
     if (m->type != RAFT_APPEND_ENTRIES_RESULT) {
         frame.lane = outbound_fastest_lane(r, m->server_id);

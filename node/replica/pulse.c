@@ -278,6 +278,10 @@ void pulse_hold_timer(struct replica *r)
         if (!replica_own_term_committed(r)) {
             end_ms = number_max(end_ms, r->election.delayed_until_ms);
         }
+        if (r->transfer.has_started) { /* the target writes its vote */
+            end_ms =
+                number_max(end_ms, r->transfer.phase_ms + r->transfer.disk_ms);
+        }
     }
     if (now < end_ms) {
         p->postponed_ms = now;

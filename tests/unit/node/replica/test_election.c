@@ -7,6 +7,7 @@
 
 #include <cmocka.h>
 
+#include "raftlog/internal.h"
 #include "tests/lib/harness.h"
 
 enum {
@@ -151,11 +152,25 @@ test_election_pre_vote_after_a_shorter_backoff_succeeds(void **state)
     assert_true(harness_gives_vote(&s, 3, replica_term(s.r) + 1, 1, 1, true));
 }
 
+static void test_election_granted_pre_votes_delay_one_attempt(void **state)
+{
+    (void)state;
+    (void)await_request();
+    for (int i = 0; i < 3; i++) {
+        s.r->log->stats.recent_write_us = 1000 * 1000;
+        assert_true(
+            harness_gives_vote(&s, 3, replica_term(s.r) + 1, 1, 1, true));
+    }
+    assert_in_range(await_request(), 2000 + TIMEOUT_MS, 2000 + 2 * TIMEOUT_MS);
+    assert_in_range(await_request(), TIMEOUT_MS, 2 * TIMEOUT_MS);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        TEST(test_election_granted_pre_votes_delay_one_attempt),
         TEST(test_election_failed_terms_grow_up_to_a_bound),
         TEST(test_election_pre_votes_keep_the_timeout),
         TEST(test_election_leader_restores_the_timeout),
