@@ -16,6 +16,7 @@
 #include "dropin/volume.h"
 #include "raftlog/identity.h"
 #include "util/growth_record.h"
+#include "util/old_files.h"
 #include "util/tree.h"
 
 #define REPORT(format, ...)                                                    \
@@ -238,6 +239,19 @@ static int check(struct restore *r, bool is_default_dir, struct err_info *info)
     return rc;
 }
 
+/* The keys of an RDB file may be only in the log of the new node. */
+static void warn_of_space(const struct restore *r,
+                          const struct restore_source *source)
+{
+    struct err_info why;
+
+    if (old_files_check_space(r->partial, source->rdb_bytes, &why) != 0) {
+        REPORT("warning: %s; enlarge the volume, or check the restored data "
+               "and then delete %s/*.old*",
+               why.message, r->dir);
+    }
+}
+
 static int build(struct restore *r, const struct restore_source *source,
                  struct err_info *info)
 {
@@ -248,7 +262,10 @@ static int build(struct restore *r, const struct restore_source *source,
     (void)setenv("TMPDIR", r->folder, 0);
     int rc = restore_source_load(source, r->partial, info);
     volume_give_to_service(&r->volume, r->folder);
-    rc = rc != 0 ? rc : move(r, r->partial, r->ready, info);
+    if (rc == 0) {
+        warn_of_space(r, source);
+        rc = move(r, r->partial, r->ready, info);
+    }
     if (rc == 0 && lock_volume(r, &running) != 0) {
         REPORT("the restored data are ready; restart the service and its "
                "backup within %d minutes to serve them",

@@ -64,6 +64,7 @@ int restore_source_parse(struct restore_source *s, char **args,
         return rc != 0 ? rc : usage(info);
     }
     s->is_rdb = stat(s->path, &st) == 0 && !S_ISDIR(st.st_mode);
+    s->rdb_bytes = s->is_rdb ? (uint64_t)st.st_size : 0;
     return (s->is_rdb ? s->at != NULL || s->history != NULL
                       : !settings_is(&s->settings, "maxmemory", ""))
                ? usage(info)

@@ -7,7 +7,8 @@
 /* Begin with zeroes. */
 struct restore_source {
     const char *path;
-    bool is_rdb;              /* else a source of `concordctl restore` */
+    bool is_rdb; /* else a source of `concordctl restore` */
+    uint64_t rdb_bytes;
     const char *at, *history; /* NULL: not given */
     struct settings settings; /* dir and maxmemory */
 };

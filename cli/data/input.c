@@ -90,6 +90,12 @@ static int open_redis(struct input *in, struct err_info *info)
                              in->options.now_ms);
     *info = in->redis->error;
     in->size = in->redis->n_keys;
+    /* An AOF may be empty, but an RDB file without keys still has a header. */
+    if (rc == 0 && in->options.hints.format == RECORD_RDB &&
+        in->redis->aof != NULL && in->size == 0) {
+        return err_set(info, ERR_CORRUPT, "%s is empty, or is no RDB file",
+                       in->path);
+    }
     return rc;
 }
 

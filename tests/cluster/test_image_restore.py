@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """concordkv-dropin --restore and --set-aside. Arguments: concordctl concordkv."""
+import gzip
 import itertools
 import os
 import shutil
@@ -69,6 +70,7 @@ class Restore(unittest.TestCase):
             report = self.run_('--restore', source)
             self.assertIn('restart the service', report)
             self.assertNotIn('--data-dir', report)
+            self.assertNotIn('disk space', report)
             self.node.call('SET', 'k', old)
             self.assertEqual(self.restart(), source.name)
             self.node.call('SET', 'k', 'later')
@@ -116,6 +118,35 @@ class Restore(unittest.TestCase):
         self.dir = self.root
         self.assertIn(f'has run in {self.node.dir}', self.run_('--restore', self.rdb, code=1))
         self.assertEqual(self.restart(), 'live')
+
+    def test_file_of_a_failed_job_is_refused_but_one_without_keys_is_not(self):
+        for content in b'', b'\n', b'*', gzip.compress(b''):
+            self.rdb.write_bytes(content)
+            self.assertIn('unchanged', self.run_('--restore', self.rdb, code=1))
+        self.assertEqual(self.restart(), 'live')
+        self.node.inline('FLUSHALL', 'SAVE', 'SET k live')
+        self.run_('--restore', 'dump.rdb')
+        self.assertIsNone(self.restart())
+
+    def test_recovery_names_the_old_files_that_take_its_space(self):
+        self.node.call('SET', 'large', os.urandom(3 << 20))
+        ctl = Ctl(CTL, '--timeout', WAIT_S, at=[self.node])
+        ctl('backup', self.backup)
+        self.node.call('SAVE')
+        self.node.kill()
+        (self.dir / 'concordkv/snapshots/MANIFEST').unlink()
+        (self.root / 'small').mkdir()
+        # The old node is on a volume that has 11 MiB free.
+        script = (f'mount -t tmpfs none small; cp -r {self.dir}/concordkv small; '
+                  'mount -o remount,size=$(($(du -sk small | cut -f1) + 11264))k none small; "$@"')
+        if subprocess.run(['unshare', '-rm', 'true']).returncode != 0:
+            self.skipTest('cannot mount a tmpfs')
+        for old, *words in (('damaged-1', CTL, 'salvage', 'small/concordkv'),
+                            ('old', DROPIN, '--restore', self.backup, '--dir=small')):
+            done = subprocess.run(['unshare', '-rm', 'sh', '-ec', script, 'sh', *words], env=ENV,
+                                  cwd=self.root, capture_output=True, text=True, timeout=4 * WAIT_S)
+            self.assertEqual(done.returncode, 0, done.stderr)
+            self.assertRegex(done.stderr, rf'lacks \d MiB of disk space.*{old}')
 
     def test_forgotten_or_superseded_restore_is_ignored(self):
         self.run_('--restore', self.backup)

@@ -28,6 +28,7 @@
 #include "cli/output/json_write.h"
 #include "cli/verb/verb.h"
 #include "raftlog/identity.h"
+#include "util/old_files.h"
 #include "util/tree.h"
 
 enum {
@@ -302,8 +303,8 @@ static void print_state(const struct job *j)
         printf("lost: any later writes; without its identity, this may be an "
                "incomplete copy\n");
     } else if (v->lacks_majority) {
-        printf("lost: any later writes; for most voters, the directory or the "
-               "end of the log is missing\n");
+        printf("lost: any later writes, because most voters have no directory "
+               "or have lost the end of their log\n");
     } else {
         printf("lost: nothing, unless the end of the log was damaged; no file "
                "shows a later write\n");
@@ -445,6 +446,12 @@ int verb_salvage(const struct invocation *in)
         print_json(&j);
     } else {
         print_text(&j);
+    }
+    if (code == EXIT_CODE_OK && j.result == SALVAGED && !in->options.dry_run &&
+        !j.salvage.is_library && old_files_check_space(j.dir, 0, &info) != 0) {
+        verb_fail(0,
+                  "warning: %s; enlarge the volume, or move %s to another one",
+                  info.message, j.folder);
     }
     state_close(&j.salvage.state);
     for (unsigned i = 0; i < j.request.n_dirs; i++) {

@@ -1,0 +1,16 @@
+/* Checks the space that the old files of a recovery leave to the new node.
+ * This bypasses file.h, so code that runs in the simulator must not use it. */
+#ifndef UTIL_OLD_FILES_H
+#define UTIL_OLD_FILES_H
+
+#include <stdint.h>
+
+#include "util/err.h"
+
+/* The size of the data is that of the snapshots in data_dir, and at least
+ * data_bytes_min. Errors: ERR_NOSPACE the node has less than docs/PRODUCTION.md
+ * advises; the caller adds the remedy to the message. */
+int old_files_check_space(const char *data_dir, uint64_t data_bytes_min,
+                          struct err_info *info);
+
+#endif
