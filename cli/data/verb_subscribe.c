@@ -8,6 +8,7 @@
 
 #include "cli/cluster/client.h"
 #include "cli/output/clock.h"
+#include "cli/output/reader.h"
 #include "cli/output/json_write.h"
 #include "cli/output/text.h"
 #include "cli/verb/verb.h"
@@ -67,8 +68,7 @@ static int next_reply(struct subscription *s, redisReply **reply)
     while ((rc = conn_take_reply(conn, reply, &s->info)) == 0 &&
            *reply == NULL) {
         struct pollfd ready = {conn->redis->fd, POLLIN, 0};
-        (void)fflush(stdout);
-        if (clock_interrupted()) {
+        if (reader_is_gone() || clock_interrupted()) {
             return ERR_STOPPED;
         }
         if (poll(&ready, 1, clock_left_ms(idle_at_ms)) > 0) {
@@ -91,7 +91,7 @@ static bool follow(struct subscription *s)
     while (s->n_left > 0 && !ferror(stdout)) {
         redisReply *reply = NULL;
         if (next_reply(s, &reply) != 0) {
-            return true;
+            return !ferror(stdout);
         }
         if (is_message(reply)) {
             print_message(reply, verb_wants_json(s->in));

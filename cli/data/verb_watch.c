@@ -9,6 +9,7 @@
 #include "cli/cluster/client.h"
 #include "cli/cluster/view.h"
 #include "cli/output/clock.h"
+#include "cli/output/reader.h"
 #include "cli/output/json_write.h"
 #include "cli/output/text.h"
 #include "cli/verb/effect.h"
@@ -260,8 +261,7 @@ int verb_watch(const struct invocation *in)
     client_init(&w.client, &in->endpoints, in->options.direct);
     w.client.db = in->options.db;
     int code = w.after == 0 ? ask_revision(&w) : EXIT_CODE_OK;
-    while (code == EXIT_CODE_OK && w.n_left > 0 && fflush(stdout) == 0 &&
-           !ferror(stdout)) {
+    while (code == EXIT_CODE_OK && w.n_left > 0 && !reader_is_gone()) {
         code = follow_page(&w);
     }
     client_close(&w.client);

@@ -7,6 +7,7 @@
 
 #include "cli/local/nodes.h"
 #include "cli/output/clock.h"
+#include "cli/output/reader.h"
 #include "cli/output/json_write.h"
 #include "cli/output/text.h"
 
@@ -120,7 +121,7 @@ static int follow(const struct invocation *in, struct log_file *files,
         if (in->options.follow && !any) {
             clock_pause(LOGS_POLL_MS, INT64_MAX);
         }
-    } while (in->options.follow && !clock_interrupted() && !ferror(stdout));
+    } while (in->options.follow && !clock_interrupted() && !reader_is_gone());
     return in->options.follow && clock_interrupted() ? EXIT_CODE_INTERRUPTED
                                                      : EXIT_CODE_OK;
 }

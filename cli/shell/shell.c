@@ -352,6 +352,26 @@ static int check_arguments(struct shell *p, const struct words *w)
     return EXIT_CODE_OK;
 }
 
+/* The reply to EXEC is no error if a watched key has changed, or if one of the
+ * commands has failed. Returns an exit code. */
+static int check_exec(const redisReply *reply)
+{
+    if (reply->type == REDIS_REPLY_NIL) {
+        return verb_fail(EXIT_CODE_REFUSED,
+                         "the transaction was not executed, "
+                         "because a watched key has changed");
+    }
+    for (size_t i = 0; i < reply->elements; i++) {
+        if (reply->element[i]->type == REDIS_REPLY_ERROR) {
+            return verb_fail(EXIT_CODE_REFUSED,
+                             "command %zu of the transaction has failed; those "
+                             "without an error were executed",
+                             i + 1);
+        }
+    }
+    return EXIT_CODE_OK;
+}
+
 static int run_command(struct shell *p, const struct words *w)
 {
     struct err_info info = {0, ""};
@@ -388,6 +408,8 @@ static int run_command(struct shell *p, const struct words *w)
     if (reply->type == REDIS_REPLY_ERROR) {
         code = client_classify(reply) == REPLY_UNKNOWN ? EXIT_CODE_UNKNOWN
                                                        : EXIT_CODE_REFUSED;
+    } else if (is_named(w, "EXEC")) {
+        code = check_exec(reply);
     }
     freeReplyObject(reply);
     return code;

@@ -1,4 +1,5 @@
 /* The verb shell: run lines from a terminal or a pipe. */
+#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -23,6 +24,10 @@ static int read_lines(struct shell *p)
         }
         /* After `cat a b`, a later line can have a byte order mark too. */
         (void)shell_run(p, line + value_bom_size(line, strlen(line)));
+    }
+    if (ferror(stdin) && !clock_interrupted()) {
+        p->code = verb_fail(EXIT_CODE_REFUSED, "cannot read the input: %s",
+                            strerror(errno));
     }
     free(line);
     if (p->multi && !p->aborted && !clock_interrupted()) {

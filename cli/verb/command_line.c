@@ -309,6 +309,7 @@ static bool names_host(const struct invocation *in, const struct parse *p,
 static int take_option(struct invocation *in, struct parse *p, char **argv,
                        int argc, int at, struct err_info *info)
 {
+    int min, max;
     bool is_h = strcmp(argv[at], "-h") == 0;
     bool is_foreign =
         is_h ? names_host(in, p, argv, argc, at) : option_find(argv[at]) < 0;
@@ -316,7 +317,12 @@ static int take_option(struct invocation *in, struct parse *p, char **argv,
                    ? habit_take(&p->habits, &in->options, argv, argc, at, info)
                    : 0;
     p->has_h |= is_h && !is_foreign && at + 1 < argc;
-    return used != 0 ? used : option_take(&in->options, argv, argc, at, info);
+    used = used != 0 ? used : option_take(&in->options, argv, argc, at, info);
+    if (used < 0 && is_foreign && in->verb != NULL &&
+        !read_usage(in->verb->usage, &min, &max) && in->n_args < max) {
+        err_add(info, " (if it is an argument, put '--' before it)");
+    }
+    return used;
 }
 
 static int finish_parse(struct invocation *in, const struct parse *p,

@@ -106,7 +106,8 @@ static int option_fail_unknown(const char *arg, size_t size,
     char shown[80];
     char word[64] = "";
     const char *guess = NULL;
-    err_escape(shown, sizeof(shown), arg, size);
+    /* Later lines may be those of a private key. */
+    err_escape(shown, sizeof(shown), arg, strcspn(arg, "=\n"));
     size_t skip = strspn(arg, "-");
     if (skip < size && size - skip < sizeof(word)) {
         memcpy(word, arg + skip, size - skip);

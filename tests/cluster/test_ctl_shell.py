@@ -2,6 +2,7 @@
 """`exec` and the shell change only what was meant. Arguments: concordctl concordkv."""
 import json
 import os
+import signal
 import subprocess
 import tempfile
 import unittest
@@ -157,6 +158,32 @@ class Shell(unittest.TestCase):
             output = self.shell(f'multi; set a 1; {line}; set c 1; put d 1; exec', REFUSED)
             self.assertIn('was not executed', output)
             self.assertEqual(self.keys(), [])
+
+    def test_transaction_with_an_error_or_a_changed_key_fails(self):
+        for begin in 'multi', 'WATCH a; multi':
+            self.assertIn('command 2 of', self.shell(f'{begin}; set a x; incr a; exec', REFUSED))
+            self.shell(f'{begin}; get missing; exec; {begin}; exec')
+        self.assertIn('watched key', self.shell('WATCH a; set a y; multi; del a; exec', REFUSED))
+        self.assertEqual(self.keys(), ['a'])
+
+    def test_unreadable_input_fails(self):
+        self.assertEqual(subprocess.run(['sh', '-c', '"$0" shell </', CTL]).returncode, REFUSED)
+
+    def test_endless_verb_ends_with_its_reader(self):
+        for verb in 'watch k', 'subscribe c', 'local logs --follow --lines 1':
+            process = self.enterContext(self.ctl.start(verb))
+            self.addCleanup(process.kill)
+            process.stdout.readline()
+            process.stdout.close()
+            self.assertEqual(process.wait(WAIT_S), -signal.SIGPIPE)
+
+    def test_value_with_a_dash_gets_advice_that_works(self):
+        for value in '-----BEGIN KEY-----\nsecret\n', '-abc', '--valu':
+            message = self.ctl('put k', value, code=USAGE)
+            self.assertIn("put '--' before it", message)
+            self.assertNotIn('secret', message)
+            self.ctl('put k --', value)
+        self.assertNotIn("'--'", self.ctl('put k v --valu', code=USAGE))
 
     def test_input_that_ends_in_transaction_fails(self):
         self.assertIn('without EXEC', self.shell('multi; set a 1', USAGE))
