@@ -6,9 +6,10 @@
  * are such a sign, and cheap to find, so they are looked up every few seconds.
  *
  * A rewrite replaces what the check has found. For log and chain, that is a
- * compaction: rotate, take a base, release. The log is released only after a
- * base from memory, because older snapshots may be damaged too. Another check
- * follows, and only its result ends the healing.
+ * compaction: rotate, take a snapshot, release. A delta saves the entries
+ * quickly, so it does not wait for the check of the chain. The release does,
+ * and a damaged chain first gets a new base. Another check follows, and only
+ * its result ends the healing.
  *
  * If damage returns or a rewrite fails, the pause before the next one doubles.
  */
@@ -34,6 +35,11 @@ static bool has_damage(const struct snapshots *s)
 
     return s->damaged || s->small_files.is_damaged || log.has_slot ||
            log.has_segment;
+}
+
+static bool is_searching(const struct heal *h)
+{
+    return h->is_suspect || h->check == HEAL_URGENT;
 }
 
 void heal_start(struct snapshots *s)
@@ -141,7 +147,8 @@ static void begin_rewrite(struct snapshots *s)
                                    PAUSE_MS_MAX);
     h->active_ms = snapshots_now_ms(s);
     h->rewrite_ms = h->active_ms + h->pause_ms;
-    h->base_index = 0;
+    h->begin_index = s->index;
+    h->covered_ms = 0;
     h->is_rewriting = true;
     disk_lift_bar(s);
     if ((s->io.claim_dir != NULL && s->io.claim_dir(s->io.ctx, &info) != 0) ||
@@ -155,11 +162,28 @@ static void release(struct snapshots *s, uint64_t through)
 {
     struct heal *h = &s->heal;
 
-    if (!h->is_stopping && snapshots_now_ms(s) < h->base_ms + BACKUP_MS &&
+    if (h->covered_ms == 0) {
+        h->covered_ms = snapshots_now_ms(s);
+    }
+    if (!h->is_stopping && snapshots_now_ms(s) < h->covered_ms + BACKUP_MS &&
         retention_backup_lacks(s, through)) {
         h->active_ms = snapshots_now_ms(s);
     } else {
         raftlog_release(s->log, through);
+    }
+}
+
+/* Without a leader, the last entries of a damaged segment may never be applied.
+ * An earlier snapshot then saves all others. */
+static void save_entries(struct snapshots *s, uint64_t through)
+{
+    const struct heal *h = &s->heal;
+
+    if (through <= snapshots_view(s).applied_index ||
+        (s->index == h->begin_index &&
+         snapshots_now_ms(s) >= h->active_ms + STUCK_MS / 2)) {
+        compaction_describe(s);
+        (void)snapshotter_start(s, "damaged", true); /* each tick retries it */
     }
 }
 
@@ -171,37 +195,25 @@ static void continue_rewrite(struct snapshots *s)
 
     if (rv != 0 && rv != ERR_BUSY) {
         fail_rewrite(s, &info);
-    } else if (log.has_segment && log.index <= s->heal.base_index &&
+    } else if (log.index > s->index) {
+        save_entries(s, log.index);
+    } else if (log.has_segment && !s->damaged && !is_searching(&s->heal) &&
                s->installer == NULL) {
         release(s, log.index);
     }
-    if (s->snapshotter != NULL) {
+    if (s->snapshotter != NULL || is_searching(&s->heal)) {
         s->heal.active_ms = snapshots_now_ms(s);
     }
 }
 
-/* Without a leader, the last entries of a damaged segment may never be applied.
- * An earlier base then saves all others. */
 bool heal_needs_base(const struct snapshots *s)
 {
-    const struct heal *h = &s->heal;
-    uint64_t index;
-
-    if (!h->is_rewriting) {
-        return false;
-    }
-    index = raftlog_damage(s->log).index;
-    return s->damaged ||
-           (index > h->base_index &&
-            (index <= snapshots_view(s).applied_index ||
-             (h->base_index == 0 &&
-              snapshots_now_ms(s) >= h->active_ms + STUCK_MS / 2)));
+    return s->heal.is_rewriting && s->damaged;
 }
 
-void heal_base_taken(struct snapshots *s, uint64_t index)
+bool heal_is_urgent(const struct snapshots *s)
 {
-    s->heal.base_index = index;
-    s->heal.base_ms = snapshots_now_ms(s);
+    return s->heal.is_stopping && s->heal.report.is_damaged;
 }
 
 void heal_snapshot_failed(struct snapshots *s, int status,
@@ -216,9 +228,12 @@ void heal_snapshot_failed(struct snapshots *s, int status,
 
 /* ---- the course ---- */
 
-static bool is_searching(const struct heal *h)
+/* Whether the check has found all that a rewrite needs to begin. */
+static bool may_rewrite(const struct snapshots *s)
 {
-    return h->is_suspect || h->check == HEAL_URGENT;
+    return !is_searching(&s->heal) ||
+           (!s->heal.is_suspect && raftlog_damage(s->log).has_segment &&
+            s->small_files.job == NULL && !raftlog_is_scrubbing(s->log));
 }
 
 void heal_tick(struct snapshots *s)
@@ -234,12 +249,9 @@ void heal_tick(struct snapshots *s)
         h->is_rewriting = false;
         h->is_suspect = true;
     }
-    if (raftlog_damage(s->log).has_segment) {
-        check_abort(s); /* a base replaces the chain anyway */
-    }
     check_tick(s);
     advance_check(s);
-    if (h->report.is_damaged && !h->is_rewriting && !is_searching(h)) {
+    if (h->report.is_damaged && !h->is_rewriting && may_rewrite(s)) {
         if (!has_damage(s)) {
             h->report.is_damaged = false;
             h->healed_ms = now;

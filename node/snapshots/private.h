@@ -85,8 +85,8 @@ struct heal {
     uint64_t n_rewrites, pause_ms;
     uint64_t active_ms; /* the last progress of the rewrite */
     uint64_t healed_ms;
-    /* Of a base that was completed during the rewrite; index 0: none. */
-    uint64_t base_index, base_ms;
+    uint64_t begin_index; /* of the chain, when the rewrite began */
+    uint64_t covered_ms;  /* since then the log can be released; 0: not yet */
     uint64_t n_found_in_log;
     struct heal_stats report;
 };
@@ -388,7 +388,8 @@ void heal_found(struct snapshots *s, const char *part,
                 const struct err_info *info);
 /* Whether to take a base now, even if nothing has changed. */
 bool heal_needs_base(const struct snapshots *s);
-void heal_base_taken(struct snapshots *s, uint64_t index);
+/* Whether a stop waits for the healing, so that no rate may slow it. */
+bool heal_is_urgent(const struct snapshots *s);
 void heal_snapshot_failed(struct snapshots *s, int status,
                           const struct err_info *info);
 /* The memory is about to be lost: whether the stop should wait. */

@@ -145,8 +145,8 @@ static void done(void *arg);
 static bool must_pause(const struct snapshotter *t)
 {
     const struct snapshots *s = t->owner;
-    if (snapshots_is_receiving(s)) {
-        return false; /* its installation waits for this snapshot */
+    if (snapshots_is_receiving(s) || heal_is_urgent(s)) {
+        return false; /* an installation or a stop waits for this snapshot */
     }
     if (t->finishing) {
         return t->meta.from == 0 && !t->requested && compaction_must_wait(s);
@@ -207,7 +207,6 @@ static void complete(struct snapshots *s, struct snapshotter *t)
         merger_abort(s); /* its files are gone */
         compaction_has_new_base(s, snapshots_now_ms(s) - t->started_ms);
         s->damaged = false;
-        heal_base_taken(s, t->meta.to);
     }
     snapshots_set_chain(s, &t->next, s->io.clock_ms(s->io.ctx), t->log_written);
     file = &s->chain.files[s->chain.n_files - 1];

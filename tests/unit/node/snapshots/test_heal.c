@@ -137,6 +137,35 @@ static void test_heal_intact_files_are_not_written(void **state)
     restart_and_close();
 }
 
+/* At this rate, no snapshot would end in time. */
+static void prepare_stop(void)
+{
+    n.options.compact_rate_bytes = 1;
+    for (unsigned i = 0; snapshots_prepare_stop(n.s); i++) {
+        assert_true(i < HEAL_MS / FAKE_TICK_MS);
+        fake_advance(&n, FAKE_TICK_MS);
+    }
+}
+
+static void test_heal_deleted_log_needs_no_base(void **state)
+{
+    static char large[8192];
+    uint64_t base;
+
+    (void)state;
+    build();
+    fake_set(&n, "large", memset(large, 'x', sizeof large - 1));
+    fake_settle(&n);
+    base = n.s->chain.files[0].to;
+    while (find("log/*.seg", 0) != NULL) {
+        damage(find("log/*.seg", 0), DELETED, 20);
+    }
+    prepare_stop();
+    assert_int_equal(n.s->chain.files[0].to, base);
+    assert_int_equal(n.s->index, n.view.applied_index);
+    restart_and_close();
+}
+
 static void test_heal_emptied_directory_is_written_before_a_stop(void **state)
 {
     struct temp_dir dir;
@@ -146,10 +175,7 @@ static void test_heal_emptied_directory_is_written_before_a_stop(void **state)
     dir = n.dir;
     temp_dir_remove(&dir);
     assert_int_equal(file_make_dir(n.dir.path), 0);
-    for (unsigned i = 0; snapshots_prepare_stop(n.s); i++) {
-        assert_true(i < HEAL_MS / FAKE_TICK_MS);
-        fake_advance(&n, FAKE_TICK_MS);
-    }
+    prepare_stop();
     restart_and_close();
 }
 
@@ -209,6 +235,7 @@ static void test_heal_log_stays_until_a_new_base_exists(void **state)
     (void)state;
     build();
     damage(find("log/*.seg", 0), FLIPPED, 20);
+    fake_damage(&n, &n.s->chain.files[0]);
     n.is_applying = true;
     pass_check();
     assert_true(fake_stats(&n).heal.is_damaged);
@@ -220,15 +247,16 @@ static void test_heal_log_stays_until_a_new_base_exists(void **state)
     restart_and_close();
 }
 
-static void test_heal_uncommitted_entry_does_not_prevent_a_base(void **state)
+static void test_heal_uncommitted_entry_allows_a_snapshot(void **state)
 {
     (void)state;
     build();
+    write_keys(1);
     fake_set(&n, "uncommitted", NULL);
     n.view.applied_index--;
     damage(find("log/*.seg", n.log->n_segments - 1), FLIPPED, 20);
     pass_check();
-    assert_int_equal(n.s->chain.files[0].to, n.view.applied_index);
+    assert_int_equal(n.s->index, n.view.applied_index);
     assert_int_equal(fake_stats(&n).n_done, 3 + 1);
     assert_true(fake_stats(&n).heal.is_damaged);
     n.view.applied_index++;
@@ -280,12 +308,13 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_heal_each_damaged_file_survives_restart),
         cmocka_unit_test(test_heal_intact_files_are_not_written),
+        cmocka_unit_test(test_heal_deleted_log_needs_no_base),
         cmocka_unit_test(test_heal_emptied_directory_is_written_before_a_stop),
         cmocka_unit_test(test_heal_lost_free_file_is_replaced),
         cmocka_unit_test(test_heal_read_of_applied_entry_starts_it),
         cmocka_unit_test(test_heal_read_of_unapplied_entry_is_fatal),
         cmocka_unit_test(test_heal_log_stays_until_a_new_base_exists),
-        cmocka_unit_test(test_heal_uncommitted_entry_does_not_prevent_a_base),
+        cmocka_unit_test(test_heal_uncommitted_entry_allows_a_snapshot),
         cmocka_unit_test(test_heal_release_waits_some_seconds_for_a_backup),
         cmocka_unit_test(test_heal_disk_that_keeps_failing_gets_few_rewrites)};
 
