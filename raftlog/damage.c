@@ -1,6 +1,8 @@
 /* Records which files of an open log are damaged, and replaces the slots. */
 #include "raftlog/damage.h"
 
+#include <string.h>
+
 #include "raftlog/internal.h"
 #include "util/number.h"
 
@@ -87,6 +89,44 @@ void raftlog_look_up(struct raftlog *log)
             damage_in_segment(log, s, &info);
         }
     }
+}
+
+void raftlog_update_mark(const struct raftlog *log, struct raftlog_mark *mark)
+{
+    struct raftlog_mark now = {log->hard.durable_sequence,
+                               log->watermark.durable};
+
+    if (memcmp(&now, mark, sizeof now) != 0 &&
+        !file_is_deleted(log->hard.files[0]) &&
+        !file_is_deleted(log->hard.files[1])) {
+        *mark = now;
+    }
+}
+
+int raftlog_check_mark(const struct raftlog *log, struct raftlog_mark *mark)
+{
+    const struct hardstate *own = &log->hard.wanted;
+    struct raftlog_options options = {.node_id = own->node_id};
+    struct hardstate_loaded found;
+    struct err_info ignored;
+    int rv;
+
+    raftlog_update_mark(log, mark);
+    memcpy(options.cluster_id, own->cluster_id, sizeof options.cluster_id);
+    for (unsigned i = 0; i < HARDSTATE_SLOTS; i++) {
+        file_evict(log->data_dir, hardstate_name(i));
+    }
+    rv = hardstate_load(log->data_dir, &options, &found, &ignored);
+    if (rv != 0 || found.missing || !found.both) {
+        return rv == ERR_CLUSTER ? rv : 0;
+    }
+    bool differs =
+        found.state.sequence < mark->sequence ||
+        found.state.sequence > own->sequence ||
+        found.log_sequence < mark->watermark ||
+        found.log_sequence >
+            number_max(log->watermark.durable, log->hard.in_flight_watermark);
+    return differs ? ERR_GAP : 0;
 }
 
 /* A new file, because the old one may be deleted or have a bad sector. A

@@ -22,6 +22,17 @@ bool raftlog_is_scrubbing(const struct raftlog *log);
 /* Find files that were deleted, replaced or cut. Reads only metadata. */
 void raftlog_look_up(struct raftlog *log);
 
+/* The last hard state that was written while both slots had their names. The
+ * owner begins with zeroes, and updates it after each raftlog_poll. */
+struct raftlog_mark {
+    uint64_t sequence, watermark;
+};
+void raftlog_update_mark(const struct raftlog *log, struct raftlog_mark *mark);
+/* Find valid slots that someone else has put into the directory. Copies that
+ * were current at that time count only as damage. Blocks. Errors: ERR_CLUSTER
+ * they belong to another log; ERR_GAP to this log at another time. */
+int raftlog_check_mark(const struct raftlog *log, struct raftlog_mark *mark);
+
 struct raftlog_damage {
     uint64_t n_found;            /* files, since the log was opened */
     const struct err_info *last; /* of the last one; borrowed */

@@ -17,6 +17,7 @@
 #include "node/command/notify.h"
 #include "node/net/run_clock.h"
 #include "node/net/server_log.h"
+#include "node/replica/inspect.h"
 
 /* ---- loop iteration ---- */
 
@@ -165,6 +166,7 @@ static void log_readable(uv_poll_t *poll, int status, int events)
     (void)events;
     service_hold(d->service);
     replica_poll(d->replica);
+    raftlog_update_mark(replica_inspect(d->replica).log, &d->log_mark);
     service_release(d->service);
 }
 
@@ -237,6 +239,25 @@ static bool waits_for_snapshot(struct daemon *d)
            snapshots_prepare_stop(replica_snapshots(d->replica));
 }
 
+/* Healing may take longer than the drain, because the memory may be the last
+ * copy of the data. A second signal ends both. */
+static bool is_out_of_time(struct daemon *d)
+{
+    enum { HEALING_MS_MAX = 10 * 60 * 1000 };
+    uint64_t now = run_clock_loop_ms(&d->loop);
+    struct compaction_stats stats;
+
+    if (now < d->end_ms) {
+        return false;
+    }
+    if (d->end_ms == 0 || now >= d->end_ms + HEALING_MS_MAX ||
+        !waits_for_snapshot(d)) {
+        return true;
+    }
+    replica_compaction(d->replica, &stats);
+    return !stats.heal.is_damaged;
+}
+
 static void end_waiting(struct daemon *d)
 {
     if (d->is_cut_off != replica_is_cut_off(d->replica)) {
@@ -251,7 +272,7 @@ static void end_waiting(struct daemon *d)
     if (d->phase == DAEMON_ENDING &&
         ((server_finish(d->server) && service_pending(d->service) == 0 &&
           !waits_for_snapshot(d)) ||
-         run_clock_loop_ms(&d->loop) >= d->end_ms)) {
+         is_out_of_time(d))) {
         server_log_event(EVENT_INFO, "node_stopping unanswered=%llu",
                          (unsigned long long)service_pending(d->service));
         close_handles(d);
@@ -280,6 +301,9 @@ static void tick(uv_timer_t *timer)
 {
     struct daemon *d = timer->data;
 
+    if (data_dir_was_touched(&d->dir, d->config)) {
+        daemon_exit_if_replaced(d);
+    }
     if (d->phase == DAEMON_RUNNING && d->shutdown_requested) {
         begin_drain(d, 0);
     } else if (d->phase == DAEMON_RUNNING) {
@@ -596,6 +620,7 @@ static int start(struct daemon *d, struct config *config, struct err_info *info)
     if (rc != 0) {
         return rc;
     }
+    raftlog_update_mark(replica_inspect(d->replica).log, &d->log_mark);
     run_clock_start(daemon_now_ms());
     uv_prepare_start(&d->prepare, flush);
     uv_timer_start(&d->tick, tick, DAEMON_TICK_MS, DAEMON_TICK_MS);
@@ -663,6 +688,7 @@ static void close_replica(struct daemon *d)
     bool limited = pthread_create(&limit, NULL, limit_closing, NULL) == 0;
 
     if (d->replica != NULL) {
+        daemon_exit_if_replaced(d);
         replica_close(d->replica);
     }
     uv_run(&d->loop, UV_RUN_DEFAULT);

@@ -8,8 +8,8 @@
  * SIGTERM or SIGINT: stop accepting clients and transfer leadership; then stop
  * reading requests and answer those in progress, both within
  * --drain-timeout-ms; then close everything and exit with 0, or with 3 if the
- * disk does not answer for 4 s. A second signal ends the draining. SIGHUP is
- * ignored. */
+ * disk does not answer for 4 s. The healing of damaged files may take longer. A
+ * second signal ends both waits. SIGHUP is ignored. */
 #ifndef NODE_DAEMON_DAEMON_H
 #define NODE_DAEMON_DAEMON_H
 

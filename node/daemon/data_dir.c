@@ -413,6 +413,28 @@ int data_dir_claim(struct data_dir *dir, const struct config *config,
     return rc;
 }
 
+bool data_dir_was_touched(struct data_dir *dir, const struct config *config)
+{
+    const char *names[] = {hardstate_name(0), hardstate_name(1), "identity"};
+    char path[FILE_PATH_MAX];
+    uint64_t stamp = 0, before = dir->stamps[1];
+    struct stat st;
+
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
+        if (file_path(path, config->data_dir, names[i]) == 0 &&
+            stat(path, &st) == 0) {
+            /* The node's own writes change the times of the slots. */
+            stamp = stamp * 31 + st.st_ino +
+                    (i < HARDSTATE_SLOTS
+                         ? 0
+                         : (uint64_t)(st.st_ctime + st.st_ctim.tv_nsec));
+        }
+    }
+    dir->stamps[1] = dir->stamps[0];
+    dir->stamps[0] = stamp;
+    return stamp != before;
+}
+
 void data_dir_describe(const struct data_dir *dir, const struct config *config,
                        struct handshake_node *self)
 {

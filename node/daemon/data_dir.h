@@ -29,6 +29,7 @@ struct data_dir {
     struct file *lock; /* NULL: not open */
     DIR *handle;       /* leads to it after a move or an unmount; NULL: none */
     struct identity identity;
+    uint64_t stamps[2]; /* of the last two calls of data_dir_was_touched */
 };
 
 /* Open config->data_dir, and complete the config from it. Errors: those of
@@ -45,6 +46,10 @@ void data_dir_list(const struct data_dir *dir, struct node_files *files);
  * identity_lock. */
 int data_dir_claim(struct data_dir *dir, const struct config *config,
                    struct err_info *info);
+
+/* Whether a file that any copy would replace has changed. Reads only metadata.
+ * Two calls report each change, because a new file is empty at first. */
+bool data_dir_was_touched(struct data_dir *dir, const struct config *config);
 
 /* Fill in the parts of a handshake that the directory and the config decide. */
 void data_dir_describe(const struct data_dir *dir, const struct config *config,

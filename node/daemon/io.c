@@ -190,6 +190,7 @@ static int io_claim_dir(void *ctx, struct err_info *info)
 {
     struct daemon *d = ctx;
 
+    daemon_exit_if_replaced(d);
     return d->halt[0] != '\0'
                ? err_set(info, ERR_STOPPED, "a halted node changes no file")
                : data_dir_claim(&d->dir, d->config, info);

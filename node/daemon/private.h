@@ -16,6 +16,7 @@
 #include "node/report/overview.h"
 #include "node/service/service.h"
 #include "node/net/transport.h"
+#include "raftlog/damage.h"
 
 enum {
     DAEMON_TICK_MS = 250, /* check for changes of membership */
@@ -65,6 +66,7 @@ struct daemon {
     uv_loop_t loop;
     struct config *config;
     struct data_dir dir;
+    struct raftlog_mark log_mark;
     enum daemon_phase phase;
     bool shutdown_requested; /* by a client; the next tick begins it */
     bool was_signalled;
@@ -216,6 +218,8 @@ bool daemon_is_listed(const struct cluster_member *members, unsigned n,
                       uint64_t id);
 
 /* standing.c */
+/* End the process if someone has put a copy over the data directory. Blocks. */
+void daemon_exit_if_replaced(struct daemon *d);
 /* Note the start, and read whether the node has halted. Errors: those of
  * file_read_all. */
 int daemon_standing_open(struct daemon *d, struct err_info *info);

@@ -12,8 +12,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "node/net/server_log.h"
+#include "node/replica/inspect.h"
 
 static const char halted_name[] = "halted";
 
@@ -48,6 +50,27 @@ void daemon_halt(struct daemon *d, const char *reason, const char *text)
     if (rc != 0) {
         server_log_event(EVENT_WARN, "halt_not_saved reason=%s", err_name(rc));
     }
+}
+
+/* Each snapshot or new segment would spoil the copy, and further writes would
+ * go to deleted files. A supervisor may restart the node, so one of several
+ * halts first: the copy lacks its votes and acknowledged entries. */
+void daemon_exit_if_replaced(struct daemon *d)
+{
+    int rc = raftlog_check_mark(replica_inspect(d->replica).log, &d->log_mark);
+    struct replica_status s;
+
+    if (rc == 0) {
+        return;
+    }
+    replica_status(d->replica, &s);
+    if (rc == ERR_GAP && s.n_servers > 1) {
+        daemon_halt(
+            d, handshake_reason_name(HANDSHAKE_HISTORY),
+            "a copy has replaced the files of this member while it ran");
+    }
+    server_log_event(EVENT_ERROR, "node_stopped reason=files_replaced");
+    _exit(DAEMON_EXIT_FATAL);
 }
 
 void daemon_diverged(void *daemon, const char *text)

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Files that are damaged or deleted under running nodes, and logs that lose their end.
 Arguments: concordctl concordkv."""
+import itertools
 import json
 import os
 import shutil
@@ -11,6 +12,8 @@ from testbed import WAIT_S, Cluster, Connection, Ctl, Refusal, take_programs, un
 
 CTL, PROGRAM = take_programs()
 BLOCK = 4096
+# Scripts that put the copy $0 in the place of the directory $1.
+REPLACEMENTS = ('rm -r "$1"/*; cp -a "$0"/* "$1"', 'mv "$1" "$1.$$"; cp -r "$0" "$1"')
 ctl = Ctl(CTL)
 
 
@@ -86,7 +89,7 @@ class Healing(unittest.TestCase):
 
     def test_stop_waits_for_the_files_of_a_deleted_directory(self):
         node = self.begin(1)
-        node.call('CONFIG', 'SET', 'drain-timeout-ms', WAIT_S * 1000)
+        node.call('CONFIG', 'SET', 'drain-timeout-ms', 1)
         node.freeze()
         shutil.rmtree(node.dir)
         node.resume()
@@ -94,24 +97,82 @@ class Healing(unittest.TestCase):
         node.stop()
         self.restart()
 
+    def test_stop_saves_a_deleted_log_in_a_delta(self):
+        node = self.begin(1)
+        for path in segments(node):
+            path.unlink()
+        node.stop()
+        self.assertRegex(node.logged(), r'reason=damaged\n(.*\n)*.*snapshot_taken .* from=[1-9]')
+        self.restart()
+
+    def test_identity_of_another_node_is_not_written(self):
+        node = self.begin(1)
+        other = self.enterContext(Cluster(CTL, PROGRAM, 1)).start().nodes[0]
+        shutil.copy(other.dir / 'identity', node.dir)
+        self.assertRaisesRegex(Refusal, 'not healed', check, node)
+        self.assertIn('belongs to another node', node.logged())
+
     def test_directory_of_another_node_is_not_written(self):
         node = self.begin(1)
         other = self.enterContext(Cluster(CTL, PROGRAM, 1)).start().nodes[0]
         other.stop()
-        node.dir.rename(node.dir.with_name('moved'))
-        shutil.copytree(other.dir, node.dir)
-        self.assertRaisesRegex(Refusal, 'not healed', check, node)
-        self.assertIn('belongs to another node', node.logged())
-        self.assertIn('not yet written', self.finding())
-        self.assertIn('has damaged files', ctl('wait-healthy --timeout 2', code=5, at=[node]))
-        node.stop(codes=[3])
-        subprocess.run(['diff', '-r', other.dir, node.dir], check=True)
+        self.replace(node, other.dir, REPLACEMENTS[0])
+        self.expect_exit(node, other.dir)
+
+    def replace(self, node, copy, script):
+        node.freeze()
+        subprocess.run(['sh', '-ec', script, copy, node.dir], check=True)
+        node.resume()
+
+    def expect_exit(self, node, copy):
+        self.assertEqual(node.process.wait(WAIT_S), 3)
+        self.assertIn('reason=files_replaced', node.last_line())
+        for path in filter(os.path.isfile, copy.rglob('*')):
+            self.assertTrue(path.read_bytes() == (node.dir / path.relative_to(copy)).read_bytes()
+                            or path.parent.name == 'pool', path)
+
+    def cold_copy(self, node):
+        node.stop()
+        copy = shutil.copytree(node.dir, node.dir.with_name('copy'))
+        node.start()
+        self.expect_all()
+        return copy
+
+    def test_cold_copy_over_the_only_node_is_kept(self):
+        node = self.begin(1)
+        copy = self.cold_copy(node)
+        for script, is_stopped in itertools.product(REPLACEMENTS, (False, True)):
+            node.call('DEL', 'k0')
+            self.replace(node, copy, script)
+            if is_stopped:
+                node.process.terminate()
+            self.expect_exit(node, copy)
+            node.start()
+            self.expect_all()
+
+    def test_copy_into_the_open_files_is_noticed(self):
+        node = self.begin(1)
+        copy = self.cold_copy(node)
+        # A write of the node at the same moment can hide one copy.
+        until(lambda: subprocess.run(['cp', '-aT', copy, node.dir]) and not node.is_running())
+        self.assertIn('reason=files_replaced', node.last_line())
+
+    def test_member_does_not_vote_with_an_old_copy(self):
+        node = self.begin(3)
+        copy = self.cold_copy(node)
+        self.rotate(node)
+        self.rotate(node)
+        self.replace(node, copy, REPLACEMENTS[0])
+        self.assertEqual(node.process.wait(WAIT_S), 3)
+        node.start().until_logged('node_halted reason=other_history', 2)
 
     def test_moved_directory_gets_no_twin_and_keeps_the_writes(self):
         node = self.begin(1)
         moved = node.dir.rename(node.dir.with_name('moved'))
         node.dir.mkdir()
         self.assertRaisesRegex(Refusal, 'not healed', check, node)
+        self.assertIn('not yet written', self.finding())
+        self.assertIn('has damaged files', ctl('wait-healthy --timeout 2', code=5, at=[node]))
         self.write(3)
         node.stop(codes=[3])
         self.assertEqual([*node.dir.iterdir()], [])
