@@ -7,6 +7,7 @@ import shutil
 import subprocess
 import sys
 import tempfile
+from pathlib import Path
 from typing import Any, Iterator, Optional, Sequence
 
 import common
@@ -79,18 +80,23 @@ class Member(common.Node):
                 '--initial-advertise-peer-urls', peer, *self.options)
 
 
+def start(stack: contextlib.ExitStack, port: int, namespaces: bool,
+          program: Path = PEERS / 'etcd', *options: object) -> list[Member]:
+    """Start three nodes on six ports. The stack ends them."""
+    peers = {n: common.address_in(n * namespaces, port + 2 + n) for n in NODES}
+    folder = stack.enter_context(tempfile.TemporaryDirectory(prefix='concordkv-bench-'))
+    return [stack.enter_context(Member(
+        common.address_in(n * namespaces, port - 1 + n), program, folder, n,
+        '--initial-cluster', ','.join(f'{m}=http://{peers[m]}' for m in NODES), *options,
+        peer=peers[n], enter=common.inside(n * namespaces))) for n in NODES]
+
+
 @contextlib.contextmanager
 def members(port: int, namespaces: bool = False) -> Iterator[list[Member]]:
     """Use six ports, and yield the nodes. The first one leads."""
-    clients = [common.address_in(n * namespaces, port - 1 + n) for n in NODES]
-    peers = {n: common.address_in(n * namespaces, port + 2 + n) for n in NODES}
     with contextlib.ExitStack() as stack:
-        folder = stack.enter_context(tempfile.TemporaryDirectory(prefix='concordkv-bench-'))
-        nodes = [stack.enter_context(Member(
-            client, PEERS / 'etcd', folder, n,
-            '--initial-cluster', ','.join(f'{m}=http://{peers[m]}' for m in NODES),
-            peer=peers[n], enter=common.inside(n * namespaces)))
-            for n, client in zip(NODES, clients)]
+        nodes = start(stack, port, namespaces)
+        clients = [node.address for node in nodes]
         leader = common.testbed.until(lambda: list(filter(leads, clients)), 'etcd has a leader')[0]
         ask(leader, 'maintenance/transfer-leadership',
             targetID=ask(clients[0])['header']['member_id'])

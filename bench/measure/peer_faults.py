@@ -1,79 +1,163 @@
 """The setting `peer-faults` of run.py: the leader of ConcordKV, of etcd, and of Redis with
-Sentinel fails, while direct clients send 2,000 requests a second.
+Sentinel fails. fault_stores.py has their timeouts, and fault_clients.py the clients.
 
-An outage is the longest time without a successful write until the node is back, so it includes
-stalls after the election. Sentinel replaces a primary after 5 s of silence, and its clients do not
-wait for a replica. A primary that is cut off keeps acknowledging writes, and later loses them."""
+Each store is filled once with --keys job records. A fault lasts until another node leads and each
+client has written again, and at least HOLD_S. The turn ends when the node is up to date again, so
+it includes the stalls of that return. Then each acknowledged write of the turn is looked up.
+
+A round has each fault once. A row gets --times rounds, but begins none after --row-seconds.
+If a peer does not recover with its shortest timeout, that is a result: the row says `unstable`."""
 import argparse
-import json
-import os
+import contextlib
 import subprocess
 import sys
-import tempfile
-from pathlib import Path
-from typing import Iterator
+import time
+from typing import Callable
 
 import common
 import etcd
-from results import Results, Row, Sample, arrow, table
+import fault_clients
+import sick
+from common import Node
+from fault_clients import ERRORS, Stuck, poll
+from fault_stores import ConcordKV, Etcd, Redis, Store
+from follower_stores import require
+from results import Results, Row, Sample, table
+from storage_follower import await_quiet, connect_namespaces
 
-FAULTS = {'kill': 'is killed', 'partition': 'is cut off'}
-BENCH, DRIVERS = common.BIN / 'concordkv-bench', common.ROOT / 'bench/drivers/peers'
-# By --hold, each store has replaced its leader.
-STORES: dict[str, common.Words] = {
-    'ConcordKV': (BENCH, '--cluster', DRIVERS / 'concordkv.sh', '--hold', '1s'),
-    'etcd': (etcd.PEERS / 'etcd-load', '--cluster', DRIVERS / 'etcd.sh', '--hold', '3s'),
-    'Redis with Sentinel': (BENCH, '--cluster', DRIVERS / 'sentinel.sh', '--hold', '12s',
-                            '--leader-only')}
-LOAD = '--keys 1000 --warm-up 1s --rate 2000 --timeout 1s'.split()
+FAULTS = {'kill': 'killed', 'terminate': 'shut down', 'pause': 'frozen', 'partition': 'cut off',
+          'none': 'no fault'}
+STORES: dict[str, type[Store]] = {'three': ConcordKV, 'sentinel': Redis, 'etcd': Etcd}
+HOLD_S, MARGIN_S, UNSTABLE = 1, 0.3, 'unstable'
 
 
 def prepare(args: argparse.Namespace) -> None:
-    if not BENCH.exists():
-        sys.exit(f'{BENCH} is missing: run scripts/build')
-    etcd.build_program('etcd', 'go.etcd.io/etcd/server/v3')
-    etcd.build_program('etcd-load', '.')
+    common.build_load('records')
+    if 'etcd' in args.stores:
+        if args.etcd == sick.ETCD:
+            subprocess.run([common.ROOT / 'scripts/install-deps', 'etcd'], check=True)
+        etcd.build_program('records', './records')
 
 
-def outages_ms(history: Path) -> Iterator[float]:
-    lines = list(map(json.loads, history.read_text().splitlines()))
-    ends = sorted(line['end'] for line in lines
-                  if line.get('op') == 'set' and line['outcome'] == 'ok')
-    for fault in (line for line in lines if 'fault' in line):
-        yield max(b - a for a, b in zip(ends, ends[1:])
-                  if b > fault['start'] and a < fault['end']) / 1e6
+def begin(fault: str, store: Store, node: Node) -> Callable[[], object]:
+    """Cause a fault, and return the function that ends it."""
+    if fault == 'partition':  # clients still reach the node
+        others = ','.join(other.host for other in store.nodes if other is not node)
+        common.run(*node.enter, 'nft', 'add table ip cut;', *(
+            f'add chain ip cut {hook} {{ type filter hook {hook} priority 0; }};'
+            f'add rule ip cut {hook} ip {end} {{ {others} }} drop;'
+            for hook, end in (('input', 'saddr'), ('output', 'daddr'))))
+        return lambda: common.run(*node.enter, 'nft', 'delete table ip cut')
+    if fault == 'pause':
+        node.freeze()
+        return lambda: node.resume()
+    (node.process.kill if fault == 'kill' else node.process.terminate)()
+    return lambda: poll(lambda: not node.is_running(), f'exit of {node.label}')
 
 
-def run(store: str, fault: str) -> Sample:
-    """Cause one fault in a new cluster."""
-    with tempfile.TemporaryDirectory(prefix='concordkv-bench-') as folder:
-        done = subprocess.run(
-            [*map(str, STORES[store]), *LOAD, '--fault', f'{fault}:1', '--out', folder],
-            env={**os.environ, 'BENCH_PEERS': str(etcd.PEERS)}, capture_output=True, text=True,
-            timeout=2 * common.TIMEOUT_S)
-        # The codes 1 and 3 report lost writes and failed requests, which are a result.
-        if done.returncode not in (0, 1, 3):
-            sys.exit(f'{store}: {done.stderr}')
-        history = Path(folder, 'history.jsonl')
-        report = json.loads(subprocess.run([common.BIN / 'concordkv-check', '--json', history],
-                                           stdout=subprocess.PIPE).stdout)
-        if store == 'ConcordKV' and not report['linearizable']:
-            sys.exit(f'the history of ConcordKV is not linearizable: {report}')
-        return {'ms': max(outages_ms(history)), 'lost': report['lost'], 'stale': report['stale']}
+def take_turn(store: Store, fault: str) -> Sample:
+    with fault_clients.running(store.connect) as clients:
+        time.sleep(MARGIN_S)
+        node = store.leader()
+        end = None if fault == 'none' else begin(fault, store, node)
+        time.sleep(HOLD_S)
+        if end:
+            store.leader(without=node)
+            fault_clients.await_writes(clients)
+            end()
+            store.rejoin(node)
+        store.await_complete()
+        time.sleep(MARGIN_S)
+    keys = [key for client in clients for key in client.acknowledged]
+    return {'ms': 1000 * max(client.longest_s for client in clients), 'writes': len(keys),
+            'failed': sum(len(client.failed) for client in clients),
+            'lost': store.count_missing(keys)}
+
+
+def measure_row(args: argparse.Namespace, results: Results, store: Store, row: str) -> None:
+    store.await_complete()
+    start = time.monotonic()
+    for _ in range(args.times):
+        for fault, title in FAULTS.items():
+            began = time.monotonic()
+            found = take_turn(store, fault)
+            results.add(row, fault, {**found, 'keys': args.keys})
+            common.progress(f'      {title}: longest wait {found["ms"]:.0f} ms, {found["failed"]} '
+                            f'failed, {found["lost"]} lost ({time.monotonic() - began:.0f} s)')
+            require(not (found['lost'] and isinstance(store, ConcordKV)), 'writes were lost')
+        if time.monotonic() - start > args.row_seconds:
+            break
+
+
+def measure_store(args: argparse.Namespace, results: Results, kind: type[Store]) -> None:
+    results.rows = {row: v for row, v in results.rows.items() if not row.startswith(kind.NAME)}
+    records = [f'key:{n:012}' for n in range(args.keys - 1, -1, -1000)]
+    with contextlib.ExitStack() as stack:
+        common.progress(f'   filling {kind.NAME}')
+        began, store = time.monotonic(), kind(args, stack)
+        store.fill(args.keys)
+        await_quiet()
+        common.progress(f'      {time.monotonic() - began:.0f} s')
+        for setup in kind.SETUPS:
+            row = f'{store.NAME} {store.version}'.strip() + f', {setup.title}'
+            store.configure(setup)
+            try:
+                measure_row(args, results, store, row)
+            except Stuck as error:
+                if not setup.timeout_ms or setup != kind.SETUPS[-1]:
+                    raise
+                results.add(row, UNSTABLE, {})
+                return common.progress(f'      {UNSTABLE}: {error}')
+            require(store.count_missing(records) == 0, 'records are missing')
 
 
 def measure(args: argparse.Namespace, results: Results) -> None:
-    for fault in FAULTS:
-        for store in args.times * list(STORES):
-            results.add(fault, store, run(store, fault))
+    connect_namespaces()
+    failed = []
+    for name in (name for name in STORES if name in args.stores):
+        try:
+            measure_store(args, results, STORES[name])
+        except (SystemExit, subprocess.SubprocessError, Stuck, *ERRORS) as error:
+            common.progress(f'   {STORES[name].NAME}: {error}')
+            failed.append(name)
+        for n in common.NODES:
+            common.run(*common.inside(n), 'nft', 'flush ruleset')
+    if failed:
+        sys.exit(f'the other stores are saved; repeat with --stores {" ".join(failed)}')
+
+
+def rows(r: Results) -> list[str]:
+    return [row for kind in (ConcordKV, Etcd, Redis) for setup in kind.SETUPS
+            for row in r.rows if row.startswith(kind.NAME) and row.endswith(f', {setup.title}')]
+
+
+def title_of(r: Results, row: str) -> str:
+    return f'{row}: {UNSTABLE}' if UNSTABLE in r.rows[row] else row
+
+
+def size(r: Results) -> str:
+    sizes = {n for row in rows(r) for n in r.rounds(row, 'keys', 'kill')}
+    return ' or '.join(f'{n:,}' for n in sorted(sizes)) + ' records'
+
+
+def cell(r: Results, row: str, fault: str) -> str:
+    return ' / '.join(f'{value:,.0f}' for value in (
+        *r.values(row, 'ms', fault), *r.values(row, 'failed', fault),
+        *r.values(row, 'lost', fault, pick=max)))
 
 
 def tables(r: Results) -> str:
-    return table(('the leader', 'outage, median ms', 'longest', 'lost writes', 'stale reads'),
-                 [(f'{FAULTS[fault]}: {store}', arrow(r.values(fault, 'ms', store)),
-                   arrow(r.values(fault, 'ms', store, pick=max)),
-                   *(arrow(r.values(fault, field, store, pick=sum)) for field in ('lost', 'stale')))
-                  for fault, stores in r.rows.items() for store in stores])
+    return table((f'{size(r)}: ms / failed / lost', *FAULTS.values(), 'rounds'),
+                 [(title_of(r, row), *(cell(r, row, fault) for fault in FAULTS),
+                   len(r.rounds(row, 'ms', 'none'))) for row in rows(r)])
+
+
+def headline(r: Results) -> str:
+    """The table of the README."""
+    faults = ('kill', 'terminate', 'pause')
+    return table((f'longest wait in ms, with {size(r)}', *(FAULTS[fault] for fault in faults)),
+                 [(title_of(r, row), *(cell(r, row, fault).split(' / ')[0] for fault in faults))
+                  for row in rows(r)])
 
 
 def summary(r: Results) -> list[Row]:

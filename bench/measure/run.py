@@ -10,7 +10,8 @@
   storage   bytes on disks and links, slow volumes, deltas, a returning follower beside those of
             etcd and Redis, and the embedded library; see --topics
   peer-faults
-            outages and lost writes when the leader fails, beside etcd and Sentinel
+            waits, failed and lost writes when the leader fails, beside etcd and Sentinel
+  choices   the gain and cost of sync policies, compaction thresholds and five nodes
 
 or a group of loads on loopback, which by default runs the first three:
 
@@ -27,12 +28,13 @@ or a group of loads on loopback, which by default runs the first three:
 
 The servers take turns. A ratio is the median, over the rounds, of a result divided by that of the
 other store in that round. Samples and charts stay in build/speed until their setting runs again.
-Those of `sick` and `storage` are replaced one by one, so their options can divide a run.
+Those of `sick`, `storage` and `peer-faults` are replaced one by one, so options can divide a run.
 If a setting fails, the others still run, and the exit code is 1.
 
 Needs root, Go, `scripts/install-deps bench check` and `scripts/build`.
 `storage` runs only if it is named, and takes about 24 minutes; with --before, 35.
-So does `peer-faults`, which takes about 5 minutes, ignores --before, and has no part of the page.
+So do `peer-faults` and `choices`, which ignore --before. Together they take about 25 minutes;
+with --row-seconds 30, about 14.
 The other settings together take about 23 minutes; with --before, 32.
 """
 import argparse
@@ -45,6 +47,7 @@ import tempfile
 import time
 from pathlib import Path
 
+import choices
 import common
 import failover
 import fleet
@@ -58,7 +61,11 @@ from results import BEFORE, NOW, Results, table
 
 # Each has prepare, measure, tables and summary.
 SETTINGS = {'loopback': loopback, 'peers': peers, 'failover': failover, 'sick': sick,
-            'zones': zones, 'fleet': fleet, 'storage': storage, 'peer-faults': peer_faults}
+            'zones': zones, 'fleet': fleet, 'storage': storage, 'peer-faults': peer_faults,
+            'choices': choices}
+ONLY_IF_NAMED = ('storage', 'peer-faults', 'choices')
+REPLACED_IN_PARTS = ('sick', 'storage', 'peer-faults')
+NOT_ON_PAGE = ('fleet', 'peer-faults', 'choices')
 CHARTS = {'loopback': 'gateway.svg', 'peers': 'peers.svg', 'sick': 'sick.svg', 'zones': 'zones.svg',
           'storage': storage.CHART}
 # The charts that the page shows; storage places its own.
@@ -66,29 +73,32 @@ CAPTIONS = {'loopback': 'The ratios to Redis in the following table',
             'peers': 'The ratios of the following tables',
             'sick': 'The rate of each store over time, for each fault'}
 OUT, PAGE = common.ROOT / 'build/speed', common.ROOT / 'docs/BENCHMARKS.md'
+README = common.ROOT / 'README.md'
 
 
 def parse() -> argparse.Namespace:
     parser = common.parts_parser(
-        __doc__, 'all settings but storage and peer-faults',
-        ('rounds', 3, 'loopback, peers, zones and storage: turns of each server'),
-        ('turn-ms', 1800, 'peers: the measured time of a turn; a short one harms a slow store'),
+        __doc__, 'all settings but storage, peer-faults and choices',
+        ('rounds', 3, 'loopback, peers, zones, storage and choices: turns of each server'),
+        ('turn-ms', 1800, 'peers and choices: the time of a turn; a short one harms a slow store'),
         ('times', 3, 'failover and peer-faults: faults of each kind'),
+        ('row-seconds', 300, 'peer-faults: begin no further round of a row after this time'),
         ('clients', 50, 'loopback: connections'),
         ('seconds', 15, 'sick: length of each fault'),
-        ('keys', 1000000, 'storage: keys of a load; other sizes are in proportion'),
+        ('keys', 1000000, 'storage, peer-faults and choices: keys; other sizes are in proportion'),
         ('steady', 60, 'storage: seconds of the steady load on a volume'),
-        ('port', 17001, 'loopback, peers, fleet and storage: the first port'))
+        ('port', 17001, 'the first port, except in failover, sick and zones'))
     add = parser.add_argument
     add('--requests', type=common.positive, metavar='N',
         help='loopback: requests of a turn (default: enough for about 1 s)')
     add('--gateways', type=common.positive, nargs='+', default=(300, 600, 1000), metavar='N',
         help='fleet: its sizes (default 300 600 1000)')
     add('--stores', nargs='+', choices=sick.STORES, default=sick.STORES,
-        help='sick: ConcordKV with three or five voters, and its peers (default all)')
+        help='sick and peer-faults: ConcordKV with three voters, in sick also with five, and its '
+             'peers (default all)')
     add('--faults', nargs='+', choices=sick.FAULTS, default=sick.FAULTS, help='sick (default all)')
     add('--etcd', type=Path, default=sick.ETCD, metavar='FILE',
-        help="sick: the server of etcd (default Debian's, which is installed)")
+        help="sick and peer-faults: the server of etcd (default Debian's, which is installed)")
     add('--topics', nargs='+', choices=storage.TOPICS, default=storage.TOPICS,
         help='storage (default all)')
     add('--values', nargs='+', choices=storage.VALUES, default=storage.VALUES,
@@ -102,7 +112,7 @@ def parse() -> argparse.Namespace:
     add('--saved', action='store_true', help='measure nothing; use the results of earlier runs')
     add('--child', help=argparse.SUPPRESS)
     args = common.parse_parts(parser, (*SETTINGS, *loopback.PARTS))
-    parts = args.parts or [name for name in SETTINGS if name not in ('storage', 'peer-faults')]
+    parts = args.parts or [name for name in SETTINGS if name not in ONLY_IF_NAMED]
     args.settings = list(dict.fromkeys(p if p in SETTINGS else 'loopback' for p in parts))
     args.loads = [part for part in loopback.PARTS if part in parts or
                   part in loopback.DEFAULT_PARTS and (args.page or 'loopback' in parts)]
@@ -115,12 +125,13 @@ def parse() -> argparse.Namespace:
 
 
 def measure(args: argparse.Namespace, name: str) -> None:
-    """Run one setting in this process. Only zones and storage cannot do without namespaces."""
+    """Run one setting in this process. Some settings can do without namespaces."""
     if 'CONCORDKV_ISOLATED' not in os.environ:
         SETTINGS[name].prepare(args)  # may need the network
     # failover must reach its containers; its other nodes have namespaces of their own.
-    if name in ('zones', 'storage') or name != 'failover' and subprocess.call(
-            ['unshare', '--net', 'true'], stderr=subprocess.DEVNULL) == 0:
+    if name in ('zones', 'storage', 'peer-faults', 'choices') or (
+            name != 'failover' and
+            subprocess.call(['unshare', '--net', 'true'], stderr=subprocess.DEVNULL) == 0):
         common.isolate()
     _, files_max = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (files_max, files_max))
@@ -131,7 +142,7 @@ def measure(args: argparse.Namespace, name: str) -> None:
 
 def run_child(args: argparse.Namespace, name: str) -> None:
     began = time.monotonic()
-    if name in ('sick', 'storage'):
+    if name in REPLACED_IN_PARTS:
         Results(OUT / f'{name}.json').save(False)
     else:
         (OUT / f'{name}.json').unlink(missing_ok=True)
@@ -148,12 +159,18 @@ def run_child(args: argparse.Namespace, name: str) -> None:
     common.progress(f'{name} took {time.monotonic() - began:.0f} s')
 
 
-def write_page(name: str) -> None:
-    results = Results(OUT / f'{name}.json', [NOW])
-    head, begin, rest = PAGE.read_text().partition(f'<!-- written by run.py {name} -->\n')
+def split_page(page: Path, name: str) -> tuple[str, str, str]:
+    """Return the text before the results of a setting, these results, and the text after them."""
+    head, begin, rest = page.read_text().partition(f'<!-- written by run.py {name} -->\n')
     old, end, tail = rest.partition('<!-- end -->\n')
     if not end:
-        sys.exit(f'{PAGE} lacks the comments around the results of {name}')
+        sys.exit(f'{page} lacks the comments around the results of {name}')
+    return f'{head}{begin}\n', old, end + tail
+
+
+def write_page(name: str) -> None:
+    results = Results(OUT / f'{name}.json', [NOW])
+    head, old, tail = split_page(PAGE, name)
     text = '' if name == 'sick' else SETTINGS[name].tables(results)
     if name in (*CAPTIONS, 'storage') and (chart := SETTINGS[name].chart(results)):
         PAGE.with_name(CHARTS[name]).write_text(chart)
@@ -161,7 +178,10 @@ def write_page(name: str) -> None:
         text = storage.section(results, old)
     elif name in CAPTIONS:
         text = f'![{CAPTIONS[name]}]({CHARTS[name]})\n\n{text}'
-    PAGE.write_text(f'{head}{begin}\n{text}{end}{tail}')
+    PAGE.write_text(head + text + tail)
+    if name == 'peer-faults':
+        head, _, tail = split_page(README, name)
+        README.write_text(head + peer_faults.headline(results) + tail)
 
 
 def main() -> None:
@@ -184,7 +204,7 @@ def main() -> None:
         rows += [row for row in setting.summary(results) if row[1]]
         if name in CHARTS and (chart := setting.chart(results)):
             (OUT / CHARTS[name]).write_text(chart)
-        if args.page and name != 'peer-faults':
+        if args.page and name not in NOT_ON_PAGE:
             write_page(name)
     print(table(('through a gateway', 'before → now' if args.before else ''), rows), end='')
     if failed:

@@ -1,15 +1,21 @@
 #!/usr/bin/env python3
-"""A turn of `run.py peers` counts only requests that took effect.
+"""A turn of `run.py peers` counts only requests that took effect, and one of `peer-faults`
+counts each failed and lost write.
 Arguments: concordctl, concordkv, redis_rates."""
+import contextlib
 import sys
 import unittest
 from pathlib import Path
+from unittest import mock
 
 import testbed
 
 sys.dont_write_bytecode = True
 sys.path.append(str(Path(__file__).resolve().parents[2] / 'bench/measure'))
 import common  # noqa: E402
+import fault_clients  # noqa: E402
+import fault_stores  # noqa: E402
+import peer_faults  # noqa: E402
 import peers  # noqa: E402
 
 CTL, PROGRAM, LOAD = testbed.take_programs(3)
@@ -40,6 +46,48 @@ class Turn(unittest.TestCase):
         self.node.call('DEL', 'k7')
         with self.assertRaisesRegex(SystemExit, 'exit status 1'):
             self.turn('GET')
+
+
+class BadStore(fault_stores.Store):
+    """One node. The first write of each client is refused twice, and then lost."""
+    SETUPS = (fault_stores.Setup('patient', client_s=testbed.WAIT_S),)
+
+    def start(self, args, stack):
+        node, = stack.enter_context(testbed.Cluster(CTL, PROGRAM, 1)).start().nodes
+        self.nodes, self.refused = [common.Server(node.address)], []
+
+    def is_complete(self, leader):
+        return True
+
+    @contextlib.contextmanager
+    def connect(self, turn):
+        def write(key):
+            if not key.endswith(':0'):
+                store(key)
+            elif self.refused.count(key) < 2:
+                self.refused.append(key)
+                raise testbed.Refusal('not now')
+        with super().connect(turn) as store:
+            yield write
+
+
+class FaultTurn(unittest.TestCase):
+    def test_failed_and_lost_writes_are_counted_once(self):
+        self.enterContext(mock.patch.object(fault_clients, 'LATE_S', testbed.PROGRAM_S))
+        store = BadStore(None, self.enterContext(contextlib.ExitStack()))
+        found, n = peer_faults.take_turn(store, 'none'), fault_clients.N_CLIENTS
+        self.assertEqual((len(store.refused), found['failed'], found['lost']), (2 * n, n, n))
+        self.assertEqual(store.nodes[0].call(('DBSIZE',)), [found['writes'] - n])
+
+    def test_wait_spans_all_tries_and_late_writes_fail(self):
+        clock = self.enterContext(mock.patch.object(fault_clients, 'time'))
+        clock.monotonic.return_value = 100
+        client = fault_clients.Client(0, None)
+        self.assertRaises(OSError, client.send, mock.Mock(side_effect=OSError))
+        clock.monotonic.return_value = 102.99
+        client.send(mock.Mock())
+        self.assertAlmostEqual(client.longest_s, 2.99)
+        self.assertEqual(client.failed, set(range(100)))
 
 
 if __name__ == '__main__':
