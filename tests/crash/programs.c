@@ -580,8 +580,12 @@ static void step_full_disk(void)
     step_idle();
     bool is_small = host_bytes("data/snapshots") < 100 * KIB;
     trace(is_small ? "full disk, little data" : "full disk");
+    /* A compaction during the filling would lose the reserve that it frees. */
+    wal->compact_running = 0;
+    step_recover();
     resize_disk(host_bytes(".") + MIB); /* less to fill */
     small_disk_leave(&disk, ONE_OF(0, 0, 64 * KIB, MIB));
+    start_compaction();
     if (draw(3) == 0 && has_snapshots() && !p->has_threads) {
         (void)try_snapshot();
     }
