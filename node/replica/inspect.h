@@ -1,5 +1,5 @@
-/* Read access to the inside of a replica, for the simulator, which checks
- * Raft's invariants after every event. */
+/* Read access to the inside of a replica: for the daemon, and for the
+ * simulator, which checks Raft's invariants after every event. */
 #ifndef NODE_REPLICA_INSPECT_H
 #define NODE_REPLICA_INSPECT_H
 
