@@ -26,6 +26,10 @@ x-node: &node
   # Longer than --drain-timeout-ms (5 s), so that a leadership transfer is never cut off.
   stop_grace_period: 20s
 
+# Options of all nodes, such as `--sync batch`. The variables of single options are not
+# passed on, so that one which was exported for another purpose cannot weaken the cluster.
+x-flags: &flags ${CONCORDKV_NODE_FLAGS:-}
+
 # Nodes know each other by name and resolve it again at each connection.
 x-environment: &environment
   CONCORDKV_INITIAL_CLUSTER: 1=node1:7379,2=node2:7379,3=node3:7379
@@ -44,6 +48,7 @@ x-environment: &environment
 services:
   node1:
     <<: *node
+    command: *flags
     environment:
       <<: *environment
       CONCORDKV_ID: 1
@@ -57,6 +62,7 @@ services:
 
   node2:
     <<: *node
+    command: *flags
     environment:
       <<: *environment
       CONCORDKV_ID: 2
@@ -70,6 +76,7 @@ services:
 
   node3:
     <<: *node
+    command: *flags
     environment:
       <<: *environment
       CONCORDKV_ID: 3

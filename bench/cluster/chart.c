@@ -1,9 +1,10 @@
 /* The chart of a run: successful requests per second, their latency, the
  * log with its snapshots, and the faults, over time. See report.h.
  *
- * Every fault has a label. Many faults get vertical labels, and the run is cut
- * into rows of at most ROW_FAULTS_MAX. Each point represents 1/POINTS of its
- * row, at least 10 ms. Colors have enough contrast on white and on black. */
+ * A few faults have a label each. Many have a letter for their kind, which a
+ * key explains, and the run is cut into rows of at most ROW_FAULTS_MAX. Each
+ * point represents 1/POINTS of its row, at least 10 ms. Colors have enough
+ * contrast on white and on black. */
 #include <inttypes.h>
 #include <math.h>
 #include <stdlib.h>
@@ -25,7 +26,7 @@ enum {
     LATENCY_TOP = 176,
     LATENCY_BOTTOM = 276,
     LOG_TOP = 318,
-    LOG_BOTTOM = 378,
+    LOG_BOTTOM = 408,
     AXIS_HEIGHT = 36,
     POINTER_HEIGHT = 18, /* of the line from a label to its fault */
     LINE_HEIGHT = 17,
@@ -53,12 +54,12 @@ struct chart {
     const struct report *report;
     struct row *rows;
     unsigned n_rows;
-    double rate_max, latency_max_ms; /* of the axes */
-    double rate_peak;                /* of the points; may exceed the axis */
+    double rate_step, rate_max, latency_max_ms; /* of the axes */
+    double rate_peak;   /* of the points; may exceed the axis */
     double log_max_mib; /* of its axis; 0: there is no such panel */
     int bottom;         /* of the last panel */
     bool has_recoveries;
-    bool is_vertical; /* the labels */
+    bool has_letters; /* instead of labels */
     int label_width, label_height;
 };
 
@@ -67,7 +68,7 @@ static const struct {
 } texts[] = {{"none", "no fault"},
              {"kill", "leader killed"},
              {"terminate", "leader shut down"},
-             {"stop", "leader stopped"},
+             {"stop", "leader shut down"},
              {"pause", "leader frozen"},
              {"partition", "leader cut off"},
              {"partition-in", "leader cannot receive"},
@@ -112,8 +113,24 @@ static const char *text_of(const struct fault *f, char out[LABEL_MAX])
         (void)snprintf(out, LABEL_MAX, "follower%s", text + sizeof leader - 1);
         return out;
     }
-    (void)snprintf(out, LABEL_MAX, "%s, node %u", fault_cause(f), f->node + 1);
-    return out;
+    return fault_cause(f);
+}
+
+/* One for each of REPORT_FAULTS_MAX causes; lower case if the fault has missed.
+ */
+static const char letters[] =
+    "AaBbCcDdEeFfGgHhJjKkLlMmNnPpQqRrSsTtUuVvWwXxYyZz";
+_Static_assert(sizeof letters > 2 * (size_t)REPORT_FAULTS_MAX,
+               "too few letters");
+
+static char letter_of(const struct chart *c, unsigned fault)
+{
+    const struct fault *f = faults_at(fault);
+    size_t i = 0;
+    while (strcmp(c->report->causes.items[i].name, fault_cause(f)) != 0) {
+        i++;
+    }
+    return letters[2 * i + fault_has_missed(f)];
 }
 
 static const char *outage_of(const struct chart *c, unsigned fault,
@@ -149,7 +166,7 @@ static struct label label_of(const struct chart *c, unsigned fault)
     if (!report_shows_recovery(c->report, fault)) {
         l.lines[2][0] = '\0';
     } else if (ns == NEVER) {
-        (void)snprintf(l.lines[2], LABEL_MAX, "no recovery");
+        (void)snprintf(l.lines[2], LABEL_MAX, "rate below 90%%");
     } else {
         (void)snprintf(l.lines[2], LABEL_MAX, "recovery %.*f %s", is_long,
                        (double)ns / (is_long ? 1e9 : 1e6),
@@ -168,6 +185,13 @@ static double round_up(double value)
 {
     double unit = pow(10, floor(log10(value > 1 ? value : 1)));
     return ceil(value / unit) * unit;
+}
+
+/* Up to 1, 2 or 5 times a power of ten. */
+static double round_step(double value)
+{
+    double unit = pow(10, floor(log10(value))), n = value / unit;
+    return unit * (n <= 1 ? 1 : n <= 2 ? 2 : n <= 5 ? 5 : 10);
 }
 
 static void close_point(struct chart *c, struct point *p,
@@ -239,7 +263,9 @@ static void make_rows(struct chart *c, const struct history *h)
     /* The requests that waited in an outage end in a burst. An axis that held
      * the burst would flatten the other bars, so draw_cuts marks it instead. */
     double mean = (double)c->report->all.latency.n / from;
-    c->rate_max = round_up(fmax(1.4 * fmax(mean, c->report->healthy_rate), 2));
+    double top = fmax(1.4 * fmax(mean, c->report->healthy_rate), 4);
+    c->rate_step = round_step(top / 4);
+    c->rate_max = ceil(top / c->rate_step) * c->rate_step;
 }
 
 /* In letters. */
@@ -248,12 +274,10 @@ static int longest_label(const struct chart *c)
     size_t longest = 0;
     for (unsigned i = 0; i < faults_count(); i++) {
         struct label l = label_of(c, i);
-        size_t size = 0;
         for (int j = 0; j < n_label_lines(c); j++) {
             size_t n = strlen(l.lines[j]);
-            size = c->is_vertical ? size + n + 1 : n > size ? n : size;
+            longest = n > longest ? n : longest;
         }
-        longest = size > longest ? size : longest;
     }
     return (int)longest;
 }
@@ -265,9 +289,9 @@ static void measure_labels(struct chart *c)
                           ? n_label_lines(c) * LINE_HEIGHT + POINTER_HEIGHT
                           : 0;
     if ((int)faults_count() * c->label_width > PLOT_WIDTH) {
-        c->is_vertical = true;
+        c->has_letters = true;
         c->label_width = LINE_HEIGHT;
-        c->label_height = longest_label(c) * LETTER_WIDTH + POINTER_HEIGHT;
+        c->label_height = LINE_HEIGHT + POINTER_HEIGHT;
     }
 }
 
@@ -301,9 +325,9 @@ static void draw_line(FILE *out, double y, const char *label)
 static void draw_axes(const struct chart *c, const struct row *row, FILE *out)
 {
     char label[32];
-    double step = round_up(row->seconds * 10) / 100;
-    for (int i = 0; i <= 2; i++) {
-        double rate = c->rate_max * i / 2;
+    double step = round_step(row->seconds / 10);
+    for (int i = 0; i * c->rate_step <= c->rate_max; i++) {
+        double rate = c->rate_step * i;
         (void)snprintf(label, sizeof label, "%.0f/s", rate);
         draw_line(out, y_of_rate(c, rate), label);
     }
@@ -334,14 +358,9 @@ static void draw_label(const struct chart *c, unsigned fault, double x,
 {
     struct label l = label_of(c, fault);
     int y = -POINTER_HEIGHT - 4, n = l.lines[2][0] != '\0' ? 3 : 2;
-    if (c->is_vertical) {
-        (void)fprintf(
-            out,
-            "<text transform=\"translate(%.1f %d)rotate(-90)\"><tspan "
-            "class=\"name\">%s</tspan> %s%s%s</text>\n",
-            x + 4, y, l.lines[0], l.lines[1], n > 2 ? ", " : "",
-            n > 2 ? l.lines[2] : "");
-        return;
+    if (c->has_letters) {
+        (void)snprintf(l.lines[0], LABEL_MAX, "%c", letter_of(c, fault));
+        n = 1;
     }
     for (int i = 0; i < n; i++) {
         (void)fprintf(out,
@@ -356,7 +375,7 @@ static void draw_label(const struct chart *c, unsigned fault, double x,
 static void draw_faults(const struct chart *c, const struct row *row, FILE *out)
 {
     double centers[ROW_FAULTS_MAX], width = c->label_width;
-    double limit = LEFT + (c->is_vertical ? 0 : width / 2 - 40);
+    double limit = LEFT + (c->has_letters ? 0 : width / 2 - 40);
     for (unsigned i = 0; i < row->n_faults; i++) {
         uint64_t begin = faults_at(row->first_fault + i)->begin;
         centers[i] = fmax(x_of(row, seconds_of(c, begin)), limit);
@@ -471,6 +490,31 @@ static void draw_snapshots(const struct chart *c, const struct row *row,
     (void)fputs("\"/>\n", out);
 }
 
+/* Draw an area for each life of a node. The areas of all nodes overlap. */
+static void draw_log(const struct chart *c, const struct row *row,
+                     const struct storage_node *n, bool with_covered, FILE *out)
+{
+    (void)fprintf(out, "<path class=\"%s\" d=\"M%d %d",
+                  with_covered ? "covered" : "log", LEFT, LOG_BOTTOM);
+    bool is_down = false; /* the pen */
+    for (unsigned i = 0; i < n->n_sizes; i++) {
+        const struct storage_size *p = &n->sizes[i];
+        uint64_t bytes = p->used_bytes - (with_covered ? 0 : p->covered_bytes);
+        double share = (double)bytes / (1 << 20) / c->log_max_mib;
+        double x = x_of(row, seconds_of(c, p->at));
+        if (!is_in_row(row, seconds_of(c, p->at))) {
+            continue;
+        }
+        if (!is_down || p->follows_gap) {
+            (void)fprintf(out, "V%dM%.1f %d", LOG_BOTTOM, x, LOG_BOTTOM);
+        }
+        (void)fprintf(out, "L%.1f %.1f", x,
+                      LOG_BOTTOM - (LOG_BOTTOM - LOG_TOP) * share);
+        is_down = true;
+    }
+    (void)fprintf(out, "V%d\"/>\n", LOG_BOTTOM);
+}
+
 static void draw_logs(const struct chart *c, const struct row *row, FILE *out)
 {
     const struct storage *s = c->report->storage;
@@ -478,25 +522,14 @@ static void draw_logs(const struct chart *c, const struct row *row, FILE *out)
     (void)snprintf(label, sizeof label, "%.0f MiB", c->log_max_mib);
     draw_line(out, LOG_TOP, label);
     draw_line(out, LOG_BOTTOM, "0");
-    (void)fprintf(out,
-                  "<text x=\"%d\" y=\"%d\">Log of each node</text>\n"
-                  "<path class=\"log\" d=\"",
+    (void)fprintf(out, "<text x=\"%d\" y=\"%d\">Log of each node</text>\n",
                   LEFT, LOG_TOP - 12);
-    for (unsigned n = 0; n < s->n_nodes; n++) {
-        bool is_down = false; /* the pen */
-        for (unsigned i = 0; i < s->nodes[n].n_sizes; i++) {
-            const struct storage_size *p = &s->nodes[n].sizes[i];
-            double share = (double)p->used_bytes / (1 << 20) / c->log_max_mib;
-            if (is_in_row(row, seconds_of(c, p->at))) {
-                (void)fprintf(out, "%c%.1f %.1f",
-                              is_down && !p->follows_gap ? 'L' : 'M',
-                              x_of(row, seconds_of(c, p->at)),
-                              LOG_BOTTOM - (LOG_BOTTOM - LOG_TOP) * share);
-                is_down = true;
-            }
-        }
+    for (unsigned i = 0; i < s->n_nodes; i++) {
+        draw_log(c, row, &s->nodes[i], true, out);
     }
-    (void)fputs("\"/>\n", out);
+    for (unsigned i = 0; i < s->n_nodes; i++) {
+        draw_log(c, row, &s->nodes[i], false, out);
+    }
 }
 
 static void draw_start(int height, FILE *out)
@@ -509,9 +542,11 @@ static void draw_start(int height, FILE *out)
         "<style>path{fill:none;stroke-width:1.5}.grid{stroke:#7a7f87;"
         "stroke-width:.4}.fault{fill:#e5534b;fill-opacity:.18}"
         ".pointer{stroke:#e5534b;stroke-width:.6}"
-        ".name{fill:#e5534b;font-weight:bold}.rate{fill:#2f81f7;fill-opacity:"
+        ".name,.key{fill:#e5534b;font-weight:bold}.rate{fill:#2f81f7;fill-"
+        "opacity:"
         ".7}.cut{fill:#2f81f7}.p99{stroke:#2f81f7}.p50{stroke:#7a7f87}"
-        ".log{stroke:#7a7f87;stroke-width:1}"
+        ".log{fill:#8957e5;fill-opacity:.45}"
+        ".covered{fill:#7a7f87;fill-opacity:.15}"
         ".snapshot{fill:#2da44e;fill-opacity:.3}"
         ".level{stroke:#c26a00;stroke-dasharray:4 3}circle,.warning{fill:"
         "#c26a00}</style>\n",
@@ -536,6 +571,43 @@ static void draw_titles(const struct chart *c, int *y, FILE *out)
                       text_of(faults_at(worst), name));
     }
     (void)fputs("</g>\n", out);
+}
+
+/* The title is enough if its outage is also the longest stop. */
+static void draw_stop(const struct report *r, int *y, FILE *out)
+{
+    const struct report_gaps *g = report_outages(r);
+    if (g->stop_ns >
+        (faults_count() > 0 ? g->outage[report_worst_fault(r)] : 0)) {
+        (void)fprintf(out,
+                      "<text x=\"%d\" y=\"%d\">Longest stop of the run: %.1f "
+                      "ms, at %.1f s</text>\n",
+                      LEFT, *y += TITLE_HEIGHT, (double)g->stop_ns / 1e6,
+                      (double)(g->stop_from - r->begin) / 1e9);
+    }
+}
+
+/* Explain a letter, if a fault has it. */
+static void draw_key(const struct chart *c, char letter, int *y, FILE *out)
+{
+    const uint64_t *outages = report_outages(c->report)->outage;
+    char name[LABEL_MAX], outage[LABEL_MAX];
+    unsigned n = 0, worst = 0;
+    for (unsigned i = 0; i < faults_count(); i++) {
+        if (letter_of(c, i) == letter &&
+            (n++ == 0 || outages[i] > outages[worst])) {
+            worst = i;
+        }
+    }
+    if (n > 0) {
+        (void)fprintf(out,
+                      "<text x=\"%d\" y=\"%d\"><tspan class=\"key\">%c: "
+                      "%s</tspan>, %u %s %s</text>\n",
+                      LEFT, *y += LEGEND_HEIGHT, letter,
+                      text_of(faults_at(worst), name), n,
+                      n > 1 ? "times, longest outage" : "time, outage",
+                      outage_of(c, worst, outage));
+    }
 }
 
 static void draw_results(const struct report *r, int *y, FILE *out)
@@ -589,13 +661,21 @@ static void draw_legend(const struct chart *c, int *y, FILE *out)
     if (faults_count() > 0) {
         begin_legend("fault", *y += LEGEND_HEIGHT, out);
         (void)fprintf(out,
-                      "A fault, until the node is back. In its outage, "
+                      "One node is away or impaired. Outage: the time in which "
                       "no %s succeeds</text>\n",
                       c->report->has_writes ? "write" : "read");
     }
     if (c->report->storage->n_snapshots > 0) {
         begin_legend("snapshot", *y += LEGEND_HEIGHT, out);
         (void)fputs("A node writes a snapshot</text>\n", out);
+    }
+    if (c->log_max_mib > 0) {
+        begin_legend("log", *y += LEGEND_HEIGHT, out);
+        (void)fputs("Log since the last snapshot</text>\n", out);
+        begin_legend("covered", *y += LEGEND_HEIGHT, out);
+        (void)fputs("Log that a snapshot covers, retained for a while for "
+                    "lagging followers</text>\n",
+                    out);
     }
     if (c->has_recoveries) {
         *y += LEGEND_HEIGHT;
@@ -646,7 +726,11 @@ static char *make_body(const struct chart *c, int *height)
     }
     *height = 0;
     draw_titles(c, height, out);
+    draw_stop(c->report, height, out);
     draw_results(c->report, height, out);
+    for (const char *at = letters; c->has_letters && *at != '\0'; at++) {
+        draw_key(c, *at, height, out);
+    }
     for (unsigned i = 0; i < c->n_rows; i++) {
         draw_row(c, &c->rows[i], height, out);
     }

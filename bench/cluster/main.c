@@ -13,6 +13,7 @@
 #include "bench/cluster/paths.h"
 #include "bench/cluster/results.h"
 #include "bench/cluster/target.h"
+#include "bench/cluster/variables.h"
 #include "cli/output/clock.h"
 
 enum { EXIT_WRONG = 1, EXIT_FAILED, EXIT_REFUSED };
@@ -173,6 +174,7 @@ static void start_cluster(char **argv)
     set_number("BENCH_PEER_PORT", options.peer_port);
     driver_open(options.cluster);
     driver_enter(argv);
+    variables_warn(options.cluster);
     options_load_credentials(&options);
     results_open(options.out);
     results_lock();
@@ -205,7 +207,6 @@ static void start_monitor(enum monitor_question question)
     uint64_t limit = now_ns() + 30 * NS_PER_S;
     bool needs_leader = faults_count() > 0 || options.load.leader_only;
     bool is_observing = options.cluster == NULL;
-    has_storage = question == MONITOR_INFO && !options.no_watch;
     if (!needs_leader && !has_storage && (!is_observing || options.no_watch)) {
         return;
     }
@@ -229,6 +230,13 @@ static void start_monitor(enum monitor_question question)
         loop_wait(monitor_step(now_ns()));
     }
     load_set_leader(monitor_leader() >= 0 ? (unsigned)monitor_leader() : 0);
+}
+
+static void ask_setup(enum setup_time time)
+{
+    if (has_storage) {
+        target_ask_setup(&options, &report.setup, time);
+    }
 }
 
 static void delete_keys(void)
@@ -273,7 +281,14 @@ static int conclude(void)
     if (options.out != NULL) {
         chart = results_write(&report, &history);
     }
-    (options.is_json ? report_print_json : report_print_table)(&report, stdout);
+    if (options.is_json) {
+        report_print_json(&report, stdout);
+        setup_warn(&report.setup, stderr);
+    } else if (options.is_summary && (chart == NULL || report.is_valid)) {
+        report_print_summary(&report, stdout);
+    } else {
+        report_print_table(&report, stdout);
+    }
     if (chart != NULL && !options.is_json) {
         printf("\nchart: %s/%s\nreport, history: %s\n", options.out, chart,
                options.out);
@@ -314,7 +329,10 @@ int main(int argc, char **argv)
     }
     link_setup(&options.nodes, &options.gateway.items[0],
                options.is_gateway_plain, options.db);
-    start_monitor(target_greet(&options));
+    enum monitor_question question = target_greet(&options);
+    has_storage = question == MONITOR_INFO && !options.no_watch;
+    ask_setup(SETUP_START);
+    start_monitor(question);
     has_keys = options.cluster == NULL;
     (void)atexit(delete_keys); /* if the run ends early */
     load_open(&options.load,
@@ -332,6 +350,7 @@ int main(int argc, char **argv)
     }
     live_end();
     delete_keys();
+    ask_setup(SETUP_END);
     driver_down();
     return conclude();
 }

@@ -25,7 +25,8 @@ static const char help_target[] =
     "  concordkv-bench -e 127.0.0.1:7001 --rate 1000 --fault transfer:5 --out results\n"
     "  concordkv-bench -e 127.0.0.1:7001 --rate 1000 --until-stopped --out results\n"
     "\n"
-    "a new cluster, which is deleted after the run:\n"
+    "a new cluster, which is deleted after the run; its nodes take their options\n"
+    "from variables such as CONCORDKV_SYNC=batch:\n"
     "  --cluster NAME         local, compose, or the path of a fault driver\n"
     "  --voters N             nodes of local, 3 to 7; default 3\n"
     "  --port N               client port of node 1 on 127.0.0.1; the others follow\n"
@@ -86,9 +87,9 @@ static const char help_run[] =
     "faults; a running cluster takes only transfer and none:\n"
     "  --fault NAME[:COUNT]   cause it COUNT times, all faults in random order\n"
     "  --fault NAME@TIME      cause it at this time\n"
-    "                         kill, terminate, pause, partition, partition-in,\n"
-    "                         partition-out, transfer, slow-sync, stall-sync,\n"
-    "                         fail-sync, full-disk, unplug, drop-replies,\n"
+    "                         kill, stop or terminate, pause, partition,\n"
+    "                         partition-in, partition-out, transfer, slow-sync,\n"
+    "                         stall-sync, fail-sync, full-disk, unplug, drop-replies,\n"
     "                         replace (all of the leader), and rolling-restart;\n"
     "                         none shows the stalls of the machine itself.\n"
     "                         stall-sync and full-disk need a longer --hold.\n"
@@ -104,9 +105,10 @@ static const char help_run[] =
     "  --seed N               of the order of faults and of the requests\n"
     "\n"
     "results:\n"
-    "  --out DIR              check the history, and write it, report.json and\n"
-    "                         chart.svg; also chart.png if rsvg-convert is\n"
-    "                         installed. With --cluster, default bench-results\n"
+    "  --out DIR              check the history, and write it, report.txt,\n"
+    "                         report.json and chart.svg; with rsvg-convert also\n"
+    "                         chart.png. With --cluster, default bench-results\n"
+    "  --summary              print no tables, unless the check fails\n"
     "  --json                 print the report as JSON\n"
     "  --version              print the version\n"
     "\n"
@@ -289,6 +291,7 @@ static const struct flag rows[] = {
     {SEED("seed")},
     {TEXT("out", out)},
     {SWITCH("json", is_json)},
+    {SWITCH("summary", is_summary)},
     {SWITCH("help", wants_help), .letter = 'h'},
     {SWITCH("version", wants_version)},
     {0},

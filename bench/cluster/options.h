@@ -29,7 +29,8 @@ struct run_options {
     struct options login;     /* only those of option_credentials */
     struct endpoint_login url;
     bool has_chosen_values; /* by --values */
-    bool is_json, until_stopped, no_watch, wants_help, wants_version;
+    bool is_json, is_summary, until_stopped, no_watch, wants_help,
+        wants_version;
 };
 
 /* Prints help, or a message about an invalid option, and ends the process. */

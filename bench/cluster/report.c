@@ -99,6 +99,11 @@ static bool is_outage(const struct fault *f, uint64_t from, uint64_t to)
 static void close_gap(struct report_gaps *gaps, uint64_t *last, int current,
                       uint64_t now)
 {
+    if (now - *last > gaps->stop_ns) {
+        gaps->stop_from = *last;
+        gaps->stop_ns = now - *last;
+        gaps->stop_fault = current >= 0 ? faults_at((unsigned)current) : NULL;
+    }
     if (current >= 0) {
         uint64_t *longest = is_outage(faults_at((unsigned)current), *last, now)
                                 ? &gaps->outage[current]
@@ -283,6 +288,53 @@ unsigned report_worst_fault(const struct report *r)
         worst = outages[i] > outages[worst] ? i : worst;
     }
     return worst;
+}
+
+/* The part of a fault that a time falls into; NULL: none. The benchmark does
+ * not know when the repair of an observed fault began. */
+static const char *part_of(const struct fault *f, uint64_t from, uint64_t to)
+{
+    if (f == NULL || strcmp(f->name, "none") == 0 ||
+        from > f->ended + around_ns) {
+        return NULL;
+    }
+    return f->leader_at != 0 && is_outage(f, from, to) ? "change of leader"
+           : from >= f->ended                          ? "just after the repair"
+           : !f->is_observed && f->end != 0 && from >= f->end
+               ? "during the repair"
+               : "during the fault";
+}
+
+static const char *work_of(const struct storage *s, uint64_t from, uint64_t to)
+{
+    for (unsigned i = 0; i < s->n_returns; i++) {
+        if (s->returns[i].from < to && s->returns[i].to > from) {
+            return "; a node caught up";
+        }
+    }
+    for (unsigned i = 0; i < s->n_snapshots; i++) {
+        if (s->snapshots[i].from < to && s->snapshots[i].to > from) {
+            return "; a node wrote a snapshot";
+        }
+    }
+    return "";
+}
+
+const char *report_stop_context(const struct report *r,
+                                char out[REPORT_LINE_MAX])
+{
+    const struct report_gaps *g = report_outages(r);
+    const struct fault *f = g->stop_fault;
+    uint64_t from = g->stop_from, to = from + g->stop_ns;
+    const char *part = part_of(f, from, to),
+               *work = work_of(r->storage, from, to);
+    if (part == NULL) {
+        (void)snprintf(out, REPORT_LINE_MAX, "no known fault%s", work);
+    } else {
+        (void)snprintf(out, REPORT_LINE_MAX, "%s, node %u: %s%s",
+                       fault_cause(f), f->node + 1, part, work);
+    }
+    return out;
 }
 
 bool report_recovery(const struct report *r, char out[REPORT_LINE_MAX])

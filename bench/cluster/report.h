@@ -6,6 +6,7 @@
 
 #include "bench/cluster/faults.h"
 #include "bench/cluster/history.h"
+#include "bench/cluster/setup.h"
 #include "bench/cluster/storage.h"
 #include "cli/output/json_write.h"
 #include "util/histogram.h"
@@ -33,6 +34,9 @@ struct report_gaps {
     uint64_t outage[FAULTS_MAX];
     uint64_t outage_end[FAULTS_MAX];
     uint64_t other[FAULTS_MAX]; /* until the next fault */
+    /* The longest of the complete run, with or without a fault. */
+    uint64_t stop_from, stop_ns;
+    const struct fault *stop_fault; /* the last before its end; NULL: none */
 };
 
 /* All faults of one name. */
@@ -56,6 +60,7 @@ struct report_groups {
 struct report {
     const struct run_options *options;
     const struct storage *storage;
+    struct setup setup;
     /* Latencies while any node wrote a snapshot, and at other times. Both omit
      * the requests that waited for a new leader. */
     struct histogram in_snapshots, between_snapshots;
@@ -94,6 +99,10 @@ const char *report_verdict(const struct report *r);
 const struct report_gaps *report_outages(const struct report *r);
 /* The fault with the longest outage. faults_count() must not be 0. */
 unsigned report_worst_fault(const struct report *r);
+/* Write what happened during the longest stop of report_outages; returns out.
+ */
+const char *report_stop_context(const struct report *r,
+                                char out[REPORT_LINE_MAX]);
 /* When the recovery of a fault began to count. */
 uint64_t report_recovery_begin(const struct report *r, unsigned fault);
 /* Whether the recovery says more than the outage: the node was sick, or the
@@ -106,6 +115,8 @@ bool report_recovery(const struct report *r, char out[REPORT_LINE_MAX]);
  * latencies, and return its remedy. Otherwise return NULL. */
 const char *report_backlog(const struct report *r, char out[REPORT_LINE_MAX]);
 
+/* The first lines of the table, which are enough for most readers. */
+void report_print_summary(const struct report *r, FILE *out);
 void report_print_table(struct report *r, FILE *out);
 void report_print_json(struct report *r, FILE *out);
 /* Throughput, latency and the log over time, as SVG. */

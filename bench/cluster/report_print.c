@@ -188,13 +188,26 @@ static void print_misses(FILE *out)
         n += fault_has_missed(faults_at(i));
     }
     if (n > 0) {
-        (void)fprintf(out, "Faults that missed their path: %u of %u.\n", n,
-                      faults_count());
+        (void)fprintf(out, "Faults that did not work as intended: %u of %u.\n",
+                      n, faults_count());
     }
 }
 
-/* The lines that are enough for most readers. */
-static void print_summary(const struct report *r, FILE *out)
+static void print_stop(const struct report *r, FILE *out)
+{
+    const struct report_gaps *g = report_outages(r);
+    char context[REPORT_LINE_MAX];
+    if (g->stop_ns > 0) {
+        (void)fprintf(out,
+                      "Longest stop of the run: no %s succeeded for %.1f ms, "
+                      "at %.2f s (%s).\n",
+                      r->has_writes ? "write" : "read", ms(g->stop_ns),
+                      ms(g->stop_from - r->begin) / 1000,
+                      report_stop_context(r, context));
+    }
+}
+
+void report_print_summary(const struct report *r, FILE *out)
 {
     char recovery[REPORT_LINE_MAX];
     (void)fprintf(out, "%s.\n", report_verdict(r));
@@ -206,6 +219,7 @@ static void print_summary(const struct report *r, FILE *out)
             ms(report_outages(r)->outage[worst]), fault_cause(faults_at(worst)),
             faults_at(worst)->node + 1);
     }
+    print_stop(r, out);
     (void)fprintf(out,
                   "Requests: %" PRIu64 " ok, %" PRIu64
                   " errors (not executed), %" PRIu64
@@ -222,12 +236,14 @@ static void print_summary(const struct report *r, FILE *out)
     }
     report_print_snapshots(r, out);
     print_misses(out);
+    setup_print(&r->setup, out);
+    setup_warn(&r->setup, out);
 }
 
 void report_print_table(struct report *r, FILE *out)
 {
     char recovery[REPORT_LINE_MAX];
-    print_summary(r, out);
+    report_print_summary(r, out);
     if (r->causes.n > 0) {
         print_outages(r, out);
     }
@@ -345,6 +361,19 @@ static void json_occurrence(struct json_writer *w, const struct report *r,
     json_close(w, '}');
 }
 
+static void json_stop(struct json_writer *w, const struct report *r)
+{
+    const struct report_gaps *g = report_outages(r);
+    char context[REPORT_LINE_MAX];
+    if (g->stop_ns > 0) {
+        json_open(w, "longest_stop", '{');
+        json_real(w, "ms", ms(g->stop_ns));
+        json_real(w, "at_s", ms(g->stop_from - r->begin) / 1000);
+        json_text(w, "context", report_stop_context(r, context));
+        json_close(w, '}');
+    }
+}
+
 void report_print_json(struct report *r, FILE *out)
 {
     struct json_writer w = json_writer(out);
@@ -366,6 +395,7 @@ void report_print_json(struct report *r, FILE *out)
     if (r->healthy_rate > 0) {
         json_real(&w, "healthy_per_second", r->healthy_rate);
     }
+    json_stop(&w, r);
     json_open(&w, "faults", '[');
     for (unsigned i = 0; i < r->faults.n; i++) {
         json_fault(&w, &r->faults.items[i]);
@@ -381,6 +411,7 @@ void report_print_json(struct report *r, FILE *out)
         json_text(&w, "verdict", r->verdict);
     }
     report_json_settings(r, &w);
+    setup_json(&r->setup, &w);
     report_json_storage(r, &w);
     json_close(&w, '}');
 }

@@ -1,40 +1,9 @@
 /* The part of report.json that is needed to repeat the run. It has no
  * credentials, so a report can be published. See report.h. */
-#include <string.h>
-#include <unistd.h>
-
 #include "bench/cluster/options.h"
 #include "bench/cluster/report.h"
+#include "bench/cluster/variables.h"
 #include "cli/cluster/credentials.h"
-
-static bool is_option_of_nodes(const char *name)
-{
-    static const char prefix[] = "CONCORDKV_";
-    static const char *const hidden[] = {"PASS", "SECRET", "AUTH", "USER",
-                                         "ENDPOINTS"};
-    for (size_t i = 0; i < sizeof hidden / sizeof *hidden; i++) {
-        if (strstr(name, hidden[i]) != NULL) {
-            return false;
-        }
-    }
-    return strncmp(name, prefix, sizeof prefix - 1) == 0;
-}
-
-static void json_environment(struct json_writer *w)
-{
-    json_open(w, "environment", '{');
-    for (char **at = environ; *at != NULL; at++) {
-        char name[128];
-        int size = (int)strcspn(*at, "=");
-        (void)snprintf(name, sizeof name, "%.*s", size, *at);
-        /* A value with @ may be a URL with a password. */
-        if (is_option_of_nodes(name) && (*at)[size] == '=' &&
-            strchr(*at, '@') == NULL) {
-            json_text(w, name, *at + size + 1);
-        }
-    }
-    json_close(w, '}');
-}
 
 static void json_load(struct json_writer *w, const struct load_options *o)
 {
@@ -69,7 +38,7 @@ void report_json_settings(const struct report *r, struct json_writer *w)
     if (o->cluster != NULL) {
         json_text(w, "cluster", o->cluster);
         json_uint(w, "port", o->port);
-        json_environment(w);
+        variables_json(o->cluster, w);
     }
     json_uint(w, "nodes", o->nodes.n_items);
     json_bool(w, "tls", credentials_get()->tls != NULL);

@@ -160,6 +160,7 @@ static void json_node(struct json_writer *w, const struct report *r,
         json_open(w, NULL, '{');
         json_real(w, "at_s", seconds_of(r, n->sizes[i].at));
         json_uint(w, "used_bytes", n->sizes[i].used_bytes);
+        json_uint(w, "covered_bytes", n->sizes[i].covered_bytes);
         json_uint(w, "disk_bytes", n->sizes[i].disk_bytes);
         json_close(w, '}');
     }

@@ -147,5 +147,8 @@ const char *results_write(struct report *r, const struct history *h)
     FILE *f = create("report.json", path);
     report_print_json(r, f);
     finish(f, path);
+    f = create("report.txt", path);
+    report_print_table(r, f);
+    finish(f, path);
     return draw_chart(r, h);
 }

@@ -1,4 +1,5 @@
-/* The files of a run: history.jsonl, report.json, chart.svg and chart.png. */
+/* The files of a run: history.jsonl, report.json, report.txt, chart.svg and
+ * chart.png. */
 #ifndef BENCH_CLUSTER_RESULTS_H
 #define BENCH_CLUSTER_RESULTS_H
 

@@ -35,6 +35,7 @@ static struct storage_facts parse(const char *info)
         .disk_bytes = field(info, "log_size_bytes"),
         .entry_bytes =
             field(info, "log_payload_bytes") + field(info, "log_pending_bytes"),
+        .frame_bytes = field(info, "log_written_bytes"),
         .n_truncations = field(info, "log_truncations"),
         .written_bytes = {field(info, "snapshot_base_stored_bytes"),
                           field(info, "snapshot_delta_stored_bytes"),
@@ -48,6 +49,35 @@ static struct storage_facts parse(const char *info)
     info_text(info, "run_id", f.run_id, sizeof f.run_id);
     info_text(info, "version", f.release, sizeof f.release);
     return f;
+}
+
+/* The size of the log up to the snapshot's index. Nodes do not report it, so
+ * interpolate between the two replies around that index. */
+static uint64_t covered_bytes(const struct storage_node *n)
+{
+    const struct storage_facts *f = &n->now;
+    struct {
+        uint64_t index, offset;
+    } low = {f->first - 1, 0}, high = {f->last, f->used_bytes}, at;
+    if (f->first == 0 || f->snapshot_index < f->first) {
+        return 0;
+    }
+    if (f->snapshot_index >= f->last) {
+        return f->used_bytes;
+    }
+    for (unsigned i = n->n_sizes; i-- > 0 && n->sizes[i].last >= f->first;) {
+        at.index = n->sizes[i].last;
+        at.offset =
+            number_excess(f->used_bytes, n->end_bytes - n->sizes[i].end_bytes);
+        if (at.index <= f->snapshot_index) {
+            low = at;
+            break;
+        }
+        high = at;
+    }
+    double share = (double)(f->snapshot_index - low.index) /
+                   (double)(high.index - low.index);
+    return low.offset + (uint64_t)(share * (double)(high.offset - low.offset));
 }
 
 static void add_size(struct storage_node *n, uint64_t now)
@@ -66,8 +96,15 @@ static void add_size(struct storage_node *n, uint64_t now)
             n->sizes[i].follows_gap = a.follows_gap || b.follows_gap;
         }
     }
-    n->sizes[n->n_sizes++] = (struct storage_size){
-        now, n->now.used_bytes, n->now.disk_bytes, n->has_restarted};
+    n->sizes[n->n_sizes] =
+        (struct storage_size){.at = now,
+                              .used_bytes = n->now.used_bytes,
+                              .disk_bytes = n->now.disk_bytes,
+                              .covered_bytes = covered_bytes(n),
+                              .last = n->now.last,
+                              .end_bytes = n->end_bytes,
+                              .follows_gap = n->has_restarted};
+    n->n_sizes++;
     n->has_restarted = false;
 }
 
@@ -186,6 +223,7 @@ void storage_take(struct storage *s, unsigned position, const char *info,
     s->commit = number_max(s->commit, f.commit);
     s->term = number_max(s->term, f.leader != 0 ? f.term : 0);
     add_snapshots(s, n, &f, now);
+    n->end_bytes += number_excess(f.frame_bytes, n->now.frame_bytes);
     n->now = f;
     add_size(n, now);
 }

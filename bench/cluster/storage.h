@@ -31,7 +31,7 @@ enum storage_kind { STORAGE_BASE, STORAGE_DELTA, STORAGE_MERGE, STORAGE_KINDS };
 struct storage_facts {
     char run_id[STORAGE_WORD_MAX], release[STORAGE_WORD_MAX];
     uint64_t id, leader, term, first, last, commit, applied, snapshot_index;
-    uint64_t used_bytes, disk_bytes, entry_bytes, n_truncations;
+    uint64_t used_bytes, disk_bytes, entry_bytes, frame_bytes, n_truncations;
     uint64_t written_bytes[STORAGE_KINDS];
     uint64_t base_bytes, delta_bytes; /* fetched, if counts_fetches */
     bool counts_fetches, is_writing, is_installing, is_suspended;
@@ -40,14 +40,17 @@ struct storage_facts {
 struct storage_size {
     uint64_t at;
     uint64_t used_bytes, disk_bytes; /* of the entries; of all files */
-    bool follows_gap;                /* the node has restarted */
+    uint64_t covered_bytes;   /* of used_bytes, by a snapshot; an estimate */
+    uint64_t last, end_bytes; /* the last index; as in struct storage_node */
+    bool follows_gap;         /* the node has restarted */
 };
 
 struct storage_node {
     struct storage_facts now, before; /* the last reply; that before it left */
     uint64_t replied_at;
-    uint64_t idle_at;  /* last reply without a snapshot */
-    unsigned n_missed; /* commits that others have reported */
+    uint64_t end_bytes; /* written to the log since the first reply */
+    uint64_t idle_at;   /* last reply without a snapshot */
+    unsigned n_missed;  /* commits that others have reported */
     bool is_away, has_restarted, is_ignored;
     uint64_t back_at; /* 0: it has not returned yet */
     struct storage_size sizes[STORAGE_SIZES_MAX];

@@ -143,6 +143,37 @@ enum monitor_question target_greet(struct run_options *o)
     return question;
 }
 
+static void ask_setup(const struct endpoint *node, struct setup_node *out)
+{
+    const char *ask_info[] = {"INFO", "server", "persistence", "raft"};
+    const char *ask_config[2 + SETUP_OPTIONS] = {"CONFIG", "GET"};
+    redisReply *facts = NULL, *config = NULL;
+    struct conn c = {0};
+    struct err_info info = {0, "the reply to INFO is no text"};
+    memcpy(ask_config + 2, setup_names, sizeof setup_names);
+    if (conn_open(&c, node, clock_now_ms() + GREETING_MS, &info) == 0 &&
+        try_call(&c, ask_info, 4, &facts, &info) == 0 && facts != NULL &&
+        facts->type == REDIS_REPLY_STRING) {
+        (void)try_call(&c, ask_config, 2 + SETUP_OPTIONS, &config, &info);
+        setup_take(out, facts->str, config);
+    } else {
+        live_note("warning: the options of a node are unknown: %s",
+                  info.message);
+    }
+    freeReplyObject(facts);
+    freeReplyObject(config);
+    conn_close(&c);
+}
+
+void target_ask_setup(const struct run_options *o, struct setup *s,
+                      enum setup_time time)
+{
+    s->n_nodes = o->nodes.n_items;
+    for (size_t i = 0; i < s->n_nodes; i++) {
+        ask_setup(&o->nodes.items[i], &s->nodes[time][i]);
+    }
+}
+
 bool target_delete_keys(const struct run_options *o)
 {
     /* Static, because it is too large for the stack. */

@@ -7,6 +7,7 @@
 
 #include "bench/cluster/monitor.h"
 #include "bench/cluster/options.h"
+#include "bench/cluster/setup.h"
 
 /* Connect to each node. If an address is a Sentinel port, replace it by the
  * port that has the data. Warns of nodes that do not answer. Exits the process
@@ -14,6 +15,10 @@
  * certificate. Returns the command with which the monitor can find the leader:
  * INFO if the nodes support it, else ROLE, else none. */
 enum monitor_question target_greet(struct run_options *o);
+
+/* Ask each node for its options. Warns of nodes that do not answer. */
+void target_ask_setup(const struct run_options *o, struct setup *s,
+                      enum setup_time time);
 
 /* Delete every key that the load may have written. On failure, prints a message
  * and returns false. */

@@ -16,6 +16,7 @@ for n in 1 2 3; do
     export "CONCORDKV_PORT_$n=$((port + n - 1))" "CONCORDKV_HTTP_PORT_$n=0"
 done
 export CONCORDKV_PORT_GATEWAY=0 CONCORDKV_HTTP_PORT_GATEWAY=0
+export CONCORDKV_NODE_FLAGS="${CONCORDKV_NODE_FLAGS:-}" # not those of a .env
 
 compose() { $COMPOSE -f "$BENCH_DIR/compose-options.yml" "$@"; }
 

@@ -41,7 +41,7 @@ check_faults() {
             need nft nftables "$fault"
             ;;
         full-disk) need mkfs.ext4 e2fsprogs "$fault" ;;
-        none | kill | terminate | rolling-restart | pause | transfer | replace) ;;
+        none | kill | stop | terminate | rolling-restart | pause | transfer | replace) ;;
         lag | damage | slow-cpu | slow-sync | stall-sync | fail-sync) ;;
         *) # A driver that calls this one can have faults of its own.
             [ "${BENCH_CLUSTER:-}.sh" != "${0##*/}" ] ||
@@ -79,7 +79,7 @@ begin_fault() { # fault, node
     case $1 in
     none) ;;
     kill | replace) kill -KILL "$(pid "$2")" ;;
-    terminate | rolling-restart) kill -TERM "$(pid "$2")" ;;
+    stop | terminate | rolling-restart) kill -TERM "$(pid "$2")" ;;
     pause) kill -STOP "$(pid "$2")" ;;
     partition) drop "$2" 'input output' 7379 ;;
     partition-in) drop "$2" input 7379 ;;
@@ -103,7 +103,7 @@ begin_fault() { # fault, node
 # Return when the node is healthy again.
 end_fault() { # fault, node
     case $1 in
-    kill | terminate | rolling-restart) restart "$2" ;;
+    kill | stop | terminate | rolling-restart) restart "$2" ;;
     pause) kill -CONT "$(pid "$2")" ;;
     partition* | unplug | drop-replies)
         nsenter -t "$(pid "$2")" -n nft delete table inet cut

@@ -70,6 +70,7 @@ start_gateway() {
             die "the gateway did not start: $(tail -n 1 "$log")"
         sleep 0.02
     done
+    grep 'is not an option' "$log" >&2 || :
     echo "$address"
 }
 

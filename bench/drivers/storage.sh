@@ -83,6 +83,8 @@ end_lag() { # follower
     else
         conclude "$1" 'no snapshot fetched' 'missed: the follower fetched no snapshot'
     fi
+    # If this fails, the report warns of the changed option.
+    ctl config set trailing-entries "${CONCORDKV_TRAILING_ENTRIES:-auto}" 2>/dev/null || :
 }
 
 judge_lag() { # follower

@@ -2,6 +2,7 @@
 
 #include <fcntl.h>
 #include <linux/fs.h>
+#include <linux/magic.h>
 #include <stdint.h>
 #include <sys/ioctl.h>
 #include <sys/vfs.h>
@@ -49,6 +50,12 @@ bool file_system_may_hide_quota(const char *data_dir)
 }
 
 static const char *weakness = "none";
+static bool is_memory;
+
+bool file_system_is_memory(void)
+{
+    return is_memory;
+}
 
 const char *file_system_weakness(void)
 {
@@ -78,6 +85,8 @@ void file_system_check(const char *data_dir)
     if (statfs(data_dir, &st) != 0) {
         st.f_type = 0;
     }
+    is_memory = (uint32_t)st.f_type == TMPFS_MAGIC ||
+                (uint32_t)st.f_type == RAMFS_MAGIC;
     found = find_weakness(data_dir, (uint32_t)st.f_type);
     if (found != NULL) {
         weakness = found;

@@ -16,5 +16,7 @@ void file_system_check(const char *data_dir);
 /* The reason that was logged with file_system_weak, such as "fuse", or "none".
  * Call it on the thread that has called file_system_check. */
 const char *file_system_weakness(void);
+/* Whether file_system_check has found a tmpfs or ramfs. */
+bool file_system_is_memory(void);
 
 #endif

@@ -143,6 +143,7 @@ static void fill_process(struct daemon *d, uint64_t leader,
     (void)file_boot_id(p->boot_id);
     (void)file_free_bytes(c->data_dir, &p->disk_free_bytes);
     p->file_system_weakness = file_system_weakness();
+    p->is_data_in_memory = file_system_is_memory();
     server_get_stats(d->server, &clients);
     p->redirect = strcmp(c->redirect, "moved") == 0;
     daemon_server_options(d, &options);

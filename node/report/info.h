@@ -82,6 +82,7 @@ struct info_process {
     const char *standing, *refusal;
     uint64_t disk_free_bytes;         /* in data_dir; 0 also if it is unknown */
     const char *file_system_weakness; /* NULL: unknown */
+    bool is_data_in_memory;           /* data_dir is on a tmpfs or ramfs */
     uint64_t log_backup_ms;           /* see snapshots_backup_stored_ms */
     unsigned n_log_backups;
     enum store_source source; /* the phase of a move or an online restore */

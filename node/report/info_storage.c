@@ -252,6 +252,7 @@ static void put_backups_and_disk(struct report *r, const struct info_facts *f)
     }
     if (f->process != NULL) {
         report_field(r, "disk_free_bytes", f->process->disk_free_bytes);
+        report_field(r, "data_dir_in_memory", f->process->is_data_in_memory);
         if (f->process->file_system_weakness != NULL) {
             report_text(r, "file_system_weakness",
                         f->process->file_system_weakness);

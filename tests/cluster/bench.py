@@ -71,6 +71,11 @@ with tempfile.TemporaryDirectory() as folder:
     assert fault['other_write_stall_ms']['n'] == 1
     assert fault['new_leader_ms']['n'] == 1
     assert report['valid'], report['verdict']
+    stop = report['longest_stop']
+    assert stop['ms'] >= max(fault['write_outage_ms']['max'], fault['other_write_stall_ms']['max'])
+    assert re.search(rf"^Longest stop of the run: .*\({stop['context']}\)", done.stdout, re.M)
+    assert (out / 'report.txt').read_text() in done.stdout
+    assert 'nodes: sync always' in done.stdout and 'power failure' not in done.stdout
     chart = (out / 'chart.svg').read_text()
     assert 'leader killed' in chart and re.search(r'>outage [\d.]+ ms<', chart)
     assert f"Failed requests: {counted - report['outcomes']['ok']} of {counted}<" in chart

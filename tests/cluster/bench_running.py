@@ -82,6 +82,8 @@ class Running(unittest.TestCase):
         time.sleep(1.5)
         bench.send_signal(signal.SIGCONT)
         self.finish(bench, 0, 'the latencies include a backlog')
+        stop = json.loads((self.out / 'report.json').read_text())['longest_stop']
+        self.assertGreater(stop['ms'], 1000)
         texts = tree.parse(self.out / 'chart.svg').findall('.//*[@class="warning"]/*')
         self.assertIn('the latencies include a backlog', ' '.join(text.text for text in texts))
 
@@ -137,6 +139,16 @@ class Running(unittest.TestCase):
         for phase in starts[:20], starts[-20:]:
             self.assertGreater(phase[-1] - phase[0], 18 * 10_000_000)
 
+    def test_option_that_changes_during_the_run_is_reported(self):
+        bench = self.begin('--until-stopped')
+        self.await_line(bench, 'measuring')
+        self.addCleanup(self.ctl, 'config', 'set', 'sync', 'always')
+        self.ctl('config', 'set', 'sync', 'batch', '--endpoints', self.first)
+        bench.send_signal(signal.SIGINT)
+        text = bench.communicate(timeout=120)[0]
+        self.assertIn('sync always or batch', text)
+        self.assertIn('node 1 changed from always to batch; node 2 had always', text)
+
     def test_interrupted_run_deletes_its_keys(self):
         bench = self.begin('--duration', '1h')
         self.await_line(bench, 'measuring')
@@ -185,6 +197,9 @@ class Running(unittest.TestCase):
         self.finish(self.begin(*app, '--prefix', 'app:', '--mix', 'get=1,incr=1'), 3,
                     'requests were refused')
         self.finish(self.begin(*app, '--prefix', 'app:'), 0, 'refuse INFO and ROLE')
+        self.ctl('exec', 'ACL', 'SETUSER', 'app', '+info')
+        self.ctl('wait-healthy', '--nodes', '3', '--same-hash')
+        self.finish(self.begin(*app, '--prefix', 'app:'), 0, 'sync always; the others are unknown')
 
     def test_wrong_credentials_are_named(self):
         for change, cause in (({'CONCORDKV_PASSWORD_FILE': ''}, 'NOAUTH'),

@@ -19,18 +19,19 @@ class Storage(unittest.TestCase):
     def setUp(self):
         self.out = Path(self.enterContext(tempfile.TemporaryDirectory()))
 
-    def run_bench(self, *options, codes=(0,), cluster='local'):
+    def run_bench(self, *options, codes=(0,), cluster='local', **variables):
         done = subprocess.run(
             [BENCH, '--cluster', cluster, '--rate', '200', '--keys', '50', '--warm-up', '0',
              '--hold', '0', '--gap', '300ms', '--timeout', '60s', '--out', self.out, *options],
-            env={**os.environ, 'CONCORDKV_BOOTSTRAP_WAIT_MS': '0', 'CONCORDKV_PASSWORD': 'sesame'},
+            env={**os.environ, 'CONCORDKV_BOOTSTRAP_WAIT_MS': '0', 'CONCORDKV_PASSWORD': 'sesame',
+                 **variables},
             text=True, capture_output=True, timeout=280)
         self.assertIn(done.returncode, codes, done.stdout + done.stderr)
         text = (self.out / 'report.json').read_text()
         self.assertNotIn('sesame', text)
         report = json.loads(text)
         self.assertTrue(report['valid'], report['verdict'])
-        return report, done.stdout
+        return report, done.stdout + done.stderr
 
     def logged(self, node, pattern):
         return re.findall(pattern, (self.out / f'node{node}/log').read_text())
@@ -57,6 +58,24 @@ class Storage(unittest.TestCase):
         self.assertGreater(storage['during_snapshots']['ok'], 0)
         self.assertIn(f"Snapshots: {len(storage['snapshots'])}", text)
         self.assertIn('A node writes a snapshot', (self.out / 'chart.svg').read_text())
+        self.assertNotIn('mixes values', text)
+
+    def test_summary_names_the_options_of_the_nodes(self):
+        self.out = Path(self.enterContext(tempfile.TemporaryDirectory(dir='/dev/shm')))
+        report, text = self.run_bench(
+            '--summary', '--fault', 'none:12', '--gap', '50ms', CONCORDKV_SYNC='interval',
+            CONCORDKV_SEGMENT_BYTES='1m', CONCORDKV_SYNC_MODE='batch')
+        for words in ('nodes: sync interval, segment-bytes 1048576', 'power failure', 'in memory',
+                      'CONCORDKV_SYNC_MODE is not an option', '(no known fault'):
+            self.assertIn(words, text)
+        self.assertNotRegex(text, 'trailing-entries|mixes values|p99 ms')
+        self.assertIn('p99 ms', (self.out / 'report.txt').read_text())
+        self.assertNotIn('SYNC_MODE', json.dumps(report))
+        for nodes in report['node_options']['start'], report['node_options']['end']:
+            self.assertEqual({(n['sync'], n['data_directory']) for n in nodes},
+                             {('interval', 'in memory')})
+        chart = (self.out / 'chart.svg').read_text()
+        self.assertEqual((chart.count('>A<'), chart.count('>A: no fault<')), (12, 1))
 
     def test_damage_is_repaired(self):
         report, _ = self.run_bench('--fault', 'damage:2', '--values', 'random')

@@ -131,6 +131,33 @@ static void test_storage_peak_survives_long_run(void **state)
     assert_int_equal(storage_log_peak(&storage), 999);
 }
 
+/* Node 4 reports its log. Returns the part that its snapshot covers. */
+static uint64_t covered(char run, unsigned first, unsigned snapshot,
+                        unsigned last, unsigned used, unsigned written)
+{
+    const struct storage_node *n = &storage.nodes[3];
+    char lines[200];
+    snprintf(lines, sizeof lines,
+             "run_id:%c\nlog_first_index:%u\nsnapshot_index:%u\n"
+             "log_used_bytes:%u\nlog_written_bytes:%u",
+             run, first, snapshot, used, written);
+    now += STORAGE_INTERVAL_NS;
+    reply(4, last, lines);
+    return n->sizes[n->n_sizes - 1].covered_bytes;
+}
+
+static void test_storage_covered_log_follows_the_sizes_of_entries(void **state)
+{
+    (void)state;
+    assert_int_equal(covered('a', 1, 0, 10, 1000, 7000), 0);
+    assert_int_equal(covered('a', 1, 5, 20, 1100, 7100), 500);
+    assert_int_equal(covered('a', 1, 15, 30, 1200, 7200), 1050);
+    assert_int_equal(covered('b', 1, 15, 40, 1300, 100), 1050); /* restarted */
+    assert_int_equal(covered('b', 11, 15, 40, 300, 100), 50);   /* released */
+    assert_int_equal(covered('b', 11, 40, 40, 300, 100), 300);
+    assert_int_equal(covered('b', 91, 90, 95, 50, 150), 0); /* installed */
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -143,6 +170,8 @@ int main(void)
         cmocka_unit_test_setup(test_storage_long_snapshot_is_reported_once,
                                begin_case),
         cmocka_unit_test_setup(test_storage_peak_survives_long_run, begin_case),
+        cmocka_unit_test_setup(
+            test_storage_covered_log_follows_the_sizes_of_entries, begin_case),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,197 @@
+/* See setup.h. */
+#include "bench/cluster/setup.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "cli/cluster/info.h"
+#include "node/config/config.h"
+
+enum { SYNC };
+
+const char *const setup_names[SETUP_OPTIONS] = {
+    [SYNC] = "sync",       "sync-interval-ms",       "sync-batch-entries",
+    "compression",         "segment-bytes",          "snapshot-log-bytes",
+    "snapshot-rate-bytes", "compact-threshold",      "compact-ratio-percent",
+    "trailing-entries",    "log-retention-s",        "log-retention-bytes",
+    "election-timeout-ms", "election-timeout-min-ms"};
+
+/* The result is valid until the next call. */
+static const char *default_of(unsigned option)
+{
+    static struct config defaults; /* large */
+    static char value[CONFIG_VALUE_MAX];
+    const char *name;
+    config_init(&defaults);
+    for (unsigned i = 0; config_show(&defaults, i, &name, value); i++) {
+        if (strcmp(name, setup_names[option]) == 0) {
+            return value;
+        }
+    }
+    abort(); /* no option is ever removed */
+}
+
+/* Each of these options that takes "auto" returns to its default with it. */
+static void take_value(struct setup_node *n, const char *name,
+                       const char *value)
+{
+    for (unsigned i = 0; i < SETUP_OPTIONS; i++) {
+        if (strcmp(name, setup_names[i]) == 0) {
+            value = strcmp(value, "auto") == 0 ? default_of(i) : value;
+            err_escape(n->values[i], SETUP_VALUE_MAX, value, strlen(value));
+        }
+    }
+}
+
+void setup_take(struct setup_node *n, const char *info,
+                const redisReply *config)
+{
+    char text[SETUP_VALUE_MAX];
+    n->id = strtoull(info_text(info, "node_id", text, sizeof text), NULL, 10);
+    n->is_in_memory =
+        info_text(info, "data_dir_in_memory", text, sizeof text)[0] == '1';
+    take_value(n, "sync", info_text(info, "sync_policy", text, sizeof text));
+    n->has_config = config != NULL;
+    for (size_t i = 0; n->has_config && i + 1 < config->elements; i += 2) {
+        const char *name = config->element[i]->str;
+        const char *value = config->element[i + 1]->str;
+        if (name != NULL && value != NULL) {
+            take_value(n, name, value);
+        }
+    }
+}
+
+/* The answers of the start, then those of the end; NULL after the last. */
+static const struct setup_node *answer_at(const struct setup *s, size_t i)
+{
+    return i < SETUP_TIMES * s->n_nodes
+               ? &s->nodes[i / s->n_nodes][i % s->n_nodes]
+               : NULL;
+}
+
+/* Find the different values of an option in all answers; returns their number.
+ */
+static size_t find_values(const struct setup *s, unsigned option,
+                          const char *values[SETUP_TIMES * ENDPOINT_LIST_MAX])
+{
+    const struct setup_node *n;
+    size_t n_values = 0;
+    for (size_t i = 0; (n = answer_at(s, i)) != NULL; i++) {
+        bool is_new = n->values[option][0] != '\0';
+        for (size_t k = 0; k < n_values; k++) {
+            is_new &= strcmp(values[k], n->values[option]) != 0;
+        }
+        if (is_new) {
+            values[n_values++] = n->values[option];
+        }
+    }
+    return n_values;
+}
+
+static void print_options(const struct setup *s, FILE *out)
+{
+    const char *values[SETUP_TIMES * ENDPOINT_LIST_MAX];
+    for (unsigned i = 0; i < SETUP_OPTIONS; i++) {
+        size_t n = find_values(s, i, values);
+        if (n == 0 ||
+            (n == 1 && i != SYNC && strcmp(values[0], default_of(i)) == 0)) {
+            continue;
+        }
+        (void)fprintf(out, "%s %s", i == SYNC ? "" : ",", setup_names[i]);
+        for (size_t k = 0; k < n; k++) {
+            (void)fprintf(out, "%s %s", k > 0 ? " or" : "", values[k]);
+        }
+    }
+}
+
+void setup_print(const struct setup *s, FILE *out)
+{
+    const char *policies[SETUP_TIMES * ENDPOINT_LIST_MAX];
+    size_t n_policies = find_values(s, SYNC, policies);
+    const struct setup_node *n;
+    bool has_config = false, is_in_memory = false;
+    if (n_policies == 0) {
+        return;
+    }
+    for (size_t i = 0; (n = answer_at(s, i)) != NULL; i++) {
+        has_config |= n->has_config;
+        is_in_memory |= n->is_in_memory;
+    }
+    (void)fputs("Options of the nodes:", out);
+    print_options(s, out);
+    (void)fputs(has_config ? ".\n"
+                           : "; the others are unknown without CONFIG GET.\n",
+                out);
+    if (n_policies > 1 || strcmp(policies[0], "always") != 0) {
+        (void)fputs("Without sync always, a power failure can lose "
+                    "acknowledged writes; the benchmark has not tried one.\n",
+                    out);
+    }
+    if (is_in_memory) {
+        (void)fputs("A data directory is in memory, so its writes have not "
+                    "waited for a disk.\n",
+                    out);
+    }
+}
+
+static void print_change(const struct setup *s, size_t position,
+                         unsigned option, FILE *out)
+{
+    const struct setup_node *start = &s->nodes[SETUP_START][position];
+    const struct setup_node *end = &s->nodes[SETUP_END][position];
+    const char *from = start->values[option], *to = end->values[option];
+    if (from[0] != '\0' && to[0] != '\0' && strcmp(from, to) != 0) {
+        (void)fprintf(out, "; node %" PRIu64 " changed from %s to %s", end->id,
+                      from, to);
+    } else if (from[0] != '\0' || to[0] != '\0') {
+        const struct setup_node *n = from[0] != '\0' ? start : end;
+        (void)fprintf(out, "; node %" PRIu64 " had %s", n->id,
+                      n->values[option]);
+    }
+}
+
+void setup_warn(const struct setup *s, FILE *out)
+{
+    const char *values[SETUP_TIMES * ENDPOINT_LIST_MAX];
+    for (unsigned i = 0; i < SETUP_OPTIONS; i++) {
+        if (find_values(s, i, values) > 1) {
+            (void)fprintf(out, "Warning: the run mixes values of %s",
+                          setup_names[i]);
+            for (size_t k = 0; k < s->n_nodes; k++) {
+                print_change(s, k, i, out);
+            }
+            (void)fputs(". A restart undoes CONFIG SET.\n", out);
+        }
+    }
+}
+
+static void json_node(const struct setup_node *n, struct json_writer *w)
+{
+    json_open(w, NULL, '{');
+    json_uint(w, "node", n->id);
+    if (n->is_in_memory) {
+        json_text(w, "data_directory", "in memory");
+    }
+    for (unsigned i = 0; i < SETUP_OPTIONS; i++) {
+        if (n->values[i][0] != '\0') {
+            json_text(w, setup_names[i], n->values[i]);
+        }
+    }
+    json_close(w, '}');
+}
+
+void setup_json(const struct setup *s, struct json_writer *w)
+{
+    json_open(w, "node_options", '{');
+    for (int time = 0; time < SETUP_TIMES; time++) {
+        json_open(w, time == SETUP_START ? "start" : "end", '[');
+        for (size_t i = 0; i < s->n_nodes; i++) {
+            if (s->nodes[time][i].id != 0) {
+                json_node(&s->nodes[time][i], w);
+            }
+        }
+        json_close(w, ']');
+    }
+    json_close(w, '}');
+}
