@@ -100,6 +100,19 @@ begin_fault() { # fault, node
     esac
 }
 
+# After a cut, each connection resumes only at its next retransmission, whose delay has
+# doubled several times. The cluster is healthy as soon as those of the leader work, but
+# the next election needs those between the followers. So wait, for about 10 s at most,
+# until no established connection (state 01) counts retransmissions.
+await_connections() {
+    tables=$(for n in $NODES; do echo "/proc/$(pid "$n")/net/tcp"; done) tries=200
+    # shellcheck disable=SC2086 # words
+    until awk '$4 == "01" && $7 != "00000000" { exit 1 }' $tables; do
+        [ $((tries -= 1)) -gt 0 ] || break
+        sleep 0.05
+    done
+}
+
 # Return when the node is healthy again.
 end_fault() { # fault, node
     case $1 in
@@ -107,6 +120,7 @@ end_fault() { # fault, node
     pause) kill -CONT "$(pid "$2")" ;;
     partition* | unplug | drop-replies)
         nsenter -t "$(pid "$2")" -n nft delete table inet cut
+        await_connections
         ;;
     replace) # the node has lost its data
         await_exit "$2"
