@@ -26,7 +26,8 @@ enum {
     LATENCY_TOP = 176,
     LATENCY_BOTTOM = 276,
     LOG_TOP = 318,
-    LOG_BOTTOM = 408,
+    LOG_HEIGHT = 38, /* of the strip of one node */
+    LOG_STEP = LOG_HEIGHT + 6,
     AXIS_HEIGHT = 36,
     POINTER_HEIGHT = 18, /* of the line from a label to its fault */
     LINE_HEIGHT = 17,
@@ -484,18 +485,19 @@ static void draw_snapshots(const struct chart *c, const struct row *row,
         if (is_in_row(row, to)) {
             (void)fprintf(out, "M%.1f %dh%.1fV%dH%.1fzM%.1f %dh%.1fV%dH%.1fz",
                           x, LATENCY_TOP, size, LATENCY_BOTTOM, x, x, LOG_TOP,
-                          size, LOG_BOTTOM, x);
+                          size, c->bottom, x);
         }
     }
     (void)fputs("\"/>\n", out);
 }
 
-/* Draw an area for each life of a node. The areas of all nodes overlap. */
+/* Draw an area for each life of a node. */
 static void draw_log(const struct chart *c, const struct row *row,
-                     const struct storage_node *n, bool with_covered, FILE *out)
+                     const struct storage_node *n, int bottom,
+                     bool with_covered, FILE *out)
 {
     (void)fprintf(out, "<path class=\"%s\" d=\"M%d %d",
-                  with_covered ? "covered" : "log", LEFT, LOG_BOTTOM);
+                  with_covered ? "covered" : "log", LEFT, bottom);
     bool is_down = false; /* the pen */
     for (unsigned i = 0; i < n->n_sizes; i++) {
         const struct storage_size *p = &n->sizes[i];
@@ -506,29 +508,30 @@ static void draw_log(const struct chart *c, const struct row *row,
             continue;
         }
         if (!is_down || p->follows_gap) {
-            (void)fprintf(out, "V%dM%.1f %d", LOG_BOTTOM, x, LOG_BOTTOM);
+            (void)fprintf(out, "V%dM%.1f %d", bottom, x, bottom);
         }
-        (void)fprintf(out, "L%.1f %.1f", x,
-                      LOG_BOTTOM - (LOG_BOTTOM - LOG_TOP) * share);
+        (void)fprintf(out, "L%.1f %.1f", x, bottom - LOG_HEIGHT * share);
         is_down = true;
     }
-    (void)fprintf(out, "V%d\"/>\n", LOG_BOTTOM);
+    (void)fprintf(out, "V%d\"/>\n", bottom);
 }
 
 static void draw_logs(const struct chart *c, const struct row *row, FILE *out)
 {
     const struct storage *s = c->report->storage;
     char label[32];
-    (void)snprintf(label, sizeof label, "%.0f MiB", c->log_max_mib);
-    draw_line(out, LOG_TOP, label);
-    draw_line(out, LOG_BOTTOM, "0");
-    (void)fprintf(out, "<text x=\"%d\" y=\"%d\">Log of each node</text>\n",
-                  LEFT, LOG_TOP - 12);
+    (void)fprintf(
+        out, "<text x=\"%d\" y=\"%d\">Log of each node, 0 to %.0f MiB</text>\n",
+        LEFT, LOG_TOP - 12, c->log_max_mib);
     for (unsigned i = 0; i < s->n_nodes; i++) {
-        draw_log(c, row, &s->nodes[i], true, out);
-    }
-    for (unsigned i = 0; i < s->n_nodes; i++) {
-        draw_log(c, row, &s->nodes[i], false, out);
+        const struct storage_node *n = &s->nodes[i];
+        int bottom = LOG_TOP + (int)(i + 1) * LOG_STEP;
+        if (n->n_sizes > 0) {
+            (void)snprintf(label, sizeof label, "node %" PRIu64, n->now.id);
+            draw_line(out, bottom, label);
+            draw_log(c, row, n, bottom, true, out);
+            draw_log(c, row, n, bottom, false, out);
+        }
     }
 }
 
@@ -545,8 +548,8 @@ static void draw_start(int height, FILE *out)
         ".name,.key{fill:#e5534b;font-weight:bold}.rate{fill:#2f81f7;fill-"
         "opacity:"
         ".7}.cut{fill:#2f81f7}.p99{stroke:#2f81f7}.p50{stroke:#7a7f87}"
-        ".log{fill:#8957e5;fill-opacity:.45}"
-        ".covered{fill:#7a7f87;fill-opacity:.15}"
+        ".log{fill:#8957e5}"
+        ".covered{fill:#7a7f87;fill-opacity:.3}"
         ".snapshot{fill:#2da44e;fill-opacity:.3}"
         ".level{stroke:#c26a00;stroke-dasharray:4 3}circle,.warning{fill:"
         "#c26a00}</style>\n",
@@ -747,7 +750,8 @@ void report_draw(const struct report *r, const struct history *h, FILE *out)
     char line[REPORT_LINE_MAX];
     c.has_recoveries = report_recovery(r, line);
     c.log_max_mib = round_up((double)storage_log_peak(r->storage) / (1 << 20));
-    c.bottom = c.log_max_mib > 0 ? LOG_BOTTOM : LATENCY_BOTTOM;
+    c.bottom = c.log_max_mib > 0 ? LOG_TOP + (int)r->storage->n_nodes * LOG_STEP
+                                 : LATENCY_BOTTOM;
     make_rows(&c, h);
     measure_labels(&c);
     int height;
