@@ -335,7 +335,8 @@ static void draw_axes(const struct chart *c, const struct row *row, FILE *out)
     for (int i = 0; i <= log10(c->latency_max_ms / latency_min_ms) + 0.01;
          i++) {
         double ms = latency_min_ms * pow(10, i);
-        (void)snprintf(label, sizeof label, "%g ms", ms);
+        (void)snprintf(label, sizeof label, "%g %s", ms < 500 ? ms : ms / 1000,
+                       ms < 500 ? "ms" : "s");
         draw_line(out, y_of_latency(c, ms), label);
     }
     for (long i = (long)ceil(row->from / step);
