@@ -65,7 +65,8 @@ test_survivor_1() {
     ok docker kill "$(node 1)"
     ok scripts/cluster salvage
     said 'into node1'
-    ok tar -tf "$(grep -o 'backups-[^ ]*' out)/nodes.tar.gz" ./1/hardstate.0
+    docker exec "$(node 1)" test ! -e damaged-1 || fail "the old files still take space"
+    ok tar -tf "$(grep -om 1 'backups-[^ ]*' out)/nodes.tar.gz" ./1/hardstate.0
     expect_all
     before=$(starts)
     ok scripts/cluster salvage
@@ -96,6 +97,7 @@ test_survivor_3() {
     # As after the first step of `concordctl salvage`.
     ok docker exec "$(node 3)" mkdir salvaging
     ok scripts/cluster salvage
+    said 'with data: 3$'
     said 'into node3'
 }
 
@@ -130,7 +132,7 @@ test_restore_is_undone() {
     ok compose run --rm -T cli backup earlier
     expect_all
     ok scripts/cluster restore earlier
-    old=$(grep -o 'backups-[^ ]*' out)
+    old=$(grep -om 1 'backups-[^ ]*' out)
     refused ctl get "key$n_writes"
     ok tar -xzf "$old/nodes.tar.gz" -C "$old"
     ok scripts/cluster restore "$old/1"
