@@ -502,7 +502,7 @@ static const struct verb verbs[] = {
      .options = {OPTION(ENDPOINTS), OPTION(QUIET), OPTION(KEEP), OPTION(FOLLOW),
                  OPTION(EVERY), OPTION(EXEC), OPTION(EXEC_TIMEOUT),
                  OPTION(COPY_TO), OPTION(TRIM_COPY), OPTION(REPAIR),
-                 OPTION(ANY_CLUSTER)},
+                 OPTION(ANY_CLUSTER), OPTION(CONFIRM)},
      .timeout_ms = 30000,
      .writes_to = backup_path,
      .run = verb_backup},

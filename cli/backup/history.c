@@ -217,7 +217,7 @@ int history_begin_doubtful(const char *dir, char newest[FILE_PATH_MAX],
     rv = rv == 0 && !history_is_newest(dir, newest) ? ERR_LOCKED : rv;
     rv = rv == 0 ? file_path(folder, dir, "next.tmp") : rv;
     rv = rv == 0 ? file_make_dir(folder) : rv;
-    rv = rv == 0 ? history_doubt(folder) : rv;
+    rv = rv == 0 ? history_mark(folder, HISTORY_DOUBT) : rv;
     (void)walk_all(&w, dir);
     now_ms = number_max(now_ms, history_began_ms(w.name) + 1);
     rv = rv == 0 ? make_name(w.name, now_ms) : rv;
@@ -228,17 +228,22 @@ int history_begin_doubtful(const char *dir, char newest[FILE_PATH_MAX],
     return rv;
 }
 
-bool history_is_doubtful(const char *history)
+bool history_has_mark(const char *history, const char *mark)
 {
     char path[FILE_PATH_MAX];
-    return file_path(path, history, HISTORY_DOUBT) == 0 &&
-           access(path, F_OK) == 0;
+    return file_path(path, history, mark) == 0 && access(path, F_OK) == 0;
 }
 
-int history_doubt(const char *history)
+bool history_is_doubtful(const char *history)
+{
+    return history_has_mark(history, HISTORY_DOUBT) &&
+           !history_has_mark(history, HISTORY_CONFIRMED);
+}
+
+int history_mark(const char *history, const char *mark)
 {
     char path[FILE_PATH_MAX];
-    int rv = file_path(path, history, HISTORY_DOUBT);
+    int rv = file_path(path, history, mark);
     return rv == 0 ? file_replace(path, "", 0) : rv;
 }
 

@@ -12,7 +12,9 @@
  * they began.
  *
  * A history with the empty file HISTORY_DOUBT is doubtful: its cluster may have
- * been empty by accident, so only --history restores it. */
+ * been empty by accident, so only --history restores it. The empty file
+ * HISTORY_CONFIRMED ends the doubt. Unlike a deletion, a new file reaches every
+ * kind of copy. */
 #ifndef CLI_BACKUP_HISTORY_H
 #define CLI_BACKUP_HISTORY_H
 
@@ -21,6 +23,7 @@
 
 #define HISTORY_TOP "top"
 #define HISTORY_DOUBT "DOUBTFUL"
+#define HISTORY_CONFIRMED "CONFIRMED"
 
 enum {
     HISTORY_NAME_SIZE =
@@ -59,8 +62,10 @@ int history_begin(const char *dir, const char *left, uint64_t now_ms);
 int history_begin_doubtful(const char *dir, char newest[FILE_PATH_MAX],
                            uint64_t now_ms);
 bool history_is_doubtful(const char *history);
-/* Begin or end the doubt durably. Errors: those of file.h. */
-int history_doubt(const char *history);
+bool history_has_mark(const char *history, const char *mark);
+/* Durably add one of the two files; delete HISTORY_DOUBT, before any copy has
+ * it. Errors: those of file.h. */
+int history_mark(const char *history, const char *mark);
 int history_trust(const char *history);
 /* The first history is named before the cluster's time is known. If that name
  * is wrong and nothing is stored yet, rename the folder, and change the path

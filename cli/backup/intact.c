@@ -71,7 +71,8 @@ bool intact_file(const char *history, const char *name)
     if (file_path(path, history, name) != 0) {
         return false;
     }
-    if (strcmp(name, HISTORY_DOUBT) == 0) {
+    if (strcmp(name, HISTORY_DOUBT) == 0 ||
+        strcmp(name, HISTORY_CONFIRMED) == 0) {
         return true;
     }
     if (fnmatch("log/*/*.lz4", name, FNM_PATHNAME) == 0) {

@@ -184,6 +184,32 @@ void source_heal(struct source *s)
     s->conn = probe.conn;
 }
 
+bool source_was_filled(struct source *s)
+{
+    const char *words[] = {"CONCORDKV", "BACKUP", "FILLED"};
+    redisReply *reply = NULL;
+    struct err_info ignored;
+    bool sent;
+    if (conn_call(&s->conn, &(struct request){3, words, NULL},
+                  clock_now_ms() + s->timeout_ms, &reply, &sent,
+                  &ignored) != 0) {
+        conn_close(&s->conn);
+        return false;
+    }
+    bool was_filled = reply->integer == 1;
+    freeReplyObject(reply);
+    return was_filled;
+}
+
+int source_doubtful(struct source *s, bool is_doubtful, struct err_info *info)
+{
+    const char *words[] = {"CONCORDKV", "BACKUP", "DOUBTFUL",
+                           is_doubtful ? "1" : "0"};
+    struct request request = {4, words, NULL};
+    int rv = call(s, &request, REDIS_REPLY_STATUS, s->timeout_ms, NULL, info);
+    return rv == ERR_PROTOCOL ? 0 : rv;
+}
+
 int source_done(struct source *s, struct err_info *info)
 {
     const char *words[] = {"CONCORDKV", "BACKUP", "DONE"};

@@ -47,6 +47,12 @@ int source_read(struct source *s, const struct snapshot_range *range,
 /* After ERR_CORRUPT: wait until the node has checked and healed its files. */
 void source_heal(struct source *s);
 
+/* Whether an online restore or a move has filled the cluster. False also from
+ * release 0.9, and after a failure, which closes the connection. */
+bool source_was_filled(struct source *s);
+/* Report to the node whether its backup is doubtful, for `doctor`. A node of
+ * release 0.9 ignores the report. */
+int source_doubtful(struct source *s, bool is_doubtful, struct err_info *info);
 /* Tell the node that a backup is complete, for its metrics. */
 int source_done(struct source *s, struct err_info *info);
 /* Report to the node the last index that a continuous backup has stored. age_ms

@@ -490,6 +490,7 @@ static void collect_backup_times(struct doctor *d)
     double at;
 
     d->has_log_backup |= optional_field(d, "log_backups") > 0;
+    d->is_backup_doubtful |= optional_field(d, "backup_doubtful") > 0;
     if (read_field(d, "last_backup_time", &at) && at > d->backup_time) {
         d->backup_time = at;
     }
@@ -507,6 +508,13 @@ void doctor_check_backup(struct doctor *d)
                          "see docs/BACKUP.md";
     double now = (double)time(NULL);
 
+    if (d->is_backup_doubtful) {
+        doctor_report(
+            d,
+            "restore the earlier data, or keep this cluster with "
+            "'concordctl backup DIRECTORY --confirm'",
+            "the backup has an earlier cluster, whose data this one may lack");
+    }
     if (d->log_backup_time > 0 &&
         now - d->log_backup_time > LOG_BACKUP_AGE_S_MAX) {
         doctor_report(d, advice, "the continuous backup is %.0f minutes behind",

@@ -35,6 +35,7 @@ struct doctor {
     double backup_time, log_backup_time; /* the latest of all nodes */
     /* A continuous backup has contacted a node in the last 10 minutes. */
     bool has_log_backup;
+    bool is_backup_doubtful;
     /* Facts that may be intended, and so are no findings; NULL: none. */
     const char *backup_note, *gateway_note;
     struct doctor_machine machines[ENDPOINT_LIST_MAX];

@@ -180,14 +180,16 @@ enum output_format { OUTPUT_TABLE, OUTPUT_JSON };
       "apply --keep to the copy of --copy-to too")                             \
     X(ANY_CLUSTER, "any-cluster", FLAG, any_cluster, NULL, 0, 0,               \
       "if DIR is the backup of another cluster, begin a new history there")    \
+    X(CONFIRM, "confirm", FLAG, confirm, NULL, 0, 0,                           \
+      "let this cluster take the place of the earlier ones in a restore")      \
     X(REPAIR, "repair", FLAG, repair, NULL, 0, 0,                              \
       "read the copy of --copy-to, and replace the files that differ")         \
     X(MAX_AGE, "max-age", TIME, max_age_ms, "TIME", 0, 0,                      \
       "fail unless the backup is of the running cluster, and at most this "    \
       "old")                                                                   \
     X(HISTORY, "history", TEXT, history, "NAME", 0, 0,                         \
-      "use this history of a backup; default: that of the connected "          \
-      "cluster, or of the last write")                                         \
+      "use this history of a backup; default: usually the newest; "            \
+      "'inspect backup' shows it")                                             \
     X(FINISH, "finish", FLAG, finish, NULL, 0, 0,                              \
       "end a move: stop writes on the source, wait, compare, and open the "    \
       "cluster")                                                               \

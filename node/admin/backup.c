@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "node/client/commands/dispute.h"
+#include "node/command/source.h"
 #include "node/replica/cluster_time.h"
 #include "node/replica/compression.h"
 #include "node/resp/number.h"
@@ -252,6 +253,38 @@ void backup_check(struct request *r, uint32_t argc, const struct bytes *argv)
         snapshots_check(replica_snapshots(r->core->replica));
         check_poll(o);
     }
+}
+
+static void filled_poll(struct operation *o)
+{
+    struct core *s = o->request->core;
+    struct machine *m = replica_machine(s->replica);
+    if (!machine_is_committed(m)) {
+        operation_due(o, core_now_ms(s) + POLL_MS);
+        return;
+    }
+    resp_integer(&o->request->reply, source_is_complete(machine_store(m)));
+    operation_done(o);
+}
+
+void backup_filled(struct request *r, uint32_t argc, const struct bytes *argv)
+{
+    struct operation *o;
+    (void)argc;
+    (void)argv;
+    if (r->core->refusal[0] != '\0') {
+        request_error(r, "CLUSTERDOWN %s", r->core->refusal);
+    } else if ((o = operation_new(r, sizeof *o, filled_poll, NULL)) != NULL) {
+        filled_poll(o);
+    }
+}
+
+void backup_doubtful(struct request *r, uint32_t argc, const struct bytes *argv)
+{
+    (void)argc;
+    r->core->stats.is_backup_doubtful = !bytes_is(argv[3], "0");
+    resp_simple(&r->reply, "OK");
+    request_done(r);
 }
 
 void backup_done(struct request *r, uint32_t argc, const struct bytes *argv)

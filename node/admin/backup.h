@@ -21,6 +21,11 @@ void backup_stored(struct request *r, uint32_t argc, const struct bytes *argv);
 void backup_time(struct request *r, uint32_t argc, const struct bytes *argv);
 /* DONE: record the time at which a backup has completed. */
 void backup_done(struct request *r, uint32_t argc, const struct bytes *argv);
+/* FILLED: reply whether an online restore or a move has filled the cluster. */
+void backup_filled(struct request *r, uint32_t argc, const struct bytes *argv);
+/* DOUBTFUL: record whether the backup waits for a confirmation. */
+void backup_doubtful(struct request *r, uint32_t argc,
+                     const struct bytes *argv);
 /* BACKUP CHECK: reply when all files were checked, and healed if possible. */
 void backup_check(struct request *r, uint32_t argc, const struct bytes *argv);
 

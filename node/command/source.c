@@ -78,6 +78,11 @@ static struct source load(struct store *store)
     return s;
 }
 
+bool source_is_complete(struct store *store)
+{
+    return !store_is_copy(store) && load(store).was_open;
+}
+
 /* Write s to the store. The texts in s that point into the previously stored
  * state are invalid afterwards. Returns false after writing an error reply. */
 static bool save(struct command_env *env, const struct source *s,

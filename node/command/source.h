@@ -69,6 +69,8 @@ enum source_field {
 };
 
 const char *source_phase_name(enum store_source phase);
+/* Whether the last move or online restore was completed. */
+bool source_is_complete(struct store *store);
 /* Whether a key of STORE_TOKENS belongs to ONCE, not to a gateway's session. */
 bool source_is_token(struct bytes key);
 

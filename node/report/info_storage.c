@@ -244,6 +244,9 @@ static void put_backups_and_disk(struct report *r, const struct info_facts *f)
         report_number(r, "last_backup_time", f->service->backup_ms / 1000,
                       "backup_timestamp_seconds",
                       "Time of the last backup; 0: none since the start.");
+        report_number(r, "backup_doubtful", f->service->is_backup_doubtful,
+                      "backup_doubtful",
+                      "1 if the backup needs a confirmation of this cluster.");
         report_number(r, "backup_raw_bytes", f->service->backup_raw_bytes,
                       "backup_raw_bytes_total",
                       "Data for backups before compression.");

@@ -333,6 +333,7 @@ void core_reset_stats(struct core *s)
     s->rate_from = 0;
     s->stats.n_sessions = old.n_sessions;
     s->stats.backup_ms = old.backup_ms;
+    s->stats.is_backup_doubtful = old.is_backup_doubtful;
     s->stats.saved_ms = old.saved_ms;
     s->stats.pending_bytes = old.pending_bytes;
     s->stats.transaction_bytes = old.transaction_bytes;

@@ -71,8 +71,9 @@ struct service_stats {
     uint64_t n_subscribers_closed;
     /* The data in replies to BACKUP, before and after compression. */
     uint64_t backup_raw_bytes, backup_sent_bytes;
-    uint64_t backup_ms; /* wall clock at the last BACKUP DONE; 0: none */
-    uint64_t saved_ms;  /* wall clock at the last completed SAVE; 0: none */
+    uint64_t backup_ms;      /* wall clock at the last BACKUP DONE; 0: none */
+    bool is_backup_doubtful; /* of the last BACKUP DOUBTFUL */
+    uint64_t saved_ms; /* wall clock at the last completed SAVE; 0: none */
     unsigned n_error_kinds;
     struct error_kind error_kinds[ERROR_KINDS_MAX];
 };

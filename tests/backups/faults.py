@@ -8,7 +8,7 @@ from pathlib import Path
 import checks
 from crypt_remote import crypt_variables
 from fake_time import DAY_S, HOUR_S
-from life import copied_moments, follow, restore_cluster, step, trim
+from life import STEP_S, copied_moments, follow, restore_cluster, step, trim
 from model import Place
 from testbed import Connection, expect
 
@@ -17,8 +17,8 @@ EVENTS = {
     'roll_back': ('directory', 'machine', 'idle machine', 'followed machine'),
     'second_cluster': ('trim beside an idle cluster',),
     'failed_download': ('restore despite a failed download',),
-    'old_directory': ('restored cluster',),
-    'empty_cluster': ('empty by accident',),
+    'old_directory': ('restored cluster', 'salvaged cluster', 'confirmed cluster'),
+    'accident': ('lost volume', 'lost machine', 'short salvage'),
     'full_volume': ('freed by a run', 'freed by --follow')}
 
 
@@ -170,63 +170,80 @@ def failed_download(life):
 
 @step(2)
 def old_directory(life):
-    """A restored cluster continues the directory. The operator ends a doubt."""
+    """A new cluster is the real one, and continues the directory."""
+    kind = life.in_turn(*EVENTS['old_directory'])
     add_chain(life)
     if not (choices := copied_moments(life)):
         return
-    before, _ = life.restore(life.dir)
     stored = life.place(life.dir).restorable
-    is_online = restore_cluster(life, *life.rng.choice(choices))
+    life.node.kill()
+    if kind == 'restored cluster':
+        restore_cluster(life, *life.rng.choice(choices))
+    elif kind == 'salvaged cluster':
+        life.begin_line(life.salvage(life.node), life.moments[-1].keys)
+    else:
+        life.begin_line(life.start(life.new_node()), {})
     if not life.moments[-1].keys or life.rng.random() < 0.5:
         life.write()
-    is_doubtful = is_online and (before is None or 2 * len(life.moments[-1].keys) < len(before))
-    if is_doubtful or life.rng.random() < 0.5:
+    if kind == 'confirmed cluster':
+        life.has_doubt = True
+        life.ctl('backup --any-cluster --confirm', life.dir, at=[life.node])
+    elif life.rng.random() < 0.5:
         life.ctl('backup --any-cluster --keep 1', life.dir, at=[life.node])
     else:
         with life.following('--any-cluster', '--keep', 1) as write_round:
             write_round()
-    if is_doubtful:
-        (life.newest() / 'DOUBTFUL').unlink()
-    life.expect_last_write()
+    expect(life.restore(life.dir)[0] == life.moments[-1].keys, f'the {kind} is not restored')
     expect(set(stored) <= set(life.place(life.dir).restorable), 'an earlier history has shrunk')
     life.upload(life.dir)
-    life.reached['restored cluster'] += 1
+    life.reached[kind] += 1
 
 
-@step(1)
-def empty_cluster(life):
-    """An empty cluster takes writes for longer than --keep. Then the real one returns."""
-    def back_up(*words, code=0):
-        life.ctl('backup --any-cluster --keep 1h', life.dir, *words, at=[empty], code=code)
+@step(2)
+def accident(life):
+    """A cluster that lacks the data takes any number of keys, for longer than --keep.
+    Then the real one returns."""
+    def back_up(*words):
+        life.ctl('backup --keep 1h', folder, *options, *words, at=[wrong], program=life.programs[0])
 
+    kind, wrong = life.in_turn(*EVENTS['accident']), life.new_node()
+    if kind == 'short salvage':
+        life.node.kill()
+        shutil.copytree(life.node.dir, wrong.dir, dirs_exist_ok=True)
+        life.start(life.node)
     add_chain(life)
-    while len(life.moments[-1].keys) < 3:
-        life.write()
-    life.back_up(life.dir)
-    life.upload(life.dir)
     stored = {path: life.place(path).restorable for path in (life.dir, life.copy)}
-    empty = life.start(life.new_node())
-    back_up(code=3)
+    folder = life.new_dir() if kind == 'lost machine' else life.dir
+    options = ['--any-cluster'] * (folder == life.dir or life.rng.random() < 0.5)
+    (life.salvage if kind == 'short salvage' else life.start)(wrong)
+    limits = [[]]
     for _ in range(2):
-        empty.call('FLUSHALL')
-        empty.call('SET', 'all', 'accident')
+        n_keys = int(2 ** life.rng.uniform(0, 10))
+        wrong.call('FLUSHALL')
+        wrong.call('MSET', *(word for i in range(n_keys) for word in (f'k{i}', 'accident')))
         back_up()
+        limits += (['--at', wrong.info()['raft_applied_index']],
+                   ['--at', f'@{life.clock.now() + STEP_S:.0f}'])
         life.clock.advance(2 * HOUR_S)
     back_up('--copy-to', life.copy, '--trim-copy')
-    empty.kill()
-    life.ignored.add(name := life.newest().name)
-    life.has_doubt = True
-    for path, moments in stored.items():
-        expect(life.place(path).restorable == moments, f'the empty cluster has aged out {path}')
-        keys, messages = life.restore(path)
-        expect(keys is None and 'by accident' in messages, f'{path} restores {keys}')
-    life.has_doubt = False
+    wrong.kill()
+    life.ignored.add(name := max(folder.glob('history-*')).name)
+    places = [life.copy] + [folder] * (folder == life.dir)
+    had_doubt, life.has_doubt = life.has_doubt, True
+    for path in places:
+        expect(life.place(path).restorable == stored[path], f'the accident has aged out {path}')
+        for words in limits:
+            keys, messages = life.restore(path, *words)
+            expect(keys is None and 'by accident' in messages, f'{path} restores {keys}')
+        keys, _ = life.restore(path, '--history', name)
+        expect(len(keys or ()) == n_keys, f'{path} has no backup of the accident')
+    life.has_doubt = had_doubt
     life.write()
     life.back_up(life.dir, '--any-cluster')
     life.upload(life.dir)
-    for path in stored:
+    for path in places:
         shutil.rmtree(path / name)
-    life.reached['empty by accident'] += 1
+    life.reached[kind] += 1
 
 
 @contextlib.contextmanager

@@ -42,7 +42,7 @@ class Life(contextlib.ExitStack):
     def __init__(self, programs, folder, clock, rng, reached):
         super().__init__()
         self.released = None  # an earlier concordctl, which repeats each restore
-        self.has_doubt = False  # a history is doubtful, which release 0.8 ignores
+        self.has_doubt = False  # a history has a mark that earlier releases ignore
         self.taker = programs[0]  # the concordctl that takes the backups
         self.programs, self.folder, self.clock, self.rng = programs, folder, clock, rng
         self.reached = reached  # counts the kinds of events
@@ -111,6 +111,13 @@ class Life(contextlib.ExitStack):
         node.start(env={**os.environ, **self.env})
         until(lambda: node.call('DBSIZE') >= 0, 'the node serves')
         return node
+
+    def salvage(self, node):
+        """Make a new cluster of all that a stopped node has."""
+        for file in node.dir.glob('hardstate.*'):
+            file.unlink()
+        self.ctl('salvage', node.dir)
+        return self.start(node)
 
     def new_dir(self):
         self.n_dirs += 1
@@ -233,8 +240,8 @@ class Life(contextlib.ExitStack):
         self.place(path)
         newest = max(path.glob('history-*')).name
         names = [file.relative_to(path) for pattern in (
-            'MANIFEST/*', f'{newest}/chain-*/*.lz4', f'{newest}/log/*/*.lz4',
-            f'{newest}/chain-*/MANIFEST*', f'{newest}/log/END-*')
+            'MANIFEST/*', f'{newest}/DOUBTFUL', f'{newest}/chain-*/*.lz4', f'{newest}/log/*/*.lz4',
+            f'{newest}/chain-*/MANIFEST*', f'{newest}/log/END-*', f'{newest}/CONFIRMED')
             for file in sorted(path.glob(pattern))]
         names = [name for name in names if not (self.copy / name).exists() or
                  (self.copy / name).stat().st_size < (path / name).stat().st_size]
@@ -425,7 +432,6 @@ def copied_moments(life):
 
 
 def restore_cluster(life, history, moment):
-    """Return whether the restore was online."""
     life.node.kill()
     life.clock.advance(STEP_S)
     node, is_online = life.new_node(), life.in_turn('online', 'offline') == 'online'
@@ -437,7 +443,6 @@ def restore_cluster(life, history, moment):
         life.start(node)
     life.reached['online restore' if is_online else 'offline restore'] += 1
     life.begin_line(node, moment.keys)
-    return is_online
 
 
 @step(1.5)

@@ -164,6 +164,7 @@ class Distrust(unittest.TestCase):
         warnings = self.add_chain('--copy-to', self.remote).stderr
         self.assertNotIn('another cluster', warnings)
         self.assertIn('is dated in the future', warnings)
+        self.ctl('backup --confirm', self.dir, '--copy-to', self.remote)
         done = self.restore()
         self.assertEqual(json.loads(done.stdout)['keys'], 1)
         self.assertIn('may have writes', done.stderr)
@@ -243,7 +244,8 @@ class Distrust(unittest.TestCase):
               == self.node.info()['feature_level_supported'], 'no entry is to come')
         self.ctl('backup', self.dir, '--copy-to', self.copy)
         other.nodes[0].call('SET', 'k', 'other')
-        other.ctl('backup', other.dir / 'backup', '--copy-to', self.copy)
+        other.ctl('backup', other.dir / 'backup')
+        other.ctl('backup --confirm', other.dir / 'backup', '--copy-to', self.copy)
         self.ctl('restore --online', self.copy)
         self.assertEqual(self.node.call('GET', 'k'), 'other')
 

@@ -13,7 +13,7 @@ import unittest
 from pathlib import Path
 
 from fake_time import HOUR_S
-from testbed import WAIT_S, Ctl, take_programs, until
+from testbed import WAIT_S, Connection, Ctl, take_programs, until
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / 'backups'))
@@ -50,20 +50,25 @@ class Successor(unittest.TestCase):
     def restored(self, *words):
         return self.life.restore(*words)[0]
 
+    def doctor_asks(self):
+        return '--confirm' in self.life.ctl('doctor', at=[self.node], code=None).stdout
+
     def choices(self, source):
         """Return the keys of the two histories that the refusal names."""
         keys, said = self.life.restore(source)
         self.assertIsNone(keys)
         names = re.search(r'earlier data, give --history (\S+);.* --history (\S+),', said).groups()
+        for name in names:
+            self.assertRegex(said, rf'{name}: [1-9].*B, writes from 2026\S+ to 2026')
         return [self.restored(str(source).removeprefix(':local:'), '--history', name)
                 for name in reversed(names)]
 
     @contextlib.contextmanager
-    def following(self, every):
+    def following(self, every, *words):
         output = self.life.folder / 'output'
         with open(output, 'w') as log, Ctl(
                 PROGRAMS[0], env=self.life.all_variables(), at=[self.node]).start(
-                'backup --follow --any-cluster --every', every, self.dir,
+                'backup --follow --any-cluster --every', every, self.dir, *words,
                 stdout=log, stderr=log) as tool:
             try:
                 until(lambda: 'has the state' in output.read_text(), 'the backup runs')
@@ -95,10 +100,7 @@ class Successor(unittest.TestCase):
         with self.following('5m'):
             self.lose_volume()
             self.set_keys(keys := {'a': '1', 'b': '2'})
-        found, said = self.life.restore(self.dir)
-        self.assertEqual(found, keys)
-        earlier, = re.findall(r'earlier data are in --history (\S+)', said)
-        self.assertEqual(self.restored(self.dir, '--history', earlier), REAL)
+        self.assertEqual(self.choices(self.dir), [keys, REAL])
 
     def test_empty_cluster_is_never_restored_unasked(self):
         self.back_up()
@@ -110,7 +112,7 @@ class Successor(unittest.TestCase):
             self.assertIn('--any-cluster',
                           self.life.ctl('backup', self.dir, at=[self.node], code=3).stderr)
             self.assertEqual(sorted(self.dir.rglob('*')), files)
-            mark, = re.findall(r'1 instead of 4 keys\n.* delete (\S+)', self.back_up('--keep', 1))
+            self.assertIn('by accident', self.back_up('--keep', 1))
             self.assertEqual(self.choices(self.dir), [{name: 'x'}, REAL])
         between, = re.findall(r'real one, give --history (\S+)', self.life.restore(self.dir)[1])
         self.assertEqual(self.restored(self.dir, '--history', between), {'first': 'x'})
@@ -122,7 +124,7 @@ class Successor(unittest.TestCase):
         earlier, = re.findall(r'--history (\S+) without --at', refusal)
         self.assertEqual(self.restored(self.dir, '--history', earlier), REAL)
         self.assertIn('is doubtful', self.life.ctl('inspect backup', self.dir).stderr)
-        Path(mark).unlink()
+        (self.life.newest() / 'DOUBTFUL').unlink()
         self.assertEqual(self.restored(self.dir), {'second': 'x'})
 
     def test_empty_machine_leaves_the_copy_restorable(self):
@@ -142,6 +144,7 @@ class Successor(unittest.TestCase):
         self.life.upload(self.dir)
         old, = self.copy.glob('history-*')
         self.lose_volume()
+        self.life.ctl('restore --online', self.dir, at=[self.node])
         self.age_copy(keys := dict.fromkeys('abcde', '2'))
         self.assertEqual(len(list(old.glob('*/base-*'))), 2)
         self.assertEqual([self.restored(self.copy), self.restored(old)], [keys, REAL])
@@ -164,13 +167,15 @@ class Successor(unittest.TestCase):
         self.back_up()
         self.life.upload(self.dir)
         self.lose_volume()
-        for keys in {'a': '1'}, {'a': '1', 'b': '2'}:
-            shutil.rmtree(self.dir)
-            self.set_keys(keys)
-            self.back_up()
-            self.back_up('--copy-to', self.copy)
-            self.assertEqual(self.restored(self.copy), keys if len(keys) == 2 else None)
-            shutil.rmtree(self.copy / self.life.newest().name)
+        shutil.rmtree(self.dir)
+        self.set_keys(keys := dict.fromkeys('abcde', '2'))
+        self.back_up()
+        self.life.ctl('backup', self.dir, '--copy-to', self.copy, at=[self.node])
+        self.assertEqual(self.choices(self.copy), [keys, REAL])
+        self.assertTrue(self.doctor_asks())
+        self.back_up('--confirm', '--copy-to', self.copy)
+        self.assertEqual(self.restored(f':local:{self.copy}'), keys)
+        self.assertFalse(self.doctor_asks())
 
     def test_history_without_a_manifest_raises_doubt(self):
         self.back_up()
@@ -181,23 +186,77 @@ class Successor(unittest.TestCase):
         self.assertIn('by accident', self.back_up())
         self.assertIsNone(self.restored(self.dir))
 
-    def test_doubtful_cluster_that_has_grown_is_compared(self):
+    def test_running_backup_copies_the_confirmation(self):
         self.back_up()
-        for sizes in (1, 20), (4,):
-            self.lose_volume()
-            for size in sizes:
-                self.set_keys(dict.fromkeys(range(size), 'x'))
-                self.assertIn('by accident', self.back_up())
+        self.lose_volume()
+        self.set_keys(keys := {'a': '1'})
+        with self.following('50ms', '--copy-to', self.copy):
+            until(lambda: int(self.node.info()['last_backup_time']), 'the state is copied')
+            self.assertIsNone(self.restored(self.copy))
+            self.node.kill()
+            self.life.start(self.node)
+            until(self.doctor_asks, 'the restarted node has the report')
+            self.back_up('--confirm', '--follow', code=2)
+            self.life.ctl('backup --confirm', self.life.new_dir(), at=[self.node], code=2)
+            self.life.ctl('backup --confirm', self.dir, at=[self.life.reader], code=3)
+            self.assertIsNone(self.restored(self.dir))
+            self.life.ctl('backup --confirm', self.dir, at=[self.node])
+            until(lambda: not self.doctor_asks(), 'doctor is content')
+        self.assertEqual([self.restored(self.dir), self.restored(self.copy)], [keys, keys])
 
-    def test_expired_keys_raise_no_doubt(self):
-        for key in REAL:
-            self.node.call('EXPIRE', key, 600)
+    def test_restore_into_the_doubtful_cluster_ends_the_doubt(self):
         self.back_up()
-        self.life.clock.advance(HOUR_S)
+        earlier = self.life.newest()
         self.lose_volume()
         self.set_keys({'a': '1'})
+        self.assertIn('by accident', self.back_up())
+        self.node.call('FLUSHALL')
+        self.life.ctl('restore --online', earlier, at=[self.node])
         self.back_up()
-        self.assertEqual(self.restored(self.dir), {'a': '1'})
+        self.assertEqual(self.restored(self.dir), REAL)
+
+    def test_only_a_completed_move_or_restore_counts(self):
+        self.back_up()
+        move = 'IMPORT BEGIN 0 7', 'MULTI', 'IMPORT AT 7 1 end', 'EXEC', 'IMPORT OPEN 7 0'
+        for commands, keys in ((['IMPORT RESTORE 0 7 1 0', 'IMPORT DROP 7'], None),
+                               ([*move, 'IMPORT CANCEL 7', 'IMPORT DROP 7'], None),
+                               (move, {'a': '1'})):
+            self.lose_volume()
+            with Connection(self.node.port) as c:
+                for command in commands:
+                    c.call(*command.split())
+            self.set_keys({'a': '1'})
+            self.back_up()
+            self.assertEqual(self.restored(self.dir), keys)
+
+    def test_salvage_of_a_doubtful_cluster_stays_doubtful(self):
+        self.back_up()
+        self.lose_volume()
+        for i in range(10):  # beyond the index of the backup
+            self.set_keys({'a': i})
+        self.back_up()
+        self.node.kill()
+        self.life.salvage(self.node)
+        self.back_up()
+        self.assertEqual(self.choices(self.dir), [{'a': '9'}, REAL])
+
+    def test_salvage_of_a_longer_log_of_an_older_term_is_doubtful(self):
+        self.back_up()
+        self.lose_volume()
+        self.life.ctl('restore --online', self.dir, at=[self.node])  # must not excuse the salvage
+        other = self.life.new_node()
+        shutil.copytree(self.node.dir, other.dir, dirs_exist_ok=True)
+        for i in range(10):
+            self.set_keys({'a': i})
+        old = self.node.info()
+        self.node.kill()
+        new = self.life.start(other).info()
+        self.assertGreater(int(new['raft_term']), int(old['raft_term']))
+        self.assertLess(int(new['raft_last_index']), int(old['raft_last_index']))
+        self.life.ctl('backup --any-cluster', self.dir, at=[other])
+        self.life.salvage(self.node)
+        self.back_up()
+        self.assertEqual(self.choices(self.dir), [{'a': '9'}, REAL])
 
 
 unittest.main()

@@ -3,6 +3,7 @@
 import contextlib
 import json
 import os
+import re
 import select
 import socket
 import subprocess
@@ -293,10 +294,16 @@ class Online(unittest.TestCase):
         self.assertIn('selects a database', self.cluster.ctl(
             'restore --online --match * unread', at=[f'redis://{node.address}/1'], code=2))
         self.assertEqual(node.call('DBSIZE'), 3)
-        self.assertEqual(self.counts('--match', '*', '--db', 0), (len(self.keys) - 3, 3))
+        words = 'restore --online -o json --match * --db 0', self.backup
+        done = self.cluster.ctl.run(*words)
+        result = json.loads(done.stdout)
+        self.assertEqual((result['keys'], result['existing']), (len(self.keys) - 3, 3))
+        self.assertCountEqual(re.findall(r"it exists: '(.*)' in database 0\n", done.stderr), mine)
         self.assertEqual(node.call('MGET', *mine), ['mine'] * 3)
         self.assertEqual(self.counts('--match', '*', '--replace', at=[gateway]),
                          (len(self.keys) + N_PLAIN, len(self.keys)))
+        said = self.cluster.ctl.run('restore --online --match * --dry-run', self.backup).stderr
+        self.assertEqual((said.count('it exists'), said.count(', and more')), (20, 1))
         self.check_keys(node)
 
     def test_match_keeps_a_key_that_appears_during_its_upload(self):

@@ -44,10 +44,12 @@ def freeze_kind(programs, folder, scratch):
         if kind == 'online':
             cluster.ctl('restore', '--online', folder / 'backup')
         histories |= back_up(cluster, folder, 'second:', KINDS[kind])
+        if kind == 'refilled':
+            cluster.ctl('backup', folder / 'backup', '--confirm', '--copy-to', folder / 'copy')
     for place in PLACES:
         if kind == 'confirmed':
             next((folder / place).glob(MARK)).unlink()
-        assert any((folder / place).glob(MARK)) == (kind == 'doubtful'), folder / place
+        assert any((folder / place).glob(MARK)) == (kind in ('doubtful', 'refilled')), place
     return histories
 
 

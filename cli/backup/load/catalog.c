@@ -327,6 +327,7 @@ static int add_history(void *ctx, const char *name, const char *path)
     (void)snprintf(h->path, sizeof h->path, "%s", path);
     h->began_ms = history_began_ms(name);
     h->is_doubtful = history_is_doubtful(path);
+    h->is_confirmed = history_has_mark(path, HISTORY_CONFIRMED);
     h->is_duplicate =
         strcmp(name, HISTORY_TOP) == 0 && layout_has_linked_log(path);
     scan(c, h);
@@ -357,6 +358,32 @@ int catalog_open(struct catalog *c, const char *source, struct err_info *info)
                        c->source.failure.message);
     }
     return rv;
+}
+
+uint64_t catalog_log_bytes(const struct catalog *c, const struct log_dir *log,
+                           uint64_t after, uint64_t last)
+{
+    char path[FILE_PATH_MAX];
+    uint64_t bytes = 0;
+    for (size_t i = 0; i < log->n_files; i++) {
+        const struct log_dir_file *f = &log->files[i];
+        uint64_t size = 0;
+        if (f->last == f->name.last && after < f->last && f->last <= last &&
+            log_dir_path(path, log->path, f) == 0) {
+            (void)download_size(&c->source, path, &size);
+        }
+        bytes += size;
+    }
+    return bytes;
+}
+
+uint64_t catalog_bytes(const struct catalog *c, const struct catalog_history *h)
+{
+    uint64_t bytes = catalog_log_bytes(c, &h->log, 0, UINT64_MAX);
+    for (size_t i = 0; i < h->n_states; i++) {
+        bytes += catalog_file(h, &h->states[i])->size;
+    }
+    return bytes;
 }
 
 void catalog_close(struct catalog *c)

@@ -49,8 +49,8 @@ struct catalog_history {
     char name[HISTORY_NAME_SIZE], path[FILE_PATH_MAX];
     uint64_t began_ms; /* by the backup's clock; 0 for "top" */
     bool is_duplicate; /* it is "top", and was copied through links */
-    bool is_doubtful;  /* see history.h */
-    bool is_chain;     /* the source names a single chain */
+    bool is_doubtful, is_confirmed; /* see history.h */
+    bool is_chain;                  /* the source names a single chain */
     uint8_t cluster_id[SNAPSHOT_CLUSTER_ID_SIZE]; /* zeroes: unknown */
     struct catalog_chain *chains;                 /* the newest first */
     size_t n_chains, chains_capacity;
@@ -90,6 +90,12 @@ catalog_file(const struct catalog_history *h, const struct catalog_state *s)
 {
     return &h->chains[s->chain].manifest.files[s->file];
 }
+
+/* Sum the sizes of the log files that end after one index, and by another. */
+uint64_t catalog_log_bytes(const struct catalog *c, const struct log_dir *log,
+                           uint64_t after, uint64_t last);
+uint64_t catalog_bytes(const struct catalog *c,
+                       const struct catalog_history *h);
 
 /* Return the clock of state i, after reading it if necessary; 0: unknown. */
 uint64_t catalog_clock(struct catalog *c, struct catalog_history *h, size_t i);

@@ -20,13 +20,13 @@ void explain_warn(const struct catalog *c, const char *format, ...)
     verb_fail(0, "warning: %s", text);
 }
 
-/* A cluster that has filled again quickly raises no doubt (doubt.h). */
+/* Release 0.9 has trusted each new cluster that had enough keys. */
 static void name_predecessor(const struct catalog *c, size_t chosen)
 {
     const struct catalog_history *all = c->histories, *h = &all[chosen];
     size_t i = chosen > 0 ? plan_last_trusted(c, chosen - 1) : SIZE_MAX;
     if (i != SIZE_MAX && !plan_is_same_cluster(&all[i], h) &&
-        !cluster_id_is_restored(h->cluster_id) && !plan_is_doubtful(c, h)) {
+        !cluster_id_is_restored(h->cluster_id) && !h->is_confirmed) {
         verb_fail(0,
                   "if this cluster began empty by mistake, the earlier data "
                   "are in --history %s",
@@ -58,7 +58,8 @@ void explain_history(const struct catalog *c, const struct plan_request *r,
                          h->name);
         }
     }
-    if (p->verdict == PLAN_LOAD) {
+    if (p->verdict == PLAN_LOAD &&
+        !plan_is_doubtful(c, &c->histories[p->history])) {
         name_predecessor(c, p->history);
     }
     if (p->rival != NULL) {
@@ -126,8 +127,8 @@ int explain_doubt(const struct catalog *c, const struct plan_request *r,
     const struct catalog_history *all = c->histories;
     size_t i = plan_last_trusted(c, chosen);
     size_t last = plan_last_trusted(c, c->n_histories - 1);
-    if (i != SIZE_MAX && plan_is_same_cluster(&all[i], &all[last])) {
-        i = last; /* that cluster has returned */
+    if (i == SIZE_MAX || plan_is_same_cluster(&all[i], &all[last])) {
+        i = last; /* that cluster has returned, or has a later name */
     }
     for (size_t k = i != SIZE_MAX ? i + 1 : 0; k < chosen; k++) {
         if (plan_is_doubtful(c, &all[k]) &&
@@ -140,8 +141,8 @@ int explain_doubt(const struct catalog *c, const struct plan_request *r,
     }
     return err_set(info, ERR_EXISTS,
                    "the last cluster may have been empty by accident; for the "
-                   "earlier data, %s%s%s; else give --history %s, or delete "
-                   "its file " HISTORY_DOUBT,
+                   "earlier data, %s%s%s; else give --history %s, or confirm "
+                   "it with 'concordctl backup DIR --confirm'",
                    i != SIZE_MAX ? "give --history " : "use another copy",
                    i != SIZE_MAX ? all[i].name : "",
                    is_limited(r->limit) ? " without --at" : "",

@@ -7,6 +7,7 @@
 
 #include "cli/backup/load/explain.h"
 #include "cli/backup/load/lineage.h"
+#include "cli/output/text.h"
 #include "cli/verb/moment.h"
 #include "cli/verb/source_kind.h"
 #include "node/store/source.h"
@@ -249,12 +250,28 @@ bool load_is_doubtful(const struct load *l)
            plan_is_doubtful(&l->catalog, l->history);
 }
 
+static void list_histories(struct catalog *c)
+{
+    char from[MOMENT_TEXT_MAX], to[MOMENT_TEXT_MAX], size[TEXT_NUMBER_MAX];
+    for (size_t i = 0; i < c->n_histories; i++) {
+        struct catalog_history *h = &c->histories[i];
+        if (h->n_states > 0) {
+            verb_fail(0, "%s: %s, writes from %s to %s%s", h->name,
+                      text_bytes(size, catalog_bytes(c, h)),
+                      moment_format(from, catalog_clock(c, h, 0)),
+                      moment_format(to, load_last_position(c, h).clock_ms),
+                      plan_is_doubtful(c, h) ? ", doubtful" : "");
+        }
+    }
+}
+
 int load_state(struct load *l, struct state *out, struct err_info *info)
 {
     struct catalog *c = &l->catalog;
     struct catalog_history *h = l->history;
     memset(out, 0, sizeof *out);
     if (load_is_doubtful(l)) {
+        list_histories(c);
         return explain_doubt(c, &l->request, l->plan.history, info);
     }
     int rv = load_history(l, out, info);

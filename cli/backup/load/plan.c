@@ -218,12 +218,14 @@ bool plan_is_connected(const struct plan_request *r,
 
 bool plan_is_doubtful(const struct catalog *c, const struct catalog_history *h)
 {
-    bool is_doubtful = false;
+    bool is_doubtful = false, is_confirmed = false;
     for (size_t i = 0; i < c->n_histories; i++) {
-        is_doubtful |= c->histories[i].is_doubtful &&
-                       plan_is_same_cluster(&c->histories[i], h);
+        if (plan_is_same_cluster(&c->histories[i], h)) {
+            is_doubtful |= c->histories[i].is_doubtful;
+            is_confirmed |= c->histories[i].is_confirmed;
+        }
     }
-    return is_doubtful;
+    return is_doubtful && !is_confirmed;
 }
 
 size_t plan_last_trusted(const struct catalog *c, size_t last)

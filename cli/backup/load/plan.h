@@ -84,7 +84,7 @@ bool plan_is_same_cluster(const struct catalog_history *a,
 /* Whether h is of the cluster that the command is connected to. */
 bool plan_is_connected(const struct plan_request *r,
                        const struct catalog_history *h);
-/* Whether any history of h's cluster is doubtful. */
+/* Whether any history of h's cluster is doubtful, and none confirmed. */
 bool plan_is_doubtful(const struct catalog *c, const struct catalog_history *h);
 /* Return the place of the last history up to `last` that has data, and whose
  * cluster is not doubtful; SIZE_MAX: none. */

@@ -458,7 +458,7 @@ bool remote_has_others(const struct remote *r, char last[HISTORY_NAME_SIZE])
     (void)snprintf(last, HISTORY_NAME_SIZE, "%s", r->history);
     if (capture(r->name, RCLONE("lsf", "--dirs-only", "--", r->name), &lines) !=
         0) {
-        return false;
+        return true;
     }
     while (fgets(line, sizeof line, lines) != NULL) {
         line[strcspn(line, "/\n")] = '\0';

@@ -62,7 +62,7 @@ bool remote_compare(const struct remote *r, const char *history,
 bool remote_put(struct remote *r, const char *history, const char *list);
 /* Copy the file `name` of the local history, also if the remote has it. */
 bool remote_replace(struct remote *r, const char *history, const char *name);
-/* Whether the remote is known to have another history. Sets `last` to the name
+/* Whether the remote has or may have another history. Sets `last` to the name
  * of the last one that has replaced r->history there after a rollback, or else
  * to r->history. */
 bool remote_has_others(const struct remote *r, char last[HISTORY_NAME_SIZE]);

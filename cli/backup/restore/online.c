@@ -10,13 +10,21 @@
 #include "cli/backup/utc.h"
 #include "cli/output/clock.h"
 #include "cli/output/json_write.h"
+#include "util/number.h"
 
 static void report(const struct online *o)
 {
     const struct options *options = &o->move.in->options;
     uint64_t n_keys = o->n_missing + (options->replace ? o->n_existing : 0);
+    uint64_t n_named =
+        options->replace ? 0 : number_min(o->n_existing, ONLINE_NAMED_MAX);
     char time[UTC_TEXT_MAX];
 
+    for (uint64_t i = 0; i < n_named; i++) {
+        verb_fail(0, "not restored, because it exists: %s%s", o->existing[i],
+                  i + 1 == n_named && n_named < o->n_existing ? ", and more"
+                                                              : "");
+    }
     if (verb_wants_json(o->move.in)) {
         struct json_writer w = json_writer(stdout);
         json_open(&w, NULL, '{');

@@ -12,6 +12,8 @@
 #include "cli/data/command_spool.h"
 #include "cli/move/move.h"
 
+enum { ONLINE_NAMED_MAX = 20, ONLINE_NAME_SIZE = 120 };
+
 struct online {
     /* The connection and the IMPORT calls, shared with the migration from
      * Redis; its Redis side (`origin`) is unused. */
@@ -21,6 +23,7 @@ struct online {
     struct command_spool spool;
     unsigned db; /* of the present key */
     uint64_t n_missing, n_existing, n_expired;
+    char existing[ONLINE_NAMED_MAX][ONLINE_NAME_SIZE]; /* the first ones */
     char advice[ERR_MESSAGE_MAX / 2];
 };
 

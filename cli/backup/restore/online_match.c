@@ -19,7 +19,21 @@ enum { GROUP_KEYS_MAX = 512 };
 struct group {
     struct buffer text;
     size_t n_keys, n_commands;
+    struct bytes keys[GROUP_KEYS_MAX];
 };
+
+static void count_key(struct online *o, struct bytes key, bool exists)
+{
+    char name[80];
+
+    if (exists && o->n_existing < ONLINE_NAMED_MAX) {
+        (void)snprintf(
+            o->existing[o->n_existing], ONLINE_NAME_SIZE, "'%s' in database %u",
+            err_escape(name, sizeof name, key.data, key.size), o->db);
+    }
+    o->n_existing += exists;
+    o->n_missing += !exists;
+}
 
 /* Run a transaction. The caller frees *reply, also after a failure. */
 static int transact(struct online *o, struct bytes commands, size_t n,
@@ -54,10 +68,10 @@ static int flush(struct online *o, struct group *g)
     int code = g->text.failed
                    ? move_fail(&o->move, EXIT_CODE_REFUSED, "out of memory")
                    : transact(o, buffer_bytes(&g->text), g->n_commands, &reply);
-    for (size_t i = 0; code == EXIT_CODE_OK && i < reply->elements;
+    for (size_t i = 0, k = 0;
+         code == EXIT_CODE_OK && i < reply->elements && k < g->n_keys;
          i += g->n_commands / g->n_keys) {
-        o->n_existing += reply->element[i]->integer != 0;
-        o->n_missing += reply->element[i]->integer == 0;
+        count_key(o, g->keys[k++], reply->element[i]->integer != 0);
     }
     freeReplyObject(reply);
     buffer_truncate(&g->text, 0);
@@ -107,7 +121,7 @@ static int send_large(struct online *o, struct group *g,
         online_put(&g->text, 3, replaces ? "RENAME" : "RENAMENX", staged);
         resp_bulk(&g->text, key.data, key.size);
         online_put(&g->text, 2, "DEL", staged);
-        g->n_keys = 1;
+        g->keys[g->n_keys++] = key;
         g->n_commands = 4;
         code = flush(o, g);
     }
@@ -126,6 +140,7 @@ static int add_key(struct online *o, struct group *g,
     if (options->dry_run || online_put_key(o, item, &g->text) ||
         g->text.failed) {
         g->n_commands += options->dry_run ? 1 : 2;
+        g->keys[g->n_keys] = store_item_key(item);
         return ++g->n_keys == GROUP_KEYS_MAX ||
                        buffer_size(&g->text) > COMMAND_SPOOL_PIECE_BYTES
                    ? flush(o, g)
@@ -138,7 +153,9 @@ static int add_key(struct online *o, struct group *g,
                  reply->elements == 1 && reply->element[0]->integer != 0;
     freeReplyObject(reply);
     buffer_truncate(&g->text, start);
-    o->n_existing += stays;
+    if (stays) {
+        count_key(o, store_item_key(item), true);
+    }
     code = code == EXIT_CODE_OK ? flush(o, g) : code;
     return code == EXIT_CODE_OK && !stays ? send_large(o, g, item) : code;
 }

@@ -410,6 +410,7 @@ static void report(struct follow *f)
     int64_t safe_ms = offsite_is_wanted(f->in) ? f->copied_ms : f->stored_ms;
     bool is_done = f->uncopied_ms != 0 && f->copied_ms >= f->uncopied_ms;
     f->uncopied_ms = is_done ? 0 : f->uncopied_ms;
+    f->nodes.is_doubtful = history_is_doubtful(f->history);
     follow_nodes_report(&f->nodes, f->reader_id, f->copy.end.index,
                         safe_ms != 0 ? clock_now_ms() - safe_ms : -1, is_done);
 }

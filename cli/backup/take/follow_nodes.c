@@ -114,12 +114,16 @@ int follow_nodes_connect(struct follow_nodes *f, const struct log_position *end,
 void follow_nodes_report(struct follow_nodes *f, uint64_t reader_id,
                          uint64_t index, int64_t age_ms, bool is_done)
 {
+    bool reports_doubt = is_done || f->is_doubtful || f->was_doubtful;
+    f->was_doubtful = f->is_doubtful;
     for (size_t i = 0; i < f->n_items; i++) {
         struct source *s = &f->items[i].source;
         struct err_info ignored;
         s->timeout_ms = CLUSTER_NODE_MS;
         if (conn_is_open(&s->conn) &&
             (source_stored(s, reader_id, index, age_ms, &ignored) != 0 ||
+             (reports_doubt &&
+              source_doubtful(s, f->is_doubtful, &ignored) != 0) ||
              (is_done && source_done(s, &ignored) != 0))) {
             conn_close(&s->conn);
             f->lacks_member = true;

@@ -27,6 +27,8 @@ struct follow_nodes {
     struct follow_node items[2 * ENDPOINT_LIST_MAX];
     size_t n_items;
     bool lacks_member; /* a member could not be reached */
+    bool is_doubtful;  /* the history; the caller sets it before a report */
+    bool was_doubtful; /* at the last report */
 };
 
 /* Close all connections, find the nodes, and connect to those of the cluster

@@ -7,7 +7,6 @@
 #include "cli/backup/clock_skew.h"
 #include "cli/backup/load/doubt.h"
 #include "cli/output/clock.h"
-#include "node/wire/cluster.h"
 
 enum { RETRY_MS = 500 };
 
@@ -68,11 +67,9 @@ static int begin(struct successor *s, struct err_info *info)
     if (rv != 0) {
         return rv == ERR_ACCESS ? rv : ERR_IO;
     }
-    s->earlier.request.now_ms = clocks.cluster_ms;
+    bool is_trusted = doubt_may_replace(&s->earlier, &s->in->endpoints);
     rv = history_begin_doubtful(dir, s->newest, clocks.cluster_ms);
-    if (rv == 0 && (!doubt_has_rival(&s->earlier) ||
-                    cluster_id_is_restored(s->earlier.request.cluster_id) ||
-                    !doubt_compare(&s->earlier, s->node->info.keys))) {
+    if (rv == 0 && is_trusted) {
         verb_fail(0, "the cluster is new, so %s begins", s->newest);
         rv = history_trust(s->newest);
     }
@@ -90,7 +87,8 @@ static int attempt(struct successor *s, struct err_info *info)
     }
     doubt_find_earlier(&s->earlier, s->in->args[0]);
     doubt_find_earlier(&s->earlier, s->in->options.copy_to);
-    if (!doubt_has_rival(&s->earlier)) {
+    if (s->earlier.history == NULL ||
+        plan_is_connected(&s->earlier.request, s->earlier.history)) {
         return s->newest[0] != '\0' ? begin(s, info) : 0;
     }
     const struct node_info *n = &s->node->info;

@@ -1,8 +1,8 @@
 /* Lets a backup directory continue with a new cluster, for --any-cluster.
  *
  * The new cluster may be empty by accident, as after the loss of a volume. So
- * it gets no history until it has a key. It is then compared (doubt.h) with the
- * earlier cluster of the directory, or else of the copy. Thread: main;
+ * it gets no history until it has a key. doubt.h then says whether it replaces
+ * the earlier cluster of the directory, or else of the copy. Thread: main;
  * blocking. */
 #ifndef CLI_BACKUP_TAKE_SUCCESSOR_H
 #define CLI_BACKUP_TAKE_SUCCESSOR_H

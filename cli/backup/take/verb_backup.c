@@ -314,7 +314,13 @@ static int read_clocks(struct backup_run *b, struct err_info *info)
 /* Back up from the node at b->source. */
 static int back_up(struct backup_run *b, struct err_info *info)
 {
-    int rv = ask_node(b, info);
+    /* A restore can fill a doubtful cluster later. Ask first, so that the
+     * state has its data. */
+    bool was_filled =
+        history_is_doubtful(b->dir) && source_was_filled(&b->source);
+    int rv = conn_is_open(&b->source.conn)
+                 ? ask_node(b, info)
+                 : err_set(info, ERR_IO, "a node does not answer");
     rv = rv == 0 ? read_clocks(b, info) : rv;
     rv = rv == 0 ? history_check_cluster(b->dir, b->offered.cluster_id, info)
                  : rv;
@@ -324,6 +330,12 @@ static int back_up(struct backup_run *b, struct err_info *info)
     }
     rv = rv == 0 ? continue_chain(b, info) : rv;
     rv = rv == ERR_GAP ? begin_chain(b, info) : rv;
+    if (rv == 0 &&
+        (b->in->options.confirm ||
+         (was_filled && !doubt_is_salvaged(b->chain.cluster_id))) &&
+        (rv = history_mark(b->dir, HISTORY_CONFIRMED)) != 0) {
+        err_set(info, rv, "cannot write to %.300s: %s", b->dir, err_text(rv));
+    }
     snapshot_manifest_clear(&b->offered);
     return rv;
 }
@@ -476,7 +488,10 @@ static void announce(const struct backup_run *b)
         if (n->reachable && n->info.leader_id != 0 &&
             conn_open(&source.conn, &n->endpoint,
                       clock_now_ms() + CLUSTER_NODE_MS, &ignored) == 0) {
-            (void)source_done(&source, &ignored);
+            if (source_done(&source, &ignored) == 0) {
+                (void)source_doubtful(&source, history_is_doubtful(b->dir),
+                                      &ignored);
+            }
             conn_close(&source.conn);
         }
     }
@@ -503,6 +518,12 @@ static int report(const struct backup_run *b)
     } else {
         printf("the backup has the state at index %" PRIu64 "; received %s\n",
                last->to, text_bytes(text, b->received));
+        if (b->in->options.confirm) {
+            printf("the cluster is confirmed%s\n",
+                   b->in->options.copy_to == NULL
+                       ? "; a copy gets that with its next upload"
+                       : "");
+        }
         if (b->n_deleted > 0) {
             printf("deleted %u old chain%s\n", b->n_deleted,
                    b->n_deleted == 1 ? "" : "s");
@@ -643,7 +664,7 @@ static int back_up_once(const struct invocation *in, char *history)
         rv = run(&b, &info);
     }
     progress_finish(&b.progress);
-    doubt_remind(history);
+    doubt_remind(in->args[0], history);
     clock_skew_warn(&b.clock_skew, CLOCK_SKEW_KEEPS_ALL);
     code =
         rv == 0
@@ -712,6 +733,13 @@ int verb_backup(const struct invocation *in)
     }
     if (offsite_check(in) != EXIT_CODE_OK) {
         return EXIT_CODE_USAGE;
+    }
+    if (o->confirm &&
+        (o->follow || !history_newest(dir, (char[FILE_PATH_MAX]){0}))) {
+        return verb_fail(
+            EXIT_CODE_USAGE,
+            "--confirm needs the directory of an existing backup, and no "
+            "--follow; a continuous backup can keep running");
     }
     if (state_is_node(dir) || archive_is_chain(dir)) {
         return verb_fail(EXIT_CODE_REFUSED,

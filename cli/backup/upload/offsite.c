@@ -28,7 +28,6 @@
 #include "cli/backup/upload/trim.h"
 #include "cli/output/clock.h"
 #include "cli/output/scratch.h"
-#include "node/wire/cluster.h"
 #include "util/array.h"
 #include "util/number.h"
 
@@ -44,6 +43,7 @@ static const char *const files[] = {"chain-*/*.lz4",
                                     "log/END-*",
                                     "log/*/*.lz4",
                                     HISTORY_DOUBT,
+                                    HISTORY_CONFIRMED,
                                     NULL};
 
 static bool matches(const char *const *patterns, const char *path)
@@ -140,6 +140,7 @@ void offsite_init(struct offsite *o, const struct invocation *in,
     *o = (struct offsite){.command = in->options.exec,
                           .compares = true,
                           .is_continuous = in->options.follow,
+                          .endpoints = &in->endpoints,
                           .dir = in->args[0],
                           .history = history};
     o->remote.name = in->options.copy_to;
@@ -147,7 +148,7 @@ void offsite_init(struct offsite *o, const struct invocation *in,
     o->remote.is_quiet = in->options.quiet || in->options.follow;
     o->trims = in->options.trim_copy && in->options.follow &&
                retention_parse(in->options.keep, &o->keep, NULL) == 0;
-    o->any_cluster = o->keep.keeps_clusters = in->options.any_cluster;
+    o->keep.keeps_clusters = in->options.any_cluster;
     o->lists = o->command != NULL ? scratch_dir("/tmp", NULL) : NULL;
 }
 
@@ -391,28 +392,37 @@ static void renew_manifest(struct offsite *o)
     }
 }
 
-/* Before its first upload, compare the only history of a directory with those
- * of the copy, which may have been unreadable when it began. */
+/* Whether the copy may have a cluster that this one must not replace. */
+static bool has_rival(const struct offsite *o)
+{
+    struct load earlier = {.history = NULL};
+    struct err_info ignored;
+    struct catalog *c = &earlier.catalog;
+    if (catalog_open(c, o->history, &ignored) == 0) {
+        memcpy(earlier.request.cluster_id, c->histories[0].cluster_id,
+               sizeof earlier.request.cluster_id);
+    }
+    bool found = !doubt_find_earlier(&earlier, o->remote.name);
+    for (size_t i = 0; i < c->n_histories; i++) {
+        found |= plan_newest_index(&c->histories[i]) > 0;
+    }
+    found = found && !doubt_may_replace(&earlier, o->endpoints);
+    load_close(&earlier);
+    return found;
+}
+
+/* Before its first upload, compare a history with those of the copy, which the
+ * directory may lack. A doubt must arrive there before any data. */
 static bool judge_history(struct offsite *o)
 {
-    struct load own = {.history = NULL}, earlier = {.history = NULL};
-    struct err_info ignored;
-    uint64_t n_keys;
     int rv = 0;
-    doubt_find_earlier(&own, o->dir);
-    if (own.history != NULL && own.catalog.n_histories == 1 &&
-        !cluster_id_is_restored(own.history->cluster_id)) {
-        memcpy(earlier.request.cluster_id, own.history->cluster_id,
-               sizeof earlier.request.cluster_id);
-        doubt_find_earlier(&earlier, o->remote.name);
+    if (!history_has_mark(o->history, HISTORY_DOUBT) && has_rival(o)) {
+        if (clock_interrupted()) {
+            return false;
+        }
+        rv = history_mark(o->history, HISTORY_DOUBT);
+        doubt_remind(o->dir, o->history);
     }
-    if (doubt_has_rival(&earlier) && (rv = history_doubt(o->history)) == 0) {
-        (void)doubt_count_keys(&own, &n_keys, &ignored);
-        rv = doubt_compare(&earlier, n_keys) ? 0 : history_trust(o->history);
-        doubt_remind(o->history);
-    }
-    load_close(&own);
-    load_close(&earlier);
     if (rv != 0) {
         verb_fail(0, "cannot write to %s: %s", o->history, err_text(rv));
     }
@@ -430,7 +440,7 @@ static bool copy_to_remote(struct offsite o)
     bool has_neighbors = false;
     bool ok = o.compares ? compare(&o, &has_neighbors)
                          : !o.checks_end || check_end(o);
-    if (ok && has_neighbors && o.copied.n == 0 && o.any_cluster) {
+    if (ok && has_neighbors && o.copied.n == 0 && o.remote.history[0] != '\0') {
         ok = judge_history(&o);
     }
     ok = ok && put(&o, is_new_data) && put(&o, is_new_reference);

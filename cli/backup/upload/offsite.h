@@ -29,7 +29,8 @@ struct offsite {
     bool checks_end;      /* any other run first lists the end of the log */
     struct retention keep;
     struct clock_skew clock_skew; /* the caller sets it before offsite_run */
-    bool is_continuous, any_cluster;
+    bool is_continuous;
+    const struct endpoint_list *endpoints;
     const char *dir, *history; /* the second path begins with the first */
     struct offsite_paths found, copied;
 };

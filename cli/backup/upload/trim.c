@@ -44,9 +44,9 @@ static bool is_own(const struct trim *t, const char *name)
 
 static bool is_of_a_backup(const char *path)
 {
-    static const char *const patterns[] = {"chain-*/*.lz4", "chain-*/MANIFEST*",
-                                           "log/*/*.lz4",   "log/END*",
-                                           "log/LINKED",    HISTORY_DOUBT};
+    static const char *const patterns[] = {
+        "chain-*/*.lz4", "chain-*/MANIFEST*", "log/*/*.lz4",    "log/END*",
+        "log/LINKED",    HISTORY_DOUBT,       HISTORY_CONFIRMED};
     bool matches = false;
     for (size_t i = 0; i < sizeof patterns / sizeof *patterns; i++) {
         matches |= fnmatch(patterns[i], path, FNM_PATHNAME) == 0;

@@ -43,24 +43,6 @@ static int add(struct periods *p, struct period period)
     return 0;
 }
 
-/* Sum the log files that end after one index, and by another. */
-static uint64_t log_bytes(const struct catalog *c, const struct log_dir *log,
-                          uint64_t after, uint64_t last)
-{
-    char path[FILE_PATH_MAX];
-    uint64_t bytes = 0;
-    for (size_t i = 0; i < log->n_files; i++) {
-        const struct log_dir_file *f = &log->files[i];
-        uint64_t size = 0;
-        if (f->last == f->name.last && after < f->last && f->last <= last &&
-            log_dir_path(path, log->path, f) == 0) {
-            (void)download_size(&c->source, path, &size);
-        }
-        bytes += size;
-    }
-    return bytes;
-}
-
 /* Describe the period that begins with state *next, and advance *next past it.
  * Consecutive states without a log form one period. */
 static struct period take_period(struct catalog *c, size_t history,
@@ -87,7 +69,7 @@ static struct period take_period(struct catalog *c, size_t history,
     p.last_index = number_max(run.last_index, h->states[last].index);
     p.last_ms = run.last_ms != 0 ? number_max(run.last_ms, p.first_ms)
                                  : catalog_clock(c, h, last);
-    p.bytes += log_bytes(c, &h->log, p.first_index, run.last_index);
+    p.bytes += catalog_log_bytes(c, &h->log, p.first_index, run.last_index);
     return p;
 }
 
@@ -140,10 +122,7 @@ static void list_histories(struct json_writer *w, bool json,
     listing_open(&l, w, "histories", json, columns);
     for (size_t i = 0; i < all->catalog.n_histories; i++) {
         const struct catalog_history *h = &all->catalog.histories[i];
-        uint64_t bytes = log_bytes(&all->catalog, &h->log, 0, UINT64_MAX);
-        for (size_t k = 0; k < h->n_states; k++) {
-            bytes += catalog_file(h, &h->states[k])->size;
-        }
+        uint64_t bytes = catalog_bytes(&all->catalog, h);
         listing_number(&l, i + 1);
         listing_text(&l, h->name);
         listing_text(&l, inspect_hex(id, h->cluster_id, sizeof h->cluster_id));
