@@ -659,7 +659,7 @@ static void test_compaction_that_releases_nothing_is_rare(void **state)
     (void)state;
     for (int is_absent = 0; is_absent < 2; is_absent++) {
         open_node();
-        n.options.snapshot_log_bytes = 1000 * SEGMENT;
+        n.options.snapshot_log_bytes = 100 * SEGMENT;
         n.options.bounds_trailing = true;
         if (is_absent) {
             snapshots_await_reader(n.s);
