@@ -65,7 +65,7 @@ SETTINGS = {'loopback': loopback, 'peers': peers, 'failover': failover, 'sick': 
             'choices': choices}
 ONLY_IF_NAMED = ('storage', 'peer-faults', 'choices')
 REPLACED_IN_PARTS = ('sick', 'storage', 'peer-faults')
-NOT_ON_PAGE = ('fleet', 'peer-faults', 'choices')
+NOT_ON_PAGE = ('fleet',)
 CHARTS = {'loopback': 'gateway.svg', 'peers': 'peers.svg', 'sick': 'sick.svg', 'zones': 'zones.svg',
           'storage': storage.CHART}
 # The charts that the page shows; storage places its own.
@@ -108,7 +108,7 @@ def parse() -> argparse.Namespace:
     add('--before', type=Path, metavar='DIR',
         help='programs of an earlier build, which take turns too: `before → now`')
     add('--dir', type=Path, default=tempfile.gettempdir(), help='for the data (default $TMPDIR)')
-    add('--page', action='store_true', help='write tables and charts into docs/BENCHMARKS.md')
+    add('--page', action='store_true', help='write tables and charts into the manual')
     add('--saved', action='store_true', help='measure nothing; use the results of earlier runs')
     add('--child', help=argparse.SUPPRESS)
     args = common.parse_parts(parser, (*SETTINGS, *loopback.PARTS))
