@@ -34,7 +34,7 @@ If a setting fails, the others still run, and the exit code is 1.
 Needs root, Go, `scripts/install-deps bench check` and `scripts/build`.
 `storage` runs only if it is named, and takes about 24 minutes; with --before, 35.
 So do `peer-faults` and `choices`, which ignore --before. Together they take about 25 minutes;
-with --row-seconds 30, about 14.
+with --rounds 2 --row-seconds 15, about 15.
 The other settings together take about 23 minutes; with --before, 32.
 """
 import argparse
