@@ -81,7 +81,8 @@ static void visit_node(struct doctor *d, const struct cluster_node *node)
 {
     d->node = node;
     d->check = "health";
-    if (!node->reachable) {
+    /* The verdict has these. The checks would advise a cluster of no nodes. */
+    if (!node->reachable || node->info.role == INFO_ROLE_WAITING) {
         return;
     }
     d->info = doctor_ask(d, REDIS_REPLY_STRING, 1, (const char *[]){"INFO"});

@@ -88,6 +88,26 @@ static void find_delay(struct verdict *v, const struct cluster_view *view,
     }
 }
 
+/* Whether only empty nodes answer, and they begin no cluster. If the only one
+ * has met a member, the endpoints just lack the rest of its cluster. */
+static bool has_no_data(const struct cluster_view *view)
+{
+    size_t n_excluded = 0;
+    bool is_unanswered = false;
+
+    for (size_t i = 0; i < view->n_nodes; i++) {
+        const struct node_info *info = &view->nodes[i].info;
+
+        if (view->nodes[i].reachable &&
+            (info->role != INFO_ROLE_WAITING || info->n_voters > 0)) {
+            return false;
+        }
+        n_excluded += strstr(info->refusal, "concordctl member") != NULL;
+        is_unanswered |= strstr(info->refusal, "no member has answer") != NULL;
+    }
+    return is_unanswered || n_excluded > 1;
+}
+
 static void find_faults(struct verdict *v, const struct cluster_view *view)
 {
     struct voters_fault fault;
@@ -107,6 +127,14 @@ static void find_faults(struct verdict *v, const struct cluster_view *view)
               "--majority-lost DIR...', or with compose 'scripts/cluster "
               "salvage'; see 'Loss of a majority' in docs/RECOVERY.md",
               fault.problem, fault.advice);
+    } else if (has_no_data(view)) {
+        lacks_majority = true;
+        FAULT(v, NULL,
+              "no node that answers has data; check --endpoints, --data-dir "
+              "and the volumes; only if all data are lost: start all nodes "
+              "with empty directories and without --join, and run 'concordctl "
+              "restore BACKUP --online', or with compose 'scripts/cluster "
+              "restore BACKUP'; see 'Restore' in docs/BACKUP.md");
     }
     for (size_t i = 0; i < view->n_nodes; i++) {
         find_node_faults(v, &view->nodes[i], lacks_majority);

@@ -45,12 +45,12 @@ class Advice(unittest.TestCase):
         same, = {match[match.lastindex or 0] for match in found}
         return same
 
-    def empty(self, *nodes):
+    def empty(self, *nodes, options=()):
         for node in nodes:
             node.kill()
             shutil.rmtree(node.dir)
         for node in nodes:
-            node.start()
+            node.start(*options)
 
     def join(self, node):
         said = self.c.ctl(self.advice(f"{node.address}: .* run 'concordctl (member .*?)'"))
@@ -88,6 +88,28 @@ class Advice(unittest.TestCase):
         for node in lost:
             self.join(node)
         self.expect_recovered()
+
+    def restore(self):
+        command = self.advice("no node that answers has data; .*'concordctl (restore .*?)'",
+                              'concordctl member')
+        self.empty(*self.c.nodes)
+        self.c.ctl(command.replace('BACKUP', str(self.c.dir / 'backup')))
+        self.expect_recovered()
+
+    def test_nodes_with_join_that_lose_all_disks_are_restored(self):
+        nodes = self.start()
+        self.c.ctl('backup', self.c.dir / 'backup')
+        self.empty(*nodes, options=['--join', ','.join(node.peer for node in nodes)])
+        self.restore()
+
+    def test_nodes_that_lose_their_disks_in_turn_are_restored(self):
+        *lost, last = self.start()
+        self.c.ctl('backup', self.c.dir / 'backup')
+        self.empty(*lost)
+        for node in lost:
+            node.until_logged('member replace')
+        self.empty(last)
+        self.restore()
 
     def test_halted_node_is_emptied_and_replaced(self):
         node = self.start()[0]
