@@ -387,12 +387,14 @@ void file_drop_cache(struct file *f)
 
 int file_rename(const char *from, const char *to)
 {
-    return rename(from, to) == 0 ? 0 : last_error();
+    return (file_guard ? file_guard : rename)(from, to) == 0 ? 0 : last_error();
 }
 
 int file_unlink(const char *path)
 {
-    return unlink(path) == 0 ? 0 : last_error();
+    int rv = file_guard ? file_guard(path, NULL) : unlink(path);
+
+    return rv == 0 ? 0 : last_error();
 }
 
 int file_make_dir(const char *path)

@@ -59,6 +59,9 @@ void file_drop_cache(struct file *f);
 
 int file_rename(const char *from, const char *to);
 int file_unlink(const char *path);
+/* If a program sets it, it replaces the system calls of these two, and returns
+ * what they do. to: NULL for unlink. */
+extern int (*file_guard)(const char *from, const char *to);
 int file_make_dir(const char *path); /* 0 also if the directory exists */
 /* Make names durable. Also returns 0 if the file system has no such call, which
  * file_refuses_dir_sync tells; names are then as durable as it makes them. */

@@ -28,6 +28,9 @@ static void directory_of(const char *path, char out[PATH_MAX])
     }
 }
 
+/* Here, because the simulator replaces file.c. */
+int (*file_guard)(const char *from, const char *to);
+
 int file_path(char out[FILE_PATH_MAX], const char *dir, const char *name)
 {
     int n = snprintf(out, FILE_PATH_MAX, "%s/%s", dir, name);

@@ -13,6 +13,7 @@
 #include "node/daemon/private.h"
 #include "node/daemon/file_system.h"
 #include "node/daemon/memory_holder.h"
+#include "node/daemon/own_files.h"
 #include "node/daemon/protection.h"
 #include "node/command/notify.h"
 #include "node/net/run_clock.h"
@@ -301,7 +302,8 @@ static void tick(uv_timer_t *timer)
 {
     struct daemon *d = timer->data;
 
-    if (data_dir_was_touched(&d->dir, d->config)) {
+    if (data_dir_was_touched(&d->dir, d->config) ||
+        own_files_are_being_replaced()) {
         daemon_exit_if_replaced(d);
     }
     if (d->phase == DAEMON_RUNNING && d->shutdown_requested) {
@@ -596,6 +598,7 @@ static int open_all(struct daemon *d, struct config *config,
     if (rc != 0) {
         return rc;
     }
+    own_files_guard(config->data_dir);
     server_log_init(member_number(d->dir.identity.node_id),
                     event_level_named(config->log_level));
     d->self.run = d->io.random(d) | 1;

@@ -14,6 +14,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "node/daemon/own_files.h"
 #include "node/net/server_log.h"
 #include "node/replica/inspect.h"
 
@@ -60,11 +61,11 @@ void daemon_exit_if_replaced(struct daemon *d)
     int rc = raftlog_check_mark(replica_inspect(d->replica).log, &d->log_mark);
     struct replica_status s;
 
-    if (rc == 0) {
+    if (rc == 0 && !own_files_are_being_replaced()) {
         return;
     }
     replica_status(d->replica, &s);
-    if (rc == ERR_GAP && s.n_servers > 1) {
+    if (rc != ERR_CLUSTER && s.n_servers > 1) {
         daemon_halt(
             d, handshake_reason_name(HANDSHAKE_HISTORY),
             "a copy has replaced the files of this member while it ran");

@@ -96,6 +96,7 @@ class Healing(unittest.TestCase):
         self.write(3)
         node.stop()
         self.restart()
+        self.assertFalse((node.dir / 'foreign').exists())
 
     def test_stop_saves_a_deleted_log_in_a_delta(self):
         node = self.begin(1)
@@ -149,6 +150,38 @@ class Healing(unittest.TestCase):
             self.expect_exit(node, copy)
             node.start()
             self.expect_all()
+
+    def test_copy_that_arrives_in_parts_is_kept(self):
+        node = self.begin(1)
+        copy = self.cold_copy(node)
+        for empty, first in itertools.product(
+                ('rm -r "$1"/*', 'find "$1" -type f -delete'),
+                ('snapshots', 'snapshots/base-*', 'snapshots/MANIFEST', 'log', 'identity')):
+            node.call('DEL', 'k0')
+            self.replace(node, copy, f'{empty}; cd "$0"; cp -a --parents {first} "$1"')
+            self.assertEqual(node.process.wait(WAIT_S), 3)
+            subprocess.run(['cp', '-anT', copy, node.dir], check=True)
+            self.expect_exit(node, copy)
+            self.assertEqual(segments(node), [node.dir / 'log' / p.name
+                                              for p in sorted(copy.glob('log/*.seg'))])
+            node.start()
+            self.expect_all()
+
+    def test_foreign_files_in_a_complete_directory_are_moved_aside(self):
+        node = self.begin(1)
+        copy = self.cold_copy(node)
+        self.write(3)
+        new = [base(node), segments(node)[-1]]
+        for path in new:
+            os.rename(shutil.copy(copy / path.relative_to(node.dir), node.dir / 'new'), path)
+        shutil.copy(copy / 'snapshots/MANIFEST', node.dir / 'snapshots')
+        contents = {path.read_bytes() for path in (*new, node.dir / 'snapshots/MANIFEST')}
+        node.until_logged('damage_healed')
+        flip(next(node.dir.glob('snapshots/delta-*')))
+        self.assertEqual(check(node), 'OK')
+        until(lambda: {path.read_bytes() for path in node.dir.glob('foreign/*')} >= contents,
+              'the three files are saved')
+        self.restart()
 
     def test_copy_into_the_open_files_is_noticed(self):
         node = self.begin(1)
