@@ -556,7 +556,7 @@ static const struct verb verbs[] = {
                 "embedded library.",
      .example = "salvage /var/lib/concordkv",
      .options = {OPTION(CLUSTER_NAME), OPTION(MAJORITY_LOST), OPTION(DRY_RUN),
-                 OPTION(QUIET)},
+                 OPTION(ALLOW_FULL_DISK), OPTION(QUIET)},
      .run = verb_salvage},
     {.name = "verify",
      .group = "backup",

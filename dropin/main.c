@@ -34,6 +34,7 @@ static const char help[] =
     "docs/reference/REDIS-SERVER.md lists\nthe directives.\n\n"
     "--restore replaces all data and keeps the old; a running server needs a "
     "restart.\n"
+    "If the old data leave no space for writes, it needs --allow-full-disk.\n"
     "--set-aside empties a stopped node of docker-compose.grow.yml, and keeps "
     "its data.\n"
     "After the server has stopped, --to-redis writes the files from which "

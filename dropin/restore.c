@@ -240,16 +240,27 @@ static int check(struct restore *r, bool is_default_dir, struct err_info *info)
 }
 
 /* The keys of an RDB file may be only in the log of the new node. */
-static void warn_of_space(const struct restore *r,
-                          const struct restore_source *source)
+static int check_space(const struct restore *r,
+                       const struct restore_source *source,
+                       struct err_info *info)
 {
     struct err_info why;
+    enum old_files_space space =
+        old_files_check_space(r->partial, source->rdb_bytes, &why);
 
-    if (old_files_check_space(r->partial, source->rdb_bytes, &why) != 0) {
+    if (space == OLD_FILES_STOP_WRITES && !source->allows_full_disk) {
+        return err_set(info, ERR_NOSPACE,
+                       "after this restore, %.100s; the data are unchanged: "
+                       "enlarge the volume, or add --allow-full-disk and then "
+                       "delete the old files",
+                       why.message);
+    }
+    if (space != OLD_FILES_FIT) {
         REPORT("warning: %s; enlarge the volume, or check the restored data "
                "and then delete %s/*.old*",
                why.message, r->dir);
     }
+    return 0;
 }
 
 static int build(struct restore *r, const struct restore_source *source,
@@ -262,10 +273,8 @@ static int build(struct restore *r, const struct restore_source *source,
     (void)setenv("TMPDIR", r->folder, 0);
     int rc = restore_source_load(source, r->partial, info);
     volume_give_to_service(&r->volume, r->folder);
-    if (rc == 0) {
-        warn_of_space(r, source);
-        rc = move(r, r->partial, r->ready, info);
-    }
+    rc = rc != 0 ? rc : check_space(r, source, info);
+    rc = rc != 0 ? rc : move(r, r->partial, r->ready, info);
     if (rc == 0 && lock_volume(r, &running) != 0) {
         REPORT("the restored data are ready; restart the service and its "
                "backup within %d minutes to serve them",

@@ -25,7 +25,8 @@ static int usage(struct err_info *info)
 {
     return err_set(info, ERR_INVALID,
                    "--restore takes BACKUP [--at MOMENT] [--history NAME], or "
-                   "RDB_FILE [--maxmemory SIZE]; both take --dir DIR");
+                   "RDB_FILE [--maxmemory SIZE]; both take --dir DIR and "
+                   "--allow-full-disk");
 }
 
 static int take_option(struct restore_source *s, char *name, char *value,
@@ -51,7 +52,9 @@ int restore_source_parse(struct restore_source *s, char **args,
     int rc = 0;
 
     for (; rc == 0 && *args != NULL; args++) {
-        if (strncmp(*args, "--", 2) == 0) {
+        if (strcmp(*args, "--allow-full-disk") == 0) {
+            s->allows_full_disk = true;
+        } else if (strncmp(*args, "--", 2) == 0) {
             char *value = *args + 2, *name = strsep(&value, "=");
 
             rc = take_option(s, name, value != NULL ? value : *++args, info);

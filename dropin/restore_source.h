@@ -9,6 +9,7 @@ struct restore_source {
     const char *path;
     bool is_rdb; /* else a source of `concordctl restore` */
     uint64_t rdb_bytes;
+    bool allows_full_disk;
     const char *at, *history; /* NULL: not given */
     struct settings settings; /* dir and maxmemory */
 };

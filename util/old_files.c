@@ -36,19 +36,23 @@ static uint64_t tree_bytes(const char *dir, const char *name)
                : (uint64_t)st.st_size;
 }
 
-int old_files_check_space(const char *data_dir, uint64_t data_bytes_min,
-                          struct err_info *info)
+enum old_files_space old_files_check_space(const char *data_dir,
+                                           uint64_t data_bytes_min,
+                                           struct err_info *info)
 {
-    uint64_t chain = tree_bytes(data_dir, "snapshots"), free_bytes;
-    uint64_t advised = number_max(
-        ADVISED_FACTOR * number_max(chain, data_bytes_min), ADVISED_BYTES_MIN);
-    uint64_t need = number_excess(advised, chain + tree_bytes(data_dir, "log"));
+    uint64_t chain = tree_bytes(data_dir, "snapshots"), space;
+    uint64_t data = number_max(chain, data_bytes_min);
+    uint64_t advised = number_max(ADVISED_FACTOR * data, ADVISED_BYTES_MIN);
 
-    if (file_free_bytes(data_dir, &free_bytes) != 0 || free_bytes >= need) {
-        return 0;
+    if (file_free_bytes(data_dir, &space) != 0 ||
+        (space += chain + tree_bytes(data_dir, "log")) >= advised) {
+        return OLD_FILES_FIT;
     }
-    return err_set(
-        info, ERR_NOSPACE,
-        "the node lacks %llu MiB of disk space, and may refuse writes",
-        (unsigned long long)(need - free_bytes + MIB - 1) / MIB);
+    /* As share_volume in node/snapshots/disk_plan.c, with its margins. */
+    bool stops = space < data / 2 * 5 + 2 * MIB;
+    (void)err_set(info, ERR_NOSPACE,
+                  "the node lacks %llu MiB of disk space, and %s refuse writes",
+                  (unsigned long long)(advised - space + MIB - 1) / MIB,
+                  stops ? "will" : "may");
+    return stops ? OLD_FILES_STOP_WRITES : OLD_FILES_CROWD;
 }

@@ -7,10 +7,17 @@
 
 #include "util/err.h"
 
+enum old_files_space {
+    OLD_FILES_FIT,
+    OLD_FILES_CROWD, /* the node has less than docs/PRODUCTION.md advises */
+    OLD_FILES_STOP_WRITES
+};
+
 /* The size of the data is that of the snapshots in data_dir, and at least
- * data_bytes_min. Errors: ERR_NOSPACE the node has less than docs/PRODUCTION.md
- * advises; the caller adds the remedy to the message. */
-int old_files_check_space(const char *data_dir, uint64_t data_bytes_min,
-                          struct err_info *info);
+ * data_bytes_min. Unless the files fit, info gets a message without a remedy.
+ */
+enum old_files_space old_files_check_space(const char *data_dir,
+                                           uint64_t data_bytes_min,
+                                           struct err_info *info);
 
 #endif

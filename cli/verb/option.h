@@ -144,6 +144,8 @@ enum output_format { OUTPUT_TABLE, OUTPUT_JSON };
       "report what would be done, and change nothing")                         \
     X(MAJORITY_LOST, "majority-lost", FLAG, majority_lost, NULL, 0, 0,         \
       "confirm that the old cluster has stopped permanently")                  \
+    X(ALLOW_FULL_DISK, "allow-full-disk", FLAG, allow_full_disk, NULL, 0, 0,   \
+      "exit with 0 even if the old files leave no space for writes")           \
     X(KEEP, "keep", TEXT, keep, "TIME|N", 0, 0,                                \
       "then delete the chains that are not needed to go back this far (7d), "  \
       "or all but the newest N")                                               \

@@ -11,7 +11,7 @@ import time
 import unittest
 from pathlib import Path
 
-from testbed import WAIT_S, Ctl, Node, encode, take_programs, until
+from testbed import WAIT_S, Ctl, Node, Refusal, encode, running, take_programs, until
 
 CTL, PROGRAM = take_programs()
 DROPIN = Path(PROGRAM).with_name('concordkv-dropin')
@@ -147,6 +147,52 @@ class Restore(unittest.TestCase):
                                   cwd=self.root, capture_output=True, text=True, timeout=4 * WAIT_S)
             self.assertEqual(done.returncode, 0, done.stderr)
             self.assertRegex(done.stderr, rf'lacks \d MiB of disk space.*{old}')
+
+    def fill_small_volume(self):
+        """Stop a server with 16 MiB of data, on a volume that has 24 MiB free. Returns a function
+        that runs a command in the mount namespace of that volume."""
+        for i in range(160):
+            self.node.call('SET', i, os.urandom(100 << 10))
+        Ctl(CTL, '--timeout', WAIT_S, at=[self.node])('backup', self.backup)
+        self.node.stop()
+        if subprocess.run(['unshare', '-rm', 'true']).returncode != 0:
+            self.skipTest('cannot mount a tmpfs')
+        holder = self.enterContext(running(
+            'unshare', '-rm', 'sh', '-ec', 'cd "$0"; mount -t tmpfs none "$0"; cp -r . "$0"; '
+            'mount -o remount,size=$(($(du -sk "$0" | cut -f1) + 24576))k none "$0"; '
+            'echo; exec cat', self.dir, stdin=subprocess.PIPE, stdout=subprocess.PIPE))
+        self.assertTrue(holder.stdout.readline())
+        self.node.enter = ['nsenter', f'-t{holder.pid}', '-U', '-m', '--preserve-credentials']
+
+        def run(*words, code=0):
+            done = subprocess.run([*self.node.enter, *words], env=ENV, text=True,
+                                  capture_output=True, timeout=4 * WAIT_S)
+            self.assertEqual(done.returncode, code, done.stderr)
+            return done.stderr
+        return run
+
+    def expect_writes_after_deleting(self, run, old):
+        self.assertEqual(self.restart('--save', ''), 'live')
+        self.assertRaisesRegex(Refusal, 'NOSPACE', self.node.call, 'SET', 'k', os.urandom(1 << 20))
+        run('sh', '-c', f'rm -r {self.dir}/{old}')
+        until(lambda: self.node.call('SET', 'k', os.urandom(1 << 20)), 'writes resume')
+
+    def test_restore_that_would_stop_writes_is_refused_unless_allowed(self):
+        run = self.fill_small_volume()
+        restore = DROPIN, '--restore', self.backup, '--dir', self.dir
+        self.assertRegex(run(*restore, code=1), 'will refuse writes.*unchanged.*--allow-full-disk')
+        run('sh', '-c', f'! ls -d {self.dir}/concordkv.[or]*')
+        self.assertIn(f'{self.dir}/*.old*', run(*restore, '--allow-full-disk'))
+        self.expect_writes_after_deleting(run, '*.old*')
+
+    def test_salvage_that_stops_writes_fails_unless_allowed(self):
+        run = self.fill_small_volume()
+        run('rm', self.dir / 'concordkv/snapshots/MANIFEST')
+        salvage = CTL, 'salvage', self.dir / 'concordkv'
+        for _ in range(2):
+            self.assertRegex(run(*salvage, code=3), 'are salvaged.*will refuse.*/damaged-1')
+        self.assertIn('warning', run(*salvage, '--allow-full-disk'))
+        self.expect_writes_after_deleting(run, 'concordkv/damaged-*')
 
     def test_forgotten_or_superseded_restore_is_ignored(self):
         self.run_('--restore', self.backup)

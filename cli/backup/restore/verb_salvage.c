@@ -361,6 +361,29 @@ static void print_text(const struct job *j)
     printf("start the node as usual; its backup needs --any-cluster\n");
 }
 
+/* Returns an exit code. Only the new snapshot shows how much space the node
+ * needs. A repetition finds the node intact, and must not hide the lack. */
+static int check_space(struct job *j)
+{
+    struct err_info why;
+    if (j->options->dry_run || j->salvage.is_library ||
+        (j->result != SALVAGED && !salvage_has(j->dir, "damaged-1"))) {
+        return EXIT_CODE_OK;
+    }
+    enum old_files_space space = old_files_check_space(j->dir, 0, &why);
+    bool fails = space == OLD_FILES_STOP_WRITES && !j->options->allow_full_disk;
+    if (j->result != SALVAGED) {
+        (void)file_path(j->folder, j->dir, "damaged-1");
+    }
+    return space == OLD_FILES_FIT
+               ? EXIT_CODE_OK
+               : verb_fail(
+                     fails ? EXIT_CODE_REFUSED : EXIT_CODE_OK,
+                     "%s %s; enlarge the volume, or move %s to another one",
+                     fails ? "the data are salvaged, but" : "warning:",
+                     why.message, j->folder);
+}
+
 /* ---- the arguments ---- */
 
 static bool is_node(const char *dir)
@@ -449,12 +472,7 @@ int verb_salvage(const struct invocation *in)
     } else {
         print_text(&j);
     }
-    if (code == EXIT_CODE_OK && j.result == SALVAGED && !in->options.dry_run &&
-        !j.salvage.is_library && old_files_check_space(j.dir, 0, &info) != 0) {
-        verb_fail(0,
-                  "warning: %s; enlarge the volume, or move %s to another one",
-                  info.message, j.folder);
-    }
+    code = code == EXIT_CODE_OK ? check_space(&j) : code;
     state_close(&j.salvage.state);
     for (unsigned i = 0; i < j.request.n_dirs; i++) {
         file_close(j.locks[i]);
