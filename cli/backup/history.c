@@ -1,8 +1,10 @@
 /* Finds and creates the histories of a backup directory; see history.h. */
 #include "cli/backup/history.h"
 
+#include <fnmatch.h>
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/random.h>
 #include <unistd.h>
@@ -217,7 +219,7 @@ int history_begin_doubtful(const char *dir, char newest[FILE_PATH_MAX],
     rv = rv == 0 && !history_is_newest(dir, newest) ? ERR_LOCKED : rv;
     rv = rv == 0 ? file_path(folder, dir, "next.tmp") : rv;
     rv = rv == 0 ? file_make_dir(folder) : rv;
-    rv = rv == 0 ? history_mark(folder, HISTORY_DOUBT) : rv;
+    rv = rv == 0 ? history_mark(folder, HISTORY_DOUBT, 0) : rv;
     (void)walk_all(&w, dir);
     now_ms = number_max(now_ms, history_began_ms(w.name) + 1);
     rv = rv == 0 ? make_name(w.name, now_ms) : rv;
@@ -234,16 +236,51 @@ bool history_has_mark(const char *history, const char *mark)
     return file_path(path, history, mark) == 0 && access(path, F_OK) == 0;
 }
 
+bool history_is_mark(const char *name)
+{
+    return strcmp(name, HISTORY_DOUBT) == 0 ||
+           strcmp(name, HISTORY_REPLACED) == 0 ||
+           strcmp(name, HISTORY_CONFIRMED) == 0 ||
+           fnmatch(HISTORY_FILLED "*[0-9]", name, FNM_PATHNAME) == 0 ||
+           fnmatch(HISTORY_RANK "*[0-9]", name, FNM_PATHNAME) == 0;
+}
+
+struct highest {
+    const char *mark;
+    uint64_t number;
+};
+
+static int take_number(void *ctx, const char *name)
+{
+    struct highest *h = ctx;
+    size_t size = strlen(h->mark);
+    if (strncmp(name, h->mark, size) == 0 && history_is_mark(name)) {
+        h->number = number_max(h->number, strtoull(name + size, NULL, 10));
+    }
+    return 0;
+}
+
+uint64_t history_number(const char *history, const char *mark)
+{
+    struct highest h = {mark, 0};
+    (void)file_list(history, take_number, &h);
+    return h.number;
+}
+
 bool history_is_doubtful(const char *history)
 {
     return history_has_mark(history, HISTORY_DOUBT) &&
-           !history_has_mark(history, HISTORY_CONFIRMED);
+           !history_has_mark(history, HISTORY_CONFIRMED) &&
+           (history_number(history, HISTORY_FILLED) == 0 ||
+            history_has_mark(history, HISTORY_REPLACED));
 }
 
-int history_mark(const char *history, const char *mark)
+int history_mark(const char *history, const char *mark, uint64_t number)
 {
-    char path[FILE_PATH_MAX];
-    int rv = file_path(path, history, mark);
+    char name[NAME_SIZE], path[FILE_PATH_MAX];
+    /* With a precision of 0, the number 0 has no digits. */
+    (void)snprintf(name, sizeof name, "%s%.0" PRIu64, mark, number);
+    int rv = file_path(path, history, name);
     return rv == 0 ? file_replace(path, "", 0) : rv;
 }
 

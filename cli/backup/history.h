@@ -11,10 +11,18 @@
  * share these digits are a family, and their names sort in the order in which
  * they began.
  *
- * A history with the empty file HISTORY_DOUBT is doubtful: its cluster may have
- * been empty by accident, so only --history restores it. The empty file
- * HISTORY_CONFIRMED ends the doubt. Unlike a deletion, a new file reaches every
- * kind of copy. */
+ * Marks are empty files, which say how the cluster of a history relates to the
+ * earlier ones (load/doubt.h). Unlike a deletion, a new file reaches every kind
+ * of copy.
+ *
+ *   DOUBTFUL        the cluster may lack the data by accident
+ *   CONFIRMED       ends that doubt
+ *   FILLED-<index>  ends it for the states after an online restore or a move,
+ *                   which was complete by that index
+ *   REPLACED        the cluster has returned after another took its place, so
+ *                   FILLED can be older than the doubt, and does not end it
+ *   RANK-<ms>       the cluster came after all that was known up to that time,
+ *                   whatever its own clock says; the highest counts */
 #ifndef CLI_BACKUP_HISTORY_H
 #define CLI_BACKUP_HISTORY_H
 
@@ -23,7 +31,10 @@
 
 #define HISTORY_TOP "top"
 #define HISTORY_DOUBT "DOUBTFUL"
+#define HISTORY_REPLACED "REPLACED"
 #define HISTORY_CONFIRMED "CONFIRMED"
+#define HISTORY_FILLED "FILLED-"
+#define HISTORY_RANK "RANK-"
 
 enum {
     HISTORY_NAME_SIZE =
@@ -62,10 +73,13 @@ int history_begin(const char *dir, const char *left, uint64_t now_ms);
 int history_begin_doubtful(const char *dir, char newest[FILE_PATH_MAX],
                            uint64_t now_ms);
 bool history_is_doubtful(const char *history);
+bool history_is_mark(const char *name);
 bool history_has_mark(const char *history, const char *mark);
-/* Durably add one of the two files; delete HISTORY_DOUBT, before any copy has
- * it. Errors: those of file.h. */
-int history_mark(const char *history, const char *mark);
+/* Return the highest number of a mark that has one; 0: none. */
+uint64_t history_number(const char *history, const char *mark);
+/* Durably add a mark, with the number unless that is 0; delete HISTORY_DOUBT,
+ * before any copy has it. Errors: those of file.h. */
+int history_mark(const char *history, const char *mark, uint64_t number);
 int history_trust(const char *history);
 /* The first history is named before the cluster's time is known. If that name
  * is wrong and nothing is stored yet, rename the folder, and change the path

@@ -71,8 +71,7 @@ bool intact_file(const char *history, const char *name)
     if (file_path(path, history, name) != 0) {
         return false;
     }
-    if (strcmp(name, HISTORY_DOUBT) == 0 ||
-        strcmp(name, HISTORY_CONFIRMED) == 0) {
+    if (history_is_mark(name)) {
         return true;
     }
     if (fnmatch("log/*/*.lz4", name, FNM_PATHNAME) == 0) {

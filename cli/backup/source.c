@@ -9,6 +9,7 @@
 #include "cli/output/clock.h"
 #include "node/wire/compressed.h"
 #include "util/block.h"
+#include "util/number.h"
 
 enum {
     COMPACT_MS = 3600 * 1000,
@@ -184,21 +185,24 @@ void source_heal(struct source *s)
     s->conn = probe.conn;
 }
 
-bool source_was_filled(struct source *s)
+void source_origin(struct source *s, struct source_origin *out)
 {
-    const char *words[] = {"CONCORDKV", "BACKUP", "FILLED"};
-    redisReply *reply = NULL;
+    const char *words[] = {"CONCORDKV", "BACKUP", "ORIGIN"};
+    redisReply *r = NULL;
     struct err_info ignored;
     bool sent;
+    memset(out, 0, sizeof *out);
     if (conn_call(&s->conn, &(struct request){3, words, NULL},
-                  clock_now_ms() + s->timeout_ms, &reply, &sent,
-                  &ignored) != 0) {
+                  clock_now_ms() + s->timeout_ms, &r, &sent, &ignored) != 0) {
         conn_close(&s->conn);
-        return false;
+        return;
     }
-    bool was_filled = reply->integer == 1;
-    freeReplyObject(reply);
-    return was_filled;
+    if (r->elements >= 2 && r->element[1]->str != NULL) {
+        out->filled_index = (uint64_t)r->element[0]->integer;
+        memcpy(out->salvaged, r->element[1]->str,
+               number_min(r->element[1]->len, sizeof out->salvaged));
+    }
+    freeReplyObject(r);
 }
 
 int source_doubtful(struct source *s, bool is_doubtful, struct err_info *info)

@@ -47,9 +47,16 @@ int source_read(struct source *s, const struct snapshot_range *range,
 /* After ERR_CORRUPT: wait until the node has checked and healed its files. */
 void source_heal(struct source *s);
 
-/* Whether an online restore or a move has filled the cluster. False also from
- * release 0.9, and after a failure, which closes the connection. */
-bool source_was_filled(struct source *s);
+enum { SOURCE_SALVAGED_MAX = 16 };
+struct source_origin {
+    /* An online restore or a move has filled the cluster by then; 0: none. */
+    uint64_t filled_index;
+    /* The salvaged clusters that this one descends from; zeroes: no more. */
+    uint8_t salvaged[SOURCE_SALVAGED_MAX][SNAPSHOT_CLUSTER_ID_SIZE];
+};
+/* Ask how the cluster got its data. Gives zeroes after a failure, and from a
+ * node of release 0.9. */
+void source_origin(struct source *s, struct source_origin *out);
 /* Report to the node whether its backup is doubtful, for `doctor`. A node of
  * release 0.9 ignores the report. */
 int source_doubtful(struct source *s, bool is_doubtful, struct err_info *info);

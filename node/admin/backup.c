@@ -255,7 +255,7 @@ void backup_check(struct request *r, uint32_t argc, const struct bytes *argv)
     }
 }
 
-static void filled_poll(struct operation *o)
+static void origin_poll(struct operation *o)
 {
     struct core *s = o->request->core;
     struct machine *m = replica_machine(s->replica);
@@ -263,19 +263,27 @@ static void filled_poll(struct operation *o)
         operation_due(o, core_now_ms(s) + POLL_MS);
         return;
     }
-    resp_integer(&o->request->reply, source_is_complete(machine_store(m)));
+    struct store *store = machine_store(m);
+    const struct store_item *item =
+        store_get(store, STORE_SETTINGS, bytes_of(STORE_SALVAGED_KEY));
+    struct bytes ids = item != NULL ? store_item_value(item) : bytes_of("");
+    resp_array(&o->request->reply, 2);
+    resp_integer(&o->request->reply, source_is_complete(store)
+                                         ? (int64_t)replica_applied(s->replica)
+                                         : 0);
+    resp_bulk(&o->request->reply, ids.data, ids.size);
     operation_done(o);
 }
 
-void backup_filled(struct request *r, uint32_t argc, const struct bytes *argv)
+void backup_origin(struct request *r, uint32_t argc, const struct bytes *argv)
 {
     struct operation *o;
     (void)argc;
     (void)argv;
     if (r->core->refusal[0] != '\0') {
         request_error(r, "CLUSTERDOWN %s", r->core->refusal);
-    } else if ((o = operation_new(r, sizeof *o, filled_poll, NULL)) != NULL) {
-        filled_poll(o);
+    } else if ((o = operation_new(r, sizeof *o, origin_poll, NULL)) != NULL) {
+        origin_poll(o);
     }
 }
 

@@ -21,8 +21,9 @@ void backup_stored(struct request *r, uint32_t argc, const struct bytes *argv);
 void backup_time(struct request *r, uint32_t argc, const struct bytes *argv);
 /* DONE: record the time at which a backup has completed. */
 void backup_done(struct request *r, uint32_t argc, const struct bytes *argv);
-/* FILLED: reply whether an online restore or a move has filled the cluster. */
-void backup_filled(struct request *r, uint32_t argc, const struct bytes *argv);
+/* ORIGIN: reply with the applied index if an online restore or a move has
+ * filled the cluster, else 0, and with the ids of its earlier salvages. */
+void backup_origin(struct request *r, uint32_t argc, const struct bytes *argv);
 /* DOUBTFUL: record whether the backup waits for a confirmation. */
 void backup_doubtful(struct request *r, uint32_t argc,
                      const struct bytes *argv);

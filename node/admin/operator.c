@@ -274,8 +274,8 @@ static const struct subcommand {
      "The time of the cluster in milliseconds, with the rights of a backup."},
     {"BACKUP", "CHECK", 3, 3, backup_check, "BACKUP CHECK",
      "Read all files of this node, and write damaged ones again from memory."},
-    {"BACKUP", "FILLED", 3, 3, backup_filled, "BACKUP FILLED",
-     "1 if an online restore or a move from Redis has filled the cluster."},
+    {"BACKUP", "ORIGIN", 3, 3, backup_origin, "BACKUP ORIGIN",
+     "Report the online restore, move or salvages that made the cluster."},
     {"BACKUP", "DOUBTFUL", 4, 4, backup_doubtful, "BACKUP DOUBTFUL <0|1>",
      "Record whether the backup needs a confirmation of this cluster."},
     {"BACKUP", "DONE", 3, 3, backup_done, "BACKUP DONE",
@@ -338,6 +338,7 @@ static void operator_begin(struct request *r)
         if (c->run != help && c->run != log_list &&
             c->run != backup_read_begin && c->run != backup_stored &&
             c->run != backup_time && c->run != backup_doubtful &&
+            c->run != backup_origin &&
             !(c->run == backup_log_begin && argc >= 5)) {
             access_audit(r->session, argc, argv);
         }

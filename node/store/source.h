@@ -11,6 +11,8 @@
 #include "node/store/store.h"
 
 #define STORE_SOURCE_KEY "source"
+/* Another item there, which cli/backup/load/doubt.h describes. */
+#define STORE_SALVAGED_KEY "salvaged"
 
 /* Snapshots store these numbers, so they must not change. */
 enum store_source {

@@ -12,6 +12,8 @@ from testbed import WAIT_S, Connection, Ctl, Node, expect, until
 
 STEP_S = 10  # between two writes, far more than the tolerance of --at
 NODE_OPTIONS = ('--bootstrap-wait-ms', 0, '--trailing-entries', 1, '--log-retention-bytes', '1m')
+MARKS = 'DOUBTFUL', 'REPLACED', 'FILLED-*', 'RANK-*', 'CONFIRMED'
+ACCIDENT = 'accident'  # the value of each key that an accidental cluster writes
 STEPS = {}
 
 
@@ -23,19 +25,24 @@ def step(weight):
 
 
 class Clocks(FakeTime):
-    """The true time, and a clock that is wrong by skew_s for programs with `skewed_env`."""
-    skew_s = 0
+    """The true time, and clocks that are wrong by a number of seconds."""
 
     def __init__(self, folder, start_s):
-        self.skewed = folder / 'skewed-clock'
-        self.skewed.touch()
-        self.skewed_env = {'CLOCK_SHIFT_FILE': str(self.skewed)}
+        self.wrong = {}
         super().__init__(folder, start_s)
+
+    def wrong_by(self, seconds):
+        """Return the variables for a program with such a clock."""
+        self.wrong[seconds] = self.path.with_name(f'clock{seconds:+}')
+        self.wrong[seconds].touch()
+        self.advance(0)
+        return {'CLOCK_SHIFT_FILE': str(self.wrong[seconds])}
 
     def advance(self, seconds):
         super().advance(seconds)
-        with open(self.skewed, 'r+b') as file:
-            file.write(struct.pack('q', self.shift_s + self.skew_s))
+        for skew_s, path in self.wrong.items():
+            with open(path, 'r+b') as file:
+                file.write(struct.pack('q', self.shift_s + skew_s))
 
 
 class Life(contextlib.ExitStack):
@@ -54,6 +61,7 @@ class Life(contextlib.ExitStack):
         self.id_of = {}  # each line of writes counts as a cluster; those of one share an id
         self.ignored = set()  # the histories of a second cluster
         self.extra_env = {}  # for concordctl
+        self.skew_of = {}  # the error of each node's clock, in seconds
         self.spoiled = {}  # the contents that damage has left in each file
         self.spoiled_rounds = set()  # those of the files that a backup can still pack
         self.turns = collections.defaultdict(lambda first=rng.randrange(6): first)
@@ -83,9 +91,7 @@ class Life(contextlib.ExitStack):
     def skewed(self, seconds):
         """Within this context, the clock of concordctl is wrong."""
         self.note(f'# the clock is wrong by {seconds} s')
-        self.clock.skew_s = seconds
-        self.clock.advance(0)
-        return self.variables(self.clock.skewed_env)
+        return self.variables(self.clock.wrong_by(seconds))
 
     def program_for(self, *words):
         text = ' '.join(map(str, words))
@@ -100,15 +106,16 @@ class Life(contextlib.ExitStack):
                                                 f'{done.stderr}')
         return done
 
-    def new_node(self):
+    def new_node(self, skew_s=0):
         self.n_nodes += 1
         node = self.enter_context(Node(self.programs[1], self.folder, 1, *NODE_OPTIONS,
                                        label=f'node{self.n_nodes}'))
         node.options += ['--initial-cluster', f'1={node.peer}']
+        self.skew_of[node] = skew_s
         return node
 
     def start(self, node):
-        node.start(env={**os.environ, **self.env})
+        node.start(env=os.environ | self.env | self.clock.wrong_by(self.skew_of[node]))
         until(lambda: node.call('DBSIZE') >= 0, 'the node serves')
         return node
 
@@ -162,6 +169,13 @@ class Life(contextlib.ExitStack):
         expect(isinstance(replies[-1], list), f'a write failed: {replies}')
         self.record(keys)
 
+    def write_by_accident(self, node):
+        """Write 1 to 4,000 keys, and return their names."""
+        names = [f'k{i}' for i in range(int(2 ** self.rng.uniform(0, 12)))]
+        node.call('MSET', *(word for name in names for word in (name, ACCIDENT)))
+        self.note(f'# {len(names)} keys by accident')
+        return names
+
     def damaged(self, place):
         found = {place / name for name, contents in self.spoiled.items()
                  if (place / name).exists() and (place / name).read_bytes() in contents}
@@ -180,6 +194,8 @@ class Life(contextlib.ExitStack):
         """Return the keys, or None after a refusal, and the messages."""
         keys, messages = self.restore_with(self.programs[0], source, *words)
         self.reached['refusal'] += keys is None
+        expect('--history' in words or ACCIDENT not in (keys or {}).values(),
+               f'{source} {words} restores an accidental cluster')
         if self.released and not self.has_doubt:
             before, _ = self.restore_with(self.released, source, *words)
             expect(keys == before, f'the restore gave {keys}, but the release gives {before}')
@@ -191,7 +207,8 @@ class Life(contextlib.ExitStack):
             c.call('FLUSHALL')
             done = self.ctl('restore --online', source, *words, at=[self.reader], code=None,
                             program=program)
-            keys = {key: c.call('GET', key) for key in c.call('KEYS', '*')}
+            names = c.call('KEYS', '*')
+            keys = dict(zip(names, c.call('MGET', *names) if names else ()))
         expect(done.returncode in (0, 1, 3), f'restore exited with {done.returncode}')
         expect(done.returncode == 0 or not keys, 'a refused restore has written keys')
         return None if done.returncode else keys, done.stderr
@@ -240,8 +257,8 @@ class Life(contextlib.ExitStack):
         self.place(path)
         newest = max(path.glob('history-*')).name
         names = [file.relative_to(path) for pattern in (
-            'MANIFEST/*', f'{newest}/DOUBTFUL', f'{newest}/chain-*/*.lz4', f'{newest}/log/*/*.lz4',
-            f'{newest}/chain-*/MANIFEST*', f'{newest}/log/END-*', f'{newest}/CONFIRMED')
+            'MANIFEST/*', *(f'{newest}/{mark}' for mark in MARKS), f'{newest}/chain-*/*.lz4',
+            f'{newest}/log/*/*.lz4', f'{newest}/chain-*/MANIFEST*', f'{newest}/log/END-*')
             for file in sorted(path.glob(pattern))]
         names = [name for name in names if not (self.copy / name).exists() or
                  (self.copy / name).stat().st_size < (path / name).stat().st_size]

@@ -215,6 +215,131 @@ class Successor(unittest.TestCase):
         self.back_up()
         self.assertEqual(self.restored(self.dir), REAL)
 
+    def fill_accident(self, is_backed_up):
+        """DEL begins no new chain, so the node's snapshots keep the accident."""
+        self.back_up()
+        earlier = self.life.newest()
+        self.lose_volume()
+        self.set_keys({'a': '1'})
+        self.node.call('CONCORDKV', 'COMPACT')
+        index = self.node.info()['raft_applied_index']
+        if is_backed_up:
+            self.back_up()
+        self.life.clock.advance(20)
+        limits = [index, f'@{self.life.clock.now() - 10:.0f}']
+        self.node.call('DEL', 'a')
+        self.life.ctl('restore --online', earlier, at=[self.node])
+        return limits
+
+    def test_moment_before_the_restore_needs_its_history(self):
+        for is_backed_up, words in (True, []), (True, ['--confirm']), (False, []):
+            limits = self.fill_accident(is_backed_up)
+            self.back_up(*words)
+            self.life.upload(self.dir)
+            self.assertEqual(self.restored(self.copy), REAL)
+            for source, limit in zip((f':local:{self.copy}', self.dir), limits):
+                keys, said = self.life.restore(source, '--at', limit)
+                self.assertIsNone(keys)
+                name, = re.findall(r'another --at, or give --history (\S+)', said)
+                self.assertEqual(self.restored(source, '--at', limit, '--history', name),
+                                 {'a': '1'})
+
+    def test_running_backup_notices_the_restore_without_a_state(self):
+        self.back_up()
+        earlier = self.life.newest()
+        self.lose_volume()
+        self.set_keys({'a': '1'})
+        with self.following('5m'):
+            self.node.call('FLUSHALL')
+            self.life.ctl('restore --online', earlier, at=[self.node])
+        self.assertEqual(self.restored(self.dir), REAL)
+        self.assertFalse(self.doctor_asks())
+
+    def test_wrong_clocks_do_not_change_the_order_of_clusters(self):
+        self.back_up()
+        for skew_s in 900, 0, -HOUR_S:
+            self.node.kill()
+            self.node = self.life.start(self.life.new_node(skew_s))
+            self.life.ctl('restore --online', self.dir, at=[self.node])
+            self.set_keys(keys := {'skew': str(skew_s)})
+            self.back_up()
+            self.assertEqual(self.restored(self.dir), keys)
+        self.life.clock.advance(HOUR_S)
+        self.assertEqual(self.restored(self.dir), keys)
+
+    def interrupt_real_cluster(self, directory):
+        """Back up another cluster, and let the real one return."""
+        self.back_up('--copy-to', self.copy)
+        self.life.clock.advance(10)
+        other = self.life.start(self.life.new_node())
+        other.call('SET', 'a', '1')
+        self.life.ctl('backup --any-cluster', directory, '--copy-to', self.copy, at=[other])
+        self.life.clock.advance(10)
+        return other
+
+    def test_real_cluster_that_returns_needs_no_write(self):
+        self.interrupt_real_cluster(self.dir)
+        self.back_up()
+        self.assertEqual(self.restored(self.dir), REAL)
+
+    def test_confirmation_of_an_idle_cluster_ends_the_refusal(self):
+        self.interrupt_real_cluster(self.life.new_dir())
+        self.assertIn('--confirm', self.life.restore(self.copy)[1])
+        self.back_up('--confirm')
+        self.life.upload(self.dir)
+        self.assertEqual(self.restored(self.copy), REAL)
+
+    def test_replaced_cluster_that_still_writes_needs_a_choice(self):
+        other = self.interrupt_real_cluster(directory := self.life.new_dir())
+        self.life.ctl('backup --confirm', directory, '--copy-to', self.copy, at=[other])
+        self.life.clock.advance(10)
+        self.set_keys(keys := {'late': '1'})
+        self.back_up('--copy-to', self.copy)
+        found, said = self.life.restore(self.copy)
+        self.assertIsNone(found)
+        self.assertEqual([self.restored(self.copy, '--history', name)
+                          for name in re.findall(r'give --history (\S+)[;,]', said)],
+                         [keys, {'a': '1'}])
+        self.back_up('--confirm', '--copy-to', self.copy)
+        self.assertEqual(self.restored(self.copy), keys)
+
+    def test_replaced_cluster_that_returns_is_doubtful(self):
+        self.back_up()
+        nodes = [self.life.start(self.life.new_node()) for _ in range(2)]
+        for i, self.node in enumerate(nodes):
+            self.life.ctl('restore --online', self.dir, at=[self.node])
+            self.set_keys({'a': i})
+            self.back_up()
+        self.node = nodes[0]  # its old restore must not count again
+        for _ in range(2):
+            self.assertIn('by accident', self.back_up())
+        self.assertEqual(self.choices(self.dir), [{'a': '0'}, {'a': '1'}])
+        self.assertTrue(self.doctor_asks())
+        self.back_up('--confirm')
+        self.assertEqual(self.restored(self.dir), {'a': '0'})
+
+    def salvage_often(self):
+        for i in range(3):
+            self.node.kill()
+            self.life.salvage(self.node)
+            self.set_keys({'a': i})
+        self.back_up()
+
+    def test_salvages_between_two_backups_raise_no_doubt(self):
+        self.back_up()
+        for _ in range(2):
+            self.salvage_often()
+            self.assertEqual(self.restored(self.dir), {'a': '2'})
+
+    def test_later_salvages_do_not_excuse_a_short_one(self):
+        short = self.life.new_node()
+        shutil.copytree(self.node.dir, short.dir, dirs_exist_ok=True)
+        self.set_keys(REAL)
+        self.back_up()
+        self.node = self.life.salvage(short)
+        self.salvage_often()
+        self.assertEqual(self.choices(self.dir), [{'a': '2'}, REAL])
+
     def test_only_a_completed_move_or_restore_counts(self):
         self.back_up()
         move = 'IMPORT BEGIN 0 7', 'MULTI', 'IMPORT AT 7 1 end', 'EXEC', 'IMPORT OPEN 7 0'

@@ -327,7 +327,8 @@ static int add_history(void *ctx, const char *name, const char *path)
     (void)snprintf(h->path, sizeof h->path, "%s", path);
     h->began_ms = history_began_ms(name);
     h->is_doubtful = history_is_doubtful(path);
-    h->is_confirmed = history_has_mark(path, HISTORY_CONFIRMED);
+    h->rank_ms = history_number(path, HISTORY_RANK);
+    h->filled_index = history_number(path, HISTORY_FILLED);
     h->is_duplicate =
         strcmp(name, HISTORY_TOP) == 0 && layout_has_linked_log(path);
     scan(c, h);

@@ -49,8 +49,9 @@ struct catalog_history {
     char name[HISTORY_NAME_SIZE], path[FILE_PATH_MAX];
     uint64_t began_ms; /* by the backup's clock; 0 for "top" */
     bool is_duplicate; /* it is "top", and was copied through links */
-    bool is_doubtful, is_confirmed; /* see history.h */
-    bool is_chain;                  /* the source names a single chain */
+    bool is_doubtful;  /* this and the next two are its marks (history.h) */
+    uint64_t rank_ms, filled_index;
+    bool is_chain; /* the source names a single chain */
     uint8_t cluster_id[SNAPSHOT_CLUSTER_ID_SIZE]; /* zeroes: unknown */
     struct catalog_chain *chains;                 /* the newest first */
     size_t n_chains, chains_capacity;

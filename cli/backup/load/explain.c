@@ -23,14 +23,14 @@ void explain_warn(const struct catalog *c, const char *format, ...)
 /* Release 0.9 has trusted each new cluster that had enough keys. */
 static void name_predecessor(const struct catalog *c, size_t chosen)
 {
-    const struct catalog_history *all = c->histories, *h = &all[chosen];
-    size_t i = chosen > 0 ? plan_last_trusted(c, chosen - 1) : SIZE_MAX;
-    if (i != SIZE_MAX && !plan_is_same_cluster(&all[i], h) &&
-        !cluster_id_is_restored(h->cluster_id) && !h->is_confirmed) {
+    const struct catalog_history *h = &c->histories[chosen];
+    const struct catalog_history *earlier = plan_last_trusted(c, h);
+    if (earlier != NULL && !plan_is_same_cluster(earlier, h) &&
+        !cluster_id_is_restored(h->cluster_id) && h->rank_ms == 0) {
         verb_fail(0,
                   "if this cluster began empty by mistake, the earlier data "
                   "are in --history %s",
-                  all[i].name);
+                  earlier->name);
     }
 }
 
@@ -58,8 +58,7 @@ void explain_history(const struct catalog *c, const struct plan_request *r,
                          h->name);
         }
     }
-    if (p->verdict == PLAN_LOAD &&
-        !plan_is_doubtful(c, &c->histories[p->history])) {
+    if (p->verdict == PLAN_LOAD && !p->is_doubtful) {
         name_predecessor(c, p->history);
     }
     if (p->rival != NULL) {
@@ -116,37 +115,54 @@ static bool hides_others(const struct catalog *c, const struct plan_request *r,
            !c->histories[p->history].chains[p->chain].has_saved_manifest;
 }
 
-static bool is_limited(struct state_limit limit)
-{
-    return limit.index != UINT64_MAX || limit.clock_ms != UINT64_MAX;
-}
+#define CONFIRM_ADVICE                                                         \
+    ", or confirm the right cluster with 'concordctl backup DIR "              \
+    "--any-cluster "                                                           \
+    "--confirm'"
 
 int explain_doubt(const struct catalog *c, const struct plan_request *r,
-                  size_t chosen, struct err_info *info)
+                  const struct plan *p, struct err_info *info)
 {
-    const struct catalog_history *all = c->histories;
-    size_t i = plan_last_trusted(c, chosen);
-    size_t last = plan_last_trusted(c, c->n_histories - 1);
-    if (i == SIZE_MAX || plan_is_same_cluster(&all[i], &all[last])) {
-        i = last; /* that cluster has returned, or has a later name */
+    const struct catalog_history *chosen = &c->histories[p->history];
+    if (!p->is_doubtful) {
+        return err_set(info, ERR_EXISTS,
+                       "at that moment, the cluster may have lacked its data "
+                       "by accident, because a restore filled it later; choose "
+                       "another --at, or give --history %s",
+                       chosen->name);
     }
-    for (size_t k = i != SIZE_MAX ? i + 1 : 0; k < chosen; k++) {
-        if (plan_is_doubtful(c, &all[k]) &&
-            !plan_is_same_cluster(&all[k], &all[chosen])) {
+    if (p->replacement != NULL) {
+        return err_set(
+            info, ERR_EXISTS,
+            "by their clocks, a cluster ran after another had "
+            "replaced it; for its data, give --history %s; else give "
+            "--history %s%s",
+            chosen->name, p->replacement->name,
+            r->limit.clock_ms == UINT64_MAX ? CONFIRM_ADVICE : "");
+    }
+    const struct catalog_history *earlier = plan_last_trusted(c, chosen);
+    const struct catalog_history *last = plan_last_trusted(c, NULL);
+    if (earlier == NULL || plan_is_same_cluster(earlier, last)) {
+        earlier = last; /* that cluster has returned */
+    }
+    for (size_t i = 0; i < c->n_histories; i++) {
+        const struct catalog_history *h = &c->histories[i];
+        if ((earlier == NULL || plan_precedes(earlier, h)) &&
+            plan_precedes(h, chosen) && plan_is_doubtful(c, h) &&
+            !plan_is_same_cluster(h, chosen)) {
             explain_warn(c,
                          "another doubtful cluster ran before the last; if "
                          "that was the real one, give --history %s",
-                         all[k].name);
+                         h->name);
         }
     }
-    return err_set(info, ERR_EXISTS,
-                   "the last cluster may have been empty by accident; for the "
-                   "earlier data, %s%s%s; else give --history %s, or confirm "
-                   "it with 'concordctl backup DIR --confirm'",
-                   i != SIZE_MAX ? "give --history " : "use another copy",
-                   i != SIZE_MAX ? all[i].name : "",
-                   is_limited(r->limit) ? " without --at" : "",
-                   all[chosen].name);
+    return err_set(
+        info, ERR_EXISTS,
+        "the last cluster may lack data by accident; for the earlier "
+        "data, %s%s%s; else give --history %s" CONFIRM_ADVICE,
+        earlier != NULL ? "give --history " : "use another copy",
+        earlier != NULL ? earlier->name : "",
+        state_limit_is_set(r->limit) ? " without --at" : "", chosen->name);
 }
 
 int explain_verdict(struct catalog *c, const struct plan_request *r,
@@ -202,16 +218,16 @@ int explain_short(struct catalog *c, struct catalog_history *h,
     const struct err_info *damage =
         h->damage.code != 0 ? &h->damage : &h->log.end_damage;
     char time[MOMENT_TEXT_MAX];
-    int code = err_set(info, is_limited(r->limit) ? ERR_NOTFOUND : ERR_GAP,
-                       "%.150s %s: it can restore --at %" PRIu64
-                       ", the state until %s",
-                       h->path,
-                       s->index < plan_newest_index(h) ? "lacks entries"
-                       : is_limited(r->limit)          ? "ends earlier"
-                                                       : "may be incomplete",
-                       s->index,
-                       moment_format(time, r->complete_ms != 0 ? r->complete_ms
-                                                               : s->clock_ms));
+    int code = err_set(
+        info, state_limit_is_set(r->limit) ? ERR_NOTFOUND : ERR_GAP,
+        "%.150s %s: it can restore --at %" PRIu64 ", the state until %s",
+        h->path,
+        s->index < plan_newest_index(h) ? "lacks entries"
+        : state_limit_is_set(r->limit)  ? "ends earlier"
+                                        : "may be incomplete",
+        s->index,
+        moment_format(time,
+                      r->complete_ms != 0 ? r->complete_ms : s->clock_ms));
     add_next(c, h, s->index, info);
     if (r->limit.index != UINT64_MAX && r->limit.index > plan_newest_index(h)) {
         err_add(info, "; a number is an index, and a Unix time begins with @");

@@ -36,8 +36,9 @@ void explain_warn(const struct catalog *c, const char *format, ...)
 /* Warn if an old manifest hides states after the restored index. */
 void explain_unlisted(const struct catalog *c, const struct catalog_history *h,
                       uint64_t index);
-/* Refuse the doubtful history at the place `chosen`. Returns ERR_EXISTS. */
+/* Refuse a doubtful plan, or else its moment, which precedes an online restore.
+ * Returns ERR_EXISTS. */
 int explain_doubt(const struct catalog *c, const struct plan_request *r,
-                  size_t chosen, struct err_info *info);
+                  const struct plan *p, struct err_info *info);
 
 #endif

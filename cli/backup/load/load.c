@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cli/backup/load/doubt.h"
 #include "cli/backup/load/explain.h"
 #include "cli/backup/load/lineage.h"
 #include "cli/output/text.h"
@@ -243,15 +244,9 @@ static int check_complete(const struct state *s, struct err_info *info)
                          "; choose another with --at or --history");
 }
 
-bool load_is_doubtful(const struct load *l)
+static int ask_for_history(struct load *l, struct err_info *info)
 {
-    /* A source that is itself a history has no name, and needs no choice. */
-    return l->request.history == NULL && l->history->began_ms != 0 &&
-           plan_is_doubtful(&l->catalog, l->history);
-}
-
-static void list_histories(struct catalog *c)
-{
+    struct catalog *c = &l->catalog;
     char from[MOMENT_TEXT_MAX], to[MOMENT_TEXT_MAX], size[TEXT_NUMBER_MAX];
     for (size_t i = 0; i < c->n_histories; i++) {
         struct catalog_history *h = &c->histories[i];
@@ -263,6 +258,7 @@ static void list_histories(struct catalog *c)
                       plan_is_doubtful(c, h) ? ", doubtful" : "");
         }
     }
+    return explain_doubt(c, &l->request, &l->plan, info);
 }
 
 int load_state(struct load *l, struct state *out, struct err_info *info)
@@ -270,9 +266,8 @@ int load_state(struct load *l, struct state *out, struct err_info *info)
     struct catalog *c = &l->catalog;
     struct catalog_history *h = l->history;
     memset(out, 0, sizeof *out);
-    if (load_is_doubtful(l)) {
-        list_histories(c);
-        return explain_doubt(c, &l->request, l->plan.history, info);
+    if (l->plan.is_doubtful) {
+        return ask_for_history(l, info);
     }
     int rv = load_history(l, out, info);
     if (rv == ERR_CORRUPT && l->plan.verdict == PLAN_LOAD) {
@@ -286,6 +281,8 @@ int load_state(struct load *l, struct state *out, struct err_info *info)
         (void)snprintf(out->history, sizeof out->history, "%s", h->name);
         rv = check_complete(out, info);
     }
+    rv = rv == 0 && doubt_precedes_filling(l, out) ? ask_for_history(l, info)
+                                                   : rv;
     return load_check(c, rv, info);
 }
 

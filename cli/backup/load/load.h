@@ -42,10 +42,9 @@ void load_prefer(struct load *l, const char *cluster_id);
  * retained. The caller calls load_close, also after an error. Errors: those of
  * catalog_open, explain_verdict and state_lock. */
 int load_open(struct load *l, const char *source, struct err_info *info);
-/* Whether load_state refuses that history until the request names it. */
-bool load_is_doubtful(const struct load *l);
 /* Load the planned moment of that history. Errors: those of explain.h,
- * rebuild.h and download.h; ERR_BUSY the state is incomplete. */
+ * rebuild.h and download.h; ERR_BUSY the state is incomplete; ERR_EXISTS the
+ * request must name the history. */
 int load_state(struct load *l, struct state *out, struct err_info *info);
 void load_close(struct load *l);
 /* Replace an error by that of a failed download, if any, and name the remote

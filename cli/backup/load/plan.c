@@ -216,28 +216,43 @@ bool plan_is_connected(const struct plan_request *r,
            memcmp(h->cluster_id, r->cluster_id, sizeof unknown) == 0;
 }
 
+/* Histories of release 0.9 have no rank, so there each doubt counts. */
 bool plan_is_doubtful(const struct catalog *c, const struct catalog_history *h)
 {
-    bool is_doubtful = false, is_confirmed = false;
+    uint64_t doubted = 0, trusted = 0;
     for (size_t i = 0; i < c->n_histories; i++) {
-        if (plan_is_same_cluster(&c->histories[i], h)) {
-            is_doubtful |= c->histories[i].is_doubtful;
-            is_confirmed |= c->histories[i].is_confirmed;
+        const struct catalog_history *own = &c->histories[i];
+        if (plan_is_same_cluster(own, h) && own->is_doubtful) {
+            doubted = number_max(doubted, own->rank_ms + 1);
+        } else if (plan_is_same_cluster(own, h)) {
+            trusted = number_max(trusted, own->rank_ms);
         }
     }
-    return is_doubtful && !is_confirmed;
+    return doubted > trusted;
 }
 
-size_t plan_last_trusted(const struct catalog *c, size_t last)
+bool plan_precedes(const struct catalog_history *a,
+                   const struct catalog_history *b)
 {
-    for (size_t i = last + 1; i-- > 0;) {
+    uint64_t a_ms = number_max(a->began_ms, a->rank_ms);
+    uint64_t b_ms = number_max(b->began_ms, b->rank_ms);
+    return a_ms != b_ms ? a_ms < b_ms : a < b;
+}
+
+const struct catalog_history *
+plan_last_trusted(const struct catalog *c, const struct catalog_history *before)
+{
+    const struct catalog_history *last = NULL;
+    for (size_t i = 0; i < c->n_histories; i++) {
         const struct catalog_history *h = &c->histories[i];
         if ((h->n_chains > 0 || h->log.n_files > 0) && !h->is_duplicate &&
+            (before == NULL || plan_precedes(h, before)) &&
+            (last == NULL || plan_precedes(last, h)) &&
             !plan_is_doubtful(c, h)) {
-            return i;
+            last = h;
         }
     }
-    return none;
+    return last;
 }
 
 /* Return when the first history of h's cluster began. */
@@ -282,8 +297,7 @@ static uint64_t reach(const struct comparison *c,
 {
     struct state_limit limit = c->request->limit;
     size_t i = state_by(h, limit, c->need);
-    if (i == none ||
-        (limit.index == UINT64_MAX && limit.clock_ms == UINT64_MAX)) {
+    if (i == none || !state_limit_is_set(limit)) {
         return 0;
     }
     struct plan_period p = plan_period(h, i);
@@ -350,19 +364,18 @@ static const struct catalog_history *choose_cluster(const struct comparison *c)
 {
     const struct catalog_history *best = c->catalog->histories;
     const struct catalog_history *connected = NULL;
-    uint64_t best_ms = 0;
+    uint64_t best_ms = 0, at_ms = c->request->limit.clock_ms;
     for (size_t i = 0; i < c->catalog->n_histories; i++) {
         const struct catalog_history *h = &c->catalog->histories[i];
         if (!is_candidate(c, h)) {
             continue;
         }
-        if (plan_is_connected(c->request, h) &&
-            h->began_ms <= c->request->limit.clock_ms) {
+        if (plan_is_connected(c->request, h) && h->began_ms <= at_ms) {
             connected = h;
         }
-        uint64_t ms =
-            number_min(number_max(last_write(c, h).ms, cluster_began_ms(c, h)),
-                       c->request->limit.clock_ms);
+        uint64_t ms = number_max(last_write(c, h).ms, cluster_began_ms(c, h));
+        ms = number_max(number_min(ms, at_ms),
+                        h->rank_ms <= at_ms ? h->rank_ms : 0);
         if (ms >= best_ms) {
             best = h;
             best_ms = ms;
@@ -370,6 +383,28 @@ static const struct catalog_history *choose_cluster(const struct comparison *c)
     }
     /* An incomplete history can be of the connected cluster too. */
     return connected != NULL && plan_newest_index(best) > 0 ? connected : best;
+}
+
+/* Return the history whose cluster had replaced that of h by the limit. */
+static const struct catalog_history *
+find_replacement(const struct comparison *c, const struct catalog_history *h)
+{
+    const struct catalog_history *all = c->catalog->histories, *found = NULL;
+    uint64_t ms = cluster_began_ms(c, h), at_ms = c->request->limit.clock_ms;
+    for (size_t i = 0; i < c->catalog->n_histories; i++) {
+        const struct catalog_history *other = &all[i];
+        bool is_own = plan_is_same_cluster(other, h);
+        /* A start in the future is wrong, and can be right after the rank. */
+        uint64_t since_ms =
+            other->began_ms <= c->horizon_ms ? other->began_ms : other->rank_ms;
+        if (other->rank_ms > ms &&
+            (is_own || (since_ms <= at_ms && plan_newest_index(other) > 0 &&
+                        !plan_is_doubtful(c->catalog, other)))) {
+            ms = other->rank_ms;
+            found = is_own ? NULL : other;
+        }
+    }
+    return found;
 }
 
 /* A round is a period, so the index at a time within it has two bounds. */
@@ -490,6 +525,9 @@ void plan_history(const struct catalog *catalog, const struct plan_request *r,
         p->verdict = p->history < n ? PLAN_LOAD : PLAN_NO_SUCH_HISTORY;
     }
     if (r->history != NULL || n == 1) {
+        /* A source that is itself a history has no name, and is the choice. */
+        p->is_doubtful =
+            r->history == NULL && all->began_ms != 0 && all->is_doubtful;
         return;
     }
     c.horizon_ms = find_horizon(&c);
@@ -514,6 +552,9 @@ void plan_history(const struct catalog *catalog, const struct plan_request *r,
         p->rival = &all[newest];
         return;
     }
+    p->replacement =
+        plan_is_connected(r, best) ? NULL : find_replacement(&c, best);
+    p->is_doubtful = p->replacement != NULL || plan_is_doubtful(catalog, best);
     for (size_t i = 0; i < n; i++) {
         p->rival =
             may_have_later_writes(&c, &all[i], best) ? &all[i] : p->rival;
@@ -680,7 +721,7 @@ enum plan_outcome plan_judge(const struct catalog_history *h,
                              uint64_t complete_ms, bool is_at_limit)
 {
     const struct log_dir *log = &h->log;
-    if (limit.index == UINT64_MAX && limit.clock_ms == UINT64_MAX) {
+    if (!state_limit_is_set(limit)) {
         return reached < plan_newest_index(h) || log->end_damage.code != 0
                    ? PLAN_SHORT
                    : PLAN_EXACT;

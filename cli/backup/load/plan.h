@@ -3,7 +3,8 @@
  * The limit is the index or time of --at.
  *
  * 1. The cluster is the connected one, or else the one that wrote last by the
- *    time of the limit; its first backup counts as a write.
+ *    time of the limit; its first backup and its rank (history.h) count as
+ *    writes. If that cluster is doubtful or was replaced, the user must choose.
  * 2. The history is the one of that cluster that gets nearest to the limit.
  *    Among equals, it is the one with the last write.
  * 3. The state: the newest at or before the limit. With a log or a time, it
@@ -54,13 +55,16 @@ struct plan {
     size_t history; /* a place in the catalog, like `state` and `chain` */
     /* Another history that may have later writes; NULL: none. */
     const struct catalog_history *rival;
+    bool is_doubtful; /* only --history may load it */
+    /* The reason, if its cluster has replaced the chosen one; else NULL. */
+    const struct catalog_history *replacement;
     size_t state, chain;
     bool replays;        /* false: only states count */
     uint64_t last_index; /* the last entry to read */
     bool is_ambiguous;   /* another chain contradicts the state */
 };
 
-/* Steps 1 and 2. Sets verdict, history and rival. */
+/* Steps 1 and 2. Sets the fields up to `replacement`. */
 void plan_history(const struct catalog *c, const struct plan_request *r,
                   struct plan *p, struct plan_need *need);
 /* Step 3. Sets the verdict and the other fields. */
@@ -84,11 +88,16 @@ bool plan_is_same_cluster(const struct catalog_history *a,
 /* Whether h is of the cluster that the command is connected to. */
 bool plan_is_connected(const struct plan_request *r,
                        const struct catalog_history *h);
-/* Whether any history of h's cluster is doubtful, and none confirmed. */
+/* Whether the history with the highest rank in h's cluster is doubtful. */
 bool plan_is_doubtful(const struct catalog *c, const struct catalog_history *h);
-/* Return the place of the last history up to `last` that has data, and whose
- * cluster is not doubtful; SIZE_MAX: none. */
-size_t plan_last_trusted(const struct catalog *c, size_t last);
+/* The order of histories: by the later of their start and their rank. */
+bool plan_precedes(const struct catalog_history *a,
+                   const struct catalog_history *b);
+/* Return the last history, or the last that precedes `before`, that has data
+ * and whose cluster is not doubtful; NULL: none. */
+const struct catalog_history *
+plan_last_trusted(const struct catalog *c,
+                  const struct catalog_history *before);
 /* Return the highest index that a history has a record of. */
 uint64_t plan_newest_index(const struct catalog_history *h);
 /* Return where a history ends, in its log or in its last state; zeroes if it

@@ -22,6 +22,11 @@ struct state_limit {
 };
 #define STATE_NO_LIMIT ((struct state_limit){UINT64_MAX, UINT64_MAX, 0})
 
+static inline bool state_limit_is_set(struct state_limit limit)
+{
+    return limit.index != UINT64_MAX || limit.clock_ms != UINT64_MAX;
+}
+
 /* The last entry to apply, completely or in part. */
 static inline uint64_t state_limit_last(struct state_limit limit)
 {

@@ -52,8 +52,7 @@ static int take_file(void *ctx, const char *path, uint64_t size)
     if (strstr(path, "../") != NULL ||
         !(is_named(path, "*.lz4") || is_named(path, "MANIFEST*") ||
           is_named(path, "format-*") || is_named(path, "END*") ||
-          is_named(path, "LINKED") || is_named(path, HISTORY_DOUBT) ||
-          is_named(path, HISTORY_CONFIRMED))) {
+          is_named(path, "LINKED") || history_is_mark(inspect_name(path)))) {
         return 0;
     }
     struct download_file f = {.path = strdup(path), .size = size};

@@ -155,7 +155,8 @@ static int write_node(struct job *j, struct err_info *info)
                             .name_hash = j->salvage.name_hash,
                             .has_other_files = true};
     int rv = new_node_make_ids(&node, info);
-    doubt_mark_salvaged(node.cluster_id, &j->salvage.state);
+    rv = rv == 0 ? doubt_mark_salvaged(node.cluster_id, &j->salvage.state, info)
+                 : rv;
     rv = rv == 0 ? delete_new_files(j, info) : rv;
     if (rv == 0 && j->salvage.is_library) {
         return salvage_library_write(j->dir, &j->salvage.state, info);

@@ -30,6 +30,7 @@
 #include "cli/backup/take/follow_nodes.h"
 #include "cli/backup/history.h"
 #include "cli/backup/layout.h"
+#include "cli/backup/load/doubt.h"
 #include "cli/backup/take/log_copy.h"
 #include "cli/backup/upload/offsite.h"
 #include "cli/cluster/credentials.h"
@@ -180,6 +181,9 @@ static int try_node(struct follow *f, struct follow_node *node, bool may_skip,
     }
     if (rv == 0) {
         take_clock_skew(f, &began);
+        /* After a failure, the doubt stays until the next round. */
+        (void)doubt_check_filled(f->in->args[0], f->history, s,
+                                 f->copy.end.cluster_id, began.cluster_ms);
     }
     node->is_checked = rv == 0;
     return rv;

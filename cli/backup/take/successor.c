@@ -15,9 +15,7 @@ struct successor {
     struct cluster_view view;
     const struct cluster_node *node; /* of the new cluster; NULL: not new */
     char newest[FILE_PATH_MAX];      /* history of the directory; "": none */
-    /* Its request has the id of the new cluster. Its history is the one to
-     * compare with; NULL: none. */
-    struct load earlier;
+    struct doubt doubt;
 };
 
 /* Set s->node and s->newest. Errors: ERR_IO no leader; ERR_ACCESS; ERR_CLUSTER
@@ -36,10 +34,10 @@ static int find_node(struct successor *s, struct err_info *info)
         if (n->info.leader_id == 0 || n->info.refusal[0] != '\0') {
             continue;
         }
-        load_prefer(&s->earlier, n->info.cluster_id);
-        if (has_history &&
-            history_check_cluster(s->newest, s->earlier.request.cluster_id,
-                                  info) != ERR_CLUSTER) {
+        load_prefer(&s->doubt.earlier, n->info.cluster_id);
+        if (has_history && history_check_cluster(
+                               s->newest, s->doubt.earlier.request.cluster_id,
+                               info) != ERR_CLUSTER) {
             s->node = NULL;
             return 0;
         }
@@ -67,9 +65,10 @@ static int begin(struct successor *s, struct err_info *info)
     if (rv != 0) {
         return rv == ERR_ACCESS ? rv : ERR_IO;
     }
-    bool is_trusted = doubt_may_replace(&s->earlier, &s->in->endpoints);
+    doubt_judge(&s->doubt, &s->in->endpoints);
     rv = history_begin_doubtful(dir, s->newest, clocks.cluster_ms);
-    if (rv == 0 && is_trusted) {
+    rv = rv == 0 ? doubt_record(&s->doubt, s->newest) : rv;
+    if (rv == 0 && s->doubt.is_trusted) {
         verb_fail(0, "the cluster is new, so %s begins", s->newest);
         rv = history_trust(s->newest);
     }
@@ -85,10 +84,11 @@ static int attempt(struct successor *s, struct err_info *info)
     if (rv != 0 || s->node == NULL) {
         return rv;
     }
-    doubt_find_earlier(&s->earlier, s->in->args[0]);
-    doubt_find_earlier(&s->earlier, s->in->options.copy_to);
-    if (s->earlier.history == NULL ||
-        plan_is_connected(&s->earlier.request, s->earlier.history)) {
+    doubt_find_earlier(&s->doubt, s->in->args[0]);
+    doubt_find_earlier(&s->doubt, s->in->options.copy_to);
+    const struct load *earlier = &s->doubt.earlier;
+    if (earlier->history == NULL ||
+        plan_is_connected(&earlier->request, earlier->history)) {
         return s->newest[0] != '\0' ? begin(s, info) : 0;
     }
     const struct node_info *n = &s->node->info;
@@ -98,7 +98,7 @@ static int attempt(struct successor *s, struct err_info *info)
                : err_set(info, ERR_BUSY,
                          "the cluster is new, and has no data yet; restore "
                          "%.300s, or write a key",
-                         s->earlier.catalog.source.name);
+                         earlier->catalog.source.name);
 }
 
 int successor_prepare(const struct invocation *in)
@@ -107,6 +107,7 @@ int successor_prepare(const struct invocation *in)
     struct err_info info = {0, ""};
     int64_t deadline = verb_deadline_ms(in);
     int rv = 0, signal_number = 0;
+    memset(&s, 0, sizeof s);
     s.in = in;
     clock_catch_signals();
     for (bool retries = true; retries;) {
@@ -125,7 +126,7 @@ int successor_prepare(const struct invocation *in)
             clock_pause(RETRY_MS, deadline);
         }
     }
-    load_close(&s.earlier);
+    load_close(&s.doubt.earlier);
     if (signal_number != 0 && !clock_interrupted()) {
         (void)raise(signal_number);
     }

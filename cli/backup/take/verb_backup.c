@@ -311,16 +311,26 @@ static int read_clocks(struct backup_run *b, struct err_info *info)
                    : rv;
 }
 
+/* A continuous backup checks for a restore in each round instead. */
+static int end_doubt(struct backup_run *b, struct err_info *info)
+{
+    uint64_t now_ms = b->clock_skew.cluster_ms;
+    int rv = b->in->options.follow
+                 ? 0
+                 : doubt_check_filled(b->in->args[0], b->dir, &b->source,
+                                      b->chain.cluster_id, now_ms);
+    if (rv == 0 && b->in->options.confirm) {
+        rv = doubt_confirm(b->in, b->dir, now_ms);
+    }
+    return rv == 0 ? 0
+                   : err_set(info, rv, "cannot write to %.300s: %s", b->dir,
+                             err_text(rv));
+}
+
 /* Back up from the node at b->source. */
 static int back_up(struct backup_run *b, struct err_info *info)
 {
-    /* A restore can fill a doubtful cluster later. Ask first, so that the
-     * state has its data. */
-    bool was_filled =
-        history_is_doubtful(b->dir) && source_was_filled(&b->source);
-    int rv = conn_is_open(&b->source.conn)
-                 ? ask_node(b, info)
-                 : err_set(info, ERR_IO, "a node does not answer");
+    int rv = ask_node(b, info);
     rv = rv == 0 ? read_clocks(b, info) : rv;
     rv = rv == 0 ? history_check_cluster(b->dir, b->offered.cluster_id, info)
                  : rv;
@@ -330,12 +340,7 @@ static int back_up(struct backup_run *b, struct err_info *info)
     }
     rv = rv == 0 ? continue_chain(b, info) : rv;
     rv = rv == ERR_GAP ? begin_chain(b, info) : rv;
-    if (rv == 0 &&
-        (b->in->options.confirm ||
-         (was_filled && !doubt_is_salvaged(b->chain.cluster_id))) &&
-        (rv = history_mark(b->dir, HISTORY_CONFIRMED)) != 0) {
-        err_set(info, rv, "cannot write to %.300s: %s", b->dir, err_text(rv));
-    }
+    rv = rv == 0 ? end_doubt(b, info) : rv;
     snapshot_manifest_clear(&b->offered);
     return rv;
 }

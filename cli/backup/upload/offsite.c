@@ -37,14 +37,9 @@ enum { TRIM_MS = 10 * 1000 };
 enum { RECENT_MS = 15 * 60 * 1000 };
 
 static const char *const folders[] = {"chain-*[0-9]", "log", "log/*T??", NULL};
-static const char *const files[] = {"chain-*/*.lz4",
-                                    "chain-*/MANIFEST",
-                                    "chain-*/MANIFEST-*[0-9a-f]",
-                                    "log/END-*",
-                                    "log/*/*.lz4",
-                                    HISTORY_DOUBT,
-                                    HISTORY_CONFIRMED,
-                                    NULL};
+static const char *const files[] = {
+    "chain-*/*.lz4", "chain-*/MANIFEST", "chain-*/MANIFEST-*[0-9a-f]",
+    "log/END-*",     "log/*/*.lz4",      NULL};
 
 static bool matches(const char *const *patterns, const char *path)
 {
@@ -165,7 +160,8 @@ static int take_name(void *ctx, const char *name)
     int rv = file_path(path, s->folder, name);
     if (rv == 0 && matches(folders, below(o->history, path))) {
         rv = file_list(path, take_name, &(struct scan){o, path});
-    } else if (rv == 0 && matches(files, below(o->history, path))) {
+    } else if (rv == 0 && (matches(files, below(o->history, path)) ||
+                           history_is_mark(below(o->history, path)))) {
         rv = add(&o->found, path);
     }
     return rv == ERR_NOTFOUND ? 0 : rv; /* --keep has just deleted the folder */
@@ -346,10 +342,16 @@ static bool check_end(struct offsite o)
     return ok;
 }
 
+static bool is_mark(const struct offsite *o, const char *path)
+{
+    (void)o;
+    return history_is_mark(strrchr(path, '/') + 1);
+}
+
 static bool is_new_data(const struct offsite *o, const char *path)
 {
-    return is_new(o, path) && (fnmatch("*.lz4", path, 0) == 0 ||
-                               fnmatch("*/" HISTORY_DOUBT, path, 0) == 0);
+    return is_new(o, path) &&
+           (fnmatch("*.lz4", path, 0) == 0 || is_mark(o, path));
 }
 
 static bool is_new_in_history(const struct offsite *o, const char *path)
@@ -392,42 +394,51 @@ static void renew_manifest(struct offsite *o)
     }
 }
 
-/* Whether the copy may have a cluster that this one must not replace. */
-static bool has_rival(const struct offsite *o)
+/* Compare a history with those of the copy, which the directory may lack.
+ * Errors: ERR_STOPPED; those of file.h. */
+static int judge_history(const struct offsite *o)
 {
-    struct load earlier = {.history = NULL};
+    struct doubt d = {.filled_index =
+                          history_number(o->history, HISTORY_FILLED)};
+    struct catalog *c = &d.earlier.catalog;
     struct err_info ignored;
-    struct catalog *c = &earlier.catalog;
-    if (catalog_open(c, o->history, &ignored) == 0) {
-        memcpy(earlier.request.cluster_id, c->histories[0].cluster_id,
-               sizeof earlier.request.cluster_id);
-    }
-    bool found = !doubt_find_earlier(&earlier, o->remote.name);
-    for (size_t i = 0; i < c->n_histories; i++) {
-        found |= plan_newest_index(&c->histories[i]) > 0;
-    }
-    found = found && !doubt_may_replace(&earlier, o->endpoints);
-    load_close(&earlier);
-    return found;
-}
-
-/* Before its first upload, compare a history with those of the copy, which the
- * directory may lack. A doubt must arrive there before any data. */
-static bool judge_history(struct offsite *o)
-{
+    bool was_doubtful = history_is_doubtful(o->history);
     int rv = 0;
-    if (!history_has_mark(o->history, HISTORY_DOUBT) && has_rival(o)) {
-        if (clock_interrupted()) {
-            return false;
+    if (catalog_open(c, o->history, &ignored) == 0) {
+        memcpy(d.earlier.request.cluster_id, c->histories[0].cluster_id,
+               sizeof d.earlier.request.cluster_id);
+    }
+    bool has_rival = !doubt_find_earlier(&d, o->remote.name);
+    for (size_t i = 0; i < c->n_histories; i++) {
+        has_rival |= plan_newest_index(&c->histories[i]) > 0;
+    }
+    if (has_rival) {
+        doubt_judge(&d, o->endpoints);
+        rv = clock_interrupted() ? ERR_STOPPED : 0;
+        if (rv == 0 && !d.is_trusted) {
+            rv = history_mark(o->history, HISTORY_DOUBT, 0);
         }
-        rv = history_mark(o->history, HISTORY_DOUBT);
+        rv = rv == 0 ? doubt_record(&d, o->history) : rv;
+    }
+    if (!was_doubtful) {
         doubt_remind(o->dir, o->history);
     }
-    if (rv != 0) {
-        verb_fail(0, "cannot write to %s: %s", o->history, err_text(rv));
+    load_close(&d.earlier);
+    return rv;
+}
+
+/* Judge a history before its first upload, and copy its marks before any data.
+ * Works on a copy of the struct, because the last scan lacks those marks. */
+static bool put_judgment(struct offsite o)
+{
+    int rv = judge_history(&o);
+    if (rv != 0 && rv != ERR_STOPPED) {
+        verb_fail(0, "cannot write to %s: %s", o.history, err_text(rv));
     }
-    return rv == 0 && (!history_is_doubtful(o->history) ||
-                       remote_replace(&o->remote, o->history, HISTORY_DOUBT));
+    o.found = (struct offsite_paths){.n = 0};
+    bool ok = rv == 0 && offsite_scan(&o) >= 0 && put(&o, is_mark);
+    clear(&o.found);
+    return ok;
 }
 
 /* Works on a copy of the struct, so that the lists of --exec stay the same. */
@@ -441,7 +452,7 @@ static bool copy_to_remote(struct offsite o)
     bool ok = o.compares ? compare(&o, &has_neighbors)
                          : !o.checks_end || check_end(o);
     if (ok && has_neighbors && o.copied.n == 0 && o.remote.history[0] != '\0') {
-        ok = judge_history(&o);
+        ok = put_judgment(o);
     }
     ok = ok && put(&o, is_new_data) && put(&o, is_new_reference);
     if (ok && write_list(&o, open_in_memory(list), o.history, is_packed) > 0) {

@@ -112,12 +112,9 @@ static void list_histories(struct json_writer *w, bool json,
         {"cluster_id", NULL, COLUMN_TEXT}, {"cluster", "CLUSTER", COLUMN_TEXT},
         {"bytes", "BYTES", COLUMN_BYTES},  {0}};
     char id[2 * SNAPSHOT_CLUSTER_ID_SIZE + 1];
-    const char *chosen =
-        plan->verdict == PLAN_LOAD &&
-                !plan_is_doubtful(&all->catalog,
-                                  &all->catalog.histories[plan->history])
-            ? all->catalog.histories[plan->history].name
-            : "";
+    const char *chosen = plan->verdict == PLAN_LOAD && !plan->is_doubtful
+                             ? all->catalog.histories[plan->history].name
+                             : "";
     struct listing l;
     listing_open(&l, w, "histories", json, columns);
     for (size_t i = 0; i < all->catalog.n_histories; i++) {

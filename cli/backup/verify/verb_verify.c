@@ -219,7 +219,7 @@ static bool try_restore(struct inspect *inspect, struct load *l)
     }
     if (!works && inspect->problems.n_all == 0) {
         inspect_problem_report(&inspect->problems, l->history->path, &info);
-        inspect->is_refusal = load_is_doubtful(l);
+        inspect->is_refusal = info.code == ERR_EXISTS;
     } else if (!works) {
         verb_fail(0, "the newest moment cannot be restored: %s", info.message);
     } else if (inspect->problems.n_all > 0) {

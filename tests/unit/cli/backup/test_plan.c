@@ -2,6 +2,7 @@
  *
  * A history is its cluster (a letter), the second at which it began, and words:
  *   +         it began after a rollback, and succeeds the history before it
+ *   30^ D     its rank is second 30; it is doubtful
  *   5@20      a state at index 5, whose last write is of second 20
  *   5@20!     a damaged one; with ? one of another line of writes than the log
  *   /         the following states are of an older chain
@@ -69,6 +70,10 @@ static void add_word(struct catalog_history *h, const char *word)
         for (struct catalog_history *member = h - 1; member <= h; member++) {
             memset(member->name + 1, 'f', sizeof member->name - 2);
         }
+    } else if (kind == '^') {
+        h->rank_ms = index * 1000;
+    } else if (kind == 'D') {
+        h->is_doubtful = true;
     } else if (kind == '/') {
         h->n_chains++;
     } else if (kind == 'X') {
@@ -251,6 +256,49 @@ test_plan_history_of_the_connected_cluster_is_preferred(void **state)
     }
 }
 
+static void test_plan_history_with_a_rank_wins_or_is_rejected(void **state)
+{
+    static const struct {
+        const char *why, *backup;
+        struct state_limit limit;
+        int chosen; /* -1: the user must choose */
+    } rows[] = {
+        {"the new clock is ahead", "a1 5@2 | b1900 3^ 5@1899", NEWEST, 1},
+        {"a time of the old cluster", "a1 5@2 9@8 | b1900 9^ 5@1899", TIME(5),
+         0},
+        {"a time that can be of either", "a1 5@2 | b1900 3^ 5@1899", TIME(50),
+         -1},
+        {"the old clock was ahead", "a1 5@900 | b10 901^ 5@9", NEWEST, 1},
+        {"a time that both have", "a1 5@2 9@900 | b10 901^ 5@9", TIME(50), -1},
+        {"an accident whose clock is behind", "b1 D 21^ 5@1 | a10 5@20", NEWEST,
+         -1},
+        {"the real cluster returns", "a1 5@2 | b10 D 3^ 5@9 | a20 11^ 5@2",
+         NEWEST, 2},
+        {"a time of the accident", "a1 5@2 | b10 D 3^ 5@9 | a20 11^ 5@2",
+         TIME(15), -1},
+        {"it writes beside the accident", "a1 5@2 9@30 | b10 D 3^ 5@9", NEWEST,
+         0},
+        {"a replaced cluster writes", "a1 5@2 9@30 | b10 3^ 5@9", NEWEST, -1},
+        {"it is confirmed", "a1 40^ 5@2 9@30 | b10 3^ 5@9", NEWEST, 0},
+        {"a later cluster without a rank", "a1 5@2 | b10 3^ 5@9 | c20 5@19",
+         NEWEST, 2},
+        {"a doubt of release 0.9", "a1 5@2 | b10 D 5@9 | b20 6@19", NEWEST, -1},
+        {"a rank ends it", "a1 5@2 | b10 D 5@9 | b20 30^ 6@19", NEWEST, 2}};
+    (void)state;
+    for (size_t i = 0; i < COUNT(rows); i++) {
+        struct plan_request r = {NULL, rows[i].limit,
+                                 .now_ms = UINT64_C(1000) * NOW_S};
+        struct plan_need need = {.fact = NEED_NOTHING};
+        struct plan p;
+        describe(rows[i].backup);
+        plan_history(&catalog, &r, &p, &need);
+        if ((p.is_doubtful ? -1 : (int)p.history) != rows[i].chosen) {
+            fail_msg("%s: history %zu, doubtful %d", rows[i].why, p.history,
+                     p.is_doubtful);
+        }
+    }
+}
+
 static void test_plan_history_in_doubt_is_rejected(void **state)
 {
     struct plan_request r = {NULL, NEWEST, .now_ms = UINT64_C(1000) * NOW_S};
@@ -408,6 +456,7 @@ int main(void)
         cmocka_unit_test(test_plan_history_follows_cluster_and_last_write),
         cmocka_unit_test(
             test_plan_history_of_the_connected_cluster_is_preferred),
+        cmocka_unit_test(test_plan_history_with_a_rank_wins_or_is_rejected),
         cmocka_unit_test(test_plan_history_in_doubt_is_rejected),
         cmocka_unit_test(test_plan_state_is_the_newest_usable),
         cmocka_unit_test(test_plan_state_asks_only_for_what_it_needs),
