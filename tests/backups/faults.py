@@ -6,6 +6,7 @@ import subprocess
 from pathlib import Path
 
 import checks
+import clusters
 from crypt_remote import crypt_variables
 from fake_time import DAY_S, HOUR_S
 from life import STEP_S, copied_moments, follow, restore_cluster, step, trim
@@ -19,6 +20,7 @@ EVENTS = {
     'failed_download': ('restore despite a failed download',),
     'old_directory': ('restored cluster', 'salvaged cluster', 'confirmed cluster'),
     'accident': ('lost volume', 'lost machine', 'short salvage'),
+    'succession': clusters.EVENTS,
     'full_volume': ('freed by a run', 'freed by --follow')}
 
 
@@ -218,9 +220,8 @@ def accident(life):
     (life.salvage if kind == 'short salvage' else life.start)(wrong)
     limits = [[]]
     for _ in range(2):
-        n_keys = int(2 ** life.rng.uniform(0, 10))
         wrong.call('FLUSHALL')
-        wrong.call('MSET', *(word for i in range(n_keys) for word in (f'k{i}', 'accident')))
+        n_keys = len(life.write_by_accident(wrong))
         back_up()
         limits += (['--at', wrong.info()['raft_applied_index']],
                    ['--at', f'@{life.clock.now() + STEP_S:.0f}'])
@@ -238,7 +239,8 @@ def accident(life):
         keys, _ = life.restore(path, '--history', name)
         expect(len(keys or ()) == n_keys, f'{path} has no backup of the accident')
     life.has_doubt = had_doubt
-    life.write()
+    if folder != life.dir or life.rng.random() < 0.5:
+        life.write()
     life.back_up(life.dir, '--any-cluster')
     life.upload(life.dir)
     for path in places:

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""A life of tests/backups with each event of faults.py that needs no mount.
+"""A life of tests/backups with each event of faults.py that needs no mount, and no succession.
 Arguments: concordctl, concordkv."""
 import pathlib
 import sys
@@ -11,4 +11,4 @@ import backups  # noqa: E402
 
 sys.exit(backups.main([*sys.argv[1:], '--cover', '--steps', *(
     step for step, events in backups.faults.EVENTS.items() for _ in events
-    if step != 'full_volume')]))
+    if step not in ('full_volume', 'succession'))]))

@@ -1,0 +1,12 @@
+#!/usr/bin/env python3
+"""A life of tests/backups with each event of clusters.py.
+Arguments: concordctl, concordkv."""
+import pathlib
+import sys
+
+sys.dont_write_bytecode = True
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / 'backups'))
+
+import backups  # noqa: E402
+
+sys.exit(backups.main([*sys.argv[1:], '--cover', '--steps', *['succession'] * 4]))
