@@ -136,6 +136,7 @@ static void handle_entries(struct replica *r, const struct raft_event *event,
         entries[i].data = e->buf.base;
         entries[i].size = (uint32_t)e->buf.len;
         entries[i].block = e->batch;
+        r->driver.appended_bytes += e->buf.len + sizeof *entries;
         if (e->type == RAFT_CHANGE &&
             configuration_logged(&r->configurations, first + i, e->buf.base,
                                  (uint32_t)e->buf.len) != 0) {

@@ -22,6 +22,7 @@ struct driver {
     /* The last entry that may stall the loop, unless a far larger one is not
      * applied yet. */
     uint64_t large_index, large_bytes;
+    uint64_t appended_bytes; /* memory of all entries since the start */
     /* When events.changed was last called. */
     enum raft_state reported_state;
     uint64_t reported_term, reported_leader;

@@ -4,6 +4,7 @@
 
 #include "node/replica/spare.h"
 #include "util/block.h"
+#include "util/number.h"
 
 enum {
     PIECE_BYTES = 1024 * 1024, /* of entries in one message */
@@ -257,7 +258,8 @@ static void send_entries(struct replica *r, struct replica_peer *peer,
 
 /* Send the next piece if it is in the cache. Returns the memory of its entries;
  * 0: it is only on disk. */
-static size_t send_cached(struct replica *r, struct replica_peer *peer)
+static size_t send_cached(struct replica *r, struct replica_peer *peer,
+                          size_t bytes_max)
 {
     const struct replication_range *range = &peer->replication.range;
     uint64_t end = sendable_end(r, peer);
@@ -270,7 +272,7 @@ static size_t send_cached(struct replica *r, struct replica_peer *peer)
         (void)send_compressed(r, peer, piece);
         return piece->body.raw_size;
     }
-    while (n < PIECE_ENTRIES && range->sent + n < end && bytes < PIECE_BYTES &&
+    while (n < PIECE_ENTRIES && range->sent + n < end && bytes < bytes_max &&
            raftlog_get(r->log, range->sent + n + 1, &entries[n]) == 0) {
         bytes += entries[n++].size + sizeof *entries;
     }
@@ -294,10 +296,11 @@ static void read_done(void *ctx, int status, uint64_t first,
     }
 }
 
-static void start_read(struct replica *r, struct replica_peer *peer)
+static void start_read(struct replica *r, struct replica_peer *peer,
+                       size_t bytes_max)
 {
     const struct replication_range *range = &peer->replication.range;
-    int rv = raftlog_read(r->log, range->sent + 1, range->end, PIECE_BYTES,
+    int rv = raftlog_read(r->log, range->sent + 1, range->end, bytes_max,
                           read_done, peer);
     peer->replication.reading = rv == 0;
     peer->replication.read_term = range->term;
@@ -311,18 +314,34 @@ static void start_read(struct replica *r, struct replica_peer *peer)
     }
 }
 
+/* The bytes to encode now. No commit waits for entries that are committed, but
+ * clients wait for the loop. So those go in small steps, which still outpace
+ * the growth of the log. */
+static size_t step_bytes(const struct replica *r,
+                         const struct replication_range *range)
+{
+    uint64_t grown = r->driver.appended_bytes - range->appended_bytes;
+    return range->sent < r->raft.commit_index
+               ? number_min(REPLICATION_CATCH_UP_BYTES + 2 * grown,
+                            REPLICATION_STEP_BYTES)
+               : REPLICATION_STEP_BYTES;
+}
+
 static void send_unsent(struct replica *r, struct replica_peer *peer)
 {
     uint64_t compressed_end = r->compression.n_bytes + COMPRESSED_RAW_MAX;
+    size_t step = step_bytes(r, &peer->replication.range);
+    size_t piece = number_min(step, PIECE_BYTES);
     size_t total = 0;
     peer->replication.range.delayed_until_ms = 0;
     while (has_unsent(r, peer) && !peer->replication.reading &&
            !peer->replication.range.paused && !window_is_full(r, peer)) {
-        bool has_time = total < REPLICATION_STEP_BYTES &&
-                        r->compression.n_bytes < compressed_end;
-        size_t bytes = has_time ? send_cached(r, peer) : 0;
+        bool has_time = total < step && r->compression.n_bytes < compressed_end;
+        size_t bytes = has_time ? send_cached(r, peer, piece) : 0;
+        peer->replication.range.appended_bytes = r->driver.appended_bytes;
         if (bytes == 0) {
-            start_read(r, peer);
+            /* Small reads of the disk would slow the follower down. */
+            start_read(r, peer, has_time ? PIECE_BYTES : piece);
             return;
         }
         total += bytes;
@@ -368,6 +387,7 @@ void replication_send(struct replica *r, struct replica_peer *peer,
         range->term = args->term;
         range->start = range->sent = range->end = args->prev_log_index;
         range->sent_term = args->prev_log_term;
+        range->appended_bytes = r->driver.appended_bytes;
     }
     /* B19: libraft repeats all entries in flight to a silent follower. */
     is_new = end > range->end;

@@ -22,6 +22,8 @@ struct replica_peer;
 
 enum {
     REPLICATION_STEP_BYTES = 4 * 1024 * 1024, /* encoded at a time */
+    /* The same for committed entries, while the log does not grow. */
+    REPLICATION_CATCH_UP_BYTES = 64 * 1024,
     /* Per follower; the last message may exceed it. */
     REPLICATION_WINDOW_BYTES = 32 * 1024 * 1024,
     REPLICATION_WINDOW_PARTS = 32
@@ -37,6 +39,7 @@ struct replication_range {
     uint64_t sent_ms;          /* when entries were last sent */
     uint64_t delayed_until_ms; /* 0: not delayed */
     uint64_t n_bytes;          /* sent */
+    uint64_t appended_bytes;   /* of the driver, at the last step */
     /* Ring: the last entry of each part of the window. */
     uint64_t part_ends[REPLICATION_WINDOW_PARTS];
     bool spare;  /* what it acknowledged last was already committed */

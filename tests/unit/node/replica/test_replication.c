@@ -300,6 +300,49 @@ static void test_replication_entries_on_disk_are_sent(void **state)
     harness_close(&s);
 }
 
+/* Commit n entries of 1 KiB with node 2 alone. */
+static void commit_without_3(unsigned n)
+{
+    static char value[1024];
+    memset(value, 'v', sizeof value - 1);
+    for (unsigned i = 0; i < n; i++) {
+        harness_propose(&s, "k", value);
+    }
+    harness_iterate(&s);
+    harness_ack(&s, 2, replica_term(s.r), raftlog_last_index(s.r->log));
+}
+
+static void test_replication_catching_up_takes_small_steps(void **state)
+{
+    enum { N_MISSED = 3000, N_NEW = 300 };
+    uint64_t first;
+    size_t before, bytes;
+    (void)state;
+    lead(0);
+    first = raftlog_last_index(s.r->log) + 1;
+    replica_peer(s.r, 3, false);
+    commit_without_3(N_MISSED);
+    harness_settle(&s);
+    assert_int_equal(s.r->raft.commit_index, first + N_MISSED - 1);
+    s.jobs_deferred = true;
+    replica_peer(s.r, 3, true);
+    harness_reject(&s, 3, replica_term(s.r), first + N_MISSED - 1, first - 1);
+    harness_iterate(&s);
+    assert_true(n_entries_to(3, first, &before) > 0);
+    assert_true(before < 2 * REPLICATION_CATCH_UP_BYTES);
+
+    /* Under load, the next step is larger than what the log has gained. */
+    commit_without_3(N_NEW);
+    harness_run_jobs(&s);
+    harness_iterate(&s);
+    assert_true(n_entries_to(3, first, &bytes) < N_MISSED);
+    assert_true(bytes > before + N_NEW * (size_t)1024);
+    s.jobs_deferred = false;
+    harness_settle(&s);
+    assert_true(n_entries_to(3, first, &bytes) >= N_MISSED);
+    harness_close(&s);
+}
+
 /* A former leader returns: its log differs earlier than its length suggests. */
 static void test_replication_rejection_replaces_queued_entries(void **state)
 {
@@ -538,6 +581,7 @@ int main(void)
         cmocka_unit_test(test_replication_votes_overtake_only_a_busy_lane),
         cmocka_unit_test(test_replication_queue_waits_for_a_full_transport),
         cmocka_unit_test(test_replication_entries_on_disk_are_sent),
+        cmocka_unit_test(test_replication_catching_up_takes_small_steps),
         cmocka_unit_test(test_replication_new_leader_waits_for_no_answer),
         cmocka_unit_test(test_replication_rejection_replaces_queued_entries),
         cmocka_unit_test(test_replication_read_of_a_truncated_log_is_ignored),
