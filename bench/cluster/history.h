@@ -11,7 +11,10 @@ enum op_kind { OP_GET, OP_SET, OP_CAS, OP_INCR, OP_DEL, OP_KINDS };
 enum outcome { OUTCOME_OK, OUTCOME_ERROR, OUTCOME_UNKNOWN, OUTCOMES };
 
 enum {
-    HISTORY_OPS_MAX = 20 * 1000 * 1000, /* 1.1 GB; then the run ends */
+    HISTORY_KEYS_MAX = 10 * 1000 * 1000,
+    HISTORY_MEASURED_MAX = 20 * 1000 * 1000, /* 1.1 GB; then the run ends */
+    /* With the warm-up, and the first write and last read of each key. */
+    HISTORY_OPS_MAX = 50 * 1000 * 1000,
     /* Values that are no number written by this run. */
     VALUE_MISSING = 0,
     VALUE_FIRST = 1

@@ -15,6 +15,7 @@
 #include "bench/cluster/target.h"
 #include "bench/cluster/variables.h"
 #include "cli/output/clock.h"
+#include "util/number.h"
 
 enum { EXIT_WRONG = 1, EXIT_FAILED, EXIT_REFUSED };
 
@@ -106,6 +107,9 @@ static void measure(void)
 {
     bool is_observing = options.cluster == NULL;
     bool has_end = options.duration_ns > 0 || options.until_stopped;
+    uint64_t n_ops_max = number_min(history.n_ops + HISTORY_MEASURED_MAX,
+                                    HISTORY_OPS_MAX - LOAD_CLIENTS_MAX -
+                                        load_count_keys(&options.load));
     report.begin = now_ns();
     uint64_t end =
         options.duration_ns > 0 ? report.begin + options.duration_ns : NEVER;
@@ -126,8 +130,7 @@ static void measure(void)
             has_end = true;
             end = now_ns() + options.faults.gap_ns;
         }
-        if (history.n_ops + load_count_keys(&options.load) >=
-            HISTORY_OPS_MAX - LOAD_CLIENTS_MAX) {
+        if (history.n_ops >= n_ops_max) {
             live_note("the history is full, so the run ends; a --rate makes it "
                       "last longer");
             break;

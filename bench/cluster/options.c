@@ -275,7 +275,7 @@ static const struct flag rows[] = {
     {"gateway", "host:port", .set = set_gateway},
     {COUNT("pipeline", load.pipeline, "1", 1, LOAD_PIPELINE_MAX)},
     {"mix", "list", "get=50,set=50", .set = set_mix, .max = 1000},
-    {COUNT("keys", load.n_keys, "1000", 1, 5000000)},
+    {COUNT("keys", load.n_keys, "1000", 1, HISTORY_KEYS_MAX)},
     {"skew", "number", .set = set_skew},
     {VALUE_BYTES("value-bytes", "100")},
     {"values", "records|random", .set = set_values},
