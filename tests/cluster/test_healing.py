@@ -160,7 +160,8 @@ class Healing(unittest.TestCase):
             node.call('DEL', 'k0')
             self.replace(node, copy, f'{empty}; cd "$0"; cp -a --parents {first} "$1"')
             self.assertEqual(node.process.wait(WAIT_S), 3)
-            subprocess.run(['cp', '-anT', copy, node.dir], check=True)
+            shutil.copytree(copy, node.dir, dirs_exist_ok=True,
+                            copy_function=lambda a, b: os.path.exists(b) or shutil.copy2(a, b))
             self.expect_exit(node, copy)
             self.assertEqual(segments(node), [node.dir / 'log' / p.name
                                               for p in sorted(copy.glob('log/*.seg'))])
@@ -197,6 +198,14 @@ class Healing(unittest.TestCase):
         self.rotate(node)
         self.replace(node, copy, REPLACEMENTS[0])
         self.assertEqual(node.process.wait(WAIT_S), 3)
+        node.start().until_logged('node_halted reason=other_history', 2)
+
+    def test_member_does_not_vote_with_a_copy_that_arrives_in_parts(self):
+        node = self.begin(3)
+        copy = self.cold_copy(node)
+        self.replace(node, copy, 'rm -r "$1"/*; cp -a "$0/snapshots" "$1"')
+        self.assertEqual(node.process.wait(WAIT_S), 3)
+        shutil.copytree(copy, node.dir, dirs_exist_ok=True)
         node.start().until_logged('node_halted reason=other_history', 2)
 
     def test_moved_directory_gets_no_twin_and_keeps_the_writes(self):
