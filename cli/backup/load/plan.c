@@ -327,6 +327,20 @@ static bool follows_rollback(const struct comparison *c,
                                  CLOCK_SLACK_MS;
 }
 
+/* Whether `later` began after a rollback and by the time of the limit, and has
+ * its last state before that time. The writes of `earlier` were then undone. */
+static bool has_time_after_rollback(const struct comparison *c,
+                                    const struct catalog_history *later,
+                                    const struct catalog_history *earlier)
+{
+    size_t i = c->request->limit.clock_ms != UINT64_MAX &&
+                       history_succeeds(later->name, earlier->name)
+                   ? state_by(later, c->request->limit, c->need)
+                   : none;
+    return i != none && !later->has_damaged_log &&
+           (i + 1 == later->n_states || !later->states[i + 1].is_damaged);
+}
+
 static int order(uint64_t a, uint64_t b)
 {
     return (a > b) - (a < b);
@@ -341,6 +355,7 @@ static bool replaces(const struct comparison *c,
     int by_clock = order(a.clock_ms, b.clock_ms);
     /* The first that is not 0 decides; above 0, for `later`. */
     const int evidence[] = {
+        has_time_after_rollback(c, later, earlier),
         order(reach(c, later), reach(c, earlier)),
         /* Which has the last write? A rollback turns index and clock back. */
         history_succeeds(later->name, earlier->name),

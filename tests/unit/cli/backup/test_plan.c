@@ -164,6 +164,8 @@ static void test_plan_history_follows_cluster_and_last_write(void **state)
          "a1 4@2 9@9 | a20 + 5@2 5=22", TIME(7), 1, true},
         {"the same if their state is damaged", "a1 4@2 9@2! | a20 + 5@2 5=22",
          TIME(7), 1, true},
+        {"a time after the rollback of a cluster that stays idle",
+         "a1 4@2 9@9 | a20 + 5@2", TIME(25), 1, false},
         {"a time of writes that a restore has undone",
          "a1 4@2 | a3 9@9 | b20 6@5", TIME(7), 2, true},
         {"a clock that is ahead", "a1 9@30 | a10 5@9000", NEWEST, 0, false},
