@@ -249,6 +249,13 @@ void choice_note_status(struct gateway *g, struct node *node)
         (active->flags & LINK_LEADS) != 0 && active->term == node->term) {
         active->record.excused_ms = node->heard_ms;
     }
+    /* A leader that is cut off from its followers still answers. */
+    if (active != NULL && is_of_cluster(g, node) && node->term > active->term &&
+        (node->flags & LINK_LEADS) == 0 &&
+        node->term != g->choice.sought_term) {
+        g->choice.sought_term = node->term;
+        nodes_retry_now(g);
+    }
     choose(g);
 }
 

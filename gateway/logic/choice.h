@@ -49,6 +49,7 @@ struct choice {
     /* What the last active node has reported; 0: unknown. */
     uint64_t cluster, request_max;
     uint64_t cluster_name; /* its hash */
+    uint64_t sought_term;  /* the last whose leader had no link yet */
 };
 
 /* What the choice of a node records about each one. */

@@ -49,6 +49,9 @@ bool nodes_is_silent(const struct gateway *g, const struct node *node);
 /* Close a link; for the active one, call choice_drop instead. reason NULL: the
  * node has not failed, so connect again at once and log nothing. */
 void nodes_close(struct gateway *g, struct node *node, const char *reason);
+/* Connect to the nodes that are down at once, because the next leader may be a
+ * node that has just restarted. */
+void nodes_retry_now(struct gateway *g);
 /* Connect to the nodes that are down only after the work of a failover. */
 void nodes_delay_retries(struct gateway *g);
 /* Connect or disconnect a node if that is due, and send its frames. */

@@ -139,12 +139,35 @@ static void test_gateway_silent_old_leader_is_left_at_once(void **state)
     assert_int_equal(active(), 1);
 }
 
+static void test_gateway_newer_term_connects_to_a_restarted_node(void **state)
+{
+    (void)state;
+    assert_true(gateway_add_endpoint(gateway, "third:6379"));
+    put_status(0, LEADS, 1);
+    tick();
+    gateway_node_failed(gateway, 2, "refused");
+    put_status(1, FOLLOWS, 1);
+    tick();
+    assert_int_equal(gateway->nodes[2].state, NODE_DOWN);
+
+    put_status(1, FOLLOWS, 2);
+    tick();
+    assert_int_equal(gateway->nodes[2].state, NODE_CONNECTING);
+    /* Once for each term, because the node may still be down. */
+    gateway_node_failed(gateway, 2, "refused");
+    put_status(1, FOLLOWS, 2);
+    tick();
+    assert_int_equal(gateway->nodes[2].state, NODE_DOWN);
+    assert_int_equal(active(), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(test_gateway_cluster_with_another_name_is_ignored),
         TEST(test_gateway_stays_while_an_endpoint_leads_to_its_cluster),
         TEST(test_gateway_unreachable_leader_is_left),
+        TEST(test_gateway_newer_term_connects_to_a_restarted_node),
         TEST(test_gateway_stall_of_the_leader_is_ignored),
         TEST(test_gateway_leader_with_an_endless_stall_is_left),
         TEST(test_gateway_transfer_of_leadership_gets_its_reply),
