@@ -1,6 +1,6 @@
 """The topic `bytes` of storage.py: bytes on a disk and on a link, for each byte of key and value.
 
-Each server gets the four loads in turn. The kernel counts what the leader writes and what one
+Each server gets the loads in turn. The kernel counts what the leader writes and what one
 follower receives, until the snapshot or rewrite that a load has caused is complete."""
 import argparse
 import subprocess
@@ -19,7 +19,9 @@ TITLE, CHART = 'Bytes on the disk and between nodes', 'storage.svg'
 VALUES = {'jobs': 'job records', 'packages': 'package index', 'random': 'random bytes'}
 # The kind of load, its number of values, and its number of keys, as multiples of --keys.
 LOADS = {'fill': ('fill', 1, 1.0), 'overwrite all': ('set', 3, 1.0),
-         'overwrite 1%': ('set', 3, 0.01), 'queue': ('queue', 2, 1.0)}
+         'overwrite 1%': ('set', 3, 0.01), 'queue': ('queue', 2, 1.0),
+         'overwrite all, no pipelines': ('set', 1, 1.0)}
+CLIENTS = {'overwrite all, no pipelines': {'clients': 50, 'pipeline': 1}}
 PLACES = {'disk': "on the leader's disk", 'link': 'on the link to a follower'}
 PACKAGES, RANDOM_BYTES, IDLE_BYTES_S = common.LOADS / 'packages.txt', 350, 64 * 1024
 
@@ -48,7 +50,8 @@ def count(args: argparse.Namespace, values: str, title: str, entrance: Node, lea
     for name, (kind, n_values, n_keys) in LOADS.items():
         began, disk, link = time.monotonic(), written(leader), received(follower)
         size = storage_common.load(entrance, kind, values=source, count=n_values * args.keys,
-                                   keys=max(1, round(n_keys * args.keys)))['bytes']
+                                   keys=max(1, round(n_keys * args.keys)),
+                                   **CLIENTS.get(name, {}))['bytes']
         common.wait(lambda: is_idle(leader), 'idle disk')
         found = {'disk': (written(leader) - disk) / size,
                  'link': (received(follower) - link) / size, 'keys': args.keys}
@@ -106,6 +109,7 @@ def text(r: Results) -> str:
 Eight clients send pipelines of 32 values through a gateway. They first fill the keys.
 Then they write three times as many values to random keys: first to all, then to 1% of them.
 For the queue, they push and pop twice as many values on one list.
+In the last load, 50 clients without pipelines write as many values as there are keys.
 Values are job records, entries of Debian's package index, or {RANDOM_BYTES} random bytes.
 
 The kernel counts the bytes. *Disk* is all that the leader writes, including snapshots.
