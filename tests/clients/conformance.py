@@ -176,10 +176,11 @@ def differing_replies():
                 line, s["redis"], s["node"])), s["why"]))
     out += ["", "These commands describe the node, or are not in Redis 7.2:", "",
             "| command | reply |", "|---|---|"]
+    names = {}  # by reply
     for s in sorted((s for s in shown if "own" in s), key=lambda s: s["own"]):
-        name = "`%s`" % s["own"]
-        out.append(row("[%s](%s)" % (name, s["page"]) if "page" in s else name,
-                       s["why"]))
+        if "page" not in s:  # the first table links to the others
+            names.setdefault(s["why"], []).append("`%s`" % s["own"])
+    out += [row(", ".join(names[why]), why) for why in names]
     return "\n".join(out) + "\n"
 
 
