@@ -31,7 +31,7 @@ ALLOWED = [
     'returns entries.',
     'A cache can get more invalidations, but gets none for an `LTRIM` that removes nothing.',
     'After a failover, `PUBLISH` can return 0, and the counters are those of another node.']
-MANUAL = Path(__file__).resolve().parents[2] / 'docs' / 'DIFFERENCES.md'
+MANUAL = Path(__file__).resolve().parents[2] / 'docs/reference/DIFFERENCES.md'
 RUNS_MIN = 6  # fewer seeds only repeat a failure, so they need not reach every path
 MODES = {'failovers': 'kill leaders during pipelines',
          'across': 'delay the links between the nodes, and use a gateway on each node',

@@ -21,6 +21,7 @@ NAME = f'concordkv-dropin-{os.getpid()}'
 LIMIT_S = 300
 N_KILLS = 5
 STEPS = 'adding', 'copying', 'promoting', 'handing over', 'recording'  # as `grow` prints them
+REFERENCE = 'reference/REDIS-SERVER'
 RULES = 'shop on >shop-secret ~* &* +@all -@dangerous +info'
 USER = ' --user ' + RULES
 
@@ -37,9 +38,9 @@ def sh(script, cwd=None, check=True):
     return done.stdout.strip()
 
 
-def recipes(heading):
-    """The commands of a section of docs/IMAGE.md, for the image under test."""
-    found = re.findall(r'(?ms)^```(?:sh|yaml)\n(.*?)^```$', manual.section(f'IMAGE#{heading}'))
+def recipes(heading, page='IMAGE'):
+    """The commands of a section of the manual, for the image under test."""
+    found = re.findall(r'(?ms)^```(?:sh|yaml)\n(.*?)^```$', manual.section(f'{page}#{heading}'))
     rules = shlex.join(RULES.split())
     return [block.replace('concordkv-dropin', IMAGE).replace('NAME RULES', rules)
             for block in found]
@@ -136,7 +137,7 @@ class Sidekiq(unittest.TestCase):
                   manual.line('IMAGE#Replace', 'image:').replace('concordkv-dropin', IMAGE))
 
     def add_endpoints(self):
-        line = manual.line('IMAGE#Move to', 'environment:')
+        line = manual.line(f'{REFERENCE}#Move to', 'environment:')
         self.edit('    restart:', f'    {line}\n    restart:')
 
     def start_web(self):
@@ -165,7 +166,7 @@ class Sidekiq(unittest.TestCase):
                         f'docker run --rm -v "$PWD:/app" {IMAGE} sh -c "rm -rf /app/backups*"')
 
     def test_no_job_is_lost_from_redis_to_a_cluster_whose_leaders_die(self):
-        start, (move,) = recipes('Replace')[0], recipes('Move to')
+        start, (move,) = recipes('Replace')[0], recipes('Move to', REFERENCE)
         self.sh('docker-compose up -d redis')
         jobs = self.enqueue(0, 300)
         self.assertIn('/redis-server',
@@ -400,7 +401,8 @@ class Restores(unittest.TestCase):
         self.write()
         self.sh(f'docker-compose rm -sf redis; docker volume rm {NAME}_redis')
         self.assertIn('set CONCORDKV_ENDPOINTS', self.sh('! docker-compose run --rm -T redis'))
-        usual, endpoints = self.file.read_text(), manual.line('IMAGE#Move to', 'environment:')
+        usual = self.file.read_text()
+        endpoints = manual.line(f'{REFERENCE}#Move to', 'environment:')
         self.file.write_text(usual.replace('    restart:', f'    {endpoints}\n    restart:', 1))
         self.restore('docker-compose up -d redis')
         self.file.write_text(usual)
