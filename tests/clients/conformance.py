@@ -146,10 +146,12 @@ def listing():
                              "in differences.txt" % name)
         if "page" in own.get(name, {}):
             since = "[ConcordKV](%s)" % own[name]["page"]
+        rows = [f for f in forms if f[0].split()[0] == name and not f[0].endswith(" HELP")]
+        if len(rows) > 1 and name != "COMMAND":  # the others need a subcommand
+            rows = [f for f in rows if f[:2] != [name, ""]]
         out += [row("`%s`" % (full + " " + arguments).strip(), versions.get(full, since),
                     text or summary)
-                for full, arguments, text in forms
-                if full.split()[0] == name and not full.endswith(" HELP")]
+                for full, arguments, text in rows]
     for name in own:
         if not os.path.exists(os.path.join(ROOT, own[name]["tested"])):
             raise SystemExit("%s does not exist" % own[name]["tested"])
