@@ -30,8 +30,7 @@ static struct {
     unsigned n_changes; /* in progress; `files` may then be outdated */
 } own = {.mutex = PTHREAD_MUTEX_INITIALIZER};
 
-/* The name of a guarded file in the data directory; NULL: it is none. The last
- * patterns match the unfinished files of rsync too. */
+/* The name of a guarded file in the data directory; NULL: it is none. */
 static const char *name_of(const char *path)
 {
     static const char *const patterns[] = {
@@ -49,6 +48,17 @@ static const char *name_of(const char *path)
         }
     }
     return NULL;
+}
+
+/* Whether a person or an editor has made this name, as in X.seg.bak or
+ * .X.seg.swp. It is no sign of a copy, unlike rsync's .X.seg.Ab12Cd. */
+static bool is_stray(const char *name)
+{
+    const char *suffix = strrchr(name, '.');
+
+    return suffix != NULL && strchr(name, '/') != NULL &&
+           strcmp(suffix, ".seg") != 0 && strcmp(suffix, ".lz4") != 0 &&
+           fnmatch("*/.*.??????", name, 0) != 0;
 }
 
 static uint64_t ns_of(struct statx_timestamp t)
@@ -96,12 +106,38 @@ static int record(const char *path)
     if (f != NULL) {
         *f = own.files[--own.n_files];
     }
-    if (examine(path, &found, &changed_s) &&
+    if (examine(path, &found, &changed_s) && !is_stray(found.name) &&
         array_reserve(&own.files, &own.capacity, own.n_files + 1,
                       sizeof found) == 0) {
         own.files[own.n_files++] = found;
     }
     return 0;
+}
+
+/* In an overlay, a file of the lower layer gets a new birth time when it is
+ * first opened for writing. The node writes into no snapshot. */
+static int record_at_start(const char *path)
+{
+    const char *name = name_of(path);
+    struct file *f;
+
+    if (name != NULL && fnmatch("snapshots/*", name, 0) != 0 &&
+        file_open(path, FILE_WRITE, &f) == 0) {
+        file_close(f);
+    }
+    return record(path);
+}
+
+/* After a new manifest, the node deletes only the old snapshots that it finds.
+ * Any other would count as missing forever. */
+static void drop_missing_snapshots(void)
+{
+    for (size_t i = own.n_files; i-- > 0;) {
+        if (fnmatch("snapshots/*.lz4*", own.files[i].name, 0) == 0 &&
+            file_is_missing(own.dir, own.files[i].name)) {
+            own.files[i] = own.files[--own.n_files];
+        }
+    }
 }
 
 static bool is_foreign(const char *path)
@@ -121,7 +157,7 @@ static int has_arrived(const char *path)
     time_t changed_s;
 
     /* The clock of the file system lags by a few milliseconds. */
-    return examine(path, &found, &changed_s) &&
+    return examine(path, &found, &changed_s) && !is_stray(found.name) &&
            changed_s >= own.complete_s - 1 &&
            (f == NULL || f->birth != found.birth);
 }
@@ -193,6 +229,10 @@ static int change(const char *from, const char *to)
         record(from);
         record(rc == 0 || !saves_to ? to : NULL);
     }
+    if (rc == 0 && name_of(to) != NULL &&
+        strcmp(name_of(to), "snapshots/MANIFEST") == 0) {
+        drop_missing_snapshots();
+    }
     own.n_changes--;
     pthread_mutex_unlock(&own.mutex);
     errno = error;
@@ -203,7 +243,7 @@ void own_files_guard(const char *data_dir)
 {
     own.dir = data_dir;
     own.complete_s = time(NULL);
-    (void)walk(record);
+    (void)walk(record_at_start);
     file_guard = change;
 }
 

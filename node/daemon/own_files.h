@@ -19,7 +19,7 @@ void own_files_guard(const char *data_dir);
 
 /* Whether some of the node's files are missing, and a foreign one has arrived
  * since a call last found them all. Someone is then replacing the directory by
- * a copy. Reads only metadata. */
+ * a copy. Names such as X.seg.bak do not count. Reads only metadata. */
 bool own_files_are_being_replaced(void);
 
 #endif

@@ -168,6 +168,12 @@ class Healing(unittest.TestCase):
             node.start()
             self.expect_all()
 
+    def test_unfinished_file_of_rsync_is_a_copy(self):
+        node = self.begin(1)
+        self.replace(node, base(node).name, 'rm "$1/snapshots/$0"; echo >"$1/snapshots/.$0.Ab12Cd"')
+        self.assertEqual(node.process.wait(WAIT_S), 3)
+        self.assertIn('reason=files_replaced', node.last_line())
+
     def test_foreign_files_in_a_complete_directory_are_moved_aside(self):
         node = self.begin(1)
         copy = self.cold_copy(node)
@@ -183,6 +189,42 @@ class Healing(unittest.TestCase):
         until(lambda: {path.read_bytes() for path in node.dir.glob('foreign/*')} >= contents,
               'the three files are saved')
         self.restart()
+
+    def test_renamed_file_is_healed(self):
+        node = self.begin(1)
+        for i, path in enumerate([base(node), segments(node)[-1]]):
+            path.rename(f'{path}.bak')
+            node.until_logged('damage_healed', i + 1)
+        self.assertTrue([*node.dir.glob('*/base-*.bak*')])
+        self.restart()
+
+    def test_healed_base_is_no_longer_missed(self):
+        node = self.begin(1)
+        base(node).unlink()
+        node.until_logged('damage_healed')
+        os.rename(shutil.copy(segments(node)[-1], node.dir / 'copy'), segments(node)[-1])
+        self.write(3)
+        node.until_logged('damage_healed', 2)
+        self.restart()
+
+    def test_segment_from_a_lower_layer_is_not_foreign(self):
+        node = self.begin(1)
+        node.stop()
+        active = segments(node)[-1]
+        layers = {name: node.dir.with_name(name) for name in ('lowerdir', 'upperdir', 'workdir')}
+        node.dir.rename(layers['lowerdir'])
+        for folder in node.dir, layers['upperdir'], layers['workdir']:
+            folder.mkdir()
+        options = ','.join(f'{name}={folder}' for name, folder in layers.items())
+        if subprocess.run(['mount', '-t', 'overlay', '-o', options, 'none', node.dir]).returncode:
+            self.skipTest('cannot mount an overlay')
+        self.addCleanup(subprocess.run, ['umount', '-l', node.dir], check=True)
+        node.start('--trailing-entries', 1)
+        self.expect_all()
+        self.rotate(node)
+        until(lambda: self.write(1) or ctl('compact', at=[node]) and not active.exists(),
+              'the segment is released')
+        self.assertFalse((node.dir / 'foreign').exists())
 
     def test_copy_into_the_open_files_is_noticed(self):
         node = self.begin(1)
