@@ -164,8 +164,9 @@ static int size_of(const char *path, uint64_t *size)
     return rv;
 }
 
-static int check_files(const char *dir, const struct snapshot_manifest *m,
-                       struct err_info *info)
+int snapshot_chain_check_sizes(const char *dir,
+                               const struct snapshot_manifest *m,
+                               struct err_info *info)
 {
     for (unsigned i = 0; i < m->n_files; i++) {
         char path[PATH_MAX];
@@ -212,7 +213,7 @@ int snapshot_chain_load(const char *dir,
     if (rv != 0) {
         goto cleanup;
     }
-    rv = check_files(dir, m, info);
+    rv = snapshot_chain_check_sizes(dir, m, info);
     if (rv == 0) {
         /* If a process was killed after the rename of MANIFEST, a power failure
          * can still undo the rename. So sync the directory before deleting

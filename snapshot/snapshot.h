@@ -264,6 +264,11 @@ int snapshot_chain_clean(const char *dir, const struct snapshot_manifest *chain,
 int snapshot_chain_set_aside(const char *dir,
                              const struct snapshot_manifest *chain,
                              const char *to_dir, struct err_info *info);
+/* Check that each file of m exists in dir with its size. Errors: ERR_CORRUPT,
+ * those of util/file.h. */
+int snapshot_chain_check_sizes(const char *dir,
+                               const struct snapshot_manifest *m,
+                               struct err_info *info);
 /* Cut a damaged chain before its first damaged or missing file, or after n_max
  * files, if others have the rest. What is cut off moves to to_dir, which is
  * created. Blocks; the chain must not be open. Errors: as snapshot_chain_open,

@@ -41,7 +41,6 @@ void check_failed(struct snapshots *s, const struct err_info *info)
 static int check_manifest(struct check *c)
 {
     struct snapshot_manifest m = {.n_files = 0};
-    char path[FILE_PATH_MAX];
     int rv;
 
     file_evict(c->dir, "MANIFEST");
@@ -53,15 +52,11 @@ static int check_manifest(struct check *c)
         if (snapshot_manifest_find(&m, file->id) == NULL) {
             rv = err_set(&c->info, ERR_CORRUPT,
                          "%s/MANIFEST is missing or outdated", c->dir);
-        } else if (file_is_missing(c->dir, file->name) ||
-                   snapshot_file_find(c->dir, file, path) == ERR_CORRUPT) {
-            rv = err_set(&c->info, ERR_CORRUPT,
-                         "%s/%s is missing or has another size", c->dir,
-                         file->name);
         }
     }
     snapshot_manifest_clear(&m);
-    return rv;
+    return rv == 0 ? snapshot_chain_check_sizes(c->dir, &c->chain, &c->info)
+                   : rv;
 }
 
 /* Pool thread. */
