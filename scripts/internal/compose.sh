@@ -1,7 +1,10 @@
 # Sourced by the scripts that use docker-compose.yml. COMPOSE is `docker compose`
 # if docker has this command, else docker-compose.
-COMPOSE=docker-compose
-! docker compose version >/dev/null 2>&1 || COMPOSE='docker compose'
+find_compose() {
+    COMPOSE=docker-compose
+    ! docker compose version >/dev/null 2>&1 || COMPOSE='docker compose'
+}
+find_compose
 
 compose() { $COMPOSE "$@"; }
 
@@ -30,8 +33,9 @@ engine_missing() {
     fi
 }
 
-# Succeed if a script should build in a container: this system is not Debian, lacks
-# libraft, and has Docker. IN_CONTAINERS=yes or no overrides that.
+# Succeed if a script should build in a container: Docker is installed, and the packages of
+# the build cannot be. It tries to install them. IN_CONTAINERS=yes or no overrides that.
+# Arguments: the groups of scripts/install-deps that the script needs.
 needs_containers() {
     case ${IN_CONTAINERS:-} in
     yes) return 0 ;;
@@ -39,8 +43,12 @@ needs_containers() {
     '') ;;
     *) die "IN_CONTAINERS is '$IN_CONTAINERS'; give yes or no" ;;
     esac
-    have docker && ! grep -qsx ID=debian /etc/os-release &&
-        ! pkg-config --atleast-version=0.22 raft 2>/dev/null
+    have docker || return 1
+    have apt-get || return 0
+    grep -qsx ID=debian /etc/os-release || pkg-config --atleast-version=0.22 raft 2>/dev/null ||
+        return 0
+    [ "$SUDO" = none ] || set -- build # the others can be installed during the build
+    ! scripts/install-deps "$@" && say "using Docker instead"
 }
 
 # As root, start an engine that is installed but not running.
@@ -63,7 +71,8 @@ compose_require() {
     if ! compose version >/dev/null 2>&1; then
         have apt-get || die "Docker Compose is missing; install the compose plugin of Docker"
         scripts/install-deps compose
-        COMPOSE=docker-compose
+        find_compose
+        compose version >/dev/null || die "$COMPOSE does not work; install the compose plugin of Docker"
     fi
 }
 
