@@ -2,7 +2,7 @@
 #
 #   make             build into build/release
 #   make DEBUG=1     build with checks and debug logging into build/debug
-#   make check       the full check;  make check-quick, make check-long: tests/README.md
+#   make check       the check before a merge;  make check-quick, make check-long: tests/README.md
 #   make demo        a short tour with three nodes
 #   make conformance compare replies with a real redis-server; docs/COMMANDS.md
 #   make coverage    test coverage of the storage folders

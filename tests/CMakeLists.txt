@@ -1,5 +1,6 @@
 include(speed.cmake)
 include(timed.cmake)
+include(tiers.cmake)
 
 # Fault injection (tests/lib/fault_file.h): the linker replaces the functions of
 # util/file.h by wrappers.
@@ -75,6 +76,12 @@ foreach(source ${fuzz_sources})
   endif()
   add_executable(${target} ${source})
   target_link_libraries(${target} PRIVATE ${fuzz_libs_${name}})
+  if(CONCORDKV_LIBFUZZER) # for scripts/stress
+    target_compile_definitions(${target} PRIVATE FUZZ_LIBFUZZER)
+    target_link_options(${target} PRIVATE -fsanitize=fuzzer)
+    list(JOIN fuzz_seeds "," inputs)
+    file(WRITE ${CMAKE_CURRENT_BINARY_DIR}/${target}.seeds "${inputs}")
+  endif()
   add_test(NAME fuzz/${name} COMMAND ${target} 1 ${fuzz_runs} ${fuzz_seeds})
   set_tests_properties(fuzz/${name} PROPERTIES LABELS fuzz TIMEOUT 300
                        ENVIRONMENT ${keep_memory})
@@ -95,9 +102,11 @@ add_test(NAME tidy/format COMMAND scripts/format --check
          WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
 set_tests_properties(tidy/format PROPERTIES LABELS tidy TIMEOUT 120)
 
-# scripts/check itself, on a small project.
-add_test(NAME check/summary COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/check/summary.py)
-set_tests_properties(check/summary PROPERTIES LABELS check TIMEOUT 300)
+# The scripts themselves, on small projects and imitated systems.
+foreach(name summary stress changed_tests first_command)
+  add_test(NAME check/${name} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/check/${name}.py)
+  set_tests_properties(check/${name} PROPERTIES LABELS check TIMEOUT 300)
+endforeach()
 
 # The embeddable library as installed, and the programs of examples/persist.
 set(embed_flags)
@@ -255,3 +264,5 @@ add_subdirectory(crash)
 add_subdirectory(clients)
 add_subdirectory(apps)
 include(quick.cmake)
+
+label_tiers()

@@ -1,5 +1,4 @@
-# Parts of longer tests, for `scripts/check quick` (quick.txt). The full check runs the
-# longer tests instead.
+# Parts of longer tests, for `scripts/check quick` (tiers.cmake).
 add_test(NAME quick/sim COMMAND sim_run --runs 200 --no-cover)
 add_test(NAME quick/sim_gateway COMMAND sim_run --gateway --runs 150 --no-cover)
 set_tests_properties(quick/sim quick/sim_gateway PROPERTIES LABELS quick TIMEOUT 600

@@ -13,32 +13,27 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        suite: [bookworm, trixie]
+        include:
+          - suite: bookworm
+            # Compose brings a container engine along, which scripts/check starts.
+            command: >-
+              apt-get -qq update && apt-get -qq install --install-recommends docker-compose &&
+              .ci/run
+          - suite: trixie
+            command: scripts/check quick && scripts/check usual rest demo tsan valgrind asan lint
     runs-on: ubuntu-latest
-    timeout-minutes: 50
+    timeout-minutes: 90
+    env:
+      COMMAND: ${{ matrix.command }}
     steps:
       - uses: actions/checkout@v6
         with:
           persist-credentials: false
-      # Privileged: tests use network namespaces and loop devices. There is no
-      # container engine inside, so the job below tests the containers.
+      # Privileged: tests use network namespaces and loop devices. The engine's files need a volume.
       - run: >
-          docker run --rm --init --privileged -v /dev:/dev -v "$PWD:/src" -w /src
-          debian:${{ matrix.suite }} sh -c 'chown -R root . && .ci/run && scripts/build-deb'
-
-  compose:
-    runs-on: ubuntu-latest
-    timeout-minutes: 20
-    steps:
-      - uses: actions/checkout@v6
-        with:
-          persist-credentials: false
-      - uses: actions/setup-go@v6
-        with:
-          go-version: '1.26'
-          cache: false
-      - run: sudo apt-get -qq update && sudo apt-get -qq install redis-tools
-      - run: sudo env "PATH=$PATH" CI=true scripts/compose-check
+          docker run --rm --init --privileged --cgroupns host -v /dev:/dev -v /var/lib/docker
+          -v "$PWD:/src" -w /src -e CI=true debian:${{ matrix.suite }}
+          sh -c "chown -R root . && $COMMAND && scripts/build-deb"
 
   workflows:
     runs-on: ubuntu-latest

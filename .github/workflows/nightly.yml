@@ -38,7 +38,7 @@ jobs:
           name: logs
           path: |
             build/*.log
-            build/lives
+            build/stress
             build/redis-suite/*.log
             build/upgrade
 
@@ -48,6 +48,9 @@ jobs:
       fail-fast: false
       matrix:
         include:
+          - name: new seeds and libFuzzer
+            suite: bookworm
+            command: scripts/stress --minutes 30
           - name: status page
             suite: bookworm
             command: scripts/page-check

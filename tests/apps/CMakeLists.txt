@@ -25,3 +25,5 @@ node_test(apps/caches DEFAULT_TIMEOUT ${here}/caches.py $<TARGET_FILE:concordkv-
 set_tests_properties(apps/caches PROPERTIES FIXTURES_REQUIRED apps_go)
 
 node_test(apps/full_memory ${here}/full_memory.py ${ctl} ${node})
+
+label_tiers()

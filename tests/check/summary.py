@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""scripts/check on a small project: the times that it records, and the results that it reuses."""
+"""scripts/check on a small project: the tests of its stages, and the times that it records."""
 import os
 import shutil
 import subprocess
@@ -9,32 +9,35 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 COPIED = ('scripts/check', 'scripts/test', 'scripts/internal/lib.sh',
-          'scripts/internal/compose.sh', 'scripts/internal/test-inputs', 'tests/timed.cmake',
+          'scripts/internal/compose.sh', 'tests/timed.cmake', 'tests/tiers.cmake',
           'tests/lib/timed.c')
-ODD = ['unit/crash', 'unit/fail', 'unit/orphan', 'unit/skip', 'unit/skip_case']
-ALL = sorted([*ODD, 'tidy/tree', 'unit/one', 'unit/one_more'])
+ODD = ['util/crash', 'util/fail', 'util/orphan', 'util/skip', 'util/skip_case']
+TIERS = {'quick': sorted([*ODD, 'quick/part']), 'usual': ['cluster/test_new', 'sim/new'],
+         'rest': ['cluster/test_move', 'new/folder']}
+ALL = sorted(sum(TIERS.values(), []))
 WRITTEN = {
     'CMakeLists.txt': '''cmake_minimum_required(VERSION 3.22)
         project(small C)
         enable_testing()
         add_subdirectory(tests)''',
     'tests/CMakeLists.txt': '''include(timed.cmake)
+        include(tiers.cmake)
         add_subdirectory(unit)''',
-    'tests/unit/CMakeLists.txt': 'foreach(name quick/part ' + ' '.join(ALL) + ''')
+    'tests/unit/CMakeLists.txt': 'foreach(name ' + ' '.join(ALL) + ''')
           add_test(NAME ${name} COMMAND ${CMAKE_SOURCE_DIR}/tests/case ${name})
           set_tests_properties(${name} PROPERTIES SKIP_RETURN_CODE 77)
-        endforeach()''',
+        endforeach()
+        label_tiers()''',
     'tests/unit/unit/empty': '',
-    'tests/quick.txt': f'^({"|".join(ODD)}|unit/one)$\n^(tidy|quick)/\n',
     # The orphan uses 0.3 s after its parent has exited.
     'tests/case': '''#!/bin/sh
         echo "$1" >>"$RUNS"
         case ${IS_ODD:+$1} in
-        unit/crash) ulimit -c 0 && kill -s SEGV $$ ;;
-        unit/fail) exit 1 ;;
-        unit/skip) exit 77 ;;
-        unit/skip_case) printf '\\n[  SKIPPED ] a case\\n' ;;
-        unit/orphan)
+        util/crash) ulimit -c 0 && kill -s SEGV $$ ;;
+        util/fail) exit 1 ;;
+        util/skip) exit 77 ;;
+        util/skip_case) printf '\\n[  SKIPPED ] a case\\n' ;;
+        util/orphan)
             loop='while __import__("time").process_time() < 0.3: pass'
             pid=$(/usr/bin/python3 -c "$loop" >/dev/null & echo $!)
             for _ in $(seq 1200); do kill -0 "$pid" || exit 0; sleep 0.1; done
@@ -45,8 +48,6 @@ WRITTEN = {
         [ -d build/release/tests ] || cmake -B build/release -G Ninja -DCMAKE_C_FLAGS=-D_GNU_SOURCE
         echo "$CONCORDKV_FAST_LINK" >build/fast-link
         ninja -C build/release''',
-    'build/path/dpkg-query': '#!/bin/sh\necho 1.0 the package libc6\n',
-    'build/release/program': 'first',
 }
 
 
@@ -73,9 +74,7 @@ class Summary(unittest.TestCase):
         done = subprocess.run(
             ['scripts/check', stage], cwd=self.tree, text=True, check=False,
             stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-            env={**os.environ, 'RUNS': str(runs), 'CHECK_RESULTS': 'build/results',
-                 'IN_CONTAINERS': 'no', 'PATH': f'{self.tree}/build/path:{os.environ["PATH"]}',
-                 **variables})
+            env={**os.environ, 'RUNS': str(runs), 'IN_CONTAINERS': 'no', **variables})
         self.output = done.stdout
         self.assertEqual(done.returncode == 0, self.output.endswith(' 0 failed\n'), self.output)
         return sorted(runs.read_text().split())
@@ -92,40 +91,21 @@ class Summary(unittest.TestCase):
                        env={**os.environ, 'CONCORDKV_FAST_LINK': '', 'TEST_TIMES': os.devnull})
         self.assertEqual(asked.read_text(), 'yes\n')
 
-    def test_check_same_inputs_are_reused_and_reported(self):
-        self.assertEqual(self.check('quick'), sorted([*ODD, 'quick/part', 'tidy/tree', 'unit/one']))
-        self.write('build/release/only_in_the_full_check', '')
-        self.assertEqual(self.check('release'), ['tidy/tree', 'unit/one_more'])
-        self.assertRegex(self.output, r'not run again: 6 tests .*\n\n8 passed, 0 failed\n$')
-        self.assertEqual(len(self.times()), len(ALL))
-        self.assertLessEqual({'unit/one (reused)', 'unit/one_more (release)'}, set(self.times()))
-        self.assertEqual(self.check('release', CHECK_RESULTS=''), ALL)
-        self.assertNotIn('reuse', self.output)
+    def test_check_each_test_runs_in_one_tier(self):
+        for stage, names in TIERS.items():
+            self.assertEqual(self.check(stage), names)
+            self.assertRegex(self.output, rf'\n{len(names)} passed, 0 failed\n$')
+            self.assertEqual(len(self.times()), len(names))
 
-    def test_check_changed_input_repeats_every_test(self):
-        self.check('quick')
-        for name, text, reason in (
-                ('tests/quick.txt', 'unit', './tests/quick.txt'),
-                ('tests/new', '', 'the list of files'),
-                ('build/release/program', 'second', 'build/release/program'),
-                ('build/path/dpkg-query', '#!/bin/sh\necho 1.1 the package libc6\n',
-                 'the package libc6')):
-            self.write(name, text)
-            self.assertEqual(self.check('release'), ALL)
-            self.assertIn(f'{reason} has changed, so every test runs', self.output)
-            if name in WRITTEN:
-                self.write(name, WRITTEN[name])
-            else:
-                (self.tree / name).unlink()
+    def test_check_release_runs_all_but_the_parts_of_other_tests(self):
+        self.assertEqual(self.check('release'), [name for name in ALL if name != 'quick/part'])
 
-    def test_check_odd_tests_are_timed_and_repeated_unless_they_pass(self):
+    def test_check_odd_tests_are_timed_and_do_not_count_as_passed(self):
         self.check('quick', IS_ODD='yes')
-        self.assertRegex(self.output, r'unit/crash .*SegFault')
-        self.assertRegex(self.output, r'\n4 passed, 2 failed\n$')
-        self.assertGreaterEqual(self.times()['unit/orphan (core)'], 0.29)
-        self.assertRegex(self.output, r'most expensive.*\n.*\n.* unit/orphan \(core\)\n')
-        self.assertEqual(self.check('release'),
-                         [name for name in ALL if name not in ('unit/one', 'unit/orphan')])
+        self.assertRegex(self.output, r'util/crash .*SegFault')
+        self.assertRegex(self.output, r'\n2 passed, 2 failed\n$')
+        self.assertGreaterEqual(self.times()['util/orphan (core)'], 0.29)
+        self.assertRegex(self.output, r'most expensive.*\n.*\n.* util/orphan \(core\)\n')
 
 
 if __name__ == '__main__':

@@ -24,3 +24,5 @@ add_test(NAME clients/go_build COMMAND ${here}/go_build.sh)
 set_tests_properties(clients/go_build PROPERTIES LABELS clients TIMEOUT 600
                      COST 200 FIXTURES_SETUP go)
 set_tests_properties(clients/go clients/examples PROPERTIES FIXTURES_REQUIRED go)
+
+label_tiers()

@@ -128,3 +128,5 @@ set_tests_properties(crash/states/log crash/states/persist crash/inject/persist
 
 get_directory_property(tests TESTS)
 set_tests_properties(${tests} PROPERTIES ENVIRONMENT ${keep_memory})
+
+label_tiers()

@@ -100,3 +100,5 @@ set_tests_properties(sim/random PROPERTIES LABELS sim TIMEOUT 1800 COST 900)
 
 get_directory_property(tests TESTS)
 set_tests_properties(${tests} PROPERTIES ENVIRONMENT ${keep_memory})
+
+label_tiers()
