@@ -56,7 +56,6 @@ static int move_window(struct replay *r, uint64_t offset, size_t capacity)
     uint64_t end = r->window_offset + r->window_bytes;
     size_t keep =
         offset >= r->window_offset && offset < end ? (size_t)(end - offset) : 0;
-    const uint8_t *from = r->window + (r->window_bytes - keep);
     uint8_t *to = r->window;
 
     if (capacity > r->window_capacity) {
@@ -66,7 +65,7 @@ static int move_window(struct replay *r, uint64_t offset, size_t capacity)
         }
     }
     if (keep > 0) {
-        memmove(to, from, keep);
+        memmove(to, r->window + (r->window_bytes - keep), keep);
     }
     if (to != r->window) {
         free(r->window);

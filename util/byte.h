@@ -26,14 +26,14 @@ struct byte_writer {
 
 static inline struct byte_reader byte_reader(const void *data, size_t size)
 {
-    struct byte_reader r = {data, (const uint8_t *)data + size, false};
-    return r;
+    const uint8_t *at = data; /* C leaves NULL + 0 undefined */
+    return (struct byte_reader){at, size > 0 ? at + size : at, false};
 }
 
 static inline struct byte_writer byte_writer(void *data, size_t size)
 {
-    struct byte_writer w = {data, (uint8_t *)data + size, false};
-    return w;
+    uint8_t *at = data;
+    return (struct byte_writer){at, size > 0 ? at + size : at, false};
 }
 
 static inline size_t byte_left(const struct byte_reader *r)
@@ -49,7 +49,7 @@ static inline const uint8_t *byte_get(struct byte_reader *r, size_t size)
         r->failed = true;
         return NULL;
     }
-    r->at += size;
+    r->at = size > 0 ? p + size : p;
     return p;
 }
 
@@ -119,7 +119,7 @@ static inline uint8_t *byte_put_space(struct byte_writer *w, size_t size)
         w->failed = true;
         return NULL;
     }
-    w->at += size;
+    w->at = size > 0 ? p + size : p;
     return p;
 }
 
