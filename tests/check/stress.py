@@ -35,6 +35,7 @@ class Stress(SmallTree):
         self.write('tests/fuzz/fuzz_one.c', '')
         self.stub('build/fuzz/tests/fuzz_one', FAILS_ONCE)
         self.assertEqual(self.stress('fuzz', "prefix='x'; Test unit written to saved"), 1)
+        self.assertIn(' -error_exitcode=1 ', (self.tree / 'runs').read_text())
         self.assertIn('failures:\n   build/fuzz/tests/fuzz_one saved\n', self.output)
 
     def test_stress_that_could_run_nothing_fails(self):
