@@ -108,6 +108,16 @@ static bool has_no_data(const struct cluster_view *view)
     return is_unanswered || n_excluded > 1;
 }
 
+static bool all_answer(const struct cluster_view *view)
+{
+    for (size_t i = 0; i < view->n_nodes; i++) {
+        if (!view->nodes[i].reachable) {
+            return false;
+        }
+    }
+    return true;
+}
+
 static void find_faults(struct verdict *v, const struct cluster_view *view)
 {
     struct voters_fault fault;
@@ -130,11 +140,12 @@ static void find_faults(struct verdict *v, const struct cluster_view *view)
     } else if (has_no_data(view)) {
         lacks_majority = true;
         FAULT(v, NULL,
-              "no node that answers has data; check --endpoints, --data-dir "
+              "no node that answers has data; %scheck --endpoints, --data-dir "
               "and the volumes; only if all data are lost: start all nodes "
               "with empty directories and without --join, and run 'concordctl "
               "restore BACKUP --online', or with compose 'scripts/cluster "
-              "restore BACKUP'; see 'Restore' in docs/BACKUP.md");
+              "restore BACKUP'; see 'Restore' in docs/BACKUP.md",
+              all_answer(view) ? "" : "start the other nodes; ");
     }
     for (size_t i = 0; i < view->n_nodes; i++) {
         find_node_faults(v, &view->nodes[i], lacks_majority);

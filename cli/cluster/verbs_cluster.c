@@ -16,7 +16,8 @@ enum { RECENT_CHANGE_S = 3600 }; /* status explains such a change */
 
 static struct verdict verdict; /* large */
 
-/* The leader decides, but one of release 0.3 reports no level. */
+/* The leader decides, but one of release 0.3 reports no level. Without a
+ * leader, a restarted node has not yet applied its level. */
 static void report_held_level(const struct cluster_view *view)
 {
     const struct node_info *info = NULL;
@@ -26,7 +27,7 @@ static void report_held_level(const struct cluster_view *view)
             info = &view->nodes[i].info;
         }
     }
-    if (info != NULL && info->level_held_by != 0) {
+    if (view->leader >= 0 && info != NULL && info->level_held_by != 0) {
         verb_fail(0,
                   "node %" PRIu64 " holds the feature level at %" PRIu64
                   " (%s); see docs/UPGRADING.md",

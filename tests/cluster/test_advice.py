@@ -111,6 +111,25 @@ class Advice(unittest.TestCase):
         self.empty(last)
         self.restore()
 
+    def test_stopped_nodes_are_started_before_a_restore_is_considered(self):
+        *stopped, lost = self.start()
+        for node in stopped:
+            node.kill()
+        self.empty(lost, options=['--join', ','.join(node.peer for node in stopped)])
+        self.advice('no node that answers has data; start the other nodes')
+        for node in stopped:
+            node.start()
+        self.join(lost)
+        self.expect_recovered()
+
+    def test_status_without_a_leader_advises_no_upgrade(self):
+        survivor, *_ = self.start()
+        for node in self.c.nodes:
+            node.kill()
+        survivor.start()
+        until(lambda: survivor.info()['feature_level_held_by'] != '0', 'a level is held')
+        self.assertNotIn('feature level', self.c.ctl.run('status', code=5).stderr)
+
     def test_halted_node_is_emptied_and_replaced(self):
         node = self.start()[0]
         node.kill()
