@@ -154,7 +154,6 @@ static int open_log(struct wal_private *w, bool is_copy, struct err_info *info)
     options.write_delay_ms = WAL_WRITE_DELAY_MS;
     options.compresses = wal_option_get(w, WAL_OPTION_COMPRESSION) != 0;
     options.cover = &cover;
-    options.awaits_limit = true;
     options.must_exist = cover.index > 0 && !is_copy;
     options.accepts_short = !is_strict(w);
     service_policy(w, &options.sync);

@@ -183,9 +183,7 @@ int raftlog_open(const char *data_dir, const struct raftlog_options *options,
         return rv;
     }
     sizing_start(log, report->created);
-    if (!options->awaits_limit) {
-        space_maintain(log);
-    }
+    space_start(log);
     commit_pump(log); /* writes a changed boot mark (sync.c) */
     *out = log;
     return 0;

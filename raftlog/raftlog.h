@@ -62,9 +62,6 @@ struct raftlog_options {
      * time to combine it with later entries; 0 disables. The owner must call
      * raftlog_tick after it. */
     uint64_t write_delay_ms;
-    /* Prepare no file before the first raftlog_tick. The owner's limit depends
-     * on the files that the open finds, so it is set in between. */
-    bool awaits_limit;
     /* The owner has data that depends on the log: do not create one. */
     bool must_exist;
     /* Accept a newest segment that ends before the watermark of the hard state,

@@ -140,6 +140,7 @@ void raftlog_set_limit(struct raftlog *log, const struct budget_limit *limit)
     log->sizing.limit = *limit;
     log->sizing.has_owner_limit = true;
     sizing_update(log);
+    space_limit_changed(log);
 }
 
 void raftlog_leave_free(struct raftlog *log, uint64_t bytes)
