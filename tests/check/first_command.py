@@ -8,7 +8,8 @@ from small_tree import SmallTree
 
 TOOLS = 'sh awk basename cat date dirname env grep rm sed seq sleep tee uname sort paste'.split()
 # A package is a file in installed/. The backports have libraft, and may be gone.
-APT_GET = '''case $* in
+APT_GET = '''[ ! -e offline ] || exit 100
+case $* in
 *update*) [ ! -e gone ] || ! grep -qs backports apt/sources.list.d/* ;;
 *) for word; do case $word in -*) ;; *) : >"installed/${word%=*}" ;; esac; done
 esac'''
@@ -85,6 +86,15 @@ class FirstCommand(SmallTree):
         self.write('gone', '')
         self.assertEqual(self.start('scripts/install-deps', 'quick'), 0, self.output)
         self.assertEqual(self.backports(), [])
+
+    def test_backports_stay_if_the_whole_mirror_fails(self):
+        self.imitate('debian')
+        self.assertEqual(self.start('scripts/install-deps'), 0, self.output)
+        before = [path.read_text() for path in self.backports()]
+        self.write('offline', '')
+        self.assertEqual(self.start('scripts/install-deps', 'quick'), 1, self.output)
+        self.assertIn('apt-get update failed', self.output)
+        self.assertEqual([path.read_text() for path in self.backports()], before)
 
 
 if __name__ == '__main__':
