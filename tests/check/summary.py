@@ -46,7 +46,7 @@ WRITTEN = {
     'scripts/install-deps': '#!/bin/sh',
     'scripts/build': '''#!/bin/sh
         [ -d build/release/tests ] || cmake -B build/release -G Ninja -DCMAKE_C_FLAGS=-D_GNU_SOURCE
-        echo "$CONCORDKV_FAST_LINK" >build/fast-link
+        echo "$FAST_LINK" >build/fast-link
         ninja -C build/release''',
 }
 
@@ -85,10 +85,10 @@ class Summary(unittest.TestCase):
 
     def test_only_scripts_test_links_without_optimization(self):
         asked = self.tree / 'build/fast-link'
-        self.check('quick', CONCORDKV_FAST_LINK='yes')
+        self.check('quick', FAST_LINK='yes')
         self.assertEqual(asked.read_text(), 'no\n')
         subprocess.run(['scripts/test', '-N'], cwd=self.tree, check=True, capture_output=True,
-                       env={**os.environ, 'CONCORDKV_FAST_LINK': '', 'TEST_TIMES': os.devnull})
+                       env={**os.environ, 'FAST_LINK': '', 'TEST_TIMES': os.devnull})
         self.assertEqual(asked.read_text(), 'yes\n')
 
     def test_check_each_test_runs_in_one_tier(self):
