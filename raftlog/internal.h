@@ -319,14 +319,10 @@ void space_rotate(struct raftlog *log, uint64_t frame_bytes);
 bool space_has_spare(const struct raftlog *log);
 /* Create pool files if there are too few. */
 void space_maintain(struct raftlog *log);
-/* The same when the log is opened. */
-void space_start(struct raftlog *log);
 /* Stop the creation of a pool file: pending entries that need one start the
  * next.
  */
 void space_cancel_prepare(struct raftlog *log);
-/* Cancel the file that the open has begun, if the owner's limit forbids it. */
-void space_limit_changed(struct raftlog *log);
 /* Whether to keep a released file of this size in the pool. */
 bool space_is_reusable(const struct raftlog *log, uint64_t bytes);
 /* Recompute which segments are not needed (oldest_wanted). */

@@ -183,7 +183,9 @@ int raftlog_open(const char *data_dir, const struct raftlog_options *options,
         return rv;
     }
     sizing_start(log, report->created);
-    space_start(log);
+    if (!options->awaits_limit) {
+        space_maintain(log);
+    }
     commit_pump(log); /* writes a changed boot mark (sync.c) */
     *out = log;
     return 0;

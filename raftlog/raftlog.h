@@ -62,6 +62,9 @@ struct raftlog_options {
      * time to combine it with later entries; 0 disables. The owner must call
      * raftlog_tick after it. */
     uint64_t write_delay_ms;
+    /* The first raftlog_set_limit prepares the first free file, instead of the
+     * open: the owner's limit depends on the files that the open finds. */
+    bool awaits_limit;
     /* The owner has data that depends on the log: do not create one. */
     bool must_exist;
     /* Accept a newest segment that ends before the watermark of the hard state,

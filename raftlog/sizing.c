@@ -137,10 +137,14 @@ void raftlog_set_snapshots(struct raftlog *log,
 
 void raftlog_set_limit(struct raftlog *log, const struct budget_limit *limit)
 {
+    bool is_awaited = log->options.awaits_limit && !log->sizing.has_owner_limit;
+
     log->sizing.limit = *limit;
     log->sizing.has_owner_limit = true;
     sizing_update(log);
-    space_limit_changed(log);
+    if (is_awaited) {
+        space_maintain(log);
+    }
 }
 
 void raftlog_leave_free(struct raftlog *log, uint64_t bytes)

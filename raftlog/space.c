@@ -228,14 +228,6 @@ void space_cancel_prepare(struct raftlog *log)
     }
 }
 
-void space_limit_changed(struct raftlog *log)
-{
-    if (log->preparing != NULL && log->stats.n_appends == 0 &&
-        log->preparing->bytes > log->budget.file_bytes_max) {
-        space_cancel_prepare(log);
-    }
-}
-
 /* Whether a further file would take the space of raftlog_leave_free. */
 static bool must_leave_space(const struct raftlog *log)
 {
@@ -264,17 +256,6 @@ void space_maintain(struct raftlog *log)
          * No further job would then find that the disk has space again. */
         set_no_space(log, 0);
     }
-}
-
-/* A used log without a free file may have a full disk, and its owner sets a
- * limit only later. */
-void space_start(struct raftlog *log)
-{
-    if (log->index.last > 1 && log->n_pool == 0) {
-        prepare_start(log, log->options.segment_bytes_min,
-                      log->options.segment_bytes_min);
-    }
-    space_maintain(log);
 }
 
 /* ---- rotate ---------------------------------------------------------------*/

@@ -155,7 +155,7 @@ static int open_log(struct replica *r, struct raftlog_report *report,
                     struct err_info *info)
 {
     struct recover_cover cover = {r->apply.index, is_only_voter(r)};
-    struct raftlog_options o = {.cover = &cover};
+    struct raftlog_options o = {.cover = &cover, .awaits_limit = true};
     struct raftlog_io io = {
         r,          log_work,     driver_log_progress, log_fatal,   log_now_ms,
         log_now_us, log_clock_ms, load_entry,          log_has_copy};
