@@ -128,11 +128,16 @@ class Restore(unittest.TestCase):
         self.run_('--restore', 'dump.rdb')
         self.assertIsNone(self.restart())
 
+    def await_release(self):
+        """While the log begins with its first entry, a missing MANIFEST is no damage."""
+        until(lambda: not any(self.dir.glob(f'concordkv/log/{1:020}-*')), 'the log is released')
+
     def test_recovery_names_the_old_files_that_take_its_space(self):
         self.node.call('SET', 'large', os.urandom(3 << 20))
         ctl = Ctl(CTL, '--timeout', WAIT_S, at=[self.node])
         ctl('backup', self.backup)
         self.node.call('SAVE')
+        self.await_release()
         self.node.kill()
         (self.dir / 'concordkv/snapshots/MANIFEST').unlink()
         (self.root / 'small').mkdir()
@@ -154,6 +159,7 @@ class Restore(unittest.TestCase):
         for i in range(160):
             self.node.call('SET', i, os.urandom(100 << 10))
         Ctl(CTL, '--timeout', WAIT_S, at=[self.node])('backup', self.backup)
+        self.await_release()
         self.node.stop()
         if subprocess.run(['unshare', '-rm', 'true']).returncode != 0:
             self.skipTest('cannot mount a tmpfs')
