@@ -1,6 +1,7 @@
 /* A configuration of Redis, as a file and as arguments, one in each line. It is
  * refused with a message, or its password reaches the plan. */
 #include <assert.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "dropin/launch.h"
