@@ -278,7 +278,7 @@ static void test_plan_history_with_a_rank_wins_or_is_rejected(void **state)
          NEWEST, 2},
         {"a time of the accident", "a1 5@2 | b10 D 3^ 5@9 | a20 11^ 5@2",
          TIME(15), -1},
-        {"it writes beside the accident", "a1 5@2 9@30 | b10 D 3^ 5@9", NEWEST,
+        {"it writes during the accident", "a1 5@2 9@30 | b10 D 3^ 5@9", NEWEST,
          0},
         {"a replaced cluster writes", "a1 5@2 9@30 | b10 3^ 5@9", NEWEST, -1},
         {"it is confirmed", "a1 40^ 5@2 9@30 | b10 3^ 5@9", NEWEST, 0},
