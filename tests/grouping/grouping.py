@@ -175,15 +175,19 @@ class Test:
             cache.call('DBSIZE')
             expect(cache.pushes == [['invalidate', ['computed']]], f'pushes: {cache.pushes}')
 
-    def check_watch(self, server, node):
-        """The EXEC of a client of `server` leaves `node` while no barrier can end. It runs once,
-        although the leader then dies. Without a server, each try gets a new gateway near `node`:
-        one that has left a stalled node can stay away for minutes."""
-        frozen = [n for n in self.cluster.nodes if n is not node and self.leader in (n, node)]
-        field = 'raft_last_index' if node is self.leader else 'forwarded_writes'
+    def check_watch(self, role):
+        """An EXEC leaves the leader or a follower while no barrier can end. It runs once,
+        although the leader then dies."""
+        def connect(node):
+            """A gateway that has left a stalled node can stay away for minutes."""
+            if self.may_move:
+                return Gateway(self.cluster, '--route', 'nearest', at=[node])
+            return contextlib.nullcontext(self.gateway if node is self.leader else node)
 
-        def is_sent_at_once(server, client):
+        def is_sent_at_once(server, node, client):
             """A follower needs up to a second to learn the release of its leader."""
+            frozen = [n for n in self.cluster.nodes if n is not node and self.leader in (n, node)]
+            field = 'raft_last_index' if node is self.leader else 'forwarded_writes'
             client.many([['SET', 'watched', 0], ['WAIT', 2, 0]])
             client.many([['WATCH', 'watched'], ['MULTI'], ['INCR', 'watched']])
             if not across.uses(server, node):
@@ -204,10 +208,11 @@ class Test:
             return is_sent
 
         def attempt():
-            with (contextlib.nullcontext(server) if server else
-                  Gateway(self.cluster, '--route', 'nearest', at=[node]) as entrance,
-                  Client(entrance.port) as client):
-                if not is_sent_at_once(entrance, client):
+            # If the gateway of the last try has moved to the frozen leader, another one leads.
+            self.leader = find_leader(self.cluster)
+            node = next(n for n in self.cluster.nodes if (n is self.leader) == (role == 'leader'))
+            with connect(node) as entrance, Client(entrance.port) as client:
+                if not is_sent_at_once(entrance, node, client):
                     return None
                 try:
                     self.fail_over(0)
@@ -215,7 +220,7 @@ class Test:
                 except (Refusal, OSError) as error:  # `until` would try again
                     return [error]
 
-        replies = until(attempt, f'EXEC leaves {node} without a barrier')
+        replies = until(attempt, f'EXEC leaves a {role} without a barrier')
         expect(replies == [[1], '1'], f'EXEC through a failover: {replies}')
 
     def plan_failover(self, delay_s):
@@ -338,10 +343,9 @@ def main():
             test.check_idle_waiter()
             test.check_follower()
             test.check_failover()
-            test.check_watch(test.gateway, test.leader)
+            test.check_watch('leader')
         if args.mode != 'across':
-            follower = next(node for node in cluster.nodes if node is not test.leader)
-            test.check_watch(None if test.may_move else follower, follower)
+            test.check_watch('follower')
     needed = [*FAR_PATHS] * (args.mode in FAR_MODES) + ['batches'] + ['failovers'] * test.failovers
     if done['seeds'] >= parser.get_default('runs') and not test.may_move:
         needed += 'jobs', 'kills'
