@@ -25,6 +25,18 @@ die() {
     exit 1
 }
 
+# Print the comment at the head of the script, and exit.
+show_help() {
+    sed -n '1d; /^#/!q; s/^# \{0,1\}//p' "scripts/${0##*/}"
+    exit
+}
+
+# require_seed NAME VALUE: the shell must be able to calculate with the value.
+require_seed() {
+    printf '%s\n' "$2" | grep -qxE '0|[1-9][0-9]{0,17}' ||
+        die "$1 is '$2'; give a number of at most 18 digits, without leading zeros"
+}
+
 have() { command -v "$1" >/dev/null 2>&1; }
 
 # await_apt COMMAND...: run a command that calls apt-get, and show its output only if

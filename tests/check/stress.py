@@ -38,14 +38,29 @@ class Stress(SmallTree):
         self.assertIn(' -error_exitcode=1 ', (self.tree / 'runs').read_text())
         self.assertIn('failures:\n   build/fuzz/tests/fuzz_one saved\n', self.output)
 
-    def test_stress_that_could_run_nothing_fails(self):
-        self.stub('build/release/tests/crash/crash_test_power', 'echo 99999 >clock; exit 77')
-        self.assertEqual(self.stress('log'), 1)
+    def test_stress_that_can_run_nothing_ends_as_skipped(self):
+        self.stub('build/release/tests/crash/crash_test_power', 'exit 77')
+        self.assertEqual(self.stress('log'), 77)
         self.assertRegex(self.output, r'Not counted.*: log\n0 passed, 0 failed\n$')
 
     def test_stress_unknown_part_is_rejected(self):
-        self.assertEqual(self.stress('sim,smi'), 1)
-        self.assertIn("no part 'smi'", self.output)
+        for parts, message in (('sim,smi', "no part 'smi'"), ('sim smi', "no part 'smi'"),
+                               ('s.m', "no part 's.m'"), (',', 'needs a part')):
+            self.assertEqual(self.stress(parts), 1)
+            self.assertIn(message, self.output)
+
+    def test_stress_parts_may_be_separated_by_spaces(self):
+        self.stub('build/release/tests/crash/crash_test_power', FAILS_ONCE)
+        self.stub('build/release/tests/isolate', FAILS_ONCE)
+        self.stress('log, volumes')
+        self.assertRegex((self.tree / 'runs').read_text(), '(?s)30 kill.*volumes')
+
+    def test_stress_that_is_interrupted_prints_its_failures(self):
+        self.stub('build/release/tests/sim/sim_run',
+                  '[ -e failed ] || { : >failed; exit 1; }\n'
+                  'kill -s HUP "$(ls build/stress | sed -n s/^output-//p)"; exec sleep 100')
+        self.assertEqual(self.stress('sim'), 130)
+        self.assertRegex(self.output, r'failures:\n.*sim_run.*\n0 passed, 1 failed\n$')
 
 
 if __name__ == '__main__':

@@ -91,6 +91,13 @@ class Summary(unittest.TestCase):
                        env={**os.environ, 'FAST_LINK': '', 'TEST_TIMES': os.devnull})
         self.assertEqual(asked.read_text(), 'yes\n')
 
+    def test_arguments_that_ctest_would_ignore_are_refused(self):
+        for words, advice in (['a', 'b'], "'a|b'"), (['a', '-p', 'asan'], 'the first argument'):
+            done = subprocess.run(['scripts/test', *words], cwd=self.tree, check=False, text=True,
+                                  capture_output=True)
+            self.assertEqual(done.returncode, 1)
+            self.assertIn(advice, done.stderr)
+
     def test_check_each_test_runs_in_one_tier(self):
         for stage, names in TIERS.items():
             self.assertEqual(self.check(stage), names)
