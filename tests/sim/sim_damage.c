@@ -143,6 +143,25 @@ static void zero_from(struct sim_node *n, const struct place *p)
     memset(inode->data + p->offset, 0, inode->size - p->offset);
 }
 
+static bool is_read_at_start(const char *path, uint64_t size)
+{
+    return size > 0 && strstr(path, "/incoming/") == NULL &&
+           strstr(path, "/damaged") == NULL && strstr(path, "/torn") == NULL;
+}
+
+static bool has_only_hard_state(struct sim_node *n)
+{
+    for (size_t i = 0; i < sim_disk_n_files(&n->disk); i++) {
+        uint64_t size;
+        const char *path = sim_disk_file(&n->disk, i, &size);
+
+        if (is_read_at_start(path, size) && strstr(path, "hardstate") == NULL) {
+            return false;
+        }
+    }
+    return true;
+}
+
 /* A byte of a file that a start reads; early bytes are more likely. */
 static void draw_place(struct sim_node *n, struct place *out)
 {
@@ -152,8 +171,7 @@ static void draw_place(struct sim_node *n, struct place *out)
     do {
         path = sim_disk_file(&n->disk, draw(n->sim, sim_disk_n_files(&n->disk)),
                              &size);
-    } while (size == 0 || strstr(path, "/incoming/") != NULL ||
-             strstr(path, "/damaged") != NULL || strstr(path, "/torn") != NULL);
+    } while (!is_read_at_start(path, size));
     snprintf(out->path, sizeof out->path, "%s", path);
     out->offset =
         draw(n->sim,
@@ -351,6 +369,9 @@ void sim_damage_inject(struct sim_node *n)
     struct sim *sim = n->sim;
     struct place p;
 
+    if (has_only_hard_state(n)) {
+        return; /* earlier damage has deleted the rest */
+    }
     cover_other_faults(n);
     do {
         draw_place(n, &p);
