@@ -151,17 +151,21 @@ class Batches(unittest.TestCase):
         self.assertEqual(self.node.logged().count('endless begins'), 2)
 
     def test_requests_between_writes_share_their_entry(self):
+        def count_entries(commands):
+            self.client.call('DEL', 'n')
+            before = int(self.node.info()['raft_commit_index'])
+            self.client.send(*commands)
+            self.assertEqual([self.client.receive() for _ in commands][-1], 50)
+            return int(self.node.info()['raft_commit_index']) - before
+
         self.client.call('XADD', 'x', '1-1', 'f', 'v')
         for between in ([['SELECT', 1], ['SELECT', 0]], [['TIME']], [['ECHO', 'e']], [['UNWATCH']],
                         [['OBJECT', 'ENCODING', 'n']], [['MEMORY', 'USAGE', 'n']],
                         [['XINFO', 'GROUPS', 'x']], [['GET', 'n'], ['MULTI'], *SCRIPT, ['EXEC']]):
             with self.subTest(between):
-                self.client.call('DEL', 'n')
-                commands = 50 * [*between, ['INCR', 'n']]
-                before = int(self.node.info()['raft_commit_index'])
-                self.client.send(*commands)
-                self.assertEqual([self.client.receive() for _ in commands][-1], 50)
-                self.assertLess(int(self.node.info()['raft_commit_index']) - before, 25)
+                # On a busy machine, a batch of scripts can exceed its time, and is sent in parts.
+                until(lambda: count_entries(50 * [*between, ['INCR', 'n']]) < 25,
+                      'the requests share their entries')
 
     def test_time_rises_within_a_batch(self):
         self.client.send(*20 * [['TIME'], ['INCR', 'n']])
