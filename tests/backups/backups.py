@@ -20,6 +20,7 @@ import faults  # noqa: E402
 from life import STEPS, Clocks, Life  # noqa: E402
 
 N_STEPS = 10
+COVER_LIVES_MAX = 100
 START_S = 1767225600  # 2026-01-01
 EVENTS = ('gap', 'cut upload', 'changed file', 'cut file', 'deleted file',
           'trimmed directory', 'trimmed copy', 'lost directory', 'online restore',
@@ -59,8 +60,16 @@ def main(words):
     args = parser.parse_args(words)
     kinds = [kind for kind in STEPS if kind in (args.steps or STEPS) and kind not in args.without]
     reached, end, n_lives, n_failed = collections.Counter(), time.monotonic() + args.seconds, 0, 0
-    later = itertools.takewhile(lambda _: time.monotonic() < end,
-                                itertools.count(args.seed[-1] + 1))
+    events = (*kinds, *(event for kind in kinds for event in faults.EVENTS.get(kind, ())),
+              *EVENTS * (not args.steps), *RARE_EVENTS * (args.seconds > 0),
+              *['restore as released'] * bool(args.released))
+
+    def continues(_):
+        """A slow machine needs more time to reach the rare events."""
+        lacks = args.cover and args.seconds > 0 and not all(reached[event] for event in events)
+        return time.monotonic() < end or (lacks and n_lives < COVER_LIVES_MAX)
+
+    later = itertools.takewhile(continues, itertools.count(args.seed[-1] + 1))
     for seed in itertools.chain(args.seed, later):
         folder = Path(tempfile.mkdtemp(prefix=f'backups-{seed}-'))
         n_lives += 1
@@ -76,9 +85,6 @@ def main(words):
                   *['--steps'] * bool(args.steps), *args.steps, flush=True)
             if not args.keep_going:
                 return 1
-    events = (*kinds, *(event for kind in kinds for event in faults.EVENTS.get(kind, ())),
-              *EVENTS * (not args.steps), *RARE_EVENTS * (args.seconds > 0),
-              *['restore as released'] * bool(args.released))
     print(f'{n_lives} lives, {n_failed} failed:', ', '.join(f'{reached[e]} {e}' for e in events))
     if args.cover and (missing := [event for event in events if not reached[event]]):
         print('the run is invalid, because it lacks:', ', '.join(missing))
