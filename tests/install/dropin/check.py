@@ -398,6 +398,8 @@ class Restores(unittest.TestCase):
         self.write()
         self.restore(''.join(recipes('Go back')))  # the image imports the files for Redis
         self.restore(empty + growth)
+        until(lambda: '--history' in self.sh(self.verify, False), 'the backup doubts', LIMIT_S)
+        self.sh(manual.line(f'{REFERENCE}#Going back', '--confirm'))
         self.write()
         self.sh(f'docker-compose rm -sf redis; docker volume rm {NAME}_redis')
         self.assertIn('set CONCORDKV_ENDPOINTS', self.sh('! docker-compose run --rm -T redis'))
