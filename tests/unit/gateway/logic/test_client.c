@@ -41,6 +41,47 @@ static void test_gateway_blocked_clients_keep_their_order(void **state)
                     caller_first(second)->stamp.sequence - 1);
 }
 
+/* Two writes wait for node 1, which has yet to answer the SELECT that restores
+ * the client of the first write. */
+static void fail_over_with_writes(struct caller **first, struct caller **second)
+{
+    *second = open_client("");
+    *first = open_client("SELECT 1\n");
+    put_status(0, LEADS, 1);
+    put_to(*first, LINK_REPLY, "+OK\r\n");
+    caller_input(*first, bytes_of("INCR n\n"));
+    caller_input(*second, bytes_of("INCR n\n"));
+    gateway_check_flush(gateway);
+    put_changed("+OK\r\n");
+    assert_int_equal(take_requests("INCR"), 2);
+    put_status(1, LEADS, 2);
+    put_changed("+OK\r\n");
+    assert_int_equal(take_requests("INCR"), 0);
+}
+
+static void test_gateway_writes_after_a_failover_keep_their_order(void **state)
+{
+    struct caller *first, *second;
+
+    (void)state;
+    fail_over_with_writes(&first, &second);
+    put_to(first, LINK_REPLY, "+OK\r\n");
+    assert_int_equal(take_requests("INCR"), 2);
+    assert_in_range(caller_first(first)->stamp.sequence, 3,
+                    caller_first(second)->stamp.sequence - 1);
+}
+
+static void test_gateway_slowly_restored_client_is_overtaken(void **state)
+{
+    struct caller *first, *second;
+
+    (void)state;
+    fail_over_with_writes(&first, &second);
+    wait_until(now_ms + RESUME_MS);
+    assert_int_equal(take_requests("INCR"), 1);
+    assert_int_equal(second->queue.n_sent, 1);
+}
+
 static void test_gateway_stop_ends_a_stream_after_its_transaction(void **state)
 {
     struct caller *c = open_client("MULTI\nINCR n\n");
@@ -75,6 +116,8 @@ int main(void)
         TEST(test_gateway_refused_multi_opens_no_transaction),
         TEST(test_gateway_blocked_client_is_read_until_it_closes),
         TEST(test_gateway_blocked_clients_keep_their_order),
+        TEST(test_gateway_writes_after_a_failover_keep_their_order),
+        TEST(test_gateway_slowly_restored_client_is_overtaken),
         TEST(test_gateway_stop_ends_a_stream_after_its_transaction),
         TEST(test_gateway_declined_batches_are_tried_less_often),
     };
