@@ -64,10 +64,13 @@ def main(words):
               *EVENTS * (not args.steps), *RARE_EVENTS * (args.seconds > 0),
               *['restore as released'] * bool(args.released))
 
+    def missing():
+        return [event for event in events if args.cover and not reached[event]]
+
     def continues(_):
         """A slow machine needs more time to reach the rare events."""
-        lacks = args.cover and args.seconds > 0 and not all(reached[event] for event in events)
-        return time.monotonic() < end or (lacks and n_lives < COVER_LIVES_MAX)
+        return time.monotonic() < end or (
+            args.seconds > 0 and missing() and n_lives < COVER_LIVES_MAX)
 
     later = itertools.takewhile(continues, itertools.count(args.seed[-1] + 1))
     for seed in itertools.chain(args.seed, later):
@@ -86,8 +89,8 @@ def main(words):
             if not args.keep_going:
                 return 1
     print(f'{n_lives} lives, {n_failed} failed:', ', '.join(f'{reached[e]} {e}' for e in events))
-    if args.cover and (missing := [event for event in events if not reached[event]]):
-        print('the run is invalid, because it lacks:', ', '.join(missing))
+    if missing():
+        print('the run is invalid, because it lacks:', ', '.join(missing()))
         return 1
     return int(n_failed > 0)
 
