@@ -90,7 +90,7 @@ static void set_catch_up(struct wal_private *w, bool value)
     __atomic_store_n(&w->compaction.must_catch_up, value, __ATOMIC_RELAXED);
 }
 
-static void hurry(struct wal_private *w)
+static void begin_urgent(struct wal_private *w)
 {
     __atomic_add_fetch(&w->compaction.n_urgent, 1, __ATOMIC_RELAXED);
     pthread_mutex_lock(&w->lock);
@@ -101,7 +101,7 @@ static void hurry(struct wal_private *w)
 void compact_enter(struct wal_private *w)
 {
     compact_catch_up(w);
-    hurry(w);
+    begin_urgent(w);
     pthread_mutex_lock(&w->compaction.lock);
     __atomic_sub_fetch(&w->compaction.n_urgent, 1, __ATOMIC_RELAXED);
     set_catch_up(w, false);
@@ -248,7 +248,7 @@ void compact_catch_up(struct wal_private *w)
     if (!must_catch_up(w)) {
         return;
     }
-    hurry(w);
+    begin_urgent(w);
     while (must_catch_up(w)) {
         if (pthread_mutex_trylock(&w->compaction.lock) != 0) {
             (void)usleep(1000);
