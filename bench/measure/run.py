@@ -32,7 +32,7 @@ Those of `sick`, `storage` and `peer-faults` are replaced one by one, so options
 If a setting fails, the others still run, and the exit code is 1.
 
 Needs root, Go, `scripts/install-deps bench check` and `scripts/build`.
-`storage` runs only if it is named, and takes about 24 minutes; with --before, 35.
+`storage` runs only if it is named, and takes about 30 minutes; with --before, 45.
 So do `peer-faults` and `choices`, which ignore --before. Together they take about 25 minutes;
 with --rounds 2 --row-seconds 15, about 15.
 The other settings together take about 23 minutes; with --before, 32.
