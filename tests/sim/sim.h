@@ -564,6 +564,7 @@ struct sim {
     int64_t value_padding; /* bytes added to values; -1: draw */
     struct sim_clock_bound {
         uint64_t ms, at_us;
+        uint64_t n_reads[SIM_NODES_MAX + 1]; /* each n_clock_reads at at_us */
         uint64_t last_ms, last_us; /* the time that a leader last used */
         uint64_t low_ms;           /* the lower bound that the TTLs last got */
         int64_t skew_ms_min, skew_ms_max; /* of good clocks, ever */

@@ -16,16 +16,38 @@
 
 #include "node/replica/state.h"
 #include "tests/sim/sim_cover.h"
+#include "util/number.h"
+
+static void set_bound(struct sim *sim, uint64_t ms)
+{
+    sim->clock_bound.ms = ms;
+    sim->clock_bound.at_us = sim->clock.now_us;
+    for (unsigned id = 1; id <= sim->options.n_nodes; id++) {
+        sim->clock_bound.n_reads[id] = sim->nodes[id].n_clock_reads;
+    }
+}
+
+/* The time since set_bound on the fastest monotonic clock, without its drift.
+ * Each reading advances the clock of a node by 1 us. */
+static uint64_t bound_age_us(const struct sim *sim)
+{
+    const struct sim_clock_bound *b = &sim->clock_bound;
+    uint64_t n = 0;
+
+    for (unsigned id = 1; id <= sim->options.n_nodes; id++) {
+        n = number_max(n, sim->nodes[id].n_clock_reads - b->n_reads[id]);
+    }
+    return sim->clock.now_us - b->at_us + n;
+}
 
 uint64_t sim_clock_bound_ms(struct sim *sim)
 {
     struct sim_clock_bound *b = &sim->clock_bound;
     /* A little more than half: monotonic clocks drift. */
-    uint64_t gain_us = (sim->clock.now_us - b->at_us) / 100 * 51;
+    uint64_t gain_us = bound_age_us(sim) / 100 * 51;
 
     if (gain_us >= 1000) {
-        b->ms += gain_us / 1000 + 1;
-        b->at_us = sim->clock.now_us;
+        set_bound(sim, b->ms + gain_us / 1000 + 1);
     }
     return b->ms + 1;
 }
@@ -75,8 +97,7 @@ void sim_node_set_wall(struct sim_node *n, int64_t by_ms)
 void sim_clock_bound_raise(struct sim *sim, uint64_t ms)
 {
     if (ms >= sim_clock_bound_ms(sim)) {
-        sim->clock_bound.ms = ms;
-        sim->clock_bound.at_us = sim->clock.now_us;
+        set_bound(sim, ms);
     }
 }
 
