@@ -80,7 +80,10 @@ struct disk_plan snapshots_plan(const struct snapshots *s)
 void disk_update(struct snapshots *s)
 {
     s->disk.plan = snapshots_plan(s);
-    raftlog_set_limit(s->log, &s->disk.plan.log);
+    /* The first limit starts a pool file, whose space a probe would take. */
+    if (!quota_is_unknown(s)) {
+        raftlog_set_limit(s->log, &s->disk.plan.log);
+    }
 }
 
 void disk_set_data(struct snapshots *s, const struct disk_data *data,

@@ -326,6 +326,8 @@ void quota_doubt(struct snapshots *s);
 uint64_t quota_limit(const struct snapshots *s, uint64_t volume_bytes);
 /* The most that the running probe takes; 0: none runs, and jobs may start. */
 uint64_t quota_probe_bytes(const struct snapshots *s);
+/* Whether the probe of snapshots_start has yet to run. */
+bool quota_is_unknown(const struct snapshots *s);
 void quota_tick(struct snapshots *s);
 void quota_close(struct snapshots *s);
 

@@ -133,7 +133,7 @@ static void start(struct snapshots *s, struct quota_probe *p)
     struct quota *q = &s->quota;
     uint64_t own = disk_own_bytes(s);
     uint64_t known = number_excess(q->bytes, own);
-    bool is_first = s->options->may_hide_quota && q->claimed_bytes == 0;
+    bool is_first = quota_is_unknown(s);
 
     q->claimed_bytes = claimed_bytes(s);
     p->owner = s;
@@ -152,6 +152,9 @@ static void start(struct snapshots *s, struct quota_probe *p)
     if (p->wanted_bytes < DISK_SMALL_WRITE_BYTES) {
         q->bytes = 0; /* the measurement shows the lack of space */
         free(p);
+        if (is_first) {
+            disk_update(s);
+        }
         return;
     }
     q->probe = p;
@@ -181,6 +184,11 @@ void quota_tick(struct snapshots *s)
         return;
     }
     start(s, p);
+}
+
+bool quota_is_unknown(const struct snapshots *s)
+{
+    return s->options->may_hide_quota && s->quota.claimed_bytes == 0;
 }
 
 void quota_doubt(struct snapshots *s)

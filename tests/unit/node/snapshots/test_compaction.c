@@ -1,6 +1,7 @@
 /* When the log is compacted, and what that costs. */
 #include "tests/unit/node/snapshots/fake_node.h"
 
+#include "raftlog/internal.h"
 #include "tests/lib/fault_file.h"
 
 static struct fake_node n;
@@ -541,6 +542,24 @@ static void test_compaction_at_a_hidden_quota_is_not_repeated(void **state)
     fake_close(&n);
 }
 
+/* The first limit starts a pool file. A full disk needs no probe. */
+static void test_log_gets_its_first_limit_after_the_quota_probe(void **state)
+{
+    (void)state;
+    for (int is_full = 0; is_full <= 1; is_full++) {
+        open_node();
+        fault_file_limit_free(is_full ? 0 : UINT64_MAX);
+        n.options.may_hide_quota = true;
+        n.log->sizing.has_owner_limit = false;
+        disk_measure(n.s);
+        assert_false(n.log->sizing.has_owner_limit);
+        snapshots_start(n.s, n.log, 0);
+        assert_true(n.log->sizing.has_owner_limit);
+        fault_file_limit_free(UINT64_MAX);
+        fake_close(&n);
+    }
+}
+
 static void test_compaction_for_a_full_follower_follows_deletions(void **state)
 {
     (void)state;
@@ -709,6 +728,7 @@ int main(void)
         cmocka_unit_test(test_snapshot_without_space_at_any_step_leaks_no_base),
         cmocka_unit_test(test_write_sees_space_that_was_freed_since_the_tick),
         cmocka_unit_test(test_compaction_at_a_hidden_quota_is_not_repeated),
+        cmocka_unit_test(test_log_gets_its_first_limit_after_the_quota_probe),
         cmocka_unit_test(test_compaction_for_a_full_follower_follows_deletions),
         cmocka_unit_test(test_compaction_counts_superseded_bytes),
         cmocka_unit_test(
