@@ -440,6 +440,18 @@ static bool finish_work(struct sim_gateway *g)
     return await(g, exit_missing);
 }
 
+/* With slow applying, a backlog of batches takes 20 ms for each command. */
+static bool await_health(struct sim_gateway *g)
+{
+    uint64_t work_us = g->sim->options.snapshot_work_us;
+    bool is_healthy;
+
+    g->sim->options.snapshot_work_us = 0;
+    is_healthy = await(g, health_missing);
+    g->sim->options.snapshot_work_us = work_us;
+    return is_healthy;
+}
+
 void sim_gateway_finish(struct sim *sim)
 {
     struct sim_gateway *g = sim->gateway;
@@ -448,7 +460,7 @@ void sim_gateway_finish(struct sim *sim)
         g->neighbor->is_ending = true;
     }
     if (g != NULL && finish_work(g) && sim_random_chance(&g->random, 500) &&
-        await(g, health_missing)) {
+        await_health(g)) {
         COVER(gateway_lone_fault);
         run_lone_fault(g);
         (void)finish_work(g);
