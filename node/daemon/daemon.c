@@ -15,12 +15,10 @@
 #include "node/daemon/memory_holder.h"
 #include "node/daemon/own_files.h"
 #include "node/daemon/protection.h"
-#include "node/daemon/supervisor.h"
 #include "node/command/notify.h"
 #include "node/net/run_clock.h"
 #include "node/net/server_log.h"
 #include "node/replica/inspect.h"
-#include "util/number.h"
 
 /* ---- loop iteration ---- */
 
@@ -212,117 +210,6 @@ static void peer_changed(void *ctx, uint64_t id, bool connected)
     replica_peer(d->replica, id, connected);
 }
 
-/* ---- stop ---- */
-
-static void close_handles(struct daemon *d)
-{
-    d->phase = DAEMON_STOPPED;
-    uv_close((uv_handle_t *)&d->deadline, NULL);
-    uv_close((uv_handle_t *)&d->tick, NULL);
-    uv_close((uv_handle_t *)&d->prepare, NULL);
-    uv_close((uv_handle_t *)&d->signals[0], NULL);
-    uv_close((uv_handle_t *)&d->signals[1], NULL);
-    if (d->n_log_polls > 0 &&
-        !uv_is_closing((uv_handle_t *)&d->log_polls[d->n_log_polls - 1])) {
-        uv_close((uv_handle_t *)&d->log_polls[d->n_log_polls - 1], NULL);
-    }
-    if (d->http != NULL) {
-        http_close(d->http);
-        d->http = NULL;
-    }
-    daemon_events_close(d);
-    if (d->server != NULL) {
-        server_close(d->server);
-        d->server = NULL;
-    }
-    if (d->transport != NULL) {
-        transport_close(d->transport);
-        d->transport = NULL;
-    }
-}
-
-/* The data of a halted node stay as they are. */
-static bool waits_for_snapshot(struct daemon *d)
-{
-    return d->halt[0] == '\0' &&
-           snapshots_prepare_stop(replica_snapshots(d->replica));
-}
-
-enum { HEALING_MS_MAX = 10 * 60 * 1000 };
-
-/* Healing may take longer than the drain, because the memory may be the last
- * copy of the data. A second signal ends both. */
-static bool is_out_of_time(struct daemon *d)
-{
-    uint64_t now = run_clock_loop_ms(&d->loop);
-    struct compaction_stats stats;
-
-    if (now < d->end_ms) {
-        return false;
-    }
-    if (d->end_ms == 0 || now >= d->end_ms + HEALING_MS_MAX ||
-        !waits_for_snapshot(d)) {
-        return true;
-    }
-    replica_compaction(d->replica, &stats);
-    return !stats.heal.is_damaged;
-}
-
-/* Keep systemd from killing a node that heals, until is_out_of_time. */
-static void extend_stop(struct daemon *d)
-{
-    enum { REPEAT_MS = 1000, CLOSING_MS = 20 * 1000 };
-    uint64_t now = run_clock_loop_ms(&d->loop);
-    struct compaction_stats stats;
-
-    replica_compaction(d->replica, &stats);
-    if (stats.heal.is_damaged && now >= d->extend_ms) {
-        d->extend_ms = now + REPEAT_MS;
-        supervisor_extend_timeout(
-            number_excess(d->end_ms + HEALING_MS_MAX, now) + CLOSING_MS);
-    }
-}
-
-static void end_waiting(struct daemon *d)
-{
-    extend_stop(d);
-    if (d->is_cut_off != replica_is_cut_off(d->replica)) {
-        d->is_cut_off = !d->is_cut_off;
-        daemon_configure(d);
-    }
-    if (d->phase == DAEMON_DRAINING &&
-        (service_drained(d->service) ||
-         run_clock_loop_ms(&d->loop) >= d->end_ms)) {
-        d->phase = DAEMON_ENDING;
-    }
-    if (d->phase == DAEMON_ENDING &&
-        ((server_finish(d->server) && service_pending(d->service) == 0 &&
-          !waits_for_snapshot(d)) ||
-         is_out_of_time(d))) {
-        server_log_event(EVENT_INFO, "node_stopping unanswered=%llu",
-                         (unsigned long long)service_pending(d->service));
-        close_handles(d);
-        /* Jobs in the thread pool would keep the loop running, and each may
-         * start the next one. */
-        uv_stop(&d->loop);
-    }
-}
-
-static void tick(uv_timer_t *timer);
-
-/* signal_number 0: for SHUTDOWN. */
-static void begin_drain(struct daemon *d, int signal_number)
-{
-    server_log_event(EVENT_INFO, "node_draining signal=%d", signal_number);
-    saver_plan_stop(d);
-    d->phase = DAEMON_DRAINING;
-    d->end_ms = run_clock_loop_ms(&d->loop) + d->config->drain_timeout_ms;
-    server_stop_accepting(d->server);
-    daemon_peers_send_health(d);
-    replica_drain(d->replica, 0);
-    uv_timer_start(&d->tick, tick, 5, 5); /* calls end_waiting */
-}
-
 static void tick(uv_timer_t *timer)
 {
     struct daemon *d = timer->data;
@@ -332,7 +219,7 @@ static void tick(uv_timer_t *timer)
         daemon_exit_if_replaced(d);
     }
     if (d->phase == DAEMON_RUNNING && d->shutdown_requested) {
-        begin_drain(d, 0);
+        daemon_stop_begin(d, 0);
     } else if (d->phase == DAEMON_RUNNING) {
         daemon_check_memory(d);
         daemon_password_reload(d);
@@ -347,24 +234,8 @@ static void tick(uv_timer_t *timer)
             daemon_summary_send(d);
         }
     } else {
-        end_waiting(d);
+        daemon_stop_continue(d);
     }
-}
-
-static void signalled(uv_signal_t *handle, int number)
-{
-    struct daemon *d = handle->data;
-
-    if (d->phase == DAEMON_STOPPED) {
-        return;
-    }
-    if (d->phase == DAEMON_RUNNING) {
-        begin_drain(d, number);
-    } else if (d->was_signalled) {
-        d->end_ms = 0;
-        end_waiting(d);
-    }
-    d->was_signalled = true;
 }
 
 /* ---- start ---- */
@@ -656,8 +527,8 @@ static int start(struct daemon *d, struct config *config, struct err_info *info)
     run_clock_start(daemon_now_ms());
     uv_prepare_start(&d->prepare, flush);
     uv_timer_start(&d->tick, tick, DAEMON_TICK_MS, DAEMON_TICK_MS);
-    uv_signal_start(&d->signals[0], signalled, SIGTERM);
-    uv_signal_start(&d->signals[1], signalled, SIGINT);
+    uv_signal_start(&d->signals[0], daemon_stop_signalled, SIGTERM);
+    uv_signal_start(&d->signals[1], daemon_stop_signalled, SIGINT);
     /* A parent may block them, so that process 1 does not lose an early one. */
     sigset_t stops;
     sigemptyset(&stops);
@@ -717,7 +588,7 @@ static void continue_start(struct daemon *d)
     } else if (stage == REPLICA_MUST_REOPEN &&
                reopen_replica(d, &d->failure) != 0) {
         d->has_failed = true;
-        close_handles(d);
+        daemon_close_handles(d);
         uv_stop(&d->loop);
     } else if (stage != REPLICA_STARTING) {
         d->has_started = true;
@@ -750,10 +621,7 @@ static void *limit_closing(void *unused)
 /* Returns the exit status. */
 static int report_damage(struct daemon *d)
 {
-    struct compaction_stats stats;
-
-    replica_compaction(d->replica, &stats);
-    if (!stats.heal.is_damaged) {
+    if (!daemon_is_damaged(d)) {
         return DAEMON_EXIT_OK;
     }
     server_log_event(EVENT_ERROR, "node_stopped reason=files_damaged");
@@ -804,7 +672,7 @@ int daemon_run(struct config *config, struct err_info *info)
         continue_start(d);
         uv_run(&d->loop, UV_RUN_DEFAULT);
     } else {
-        close_handles(d);
+        daemon_close_handles(d);
     }
     if (d->has_failed) {
         *info = d->failure;

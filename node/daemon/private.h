@@ -211,6 +211,18 @@ void daemon_password_reload(struct daemon *d);
 /* daemon.c: give the replica of an empty node the log for its cluster. */
 int daemon_enter_cluster(struct daemon *d, struct err_info *info);
 
+/* stop.c */
+/* signal_number 0: for SHUTDOWN. The tick then calls daemon_stop_continue,
+ * which ends the loop when all is done or the time is over. */
+void daemon_stop_begin(struct daemon *d, int signal_number);
+void daemon_stop_continue(struct daemon *d);
+/* For SIGTERM and SIGINT; the data of the handle is the daemon. */
+void daemon_stop_signalled(uv_signal_t *handle, int number);
+/* Close the handles and ports at once, also after a failed start. */
+void daemon_close_handles(struct daemon *d);
+/* Whether files are damaged and not yet healed. */
+bool daemon_is_damaged(struct daemon *d);
+
 /* peers.c */
 void daemon_peers_load(struct daemon *d);
 /* Make the standing and the peers of the transport follow the replica. */
