@@ -46,6 +46,15 @@ static void begin_delay(struct replica *r)
     }
 }
 
+/* The first answers to a new leader take as long as its votes did. */
+static uint64_t first_check_delay_ms(struct replica *r)
+{
+    const struct election *e = &r->election;
+
+    return number_max(e->backoff_ms, number_min(replica_now(r) - e->opened_ms,
+                                                delay_ms_max(r)));
+}
+
 void election_update(struct replica *r)
 {
     struct election *e = &r->election;
@@ -54,10 +63,11 @@ void election_update(struct replica *r)
     if (replica_leader(r) != 0 && e->is_open) {
         e->is_open = false;
         e->delayed_until_ms =
-            replica_is_leader(r) ? replica_now(r) + e->backoff_ms : 0;
+            replica_is_leader(r) ? replica_now(r) + first_check_delay_ms(r) : 0;
     } else if (replica_leader(r) == 0 && e->term != replica_term(r) &&
                !r->opening) {
         e->is_open = true;
+        e->opened_ms = replica_now(r);
         memset(e->is_new, 0, sizeof e->is_new);
         e->backoff_ms = draw_backoff_ms(r, e->n_terms++);
     }

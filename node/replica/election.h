@@ -19,6 +19,9 @@
  * A candidate is silent while it writes its vote. So a node that has granted a
  * pre-vote delays its own next attempt, once, by two writes of its disk.
  *
+ * The winner delays the first check of its majority by its backoff, or by the
+ * time that its election took. Otherwise it would step down on a slow link.
+ *
  * A known leader ends the delay, and its first commit ends the backoff. A
  * failed pre-vote begins no term, so a time without a majority does not slow
  * the next election.
@@ -39,9 +42,9 @@ enum { ELECTION_DELAY_TIMEOUTS = 32 };
 struct election {
     uint64_t term;    /* the last one that was counted */
     unsigned n_terms; /* entered since a leader has committed an entry */
-    bool is_open;     /* no leader of that term is known yet */
+    bool is_open;     /* no leader of that term is known since opened_ms */
     bool is_writing;  /* the hard state, since write_ms */
-    uint64_t write_ms;
+    uint64_t opened_ms, write_ms;
     uint64_t backoff_ms; /* of this term */
     /* The election timer starts no earlier. For the winner, that timer is the
      * first check of its majority. */

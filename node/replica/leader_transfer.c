@@ -71,6 +71,7 @@ static void enter(struct replica *r, enum leader_transfer_phase next)
     }
     t->phase = next;
     t->has_started = false;
+    t->trip_ms = 0;
     t->phase_ms = replica_now(r);
 }
 
@@ -335,6 +336,14 @@ void replica_drain(struct replica *r, uint64_t target)
 
 /* ---- progress ---- */
 
+/* The round trip to a target; 0: unknown. */
+static uint64_t trip_ms(struct replica *r, uint64_t id)
+{
+    uint32_t us = probe_link_result(r, replica_find_peer(r, id)).trip_us;
+
+    return us != SICKNESS_UNKNOWN ? us / 1000 : 0;
+}
+
 /* Make the target campaign if it has the whole log. */
 static void start_election(struct replica *r)
 {
@@ -355,6 +364,8 @@ static void start_election(struct replica *r)
     event.transfer.server_id = target;
     if (driver_step(r, &event) == 0) {
         r->transfer.has_started = true;
+        r->transfer.phase_ms = replica_now(r);
+        r->transfer.trip_ms = trip_ms(r, target);
         node_io_event(
             &r->io, EVENT_INFO, "leader_transfer_started to=%llu reason=%s",
             member_number(target), handover_reason_name(r->transfer.reason));
@@ -368,7 +379,8 @@ static uint64_t phase_end_ms(const struct replica *r)
 
     switch (t->phase) {
     case LEADER_TRANSFER_ELECTING:
-        return t->phase_ms + span_ms(r, SPAN_ELECTING) + t->disk_ms;
+        return t->phase_ms + span_ms(r, SPAN_ELECTING) + t->disk_ms +
+               t->trip_ms;
     case LEADER_TRANSFER_RESTING:
         return t->phase_ms + span_ms(r, SPAN_RESTING);
     default:

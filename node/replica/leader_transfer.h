@@ -9,7 +9,9 @@
  * ELECTING     Proposals are refused, and the pending ones submitted. When the
  *              target has the whole log, RAFT_TRANSFER is stepped (B8: libraft
  *              sends TimeoutNow only once, and the target ignores it unless the
- *              logs end equally).
+ *              logs end equally). The phase then begins again, with time for a
+ *              round trip: an entry that is accepted before the target's
+ *              request for votes has arrived would make it lose.
  * RESTING      This node still leads. It accepts proposals, and tries again.
  *
  * The transfer fails at its time limit; before a shutdown, also as soon as no
@@ -47,6 +49,7 @@ struct leader_transfer {
     uint64_t tried;              /* the target of the last attempt; 0: none */
     uint64_t begin_ms, phase_ms; /* when it and its phase began */
     uint64_t disk_ms;            /* more time for the target's writes */
+    uint64_t trip_ms;            /* and for its link, once it was told */
     /* The last entry of the log at round_ms. */
     uint64_t round_index, round_ms;
     /* After the last one: see leader_transfer_has_failed and _abstains. */

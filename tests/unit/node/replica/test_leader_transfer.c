@@ -303,6 +303,36 @@ static void test_leader_transfer_without_effect_ends_early(void **state)
     harness_close(&s);
 }
 
+/* The target needs 140 ms for the last entry, and has a round trip of 100 ms.
+ */
+static void
+test_leader_transfer_to_a_far_target_awaits_its_request(void **state)
+{
+    uint64_t term, first;
+    (void)state;
+    harness_open(&s, 1, 3);
+    harness_lead(&s);
+    term = replica_term(s.r);
+    replica_peer_supports(s.r, 2, LEVEL_7);
+    first = raftlog_last_index(s.r->log);
+    assert_int_equal(replica_transfer(s.r, 2, NULL), 0);
+    harness_propose(&s, "k", "v");
+    harness_ack(&s, 2, term, first);
+    harness_advance(&s, 140);
+    assert_false(replica_accepts(s.r));
+    assert_int_equal(harness_count(&s, 2, WIRE_TIMEOUT_NOW), 0);
+    replica_find_peer(s.r, 2)->probe.trip_us = 100 * 1000;
+    for (int i = 0; i < 6; i++) {
+        harness_ack(&s, 2, term, raftlog_last_index(s.r->log));
+        harness_advance(&s, 40);
+        assert_false(replica_accepts(s.r));
+    }
+    assert_int_equal(harness_count(&s, 2, WIRE_TIMEOUT_NOW), 1);
+    harness_advance(&s, 40);
+    assert_true(replica_accepts(s.r));
+    harness_close(&s);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -322,6 +352,8 @@ int main(void)
         cmocka_unit_test(
             test_leader_transfer_after_a_failure_proposals_succeed),
         cmocka_unit_test(test_leader_transfer_to_a_far_target_succeeds),
+        cmocka_unit_test(
+            test_leader_transfer_to_a_far_target_awaits_its_request),
         cmocka_unit_test(
             test_leader_transfer_after_a_silent_target_tries_another),
     };
