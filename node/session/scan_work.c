@@ -21,6 +21,30 @@ enum {
 static const uint64_t SCANNING_FLAGS =
     COMMAND_COLLECTIONS | COMMAND_LONG | COMMAND_READ;
 
+/* Whether a write visits only the elements that it removes. Each is removed
+ * once, so a burst of these takes about as long as adding them did. */
+static bool only_removes(const struct command *c, uint32_t argc,
+                         const struct bytes *argv)
+{
+    switch (c->code) {
+    case COMMAND_CODE_LTRIM:
+    case COMMAND_CODE_ZREMRANGEBYLEX:
+    case COMMAND_CODE_ZREMRANGEBYRANK:
+    case COMMAND_CODE_ZREMRANGEBYSCORE:
+        return true;
+    case COMMAND_CODE_XADD:
+    case COMMAND_CODE_XTRIM:
+        for (uint32_t i = 2; i < argc; i++) {
+            if (command_is(argv[i], "ACKED")) {
+                return false; /* it skips the pending entries each time */
+            }
+        }
+        return true;
+    default:
+        return false;
+    }
+}
+
 /* How many elements a command may visit; 0 if they are few. */
 static uint64_t n_scanned(struct core *s, const struct command *c,
                           uint32_t argc, const struct bytes *argv, unsigned db)
@@ -32,8 +56,9 @@ static uint64_t n_scanned(struct core *s, const struct command *c,
         return 0;
     }
     e = command_effects(c, argc, argv);
-    if ((c->flags & COMMAND_READ) != 0 ? (c->categories & CATEGORY_FAST) != 0
-                                       : !e.is_long) {
+    if ((c->flags & COMMAND_READ) != 0
+            ? (c->categories & CATEGORY_FAST) != 0
+            : !e.is_long || only_removes(c, argc, argv)) {
         return 0;
     }
     for (uint32_t i = 0; i < e.keys.n; i++) {

@@ -2,8 +2,9 @@
  * measured mean (machine_window) comes too late for the first burst of them.
  *
  * The prediction is the size of the keys, times the work for each element that
- * the same command has recently taken. So LTRIM on a long list counts as quick,
- * once one has run. Work has the units of store_pace.
+ * the same command has recently taken. So an LREM that finds its element early
+ * counts as quick, once one has run. Work has the units of store_pace. A trim,
+ * such as LTRIM, is no scan.
  *
  * Thread: the loop. */
 #ifndef NODE_SESSION_SCAN_WORK_H

@@ -145,12 +145,34 @@ static void test_intake_scans_are_limited_by_their_work(void **state)
     assert_in_range(n_begun(n), 16, INTAKE_WORK_MAX / 20000 + 1);
 }
 
-static void test_intake_quick_trims_regain_their_pipeline(void **state)
+static void test_intake_trims_keep_their_pipeline(void **state)
 {
     struct node *n = open_with_queue(state);
 
-    run(n->a, "LTRIM queue 1 -1", OK);
     repeat(n->a, 2000, "LTRIM queue 1 -1");
+    assert_int_equal(n_begun(n), 2000);
+}
+
+static void test_intake_trims_of_stream_wait_only_with_acked(void **state)
+{
+    struct node *n = open_leader(state);
+
+    submit(n->a, "MULTI");
+    repeat(n->a, 4096, "XADD s * a 1");
+    submit(n->a, "EXEC");
+    settle(n);
+    repeat(n->b, 100, "XADD s MAXLEN 4096 * a 1");
+    assert_int_equal(n_begun(n), 100);
+    repeat(n->b, 100, "XTRIM s MAXLEN 1 ACKED");
+    assert_in_range(n_begun(n), 101, 120);
+}
+
+static void test_intake_quick_searches_regain_their_pipeline(void **state)
+{
+    struct node *n = open_with_queue(state);
+
+    run(n->a, "LREM queue 1 x", ":1\r\n");
+    repeat(n->a, 2000, "LREM queue 1 x");
     assert_int_equal(n_begun(n), INTAKE_PREDICTED_MAX);
 }
 
@@ -337,7 +359,9 @@ int main(void)
         CASE(test_intake_pipelines_take_turns),
         CASE(test_intake_first_burst_of_scans_waits),
         CASE(test_intake_scans_are_limited_by_their_work),
-        CASE(test_intake_quick_trims_regain_their_pipeline),
+        CASE(test_intake_trims_keep_their_pipeline),
+        CASE(test_intake_trims_of_stream_wait_only_with_acked),
+        CASE(test_intake_quick_searches_regain_their_pipeline),
         CASE(test_intake_quick_searches_of_huge_key_are_fewer),
         CASE(test_intake_watched_transaction_waits),
         CASE(test_intake_overdue_write_is_rejected),
