@@ -50,37 +50,51 @@ void intake_leave(struct session *session)
 static bool is_under_pressure(const struct core *s,
                               const struct intake_queue *q)
 {
-    return q->n_sessions > INTAKE_FEW || core_now_ms(s) < q->newest_until_ms;
+    return (q->n_sessions > INTAKE_FEW &&
+            core_now_ms(s) >= q->long_since_ms + INTAKE_PRESSURE_MS) ||
+           core_now_ms(s) < q->newest_until_ms;
 }
 
+static void drop(struct session *session)
+{
+    intake_leave(session);
+    busy_refuse_all(session);
+}
+
+/* While the newest go first, a queue has no session that has given up. */
 static void drop_if_given_up(struct session *session)
 {
     struct intake_queue *q = session->intake.queue;
+    uint64_t now_ms = core_now_ms(session->core);
+    struct list_link *at, *next;
 
-    if (session->intake.has_given_up) {
-        q->newest_until_ms = core_now_ms(session->core) + INTAKE_PRESSURE_MS;
-        intake_leave(session);
-        busy_refuse_all(session);
+    if (q == NULL || !session->intake.has_given_up ||
+        !is_under_pressure(session->core, q)) {
+        return;
+    }
+    drop(session);
+    at = now_ms < q->newest_until_ms ? NULL : q->sessions.first;
+    q->newest_until_ms = now_ms + INTAKE_PRESSURE_MS;
+    for (; at != NULL; at = next) {
+        next = at->next;
+        if (session_at(at)->intake.has_given_up) {
+            drop(session_at(at));
+        }
     }
 }
 
-/* A queue under pressure has no session that has given up. */
 static void join(struct session *session, struct intake_queue *q)
 {
     struct core *s = session->core;
-    struct list_link *at = &session->intake.link, *next;
 
     intake_leave(session);
-    list_append(&q->sessions, at);
+    list_append(&q->sessions, &session->intake.link);
     session->intake.queue = q;
     session->intake.had_turn = s->intake.turn == session;
     if (++q->n_sessions == INTAKE_FEW + 1) {
-        at = q->sessions.first;
+        q->long_since_ms = core_now_ms(s);
     }
-    for (; at != NULL && is_under_pressure(s, q); at = next) {
-        next = at->next;
-        drop_if_given_up(session_at(at));
-    }
+    drop_if_given_up(session);
 }
 
 bool intake_delays(struct request *r)
@@ -186,7 +200,7 @@ bool intake_exempt(struct session *session)
 
     in->is_exempt = in->queue != NULL && session->relay == NULL &&
                     ended_ms < session->used_ms + LINK_PATIENCE_MS &&
-                    !in->has_given_up && !is_under_pressure(s, in->queue);
+                    !is_under_pressure(s, in->queue);
     return in->is_exempt;
 }
 
@@ -206,10 +220,7 @@ void intake_give_up(struct session *session)
         s->intake.crowd_until_ms = now_ms + INTAKE_PRESSURE_MS;
     }
     session->intake.has_given_up = true;
-    if (session->intake.queue != NULL &&
-        is_under_pressure(s, session->intake.queue)) {
-        drop_if_given_up(session);
-    }
+    drop_if_given_up(session);
     if (intake_loses_clients(s)) {
         busy_refuse_all(session);
     }

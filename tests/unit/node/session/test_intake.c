@@ -44,15 +44,21 @@ static bool has_reply(const struct client *c)
 }
 
 /* A leader that applies slowly, and whose window client `a` has filled. */
-static struct node *open_full(void **state)
+static struct node *open_full_with(void **state, unsigned timeout_ms)
 {
     struct node *n = open_leader(state);
 
+    service_core(n->service)->options.request_timeout_ms = timeout_ms;
     machine_count_work(n->replica.machine, MACHINE_WINDOW_US, 1);
     machine_count_work(n->replica.machine, MACHINE_WINDOW_US, 1);
     repeat(n->a, WINDOW, "SET a 1");
     assert_int_equal(n_begun(n), WINDOW);
     return n;
+}
+
+static struct node *open_full(void **state)
+{
+    return open_full_with(state, TIMEOUT_MS);
 }
 
 static void grow_queue(struct node *n, unsigned n_elements)
@@ -251,14 +257,49 @@ static void test_intake_writes_before_prompt_close_succeed(void **state)
     assert_int_equal(n->replica.n_applied, WINDOW + 200);
 }
 
-static void test_intake_prompt_close_under_pressure_is_ignored(void **state)
+/* With a large key in the store, few calls of a script begin at first. */
+static void test_intake_scripts_before_prompt_close_succeed(void **state)
 {
     struct node *n = open_full(state);
+    unsigned n_before;
+
+    submit(n->a, "SETRANGE large 2000000 x");
+    settle(n);
+    repeat(n->a, 2, "EVAL return 0");
+    pass(n, TIMEOUT_MS); /* small replies; the fake log cannot apply scripts */
+    n_before = n_begun(n);
+    repeat(n->b, 200, "SET c 1");
+    repeat(n->b, 100, "EVAL return 0");
+    assert_in_range(n_begun(n) - n_before, 1, 199);
+    hang_up(n->b);
+    assert_int_equal(n_begun(n) - n_before, 300);
+}
+
+static void test_intake_burst_of_closing_clients_succeeds(void **state)
+{
+    struct node *n = open_full(state);
+
+    for (unsigned i = 0; i < N_OTHERS; i++) {
+        (void)other(n, i, "INCR c");
+    }
+    pass(n, LINK_PATIENCE_MS - 1);
+    session_give_up(others[1].session);
+    for (unsigned i = 0; i < N_OTHERS; i++) {
+        hang_up(&others[i]);
+    }
+    assert_int_equal(n_begun(n), WINDOW + N_OTHERS);
+}
+
+static void test_intake_prompt_close_under_pressure_is_ignored(void **state)
+{
+    struct node *n = open_full_with(state, 2 * INTAKE_PRESSURE_MS);
 
     for (unsigned i = 0; i <= INTAKE_FEW; i++) {
         (void)other(n, i, "SET c 1");
     }
-    hang_up(&others[0]);
+    pass(n, INTAKE_PRESSURE_MS);
+    submit(n->b, "SET b 1");
+    hang_up(n->b);
     session_give_up(others[1].session);
     hang_up(&others[1]);
     assert_int_equal(n_begun(n), WINDOW);
@@ -279,7 +320,7 @@ static void test_intake_few_clients_that_gave_up_succeed(void **state)
 
 static void test_intake_retry_does_not_overtake(void **state)
 {
-    struct node *n = open_full(state);
+    struct node *n = open_full_with(state, 2 * INTAKE_PRESSURE_MS);
     struct client *retry;
 
     session_give_up(other(n, 0, "SET c 1")->session);
@@ -288,8 +329,10 @@ static void test_intake_retry_does_not_overtake(void **state)
     for (unsigned i = 2; i < INTAKE_FEW; i++) {
         (void)other(n, i, "SET c 1");
     }
-    assert_false(has_reply(n->b));
     retry = other(n, 1, "INCR b");
+    pass(n, INTAKE_PRESSURE_MS);
+    assert_false(has_reply(n->b));
+    session_give_up(others[2].session);
     expect(&others[0], OVERLOADED);
     expect(n->b, OVERLOADED OVERLOADED OVERLOADED);
     settle(n);
@@ -299,12 +342,13 @@ static void test_intake_retry_does_not_overtake(void **state)
 static void test_intake_newest_goes_first_while_clients_give_up(void **state)
 {
     enum { N = 2 * INTAKE_OLDEST_TURN };
-    struct node *n = open_full(state);
+    struct node *n = open_full_with(state, 2 * INTAKE_PRESSURE_MS);
 
     submit(n->b, "SET b 1");
     for (unsigned i = 0; i < N; i++) {
         (void)other(n, i, "SET c 1");
     }
+    pass(n, INTAKE_PRESSURE_MS);
     session_give_up(n->b->session);
     expect(n->b, OVERLOADED);
     apply(n, WINDOW + 1);
@@ -368,6 +412,8 @@ int main(void)
         CASE(test_intake_outage_is_reported_as_such),
         CASE(test_intake_closed_session_frees_its_place),
         CASE(test_intake_writes_before_prompt_close_succeed),
+        CASE(test_intake_scripts_before_prompt_close_succeed),
+        CASE(test_intake_burst_of_closing_clients_succeeds),
         CASE(test_intake_prompt_close_under_pressure_is_ignored),
         CASE(test_intake_few_clients_that_gave_up_succeed),
         CASE(test_intake_retry_does_not_overtake),
