@@ -142,6 +142,12 @@ void compact_enter(struct wal_private *w)
     set_caller(w, true);
 }
 
+void compact_leave(struct wal_private *w)
+{
+    set_caller(w, false);
+    pthread_mutex_unlock(&w->compaction.lock);
+}
+
 /* Whether a call, such as the first replay, would wait for all the work that
  * earlier processes have left. */
 static bool delays_start(const struct wal_private *w)
@@ -265,7 +271,6 @@ int compact_now(struct wal_private *w, bool limited, struct err_info *info)
     int rv;
 
     pthread_mutex_lock(&w->compaction.lock);
-    set_caller(w, false);
     rv = compact_all(w, limited, false, info);
     pthread_mutex_unlock(&w->compaction.lock);
     return rv;
@@ -288,9 +293,6 @@ static bool enter_in_append(struct wal_private *w,
         (void)usleep(1000);
         has_lock = pthread_mutex_trylock(&c->lock) == 0;
         end_urgent(w);
-    }
-    if (has_lock) {
-        set_caller(w, false);
     }
     return has_lock;
 }
@@ -490,8 +492,7 @@ int compact_auto_start(wal_t *wal, struct err_info *info)
     }
     pthread_cond_broadcast(&c->wake);
     pthread_mutex_unlock(&w->lock);
-    set_caller(w, false);
-    pthread_mutex_unlock(&c->lock);
+    compact_leave(w);
     return rv;
 }
 

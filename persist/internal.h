@@ -186,7 +186,7 @@ struct compaction {
     uint64_t probe_pause_s; /* the last such pause */
     unsigned n_urgent;      /* atomic; threads that wait for the lock */
     unsigned n_entering;    /* atomic; those of them in compact_enter */
-    bool has_caller;        /* atomic; compact_enter was the last to lock */
+    bool has_caller;        /* atomic; from compact_enter to compact_leave */
     pthread_cond_t wake;    /* used with wal_private.lock, as is stop */
     bool stop;
     pthread_t thread;
@@ -388,6 +388,7 @@ int recover_replay(struct wal_private *w, recover_cb cb, void *ctx,
 /* Take compaction.lock. A compaction that holds it continues unthrottled, or
  * ends early if it is the work of earlier processes. */
 void compact_enter(struct wal_private *w);
+void compact_leave(struct wal_private *w);
 /* Before an append, do its share of the work that earlier processes have left,
  * or give it a small disk that nobody compacts. The caller holds no lock. */
 void compact_catch_up(struct wal_private *w);

@@ -23,7 +23,7 @@ void visit_host_enter(struct wal_private *w)
 void visit_host_leave(struct wal_private *w)
 {
     visit_forbid(w);
-    pthread_mutex_unlock(&w->compaction.lock);
+    compact_leave(w);
     pthread_mutex_lock(&w->lock);
     publish(w, &w->visit.has_host, false);
 }
@@ -64,7 +64,7 @@ void visit_leave(struct wal_private *w)
 {
     pthread_mutex_lock(&w->lock);
     if (!w->visit.has_host) {
-        pthread_mutex_unlock(&w->compaction.lock);
+        compact_leave(w);
     }
     publish(w, &w->visit.has_visitor, false);
 }

@@ -390,7 +390,7 @@ static void test_reserve_on_a_small_disk_is_omitted(void **state)
                              &(struct err_info){0, ""});
     small_disk_leave(&disk, 24 * MIB);
     compact_space_keep(wal->wal_private);
-    pthread_mutex_unlock(&wal->wal_private->compaction.lock);
+    compact_leave(wal->wal_private);
     assert_int_equal(reserve_size(), 0);
     small_disk_relieve(&disk);
     await_reserve(8 * MIB, 16 * MIB);
@@ -447,7 +447,7 @@ static void test_reserve_smaller_than_the_overwrites_suffices(void **state)
     assert_int_equal(wal_force_sync(wal), 0);
     await_jobs(wal);
     small_disk_leave(&disk, 0);
-    pthread_mutex_unlock(&wal->wal_private->compaction.lock);
+    compact_leave(wal->wal_private);
     assert_int_equal(reserve_size(), LEAST);
     compact_on_full_disk(wal);
     assert_int_equal(wal_get_stats(wal, &stats), 0);
@@ -490,7 +490,7 @@ static void overwrite_on_full_disk(wal_t *wal, unsigned n_keys, size_t size,
     small_disk_leave(&disk, 0);
     compact_enter(wal->wal_private);
     assert_int_equal(compact_space_take(wal->wal_private, LEAST / 2, &info), 0);
-    pthread_mutex_unlock(&wal->wal_private->compaction.lock);
+    compact_leave(wal->wal_private);
     for (unsigned i = 0; i < 16 * MIB / size; i++) {
         snprintf(key, sizeof key, "key-%u", i % n_keys);
         for (size_t k = 0; k < size; k++) {
@@ -643,16 +643,57 @@ static void test_small_volume_accepts_appends_during_a_call(void **state)
     assert_int_equal(append_random(&wal, 0), 0);
     assert_int_equal(wal_recover(&wal, &wal, append_until_full), 0);
     assert_true(wal_last_seq(&wal) > 500); /* 10 MB */
-    /* The disk is full now, until the thread has compacted the log. */
-    for (unsigned i = 0, n_refused = 0; i < 1000; i++) {
-        while (append_random(&wal, i % 25) != 0) {
-            assert_int_equal(errno, ENOSPC);
-            assert_true(n_refused++ < POLLS_MAX / 4);
-            usleep(POLL_US);
-        }
+    for (unsigned i = 0; i < 1000; i++) {
+        assert_int_equal(append_random(&wal, i % 25), 0);
     }
     wal_destroy(&wal);
     temp_dir_remove_path(temp_dir_path(&disk.dir, "data"));
+}
+
+/* Keep compaction.lock until an append waits for it, or has returned. */
+struct holder {
+    struct wal_private *w;
+    bool has_lock, is_done; /* atomic */
+};
+
+static void *hold_lock(void *arg)
+{
+    struct holder *h = arg;
+    struct compaction *c = &h->w->compaction;
+    pthread_mutex_lock(&c->lock);
+    __atomic_store_n(&h->has_lock, true, __ATOMIC_RELAXED);
+    while (!__atomic_load_n(&h->is_done, __ATOMIC_RELAXED) &&
+           __atomic_load_n(&c->n_urgent, __ATOMIC_RELAXED) == 0) {
+        usleep(POLL_US);
+    }
+    pthread_mutex_unlock(&c->lock);
+    return NULL;
+}
+
+/* The library's threads take the lock to check the disk. */
+static void test_small_volume_append_after_a_call_waits_for_space(void **state)
+{
+    struct holder h = {NULL, false, false};
+    pthread_t thread;
+    wal_t wal;
+    int rv;
+    (void)state;
+    small_disk_leave(&disk, 16 * MIB);
+    open_data(&wal);
+    h.w = wal.wal_private;
+    assert_int_equal(wal_start_compaction(&wal, NULL, no_keys), 0);
+    assert_int_equal(append_random(&wal, 0), 0);
+    assert_int_equal(wal_recover(&wal, &wal, append_until_full), 0);
+    assert_int_equal(pthread_create(&thread, NULL, hold_lock, &h), 0);
+    while (!__atomic_load_n(&h.has_lock, __ATOMIC_RELAXED)) {
+        usleep(POLL_US);
+    }
+    rv = append_random(&wal, 0);
+    __atomic_store_n(&h.is_done, true, __ATOMIC_RELAXED);
+    pthread_join(thread, NULL);
+    wal_destroy(&wal);
+    temp_dir_remove_path(temp_dir_path(&disk.dir, "data"));
+    assert_int_equal(rv, 0);
 }
 
 static void test_hidden_quota_does_not_stop_appends(void **state)
@@ -706,6 +747,7 @@ int main(void)
         volume_test(test_small_volume_accepts_every_append),
         volume_test(test_small_volume_without_compaction_is_filled),
         volume_test(test_small_volume_accepts_appends_during_a_call),
+        volume_test(test_small_volume_append_after_a_call_waits_for_space),
         volume_test(test_hidden_quota_does_not_stop_appends),
         volume_test(test_hidden_quota_that_is_raised_gets_a_reserve),
     };

@@ -65,7 +65,7 @@ static void create(struct fixture *x)
             compact_enter(w);
             throttle_start(&throttle, w, false);
             assert_int_equal(compact_merge(w, 0, &throttle, &info), 0);
-            pthread_mutex_unlock(&w->compaction.lock);
+            compact_leave(w);
         }
     }
     persist_destroy(&p);

@@ -113,7 +113,7 @@ static inline void program_merge(struct program *g)
     compact_enter(w);
     throttle_start(&throttle, w, false);
     assert_int_equal(compact_merge(w, 0, &throttle, &info), 0);
-    pthread_mutex_unlock(&w->compaction.lock);
+    compact_leave(w);
 }
 
 /* Close the program and start it from dir, in both ways. Each must give the

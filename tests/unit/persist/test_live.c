@@ -105,7 +105,7 @@ static void test_live_chain_without_a_sample_is_freed(void **state)
     chain->configuration_size = 0;
     assert_int_equal(snapshot_chain_adopt(w->snapshot_dir, chain, chain, NULL),
                      0);
-    pthread_mutex_unlock(&w->compaction.lock);
+    compact_leave(w);
     fixture_reopen(x, 0);
     fill(&x->wal, 0, 1, 0);
     assert_false(compact_is_due(x->wal.wal_private));
@@ -159,7 +159,7 @@ static void test_live_queue_before_the_first_sample_is_freed(void **state)
     compact_enter(w);
     throttle_start(&throttle, w, false);
     compact_end(w, compact_range(w, 120, &throttle, &info), 0);
-    pthread_mutex_unlock(&w->compaction.lock);
+    compact_leave(w);
     assert_true(stats_of(&x->wal).compressed_log_size > MIB);
     assert_true(compact_is_due(w));
     assert_true(compact(x) < 100 * KIB);
@@ -336,7 +336,7 @@ static void test_live_append_does_not_wait_for_callbacks(void **state)
     struct wal_private *w = open_briefly(x);
     compact_enter(w);
     fixture_set(x, "a", "b");
-    pthread_mutex_unlock(&w->compaction.lock);
+    compact_leave(w);
     assert_int_equal(stats_of(&x->wal).compact_seq, 0);
     fixture_set(x, "a", "c");
     assert_int_equal(stats_of(&x->wal).compact_seq, last + 1);

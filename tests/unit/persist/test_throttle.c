@@ -169,7 +169,7 @@ static void test_throttle_statistics_follow_each_step(void **state)
     assert_int_equal(compact_range(x->wal.wal_private, 900, &throttle, &info),
                      0);
     assert_int_equal(wal_get_stats(&x->wal, &stats), 0);
-    pthread_mutex_unlock(&x->wal.wal_private->compaction.lock);
+    compact_leave(x->wal.wal_private);
     assert_int_equal(stats.compact_seq, 900);
     assert_true(stats.total_log_size >= 100 * 1000);
     assert_true(stats.compressed_log_size > 0);
