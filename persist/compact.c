@@ -421,7 +421,8 @@ int compact_range(struct wal_private *w, uint64_t to, struct throttle *throttle,
 /* ---- releasing log segments -----------------------------------------------*/
 
 /* Return the last entry that the log may release. A full disk overrides the
- * options: then one segment at a time is released. */
+ * options: then one segment at a time is released, or as many as the compaction
+ * needs of a small disk. */
 static uint64_t release_point(struct wal_private *w, uint64_t covered)
 {
     uint64_t seconds = wal_option_get(w, WAL_OPTION_RETAIN_SECONDS);
@@ -441,8 +442,12 @@ static uint64_t release_point(struct wal_private *w, uint64_t covered)
         through = old < through ? old : through;
     }
     raftlog_get_stats(w->log, &log);
-    return log.no_space && oldest <= covered && oldest > through ? oldest
-                                                                 : through;
+    if (log.no_space && oldest <= covered) {
+        uint64_t needed =
+            raftlog_release_point_to_free(w->log, compact_space_lacking(w));
+        through = number_max(through, number_min(needed, covered));
+    }
+    return through;
 }
 
 /* Appends of other threads delay these steps, so the wait has a limit. */

@@ -85,6 +85,11 @@ void compact_space_check_quota(struct wal_private *w);
 void compact_space_check_small(struct wal_private *w);
 /* Undo that, unless compaction.lock is taken. The caller holds no lock. */
 void compact_space_give_up(struct wal_private *w);
+/* Set the space that the log leaves free, which depends on the retention
+ * options and the data. The caller holds `lock`. */
+void compact_space_limit_log(struct wal_private *w);
+/* Return how much of that space a small disk lacks. The caller holds `lock`. */
+uint64_t compact_space_lacking(const struct wal_private *w);
 /* Let the log take most of a small disk, until the next step of a compaction.
  * Returns false on any other disk. The caller holds no lock. */
 bool compact_space_lend(struct wal_private *w);

@@ -6,9 +6,12 @@
  * later process, the log leaves that space free and reuses two small files.
  *
  * A small disk gets no file, and its log behaves the same until an append
- * finds the automatic compaction off. A quota that the free space does not show
- * empties the reserve, once a file has been refused. The log then has only its
- * two files, until a reserve can be created again.
+ * finds the automatic compaction off. Only a full disk overrides the retention
+ * options, so a log that retains files leaves just what its data need.
+ *
+ * A quota that the free space does not show empties the reserve, once a file
+ * has been refused. The log then has only its two files, until a reserve can be
+ * created again.
  *
  * The reserve has twice the size of the data, for a delta and a merge. The data
  * is the chain and the log after it. The upper limit is the memory of a run or
@@ -85,17 +88,52 @@ bool compact_space_is_in_use(const struct wal_private *w)
     return state_of(w) != SPACE_NORMAL;
 }
 
-static void record(struct wal_private *w, uint64_t bytes,
-                   enum space_state state)
+/* Return the space for a delta and a merge. It changes in steps, because each
+ * increase cancels the preparation of a segment. The caller holds `lock`. */
+static uint64_t working_bytes(const struct wal_private *w)
 {
-    uint64_t left = state == SPACE_NORMAL ? 0 : bytes_max(w);
+    const struct live *live = &w->estimate.live;
+    uint64_t data = live->unit > 0 ? live_bytes(live) : w->counters.chain_bytes;
 
-    pthread_mutex_lock(&w->lock);
-    w->compaction.reserve_bytes = bytes;
-    __atomic_store_n(&w->compaction.space, state, __ATOMIC_RELAXED);
+    return LAST_BYTES + 3 * data / USEFUL_BYTES * USEFUL_BYTES;
+}
+
+/* Return the space that the log leaves free in place of a filled reserve. The
+ * caller holds `lock`. */
+static uint64_t left_bytes(const struct wal_private *w)
+{
+    bool retains = wal_option_get(w, WAL_OPTION_RETAIN_BYTES) > 0 ||
+                   wal_option_get(w, WAL_OPTION_RETAIN_SECONDS) > 0;
+
+    return retains && state_of(w) == SPACE_SMALL_DISK
+               ? number_min(bytes_max(w), working_bytes(w))
+               : bytes_max(w);
+}
+
+void compact_space_limit_log(struct wal_private *w)
+{
+    enum space_state state = state_of(w);
+    uint64_t left = state == SPACE_NORMAL ? 0 : left_bytes(w);
+
     if (!w->compaction.stop) { /* else the log is being closed */
         raftlog_leave_free(w->log, state == SPACE_QUOTA ? UINT64_MAX : left);
     }
+}
+
+uint64_t compact_space_lacking(const struct wal_private *w)
+{
+    return state_of(w) == SPACE_SMALL_DISK
+               ? number_excess(left_bytes(w), free_bytes(w))
+               : 0;
+}
+
+static void record(struct wal_private *w, uint64_t bytes,
+                   enum space_state state)
+{
+    pthread_mutex_lock(&w->lock);
+    w->compaction.reserve_bytes = bytes;
+    __atomic_store_n(&w->compaction.space, state, __ATOMIC_RELAXED);
+    compact_space_limit_log(w);
     pthread_mutex_unlock(&w->lock);
 }
 
@@ -252,7 +290,7 @@ bool compact_space_admits(const struct wal_private *w, uint64_t bytes)
 {
     return !compact_space_is_in_use(w) ||
            raftlog_usage(w->log).n_segments < 2 ||
-           free_bytes(w) >= bytes + bytes_max(w);
+           free_bytes(w) >= bytes + left_bytes(w);
 }
 
 static void resize(struct wal_private *w, uint64_t from, uint64_t to)
@@ -286,9 +324,9 @@ void compact_space_keep(struct wal_private *w)
         return;
     }
     if (is_small(w)) {
-        if (state_of(w) == SPACE_NORMAL &&
+        if ((state_of(w) == SPACE_NORMAL || state_of(w) == SPACE_SMALL_DISK) &&
             __atomic_load_n(&w->compact_running, __ATOMIC_RELAXED)) {
-            record(w, 0, SPACE_SMALL_DISK);
+            record(w, 0, SPACE_SMALL_DISK); /* also follows the data */
         }
         return; /* the program needs all of a small disk */
     }

@@ -1,6 +1,6 @@
 /* Implements options: defaults, limits, and the values of each handle. Values
  * are atomic, because any thread may read one while another thread sets it. */
-#include "persist/internal.h"
+#include "persist/compact.h"
 
 #include "persist/error.h"
 
@@ -109,6 +109,10 @@ int wal_set_option(wal_t *wal, enum wal_option option, uint64_t value)
     __atomic_store_n(&w->options[option], value, __ATOMIC_RELAXED);
     __atomic_store_n(&w->is_chosen[option], true, __ATOMIC_RELAXED);
     pthread_mutex_lock(&w->lock);
+    if (option == WAL_OPTION_RETAIN_BYTES ||
+        option == WAL_OPTION_RETAIN_SECONDS) {
+        compact_space_limit_log(w);
+    }
     service_tick(w);
     service_wake(w);
     pthread_mutex_unlock(&w->lock);

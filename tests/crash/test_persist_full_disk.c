@@ -619,6 +619,41 @@ static void test_small_volume_without_compaction_is_filled(void **state)
     }
 }
 
+static uint64_t first_seq(wal_t *wal)
+{
+    struct wal_private *w = wal->wal_private;
+    uint64_t first;
+    pthread_mutex_lock(&w->lock);
+    first = raftlog_first_index(w->log);
+    pthread_mutex_unlock(&w->lock);
+    return first;
+}
+
+static void test_small_volume_retains_files_until_it_is_full(void **state)
+{
+    static const enum wal_option options[] = {WAL_OPTION_RETAIN_BYTES,
+                                              WAL_OPTION_RETAIN_SECONDS};
+    struct err_info info;
+    wal_t wal;
+    (void)state;
+    for (size_t k = 0; k < sizeof options / sizeof *options; k++) {
+        small_disk_leave(&disk, 16 * MIB);
+        open_data(&wal);
+        assert_int_equal(wal_start_compaction(&wal, NULL, no_keys), 0);
+        assert_int_equal(wal_set_option(&wal, options[k], 100 * MIB), 0);
+        for (unsigned i = 0; i < 300; i++) { /* 6 MB */
+            assert_int_equal(append_random(&wal, i % 25), 0);
+        }
+        assert_int_equal(compact_now(wal.wal_private, false, &info), 0);
+        assert_int_equal(first_seq(&wal), 1);
+        for (unsigned i = 0; i < 1500; i++) { /* the data grow to 3 MB */
+            assert_int_equal(append_random(&wal, i % 150), 0);
+        }
+        wal_destroy(&wal);
+        temp_dir_remove_path(temp_dir_path(&disk.dir, "data"));
+    }
+}
+
 /* As another thread would. It takes all that it can get. */
 static int append_until_full(void *wal, uint8_t op, const char *key,
                              const char *value)
@@ -746,6 +781,7 @@ int main(void)
         reserve_test(test_reserve_is_not_taken_by_large_values),
         volume_test(test_small_volume_accepts_every_append),
         volume_test(test_small_volume_without_compaction_is_filled),
+        volume_test(test_small_volume_retains_files_until_it_is_full),
         volume_test(test_small_volume_accepts_appends_during_a_call),
         volume_test(test_small_volume_append_after_a_call_waits_for_space),
         volume_test(test_hidden_quota_does_not_stop_appends),
