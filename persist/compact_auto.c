@@ -11,8 +11,9 @@
  *
  * A process can end before the thread has done anything. So the appends of the
  * next process catch up: they run steps until twice their own bytes of the old
- * log are compacted, unless the thread is that far. The close counts as an
- * append, for processes that only read. A start would be slow. */
+ * log are compacted, unless the thread is that far. A start would be slow.
+ * The close counts as an append, and then continues for up to CLOSE_MS: a
+ * process that only reads may be the only one that compacts. */
 #include "persist/compact.h"
 
 #include <string.h>
@@ -26,6 +27,7 @@ enum {
     CHECK_MS = 200,
     SLEEP_MS = 1000,         /* between checks while stopped */
     FAILED_MS = 5000,        /* after an error other than a full disk */
+    CLOSE_MS = 5000,         /* supervisors often wait 10 s for an exit */
     CHECK_BYTES = 16 * 1024, /* about 0.1 ms of work */
     NAP_NS_MAX = 100 * NS_PER_MS,
     THRESHOLD_BYTES = 16 * 1024 * 1024,
@@ -79,7 +81,10 @@ static uint64_t allowed_at(const struct throttle *p, uint64_t cpu_now_ns)
 /* The caller holds `lock`. */
 static bool is_stopped(const struct wal_private *w)
 {
-    return w->compaction.stop || !is_running(w);
+    const struct compaction *c = &w->compaction;
+
+    return c->stop || !is_running(w) ||
+           (c->stop_ns > 0 && wal_now_ns(w) >= c->stop_ns);
 }
 
 static bool is_urgent(const struct wal_private *w)
@@ -318,7 +323,7 @@ static bool owes_step(struct wal_private *w)
 /* Returns whether more steps are needed. A failure is counted, and left to the
  * thread. The log shrinks only after quiet minutes, which a short process never
  * has; so that is done here too. */
-static bool catch_up(struct wal_private *w)
+static bool catch_up(struct wal_private *w, bool limited)
 {
     struct raftlog_stats log;
     struct err_info info;
@@ -327,7 +332,7 @@ static bool catch_up(struct wal_private *w)
     if (!is_running(w) || !compact_is_due(w)) {
         return false;
     }
-    rv = compact_all(w, false, true, &info);
+    rv = compact_all(w, limited, true, &info);
     pthread_mutex_lock(&w->lock);
     raftlog_get_stats(w->log, &log);
     pthread_mutex_unlock(&w->lock);
@@ -339,17 +344,46 @@ static bool catch_up(struct wal_private *w)
     return rv == ERR_STOPPED && commit_failure(w, NULL) == 0;
 }
 
+/* Run steps while `owes` is true. A limited one can be stopped. */
+static void run_steps(struct wal_private *w,
+                      bool (*owes)(struct wal_private *w), bool limited)
+{
+    while (must_catch_up(w) && owes(w) && enter_in_append(w, owes)) {
+        if (owes(w) && !catch_up(w, limited)) {
+            set_catch_up(w, false);
+        }
+        pthread_mutex_unlock(&w->compaction.lock);
+    }
+}
+
 void compact_catch_up(struct wal_private *w)
 {
     if (!is_running(w)) {
         compact_space_give_up(w);
     }
-    while (must_catch_up(w) && owes_step(w) && enter_in_append(w, owes_step)) {
-        if (owes_step(w) && !catch_up(w)) {
-            set_catch_up(w, false);
-        }
-        pthread_mutex_unlock(&w->compaction.lock);
-    }
+    run_steps(w, owes_step, false);
+}
+
+static bool close_owes_step(struct wal_private *w)
+{
+    bool owes;
+
+    pthread_mutex_lock(&w->lock);
+    owes = w->estimate.covered_seq < w->estimate.opened_seq && !is_stopped(w);
+    pthread_mutex_unlock(&w->lock);
+    return owes;
+}
+
+/* The step of an append has no time limit, so that a long merge ends too. */
+static void catch_up_in_close(struct wal_private *w)
+{
+    pthread_mutex_lock(&w->lock);
+    w->compaction.stop_ns = wal_now_ns(w) + (uint64_t)CLOSE_MS * NS_PER_MS;
+    pthread_mutex_unlock(&w->lock);
+    compact_catch_up(w);
+    begin_urgent(w);
+    run_steps(w, close_owes_step, true);
+    end_urgent(w);
 }
 
 static bool has_short_log(struct wal_private *w)
@@ -500,8 +534,8 @@ void compact_auto_stop(struct wal_private *w)
 {
     struct compaction *c = &w->compaction;
 
-    if (is_running(w)) {
-        compact_catch_up(w);
+    if (is_running(w) && must_catch_up(w)) {
+        catch_up_in_close(w);
     }
     pthread_mutex_lock(&w->lock);
     c->stop = true;

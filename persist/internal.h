@@ -189,6 +189,7 @@ struct compaction {
     bool has_caller;        /* atomic; from compact_enter to compact_leave */
     pthread_cond_t wake;    /* used with wal_private.lock, as is stop */
     bool stop;
+    uint64_t stop_ns; /* under `lock`; a close compacts until then; 0: open */
     pthread_t thread;
     bool has_thread;
 };

@@ -274,6 +274,37 @@ static void test_live_appends_compact_in_proportion(void **state)
     }
 }
 
+static void test_live_close_compacts_more_than_one_run(void **state)
+{
+    struct fixture *x = *state;
+    open_briefly(x);
+    overwrite(x, 50, 6000);
+    open_briefly(x);
+    program_ok(wal_set_option(&x->wal, WAL_OPTION_COMPACT_THRESHOLD, 1));
+    program_ok(wal_set_option(&x->wal, WAL_OPTION_COMPACT_RATE, 1000));
+    fixture_set(x, "a", "b");
+    open_briefly(x);
+    assert_true(stats_of(&x->wal).compact_seq >= 6000);
+}
+
+/* Each reading takes 10 s. */
+static uint64_t fast_now_ns(void)
+{
+    static uint64_t ahead_ns;
+    ahead_ns += 10 * UINT64_C(1000000000);
+    return wal_environment_default.now_ns() + ahead_ns;
+}
+
+static void test_live_close_out_of_time_compacts_one_run(void **state)
+{
+    struct fixture *x = *state;
+    open_briefly(x);
+    overwrite(x, 50, 6000);
+    open_briefly(x)->environment.now_ns = fast_now_ns;
+    open_briefly(x);
+    assert_in_range(stats_of(&x->wal).compact_seq, 1, 600);
+}
+
 static void test_live_appends_merge_only_when_overdue(void **state)
 {
     struct fixture *x = *state;
@@ -357,6 +388,8 @@ int main(void)
         fixture_test(test_live_close_runs_the_due_compaction),
         fixture_test(test_live_start_obeys_a_later_threshold),
         fixture_test(test_live_appends_compact_in_proportion),
+        fixture_test(test_live_close_compacts_more_than_one_run),
+        fixture_test(test_live_close_out_of_time_compacts_one_run),
         fixture_test(test_live_appends_merge_only_when_overdue),
         fixture_test(test_live_replay_does_not_wait_for_the_old_log),
         fixture_test(test_live_cleanup_lets_the_compaction_continue),
