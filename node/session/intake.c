@@ -14,13 +14,21 @@ static struct session *session_at(struct list_link *link)
 }
 
 /* Whether the begun writes take less than n_windows. */
+static bool has_time(const struct core *s, const struct intake_queue *q,
+                     uint64_t n_windows)
+{
+    const struct forward_load *l = &s->forward.loads[q - s->intake.queues];
+
+    return l->n < n_windows * machine_window(s->machine) &&
+           l->work < n_windows * INTAKE_WORK_MAX;
+}
+
 static bool has_space(const struct core *s, const struct intake_queue *q,
                       uint64_t n_windows)
 {
     const struct forward_load *l = &s->forward.loads[q - s->intake.queues];
 
-    return l->n < n_windows * machine_window(s->machine) &&
-           l->work < n_windows * INTAKE_WORK_MAX &&
+    return has_time(s, q, n_windows) &&
            (l->work == 0 || l->n < INTAKE_PREDICTED_MAX);
 }
 
@@ -47,12 +55,21 @@ void intake_leave(struct session *session)
     }
 }
 
+/* A pipeline can have writes of both queues. */
+static bool is_behind(const struct core *s)
+{
+    return !has_time(s, &s->intake.queues[0], INTAKE_BURST_WINDOWS) ||
+           !has_time(s, &s->intake.queues[1], INTAKE_BURST_WINDOWS);
+}
+
 static bool is_under_pressure(const struct core *s,
                               const struct intake_queue *q)
 {
-    return (q->n_sessions > INTAKE_FEW &&
-            core_now_ms(s) >= q->long_since_ms + INTAKE_PRESSURE_MS) ||
-           core_now_ms(s) < q->newest_until_ms;
+    uint64_t now_ms = core_now_ms(s);
+
+    return now_ms < q->newest_until_ms ||
+           (q->n_sessions > INTAKE_FEW &&
+            (now_ms >= q->long_since_ms + INTAKE_PRESSURE_MS || is_behind(s)));
 }
 
 static void drop(struct session *session)
@@ -147,6 +164,10 @@ void intake_pass_turns(struct core *s, void (*advance)(struct session *))
                !core_budget_spent(s)) {
             struct session *session = next_in(s, q);
 
+            drop_if_given_up(session); /* the pressure may have begun later */
+            if (session->intake.queue == NULL) {
+                continue;
+            }
             intake_leave(session);
             /* If it has really gone, the reply resets its connection. */
             session->intake.has_given_up = false;
@@ -200,6 +221,7 @@ bool intake_exempt(struct session *session)
 
     in->is_exempt = in->queue != NULL && session->relay == NULL &&
                     ended_ms < session->used_ms + LINK_PATIENCE_MS &&
+                    !(in->has_given_up && is_behind(s)) &&
                     !is_under_pressure(s, in->queue);
     return in->is_exempt;
 }

@@ -12,7 +12,9 @@
  * for INTAKE_PRESSURE_MS. A short burst, stall or failover is no pressure.
  *
  * A client that sends its writes and disconnects at once does not wait for
- * turns: without pressure, they all begin before its session ends.
+ * turns: without pressure, they all begin before its session ends. Once
+ * INTAKE_BURST_WINDOWS have begun that way, a long queue is under pressure, and
+ * a client that has given up is never exempt.
  *
  * While clients give up, the one that has waited longest is the next to do so.
  * Most turns then go to the newest, whose reply still comes in time. All that
@@ -37,7 +39,8 @@ enum {
     INTAKE_OLDEST_TURN = 8, /* one of this many, while clients give up */
     INTAKE_FEW = 16,        /* sessions in a queue */
     INTAKE_CROWD = 64,      /* "many" clients in a second */
-    INTAKE_PRESSURE_MS = 2000
+    INTAKE_PRESSURE_MS = 2000,
+    INTAKE_BURST_WINDOWS = 8 /* about a second */
 };
 
 struct intake_queue {

@@ -290,6 +290,48 @@ static void test_intake_burst_of_closing_clients_succeeds(void **state)
     assert_int_equal(n_begun(n), WINDOW + N_OTHERS);
 }
 
+static void test_intake_burst_of_closing_clients_is_bounded(void **state)
+{
+    enum { BURST = INTAKE_BURST_WINDOWS * WINDOW };
+    struct node *n = open_full(state);
+
+    for (unsigned i = 0; i <= INTAKE_FEW; i++) {
+        (void)other(n, i, "SET c 1");
+    }
+    for (unsigned i = 0; i < 2 * BURST; i++) {
+        hang_up(other(n, INTAKE_FEW + 1, "INCR c"));
+    }
+    assert_int_equal(n_begun(n), BURST);
+}
+
+static void test_intake_few_impatient_clients_are_bounded(void **state)
+{
+    enum { BURST = INTAKE_BURST_WINDOWS * WINDOW };
+    struct node *n = open_full(state);
+
+    for (unsigned i = 0; i < 2 * BURST; i++) {
+        session_give_up(other(n, 0, "INCR c")->session);
+        hang_up(&others[0]);
+    }
+    assert_int_equal(n_begun(n), BURST);
+}
+
+/* No client comes or gives up after the pressure has begun. */
+static void test_intake_short_overload_leaves_no_debt(void **state)
+{
+    struct node *n = open_full_with(state, 2 * INTAKE_PRESSURE_MS);
+
+    for (unsigned i = 0; i <= INTAKE_FEW; i++) {
+        session_give_up(other(n, i, "SET c 1")->session);
+    }
+    pass(n, INTAKE_PRESSURE_MS);
+    settle(n);
+    for (unsigned i = 0; i <= INTAKE_FEW; i++) {
+        expect(&others[i], OVERLOADED);
+    }
+    assert_int_equal(n->replica.n_entries, WINDOW);
+}
+
 static void test_intake_prompt_close_under_pressure_is_ignored(void **state)
 {
     struct node *n = open_full_with(state, 2 * INTAKE_PRESSURE_MS);
@@ -414,6 +456,9 @@ int main(void)
         CASE(test_intake_writes_before_prompt_close_succeed),
         CASE(test_intake_scripts_before_prompt_close_succeed),
         CASE(test_intake_burst_of_closing_clients_succeeds),
+        CASE(test_intake_burst_of_closing_clients_is_bounded),
+        CASE(test_intake_few_impatient_clients_are_bounded),
+        CASE(test_intake_short_overload_leaves_no_debt),
         CASE(test_intake_prompt_close_under_pressure_is_ignored),
         CASE(test_intake_few_clients_that_gave_up_succeed),
         CASE(test_intake_retry_does_not_overtake),
