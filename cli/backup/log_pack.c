@@ -16,6 +16,8 @@ enum {
     TABLE_MAX = EMPTY_SIZE + ROUNDS_MAX * ROW_SIZE
 };
 
+/* Far enough from the limit of off_t for any read near the end of a round. */
+static const uint64_t OFFSET_MAX = INT64_MAX / 2;
 static const uint32_t table_magic = 0x184D2A5C;
 static const char magic[8] = {'C', 'K', 'V', 'B', 'P', 'A', 'C', 'K'};
 
@@ -46,7 +48,7 @@ int log_pack_list(struct log_dir *d, const struct log_dir_file *pack)
         f.since_ms = byte_get_u64(&in);
         f.until_ms = byte_get_u64(&in);
         f.size = byte_get_u64(&in);
-        rv = f.size <= INT64_MAX - f.offset ? log_dir_add(d, &f) : ERR_CORRUPT;
+        rv = f.size <= OFFSET_MAX - f.offset ? log_dir_add(d, &f) : ERR_CORRUPT;
     }
     return rv;
 }
