@@ -55,63 +55,40 @@ void intake_leave(struct session *session)
     }
 }
 
-/* A pipeline can have writes of both queues. */
-static bool is_behind(const struct core *s)
-{
-    return !has_time(s, &s->intake.queues[0], INTAKE_BURST_WINDOWS) ||
-           !has_time(s, &s->intake.queues[1], INTAKE_BURST_WINDOWS);
-}
-
 static bool is_under_pressure(const struct core *s,
                               const struct intake_queue *q)
 {
-    uint64_t now_ms = core_now_ms(s);
-
-    return now_ms < q->newest_until_ms ||
-           (q->n_sessions > INTAKE_FEW &&
-            (now_ms >= q->long_since_ms + INTAKE_PRESSURE_MS || is_behind(s)));
+    return q->n_sessions > INTAKE_FEW || core_now_ms(s) < q->newest_until_ms;
 }
 
-static void drop(struct session *session)
-{
-    intake_leave(session);
-    busy_refuse_all(session);
-}
-
-/* While the newest go first, a queue has no session that has given up. */
 static void drop_if_given_up(struct session *session)
 {
     struct intake_queue *q = session->intake.queue;
-    uint64_t now_ms = core_now_ms(session->core);
-    struct list_link *at, *next;
 
-    if (q == NULL || !session->intake.has_given_up ||
-        !is_under_pressure(session->core, q)) {
-        return;
-    }
-    drop(session);
-    at = now_ms < q->newest_until_ms ? NULL : q->sessions.first;
-    q->newest_until_ms = now_ms + INTAKE_PRESSURE_MS;
-    for (; at != NULL; at = next) {
-        next = at->next;
-        if (session_at(at)->intake.has_given_up) {
-            drop(session_at(at));
-        }
+    if (session->intake.has_given_up) {
+        q->newest_until_ms = core_now_ms(session->core) + INTAKE_PRESSURE_MS;
+        intake_leave(session);
+        busy_refuse_all(session);
     }
 }
 
+/* A queue under pressure has no session that has given up. */
 static void join(struct session *session, struct intake_queue *q)
 {
     struct core *s = session->core;
+    struct list_link *at = &session->intake.link, *next;
 
     intake_leave(session);
-    list_append(&q->sessions, &session->intake.link);
+    list_append(&q->sessions, at);
     session->intake.queue = q;
     session->intake.had_turn = s->intake.turn == session;
     if (++q->n_sessions == INTAKE_FEW + 1) {
-        q->long_since_ms = core_now_ms(s);
+        at = q->sessions.first;
     }
-    drop_if_given_up(session);
+    for (; at != NULL && is_under_pressure(s, q); at = next) {
+        next = at->next;
+        drop_if_given_up(session_at(at));
+    }
 }
 
 bool intake_delays(struct request *r)
@@ -164,10 +141,6 @@ void intake_pass_turns(struct core *s, void (*advance)(struct session *))
                !core_budget_spent(s)) {
             struct session *session = next_in(s, q);
 
-            drop_if_given_up(session); /* the pressure may have begun later */
-            if (session->intake.queue == NULL) {
-                continue;
-            }
             intake_leave(session);
             /* If it has really gone, the reply resets its connection. */
             session->intake.has_given_up = false;
@@ -211,6 +184,15 @@ bool intake_loses_clients(const struct core *s)
                in->crowd_since_ms + INTAKE_PRESSURE_MS;
 }
 
+/* Whether many may wait only because they came together. A pipeline can have
+ * writes of both queues. */
+static bool is_burst(const struct core *s, const struct intake_queue *q)
+{
+    return core_now_ms(s) >= q->newest_until_ms &&
+           has_time(s, &s->intake.queues[0], INTAKE_BURST_WINDOWS) &&
+           has_time(s, &s->intake.queues[1], INTAKE_BURST_WINDOWS);
+}
+
 /* A gateway itself keeps such a client until its writes are answered. */
 bool intake_exempt(struct session *session)
 {
@@ -219,10 +201,10 @@ bool intake_exempt(struct session *session)
     uint64_t ended_ms =
         session->input_ended ? session->ended_ms : core_now_ms(s);
 
-    in->is_exempt = in->queue != NULL && session->relay == NULL &&
-                    ended_ms < session->used_ms + LINK_PATIENCE_MS &&
-                    !(in->has_given_up && is_behind(s)) &&
-                    !is_under_pressure(s, in->queue);
+    in->is_exempt =
+        in->queue != NULL && session->relay == NULL &&
+        ended_ms < session->used_ms + LINK_PATIENCE_MS && !in->has_given_up &&
+        (!is_under_pressure(s, in->queue) || is_burst(s, in->queue));
     return in->is_exempt;
 }
 
@@ -242,7 +224,10 @@ void intake_give_up(struct session *session)
         s->intake.crowd_until_ms = now_ms + INTAKE_PRESSURE_MS;
     }
     session->intake.has_given_up = true;
-    drop_if_given_up(session);
+    if (session->intake.queue != NULL &&
+        is_under_pressure(s, session->intake.queue)) {
+        drop_if_given_up(session);
+    }
     if (intake_loses_clients(s)) {
         busy_refuse_all(session);
     }

@@ -7,14 +7,13 @@
  * than machine_window, and have less than INTAKE_WORK_MAX.
  *
  * A client "gives up" if it closes its side after waiting in vain. It may be a
- * pipe that still reads, so its requests are refused only under pressure: once
- * more than a few have kept waiting in its queue, or many have kept giving up,
- * for INTAKE_PRESSURE_MS. A short burst, stall or failover is no pressure.
+ * pipe that still reads, so its requests are refused only under pressure: while
+ * its write waits among more than a few, or once many clients have kept giving
+ * up for INTAKE_PRESSURE_MS. One stall or failover is no pressure.
  *
  * A client that sends its writes and disconnects at once does not wait for
- * turns: without pressure, they all begin before its session ends. Once
- * INTAKE_BURST_WINDOWS have begun that way, a long queue is under pressure, and
- * a client that has given up is never exempt.
+ * turns: without pressure, they all begin before its session ends. They also do
+ * in a burst of such clients, until INTAKE_BURST_WINDOWS have begun.
  *
  * While clients give up, the one that has waited longest is the next to do so.
  * Most turns then go to the newest, whose reply still comes in time. All that
@@ -46,7 +45,6 @@ enum {
 struct intake_queue {
     struct list sessions;
     uint64_t n_sessions, n_turns;
-    uint64_t long_since_ms; /* while it has more than INTAKE_FEW */
     uint64_t newest_until_ms;
 };
 

@@ -75,32 +75,28 @@ static void test_link_write_with_a_lost_refusal_is_repeated(void **state)
  * Returns whether the write runs. */
 static bool runs_after_closing(void **state, unsigned ms)
 {
-    enum { N_OTHERS = INTAKE_FEW + 1 };
     struct node *n = open_link(open_leader(state));
-    struct client others[N_OTHERS] = {0};
+    struct client others[INTAKE_FEW] = {0};
     unsigned n_entries;
 
-    service_core(n->service)->options.request_timeout_ms =
-        2 * INTAKE_PRESSURE_MS;
     machine_count_work(n->replica.machine, MACHINE_WINDOW_US, 1);
     machine_count_work(n->replica.machine, MACHINE_WINDOW_US, 1);
     for (unsigned i = 0; i < MACHINE_WINDOW_MIN; i++) {
         submit(n->b, "SET b 1");
     }
     n_entries = n->replica.n_entries;
-    for (unsigned i = 0; i < N_OTHERS; i++) {
+    for (unsigned i = 0; i < INTAKE_FEW; i++) {
         connect_client(n, &others[i]);
         submit(&others[i], "SET c 1");
     }
-    pass(n, INTAKE_PRESSURE_MS);
     put_write(n, 0, "SET k 1");
     pass(n, ms);
     put_kind(n, LINK_EOF, LINK_INPUT_COMPLETE, "");
-    for (unsigned i = 0; i < N_OTHERS; i++) {
+    for (unsigned i = 0; i < INTAKE_FEW; i++) {
         expect(&others[i], OK);
         hang_up(&others[i]);
     }
-    return n->replica.n_entries > n_entries + N_OTHERS;
+    return n->replica.n_entries > n_entries + INTAKE_FEW;
 }
 
 static void test_link_pipe_in_an_overload_succeeds(void **state)

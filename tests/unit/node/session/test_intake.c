@@ -44,21 +44,15 @@ static bool has_reply(const struct client *c)
 }
 
 /* A leader that applies slowly, and whose window client `a` has filled. */
-static struct node *open_full_with(void **state, unsigned timeout_ms)
+static struct node *open_full(void **state)
 {
     struct node *n = open_leader(state);
 
-    service_core(n->service)->options.request_timeout_ms = timeout_ms;
     machine_count_work(n->replica.machine, MACHINE_WINDOW_US, 1);
     machine_count_work(n->replica.machine, MACHINE_WINDOW_US, 1);
     repeat(n->a, WINDOW, "SET a 1");
     assert_int_equal(n_begun(n), WINDOW);
     return n;
-}
-
-static struct node *open_full(void **state)
-{
-    return open_full_with(state, TIMEOUT_MS);
 }
 
 static void grow_queue(struct node *n, unsigned n_elements)
@@ -275,21 +269,6 @@ static void test_intake_scripts_before_prompt_close_succeed(void **state)
     assert_int_equal(n_begun(n) - n_before, 300);
 }
 
-static void test_intake_burst_of_closing_clients_succeeds(void **state)
-{
-    struct node *n = open_full(state);
-
-    for (unsigned i = 0; i < N_OTHERS; i++) {
-        (void)other(n, i, "INCR c");
-    }
-    pass(n, LINK_PATIENCE_MS - 1);
-    session_give_up(others[1].session);
-    for (unsigned i = 0; i < N_OTHERS; i++) {
-        hang_up(&others[i]);
-    }
-    assert_int_equal(n_begun(n), WINDOW + N_OTHERS);
-}
-
 static void test_intake_burst_of_closing_clients_is_bounded(void **state)
 {
     enum { BURST = INTAKE_BURST_WINDOWS * WINDOW };
@@ -304,45 +283,15 @@ static void test_intake_burst_of_closing_clients_is_bounded(void **state)
     assert_int_equal(n_begun(n), BURST);
 }
 
-static void test_intake_few_impatient_clients_are_bounded(void **state)
-{
-    enum { BURST = INTAKE_BURST_WINDOWS * WINDOW };
-    struct node *n = open_full(state);
-
-    for (unsigned i = 0; i < 2 * BURST; i++) {
-        session_give_up(other(n, 0, "INCR c")->session);
-        hang_up(&others[0]);
-    }
-    assert_int_equal(n_begun(n), BURST);
-}
-
-/* No client comes or gives up after the pressure has begun. */
-static void test_intake_short_overload_leaves_no_debt(void **state)
-{
-    struct node *n = open_full_with(state, 2 * INTAKE_PRESSURE_MS);
-
-    for (unsigned i = 0; i <= INTAKE_FEW; i++) {
-        session_give_up(other(n, i, "SET c 1")->session);
-    }
-    pass(n, INTAKE_PRESSURE_MS);
-    settle(n);
-    for (unsigned i = 0; i <= INTAKE_FEW; i++) {
-        expect(&others[i], OVERLOADED);
-    }
-    assert_int_equal(n->replica.n_entries, WINDOW);
-}
-
 static void test_intake_prompt_close_under_pressure_is_ignored(void **state)
 {
-    struct node *n = open_full_with(state, 2 * INTAKE_PRESSURE_MS);
+    struct node *n = open_full(state);
 
     for (unsigned i = 0; i <= INTAKE_FEW; i++) {
         (void)other(n, i, "SET c 1");
     }
-    pass(n, INTAKE_PRESSURE_MS);
-    submit(n->b, "SET b 1");
-    hang_up(n->b);
     session_give_up(others[1].session);
+    hang_up(&others[0]);
     hang_up(&others[1]);
     assert_int_equal(n_begun(n), WINDOW);
 }
@@ -362,7 +311,7 @@ static void test_intake_few_clients_that_gave_up_succeed(void **state)
 
 static void test_intake_retry_does_not_overtake(void **state)
 {
-    struct node *n = open_full_with(state, 2 * INTAKE_PRESSURE_MS);
+    struct node *n = open_full(state);
     struct client *retry;
 
     session_give_up(other(n, 0, "SET c 1")->session);
@@ -371,10 +320,8 @@ static void test_intake_retry_does_not_overtake(void **state)
     for (unsigned i = 2; i < INTAKE_FEW; i++) {
         (void)other(n, i, "SET c 1");
     }
-    retry = other(n, 1, "INCR b");
-    pass(n, INTAKE_PRESSURE_MS);
     assert_false(has_reply(n->b));
-    session_give_up(others[2].session);
+    retry = other(n, 1, "INCR b");
     expect(&others[0], OVERLOADED);
     expect(n->b, OVERLOADED OVERLOADED OVERLOADED);
     settle(n);
@@ -384,13 +331,12 @@ static void test_intake_retry_does_not_overtake(void **state)
 static void test_intake_newest_goes_first_while_clients_give_up(void **state)
 {
     enum { N = 2 * INTAKE_OLDEST_TURN };
-    struct node *n = open_full_with(state, 2 * INTAKE_PRESSURE_MS);
+    struct node *n = open_full(state);
 
     submit(n->b, "SET b 1");
     for (unsigned i = 0; i < N; i++) {
         (void)other(n, i, "SET c 1");
     }
-    pass(n, INTAKE_PRESSURE_MS);
     session_give_up(n->b->session);
     expect(n->b, OVERLOADED);
     apply(n, WINDOW + 1);
@@ -455,10 +401,7 @@ int main(void)
         CASE(test_intake_closed_session_frees_its_place),
         CASE(test_intake_writes_before_prompt_close_succeed),
         CASE(test_intake_scripts_before_prompt_close_succeed),
-        CASE(test_intake_burst_of_closing_clients_succeeds),
         CASE(test_intake_burst_of_closing_clients_is_bounded),
-        CASE(test_intake_few_impatient_clients_are_bounded),
-        CASE(test_intake_short_overload_leaves_no_debt),
         CASE(test_intake_prompt_close_under_pressure_is_ignored),
         CASE(test_intake_few_clients_that_gave_up_succeed),
         CASE(test_intake_retry_does_not_overtake),
