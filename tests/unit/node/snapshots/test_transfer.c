@@ -560,7 +560,7 @@ static void test_transfer_reads_the_received_file_three_times(void **state)
     teardown();
 }
 
-static bool damages_next_block;
+static unsigned n_blocks_until_damage;
 
 /* Change LZ4's checksum before the checksums of the file cover it. */
 int __real_snapshot_block_compress(const uint8_t *raw, size_t raw_size,
@@ -571,9 +571,8 @@ int __wrap_snapshot_block_compress(const uint8_t *raw, size_t raw_size,
                                    struct snapshot_buffer *out)
 {
     int rv = __real_snapshot_block_compress(raw, raw_size, out);
-    if (rv == 0 && damages_next_block) {
+    if (rv == 0 && n_blocks_until_damage > 0 && --n_blocks_until_damage == 0) {
         out->data[out->size - 1] ^= 1;
-        damages_next_block = false;
     }
     return rv;
 }
@@ -582,9 +581,9 @@ int __wrap_snapshot_block_compress(const uint8_t *raw, size_t raw_size,
 static void test_transfer_of_a_block_written_wrongly_is_rejected(void **state)
 {
     (void)state;
-    damages_next_block = true;
+    n_blocks_until_damage = 2; /* the first one is checked by any reader */
     setup();
-    assert_false(damages_next_block);
+    assert_int_equal(n_blocks_until_damage, 0);
     exchange();
     assert_int_equal(b.n_offered, 0);
     assert_int_equal(fake_stats(&a).heal.n_found, 1);
