@@ -120,6 +120,13 @@ static bool is_recalled(const struct sim_user *u, struct bytes reply)
            u->active.us - u->steps[0].sent.us >= u->owner->timeout_us;
 }
 
+/* In an overload, the requests of a user that has given up are dropped. */
+static bool is_dropped(const struct sim_user *u, struct bytes reply)
+{
+    return u->state == USER_GAVE_UP && u->owner->sim->long_write_us > 0 &&
+           bytes_starts(reply, bytes_of("-BUSY the node is overloaded"));
+}
+
 static bool may_get_error(const struct sim_user *u,
                           const struct sim_user_step *step, struct bytes reply)
 {
@@ -146,7 +153,8 @@ static bool may_get_error(const struct sim_user *u,
     return (step->kind == STEP_KILL && is_unknown &&
             had_outage(u, &step->sent)) ||
            (has_text(reply, "EXECABORT") && u->has_error) ||
-           is_recalled(u, reply) || is_refusal(g, reply);
+           is_recalled(u, reply) || is_dropped(u, reply) ||
+           is_refusal(g, reply);
 }
 
 static bool take_error(struct sim_user *u, const struct sim_user_step *step,
