@@ -205,10 +205,13 @@ class BackupCopy(unittest.TestCase):
         self.ctl('del missing', code=None)
         Gateway(self.c).call('DEL', 'missing')
         expect_age(is_old=False)
-        for write in ('SET', 'second', 1), ('SET', 'large', os.urandom(5 << 20)), ('FLUSHALL',):
+        # The backup still has the expired key, so the first write leaves the count equal.
+        for needs_log, *write in ((True, 'SET', 'second', 1), (False, 'SET', 'third', 1),
+                                  (True, 'SET', 'second', os.urandom(5 << 20)), (True, 'FLUSHALL')):
             self.node.call(*write)
             elect()
             expect_age(is_old=True)
+            self.assertEqual(int(info('backup_raw_bytes')) > 0, needs_log)
             self.ctl('backup', self.dir)
 
     def test_drill_fails_for_an_old_backup_and_for_another_cluster(self):

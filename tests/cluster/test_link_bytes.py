@@ -101,7 +101,7 @@ class Backup(unittest.TestCase):
         self.addCleanup(tool.kill)
 
         def is_stored(index):
-            done = c.ctl.run('verify -o json', folder, code=None, at=())  # reads no log of the node
+            done = c.ctl.run('verify -o json', folder, code=None)
             ranges = json.loads(done.stdout or '{}').get('ranges')
             return ranges and ranges[-1]['last_index'] >= index
 

@@ -99,6 +99,9 @@ static bool apply_idle(struct source *source, struct source_log *log,
 static bool has_all_data(const struct invocation *in,
                          const struct cluster_node *leader, struct state *s)
 {
+    if (leader->info.keys > store_count(s->store)) {
+        return false; /* only a write adds a key, so the log is not needed */
+    }
     struct source source = {.timeout_ms = verb_timeout_ms(in)};
     struct source_log now = {.reply = NULL};
     struct err_info ignored;
