@@ -45,7 +45,7 @@ int command_expiry_option(struct command_expiry *e, uint32_t argc,
 bool command_expiry_at(const struct command_expiry *e, uint64_t now_ms,
                        const char *name, uint64_t *at_ms, struct buffer *reply)
 {
-    int64_t base = e->absolute ? 0 : (int64_t)now_ms;
+    uint64_t base = e->absolute ? 0 : now_ms;
     int64_t n;
 
     if (!number_parse(e->time, &n)) {
@@ -57,11 +57,11 @@ bool command_expiry_at(const struct command_expiry *e, uint64_t now_ms,
         return false;
     }
     n = e->seconds ? n * 1000 : n;
-    if (n > INT64_MAX - base) {
+    if (__builtin_add_overflow(n, base, &n)) {
         reply_invalid(reply, name);
         return false;
     }
-    *at_ms = (uint64_t)(n + base);
+    *at_ms = (uint64_t)n;
     return true;
 }
 
@@ -142,7 +142,7 @@ static bool expire_parse(uint32_t argc, const struct bytes *argv,
     const char *name = milliseconds ? absolute ? "pexpireat" : "pexpire"
                        : absolute   ? "expireat"
                                     : "expire";
-    int64_t base = 0;
+    uint64_t base = 0;
 
     *flags = expire_options(argc, argv, reply);
     if (*flags < 0) {
@@ -159,13 +159,12 @@ static bool expire_parse(uint32_t argc, const struct bytes *argv,
     }
     *at_ms = milliseconds ? *at_ms : *at_ms * 1000;
     if (env != NULL && !absolute) {
-        base = (int64_t)(*at_ms > 0 ? command_grant_ms(env) : env->now_ms);
+        base = *at_ms > 0 ? command_grant_ms(env) : env->now_ms;
     }
-    if (*at_ms > INT64_MAX - base) {
+    if (__builtin_add_overflow(*at_ms, base, at_ms)) {
         reply_invalid(reply, name);
         return false;
     }
-    *at_ms += base;
     return true;
 }
 
