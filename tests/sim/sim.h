@@ -228,6 +228,8 @@ bool sim_node_is_starting(const struct sim_node *n);
 void sim_node_crash(struct sim_node *n, bool power_failure, const char *why);
 void sim_node_stop(struct sim_node *n); /* replica_close: clean */
 void sim_node_pause(struct sim_node *n, bool paused);
+/* For the nodes that run, and for their later starts. */
+void sim_set_request_timeout(struct sim *sim, unsigned ms);
 /* With slow applying: whether it has a backlog, so each step takes 20 ms. */
 bool sim_node_is_slowed(const struct sim_node *n);
 /* Whether a client can reach it now. */

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "node/command/stamp.h"
+#include "tests/lib/defaults.h"
 
 enum {
     POLL_US = 10 * 1000,
@@ -227,6 +228,14 @@ void sim_gateway_note_lag(struct sim *sim, int64_t lag_ms)
     }
 }
 
+/* The step of the clocks also expires the tokens of ONCE, and the neighbor's
+ * session. If commits take seconds, no session would last for one write. */
+static bool may_end_session(const struct sim *sim)
+{
+    return !sim->options.tokens && sim->net.options.delay_us == 0 &&
+           sim->nodes[1].disk.durable_us == 0;
+}
+
 static void inject_fault(struct sim_gateway *g)
 {
     uint64_t percent = sim_random_below(&g->random, 100);
@@ -239,8 +248,8 @@ static void inject_fault(struct sim_gateway *g)
         stop(g);
     } else if (percent < 16) {
         freeze(g, sim_random_delay(&g->random, POLL_US, FREEZE_US_MAX));
-    } else if (percent < 24 && !g->sim->options.tokens) {
-        end_session(g); /* this would also expire the tokens of ONCE */
+    } else if (percent < 24 && may_end_session(g->sim)) {
+        end_session(g);
     } else {
         sim_wires_disturb(g, true);
     }
@@ -422,6 +431,9 @@ static void run_lone_fault(struct sim_gateway *g)
     if (g->may_lose_session) {
         sim_advance(g->sim, CLOCKS_SETTLE_US);
     }
+    /* A node ends a link when a request times out. Slow applying must not cause
+     * that, so the timeout is not one of the short ones. */
+    sim_set_request_timeout(g->sim, defaults_service().request_timeout_ms);
     n_elections = g->sim->check.n_elections;
     g->lone_fault = (enum sim_lone_fault)sim_random_range(
         &g->random, SIM_LONE_SLOW_LINK, SIM_LONE_SILENT_DEATH);

@@ -6,7 +6,6 @@
 
 #include "node/replica/inspect.h"
 #include "node/replica/state.h"
-#include "node/session/core.h"
 #include "tests/lib/defaults.h"
 #include "tests/sim/sim.h"
 #include "tests/sim/sim_gateway.h"
@@ -370,15 +369,11 @@ static void set_delays(struct sim *sim, uint64_t disk_us, uint64_t link_us,
                        unsigned request_timeout_ms)
 {
     sim->net.options.delay_us = link_us;
-    sim->options.request_timeout_ms = request_timeout_ms;
+    sim_set_request_timeout(sim, request_timeout_ms);
     for (unsigned id = 1; id <= sim->options.n_nodes; id++) {
         struct sim_node *n = &sim->nodes[id];
 
         n->disk.durable_us = n->job_us_max = disk_us;
-        if (n->up) {
-            service_core(n->service)->options.request_timeout_ms =
-                request_timeout_ms;
-        }
     }
 }
 

@@ -20,6 +20,7 @@
 #include <string.h>
 
 #include "node/replica/state.h"
+#include "node/session/core.h"
 #include "node/snapshots/private.h"
 #include "util/block.h"
 #include "raftlog/internal.h"
@@ -505,6 +506,17 @@ bool sim_node_enter(struct sim_node *n)
     n->inside = true;
     sim_disk_select(&n->disk);
     return true;
+}
+
+void sim_set_request_timeout(struct sim *sim, unsigned ms)
+{
+    sim->options.request_timeout_ms = ms;
+    for (unsigned id = 1; id <= sim->options.n_nodes; id++) {
+        if (sim->nodes[id].up) {
+            service_core(sim->nodes[id].service)->options.request_timeout_ms =
+                ms;
+        }
+    }
 }
 
 bool sim_node_is_slowed(const struct sim_node *n)
