@@ -142,9 +142,9 @@ int wal_incremental_sync(wal_t *wal, void *engine);
  * are not compacted and an estimated WAL_COMPACT_RATIO of them is superseded,
  * when the log exceeds WAL_OPTION_COMPACT_LOG_BYTES, when most of the compacted
  * data is deleted, and when the disk is full. If an earlier process has left a
- * compaction due, appends take part in it, and wal_destroy for about 5 s at
- * most. It reads the log only; get_all_keys is not called but must not be
- * NULL. */
+ * compaction due, appends take part in it, and wal_destroy for up to 5 s. A
+ * merge of the compacted files can make either call take longer.
+ * It reads the log only; get_all_keys is not called but must not be NULL. */
 int wal_start_compaction(wal_t *wal, void *engine,
                          int (*get_all_keys)(void *engine, char ***keys,
                                              int *count));
