@@ -41,7 +41,7 @@ COPY LICENSE /usr/share/doc/concordkv/LICENSE
 # empty line, and gives them to an empty image. WORKDIR comes before USER, because
 # BuildKit would look for the user in that image.
 FROM programs AS node
-LABEL concordkv.image=node org.opencontainers.image.version=1.1.0
+LABEL concordkv.image=node org.opencontainers.image.version=1.2.0-dev
 ENV CONCORDKV_DATA_DIR=/var/lib/concordkv \
     CONCORDKV_LISTEN_CLIENT=0.0.0.0:6379 \
     CONCORDKV_LISTEN_PEER=0.0.0.0:7379 \

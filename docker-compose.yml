@@ -8,7 +8,7 @@
 # There is no password, so the ports are open to this machine only.
 
 x-concordkv: &concordkv
-  image: ${CONCORDKV_IMAGE:-concordkv:1.1.0}
+  image: ${CONCORDKV_IMAGE:-concordkv:1.2.0-dev}
   build:
     context: .
     target: node
