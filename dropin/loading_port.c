@@ -185,9 +185,7 @@ static int listen_all(struct loading_port *p, const struct launch *l,
     int rc = l->listen[0] != '\0' ? listen_tcp(p, l, info) : 0;
 
     return rc == 0 && path[0] != '\0'
-               ? listen_unix(&p->unix_socket, path,
-                             mode[0] != '\0' ? mode : "666", incoming_unix,
-                             info)
+               ? listen_unix(&p->unix_socket, path, mode, incoming_unix, info)
                : rc;
 }
 

@@ -170,8 +170,7 @@ int listen_unix(uv_pipe_t *pipe, const char *path, const char *mode,
                        "--unix-socket: longer than %zu bytes",
                        sizeof address.sun_path - 1);
     }
-    if (mode[0] == '\0' || mode[strspn(mode, "01234567")] != '\0' ||
-        bits > 0777) {
+    if (mode[strspn(mode, "01234567")] != '\0' || bits > 0777) {
         return err_set(info, ERR_INVALID,
                        "--unix-socket-mode: must be octal, from 0 to 777");
     }
@@ -179,7 +178,9 @@ int listen_unix(uv_pipe_t *pipe, const char *path, const char *mode,
     delete_stale_socket(&address);
     rc = uv_pipe_bind(pipe, path);
     /* No client can connect before uv_listen. */
-    rc = rc == 0 && chmod(path, (mode_t)bits) != 0 ? -errno : rc;
+    if (rc == 0 && mode[0] != '\0' && chmod(path, (mode_t)bits) != 0) {
+        rc = -errno;
+    }
     rc = rc != 0 ? rc : uv_listen((uv_stream_t *)pipe, UNIX_BACKLOG, incoming);
     /* libuv reports a missing directory as UV_EACCES. */
     return rc != 0 ? err_set(info, ERR_IO, "cannot listen on %s: %s%s", path,

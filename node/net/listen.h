@@ -40,9 +40,9 @@ int listen_fd(const struct listener *l, unsigned i);
  * kernel ignores further ones at no cost to this process; they try again. */
 void listen_set_short_backlog(struct listener *l, bool is_short);
 
-/* Listen on a Unix socket with the octal permissions `mode`. The caller has
- * initialized the pipe; closing it deletes the file. Errors: ERR_INVALID,
- * ERR_IO. */
+/* Listen on a Unix socket with the octal permissions `mode`; "" follows the
+ * umask. The caller has initialized the pipe; closing it deletes the file.
+ * Errors: ERR_INVALID, ERR_IO. */
 int listen_unix(uv_pipe_t *pipe, const char *path, const char *mode,
                 uv_connection_cb incoming, struct err_info *info);
 
