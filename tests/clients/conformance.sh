@@ -9,7 +9,7 @@ CTL=$1 SERVER=$2
 . "$here/lib.sh"
 start_redis
 # A long timeout, so that a busy machine does not cause an election.
-start_cluster cluster --election-timeout-ms 2000
+start_cluster cluster --election-timeout-ms 2000 --users-need-password no
 n=0 code=1
 while [ "$code" != 0 ]; do
     before=$("$CTL" leader --endpoints "$ENDPOINTS")

@@ -114,8 +114,9 @@ static void wait_writes_accepted(struct cluster *c)
 
 static void test_disk_full_on_the_leader_refuses_only_writes(void **state)
 {
-    struct cluster_options options = {.election_timeout_ms = CLUSTER_STEADY_MS,
-                                      .args = {"--segment-bytes", "1m", NULL}};
+    struct cluster_options options = {
+        .election_timeout_ms = CLUSTER_STEADY_MS,
+        .args = {"--segment-bytes", "1m", "--users-need-password", "no", NULL}};
     struct small_disk disk;
     struct cluster c;
     char error[200];

@@ -1,5 +1,5 @@
 /* The options of a node that was started without any, on a machine with
- * DEFAULTS_MEMORY, with three exceptions. Tests change the fields that they are
+ * DEFAULTS_MEMORY, with four exceptions. Tests change the fields that they are
  * about. */
 #ifndef TESTS_LIB_DEFAULTS_H
 #define TESTS_LIB_DEFAULTS_H
@@ -17,6 +17,8 @@ static inline const struct config *defaults_config(void)
     c.service.writes.request_bytes_max = COMMAND_OLD_REPLY_MAX;
     /* The sessions of a test have no loopback address. */
     c.service.protected_mode = false;
+    /* Tests of rights create users on nodes without a password. */
+    c.service.users_need_password = false;
     return &c;
 }
 

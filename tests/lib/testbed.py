@@ -282,7 +282,8 @@ class Ctl:
 class Node(contextlib.AbstractContextManager):
     """The ports, data directory, server log and process of one node. Of two equal options, the
     later one applies. `addresses` are those for clients, peers and HTTP; by default, free ones."""
-    DEFAULTS = ('--segment-bytes', '1m')
+    # Tests of rights create users on nodes without a password.
+    DEFAULTS = ('--segment-bytes', '1m', '--users-need-password', 'no')
     enter = ()  # the prefix of its command, such as `ip netns exec NAME`
 
     def __init__(self, program, root, number=1, *options, label=None, addresses=()):

@@ -99,7 +99,7 @@ class Client(testbed.Connection):
 
 class Member(Node):
     """A node whose own options override those of a start, such as the defaults of a release."""
-    DEFAULTS = ()
+    DEFAULTS = ('--users-need-password', 'no')
 
     def command(self, *options):
         program, *own = super().command()

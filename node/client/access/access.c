@@ -423,6 +423,11 @@ static const char *log_in(struct session *session, struct bytes name,
     if (hash != NULL && !has_hash(rules, hash)) {
         return "wrong_password";
     }
+    if (hash != NULL && s->options.users_need_password &&
+        s->clients->access.has_password &&
+        user_has_rule(rules, bytes_of("nopass"))) {
+        return "user_without_password";
+    }
     if (!bytes_is(name, ACCESS_DEFAULT_USER) &&
         (user = user_ref(s, find_item(s, name))) == NULL) {
         return "no_memory";

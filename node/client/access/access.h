@@ -4,6 +4,10 @@
  * is not replicated, so a node without data or without a leader is neither open
  * nor locked. All other users are in the store (node/command/user.h).
  *
+ * With users_need_password, a node without a password creates users only for a
+ * restore, because they would stay after a password is set. A node with a
+ * password accepts a user with `nopass` only by a certificate.
+ *
  * A login as such a user passes the read barrier: it sees every acknowledged
  * change. A command is checked when it arrives, on the node of its client, also
  * if it is forwarded or queued by MULTI. That node may lack a change, so:

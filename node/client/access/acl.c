@@ -11,6 +11,7 @@
 #include "node/resp/resp.h"
 #include "node/session/queue.h"
 #include "node/session/reply.h"
+#include "node/store/source.h"
 #include "util/password.h"
 
 /* ---- SETUSER and DELUSER ---- */
@@ -388,14 +389,19 @@ static void help(struct buffer *reply)
 
 /* ---- requests ---- */
 
+static bool may_set_users(const struct core *s)
+{
+    return !s->options.users_need_password || s->clients->access.has_password ||
+           (s->replica != NULL &&
+            store_source(machine_store(s->machine)) == STORE_SOURCE_RESTORING);
+}
+
 static void acl_submit(struct session *session, const struct command *command,
                        uint32_t argc, const struct bytes *argv)
 {
     struct buffer *reply = &session->core->scratch;
     bool queued = true;
-    if (command_is(argv[1], "SETUSER") &&
-        session->core->options.users_need_password &&
-        !session->core->clients->access.has_password) {
+    if (command_is(argv[1], "SETUSER") && !may_set_users(session->core)) {
         resp_error(reply, "ERR users are stored, so creating one needs a "
                           "password; set requirepass or --password-file");
         queued = false;

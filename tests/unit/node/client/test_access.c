@@ -204,6 +204,17 @@ static void present(struct node *n, const char *name)
     service_release(n->service);
 }
 
+static void test_access_user_without_password_needs_certificate(void **state)
+{
+    struct node *n = open_secured(state, 1);
+    service_core(n->service)->options.users_need_password = true;
+    run(n->a, "ACL SETUSER app on nopass +@all", OK);
+    run(n->b, "AUTH app any", WRONGPASS);
+    present(n, "app");
+    settle(n);
+    run(n->b, "ACL WHOAMI", "$3\r\napp\r\n");
+}
+
 static void test_access_certificate_of_enabled_user_succeeds(void **state)
 {
     static const char *const others[] = {"default", "unknown", "disabled"};
@@ -388,6 +399,7 @@ int main(void)
         TEST(test_access_rules_of_redis_are_accepted),
         TEST(test_access_every_command_without_login_is_rejected),
         TEST(test_access_every_command_without_rights_is_rejected),
+        TEST(test_access_user_without_password_needs_certificate),
         TEST(test_access_hello_with_password_succeeds),
         TEST(test_access_remote_client_in_protected_mode_is_rejected),
         TEST(test_access_command_beyond_rights_is_rejected),
