@@ -16,6 +16,7 @@
 #include "dropin/growth.h"
 #include "dropin/restore.h"
 #include "dropin/volume.h"
+#include "node/rdb/rdb_known.h"
 #include "util/growth_record.h"
 
 enum { WORDS_MAX = 64, COPY_BYTES = 1 << 30 };
@@ -90,8 +91,10 @@ static int export_rdb(const struct hand_back *h, char **options,
     if (*options != NULL) {
         return err_set(info, ERR_INVALID, "--to-redis has too many arguments");
     }
-    /* The rest of a container may be small or read-only. */
+    /* The rest of a container may be small or read-only. The files of Redis
+     * belong in its volume, also in an anonymous one. */
     if (setenv("TMPDIR", h->dir, 0) != 0 ||
+        setenv("CONCORDCTL_EPHEMERAL", "", 1) != 0 ||
         (pid = child_start(words, NULL, NULL)) < 0 ||
         waitpid(pid, &status, 0) < 0 || status != 0) {
         return err_set(info, ERR_IO, "cannot export the data: %s",
@@ -107,7 +110,7 @@ static int export_rdb(const struct hand_back *h, char **options,
 static int copy_as_aof(const struct hand_back *h, struct err_info *info)
 {
     int from = open(h->rdb, O_RDONLY | O_CLOEXEC);
-    int to = open(h->aof, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0666);
+    int to = open(h->aof, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
     struct file *file = NULL;
     ssize_t n = from >= 0 && to >= 0 ? 1 : -1;
     int rc = 0;
@@ -129,12 +132,27 @@ static int copy_as_aof(const struct hand_back *h, struct err_info *info)
     return rc;
 }
 
+/* Let the node know the export, so that its next start can tell that file from
+ * one that a user has put back. */
+static bool record_export(const struct hand_back *h)
+{
+    const struct volume *v = &h->volume;
+    struct rdb_known old, new;
+
+    (void)rdb_known_read(v->node, v->rdb.path, &old);
+    int rc = rdb_known_read(v->node, h->rdb, &new);
+    (void)strcpy(new.note, "exported");
+    return rc == 0 && rdb_known_write(v->node, &new,
+                                      old.note[0] != '\0' ? &old : NULL) == 0;
+}
+
 /* Write concordkv.returned last. Until then, the files may be older than the
  * node's data, so files that Redis derives from them must not replace that
  * data. */
 static int install(const struct hand_back *h, struct err_info *info)
 {
     const struct volume *v = &h->volume;
+    const char *text = record_export(h) ? "recorded\n" : "";
     int rc = 0;
 
     if (v->rdb.state != SOURCE_OWN) {
@@ -148,7 +166,8 @@ static int install(const struct hand_back *h, struct err_info *info)
     if (rc == 0 &&
         (file_rename(h->rdb, v->rdb.path) != 0 ||
          (h->writes_aof && file_rename(h->aof, v->single_aof) != 0) ||
-         file_sync_dir(h->dir) != 0 || file_replace(v->returned, "", 0) != 0)) {
+         file_sync_dir(h->dir) != 0 ||
+         file_replace(v->returned, text, strlen(text)) != 0)) {
         rc = err_set(info, ERR_IO, "cannot write in %s: %s", h->dir,
                      strerror(errno));
     }

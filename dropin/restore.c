@@ -159,12 +159,17 @@ static int settle(struct restore *r, bool cancels, struct err_info *info)
     struct stat st;
     int rc = 0;
 
-    if (volume_has(r->ready) &&
-        (cancels || fstat(r->lock, &st) != 0 ||
-         llabs(time(NULL) - st.st_mtime) > READY_MINUTES * 60)) {
-        REPORT("warning: the restore that waited for a restart %s",
-               cancels ? "is canceled" : "has expired; the data are unchanged");
+    if (volume_has(r->ready) && cancels) {
+        REPORT("%s", "the restore that waited for a restart is canceled");
         rc = move(r, r->ready, r->partial, info);
+    } else if (volume_has(r->ready) &&
+               (fstat(r->lock, &st) != 0 ||
+                llabs(time(NULL) - st.st_mtime) > READY_MINUTES * 60)) {
+        return err_set(info, ERR_EXISTS,
+                       "a restore has waited for more than %d minutes: to "
+                       "replace the current data, run 'touch %s'; to keep "
+                       "them, run 'rm -r %s'",
+                       READY_MINUTES, r->folder, r->folder);
     } else if (volume_has(r->ready) || volume_has(r->chosen)) {
         rc = lock_volume(r, info);
         rc = rc != 0 ? rc : replace_data(r, info);

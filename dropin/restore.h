@@ -5,8 +5,9 @@
  * server runs. Its name there is the state of the restore:
  *
  *   partial  It is being built, or is left over. Nothing else has changed.
- *   ready    It is complete, and waits for the next start. It expires, so that
- *            a forgotten restore never replaces the writes of days.
+ *   ready    It is complete, and waits for the next start. A late start is
+ *            refused, so that a forgotten restore never replaces the writes of
+ *            days. The time of the folder counts.
  *   chosen   The old data are being renamed. No server may start before this
  *            node has taken their place.
  *
@@ -21,8 +22,8 @@
 int restore_run(char **args, struct err_info *info);
 
 /* Complete a restore in dir, or delete its leftovers. Call it before anything
- * else reads or locks dir. Errors: ERR_LOCKED, ERR_IO; ERR_EXISTS an empty node
- * would follow an interrupted restore. */
+ * else reads or locks dir. Errors: ERR_LOCKED, ERR_IO; ERR_EXISTS the restore
+ * has waited too long, or an empty node would follow an interrupted one. */
 int restore_resume(const char *dir, struct err_info *info);
 
 /* redis-server --set-aside: rename the data of a stopped member, which then

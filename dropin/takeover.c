@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "dropin/loading_port.h"
@@ -196,23 +197,27 @@ static int start_first(const struct takeover *t, struct volume *v,
                          v->dir, name);
 }
 
-/* An export, or an older file that a user has put back. Loading it could lose
- * writes, and the node would not keep it current. */
-static void retire_copy(const struct volume *v)
+static int refuse_put_back(const struct volume *v, struct err_info *info)
 {
-    struct err_info ignored_error;
+    return err_set(info, ERR_EXISTS,
+                   "%s was put into a volume that has other data: to serve "
+                   "that file, run 'redis-server --restore %s --dir %s'; to "
+                   "keep the current data, rename the file",
+                   v->rdb.path, v->rdb.path, v->dir);
+}
 
-    WARN(
-        "%s is not loaded, because %s has the data; to restore that copy, stop "
-        "the server, rename that directory, and put the file back; or give "
-        "its new name to redis-server --restore",
-        v->rdb.path, v->node);
-    (void)volume_set_aside(v, v->rdb.path, "old", &ignored_error);
+/* Whether --to-redis has written the RDB file, and has left no record of it. */
+static bool is_unrecorded_export(const struct volume *v)
+{
+    struct stat st;
+
+    return v->rdb.state == SOURCE_OWN && stat(v->returned, &st) == 0 &&
+           st.st_size == 0;
 }
 
 static int start_again(const struct volume *v, struct err_info *info)
 {
-    struct rdb_known file;
+    struct err_info ignored_error;
 
     if (loaded(v)->state == SOURCE_NEW) {
         return err_set(info, ERR_EXISTS,
@@ -220,14 +225,20 @@ static int start_again(const struct volume *v, struct err_info *info)
                        "one that you do not want to serve",
                        loaded(v)->files, v->node);
     }
-    if (v->rdb.state == SOURCE_IMPORTED) {
-        adopt_rdb(v, v->node, RDB_KNOWN_IMPORTED);
-    } else if (v->rdb.state == SOURCE_OWN && volume_has(v->returned)) {
+    if (is_unrecorded_export(v)) {
         adopt_rdb(v, v->node, "exported");
-    } else if (v->rdb.state == SOURCE_OWN &&
-               rdb_known_read(v->node, v->rdb.path, &file) == 0 &&
-               file.note[0] == '\0') {
-        retire_copy(v);
+        return 0;
+    }
+    enum volume_origin origin =
+        source_has_data(&v->rdb) ? volume_rdb_origin(v) : ORIGIN_NODE;
+    if (origin == ORIGIN_USER || v->rdb.state == SOURCE_NEW) {
+        return refuse_put_back(v, info);
+    }
+    if (origin == ORIGIN_UNKNOWN && v->rdb.state == SOURCE_IMPORTED) {
+        adopt_rdb(v, v->node, RDB_KNOWN_IMPORTED);
+    } else if (origin == ORIGIN_UNKNOWN) {
+        /* It may have writes that the node lacks, so no save may replace it. */
+        (void)volume_set_aside(v, v->rdb.path, "old", &ignored_error);
     }
     return 0;
 }
@@ -237,6 +248,7 @@ static int start_gateway(const struct volume *v, struct err_info *info)
     const struct source *s =
         volume_has(v->returned) && ignored(v)->state == SOURCE_NEW ? ignored(v)
                                                                    : loaded(v);
+    struct volume_names last;
 
     if (volume_has(v->node)) {
         return err_set(info, ERR_EXISTS,
@@ -245,6 +257,11 @@ static int start_gateway(const struct volume *v, struct err_info *info)
                        "it with 'concordctl restore %s --online' and rename "
                        "that directory",
                        v->node, v->node);
+    }
+    if (s->state != SOURCE_NEW && source_has_data(&v->rdb) &&
+        !volume_has(v->returned) && volume_load_names(v->dir, &last) &&
+        last.is_retired) {
+        return refuse_put_back(v, info);
     }
     return s->state != SOURCE_NEW
                ? 0
@@ -267,45 +284,32 @@ static int drop_outdated_node(const struct volume *v, struct err_info *info)
     return ignored(v)->state == SOURCE_NEW ? refuse_ignored(v, info) : 0;
 }
 
-/* Servers of Redis can share a directory, but it has only one node. Returns 0
- * with a warning if release 0.7 has served the node, and then sets
- * *is_other_server, because the node may belong to another server. */
-static int check_owner(struct volume *v, bool *is_other_server,
-                       struct err_info *info)
+/* Servers of Redis can share a directory, but it has only one node. */
+static int check_owner(const struct volume *v, struct err_info *info)
 {
     const struct volume_names *now = &v->names;
     struct volume_names last;
 
-    if (!volume_has(v->node)) {
+    if (!volume_has(v->node) || !volume_load_names(v->dir, &last)) {
         return 0;
     }
-    if (!volume_load_names(v->dir, &last)) {
-        v->names.is_adopted = true;
-        return 0;
-    }
-    v->names.is_adopted = last.is_adopted;
     bool is_rdb = strcmp(last.rdb, now->rdb) != 0;
     if (!is_rdb && !(last.appendonly && now->appendonly &&
                      strcmp(last.aof, now->aof) != 0)) {
         return 0;
     }
-    err_set(info, ERR_EXISTS,
-            "%s has the data of a server with %s %s: give each server its own "
-            "dir; if this is that server, delete %s.names",
-            v->node, is_rdb ? "dbfilename" : "appendfilename",
-            is_rdb ? last.rdb : last.aof, v->node);
-    if (last.is_adopted) {
-        WARN("%s", info->message);
-    }
-    *is_other_server = true;
-    return last.is_adopted ? 0 : ERR_EXISTS;
+    return err_set(
+        info, ERR_EXISTS,
+        "%s has the data of a server with %s %s: give each server its own "
+        "dir; if this is that server, delete %s.names",
+        v->node, is_rdb ? "dbfilename" : "appendfilename",
+        is_rdb ? last.rdb : last.aof, v->node);
 }
 
 static int start_node(const struct takeover *t, struct volume *v,
                       struct err_info *info)
 {
-    bool is_other_server = false;
-    int rc = check_owner(v, &is_other_server, info);
+    int rc = check_owner(v, info);
 
     rc = rc != 0 ? rc : drop_outdated_node(v, info);
     if (rc != 0) {
@@ -316,7 +320,7 @@ static int start_node(const struct takeover *t, struct volume *v,
                        strerror(errno));
     }
     rc = volume_has(v->node) ? start_again(v, info) : start_first(t, v, info);
-    if (rc == 0 && !is_other_server) {
+    if (rc == 0) {
         (void)volume_save_names(v); /* a full disk must not stop the node */
     }
     return rc;
@@ -330,23 +334,15 @@ static bool set_name(char out[NAME_MAX + 1], const char *given,
            NAME_MAX;
 }
 
-/* Release 0.7 ignored the directive, so a wrong value must not stop a start. */
-static const char *save_points(const char *given)
+static bool are_save_points(const char *given)
 {
     size_t n_words = 0;
 
-    if (given == NULL) {
-        return default_save;
-    }
     for (const char *at = given; *at != '\0'; at++) {
         n_words += *at != ' ' && (at == given || at[-1] == ' ');
     }
-    if (given[strspn(given, "0123456789 ")] != '\0' || n_words % 2 != 0 ||
-        strlen(given) > SAVE_BYTES_MAX) {
-        WARN("%s", "save is ignored: give it pairs of seconds and changes");
-        return "";
-    }
-    return given;
+    return given[strspn(given, "0123456789 ")] == '\0' && n_words % 2 == 0 &&
+           strlen(given) <= SAVE_BYTES_MAX;
 }
 
 static int pass_options(const struct takeover *t, const struct volume *v,
@@ -355,7 +351,8 @@ static int pass_options(const struct takeover *t, const struct volume *v,
     bool ok = t->is_gateway
                   ? setenv("CONCORDKV_GATEWAY_REFUSE_SAVE", "yes", 1) == 0
                   : setenv("CONCORDKV_RDB_FILE", v->rdb.path, 1) == 0 &&
-                        setenv("CONCORDKV_RDB_SAVE", save_points(t->save),
+                        setenv("CONCORDKV_RDB_SAVE",
+                               t->save != NULL ? t->save : default_save,
                                t->save != NULL) == 0 &&
                         (t->save == NULL ||
                          setenv("CONCORDKV_RDB_CREATE", "yes", 0) == 0);
@@ -377,6 +374,10 @@ int takeover_run(const struct takeover *t, struct err_info *info)
                        "long; use at most %d bytes",
                        NAME_MAX);
     }
+    if (!t->is_gateway && t->save != NULL && !are_save_points(t->save)) {
+        return err_set(info, ERR_INVALID,
+                       "save must be pairs of seconds and changes, or \"\"");
+    }
     /* Gateways have no data, and may share a volume. */
     if (volume_lock(&v, t->is_gateway) != 0) {
         return err_set(info, ERR_LOCKED,
@@ -386,12 +387,13 @@ int takeover_run(const struct takeover *t, struct err_info *info)
     }
     open_port(t, &v); /* reading large files takes long too */
     int rc = volume_examine(&v, info);
-    if (rc == 0 && ignored(&v)->state == SOURCE_NEW) {
-        WARN("%s is ignored, as by Redis with appendonly %s",
-             ignored(&v)->files, t->appendonly ? "yes" : "no");
-    }
+    bool ignores = rc == 0 && ignored(&v)->state == SOURCE_NEW;
     if (rc == 0) {
         rc = t->is_gateway ? start_gateway(&v, info) : start_node(t, &v, info);
+    }
+    if (rc == 0 && ignores) {
+        WARN("%s is ignored, as by Redis with appendonly %s",
+             ignored(&v)->files, t->appendonly ? "yes" : "no");
     }
     loading_port_close(port);
     port = NULL;
@@ -404,10 +406,11 @@ int takeover_run(const struct takeover *t, struct err_info *info)
         return err_set(info, ERR_IO, "cannot delete %s: %s", v.returned,
                        strerror(errno));
     }
+    retire_files(&v, t->is_gateway);
     if (t->is_gateway) {
+        v.names.is_retired = !volume_has(v.rdb.path);
         (void)volume_save_names(&v); /* it may have no writable volume */
     }
-    retire_files(&v, t->is_gateway);
     volume_pass_lock(&v);
     return pass_options(t, &v, info);
 }

@@ -9,8 +9,8 @@
  * RDB file current (node/daemon/saver.h). The AOF is renamed, and for a gateway
  * the RDB file too.
  *
- * A start is refused if it would hide data, import the same data twice, or
- * serve those of another server. */
+ * A start is refused if it would hide data, import the same data twice, serve
+ * those of another server, or ignore an RDB file that a user has put back. */
 #ifndef DROPIN_TAKEOVER_H
 #define DROPIN_TAKEOVER_H
 

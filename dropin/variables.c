@@ -28,9 +28,8 @@ enum form { TEXT, SWITCH, POLICY, LOCAL, REPLICA, TLS_TEXT, TLS_SWITCH };
 /* What it risks to ignore a setting. */
 enum risk {
     HARMLESS,
-    HIDES_AOF, /* RISKY if the volume has an AOF, else HARMLESS */
-    RISKY,     /* data or their protection; stops a first start */
-    UNSAFE     /* stops every start */
+    HIDES_AOF, /* RISKY at a first start next to an AOF, else HARMLESS */
+    RISKY      /* data or their protection; stops the start */
 };
 
 /* Each name begins with REDIS_ or VALKEY_. `usual` is the value of the
@@ -51,8 +50,8 @@ static const struct row {
     {"TLS_CA_DIR", "tls-ca-cert-dir", NULL, TLS_TEXT, HARMLESS},
     {"TLS_KEY_FILE_PASS", "tls-key-file-pass", NULL, TLS_TEXT, HARMLESS},
     {"REPLICATION_MODE", "replicaof", NULL, REPLICA, RISKY},
-    {"ACLFILE", "aclfile", NULL, TEXT, UNSAFE},
-    {"DISABLE_COMMANDS", "rename-command", NULL, TEXT, UNSAFE}};
+    {"ACLFILE", "aclfile", NULL, TEXT, RISKY},
+    {"DISABLE_COMMANDS", "rename-command", NULL, TEXT, RISKY}};
 enum { N_ROWS = sizeof rows / sizeof *rows };
 
 static const char *const brands[][2] = {{"REDIS", "redis"},
@@ -289,9 +288,7 @@ complain(const struct check *c, enum risk risk, const char *format, ...)
     va_start(args, format);
     (void)vsnprintf(text, sizeof text, format, args);
     va_end(args);
-    if (risk == UNSAFE ||
-        (c->is_strict &&
-         (risk == RISKY || (risk == HIDES_AOF && has_aof(c))))) {
+    if (risk == RISKY || (risk == HIDES_AOF && c->is_strict && has_aof(c))) {
         return err_set(c->info, ERR_INVALID, "%s", text);
     }
     server_log_event(EVENT_WARN, "setting_unclear error=%s",
@@ -313,7 +310,7 @@ static int check_rows(const struct check *c)
 {
     char name[NAME_BYTES];
     int rc = wants_tls(name) && settings_text(c->s, "tls-port", NULL) == NULL
-                 ? complain_of_bitnami_variable(c, UNSAFE, name, "tls-port")
+                 ? complain_of_bitnami_variable(c, RISKY, name, "tls-port")
                  : 0;
 
     for (const struct row *row = rows; rc == 0 && row < rows + N_ROWS; row++) {
@@ -340,9 +337,8 @@ static int check_indirect(const struct check *c, const char *variable,
     (void)snprintf(end, sizeof end, "%s_FILE", variable);
     return find(end, name) == NULL
                ? 0
-               : complain(c, risk == UNSAFE ? RISKY : risk,
-                          "%s is not read: set %.*s to the value", name,
-                          (int)(strlen(name) - strlen("_FILE")), name);
+               : complain(c, risk, "%s is not read: set %.*s to the value",
+                          name, (int)(strlen(name) - strlen("_FILE")), name);
 }
 
 /* A shared file of variables may name the folder of the host, which does not
@@ -403,7 +399,7 @@ int variables_check(const struct variables *v, const struct settings *s,
     }
     if (v->is_bitnami && l->is_open &&
         !is_yes(getenv("ALLOW_EMPTY_PASSWORD"))) {
-        return complain(&c, UNSAFE,
+        return complain(&c, RISKY,
                         "there is no password: set REDIS_PASSWORD, or "
                         "ALLOW_EMPTY_PASSWORD=yes");
     }

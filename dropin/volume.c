@@ -14,9 +14,11 @@
 #include <unistd.h>
 
 #include "node/rdb/rdb.h"
+#include "node/rdb/rdb_known.h"
 #include "util/checksum.h"
 
 enum { CHUNK_BYTES = 256 * 1024, OPEN_DIRS_MAX = 8, COPIES_MAX = 1000 };
+enum { NS = 1000 * 1000 * 1000 }; /* in a second */
 
 static const char names_file[] = "concordkv.names";
 
@@ -50,24 +52,63 @@ void volume_pass_lock(const struct volume *v)
 
 /* ---- concordkv.names ---- */
 
-/* "adopted" is 1 if release 0.7, which wrote no such file, has served here. */
+/* Times in nanoseconds. 0: the file is missing, or its file system has no such
+ * time. */
+struct times {
+    int64_t born, modified, changed;
+};
+
+static int64_t nanoseconds(struct statx_timestamp t)
+{
+    /* The product must not overflow. */
+    return t.tv_sec < 0 || t.tv_sec > UINT32_MAX ? 0
+                                                 : t.tv_sec * NS + t.tv_nsec;
+}
+
+static struct times times_of(const char *dir, const char *name)
+{
+    char path[FILE_PATH_MAX];
+    struct statx st;
+
+    if (file_path(path, dir, name) != 0 ||
+        statx(AT_FDCWD, path, 0, STATX_BASIC_STATS | STATX_BTIME, &st) != 0) {
+        return (struct times){0, 0, 0};
+    }
+    return (struct times){st.stx_mask & STATX_BTIME ? nanoseconds(st.stx_btime)
+                                                    : 0,
+                          nanoseconds(st.stx_mtime), nanoseconds(st.stx_ctime)};
+}
+
+/* Each start dates concordkv.names 1 ns after its birth. No copy of the file
+ * keeps that distance. The file's time of change is then that of the start. */
+static void mark_original(const char *dir, const char *path)
+{
+    int64_t ns = times_of(dir, names_file).born + 1;
+    struct timespec times[] = {{0, UTIME_OMIT}, {ns / NS, ns % NS}};
+
+    if (ns > 1) {
+        (void)utimensat(AT_FDCWD, path, times, 0);
+    }
+}
+
+/* Releases up to 1.1 need the line "adopted", and write no line "retired". */
 bool volume_load_names(const char *dir, struct volume_names *out)
 {
     char path[FILE_PATH_MAX];
     void *text = NULL;
     size_t size;
-    int appendonly = 0, is_adopted = 0;
+    int appendonly = 0, is_retired = 0;
     bool found =
         file_path(path, dir, names_file) == 0 &&
         file_read_all(path, 2 * sizeof *out, &text, &size) == 0 &&
         sscanf(text,
                "dbfilename %255[^\n] appendfilename %255[^\n] "
-               "appenddirname %255[^\n] appendonly %d adopted %d",
-               out->rdb, out->aof, out->aof_dir, &appendonly, &is_adopted) == 5;
+               "appenddirname %255[^\n] appendonly %d adopted %*d retired %d",
+               out->rdb, out->aof, out->aof_dir, &appendonly, &is_retired) >= 4;
 
     free(text);
     out->appendonly = appendonly != 0;
-    out->is_adopted = is_adopted != 0;
+    out->is_retired = is_retired != 0;
     return found;
 }
 
@@ -108,13 +149,16 @@ int volume_save_names(const struct volume *v)
     int size =
         snprintf(text, sizeof text,
                  "dbfilename %s\nappendfilename %s\nappenddirname %s\n"
-                 "appendonly %d\nadopted %d\n",
-                 n->rdb, n->aof, n->aof_dir, n->appendonly, n->is_adopted);
+                 "appendonly %d\nadopted 0\nretired %d\n",
+                 n->rdb, n->aof, n->aof_dir, n->appendonly, n->is_retired);
     int rc = file_path(path, v->dir, names_file);
 
     if (rc == 0 && (file_read_all(path, sizeof text, &old, &old_size) != 0 ||
                     strcmp(old, text) != 0)) {
         rc = file_replace(path, text, (size_t)size);
+    }
+    if (rc == 0) {
+        mark_original(v->dir, path);
     }
     free(old);
     return rc;
@@ -287,6 +331,40 @@ int volume_examine(struct volume *v, struct err_info *info)
     v->aof.state = SOURCE_GUARD;
     int rc = is_guard(base) ? 0 : identify(v, &v->aof, info);
     return rc != 0 ? rc : identify(v, &v->rdb, info);
+}
+
+enum volume_origin volume_rdb_origin(const struct volume *v)
+{
+    struct times rdb = times_of(v->dir, v->names.rdb);
+    struct times names = times_of(v->dir, names_file);
+    struct times record = times_of(v->node, RDB_KNOWN_FILE);
+    struct rdb_known file;
+
+    (void)rdb_known_read(v->node, v->rdb.path, &file);
+    if (file.note[0] != '\0') {
+        /* The backup that a user puts back may equal the last save. The times
+         * show that, unless the volume is a copy. */
+        int64_t seen =
+            record.modified > names.changed ? record.modified : names.changed;
+
+        return names.modified == names.born + 1 && rdb.changed > seen &&
+                       (rdb.modified > seen || rdb.born > seen)
+                   ? ORIGIN_USER
+                   : ORIGIN_NODE;
+    }
+    /* Both files are older than their birth, so tar or a similar tool has
+     * copied the volume. It may have read the RDB file and the record on either
+     * side of a save. */
+    if (names.born > names.modified && rdb.born > rdb.modified) {
+        return ORIGIN_UNKNOWN;
+    }
+    /* A salvage makes a node without a record, as did release 0.7. */
+    if (record.changed == 0 &&
+        (v->rdb.state == SOURCE_IMPORTED ||
+         rdb.changed < times_of(v->node, "identity").changed)) {
+        return ORIGIN_UNKNOWN;
+    }
+    return ORIGIN_USER;
 }
 
 static bool has_end(const char *name, const char *end)

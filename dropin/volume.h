@@ -5,8 +5,10 @@
  *   concordkv.importing  the same during the import
  *   concordkv.imported   a line "KIND CHECKSUM" for the RDB file and the AOF,
  *                        as they were at the import
- *   concordkv.names      the settings of the last start that name these files
- *   concordkv.returned   exists from an export by --to-redis to the next start
+ *   concordkv.names      the settings of the last start that name these files;
+ *                        its times show whether the volume is a copy
+ *   concordkv.returned   exists from an export by --to-redis to the next start;
+ *                        empty unless the node has a record of that export
  *   concordkv.restore    the node that --restore builds (restore.h)
  *
  * Data are never deleted here, only renamed. All functions block. */
@@ -28,8 +30,7 @@ enum { VOLUME_LINE_BYTES = 32 };
 struct volume_names {
     char rdb[NAME_MAX + 1], aof[NAME_MAX + 1], aof_dir[NAME_MAX + 1];
     bool appendonly;
-    bool
-        is_adopted; /* release 0.7 has served the node, and recorded no names */
+    bool is_retired; /* a gateway has started, and has left no RDB file */
 };
 
 /* The RDB file or the AOF. */
@@ -84,6 +85,16 @@ uint64_t volume_redis_bytes(const struct volume *v);
 /* Fill in v from its dir and names. Reads all files that Redis has written.
  * Errors: ERR_INVALID, ERR_IO. */
 int volume_examine(struct volume *v, struct err_info *info);
+/* Who has put the RDB file next to the node. */
+enum volume_origin {
+    ORIGIN_NODE,    /* the node has written or imported it */
+    ORIGIN_UNKNOWN, /* the node has no record of it, but no user has put it
+                       there */
+    ORIGIN_USER
+};
+/* Call it after volume_examine has found that file and the node, and before
+ * volume_save_names. */
+enum volume_origin volume_rdb_origin(const struct volume *v);
 /* Find another file in dir that looks like data of Redis. */
 bool volume_find_other(const struct volume *v, char out[NAME_MAX + 1]);
 

@@ -10,7 +10,7 @@
 #include "util/byte.h"
 #include "util/file.h"
 
-static const char record_name[] = "rdb";
+static const char record_name[] = RDB_KNOWN_FILE;
 
 enum { RECORD_BYTES_MAX = 2 * sizeof(struct rdb_known) + 1 };
 

@@ -10,6 +10,7 @@
 
 #include <stdbool.h>
 
+#define RDB_KNOWN_FILE "rdb"
 #define RDB_KNOWN_IMPORTED "imported"
 
 enum { RDB_KNOWN_TEXT_BYTES = 40 };

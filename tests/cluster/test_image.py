@@ -196,7 +196,7 @@ class Image(unittest.TestCase):
         until(lambda: self.server.call('INCR', 'n'))
         until(file.exists)
 
-    def test_risky_setting_without_effect_stops_only_a_first_start(self):
+    def test_risky_setting_without_effect_stops_every_start(self):
         self.put('/opt/redis.conf', 'requirepass old\n')
         line = 'redis-server /opt/redis.conf --port {port}'
         cases = ({'REDIS_PASSWORD': SECRET}, {'REDIS_ACLFILE_FILE': 'f'},
@@ -215,12 +215,13 @@ class Image(unittest.TestCase):
                    REDIS_DATA_DIR='/of/the/host').stop()
         self.assertNotIn('setting_unclear', self.server.logged())
         self.put(files[0], 'port 1\n')
-        self.start(line, **{name: value for case in cases for name, value in case.items()})
-        self.assertEqual(self.server.logged().count('setting_unclear'), len(cases) + 1)
-        self.assertEqual(self.call(SECRET, 'PING'), 'PONG')
-        self.server.stop()
+        self.assertIn('is not read', self.refusal(line))
+        (self.root / files[0][1:]).unlink()
+        for case in cases:
+            self.assertIn(*case, self.refusal(line, **case))
         for name in 'REDIS_TLS_ENABLED', 'REDIS_ACLFILE', 'VALKEY_DISABLE_COMMANDS':
             self.assertIn(name, self.refusal(line, **{name: 'yes'}))
+        self.put(files[0], 'port 1\n')
         self.start(f'redis-stack-server {files[0]} --port {{port}} --requirepass new',
                    REDIS_PASSWORD=SECRET)
         self.assertNotIn('setting_unclear', self.server.logged())

@@ -3,6 +3,7 @@
 import gzip
 import itertools
 import os
+import re
 import shutil
 import signal
 import subprocess
@@ -220,12 +221,18 @@ class Restore(unittest.TestCase):
         self.assertIn('warning', run(*salvage, '--allow-full-disk'))
         self.expect_writes_after_deleting(run, 'concordkv/damaged-*')
 
-    def test_forgotten_or_superseded_restore_is_ignored(self):
-        self.run_('--restore', self.backup)
-        os.utime(self.folder, (time.time() - 11 * 60,) * 2)
-        self.assertEqual(self.restart(), 'live')
-        self.assertIn('has expired', self.node.logged())
-        self.assertFalse(self.folder.exists())
+    def test_late_start_is_refused_until_the_user_decides(self):
+        for choice, value in (1, 'live'), (0, 'backup'):
+            self.run_('--restore', self.backup)
+            os.utime(self.folder, (time.time() - 11 * 60,) * 2)
+            self.node.kill()
+            self.assertIn('has waited', self.run_('--to-redis', code=1))
+            advice = re.findall("run '(.*?)'", self.run_(*self.node.command()[1:], code=1))
+            subprocess.run(advice[choice].split(), check=True)
+            self.assertEqual(self.restart(), value)
+            self.assertFalse(self.folder.exists())
+
+    def test_superseded_restore_is_ignored(self):
         self.run_('--restore', self.backup)
         self.assertIn('is canceled', self.run_('--restore', 'missing', code=1))
         self.assertEqual(self.restart(), 'live')

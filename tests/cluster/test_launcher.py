@@ -113,9 +113,9 @@ class Launcher(unittest.TestCase):
         self.start('--port {port}')
         self.assertEqual(ask(self.tcp('127.0.0.2'), ['PING']), ['+PONG'])
         self.server.stop()
-        self.start('--port {port} --bind 0.0.0.0 --protected-mode yes --unixsocket s')
+        self.start('--port {port} --bind 0.0.0.0 --protected-mode yes --unixsocket s', umask=0o027)
         self.assertRaises(ConnectionRefusedError, self.tcp, '127.0.0.2')
-        self.assertEqual((self.dir / 's').stat().st_mode & 0o777, 0o700)
+        self.assertEqual((self.dir / 's').stat().st_mode & 0o777, 0o750)
         self.server.kill()  # leaves the socket
         self.start(f'--port 0 --unixsocket s --unixsocketperm 770 --requirepass {SECRET}')
         self.assertEqual((self.dir / 's').stat().st_mode & 0o777, 0o770)

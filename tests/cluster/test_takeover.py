@@ -20,6 +20,8 @@ AOF = ('--appendonly', 'yes')
 PUSH = encode('SELECT', 0) + encode('RPUSH', 'jobs', 'a')
 LARGE = PUSH + encode('RPUSH', 'jobs', 'x' * (1 << 20))
 LOADING = '-LOADING Redis is loading the dataset in memory\r\n'
+PUT_BACK = 'dump.rdb was put into a volume that has other data'
+ODD_DISK = Path(__file__).resolve().parents[1] / 'lib/odd_disk.c'
 CERTIFICATES = Path(__file__).resolve().parents[2] / 'scripts/certificates'
 
 
@@ -139,10 +141,11 @@ class Takeover(unittest.TestCase):
 
     def test_long_import_answers_loading(self):
         path = self.root / 'socket'
+        self.addCleanup(os.umask, os.umask(0o027))
         hold = self.hold_import(LARGE, '--unixsocket', path, '--requirepass', 'secret')
         self.assertEqual(self.node.inline('AUTH secret', '', 'PING', 'LLEN jobs'), LOADING * 3)
         self.assertEqual(self.node.inline('*x', 'PING'), '')
-        self.assertEqual(path.stat().st_mode & 0o777, 0o700)
+        self.assertEqual(path.stat().st_mode & 0o777, 0o750)
         self.assertIn('LOADING', redis_cli('-s', path, '-a', 'secret', 'PING'))
         clients = [self.enterContext(Connection(self.node.port)) for _ in range(257)]
         clients[-1].send(('SET', 'k', 'x' * 100_000), ('PING',))
@@ -255,27 +258,106 @@ class Takeover(unittest.TestCase):
         self.node.stop()
         self.assertEqual({path.name: path.read_bytes() for path in self.dir.glob('jobs.rdb.*')},
                          {'jobs.rdb.imported': imported})
-        self.assertEqual(self.jobs(*name, '--save', 'never'), ['a', 'b', 'c'])
-        self.assertIn('save is ignored', self.node.logged())
-        self.assertNotIn('is not loaded', self.node.logged())
+        self.refused('save must be pairs', *name, '--save', 'never')
+        self.assertEqual(self.jobs(*name), ['a', 'b', 'c'])
         self.node.stop()
         self.assertEqual(self.jobs_in_redis(*name, push='d'), ['a', 'b', 'c'])
 
-    def test_own_file_stops_no_start_and_is_restored_only_on_purpose(self):
+    def put_back(self, content):
+        """Stop the server, and write dump.rdb later than every other file of the volume."""
+        self.node.kill()
+        last = max(path.stat().st_ctime_ns for path in self.dir.rglob('*'))
         file = self.dir / 'dump.rdb'
-        self.jobs(*AOF)
-        self.node.call('RPUSH', 'jobs', 'a')
-        Ctl(CTL, at=[self.node])('export', file)
-        backup = file.read_bytes()
+        until(lambda: file.write_bytes(content) and file.stat().st_mtime_ns > last)
+        return file
+
+    def follow_advice(self):
+        words = re.search("run 'redis-server (.*?)'", self.node.logged())[1].split()
+        subprocess.run([DROPIN, *words], env=self.env, check=True, capture_output=True)
+
+    def test_rdb_that_was_put_back_stops_the_start_until_the_user_decides(self):
+        file = self.dir / 'dump.rdb'
+        self.in_redis('RPUSH jobs a', 'SAVE')
+        imported = file.read_bytes()
+        self.jobs()
         self.node.inline('RPUSH jobs b', 'SAVE')
-        file.write_bytes(backup)
+        older = file.read_bytes()
+        self.node.inline('RPUSH jobs c', 'SAVE', 'RPUSH jobs d')
+        for content in file.read_bytes(), imported, older:  # the first equals the last save
+            self.put_back(content)
+            for options in (), AOF:
+                self.refused(PUT_BACK, *options)
+            self.assertEqual(file.read_bytes(), content)
+            file.rename(self.dir / 'unwanted')
+            self.assertEqual(self.jobs(), ['a', 'b', 'c', 'd'])
+        self.node.kill()
+        self.to_redis()
+        self.put_back(older)
+        self.refused(PUT_BACK)
+        self.follow_advice()
         self.assertEqual(self.jobs(), ['a', 'b'])
-        self.assertIn('to restore that copy, stop the server, rename', self.node.logged())
-        self.node.stop()
-        self.assertFalse(file.exists())
-        (self.dir / 'dump.rdb.old').rename(file)
+
+    def test_export_stops_the_start_of_a_node_that_has_never_saved(self):
+        self.jobs()
+        self.node.call('RPUSH', 'jobs', 'a')
+        Ctl(CTL, at=[self.node])('export', self.root / 'export.rdb')
+        self.node.call('FLUSHALL')
+        self.put_back((self.root / 'export.rdb').read_bytes())
+        self.refused(PUT_BACK)
         (self.dir / 'concordkv').rename(self.dir / 'unwanted')
         self.assertEqual(self.jobs(*AOF), ['a'])
+
+    def test_copy_of_the_volume_starts_also_if_a_save_has_overtaken_it(self):
+        self.jobs()
+        copies = self.root / 'first', self.root / 'second'
+        for copy in copies:
+            self.node.inline(f'RPUSH jobs {copy.name}', 'SAVE')
+            self.node.freeze()
+            shutil.copytree(self.dir, copy)
+            self.node.resume()
+        jobs = [copy.name for copy in copies]
+        for n, (node, rdb, tool) in enumerate(((0, 1, shutil.copy2), (1, 0, shutil.copy2),
+                                               (1, 1, shutil.copy2), (1, 1, shutil.copy))):
+            self.node.kill()
+            self.node.dir = shutil.copytree(copies[node], self.root / f'copy{n}',
+                                            ignore=lambda *_: ['dump.rdb'], copy_function=tool)
+            tool(copies[rdb] / 'dump.rdb', self.node.dir)
+            for _ in range(2):
+                self.assertEqual(self.jobs(), jobs[:node + 1])
+            self.assertEqual((self.node.dir / 'dump.rdb.old').exists(), node != rdb)
+
+    def test_crash_at_each_step_of_a_save_stops_no_start(self):
+        library = self.root / 'odd_disk.so'
+        subprocess.run(['cc', '-D_GNU_SOURCE', '-shared', '-fPIC', '-o', library, ODD_DISK],
+                       check=True)
+        file, record, states = self.dir / 'dump.rdb', self.dir / 'concordkv/rdb', set()
+        self.jobs()
+        self.node.call('SAVE')
+        for n in range(1, 30):
+            self.node.call('RPUSH', 'jobs', n)
+            self.node.kill()
+            before, replies = file.read_bytes(), []
+            self.node.start(env={
+                **self.env, 'LD_PRELOAD': str(library), 'ODD_DISK': str(self.dir),
+                'ODD_DISK_EXIT_AT': str(n), 'ASAN_OPTIONS': 'verify_asan_link_order=0'})
+            until(lambda: not self.node.is_running() or self.node.call('LLEN', 'jobs'))
+            with contextlib.suppress(OSError, Refusal):
+                replies.append(self.node.call('SAVE'))
+            states.add((file.read_bytes() != before, record.read_text().count('\n')))
+            self.assertEqual(len(self.jobs()), n)
+            if replies:
+                break
+        self.assertLessEqual({(False, 2), (True, 2), (True, 1)}, states)
+
+    def test_salvaged_node_starts_and_keeps_the_rdb_file(self):
+        self.jobs()
+        self.node.inline('RPUSH jobs a', 'SAVE')
+        self.node.stop()
+        for name in 'hardstate.0', 'hardstate.1':
+            (self.dir / 'concordkv' / name).write_bytes(b'damaged')
+        Ctl(CTL)('salvage', self.dir / 'concordkv')
+        self.assertEqual(self.jobs(), ['a'])
+        self.assertTrue((self.dir / 'dump.rdb.old').exists())
 
     def test_restored_rdb_replaces_the_aof_of_a_return(self):
         self.jobs(*AOF)
@@ -312,6 +394,8 @@ class Takeover(unittest.TestCase):
                 self.assertIn('stop it first', self.to_redis(code=1))
                 self.node.kill()
                 self.to_redis()
+                for name in 'dump.rdb', *(['appendonly.aof'] if options else []):
+                    self.assertEqual((self.dir / name).stat().st_mode & 0o077, 0)
                 self.assertEqual(self.jobs(*options), ['a', 'b'])  # Redis has not run
                 self.assertNotIn('importing', self.node.logged())
                 self.node.call('RPUSH', 'jobs', 'c')
@@ -351,6 +435,10 @@ class Takeover(unittest.TestCase):
         self.assertEqual(self.jobs(*AOF), ['a'])
         self.assertRaisesRegex(Refusal, 'writes no RDB file', self.node.call, 'SAVE')
         self.assertFalse((self.dir / 'dump.rdb').exists())
+        (self.dir / 'dump.rdb.old').rename(self.dir / 'dump.rdb')
+        self.refused(PUT_BACK, *AOF)
+        (self.dir / 'dump.rdb').unlink()
+        self.jobs(*AOF)
         self.node.call('RPUSH', 'jobs', 'b')
         self.assertIn('stop it first', self.to_redis(code=1))
         self.node.stop()
@@ -375,12 +463,11 @@ class Takeover(unittest.TestCase):
         self.refused('dump.rdb has data that would not be served', '--dbfilename', 'other')
         self.assertEqual(self.names(), [])
 
-        # Release 0.7 has started empty here, and its node keeps starting.
+        # Release 0.7 has started empty here.
         (self.dir / 'dump.rdb').rename(self.root / 'dump.rdb')
         self.jobs(*AOF)
         (self.root / 'dump.rdb').rename(self.dir / 'dump.rdb')
-        self.assertEqual(self.jobs(*AOF), [])
-        self.assertIn('dump.rdb is ignored', self.node.logged())
+        self.refused(PUT_BACK, *AOF)
 
     def test_second_server_does_not_get_the_data_of_the_first(self):
         queue, cache = ('--dbfilename', 'queue.rdb'), ('--dbfilename', 'cache.rdb')
@@ -388,10 +475,9 @@ class Takeover(unittest.TestCase):
         self.node.call('RPUSH', 'jobs', 'a')
         self.refused('with dbfilename queue.rdb: give each server its own dir', *cache)
         self.refused('with appendfilename', *queue, *AOF, '--appendfilename', 'cache.aof')
-        (self.dir / 'concordkv.names').unlink()  # as release 0.7 has left it
-        self.assertEqual(self.jobs(*queue), ['a'])
+        (self.dir / 'concordkv.names').unlink()
         self.assertEqual(self.jobs(*cache), ['a'])
-        self.assertIn('give each server its own dir', self.node.logged())
+        self.refused('with dbfilename cache.rdb', *queue)
 
     def test_data_above_maxmemory_stop_the_first_start_with_the_size(self):
         self.in_redis('RPUSH jobs a', *(('SET', i, bytes(1000000)) for i in range(3)), 'SAVE')

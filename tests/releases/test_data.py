@@ -461,6 +461,9 @@ class ReleaseWithSuccessors(ReleaseWithVolumes):
             cluster, expected = self.open_volumes()
             restore, is_restored = cluster.dir / folder / volumes.RESTORE, state == 'restored'
             os.utime(restore, (time.time() - age_s,) * 2)
+            if not is_restored:
+                self.assertIn('has waited', launcher.refusal(cluster, folder))
+                shutil.rmtree(restore)
             with cluster, volumes.served(cluster, folder) as (server, client):
                 self.assert_reads(client, expected[state], is_restored)
             self.assertFalse(restore.exists())
