@@ -23,6 +23,8 @@ CTL = PROGRAMS / 'concordctl'
 # With --match, these verbs have another first error after they have read all options.
 AFTER_OPTIONS = {'del': "--endpoints: '1' is not", 'watch': 'either PREFIX or --match'}
 OF_PEERS = 'SECRET|PEER|JOIN'  # variables of the launcher
+# The import does not get those of its port; cluster/test_takeover checks that port.
+OF_PORT = 'ANSWER_LOADING|TLS|UNIX_SOCKET'
 
 
 def lines_of(release):
@@ -133,7 +135,7 @@ class Names(unittest.TestCase):
     def test_launcher_passes_variables_to_its_import(self):
         """An invalid value shows that the node of the import has read it."""
         variables = {line.split()[1] for line in promised('launcher-variable')
-                     if not re.search(f'PASSWORD|ENDPOINTS|{OF_PEERS}', line)}
+                     if not re.search(f'PASSWORD|ENDPOINTS|{OF_PORT}|{OF_PEERS}', line)}
         with Cluster(PROGRAMS, self.dir, launcher.NET) as cluster:
             for name in sorted(variables):
                 (self.dir / name).mkdir()
@@ -185,8 +187,9 @@ class Names(unittest.TestCase):
         cases.append(({'ALLOW_EMPTY_PASSWORD': 'yes', 'REDIS_ARGS': '--port 74'}, [':74 ']))
         for env, options in cases:
             self.assert_image_applies(env, options)
-        self.assert_offers('image-variable',
-                           {f'image-variable {name}' for env, _ in cases for name in env})
+        # cluster/test_takeover checks the effect of this one.
+        names_read = {'KUBERNETES_SERVICE_HOST', *(name for env, _ in cases for name in env)}
+        self.assert_offers('image-variable', {f'image-variable {name}' for name in names_read})
 
     def test_former_flag_sets_successor_or_is_reported(self):
         with Cluster(PROGRAMS, self.dir, 3, n_nodes=1) as cluster:
