@@ -9,7 +9,7 @@ import unittest
 from testbed import Cluster, Connection, Gateway, Refusal, take_programs, until
 
 CTL, PROGRAM = take_programs()
-RELEASED = ('id addr laddr name age idle flags db sub psub ssub multi watch qbuf qbuf-free '
+IN_ORDER = ('id addr laddr fd name age idle flags db sub psub ssub multi watch qbuf qbuf-free '
             'argv-mem multi-mem obl oll omem tot-mem cmd user lib-name lib-ver resp').split()
 
 
@@ -82,10 +82,10 @@ class Tools(unittest.TestCase):
             c.call('MULTI')
             c.call('LATENCY', 'HISTOGRAM')
 
-    def test_client_fields_keep_their_positions(self):
+    def test_client_fields_have_the_positions_of_redis(self):
         for server in self.both:
             own = fields(server.call('CLIENT', 'INFO'))
-            self.assertEqual(list(own)[:len(RELEASED)], RELEASED)
+            self.assertEqual(list(own)[:len(IN_ORDER)], IN_ORDER)
             self.assertEqual(own['events'], 'r')
             for line in server.call('CLIENT', 'LIST').splitlines():
                 self.assertLess({'fd', 'events'}, set(fields(line)))
@@ -94,12 +94,13 @@ class Tools(unittest.TestCase):
             fd = fields(c.call('CLIENT', 'INFO'))['fd']
             self.assertIn('socket:', os.readlink(f'/proc/{self.node.process.pid}/fd/{fd}'))
 
-    def test_option_gives_the_positions_of_redis(self):
-        self.node.call('CONFIG', 'SET', 'client-list-fd-first', 'yes')
-        self.addCleanup(self.node.call, 'CONFIG', 'SET', 'client-list-fd-first', 'no')
+    def test_option_moves_fd_to_the_end(self):
+        self.node.call('CONFIG', 'SET', 'client-list-fd-first', 'no')
+        self.addCleanup(self.node.call, 'CONFIG', 'SET', 'client-list-fd-first', 'yes')
         for server in self.both:
             line = server.call('CLIENT', 'INFO')
-            self.assertEqual(list(fields(line))[:11], RELEASED[:3] + ['fd'] + RELEASED[3:10])
+            self.assertEqual(list(fields(line))[:len(IN_ORDER)],
+                             IN_ORDER[:3] + IN_ORDER[4:] + ['fd'])
             self.assertEqual(line.count(' fd='), 1)
 
     def test_no_module_is_listed_or_loaded(self):

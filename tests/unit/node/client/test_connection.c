@@ -167,19 +167,21 @@ static void test_client_names_and_ids(void **state)
     session_set_address(n->a->session, "127.0.0.1:5", "127.0.0.1:6");
     n->now_ms += 3000;
     say(n->a, "CLIENT INFO",
-        "$264\r\nid=1 addr=127.0.0.1:5 laddr=127.0.0.1:6 name=alice age=3 "
+        "$264\r\nid=1 addr=127.0.0.1:5 laddr=127.0.0.1:6 fd=-1 name=alice "
+        "age=3 "
         "idle=0 flags=N db=0 sub=0 psub=0 ssub=0 multi=-1 watch=0 "
         "qbuf=0 qbuf-free=0 argv-mem=0 multi-mem=0 obl=0 oll=0 omem=0 "
         "tot-mem=0 "
-        "cmd=client user=default lib-name=py lib-ver=1.2 resp=2 fd=-1 "
+        "cmd=client user=default lib-name=py lib-ver=1.2 resp=2 "
         "events=r redir=-1\n\r\n");
     say(n->a, "CLIENT LIST ID 2 77",
-        "$219\r\nid=2 name= age=3 idle=3 flags=N db=0 sub=0 psub=0 ssub=0 "
+        "$219\r\nid=2 fd=-1 name= age=3 idle=3 flags=N db=0 sub=0 psub=0 "
+        "ssub=0 "
         "multi=-1 watch=0 "
         "qbuf=0 qbuf-free=0 argv-mem=0 multi-mem=0 obl=0 oll=0 omem=0 "
         "tot-mem=0 "
         "cmd=client "
-        "user=default lib-name= lib-ver= resp=2 fd=-1 events=r redir=-1\n\r\n");
+        "user=default lib-name= lib-ver= resp=2 events=r redir=-1\n\r\n");
     say(n->a, "CLIENT LIST ID 2x", "-ERR Invalid client ID\r\n");
     say(n->a, "CLIENT LIST ID 77", "$0\r\n\r\n");
     say(n->a, "RESET", "+RESET\r\n");
