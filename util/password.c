@@ -79,6 +79,18 @@ static bool parse(const char *text, struct passwords *out,
     return valid;
 }
 
+/* Such a line may be a comment, or a password that was commented out. */
+static int check_unambiguous(struct passwords *p, struct err_info *info)
+{
+    if (p->second[0] == '\0' || (p->first[0] != '#' && p->second[0] != '#')) {
+        return 0;
+    }
+    explicit_bzero(p, sizeof *p);
+    return err_set(info, ERR_INVALID,
+                   "one of the two passwords begins with '#', like a comment; "
+                   "delete that line");
+}
+
 static int read_file(const char *path, struct passwords *out,
                      struct err_info *info)
 {
@@ -111,7 +123,7 @@ static int read_file(const char *path, struct passwords *out,
                        path, PASSWORD_MAX,
                        has_zero ? "; save it as UTF-8, not UTF-16" : "");
     }
-    return 0;
+    return check_unambiguous(out, info);
 }
 
 int password_read(const char *path, struct passwords *out,
@@ -131,7 +143,7 @@ int password_read(const char *path, struct passwords *out,
         if (size <= PASSWORD_MAX && strcmp(text, out->first) != 0) {
             memcpy(out->verbatim, text, size);
         }
-        return 0;
+        return check_unambiguous(out, info);
     }
     memset(out, 0, sizeof *out);
     if (size > PASSWORD_MAX) {

@@ -41,8 +41,7 @@ static void test_password_one_or_two_lines_succeed(void **state)
         {"a\r\n# c", "a", ""},
         {"# c\na\n# d\nb\n", "a", "b"},
         {"# c\n", "# c", ""},
-        {"# c\n# d\n", "# c", "# d"},
-        {"#c\n# \n", "#c", "# "},
+        {"#c\n", "#c", ""},
         {"a\n \n", "a", ""},
         {"a \n\n \t\n", "a ", ""},
         {VALUE_BOM "a\r\nb\r\n\r\n", "a", "b"},
@@ -71,6 +70,19 @@ static void test_password_empty_or_third_line_is_rejected(void **state)
         assert_int_equal(read_bytes(texts[i], strlen(texts[i])), ERR_INVALID);
     }
     assert_int_equal(read_bytes("a\0b", 3), ERR_INVALID);
+}
+
+static void test_password_commented_out_is_rejected(void **state)
+{
+    static const char *const texts[] = {"#old\nnew\n", "new\r\n#old",
+                                        "# c\n# d\n"};
+
+    (void)state;
+    for (size_t i = 0; i < sizeof texts / sizeof *texts; i++) {
+        assert_int_equal(read_bytes(texts[i], strlen(texts[i])), ERR_INVALID);
+        setenv("CONCORDKV_PASSWORD", texts[i], 1);
+        assert_int_equal(password_read(NULL, &passwords, NULL), ERR_INVALID);
+    }
 }
 
 static void test_password_above_limit_is_rejected(void **state)
@@ -111,6 +123,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_password_one_or_two_lines_succeed),
         cmocka_unit_test(test_password_empty_or_third_line_is_rejected),
+        cmocka_unit_test(test_password_commented_out_is_rejected),
         cmocka_unit_test(test_password_above_limit_is_rejected),
         cmocka_unit_test(test_password_of_release_0_2_is_kept),
     };
