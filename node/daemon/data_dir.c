@@ -252,22 +252,30 @@ static int open_empty(struct data_dir *dir, struct config *c,
     return rc;
 }
 
-/* The node may have got the volume of the Redis that it replaces. */
-static void warn_of_redis(const struct config *c)
+/* The node may have got the files of the Redis that it replaces. It would serve
+ * an empty database, and a save would overwrite them. */
+static int check_no_redis_file(const struct config *c, struct err_info *info)
 {
     static const char *const names[] = {"dump.rdb", "appendonly.aof",
                                         "appendonlydir"};
-    struct err_info ignored;
-    bool exists;
+    char path[FILE_PATH_MAX];
+    bool exists = false;
 
-    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
-        if (find(c, names[i], &exists, &ignored) == 0 && exists) {
-            server_log_event(EVENT_WARN,
-                             "redis_file_ignored name=%s error=\"load it with "
-                             "'concordctl import'\"",
-                             names[i]);
+    if (c->rdb_file[0] != '\0') {
+        (void)snprintf(path, sizeof path, "%s", c->rdb_file);
+        (void)file_exists(path, &exists);
+    }
+    for (size_t i = 0; !exists && i < sizeof names / sizeof *names; i++) {
+        if (file_path(path, c->data_dir, names[i]) == 0) {
+            (void)file_exists(path, &exists);
         }
     }
+    return exists ? err_set(info, ERR_INVALID,
+                            "a new cluster would not load %.300s; move it "
+                            "away, start the node, and run 'concordctl import' "
+                            "on it",
+                            path)
+                  : 0;
 }
 
 static int identify(struct data_dir *dir, struct config *c,
@@ -279,8 +287,8 @@ static int identify(struct data_dir *dir, struct config *c,
 
     rc = rc == 0 ? find(c, next_identity, &has_next, info) : rc;
     if (rc == 0 && !exists) {
-        warn_of_redis(c);
-        rc = complete(c, id, info);
+        rc = c->n_contacts == 0 ? check_no_redis_file(c, info) : 0;
+        rc = rc == 0 ? complete(c, id, info) : rc;
         rc = rc == 0 ? make_identity(c, id, info) : rc;
     }
     rc = rc == 0 ? identity_open(c->data_dir, id, id, &created, info) : rc;

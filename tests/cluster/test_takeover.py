@@ -493,11 +493,17 @@ class Takeover(unittest.TestCase):
         self.refused('keys above 64 KiB')
         self.assertNotIn(' --', self.node.logged())
 
-    def test_ordinary_new_node_names_the_file(self):
+    def test_ordinary_new_node_refuses_the_files_of_redis(self):
         node = self.enterContext(Node(PROGRAM, self.root, label='plain'))
         node.dir.mkdir()
-        (node.dir / 'dump.rdb').touch()
-        node.start().until_logged('redis_file_ignored name=dump.rdb')
+        saved = ('--rdb-file', node.dir.with_name('saved.rdb'))
+        for file in node.dir / 'dump.rdb', node.dir / 'appendonlydir', saved[1]:
+            file.write_text('keys')
+            self.assertEqual(node.start(*saved).process.wait(WAIT_S), 1)
+            self.assertIn(f'would not load {file}', node.last_line())
+            self.assertEqual(file.read_text(), 'keys')
+            file.unlink()
+        node.start(*saved).until_logged('node_started')
 
 
 if __name__ == '__main__':
