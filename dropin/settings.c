@@ -291,8 +291,10 @@ int settings_export(const struct settings *s, bool is_gateway,
     for (const struct setting *g = s->given; g < s->given + s->n_given; g++) {
         char name[80];
 
+        /* Only a gateway has a login at a cluster. */
         if (!g->row->is_option ||
-            (g->row->effect == DIRECTIVE_OF_NODE && is_gateway)) {
+            (is_gateway ? g->row->effect == DIRECTIVE_OF_NODE
+                        : strncmp(g->name, "cluster-", 8) == 0)) {
             continue;
         }
         (void)snprintf(name, sizeof name, "CONCORDKV_%s%s",

@@ -33,9 +33,9 @@ int main(int argc, char **argv)
         (void)signal(SIGPIPE, SIG_IGN);
         (void)signal(SIGHUP, SIG_IGN);
         server_log_init(0, event_level_named(options.log_level));
-        server_log_unknown_variables(options_check_variable);
         tune_malloc();
-        rc = daemon_run(&options, &info);
+        rc = server_log_unknown_variables(options_check_variable, &info);
+        rc = rc == 0 ? daemon_run(&options, &info) : rc;
     }
     if (rc < 0) {
         char adapted[2 * ERR_MESSAGE_MAX];

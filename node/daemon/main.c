@@ -67,7 +67,9 @@ static int run(int argc, char **argv)
         return fail(DAEMON_EXIT_USAGE, &info, "");
     }
     server_log_init(config.id, event_level_named(config.log_level));
-    server_log_unknown_variables(config_check_variable);
+    if (server_log_unknown_variables(config_check_variable, &info) != 0) {
+        return fail(DAEMON_EXIT_USAGE, &info, "");
+    }
     daemon_warn_ignored(&config);
     status = daemon_run(&config, &info);
     if (status != DAEMON_EXIT_START) {

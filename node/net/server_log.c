@@ -210,17 +210,37 @@ void server_log_event(enum event_level level, const char *format, ...)
     }
 }
 
-void server_log_unknown_variables(int (*check)(const char *entry,
-                                               struct err_info *info))
+static bool names_protection(const char *entry)
 {
-    struct err_info info;
+    static const char *const words[] = {"PASS", "SECRET", "TLS", "CERT"};
+    const char *value = strchrnul(entry, '=');
+
+    for (size_t i = 0; i < sizeof words / sizeof *words; i++) {
+        const char *found = strcasestr(entry, words[i]);
+
+        if (found != NULL && found < value) {
+            return true;
+        }
+    }
+    return false;
+}
+
+int server_log_unknown_variables(int (*check)(const char *entry,
+                                              struct err_info *info),
+                                 struct err_info *info)
+{
     char quoted[256];
 
     for (char **entry = environ; *entry != NULL; entry++) {
-        if (check(*entry, &info) != 0) {
-            server_log_event(
-                EVENT_WARN, "unknown_variable error=%s",
-                server_log_quote(quoted, sizeof quoted, info.message));
+        if (check(*entry, info) == 0) {
+            continue;
         }
+        if (names_protection(*entry)) {
+            return ERR_INVALID;
+        }
+        server_log_event(
+            EVENT_WARN, "unknown_variable error=%s",
+            server_log_quote(quoted, sizeof quoted, info->message));
     }
+    return 0;
 }

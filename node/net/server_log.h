@@ -32,9 +32,11 @@ void server_log_event(enum event_level level, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 
 /* Warn of each entry of the environment that `check` rejects, because a
- * mistyped variable leaves its option at the default. */
-void server_log_unknown_variables(int (*check)(const char *entry,
-                                               struct err_info *info));
+ * mistyped variable leaves its option at the default. Errors: ERR_INVALID, if
+ * its name is about a protection, which the program would then lack. */
+int server_log_unknown_variables(int (*check)(const char *entry,
+                                              struct err_info *info),
+                                 struct err_info *info);
 
 /* Lines dropped since the start. */
 uint64_t server_log_dropped(void);
