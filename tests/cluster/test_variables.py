@@ -21,7 +21,7 @@ def check(server, prefix, started, advice):
 
 
 with Cluster(*take_programs(), 1) as cluster:
-    cluster.nodes[0].start().until_logged('node_started')
+    cluster.nodes[0].start(env={}).until_logged('node_started')
     check(Gateway(cluster), 'CONCORDKV_GATEWAY_', 'gateway_started',
           {'TLS_CLIENT_CA': 'TLS_CLIENT_CA_FILE', 'CA_CERT': 'CACERT', 'cacert': 'CACERT'})
     check(cluster.nodes[0], 'CONCORDKV_', 'node_started',
