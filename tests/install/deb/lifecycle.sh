@@ -93,6 +93,9 @@ systemctl start concordkv-gateway
     fail "$(journalctl -u concordkv-gateway)"
 [ "$(runuser -u nobody -- redis-cli -s /run/concordkv-gateway/socket get key)" = value ] ||
     fail 'another user cannot use the Unix socket'
+for file in /etc/default/concordkv-gateway /etc/default/concordkv-backup; do
+    [ "$(stat -c %a $file)" = 640 ] || fail "other users can read $file"
+done
 
 echo 'kill: the node restarts'
 kill -KILL "$pid"
